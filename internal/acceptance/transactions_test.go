@@ -37,6 +37,7 @@ type txnStory struct {
 	suffix    string
 	producers map[string]*txnProducer // by name
 	letters   map[int64]string        // of producer ids, in the order in which they came
+	ids       []string                // transactional ids that have a producer
 }
 
 // A txnProducer is a client with a transactional id. It speaks the protocol of transaction.version
@@ -164,6 +165,7 @@ func (s *txnStory) init(d *datadriven.TestData, p *txnProducer, id string) strin
 			return errorName(resp.ErrorCode)
 		}
 		p.id, p.epoch, p.sequences = resp.ProducerID, resp.ProducerEpoch, map[string]int32{}
+		s.ids = append(s.ids, id)
 		return s.producer(p.id, p.epoch)
 	})
 }
@@ -232,23 +234,19 @@ func (s *txnStory) offset(d *datadriven.TestData) string {
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group, g.Topics = arg(d, "group", "g")+s.suffix, []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t" + s.suffix, Partitions: []int32{0}}}
 	req.Groups = append(req.Groups, g)
-	return s.settled(func() (string, bool) {
-		r := call[*kmsg.OffsetFetchResponse](s.wire, req).Groups[0].Topics[0].Partitions[0]
-		if r.ErrorCode != 0 {
-			return errorName(r.ErrorCode), false
-		}
-		return fmt.Sprint(r.Offset), true
-	})
+	s.awaitMarkers()
+	r := call[*kmsg.OffsetFetchResponse](s.wire, req).Groups[0].Topics[0].Partitions[0]
+	if r.ErrorCode != 0 {
+		return errorName(r.ErrorCode)
+	}
+	return fmt.Sprint(r.Offset)
 }
 
-// settled returns what ask returns, once that is stable. If it is not, a transaction is open, or
-// its marker is on its way: then ask is called for another half a second.
-func (s *txnStory) settled(ask func() (got string, stable bool)) string {
-	for deadline := time.Now().Add(500 * time.Millisecond); ; {
-		got, stable := ask()
-		if stable || time.Now().After(deadline) {
-			return got
-		}
+// awaitMarkers waits until all transactions that have ended have their markers. A commit or an
+// abort is answered before these are written.
+func (s *txnStory) awaitMarkers() {
+	for _, id := range s.ids {
+		s.describe(id)
 	}
 }
 
@@ -256,11 +254,9 @@ func (s *txnStory) settled(ask func() (got string, stable bool)) string {
 func (s *txnStory) read(topic string) string {
 	req := fetchOf(topic, 0)
 	req.IsolationLevel, req.MaxWaitMillis = 1, 0
-	return s.settled(func() (string, bool) {
-		p := call[*kmsg.FetchResponse](s.wire, req).Topics[0].Partitions[0]
-		got := fmt.Sprintf("%s; stable below %d of %d", strings.Join(committed(&p), " "), p.LastStableOffset, p.HighWatermark)
-		return strings.TrimSpace(got), p.LastStableOffset == p.HighWatermark
-	})
+	s.awaitMarkers()
+	p := call[*kmsg.FetchResponse](s.wire, req).Topics[0].Partitions[0]
+	return strings.TrimSpace(fmt.Sprintf("%s; stable below %d of %d", strings.Join(committed(&p), " "), p.LastStableOffset, p.HighWatermark))
 }
 
 // committed drops the records of aborted transactions as a consumer does.
