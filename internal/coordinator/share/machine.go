@@ -12,6 +12,7 @@
 //   - Only replay changes the state. It is the last snapshot of a key with the updates behind it.
 //   - After a leader has read a share-partition, no leader of an earlier epoch writes it.
 //   - After a share-partition was initialised, no leader writes it with an earlier state epoch.
+//   - No write takes the start offset back.
 //
 // Source of the rules: KIP-932, KIP-1226, and what Apache's ShareCoordinatorShard answers.
 package share
@@ -149,6 +150,9 @@ func (m *Machine) write(op Op, p *partition) Result {
 	}
 	change := op.State
 	change.LeaderEpoch = p.LeaderEpoch
+	if change.StartOffset != Unknown && change.StartOffset < p.StartOffset { // a later write has overtaken it
+		change.StartOffset, change.DeliveryCompleteCount = p.StartOffset, p.DeliveryCompleteCount
+	}
 	change.Batches = combine(nil, change.Batches, change.StartOffset)
 	m.writeChange(op.Key, p, change)
 	return Result{}

@@ -237,3 +237,17 @@ func TestMissedDeletionOfTopic(t *testing.T) {
 	w.restart(0)
 	w.restart(w.prune)
 }
+
+// TestLateWrite: a write that was given up arrives after the next one. The records between their
+// start offsets stay finished.
+func TestLateWrite(t *testing.T) {
+	w, key := newWorld(t), Key{"g", topicID, 0}
+	w.do(Op{Kind: Initialize, Key: key})
+	w.do(Op{Kind: Read, Key: key})
+	w.must(w.do(Op{Write, key, State{StartOffset: 20}}).Err())
+	w.must(w.do(Op{Write, key, State{StartOffset: 10, DeliveryCompleteCount: 3, Batches: []Batch{{12, 14, 2, 1}}}}).Err())
+	w.restart(0)
+	if got := w.do(Op{Kind: Read, Key: key}).State; !reflect.DeepEqual(got, State{StartOffset: 20}) {
+		t.Errorf("read %+v, want start offset 20 and no more", got)
+	}
+}
