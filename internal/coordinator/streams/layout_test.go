@@ -56,6 +56,15 @@ func TestLayout(t *testing.T) {
 	}
 }
 
+// TestRepeatedSource: answers list a task's partitions for each of its sources. If a topic counted
+// as often as it is named, a heartbeat of a megabyte could have an answer of gigabytes.
+func TestRepeatedSource(t *testing.T) {
+	topology := join(func(_, s *records.Subtopology) { s.SourceTopics = []string{"users", "by-user", "users"} })
+	if got := fmt.Sprint(topology.Sources("1"), topology.Err()); got != "[users by-user] <nil>" {
+		t.Errorf("sources and error: %s", got)
+	}
+}
+
 func TestInvalidTopologies(t *testing.T) {
 	for want, change := range map[string]func(first, second *records.Subtopology){
 		"the same id":               func(f, _ *records.Subtopology) { f.SubtopologyID = "1" },

@@ -23,7 +23,7 @@ type Topology struct {
 	// Topics are those that must exist, sorted: sources, repartition sources and changelogs.
 	Topics []string
 
-	sources map[string][]string // by subtopology: the topics that it reads
+	sources map[string][]string // by subtopology: the topics that it reads, each once
 	readers map[string]string   // by topic: the subtopology that reads it
 	invalid error
 }
@@ -36,11 +36,13 @@ func NewTopology(v *records.StreamsGroupTopologyValue) *Topology {
 	})
 	t := &Topology{Record: v, sources: map[string][]string{}, readers: map[string]string{}}
 	for _, s := range v.Subtopologies {
-		sources := slices.Concat(s.SourceTopics, names(s.RepartitionSourceTopics))
-		t.sources[s.SubtopologyID] = sources
-		for _, topic := range sources {
-			t.readers[topic] = s.SubtopologyID
+		var sources []string
+		for _, topic := range slices.Concat(s.SourceTopics, names(s.RepartitionSourceTopics)) {
+			if reader, ok := t.readers[topic]; !ok || reader != s.SubtopologyID {
+				sources, t.readers[topic] = append(sources, topic), s.SubtopologyID
+			}
 		}
+		t.sources[s.SubtopologyID] = sources
 		t.Topics = append(append(t.Topics, sources...), names(s.StateChangelogTopics)...)
 	}
 	slices.Sort(t.Topics)
