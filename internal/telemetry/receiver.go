@@ -100,7 +100,7 @@ func (r *Receiver) GetSubscriptions(c Client, req *kmsg.GetTelemetrySubscription
 }
 
 // Push replaces the series of a client by those in req, of whose bytes it keeps none. It waits
-// while another push is decoded. Source of the errors: Kafka's ClientMetricsManager.
+// a little while others are decoded. Source of the errors: Kafka's ClientMetricsManager.
 func (r *Receiver) Push(c Client, req *kmsg.PushTelemetryRequest) *kmsg.PushTelemetryResponse {
 	resp := req.ResponseKind().(*kmsg.PushTelemetryResponse)
 	outcome := noError
@@ -113,6 +113,10 @@ func (r *Receiver) Push(c Client, req *kmsg.PushTelemetryRequest) *kmsg.PushTele
 
 // leastKept is for how long a push is shown at least, so that Prometheus sees a client's last.
 const leastKept = time.Minute
+
+// longestWait is for how long a push waits while others are decoded. The client's next requests on
+// the connection wait with it.
+const longestWait = 250 * time.Millisecond
 
 func (r *Receiver) take(c Client, req *kmsg.PushTelemetryRequest, now time.Time) *kerr.Error {
 	who, codec := instance{c.User, req.ClientInstanceID}, record.Codec(req.CompressionType)
@@ -132,8 +136,12 @@ func (r *Receiver) take(c Client, req *kmsg.PushTelemetryRequest, now time.Time)
 	case len(req.Metrics) == 0 || len(s.prefixes) == 0:
 		return nil
 	}
-	r.decoding <- struct{}{}
-	defer func() { <-r.decoding }()
+	select {
+	case r.decoding <- struct{}{}:
+		defer func() { <-r.decoding }()
+	case <-time.After(longestWait):
+		return kerr.ThrottlingQuotaExceeded // the next push has all that this one has
+	}
 	otlp, err := record.Decompress(codec, req.Metrics, r.limits.PushBytes)
 	if len(otlp) > r.limits.PushBytes {
 		return kerr.TelemetryTooLarge

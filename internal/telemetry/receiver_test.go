@@ -3,6 +3,7 @@ package telemetry
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -207,6 +208,33 @@ func TestUsersShareSeries(t *testing.T) {
 	for _, user := range []string{`"eve"`, `"bob"`} {
 		equal(t, "series of "+user, strings.Count(scrape(t, r, "ottla_client_"), user), 15)
 	}
+}
+
+// TestRepeatedPoints: a point takes two bytes, and far less compressed. A push of nothing else is
+// not made into series one by one, while all other pushes wait.
+func TestRepeatedPoints(t *testing.T) {
+	const points = 4000
+	r, m := receiver(t, "metrics=*"), gauge("a", 1)
+	m.GetGauge().DataPoints = slices.Repeat([]*otlp.NumberDataPoint{{}}, points)
+	n := byte(0)
+	if allocs := testing.AllocsPerRun(1, func() { n++; r.Push(billing, request(t, r, n, m)) }); allocs > 3*points {
+		t.Errorf("%v allocations for %d points", allocs, points)
+	}
+	equal(t, "series", strings.Count(scrape(t, r, "ottla_client_"), "\n"), 2)
+}
+
+// TestPushDoesNotWaitLong: a client pushes on a connection that also carries its records. Those do
+// not wait for as long as others keep the broker decoding.
+func TestPushDoesNotWaitLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := receiver(t, "metrics=*")
+		req := request(t, r, 1, gauge("a", 1))
+		r.decoding <- struct{}{}
+		time.AfterFunc(time.Second, func() { <-r.decoding })
+		equal(t, "while others are decoded", kerr.ErrorForCode(r.Push(billing, req).ErrorCode), error(kerr.ThrottlingQuotaExceeded))
+		<-time.After(time.Minute)
+		equal(t, "later", kerr.ErrorForCode(r.Push(billing, req).ErrorCode), nil)
+	})
 }
 
 // FuzzPush: whatever two clients push, the broker's metrics can be scraped.

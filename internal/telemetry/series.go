@@ -23,10 +23,11 @@ const (
 type decoder struct {
 	asked subscription
 	own   prometheus.Labels // what the broker knows of the client; no attribute replaces these
-	most  int               // series
+	most  int               // points that are made into series, also in vain
 
 	series  []prometheus.Metric
 	seen    map[string]bool // a series that comes twice would fail the scrape
+	tried   int
 	dropped int
 }
 
@@ -61,7 +62,7 @@ func (d *decoder) addMetric(m *otlp.Metric, ofClient []*common.KeyValue) {
 
 // addPoint reports whether it has taken the point.
 func (d *decoder) addPoint(name string, kind prometheus.ValueType, point *otlp.NumberDataPoint, ofClient []*common.KeyValue) bool {
-	if len(d.series) == d.most || len(ofClient)+len(point.GetAttributes()) > maxAttributes {
+	if d.tried == d.most || len(ofClient)+len(point.GetAttributes()) > maxAttributes {
 		return false
 	}
 	attributes := append(point.GetAttributes(), ofClient...)
@@ -75,6 +76,7 @@ func (d *decoder) addPoint(name string, kind prometheus.ValueType, point *otlp.N
 	if size > maxSeriesBytes {
 		return false
 	}
+	d.tried++
 	labels := prometheus.Labels{}
 	for _, a := range attributes {
 		if value := text(a.GetValue()); value != "" { // to Prometheus an empty label is none
