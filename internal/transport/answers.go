@@ -90,7 +90,7 @@ const givesUp = time.Second
 // answer: records with acks=0, or that they leave their group, which would otherwise wait for the
 // end of their session.
 func mayBeLast(key int16) bool {
-	return key == keyProduce || key == keyLeaveGroup || key == keyConsumerGroupHeartbeat || key == keyStreamsGroupHeartbeat
+	return key == keyProduce || key == keyLeaveGroup || key == keyConsumerGroupHeartbeat || key == keyShareGroupHeartbeat || key == keyStreamsGroupHeartbeat
 }
 
 func (a *answers) hasTurn(s *slot) bool {

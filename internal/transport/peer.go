@@ -18,6 +18,7 @@ const (
 	keyApiVersions            = int16(kmsg.ApiVersions)
 	keyDescribeConfigs        = int16(kmsg.DescribeConfigs)
 	keyConsumerGroupHeartbeat = int16(kmsg.ConsumerGroupHeartbeat)
+	keyShareGroupHeartbeat    = int16(kmsg.ShareGroupHeartbeat)
 	keyStreamsGroupHeartbeat  = int16(kmsg.StreamsGroupHeartbeat)
 	keySASLHandshake          = int16(kmsg.SASLHandshake)
 	keySASLAuthenticate       = int16(kmsg.SASLAuthenticate)

@@ -132,11 +132,12 @@ func TestFrameArrived(t *testing.T) {
 // But a member that leaves its group need not wait for an answer.
 func TestRequestOfAClientThatHasGone(t *testing.T) {
 	leave := request(versioned(kmsg.NewPtrLeaveGroupRequest(), 5), 2)
+	leaveShare := request(&kmsg.ShareGroupHeartbeatRequest{Version: 1, MemberEpoch: -1}, 2)
 	for _, c := range []struct {
 		name    string
 		frame   []byte
 		handled int
-	}{{"Metadata", metadataRequest(2), 0}, {"LeaveGroup", leave, 1}} {
+	}{{"Metadata", metadataRequest(2), 0}, {"LeaveGroup", leave, 1}, {"ShareGroupHeartbeat", leaveShare, 1}} {
 		h, ended := &parking{}, make(chan context.Context, 2)
 		conn := dialTCP(t, startTCP(t, func(ctx context.Context, r *Request) (Response, Pending) {
 			defer func() { ended <- ctx }()
