@@ -160,11 +160,11 @@ func (c *claim) leaveLocked() {
 func (c *claim) acquire(now time.Time) (busy bool) {
 	f, p := c.fetch, c.part
 	a := state.Acquisition{
-		Member: f.session.member.ID, Now: now.UnixMilli(), Records: f.o.MaxRecords, Bytes: f.o.MaxBytes, MinOne: !f.found,
+		Member: f.session.member.ID, Records: f.o.MaxRecords, Bytes: f.o.MaxBytes, MinOne: !f.found,
 		Strict: f.o.Strict, BatchSize: f.o.BatchSize,
 	}
 	p.lock()
-	send, err := p.acquireLocked(&a, f.session)
+	send, err := p.acquireLocked(&a, f.session, now)
 	busy = p.mu.state == nil || p.mu.reading || p.mu.unanchored && p.mustStoreLocked()
 	switch {
 	case len(send) > 0: // an error comes again with the next fetch
@@ -185,7 +185,7 @@ func (c *claim) acquire(now time.Time) (busy bool) {
 }
 
 // acquireLocked returns the record batches of what it has acquired. It unlocks p.mu to read.
-func (p *partition) acquireLocked(a *state.Acquisition, se *Session) (send []batch, err error) {
+func (p *partition) acquireLocked(a *state.Acquisition, se *Session, now time.Time) (send []batch, err error) {
 	c := p.mu.chunk
 	for range maxChunks {
 		if p.mu.state == nil {
@@ -205,6 +205,7 @@ func (p *partition) acquireLocked(a *state.Acquisition, se *Session) (send []bat
 			}
 			continue
 		}
+		a.Now = p.timeLocked(now)
 		for _, i := range p.mu.state.Acquire(a, c.summaries) {
 			if b := c.batches[i]; len(send) == 0 || send[len(send)-1].BaseOffset != b.BaseOffset {
 				send = append(send, b)

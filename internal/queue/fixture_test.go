@@ -52,16 +52,18 @@ type fixture struct {
 
 // inBubble runs a test whose group begins at the start of the log.
 func inBubble(t *testing.T, test func(f *fixture)) {
-	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{T: t, start: -1, stored: map[int64]share.Batch{}, news: map[*func()]bool{}}
-		f.Set = NewSet(Options{
-			Log: f.lead, Ask: f.ask, DeadLetterTopic: f.deadLetterTopic, MaxSessions: 1000, Memory: 4 << 20, Logger: slog.New(slog.DiscardHandler),
-		})
-		defer f.Close()
-		f.settings = SettingsOf(config.Default(), nil, 2)
-		f.configure(func(s *Settings) { s.Reset = config.Earliest })
-		test(f)
+	synctest.Test(t, func(t *testing.T) { withFixture(t, test) })
+}
+
+func withFixture(t *testing.T, test func(f *fixture)) {
+	f := &fixture{T: t, start: -1, stored: map[int64]share.Batch{}, news: map[*func()]bool{}}
+	f.Set = NewSet(Options{
+		Log: f.lead, Ask: f.ask, DeadLetterTopic: f.deadLetterTopic, MaxSessions: 1000, Memory: 4 << 20, Logger: slog.New(slog.DiscardHandler),
 	})
+	defer f.Close()
+	f.settings = SettingsOf(config.Default(), nil, 2)
+	f.configure(func(s *Settings) { s.Reset = config.Earliest })
+	test(f)
 }
 
 func (f *fixture) configure(change func(*Settings)) {

@@ -22,12 +22,16 @@ var (
 // tick is the least time between two searches for locks and delays that have ended.
 const tick = 10 * time.Millisecond
 
+// leastClockStep is the least change of the system's clock, in ms, that is taken for one.
+const leastClockStep = 100
+
 // A partition is a share-partition while it is in use. Requests acquire and acknowledge on their
 // own goroutines. The partition's goroutine does all that waits, see run.
 type partition struct {
 	set    *Set
 	key    share.Key
 	log    Log
+	began  time.Time
 	ctx    context.Context // its cause says why the partition is dropped
 	cancel context.CancelCauseFunc
 	kicks  chan struct{} // has a token when run may have work
@@ -39,6 +43,7 @@ type partition struct {
 		dropped  error
 		settings keptSettings
 		alarm    int64 // state.Due as run last saw it
+		zero     int64 // began, by the system's clock as state last saw it; see timeLocked
 		// unanchored says that the coordinator does not have the start offset of a new group yet.
 		// Nothing is delivered meanwhile: the next leader would choose a later one.
 		unanchored   bool
@@ -58,10 +63,21 @@ type partition struct {
 }
 
 func newPartition(s *Set, key share.Key, log Log) *partition {
-	p := &partition{set: s, key: key, log: log, kicks: make(chan struct{}, 1)}
+	p := &partition{set: s, key: key, log: log, began: time.Now(), kicks: make(chan struct{}, 1)}
 	p.ctx, p.cancel = context.WithCancelCause(s.ctx)
-	p.mu.dry = -1
+	p.mu.dry, p.mu.zero = -1, p.began.UnixMilli()
 	return p
+}
+
+// timeLocked returns a time for the state, and tells that if the system's clock was set. Otherwise
+// all locks would end at once, or last for as long as the clock was set back.
+func (p *partition) timeLocked(now time.Time) int64 {
+	zero := now.UnixMilli() - now.Sub(p.began).Milliseconds()
+	if by := zero - p.mu.zero; max(by, -by) >= leastClockStep && p.mu.state != nil {
+		p.mu.state.ClockWasSet(by)
+		p.mu.zero = zero
+	}
+	return now.UnixMilli()
 }
 
 func (p *partition) kick() {
@@ -163,7 +179,7 @@ func (p *partition) acknowledge(member string, acks []state.Acknowledgement, wak
 	if p.mu.state == nil {
 		return nil, errNoLocks
 	}
-	if err := p.mu.state.Acknowledge(member, acks, time.Now().UnixMilli()); err != nil {
+	if err := p.mu.state.Acknowledge(member, acks, p.timeLocked(time.Now())); err != nil {
 		return nil, err
 	}
 	return p.receiptLocked(wake), nil
@@ -224,7 +240,7 @@ func (p *partition) expire() (due int64) {
 	p.lock()
 	defer p.unlock()
 	m := p.mu.state
-	m.Expire(time.Now().UnixMilli())
+	m.Expire(p.timeLocked(time.Now()))
 	if m.Counts().Archiving > 0 && !p.mu.archiving {
 		p.mu.archiving = true
 		p.set.wait.Go(p.archive)

@@ -146,9 +146,9 @@ func (s *Set) Standings() (all []Standing) {
 	for _, p := range s.loaded() {
 		p.mu.Lock()
 		if m := p.mu.state; m != nil {
-			st := Standing{p.key, p.log.Topic(), m.Counts(), -time.Millisecond}
+			now, st := p.timeLocked(time.Now()), Standing{p.key, p.log.Topic(), m.Counts(), -time.Millisecond}
 			if since := m.Oldest(); since != state.Never {
-				st.Oldest = max(0, time.Since(time.UnixMilli(since)))
+				st.Oldest = max(0, time.Duration(now-since)*time.Millisecond)
 			}
 			all = append(all, st)
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -89,6 +90,26 @@ func TestLocksEnd(t *testing.T) {
 		f.equal("after the end of the connection", ranges(a.fetch(2)), "0-1x3")
 		f.equal("time", time.Since(began), 32*time.Second)
 	})
+}
+
+// TestClockIsSet: a lock lasts as long as it should, also if the system's clock is set ahead or
+// back meanwhile. A bubble has one clock only, so the test runs outside.
+func TestClockIsSet(t *testing.T) {
+	for _, seconds := range []int{-3600, 3600} {
+		withFixture(t, func(f *fixture) {
+			f.start = 0
+			c := f.join("a")
+			c.fetchWith(1, 0, time.Minute) // it waits until the state is loaded
+			f.produceN(1)
+			before := time.Now()
+			(*struct{ wall uint64 })(unsafe.Pointer(&before)).wall -= uint64(seconds) << 30 // the seconds of the wall clock
+			c.Fetch(FetchOptions{MaxBytes: 1000, MaxRecords: 1, Check: func(TopicPartition) error { return nil }}, c.wake).Poll(before)
+			left, s := time.Until(time.UnixMilli(f.loaded()[0].expire())), f.Standings()[0]
+			if s.Acquired != 1 || left > f.settings.Lock+time.Second || s.Oldest > f.settings.Lock {
+				f.Errorf("the clock is set by %d s: %d acquired, since %v and for another %v", seconds, s.Acquired, s.Oldest, left)
+			}
+		})
+	}
 }
 
 func TestSessions(t *testing.T) {

@@ -169,6 +169,19 @@ func (p *Partition) Expire(now int64) {
 	})
 }
 
+// ClockWasSet says that the clock was set ahead by some ms, or back if they are negative. Locks
+// last as long as they would have. A delay names a time of the clock, and so keeps its end.
+func (p *Partition) ClockWasSet(by int64) {
+	p.updateAll(func(s *span) {
+		if s.state == Acquired {
+			s.until += by
+		}
+		if s.since != 0 {
+			s.since += by
+		}
+	})
+}
+
 // SkipTo finishes the records below the log start offset, which are deleted. A member may still
 // acknowledge those that it has, and dead letters are still written.
 func (p *Partition) SkipTo(logStart int64) { p.discard(p.StartOffset(), logStart) }
