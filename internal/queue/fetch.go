@@ -53,12 +53,13 @@ type claim struct {
 	place *list.Element // in the line of part; guarded by part.mu
 }
 
-// Fetch begins a fetch from the partitions of the session. The caller polls it at once, after each
-// call of wake, and at its deadline, until it is done or cancelled.
+// Fetch begins a fetch from the partitions of the session, and ends the one before. The caller
+// polls it at once, after each call of wake, and at its deadline, until it is done or cancelled.
 func (se *Session) Fetch(o FetchOptions, wake func()) *Fetch {
 	o.MaxBytes = min(o.MaxBytes, maxFetchBytes)
 	o.MinBytes = min(o.MinBytes, o.MaxBytes)
 	f := &Fetch{o: o, session: se, wake: wake}
+	se.replaceFetch(f)
 	se.set.mu.Lock()
 	f.claims = make([]claim, 0, len(se.entries))
 	for tp, e := range se.entries {
@@ -79,8 +80,9 @@ func (se *Session) Fetch(o FetchOptions, wake func()) *Fetch {
 // Poll acquires records if there are enough, and reports whether the fetch is done. Then it returns
 // all partitions of the session. An error ends the wait unless the last fetch had one there too.
 func (f *Fetch) Poll(now time.Time) (all []Fetched, done bool) {
-	done = !now.Before(f.o.Deadline) || f.session.closed.Load() || len(f.claims) == 0
-	enough, busy := done || f.o.MinBytes <= 1 || f.hasMinBytes(), false
+	ended := f.session.fetch.Load() != f || f.session.closed.Load()
+	done = ended || !now.Before(f.o.Deadline) || len(f.claims) == 0
+	enough, busy := !ended && (done || f.o.MinBytes <= 1 || f.hasMinBytes()), false
 	for i := range f.claims {
 		c := &f.claims[i]
 		if c.part != nil && enough {
@@ -104,6 +106,7 @@ func (f *Fetch) Poll(now time.Time) (all []Fetched, done bool) {
 
 // Cancel ends the wait. If it was this fetch's turn, another is woken.
 func (f *Fetch) Cancel() {
+	f.session.fetch.CompareAndSwap(f, nil)
 	for i := range f.claims {
 		if c := &f.claims[i]; c.part != nil {
 			c.part.lock()

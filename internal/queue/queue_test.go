@@ -191,6 +191,29 @@ func TestLastMemberLeaves(t *testing.T) {
 	})
 }
 
+// TestOneFetchOfASession: a fetch keeps memory for each partition of its session. However many
+// connections a member has, one fetch waits, and not beyond the end of the session.
+func TestOneFetchOfASession(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		var waiting atomic.Int64
+		se := f.join("a").Session
+		for range 3 {
+			waiting.Add(1)
+			go func() {
+				defer waiting.Add(-1)
+				(&client{Session: se, f: f, woken: make(chan struct{}, 1)}).fetch(1)
+			}()
+			pass(time.Second)
+		}
+		f.equal("fetches that wait", waiting.Load(), 1)
+		f.join("b").fetchWith(1, 1, time.Second) // the partition stays in use
+		f.join("a")
+		pass(time.Second)
+		f.equal("after a new session", waiting.Load(), 0)
+		pass(time.Hour)
+	})
+}
+
 func TestCoordinatorFails(t *testing.T) {
 	for _, c := range []struct {
 		refusal    *kerr.Error

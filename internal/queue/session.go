@@ -33,6 +33,9 @@ type Session struct {
 	member Member
 	owner  auth.Principal // no other may use or replace the session
 	closed atomic.Bool
+	// fetch is the one that is under way, or nil. There is one at most, since entryBytes allows for
+	// no more.
+	fetch atomic.Pointer[Fetch]
 
 	// Guarded by set.mu.
 	epoch    int32 // of the next request
@@ -121,10 +124,18 @@ func (se *Session) closeLocked() {
 func (se *Session) endLocked() {
 	se.closed.Store(true)
 	se.unbind()
+	se.replaceFetch(nil)
 	for tp := range se.entries {
 		se.forgetLocked(tp)
 	}
 	delete(se.set.mu.sessions, se.member)
+}
+
+// replaceFetch ends the fetch that is under way, if there is one. next may be nil.
+func (se *Session) replaceFetch(next *Fetch) {
+	if old := se.fetch.Swap(next); old != nil {
+		old.wake()
+	}
 }
 
 func (se *Session) forgetLocked(tp TopicPartition) {
