@@ -27,7 +27,7 @@ const (
 )
 
 // archive writes dead letters until there are none. What cannot be written stays archiving, and is
-// tried again while the partition has members. Apache gives such records up.
+// tried again while members fetch. Apache gives such records up.
 func (p *partition) archive() {
 	for failed := false; ; {
 		letters, settings := p.nextLetters(failed)

@@ -106,7 +106,9 @@ func (f *Fetch) Poll(now time.Time) (all []Fetched, done bool) {
 
 // Cancel ends the wait. If it was this fetch's turn, another is woken.
 func (f *Fetch) Cancel() {
-	f.session.fetch.CompareAndSwap(f, nil)
+	if f.session.fetch.CompareAndSwap(f, nil) {
+		f.session.idle.Reset(restAfter)
+	}
 	for i := range f.claims {
 		if c := &f.claims[i]; c.part != nil {
 			c.part.lock()

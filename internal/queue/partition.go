@@ -249,7 +249,7 @@ func (p *partition) expire() (due int64) {
 	return p.mu.alarm
 }
 
-// retire takes the partition out of the set if no session has it and nothing is left to do. The
+// retire takes the partition out of the set if no session uses it and nothing is left to do. The
 // offsets of a group without members may be altered, so its next member has them read again.
 func (p *partition) retire() bool {
 	if p.users.Load() > 0 {

@@ -191,6 +191,22 @@ func TestLastMemberLeaves(t *testing.T) {
 	})
 }
 
+// TestSilentMember: the machine of a member is gone, but not its connection. Once its group has
+// dropped it, offsets can be altered, and then they count. If it is only slow, it fetches on.
+func TestSilentMember(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.produceN(10)
+		silent, other := f.join("a"), f.join("b")
+		f.equal("accept", silent.say(state.Accept, silent.fetch(10)), nil)
+		other.fetchWith(10, 1, 45*time.Second)
+		other.Close()
+		pass(time.Second)
+		f.change(func() { f.start = 3 })
+		f.equal("next member", ranges(f.join("c").fetchWith(5, 1, time.Second)), "3-7x1")
+		f.equal("silent member", ranges(silent.fetch(5)), "8-9x1")
+	})
+}
+
 // TestOneFetchOfASession: a fetch keeps memory for each partition of its session. However many
 // connections a member has, one fetch waits, and not beyond the end of the session.
 func TestOneFetchOfASession(t *testing.T) {
@@ -298,7 +314,7 @@ func TestDeadLetters(t *testing.T) {
 		f.produce(record.Gzip, record.Record{Value: make([]byte, 2000)}, record.Record{Value: []byte("x")})
 		c := f.join("a")
 		f.equal("reject", c.say(state.Reject, c.fetch(6)), nil)
-		pass(time.Minute)
+		c.fetchWith(1, 1, time.Minute)
 		f.equal("archiving", f.Standings()[0].Archiving, 6)
 		c.Close()
 		pass(time.Minute)

@@ -24,6 +24,11 @@ const (
 	partitionBytes = 8 << 10 // about what an idle share-partition takes, with its goroutine
 )
 
+// restAfter is after how long without a fetch a session stops keeping its share-partitions loaded.
+// That is before its group drops a silent member (group.share.min.session.timeout.ms), and the
+// offsets can be altered. The connection of a machine that is gone lasts much longer.
+const restAfter = 20 * time.Second
+
 // A Member names a member of a share group.
 type Member struct{ Group, ID string }
 
@@ -36,6 +41,7 @@ type Session struct {
 	// fetch is the one that is under way, or nil. There is one at most, since entryBytes allows for
 	// no more.
 	fetch atomic.Pointer[Fetch]
+	idle  *time.Timer // calls rest; set when a fetch ends
 
 	// Guarded by set.mu.
 	epoch    int32 // of the next request
@@ -96,6 +102,7 @@ func (s *Set) openLocked(conn context.Context, m Member) *Session {
 		old.endLocked()
 	}
 	se := &Session{set: s, member: m, owner: auth.From(conn).Principal, entries: map[TopicPartition]*entry{}}
+	se.idle = time.AfterFunc(restAfter, se.rest)
 	se.unbind = context.AfterFunc(conn, se.Close)
 	s.mu.sessions[m] = se
 	return se
@@ -124,6 +131,7 @@ func (se *Session) closeLocked() {
 func (se *Session) endLocked() {
 	se.closed.Store(true)
 	se.unbind()
+	se.idle.Stop()
 	se.replaceFetch(nil)
 	for tp := range se.entries {
 		se.forgetLocked(tp)
@@ -143,11 +151,30 @@ func (se *Session) forgetLocked(tp TopicPartition) {
 	if e == nil {
 		return
 	}
+	e.leaveLocked()
+	delete(se.entries, tp)
+	se.set.mu.entries--
+}
+
+// rest lets the share-partitions of the session retire, unless a fetch is under way. The member
+// keeps its locks, and its next fetch has them loaded again.
+func (se *Session) rest() {
+	se.set.mu.Lock()
+	defer se.set.mu.Unlock()
+	if se.fetch.Load() != nil {
+		return
+	}
+	for _, e := range se.entries {
+		e.leaveLocked()
+	}
+}
+
+// leaveLocked takes the entry out of the users of its partition.
+func (e *entry) leaveLocked() {
 	if e.part != nil && e.part.users.Add(-1) == 0 {
 		e.part.kick()
 	}
-	delete(se.entries, tp)
-	se.set.mu.entries--
+	e.part = nil
 }
 
 // use returns a share-partition of the session, and has it loaded if it is not.

@@ -201,14 +201,14 @@ func TestHealthOfShareGroups(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer member.Close()
-			for epoch := range int32(2) { // the first ends at once, for the partition of the other broker
-				if _, err := member.Call(t.Context(), &kmsg.ShareFetchRequest{Version: 1, GroupID: &groups[1], MemberID: kmsg.StringPtr("m"),
-					ShareSessionEpoch: epoch, MaxWaitMillis: 1000, MinBytes: 1, MaxBytes: 1000, MaxRecords: 10,
-					Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}, {Partition: 1}}}},
-				}); err != nil {
-					t.Fatal(err)
+			go func() { // until the connection is closed
+				for epoch, err := int32(0), error(nil); err == nil; epoch++ {
+					_, err = member.Call(t.Context(), &kmsg.ShareFetchRequest{Version: 1, GroupID: &groups[1], MemberID: kmsg.StringPtr("m"),
+						ShareSessionEpoch: epoch, MaxWaitMillis: 30_000, MinBytes: 1, MaxBytes: 1000, MaxRecords: 10,
+						Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}, {Partition: 1}}}},
+					})
 				}
-			}
+			}()
 		}
 		for range 12 {
 			for _, g := range groups[:2] {
