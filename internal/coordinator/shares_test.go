@@ -164,9 +164,9 @@ func TestShareLogIsPruned(t *testing.T) {
 			}
 		}
 		p.ask(share.Initialize, share.State{StateEpoch: 2}, nil)
-		p.ask(share.Write, share.State{StateEpoch: 2, StartOffset: 5}, nil)
+		p.ask(share.Write, share.State{StateEpoch: 2, LeaderEpoch: share.Unknown, StartOffset: 5}, nil)
 		time.Sleep(pruneInterval) // a checkpoint at offset 2
-		p.ask(share.Write, share.State{StateEpoch: 2, StartOffset: 6}, nil)
+		p.ask(share.Write, share.State{StateEpoch: 2, LeaderEpoch: share.Unknown, StartOffset: 6}, nil)
 		p.log.Set(func() { p.log.HoldHW = true })
 		time.Sleep(pruneInterval) // and one at 4
 		wantStart(0)

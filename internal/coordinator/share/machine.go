@@ -144,6 +144,10 @@ func (m *Machine) write(op Op, p *partition) Result {
 	if isFenced(op.State.StateEpoch, p.StateEpoch) {
 		return fencedState(op, p)
 	}
+	// The epochs of a group that was deleted and made anew begin again, so they prove nothing.
+	if p.LeaderEpoch == Unknown && op.State.LeaderEpoch != Unknown {
+		return refuse(kerr.FencedStateEpoch, "Share-partition %v was initialised anew, and no leader has read it since.", op.Key)
+	}
 	if i := slices.IndexFunc(op.State.Batches, Batch.isInvalid); i >= 0 {
 		b := op.State.Batches[i]
 		return refuse(kerr.InvalidRequest, "Offsets %d to %d of share-partition %v are no range.", b.FirstOffset, b.LastOffset, op.Key)

@@ -161,6 +161,7 @@ func TestAgainstModel(t *testing.T) {
 		var start int64
 		var furthest [offsets]int // 10 × count + state; 0: not delivered
 		w.do(Op{Kind: Initialize, Key: key})
+		w.do(Op{Kind: Read, Key: key})
 		t.Repeat(map[string]func(*rapid.T){
 			"write": func(t *rapid.T) {
 				start += rapid.Int64Range(0, 1).Draw(t, "advance")
@@ -249,5 +250,19 @@ func TestLateWrite(t *testing.T) {
 	w.restart(0)
 	if got := w.do(Op{Kind: Read, Key: key}).State; !reflect.DeepEqual(got, State{StartOffset: 20}) {
 		t.Errorf("read %+v, want start offset 20 and no more", got)
+	}
+}
+
+// TestWriteOfADeletedGroup: a group is deleted and made anew, so its epochs begin again. A leader
+// that still has the state of the old group has to read that of the new one.
+func TestWriteOfADeletedGroup(t *testing.T) {
+	w, key := newWorld(t), Key{"g", topicID, 0}
+	w.do(Op{Initialize, key, State{StateEpoch: 2}})
+	w.do(Op{Kind: Read, Key: key})
+	w.do(Op{Kind: Delete, Key: key})
+	w.do(Op{Initialize, key, State{StateEpoch: 2}})
+	code := w.do(Op{Write, key, State{StateEpoch: 2, StartOffset: 100}}).Code
+	if start := w.do(Op{Kind: Read, Key: key}).State.StartOffset; code != kerr.FencedStateEpoch.Code || start != 0 {
+		t.Errorf("the write gets code %d, and the new group begins at offset %d", code, start)
 	}
 }
