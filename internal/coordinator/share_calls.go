@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,6 +28,9 @@ const (
 	// shareCallTimeout is how long another broker may take to answer. It is longer than that
 	// broker waits for its replicas by default.
 	shareCallTimeout = 10 * time.Second
+	// shareRequests is how many requests to one broker are under way together. Apache's brokers
+	// answer them one by one, and have to do so within shareCallTimeout.
+	shareRequests = 32
 )
 
 // Ask has an operation performed by its share coordinator, on whichever broker that is. It creates
@@ -98,31 +103,55 @@ func (s *Shares) endTry(c *shareCall, r share.Result) {
 }
 
 // sendCalls takes operations to another broker. A request is of one kind and one group, and names
-// each share-partition once.
+// each share-partition once. Several of a kind are under way together, so that the coordinator can
+// replicate them together.
 func (s *Shares) sendCalls(ctx context.Context, broker int32, calls []*shareCall) {
 	if broker == nobody {
 		s.retry(ctx, calls)
 		return
 	}
 	for len(calls) > 0 {
-		first, named := calls[0].op, map[share.Key]*shareCall{}
-		var later []*shareCall
-		for _, c := range calls {
-			if c.op.Kind == first.Kind && c.op.Key.Group == first.Key.Group && named[c.op.Key] == nil {
-				named[c.op.Key] = c
-			} else {
-				later = append(later, c)
-			}
+		kind := calls[0].op.Kind
+		groups, later := nextRequests(kind, calls)
+		var all sync.WaitGroup
+		var failure atomic.Pointer[share.Result]
+		for group, named := range groups {
+			all.Go(func() {
+				if err := s.askCoordinator(ctx, broker, kind, group, named); err != nil {
+					r := unavailable(err.Error())
+					failure.Store(&r)
+					for _, c := range named {
+						s.endTry(c, r)
+					}
+				}
+			})
 		}
-		err := s.askCoordinator(ctx, broker, first.Kind, first.Key.Group, named)
-		if err != nil { // the later ones need not wait for a timeout of their own
-			for _, c := range calls {
-				s.endTry(c, unavailable(err.Error()))
+		all.Wait()
+		if r := failure.Load(); r != nil { // the later ones need not wait for a timeout of their own
+			for _, c := range later {
+				s.endTry(c, *r)
 			}
 			return
 		}
 		calls = later
 	}
+}
+
+// nextRequests returns the calls that can be under way together, by group, and the others.
+func nextRequests(kind share.Kind, calls []*shareCall) (groups map[string]map[share.Key]*shareCall, later []*shareCall) {
+	groups = map[string]map[share.Key]*shareCall{}
+	for _, c := range calls {
+		k := c.op.Key
+		switch named := groups[k.Group]; {
+		case c.op.Kind != kind, named[k] != nil, named == nil && len(groups) == shareRequests:
+			later = append(later, c)
+		case named == nil:
+			groups[k.Group] = map[share.Key]*shareCall{k: c}
+		default:
+			named[k] = c
+		}
+	}
+	return groups, later
 }
 
 // askCoordinator sends one request. Unless it returns an error, it ends the tries of the calls.

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"testing"
@@ -30,7 +31,8 @@ type sharePair struct {
 	shares map[int32]*Shares
 	log    memlog.Log
 	image  *metadata.Image
-	cut    atomic.Bool // the brokers do not reach each other
+	cut    atomic.Bool   // the brokers do not reach each other
+	takes  time.Duration // a call between them
 }
 
 var sharedPartition = share.Key{Group: "g", TopicID: uuid.UUID{0: 't', 15: 200}}
@@ -67,6 +69,9 @@ func (p *sharePair) apply(changes ...records.Message) {
 func (p *sharePair) call(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	if p.cut.Load() {
 		return nil, errors.New("no connection")
+	}
+	if p.takes > 0 {
+		<-time.After(p.takes)
 	}
 	arrived, resp, answer := kmsg.RequestForKey(req.Key()), req.ResponseKind(), make(chan kmsg.Response, 1)
 	arrived.SetVersion(req.GetVersion())
@@ -121,6 +126,29 @@ func TestSharesElsewhere(t *testing.T) {
 		}
 		p.ask(share.Delete, share.State{}, nil)
 		p.ask(share.Read, summary, kerr.InvalidRequest)
+	})
+}
+
+// TestSharesOfManyGroups: a request is of one group. Still a group does not wait for one round trip
+// for each other group that has the same coordinator.
+func TestSharesOfManyGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newSharePair(t)
+		p.ask(share.Initialize, share.State{}, nil)
+		p.takes = 20 * time.Millisecond
+		began, results := time.Now(), make(chan share.Result, 100)
+		for i := range cap(results) {
+			key := share.Key{Group: fmt.Sprint(i), TopicID: sharedPartition.TopicID}
+			p.shares[1].Ask(share.Op{Kind: share.Initialize, Key: key}, func(r share.Result) { results <- r })
+		}
+		for range cap(results) {
+			if err := (<-results).Err(); err != nil {
+				t.Error(err)
+			}
+		}
+		if trips := time.Since(began) / p.takes; trips > 5 {
+			t.Errorf("100 groups took %d round trips", trips)
+		}
 	})
 }
 

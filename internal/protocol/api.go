@@ -42,7 +42,7 @@ type API struct {
 	// send: in an Envelope.
 	Listeners, Built Listener
 	// Pipelined says that a request may start before earlier ones of the same API on its connection
-	// are answered. Only Produce allows it.
+	// are answered. Produce allows it, and so do the requests to a share coordinator.
 	Pipelined bool
 	// Forwarded says that a broker passes the request on to the active controller in an Envelope
 	// (ApiKeys.forwardable).
@@ -163,11 +163,11 @@ var apis = []API{
 	{Key: 80, Name: "AddRaftVoter", Min: 0, Max: 1, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alter, Resource: cluster},
 	{Key: 81, Name: "RemoveRaftVoter", Min: 0, Max: 0, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alter, Resource: cluster},
 	{Key: 82, Name: "UpdateRaftVoter", Min: 0, Max: 0, Listeners: OnController, Operation: clusterAction, Resource: cluster},
-	{Key: 83, Name: "InitializeShareGroupState", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: clusterAction, Resource: cluster},
-	{Key: 84, Name: "ReadShareGroupState", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: clusterAction, Resource: cluster},
-	{Key: 85, Name: "WriteShareGroupState", Min: 0, Max: 1, Listeners: OnBroker, Built: OnBroker, Operation: clusterAction, Resource: cluster},
-	{Key: 86, Name: "DeleteShareGroupState", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: clusterAction, Resource: cluster},
-	{Key: 87, Name: "ReadShareGroupStateSummary", Min: 0, Max: 1, Listeners: OnBroker, Built: OnBroker, Operation: clusterAction, Resource: cluster},
+	{Key: 83, Name: "InitializeShareGroupState", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Pipelined: true, Operation: clusterAction, Resource: cluster},
+	{Key: 84, Name: "ReadShareGroupState", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Pipelined: true, Operation: clusterAction, Resource: cluster},
+	{Key: 85, Name: "WriteShareGroupState", Min: 0, Max: 1, Listeners: OnBroker, Built: OnBroker, Pipelined: true, Operation: clusterAction, Resource: cluster},
+	{Key: 86, Name: "DeleteShareGroupState", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Pipelined: true, Operation: clusterAction, Resource: cluster},
+	{Key: 87, Name: "ReadShareGroupStateSummary", Min: 0, Max: 1, Listeners: OnBroker, Built: OnBroker, Pipelined: true, Operation: clusterAction, Resource: cluster},
 	{Key: 88, Name: "StreamsGroupHeartbeat", Min: 0, Max: 1, Listeners: OnBroker, Built: OnBroker, Operation: read, Resource: group},
 	{Key: 89, Name: "StreamsGroupDescribe", Min: 0, Max: 1, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: group},
 	{Key: 90, Name: "DescribeShareGroupOffsets", Min: 0, Max: 1, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: group},

@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -67,8 +68,8 @@ func TestTableIsSound(t *testing.T) {
 		if (a.Operation == noOperation) != (a.Resource == noResource) {
 			t.Errorf("%s has an operation without a resource or the reverse", a.Name)
 		}
-		if a.Pipelined != (a.Name == "Produce") {
-			t.Errorf("%s: pipelined is %v; only Produce overlaps, only with itself", a.Name, a.Pipelined)
+		if a.Pipelined != (a.Name == "Produce" || strings.Contains(a.Name, "ShareGroupState")) {
+			t.Errorf("%s: pipelined is %v; only Produce and the requests to a share coordinator overlap", a.Name, a.Pipelined)
 		}
 		got, ok := Lookup(a.Key)
 		if !ok || got.Name != a.Name {
