@@ -22,6 +22,8 @@ const (
 	maxLetters = 500 // in one record batch
 	// letterPause is the time between two attempts to write dead letters.
 	letterPause = time.Second
+	// letterAttempts is how often that is tried at least, also if no member is left.
+	letterAttempts = 5
 	// recordFraming and headerFraming are the most bytes that a record takes beside its contents.
 	recordFraming, headerFraming = 36, 10
 )
@@ -29,22 +31,24 @@ const (
 // archive writes dead letters until there are none. What cannot be written stays archiving, and is
 // tried again while members fetch. Apache gives such records up.
 func (p *partition) archive() {
-	for failed := false; ; {
-		letters, settings := p.nextLetters(failed)
+	for failures := 0; ; {
+		letters, settings := p.nextLetters(failures >= letterAttempts)
 		p.kick() // the partition may retire
 		if len(letters) == 0 {
 			return
 		}
 		n, err := p.writeLetters(letters, settings)
-		if err != nil && !failed && p.ctx.Err() == nil {
+		if err != nil && failures == 0 && p.ctx.Err() == nil {
 			p.warn("dead letters wait until they can be written", err)
 		}
-		if failed = err != nil; failed {
+		if err != nil {
+			failures++
 			if sleep.For(p.ctx, letterPause) != nil {
 				return
 			}
 			continue
 		}
+		failures = 0
 		p.set.metrics.letters.Add(float64(n))
 		p.lock()
 		if p.mu.state != nil {

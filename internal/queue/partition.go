@@ -50,7 +50,7 @@ type partition struct {
 		writing      *Receipt // of the write that is under way
 		unwritten    *Receipt // of the next write
 		archiving    bool     // a goroutine writes dead letters
-		archiveFails bool     // its last attempt has failed
+		archiveFails bool     // its last letterAttempts have failed
 
 		chunk   *chunk // what was read last, while it has records to acquire
 		reading bool   // a fetch reads the next chunk

@@ -325,6 +325,22 @@ func TestDeadLetters(t *testing.T) {
 	})
 }
 
+// TestDeadLetterOfTheLastMember: the topic fails for a moment, as when it is new or its leader
+// moves. The letter does not wait for the group's next member.
+func TestDeadLetterOfTheLastMember(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.configure(func(s *Settings) { s.DeadLetters = true })
+		f.letterErr = kerr.NotLeaderForPartition
+		time.AfterFunc(1500*time.Millisecond, func() { f.change(func() { f.letterErr = nil }) })
+		f.produceN(1)
+		c := f.join("a")
+		f.equal("reject", c.say(state.Reject, c.fetch(1)), nil)
+		c.Close()
+		pass(time.Minute)
+		f.change(func() { f.equal("letters, start", []any{f.letters, f.start}, "[[0:0] 1]") })
+	})
+}
+
 func TestSettingsOf(t *testing.T) {
 	own := map[string]string{"share.auto.offset.reset": "by_duration:P1DT2H3M4.5S", "share.delivery.count.limit": "99", "errors.deadletterqueue.topic.name": "dlq.g"}
 	s := SettingsOf(config.Default(), own, 1)
