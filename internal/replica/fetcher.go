@@ -334,13 +334,14 @@ func isOver(err error) bool {
 }
 
 // realign makes the log of a follower fit its leader's, which does not have the offset where it
-// ends.
+// ends. It goes by the leader's log start, not by what is on the leader's disk: else the follower
+// would take the records in remote storage for deleted, and delete them there once it leads.
 func (f *fetcher) realign(ctx context.Context, g *following) error {
 	end, err := f.listOffset(ctx, g, LatestTimestamp)
 	if err != nil {
 		return err
 	}
-	start, err := f.listOffset(ctx, g, EarliestLocalTimestamp)
+	start, err := f.listOffset(ctx, g, EarliestTimestamp)
 	if err != nil {
 		return err
 	}

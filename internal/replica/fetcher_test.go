@@ -155,7 +155,7 @@ func TestFetcher(t *testing.T) {
 		l.answer(6, fails(kerr.OffsetOutOfRange))
 		expect("out of range", "list -1")
 		l.answerOffset(30)
-		expect("out of range", "list -4")
+		expect("out of range", "list -2")
 		l.answerOffset(20)
 		expect("the log begins where the leader's does", "epoch 7: a@20/-1")
 
@@ -227,7 +227,7 @@ func TestFollowsALogThatBeginsWithinABatch(t *testing.T) {
 		l.answer(5, fails(kerr.OffsetOutOfRange))
 		expect("list -1")
 		l.answerOffset(4)
-		expect("list -4")
+		expect("list -2")
 		l.answerOffset(2)
 		expect("epoch 1: a@2/-1")
 		l.answer(5, func(p *kmsg.FetchResponseTopicPartition) uuid.UUID {
