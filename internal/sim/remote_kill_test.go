@@ -285,3 +285,38 @@ func compactInRemoteStorage(t *testing.T, at int, after bool) (steps int) {
 	}, "cleanup.policy=compact", "local.retention.ms=1000", "delete.retention.ms=60000")
 	return s.steps
 }
+
+// TestSweptByTwoBrokers: a broker is slow to delete what two deleted topics have left. Another one
+// takes that over, and is done first.
+func TestSweptByTwoBrokers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &steppedStore{Store: memoryStore(), reached: make(chan struct{}), dead: make(chan struct{})}
+		w := newRemoteWorld(t, 1, 2, s)
+		for _, n := range w.nodes {
+			n.settings["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
+			n.settings["rlmm.config.remote.log.metadata.topic.min.isr"] = "1"
+			n.settings["remote.log.manager.task.interval.ms"] = "10000"
+		}
+		w.startAll()
+		defer w.stopAll()
+		for _, name := range []string{"a", "b"} {
+			w.write(name, w.createReplicated(name, 1, 1, remoteTopic...), "a record")
+		}
+		time.Sleep(35 * time.Second)
+		s.mu.Lock()
+		s.at = s.steps + 1
+		s.mu.Unlock()
+		w.deleteTopic("a")
+		w.deleteTopic("b")
+		<-s.reached
+		slow, other := w.leaderAndFollower("__remote_log_metadata")
+		w.reassign("__remote_log_metadata", []int32{int32(other.id)})
+		s.await(t, "the deleted topics", func(n int) bool { return n == 0 })
+		time.Sleep(time.Second)
+		close(s.dead)
+		time.Sleep(time.Second)
+		if err := slow.process.Err(); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -21,8 +21,8 @@ func (t *Tier) sweep(ctx context.Context) error {
 			errs = append(errs, err)
 			continue
 		}
-		segments := l.Segments(p)
-		if !t.o.Deleted(p.TopicID, segments[0].Changed) || !t.begin(p) {
+		segments := l.Segments(p) // others may have deleted the last one meanwhile
+		if len(segments) == 0 || !t.o.Deleted(p.TopicID, segments[0].Changed) || !t.begin(p) {
 			continue
 		}
 		errs = append(errs, t.deleteAll(ctx, segments))
