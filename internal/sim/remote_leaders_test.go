@@ -1,10 +1,13 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestNewReplicaOfShortenedRemoteTopic: the first records of a topic are deleted, as retention does
@@ -26,5 +29,58 @@ func TestNewReplicaOfShortenedRemoteTopic(t *testing.T) {
 			t.Fatalf("the log begins at %d, and the store has %q", start, segmentsIn(t, w.store))
 		}
 		w.readNumbered(10, 40)
+	})
+}
+
+// writeValues writes records with these values to topic "r", one after the other.
+func (w *world) writeValues(values []string) {
+	w.t.Helper()
+	cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+	defer cl.Close()
+	for _, v := range values {
+		until(w.t, "write", func() error { return cl.ProduceSync(w.t.Context(), &kgo.Record{Topic: "r", Value: []byte(v)}).FirstErr() })
+	}
+}
+
+// valuesOf returns n values that say who has them.
+func valuesOf(who string, n int) (values []string) {
+	for i := range n {
+		values = append(values, fmt.Sprintf("%s %d %0200d", who, i, 0))
+	}
+	return values
+}
+
+// TestElectedBehindWhatIsCopied: a follower hears that records were copied which it never gets. It
+// is elected, and takes others at their offsets. It keeps those until they are copied themselves.
+func TestElectedBehindWhatIsCopied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRemoteWorld(t, 1, 3, memoryStore())
+		for _, n := range w.nodes {
+			n.settings["rlmm.config.remote.log.metadata.topic.replication.factor"] = "1"
+			n.settings["rlmm.config.remote.log.metadata.topic.min.isr"] = "1"
+			n.settings["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
+		}
+		w.startAll()
+		defer w.stopAll()
+		w.createReplicated("r", 2, 1, remoteTopic...)
+		time.Sleep(10 * time.Second) // until the brokers have made __remote_log_metadata
+		leader, follower := w.leaderAndFollower("r")
+		third := w.brokers()[slices.IndexFunc(w.brokers(), func(n *node) bool { return n != leader && n != follower })]
+		w.reassign("__remote_log_metadata", []int32{int32(third.id)})
+		w.awaitReassigned("__remote_log_metadata")
+		both, own := valuesOf("both", 10), valuesOf("follower", 20)
+		w.writeValues(both)
+		w.net.Cut(leader.host(), follower.host())
+		w.writeValues(valuesOf("leader", 30))
+		time.Sleep(20 * time.Second)
+		leader.kill()
+		third.kill() // nobody learns more about remote storage
+		until(t, "elect a leader", func() error { return w.tryElectUnclean(follower, "r") })
+		w.writeValues(own)
+		time.Sleep(20 * time.Second)
+		if err := third.start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.expect(0, slices.Concat(both, own))
 	})
 }

@@ -208,8 +208,9 @@ func (l *Log) StartOffset() int64 { return l.start.Load() }
 func (l *Log) LocalStart() int64 { return max(l.StartOffset(), (*l.segments.Load())[0].Base) }
 
 // SetCopied says that everything below an offset can be read from remote storage, so that segments
-// may go here that lie below it. The log does not remember that beyond its end.
-func (l *Log) SetCopied(offset int64) { l.copied.Store(offset) }
+// may go here that lie below it. That counts only for the records that the log has now: after an
+// unclean election it goes on with others than were copied. It is forgotten when the log is closed.
+func (l *Log) SetCopied(offset int64) { l.copied.Store(min(offset, l.End().Offset)) }
 
 // SetSettled says that below an offset compaction has removed from remote storage whatever the
 // records below that offset delete or replace. Until it is called, that counts as not done.

@@ -454,3 +454,14 @@ func TestLocalRetention(t *testing.T) {
 		}
 	}
 }
+
+// What a log takes after it was cut is not what was copied to remote storage at these offsets.
+func TestCutLogForgetsWhatWasCopied(t *testing.T) {
+	c := testConfig()
+	c.Remote = true
+	l := segmented(t, c, vfs.NewMem())
+	l.SetCopied(200)
+	if err := l.TruncateTo(100); err != nil || l.CopiedTo() != 100 {
+		t.Errorf("the log ends at 100, and counts as copied up to %d (%v)", l.CopiedTo(), err)
+	}
+}

@@ -199,6 +199,7 @@ func (l *Log) lowerCheckpoints(offset int64) error {
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), offset))
 	l.start.Store(min(l.start.Load(), offset))
 	l.compacted.Store(min(l.compacted.Load(), offset))
+	l.copied.Store(min(l.copied.Load(), offset))
 	if offset < l.active().Base {
 		l.cuts.Add(1)
 	}
