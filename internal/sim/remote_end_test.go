@@ -92,3 +92,25 @@ func segmentsIn(t *testing.T, store objects.Store) (names []string) {
 	}
 	return names
 }
+
+// TestRemoteStorageBeginsAgain: remote storage is switched off for a topic, and later on again.
+// The log keeps its records until they are copied once more.
+func TestRemoteStorageBeginsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRemoteWorld(t, 1, 1, memoryStore())
+		w.nodes[1].settings["remote.log.manager.task.interval.ms"] = "30000"
+		w.startAll()
+		defer w.stopAll()
+		w.createReplicated("r", 1, 1, "remote.storage.enable=true", "internal.segment.bytes=2000", "retention.ms=-1")
+		w.writeNumbered(0, 40)
+		cl := w.client()
+		defer cl.Close()
+		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		for len(segmentsIn(t, w.store)) > 0 {
+			time.Sleep(time.Second)
+		}
+		alter(t, cl, "remote.storage.enable=true", "local.retention.ms=1000")
+		time.Sleep(time.Minute)
+		w.readNumbered(0, 40)
+	})
+}

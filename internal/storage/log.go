@@ -194,6 +194,10 @@ func (l *Log) Config() *LogConfig { return l.config.Load() }
 
 // SetConfig replaces the settings, from the next append on.
 func (l *Log) SetConfig(c LogConfig) {
+	if c.Remote && !l.Config().Remote { // what was copied earlier may have been deleted since
+		l.copied.Store(0)
+		l.settled.Store(0)
+	}
 	l.config.Store(&c)
 	if l.End().Offset > l.Durable() { // its records may have less time now
 		l.scheduleSync()
