@@ -84,3 +84,37 @@ func TestElectedBehindWhatIsCopied(t *testing.T) {
 		w.expect(0, slices.Concat(both, own))
 	})
 }
+
+// TestRemoteStorageAfterTwoUncleanElections: each of two replicas leads for a while without the
+// other, and copies its records. Then the first leads again. Readers get its records only.
+func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRemoteWorld(t, 1, 3, memoryStore())
+		for _, n := range w.nodes {
+			n.settings["rlmm.config.remote.log.metadata.topic.min.isr"] = "1"
+		}
+		w.startAll()
+		defer w.stopAll()
+		w.createReplicated("r", 2, 1, remoteTopic...)
+		time.Sleep(10 * time.Second) // until the brokers have made __remote_log_metadata
+		both, own := valuesOf("both", 14), valuesOf("first", 30) // they part where a segment ends
+		w.writeValues(both)
+		first, second := w.leaderAndFollower("r")
+		second.kill()
+		w.writeValues(own)
+		time.Sleep(10 * time.Second)
+		for _, turn := range []struct {
+			ends, leads *node
+			writes      []string
+		}{{first, second, valuesOf("second", 20)}, {second, first, nil}} {
+			turn.ends.kill()
+			if err := turn.leads.start(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			until(t, "elect a leader", func() error { return w.tryElectUnclean(turn.leads, "r") })
+			w.writeValues(turn.writes)
+			time.Sleep(20 * time.Second)
+		}
+		w.expect(0, slices.Concat(both, own))
+	})
+}

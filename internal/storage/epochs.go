@@ -139,6 +139,13 @@ func (c *EpochCache) FirstAbove(epoch int32) int64 {
 	return math.MaxInt64
 }
 
+// Skips reports whether the log has older epochs than one, and not that one.
+func (c *EpochCache) Skips(epoch int32) bool {
+	l := c.list()
+	i := sort.Search(len(l), func(i int) bool { return l[i].Epoch > epoch })
+	return i > 0 && l[i-1].Epoch < epoch
+}
+
 // at returns the epoch that the batch at offset was written in, UnknownEpoch if it is before all
 // entries.
 func (c *EpochCache) at(offset int64) int32 {

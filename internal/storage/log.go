@@ -331,6 +331,9 @@ func (l *Log) EpochAt(offset int64) int32 { return l.epochs.at(offset) }
 // math.MaxInt64 if there is none.
 func (l *Log) FirstAbove(epoch int32) int64 { return l.epochs.FirstAbove(epoch) }
 
+// Skips reports whether the log has older leader epochs than one, and not that one.
+func (l *Log) Skips(epoch int32) bool { return l.epochs.Skips(epoch) }
+
 // AssignEpoch notes that a leader epoch began at offset start. A new leader calls it with the log
 // end offset before its first append. It does nothing if the epoch is already known to start there
 // or earlier.

@@ -1,7 +1,9 @@
 package tiered
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"testing"
 
 	"ottla/internal/storage"
@@ -19,6 +21,11 @@ func (l lineage) FirstAbove(epoch int32) int64 {
 		}
 	}
 	return first
+}
+
+func (l lineage) Skips(epoch int32) bool {
+	_, has := l[epoch]
+	return !has && slices.Min(slices.Collect(maps.Keys(l))) < epoch
 }
 
 // copied adds a segment to the Catalog that can be read.
@@ -62,6 +69,16 @@ func TestFindAfterUncleanElection(t *testing.T) {
 	}
 	if to := c.CopiedTo(p, 40, lineage{0: 0}); to != old.LastOffset+1 {
 		t.Errorf("the log of the old leader is copied up to %d", to)
+	}
+}
+
+// TestEndAfterTwoUncleanElections: a log has no records of a segment's epochs that it never saw.
+func TestEndAfterTwoUncleanElections(t *testing.T) {
+	s := Segment{SegmentName: SegmentName{BaseOffset: 40}, LastOffset: 59, Epochs: []storage.EpochStart{{Epoch: 2, Offset: 40}, {Epoch: 4, Offset: 50}}}
+	for want, log := range map[int64]lineage{40: {1: 0, 5: 70}, 45: {2: 0, 3: 45}, 50: {2: 0, 5: 70}, 55: {4: 52, 5: 55}, 60: {5: 70}} {
+		if end := s.endIn(log); end != want {
+			t.Errorf("a log with the epochs %v has the segment up to %d, not to %d", log, end, want)
+		}
 	}
 }
 

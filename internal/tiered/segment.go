@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"ottla/internal/protocol/records"
@@ -91,9 +92,11 @@ func (s *Segment) update() records.Message {
 	return m
 }
 
-// A Lineage knows at which offset the first leader epoch above another begins, math.MaxInt64 if
-// there is none. A [storage.Log] does.
-type Lineage interface{ FirstAbove(epoch int32) int64 }
+// A Lineage knows the leader epochs of a log. A [storage.Log] does, and explains the methods.
+type Lineage interface {
+	FirstAbove(epoch int32) int64
+	Skips(epoch int32) bool
+}
 
 // endIn returns the first offset behind the records that a segment has in common with a log. After
 // an unclean election there may be segments with others of the same offsets. Whatever the leader
@@ -101,8 +104,22 @@ type Lineage interface{ FirstAbove(epoch int32) int64 }
 // such an election. So the log goes on with other records where a later epoch begins. To compare
 // the epochs of each offset is no way: where compaction has removed records, replicas differ in
 // when an epoch began.
+//
+// A second such election may bring back a log that never had the segment's last epochs. Their
+// records do not count. Of a compacted segment that cannot be told: a whole epoch may be gone from
+// a replica.
 func (s *Segment) endIn(log Lineage) int64 {
-	return min(s.LastOffset+1, log.FirstAbove(s.newestEpoch()))
+	end := s.LastOffset + 1
+	if s.CompactedTo > 0 {
+		return min(end, log.FirstAbove(s.CompactedIn))
+	}
+	for _, e := range slices.Backward(s.Epochs) {
+		if !log.Skips(e.Epoch) {
+			return min(end, log.FirstAbove(e.Epoch))
+		}
+		end = min(end, e.Offset)
+	}
+	return s.BaseOffset
 }
 
 // newestEpoch returns a leader epoch that none of the segment's records is newer than, and in which
