@@ -243,7 +243,10 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if p.config.Load().disks() != state.NobodyWaits {
 		log.SyncTo(end) // an earlier leader may have acknowledged it
 	}
-	return log.AssignEpoch(target.LeaderEpoch, end)
+	if err := log.AssignEpoch(target.LeaderEpoch, end); err != nil {
+		return err
+	}
+	return p.abortOrphans(log, target)
 }
 
 // cutAtDamage ends a follower's log before the first records that recovery found to be missing. The

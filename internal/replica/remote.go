@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,6 +62,37 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 	}
 	p.cut(log, true)
 	p.set.logger.Info("a partition has what remote storage had", "topic", p.topic, "partition", p.id, "logStartOffset", past.Start, "logEndOffset", next)
+	return nil
+}
+
+// abortOrphans aborts the open transactions that began in remote storage, if the log of a new
+// leader may have lost its tail. Only what is stable is copied there. So they have ended, their
+// markers are lost, and no coordinator sends others. Nobody knows whether they were committed.
+func (p *Partition) abortOrphans(log *storage.Log, target *metadata.Partition) error {
+	here := log.LocalStart()
+	if target.LeaderRecoveryState != metadata.Recovering || here == log.StartOffset() {
+		return nil
+	}
+	for _, s := range log.Producers() {
+		if s.CurrentTxnStartOffset < 0 || s.CurrentTxnStartOffset >= here {
+			continue
+		}
+		marker := record.EndTxnMarker{CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}
+		batch := record.AppendEndTxnBatch(nil, s.ProducerID, s.ProducerEpoch, marker, time.Now().UnixMilli())
+		h, err := record.ParseHeader(batch)
+		if err != nil {
+			panic("replica: a marker of our own is invalid: " + err.Error())
+		}
+		a, err := log.AppendAsLeader(batch, h, storage.LeaderAppend{LeaderEpoch: target.LeaderEpoch})
+		if err == nil {
+			err = log.Flush(a.End.Offset) // after a crash the partition no longer counts as recovering
+		}
+		if err != nil {
+			return err
+		}
+		p.set.logger.Warn("a transaction is aborted, since its end is lost", "topic", p.topic, "partition", p.id,
+			"producerId", s.ProducerID, "firstOffset", s.CurrentTxnStartOffset)
+	}
 	return nil
 }
 

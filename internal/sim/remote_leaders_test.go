@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -116,5 +117,48 @@ func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
 			time.Sleep(20 * time.Second)
 		}
 		w.expect(0, slices.Concat(both, own))
+	})
+}
+
+// TestRestoredWithinTransaction: the store has a record of a transaction, and not the marker that
+// aborted it. Readers of committed records do not get it, and get what is written afterwards.
+func TestRestoredWithinTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memoryStore()
+		lost := newRemoteWorld(t, 1, 3, store)
+		lost.startAll()
+		lost.createReplicated("r", 1, 1, "remote.storage.enable=true", "internal.segment.bytes=2000", "retention.ms=-1")
+		before, beside, after := valuesOf("before", 2), valuesOf("beside", 10), valuesOf("after", 1)
+		lost.writeValues(before)
+		cl := lost.client(kgo.TransactionalID("aborting"))
+		until(t, "begin a transaction", cl.BeginTransaction)
+		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "r", Value: []byte("aborted")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		lost.writeValues(beside)
+		if err := cl.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
+			t.Fatal(err)
+		}
+		cl.Close()
+		time.Sleep(10 * time.Second)
+		lost.stopAll()
+
+		w := newRemoteWorld(t, 2, 1, store)
+		w.startAll()
+		defer w.stopAll()
+		w.restore("r", 1)
+		w.writeValues(after)
+		copied := w.leaderOf("r").offset("r", -4)
+		reader := w.client(kgo.ConsumeTopics("r"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		defer reader.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var got []string
+		for !slices.Contains(got, after[0]) && ctx.Err() == nil {
+			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+		}
+		if want := slices.Concat(before, beside[:copied-3], after); !slices.Equal(got, want) {
+			t.Errorf("the reader gets %.10q, want %.10q", got, want)
+		}
 	})
 }

@@ -125,7 +125,7 @@ func (e *MissingError) Error() string {
 // error is storage.ErrRemote while they are being fetched. Others are worth another try, after a
 // second.
 func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.Position, minOne bool) (s storage.Slice, next int64, err error) {
-	for {
+	for from < upTo.Offset {
 		c, i, piece, err := r.find(log, from)
 		if err != nil {
 			return s, 0, err
@@ -137,7 +137,7 @@ func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.P
 			s, err = log.Read(from, maxBytes, upTo, minOne)
 			return s, upTo.Offset, err
 		}
-		end, bound := c.endIn(log), int64(math.MaxInt64)
+		end, bound := min(c.endIn(log), upTo.Offset), int64(math.MaxInt64)
 		if end < piece.next {
 			bound = end
 		}
@@ -153,6 +153,7 @@ func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.P
 		r.fetchAhead(log, c, i) // most go on, and need not wait for it then
 		return s, min(piece.next, end), err
 	}
+	return storage.Slice{}, from, nil
 }
 
 // Aborted returns the transactions that were aborted and touch offsets [from, upTo), which Read has
