@@ -38,10 +38,11 @@ type Remote interface {
 }
 
 // recover has the log of a new leader begin behind what remote storage has, if nothing is left of
-// it here. While that is looked up, or cannot be, the error is storage.ErrRemote. The caller holds
-// p.following.
+// it here but perhaps its start. While that is looked up, or cannot be, the error is
+// storage.ErrRemote. The caller holds p.following.
 func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error {
-	if target.LeaderRecoveryState != metadata.Recovering || log.End().Offset > 0 || !p.config.Load().Log.Remote {
+	start := log.StartOffset()
+	if target.LeaderRecoveryState != metadata.Recovering || log.End().Offset > start || !p.config.Load().Log.Remote {
 		return nil
 	}
 	var past storage.Past
@@ -54,9 +55,10 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 		p.set.logger.Warn("a partition waits until remote storage tells what it has of it", "topic", p.topic, "partition", p.id, "error", err.Error())
 		return storage.ErrRemote
 	}
-	if err != nil || next == 0 {
+	if err != nil || next <= start {
 		return err
 	}
+	past.Start = max(past.Start, start)
 	if err := log.StartBehind(past, next); err != nil {
 		return err
 	}

@@ -162,3 +162,34 @@ func TestRestoredWithinTransaction(t *testing.T) {
 		}
 	})
 }
+
+// TestElectedBeforeItTookUpTheLog: a new replica knows only where the log starts when the leader is
+// lost. It is elected, and gets what the object store has.
+func TestElectedBeforeItTookUpTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &steppedStore{Store: memoryStore(), reached: make(chan struct{}), dead: make(chan struct{})}
+		w := newRemoteWorld(t, 1, 3, s)
+		w.startAll()
+		defer w.stopAll()
+		w.createReplicated("r", 1, 1, remoteTopic...)
+		w.writeNumbered(0, 40)
+		first := w.leaderOf("r")
+		w.deleteRecords(first, "r", 10)
+		time.Sleep(5 * time.Second)
+		second := w.brokers()[(slices.Index(w.brokers(), first)+1)%3]
+		s.mu.Lock()
+		s.at = s.steps + 1
+		s.mu.Unlock()
+		w.reassign("r", []int32{int32(first.id), int32(second.id)})
+		<-s.reached
+		first.kill()
+		time.Sleep(20 * time.Second)
+		close(s.dead)
+		until(t, "elect a leader", func() error { return w.tryElectUnclean(second, "r") })
+		time.Sleep(10 * time.Second)
+		if start, end := second.offset("r", -2), second.offset("r", -1); start != 10 || end != 40 {
+			t.Fatalf("the log has the offsets from %d up to %d", start, end)
+		}
+		w.readNumbered(10, 40)
+	})
+}
