@@ -16,6 +16,8 @@ package balancer
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,7 +72,7 @@ type Balancer struct {
 // state is what a Balancer knows since its controller is the active one.
 type state struct {
 	reports map[int32]*report
-	loads   map[partition]*load
+	loads   map[partition]load
 	away    map[int32]time.Time // since when a broker has been seen to be fenced
 	stalled map[int32]time.Time // when a move to a broker was last given up
 	rests   map[partition]time.Time
@@ -135,9 +137,21 @@ func New(o Options) *Balancer {
 
 func newState() state {
 	return state{
-		reports: map[int32]*report{}, loads: map[partition]*load{}, away: map[int32]time.Time{}, rests: map[partition]time.Time{},
+		reports: map[int32]*report{}, loads: map[partition]load{}, away: map[int32]time.Time{}, rests: map[partition]time.Time{},
 		stalled: map[int32]time.Time{}, verdict: verdict{waiting, "this controller is the active one since a moment ago"},
 	}
+}
+
+// snapshot returns a copy of the state. Whoever goes through all partitions reads that, so that
+// the brokers' reports do not wait.
+func (b *Balancer) snapshot() *state {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.mu.state
+	s.reports, s.loads, s.rests = maps.Clone(s.reports), maps.Clone(s.loads), maps.Clone(s.rests)
+	s.away, s.stalled = maps.Clone(s.away), maps.Clone(s.stalled)
+	s.moving, s.ended = slices.Clone(s.moving), slices.Clone(s.ended)
+	return &s
 }
 
 // Run balances until ctx ends.
@@ -173,10 +187,10 @@ func (b *Balancer) Report(r *protocol.ReportLoadRequest) *protocol.ReportLoadRes
 	for i := range r.Topics {
 		for _, p := range r.Topics[i].Partitions {
 			key := partition{r.Topics[i].TopicID, p.Partition}
-			if was := b.mu.loads[key]; was != nil {
-				*was = load{smooth(was.in, p.In), smooth(was.out, p.Out), p.Size}
+			if was, known := b.mu.loads[key]; known {
+				b.mu.loads[key] = load{smooth(was.in, p.In), smooth(was.out, p.Out), p.Size}
 			} else {
-				b.mu.loads[key] = &load{p.In, p.Out, p.Size}
+				b.mu.loads[key] = load{p.In, p.Out, p.Size}
 			}
 		}
 	}
@@ -222,8 +236,8 @@ func (s *state) answer(broker int32) *protocol.ReportLoadResponse {
 			resp.Copied = append(resp.Copied, protocol.ReportLoadResponseTopic{TopicID: m.topic})
 		}
 		resp.Copied[j].Partitions = append(resp.Copied[j].Partitions, m.id)
-		if l := s.loads[m.partition]; l != nil && s.rate > 0 {
-			resp.CopyRate += int64(l.in) // what is written meanwhile comes on top, or the copy would never catch up
+		if s.rate > 0 {
+			resp.CopyRate += int64(s.loads[m.partition].in) // what is written meanwhile comes on top, or the copy would never catch up
 		}
 	}
 	return resp

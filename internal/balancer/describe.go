@@ -11,24 +11,22 @@ import (
 // Describe tells what the balancer does, and with Plan set what it would do now, or why nobody
 // knows that. If this is not the active controller, it knows nothing.
 func (b *Balancer) Describe(req *protocol.DescribeBalanceRequest) *protocol.DescribeBalanceResponse {
-	img, now := b.o.Image(), time.Now()
-	b.mu.Lock()
-	resp := &protocol.DescribeBalanceResponse{State: b.mu.verdict.state, Why: b.mu.verdict.why, Wanted: int32(b.mu.wish.Brokers), WantedWhy: b.mu.wish.Why}
-	for i := range b.mu.moving {
-		resp.Moving = append(resp.Moving, b.mu.moving[i].describe())
+	img, s, now := b.o.Image(), b.snapshot(), time.Now()
+	resp := &protocol.DescribeBalanceResponse{State: s.verdict.state, Why: s.verdict.why, Wanted: int32(s.wish.Brokers), WantedWhy: s.wish.Why}
+	for i := range s.moving {
+		resp.Moving = append(resp.Moving, s.moving[i].describe())
 	}
-	for i := range slices.Backward(b.mu.ended) {
-		resp.Ended = append(resp.Ended, b.mu.ended[i].describe())
+	for i := range slices.Backward(s.ended) {
+		resp.Ended = append(resp.Ended, s.ended[i].describe())
 	}
-	c := b.mu.cluster(img, now, b.o.DeadAfter())
-	unknown := b.mu.unknown(img, now, b.o.DeadAfter())
+	c := s.cluster(img, now, b.o.DeadAfter())
+	unknown := s.unknown(img, now, b.o.DeadAfter())
 	produceP99 := map[int32]float64{}
-	for id, r := range b.mu.reports {
+	for id, r := range s.reports {
 		if now.Sub(r.at) <= stale {
 			produceP99[id] = r.produceP99
 		}
 	}
-	b.mu.Unlock()
 	for i, l := range balance.Loads(c.brokers, c.partitions) {
 		x := &c.brokers[i]
 		resp.Brokers = append(resp.Brokers, protocol.DescribeBalanceResponseBroker{

@@ -22,14 +22,15 @@ func (b *Balancer) look(ctx context.Context, now time.Time) {
 	b.mu.Lock()
 	b.endMoves(img, now)
 	b.mu.noteAway(img, now)
-	unknown := b.mu.unknown(img, now, b.o.DeadAfter())
 	b.mu.Unlock()
-	b.giveUp(ctx, img, now)
+	s := b.snapshot()
+	b.forgetDeleted(img, s)
+	unknown := s.unknown(img, now, b.o.DeadAfter())
+	b.giveUp(ctx, img, s, now)
 	if unknown == "" {
-		b.scale(ctx, img, now)
+		b.scale(ctx, img, s, now)
 	}
-	b.mu.Lock()
-	v := b.mu.obstacle(img)
+	v := s.obstacle(img)
 	var c cluster
 	switch {
 	case v.state == moving:
@@ -38,10 +39,9 @@ func (b *Balancer) look(ctx context.Context, now time.Time) {
 	case unknown != "":
 		v = verdict{waiting, unknown}
 	default:
-		c = b.mu.cluster(img, now, b.o.DeadAfter())
+		c = s.cluster(img, now, b.o.DeadAfter())
 	}
-	b.mu.Unlock()
-	moves := c.plan() // it may take a while, and brokers go on reporting
+	moves := c.plan()
 	switch {
 	case v.state != "": // the moves of others may never end, so lost replicas do not wait for them
 		moves = slices.DeleteFunc(moves, func(m balance.Move) bool { return m.Why.Must != balance.IsGone })
@@ -87,7 +87,17 @@ func (b *Balancer) endMoves(img *metadata.Image, now time.Time) {
 	}
 	s.moving, s.ended = left, s.ended[max(0, len(s.ended)-kept):]
 	maps.DeleteFunc(s.rests, func(_ partition, until time.Time) bool { return now.After(until) })
-	maps.DeleteFunc(s.loads, func(p partition, _ *load) bool { return img.Partition(p.topic, p.id) == nil })
+}
+
+// forgetDeleted drops the loads of the partitions that a snapshot has and the image lacks.
+func (b *Balancer) forgetDeleted(img *metadata.Image, s *state) {
+	for p := range s.loads {
+		if img.Partition(p.topic, p.id) == nil {
+			b.mu.Lock()
+			delete(b.mu.loads, p)
+			b.mu.Unlock()
+		}
+	}
 }
 
 func onItsWay(p *metadata.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
@@ -107,7 +117,7 @@ func (m *move) overdue(now time.Time) bool {
 
 // giveUp ends the moves that do not get on, so that others can: the broker that was to have the
 // replica may be gone, or its disk full.
-func (b *Balancer) giveUp(ctx context.Context, img *metadata.Image, now time.Time) {
+func (b *Balancer) giveUp(ctx context.Context, img *metadata.Image, s *state, now time.Time) {
 	deadAfter, enabled := b.o.DeadAfter(), b.o.Enabled()
 	b.mu.Lock()
 	var late []move
@@ -117,10 +127,10 @@ func (b *Balancer) giveUp(ctx context.Context, img *metadata.Image, now time.Tim
 			late = append(late, *m)
 		}
 	}
-	if len(b.mu.moving) == 0 && enabled {
-		late = b.mu.orphans(img, now, deadAfter)
-	}
 	b.mu.Unlock()
+	if len(late)+len(s.moving) == 0 && enabled {
+		late = s.orphans(img, now, deadAfter)
+	}
 	for i := range late {
 		late[i].Replicas = nil // ends the reassignment
 	}
@@ -238,9 +248,8 @@ func (s *state) cluster(img *metadata.Image, now time.Time, deadAfter time.Durat
 			}
 			x := balance.Partition{Topic: t.Name, ID: id, Replicas: p.Replicas, Leader: p.Leader, Moving: onItsWay(p)}
 			key := partition{t.ID, id}
-			if l := s.loads[key]; l != nil {
-				x.In, x.Out, x.Size = l.in, l.out, l.size
-			}
+			l := s.loads[key]
+			x.In, x.Out, x.Size = l.in, l.out, l.size
 			_, x.Rests = s.rests[key]
 			x.Rests = x.Rests || p.Leader < 0 || len(p.ISR) < len(p.Replicas)
 			c.partitions = append(c.partitions, x)
@@ -270,13 +279,14 @@ const lasting = 5 * time.Minute
 // lasts reports whether it is time for a plan. Otherwise each peak of a minute would move
 // partitions. What must move does not wait, nor does a broker that has nothing yet.
 func (b *Balancer) lasts(img *metadata.Image, moves []balance.Move, now time.Time) bool {
+	toNew := len(moves) > 0 && !has(img, moves[0].To)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch s := &b.mu.state; {
 	case len(moves) == 0:
 		s.uneven = time.Time{}
 	case moves[0].Why.Must != balance.Uneven:
-	case !has(img, moves[0].To):
+	case toNew:
 		s.uneven = now.Add(-lasting)
 	case s.uneven.IsZero():
 		s.uneven = now

@@ -19,15 +19,16 @@ import (
 
 // scale works out how many brokers the load wants, and does what has to come before there are
 // fewer. All brokers that run have reported.
-func (b *Balancer) scale(ctx context.Context, img *metadata.Image, now time.Time) {
+func (b *Balancer) scale(ctx context.Context, img *metadata.Image, s *state, now time.Time) {
 	least := b.o.Least()
 	if !b.o.Enabled() { // nobody would empty a broker
 		least = 0
 	}
+	all, fewest, idleFor := s.brokers(img, now, b.o.DeadAfter()), max(least, factor(img)), b.o.IdleFor()
 	b.mu.Lock()
-	all := b.mu.brokers(img, now, b.o.DeadAfter())
-	d := decide(img, all, b.mu.scaler.Step(all, max(least, factor(img)), b.o.IdleFor(), now), least)
+	wish := b.mu.scaler.Step(all, fewest, idleFor, now)
 	b.mu.Unlock()
+	d := decide(img, all, wish, least)
 	if b.o.Least() > 0 {
 		d = heedGaps(img, d)
 	}
