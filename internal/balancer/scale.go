@@ -78,13 +78,18 @@ type decision struct {
 // decide says what follows from how many brokers the load wants. With 0 for least nobody stops
 // brokers, so none is emptied.
 func decide(img *metadata.Image, all []balance.Broker, wish balance.Wish, least int) decision {
-	staying, gone, leaving := 0, 0, (*balance.Broker)(nil)
+	// An autoscaler counts the brokers that are gone, and all that are being emptied. Asked for
+	// fewer, it would stop the last one.
+	staying, counted, leaving := 0, 0, (*balance.Broker)(nil)
 	for i := range all {
 		switch x := &all[i]; {
 		case x.Leaves:
+			if leaving != nil {
+				counted++
+			}
 			leaving = x
 		case x.Gone:
-			gone++ // an autoscaler counts it; asked for fewer, it would stop the last one instead
+			counted++
 		default:
 			staying++
 		}
@@ -106,7 +111,7 @@ func decide(img *metadata.Image, all []balance.Broker, wish balance.Wish, least 
 	case least == 0 && last.Cordoned() && !has(img, last.ID): // an administrator has emptied it
 		d.wish.Brokers--
 	}
-	d.wish.Brokers += gone
+	d.wish.Brokers += counted
 	return d
 }
 

@@ -107,6 +107,23 @@ func TestJoinsMeanwhile(t *testing.T) {
 	})
 }
 
+// TestTwoAreEmptied: an administrator has the last two brokers emptied at once. Nobody is asked to
+// stop one that still has replicas.
+func TestTwoAreEmptied(t *testing.T) {
+	run(t, 5, 5, func(w *world) {
+		w.least, w.idle, w.full = 3, true, true
+		for id := int32(3); id < 5; id++ {
+			if err := w.b.empty(t.Context(), id, true); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.pass(time.Minute)
+		if n := w.b.Wanted(); n != 5 {
+			t.Errorf("%d brokers are wanted", n)
+		}
+	})
+}
+
 // TestStartsOutOfOrder: an autoscaler has started brokers 3 and 4, and only 4 has come up so far.
 // Asked for the four that there are, it would stop broker 4, with its replicas.
 func TestStartsOutOfOrder(t *testing.T) {
