@@ -93,6 +93,7 @@ const (
 	Leaving             // the broker is being emptied
 	OneRack             // two replicas are in one rack, and another rack has none
 	IsFull              // the broker's disk is too full
+	Begun               // the controller before this one began the move, and knew why
 )
 
 // String returns a sentence without its full stop.
@@ -104,6 +105,8 @@ func (r Reason) String() string {
 		return fmt.Sprintf("broker %d is being emptied", r.Broker)
 	case IsFull:
 		return fmt.Sprintf("the disk of broker %d is too full", r.Broker)
+	case Begun:
+		return "the controller before this one began it"
 	case OneRack:
 		return fmt.Sprintf("broker %d is in the same rack as another replica", r.Broker)
 	}

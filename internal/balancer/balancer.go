@@ -10,7 +10,7 @@
 //     replicas of brokers that are gone are made anew.
 //   - As long as a broker does not report, nothing moves: it would look idle, and get all.
 //   - What has moved rests for an hour. A new active controller knows neither that nor the
-//     history.
+//     history. It learns of the moves under way from the brokers that copy for them.
 package balancer
 
 import (
@@ -173,6 +173,7 @@ const smoothed = 0.4
 
 // Report takes in what a broker says of itself, and tells it how fast to copy what it gets.
 func (b *Balancer) Report(r *protocol.ReportLoadRequest) *protocol.ReportLoadResponse {
+	img := b.o.Image()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !plausible(r) { // smoothing would keep it for hours, or for ever
@@ -180,7 +181,9 @@ func (b *Balancer) Report(r *protocol.ReportLoadRequest) *protocol.ReportLoadRes
 	}
 	now := time.Now()
 	own := &report{now, r.CPU, r.Cores, r.DiskUsed, r.DiskSize, r.ProduceP99}
-	if was := b.mu.reports[r.BrokerID]; was != nil && now.Sub(was.at) < stale {
+	if was := b.mu.reports[r.BrokerID]; was == nil {
+		b.mu.inherit(img, r, now)
+	} else if now.Sub(was.at) < stale {
 		own.cpu = smooth(was.cpu, r.CPU)
 	}
 	b.mu.reports[r.BrokerID] = own
@@ -195,6 +198,26 @@ func (b *Balancer) Report(r *protocol.ReportLoadRequest) *protocol.ReportLoadRes
 		}
 	}
 	return b.mu.answer(r.BrokerID)
+}
+
+// inherit takes over the moves for which the controller before this one had a broker copy. What an
+// administrator has changed since is not among them.
+func (s *state) inherit(img *metadata.Image, r *protocol.ReportLoadRequest, now time.Time) {
+	for _, t := range r.Copied {
+		for _, id := range t.Partitions {
+			p := img.Partition(t.TopicID, id)
+			if p == nil || !slices.Equal(p.Adding, []int32{r.BrokerID}) || len(p.Removing) != 1 {
+				continue
+			}
+			m := balance.Move{
+				Topic: img.Topic(t.TopicID).Name, Partition: id, From: p.Removing[0], To: r.BrokerID,
+				Replicas: without(p.Replicas, p.Removing), Why: balance.Reason{Must: balance.Begun},
+			}
+			m.Leads = m.Replicas[0] == m.To
+			s.moving = append(s.moving, move{Move: m, partition: partition{t.TopicID, id}, began: now})
+			s.rate = max(s.rate, r.CopyRate)
+		}
+	}
 }
 
 // plausible reports whether all numbers of a report can have been measured.

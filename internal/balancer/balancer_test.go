@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -182,6 +183,28 @@ func TestOrphan(t *testing.T) {
 		w.expect(even, "")
 		if _, replicas := w.led(); replicas[4] != 0 {
 			t.Errorf("broker 4 has %d replicas", replicas[4])
+		}
+	})
+}
+
+// TestInherited: another controller becomes the active one while partitions are on their way. They
+// are still copied slowly, and given up if they do not arrive.
+func TestInherited(t *testing.T) {
+	run(t, 4, 3, func(w *world) {
+		w.cpu, w.full = 3.5, true
+		w.pass(time.Minute)
+		before := w.told[3]
+		w.active = false
+		w.pass(Interval)
+		w.active = true
+		w.pass(time.Minute)
+		w.expect(moving, "")
+		if now := w.told[3]; len(now.Copied) == 0 || !reflect.DeepEqual(now.Copied, before.Copied) || now.CopyRate == 0 {
+			t.Errorf("broker 3 was told %+v, and now %+v", before, now)
+		}
+		w.pass(patience + time.Minute)
+		if ended := w.b.Describe(&protocol.DescribeBalanceRequest{}).Ended; len(ended) == 0 || ended[len(ended)-1].Outcome != "it did not arrive" {
+			t.Errorf("ended have %+v", ended)
 		}
 	})
 }

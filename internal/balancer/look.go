@@ -63,6 +63,9 @@ func (b *Balancer) endMoves(img *metadata.Image, now time.Time) {
 	s := &b.mu.state
 	left := s.moving[:0]
 	for _, m := range s.moving {
+		if m.Why.Must == balance.Begun { // its leader may have reported only now
+			m.Bytes = s.loads[m.partition].size
+		}
 		p := img.Partition(m.topic, m.id)
 		switch {
 		case p == nil:

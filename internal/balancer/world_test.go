@@ -36,6 +36,8 @@ type world struct {
 	refuses bool           // the controller answers nothing
 	full    bool           // nothing that is copied arrives
 	b       *Balancer
+	// told has the last answer that each broker got.
+	told map[int32]protocol.ReportLoadResponse
 	// unreached reports whether a partition never arrives at a broker; nil if all do.
 	unreached func(partition, broker int32) bool
 
@@ -58,7 +60,7 @@ func (w *world) add(from, to int32, replicas ...int32) {
 
 // newWorld has some brokers, and 20 partitions for each of the first few.
 func newWorld(t *testing.T, brokers, used int32) *world {
-	w := &world{t: t, image: metadata.Empty, active: true, enabled: true, silent: map[int32]bool{}}
+	w := &world{t: t, image: metadata.Empty, active: true, enabled: true, silent: map[int32]bool{}, told: map[int32]protocol.ReportLoadResponse{}}
 	w.apply(&records.FeatureLevelRecord{Name: protocol.FeatureMetadataVersion, FeatureLevel: int16(protocol.CordonedDirsSince)}, &records.TopicRecord{Name: "t", TopicID: topic})
 	for id := range brokers {
 		w.join(id)
@@ -232,8 +234,8 @@ func (w *world) copy(id int32, p *metadata.Partition) {
 func (w *world) pass(d time.Duration) {
 	for range d / Interval {
 		for b := range w.image.Brokers() {
-			if !b.Fenced && !w.silent[b.ID] {
-				w.b.Report(w.report(b.ID))
+			if w.active && !b.Fenced && !w.silent[b.ID] {
+				w.told[b.ID] = *w.b.Report(w.report(b.ID))
 			}
 		}
 		w.turns.Add(1)
@@ -248,6 +250,7 @@ func (w *world) pass(d time.Duration) {
 // report returns what a broker says: each partition is written to with 1 MB/s, and read as fast.
 func (w *world) report(id int32) *protocol.ReportLoadRequest {
 	req := &protocol.ReportLoadRequest{BrokerID: id, CPU: 0.1 + w.cpu, Cores: 4, DiskSize: 1 << 40, Topics: []protocol.ReportLoadRequestTopic{{TopicID: topic}}}
+	req.Copied, req.CopyRate = w.told[id].Copied, w.told[id].CopyRate
 	for n, p := range w.image.Topic(topic).Partitions() {
 		if w.idle {
 			continue

@@ -23,6 +23,7 @@ type loadReporter struct {
 	cpu  time.Duration
 	seen map[*replica.Partition]traffic // what the partitions led here had handled by then
 	took [3]latency.Histogram           // Produce requests until the last looks, the oldest first
+	told protocol.ReportLoadResponse    // the last answer
 }
 
 // traffic is what clients wrote to a partition and read from it, in bytes.
@@ -38,6 +39,7 @@ func (r *loadReporter) run(ctx context.Context) error {
 		if req == nil || !r.lifecycle.wantsLoad.Load() {
 			continue
 		}
+		req.Copied, req.CopyRate = r.told.Copied, r.told.CopyRate
 		answer, err := r.controllers.attempt(ctx, forLoads, req)
 		if err == nil {
 			err = kerr.ErrorForCode(answer.(*protocol.ReportLoadResponse).ErrorCode)
@@ -47,8 +49,9 @@ func (r *loadReporter) run(ctx context.Context) error {
 			r.wanted.Store(0) // by an old number an autoscaler would stop brokers that have come since
 			continue
 		}
-		r.throttle(answer.(*protocol.ReportLoadResponse))
-		r.wanted.Store(answer.(*protocol.ReportLoadResponse).Wanted)
+		r.told = *answer.(*protocol.ReportLoadResponse)
+		r.throttle(&r.told)
+		r.wanted.Store(r.told.Wanted)
 	}
 	return ctx.Err()
 }

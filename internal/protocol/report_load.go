@@ -16,6 +16,10 @@ type ReportLoadRequest struct {
 	DiskSize    int64
 	Topics      []ReportLoadRequestTopic
 	ProduceP99  float64 // seconds that one Produce request in a hundred exceeds; 0 if there was none
+	// Copied and CopyRate are those of the last answer that the broker got. By them a new active
+	// controller knows the moves of the one before.
+	Copied   []ReportLoadResponseTopic
+	CopyRate int64
 }
 
 // A ReportLoadRequestTopic has the partitions of a topic that the broker leads.
