@@ -39,7 +39,8 @@ func (w *world) writeValues(values []string) {
 	cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
 	defer cl.Close()
 	for _, v := range values {
-		until(w.t, "write", func() error { return cl.ProduceSync(w.t.Context(), &kgo.Record{Topic: "r", Value: []byte(v)}).FirstErr() })
+		r := &kgo.Record{Topic: "r", Value: []byte(v)}
+		until(w.t, "write", func() error { return cl.ProduceSync(w.t.Context(), r).FirstErr() })
 	}
 }
 
@@ -98,7 +99,8 @@ func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
 		defer w.stopAll()
 		w.createReplicated("r", 2, 1, remoteTopic...)
 		time.Sleep(10 * time.Second) // until the brokers have made __remote_log_metadata
-		both, own := valuesOf("both", 14), valuesOf("first", 30) // they part where a segment ends
+		// The logs part where a segment ends.
+		both, own := valuesOf("both", 14), valuesOf("first", 30)
 		w.writeValues(both)
 		first, second := w.leaderAndFollower("r")
 		second.kill()
