@@ -83,6 +83,10 @@ func (n *Node) createAllowed(ctx context.Context, req *kmsg.CreateTopicsRequest,
 	var refused []kmsg.CreateTopicsRequestTopic
 	rest.Topics, refused = part(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) bool {
 		impossible := times[t.Topic] > 1 || t.Topic == quorum.Topic // the controller says so
+		// The id opens what remote storage has of another topic, which no ACL on this name covers.
+		if _, _, restored := protocol.Restored(t); restored && !impossible && !n.authorizeCluster(ctx, auth.Alter) {
+			return false
+		}
 		return all || impossible || n.authorizeTopic(ctx, auth.Create, t.Topic)
 	})
 	resp, err := answer(ctx, &rest)

@@ -14,6 +14,8 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/uuid"
 )
 
 // as returns a context for the requests of a user.
@@ -84,6 +86,13 @@ func TestPartlyAllowed(t *testing.T) {
 		got["create "+r.Topic] = r.ErrorCode
 	}
 	n.createTopics(as(t, "admin"), create)
+	// With the id of a deleted topic she would get what remote storage still has of it.
+	create.Topics = create.Topics[:1]
+	create.Topics[0].Topic = "hers-restored"
+	protocol.SetRestored(&create.Topics[0], uuid.Random(), 1000)
+	for _, who := range []string{"alice", "admin"} {
+		got["restore as "+who] = n.createTopics(as(t, who), create).Topics[0].ErrorCode
+	}
 	more := kmsg.NewPtrCreatePartitionsRequest()
 	more.SetVersion(3)
 	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -110,6 +119,7 @@ func TestPartlyAllowed(t *testing.T) {
 	for what, want := range map[string]int16{
 		"create hers": 0, "create his": forbidden, "enlarge hers": 0, "enlarge his": forbidden, "alter hers": 0, "alter his": forbidden,
 		"delete hers": 0, "delete his": forbidden, "delete hers-not": unknown, "delete nobodys": forbidden,
+		"restore as alice": forbidden, "restore as admin": 0,
 	} {
 		if code, ok := got[what]; !ok || code != want {
 			t.Errorf("%s: error code %d, want %d", what, code, want)
