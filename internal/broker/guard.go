@@ -71,6 +71,9 @@ func (g *guard) refused(ctx context.Context, q *acl.Request) {
 // auditLines is how many lines the audit log takes in a second.
 const auditLines = 100
 
+// auditName is how many bytes of a resource's name the audit log takes. No topic has more.
+const auditName = 255
+
 // An auditLog has a line for each refusal. If there are too many it counts them instead, so that
 // nobody can fill the disk by asking for what is forbidden.
 type auditLog struct {
@@ -101,8 +104,12 @@ func (l *auditLog) denied(q *acl.Request) {
 	if dropped > 0 {
 		l.to.Info("denied more than the audit log has lines for", "count", dropped)
 	}
+	name := q.Name
+	if len(name) > auditName {
+		name = name[:auditName] + "…"
+	}
 	l.to.Info("denied", "principal", q.Principal.String(), "host", q.Host, "operation", kmsg.ACLOperation(q.Operation).String(),
-		"resourceType", kmsg.ACLResourceType(q.Resource).String(), "resource", q.Name)
+		"resourceType", kmsg.ACLResourceType(q.Resource).String(), "resource", name)
 }
 
 var (

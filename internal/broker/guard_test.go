@@ -140,3 +140,14 @@ func TestGuardDoesNotAllocate(t *testing.T) {
 		t.Errorf("a decision takes %v allocations", n)
 	}
 }
+
+// TestLongNameInAuditLog: a client chooses the names, and must not fill the disk with them.
+func TestLongNameInAuditLog(t *testing.T) {
+	var log strings.Builder
+	c := parse(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer})
+	g := newGuard(c, func() *metadata.Image { return metadata.Empty }, slog.New(slog.NewTextHandler(&log, nil)))
+	g.authorize(as(t, "eve"), auth.Read, auth.Group, strings.Repeat("\x00", 32767))
+	if log.Len() == 0 || log.Len() > 2000 {
+		t.Errorf("a refusal takes %d bytes of the audit log", log.Len())
+	}
+}
