@@ -78,7 +78,10 @@ func (n *Node) mechanism(c *config.Config, listener, name string) (sasl.Mechanis
 		}), nil
 	case sasl.SCRAMSHA256, sasl.SCRAMSHA512:
 		return func() sasl.Exchange {
-			return (&sasl.Scram{Mechanism: name, Secret: n.saltSecret(), User: n.scramCredential(name), Token: n.tokenCredential(name)}).Begin()
+			return (&sasl.Scram{
+				Mechanism: name, Secret: n.saltSecret(), Iterations: n.usualIterations(name),
+				User: n.scramCredential(name), Token: n.tokenCredential(name),
+			}).Begin()
 		}, nil
 	case sasl.OAUTHBEARER:
 		return n.oauthBearer(c.Listener(listener).Mechanism(name), module)
@@ -96,6 +99,24 @@ func (n *Node) saltSecret() []byte {
 		}
 	}
 	return n.incarnation[:] // the metadata has no directories yet
+}
+
+// usualIterations returns how often the passwords of a mechanism are hashed in this cluster. It
+// looks at the first users only, because each login of a stranger asks.
+func (n *Node) usualIterations(mechanism string) int {
+	const sample = 32
+	usual, seen, times := sasl.MinIterations, 0, map[int]int{}
+	for c := range n.image().ScramCredentials() {
+		if i := int(c.Iterations); metadata.ScramMechanisms[c.Mechanism] == mechanism {
+			if times[i]++; times[i] > times[usual] {
+				usual = i
+			}
+		}
+		if seen++; seen == sample {
+			break
+		}
+	}
+	return usual
 }
 
 // scramCredential returns a function that looks up the credentials of users in the metadata.

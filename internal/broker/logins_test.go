@@ -4,8 +4,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	admin "ottla/internal/ask"
 	"ottla/internal/auth/sasl"
@@ -59,4 +61,28 @@ func TestSaltOfNewUser(t *testing.T) {
 			t.Errorf("%s: the salt is %q; the password fits: %t", mechanism, c.Salt, fits)
 		}
 	}
+}
+
+// TestMadeUpIterations: a stranger hears how often a password is hashed. Where users have another
+// number than the default, so has one who does not exist.
+func TestMadeUpIterations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, dial := startInBubble(t, newDisk(t), nil)
+		defer b.Close()
+		ask[*kmsg.AlterUserSCRAMCredentialsResponse](dial(), &kmsg.AlterUserSCRAMCredentialsRequest{
+			Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+				{Name: "alice", Mechanism: 2, Iterations: 8192, Salt: []byte("salt"), SaltedPassword: make([]byte, 64)},
+			},
+		})
+		synctest.Wait()
+		begin, err := b.mechanism(b.config(), "PLAINTEXT", sasl.SCRAMSHA512)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for first, want := range map[string]string{"n=alice,r=x": "8192", "n=nobody,r=x": "8192", "n=nobody,r=x,tokenauth=true": "4096"} {
+			if answer, _, err := begin().Step(t.Context(), []byte("n,,"+first)); !strings.HasSuffix(string(answer), ",i="+want) {
+				t.Errorf("%s is answered with %s, %v; want %s iterations", first, answer, err, want)
+			}
+		}
+	})
 }

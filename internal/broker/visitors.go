@@ -100,7 +100,7 @@ func (n *Node) isPassword(user, password string) bool {
 	for _, mechanism := range []string{sasl.SCRAMSHA256, sasl.SCRAMSHA512} {
 		credential, ok := n.scramCredential(mechanism)(user)
 		if !ok { // it is to take as long as for a user who exists
-			credential.Iterations = sasl.MinIterations
+			credential.Iterations = n.usualIterations(mechanism)
 		}
 		if credential.Fits(mechanism, password) && ok {
 			return true

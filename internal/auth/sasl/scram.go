@@ -41,6 +41,8 @@ type Scram struct {
 	// Secret makes up the salts of users that do not exist. They are to get the same from each
 	// broker and after each restart, as the others do. Strangers must not know it.
 	Secret []byte
+	// Iterations is what a user who does not exist is said to have; 0 for MinIterations.
+	Iterations int
 }
 
 // Begin is a [Mechanism].
@@ -128,7 +130,11 @@ func (e *scramExchange) madeUp(name string, byToken bool) ScramCredential {
 	mac := hmac.New(hash(e.Mechanism), e.Secret)
 	mac.Write([]byte(strconv.FormatBool(byToken) + name))
 	sum := mac.Sum(nil)
-	return ScramCredential{Salt: saltOf(new(big.Int).SetBytes(sum[:saltBits/8+1])), StoredKey: sum, ServerKey: sum, Iterations: MinIterations}
+	c := ScramCredential{Salt: saltOf(new(big.Int).SetBytes(sum[:saltBits/8+1])), StoredKey: sum, ServerKey: sum, Iterations: MinIterations}
+	if !byToken {
+		c.Iterations = max(c.Iterations, e.Iterations)
+	}
+	return c
 }
 
 // saltBits is how much chance is in a salt. Source: Kafka's ScramFormatter.
