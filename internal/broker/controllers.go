@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"net/netip"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -125,9 +125,8 @@ func seal(ctx context.Context, req kmsg.Request) *kmsg.EnvelopeRequest {
 	e := kmsg.NewPtrEnvelopeRequest()
 	e.RequestData = req.AppendTo(protocol.AppendRequestHeader(nil, req, 0, &session.ClientID))
 	e.RequestPrincipal = records.AppendValue(nil, &records.DefaultPrincipalData{Type: session.Principal.Type, Name: session.Principal.Name, TokenAuthenticated: session.ByToken}, 0)
-	e.ClientHostAddress = net.ParseIP(session.Host)
-	if ip := net.ParseIP(session.Host).To4(); ip != nil {
-		e.ClientHostAddress = ip
+	if ip, err := netip.ParseAddr(session.Host); err == nil { // it may have a zone
+		e.ClientHostAddress = ip.Unmap().AsSlice()
 	}
 	return e
 }
