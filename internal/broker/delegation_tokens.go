@@ -69,10 +69,12 @@ func (n *Node) describeDelegationToken(ctx context.Context, req *kmsg.DescribeDe
 		return resp
 	}
 	asker := auth.From(ctx).Principal.String()
+	owners := map[string]bool{}
+	for _, o := range req.Owners {
+		owners[o.PrincipalType+":"+o.PrincipalName] = true
+	}
 	for t := range n.image().DelegationTokens() {
-		wanted := req.Owners == nil || slices.ContainsFunc(req.Owners, func(o kmsg.DescribeDelegationTokenRequestOwner) bool {
-			return t.Owner == o.PrincipalType+":"+o.PrincipalName
-		})
+		wanted := req.Owners == nil || owners[t.Owner]
 		if wanted && (t.Owner == asker || t.Requester == asker || slices.Contains(t.Renewers, asker) ||
 			n.authorize(ctx, auth.Describe, auth.DelegationToken, t.TokenID) || n.authorize(ctx, auth.DescribeTokens, auth.User, t.Owner)) {
 			resp.TokenDetails = append(resp.TokenDetails, tokenDetail(t, secret))

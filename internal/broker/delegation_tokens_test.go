@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -24,6 +26,29 @@ func TestTokenOfNoUser(t *testing.T) {
 			if token, in := b.tokenCredential(sasl.SCRAMSHA256)(made.TokenID); in != want {
 				t.Errorf("a token for %s:admin (error %d) lets in the user %q", kind, made.ErrorCode, token.Owner)
 			}
+		}
+	})
+}
+
+// TestTokensOfManyOwners: everybody who has logged in may ask. The work must not be that of each
+// owner in the request times each token.
+func TestTokensOfManyOwners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := startInBubble(t, newDisk(t), map[string]string{tokenSecret: "s"})
+		defer b.Close()
+		const tokens, owners = 20, 1000
+		for range tokens {
+			b.forward(as(t, "eve"), &kmsg.CreateDelegationTokenRequest{Version: 3})
+		}
+		synctest.Wait()
+		type owner = kmsg.DescribeDelegationTokenRequestOwner
+		req := &kmsg.DescribeDelegationTokenRequest{Version: 3}
+		req.Owners = slices.Repeat([]owner{{PrincipalType: auth.UserType, PrincipalName: strings.Repeat("x", 100)}}, owners)
+		req.Owners = append(req.Owners, owner{PrincipalType: auth.UserType, PrincipalName: "eve"})
+		found := 0
+		allocations := testing.AllocsPerRun(1, func() { found = len(b.describeDelegationToken(as(t, "eve"), req).TokenDetails) })
+		if found != tokens || allocations > tokens*owners/2 {
+			t.Errorf("%d of %d tokens are found, with %v allocations", found, tokens, allocations)
 		}
 	})
 }
