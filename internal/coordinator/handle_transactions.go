@@ -229,8 +229,7 @@ func (r *txnRequest) check(partitions []txn.TopicPartition, ofClient bool) (code
 	codes, ok = make([]int16, len(partitions)), true
 	for i, tp := range partitions {
 		codes[i] = kerr.OperationNotAttempted.Code
-		internal := tp.Topic == records.GroupTopic || tp.Topic == records.TransactionTopic
-		if ofClient && (internal || !r.mayTopic(auth.Write, tp.Topic)) {
+		if ofClient && (records.IsInternal(tp.Topic) || !r.mayTopic(auth.Write, tp.Topic)) {
 			codes[i], ok = kerr.TopicAuthorizationFailed.Code, false
 		} else if t := r.image.TopicByName(tp.Topic); t == nil || t.Partition(tp.Partition) == nil {
 			codes[i], ok = kerr.UnknownTopicOrPartition.Code, false

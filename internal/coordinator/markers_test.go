@@ -9,8 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/auth"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/runner/memlog"
 	"ottla/internal/coordinator/txn"
@@ -172,4 +174,14 @@ func TestListTransactionsByPattern(t *testing.T) {
 			t.Errorf("the list is %+v, want orders-1", got)
 		}
 	})
+}
+
+// A client that may write to every topic still gets no marker into those of the coordinators.
+func TestInternalTopicsInTransactions(t *testing.T) {
+	r := &txnRequest{Transactions: new(Transactions), ctx: t.Context(), image: metadata.Empty}
+	r.options.Authorize = auth.AllowAll
+	for _, topic := range []string{records.GroupTopic, records.TransactionTopic, records.ShareTopic} {
+		codes, _ := r.check([]txn.TopicPartition{{Topic: topic}}, true)
+		want(t, topic, codes[0], kerr.TopicAuthorizationFailed.Code)
+	}
 }
