@@ -151,6 +151,34 @@ func TestSessionOfAnotherUser(t *testing.T) {
 	})
 }
 
+// TestGreedyUser: a user who has taken all sessions, or all their memory, keeps no other user out.
+// For that it needs to read one group, and no topic.
+func TestGreedyUser(t *testing.T) {
+	for name, c := range map[string]struct{ sessions, partitions int }{"sessions": {4, 0}, "memory": {2, 4}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(f *fixture) {
+				f.o.MaxSessions, f.o.Memory = 4, 8*entryBytes
+				open := func(user string, member, partitions int) error {
+					ctx := auth.With(f.Context(), &auth.Session{Principal: auth.Principal{Type: auth.UserType, Name: user}})
+					add := make([]TopicPartition, partitions)
+					for i := range add {
+						add[i].Partition = int32(i)
+					}
+					_, err := f.Session(ctx, Member{user, fmt.Sprint(member)}, InitialEpoch, add, nil)
+					return err
+				}
+				for i := range c.sessions {
+					f.equal("eve", open("eve", i, c.partitions), nil)
+				}
+				f.equal("alice", []error{open("alice", 0, 2), open("alice", 1, 2)}, "[<nil> <nil>]")
+				for _, user := range []string{"eve", "alice"} {
+					f.equal(user+" is refused more than half", errors.Is(open(user, 9, 1), kerr.ShareSessionLimitReached), true)
+				}
+			})
+		})
+	}
+}
+
 // TestLittleMemory: without room for a chunk it is read again, and without room for a partition
 // the member is told so.
 func TestLittleMemory(t *testing.T) {

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -68,7 +69,8 @@ func (s *Set) Session(conn context.Context, m Member, epoch int32, add, forget [
 	switch {
 	case se != nil && se.owner != auth.From(conn).Principal:
 		return nil, kerr.ShareSessionNotFound
-	case epoch == InitialEpoch && se == nil && len(s.mu.sessions) >= s.o.MaxSessions:
+	case epoch == InitialEpoch && se == nil && len(s.mu.sessions) >= s.o.MaxSessions &&
+		!s.makeRoomLocked(auth.From(conn).Principal, 1, func(*Session) int { return 1 }):
 		return nil, fmt.Errorf("%w: this broker has %d share sessions (group.share.max.share.sessions)", kerr.ShareSessionLimitReached, len(s.mu.sessions))
 	case epoch == InitialEpoch:
 		se = s.openLocked(conn, m)
@@ -80,11 +82,12 @@ func (s *Set) Session(conn context.Context, m Member, epoch int32, add, forget [
 		return nil, kerr.InvalidShareSessionEpoch
 	}
 	se.epoch = epoch%math.MaxInt32 + 1
-	for _, tp := range add {
+	for i, tp := range add {
 		if se.entries[tp] != nil {
 			continue
 		}
-		if (s.mu.entries+1)*entryBytes > s.o.Memory {
+		if (s.mu.entries+1)*entryBytes > s.o.Memory &&
+			!s.makeRoomLocked(se.owner, len(add)-i, func(other *Session) int { return len(other.entries) }) {
 			se.closeLocked()
 			return nil, fmt.Errorf("%w: the share sessions of this broker have as many partitions as ottla.memory.limit allows", kerr.ShareSessionLimitReached)
 		}
@@ -95,6 +98,27 @@ func (s *Set) Session(conn context.Context, m Member, epoch int32, add, forget [
 		se.forgetLocked(tp)
 	}
 	return se, nil
+}
+
+// makeRoomLocked closes the largest session of the user who has the most, and reports whether it
+// did. It does so only if that user has more than the asking one would have with what it wants. So
+// no user keeps the others out.
+func (s *Set) makeRoomLocked(asker auth.Principal, wanted int, size func(*Session) int) bool {
+	has := map[auth.Principal]int{}
+	for _, se := range s.mu.sessions {
+		has[se.owner] += size(se)
+	}
+	var victim *Session
+	for _, se := range s.mu.sessions {
+		if has[se.owner] > has[asker]+wanted &&
+			(victim == nil || cmp.Or(has[se.owner]-has[victim.owner], size(se)-size(victim)) > 0) {
+			victim = se
+		}
+	}
+	if victim != nil {
+		victim.closeLocked()
+	}
+	return victim != nil
 }
 
 func (s *Set) openLocked(conn context.Context, m Member) *Session {
