@@ -60,7 +60,7 @@ func change[T any](a *asked, logger *slog.Logger, do func(p *pages.Pages, ctx co
 		}
 		dryRun := r.URL.Query().Has("dry_run")
 		if !dryRun {
-			logger.Info("somebody changes something by the console", "request", r.URL.Path, "client", r.RemoteAddr)
+			logger.Info("somebody changes something by the console", "request", r.URL.Path, "user", visitor(r), "client", r.RemoteAddr)
 		}
 		a.pages.Forget() // so that the decision is not about what was a second ago
 		defer a.pages.Forget()

@@ -24,6 +24,12 @@ var open = []string{"/livez", "/readyz", "/api/v1/spare", "/api/v1/autoscale", "
 
 type visitorKey struct{}
 
+// visitor returns the user who has logged in for a request; empty if none has.
+func visitor(r *http.Request) string {
+	user, _ := r.Context().Value(visitorKey{}).(string)
+	return user
+}
+
 // knownVisitor reports whether the request is of somebody who has logged in.
 func knownVisitor(r *http.Request) bool { return r.Context().Value(visitorKey{}) != nil }
 
