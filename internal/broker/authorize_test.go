@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"io"
+	"math"
 	"net"
 	"reflect"
 	"sync/atomic"
@@ -33,7 +34,7 @@ func TestEveryRequestIsAuthorised(t *testing.T) {
 		int16(kmsg.CreateDelegationToken): true, int16(kmsg.RenewDelegationToken): true, int16(kmsg.ExpireDelegationToken): true, int16(kmsg.DescribeDelegationToken): true}
 	addresses := map[protocol.Listener]string{protocol.OnBroker: b.Addr(""), protocol.OnController: b.advertised(protocol.OnController)[0].HostPort()}
 	for listener, address := range addresses {
-		for key := range int16(protocol.RaftMessageKey + 1) {
+		for key := range int16(math.MaxInt16) {
 			api, ok := protocol.Lookup(key)
 			if !ok || api.Built&listener == 0 || free[key] {
 				continue
@@ -43,7 +44,7 @@ func TestEveryRequestIsAuthorised(t *testing.T) {
 			if asked.Load() == before {
 				t.Errorf("%s on listener %d was handled without asking the authorizer", api.Name, listener)
 			}
-			if resp != nil && !hasAuthorizationError(resp) && key != int16(kmsg.ListGroups) && !api.Private {
+			if resp != nil && !hasAuthorizationError(resp) && key != int16(kmsg.ListGroups) {
 				t.Errorf("%s on listener %d was answered with %+v, want an authorization error", api.Name, listener, resp)
 			}
 		}
@@ -63,7 +64,12 @@ func hasAuthorizationError(resp kmsg.Response) bool {
 func example(api *protocol.API) kmsg.Request {
 	req := kmsg.RequestForKey(api.Key)
 	if api.Private {
-		req = &protocol.RaftMessageRequest{}
+		req = map[int16]kmsg.Request{
+			protocol.RaftMessageKey: new(protocol.RaftMessageRequest), protocol.DescribeLagKey: new(protocol.DescribeLagRequest),
+			protocol.DescribeHealthKey: new(protocol.DescribeHealthRequest), protocol.DescribeFormationKey: new(protocol.DescribeFormationRequest),
+			protocol.DescribeReplicasKey: new(protocol.DescribeReplicasRequest), protocol.ReportLoadKey: new(protocol.ReportLoadRequest),
+			protocol.DescribeBalanceKey: new(protocol.DescribeBalanceRequest), protocol.DescribeQueuesKey: new(protocol.DescribeQueuesRequest),
+		}[api.Key]
 	}
 	fill(reflect.ValueOf(req).Elem())
 	req.SetVersion(api.Max)
