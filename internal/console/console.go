@@ -142,6 +142,8 @@ type Server struct {
 	logger  *slog.Logger
 	served  sync.WaitGroup
 
+	connected, large crowd // all connections, and those with a large request; see connections.go
+
 	certificates atomic.Pointer[func() []tls.Certificate] // of Options; nil before Open
 
 	recent    recent        // of the log
@@ -164,9 +166,10 @@ func Start(l net.Listener, closed bool, logger *slog.Logger) *Server {
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*s.handler.Load()).ServeHTTP(w, r) }),
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
+		ConnState:      s.trackConnection,
 		ErrorLog:       slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 	}
-	s.serve(l)
+	s.serve(doorway{l, s})
 	return s
 }
 
@@ -186,11 +189,11 @@ func (s *Server) ServeTLS(address string) (url string, err error) {
 		}
 		return &tls.Config{Certificates: []tls.Certificate{certificate}}, nil
 	}
-	l, err := tls.Listen("tcp", address, &tls.Config{GetConfigForClient: current})
+	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return "", fmt.Errorf("listen on ottla.console.tls.listener: %w", err)
 	}
-	s.serve(l)
+	s.serve(tls.NewListener(doorway{l, s}, &tls.Config{GetConfigForClient: current}))
 	return "https://" + l.Addr().String(), nil
 }
 
