@@ -14,6 +14,7 @@ import (
 	"iter"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -54,6 +55,9 @@ type Object struct {
 //     environment, in ~/.aws/credentials, or from the role of the machine or pod.
 //   - file:///path is a directory, such as a network file system that all brokers have.
 func Open(address string) (Store, error) {
+	if login.MatchString(address) {
+		return nil, errors.New("the URL of the object store has a password, and is shown to others: put the keys into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	}
 	u, err := url.Parse(address)
 	if err != nil {
 		return nil, fmt.Errorf("%q is no URL of an object store: %w", address, errors.Unwrap(err))
@@ -69,6 +73,10 @@ func Open(address string) (Store, error) {
 	}
 	return nil, fmt.Errorf("%q names no object store: it begins with s3:// or file:///", address)
 }
+
+// login matches user:password@ in a URL of S3, or in its endpoint. A secret key may have slashes,
+// and then the URL cannot be parsed.
+var login = regexp.MustCompile(`^s3://(.*endpoint=)?[^/?]*(:|%3[Aa])[^?&]*(@|%40)`)
 
 // exactly returns a reader of n bytes. If r has fewer, reading ends with io.ErrUnexpectedEOF.
 func exactly(r io.ReadCloser, n int64) io.ReadCloser { return &exact{r, n} }

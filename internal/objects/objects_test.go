@@ -286,6 +286,15 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
+// The URL is no secret: DescribeConfigs and the log show it. So it must not have any.
+func TestOpenRefusesCredentials(t *testing.T) {
+	for _, address := range []string{"s3://id:hush@cold", "s3://id:hu/sh@cold", "s3://cold?endpoint=https://id:hush@store", "s3://cold?endpoint=id:hush%40store"} {
+		if _, err := objects.Open(address); err == nil || !strings.Contains(err.Error(), "AWS_ACCESS_KEY_ID") || strings.Contains(err.Error(), "id:hu") {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}
+
 func TestErrorsSayWhatToDo(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "testtest")
