@@ -17,6 +17,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
+	"ottla/internal/transport/memnet"
 )
 
 // TestRequestQuotaAmongBrokers: at the listener that brokers use, only they are free of the quota.
@@ -127,4 +128,36 @@ func TestMutationQuotaAtController(t *testing.T) {
 			t.Errorf("topic %d: error %d, want %d", i, got, want)
 		}
 	}
+}
+
+// TestConnectionQuota: an address that connects too often is turned away, and no other.
+func TestConnectionQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		b, dial, err := startIn(t, network, options(t, newDisk(t), map[string]string{"listeners": "PLAINTEXT://node:9092,CONTROLLER://node:9093"}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close()
+		ask[*kmsg.AlterClientQuotasResponse](dial(), &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "ip", Name: kmsg.StringPtr("10.0.0.1")}},
+			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "connection_creation_rate", Value: 2}},
+		}}})
+		synctest.Wait()
+		// The limited address has a second's worth at once, and the connection that is due now.
+		for host, want := range map[string]int{"10.0.0.1": 3, "10.0.0.2": 10} {
+			before := b.server.Connections()
+			for range 10 {
+				conn, err := network.Dialer(host)(t.Context(), "tcp", "node:9092")
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer conn.Close()
+			}
+			synctest.Wait()
+			if got := b.server.Connections() - before; got != want {
+				t.Errorf("%s keeps %d of 10 connections, want %d", host, got, want)
+			}
+		}
+	})
 }
