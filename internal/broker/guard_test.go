@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,6 +16,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/transport/memnet"
 	"ottla/internal/uuid"
 )
 
@@ -127,6 +129,42 @@ func TestPartlyAllowed(t *testing.T) {
 	}
 	if his := n.image().TopicByName("his"); his == nil || his.PartitionCount() != 1 || n.image().Config(metadata.TopicResource("his")) != nil {
 		t.Error("alice changed his topic")
+	}
+}
+
+// TestClientAtListenerOfNodes: nodes have memory of their own for requests, so that no client holds
+// up heartbeats. A client does not get at it by coming to their listener.
+func TestClientAtListenerOfNodes(t *testing.T) {
+	for supers, want := range map[string]string{"User:admin": "client", "User:ANONYMOUS": "node"} {
+		synctest.Test(t, func(t *testing.T) {
+			network := memnet.New()
+			o := options(t, newDisk(t), map[string]string{
+				"listeners": "PLAINTEXT://node:9092,CONTROLLER://node:9093", "authorizer.class.name": config.StandardAuthorizer, "super.users": supers,
+			})
+			n, _, err := startIn(t, network, o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer n.Close()
+			conn, err := network.Dialer("client")(t.Context(), "tcp", "node:9093")
+			if err != nil {
+				t.Fatal(err)
+			}
+			ask[*kmsg.DescribeACLsResponse](&client{t: t, conn: conn}, &kmsg.DescribeACLsRequest{Version: 3})
+			synctest.Wait()
+			families, _ := o.Registerer.(*prometheus.Registry).Gather() // an error leaves got empty
+			got := ""
+			for _, family := range families {
+				for _, m := range family.Metric {
+					if family.GetName() == "ottla_request_duration_seconds" && m.Label[0].GetValue() == "DescribeAcls" {
+						got += m.Label[1].GetValue()
+					}
+				}
+			}
+			if got != want {
+				t.Errorf("with super.users=%s the sender counts as %q, want %s", supers, got, want)
+			}
+		})
 	}
 }
 

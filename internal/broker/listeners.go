@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"ottla/internal/auth"
 	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/transport"
@@ -116,6 +117,7 @@ func (s *start) serveListeners(kind protocol.Listener) {
 			continue
 		}
 		as := transport.Listener{Name: l.Name, Kind: kind, Internal: kind == protocol.OnController || s.isInterBroker(l.Name), Logins: s.logins(l.Endpoint)}
+		as.IsNode = s.isNode
 		accept := l.net
 		if keeper := s.certs[l.Name]; keeper != nil {
 			accept = keeper.Listen(accept)
@@ -130,6 +132,13 @@ func (s *start) serveListeners(kind protocol.Listener) {
 			return nil
 		})
 	}
+}
+
+// isNode implements transport.Listener.IsNode. Until the ACLs are loaded everybody passes, or a
+// node that connects early would count as a client for as long as its connection lasts.
+func (n *Node) isNode(who *auth.Session) bool {
+	ctx := auth.Quietly(auth.With(context.Background(), who))
+	return n.guard == nil || !n.guard.loaded.Load() || n.authorizeCluster(ctx, auth.ClusterAction)
 }
 
 // serveControllers starts to accept connections of other controllers and brokers, unless that was

@@ -55,7 +55,7 @@ type Conn struct {
 	wasMuted bool          // since the last request was handled
 
 	node       atomic.Bool  // see MarkNode
-	known      atomic.Bool  // the client has logged in, or need not
+	insider    atomic.Bool  // a node at an internal listener; see notePrincipal
 	lastActive atomic.Int64 // UnixNano of the last request
 
 	mu struct {
@@ -70,7 +70,6 @@ func newConn(s *Server, nc net.Conn, listener *listener, host string) *Conn {
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.frames.conn, c.frames.socket = nc, newSocket(nc)
 	c.peer.principal, c.peer.login.rules = auth.Anonymous, listener.Logins
-	c.known.Store(listener.Logins == nil)
 	c.answers.init(c)
 	c.lastActive.Store(time.Now().UnixNano())
 	if tcp, ok := plain(nc).(*net.TCPConn); ok {
@@ -104,8 +103,14 @@ func (c *Conn) Software() (name, version string) { return c.peer.softwareName, c
 // do ClusterAction). From then on its requests draw from the nodes' part of the budget.
 func (c *Conn) MarkNode() { c.node.Store(true) }
 
+// notePrincipal decides whether the peer is a node, after it has shown who it is.
+func (c *Conn) notePrincipal() {
+	l, who := c.listener, &auth.Session{Principal: c.peer.principal, Listener: c.listener.Name, Host: c.host}
+	c.insider.Store(l.Internal && (l.IsNode == nil || l.IsNode(who)))
+}
+
 // ofNode reports whether the peer is another node, as far as is known.
-func (c *Conn) ofNode() bool { return c.listener.Internal && c.known.Load() || c.node.Load() }
+func (c *Conn) ofNode() bool { return c.insider.Load() || c.node.Load() }
 
 // MarkedNode reports whether MarkNode was called.
 func (c *Conn) MarkedNode() bool { return c.node.Load() }
@@ -123,6 +128,9 @@ func (c *Conn) pool() *pool {
 func (c *Conn) run() {
 	err := c.shakeHands()
 	if err == nil {
+		if c.listener.Logins == nil {
+			c.notePrincipal()
+		}
 		err = c.readRequests()
 	}
 	_ = c.answers.send() // those held back; if it fails, err still says why the connection ends

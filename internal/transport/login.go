@@ -176,7 +176,7 @@ func (l *login) step(c *Conn, message []byte) ([]byte, error) {
 		}
 		c.peer.principal = auth.Principal{Type: auth.UserType, Name: who.User}
 		c.peer.ctx = nil
-		c.known.Store(true)
+		c.notePrincipal()
 	}
 	if answer == nil {
 		answer = []byte{}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/auth"
 	"ottla/internal/protocol"
 	"ottla/internal/sleep"
 )
@@ -69,6 +70,9 @@ type Listener struct {
 	// controller listener, used by nothing else). Its connections draw from their own
 	// part of the budget and are let in beyond max.connections.
 	Internal bool
+	// IsNode reports whether a peer at an internal listener is a node, once it is known who it is.
+	// Others draw from the clients' part of the budget. Nil: all are.
+	IsNode func(*auth.Session) bool
 	// Logins say how clients log in; nil if the listener has no SASL.
 	Logins *Logins
 	// User returns the name of the user that a client is by its TLS certificate, or an empty one.
