@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // maxDescriptors is an environment variable: how many files a broker of [serve] may have open, at
@@ -50,4 +52,27 @@ func TestFewDescriptors(t *testing.T) {
 		c.conn.Close()
 	}
 	assertServes(t, target{addr: b.address}, "before", 0)
+}
+
+// TestFewDescriptorsAndStrangers: connections to the controller's listener do not wait for
+// descriptors. Strangers who cannot log in there must not use that to take all of them.
+func TestFewDescriptorsAndStrangers(t *testing.T) {
+	const limit = 300
+	t.Setenv(maxDescriptors, strconv.Itoa(limit))
+	var log logText
+	controller := freeAddress(t)
+	b := serve(t, &log, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller, "ottla.frame.timeout.ms=600000",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
+		"sasl.mechanism.controller.protocol=PLAIN", "listener.name.controller.plain.sasl.jaas.config="+plainLogin)
+	w := dial(t, b.address)
+	w.createTopics(newTopic("before"))
+	for range 2 * limit {
+		dial(t, controller)
+	}
+	// Whoever comes behind them is served, so all of them have been accepted.
+	call[*kmsg.ApiVersionsResponse](dial(t, controller), kmsg.NewPtrApiVersionsRequest())
+	w.createTopics(newTopic("t"))
+	if offset := w.produce("t", newBatch("v").bytes()); offset != 0 {
+		t.Errorf("the first record is at %d", offset)
+	}
 }

@@ -56,6 +56,7 @@ type Conn struct {
 
 	node       atomic.Bool  // see MarkNode
 	insider    atomic.Bool  // a node at an internal listener; see notePrincipal
+	known      atomic.Bool  // a node, or a client that has logged in
 	lastActive atomic.Int64 // UnixNano of the last request
 
 	mu struct {
@@ -107,6 +108,7 @@ func (c *Conn) MarkNode() { c.node.Store(true) }
 func (c *Conn) notePrincipal() {
 	l, who := c.listener, &auth.Session{Principal: c.peer.principal, Listener: c.listener.Name, Host: c.host}
 	c.insider.Store(l.Internal && (l.IsNode == nil || l.IsNode(who)))
+	c.known.Store(c.insider.Load() || who.Principal != auth.Anonymous)
 }
 
 // ofNode reports whether the peer is another node, as far as is known.

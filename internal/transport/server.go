@@ -180,8 +180,12 @@ func (s *Server) admit(nc net.Conn, listener *listener) {
 }
 
 // awaitDescriptors waits while only the descriptors kept for logs and metadata are left, so that no
-// number of connections can stop those. Other nodes do not wait.
+// number of connections can stop those. Other nodes do not wait: at their listeners a stranger
+// gives way instead.
 func (s *Server) awaitDescriptors(listener *listener) error {
+	if listener.Internal && descriptorsShort() {
+		s.closeStranger()
+	}
 	for !listener.Internal && descriptorsShort() {
 		if n := s.hints.due("descriptors"); n > 0 {
 			s.options.Logger.Warn("accepting connections pauses: the process has too many open files; raise its limit (ulimit -n)", "listener", listener.Name)
@@ -237,6 +241,26 @@ func (s *Server) closeOldest() {
 		}
 		return 1 + now.Sub(time.Unix(0, c.lastActive.Load())).Seconds()
 	})
+}
+
+// fewStrangers is how many connections at internal listeners may be logging in while descriptors
+// are short. Nodes that connect at the same time must not end each other's logins.
+const fewStrangers = 32
+
+// closeStranger closes the quietest connection at an internal listener that has not logged in,
+// unless there are only a few.
+func (s *Server) closeStranger() {
+	now, strangers := time.Now(), 0
+	quietest := s.worst(func(c *Conn) float64 {
+		if !c.listener.Internal || c.known.Load() || c.ctx.Err() != nil {
+			return 0
+		}
+		strangers++
+		return 1 + now.Sub(time.Unix(0, c.lastActive.Load())).Seconds()
+	})
+	if quietest != nil && strangers > fewStrangers {
+		quietest.fail(refuse("not_logged_in", "the process has too many open files, and this connection has not logged in"))
+	}
 }
 
 // closeSlowest closes the connection whose idle frame, or answer that is not read, has kept the
