@@ -10,6 +10,7 @@
 //     A broker that is gone is in no rack.
 //   - Nothing moves to a broker that is gone, leaves or is closed, nor onto a disk that would be
 //     too full.
+//   - A broker whose disk is full is handed no leadership.
 //   - A partition moves once at most. One that rests moves only if it must.
 package balance
 

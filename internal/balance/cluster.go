@@ -158,6 +158,10 @@ func (b *broker) size() *loads { return &loads{b.free, b.free, b.free, float64(b
 func (b *broker) stays() bool { return !b.Gone && !b.Leaves }
 func (b *broker) takes() bool { return b.stays() && !b.Closed }
 
+// full reports whether the broker refuses records for want of room, or is about to. By default it
+// does so when a hundredth of its disk is left, or less on a large one.
+func (b *broker) full() bool { return float64(b.DiskUsed) > 0.98*float64(b.DiskSize) }
+
 func (l *loads) add(other *loads, times float64) {
 	for r := range l {
 		l[r] += times * other[r]

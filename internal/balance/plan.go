@@ -41,7 +41,10 @@ func Plan(brokers []Broker, partitions []Partition, o Options) []Move {
 func (c *cluster) mustMove() []Move {
 	moves := c.moveAll(nil, IsGone)
 	for b := range c.brokers {
-		moves = c.makeRoom(moves, b)
+		before := len(moves)
+		if moves = c.makeRoom(moves, b); len(moves) == before {
+			moves = c.handOver(moves, b)
+		}
 	}
 	return c.moveAll(c.moveAll(moves, Leaving), OneRack)
 }
@@ -74,6 +77,34 @@ func (c *cluster) makeRoom(moves []Move, b int) []Move {
 		}
 		if m := c.moveAway(p, b, IsFull); m != nil {
 			moves, over = append(moves, *m), over-s.load
+		}
+	}
+	return moves
+}
+
+// handOver appends the moves after which a broker with a full disk leads nothing that another
+// could. As a leader it would refuse all records. As a follower it only falls out of sync.
+func (c *cluster) handOver(moves []Move, b int) []Move {
+	if !c.brokers[b].full() || !c.brokers[b].stays() {
+		return moves
+	}
+	for _, i := range c.brokers[b].parts {
+		p := &c.parts[i]
+		if int(p.leader) != b || p.moved || p.Rests || len(moves) == c.o.Moves {
+			continue
+		}
+		to, best := -1, 0.0
+		for _, at := range p.on {
+			if at < 0 || c.brokers[at].full() || !c.brokers[at].stays() {
+				continue
+			}
+			if gain := c.gain(&p.lead, b, int(at)); to < 0 || gain > best {
+				to, best = int(at), gain
+			}
+		}
+		if to >= 0 {
+			why := Reason{Must: IsFull, Broker: c.brokers[b].ID}
+			moves = append(moves, c.move(&choice{p: p, from: b, to: to, leads: true}, why))
 		}
 	}
 	return moves
@@ -228,7 +259,7 @@ func (c *cluster) consider(best *choice, from, to int, r Resource) {
 			continue
 		}
 		leads := int(p.leader) == from && slices.Contains(p.on, int32(to))
-		if !leads && !c.fits(p, from, to) {
+		if leads && c.brokers[to].full() || !leads && !c.fits(p, from, to) {
 			continue
 		}
 		x := choice{p: p, from: from, to: to, leads: leads}

@@ -214,7 +214,7 @@ func TestRacks(t *testing.T) {
 }
 
 // TestSmallDisk: a disk that gets full is relieved, though the disks of the others are next to
-// empty. One that others fill is left alone.
+// empty. One that others fill keeps its replicas.
 func TestSmallDisk(t *testing.T) {
 	m := even(4, 4)
 	for i := range m.partitions {
@@ -228,9 +228,39 @@ func TestSmallDisk(t *testing.T) {
 		t.Errorf("after %d moves, %.0f %% of the disk are used; the first is %v: %v", len(moves), 100*used, &moves[0], moves[0].Why)
 	}
 	b.DiskSize *= 100
-	b.DiskUsed = b.DiskSize
+	b.DiskUsed = b.DiskSize / 100 * 95
 	if moves := Plan(m.brokers, m.partitions, usual); len(moves) > 0 {
 		t.Errorf("%d moves, such as %v: %v", len(moves), &moves[0], moves[0].Why)
+	}
+}
+
+// TestFullLeader: a broker whose disk refuses records leads nothing that another could, also where
+// no replica can move. Evenness brings it no leadership back.
+func TestFullLeader(t *testing.T) {
+	m := &model{}
+	for id := range int32(3) {
+		b := Broker{ID: id, Rack: fmt.Sprint(id), Cores: 4, DiskSize: 1000, DiskUsed: 995}
+		m.brokers = append(m.brokers, b)
+	}
+	for id := range int32(30) {
+		m.partitions = append(m.partitions, Partition{Topic: "t", ID: id, In: mega, Out: mega,
+			Size: 33, Leader: id % 3, Replicas: []int32{id % 3, (id + 1) % 3, (id + 2) % 3}})
+	}
+	if moves := Plan(m.brokers, m.partitions, usual); len(moves) > 0 {
+		t.Errorf("all disks are full, and the %v", &moves[0])
+	}
+	m.brokers[1].DiskSize, m.brokers[2].DiskSize = 10_000, 10_000
+	for range 2 {
+		for _, move := range m.step(t, usual) {
+			m.partition(&move).Rests = false
+		}
+		led := map[int32]int{}
+		for _, p := range m.partitions {
+			led[p.Leader]++
+		}
+		if led[0] != 0 || led[1] != 15 {
+			t.Errorf("the brokers lead %v", led)
+		}
 	}
 }
 
