@@ -119,14 +119,15 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 	return n, nil
 }
 
-// rollIdle begins a new segment if all records of the active one are past local retention. Else
-// they would not be copied as long as nobody writes.
+// rollIdle begins a new segment if the active one was begun more than segment.ms ago, or all its
+// records are past local retention. Else they would not be copied as long as nobody writes.
 func (l *Log) rollIdle(now time.Time) error {
 	if l.active().Size() == 0 {
 		return nil
 	}
-	old, err := l.expired(l.active().Segment, now, l.Config().LocalRetention)
-	if err == nil && old {
+	c := l.Config()
+	old, err := l.expired(l.active().Segment, now, c.LocalRetention)
+	if err == nil && (old || now.UnixMilli()-l.begun > c.SegmentAge.Milliseconds()) {
 		_, err = l.roll(l.End().Offset, now.UnixMilli())
 	}
 	return err

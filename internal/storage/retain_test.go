@@ -465,3 +465,25 @@ func TestCutLogForgetsWhatWasCopied(t *testing.T) {
 		t.Errorf("the log ends at 100, and counts as copied up to %d (%v)", l.CopiedTo(), err)
 	}
 }
+
+// The last records of a log that nobody writes to can be copied to remote storage once segment.ms
+// has passed. A log that is not copied keeps its active segment, as in Kafka.
+func TestQuietLogRolls(t *testing.T) {
+	for _, x := range []struct {
+		remote   bool
+		after    time.Duration
+		segments int
+	}{{true, time.Minute, 1}, {true, 2 * time.Hour, 2}, {false, 2 * time.Hour, 1}} {
+		c := testConfig()
+		c.Remote, c.SegmentAge = x.remote, time.Hour
+		c.Retention, c.LocalRetention, c.LocalRetentionBytes = -1, -1, -1
+		l := open(t, vfs.NewMem(), LogOptions{Config: c})
+		mustAppend(t, l, 10, 100, time.Now().UnixMilli())
+		for range 2 { // an empty segment does not roll
+			_, err := l.Retain(time.Now().Add(x.after), 10)
+			if err != nil || len(l.Segments()) != x.segments {
+				t.Errorf("%+v: %d segments, %v", x, len(l.Segments()), err)
+			}
+		}
+	}
+}
