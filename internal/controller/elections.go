@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"log/slog"
 	"slices"
 	"sync/atomic"
 
@@ -22,8 +23,8 @@ func (c *Controller) Elections() Elections {
 	return Elections{c.elected.clean.Load(), c.elected.preferred.Load(), c.elected.unclean.Load()}
 }
 
-// count counts the elections among committed changes.
-func (e *elected) count(d *metadata.Delta) {
+// count counts the elections among committed changes, and logs those that may have lost records.
+func (e *elected) count(d *metadata.Delta, logger *slog.Logger) {
 	for topic := range d.Topics() {
 		for p := range topic.Partitions() {
 			if p.Old == nil || p.New == nil || p.New.Leader == p.Old.Leader || p.New.Leader == metadata.NoLeader {
@@ -32,6 +33,8 @@ func (e *elected) count(d *metadata.Delta) {
 			switch leader := p.New.Leader; {
 			case !slices.Contains(p.Old.ISR, leader) && !slices.Contains(p.Old.ELR, leader):
 				e.unclean.Add(1)
+				logger.Warn("unclean election: the new leader may lack acknowledged records",
+					"topic", topic.Name(), "partition", p.ID, "leader", leader)
 			case leader == p.New.PreferredLeader() && slices.Contains(p.New.ISR, p.Old.Leader):
 				e.preferred.Add(1)
 			default:

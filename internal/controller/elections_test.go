@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"log/slog"
 	"testing"
 
 	"ottla/internal/metadata"
@@ -34,7 +35,7 @@ func TestElectionsAreCounted(t *testing.T) {
 			}
 		}
 		var e elected
-		e.count(applied(d, 1))
+		e.count(applied(d, 1), slog.New(slog.DiscardHandler))
 		next := metadata.NewDelta(d.Image())
 		r := records.NewPartitionChangeRecord()
 		r.TopicID, r.PartitionID = topic, 0
@@ -42,7 +43,7 @@ func TestElectionsAreCounted(t *testing.T) {
 		if err := next.Replay(r); err != nil {
 			t.Fatal(err)
 		}
-		e.count(applied(next, 2))
+		e.count(applied(next, 2), slog.New(slog.DiscardHandler))
 		if got := (Elections{e.clean.Load(), e.preferred.Load(), e.unclean.Load()}); got != test.want {
 			t.Errorf("%s: %+v, want %+v", test.name, got, test.want)
 		}

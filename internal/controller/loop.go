@@ -211,7 +211,7 @@ func (l *loop) apply(e event) error {
 	case quorum.Batch:
 		if l.leading && e.Epoch == l.epoch && len(e.Values) > 0 {
 			if changes != nil {
-				l.c.elected.count(changes)
+				l.c.elected.count(changes, l.logger)
 			}
 			return l.commit(e)
 		}

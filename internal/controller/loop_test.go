@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -558,6 +559,31 @@ func TestControlledShutdownInFlight(t *testing.T) {
 			if got := stops(); got != (known == last) {
 				t.Errorf("broker 2 has applied the metadata up to %d of %d: broker 1 may stop: %t", known, last, got)
 			}
+		}
+	})
+}
+
+// The only broker of a partition comes back after a crash, and may lack records. The controller's
+// log names the partition.
+func TestUncleanElectionIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		q := newFakeQuorum(time.Millisecond)
+		c := New(Options{
+			NodeID: 1, ClusterID: testCluster, Config: testConfig(t), Quorum: q, Events: q,
+			Connected: func(int32) bool { return false }, OnFailure: func(err error) { panic(err) },
+			Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		})
+		q.lead(1, 1)
+		synctest.Wait()
+		unfencedBroker(t, c)
+		ask[*kmsg.CreateTopicsResponse](t, c, creationOf("orders"))
+		time.Sleep(time.Minute) // the broker is fenced
+		epoch := ask[*kmsg.BrokerRegistrationResponse](t, c, registrationOf(1, 2)).BrokerEpoch
+		ask[*kmsg.BrokerHeartbeatResponse](t, c, heartbeatOf(1, epoch, epoch))
+		c.Close()
+		if c.Elections().Unclean != 1 || !strings.Contains(log.String(), "topic=orders partition=0") {
+			t.Errorf("%+v, and the log says:\n%s", c.Elections(), &log)
 		}
 	})
 }

@@ -70,7 +70,7 @@ func Alerts() []Alert {
 			"Topics and settings cannot be changed, and a partition that loses its leader gets no other, until a majority of the controllers runs. What has a leader goes on. Start the controllers that are down."},
 		{"OttlaUncleanElection", "critical", `increase(ottla_controller_elections_total{kind="unclean"}[1h]) > 0`, "0s",
 			"A replica that was not in sync became leader",
-			"Acknowledged records may be lost. It happens only where unclean.leader.election.enable=true, or when somebody asks for it."},
+			"Acknowledged records may be lost. The log of the active controller names the partitions."},
 		{"OttlaNodeDown", "critical", "up == 0 and on (job, instance) last_over_time(ottla_build_info[1d])", "5m",
 			"Node {{ $labels.instance }} does not answer",
 			"Prometheus cannot reach it. Others lead its partitions, if they have replicas. If another node stops, partitions may refuse writes or go offline. Look at its log, and start it."},
