@@ -34,6 +34,8 @@ type SeekGoal struct {
 	File kadm.Offsets // the offset of each partition, for SeekFile
 	// Share has a group that does not exist yet become a share group.
 	Share bool
+	// OnlyLook allows a group with members: the plan is saved, and not carried out.
+	OnlyLook bool
 }
 
 // SeekFrom says what a SeekGoal starts out from.
@@ -48,10 +50,11 @@ const (
 
 // PlanSeek returns the new offset of each partition in set. If set is nil, it takes the partitions
 // for which the group has committed an offset. A topic without partitions stands for all of them,
-// which PlanSeek adds to set. Nothing changes yet. If the group has members, that is an error.
+// which PlanSeek adds to set. Nothing changes yet. A group with members is an error, unless the
+// goal is OnlyLook.
 func (c *Cluster) PlanSeek(ctx context.Context, group string, set kadm.TopicsSet, goal SeekGoal) ([]Seek, error) {
 	groupType, err := idle(ctx, c.admin, group)
-	if err != nil {
+	if err != nil && !(goal.OnlyLook && errors.Is(err, kerr.NonEmptyGroup)) {
 		return nil, err
 	}
 	if goal.Share && groupType != "" && !IsShare(groupType) {
@@ -117,8 +120,8 @@ func (c *Cluster) Seek(ctx context.Context, group string, plan []Seek) (moved []
 	return moved, errors.Join(errs...)
 }
 
-// idle returns the type of a group, or an error if it has members. A group that does not exist yet
-// has no type and no members, and may be given offsets, as in Kafka.
+// idle returns the type of a group, and an error if it has members. A group that does not exist
+// yet has no type and no members, and may be given offsets, as in Kafka.
 func idle(ctx context.Context, adm *kadm.Client, group string) (groupType string, err error) {
 	groups, incomplete := Groups(ctx, adm)
 	switch g, ok := groups[group]; {
@@ -127,7 +130,7 @@ func idle(ctx context.Context, adm *kadm.Client, group string) (groupType string
 	case !ok || g.State == "" || g.State == "Empty" || g.State == "Dead":
 		return g.GroupType, nil
 	default:
-		return "", Failed("seek group "+group, kerr.NonEmptyGroup, "it is "+g.State, GroupHint(kerr.NonEmptyGroup, group))
+		return g.GroupType, Failed("seek group "+group, kerr.NonEmptyGroup, "it is "+g.State, GroupHint(kerr.NonEmptyGroup, group))
 	}
 }
 

@@ -158,7 +158,7 @@ func (a *app) groupSeek() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			goal.Share = queue
+			goal.Share, goal.OnlyLook = queue, export && a.dryRun
 			switch {
 			case goal.From == ask.SeekFile && (all || len(topics) > 0):
 				return usagef("group seek: --from-file names the partitions; leave topics and --all-topics out")
