@@ -2,8 +2,10 @@ package ask
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // A ClusterStatus is a cluster in numbers.
@@ -25,7 +27,11 @@ func (c *Cluster) Status(ctx context.Context) (ClusterStatus, error) {
 		return ClusterStatus{}, Failed("ask for metadata", err, "", "")
 	}
 	c.leaders(ctx, m.Brokers.NodeIDs()).correctMetadata(m.Topics.Sorted()...)
-	return inTotal(m, c.Controller(ctx)), nil
+	controller, err := c.activeController(ctx)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // which does not mean that there is none
+		return ClusterStatus{}, err
+	}
+	return inTotal(m, controller), nil
 }
 
 // inTotal counts what the metadata have.

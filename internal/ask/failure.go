@@ -62,6 +62,9 @@ func Failed(what string, err error, message, hint string) error {
 		hint = "it needs as many brokers as offsets.topic.replication.factor says, for transactions transaction.state.log.replication.factor; see: ottla broker list"
 	case errors.Is(err, kerr.RequestTimedOut), errors.Is(err, context.DeadlineExceeded):
 		hint = "see: ottla cluster health"
+	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed),
+		errors.Is(err, kerr.GroupAuthorizationFailed):
+		hint = "no ACL allows it; the node's log names the operation that was denied"
 	}
 	return &failure{what, err, message, hint}
 }

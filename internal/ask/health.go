@@ -41,6 +41,11 @@ func (c *Cluster) Health(ctx context.Context) (ClusterHealth, error) {
 	if err := ctx.Err(); errors.Is(err, context.Canceled) {
 		return ClusterHealth{}, err
 	}
+	for _, a := range answers {
+		if errors.Is(a.err, kerr.ClusterAuthorizationFailed) { // that says nothing about the broker
+			return ClusterHealth{}, Failed("ask how the cluster is", a.err, "", "")
+		}
+	}
 	h := judge(m, answers)
 	if slices.ContainsFunc(h.Problems, func(p health.Problem) bool { return p.What == health.NobodyLeads }) {
 		return h, nil // the quorum would not answer, and all else on that connection would wait for it

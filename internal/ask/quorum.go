@@ -39,13 +39,19 @@ type QuorumStatus struct {
 // Controller returns the id of the active controller, or -1 if none is known. The metadata
 // that clients get do not tell: they name any broker, since each passes requests on.
 func (c *Cluster) Controller(ctx context.Context) int32 {
+	id, _ := c.activeController(ctx)
+	return id
+}
+
+// activeController is like Controller, and also returns why none is known.
+func (c *Cluster) activeController(ctx context.Context) (int32, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
 	s, err := c.Quorum(ctx)
 	if err != nil {
-		return -1
+		return -1, err
 	}
-	return s.Leader
+	return s.Leader, nil
 }
 
 // Quorum describes the controllers that decide, and who follows the metadata log.

@@ -109,7 +109,8 @@ func TestUnacknowledged(t *testing.T) {
 		tally := produceTally{delivery: d}
 		tally.add(&kgo.Record{Topic: "t"}, test.err)
 		tally.add(&kgo.Record{Topic: "t"}, test.err)
-		want := "produce to t: TOPIC_AUTHORIZATION_FAILED"
+		want := "produce to t: TOPIC_AUTHORIZATION_FAILED " +
+			"(no ACL allows it; the node's log names the operation that was denied)"
 		if test.want != "" {
 			want = "2 records to t: no acknowledgement; the broker may have written them all the same: " + test.want
 		}

@@ -44,6 +44,10 @@ func (a *app) dial(ctx context.Context, extra ...kgo.Opt) (*kgo.Client, error) {
 		if errors.Is(err, context.Canceled) {
 			return nil, err
 		}
+		if exitCode(err) == ExitForbidden {
+			return nil, ask.Failed("log in at "+props["bootstrap.servers"], err, "",
+				"see sasl.mechanism, and the name and password in sasl.jaas.config")
+		}
 		if servers := props["bootstrap.servers"]; errors.Is(err, context.DeadlineExceeded) && listens(servers) {
 			return nil, ask.Failed("ask "+servers, context.DeadlineExceeded, "", "something listens there; a broker that still starts says in its log and at /readyz what it waits for")
 		}

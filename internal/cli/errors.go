@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/ask"
 	"ottla/internal/config"
@@ -59,7 +61,12 @@ type noBrokerError struct {
 }
 
 func (e *noBrokerError) Error() string {
-	return fmt.Sprintf("no broker answers at %s: %s (start one: ottla serve; or name another: -b host:port)", e.address, ask.Cause(e.err))
+	hint := "start one: ottla serve; or name another: -b host:port"
+	if errors.As(e.err, new(*kgo.ErrFirstReadEOF)) ||
+		errors.As(e.err, new(*tls.CertificateVerificationError)) {
+		hint = "for TLS and logins: --command-config FILE; or name another: -b host:port"
+	}
+	return fmt.Sprintf("no broker answers at %s: %s (%s)", e.address, ask.Cause(e.err), hint)
 }
 
 func (e *noBrokerError) Unwrap() error { return e.err }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ottla"
+	"ottla/internal/cli"
 	"ottla/internal/config"
 )
 
@@ -62,6 +63,23 @@ func TestSecureInit(t *testing.T) {
 	}
 	if code, out := run(alice, "topic", "create", "hers"); code == 0 {
 		t.Errorf("alice creates a topic: %s", out)
+	}
+	// A refusal is told as one, and not as a broker that is down.
+	for _, test := range []struct {
+		args string
+		code int
+		says string
+	}{
+		{"cluster health", cli.ExitForbidden, "CLUSTER_AUTHORIZATION_FAILED (no ACL allows it"},
+		{"cluster status", cli.ExitForbidden, "CLUSTER_AUTHORIZATION_FAILED"},
+		{"topic list -X sasl.mechanism=PLAIN", cli.ExitForbidden, "SASL_AUTHENTICATION_FAILED (see"},
+		{"topic list -X security.protocol=PLAINTEXT", cli.ExitNoBroker, "--command-config"},
+		{"topic list -X ssl.truststore.location=", cli.ExitNoBroker, "--command-config"},
+	} {
+		code, out := run(alice, strings.Fields(test.args)...)
+		if code != test.code || !strings.Contains(out, test.says) {
+			t.Errorf("%s: code %d, %s", test.args, code, out)
+		}
 	}
 	if code, _, _ := tryCommand(t, "", "secure", "init", "--dir", dir); code == 0 {
 		t.Error("the certificates of a cluster are overwritten")
