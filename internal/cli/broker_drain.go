@@ -68,12 +68,7 @@ func (a *app) drain(ctx context.Context, adm *kadm.Client, id int32, how moving)
 		return err
 	}
 	if a.dryRun {
-		a.note("dry run: nothing changed")
-		rows := make([]MovedPartition, 0, len(moves))
-		for _, m := range moves {
-			rows = append(rows, MovedPartition{Topic: m.topic, Partition: m.partition, Brokers: m.to, Result: "would move"})
-		}
-		return movedListing.show(a, rows)
+		return a.showDryRun(moves)
 	}
 	agreed, err := a.confirm(fmt.Sprintf("move %s away from broker %d", plenty(len(moves), "replica"), id))
 	if err != nil || !agreed {

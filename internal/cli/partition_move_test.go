@@ -25,6 +25,10 @@ func TestPartitionMove(t *testing.T) {
 	if out := command(t, address, "", "partition", "move", "t", "--to", "1"); !strings.Contains(out, "moved") {
 		t.Errorf("moving to where it is says %q", out)
 	}
+	out := command(t, address, "", "partition", "move", "t", "--to", "1", "--dry-run")
+	if !strings.Contains(out, "would move") {
+		t.Errorf("a dry run says %q", out)
+	}
 	command(t, address, "", "partition", "move", "t", "--to", "1", "--throttle", "5M", "--no-wait")
 	const throttled = "leader.replication.throttled.replicas"
 	if out := command(t, address, "", "config", "get", "topic", "t", throttled); !strings.Contains(out, "0:1") {

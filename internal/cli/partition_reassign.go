@@ -38,6 +38,9 @@ func (a *app) reassign(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet
 			}
 		}
 	}
+	if a.dryRun && len(to) > 0 {
+		return a.showDryRun(moves)
+	}
 	if fewer > 0 || a.dryRun {
 		agreed, err := a.confirm(fmt.Sprintf("leave %s with fewer replicas than now", plenty(fewer, "partition")))
 		if err != nil || !agreed {
@@ -46,6 +49,17 @@ func (a *app) reassign(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet
 	}
 	how.leave = how.leave || len(to) == 0 // what ends a move does so at once
 	return a.carryOut(ctx, adm, moves, how)
+}
+
+// showDryRun shows where partitions would move.
+func (a *app) showDryRun(moves []assignment) error {
+	a.note("dry run: nothing changed")
+	rows := make([]MovedPartition, 0, len(moves))
+	for _, m := range moves {
+		rows = append(rows,
+			MovedPartition{Topic: m.topic, Partition: m.partition, Brokers: m.to, Result: "would move"})
+	}
+	return movedListing.show(a, rows)
 }
 
 // moving says how replicas are to move.
