@@ -80,10 +80,15 @@ func (a *app) clusterRestart() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			nodes, err := a.restartOrder(ctx, client)
+			m, err := kadm.NewClient(client).Metadata(ctx)
+			if err != nil {
+				return ask.Failed("ask for metadata", err, "", "")
+			}
+			nodes, err := a.restartOrder(ctx, client, m.Brokers)
 			if err != nil {
 				return err
 			}
+			a.noteSingleReplicas(m.Topics)
 			if local != nil {
 				for i := range nodes {
 					at := slices.IndexFunc(local.nodes, func(n *localNode) bool { return n.id == nodes[i].ID })
@@ -98,19 +103,31 @@ func (a *app) clusterRestart() *cobra.Command {
 	})
 }
 
+// noteSingleReplicas tells of the partitions that no other broker can serve during a restart.
+func (a *app) noteSingleReplicas(topics kadm.TopicDetails) {
+	var single []string
+	for _, t := range topics.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			if len(p.Replicas) == 1 {
+				single = append(single, fmt.Sprintf("%s-%d", t.Topic, p.Partition))
+			}
+		}
+	}
+	if len(single) > 0 {
+		a.note("offline while their only broker restarts: %s, such as %s",
+			plenty(len(single), "partition"), single[0])
+	}
+}
+
 // restartOrder returns the nodes of a cluster, rack by rack. The active controller comes last, so
 // that it changes only once.
-func (a *app) restartOrder(ctx context.Context, client *kgo.Client) ([]RestartedNode, error) {
-	m, err := kadm.NewClient(client).Metadata(ctx)
-	if err != nil {
-		return nil, ask.Failed("ask for metadata", err, "", "")
-	}
+func (a *app) restartOrder(ctx context.Context, client *kgo.Client, brokers kadm.BrokerDetails) ([]RestartedNode, error) {
 	q, err := a.ask(client).Quorum(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var nodes []RestartedNode
-	for _, b := range m.Brokers {
+	for _, b := range brokers {
 		nodes = append(nodes, RestartedNode{ID: b.NodeID, Rack: deref(b.Rack), host: b.Host})
 	}
 	for _, r := range q.Replicas {
