@@ -133,7 +133,7 @@ func (a *app) root() *cobra.Command {
 		a.topics(), a.produce(), a.consume(), a.groups(), a.txns(),
 		a.users(), a.acls(), a.quotas(), offline(a.secure()), a.configs(),
 		a.cluster(), a.quorum(), a.brokers(), a.partitions(), a.balance(),
-		offline(a.logs()), offline(a.tier()),
+		offline(a.logs()), a.tier(),
 		a.bench(), offline(a.beside()), offline(a.generate()), a.debug(), offline(a.version()))
 	root.SetHelpCommand(a.help())
 	root.SilenceErrors, root.SilenceUsage = true, true

@@ -16,10 +16,10 @@ import (
 	"ottla/internal/uuid"
 )
 
-// The tier commands speak to an object store, not to brokers.
+// The tier commands speak to an object store. Only restore asks brokers, too.
 
 func (a *app) tier() *cobra.Command {
-	return group("tier", "Object stores for old segments: whether one works, what it has, and that back.", a.tierCheck(), a.tierList(), a.tierRestore())
+	return group("tier", "Object stores for old segments: whether one works, what it has, and that back.", offline(a.tierCheck()), offline(a.tierList()), a.tierRestore())
 }
 
 const storeURLs = "s3://BUCKET/PREFIX?endpoint=HTTPS://… or file:///DIR"

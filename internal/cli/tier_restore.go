@@ -32,11 +32,19 @@ type RestoredTopic struct {
 	UpTo       time.Time `json:"up_to" doc:"when something was last copied; what was written later is lost"`
 }
 
+// recordsCell has a dash in a dry run, which does not count. A restored topic is never empty.
+func (t RestoredTopic) recordsCell() string {
+	if t.Records == 0 {
+		return "-"
+	}
+	return count(t.Records)
+}
+
 var restoredTopics = listing[RestoredTopic]{
 	columns: []column[RestoredTopic]{
 		{title: "TOPIC", cell: func(t RestoredTopic) string { return t.Topic }},
 		{title: "PARTITIONS", right: true, cell: func(t RestoredTopic) string { return count(t.Partitions) }},
-		{title: "RECORDS", right: true, cell: func(t RestoredTopic) string { return count(t.Records) }},
+		{title: "RECORDS", right: true, cell: RestoredTopic.recordsCell},
 		{title: "SIZE", right: true, cell: func(t RestoredTopic) string { return size(t.Bytes) }},
 		{title: "UP TO", cell: func(t RestoredTopic) string { return t.UpTo.UTC().Format(time.RFC3339) }},
 	},

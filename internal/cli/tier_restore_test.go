@@ -59,7 +59,7 @@ func TestTierRestore(t *testing.T) {
 
 	b := start()
 	defer b.Close()
-	if text := command(t, b.Addr(), "", "tier", "restore", store, "--dry-run"); !regexp.MustCompile(`(?m)^events `).MatchString(text) {
+	if text := command(t, b.Addr(), "", "tier", "restore", store, "--dry-run"); !regexp.MustCompile(`(?m)^events +[1-3] +- `).MatchString(text) {
 		t.Errorf("to be restored is\n%s", text)
 	}
 	refused := fails(b, "tier", "restore", store, "--yes")

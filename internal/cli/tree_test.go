@@ -220,7 +220,10 @@ func TestUsageErrors(t *testing.T) {
 
 // TestFlagsInHelp: only commands that ask a broker list the flags that say how.
 func TestFlagsInHelp(t *testing.T) {
-	for line, want := range map[string]bool{"serve --help": false, "log dump --help": false, "topic list --help": true} {
+	for line, want := range map[string]bool{
+		"serve --help": false, "log dump --help": false, "topic list --help": true,
+		"tier list --help": false, "tier restore --help": true,
+	} {
 		if code, stdout, _ := run(t, "", strings.Fields(line)...); code != 0 || strings.Contains(stdout, "--bootstrap-server") != want {
 			t.Errorf("ottla %s: code %d, names the flag: %t", line, code, !want)
 		}
