@@ -33,15 +33,9 @@ func (a *app) dial(ctx context.Context, extra ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := kgo.NewClient(append(opts, extra...)...)
+	client, err := a.connectToAny(ctx, bootstrapServers(props), append(opts, extra...))
 	if err != nil {
-		return nil, usagef("client: %s", err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, a.timeout)
-	defer cancel()
-	if err := client.Ping(ctx); err != nil {
-		client.Close()
-		if errors.Is(err, context.Canceled) {
+		if errors.Is(err, context.Canceled) || errors.As(err, new(*usageError)) {
 			return nil, err
 		}
 		if exitCode(err) == ExitForbidden {
@@ -54,6 +48,38 @@ func (a *app) dial(ctx context.Context, extra ...kgo.Opt) (*kgo.Client, error) {
 		return nil, &noBrokerError{props["bootstrap.servers"], err}
 	}
 	return client, nil
+}
+
+// connectToAny returns a client that one of the seeds has answered. kgo asks them in turn, and
+// would spend all its time on one that hangs. So each first has a quarter of --timeout, and is left
+// out if it is silent. If that does not help, they may only be slow, and get the whole time.
+func (a *app) connectToAny(ctx context.Context, seeds []string, opts []kgo.Opt) (*kgo.Client, error) {
+	for i := 0; i < len(seeds) && len(seeds) > 1; i++ {
+		client, err := connect(ctx, a.timeout/4, seeds[i:], opts)
+		if err == nil || i == 0 && !errors.Is(err, context.DeadlineExceeded) {
+			return client, err
+		}
+	}
+	return connect(ctx, a.timeout, seeds, opts)
+}
+
+func connect(ctx context.Context, wait time.Duration, seeds []string, opts []kgo.Opt) (*kgo.Client, error) {
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...))...)
+	if err != nil {
+		return nil, usagef("client: %s", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if err := client.Ping(ctx); err != nil {
+		client.Close()
+		return nil, err
+	}
+	return client, nil
+}
+
+// bootstrapServers returns the addresses of the brokers to ask first.
+func bootstrapServers(props map[string]string) []string {
+	return strings.Split(strings.ReplaceAll(props["bootstrap.servers"], " ", ""), ",")
 }
 
 // listens reports whether one of the servers accepts connections.
@@ -116,7 +142,6 @@ const dialTimeout = 5 * time.Second
 // clientOptions turns Java client properties into options of kgo.
 func (a *app) clientOptions(props map[string]string) ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(strings.Split(strings.ReplaceAll(props["bootstrap.servers"], " ", ""), ",")...),
 		kgo.DialTimeout(min(a.timeout, dialTimeout)),
 		kgo.RetryTimeout(a.timeout), kgo.RequestTimeoutOverhead(min(max(a.timeout, 100*time.Millisecond), 15*time.Minute)), // kgo's bounds
 	}

@@ -40,3 +40,17 @@ func TestActiveController(t *testing.T) {
 		t.Errorf("%s", out)
 	}
 }
+
+// TestSilentFirstBroker: a broker that hangs does not keep a command from asking the next one.
+func TestSilentFirstBroker(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	servers := silent.Addr().String() + "," + startBroker(t, ottla.Config{}).Addr()
+	code, _, stderr := tryCommand(t, "", "topic", "list", "--timeout", "2s", "-b", servers)
+	if code != cli.ExitDone {
+		t.Errorf("code %d, %s", code, stderr)
+	}
+}
