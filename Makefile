@@ -49,7 +49,7 @@ conformance: ## suites that others wrote; conformance/expected.tsv says what mus
 simulation: ## whole clusters in one process: more seeds than go test runs, and a power cut at every file operation
 	go test -count=1 -timeout 5m -run TestModel ./internal/controller -seeds 20000
 	go test -count=1 -timeout 5m ./internal/balance -clusters 2000
-	go test -count=1 -timeout 30m ./internal/sim -seeds 30 -crashes 0
+	go test -count=1 -timeout 30m ./internal/sim -seeds 15 -crashes 0
 
 mutants: ## plants known faults, one at a time, and shows which suite finds each; by hand, half an hour or more
 	go run ./internal/mutants

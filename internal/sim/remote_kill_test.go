@@ -62,19 +62,15 @@ func (s *steppedStore) Delete(ctx context.Context, name string) error {
 }
 
 // TestKilledAtEachStepOfRemoteStorage: a topic is copied to remote storage, read from there, cut at
-// its beginning and deleted. The broker is killed at each call of the store in turn, or at twice as
-// many as there are seeds. No record is lost, and in the end the store has nothing that nobody
-// needs.
+// its beginning and deleted. The broker is killed at each call of the store in turn, or at three
+// for each seed. No record is lost, and in the end the store has nothing that nobody needs.
 func TestKilledAtEachStepOfRemoteStorage(t *testing.T) {
 	steps := 0
 	synctest.Test(t, func(t *testing.T) { steps = liveInRemoteStorage(t, 0, false) })
 	if steps < 30 {
 		t.Fatalf("the store was called %d times", steps)
 	}
-	kills := min(steps, 2*int(*seedsFlag))
-	if testing.Short() {
-		kills = 3
-	}
+	kills := min(steps, 3*int(*seedsFlag))
 	for i := range kills {
 		at := 1 + i*steps/kills
 		for _, after := range []bool{false, true} {
@@ -232,10 +228,7 @@ func TestKilledAtEachStepOfRemoteCompaction(t *testing.T) {
 	if steps < 50 {
 		t.Fatalf("the store was called %d times", steps)
 	}
-	kills := min(steps, 2*int(*seedsFlag))
-	if testing.Short() {
-		kills = 3
-	}
+	kills := min(steps, 3*int(*seedsFlag))
 	for i := range kills {
 		at := 1 + i*steps/kills
 		t.Run(fmt.Sprintf("step=%d", at), func(t *testing.T) {

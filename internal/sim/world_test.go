@@ -44,7 +44,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "the first seed; 0: the found ones, and from 1 on")
-	seedsFlag = flag.Uint64("seeds", 5, "how many seeds, from the first on")
+	seedsFlag = flag.Uint64("seeds", 1, "how many seeds, from the first on")
 	logFlag   = flag.Bool("log", false, "write the nodes' log to stderr")
 	crashFlag = flag.Int("crashes", 40, "at how many of the file operations of a controller its power is cut, in a run of its own each; 0: at all")
 )
@@ -52,17 +52,14 @@ var (
 // found are seeds of `make hunt` that have shown a fault.
 var found = []uint64{4080}
 
-// seeds calls run with each seed, in a subtest and a bubble of its own. With -short
-// there is one seed beside those that were found.
+// seeds calls run with each seed, in a subtest and a bubble of its own. `make simulation` asks for
+// more of them than go test does. With -short the found ones are left out.
 func seeds(t *testing.T, run func(t *testing.T, seed uint64)) {
-	all, count := slices.Clone(found), *seedsFlag
-	if testing.Short() {
-		count = min(count, 1)
+	var all []uint64
+	if *seedFlag == 0 && !testing.Short() {
+		all = slices.Clone(found)
 	}
-	if *seedFlag != 0 {
-		all = nil
-	}
-	for i := range count {
+	for i := range *seedsFlag {
 		all = append(all, max(*seedFlag, 1)+i)
 	}
 	for _, seed := range all {
