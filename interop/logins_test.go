@@ -110,6 +110,16 @@ func TestLogins(t *testing.T) {
 				t.Error(firstDifference(got, want))
 			}
 		})
+		for client := range goClients {
+			if client == "kafka-go" && mechanism == "OAUTHBEARER" {
+				continue // it does not have that
+			}
+			t.Run(client+"/"+mechanism, func(t *testing.T) {
+				b.createTopic(t, name(client))
+				got := newGoLogin(t, closed, mechanism, a.PEM, tokens).roundTrip(t, client, name(client))
+				checkRecords(t, got, client, true)
+			})
+		}
 		for client, box := range clients {
 			t.Run(client+"/"+mechanism, func(t *testing.T) {
 				b.createTopic(t, name(client))
