@@ -150,6 +150,8 @@ func (s *hidden) adjust(req kmsg.Request, variant string) {
 			Principal: "User:ANONYMOUS", Host: strangerHost, Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow}
 	case *kmsg.DeleteACLsRequest:
 		req.Filters[0] = kmsg.DeleteACLsRequestFilter{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}
+	case *kmsg.DescribeDelegationTokenRequest:
+		req.Owners = nil
 	case *kmsg.ListGroupsRequest:
 		req.StatesFilter, req.TypesFilter = nil, nil
 	case *kmsg.ListTransactionsRequest:

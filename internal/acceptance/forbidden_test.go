@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"reflect"
@@ -16,8 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	byPassword "github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"ottla"
+	"ottla/internal/config"
 	"ottla/internal/protocol"
 )
 
@@ -39,8 +42,7 @@ const (
 	secretSetting = "7654321098"
 )
 
-// The addresses that tell the administrator from the client without rights, as long as nobody can
-// log in.
+// The addresses that tell the administrator from the client without rights, where nobody logs in.
 const (
 	adminHost    = "127.0.0.1"
 	strangerHost = "127.0.0.2"
@@ -63,23 +65,8 @@ func TestForbidden(t *testing.T) {
 	s.transact(g.addr)
 	before := s.look()
 	got := map[string][]string{} // listener and API → outcome of each version
-	for _, l := range []struct {
-		name string
-		kind protocol.Listener
-		addr string
-	}{{"broker", protocol.OnBroker, g.addr}, {"controller", protocol.OnController, s.controller}} {
-		for key := range int16(128) {
-			api, ok := protocol.Lookup(key)
-			if !ok || api.Listeners&l.kind == 0 || !g.apache && api.Built&l.kind == 0 {
-				continue
-			}
-			for version := api.Min; version <= api.Max; version++ {
-				for variant, req := range s.requests(api.Key, version) {
-					row := l.name + "\t" + api.Name + variant
-					got[row] = append(got[row], strconv.Itoa(int(version))+"\t"+s.ask(l.addr, req))
-				}
-			}
-		}
+	for kind, addr := range map[protocol.Listener]string{protocol.OnBroker: g.addr, protocol.OnController: s.controller} {
+		s.askAll(got, kind, g.apache, func(req kmsg.Request) string { return s.ask(addr, req) })
 	}
 	equal(t, "what the administrator sees afterwards", s.look(), before)
 	if *forbiddenFlag {
@@ -96,6 +83,83 @@ func TestForbidden(t *testing.T) {
 		t.Fatal(err)
 	}
 	compareForbidden(t, table(got), string(want), g.apache)
+}
+
+// forbiddenToUser has the rows that differ from forbiddenFile if the client has logged in. Every
+// user may ask about tokens, and gets none here: the renewer that it names is no user, and the
+// owner is somebody else. Unlike those of the file, these rows were not written down by Apache.
+const forbiddenToUser = `broker	CreateDelegationToken	1-2	INVALID_PRINCIPAL_TYPE
+broker	CreateDelegationToken	3-3	DELEGATION_TOKEN_AUTHORIZATION_FAILED
+broker	DescribeDelegationToken	1-3	NONE
+broker	ExpireDelegationToken	1-2	DELEGATION_TOKEN_NOT_FOUND
+broker	RenewDelegationToken	1-2	DELEGATION_TOKEN_NOT_FOUND
+controller	CreateDelegationToken	1-2	INVALID_PRINCIPAL_TYPE
+controller	CreateDelegationToken	3-3	DELEGATION_TOKEN_AUTHORIZATION_FAILED
+controller	ExpireDelegationToken	1-2	DELEGATION_TOKEN_NOT_FOUND
+controller	RenewDelegationToken	1-2	DELEGATION_TOKEN_NOT_FOUND
+`
+
+// TestForbiddenToUser does what TestForbidden does, at every listener of a closed cluster, as a
+// user who has logged in and has no rights.
+func TestForbiddenToUser(t *testing.T) {
+	properties := fourListeners(t)
+	properties["authorizer.class.name"], properties["super.users"] = config.StandardAuthorizer, "User:node"
+	properties["delegation.token.secret.key"] = "s"
+	b := start(t, ottla.Config{Properties: properties})
+	g, admin := target{addr: b.Addr(), broker: b}, kgo.SASL(byPassword.Auth{User: "node", Pass: "n"}.AsMechanism())
+	s := hide(t, g, admin)
+	_, err := s.admin.CreateACLs(t.Context(), kadm.NewACLs().Topics(secretName).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:bob").Operations(kadm.OpRead))
+	must(t, err)
+	_, err = s.admin.CreateDelegationToken(t.Context(), kadm.CreateDelegationToken{Renewers: []kadm.Principal{{Type: "User", Name: secretName}}})
+	must(t, err)
+	s.transact(g.addr, admin)
+	before := s.look()
+	want, err := os.ReadFile(forbiddenFile)
+	must(t, err)
+	for _, l := range s.doors(g) {
+		var w *wire
+		got := map[string][]string{}
+		s.askAll(got, l.kind, false, func(req kmsg.Request) string {
+			if w == nil {
+				w = l.dial(t)
+				login := &kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("\x00alice\x00a")}
+				equal(t, "the login", s.intrude(w, attempt{mechanism: "PLAIN"}, login), none)
+			}
+			resp, err := w.try(req)
+			if _, again := req.(*kmsg.SASLHandshakeRequest); err != nil || again {
+				w = nil // a refused handshake may end the connection, too
+			}
+			if err != nil {
+				return err.Error()
+			}
+			return s.judge(req, resp)
+		})
+		// A second login is refused in any case, but why depends on how long ago the first was.
+		maps.DeleteFunc(got, func(row string, _ []string) bool { return strings.HasSuffix(row, "\tSaslHandshake") })
+		t.Run(l.name, func(t *testing.T) { compareForbidden(t, table(got), string(want)+forbiddenToUser, false) })
+	}
+	equal(t, "what the administrator sees afterwards", s.look(), before)
+}
+
+// askAll has ask send every request in every version that a kind of listener serves, and adds the
+// outcomes to got.
+func (s *hidden) askAll(got map[string][]string, kind protocol.Listener, apache bool, ask func(kmsg.Request) string) {
+	name := "broker"
+	if kind == protocol.OnController {
+		name = "controller"
+	}
+	for key := range int16(128) {
+		api, ok := protocol.Lookup(key)
+		if !ok || api.Listeners&kind == 0 || !apache && api.Built&kind == 0 {
+			continue
+		}
+		for version := api.Min; version <= api.Max; version++ {
+			for variant, req := range s.requests(api.Key, version) {
+				row := name + "\t" + api.Name + variant
+				got[row] = append(got[row], strconv.Itoa(int(version))+"\t"+ask(req))
+			}
+		}
+	}
 }
 
 // table joins neighbouring versions with the same outcome.
@@ -181,9 +245,9 @@ func hide(t *testing.T, g target, opts ...kgo.Opt) *hidden {
 
 // transact writes a record in a transaction. That takes more than the administrator asks for: the
 // broker asks its coordinators, which no ACL of a client may forbid it.
-func (s *hidden) transact(addr string) {
+func (s *hidden) transact(addr string, opts ...kgo.Opt) {
 	s.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(secretName), kgo.TransactionalID(secretName))
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(secretName), kgo.TransactionalID(secretName))...)
 	must(s.t, err)
 	defer cl.Close()
 	must(s.t, cl.BeginTransaction())

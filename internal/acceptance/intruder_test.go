@@ -40,32 +40,60 @@ var attempts = []attempt{
 	{name: "after a wrong password", mechanism: "PLAIN", message: "\x00alice\x00b", fails: true},
 }
 
+// fourListeners returns the settings of a closed cluster with a listener of each kind: for clients
+// without and with TLS, for brokers, and for controllers.
+func fourListeners(t *testing.T) map[string]string {
+	properties := closedProperties()
+	delete(properties, "listener.name.clients.plain.connections.max.reauth.ms")
+	maps.Copy(properties, authority.New(t).Settings(authority.Subject{Name: "node"}))
+	maps.Copy(properties, map[string]string{
+		"listeners":                                    "CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:0,SECURE://127.0.0.1:0,BROKERS://127.0.0.1:0",
+		"listener.security.protocol.map":               "CLIENTS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,SECURE:SASL_SSL,BROKERS:SASL_PLAINTEXT",
+		"inter.broker.listener.name":                   "BROKERS",
+		"listener.name.secure.plain.sasl.jaas.config":  plainLogin,
+		"listener.name.brokers.plain.sasl.jaas.config": plainLogin,
+		"connection.failed.authentication.delay.ms":    "0", // hundreds fail
+	})
+	return properties
+}
+
+// A door is a listener of the cluster under test.
+type door struct {
+	name   string
+	kind   protocol.Listener
+	addr   string
+	secure bool
+}
+
+// doors returns the listeners of a cluster with the settings of fourListeners.
+func (s *hidden) doors(g target) []door {
+	return []door{
+		{"CLIENTS", protocol.OnBroker, g.addr, false}, {"CONTROLLER", protocol.OnController, s.controller, false},
+		{"SECURE", protocol.OnBroker, listenerAddr(s.t, g, "SECURE", 2), true}, {"BROKERS", protocol.OnBroker, listenerAddr(s.t, g, "BROKERS", 3), false},
+	}
+}
+
+func (d door) dial(t *testing.T) *wire {
+	w := dial(t, d.addr)
+	if d.secure {
+		w.conn = tls.Client(w.conn, &tls.Config{InsecureSkipVerify: true})
+	}
+	return w
+}
+
 // TestIntruder sends every request in every version to every listener of a closed cluster, as a
 // client that has not logged in. It must be refused, learn nothing, and change nothing.
 //
-// Apache Kafka needs the same settings, and fixed ports: the controller's behind that of CLIENTS,
-// and then that of SECURE.
+// Apache Kafka needs the same settings, and fixed ports: one after the other, in the order of
+// listeners.
 func TestIntruder(t *testing.T) {
-	properties := closedProperties()
-	maps.Copy(properties, authority.New(t).Settings(authority.Subject{Name: "node"}))
-	maps.Copy(properties, map[string]string{
-		"listeners":                                   "CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:0,SECURE://127.0.0.1:0",
-		"listener.security.protocol.map":              "CLIENTS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,SECURE:SASL_SSL",
-		"listener.name.secure.plain.sasl.jaas.config": plainLogin,
-		"connection.failed.authentication.delay.ms":   "0", // hundreds fail
-	})
-	g := underTest(t, ottla.Config{Properties: properties})
+	g := underTest(t, ottla.Config{Properties: fourListeners(t)})
 	s := hide(t, g, kgo.SASL(byPassword.Auth{User: "alice", Pass: "a"}.AsMechanism()))
 	// Apache Kafka ends a login by SCRAM early if there is no such user.
 	users, err := s.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha256, Password: "a"}})
 	must(t, errors.Join(err, users.Error()))
 	before := s.look()
-	for _, l := range []struct {
-		name   string
-		kind   protocol.Listener
-		addr   string
-		secure bool
-	}{{"CLIENTS", protocol.OnBroker, g.addr, false}, {"SECURE", protocol.OnBroker, secureAddr(t, g), true}, {"CONTROLLER", protocol.OnController, s.controller, false}} {
+	for _, l := range s.doors(g) {
 		for _, a := range attempts {
 			if a.mechanism == "SCRAM-SHA-256" && l.kind == protocol.OnController {
 				continue // it offers PLAIN only
@@ -81,10 +109,7 @@ func TestIntruder(t *testing.T) {
 						if variant != "" {
 							continue // it differs in what nobody may look at
 						}
-						w := dial(t, l.addr)
-						if l.secure {
-							w.conn = tls.Client(w.conn, &tls.Config{InsecureSkipVerify: true})
-						}
+						w := l.dial(t)
 						got := s.intrude(w, a, req)
 						if g.apache && a.mechanism != "" && want == closed && got != closed {
 							_, err := w.read()
@@ -102,16 +127,17 @@ func TestIntruder(t *testing.T) {
 	equal(t, "what the administrator sees afterwards", s.look(), before)
 }
 
-// secureAddr returns the address of the listener SECURE.
-func secureAddr(t *testing.T, g target) string {
+// listenerAddr returns the address of a listener. At Apache Kafka its port is so far behind the
+// first.
+func listenerAddr(t *testing.T, g target, name string, behind int) string {
 	if !g.apache {
-		return g.broker.ListenerAddr("SECURE")
+		return g.broker.ListenerAddr(name)
 	}
 	host, port, err := net.SplitHostPort(g.addr)
 	must(t, err)
 	n, err := strconv.Atoi(port)
 	must(t, err)
-	return net.JoinHostPort(host, strconv.Itoa(n+2))
+	return net.JoinHostPort(host, strconv.Itoa(n+behind))
 }
 
 // intrude sends a request in the middle of a login, and returns the errors in the answer.
