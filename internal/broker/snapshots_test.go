@@ -95,8 +95,14 @@ func TestSnapshotGoneWhileLoading(t *testing.T) {
 		})
 		defer b.Close()
 		c := connect()
+		// The controller's timers ring at the instant at which a sleep ends. They bring one more
+		// snapshot, which must not replace the one that the test is about to read.
+		rest := func() {
+			time.Sleep(time.Second)
+			synctest.Wait()
+		}
 		c.createTopic("a", 1)
-		time.Sleep(time.Second)
+		rest()
 		cursor, log := b.quorum.Cursor(), replay.New(b.static, b.logger)
 		for i, topic := range []string{"", "b"} {
 			event, err := cursor.Next(t.Context())
@@ -108,7 +114,7 @@ func TestSnapshotGoneWhileLoading(t *testing.T) {
 			}
 			if i == 0 {
 				c.createTopic("b", 1)
-				time.Sleep(time.Second) // a newer one takes its place
+				rest() // a newer one takes its place
 			}
 			if _, err := log.Apply(event); err != nil {
 				t.Fatalf("snapshot %d: %v", i, err)
