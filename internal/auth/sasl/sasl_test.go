@@ -2,6 +2,7 @@ package sasl
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/base64"
@@ -239,6 +240,22 @@ func TestTokens(t *testing.T) {
 	}
 	if _, err := try(trial, good); err == nil {
 		t.Error("nobody has checked the signature of a token, and it is taken")
+	}
+}
+
+// TestHugeToken: a stranger cannot have a node parse half a megabyte. The tokens of users with many
+// groups have some tens of kB, and are taken.
+func TestHugeToken(t *testing.T) {
+	for size, want := range map[int]bool{60 << 10: true, 64 << 10: false, 500 << 10: false} {
+		checked := false
+		server := OAuthBearer(func(context.Context, string) (*Identity, error) {
+			checked = true
+			return &Identity{User: "alice"}, nil
+		})
+		_, err := logIn(t, server, oauth.Auth{Token: strings.Repeat("a", size)}.AsMechanism())
+		if checked != want || (err == nil) != want {
+			t.Errorf("a token of %d bytes: checked %t, error %v", size, checked, err)
+		}
 	}
 }
 
