@@ -104,11 +104,16 @@ func (c *Conn) Software() (name, version string) { return c.peer.softwareName, c
 // do ClusterAction). From then on its requests draw from the nodes' part of the budget.
 func (c *Conn) MarkNode() { c.node.Store(true) }
 
-// notePrincipal decides whether the peer is a node, after it has shown who it is.
+// notePrincipal decides whether the peer is a node, after it has shown who it is. If a node has
+// come in beyond max.connections, a client makes room for it now.
 func (c *Conn) notePrincipal() {
 	l, who := c.listener, &auth.Session{Principal: c.peer.principal, Listener: c.listener.Name, Host: c.host}
-	c.insider.Store(l.Internal && (l.IsNode == nil || l.IsNode(who)))
-	c.known.Store(c.insider.Load() || who.Principal != auth.Anonymous)
+	isNode := l.Internal && (l.IsNode == nil || l.IsNode(who))
+	wasNode := c.insider.Swap(isNode)
+	c.known.Store(isNode || who.Principal != auth.Anonymous)
+	if isNode && !wasNode && c.server.limiter.exceeded() {
+		c.server.closeOldest()
+	}
 }
 
 // ofNode reports whether the peer is another node, as far as is known.

@@ -84,8 +84,8 @@ func (m *limiter) setLimits(limits Limits) {
 }
 
 // enter counts a connection of host, after waiting for the rate and for room. On an internal
-// listener it does not wait for room of the server: makeRoom is called to close another connection.
-func (m *limiter) enter(ctx context.Context, l *listener, host string, makeRoom func()) error {
+// listener it does not wait for room of the server; see Conn.notePrincipal.
+func (m *limiter) enter(ctx context.Context, l *listener, host string) error {
 	if !m.withinRate(host, time.Now()) {
 		return refuse("connection_creation_rate", "%s begins more connections a second than its quota connection_creation_rate allows", host)
 	}
@@ -93,15 +93,9 @@ func (m *limiter) enter(ctx context.Context, l *listener, host string, makeRoom 
 		return ErrClosed
 	}
 	for {
-		full, room, err := m.tryEnter(l, host)
-		if err != nil {
-			return err
-		}
+		room, err := m.tryEnter(l, host)
 		if room == nil {
-			if full {
-				makeRoom()
-			}
-			return nil
+			return err
 		}
 		select {
 		case <-room:
@@ -136,27 +130,34 @@ func (m *limiter) withinRate(host string, now time.Time) bool {
 	return p.allow(now, rate)
 }
 
-// tryEnter counts a connection. full says that there is one more now than max.connections allows.
-// If there is no room, nothing is counted, and room is closed when it is worth trying again.
-func (m *limiter) tryEnter(l *listener, host string) (full bool, room <-chan struct{}, err error) {
+// tryEnter counts a connection. If there is no room, nothing is counted, and room is closed when it
+// is worth trying again.
+func (m *limiter) tryEnter(l *listener, host string) (room <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	limit, limited := m.limits.PerIPOverrides[host]
 	if !limited {
 		limit, limited = m.limits.MaxConnectionsPerIP, m.limits.MaxConnectionsPerIP > 0
 	}
-	full = m.limits.MaxConnections > 0 && m.total >= m.limits.MaxConnections
+	full := m.limits.MaxConnections > 0 && m.total >= m.limits.MaxConnections
 	own := m.limits.Listeners[l.Name].MaxConnections
 	switch {
 	case limited && m.perIP[host] >= limit:
-		return full, nil, refuse("max_connections_per_ip", "max.connections.per.ip is reached")
+		return nil, refuse("max_connections_per_ip", "max.connections.per.ip is reached")
 	case own > 0 && l.count >= own, full && !l.Internal:
-		return full, m.room, nil
+		return m.room, nil
 	}
 	m.total++
 	m.perIP[host]++
 	l.count++
-	return full, nil, nil
+	return nil, nil
+}
+
+// exceeded reports whether there are more connections than max.connections allows.
+func (m *limiter) exceeded() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.limits.MaxConnections > 0 && m.total > m.limits.MaxConnections
 }
 
 func (m *limiter) leave(l *listener, host string) {

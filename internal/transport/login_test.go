@@ -33,13 +33,18 @@ func startWithLogins(t *testing.T, lifetime time.Duration) (*fixture, <-chan aut
 }
 
 func (f *fixture) listenWithLogins(lifetime time.Duration) {
+	f.listen("b:9094", Listener{Name: "SASL", Kind: protocol.OnBroker, Logins: byName(lifetime)})
+}
+
+// byName returns logins at which each user's password is its name.
+func byName(lifetime time.Duration) *Logins {
 	password := func(user string) (string, bool) { return user, user != "nobody" }
-	f.listen("b:9094", Listener{Name: "SASL", Kind: protocol.OnBroker, Logins: &Logins{
+	return &Logins{
 		Mechanisms: func() sasl.Mechanisms {
 			return sasl.Mechanisms{sasl.PLAIN: sasl.Plain(password), "OTHER": sasl.Plain(password)}
 		},
 		Lifetime: func(string) time.Duration { return lifetime }, MaxBytes: 1000, Delay: 100 * time.Millisecond,
-	}})
+	}
 }
 
 func (f *fixture) dialLogins() net.Conn {
@@ -265,6 +270,40 @@ func TestEndlessLogin(t *testing.T) {
 		ask(t, c, versioned(kmsg.NewPtrApiVersionsRequest(), 99))
 		if took := wantClosed(t, c); took > time.Second {
 			t.Errorf("the next request was awaited for %s", took)
+		}
+	})
+}
+
+// TestOnlyNodesDisplaceClients: at max.connections a client makes room for a node, but not for
+// whoever reaches the nodes' listener.
+func TestOnlyNodesDisplaceClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, answerAll, func(o *Options) { o.Limits.MaxConnections = 1 })
+		f.listen("b:9094", Listener{
+			Name: "NODES", Kind: protocol.OnBroker, Internal: true, Logins: byName(0),
+			IsNode: func(s *auth.Session) bool { return s.Principal.Name == "node" },
+		})
+		logIn := func(c net.Conn, user string) {
+			if ask(t, c, handshake(1, sasl.PLAIN)) != 0 || ask(t, c, authenticate("\x00"+user+"\x00"+user)) != 0 {
+				t.Fatalf("%s cannot log in", user)
+			}
+		}
+		client := f.dial()
+		served := func() {
+			t.Helper()
+			synctest.Wait()
+			send(t, client, metadataRequest(1))
+			wantID(t, client, 1)
+		}
+		served()
+		stranger := f.dialLogins()
+		served()
+		logIn(stranger, "eve")
+		served()
+		stranger.Close()
+		logIn(f.dialLogins(), "node")
+		if after := wantClosed(t, client); after > time.Second {
+			t.Errorf("the client makes room only after %s", after)
 		}
 	})
 }

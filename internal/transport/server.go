@@ -165,7 +165,7 @@ func (s *Server) admit(nc net.Conn, listener *listener) {
 	host := hostOf(nc.RemoteAddr())
 	err := s.awaitDescriptors(listener)
 	if err == nil {
-		err = s.limiter.enter(s.ctx, listener, host, s.closeOldest)
+		err = s.limiter.enter(s.ctx, listener, host)
 	}
 	if err == nil {
 		c := newConn(s, nc, listener, host)
