@@ -281,6 +281,7 @@ func (c *Conn) handle(s *slot, body []byte) error {
 		s.response, s.pending = c.server.options.Handler.Handle(ctx, &s.req)
 	} else if c.peer.login.failed != nil {
 		s.heldUntil = s.handling.Add(c.peer.login.rules.Delay)
+		s.release() // others must not wait for the memory meanwhile
 	}
 	s.handled = time.Now()
 	c.busy = s.handled.Sub(s.handling)
@@ -305,6 +306,9 @@ func (c *Conn) decode(s *slot, body []byte) error {
 			return &refusal{reasonMalformed, err}
 		}
 		cost = smallBody + factor*walked // smallBody for the outermost struct
+	}
+	if cost > smallClaim && !c.peer.login.complete() { // only many tagged fields, or long names
+		return refuse("decoded_too_large", "a %s of %d bytes could take %d in memory, which no login needs", s.req.API.Name, len(body), cost)
 	}
 	p := c.pool()
 	if limit := max(p.capacity, int64(c.server.options.MaxRequestBytes)); cost > limit {

@@ -210,6 +210,7 @@ func (c *Conn) serveBare(s *slot) error {
 	l := &c.peer.login
 	answer, err := l.step(c, s.frame.buf.b)
 	if err != nil {
+		s.frame.release() // others must not wait for the memory meanwhile
 		pause := time.NewTimer(l.rules.Delay)
 		defer pause.Stop()
 		select {

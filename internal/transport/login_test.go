@@ -307,3 +307,38 @@ func TestOnlyNodesDisplaceClients(t *testing.T) {
 		}
 	})
 }
+
+// TestStrangersTakeLittleMemory: a request counts many times its bytes, and a failed login is
+// answered late. Requests of others must not wait for that memory meanwhile.
+func TestStrangersTakeLittleMemory(t *testing.T) {
+	bloated := versioned(kmsg.NewPtrSASLAuthenticateRequest(), 2)
+	for tag := range uint32(350) {
+		bloated.UnknownTags.Set(tag, make([]byte, 10))
+	}
+	for name, row := range map[string]struct {
+		login   kmsg.Request
+		decoded bool
+	}{"tagged fields": {bloated, false}, "a long password": {authenticate("\x00eve\x00" + strings.Repeat("x", 4000)), true}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := start(t, answerAll, func(o *Options) { o.Budget = NewBudget(4<<20, 0) })
+			logins := byName(0)
+			logins.MaxBytes = 512 << 10
+			f.listen("b:9094", Listener{Name: "SASL", Kind: protocol.OnBroker, Logins: logins})
+			for range 100 {
+				c := f.dialLogins()
+				ask(t, c, handshake(1, sasl.PLAIN))
+				send(t, c, request(row.login, 1))
+			}
+			synctest.Wait()
+			producer, began := f.dial(), time.Now()
+			send(t, producer, largeProduceRequest(1, 1, 1<<20))
+			wantID(t, producer, 1)
+			if waited := time.Since(began); waited >= logins.Delay {
+				t.Errorf("%s: a producer waits %s behind 100 strangers", name, waited)
+			}
+			if n := f.metric("ottla_connections_closed_total", "decoded_too_large"); (n == 0) != row.decoded {
+				t.Errorf("%s: %v logins are refused before they are decoded", name, n)
+			}
+		})
+	}
+}
