@@ -141,10 +141,13 @@ func (t *turn) tokenToChange(signature []byte) (records.DelegationTokenRecord, *
 	if err := t.tokensEnabled(); err != nil {
 		return records.DelegationTokenRecord{}, err
 	}
-	secret, asker := t.config.String(tokenSecret), t.asker.String()
+	if t.signatures == nil || len(t.signatures) > 2*t.image().DelegationTokenCount() { // most have ended
+		t.signatures = map[string][]byte{}
+	}
+	asker := t.asker.String()
 	for token := range t.image().DelegationTokens() {
 		switch {
-		case !hmac.Equal(sasl.TokenHMAC(secret, token.TokenID), signature):
+		case !hmac.Equal(t.signatureOf(token.TokenID), signature):
 		case tokenExpired(token, t.now):
 			return *token, kerr.DelegationTokenExpired
 		case token.Owner != asker && !slices.Contains(token.Renewers, asker):
@@ -154,6 +157,17 @@ func (t *turn) tokenToChange(signature []byte) (records.DelegationTokenRecord, *
 		}
 	}
 	return records.DelegationTokenRecord{}, kerr.DelegationTokenNotFound
+}
+
+// signatureOf computes the signature of a token only once. Every user can have the controller look
+// through all tokens, and heartbeats wait meanwhile.
+func (w *world) signatureOf(id string) []byte {
+	signature, ok := w.signatures[id]
+	if !ok {
+		signature = sasl.TokenHMAC(w.config.String(tokenSecret), id)
+		w.signatures[id] = signature
+	}
+	return signature
 }
 
 func tokenExpired(token *records.DelegationTokenRecord, now time.Time) bool {

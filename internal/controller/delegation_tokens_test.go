@@ -42,3 +42,35 @@ func TestTokensAreBounded(t *testing.T) {
 	turn.now = turn.now.Add(time.Minute)
 	create("when the others have expired", "eve", nil)
 }
+
+// TestTokensAreSignedOnce: it takes no right to ask for a token to be renewed, and heartbeats wait
+// while the controller looks for it. Each signature allocates, so allocations count them.
+func TestTokensAreSignedOnce(t *testing.T) {
+	s := newScript(t)
+	s.world.config, s.world.newID = testConfig(t, tokenSecret+"=s"), uuid.Random
+	turn := newTurn(&s.world, s.img, s.now)
+	if err := turn.bootstrap(nil); err != nil {
+		t.Fatal(err)
+	}
+	turn.asker = auth.Principal{Type: auth.UserType, Name: "eve"}
+	const tokens = 200
+	var signatures [][]byte
+	for range tokens {
+		resp := turn.handle(&kmsg.CreateDelegationTokenRequest{Version: 3})(0)
+		signatures = append(signatures, resp.(*kmsg.CreateDelegationTokenResponse).HMAC)
+	}
+	end := func(signature []byte, want error) {
+		t.Helper()
+		resp := turn.handle(&kmsg.ExpireDelegationTokenRequest{Version: 2, HMAC: signature, ExpiryPeriodMillis: -1})(0)
+		if err := kerr.ErrorForCode(resp.(*kmsg.ExpireDelegationTokenResponse).ErrorCode); err != want {
+			t.Fatalf("%v, want %v", err, want)
+		}
+	}
+	if n := testing.AllocsPerRun(3, func() { end([]byte("forged"), kerr.DelegationTokenNotFound) }); n >= tokens {
+		t.Errorf("%v allocations to look among %d tokens", n, tokens)
+	}
+	for _, signature := range signatures {
+		end(signature, nil)
+		end(signature, kerr.DelegationTokenNotFound)
+	}
+}

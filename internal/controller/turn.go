@@ -36,6 +36,8 @@ type world struct {
 	newID     func() uuid.UUID        // a random id
 	// spread says at which broker the placement of the next partition begins.
 	spread int
+	// signatures has those of delegation tokens, by id. The secret never changes while a node runs.
+	signatures map[string][]byte
 }
 
 // A turn evaluates one request, or one timer, against the speculative image. It emits its decisions

@@ -276,6 +276,9 @@ func (img *Image) DelegationToken(id string) *records.DelegationTokenRecord {
 	return t
 }
 
+// DelegationTokenCount returns how many tokens there are.
+func (img *Image) DelegationTokenCount() int { return img.tokens.Len() }
+
 // DelegationTokens yields all tokens, ordered by id.
 func (img *Image) DelegationTokens() iter.Seq[*records.DelegationTokenRecord] {
 	return values(img.tokens)
