@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"ottla/internal/auth"
+	"ottla/internal/auth/acl"
+	"ottla/internal/protocol/records"
 )
 
 // Every handler calls authorize before it acts. Without ACLs everything is allowed.
@@ -21,6 +23,15 @@ func (n *Node) authorizeTopic(ctx context.Context, op auth.Operation, topic stri
 // authorizeCluster does what authorize does, for the cluster.
 func (n *Node) authorizeCluster(ctx context.Context, op auth.Operation) bool {
 	return n.authorize(ctx, op, auth.Cluster, auth.ClusterName)
+}
+
+// mayWriteRemoteMetadata reports whether the session in ctx, which has the right to write to
+// __remote_log_metadata, is meant to. The records there decide which segments of any topic are read
+// and deleted. So it has to be a node, or an ACL has to name the topic. Apache takes a wildcard.
+func (n *Node) mayWriteRemoteMetadata(ctx context.Context) bool {
+	s := auth.From(ctx)
+	q := acl.Request{Principal: s.Principal, Host: s.Host, Operation: auth.Write, Resource: auth.Topic, Name: records.RemoteTopic}
+	return n.image().Permissions().AllowsByName(&q) || n.authorizeCluster(ctx, auth.ClusterAction)
 }
 
 // authorizeAny reports whether the session in ctx may do op to any resource of a type.

@@ -198,6 +198,8 @@ func (p *producing) topic(t *kmsg.ProduceRequestTopic) (*metadata.Topic, error) 
 		return nil, kerr.UnknownTopicOrPartition
 	case !p.authorizeTopic(p.ctx, auth.Write, topic.Name):
 		return nil, kerr.TopicAuthorizationFailed
+	case topic.Name == records.RemoteTopic && !p.mayWriteRemoteMetadata(p.ctx):
+		return nil, kerr.TopicAuthorizationFailed
 	case records.IsInternal(topic.Name) && auth.From(p.ctx).ClientID != adminClientID:
 		return nil, refusal(kerr.InvalidTopicException, "Cannot append to internal topic %s", topic.Name)
 	}

@@ -19,8 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/auth"
+	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/objects"
+	"ottla/internal/protocol/records"
 	"ottla/internal/transport/memnet"
 	"ottla/internal/vfs"
 )
@@ -426,5 +429,36 @@ func TestRemoteStorageWithLogins(t *testing.T) {
 		defer n.stop()
 		n.produce(0, 30)
 		n.consume(0, 30)
+	})
+}
+
+// What is written to __remote_log_metadata decides which segments of any topic are read and
+// deleted. A right to write to all topics is not enough for that.
+func TestWhoWritesRemoteMetadata(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &remoteNode{t: t, disk: newDisk(t), store: objects.NewDirectory(vfs.NewMem(), "/cold")}
+		n.start(map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:admin"})
+		defer n.stop()
+		if _, err := n.internalTopic(t.Context(), records.RemoteTopic); err != nil {
+			t.Fatal(err)
+		}
+		grant := &kmsg.CreateACLsRequest{Version: 3}
+		allow := func(user string, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) {
+			grant.Creations = append(grant.Creations, kmsg.CreateACLsRequestCreation{
+				ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+				Principal: "User:" + user, Host: "*", Operation: op, PermissionType: kmsg.ACLPermissionTypeAllow,
+			})
+		}
+		allow("*", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, "*")
+		allow("broker", kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster, auth.ClusterName)
+		allow("plugin", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, records.RemoteTopic)
+		n.forward(as(t, "admin"), grant)
+		time.Sleep(time.Second)
+		for user, want := range map[string]error{"eve": kerr.TopicAuthorizationFailed, "admin": nil, "broker": nil, "plugin": nil} {
+			p := &producing{lookup: lookup{Node: n.Node, ctx: as(t, user), img: n.image()}, req: &kmsg.ProduceRequest{Version: 12}}
+			if _, err := p.topic(&kmsg.ProduceRequestTopic{Topic: records.RemoteTopic}); err != want {
+				t.Errorf("%s: %v, want %v", user, err, want)
+			}
+		}
 	})
 }

@@ -94,6 +94,12 @@ func (s *Set) denied(p pattern, q *Request) bool {
 	return false
 }
 
+// AllowsByName reports whether an ACL that names exactly this resource allows a request. It does
+// not look at the ACLs that deny.
+func (s *Set) AllowsByName(q *Request) bool {
+	return s.says(pattern{q.Resource, Literal, q.Name}, Allow, q)
+}
+
 // says reports whether an ACL with exactly this pattern gives q that permission.
 func (s *Set) says(p pattern, permission Permission, q *Request) bool {
 	own, _ := s.principals.Get(q.Principal)
