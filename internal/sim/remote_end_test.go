@@ -114,3 +114,63 @@ func TestRemoteStorageBeginsAgain(t *testing.T) {
 		w.readNumbered(0, 40)
 	})
 }
+
+// withdrawing starts a cluster whose topic "r" has 20 records, in remote storage only.
+func withdrawing(t *testing.T) (*world, *kgo.Client) {
+	w := newRemoteWorld(t, 1, 3, memoryStore())
+	w.startAll()
+	t.Cleanup(w.stopAll)
+	w.createReplicated("r", 2, 1, remoteTopic...)
+	w.writeValues(valuesOf("old", 20))
+	until(t, "copy all", func() error {
+		for _, id := range w.partitionOf("r").Replicas {
+			if here := w.nodes[id-1].offset("r", -4); here < 20 {
+				return fmt.Errorf("node %d begins at %d on its disk", id, here)
+			}
+		}
+		return nil
+	})
+	cl := w.client()
+	t.Cleanup(cl.Close)
+	return w, cl
+}
+
+// awaitStart waits until a node's log of topic "r" begins at an offset.
+func (n *node) awaitStart(want int64) {
+	n.w.t.Helper()
+	until(n.w.t, "wait for the log start", func() error {
+		if start := n.offset("r", -2); start != want {
+			return fmt.Errorf("it is %d, want %d", start, want)
+		}
+		return nil
+	})
+}
+
+// TestFollowerKnowsBeforeStoreIsEmptied: remote storage is switched off. Nothing is deleted there
+// while the log of a follower still has it, since that one may lead at any time.
+func TestFollowerKnowsBeforeStoreIsEmptied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, cl := withdrawing(t)
+		_, follower := w.leaderAndFollower("r")
+		all := len(segmentsIn(t, w.store))
+		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		for len(segmentsIn(t, w.store)) == all {
+			time.Sleep(5 * time.Millisecond)
+		}
+		if start := follower.offset("r", -2); start != 20 {
+			t.Errorf("the store is being emptied, and the follower's log begins at %d", start)
+		}
+	})
+}
+
+// TestRetentionWhileRemoteStorageEnds: remote storage cannot end while a replica is away. The
+// retention goes on meanwhile.
+func TestRetentionWhileRemoteStorageEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, cl := withdrawing(t)
+		leader, follower := w.leaderAndFollower("r")
+		follower.stop()
+		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true", "retention.ms=1000")
+		leader.awaitStart(20)
+	})
+}

@@ -210,10 +210,17 @@ func (t *Tier) tend(ctx context.Context, r Replica, claimed bool) error {
 		return nil
 	}
 	if r.Log.Config().RemoteEnds {
-		if over, err := t.withdraw(ctx, p, r); over || err != nil {
-			return err
+		err := t.withdraw(ctx, p, r)
+		if r.Log.StartOffset() == r.Log.LocalStart() {
+			return err // from here on only withdraw deletes, since it waits for the other replicas
 		}
+		return errors.Join(err, t.keepInStep(ctx, p, r))
 	}
+	return t.keepInStep(ctx, p, r)
+}
+
+// keepInStep tells a log what is copied. For a leader it also copies and deletes what is due.
+func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
 	if r.Log.Config().CleanupCompact {
 		r.Log.SetSettled(settledTo(t.o.Ledger.Path(p, r.Log.StartOffset(), r.Log), r.Log))
 	}
@@ -238,29 +245,29 @@ func (t *Tier) tend(ctx context.Context, r Replica, claimed bool) error {
 }
 
 // withdraw has a log do without remote storage. First it begins where all replicas have it on their
-// disks, or another leader would begin later. Then what was copied is deleted. It returns whether
-// that is done.
+// disks, or another leader would begin later. When all of them begin there, what was copied is
+// deleted.
 //
 // A new replica may have much less on its disk than the local retention keeps. Then all stays in
 // remote storage until the local retention has caught up.
-func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica) (over bool, err error) {
+func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica) error {
 	log, copied := r.Log, t.o.Ledger.Segments(p)
 	wholly := log.StartOffset() == log.LocalStart()
 	if !r.Leads || wholly && len(copied) == 0 {
-		return wholly, nil
+		return nil
 	}
 	begin, othersWholly, err := r.OthersBegin(ctx)
 	if err != nil {
-		return false, fmt.Errorf("ask the other replicas what they have on their disks: %w", err)
+		return fmt.Errorf("ask the other replicas what they have on their disks: %w", err)
 	}
 	if wholly && othersWholly && begin <= log.StartOffset() {
-		return true, t.deleteAll(ctx, copied)
+		return t.deleteAll(ctx, copied)
 	}
 	begin = max(begin, log.LocalStart())
 	if needed, err := t.keepsLocally(ctx, log, begin); needed || err != nil {
-		return false, err
+		return err
 	}
-	return false, t.beginAt(log, begin)
+	return t.beginAt(log, begin)
 }
 
 // keepsLocally reports whether the local retention keeps anything below an offset, which is on this
