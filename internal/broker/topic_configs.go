@@ -59,9 +59,7 @@ func logConfig(topic string, c *config.Config, t *config.Topic) storage.LogConfi
 	}
 	l.Remote = t.Bool("remote.storage.enable") // also if this broker has no store: the others have
 	l.RemoteEnds = !l.Remote && t.Bool("remote.log.delete.on.disable")
-	if l.Remote || l.RemoteEnds {
-		setRemote(&l, t)
-	}
+	setRemote(&l, t) // a replica may still have something there, whatever the settings say
 	if !t.IsNull("internal.segment.bytes") {
 		l.SegmentBytes = t.Bytes("internal.segment.bytes")
 	}

@@ -350,6 +350,12 @@ func (p *Partition) retire(err error) *storage.Log {
 
 // configure replaces the settings.
 func (p *Partition) configure(c *Config) {
+	if old := &p.config.Load().Log; (old.Remote || old.RemoteEnds) && !c.Log.Remote && !c.Log.RemoteEnds {
+		// remote.log.delete.on.disable was taken back, perhaps before remote storage has ended.
+		ending := *c
+		ending.Log.RemoteEnds = true
+		c = &ending
+	}
 	was := p.config.Swap(c)
 	var w wakes
 	p.mu.Lock()

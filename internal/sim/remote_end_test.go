@@ -174,3 +174,26 @@ func TestRetentionWhileRemoteStorageEnds(t *testing.T) {
 		leader.awaitStart(20)
 	})
 }
+
+// TestRemoteStorageEndsWithoutItsSetting: remote.log.delete.on.disable is taken back before remote
+// storage has ended. It ends all the same.
+func TestRemoteStorageEndsWithoutItsSetting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, cl := withdrawing(t)
+		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=-2")
+		alter(t, cl, "remote.log.delete.on.disable=false", "local.retention.ms=1000")
+		w.leaderOf("r").awaitStart(20)
+		w.awaitSegments(0)
+	})
+}
+
+// awaitSegments waits until the object store has so many segments.
+func (w *world) awaitSegments(n int) {
+	w.t.Helper()
+	until(w.t, "wait for the store", func() error {
+		if left := segmentsIn(w.t, w.store); len(left) != n {
+			return fmt.Errorf("it has %q", left)
+		}
+		return nil
+	})
+}
