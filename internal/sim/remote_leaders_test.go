@@ -195,3 +195,55 @@ func TestElectedBeforeItTookUpTheLog(t *testing.T) {
 		w.readNumbered(10, 40)
 	})
 }
+
+// TestCutOffLeaderOfCompactedTopic: a leader loses the controller and does not hear of an unclean
+// election. It takes none of its successor's segments for one that its own have replaced.
+func TestCutOffLeaderOfCompactedTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRemoteWorld(t, 1, 3, memoryStore())
+		for _, n := range w.nodes {
+			n.settings["rlmm.config.remote.log.metadata.topic.replication.factor"] = "1"
+			n.settings["rlmm.config.remote.log.metadata.topic.min.isr"] = "1"
+			n.settings["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
+			n.settings["log.cleaner.backoff.ms"], n.settings["replica.lag.time.max.ms"] = "1000", "2000"
+		}
+		w.startAll()
+		defer w.stopAll()
+		topic := w.createReplicated("r", 2, 1, append(remoteTopic, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")...)
+		time.Sleep(5 * time.Second) // until the brokers have made __remote_log_metadata
+		leader, follower := w.leaderAndFollower("r")
+		third := w.brokers()[slices.IndexFunc(w.brokers(), func(n *node) bool { return n != leader && n != follower })]
+		w.reassign("__remote_log_metadata", []int32{int32(third.id)})
+		w.awaitReassigned("__remote_log_metadata")
+		write := func(values []string) { // each with a key of its own
+			cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+			defer cl.Close()
+			if err := cl.UpdateSeedBrokers(third.address()); err != nil {
+				t.Fatal(err)
+			}
+			for _, v := range values {
+				r := &kgo.Record{Topic: "r", Key: []byte(v[:12]), Value: []byte(v)}
+				until(t, "write", func() error { return cl.ProduceSync(t.Context(), r).FirstErr() })
+			}
+		}
+		both, own := valuesOf("both", 5), valuesOf("follower", 10)
+		write(both)
+		w.net.Cut(leader.host(), follower.host())
+		write(valuesOf("leader", 30))
+		time.Sleep(10 * time.Second)
+		w.net.Cut(leader.host(), w.controllers()[0].host())
+		until(t, "elect a leader", func() error {
+			if p := w.partitionAt(third, "r"); p.Leader >= 0 {
+				return fmt.Errorf("node %d leads", p.Leader)
+			}
+			return w.tryElectUnclean(follower, "r")
+		})
+		write(own)
+		time.Sleep(10 * time.Second)
+		leader.kill()
+		if end, err := follower.offset("r", -1), follower.fetchError(topic, -1, 5); end != 15 || err != nil {
+			t.Fatalf("the log ends at %d, and a fetch of the new leader's first record gets %v", end, err)
+		}
+		w.expect(0, slices.Concat(both, own))
+	})
+}

@@ -241,7 +241,7 @@ func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
 			return err
 		}
 	}
-	return errors.Join(t.copyDue(ctx, p, r), t.expire(ctx, p, r.Log))
+	return errors.Join(t.copyDue(ctx, p, r), t.expire(ctx, p, r.Log, r.LeaderEpoch))
 }
 
 // withdraw has a log do without remote storage. First it begins where all replicas have it on their
@@ -479,8 +479,8 @@ const abandoned = time.Hour
 
 // expire raises the log start offset to behind the copied segments that retention no longer keeps,
 // and deletes what lies below it, what compaction has replaced, and what is left of copies that
-// failed.
-func (t *Tier) expire(ctx context.Context, p Partition, log *storage.Log) error {
+// failed. This broker leads in the given epoch.
+func (t *Tier) expire(ctx context.Context, p Partition, log *storage.Log, epoch int32) error {
 	path := t.o.Ledger.Path(p, log.StartOffset(), log)
 	if start := retained(log, path, time.Now()); start > log.StartOffset() {
 		if err := t.beginAt(log, start); err != nil {
@@ -488,6 +488,9 @@ func (t *Tier) expire(ctx context.Context, p Partition, log *storage.Log) error 
 		}
 	}
 	for _, s := range t.o.Ledger.Segments(p) {
+		if s.newestEpoch() > epoch { // a successor has copied it, of whom this broker has not heard
+			continue
+		}
 		needed := s.State == Copied && !isReplaced(s, path, log) || s.State == Copying && (time.Since(s.Changed) < abandoned || t.copies(s))
 		if needed && s.LastOffset >= log.StartOffset() {
 			continue
