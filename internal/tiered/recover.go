@@ -65,7 +65,12 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log) (r recovery, err e
 	if err != nil {
 		return r, &StoreError{newest.SegmentName, err}
 	}
-	start := t.o.Ledger.Segments(p)[0].BaseOffset
+	start := newest.BaseOffset
+	for _, s := range t.o.Ledger.Segments(p) {
+		if s.State < Deleting {
+			start = min(start, s.BaseOffset)
+		}
+	}
 	for {
 		path := t.o.Ledger.Path(p, start, lineage)
 		r.next = start

@@ -25,8 +25,21 @@ func (t *Tier) sweep(ctx context.Context) error {
 		if len(segments) == 0 || !t.o.Deleted(p.TopicID, segments[0].Changed) || !t.begin(p) {
 			continue
 		}
-		errs = append(errs, t.deleteAll(ctx, segments))
+		errs = append(errs, t.clear(ctx, segments))
 		t.end(p)
 	}
 	return errors.Join(errs...)
+}
+
+// clear deletes the segments of a deleted topic's partition, until the topic is restored.
+func (t *Tier) clear(ctx context.Context, segments []*Segment) error {
+	for _, s := range segments {
+		if !t.o.Deleted(s.TopicID, segments[0].Changed) {
+			return nil
+		}
+		if err := t.delete(ctx, *s); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,0 +1,42 @@
+package sim
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/internal/objects"
+	"ottla/internal/tiered"
+)
+
+// A slowDeleter takes five seconds to delete the records of a segment.
+type slowDeleter struct{ objects.Store }
+
+func (s slowDeleter) Delete(ctx context.Context, name string) error {
+	if strings.HasSuffix(name, tiered.LogSuffix) {
+		time.Sleep(5 * time.Second)
+	}
+	return s.Store.Delete(ctx, name)
+}
+
+// TestRestoredWhileCleared: a topic is deleted by mistake, and restored while its segments are
+// being deleted. It keeps those that were left.
+func TestRestoredWhileCleared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRemoteWorld(t, 1, 1, slowDeleter{memoryStore()})
+		w.startAll()
+		defer w.stopAll()
+		w.createReplicated("r", 1, 1, remoteTopic...)
+		w.writeNumbered(0, 28) // 7 in a segment
+		w.deleteTopic("r")
+		time.Sleep(3 * time.Second)
+		w.restore("r", 1)
+		time.Sleep(30 * time.Second)
+		if start := w.leaderOf("r").offset("r", -2); start > 7 {
+			t.Fatalf("the log begins at %d, and the store has %q", start, segmentsIn(t, w.store))
+		}
+		w.readNumbered(7, 28)
+	})
+}
