@@ -40,3 +40,25 @@ func TestRestoredWhileCleared(t *testing.T) {
 		w.readNumbered(7, 28)
 	})
 }
+
+// TestCopiedWhileCleared: it takes long to delete the segments of a deleted topic. Those of another
+// are copied meanwhile.
+func TestCopiedWhileCleared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRemoteWorld(t, 1, 1, slowDeleter{memoryStore()})
+		w.startAll()
+		defer w.stopAll()
+		w.createReplicated("r", 1, 1, remoteTopic...)
+		w.writeValues(valuesOf("old", 28))
+		time.Sleep(5 * time.Second)
+		w.deleteTopic("r")
+		time.Sleep(2 * time.Second)
+		w.createReplicated("r", 1, 1, remoteTopic...)
+		w.writeValues(valuesOf("new", 10))
+		time.Sleep(8 * time.Second)
+		if here := w.leaderOf("r").offset("r", -4); here != 10 {
+			t.Errorf("the disk has the records from offset %d on", here)
+		}
+		w.awaitSegments(2)
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/objects"
@@ -128,14 +129,18 @@ func (t *Tier) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	slots := make(chan struct{}, t.o.AtATime)
+	var sweeping atomic.Bool // that takes long after a large topic was deleted
 	for claimed := false; ctx.Err() == nil; t.wait(ctx) {
 		if !claimed {
 			err := t.claim(ctx)
 			t.troubles.note(ctx, theStore, "remote storage is read, and nothing is copied there", err)
 			claimed = err == nil
 		}
-		if claimed {
-			t.troubles.note(ctx, theStore, "what deleted topics have left in remote storage is still there", t.sweep(ctx))
+		if claimed && sweeping.CompareAndSwap(false, true) {
+			running.Go(func() {
+				defer sweeping.Store(false)
+				t.troubles.note(ctx, theStore, "what deleted topics have left in remote storage is still there", t.sweep(ctx))
+			})
 		}
 		here := map[Partition]bool{}
 		for r := range t.o.Replicas {
