@@ -41,6 +41,28 @@ func TestRestoredWhileCleared(t *testing.T) {
 	})
 }
 
+// TestRestoredByLeaderWithEmptyStore: the leader of a restored partition has nothing mounted where
+// the store should be. The partition waits for that.
+func TestRestoredByLeaderWithEmptyStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memoryStore()
+		loseRecords(t, 1, store, 0, 20)
+		w := newRemoteWorld(t, 2, 1, memoryStore())
+		w.startAll()
+		defer w.stopAll()
+		w.store = store // for whoever starts from now on
+		w.restore("r", 1)
+		time.Sleep(10 * time.Second)
+		w.brokers()[0].stop()
+		w.startAll()
+		w.writeSoon(20)
+		if end := w.leaderOf("r").offset("r", -1); end != 21 {
+			t.Fatalf("the log ends at %d", end)
+		}
+		w.readNumbered(0, 21)
+	})
+}
+
 // TestCopiedWhileCleared: it takes long to delete the segments of a deleted topic. Those of another
 // are copied meanwhile.
 func TestCopiedWhileCleared(t *testing.T) {

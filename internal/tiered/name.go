@@ -28,9 +28,10 @@ type SegmentName struct {
 }
 
 // folder returns what the names of all objects of the segment's partition begin with.
-func (n SegmentName) folder() string {
-	return fmt.Sprintf("%s-%s/%d/", n.Topic, n.TopicID, n.Partition)
-}
+func (n SegmentName) folder() string { return fmt.Sprintf("%s%d/", n.topicFolder(), n.Partition) }
+
+// topicFolder returns what the names of all objects of the segment's topic begin with.
+func (n SegmentName) topicFolder() string { return fmt.Sprintf("%s-%s/", n.Topic, n.TopicID) }
 
 // String returns what the names of the segment's objects begin with:
 // topic-id/partition/offset-id. Source: Aiven's ObjectKeyFactory.

@@ -31,7 +31,7 @@ type recovery struct {
 // up again for each leader epoch, as other leaders may have copied more since.
 func (t *Tier) Recover(log *storage.Log, epoch int32) (past storage.Past, next int64, err error) {
 	found := t.recoveries.get(recoveryKey{partitionOf(log), epoch}, 1, func(ctx context.Context) (recovery, error) {
-		r, err := t.recover(ctx, log)
+		r, err := t.recover(ctx, log, epoch)
 		return r, t.metrics.failed("recover", err)
 	}, func() {})
 	r, ready, err := t.recoveries.take(found)
@@ -43,7 +43,7 @@ func (t *Tier) Recover(log *storage.Log, epoch int32) (past storage.Past, next i
 
 // recover has the Ledger know all segments that the store has of a log. It can be interrupted and
 // begun again at any time: nobody deletes a segment before the partition is led.
-func (t *Tier) recover(ctx context.Context, log *storage.Log) (r recovery, err error) {
+func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32) (r recovery, err error) {
 	p := partitionOf(log)
 	if err := t.o.Ledger.Await(ctx, p); err != nil {
 		return r, err
@@ -53,7 +53,7 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log) (r recovery, err e
 	}
 	newest := t.o.Ledger.newest(p)
 	if newest == nil {
-		return r, nil
+		return r, t.checkRestored(ctx, log, epoch)
 	}
 	x, err := readIndexes(ctx, t.o.Store, newest)
 	if err != nil {
@@ -89,6 +89,24 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log) (r recovery, err e
 			return r, err
 		}
 	}
+}
+
+// checkRestored fails if the store has nothing at all of a topic that is being restored. Then it is
+// the wrong store, such as a directory where nothing is mounted. A log that began empty would take
+// other records at the offsets of the stored ones.
+//
+// The leader epochs of a restored topic begin at laterEpochs. A partition that came so far by
+// elections differs in that the Ledger knows where its segments went.
+func (t *Tier) checkRestored(ctx context.Context, log *storage.Log, epoch int32) error {
+	if epoch < laterEpochs || t.o.Ledger.DeletedTo(partitionOf(log)) > 0 {
+		return nil
+	}
+	of := SegmentName{Topic: log.Topic(), TopicID: log.TopicID()}
+	for _, err := range t.o.Store.List(ctx, of.topicFolder()) {
+		return err
+	}
+	return fmt.Errorf("the store has nothing of topic %s: mount it, or correct ottla.remote.url; "+
+		"if the records are lost for good, switch remote storage off for the topic", log.Topic())
 }
 
 // bridge copies an empty segment to the store for the offsets from one on of which it has no
