@@ -2,10 +2,14 @@ package sim
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/objects"
 	"ottla/internal/tiered"
@@ -60,6 +64,56 @@ func TestRestoredByLeaderWithEmptyStore(t *testing.T) {
 			t.Fatalf("the log ends at %d", end)
 		}
 		w.readNumbered(0, 21)
+	})
+}
+
+// TestRestoredWithoutMarker: the store has lost the segment with the marker that aborted a
+// transaction. Readers of committed records do not get its record, and get the producer's next one.
+func TestRestoredWithoutMarker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memoryStore()
+		lost := newRemoteWorld(t, 1, 3, store)
+		lost.startAll()
+		lost.createReplicated("r", 1, 1, "remote.storage.enable=true", "internal.segment.bytes=2000", "retention.ms=-1")
+		cl := lost.client(kgo.TransactionalID("aborting"))
+		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+			until(t, "begin a transaction", cl.BeginTransaction)
+			if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "r", Value: fmt.Append(nil, "committed: ", end)}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+			lost.writeValues(valuesOf("beside", 8))
+			if err := cl.EndTransaction(t.Context(), end); err != nil {
+				t.Fatal(err)
+			}
+			lost.writeValues(valuesOf("behind", 8))
+		}
+		cl.Close()
+		time.Sleep(3 * time.Second)
+		lost.stopAll()
+		if err := store.Delete(t.Context(), segmentsIn(t, store)[1]); err != nil {
+			t.Fatal(err)
+		}
+
+		w := newRemoteWorld(t, 2, 1, store)
+		w.startAll()
+		defer w.stopAll()
+		w.restore("r", 1)
+		w.writeValues([]string{"last"})
+		reader := w.client(kgo.ConsumeTopics("r"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		defer reader.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var got []string
+		for !slices.Contains(got, "last") && ctx.Err() == nil {
+			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+				if len(r.Value) < 200 {
+					got = append(got, string(r.Value))
+				}
+			})
+		}
+		if want := []string{"committed: true", "last"}; !slices.Equal(got, want) {
+			t.Errorf("the reader gets %q, want %q", got, want)
+		}
 	})
 }
 

@@ -95,6 +95,15 @@ func OldestOpenTxn(snapshot []byte) (offset int64, err error) {
 	return s.txns[0].first.Offset, nil
 }
 
+// OpenTxns returns the producers that have an open transaction in a producer snapshot.
+func OpenTxns(snapshot []byte) ([]ProducerState, error) {
+	s, err := decodeProducers(snapshot, 0, math.MaxInt64)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(s.list(), func(p ProducerState) bool { return p.CurrentTxnStartOffset < 0 }), nil
+}
+
 func decodeProducer(b []byte) (id int64, p *producer) {
 	p = newProducer()
 	p.epoch = int16(binary.BigEndian.Uint16(b[8:]))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/record"
 	"ottla/internal/segment"
 	"ottla/internal/sleep"
 	"ottla/internal/storage"
@@ -85,7 +86,7 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32) (r re
 			r.past = storage.Past{Start: start, Producers: x.Producers, Epochs: x.Epochs}
 			return r, nil
 		}
-		if err := t.bridge(ctx, log, r.next, lineage); err != nil {
+		if err := t.bridge(ctx, log, path, r.next, lineage); err != nil {
 			return r, err
 		}
 	}
@@ -109,9 +110,10 @@ func (t *Tier) checkRestored(ctx context.Context, log *storage.Log, epoch int32)
 		"if the records are lost for good, switch remote storage off for the topic", log.Topic())
 }
 
-// bridge copies an empty segment to the store for the offsets from one on of which it has no
-// records. Readers pass over it, as where compaction has left nothing.
-func (t *Tier) bridge(ctx context.Context, log *storage.Log, from int64, lineage *storage.EpochCache) error {
+// bridge copies a segment without records to the store for the offsets from one on, where a path
+// ends and the store has none. Readers pass over it, as where compaction has left nothing. It
+// aborts the transactions whose markers may have been there: nobody knows if they were committed.
+func (t *Tier) bridge(ctx context.Context, log *storage.Log, path []*Segment, from int64, lineage *storage.EpochCache) error {
 	var behind *Segment
 	for _, s := range t.o.Ledger.Segments(partitionOf(log)) {
 		if s.State == Copied && s.BaseOffset > from && s.endIn(lineage) > s.BaseOffset {
@@ -126,15 +128,60 @@ func (t *Tier) bridge(ctx context.Context, log *storage.Log, from int64, lineage
 	if err != nil {
 		return &StoreError{behind.SegmentName, err}
 	}
-	e, err := log.Compile(from, 0, func(*segment.Active) error { return nil })
+	orphans, err := t.orphans(ctx, path, from, x.Producers)
+	if err != nil {
+		return err
+	}
+	orphans = orphans[:min(int64(len(orphans)), behind.BaseOffset-from)] // a marker takes an offset
+	e, err := log.Compile(from, 0, func(a *segment.Active) error { return abort(a, orphans, behind.Epochs[0].Epoch) })
 	if err != nil {
 		return err
 	}
 	defer e.Release()
-	t.o.Logger.Warn("remote storage lacks records of a partition that is restored", "topic", log.Topic(), "partition", log.Partition(), "from", from, "upTo", behind.BaseOffset)
+	t.o.Logger.Warn("remote storage lacks records of a partition that is restored", "topic", log.Topic(), "partition", log.Partition(), "from", from, "upTo", behind.BaseOffset,
+		"abortedTransactions", len(orphans))
 	e.Next, e.Indexes.Producers, e.Indexes.Epochs = behind.BaseOffset, x.Producers, x.Epochs
 	e.Epochs = []storage.EpochStart{{Epoch: behind.Epochs[0].Epoch, Offset: from}}
 	return t.copy(ctx, log, behind.Epochs[0].Epoch, e, 0)
+}
+
+// orphans returns the producers whose transactions are open where a path ends, at an offset, and no
+// longer in a later snapshot of the producers.
+func (t *Tier) orphans(ctx context.Context, path []*Segment, end int64, later []byte) ([]storage.ProducerState, error) {
+	if len(path) == 0 {
+		return nil, nil
+	}
+	last := path[len(path)-1]
+	x, err := readIndexes(ctx, t.o.Store, last)
+	if err != nil {
+		return nil, &StoreError{last.SegmentName, err}
+	}
+	open, err := storage.OpenTxns(x.Producers)
+	stillOpen, err2 := storage.OpenTxns(later)
+	return slices.DeleteFunc(open, func(p storage.ProducerState) bool {
+		same := func(q storage.ProducerState) bool { return q.CurrentTxnStartOffset == p.CurrentTxnStartOffset }
+		return p.CurrentTxnStartOffset >= end || slices.ContainsFunc(stillOpen, same)
+	}), errors.Join(err, err2)
+}
+
+// abort appends to an empty segment the markers that abort the transactions of producers.
+func abort(a *segment.Active, producers []storage.ProducerState, epoch int32) error {
+	for i, p := range producers {
+		offset, marker := a.Base+int64(i), record.EndTxnMarker{CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
+		batch := record.AppendEndTxnBatch(nil, p.ProducerID, p.ProducerEpoch, marker, p.LastTimestamp)
+		record.SetBaseOffset(batch, offset)
+		record.SetLeaderEpoch(batch, epoch)
+		h, err := record.ParseHeader(batch)
+		if err == nil {
+			_, err = a.Append(batch, h)
+		}
+		if err != nil {
+			return err
+		}
+		// A last stable offset that is too low only has readers look further.
+		a.AddAborted(storage.AbortedTxn{ProducerID: p.ProducerID, FirstOffset: p.CurrentTxnStartOffset, LastOffset: offset})
+	}
+	return nil
 }
 
 // newest returns the segment of a partition that can be read and was written in the latest leader
