@@ -16,6 +16,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/rclone/gofakes3"
@@ -329,5 +330,29 @@ func TestPowerCutAfterFirstPut(t *testing.T) {
 	put(t, objects.NewDirectory(disk, "/mnt/cold"), "a/b", []byte("1"))
 	if got := list(t, objects.NewDirectory(disk.Crash(0, nil), "/mnt/cold"), ""); !slices.Equal(got, []string{"a/b"}) {
 		t.Errorf("left are %v", got)
+	}
+}
+
+// A service that stops in the middle of an answer, and keeps the connection, holds nobody for ever.
+func TestAnswerStalls(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "test")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "testtest")
+	objects.SetMaxSilence(t, 200*time.Millisecond)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", "10")
+		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+		_, _ = io.WriteString(w, "half")
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	}))
+	defer server.Close()
+	s, err := objects.Open("s3://cold?region=us-east-1&endpoint=" + url.QueryEscape(server.URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if _, err := get(ctx, s, "a", 0, 10); err == nil || ctx.Err() != nil {
+		t.Errorf("the error is %v", err)
 	}
 }

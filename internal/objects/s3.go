@@ -8,8 +8,11 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"net"
+	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -18,6 +21,10 @@ import (
 // partSize is the size of the parts in which a large object is sent, bytes. A part that fails is
 // sent again. Most services take parts of 5 MiB or more, and 10,000 of them.
 const partSize = 16 << 20
+
+// maxSilence is how long no byte may move on a connection while somebody waits for it. Only tests
+// change it.
+var maxSilence = 2 * time.Minute
 
 // An s3Store is a [Store] in a bucket.
 type s3Store struct {
@@ -66,14 +73,54 @@ func openS3(u *url.URL) (Store, error) {
 	if s.prefix = strings.Trim(u.Path, "/"); s.prefix != "" {
 		s.prefix += "/"
 	}
+	secure := endpoint.Scheme == "https"
+	transport, err := newTransport(secure, maxSilence)
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w", u, err)
+	}
 	client, err := minio.New(endpoint.Host, &minio.Options{
-		Creds: s.credentials, Secure: endpoint.Scheme == "https", Region: region, BucketLookup: lookup, MaxRetries: 3, // callers try again later
+		Creds: s.credentials, Secure: secure, Transport: transport, Region: region, BucketLookup: lookup, MaxRetries: 3, // callers try again later
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%q: %w", u, err)
 	}
 	s.client = minio.Core{Client: client}
 	return s, nil
+}
+
+// newTransport returns the client's usual transport, with connections that fail after so long a
+// silence. By itself it limits only the wait for the header of an answer.
+func newTransport(secure bool, silence time.Duration) (*http.Transport, error) {
+	t, err := minio.DefaultTransport(secure)
+	if err != nil {
+		return nil, err
+	}
+	dial := t.DialContext
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return impatientConn{c, silence}, nil
+	}
+	return t, nil
+}
+
+// An impatientConn fails if it can neither read nor write for some time. Each call moves both
+// deadlines, since the read of an answer waits while a long request is written.
+type impatientConn struct {
+	net.Conn
+	silence time.Duration
+}
+
+func (c impatientConn) Read(b []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.silence)) // if it is closed, Read says so
+	return c.Conn.Read(b)
+}
+
+func (c impatientConn) Write(b []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.silence)) // if it is closed, Write says so
+	return c.Conn.Write(b)
 }
 
 // Put implements [Store].
