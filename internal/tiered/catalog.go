@@ -73,11 +73,10 @@ func (c *Catalog) update(of Partition, m *records.RemoteLogSegmentMetadataUpdate
 	if s.State <= old.State {
 		return // the broker that copied it did not know that another had given it up
 	}
-	replaced := func(by *Segment) bool {
-		return by.State == Copied && by != old && by.BaseOffset <= s.LastOffset && s.LastOffset <= by.LastOffset
-	}
-	if s.State > Copied && old.State == Copied && !slices.ContainsFunc(p.segments, replaced) {
-		p.deletedTo = max(p.deletedTo, s.LastOffset+1)
+	if s.State > Copied && old.State == Copied {
+		if from := p.coveredFrom(old); from > s.BaseOffset {
+			p.deletedTo = max(p.deletedTo, from)
+		}
 	}
 	i := slices.Index(p.segments, old)
 	if s.State < Deleted {
@@ -88,9 +87,21 @@ func (c *Catalog) update(of Partition, m *records.RemoteLogSegmentMetadataUpdate
 	delete(p.byID, s.ID)
 }
 
-// DeletedTo returns the first offset behind all segments of a partition that could be read once,
-// and of which it is recorded that they were deleted. Those that compaction has replaced do not
-// count.
+// coveredFrom returns the offset from which other segments have all the rest of a segment's
+// offsets. It is behind the segment if none has its last one.
+func (p *stored) coveredFrom(s *Segment) int64 {
+	from := s.LastOffset + 1
+	for _, by := range slices.Backward(p.segments) {
+		if by.State == Copied && by != s && by.BaseOffset < from && from-1 <= by.LastOffset {
+			from = by.BaseOffset
+		}
+	}
+	return from
+}
+
+// DeletedTo returns the first offset behind all of a partition that could be read once, and of
+// which it is recorded that they were deleted. Offsets that another segment has do not count, as
+// after compaction or where the segments of two leaders overlap.
 func (c *Catalog) DeletedTo(p Partition) int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

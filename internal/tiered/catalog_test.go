@@ -108,3 +108,16 @@ func TestFindCompacted(t *testing.T) {
 		t.Errorf("offsets below %d count as deleted because their segments were replaced", to)
 	}
 }
+
+// TestDeletedWhereSegmentsOverlap: the segments of two leaders begin at other offsets. When
+// retention deletes the first one, the log can be read from where the second begins.
+func TestDeletedWhereSegmentsOverlap(t *testing.T) {
+	c := NewCatalog()
+	gone := c.copied(Segment{SegmentName: SegmentName{BaseOffset: 0}, LastOffset: 9})
+	c.copied(Segment{SegmentName: SegmentName{BaseOffset: 7}, LastOffset: 16})
+	gone.State = Deleting
+	c.Apply(gone.update())
+	if to := c.DeletedTo(Partition{}); to != 7 {
+		t.Errorf("the offsets below %d count as deleted, want 7", to)
+	}
+}
