@@ -2,7 +2,7 @@
 // bear their share of the load. It is pure: the same cluster gives the same plan.
 //
 // The active controller calls [Plan] with what the brokers report, carries out the moves, and asks
-// again. Read cluster.go for how the load is reckoned, then plan.go.
+// again. Read cluster.go for how the load is reckoned, then plan.go and exchange.go.
 //
 // These things always hold for a plan:
 //
@@ -82,6 +82,7 @@ type Reason struct {
 	Resource Resource // of that broker, if Must is Uneven
 	// Before and After are the broker's load, as a part of its share: 1 is just that.
 	Before, After float64
+	Exchange      bool // After is reached together with a move the other way
 }
 
 // A Must is a reason that leaves no choice.
@@ -111,7 +112,11 @@ func (r Reason) String() string {
 	case OneRack:
 		return fmt.Sprintf("broker %d is in the same rack as another replica", r.Broker)
 	}
-	return fmt.Sprintf("broker %d %s %.0f %% of its share, and then %.0f %%", r.Broker, r.Resource.phrase(), 100*r.Before, 100*r.After)
+	s := fmt.Sprintf("broker %d %s %.0f %% of its share, and then %.0f %%", r.Broker, r.Resource.phrase(), 100*r.Before, 100*r.After)
+	if r.Exchange {
+		s += ", by an exchange of two partitions"
+	}
+	return s
 }
 
 // OnlyLeads reports whether the replicas stay where they are, and another one leads.

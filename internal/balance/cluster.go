@@ -1,6 +1,9 @@
 package balance
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // loads has an amount of each resource.
 type loads [resources]float64
@@ -19,6 +22,7 @@ type broker struct {
 	*Broker
 	rack        int // the index of the first broker in the same rack
 	load, share loads
+	weight      loads              // of what it is off: more for a smaller share; 0 if it does not stay
 	room        int64              // bytes that may still come onto its disk
 	free        float64            // cores that are there for partitions
 	parts       []int32            // indexes of the partitions that it has
@@ -82,7 +86,9 @@ func (c *cluster) reckonBytes(partitions []Partition, at map[int32]int32) {
 				q.leader = b
 				c.brokers[b].load.add(&q.lead, 1)
 			}
-			c.brokers[b].load.add(&q.replica, 1)
+			if p.Leader >= 0 || !c.brokers[b].Gone { // else nobody can take it over, and it is in no share
+				c.brokers[b].load.add(&q.replica, 1)
+			}
 			c.brokers[b].parts = append(c.brokers[b].parts, int32(i))
 		}
 		q.on = all[len(all)-len(p.Replicas):]
@@ -150,6 +156,13 @@ func (c *cluster) reckonShares() {
 			c.unit[r] = mean
 		}
 	}
+	for i := range c.brokers {
+		if b := &c.brokers[i]; b.stays() {
+			for r, unit := range c.unit {
+				b.weight[r] = unit / max(b.share[r], unit/100, math.SmallestNonzeroFloat64)
+			}
+		}
+	}
 }
 
 // size returns by what the resources are shared out.
@@ -177,17 +190,15 @@ func (c *cluster) off(b int, r Resource) float64 {
 }
 
 // gain returns how much more even the brokers are after a load has moved: by how much the sum of
-// the squares of what they are off shrinks. A broker that does not stay has no share to be off.
+// the weighted squares of what they are off shrinks.
 func (c *cluster) gain(moved *loads, from, to int) (gain float64) {
 	for r := range Resource(resources) {
 		if c.unit[r] == 0 {
 			continue
 		}
 		v := moved[r] / c.unit[r]
-		gain -= v * (v + 2*c.off(to, r))
-		if c.brokers[from].stays() {
-			gain -= v * (v - 2*c.off(from, r))
-		}
+		gain -= v * (v + 2*c.off(to, r)) * c.brokers[to].weight[r]
+		gain -= v * (v - 2*c.off(from, r)) * c.brokers[from].weight[r]
 	}
 	return gain
 }

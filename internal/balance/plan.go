@@ -29,10 +29,15 @@ func Plan(brokers []Broker, partitions []Partition, o Options) []Move {
 		if b < 0 {
 			break
 		}
-		m := c.relieve(b, r)
-		if stuck[b][r] = m == nil; m != nil {
+		if m := c.relieve(b, r); m != nil {
 			moves = append(moves, *m)
+			continue
 		}
+		var both []Move
+		if len(moves)+2 <= o.Moves && math.Abs(c.ofShare(b, r)-1) > o.Begin {
+			both = c.exchange(b, r)
+		}
+		moves, stuck[b][r] = append(moves, both...), len(both) < 2
 	}
 	return moves
 }
@@ -52,8 +57,12 @@ func (c *cluster) mustMove() []Move {
 // moveAll appends the moves of the partitions that must leave a broker for one reason.
 func (c *cluster) moveAll(moves []Move, reason Must) []Move {
 	for i := 0; i < len(c.parts) && len(moves) < c.o.Moves; i++ {
-		if from, why := c.mustLeave(&c.parts[i]); why == reason {
-			if m := c.moveAway(&c.parts[i], from, why); m != nil {
+		p := &c.parts[i]
+		for n, from := range p.on {
+			if !c.mustLeave(p, n, reason) {
+				continue
+			}
+			if m := c.moveAway(p, int(from), reason); m != nil {
 				moves = append(moves, *m)
 			}
 		}
@@ -152,27 +161,21 @@ func (x place) beats(y place) bool {
 	return x.replicas < y.replicas
 }
 
-// mustLeave returns the broker that has to give up its replica of a partition, -1 for none. Without
-// a leader there is nobody to copy from.
-func (c *cluster) mustLeave(p *part) (from int, why Must) {
-	from = -1
-	if p.leader < 0 || p.moved {
-		return from, why
+// mustLeave reports whether the nth replica of a partition has to leave its broker for a reason.
+// Without a leader there is nobody to copy from.
+func (c *cluster) mustLeave(p *part, n int, why Must) bool {
+	at := int(p.on[n])
+	if p.leader < 0 || p.moved || at < 0 {
+		return false
 	}
-	for n, at := range p.on {
-		if at < 0 {
-			continue
-		}
-		switch b := &c.brokers[at]; {
-		case b.Gone:
-			return int(at), IsGone
-		case b.Leaves:
-			from, why = int(at), Leaving
-		case from < 0 && n > 0 && !p.Rests && c.inRack(p, b.rack, int(at)):
-			from, why = int(at), OneRack
-		}
+	switch b := &c.brokers[at]; {
+	case b.Gone:
+		return why == IsGone
+	case b.Leaves:
+		return why == Leaving
+	default:
+		return why == OneRack && n > 0 && !p.Rests && c.inRack(p, b.rack, at)
 	}
-	return from, why
 }
 
 // worst returns the broker that is furthest outside of a band, and by which resource; -1 if none
@@ -245,7 +248,8 @@ const looked, weighed = 500, 32
 // difference between the two, and one that takes more than all of it does not help.
 func (c *cluster) consider(best *choice, from, to int, r Resource) {
 	difference := (c.off(from, r) - c.off(to, r)) * c.unit[r]
-	if from == to || difference <= 0 || !c.brokers[from].stays() || !c.brokers[to].stays() {
+	near := c.o.Band * min(c.brokers[from].share[r], c.brokers[to].share[r]) // noise would move partitions to and fro
+	if difference <= near || !c.brokers[from].stays() || !c.brokers[to].stays() {
 		return
 	}
 	parts := c.byLoad(from, r)
@@ -254,19 +258,11 @@ func (c *cluster) consider(best *choice, from, to int, r Resource) {
 	})
 	left := weighed
 	for _, s := range parts[first:min(first+looked, len(parts))] {
-		p := &c.parts[s.part]
-		if p.moved || p.Rests {
+		x, ok := c.allowed(&c.parts[s.part], from, to)
+		if !ok {
 			continue
 		}
-		leads := int(p.leader) == from && slices.Contains(p.on, int32(to))
-		if leads && c.brokers[to].full() || !leads && !c.fits(p, from, to) {
-			continue
-		}
-		x := choice{p: p, from: from, to: to, leads: leads}
-		load := p.lead
-		if !leads {
-			load = c.loadOn(p, from)
-		}
+		load := c.shifted(&x)
 		if x.worth = c.gain(&load, from, to) / c.price(&x); x.worth > max(best.worth, leastWorth) {
 			*best = x
 		}
@@ -274,6 +270,14 @@ func (c *cluster) consider(best *choice, from, to int, r Resource) {
 			return
 		}
 	}
+}
+
+// allowed returns the move of a partition's lead or replica from one broker to another, and whether
+// it may be made for evenness.
+func (c *cluster) allowed(p *part, from, to int) (choice, bool) {
+	leads := int(p.leader) == from && slices.Contains(p.on, int32(to))
+	takes := leads && !c.brokers[to].full() || !leads && c.fits(p, from, to)
+	return choice{p: p, from: from, to: to, leads: leads}, takes && !p.moved && !p.Rests && p.leader >= 0
 }
 
 // leastWorth keeps away moves that help by a rounding error.
@@ -297,12 +301,23 @@ type sized struct {
 func (c *cluster) byLoad(b int, r Resource) []sized {
 	sorted := &c.brokers[b].sorted[r]
 	if *sorted == nil {
-		for _, i := range c.brokers[b].parts {
-			*sorted = append(*sorted, sized{c.loadOn(&c.parts[i], b)[r], i})
+		*sorted = make([]sized, len(c.brokers[b].parts))
+		for n, i := range c.brokers[b].parts {
+			(*sorted)[n] = sized{c.loadOn(&c.parts[i], b)[r], i}
 		}
-		slices.SortFunc(*sorted, func(x, y sized) int { return cmp.Or(cmp.Compare(y.load, x.load), cmp.Compare(x.part, y.part)) })
+		slices.SortFunc(*sorted, largestFirst)
 	}
 	return *sorted
+}
+
+func largestFirst(x, y sized) int {
+	switch {
+	case x.load > y.load:
+		return -1
+	case x.load < y.load:
+		return 1
+	}
+	return int(x.part - y.part)
 }
 
 // loadOn returns what a partition is for a broker that has a replica.
@@ -314,15 +329,22 @@ func (c *cluster) loadOn(p *part, b int) loads {
 	return l
 }
 
+// shifted returns the load that a move takes from one broker to the other.
+func (c *cluster) shifted(x *choice) loads {
+	if x.leads {
+		return x.p.lead
+	}
+	return c.loadOn(x.p, x.from)
+}
+
 // move reckons with a move, and returns it.
 func (c *cluster) move(x *choice, why Reason) Move {
 	p, from, to := x.p, &c.brokers[x.from], &c.brokers[x.to]
 	m := Move{Topic: p.Topic, Partition: p.ID, From: from.ID, To: to.ID, Replicas: slices.Clone(p.Replicas), Why: why}
-	load := p.lead
+	load := c.shifted(x)
 	if x.leads {
 		m.Replicas = append([]int32{to.ID}, slices.DeleteFunc(m.Replicas, func(id int32) bool { return id == to.ID })...)
 	} else {
-		load = c.loadOn(p, x.from)
 		m.Replicas[slices.Index(m.Replicas, from.ID)] = to.ID
 		m.Bytes = p.Size
 		to.gets++

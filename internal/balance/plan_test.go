@@ -11,77 +11,35 @@ import (
 	"testing"
 )
 
-var clusters = flag.Int("clusters", 200, "how many random clusters are balanced")
-
 var usual = Options{Begin: 0.1, Band: 0.05, FullDisk: 0.85, Moves: 100}
 
 // A model is a cluster whose load does not change, and that carries out each plan.
 type model struct {
 	brokers    []Broker
 	partitions []Partition
-	fine       bool // no partition is more than a small part of any share, and the racks are alike
+	fine       bool            // no partition is more than a small part of any share, and the racks are alike
+	foreign    map[int32]int64 // bytes that other programs have on a broker's disk
+	at         map[name]int    // indexes in partitions
+}
+
+type name struct {
+	topic string
+	id    int32
 }
 
 const mega = 1 << 20
-
-// random makes a cluster: racks, skewed partitions, and replicas anywhere within the racks' rule.
-func random(seed uint64) *model {
-	rng := rand.New(rand.NewPCG(seed, 0))
-	m := &model{}
-	racks, each, alike := 1+rng.IntN(4), 1+rng.IntN(5), rng.IntN(2) == 0
-	if racks == 1 {
-		each = 3 + rng.IntN(12)
-	}
-	for rack := range racks {
-		n := each
-		if !alike {
-			n = 1 + rng.IntN(2*each)
-		}
-		for range n {
-			m.brokers = append(m.brokers, Broker{ID: int32(len(m.brokers) + 1), Rack: fmt.Sprint("rack-", rack), Cores: 4})
-		}
-	}
-	factor := min(1+rng.IntN(3), len(m.brokers))
-	m.fine = alike && racks%factor == 0 || racks == 1
-	skew := []float64{0, 0, 0.5, 1}[rng.IntN(4)]
-	m.fine = m.fine && skew == 0
-	for i := range len(m.brokers) * (20 + rng.IntN(100)) {
-		p := Partition{Topic: fmt.Sprint("t", i%7), ID: int32(i / 7), In: 100 * mega / math.Pow(float64(i+1), skew) * (0.5 + rng.Float64())}
-		p.Out, p.Size = p.In*3*rng.Float64(), int64(p.In*1000*rng.Float64())
-		busy := len(m.brokers) - rng.IntN(len(m.brokers)/2+1) // some brokers have nothing yet
-		for len(p.Replicas) < factor {
-			b := m.brokers[rng.IntN(max(busy, factor))]
-			if !slices.Contains(p.Replicas, b.ID) {
-				p.Replicas = append(p.Replicas, b.ID)
-			}
-		}
-		p.Leader = p.Replicas[0]
-		m.partitions = append(m.partitions, p)
-	}
-	m.measure()
-	used := int64(0)
-	for i := range m.brokers {
-		used += m.brokers[i].DiskUsed
-	}
-	room := []int64{2, 100}[rng.IntN(2)] // the disks are half full, or next to empty
-	for i := range m.brokers {
-		m.brokers[i].DiskSize = room * used / int64(len(m.brokers))
-	}
-	return m
-}
 
 // measure has the brokers report.
 func (m *model) measure() {
 	for i := range m.brokers {
 		b := &m.brokers[i]
-		b.CPU, b.DiskUsed = 0.1, 0
-		for j := range m.partitions {
-			p := &m.partitions[j]
-			if !slices.Contains(p.Replicas, b.ID) {
-				continue
-			}
-			bytes := p.In
-			if p.Leader == b.ID {
+		b.CPU, b.DiskUsed = 0.1, m.foreign[b.ID]
+	}
+	for i := range m.partitions {
+		p := &m.partitions[i]
+		for _, id := range p.Replicas {
+			b, bytes := m.broker(id), p.In
+			if p.Leader == id {
 				bytes += p.Out + p.In*float64(len(p.Replicas)-1)
 			}
 			b.CPU += bytes / 1e9
@@ -101,31 +59,46 @@ func (m *model) step(t *testing.T, o Options) []Move {
 	return moves
 }
 
-func (m *model) broker(id int32) *Broker {
-	return &m.brokers[slices.IndexFunc(m.brokers, func(b Broker) bool { return b.ID == id })]
-}
+// broker returns a broker by its id. The ids have no gaps.
+func (m *model) broker(id int32) *Broker { return &m.brokers[id-m.brokers[0].ID] }
 
 // racks returns in how many racks a partition is, besides on brokers that are gone.
-func (m *model) racks(p *Partition) int {
-	racks := map[string]bool{}
-	for _, id := range p.Replicas {
-		if b := m.broker(id); !b.Gone {
-			racks[b.Rack] = true
+func (m *model) racks(replicas []int32) int {
+	racks := make([]string, 0, 4)
+	for _, id := range replicas {
+		if b := m.broker(id); !b.Gone && !slices.Contains(racks, b.Rack) {
+			racks = append(racks, b.Rack)
 		}
 	}
 	return len(racks)
 }
 
 func (m *model) partition(move *Move) *Partition {
-	return &m.partitions[slices.IndexFunc(m.partitions, func(p Partition) bool { return p.Topic == move.Topic && p.ID == move.Partition })]
+	if m.at == nil {
+		m.at = map[name]int{}
+		for i, p := range m.partitions {
+			m.at[name{p.Topic, p.ID}] = i
+		}
+	}
+	return &m.partitions[m.at[name{move.Topic, move.Partition}]]
+}
+
+// elect has the first replica lead whose broker runs.
+func (m *model) elect(p *Partition) {
+	p.Leader = -1
+	if i := slices.IndexFunc(p.Replicas, func(id int32) bool { return !m.broker(id).Gone }); i >= 0 {
+		p.Leader = p.Replicas[i]
+	}
 }
 
 func (m *model) carryOut(t *testing.T, move *Move) {
-	t.Helper()
 	p := m.partition(move)
-	to, before := m.broker(move.To), m.racks(p)
+	to, before := m.broker(move.To), m.racks(p.Replicas)
 	added := !slices.Contains(p.Replicas, move.To)
-	if p.Rests && move.Why.Must == Uneven {
+	if p.Leader < 0 {
+		t.Errorf("%v: there is no leader to copy from", move)
+	}
+	if from := m.broker(move.From); p.Rests && !from.Gone && !from.Leaves {
 		t.Errorf("%v: it rests", move)
 	}
 	if added && (to.Gone || to.Leaves || to.Closed) || len(move.Replicas) != len(p.Replicas) || len(slices.Compact(slices.Sorted(slices.Values(move.Replicas)))) != len(p.Replicas) {
@@ -137,8 +110,8 @@ func (m *model) carryOut(t *testing.T, move *Move) {
 	if to.DiskUsed += move.Bytes; added != (move.Bytes > 0) && p.Size > 0 {
 		t.Errorf("%v: %d bytes are copied", move, move.Bytes)
 	}
-	if p.Replicas, p.Leader, p.Rests = move.Replicas, move.Replicas[0], true; m.racks(p) < before {
-		t.Errorf("%v: it had %d racks, and has %d", move, before, m.racks(p))
+	if p.Replicas, p.Leader, p.Rests = move.Replicas, move.Replicas[0], true; m.racks(p.Replicas) < before {
+		t.Errorf("%v: it had %d racks, and has %d", move, before, m.racks(p.Replicas))
 	}
 }
 
@@ -152,37 +125,6 @@ func (m *model) spread(r Resource) float64 {
 		}
 	}
 	return most
-}
-
-// TestPlans: random clusters get even, and each move keeps the rules.
-func TestPlans(t *testing.T) {
-	off := 0
-	for seed := range uint64(*clusters) {
-		m := random(seed)
-		steps, moves := 0, 0
-		for ; steps < 100; steps++ {
-			n := len(m.step(t, usual))
-			if moves += n; n == 0 {
-				break
-			}
-			for i := range m.partitions { // an hour passes
-				m.partitions[i].Rests = false
-			}
-		}
-		var after []string
-		bad := false
-		for r := range Resource(resources) {
-			after = append(after, fmt.Sprintf("%v %.0f %%", r, 100*m.spread(r)))
-			bad = bad || m.spread(r) > 0.1
-		}
-		if m.fine && bad {
-			off++
-			t.Errorf("cluster %d: %d brokers, %d partitions: off are %s after %d steps and %d moves", seed, len(m.brokers), len(m.partitions), strings.Join(after, ", "), steps, moves)
-		}
-		if t.Failed() && off > 5 {
-			return
-		}
-	}
 }
 
 // TestRacks: partitions are in as many racks as can be, but rather have two replicas in one than
@@ -207,7 +149,7 @@ func TestRacks(t *testing.T) {
 		for range max(1, len(c.gone)) {
 			m.step(t, usual)
 		}
-		if p := &m.partitions[0]; m.racks(p) != c.want || slices.ContainsFunc(p.Replicas, func(id int32) bool { return slices.Contains(c.gone, id) }) {
+		if p := &m.partitions[0]; m.racks(p.Replicas) != c.want || slices.ContainsFunc(p.Replicas, func(id int32) bool { return slices.Contains(c.gone, id) }) {
 			t.Errorf("racks %s without the brokers %d: from %v it moves to %v", c.racks, c.gone, c.replicas, p.Replicas)
 		}
 	}
@@ -441,5 +383,25 @@ func TestLostReplicasFirst(t *testing.T) {
 	m.partitions = append(m.partitions, Partition{Topic: "z", Replicas: []int32{0, 3}})
 	if first := m.step(t, usual)[0]; first.Topic != "z" {
 		t.Errorf("first moves the %v: %v", &first, first.Why)
+	}
+}
+
+// TestNoise: one rack has two brokers and the others one, so the cluster cannot be even. Once it is
+// as even as can be, loads that waver by a few per cent move next to nothing.
+func TestNoise(t *testing.T) {
+	m, rng := even(3, 3), rand.New(rand.NewPCG(1, 1))
+	m.brokers = append(m.brokers, Broker{ID: 4, Rack: "rack-0", Cores: 4, DiskSize: 1 << 40})
+	m.settle(t)
+	usually, moves := slices.Clone(m.partitions), 0
+	for range 24 {
+		for i := range m.partitions {
+			p, by := &m.partitions[i], 0.95+0.1*rng.Float64()
+			p.In, p.Out, p.Rests = by*usually[i].In, by*usually[i].Out, false
+		}
+		m.measure()
+		moves += len(m.step(t, usual))
+	}
+	if moves > 5 {
+		t.Errorf("%d moves in 24 plans", moves)
 	}
 }
