@@ -80,7 +80,8 @@ type Reason struct {
 	Must     Must     // if it has to
 	Broker   int32    // whose load is to change
 	Resource Resource // of that broker, if Must is Uneven
-	// Before and After are the broker's load, as a part of its share: 1 is just that.
+	// Before and After say what the move brings. For Uneven they are the broker's load, as a part
+	// of its share: 1 is just that. For the other reasons, see String.
 	Before, After float64
 	Exchange      bool // After is reached together with a move the other way
 }
@@ -102,15 +103,15 @@ const (
 func (r Reason) String() string {
 	switch r.Must {
 	case IsGone:
-		return fmt.Sprintf("broker %d is gone", r.Broker)
+		return fmt.Sprintf("broker %d is gone; the partition has %.0f of its replicas, and then %.0f", r.Broker, r.Before, r.After)
 	case Leaving:
-		return fmt.Sprintf("broker %d is being emptied", r.Broker)
+		return fmt.Sprintf("broker %d is being emptied; it has %.0f replicas, and then %.0f", r.Broker, r.Before, r.After)
 	case IsFull:
-		return fmt.Sprintf("the disk of broker %d is too full", r.Broker)
+		return fmt.Sprintf("the disk of broker %d is too full; %.1f %% are used, and then %.1f %%", r.Broker, 100*r.Before, 100*r.After)
 	case Begun:
 		return "the controller before this one began it"
 	case OneRack:
-		return fmt.Sprintf("broker %d is in the same rack as another replica", r.Broker)
+		return fmt.Sprintf("broker %d is in the same rack as another replica; the partition is in %.0f of the racks, and then in %.0f", r.Broker, r.Before, r.After)
 	}
 	s := fmt.Sprintf("broker %d %s %.0f %% of its share, and then %.0f %%", r.Broker, r.Resource.phrase(), 100*r.Before, 100*r.After)
 	if r.Exchange {

@@ -27,6 +27,8 @@ type broker struct {
 	free        float64            // cores that are there for partitions
 	parts       []int32            // indexes of the partitions that it has
 	gets        int                // replicas that the plan brings it
+	gives       int                // replicas that the plan takes from it
+	frees       int64              // their bytes
 	sorted      [resources][]sized // see byLoad
 }
 

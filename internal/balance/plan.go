@@ -137,8 +137,31 @@ func (c *cluster) moveAway(p *part, from int, why Must) *Move {
 	if to < 0 {
 		return nil
 	}
-	m := c.move(&choice{p: p, from: from, to: to}, Reason{Must: why, Broker: c.brokers[from].ID})
+	m := c.move(&choice{p: p, from: from, to: to}, c.forced(p, from, why))
 	return &m
+}
+
+// forced returns the reason for a move that must be, with what it brings.
+func (c *cluster) forced(p *part, from int, why Must) Reason {
+	b := &c.brokers[from]
+	replicas, racks := 0.0, map[int]bool{} // of the partition, besides on brokers that are gone
+	for _, at := range p.on {
+		if at >= 0 && !c.brokers[at].Gone {
+			replicas, racks[c.brokers[at].rack] = replicas+1, true
+		}
+	}
+	r := Reason{Must: why, Broker: b.ID}
+	switch has, used := len(b.parts)-b.gives, b.DiskUsed-b.frees; why {
+	case IsGone:
+		r.Before, r.After = replicas, replicas+1
+	case Leaving:
+		r.Before, r.After = float64(has), float64(has-1)
+	case OneRack:
+		r.Before, r.After = float64(len(racks)), float64(len(racks)+1)
+	case IsFull:
+		r.Before, r.After = float64(used)/float64(b.DiskSize), float64(used-p.Size)/float64(b.DiskSize)
+	}
+	return r
 }
 
 // A place says how good a broker is for a replica that must move; what matters most comes first.
@@ -348,6 +371,7 @@ func (c *cluster) move(x *choice, why Reason) Move {
 		m.Replicas[slices.Index(m.Replicas, from.ID)] = to.ID
 		m.Bytes = p.Size
 		to.gets++
+		from.gives, from.frees = from.gives+1, from.frees+p.Size
 		to.room -= p.Size // that of from grows once the files are deleted
 	}
 	m.Leads = m.Replicas[0] == to.ID

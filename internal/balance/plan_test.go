@@ -405,3 +405,23 @@ func TestNoise(t *testing.T) {
 		t.Errorf("%d moves in 24 plans", moves)
 	}
 }
+
+// TestForcedMoves: a move that must be says what it costs and what it brings, too.
+func TestForcedMoves(t *testing.T) {
+	for want, change := range map[string]func(b []Broker){
+		"broker 1 is gone; the partition has 1 of its replicas, and then 2":                                  func(b []Broker) { b[1].Gone = true },
+		"broker 1 is being emptied; it has 2 replicas, and then 1":                                           func(b []Broker) { b[1].Leaves = true },
+		"the disk of broker 1 is too full; 90.0 % are used, and then 80.0 %":                                 func(b []Broker) { b[1].DiskUsed = 100 },
+		"broker 1 is in the same rack as another replica; the partition is in 1 of the racks, and then in 2": func(b []Broker) { b[1].Rack = "0" },
+	} {
+		m := &model{}
+		for id := range int32(3) {
+			m.brokers = append(m.brokers, Broker{ID: id, Rack: fmt.Sprint(id), Cores: 4, DiskSize: 100})
+			m.partitions = append(m.partitions, Partition{Topic: "t", ID: id, Replicas: []int32{0, 1}, Size: 10})
+		}
+		change(m.brokers)
+		if second := Plan(m.brokers, m.partitions, usual)[1]; second.Why.String() != want || second.Bytes != 10 {
+			t.Errorf("%v copies %d bytes: %v; want %s", &second, second.Bytes, second.Why, want)
+		}
+	}
+}
