@@ -9,8 +9,9 @@
 //   - There is one batch of moves at a time. While an administrator moves partitions, only the
 //     replicas of brokers that are gone are made anew.
 //   - As long as a broker does not report, nothing moves: it would look idle, and get all.
-//   - What has moved rests for an hour. A new active controller knows neither that nor the
-//     history. It learns of the moves under way from the brokers that copy for them.
+//   - What has moved rests for an hour. A new active controller knows that from the metadata that
+//     it saw while it stood by. It learns of the moves under way from the brokers that copy for
+//     them, and does not know the history.
 package balancer
 
 import (
@@ -69,7 +70,7 @@ type Balancer struct {
 	}
 }
 
-// state is what a Balancer knows since its controller is the active one.
+// state is what a Balancer knows since its controller is the active one. Only rests is older.
 type state struct {
 	reports map[int32]*report
 	loads   map[partition]load
@@ -156,16 +157,48 @@ func (b *Balancer) snapshot() *state {
 
 // Run balances until ctx ends.
 func (b *Balancer) Run(ctx context.Context) error {
+	seen, wasActive := metadata.Empty, false
 	for sleep.For(ctx, Interval) == nil {
-		if !b.o.Active() {
-			b.mu.Lock()
-			b.mu.state = newState()
-			b.mu.Unlock()
+		active, img := b.o.Active(), b.o.Image()
+		if !active || !wasActive {
+			b.restMoved(seen, img, time.Now())
+		}
+		if seen, wasActive = img, active; active {
+			b.look(ctx, time.Now())
 			continue
 		}
-		b.look(ctx, time.Now())
+		b.mu.Lock()
+		rests := b.mu.rests
+		b.mu.state = newState()
+		b.mu.rests = rests
+		b.mu.Unlock()
 	}
 	return ctx.Err()
+}
+
+// restMoved has the partitions rest whose replicas differ between two images. Another controller
+// has moved them.
+func (b *Balancer) restMoved(was, img *metadata.Image, now time.Time) {
+	moved := map[partition]time.Time{}
+	for t := range img.Topics() {
+		if was.Topic(t.ID) == t {
+			continue
+		}
+		for id, p := range t.Partitions() {
+			if old := was.Partition(t.ID, id); old != nil && !slices.Equal(old.Replicas, p.Replicas) {
+				moved[partition{t.ID, id}] = now.Add(resting)
+			}
+		}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.Copy(b.mu.rests, moved)
+	b.mu.endRests(now)
+}
+
+// endRests forgets the rests that are over.
+func (s *state) endRests(now time.Time) {
+	maps.DeleteFunc(s.rests, func(_ partition, until time.Time) bool { return now.After(until) })
 }
 
 // smoothed is how much the last report of a load counts beside those before.

@@ -404,3 +404,60 @@ func TestNonsense(t *testing.T) {
 		})
 	}
 }
+
+// TestRests: the load changes all the time, and no partition moves twice within an hour. That also
+// holds if another controller was the active one when it moved.
+func TestRests(t *testing.T) {
+	for _, changes := range []bool{false, true} {
+		run(t, 4, 4, func(w *world) {
+			moved, again := map[int32]time.Time{}, 0
+			for minute := range 100 {
+				w.peak = minute%20 < 10
+				if changes && minute%20 == 9 {
+					w.active = false
+					w.pass(Interval)
+					w.active = true
+				}
+				before := w.image
+				w.pass(time.Minute)
+				for id, p := range w.image.Topic(topic).Partitions() {
+					if slices.Equal(p.Replicas, before.Partition(topic, id).Replicas) {
+						continue
+					}
+					if last, ok := moved[id]; ok && time.Since(last) < time.Hour {
+						t.Fatalf("t-%d moves again after %v", id, time.Since(last))
+					} else if ok {
+						again++
+					}
+					moved[id] = time.Now()
+				}
+			}
+			if again == 0 {
+				t.Errorf("of %d partitions none has moved again after its hour", len(moved))
+			}
+		})
+	}
+}
+
+// TestRestsOfOthers: a controller that stands by sees what moves, and lets that rest when it is the
+// active one.
+func TestRestsOfOthers(t *testing.T) {
+	run(t, 3, 0, func(w *world) {
+		w.add(0, 30, 1)
+		w.active = false
+		w.pass(Interval)
+		for id := range int32(30) {
+			w.move(id, []int32{0})
+		}
+		w.pass(Interval)
+		w.active = true
+		w.pass(59 * time.Minute)
+		if _, replicas := w.led(); replicas[0] != 30 {
+			t.Errorf("within the hour the brokers have %v replicas", replicas)
+		}
+		w.pass(5 * time.Minute)
+		if _, replicas := w.led(); replicas[0] != 10 {
+			t.Errorf("after the hour the brokers have %v replicas", replicas)
+		}
+	})
+}

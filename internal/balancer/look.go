@@ -3,7 +3,6 @@ package balancer
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -89,7 +88,7 @@ func (b *Balancer) endMoves(img *metadata.Image, now time.Time) {
 		b.o.Logger.Info("balance: "+m.outcome, "move", m.String(), "why", m.Why.String(), "bytes", m.Bytes, "took", now.Sub(m.began).Round(time.Second))
 	}
 	s.moving, s.ended = left, s.ended[max(0, len(s.ended)-kept):]
-	maps.DeleteFunc(s.rests, func(_ partition, until time.Time) bool { return now.After(until) })
+	s.endRests(now)
 }
 
 // forgetDeleted drops the loads of the partitions that a snapshot has and the image lacks.
