@@ -65,7 +65,8 @@ func (c *Cluster) Balance(ctx context.Context) (BalanceStatus, error) {
 	return s, nil
 }
 
-// Plan asks what would move now to even the load out. If nobody knows that yet, unknown says why.
+// Plan asks what would move now to even the load out. If there can be no plan now, unknown says
+// why.
 func (c *Cluster) Plan(ctx context.Context) (plan []Move, unknown string, err error) {
 	is, err := c.balance(ctx, true)
 	if err != nil {

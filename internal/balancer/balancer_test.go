@@ -461,3 +461,21 @@ func TestRestsOfOthers(t *testing.T) {
 		}
 	})
 }
+
+// TestOnePlan: while partitions are on their way, there is no second plan that an administrator
+// could carry out.
+func TestOnePlan(t *testing.T) {
+	for _, why := range []string{"partitions are on their way", "an administrator moves t-0"} {
+		run(t, 5, 3, func(w *world) {
+			w.cpu, w.full = 3.5, true
+			if strings.Contains(why, "administrator") {
+				w.enabled = false
+				w.move(0, []int32{2, 1})
+			}
+			w.pass(time.Minute)
+			if is := w.b.Describe(&protocol.DescribeBalanceRequest{Plan: true}); len(is.Planned) > 0 || is.State != waiting || !strings.Contains(is.Why, why) {
+				t.Errorf("%d more partitions are to move while the balancer is %s: %s", len(is.Planned), is.State, is.Why)
+			}
+		})
+	}
+}

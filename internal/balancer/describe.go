@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,8 +9,9 @@ import (
 	"ottla/internal/protocol"
 )
 
-// Describe tells what the balancer does, and with Plan set what it would do now, or why nobody
-// knows that. If this is not the active controller, it knows nothing.
+// Describe tells what the balancer does, and with Plan set what it would do now, or why there
+// is no plan: the load is not known, or partitions are on their way. If this is not the active
+// controller, it knows nothing.
 func (b *Balancer) Describe(req *protocol.DescribeBalanceRequest) *protocol.DescribeBalanceResponse {
 	img, s, now := b.o.Image(), b.snapshot(), time.Now()
 	resp := &protocol.DescribeBalanceResponse{State: s.verdict.state, Why: s.verdict.why, Wanted: int32(s.wish.Brokers), WantedWhy: s.wish.Why}
@@ -34,13 +36,16 @@ func (b *Balancer) Describe(req *protocol.DescribeBalanceRequest) *protocol.Desc
 			InShare: l.Shares[balance.In], OutShare: l.Shares[balance.Out], CPUShare: l.Shares[balance.CPU], StoreShare: l.Shares[balance.Disk], ProduceP99: produceP99[l.ID],
 		})
 	}
-	if req.Plan && unknown != "" {
-		resp.State, resp.Why = waiting, unknown
-	} else if req.Plan {
-		for _, m := range c.plan() {
-			planned := move{Move: m}
-			resp.Planned = append(resp.Planned, planned.describe())
-		}
+	if !req.Plan {
+		return resp
+	}
+	if why := cmp.Or(s.obstacle(img).why, unknown); why != "" {
+		resp.State, resp.Why = waiting, why
+		return resp
+	}
+	for _, m := range c.plan() {
+		planned := move{Move: m}
+		resp.Planned = append(resp.Planned, planned.describe())
 	}
 	return resp
 }

@@ -186,6 +186,12 @@ func (a *app) balanceRun() *cobra.Command {
 			if err != nil || !agreed {
 				return err
 			}
+			// The cluster may have begun its own plan while the question was open.
+			if _, unknown, err := a.ask(client).Plan(ctx); err != nil {
+				return err
+			} else if unknown != "" {
+				return fmt.Errorf("the plan does not hold any more: %s", unknown)
+			}
 			adm := kadm.NewClient(client)
 			if err := a.carryOut(ctx, adm, moves, how); err != nil || len(leaders) == 0 || how.leave {
 				return err
