@@ -94,6 +94,7 @@ func beginsStop(delta *metadata.Delta) bool {
 // host has replicas, and then what is coordinated on them, follow the metadata.
 func (n *Node) host(delta *metadata.Delta, img *metadata.Image) {
 	n.noteDeletedTopics(delta)
+	n.noteAdded(delta)
 	n.replicas.Apply(delta)
 	n.transactions.Apply(delta, img)
 	n.shares.Apply(delta, img)

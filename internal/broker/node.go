@@ -114,6 +114,7 @@ type Node struct {
 	transactions  *coordinator.Transactions                    // also those that others coordinate
 	uncreatable   sync.Map                                     // internal topic → why it could not be created, as was logged last
 	wanted        atomic.Int32                                 // how many brokers, as the active controller said last
+	added         chan struct{}                                // holds one if a partition has begun to move here
 	speeds        atomic.Pointer[map[*replica.Partition]speed] // of the partitions led here; nil in the first seconds
 	producerIDs   *producerIDs
 	changes       *outbox[partitionChange]
@@ -171,6 +172,7 @@ func newNode(o Options) *Node {
 			quota.Windows{Number: c.Int("controller.quota.window.num"), Size: c.Duration("controller.quota.window.size.seconds")}),
 		telemetry: telemetry.NewReceiver(telemetry.Limits{PushBytes: c.Int("telemetry.max.bytes"), Series: c.Int("ottla.telemetry.max.series")}),
 		images:    newImages(),
+		added:     make(chan struct{}, 1),
 		sessions:  newSessionCache(c.Int("max.incremental.fetch.session.cache.slots"), memoryLimit(c.Bytes("ottla.memory.limit"))),
 		rackAware: isRackAware(c),
 	}

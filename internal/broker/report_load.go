@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,9 +11,9 @@ import (
 	"ottla/internal/balancer"
 	"ottla/internal/latency"
 	"ottla/internal/machine"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
-	"ottla/internal/sleep"
 	"ottla/internal/uuid"
 )
 
@@ -34,26 +35,57 @@ type speed struct{ in, out float64 }
 
 // run reports until ctx ends.
 func (r *loadReporter) run(ctx context.Context) error {
-	for sleep.For(ctx, balancer.Interval) == nil {
-		req := r.look(time.Now())
-		if req == nil || !r.lifecycle.wantsLoad.Load() {
-			continue
+	var req *protocol.ReportLoadRequest
+	for due := time.After(balancer.Interval); ; {
+		select {
+		case <-due:
+			req = r.look(time.Now())
+			r.report(ctx, req)
+			due = time.After(balancer.Interval)
+		case <-r.added: // only the answer to a report says how fast to copy
+			r.report(ctx, req)
+		case <-ctx.Done():
+			return ctx.Err()
 		}
-		req.Copied, req.CopyRate = r.told.Copied, r.told.CopyRate
-		answer, err := r.controllers.attempt(ctx, forLoads, req)
-		if err == nil {
-			err = kerr.ErrorForCode(answer.(*protocol.ReportLoadResponse).ErrorCode)
-		}
-		if err != nil {
-			r.logger.Debug("the controller did not take the load", "error", err)
-			r.wanted.Store(0) // by an old number an autoscaler would stop brokers that have come since
-			continue
-		}
-		r.told = *answer.(*protocol.ReportLoadResponse)
-		r.throttle(&r.told)
-		r.wanted.Store(r.told.Wanted)
 	}
-	return ctx.Err()
+}
+
+// report sends a report, if there is one, and heeds the answer. It takes the partitions out of req,
+// so that their loads count once if it is sent again.
+func (r *loadReporter) report(ctx context.Context, req *protocol.ReportLoadRequest) {
+	if req == nil || !r.lifecycle.wantsLoad.Load() {
+		return
+	}
+	sent := *req
+	sent.Copied, sent.CopyRate, req.Topics = r.told.Copied, r.told.CopyRate, nil
+	answer, err := r.controllers.attempt(ctx, forLoads, &sent)
+	if err == nil {
+		err = kerr.ErrorForCode(answer.(*protocol.ReportLoadResponse).ErrorCode)
+	}
+	if err != nil {
+		r.logger.Debug("the controller did not take the load", "error", err)
+		r.wanted.Store(0) // by an old number an autoscaler would stop brokers that have come since
+		return
+	}
+	r.told = *answer.(*protocol.ReportLoadResponse)
+	r.throttle(&r.told)
+	r.wanted.Store(r.told.Wanted)
+}
+
+// noteAdded has the load reported at once if a partition begins to move to this broker.
+func (n *Node) noteAdded(delta *metadata.Delta) {
+	adds := func(p *metadata.Partition) bool { return p != nil && slices.Contains(p.Adding, n.nodeID) }
+	for topic := range delta.Topics() {
+		for p := range topic.Partitions() {
+			if adds(p.New) && !adds(p.Old) {
+				select {
+				case n.added <- struct{}{}:
+				default:
+				}
+				return
+			}
+		}
+	}
 }
 
 // look returns the load since the last look; nil the first time.

@@ -3,10 +3,12 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
@@ -47,6 +49,51 @@ func TestDeadBrokerIsReplaced(t *testing.T) {
 			if got := len(w.nodes[id-1].readFrom(topic, 0)); got != 20 {
 				t.Errorf("broker %d has %d of 20 records", id, got)
 			}
+		}
+	})
+}
+
+// TestCopyIsThrottled: the leader has no CPU time to spare, so the replica of a dead broker is made
+// anew at a megabyte a second, from its first byte on.
+func TestCopyIsThrottled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 1, 3)
+		for _, n := range w.nodes {
+			n.settings = map[string]string{"ottla.balance.dead.after.ms": "60000"}
+		}
+		w.startAll()
+		defer w.stopAll()
+		for _, n := range w.brokers() {
+			n.kill()
+		}
+		time.Sleep(25 * time.Second) // so the brokers report between the balancer's looks
+		w.startAll()
+		topic := w.createReplicated("t", 2, 1)
+		for range 6 {
+			w.write("t", topic, strings.Repeat("x", 1e6))
+		}
+		p := w.partitionOf("t")
+		dead := p.Replicas[1]
+		w.nodes[dead-1].kill()
+		// The brokers measure the CPU time of this process, so the test reports for the leader.
+		busy := &protocol.ReportLoadRequest{BrokerID: p.Leader, CPU: 100, Cores: 1, DiskSize: 1 << 40, Topics: []protocol.ReportLoadRequestTopic{
+			{TopicID: topic, Partitions: []protocol.ReportLoadRequestPartition{{In: 1000, Size: 6e6}}},
+		}}
+		for mustAsk[*protocol.ReportLoadResponse](w.nodes[0], busy).ErrorCode == kerr.StaleBrokerEpoch.Code {
+			busy.BrokerEpoch++
+		}
+		var took time.Duration
+		for deadline := time.Now().Add(3 * time.Minute); len(p.Replicas) > 2 || slices.Contains(p.Replicas, dead); time.Sleep(time.Second) {
+			if time.Now().After(deadline) {
+				t.Fatalf("the replicas are on %v", p.Replicas)
+			}
+			mustAsk[*protocol.ReportLoadResponse](w.nodes[0], busy)
+			if p = w.partitionOf("t"); len(p.Replicas) > 2 {
+				took += time.Second
+			}
+		}
+		if took < 3*time.Second || took > 8*time.Second {
+			t.Errorf("6 MB were copied in %v", took)
 		}
 	})
 }
