@@ -62,6 +62,9 @@ func (d *directory) goesBefore(other *directory) bool {
 	if full := d.dir.Full(); full != other.dir.Full() {
 		return !full
 	}
+	if crowded := d.dir.Crowded(); crowded != other.dir.Crowded() {
+		return !crowded
+	}
 	return d.count.Load() < other.count.Load()
 }
 

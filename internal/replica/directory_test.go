@@ -257,3 +257,28 @@ func TestSettingsChangeWhileLogIsOpened(t *testing.T) {
 		t.Errorf("a log that was moved keeps records for %v, want 1m", got)
 	}
 }
+
+// crowdedFS has one directory on a disk of which 95 % are used.
+type crowdedFS struct {
+	vfs.FS
+	dir string
+}
+
+func (c crowdedFS) Space(dir string) (total, free uint64, err error) {
+	if dir == c.dir {
+		return 100 << 30, 5 << 30, nil
+	}
+	return c.FS.Space(dir)
+}
+
+// A disk that is nearly full gets no new replicas while another has room, however few it has.
+func TestCrowdedDir(t *testing.T) {
+	f := newFixture(t, crowdedFS{vfs.NewMem(), "/d1"}, nil, "/d1", "/d2")
+	for i := range byte(3) {
+		id := uuid.UUID{0: 8, 15: i}
+		f.apply(topic(id, fmt.Sprint("t", i)), partition(id, 1, 0, []int32{1}, []int32{1}))
+		if path := f.ready(id).dir.Load().path; path != "/d2" {
+			t.Errorf("replica %d is in %s", i, path)
+		}
+	}
+}

@@ -118,6 +118,7 @@ type Dir struct {
 	cleanEpoch int64 // broker epoch in the clean-shutdown marker, -1 none
 	metrics    metrics
 	full       atomic.Bool // see Full
+	crowded    atomic.Bool // see Crowded
 	// See BeginFirstStart: whether the directory has the mark, and what it says.
 	firstStart        bool
 	firstStartCluster string

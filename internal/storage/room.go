@@ -90,6 +90,10 @@ func (s *space) claimForCopy(l *Log, n int64) error {
 // the last seconds.
 func (d *Dir) Full() bool { return d.full.Load() }
 
+// Crowded reports whether more than 85 % of the disk are used. The cluster's balance fills no
+// broker beyond that.
+func (d *Dir) Crowded() bool { return d.crowded.Load() }
+
 // A spaceWatch looks every second how much room the disk of a Dir has.
 type spaceWatch struct {
 	*Dir
@@ -110,6 +114,7 @@ func (w *spaceWatch) look() {
 	if err != nil {
 		return // a disk that does not even tell this fails the next write
 	}
+	w.crowded.Store(free < total/100*15)
 	reserve := c.reserve(total)
 	left, margin := int64(free)-reserve, reserve/4
 	if w.full.Load() && left < margin {
