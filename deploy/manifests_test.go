@@ -7,6 +7,8 @@ package deploy
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"flag"
 	"os"
 	"os/exec"
@@ -96,8 +98,8 @@ func TestPackage(t *testing.T) {
 	}
 }
 
-// TestSchemas holds the manifests against the schemas of Kubernetes, in which no field is unknown.
-func TestSchemas(t *testing.T) {
+// validatorDir returns a Python environment that has the validator.
+func validatorDir(t *testing.T) string {
 	venv, err := peer.Dir("kubernetes-validate", []byte(validator), func(dir string) error {
 		if err := peer.Debian(t.Context(), "python3-venv"); err != nil {
 			return err
@@ -110,6 +112,12 @@ func TestSchemas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return venv
+}
+
+// TestSchemas holds the manifests against the schemas of Kubernetes, in which no field is unknown.
+func TestSchemas(t *testing.T) {
+	venv := validatorDir(t)
 	validate := func(version string, manifests []byte) ([]byte, error) {
 		file := filepath.Join(t.TempDir(), "manifests.yaml")
 		if err := os.WriteFile(file, manifests, 0o644); err != nil {
@@ -126,6 +134,52 @@ func TestSchemas(t *testing.T) {
 	misspelt := bytes.Replace(all, []byte("maxUnavailable:"), []byte("maxUnavailabel:"), 1)
 	if out, err := validate(versions[0], misspelt); err == nil {
 		t.Errorf("a misspelt field is valid, so this test shows nothing\n%s", out)
+	}
+}
+
+// keda is the Go module that has KEDA's resource definitions.
+const keda = "github.com/kedacore/keda/v2@v2.20.0"
+
+// againstCRD is a Python program that holds the ScaledObject on its input against a resource
+// definition. Kubernetes would drop a field that is unknown; here that is an error.
+const againstCRD = `
+import sys, jsonschema, yaml
+def strict(s):
+    if "properties" in s:
+        s["additionalProperties"] = False
+    for inner in [*s.get("properties", {}).values(), *([s["items"]] if "items" in s else [])]:
+        strict(inner)
+    return s
+crd = yaml.safe_load(open(sys.argv[1]))["spec"]
+[it] = [o for o in yaml.safe_load_all(sys.stdin) if o and o["kind"] == crd["names"]["kind"]]
+[version] = [v for v in crd["versions"] if it["apiVersion"] == crd["group"] + "/" + v["name"]]
+jsonschema.validate(it, strict(version["schema"]["openAPIV3Schema"]))
+`
+
+// TestSchemasOfKEDA holds the chart's ScaledObject against the schema of KEDA.
+func TestSchemasOfKEDA(t *testing.T) {
+	download := exec.CommandContext(t.Context(), "go", "mod", "download", "-json", keda)
+	download.Dir = t.TempDir()
+	out, err := download.Output()
+	var module struct{ Dir string }
+	if err = errors.Join(err, json.Unmarshal(out, &module)); err != nil {
+		t.Fatalf("download %s: %v\n%s", keda, err, out)
+	}
+	python, crd := filepath.Join(validatorDir(t), "bin", "python"), filepath.Join(module.Dir, "config", "crd", "bases", "keda.sh_scaledobjects.yaml")
+	validate := func(manifests []byte) ([]byte, error) {
+		cmd := exec.CommandContext(t.Context(), python, "-c", againstCRD, crd)
+		cmd.Stdin = bytes.NewReader(manifests)
+		return cmd.CombinedOutput()
+	}
+	all := render(t, "autoscale.by=keda")
+	if out, err := validate(all); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+	if _, err := validate(bytes.Replace(all, []byte("pollingInterval:"), []byte("pollInterval:"), 1)); err == nil {
+		t.Error("a misspelt field is valid, so this test shows nothing")
+	}
+	if bytes.Contains(all, []byte("kind: APIService")) {
+		t.Error("the brokers would answer external.metrics.k8s.io in the place of KEDA")
 	}
 }
 
