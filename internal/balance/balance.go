@@ -96,6 +96,7 @@ const (
 	Leaving             // the broker is being emptied
 	OneRack             // two replicas are in one rack, and another rack has none
 	IsFull              // the broker's disk is too full
+	Refuses             // the leader's disk is so full that it takes no records
 	Begun               // the controller before this one began the move, and knew why
 )
 
@@ -108,6 +109,8 @@ func (r Reason) String() string {
 		return fmt.Sprintf("broker %d is being emptied; it has %.0f replicas, and then %.0f", r.Broker, r.Before, r.After)
 	case IsFull:
 		return fmt.Sprintf("the disk of broker %d is too full; %.1f %% are used, and then %.1f %%", r.Broker, 100*r.Before, 100*r.After)
+	case Refuses:
+		return fmt.Sprintf("broker %d has no room for records; the next leader has", r.Broker)
 	case Begun:
 		return "the controller before this one began it"
 	case OneRack:

@@ -112,7 +112,7 @@ func (c *cluster) handOver(moves []Move, b int) []Move {
 			}
 		}
 		if to >= 0 {
-			why := Reason{Must: IsFull, Broker: c.brokers[b].ID}
+			why := Reason{Must: Refuses, Broker: c.brokers[b].ID}
 			moves = append(moves, c.move(&choice{p: p, from: b, to: to, leads: true}, why))
 		}
 	}

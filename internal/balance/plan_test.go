@@ -195,6 +195,9 @@ func TestFullLeader(t *testing.T) {
 	for range 2 {
 		for _, move := range m.step(t, usual) {
 			m.partition(&move).Rests = false
+			if why := move.Why.String(); move.From == 0 && why != "broker 0 has no room for records; the next leader has" {
+				t.Errorf("the %v, because %s", &move, why)
+			}
 		}
 		led := map[int32]int{}
 		for _, p := range m.partitions {

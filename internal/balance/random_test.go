@@ -164,7 +164,7 @@ func (m *model) anneal(seed uint64, tries int) {
 		place := rng.IntN(len(p.Replicas))
 		from := &c.brokers[p.Replicas[place]-1]
 		leads, has := from.ID == p.Leader, slices.Contains(p.Replicas, to.ID)
-		if from == to || !to.stays() || has && !leads {
+		if from == to || !to.stays() || has && (!leads || to.full()) {
 			continue
 		}
 		var load loads
