@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -23,15 +24,15 @@ type job struct {
 
 // guard is a shell script that runs as long as this process. If this process ends without a word,
 // because it was killed, the guard ends the job, which nobody would hold back any more. A frozen
-// process is thawed, so that it hears of that. $1 is the control group, which the guard removes
-// when its last process has ended. The process group comes as the first line.
+// process is thawed, so that it hears of that. The arguments are the control groups, which the
+// guard removes when their last process has ended. The process group comes as the first line.
 const guard = `trap "" HUP INT TERM
 read -r job && ! read -r word && {
 	kill -s TERM -- "-$job"
 	kill -s CONT -- "-$job"
 	[ -z "$1" ] || echo 0 >"$1/cgroup.freeze"
 }
-[ -z "$1" ] || until rmdir "$1"; do sleep 1; done`
+for group; do [ -z "$group" ] || until rmdir "$group"; do sleep 1; done; done`
 
 // start starts the command of o at the lowest priority, in a control group that makeGroup made, or
 // in none. The caller closes the job when it has ended.
@@ -42,13 +43,14 @@ func start(o Options, group string) (_ *job, err error) {
 			j.close()
 		}
 	}()
-	keeper := exec.Command("/bin/sh", "-c", guard, "sh", group)
+	oldGroup := makeOldGroup()
+	keeper := exec.Command("/bin/sh", "-c", guard, "sh", group, oldGroup)
 	keeper.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C is not for the guard
-	if j.guard, err = keeper.StdinPipe(); err != nil {
-		return nil, err
+	if j.guard, err = keeper.StdinPipe(); err == nil {
+		err = keeper.Start()
 	}
-	if err := keeper.Start(); err != nil {
-		_ = os.Remove(group) // if there is one
+	if err != nil {
+		_, _ = os.Remove(group), os.Remove(oldGroup) // if there are any
 		return nil, fmt.Errorf("start the shell that looks after the job if ottla is killed: %w", err)
 	}
 	go func() { _ = keeper.Wait() }() // takes note of its end, which close brings about
@@ -63,7 +65,7 @@ func start(o Options, group string) (_ *job, err error) {
 		defer dir.Close()
 		j.cmd.SysProcAttr.UseCgroupFD, j.cmd.SysProcAttr.CgroupFD = true, int(dir.Fd())
 	}
-	if err := startLowest(j.cmd); err != nil {
+	if err := startLowest(j.cmd, oldGroup); err != nil {
 		return nil, err
 	}
 	// If memory is short, the kernel is to take the job first.
@@ -90,23 +92,48 @@ func makeGroup() string {
 		}
 		// A file is missing if its controller is not in use. Then the priority of the threads
 		// counts.
-		for _, setting := range [][2]string{{"cpu.weight", "1"}, {"cpu.idle", "1"}, {"io.weight", "1"}} {
-			if f, err := os.OpenFile(filepath.Join(dir, setting[0]), os.O_WRONLY, 0); err == nil {
-				_, _ = f.WriteString(setting[1])
-				f.Close()
-			}
-		}
+		set(dir, "cpu.weight", "1")
+		set(dir, "cpu.idle", "1")
+		set(dir, "io.weight", "1")
 		return dir
 	}
 	return ""
 }
 
+// makeOldGroup is makeGroup for machines whose processors are shared out by control groups of
+// version 1. Without it, the job's session would get as much as the broker's, whatever the
+// priorities within each.
+func makeOldGroup() string {
+	const top = "/sys/fs/cgroup/cpu"
+	if _, err := os.Stat(filepath.Join(top, "cpu.shares")); err != nil {
+		return ""
+	}
+	dir, err := os.MkdirTemp(top, "ottla-beside-")
+	if err != nil {
+		return ""
+	}
+	set(dir, "cpu.shares", "2")
+	set(dir, "cpu.idle", "1")
+	return dir
+}
+
+// set writes to a file of a control group, if it has that file and takes the value.
+func set(group, file, value string) {
+	if f, err := os.OpenFile(filepath.Join(group, file), os.O_WRONLY, 0); err == nil {
+		_, _ = f.WriteString(value)
+		f.Close()
+	}
+}
+
 // startLowest starts cmd at the lowest priority for processors and disks, which its children
-// inherit.
-func startLowest(cmd *exec.Cmd) error {
+// inherit. oldGroup is what makeOldGroup has returned.
+func startLowest(cmd *exec.Cmd, oldGroup string) error {
 	started := make(chan error)
 	go func() {
 		runtime.LockOSThread() // for good: the thread ends with the goroutine, and its priority with it
+		if oldGroup != "" {
+			set(oldGroup, "tasks", strconv.Itoa(unix.Gettid()))
+		}
 		const thisThread, whoProcess, classIdle, classShift = 0, 1, 3, 13
 		err := errors.Join(
 			unix.SchedSetAttr(thisThread, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_IDLE}, 0),
@@ -127,8 +154,7 @@ func startLowest(cmd *exec.Cmd) error {
 // freeze stops the job, or lets it go on. A job that has ended does neither.
 func (j *job) freeze(frozen bool) {
 	if j.group != "" {
-		state := map[bool]string{true: "1", false: "0"}[frozen]
-		_ = os.WriteFile(filepath.Join(j.group, "cgroup.freeze"), []byte(state), 0)
+		set(j.group, "cgroup.freeze", map[bool]string{true: "1", false: "0"}[frozen])
 		return
 	}
 	if frozen {

@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -102,6 +104,24 @@ func TestFreeze(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestOldGroup: where groups of version 1 share out the processors, the job is in one of its own,
+// which goes with it. Elsewhere no group of that version is made.
+func TestOldGroup(t *testing.T) {
+	probe := makeOldGroup()
+	_ = os.Remove(probe) // if there is one
+	_, out, err := runScript(t.Context(), "cat /proc/self/cgroup")
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := regexp.MustCompile(`[:,]cpu[:,].*(/ottla-beside-\d+)`).FindStringSubmatch(out)
+	if (own != nil) != (probe != "") {
+		t.Fatalf("a group of version 1 can be made: %t; the job is in\n%s", probe != "", out)
+	}
+	if own != nil {
+		await(t, "the group is gone", func() bool { _, err := os.Stat(filepath.Dir(probe) + own[1]); return err != nil })
 	}
 }
 
