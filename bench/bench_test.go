@@ -233,6 +233,7 @@ func TestParties(t *testing.T) {
 		want string
 	}{
 		{workload{}, "apache [], ottla [ottla.acks.durable=false]"},
+		{workload{own: true}, "ottla [ottla.acks.durable=false]"},
 		{workload{nodes: 3}, "apache [], ottla []"},
 		{workload{nodes: 3, cached: true}, "apache [], ottla [], ottla-cached [ottla.acks.durable=false]"},
 		{workload{alone: func(*session) {}}, ""},

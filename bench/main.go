@@ -165,7 +165,7 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 	}
 	defer fresh.Close()
 
-	r := &runner{options: o, size: size, warmth: warmth, load: load, work: work, raw: fresh,
+	r := &runner{options: o, size: size, warmth: warmth, load: load, binary: binary, work: work, raw: fresh,
 		id: time.Now().UTC().Format("2006-01-02T15:04:05Z"), log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 	if r.scale = full; o.quick {
 		r.scale = quick

@@ -25,6 +25,7 @@ type workload struct {
 	nodes    int            // of the broker; 0: one
 	settings []string       // of the broker, key=value
 	tls      bool           // clients talk TLS
+	own      bool           // only ottla is measured, and its console is on
 	cached   bool           // ottla is measured a second time with ottla.acks.durable=false
 	client   bool           // a broker that stores nothing is measured, too: what the client alone takes
 	limits   bool           // the machine's limits are measured, too
@@ -141,6 +142,7 @@ var plan = []workload{
 	}},
 	{name: "compaction", about: "a log of keyed records is compacted, alone and beside the steady 50 MB/s", minutes: 3, settings: []string{"log.cleaner.backoff.ms=1000"}, run: (*session).compaction},
 	{name: "cold", about: "1,000 × 100 B/s to a tailing consumer, alone and while another one reads 4 GiB from the disk", minutes: 2.5, run: (*session).cold},
+	{name: "beside", about: "50 MB/s alone, beside a batch job under `ottla beside`, and beside that job on its own", minutes: 2.3, own: true, run: (*session).beside},
 	{name: "replicated", about: "three nodes, three replicas: acks=1, acks=all, and steady 50 MB/s", minutes: 5, nodes: 3, cached: true, run: func(s *session) {
 		s.warm()
 		three := []string{"-replicas", "3", "-partitions", "12", "-conns", "6"}

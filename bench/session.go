@@ -26,6 +26,7 @@ import (
 	"golang.org/x/tools/benchmark/parse"
 
 	"ottla/bench/report"
+	"ottla/internal/peer"
 )
 
 // A runner carries out a run: workload by workload, round by round, broker by broker.
@@ -35,6 +36,7 @@ type runner struct {
 	size   int64     // options.bytes
 	warmth int64     // options.warm
 	load   string    // the load generator's binary
+	binary string    // ottla's
 	work   string    // where the brokers keep their data
 	shelf  shelf     // what they have left
 	raw    io.Writer // gets each line at once, for a run that is broken off in the middle of a workload
@@ -49,6 +51,7 @@ type session struct {
 	w       workload
 	round   int
 	cluster cluster // empty while nothing runs
+	console string  // host:port of ottla's console, if the workload has one
 	name    string
 	lines   report.Results
 }
@@ -100,6 +103,7 @@ func (w *workload) parties(brokers []party) (all []party) {
 		cached := p
 		cached.settings = []string{"ottla.acks.durable=false"}
 		switch {
+		case p.name != report.Ottla && w.own:
 		case p.name != report.Ottla:
 			all = append(all, p)
 		case w.nodes <= 1:
@@ -118,6 +122,14 @@ func (w *workload) parties(brokers []party) (all []party) {
 func (s *session) broker(p party) error {
 	s.name = p.name
 	folder := filepath.Join(s.work, p.name)
+	if s.w.own {
+		ports, err := peer.FreePorts(1)
+		if err != nil {
+			return err
+		}
+		s.console = fmt.Sprint("127.0.0.1:", ports[0])
+		p.settings = append(p.settings, "ottla.console.listener="+s.console)
+	}
 	var err error
 	if s.cluster, err = found(s.ctx, p, s.nodes(), folder, s.settings()); err != nil {
 		return err

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"runtime"
 	"syscall"
 	"time"
 
@@ -110,6 +111,7 @@ func (m *meter) report(r result, end reading) error {
 	}
 	cpu := end.broker - m.start.broker
 	r["broker_cpu_s"], r["broker_cores"] = cpu, cpu/wall
+	r["machine_busy"] = (end.machine - m.start.machine) / wall / float64(runtime.NumCPU())
 	r["other_cores"] = max(end.machine-m.start.machine-own-cpu, 0) / wall
 	_, err := m.memory(r)
 	return err

@@ -203,6 +203,8 @@ func ofItself() (goals []goal) {
 	return append(goals,
 		goal{"10 consumers tailing one partition, against 1", "CPU, cores", of("broker_cores", 0, "tail/"+mostTailing), of("broker_cores", 0, "tail/1"), false, 6, false},
 		goal{"end to end, 1,000 × 100 B/s, while another consumer reads from the disk, against alone", "p99, ms", of("e2e_p99_ms", 0, "cold"), of("e2e_p99_ms", 0, "cold/alone"), false, 1.2, false},
+		goal{"50 MB/s beside a batch job, against alone", "p99, ms", of("p99_ms", 0, "beside"), of("p99_ms", 0, "beside/alone"), false, 1.5, false},
+		goal{"50 MB/s beside a batch job", "machine busy, %", of("machine_busy", 100, "beside"), figure{}, true, 80, false},
 		goal{"5,000 connections, each used once", "memory each, kB", of("rss_kb_per_conn_used", 0, "conns"), figure{}, false, 20, false},
 		goal{"three replicas, `ottla.acks.durable=false`: `acks=all`, against `acks=1`", throughput, figure{Cached, []string{"replicated/acks-all"}, "mb_s", 0},
 			figure{Cached, []string{"replicated/acks-1"}, "mb_s", 0}, true, 0.9, false},

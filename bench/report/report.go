@@ -40,6 +40,7 @@ func Render(rs Results, notes string) Document {
 	d.tls()
 	d.compaction()
 	d.cold()
+	d.beside()
 	d.latencies()
 	d.scaling()
 	d.tailing()
@@ -100,7 +101,9 @@ func (d *writer) runs() {
 				if !slices.Contains(of, l.Of) {
 					of = append(of, l.Of)
 				}
-				noise = max(noise, l.Values["other_cores"])
+				if l.Of != "beside" { // where the others are what is measured
+					noise = max(noise, l.Values["other_cores"])
+				}
 			}
 		}
 		rows = append(rows, []string{r.Run, r.Text["commit"], fmt.Sprintf("%s × %s, %s GB, Linux %s, %s", r.Text["cores"], r.Text["cpu"], r.Text["memory_gb"], r.Text["kernel"], r.Text["filesystem"]),
@@ -477,6 +480,21 @@ func (d *writer) cold() {
 	d.printf("## Reading the past\n\nOne consumer tails 1,000 records of 100 bytes a second. Another one reads 4 GiB that are not in memory, 200 MB a second.\n\n")
 	figures := [][2]string{{"e2e_p50_ms", "p50, ms"}, {"e2e_p99_ms", "p99, ms"}, {"e2e_p999_ms", "p99.9, ms"}}
 	d.compare([]comparison{{"cold/alone", "end to end, alone", figures}, {"cold", "while the other one reads", figures}})
+}
+
+func (d *writer) beside() {
+	d.printf("## Beside a batch job\n\nProducers write a steady 50 MB/s for 30 seconds. The job compresses files of 40 MB with gzip on all cores, and writes to the broker's disk.\n\n")
+	var rows [][]string
+	for _, w := range [][2]string{{"beside/alone", "no job"}, {"beside", "the job under `ottla beside`"}, {"beside/plain", "the job on its own"}} {
+		if busy := d.rs.Stat(Ottla, w[0], "machine_busy"); busy.N > 0 {
+			row := []string{w[1], busy.times(100).String()}
+			for _, q := range quantiles {
+				row = append(row, d.rs.Stat(Ottla, w[0], q.metric).String())
+			}
+			rows = append(rows, row)
+		}
+	}
+	d.table([]string{"", "machine busy, %", "p50, ms", "p99, ms", "p99.9, ms", "max, ms"}, rows)
 }
 
 // A comparison is some figures of a workload, each with its metric and its name.
