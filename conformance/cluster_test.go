@@ -55,8 +55,8 @@ func startCluster(t *testing.T, settings []string) *cluster {
 			}
 		}
 	})
-	if *nodes > 1 { // controllers ask each other before they know any ACL
-		settings = append(slices.Clone(settings), "super.users=User:ANONYMOUS")
+	if *nodes > 1 {
+		settings = slices.Concat(settings, nodesLogIn)
 	}
 	for i := range ports {
 		m := peer.Member{Ports: ports, Index: i, Data: filepath.Join(data, fmt.Sprint("node", i+1))}

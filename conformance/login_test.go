@@ -20,6 +20,14 @@ var loginSettings = []string{
 	"delegation.token.secret.key=secret",
 }
 
+// nodesLogIn has the nodes log in to the controllers, as a super user. Controllers ask each other
+// before they know any ACL, and clients without a login must not share that right.
+var nodesLogIn = []string{
+	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,LOGIN:SASL_PLAINTEXT",
+	"sasl.mechanism.controller.protocol=PLAIN", "listener.name.controller.sasl.enabled.mechanisms=PLAIN", "super.users=User:node",
+	`listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret";`,
+}
+
 // openACLs let everybody do what no ACL speaks of.
 var openACLs = []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true"}
 
