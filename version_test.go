@@ -16,6 +16,8 @@ var versioned = map[string]string{
 	"deploy/helm/ottla/Chart.yaml":  `(?m)^(?:version|appVersion): (.*)$`,
 	"deploy/helm/ottla/values.yaml": `(?m)^image: ottla:(.*)$`,
 	"deploy/kubernetes.yaml":        `image: "ottla:([^"]*)`,
+	"docs/howto/kubernetes.md":      `/ottla:([0-9.]+)`,
+	"docs/howto/service.md":         `run ottla:([0-9.]+)`,
 }
 
 // TestVersion: the changelog begins with the version of ottla.go, and the README, the chart and its
