@@ -2,13 +2,14 @@ package console_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
@@ -45,7 +46,22 @@ func startClosed(t *testing.T, secrets ...string) (b *ottla.Broker, url string) 
 	if _, err := cluster.New(client, cluster.Wait).SetPassword(t.Context(), "admin", "geheim"); err != nil {
 		t.Fatal(err)
 	}
+	awaitChanges(t, b)
 	return b, strings.Replace(b.ConsoleURL(), "//", "//admin:geheim@", 1)
+}
+
+// awaitChanges waits until the broker knows of all changes so far. It hears of one after the
+// controller has answered. Only a new topic is waited for, and with it all changes before.
+func awaitChanges(t *testing.T, b *ottla.Broker) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "t-"+rand.Text()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // accessOf returns the page of who may do what.
@@ -71,6 +87,7 @@ func TestAccess(t *testing.T) {
 	if _, users := made[[]cluster.User](t, api+"users", body); len(users) != 1 || len(users[0].Mechanisms) != 2 || users[0].Password != "" {
 		t.Errorf("%+v", users)
 	}
+	awaitChanges(t, b)
 	refused(t, api+"users", body, http.StatusConflict, "ottla user password alice")
 	// She gets in, and may not see the console.
 	if resp, said := get(t, strings.Replace(b.ConsoleURL(), "//", "//alice:"+password+"@", 1)+"/api/v1/access"); resp.StatusCode != http.StatusForbidden || !strings.Contains(said, "alice may not see this") {
@@ -106,15 +123,8 @@ func TestAccess(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 
-	// The broker hears of a change after the controller has answered. Only a new topic is waited
-	// for, and with it all changes before.
-	topics := 0
-	current := func() pages.Access {
-		topics++
-		made[any](t, api+"topics", fmt.Sprintf(`{"name":"t%d"}`, topics))
-		return accessOf(t, url)
-	}
-	page := current()
+	awaitChanges(t, b)
+	page := accessOf(t, url)
 	if page.Open || len(page.Users) != 3 || !page.Users[0].Super || !page.Users[1].Super {
 		t.Fatalf("%+v", page)
 	}
@@ -132,8 +142,9 @@ func TestAccess(t *testing.T) {
 	}
 	refused(t, api+"users/alice/delete", `{"name":"alic"}`, http.StatusBadRequest, "nothing was deleted")
 	made[[]cluster.Deleted](t, api+"users/alice/delete", `{"name":"alice"}`)
+	awaitChanges(t, b)
 	refused(t, api+"users/alice/delete", `{"name":"alice"}`, http.StatusNotFound, "there is no user alice")
-	if left := current().Users[2]; len(left.Mechanisms)+len(left.Rules) > 0 { // her limit is still there
+	if left := accessOf(t, url).Users[2]; len(left.Mechanisms)+len(left.Rules) > 0 { // her limit is still there
 		t.Errorf("%+v", left)
 	}
 }
