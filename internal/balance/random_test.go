@@ -212,6 +212,9 @@ func TestPlans(t *testing.T) {
 	for seed := range uint64(*clusters) {
 		seeds = append(seeds, seed)
 	}
+	if testing.Short() {
+		seeds = hardSeeds
+	}
 	for _, seed := range seeds {
 		m := random(seed)
 		m.harm(seed)

@@ -275,7 +275,11 @@ func TestRefused(t *testing.T) {
 // TestComeAndGo: brokers come and go, controllers change, disks are full for a while, and an
 // administrator moves partitions. When all that is over, the load gets even.
 func TestComeAndGo(t *testing.T) {
-	for seed := range uint64(3) {
+	seeds := uint64(3)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		run(t, 6, 5, func(w *world) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			for range 10 {

@@ -252,9 +252,13 @@ func TestRemoteStorageIsAway(t *testing.T) {
 		if p := trouble(); len(p) > 0 {
 			t.Errorf("after %v it says: %v", time.Since(left), p)
 		}
-		time.Sleep(3 * time.Hour)
+		away := 3 * time.Hour
+		if testing.Short() {
+			away = 20 * time.Minute
+		}
+		time.Sleep(away)
 		if p := trouble(); len(p) != 1 || p[0].Since.Sub(left) > 5*time.Minute || !strings.Contains(p[0].Means, "the bucket is away") {
-			t.Errorf("after three hours it says: %v", p)
+			t.Errorf("after %v it says: %v", away, p)
 		}
 		if pending := n.tier.Pending(); pending < 50_000 {
 			t.Errorf("%d bytes wait", pending)
