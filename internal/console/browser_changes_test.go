@@ -45,7 +45,9 @@ func inspect(t *testing.T, ctx context.Context, name string) {
 	}
 	do(t, ctx, chromedp.Evaluate[chromedp.Void](source))
 	for _, width := range []int64{1280, 400, 320} {
-		do(t, ctx, chromedp.EmulateViewport(width, 900))
+		// The page draws itself anew in the frame after its width has changed.
+		const twoFrames = `new Promise(done => requestAnimationFrame(() => requestAnimationFrame(() => done())))`
+		do(t, ctx, chromedp.EmulateViewport(width, 900), chromedp.Evaluate[chromedp.Void](twoFrames, chromedp.EvalAwaitPromise))
 		tooWide, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`[document.documentElement, ...document.querySelectorAll('dialog[open]')].some(e => e.scrollWidth > e.clientWidth)`))
 		if err != nil || tooWide {
 			t.Errorf("%s is wider than a screen of %d pixels: %v", name, width, err)

@@ -167,14 +167,18 @@ func do(t *testing.T, ctx context.Context, steps ...chromedp.Action[chromedp.Voi
 // waitFor waits until the page has a text.
 func waitFor(text string) chromedp.Action[chromedp.Void] { return waitForIn("body", text) }
 
-// waitForIn waits until a part of the page has a text.
+// waitForIn waits until a part of the page has a text, for two minutes at most.
 func waitForIn(selector, text string) chromedp.Action[chromedp.Void] {
 	has := fmt.Sprintf(`(document.querySelector(%q)?.textContent || '').replaceAll('\u00a0', ' ').includes(%q)`, selector, text)
 	return func(ctx context.Context, target *chromedp.Target) (none chromedp.Void, err error) {
-		for {
+		for deadline := time.Now().Add(2 * time.Minute); ; {
 			found, err := chromedp.Evaluate[bool](has)(ctx, target) // fails while a page replaces another
 			if found {
 				return none, nil
+			}
+			if time.Now().After(deadline) {
+				page, _ := chromedp.Evaluate[string](`document.body.innerText`)(ctx, target) // it only helps
+				return none, fmt.Errorf("no %q within two minutes; the page says: %.1000s", text, page)
 			}
 			if sleep.For(ctx, 50*time.Millisecond) != nil {
 				return none, fmt.Errorf("wait for %q: %w", text, cmp.Or(err, ctx.Err()))
