@@ -140,7 +140,7 @@ func (s *session) broker(p party) error {
 			serves = false
 			s.fail("", "ready", err)
 		}
-	} else if s.nodes() == 1 && !s.w.tls {
+	} else if s.nodes() == 1 && !s.w.tls && !s.w.own {
 		serves = s.ready("start", "-settle", "2s")
 	} else {
 		serves = s.ready(s.w.name+"/start", "-replicas", strconv.Itoa(s.nodes()), "-settle", "2s")

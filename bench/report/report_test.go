@@ -172,12 +172,16 @@ func TestMerge(t *testing.T) {
 		run2   = `{"cmd":"run","run":"2"}` + "\n"
 		bulk2  = `{"run":"2","broker":"ottla","workload":"bulk","of":"bulk","mb_s":3}` + "\n"
 		small2 = `{"run":"2","broker":"ottla","workload":"small","of":"small","mb_s":4}` + "\n"
+		start1 = `{"run":"1","broker":"ottla","workload":"start","of":"meta","rss_mb":5}` + "\n"
+		start2 = `{"run":"2","broker":"ottla","workload":"start","of":"conns","rss_mb":6}` + "\n"
 	)
 	rs := parse(run1 + bulk1 + small1)
 	for _, step := range []struct{ add, want string }{
 		{run2 + bulk2, run1 + small1 + run2 + bulk2},                 // what was measured for bulk goes, the rest stays
 		{run2 + small2, run2 + bulk2 + small2},                       // nothing of run 1 is left; run 2 is told of once
 		{run1 + bulk1 + bulk1, run2 + small2 + run1 + bulk1 + bulk1}, // two rounds
+		{run1 + start1, run2 + small2 + run1 + bulk1 + bulk1 + start1},
+		{run2 + start2, run2 + small2 + run1 + bulk1 + bulk1 + start2}, // only the last run's start counts
 	} {
 		rs = rs.Merge(parse(step.add))
 		var b bytes.Buffer

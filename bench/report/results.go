@@ -95,8 +95,8 @@ func (rs Results) WriteTo(w io.Writer) (int64, error) {
 }
 
 // Merge adds the lines of a later run. They replace everything that was measured for the same
-// workloads, so that figures which are compared come from one run. A run without any lines left is
-// forgotten.
+// workloads, so that figures which are compared come from one run. Most workloads measure the
+// start, too, and only the last run's count. A run without any lines left is forgotten.
 func (rs Results) Merge(later Results) Results {
 	again, used := map[string]bool{}, map[string]bool{}
 	for _, l := range later {
@@ -104,7 +104,11 @@ func (rs Results) Merge(later Results) Results {
 			again[l.Of] = true
 		}
 	}
-	all := slices.Concat(slices.DeleteFunc(slices.Clone(rs), func(l Line) bool { return !l.About && again[l.Of] }), later)
+	start := slices.IndexFunc(later, func(l Line) bool { return l.Workload == "start" })
+	replaced := func(l Line) bool {
+		return !l.About && (again[l.Of] || start >= 0 && l.Workload == "start" && l.Run != later[start].Run)
+	}
+	all := slices.Concat(slices.DeleteFunc(slices.Clone(rs), replaced), later)
 	for _, l := range all {
 		if !l.About {
 			used[l.Run] = true
