@@ -51,7 +51,7 @@ simulation: ## whole clusters in one process: more seeds than go test runs, and 
 	go test -count=1 -timeout 5m ./internal/balance -clusters 2000
 	go test -count=1 -timeout 30m ./internal/sim -seeds 15 -crashes 0
 
-mutants: ## plants known faults, one at a time, and shows which suite finds each; by hand, half an hour or more
+mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, half an hour or more
 	go run ./internal/mutants
 
 chaos: ## groups, and then logs, through 50 kills of a broker; then a cluster of three, killed, stopped and cut off. FOR=10m SEED=7 AGAINST=apache: chaos/chaos_test.go

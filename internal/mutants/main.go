@@ -1,4 +1,4 @@
-// Command mutants plants known faults in ottla, one at a time, and shows which suite finds each and
+// Command mutants plants known faults in ottla, one at a time, and shows which test finds each and
 // how fast. A fault that no suite finds is a hole in the tests.
 //
 //	go run ./internal/mutants [-run REGEXP]
@@ -60,7 +60,9 @@ func plantAll(only string) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", m.name, err)
 			}
-			found = found || test != ""
+			if found = test != ""; found {
+				break
+			}
 		}
 		if !found {
 			survivors = append(survivors, m.name)
@@ -110,7 +112,7 @@ type suite struct {
 	args []string // of go test
 }
 
-// suites returns those that may find a fault, the fastest first.
+// suites returns those that may find a fault, the likeliest first.
 func (m *mutant) suites() []suite {
 	dir := cmp.Or(m.tests, path.Dir(m.file))
 	if tests, _ := filepath.Glob(filepath.FromSlash(dir + "/*_test.go")); len(tests) == 0 { // the pattern is sound
@@ -118,8 +120,8 @@ func (m *mutant) suites() []suite {
 	}
 	dir = "./" + dir
 	return []suite{
+		{"go test " + dir, []string{dir}},
 		{"model", []string{"-run", "^TestModel", "./internal/controller"}},
-		{"go test " + dir, []string{"-skip", "^TestModel", dir}},
 		{"simulation", []string{"./internal/sim"}},
 	}
 }

@@ -247,4 +247,39 @@ var mutants = []mutant{
 		old: "b.rack == rack || !c.inRack(p, b.rack, from)",
 		new: "b.rack >= 0",
 	},
+	{
+		name: "a new follower takes what only the object store has for deleted", file: "internal/replica/fetcher.go", tests: "internal/sim",
+		old: "start, err := f.listOffset(ctx, g, EarliestTimestamp)",
+		new: "start, err := f.listOffset(ctx, g, EarliestLocalTimestamp)",
+	},
+	{
+		name: "records count as copied to the object store before the log has them", file: "internal/storage/log.go", tests: "internal/sim",
+		old: "l.copied.Store(min(offset, l.End().Offset))",
+		new: "l.copied.Store(offset)",
+	},
+	{
+		name: "a leader that was replaced deletes what its successor has copied", file: "internal/tiered/tier.go", tests: "internal/sim",
+		old: "if s.newestEpoch() > epoch {",
+		new: "if false {",
+	},
+	{
+		name: "the leader of a deleted share group writes into its successor", file: "internal/coordinator/share/machine.go",
+		old: "if p.LeaderEpoch == Unknown && op.State.LeaderEpoch != Unknown {",
+		new: "if false {",
+	},
+	{
+		name: "a late write takes the start offset of a queue back", file: "internal/coordinator/share/machine.go",
+		old: "if change.StartOffset != Unknown && change.StartOffset < p.StartOffset {",
+		new: "if false {",
+	},
+	{
+		name: "the right to write to all topics reaches __remote_log_metadata", file: "internal/broker/produce.go",
+		old: " && !p.mayWriteRemoteMetadata(p.ctx):",
+		new: " && false:",
+	},
+	{
+		name: "an autoscaler is asked for too few brokers while two are emptied", file: "internal/balancer/scale.go",
+		old: "			if leaving != nil {\n				counted++\n			}\n",
+		new: "",
+	},
 }
