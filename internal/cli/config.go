@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/ask"
@@ -41,7 +42,7 @@ func parseResource(args []string) (ask.Resource, []string, error) {
 	}
 	switch {
 	case slices.Contains([]string{"user", "client", "ip"}, strings.TrimSuffix(args[0], "s")):
-		return ask.Resource{}, nil, usagef("quotas are not built yet; name %s", resourceUsage)
+		return ask.Resource{}, nil, usagef("%s has no settings; for quotas see: ottla quota --help", args[0])
 	case !ok:
 		return ask.Resource{}, nil, usagef("%s has no settings; name %s", args[0], resourceUsage)
 	}
@@ -131,7 +132,8 @@ func changeLine(c ask.Change) string {
 func (a *app) configSet() *cobra.Command {
 	return a.leaf(leaf{
 		use: "set RESOURCE KEY=VALUE…", short: "Change settings while the brokers run: " + resourceUsage + ".",
-		example: "ottla config set topic hello retention.ms=30d\nottla config set cluster log.retention.ms=7d min.insync.replicas=2\nottla config set broker 1 log.cleaner.threads=2 --dry-run\n" +
+		example: "ottla config set topic hello retention.ms=30d\nottla config set topic 'cdc.*' min.insync.replicas=2 --dry-run\n" +
+			"ottla config set cluster log.retention.ms=7d min.insync.replicas=2\nottla config set broker 1 log.cleaner.threads=2\n" +
 			"ottla config set broker-loggers 1 quorum=DEBUG   # until it stops; config get shows their names",
 		args: cobra.MinimumNArgs(2), complete: a.completeResource, result: []ask.Change{},
 		flags: func(f *pflag.FlagSet) {
@@ -149,7 +151,7 @@ func (a *app) configSet() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.alter(ctx, []ask.Resource{r}, values, nil)
+			return a.alter(ctx, r, values, nil)
 		},
 	})
 }
@@ -188,22 +190,36 @@ func (a *app) configUnset() *cobra.Command {
 			if len(keys) == 0 {
 				return usagef("nothing to unset; name a key")
 			}
-			return a.alter(ctx, []ask.Resource{r}, nil, keys)
+			return a.alter(ctx, r, nil, keys)
 		},
 	})
 }
 
-// alter sets values and drops keys on every resource, and prints what changed.
-func (a *app) alter(ctx context.Context, resources []ask.Resource, values map[string]string, drop []string) error {
+// alter sets values and drops keys, and prints what changed. The name of a topic may be a glob.
+func (a *app) alter(ctx context.Context, target ask.Resource, values map[string]string, drop []string) error {
 	client, err := a.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	names := []string{target.Name}
+	if target.Kind == kmsg.ConfigResourceTypeTopic && isGlob(target.Name) {
+		topics, err := a.matchTopics(ctx, a.adminOf(client), names, false, false)
+		if err != nil {
+			return err
+		}
+		if len(topics) == 0 {
+			return ask.Failed("topic "+target.Name, kerr.UnknownTopicOrPartition, "", "ottla topic list shows what there is")
+		}
+		names = nil
+		for _, t := range topics {
+			names = append(names, t.Topic)
+		}
+	}
 	var changes []ask.Change
 	var errs []error
-	for _, r := range resources {
-		made, notes, err := a.ask(client).Alter(ctx, r, values, drop, a.dryRun)
+	for _, name := range names {
+		made, notes, err := a.ask(client).Alter(ctx, ask.Resource{Kind: target.Kind, Name: name}, values, drop, a.dryRun)
 		changes, errs = append(changes, made...), append(errs, err)
 		for _, note := range notes {
 			a.note("%s", note)

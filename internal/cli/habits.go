@@ -28,7 +28,7 @@ var kafkaTools = map[string]string{
 // work.
 var needless = map[string]string{
 	"storage": formatted, "format": formatted, "random-uuid": formatted,
-	"delegation-tokens": "there are no delegation tokens yet",
+	"delegation-tokens": "Kafka's own tool makes and renews them, also here",
 	"from-beginning":    "records are read from the beginning unless --offset says otherwise",
 	"files":             "files and directories are named without it",
 }
@@ -107,6 +107,9 @@ func didYouMean(commands []string) string {
 
 // commandsFor returns the commands that do what an action of another tool does, such as --create.
 func commandsFor(group *cobra.Command, action string) (paths []string) {
+	if group.Name() == "topic" && action == "alter" { // Kafka's adds partitions, that of others sets
+		return []string{group.CommandPath() + " add-partitions", group.Root().Name() + " config set topic"}
+	}
 	action = cmp.Or(otherActions[group.Name()+" "+action], otherActions[action], action)
 	for _, c := range group.Commands() {
 		switch {

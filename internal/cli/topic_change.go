@@ -9,47 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/ask"
 )
-
-func (a *app) topicAlter() *cobra.Command {
-	var settings, drop []string
-	return a.leaf(leaf{
-		use: "alter NAME…", short: "Change settings of topics.",
-		example: "ottla topic alter hello -c retention.ms=30d\nottla topic alter 'cdc.*' -c min.insync.replicas=2 --dry-run\nottla topic alter hello --delete-config retention.ms",
-		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []ask.Change{},
-		flags: func(f *pflag.FlagSet) {
-			f.StringArrayVarP(&settings, "config", "c", nil, "setting `key=value`; may be repeated")
-			f.StringSliceVar(&drop, "delete-config", nil, "`key`s to give back to the default")
-			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and change nothing")
-		},
-		run: func(ctx context.Context, args []string) error {
-			values, err := parseSettings(kmsg.ConfigResourceTypeTopic, "--config ", settings)
-			if err != nil {
-				return err
-			}
-			if len(values)+len(drop) == 0 {
-				return usagef("topic alter: nothing to change; add -c key=value or --delete-config key")
-			}
-			adm, err := a.admin(ctx)
-			if err != nil {
-				return err
-			}
-			topics, err := a.matchTopics(ctx, adm, args, false, false)
-			adm.Close()
-			if err != nil {
-				return err
-			}
-			var resources []ask.Resource
-			for _, t := range topics {
-				resources = append(resources, ask.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: t.Topic})
-			}
-			return a.alter(ctx, resources, values, drop)
-		},
-	})
-}
 
 func (a *app) topicAddPartitions() *cobra.Command {
 	var to, add int
