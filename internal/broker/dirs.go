@@ -80,13 +80,11 @@ func checkpointInterval(c *config.Config) time.Duration {
 	return max(shortest, 0) // of which package storage makes its default
 }
 
-// maxProducers is how many producers each of so many log directories may remember.
+// maxProducers is how many producers each of so many log directories may remember. Together they
+// take a sixteenth of the memory.
 func maxProducers(c *config.Config, dirs int) int64 {
 	const entry = 200 // bytes, of package storage for each
-	all := c.Bytes("ottla.max.producer.ids")
-	if all == 0 {
-		all = memoryLimit(c.Bytes("ottla.memory.limit")) / 16 / entry
-	}
+	all := memoryLimit(c.Bytes("ottla.memory.limit")) / 16 / entry
 	return max(1, all/int64(dirs))
 }
 

@@ -170,7 +170,7 @@ func newNode(o Options) *Node {
 		authorizer: auth.AllowAll, visitors: newVisitors(), began: time.Now(),
 		quotas: quota.NewMeters(quota.Windows{Number: c.Int("quota.window.num"), Size: c.Duration("quota.window.size.seconds")},
 			quota.Windows{Number: c.Int("controller.quota.window.num"), Size: c.Duration("controller.quota.window.size.seconds")}),
-		telemetry: telemetry.NewReceiver(telemetry.Limits{PushBytes: c.Int("telemetry.max.bytes"), Series: c.Int("ottla.telemetry.max.series")}),
+		telemetry: telemetry.NewReceiver(telemetry.Limits{PushBytes: c.Int("telemetry.max.bytes"), Series: c.Int("ottla.metrics.max.series")}),
 		images:    newImages(),
 		added:     make(chan struct{}, 1),
 		sessions:  newSessionCache(c.Int("max.incremental.fetch.session.cache.slots"), memoryLimit(c.Bytes("ottla.memory.limit"))),

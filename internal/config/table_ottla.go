@@ -55,13 +55,12 @@ var ottlaKeys = []Key{
 		Doc: "Longest time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the system."},
 	{Name: "ottla.log.scrub.bytes.per.second", Type: Long, Default: to("10485760"), Rule: atLeast(0), State: Honoured,
 		Doc: "Bytes that each log directory's sealed segments are read with a second, once in two days, to find what rots on the disk; 0 leaves them alone."},
-	{Name: "ottla.max.producer.ids", Type: Long, Default: to("0"), Rule: atLeast(0), State: Honoured,
-		Doc: "Most idempotent producers that this node remembers, once for each partition they wrote to. Beyond it those that have written " +
-			"nothing for longest are forgotten, as after producer.id.expiration.ms; 0 is as many as a sixteenth of ottla.memory.limit holds."},
 	{Name: "ottla.memory.limit", Type: Long, Default: to("0"), Rule: atLeast(0), State: Honoured,
-		Doc: "Memory that this process may use, in bytes; 0 is what the machine or the container allows."},
-	{Name: "ottla.metrics.max.series", Type: Int, Default: to("10000"), Rule: atLeast(0), State: Honoured,
-		Doc: "Most series that labels of groups may make; beyond it they are summed up as other."},
+		Doc: "Memory that this process may use, in bytes; 0 is what the machine or the container allows. Requests, sessions and " +
+			"the idempotent producers that it remembers each get a share."},
+	{Name: "ottla.metrics.max.series", Type: Int, Default: to("20000"), Rule: atLeast(0), State: Honoured,
+		Doc: "Most series that /metrics shows of groups; the rest is summed up as other. It shows as many of what clients push (KIP-714), " +
+			"a tenth of them of one client."},
 	{Name: "ottla.produce.max.decompressed.bytes", Type: Long, Default: to("1073741824"), Rule: atLeast(1), State: Honoured,
 		Doc: "Largest size that a produced batch may have after decompression, in bytes; larger ones are too large."},
 	{Name: "ottla.remote.url", Type: String, Default: to(""), State: Honoured,
@@ -69,6 +68,4 @@ var ottlaKeys = []Key{
 	{Name: "ottla.share.partition.max.delayed.records", Type: Int, Default: to("10000"), Rule: between(0, 10000), Mode: ClusterWide, State: Honoured,
 		Doc: "Most records of a partition that a share group holds back for their header ottla-deliver-at. While so many wait, the records behind them " +
 			"wait too; with 0 the header delays nothing."},
-	{Name: "ottla.telemetry.max.series", Type: Int, Default: to("20000"), Rule: atLeast(0), State: Honoured,
-		Doc: "Most series that /metrics shows of what clients push (KIP-714). One client may have a tenth of them. When all are taken, users with more give way to users with fewer."},
 }

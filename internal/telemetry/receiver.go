@@ -25,7 +25,7 @@ import (
 // Limits bound a Receiver.
 type Limits struct {
 	PushBytes int // of one push, compressed or not; telemetry.max.bytes
-	Series    int // of all clients together; ottla.telemetry.max.series
+	Series    int // of all clients together; ottla.metrics.max.series
 }
 
 // A Receiver keeps what clients have pushed, and is the prometheus.Collector of that. Many
@@ -67,7 +67,7 @@ func NewReceiver(limits Limits) *Receiver {
 		pushes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ottla_telemetry_pushes_total",
 			Help: "Pushes of clients' own metrics, by the error that they were answered with."}, []string{"error"}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{Name: "ottla_telemetry_dropped_series_total",
-			Help: "Series that clients pushed and that are not shown: malformed ones, and those beyond ottla.telemetry.max.series."}),
+			Help: "Series that clients pushed and that are not shown: malformed ones, and those beyond ottla.metrics.max.series."}),
 	}
 	r.mu.last, r.mu.ofUser = map[instance]*push{}, map[string]int{}
 	r.pushes.WithLabelValues(noError)
