@@ -26,6 +26,9 @@ var outside = []string{
 // junitLine matches "JUnit Jupiter > Class > method() > display name [1] :: SUCCESSFUL".
 var junitLine = regexp.MustCompile(`^JUnit Jupiter > (?P<test>\S+ > .* > .* \[\d+\]).* :: (?P<outcome>SUCCESSFUL|FAILED|ABORTED)`)
 
+// junitFailure matches the line of a test that failed, and the beginning of its stack trace.
+var junitFailure = regexp.MustCompile(`(?m)^JUnit Jupiter > .* :: FAILED\n(\t.*\n){0,14}`)
+
 // crowd matches the classes whose tests are many, and mostly wait: for heartbeats, for locks, and
 // for records that must not come.
 var crowd = regexp.MustCompile(`^Share`)
@@ -79,8 +82,12 @@ func junit(r *run, classes []string, flags ...string) outcomes {
 	}
 	java := peer.Java(r.Context(), testJars, testClasses, append([]string{"-Xmx1g"}, flags...), "org.junit.platform.console.ConsoleLauncher", args...)
 	java.Env = append(os.Environ(), "OTTLA="+ottla, fmt.Sprint("NODES=", *nodes), "MIXED="+apacheKafka, "MIXED_JAVA=-XX:TieredStopAtLevel=1 -XX:SharedArchiveFile="+apacheArchive)
+	report := r.command(time.Duration(*nodes)*15*time.Minute, java)
+	for _, failure := range junitFailure.FindAllString(report, -1) {
+		r.Log(failure)
+	}
 	out := outcomes{}
-	for feed, o := range parse(r.command(time.Duration(*nodes)*15*time.Minute, java), junitLine) {
+	for feed, o := range parse(report, junitLine) {
 		class, rest, _ := strings.Cut(feed, " > ")
 		method, _, _ := strings.Cut(rest, "(")
 		out[class+"#"+method+feed[strings.LastIndex(feed, " ["):]] = o
