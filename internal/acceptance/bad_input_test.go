@@ -254,7 +254,6 @@ func TestSlowFrame(t *testing.T) {
 	}{
 		{"3 of 4 bytes of the size", size(260)[:3]},
 		{"6 of 260 bytes", size(260, 0, 3)},
-		{"no first request", nil},
 	} {
 		t.Run(row.row, func(t *testing.T) {
 			t.Parallel()
@@ -263,12 +262,9 @@ func TestSlowFrame(t *testing.T) {
 			}
 		})
 	}
-	t.Run("a connection that has asked once may rest", func(t *testing.T) {
+	t.Run("a connection may rest before its first request", func(t *testing.T) { // kafka-go's Dial sends none
 		t.Parallel()
 		w := dial(t, b.Addr())
-		if got := apiVersions(99)(w, ""); got == closed {
-			t.Fatal(got)
-		}
 		if err := w.conn.SetReadDeadline(time.Now().Add(600 * time.Millisecond)); err != nil {
 			t.Fatal(err)
 		}

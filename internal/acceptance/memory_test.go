@@ -38,8 +38,7 @@ func memoryRows(t *testing.T, g target) {
 		t.Run("10000 idle connections", func(t *testing.T) {
 			// The broker runs in a process of its own, so that each has enough descriptors.
 			var log logText
-			// On a slow machine it takes a while until the last connection sends its first request.
-			p := serve(t, &log, t.TempDir(), "ottla.frame.timeout.ms=120000")
+			p := serve(t, &log, t.TempDir())
 			far, topic := target{addr: p.address}, topicName("idle", 0)
 			dial(t, far.addr).createTopics(newTopic(topic))
 			idle := make([]*wire, 10_000)

@@ -106,7 +106,7 @@ func (n *Node) newServer() *transport.Server {
 		Logger: n.loggers.named("transport"), Registerer: n.registerer, Limits: connectionLimits(c), HostRate: func(host string) float64 { return n.quotas.Rules().Connections(host) },
 		MaxRequestBytes: c.Int("socket.request.max.bytes"), MaxIdle: c.Duration("connections.max.idle.ms"),
 		SendBufferBytes: c.Int("socket.send.buffer.bytes"), ReceiveBufferBytes: c.Int("socket.receive.buffer.bytes"),
-		FirstFrame: c.Duration("ottla.frame.timeout.ms"), Progress: c.Duration("ottla.frame.timeout.ms"),
+		Progress: c.Duration("ottla.frame.timeout.ms"),
 	})
 }
 

@@ -50,7 +50,7 @@ var ottlaKeys = []Key{
 		Doc: "Bytes that records of clients leave free on the disk of each log directory, so that the metadata and offsets can still be written and topics " +
 			"deleted; -1 is a hundredth of the disk, at most 1 GiB."},
 	{Name: "ottla.frame.timeout.ms", Type: Int, Default: to("10000"), Rule: atLeast(1), State: Honoured,
-		Doc: "Time without a byte after which a half received request closes its connection, in milliseconds."},
+		Doc: "Time without a byte after which a half received request, or a login, closes its connection, in milliseconds."},
 	{Name: "ottla.log.flush.background.ms", Type: Long, Default: to("1000"), Rule: atLeast(0), State: Honoured,
 		Doc: "Longest time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the system."},
 	{Name: "ottla.log.scrub.bytes.per.second", Type: Long, Default: to("10485760"), Rule: atLeast(0), State: Honoured,

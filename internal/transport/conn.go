@@ -168,15 +168,14 @@ func (c *Conn) fail(why error) {
 
 func (c *Conn) readRequests() error {
 	o := &c.server.options
-	wait := o.FirstFrame
 	for {
 		if err := c.waitUnmuted(); err != nil {
 			return err
 		}
 		login := &c.peer.login
-		most := o.MaxRequestBytes
+		wait, most := o.MaxIdle, o.MaxRequestBytes
 		if !login.complete() {
-			most = min(most, login.rules.MaxBytes)
+			wait, most = o.Progress, min(most, login.rules.MaxBytes)
 		}
 		size, err := c.frames.next(wait, o.Progress, most)
 		if err == errIdle && !c.answers.empty() {
@@ -206,9 +205,6 @@ func (c *Conn) readRequests() error {
 		if last {
 			<-c.ctx.Done()
 			return c.ctx.Err()
-		}
-		if login.complete() {
-			wait = o.MaxIdle
 		}
 	}
 }

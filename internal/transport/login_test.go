@@ -133,7 +133,12 @@ func TestLogin(t *testing.T) {
 		send(t, c, binary.BigEndian.AppendUint32(nil, 1001))
 		wantEnd(t, f, c, "too_large")
 	})
-	in("a client that says nothing", 0, func(t *testing.T, f *fixture, c net.Conn, _ <-chan auth.Principal) {
+	in("a client that says nothing", 0, func(t *testing.T, _ *fixture, c net.Conn, _ <-chan auth.Principal) {
+		if took := wantClosed(t, c); took != 10*time.Second {
+			t.Errorf("it may stay for %s", took)
+		}
+	})
+	in("a client that falls silent", 0, func(t *testing.T, f *fixture, c net.Conn, _ <-chan auth.Principal) {
 		ask(t, c, handshake(1, "PLAIN"))
 		began := time.Now()
 		wantEnd(t, f, c, "idle")

@@ -39,8 +39,9 @@ type Options struct {
 	// socket.receive.buffer.bytes; 0 or less leaves the choice to the system.
 	SendBufferBytes, ReceiveBufferBytes int
 
-	FirstFrame time.Duration // from accept to the first complete request, and before it for the handshake of TLS; 0 is 10 s
-	Progress   time.Duration // a begun frame must get on within it; 0 is 10 s
+	// Progress is the time within which a begun frame or a login must get on, and a handshake of TLS
+	// must end. 0 is 10 s.
+	Progress time.Duration
 	// Stall bounds how long a client may take for the next 256 KiB of its answers, and so keep what
 	// they pin, before it is closed. 0 is 30 s.
 	Stall time.Duration
@@ -52,7 +53,6 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	o.MaxRequestBytes = cmp.Or(o.MaxRequestBytes, 100<<20)
 	o.MaxIdle = cmp.Or(o.MaxIdle, 10*time.Minute)
-	o.FirstFrame = cmp.Or(o.FirstFrame, 10*time.Second)
 	o.Progress = cmp.Or(o.Progress, 10*time.Second)
 	o.Stall = cmp.Or(o.Stall, 30*time.Second)
 	if o.Registerer == nil {

@@ -447,8 +447,8 @@ func TestBadInput(t *testing.T) {
 				t.Errorf("an idle connection is closed after %s, want 10 min", took)
 			}
 			silent := f.dial()
-			if took := wantClosed(t, silent); took != 10*time.Second {
-				t.Errorf("one that never sent anything after %s, want 10 s", took)
+			if took := wantClosed(t, silent); took != 10*time.Minute {
+				t.Errorf("one that never sent anything after %s, want 10 min", took)
 			}
 		})
 	})

@@ -12,13 +12,13 @@ import (
 
 // shakeHands does the handshake of a connection with TLS, and takes the client's principal from its
 // certificate. Half a handshake is worth no more than half a request: it is given up after
-// Options.FirstFrame. How large it may be, crypto/tls bounds.
+// Options.Progress. How large it may be, crypto/tls bounds.
 func (c *Conn) shakeHands() error {
 	secure, ok := c.nc.(*tls.Conn)
 	if !ok {
 		return nil
 	}
-	limit := c.server.options.FirstFrame
+	limit := c.server.options.Progress
 	if err := secure.SetDeadline(time.Now().Add(limit)); err != nil {
 		return err
 	}
