@@ -57,13 +57,7 @@ func appendKeyed(t testing.TB, l *Log, rng *rand.Rand, all []keyed) []keyed {
 	t.Helper()
 	codec := record.Codec(rng.IntN(5))
 	raw, all := keyedBatch(rng, record.BatchOptions{Compression: record.Compression{Codec: codec}}, l.End().Offset, all)
-	h, err := record.ParseHeader(raw)
-	if err == nil {
-		_, err = l.AppendAsLeader(raw, h, LeaderAppend{LeaderEpoch: 1})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	appendRaw(t, l, raw)
 	return all
 }
 
@@ -86,13 +80,7 @@ func (l *keyedLog) append(t testing.TB, key string, value []byte) {
 	b := record.NewBuilder(nil, record.BatchOptions{})
 	b.Append(record.Record{Timestamp: 1000, Key: []byte(key), Value: value})
 	raw := b.Bytes()
-	h, err := record.ParseHeader(raw)
-	if err == nil {
-		_, err = l.AppendAsLeader(raw, h, LeaderAppend{LeaderEpoch: 1})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	appendRaw(t, l.Log, raw)
 	l.batches, l.all = append(l.batches, raw), append(l.all, k)
 }
 
@@ -496,13 +484,7 @@ func TestCompactionKeepsDamage(t *testing.T) {
 	if err := l.Flush(l.End().Offset); err != nil {
 		t.Fatal(err)
 	}
-	f, err := fsys.OpenReadWrite("/data/t-0/00000000000000000000.log")
-	if err == nil {
-		_, err = f.WriteAt([]byte{0xff}, 100)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	overwrite(t, fsys, l.Segments()[0].Path, 100, 0xff)
 	before := l.Size()
 	rotten := new(CorruptError)
 	if err := compactNow(l, 1<<20); !errors.As(err, &rotten) || l.Size() != before {
@@ -518,14 +500,7 @@ func TestCompactionAndProducers(t *testing.T) {
 		t.Helper()
 		b := record.NewBuilder(nil, o)
 		b.Append(record.Record{Timestamp: 1000, Key: []byte(key), Value: make([]byte, 300)})
-		raw := b.Bytes()
-		h, err := record.ParseHeader(raw)
-		if err == nil {
-			_, err = l.AppendAsLeader(raw, h, LeaderAppend{LeaderEpoch: 1, Unverified: true})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		appendRaw(t, l, b.Bytes())
 	}
 	round := func() {
 		t.Helper()
@@ -545,20 +520,13 @@ func TestCompactionAndProducers(t *testing.T) {
 	if left := len(contents(t, l)); left != 32 {
 		t.Errorf("beside an open transaction, %d of 32 records are left", left)
 	}
-	marker := record.AppendEndTxnBatch(nil, 8, 0, record.EndTxnMarker{Commit: true}, 1000)
-	h, err := record.ParseHeader(marker)
-	if err == nil {
-		_, err = l.AppendAsLeader(marker, h, LeaderAppend{LeaderEpoch: 1})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	appendRaw(t, l, record.AppendEndTxnBatch(nil, 8, 0, record.EndTxnMarker{Commit: true}, 1000))
 	round()
 	b, err := l.Batch(0, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h, err = record.ParseHeader(b); err != nil || h.ProducerID != 7 || h.BaseOffset != 0 || h.Count != 0 {
+	if h, err := record.ParseHeader(b); err != nil || h.ProducerID != 7 || h.BaseOffset != 0 || h.Count != 0 {
 		t.Errorf("the log begins with a batch of producer %d at offset %d with %d records (%v), want the empty one of 7 at 0", h.ProducerID, h.BaseOffset, h.Count, err)
 	}
 	if left := len(contents(t, l)); left > 20 {

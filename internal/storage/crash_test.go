@@ -406,14 +406,8 @@ func TestLostSegmentTail(t *testing.T) {
 	}
 	first, second := l.Segments()[0], l.Segments()[1]
 	l.abandon()
-	f, err := fsys.OpenReadWrite(first.Path)
-	if err != nil {
-		t.Fatal(err)
-	}
 	b, _ := batch(t, 1, 300, 1)
-	if err := f.Truncate(int64(len(b))); err != nil { // at the end of a batch
-		t.Fatal(err)
-	}
+	shorten(t, fsys, first.Path, first.Bytes-int64(len(b))) // to the end of a batch
 	l = open(t, fsys, LogOptions{Config: c})
 	if end := l.End().Offset; end != 1 {
 		t.Errorf("the log ends at %d, want 1", end)

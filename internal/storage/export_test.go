@@ -152,14 +152,7 @@ func TestExportOfRottenSegment(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	f, err := fsys.OpenReadWrite(s.Path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt([]byte{0xff}, s.Bytes-3); err != nil {
-		t.Fatal(err)
-	}
-	_ = f.Close()
+	overwrite(t, fsys, s.Path, s.Bytes-3, 0xff)
 	l = open(t, fsys, LogOptions{Clean: true})
 	if e, err := l.Export(s.BaseOffset, l.End().Offset); !errors.As(err, new(*CorruptError)) {
 		t.Errorf("exported %v, %v", e, err)

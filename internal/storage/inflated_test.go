@@ -66,13 +66,7 @@ func TestManyHeaders(t *testing.T) {
 	batch := inflatedBatch(t, 1, func(w io.Writer) error {
 		return writeZeros(w, binary.AppendVarint([]byte{0, 0, 0, 2, 'k', 0}, headers), 2*headers)
 	})
-	h, err := record.ParseHeader(batch)
-	if err == nil {
-		_, err = l.AppendAsLeader(batch, h, LeaderAppend{LeaderEpoch: 1})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	appendRaw(t, l.Log, batch)
 	for range 20 {
 		l.put(t, "other")
 	}
@@ -104,13 +98,7 @@ func TestHugeRecordsAreCompacted(t *testing.T) {
 		}
 		return writeZeros(w, []byte{0, 0, 2, 2, 'k', 0}, 1)
 	})
-	h, err := record.ParseHeader(batch)
-	if err == nil {
-		_, err = l.AppendAsLeader(batch, h, LeaderAppend{LeaderEpoch: 1})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	appendRaw(t, l.Log, batch)
 	for range 20 {
 		l.put(t, "a")
 	}

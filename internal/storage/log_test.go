@@ -47,6 +47,20 @@ func mustAppend(t testing.TB, l *Log, n, size int, ts int64) Appended {
 	return a
 }
 
+// appendRaw appends a batch in leader epoch 1. It may open a transaction.
+func appendRaw(t testing.TB, l *Log, raw []byte) Appended {
+	t.Helper()
+	h, err := record.ParseHeader(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := l.AppendAsLeader(raw, h, LeaderAppend{LeaderEpoch: 1, Unverified: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
 func testConfig() LogConfig {
 	c := DefaultLogConfig()
 	c.SegmentAge = math.MaxInt64
@@ -91,8 +105,13 @@ func (l *Log) Segments() (out []segmentInfo) {
 // the way.
 func offsets(t testing.TB, l *Log) []int64 {
 	t.Helper()
+	return offsetsTo(t, l, l.End().Offset)
+}
+
+func offsetsTo(t testing.TB, l *Log, end int64) []int64 {
+	t.Helper()
 	var out []int64
-	for at := l.StartOffset(); at < l.End().Offset; {
+	for at := l.StartOffset(); at < end; {
 		b, err := l.Batch(at, nil)
 		if err != nil {
 			t.Fatalf("batch at %d: %v", at, err)
@@ -183,49 +202,6 @@ func TestReadBounds(t *testing.T) {
 			t.Errorf("Read(%d, %d, %+v, %v) is %d bytes, %v; want %d", c.from, c.max, c.upTo, c.minOne, s.Size(), err, c.wantSize)
 		}
 		s.Release()
-	}
-}
-
-func TestRollAndReopen(t *testing.T) {
-	fsys := vfs.NewMem()
-	c := testConfig()
-	c.SegmentBytes = 20_000
-	c.IndexInterval = 500
-	l := open(t, fsys, LogOptions{Config: c})
-	for i := range 200 {
-		mustAppend(t, l, 2, 200, int64(i))
-	}
-	if n := len(l.Segments()); n < 5 {
-		t.Fatalf("%d segments", n)
-	}
-	want := offsets(t, l)
-	if err := l.Flush(l.End().Offset); err != nil {
-		t.Fatal(err)
-	}
-	if l.Durable() != 400 {
-		t.Errorf("durable to %d", l.Durable())
-	}
-	if got := offsets(t, l); fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("after flush %v, want %v", got, want)
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for _, clean := range []bool{true, false} {
-		l = open(t, fsys, LogOptions{Config: c, Clean: clean})
-		if got := offsets(t, l); fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("clean %v: %v, want %v", clean, got, want)
-		}
-		if l.End().Offset != 400 || l.LatestEpoch() != 1 {
-			t.Errorf("clean %v: end %d epoch %d", clean, l.End().Offset, l.LatestEpoch())
-		}
-		mustAppend(t, l, 2, 200, 1000)
-		if err := l.TruncateTo(400); err != nil {
-			t.Fatal(err)
-		}
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
-		}
 	}
 }
 

@@ -302,12 +302,8 @@ func TestMaxProducers(t *testing.T) {
 		}
 		send := func(l *Log, id int64, sequence int32, flags record.Attributes) Appended {
 			t.Helper()
-			b, h := build(t, record.BatchOptions{Flags: flags, Producer: &record.ProducerState{ID: id, BaseSequence: sequence}}, 1, 10, time.Now().UnixMilli())
-			a, err := l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 1, Unverified: true})
-			if err != nil {
-				t.Fatal(err)
-			}
-			return a
+			b, _ := build(t, record.BatchOptions{Flags: flags, Producer: &record.ProducerState{ID: id, BaseSequence: sequence}}, 1, 10, time.Now().UnixMilli())
+			return appendRaw(t, l, b)
 		}
 		remembered := func() (n int) {
 			for _, l := range logs {
@@ -379,12 +375,8 @@ func TestMaxProducersWithTimestampsAhead(t *testing.T) {
 		defer d.Close(ctx, 1, true)
 		l := created(t, d, "t", topicID, testConfig())
 		send := func(id int64, ahead time.Duration) Appended {
-			b, h := build(t, record.BatchOptions{Producer: &record.ProducerState{ID: id}}, 1, 10, time.Now().Add(ahead).UnixMilli())
-			a, err := l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 1})
-			if err != nil {
-				t.Fatal(err)
-			}
-			return a
+			b, _ := build(t, record.BatchOptions{Producer: &record.ProducerState{ID: id}}, 1, 10, time.Now().Add(ahead).UnixMilli())
+			return appendRaw(t, l, b)
 		}
 		for id := range int64(98) {
 			send(1000+id, time.Hour)
@@ -409,12 +401,8 @@ func TestProducerOfOldRecords(t *testing.T) {
 	l := open(t, fsys, LogOptions{})
 	send := func() Appended {
 		old := time.Now().Add(-30 * 24 * time.Hour).UnixMilli()
-		b, h := build(t, record.BatchOptions{Producer: &record.ProducerState{ID: 7}}, 1, 10, old)
-		a, err := l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return a
+		b, _ := build(t, record.BatchOptions{Producer: &record.ProducerState{ID: 7}}, 1, 10, old)
+		return appendRaw(t, l, b)
 	}
 	send()
 	if _, err := l.Retain(time.Now(), 0); err != nil {
@@ -481,13 +469,20 @@ func TestAbortedInALaterSegment(t *testing.T) {
 	if n := len(*l.segments.Load()); n < 3 {
 		t.Fatalf("the log has %d segments, want some between the records and their marker", n)
 	}
+	firstIsAborted(t, l, 5)
+}
+
+// firstIsAborted checks that a reader of the offsets below upTo hears of one aborted transaction,
+// which begins at offset 0.
+func firstIsAborted(t *testing.T, l *Log, upTo int64) {
+	t.Helper()
 	s, err := l.Read(0, 1, l.End(), true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Release()
-	if aborted := s.Aborted(0, 5); len(aborted) != 1 || aborted[0].FirstOffset != 0 {
-		t.Errorf("aborted transactions %+v, want the one that begins at 0", aborted)
+	if got := s.Aborted(0, upTo); len(got) != 1 || got[0].FirstOffset != 0 {
+		t.Errorf("aborted transactions %+v, want the one that begins at 0", got)
 	}
 }
 
@@ -519,14 +514,7 @@ func TestAbortBesideSnapshot(t *testing.T) {
 	fsys.Inject(nil)
 	l.abandon()
 	l = open(t, fsys, LogOptions{Config: c, RecoveryPoint: l.Durable()})
-	s, err := l.Read(0, 1, l.End(), true)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Release()
-	if got := s.Aborted(0, l.End().Offset); len(got) != 1 || got[0].FirstOffset != 0 {
-		t.Errorf("aborted transactions %+v, want the one that begins at 0", got)
-	}
+	firstIsAborted(t, l, l.End().Offset)
 }
 
 // The disk is full when a log is closed, so that its transaction index cannot be written. The next
@@ -551,12 +539,5 @@ func TestAbortBeforeCloseOnFullDisk(t *testing.T) {
 	}
 	fsys.Inject(nil)
 	l = open(t, fsys, LogOptions{Config: patientConfig()})
-	s, err := l.Read(0, 1, l.End(), true)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Release()
-	if got := s.Aborted(0, l.End().Offset); len(got) != 1 || got[0].FirstOffset != 0 {
-		t.Errorf("aborted transactions %+v, want the one that begins at 0", got)
-	}
+	firstIsAborted(t, l, l.End().Offset)
 }

@@ -267,66 +267,52 @@ func (p *patient) producer(l *Log, want prognosis) {
 // TestRecovery has a case for each row of what crashes and disks do to a log directory.
 func TestRecovery(t *testing.T) {
 	const all = int64(allBatch * perBatch)
-	run := func(name string, f func(t *testing.T)) {
-		t.Run(name, func(t *testing.T) { f(t) })
-	}
-	tail := func(p *patient, f func(b []byte) []byte) {
-		p.write(p.file(2, segment.LogSuffix), f(p.read(p.file(2, segment.LogSuffix))))
-	}
 	garbage := func(n int) []byte { return randomBytes(rand.New(rand.NewPCG(3, 3)), n) }
 
-	run("kill -9 only", func(t *testing.T) {
+	t.Run("kill -9 only", func(t *testing.T) {
 		for _, point := range []int64{0, 600, all} {
 			admit(t, false, point).recovers(prognosis{end: all})
 		}
 	})
-	run("tail cut, unclean", func(t *testing.T) {
-		p := admit(t, false, 0)
-		tail(p, func(b []byte) []byte { return b[:len(b)-300] })
-		p.recovers(prognosis{end: all - perBatch})
-		if !p.exists(segment.TornSuffix) {
-			t.Error("cut bytes are not kept")
-		}
-	})
-	run("garbage tail, unclean", func(t *testing.T) {
-		p := admit(t, false, 600)
-		tail(p, func(b []byte) []byte { return append(b, garbage(777)...) })
-		p.recovers(prognosis{end: all})
-		if !p.exists(segment.TornSuffix) {
-			t.Error("cut bytes are not kept")
-		}
-	})
-	run("zero tail, unclean", func(t *testing.T) {
-		p := admit(t, false, 600)
-		tail(p, func(b []byte) []byte { return append(b, make([]byte, 8192)...) })
-		p.recovers(prognosis{end: all})
-	})
-	run("tail cut, clean marker", func(t *testing.T) {
-		p := admit(t, true, 0)
-		tail(p, func(b []byte) []byte { return b[:len(b)-300] })
-		p.recovers(prognosis{end: all - perBatch, lost: true})
-	})
-	run("zero tail, clean marker", func(t *testing.T) {
-		p := admit(t, true, 0)
-		tail(p, func(b []byte) []byte { return append(b, make([]byte, 8192)...) })
-		p.recovers(prognosis{end: all})
-	})
-	run("garbage tail, clean marker", func(t *testing.T) {
-		p := admit(t, true, 0)
-		tail(p, func(b []byte) []byte { return append(b, garbage(777)...) })
-		p.recovers(prognosis{end: all})
-	})
-	run("flip mid active segment, unclean", func(t *testing.T) {
+	cut := func(b []byte) []byte { return b[:len(b)-300] }
+	zeros := func(b []byte) []byte { return append(b, make([]byte, 8192)...) }
+	junk := func(b []byte) []byte { return append(b, garbage(777)...) }
+	for _, x := range []struct {
+		name  string
+		clean bool
+		point int64 // the recovery point
+		tail  func([]byte) []byte
+		want  prognosis
+		kept  bool // what recovery cuts off must be kept
+	}{
+		{"tail cut, unclean", false, 0, cut, prognosis{end: all - perBatch}, true},
+		{"garbage tail, unclean", false, 600, junk, prognosis{end: all}, true},
+		{"zero tail, unclean", false, 600, zeros, prognosis{end: all}, false},
+		{"tail cut, clean marker", true, 0, cut, prognosis{end: all - perBatch, lost: true}, false},
+		{"zero tail, clean marker", true, 0, zeros, prognosis{end: all}, false},
+		{"garbage tail, clean marker", true, 0, junk, prognosis{end: all}, false},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			p := admit(t, x.clean, x.point)
+			active := p.file(2, segment.LogSuffix)
+			p.write(active, x.tail(p.read(active)))
+			p.recovers(x.want)
+			if x.kept && !p.exists(segment.TornSuffix) {
+				t.Error("cut bytes are not kept")
+			}
+		})
+	}
+	t.Run("flip mid active segment, unclean", func(t *testing.T) {
 		p := admit(t, false, 0)
 		p.flip(2, 125)
 		p.recovers(prognosis{end: all, missing: []int{125}, damage: []Damage{{From: 1250, To: 1260}}})
 	})
-	run("flip in old segment, unclean and no recovery point", func(t *testing.T) {
+	t.Run("flip in old segment, unclean and no recovery point", func(t *testing.T) {
 		p := admit(t, false, 0)
 		p.flip(0, 20)
 		p.recovers(prognosis{end: all, missing: []int{20}, damage: []Damage{{From: 200, To: 210}}})
 	})
-	run("flip in old segment, clean or below recovery point", func(t *testing.T) {
+	t.Run("flip in old segment, clean or below recovery point", func(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			p := admit(t, clean, all)
 			p.flip(0, 20)
@@ -337,7 +323,7 @@ func TestRecovery(t *testing.T) {
 			}
 		}
 	})
-	run("index missing or of wrong size", func(t *testing.T) {
+	t.Run("index missing or of wrong size", func(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix} {
 				for segment := range 3 {
@@ -355,7 +341,7 @@ func TestRecovery(t *testing.T) {
 			}
 		}
 	})
-	run("index of the same size, random or shifted", func(t *testing.T) {
+	t.Run("index of the same size, random or shifted", func(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix} {
 				p := admit(t, clean, all)
@@ -371,7 +357,7 @@ func TestRecovery(t *testing.T) {
 			}
 		}
 	})
-	run("producer snapshot garbage or empty", func(t *testing.T) {
+	t.Run("producer snapshot garbage or empty", func(t *testing.T) {
 		for _, n := range []int{0, 56} {
 			p := admit(t, true, 0)
 			p.write(fmt.Sprintf("t-0/%020d%s", all, snapshotSuffix), garbage(n))
@@ -379,7 +365,7 @@ func TestRecovery(t *testing.T) {
 			p.recovers(prognosis{end: all})
 		}
 	})
-	run("checkpoints garbage", func(t *testing.T) {
+	t.Run("checkpoints garbage", func(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			for _, name := range []string{"t-0/" + epochFile, "t-0/" + partitionMetadataFile, recoveryPointFile, highWatermarkFile, logStartFile} {
 				p := admit(t, clean, 600)
@@ -388,7 +374,7 @@ func TestRecovery(t *testing.T) {
 			}
 		}
 	})
-	run("checkpoints empty or missing", func(t *testing.T) {
+	t.Run("checkpoints empty or missing", func(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			p := admit(t, clean, 600)
 			p.write("t-0/"+epochFile, nil)
@@ -396,7 +382,7 @@ func TestRecovery(t *testing.T) {
 			p.recovers(prognosis{end: all})
 		}
 	})
-	run("overlapping segment", func(t *testing.T) {
+	t.Run("overlapping segment", func(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			p := admit(t, clean, 0)
 			p.write(fmt.Sprintf("t-0/%020d%s", p.bases[1]+200, segment.LogSuffix), p.read(p.file(1, segment.LogSuffix)))
@@ -406,7 +392,7 @@ func TestRecovery(t *testing.T) {
 			}
 		}
 	})
-	run("middle segment missing", func(t *testing.T) {
+	t.Run("middle segment missing", func(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			p := admit(t, clean, all)
 			for _, suffix := range []string{segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix} {
@@ -431,12 +417,12 @@ func TestRecovery(t *testing.T) {
 			closeClean(t, d)
 		}
 	})
-	run("active segment emptied", func(t *testing.T) {
+	t.Run("active segment emptied", func(t *testing.T) {
 		p := admit(t, false, all)
 		p.write(p.file(2, segment.LogSuffix), nil)
 		p.recovers(prognosis{end: p.bases[2], lost: true})
 	})
-	run("partition dir deleted", func(t *testing.T) {
+	t.Run("partition dir deleted", func(t *testing.T) {
 		p := admit(t, false, all)
 		p.remove("t-0")
 		d := p.dir()
@@ -449,7 +435,7 @@ func TestRecovery(t *testing.T) {
 		}
 		closeClean(t, d)
 	})
-	run("orphan index, stray swap, cleaned and deleted", func(t *testing.T) {
+	t.Run("orphan index, stray swap, cleaned and deleted", func(t *testing.T) {
 		p := admit(t, false, 600)
 		p.write("t-0/00000000000000000077.index", garbage(80))
 		p.write(p.file(1, segment.LogSuffix+swapSuffix), p.read(p.file(1, segment.LogSuffix)))
@@ -462,7 +448,7 @@ func TestRecovery(t *testing.T) {
 			}
 		}
 	})
-	run("swap file covers two segments", func(t *testing.T) {
+	t.Run("swap file covers two segments", func(t *testing.T) {
 		p := admit(t, false, 600)
 		both := append(p.read(p.file(0, segment.LogSuffix)), p.read(p.file(1, segment.LogSuffix))...)
 		p.write(p.file(0, segment.LogSuffix+swapSuffix), both)
@@ -471,7 +457,7 @@ func TestRecovery(t *testing.T) {
 			t.Errorf("%d segments, want 2", n)
 		}
 	})
-	run("stray dir in log.dirs", func(t *testing.T) {
+	t.Run("stray dir in log.dirs", func(t *testing.T) {
 		p := admit(t, true, 0)
 		for _, name := range []string{"lost+found", "backup", "x-01", "__cluster_metadata-0"} {
 			if err := p.fs.MkdirAll(filepath.Join(root, name), 0o755); err != nil {
@@ -480,7 +466,7 @@ func TestRecovery(t *testing.T) {
 		}
 		p.recovers(prognosis{end: all})
 	})
-	run("meta.properties missing", func(t *testing.T) {
+	t.Run("meta.properties missing", func(t *testing.T) {
 		p := admit(t, true, 0)
 		p.remove(metaPropertiesFile)
 		d := p.dir()

@@ -178,23 +178,6 @@ func TestTruncate(t *testing.T) {
 	}
 }
 
-func offsetsTo(t testing.TB, l *Log, end int64) (out []int64) {
-	t.Helper()
-	for at := l.StartOffset(); at < end; {
-		b, err := l.Batch(at, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		h, err := record.ParseHeader(b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		out = append(out, at)
-		at = h.NextOffset()
-	}
-	return out
-}
-
 func TestEpochs(t *testing.T) {
 	l := open(t, vfs.NewMem(), LogOptions{})
 	ask := func(requested, epoch int32, end int64) {

@@ -214,13 +214,7 @@ func TestRotBehindGap(t *testing.T) {
 	if err := l.Flush(70); err != nil {
 		t.Fatal(err)
 	}
-	f, err := fsys.OpenReadWrite(s.Path(segment.LogSuffix))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt([]byte{1, 2, 3}, 70); err != nil {
-		t.Fatal(err)
-	}
+	overwrite(t, fsys, s.Path(segment.LogSuffix), 70, 1, 2, 3)
 	if err := l.scrub(t.Context(), *l.segments.Load(), 1, 1<<40); err != nil {
 		t.Fatal(err)
 	}

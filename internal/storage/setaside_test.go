@@ -144,18 +144,9 @@ func TestAdoptAfterCrash(t *testing.T) {
 	for stop := 1; ; stop++ {
 		fsys := newMem(t)
 		s := aside(t, fsys)
-		var after *vfs.Mem
-		n := 0
-		fsys.Inject(func(vfs.Op) error {
-			if n++; n == stop {
-				after = fsys.Crash(1, nil)
-			}
-			if n >= stop {
-				return errDead
-			}
-			return nil
-		})
+		crashed := crashBefore(fsys, stop, 1)
 		err := s.Adopt(fsys)
+		after := crashed()
 		if after == nil {
 			if err != nil {
 				t.Fatal(err)
@@ -180,13 +171,7 @@ func TestDiscard(t *testing.T) {
 	if err := s.Discard(fsys); err != nil {
 		t.Fatal(err)
 	}
-	entries, err := fsys.ReadDir(root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if e.IsDir() {
-			t.Errorf("%s is left", e.Name())
-		}
+	if left := dirs(t, fsys); len(left) > 0 {
+		t.Errorf("%v are left", left)
 	}
 }

@@ -16,15 +16,8 @@ func TestCompactionBesideRemoteStorage(t *testing.T) {
 	l.append(t, "deleted", nil)
 	b := record.NewBuilder(nil, record.BatchOptions{Producer: &record.ProducerState{ID: 8}, Flags: record.FlagTransactional})
 	b.Append(record.Record{Timestamp: 1000, Key: []byte("aborted"), Value: []byte("value")})
-	for _, raw := range [][]byte{b.Bytes(), record.AppendEndTxnBatch(nil, 8, 0, record.EndTxnMarker{}, 1000)} {
-		h, err := record.ParseHeader(raw)
-		if err == nil {
-			_, err = l.AppendAsLeader(raw, h, LeaderAppend{LeaderEpoch: 1, Unverified: true})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	appendRaw(t, l.Log, b.Bytes())
+	appendRaw(t, l.Log, record.AppendEndTxnBatch(nil, 8, 0, record.EndTxnMarker{}, 1000))
 	rounds := func() {
 		t.Helper()
 		for range 3 {

@@ -258,14 +258,7 @@ func TestAbortedAfterTruncation(t *testing.T) {
 	l := open(t, fsys, LogOptions{})
 	mustAppend(t, l, 1, 10, 1)
 	appendAs(t, l, 7, 0, record.FlagTransactional)
-	b := record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{}, time.Now().UnixMilli())
-	h, err := record.ParseHeader(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 1}); err != nil {
-		t.Fatal(err)
-	}
+	appendRaw(t, l, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{}, time.Now().UnixMilli()))
 	if err := l.Flush(3); err != nil {
 		t.Fatal(err)
 	}
