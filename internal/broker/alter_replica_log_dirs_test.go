@@ -166,22 +166,7 @@ func (n *Node) dirAt(path string) interface{ ID() uuid.UUID } {
 // at the next start, in one of the directories.
 func TestMoveInterrupted(t *testing.T) {
 	const records = 9
-	var before *vfs.Mem
-	var from string
-	synctest.Test(t, func(t *testing.T) {
-		before = newDisk(t)
-		b, connect, err := startOn(t, before, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := connect()
-		topic := c.createTopic("t", 1, "internal.segment.bytes", "2000")
-		for range records {
-			c.produce(topic, 0, batch(500))
-		}
-		from = c.places(0)
-		mustClose(t, b)
-	})
+	before, from := beforeMove(t, nil, records, "internal.segment.bytes", "2000")
 	step := 1
 	if testing.Short() {
 		step = 7
@@ -233,22 +218,7 @@ func TestMoveInterrupted(t *testing.T) {
 func TestMoveInterruptedWithoutItsSource(t *testing.T) {
 	settings := map[string]string{"metadata.log.dir": "/meta"}
 	const records = 3
-	var before *vfs.Mem
-	var from string
-	synctest.Test(t, func(t *testing.T) {
-		before = newDisk(t)
-		b, connect, err := startOn(t, before, settings)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := connect()
-		topic := c.createTopic("t", 1)
-		for range records {
-			c.produce(topic, 0, batch(500))
-		}
-		from = c.places(0)
-		mustClose(t, b)
-	})
+	before, from := beforeMove(t, settings, records)
 	for at, reached := 1, true; reached; at += 3 {
 		synctest.Test(t, func(t *testing.T) {
 			m := interruptedMove{disk: before.Crash(1, nil), settings: settings, from: from, fails: "/", keep: 1, at: at}
@@ -342,6 +312,26 @@ func killed(disk *vfs.Mem, b *Node) *vfs.Mem {
 	disk.Inject(func(vfs.Op) error { return syscall.EIO })
 	_ = b.Close() // its disk fails
 	return after
+}
+
+// beforeMove returns the disk of a node that has stopped, and the log directory that has t-0 with
+// so many records.
+func beforeMove(t *testing.T, settings map[string]string, records int, topicSettings ...string) (disk *vfs.Mem, from string) {
+	synctest.Test(t, func(t *testing.T) {
+		disk = newDisk(t)
+		b, connect, err := startOn(t, disk, settings)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := connect()
+		topic := c.createTopic("t", 1, topicSettings...)
+		for range records {
+			c.produce(topic, 0, batch(500))
+		}
+		from = c.places(0)
+		mustClose(t, b)
+	})
+	return disk, from
 }
 
 // An interruptedMove is the move of partition 0 of t, at whose file operation number at something

@@ -128,36 +128,20 @@ func TestForward(t *testing.T) {
 	}
 }
 
-// A client waits no longer than its request says.
-func TestForwardHeedsTheRequestsTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := &controllers{quorum: &fakeQuorum{leader: -1}, nodeID: 1, timeout: forwardTimeout}
-		req := kmsg.NewPtrElectLeadersRequest()
-		req.TimeoutMillis = 2000
-		began := time.Now()
-		if _, err := c.forward(auth.With(t.Context(), &auth.Session{}), req); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("error %v, want that of the time", err)
-		}
-		if took := time.Since(began); took != 2*time.Second {
-			t.Errorf("it took %s, want 2 s", took)
-		}
-	})
-}
-
-// When a client goes away, the broker stops forwarding its request.
-func TestForwardCancelled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := &controllers{quorum: &fakeQuorum{leader: -1}, nodeID: 1, timeout: forwardTimeout}
-		ctx, cancel := context.WithTimeout(auth.With(t.Context(), &auth.Session{}), time.Second)
-		defer cancel()
-		began := time.Now()
-		if _, err := c.forward(ctx, kmsg.NewPtrElectLeadersRequest()); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("error %v, want that of the context", err)
-		}
-		if took := time.Since(began); took != time.Second {
-			t.Errorf("it took %s after the client went, want none", took-time.Second)
-		}
-	})
+// The broker stops forwarding a request when its timeout is over, or when its client goes away.
+func TestForwardGivesUp(t *testing.T) {
+	for _, test := range []struct{ timeout, clientStays time.Duration }{{2 * time.Second, time.Hour}, {time.Minute, time.Second}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &controllers{quorum: &fakeQuorum{leader: -1}, nodeID: 1, timeout: forwardTimeout}
+			ctx, cancel := context.WithTimeout(auth.With(t.Context(), &auth.Session{}), test.clientStays)
+			defer cancel()
+			began := time.Now()
+			_, err := c.forward(ctx, &kmsg.ElectLeadersRequest{TimeoutMillis: int32(test.timeout.Milliseconds())})
+			if took, want := time.Since(began), min(test.timeout, test.clientStays); took != want || !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("it ended after %s with %v, want the deadline after %s", took, err, want)
+			}
+		})
+	}
 }
 
 // Apache's controllers answer for resources in any order. A missing answer is an error and must not

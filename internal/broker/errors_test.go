@@ -24,7 +24,6 @@ import (
 	"ottla/internal/tiered"
 	"ottla/internal/transport"
 	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // errorCodes has the codes of all errors of the packages below, by their names. Source of the
@@ -183,12 +182,7 @@ func TestErrorsThatOldClientsDoNotKnow(t *testing.T) {
 		if _, err := disk.Stat("/b/t-0"); err != nil {
 			partition = 1
 		}
-		disk.Inject(func(op vfs.Op) error {
-			if strings.HasPrefix(op.Path, "/b/") {
-				return syscall.EIO
-			}
-			return nil
-		})
+		breakDisk(disk, "/b/")
 		for version, want := range map[int16]*kerr.Error{3: kerr.NotLeaderForPartition, 4: kerr.KafkaStorageError} {
 			req := produceRequest(uuid.Zero, partition, batch(1))
 			req.Version, req.Topics[0].Topic = version, "t"

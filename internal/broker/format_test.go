@@ -392,12 +392,7 @@ func TestNoDirectoryTells(t *testing.T) {
 		if err := disk.Rename("/a", "/elsewhere"); err != nil {
 			t.Fatal(err)
 		}
-		disk.Inject(func(op vfs.Op) error {
-			if strings.HasPrefix(op.Path, "/b") {
-				return syscall.EIO
-			}
-			return nil
-		})
+		breakDisk(disk, "/b")
 		b, _, err := startOn(t, disk, nil)
 		if err == nil {
 			mustClose(t, b)

@@ -25,12 +25,7 @@ func TestGroupsWhileTheirPartitionMoves(t *testing.T) {
 		defer mustClose(t, b)
 		member, other := connect(), connect()
 		other.createTopic("t", 1)
-		find := kmsg.NewPtrFindCoordinatorRequest()
-		find.SetVersion(4)
-		find.CoordinatorKeys = []string{"g"}
-		await(t, "the coordinator", func() bool {
-			return ask[*kmsg.FindCoordinatorResponse](other, find).Coordinators[0].ErrorCode == 0
-		})
+		other.awaitCoordinator("g")
 		join := kmsg.NewPtrJoinGroupRequest()
 		join.SetVersion(3)
 		join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = "g", "consumer", 10_000, 10_000
@@ -52,10 +47,7 @@ func TestGroupsWhileTheirPartitionMoves(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		commit := kmsg.NewPtrOffsetCommitRequest()
-		commit.SetVersion(8)
-		commit.Group, commit.Generation = "h", -1
-		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}}}
+		commit := commitRequest("h", 5)
 		other.send(commit)
 		synctest.Wait()
 		close(moved)
@@ -73,11 +65,7 @@ func TestGroupsWhileTheirPartitionMoves(t *testing.T) {
 func TestMorePartitionsForGroups(t *testing.T) {
 	c := dial(t, startNode(t, newDisk(t), nil))
 	c.createTopic("t", 1)
-	find := &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{"g"}}
-	await(t, "the coordinator", func() bool { return ask[*kmsg.FindCoordinatorResponse](c, find).Coordinators[0].ErrorCode == 0 })
-	commit := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1}
-	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}}}
-	await(t, "a commit", func() bool { return ask[*kmsg.OffsetCommitResponse](c, commit).Topics[0].Partitions[0].ErrorCode == 0 })
+	c.commitOffset("g", 5)
 
 	more := &kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 5000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: records.GroupTopic, Count: 7}}}
 	if code := ask[*kmsg.CreatePartitionsResponse](c, more).Topics[0].ErrorCode; code != kerr.InvalidPartitions.Code {
@@ -89,4 +77,26 @@ func TestMorePartitionsForGroups(t *testing.T) {
 	if got := resp.Topics[0].Partitions[0].Offset; got != 5 {
 		t.Errorf("the committed offset is %d, want 5", got)
 	}
+}
+
+// awaitCoordinator waits until a group has a coordinator.
+func (c *client) awaitCoordinator(group string) {
+	c.t.Helper()
+	find := &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{group}}
+	await(c.t, "the coordinator", func() bool { return ask[*kmsg.FindCoordinatorResponse](c, find).Coordinators[0].ErrorCode == 0 })
+}
+
+// commitRequest returns a commit for partition 0 of t, without a member.
+func commitRequest(group string, offset int64) *kmsg.OffsetCommitRequest {
+	req := &kmsg.OffsetCommitRequest{Version: 8, Group: group, Generation: -1}
+	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}}}}
+	return req
+}
+
+// commitOffset commits for partition 0 of t, as soon as the group has a coordinator.
+func (c *client) commitOffset(group string, offset int64) {
+	c.t.Helper()
+	c.awaitCoordinator(group)
+	req := commitRequest(group, offset)
+	await(c.t, "a commit", func() bool { return ask[*kmsg.OffsetCommitResponse](c, req).Topics[0].Partitions[0].ErrorCode == 0 })
 }

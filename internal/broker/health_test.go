@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"errors"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,7 +14,6 @@ import (
 	"ottla/internal/health"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // TestHealthOfFailedDirectory: a broker whose disk fails is out of service, but need not be
@@ -39,12 +38,7 @@ func TestHealthOfFailedDirectory(t *testing.T) {
 	if problems := b.Problems(); len(problems) > 0 {
 		t.Fatalf("at first: %+v", problems)
 	}
-	disk.Inject(func(op vfs.Op) error {
-		if strings.HasPrefix(op.Path, "/b") {
-			return errors.New("input/output error")
-		}
-		return nil
-	})
+	breakDisk(disk, "/b")
 	c.createTopic("u", 2) // the broker notices the failure
 	wrong := func() (kinds string) {
 		for _, p := range b.Problems() {
@@ -55,7 +49,7 @@ func TestHealthOfFailedDirectory(t *testing.T) {
 	defer func() { t.Log(wrong()) }()
 	await(t, "the failed directory and its partitions to be told of", func() bool { return wrong() == "log_dir_failed offline_partitions " })
 	problems := b.Problems()
-	if !strings.Contains(problems[0].What, "/b") || !strings.Contains(problems[0].Means, "input/output error") || problems[0].Since.IsZero() {
+	if !strings.Contains(problems[0].What, "/b") || !strings.Contains(problems[0].Means, syscall.EIO.Error()) || problems[0].Since.IsZero() {
 		t.Errorf("the directory's problem is %+v", problems[0])
 	}
 	if health.Ready(problems) == nil || b.Live() != nil {

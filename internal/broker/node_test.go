@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -49,6 +51,16 @@ func newDisk(t testing.TB) *vfs.Mem {
 		t.Fatal(err)
 	}
 	return disk
+}
+
+// breakDisk has each operation fail whose path begins with prefix.
+func breakDisk(disk *vfs.Mem, prefix string) {
+	disk.Inject(func(op vfs.Op) error {
+		if strings.HasPrefix(op.Path, prefix) {
+			return syscall.EIO
+		}
+		return nil
+	})
 }
 
 func options(t testing.TB, disk vfs.FS, settings map[string]string) Options {

@@ -390,17 +390,7 @@ func TestGroupIDThatIsNoText(t *testing.T) {
 	defer b.Close()
 	c := dial(t, b)
 	c.createTopic("t", 1)
-	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.SetVersion(4)
-	find.CoordinatorKeys = []string{"g\xff"}
-	await(t, "the coordinator", func() bool { return ask[*kmsg.FindCoordinatorResponse](c, find).Coordinators[0].ErrorCode == 0 })
-	commit := kmsg.NewPtrOffsetCommitRequest()
-	commit.SetVersion(8)
-	commit.Group = "g\xff"
-	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 0}}}}
-	await(t, "the commit", func() bool {
-		return ask[*kmsg.OffsetCommitResponse](c, commit).Topics[0].Partitions[0].ErrorCode == 0
-	})
+	c.commitOffset("g\xff", 0)
 	if _, err := registry.Gather(); err != nil {
 		t.Error(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -218,19 +219,13 @@ func TestLastDirectoryFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close() // which reports the broken disks
-	errDisk := errors.New("disk is broken")
 	c := dial(t, b)
 	for _, dir := range []string{"/a", "/b"} {
 		if err := b.Err(); err != nil {
 			t.Fatalf("the node ended before %s failed: %v", dir, err)
 		}
 		name := "in" + dir[1:]
-		disk.Inject(func(op vfs.Op) error {
-			if strings.HasPrefix(op.Path, dir) {
-				return errDisk
-			}
-			return nil
-		})
+		breakDisk(disk, dir)
 		c.createTopic(name, 2) // in both directories, or in the one that is left
 		await(t, dir+" to be found broken", func() bool {
 			for _, d := range b.dataDirs() {
@@ -246,7 +241,7 @@ func TestLastDirectoryFails(t *testing.T) {
 	case <-time.After(answerWithin):
 		t.Fatal("the node goes on without a log directory")
 	}
-	if !errors.Is(b.Err(), errDisk) {
+	if !errors.Is(b.Err(), syscall.EIO) {
 		t.Errorf("the node ended with %v, want the disk's error", b.Err())
 	}
 }

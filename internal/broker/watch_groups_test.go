@@ -4,8 +4,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestHealthNamesLateGroups: a group is behind if its records wait for too long, and stuck if it
@@ -21,13 +19,7 @@ func TestHealthNamesLateGroups(t *testing.T) {
 		for range 3 {
 			c.produce(topic, 0, batch(1))
 		}
-		find := &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{"flink"}}
-		await(t, "the coordinator", func() bool { return ask[*kmsg.FindCoordinatorResponse](c, find).Coordinators[0].ErrorCode == 0 })
-		commit := func(offset int64) {
-			req := &kmsg.OffsetCommitRequest{Version: 8, Group: "flink", Generation: -1}
-			req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}}}}
-			await(t, "a commit", func() bool { return ask[*kmsg.OffsetCommitResponse](c, req).Topics[0].Partitions[0].ErrorCode == 0 })
-		}
+		commit := func(offset int64) { c.commitOffset("flink", offset) }
 		wants := func(after time.Duration, want string) {
 			time.Sleep(after)
 			got := ""
