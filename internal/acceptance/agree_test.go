@@ -96,12 +96,7 @@ func (c *trio) stop(t *testing.T, id int) {
 
 func (c *trio) dial(more ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.brokers[0].Addr()), kgo.MetadataMinAge(50 * time.Millisecond)}, more...)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(client.Close)
-	return client
+	return clientOf(c.t, c.brokers[0].Addr(), append([]kgo.Opt{kgo.MetadataMinAge(50 * time.Millisecond)}, more...)...)
 }
 
 // topic makes a topic whose partitions have these replicas.

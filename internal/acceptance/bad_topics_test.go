@@ -26,9 +26,7 @@ func createTopicsRows() []badInput {
 	}
 	config := func(name, value string) func(*kmsg.CreateTopicsRequestTopic) {
 		return func(ct *kmsg.CreateTopicsRequestTopic) {
-			c := kmsg.NewCreateTopicsRequestTopicConfig()
-			c.Name, c.Value = name, &value
-			ct.Configs = append(ct.Configs, c)
+			ct.Configs = append(ct.Configs, topicConfig(name, value))
 		}
 	}
 	assignment := func(replicas ...int32) func(*kmsg.CreateTopicsRequestTopic) {

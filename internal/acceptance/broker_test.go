@@ -78,6 +78,17 @@ func start(t *testing.T, c ottla.Config) *ottla.Broker {
 	return b
 }
 
+// clientOf returns a client that is closed when the test ends.
+func clientOf(t *testing.T, address string, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(address)}, options...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	return cl
+}
+
 func createTopic(t *testing.T, b *ottla.Broker, topic string, partitions int32) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))

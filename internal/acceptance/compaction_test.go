@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
 )
@@ -16,20 +15,12 @@ func TestCommittedOffsetsAreCompacted(t *testing.T) {
 	c := ottla.Config{Dir: t.TempDir(), Properties: map[string]string{
 		"offsets.topic.num.partitions": "1", "log.cleaner.backoff.ms": "50"}}
 	const commits, partitions = 1500, 4
-	admin := func(b *ottla.Broker) *kadm.Client {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(cl.Close)
-		return kadm.NewClient(cl)
-	}
 	b, err := ottla.Start(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	createTopic(t, b, "t", partitions)
-	a := admin(b)
+	a := adminOf(t, b)
 	settings := map[string]*string{"cleanup.policy": new("compact"), "internal.segment.bytes": new("20000")} // which only tests may have so small
 	if r, err := a.CreateTopic(t.Context(), 1, 1, settings, "__consumer_offsets"); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
@@ -64,7 +55,7 @@ func TestCommittedOffsetsAreCompacted(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	committed, err := admin(start(t, c)).FetchOffsets(t.Context(), "g")
+	committed, err := adminOf(t, start(t, c)).FetchOffsets(t.Context(), "g")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -82,7 +82,7 @@ func TestForbidden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	compareForbidden(t, table(got), string(want), g.apache)
+	compareForbidden(t, table(got), string(want))
 }
 
 // forbiddenToUser has the rows that differ from forbiddenFile if the client has logged in. Every
@@ -136,7 +136,7 @@ func TestForbiddenToUser(t *testing.T) {
 		})
 		// A second login is refused in any case, but why depends on how long ago the first was.
 		maps.DeleteFunc(got, func(row string, _ []string) bool { return strings.HasSuffix(row, "\tSaslHandshake") })
-		t.Run(l.name, func(t *testing.T) { compareForbidden(t, table(got), string(want)+forbiddenToUser, false) })
+		t.Run(l.name, func(t *testing.T) { compareForbidden(t, table(got), string(want)+forbiddenToUser) })
 	}
 	equal(t, "what the administrator sees afterwards", s.look(), before)
 }
@@ -179,10 +179,7 @@ func table(outcomes map[string][]string) string {
 	return strings.Join(lines, "")
 }
 
-// forbiddenHere has the rows in which ottla differs from Apache Kafka on purpose, and why.
-var forbiddenHere = map[string]string{}
-
-func compareForbidden(t *testing.T, got, want string, apache bool) {
+func compareForbidden(t *testing.T, got, want string) {
 	t.Helper()
 	known := map[string]bool{}
 	for line := range strings.Lines(want) {
@@ -190,7 +187,7 @@ func compareForbidden(t *testing.T, got, want string, apache bool) {
 	}
 	for line := range strings.Lines(got) {
 		row := strings.Join(strings.Split(line, "\t")[:2], " ")
-		if !known[line] && (apache || forbiddenHere[row] == "") {
+		if !known[line] {
 			t.Errorf("got %s%s", line, allOf(want, row))
 		}
 	}
@@ -219,11 +216,7 @@ type hidden struct {
 // hide makes a topic, a group and a setting, as an administrator who connects by opts.
 func hide(t *testing.T, g target, opts ...kgo.Opt) *hidden {
 	t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(g.addr), kgo.DefaultProduceTopic(secretName))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
+	cl := clientOf(t, g.addr, append(opts, kgo.DefaultProduceTopic(secretName))...)
 	s := &hidden{t: t, admin: kadm.NewClient(cl), client: cl, conns: map[string]*wire{}}
 	setting := secretSetting
 	if r, err := s.admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"retention.ms": &setting}, secretName); err != nil || r.Err != nil {

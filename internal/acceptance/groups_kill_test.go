@@ -372,7 +372,7 @@ func (k *killing) awaitOwners(g *killGroup) {
 	defer cancel()
 	want := fmt.Sprintf("Stable, %d members, %d partitions", len(g.members), killPartitions)
 	for {
-		state := k.describe(ctx, g)
+		state := describeGroup(ctx, k.admin, strings.TrimPrefix(g.id, "group-"), g.id)
 		owners := g.ownersNow()
 		settled := state == want && len(owners) == killPartitions
 		for _, names := range owners {
@@ -386,32 +386,4 @@ func (k *killing) awaitOwners(g *killGroup) {
 		}
 		sleep.For(ctx, 20*time.Millisecond)
 	}
-}
-
-func (k *killing) describe(ctx context.Context, g *killGroup) string {
-	members, partitions := 0, 0
-	if strings.HasSuffix(g.id, "consumer") {
-		d, err := k.admin.DescribeConsumerGroups(ctx, g.id)
-		if err != nil {
-			return err.Error()
-		}
-		for _, m := range d[g.id].Members {
-			partitions += len(m.Assignment[killTopic])
-			members++
-		}
-		return fmt.Sprintf("%s, %d members, %d partitions", d[g.id].State, members, partitions)
-	}
-	d, err := k.admin.DescribeGroups(ctx, g.id)
-	if err != nil {
-		return err.Error()
-	}
-	for _, m := range d[g.id].Members {
-		members++
-		if c, ok := m.Assigned.AsConsumer(); ok {
-			for _, t := range c.Topics {
-				partitions += len(t.Partitions)
-			}
-		}
-	}
-	return fmt.Sprintf("%s, %d members, %d partitions", d[g.id].State, members, partitions)
 }

@@ -75,13 +75,8 @@ func produceNumbers(t *testing.T, b *ottla.Broker, topic string, partitions int3
 
 func joinGroup(t *testing.T, b *ottla.Broker, group, topic string, options []kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.Addr()), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
+	return clientOf(t, b.Addr(), append([]kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(100 * time.Millisecond)}, options...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return cl
 }
 
 // consumeAll reads n different values and commits.
@@ -109,20 +104,21 @@ func awaitAssignment(t *testing.T, b *ottla.Broker, protocol, group string, memb
 	want := fmt.Sprintf("Stable, %d members, %d partitions", members, partitions)
 	last := ""
 	for deadline := time.Now().Add(20 * time.Second); last != want && time.Now().Before(deadline); {
-		last = describeGroup(t, adm, protocol, group)
+		last = describeGroup(t.Context(), adm, protocol, group)
 	}
 	if last != want {
 		t.Fatalf("the group is %s; want %s", last, want)
 	}
 }
 
-func describeGroup(t *testing.T, adm *kadm.Client, protocol, group string) string {
-	t.Helper()
+// describeGroup returns the state of a group and how many members and partitions it has, or why
+// that is not known.
+func describeGroup(ctx context.Context, adm *kadm.Client, protocol, group string) string {
 	members, assigned, state := 0, 0, ""
 	if protocol == "consumer" {
-		described, err := adm.DescribeConsumerGroups(t.Context(), group)
+		described, err := adm.DescribeConsumerGroups(ctx, group)
 		if err != nil {
-			t.Fatal(err)
+			return err.Error()
 		}
 		members, state = len(described[group].Members), described[group].State
 		for _, m := range described[group].Members {
@@ -131,9 +127,9 @@ func describeGroup(t *testing.T, adm *kadm.Client, protocol, group string) strin
 			}
 		}
 	} else {
-		described, err := adm.DescribeGroups(t.Context(), group)
+		described, err := adm.DescribeGroups(ctx, group)
 		if err != nil {
-			t.Fatal(err)
+			return err.Error()
 		}
 		members, state = len(described[group].Members), described[group].State
 		for _, m := range described[group].Members {
@@ -149,10 +145,5 @@ func describeGroup(t *testing.T, adm *kadm.Client, protocol, group string) strin
 
 func adminOf(t *testing.T, b *ottla.Broker) *kadm.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return kadm.NewClient(cl)
+	return kadm.NewClient(clientOf(t, b.Addr()))
 }

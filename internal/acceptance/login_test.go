@@ -41,12 +41,7 @@ func closedProperties() map[string]string {
 func TestLogins(t *testing.T) {
 	b := start(t, ottla.Config{Properties: closedProperties()})
 	client := func(m ...sasl.Mechanism) *kadm.Client {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.SASL(m...), kgo.RetryTimeout(2*time.Second), kgo.RequestRetries(1))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(cl.Close)
-		return kadm.NewClient(cl)
+		return kadm.NewClient(clientOf(t, b.Addr(), kgo.SASL(m...), kgo.RetryTimeout(2*time.Second), kgo.RequestRetries(1)))
 	}
 	alice := client(byPassword.Auth{User: "alice", Pass: "a"}.AsMechanism())
 	if _, err := alice.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
@@ -98,12 +93,7 @@ func TestDelegationToken(t *testing.T) {
 	properties["delegation.token.secret.key"] = "s"
 	b := start(t, ottla.Config{Properties: properties})
 	client := func(m sasl.Mechanism) *kgo.Client {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.SASL(m), kgo.RetryTimeout(2*time.Second), kgo.RequestRetries(1))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(cl.Close)
-		return cl
+		return clientOf(t, b.Addr(), kgo.SASL(m), kgo.RetryTimeout(2*time.Second), kgo.RequestRetries(1))
 	}
 	alice, node := client(byPassword.Auth{User: "alice", Pass: "a"}.AsMechanism()), client(byPassword.Auth{User: "node", Pass: "n"}.AsMechanism())
 	create := kmsg.NewPtrCreateDelegationTokenRequest()

@@ -19,22 +19,20 @@ import (
 // after the other, because they measure this process, which is the broker's too.
 func memoryRows(t *testing.T, g target) {
 	const limit = raceFactor * 64 << 20
-	claims := func(t *testing.T, connections int) {
-		topic := topicName("claims", connections)
-		dial(t, g.addr).createTopics(newTopic(topic))
-		growth := memoryGrowth(t, func() {
-			for range connections {
-				dial(t, g.addr).write(append(size(100<<20), handMade(0, 9, true, nil)[4:]...))
-			}
-			assertServes(t, g, topic, 0)
-		})
-		if growth > limit {
-			t.Errorf("memory grew by %d MiB, want at most %d", growth>>20, limit>>20)
-		}
-	}
 	if !g.apache { // Apache with 512 MiB would end, or take half a minute
-		t.Run("size 100 MiB without a body from 12 connections", func(t *testing.T) { claims(t, 12) })
-		t.Run("size 100 MiB without a body from 1000 connections", func(t *testing.T) { claims(t, 1000) })
+		t.Run("size 100 MiB without a body from 1000 connections", func(t *testing.T) {
+			topic := topicName("claims", 0)
+			dial(t, g.addr).createTopics(newTopic(topic))
+			growth := memoryGrowth(t, func() {
+				for range 1000 {
+					dial(t, g.addr).write(append(size(100<<20), handMade(0, 9, true, nil)[4:]...))
+				}
+				assertServes(t, g, topic, 0)
+			})
+			if growth > limit {
+				t.Errorf("memory grew by %d MiB, want at most %d", growth>>20, limit>>20)
+			}
+		})
 		t.Run("10000 idle connections", func(t *testing.T) {
 			// The broker runs in a process of its own, so that each has enough descriptors.
 			var log logText

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
@@ -25,15 +24,6 @@ func TestOffsetsLoad(t *testing.T) {
 	dir := t.TempDir()
 	segment := min(100<<20, max(1<<20, *commitsFlag*10)) // 100 MiB, the default, for 10 million
 	settings := []string{"offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=100", fmt.Sprint("offsets.topic.segment.bytes=", segment)}
-	stop := func(b *process) {
-		t.Helper()
-		if err := b.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
-		if err := b.cmd.Wait(); err != nil {
-			t.Fatal(err)
-		}
-	}
 	b := serve(t, &log, dir, settings...)
 	adm := kadm.NewClient(clientOf(t, b.address))
 	if r, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil || r.Err != nil {
@@ -44,7 +34,7 @@ func TestOffsetsLoad(t *testing.T) {
 	if err := adm.CommitAllOffsets(t.Context(), "group-0", offsets); err != nil { // makes the topic
 		t.Fatal(err)
 	}
-	stop(b)
+	b.stop(t)
 
 	begun := time.Now()
 	writeCommits(t, dir, groups, *commitsFlag, int64(segment))
@@ -53,7 +43,7 @@ func TestOffsetsLoad(t *testing.T) {
 	begun = time.Now()
 	log.awaitFor(t, `"compacted"`, scaleTime)
 	t.Logf("compacted after %v", time.Since(begun).Round(time.Millisecond))
-	stop(b)
+	b.stop(t)
 
 	b = serve(t, &log, dir, settings...)
 	adm = kadm.NewClient(clientOf(t, b.address))

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -75,6 +76,13 @@ func (p *process) kill() {
 		_ = p.cmd.Process.Kill() // it may be dead by itself
 		_ = p.cmd.Wait()         // says that it was killed
 	}
+}
+
+// stop sends SIGTERM, and waits until the broker has stopped cleanly.
+func (p *process) stop(t *testing.T) {
+	t.Helper()
+	must(t, p.cmd.Process.Signal(syscall.SIGTERM))
+	must(t, p.cmd.Wait())
 }
 
 // A logText collects a broker's log. Several goroutines may write it, and a test

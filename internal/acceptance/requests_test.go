@@ -74,12 +74,8 @@ func topicName(purpose string, i int) string {
 
 // metadataCode asks for a topic without creating it, and returns the error.
 func metadataCode(w *wire, topic string) string {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Version = 12
-	mt := kmsg.NewMetadataRequestTopic()
-	mt.Topic = &topic
-	req.Topics = []kmsg.MetadataRequestTopic{mt}
-	return outcome(w, req, func(r *kmsg.MetadataResponse) int16 { return r.Topics[0].ErrorCode })
+	w.t.Helper()
+	return errorName(metadataOf(w, topic).ErrorCode)
 }
 
 func deleteRecordsOf(topic string, offset int64) *kmsg.DeleteRecordsRequest {

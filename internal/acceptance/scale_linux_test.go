@@ -6,7 +6,6 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -76,12 +75,7 @@ func TestManyPartitions(t *testing.T) {
 	step("roll")
 	begin(1)
 	step("retention")
-	if err := b.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.cmd.Wait(); err != nil {
-		t.Fatal(err)
-	}
+	b.stop(t)
 	t.Logf("%-10s %8s", "stop", time.Since(begun).Round(time.Millisecond))
 	begun = time.Now()
 	b = serve(t, &log, dir, settings...)
@@ -108,16 +102,6 @@ const (
 	perTopic  = 5000
 	scaleTime = 10 * time.Minute // for a step
 )
-
-func clientOf(t *testing.T, address string, options ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(address))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return cl
-}
 
 // resources says what the broker's process takes of the system.
 func (p *process) resources(t *testing.T) string {

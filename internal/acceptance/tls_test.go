@@ -35,10 +35,7 @@ type secureCluster struct {
 func startSecureCluster(t *testing.T) *secureCluster {
 	t.Helper()
 	c := &secureCluster{t: t, authority: authority.New(t), client: filepath.Join(t.TempDir(), "client.properties")}
-	ports, err := peer.FreePorts(len(c.nodes))
-	if err != nil {
-		t.Fatal(err)
-	}
+	ports := freePorts(t, len(c.nodes))
 	var starting sync.WaitGroup
 	for i := range c.nodes {
 		properties := c.authority.Settings(authority.Subject{Name: fmt.Sprint("node-", i+1)})
