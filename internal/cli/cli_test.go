@@ -123,21 +123,19 @@ func TestUnacknowledged(t *testing.T) {
 // same tells null from empty.
 func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
 
-func TestJSONErrorNamesTheRecord(t *testing.T) {
-	source := newJSONSource(strings.NewReader("{\"value\":\"a\"}\nnonsense"))
-	if _, err := source.ReadRecord(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := source.ReadRecord(); err == nil || !strings.HasPrefix(err.Error(), "record 2 of the input: ") {
-		t.Errorf("%v", err)
-	}
-}
-
-// TestForeignJSON: a line that is no record is refused, since its content would be lost.
-func TestForeignJSON(t *testing.T) {
-	r, err := newJSONSource(strings.NewReader(`{"user":1,"event":"login"}`)).ReadRecord()
-	if err == nil || !strings.HasPrefix(err.Error(), `record 1 of the input: json: unknown field "user" (lines that are values themselves need no -i jsonl`) {
-		t.Errorf("%+v, %v", r, err)
+// TestBadJSON: a line that is no record is refused by its number, since its content would be lost.
+func TestBadJSON(t *testing.T) {
+	for in, want := range map[string]string{
+		"{\"value\":\"a\"}\nnonsense": "record 2 of the input: ",
+		`{"user":1,"event":"login"}`:  `record 1 of the input: json: unknown field "user" (lines that are values themselves need no -i jsonl`,
+	} {
+		var err error
+		for source := newJSONSource(strings.NewReader(in)); err == nil; {
+			_, err = source.ReadRecord()
+		}
+		if !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%q: %v, want %s", in, err, want)
+		}
 	}
 }
 

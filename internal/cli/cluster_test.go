@@ -1,7 +1,6 @@
 package cli_test
 
 import (
-	"net"
 	"strings"
 	"testing"
 
@@ -12,10 +11,7 @@ import (
 // TestActiveController: the controller that is shown is the one that decides, not a broker that
 // passes requests on to it.
 func TestActiveController(t *testing.T) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	free := listen(t)
 	controller := free.Addr().String()
 	free.Close()
 	var address string
@@ -43,10 +39,7 @@ func TestActiveController(t *testing.T) {
 
 // TestSilentFirstBroker: a broker that hangs does not keep a command from asking the next one.
 func TestSilentFirstBroker(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	silent := listen(t)
 	defer silent.Close()
 	servers := silent.Addr().String() + "," + startBroker(t, ottla.Config{}).Addr()
 	code, _, stderr := tryCommand(t, "", "topic", "list", "--timeout", "2s", "-b", servers)

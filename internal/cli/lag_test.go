@@ -106,16 +106,8 @@ func TestLagInSeconds(t *testing.T) {
 
 // TestGroupMetrics: the same figures for Prometheus, and one sum for the groups beyond the limit.
 func TestGroupMetrics(t *testing.T) {
-	b, err := ottla.Start(t.Context(), ottla.Config{Properties: map[string]string{"ottla.metrics.max.series": "5", "ottla.console.listener": "127.0.0.1:0",
+	b := startBroker(t, ottla.Config{Properties: map[string]string{"ottla.metrics.max.series": "5", "ottla.console.listener": "127.0.0.1:0",
 		"group.initial.rebalance.delay.ms": "0"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := b.Close(); err != nil {
-			t.Error(err)
-		}
-	})
 	command(t, b.Addr(), "", "topic", "create", "hello", "-p", "2")
 	command(t, b.Addr(), "1\n2\n3\n", "produce", "hello", "-p", "0")
 	command(t, b.Addr(), "1\n", "produce", "hello", "-p", "1") // which no group commits

@@ -2,7 +2,6 @@ package cli_test
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 
@@ -12,10 +11,7 @@ import (
 // TestElectLongestLog: an administrator has any replica lead that is left. That is the one with the
 // newest records, not the first.
 func TestElectLongestLog(t *testing.T) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	free := listen(t)
 	controller := free.Addr().String()
 	free.Close()
 	quorum := map[string]string{"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "9@" + controller}

@@ -43,11 +43,7 @@ func TestProduceAsks(t *testing.T) {
 
 // TestWaitingIsSaid: a person at a terminal is told what a command waits for.
 func TestWaitingIsSaid(t *testing.T) {
-	b, err := ottla.Start(t.Context(), ottla.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Close()
+	b := startBroker(t, ottla.Config{})
 	command(t, b.Addr(), "", "topic", "create", "hello")
 	for line, want := range map[string]string{"produce hello": "one record a line; Ctrl-D ends\n", "consume hello": "no records to read yet; waits for new ones, Ctrl-C ends\n"} {
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -71,11 +67,7 @@ func (w writer) Write(p []byte) (int, error) {
 
 // TestBatchesFitTheTopic: no batch is larger than max.message.bytes, and a record may be as large.
 func TestBatchesFitTheTopic(t *testing.T) {
-	b, err := ottla.Start(t.Context(), ottla.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Close()
+	b := startBroker(t, ottla.Config{})
 	for _, test := range []struct{ limit, records string }{
 		{"1000", strings.Repeat("record\n", 1000)},
 		{"3000000", strings.Repeat("x", 2_000_000) + "\n"},

@@ -29,11 +29,7 @@ func TestSecureInit(t *testing.T) {
 	properties["listeners"] = "CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:0"
 	properties["advertised.listeners"] = "CLIENTS://localhost:0"
 	properties["ottla.console.listener"] = "127.0.0.1:0"
-	b, err := ottla.Start(t.Context(), ottla.Config{Dir: t.TempDir(), Properties: properties})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Close()
+	b := startBroker(t, ottla.Config{Dir: t.TempDir(), Properties: properties})
 	admin := filepath.Join(dir, "client.properties")
 	run := func(as string, args ...string) (int, string) {
 		code, stdout, stderr := tryCommand(t, "geheim", append(args, "-b", b.Addr(), "--command-config", as)...)

@@ -14,22 +14,32 @@ import (
 	"ottla/internal/cli"
 )
 
-// TestServe starts a broker as the command does, asks it something, and stops it.
-func TestServe(t *testing.T) {
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
+// serve runs `ottla serve` until it greets. stop interrupts it, and returns its exit code and log.
+func serve(t *testing.T, dir string) (g cli.Greeting, stop func() (code int, log string)) {
+	t.Helper()
+	ctx, interrupt := context.WithCancel(t.Context())
+	t.Cleanup(interrupt)
 	r, w := io.Pipe()
 	var log strings.Builder
 	code := make(chan int, 1)
 	go func() {
 		code <- cli.Run(ctx, cli.IO{Args: []string{"serve", "-o", "jsonl", "--set", "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
-			"--set", "log.dirs=" + t.TempDir(), "--set", "ottla.console.listener="}, In: strings.NewReader(""), Out: w, Err: &log})
+			"--set", "log.dirs=" + dir, "--set", "ottla.console.listener="}, In: strings.NewReader(""), Out: w, Err: &log})
 		w.Close()
 	}()
-	var g cli.Greeting
 	if err := json.NewDecoder(r).Decode(&g); err != nil {
 		t.Fatalf("%v, code %d, %s", err, <-code, log.String())
 	}
+	return g, func() (int, string) {
+		interrupt()
+		c := <-code
+		return c, log.String()
+	}
+}
+
+// TestServe starts a broker as the command does, asks it something, and stops it.
+func TestServe(t *testing.T) {
+	g, stop := serve(t, t.TempDir())
 	if !g.NewCluster || g.NodeID != 1 || len(g.Roles) != 2 || len(g.Listeners) != 1 || g.Console != "" {
 		t.Errorf("%+v", g)
 	}
@@ -39,14 +49,14 @@ func TestServe(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if err := client.Ping(ctx); err != nil {
+	if err := client.Ping(t.Context()); err != nil {
 		t.Error(err)
 	}
-	stop()
-	if c := <-code; c != cli.ExitDone || !strings.HasSuffix(log.String(), `"msg":"stopped cleanly"}`+"\n") {
-		t.Errorf("code %d, %s", c, log.String())
+	c, log := stop()
+	if c != cli.ExitDone || !strings.HasSuffix(log, `"msg":"stopped cleanly"}`+"\n") {
+		t.Errorf("code %d, %s", c, log)
 	}
-	for line := range strings.Lines(log.String()) {
+	for line := range strings.Lines(log) {
 		if !json.Valid([]byte(line)) {
 			t.Errorf("the log has a line that is not JSON: %s", line)
 		}
@@ -56,26 +66,13 @@ func TestServe(t *testing.T) {
 // TestServeStopsUncleanly interrupts a broker whose data is gone. It says that it could not save
 // it.
 func TestServeStopsUncleanly(t *testing.T) {
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	r, w := io.Pipe()
 	data := filepath.Join(t.TempDir(), "data")
-	var log strings.Builder
-	code := make(chan int, 1)
-	go func() {
-		code <- cli.Run(ctx, cli.IO{Args: []string{"serve", "-o", "jsonl", "--set", "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
-			"--set", "log.dirs=" + data, "--set", "ottla.console.listener="}, In: strings.NewReader(""), Out: w, Err: &log})
-		w.Close()
-	}()
-	if err := json.NewDecoder(r).Decode(new(cli.Greeting)); err != nil {
-		t.Fatalf("%v, code %d, %s", err, <-code, log.String())
-	}
+	_, stop := serve(t, data)
 	if err := os.RemoveAll(data); err != nil {
 		t.Fatal(err)
 	}
-	stop()
-	if c := <-code; c != cli.ExitFailed || !strings.Contains(log.String(), "ottla: ") || !strings.Contains(log.String(), data) {
-		t.Errorf("code %d, %s", c, log.String())
+	if c, log := stop(); c != cli.ExitFailed || !strings.Contains(log, "ottla: ") || !strings.Contains(log, data) {
+		t.Errorf("code %d, %s", c, log)
 	}
 }
 

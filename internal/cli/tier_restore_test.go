@@ -29,11 +29,11 @@ func TestTierRestore(t *testing.T) {
 	}
 	fails := func(b *ottla.Broker, args ...string) string {
 		t.Helper()
-		var out, errs bytes.Buffer
-		if code := cli.Run(t.Context(), cli.IO{Args: append(args, "-b", b.Addr()), In: strings.NewReader(""), Out: &out, Err: &errs}); code == cli.ExitDone {
-			t.Fatalf("%v succeeds: %s", args, out.String())
+		code, stdout, stderr := tryCommand(t, "", append(args, "-b", b.Addr())...)
+		if code == cli.ExitDone {
+			t.Fatalf("%v succeeds: %s", args, stdout)
 		}
-		return errs.String()
+		return stderr
 	}
 
 	old := start()
