@@ -64,16 +64,6 @@ func awaitChanges(t *testing.T, b *ottla.Broker) {
 	}
 }
 
-// accessOf returns the page of who may do what.
-func accessOf(t *testing.T, url string) (page pages.Access) {
-	t.Helper()
-	resp, body := get(t, url+"/api/v1/access")
-	if err := json.Unmarshal([]byte(body), &page); err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("status %d, %v: %s", resp.StatusCode, err, body)
-	}
-	return page
-}
-
 // TestAccess: a user is made, allowed something, limited and deleted. No answer and no log has the
 // password.
 func TestAccess(t *testing.T) {
@@ -124,7 +114,7 @@ func TestAccess(t *testing.T) {
 	}
 
 	awaitChanges(t, b)
-	page := accessOf(t, url)
+	page := ask[pages.Access](t, api+"access")
 	if page.Open || len(page.Users) != 3 || !page.Users[0].Super || !page.Users[1].Super {
 		t.Fatalf("%+v", page)
 	}
@@ -144,7 +134,7 @@ func TestAccess(t *testing.T) {
 	made[[]cluster.Deleted](t, api+"users/alice/delete", `{"name":"alice"}`)
 	awaitChanges(t, b)
 	refused(t, api+"users/alice/delete", `{"name":"alice"}`, http.StatusNotFound, "there is no user alice")
-	if left := accessOf(t, url).Users[2]; len(left.Mechanisms)+len(left.Rules) > 0 { // her limit is still there
+	if left := ask[pages.Access](t, api+"access").Users[2]; len(left.Mechanisms)+len(left.Rules) > 0 { // her limit is still there
 		t.Errorf("%+v", left)
 	}
 }
@@ -152,7 +142,7 @@ func TestAccess(t *testing.T) {
 // TestAccessOpen: a cluster without an authorizer says that everybody may do everything.
 func TestAccessOpen(t *testing.T) {
 	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0"})
-	if page := accessOf(t, b.ConsoleURL()); !page.Open || page.Answer.Severity != "warning" || !strings.HasPrefix(page.Answer.Text, "Everybody") {
+	if page := ask[pages.Access](t, b.ConsoleURL()+"/api/v1/access"); !page.Open || page.Answer.Severity != "warning" || !strings.HasPrefix(page.Answer.Text, "Everybody") {
 		t.Errorf("%+v", page)
 	}
 	refused(t, b.ConsoleURL()+"/api/v1/acls", `{"acls":[{"principal":"alice","permission":"ALLOW","operation":"READ","resource_type":"TOPIC","resource":"t","pattern_type":"LITERAL","host":"*"}]}`,

@@ -36,7 +36,13 @@ func start(t testing.TB, properties map[string]string) *ottla.Broker {
 // get asks for a path and returns the answer with its body.
 func get(t *testing.T, url string, header ...string) (*http.Response, string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	return request(t, http.MethodGet, url, "", header...)
+}
+
+// request sends a request with headers, each as name and value. It returns the answer and its body.
+func request(t *testing.T, method, url, content string, header ...string) (*http.Response, string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(content))
 	if err != nil {
 		t.Fatal(err)
 	}

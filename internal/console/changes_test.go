@@ -2,8 +2,8 @@ package console_test
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
+	neturl "net/url"
 	"strings"
 	"testing"
 
@@ -16,27 +16,12 @@ import (
 // post sends a change as the console's own page does. Headers override those of the page.
 func post(t *testing.T, url, body string, header ...string) (status int, answer string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
+	site, err := neturl.Parse(url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Header.Set("Origin", "http://"+req.Host)
-	for i := 0; i < len(header); i += 2 {
-		req.Header.Set(header[i], header[i+1])
-	}
-	if host := req.Header.Get("Host"); host != "" {
-		req.Host = host
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp.StatusCode, string(b)
+	resp, answer := request(t, http.MethodPost, url, body, append([]string{"Origin", "http://" + site.Host}, header...)...)
+	return resp.StatusCode, answer
 }
 
 // made makes a change, which has to succeed. T is the type of its result.
@@ -221,16 +206,7 @@ func TestForgery(t *testing.T) {
 	if topics := ask[pages.Topics](t, base+"/api/v1/topics"); len(topics.Topics) > 0 {
 		t.Errorf("%+v", topics.Topics)
 	}
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodOptions, base+"/api/v1/topics", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.Header.Set("Origin", "http://evil.example")
-	resp, err := client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
+	resp, _ := request(t, http.MethodOptions, base+"/api/v1/topics", "", "Origin", "http://evil.example")
 	if resp.StatusCode == http.StatusOK || resp.Header.Get("Access-Control-Allow-Origin") != "" {
 		t.Errorf("a browser that asks beforehand is told %s, %v", resp.Status, resp.Header)
 	}

@@ -280,16 +280,8 @@ func TestStarting(t *testing.T) {
 	s := serve(t)
 	defer s.Close()
 	for path, want := range map[string]int{"/livez": 200, "/readyz": 503, "/metrics": 503, "/": 503} {
-		resp, err := client.Get(s.URL() + path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		body, err := io.ReadAll(resp.Body)
-		if err := errors.Join(err, resp.Body.Close()); err != nil {
-			t.Fatal(err)
-		}
-		if resp.StatusCode != want || want == 503 && !strings.Contains(string(body), "is starting") {
-			t.Errorf("%s: status %d, %q", path, resp.StatusCode, body)
+		if status, body, _ := get(t, s.URL()+path); status != want || want == 503 && !strings.Contains(body, "is starting") {
+			t.Errorf("%s: status %d, %q", path, status, body)
 		}
 	}
 }
