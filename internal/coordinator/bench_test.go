@@ -72,13 +72,7 @@ func newFleet(b *testing.B, settings bool) *fleet {
 				Name: "consumer.heartbeat.interval.ms", Value: kmsg.StringPtr("7000")})
 		}
 	}
-	d := metadata.NewDelta(metadata.Empty)
-	for _, m := range changes {
-		if err := d.Replay(m); err != nil {
-			b.Fatal(err)
-		}
-	}
-	f.groups.Apply(d, d.Apply(1, 1))
+	f.groups.Apply(changed(b, metadata.Empty, changes))
 	f.join()
 	return f
 }

@@ -91,13 +91,8 @@ func leaderChanges(id int32) (out []records.Message) {
 }
 
 func (b *broker) apply(changes ...records.Message) {
-	d := metadata.NewDelta(b.image)
-	for _, m := range changes {
-		if err := d.Replay(m); err != nil {
-			b.t.Fatal(err)
-		}
-	}
-	b.image = d.Apply(b.image.Offset+1, 1)
+	d, image := changed(b.t, b.image, changes)
+	b.image = image
 	b.groups.Apply(d, b.image)
 	synctest.Wait()
 }

@@ -46,15 +46,21 @@ func newTxnBroker(t *testing.T) *txnBroker {
 }
 
 func (b *txnBroker) apply(changes ...records.Message) {
-	d := metadata.NewDelta(b.image)
-	for _, m := range changes {
-		if err := d.Replay(m); err != nil {
-			b.t.Fatal(err)
-		}
-	}
-	b.image = d.Apply(b.image.Offset+1, 1)
+	d, image := changed(b.t, b.image, changes)
+	b.image = image
 	b.txns.Apply(d, b.image)
 	synctest.Wait()
+}
+
+// changed returns the delta of some changes to an image, and the image after them.
+func changed(t testing.TB, image *metadata.Image, changes []records.Message) (*metadata.Delta, *metadata.Image) {
+	d := metadata.NewDelta(image)
+	for _, m := range changes {
+		if err := d.Replay(m); err != nil {
+			t.Error(err) // not all callers are the test's goroutine
+		}
+	}
+	return d, d.Apply(image.Offset+1, 1)
 }
 
 // write is a call to broker 2.

@@ -53,13 +53,8 @@ func newSharePair(t *testing.T) *sharePair {
 }
 
 func (p *sharePair) apply(changes ...records.Message) {
-	d := metadata.NewDelta(p.image)
-	for _, m := range changes {
-		if err := d.Replay(m); err != nil {
-			p.t.Error(err)
-		}
-	}
-	p.image = d.Apply(p.image.Offset+1, 1)
+	d, image := changed(p.t, p.image, changes)
+	p.image = image
 	for _, s := range p.shares {
 		s.Apply(d, p.image)
 	}
