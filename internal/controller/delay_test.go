@@ -4,18 +4,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"ottla/internal/protocol/records"
 )
 
 // TestDelaysOfTheController: a controller that could not hear the brokers does not hold their
 // silence against them. It did not run for a while, or its log was slow.
 func TestDelaysOfTheController(t *testing.T) {
 	const long = 20 * time.Second
-	isFence := func(m records.Message) bool {
-		r, ok := m.(*records.BrokerRegistrationChangeRecord)
-		return ok && r.Fenced == fenced
-	}
 	for name, delay := range map[string]func(*fakeQuorum){
 		"it does not run": func(q *fakeQuorum) {
 			q.pause.Store(int64(long))

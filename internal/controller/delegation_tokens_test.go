@@ -13,14 +13,20 @@ import (
 	"ottla/internal/uuid"
 )
 
-// TestTokensAreBounded: it takes no right to make a token, and every node keeps it.
-func TestTokensAreBounded(t *testing.T) {
+// turnWithTokens returns the first turn of a cluster that has delegation tokens.
+func turnWithTokens(t *testing.T) *turn {
 	s := newScript(t)
 	s.world.config, s.world.newID = testConfig(t, tokenSecret+"=s"), uuid.Random
 	turn := newTurn(&s.world, s.img, s.now)
 	if err := turn.bootstrap(nil); err != nil {
 		t.Fatal(err)
 	}
+	return turn
+}
+
+// TestTokensAreBounded: it takes no right to make a token, and every node keeps it.
+func TestTokensAreBounded(t *testing.T) {
+	turn := turnWithTokens(t)
 	create := func(what, user string, want error, renewers ...string) {
 		t.Helper()
 		req := &kmsg.CreateDelegationTokenRequest{Version: 3, MaxLifetimeMillis: 1000}
@@ -46,12 +52,7 @@ func TestTokensAreBounded(t *testing.T) {
 // TestTokensAreSignedOnce: it takes no right to ask for a token to be renewed, and heartbeats wait
 // while the controller looks for it. Each signature allocates, so allocations count them.
 func TestTokensAreSignedOnce(t *testing.T) {
-	s := newScript(t)
-	s.world.config, s.world.newID = testConfig(t, tokenSecret+"=s"), uuid.Random
-	turn := newTurn(&s.world, s.img, s.now)
-	if err := turn.bootstrap(nil); err != nil {
-		t.Fatal(err)
-	}
+	turn := turnWithTokens(t)
 	turn.asker = auth.Principal{Type: auth.UserType, Name: "eve"}
 	const tokens = 200
 	var signatures [][]byte

@@ -17,12 +17,7 @@ import (
 // order, and checks after each step what must hold of every partition.
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s := newScript(t)
-		s.do(func(turn *turn) {
-			if err := turn.bootstrap(nil); err != nil {
-				rt.Fatal(err)
-			}
-		})
+		s := modelBase(t)
 		for id := range int32(4) {
 			s.ask(registrationOf(id, 1))
 			s.ask(heartbeatOf(id, s.epochOf(id), s.img.Offset))
@@ -238,12 +233,7 @@ func TestPlacementInFencedRack(t *testing.T) {
 // racked returns a script with a broker for each letter, in the rack of that name. A capital is a
 // fenced broker.
 func racked(t *testing.T, racks string) *script {
-	s := newScript(t)
-	s.do(func(turn *turn) {
-		if err := turn.bootstrap(nil); err != nil {
-			t.Fatal(err)
-		}
-	})
+	s := modelBase(t)
 	for i, letter := range racks {
 		id, rack := int32(i), string(letter)
 		req := registrationOf(id, 1)

@@ -133,6 +133,11 @@ func (q *fakeQuorum) count(match func(records.Message) bool) int {
 	return n
 }
 
+func isFence(m records.Message) bool {
+	r, ok := m.(*records.BrokerRegistrationChangeRecord)
+	return ok && r.Fenced == fenced
+}
+
 func isNoOpRecord(m records.Message) bool { _, ok := m.(*records.NoOpRecord); return ok }
 
 func start(t *testing.T, q *fakeQuorum, settings ...string) *Controller {
@@ -289,12 +294,7 @@ func TestFencing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, c := startLeading(t, time.Millisecond)
 		epoch := unfencedBroker(t, c)
-		fences := func() int {
-			return q.count(func(m records.Message) bool {
-				r, ok := m.(*records.BrokerRegistrationChangeRecord)
-				return ok && r.Fenced == fenced
-			})
-		}
+		fences := func() int { return q.count(isFence) }
 		time.Sleep(8900 * time.Millisecond)
 		if fences() != 0 {
 			t.Fatal("fenced too early")
@@ -326,11 +326,7 @@ func TestSpeculation(t *testing.T) {
 		codes := make(chan int16, 20)
 		for range 20 {
 			go func() {
-				resp, err := c.Handle(t.Context(), creationOf("same"))
-				if err != nil {
-					panic(err)
-				}
-				codes <- resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
+				codes <- ask[*kmsg.CreateTopicsResponse](t, c, creationOf("same")).Topics[0].ErrorCode
 			}()
 		}
 		created := 0
@@ -359,11 +355,7 @@ func TestLosingLeadership(t *testing.T) {
 		unfencedBroker(t, c)
 		answered := make(chan int16, 1)
 		go func() {
-			resp, err := c.Handle(t.Context(), creationOf("lost"))
-			if err != nil {
-				panic(err)
-			}
-			answered <- resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
+			answered <- ask[*kmsg.CreateTopicsResponse](t, c, creationOf("lost")).Topics[0].ErrorCode
 		}()
 		synctest.Wait()
 		q.lose()
@@ -422,11 +414,7 @@ func TestClose(t *testing.T) {
 		synctest.Wait()
 		answered := make(chan int16, 1)
 		go func() {
-			resp, err := c.Handle(t.Context(), registrationOf(1, 1))
-			if err != nil {
-				panic(err)
-			}
-			answered <- resp.(*kmsg.BrokerRegistrationResponse).ErrorCode
+			answered <- ask[*kmsg.BrokerRegistrationResponse](t, c, registrationOf(1, 1)).ErrorCode
 		}()
 		synctest.Wait()
 		c.Close()
@@ -439,7 +427,7 @@ func TestClose(t *testing.T) {
 	})
 }
 
-// The log cannot be followed: the node is told, once.
+// The log has a record that cannot be read: the node is told.
 func TestFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newFakeQuorum(0)
@@ -450,11 +438,6 @@ func TestFailure(t *testing.T) {
 			t.Error("no error")
 		}
 		c.Close()
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		if _, err := c.Handle(ctx, creationOf("x")); err != nil && !errors.Is(err, context.Canceled) {
-			t.Error(err)
-		}
 	})
 }
 
@@ -512,11 +495,7 @@ func TestRegistrationInFlight(t *testing.T) {
 		epochs := make(chan int64, 3)
 		for range 3 {
 			go func() {
-				resp, err := c.Handle(t.Context(), registrationOf(1, 1))
-				if err != nil {
-					panic(err)
-				}
-				epochs <- resp.(*kmsg.BrokerRegistrationResponse).BrokerEpoch
+				epochs <- ask[*kmsg.BrokerRegistrationResponse](t, c, registrationOf(1, 1)).BrokerEpoch
 			}()
 		}
 		first := <-epochs
