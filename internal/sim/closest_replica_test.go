@@ -98,17 +98,8 @@ type consumer struct {
 func (w *world) consume(topic, rack string) *consumer {
 	w.t.Helper()
 	c := &consumer{w: w}
-	var seeds []string
-	for _, n := range w.brokers() {
-		seeds = append(seeds, n.address())
-	}
-	var err error
-	c.Client, err = kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.Dialer(w.net.Dialer("client")), kgo.ConsumeTopics(topic), kgo.Rack(rack), kgo.WithHooks(c),
-		// By default this client stays for half an hour with a follower that is gone.
-		kgo.RecheckPreferredReplicaInterval(10*time.Second))
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	// By default this client stays for half an hour with a follower that is gone.
+	c.Client = w.client(kgo.ConsumeTopics(topic), kgo.Rack(rack), kgo.WithHooks(c), kgo.RecheckPreferredReplicaInterval(10*time.Second))
 	return c
 }
 

@@ -1,11 +1,8 @@
 package sim
 
 import (
-	"context"
-	"fmt"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -22,9 +19,7 @@ func TestDiskFailsUnderLoad(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			seeds(t, func(t *testing.T, seed uint64) {
 				w := newWorld(t, seed, 1, 3)
-				for _, n := range w.brokers() {
-					n.settings = map[string]string{"log.dirs": "/data/a,/data/b", "metadata.log.dir": "/data/meta"}
-				}
+				w.giveTwoDisks()
 				w.startAll()
 				defer w.stopAll()
 				topic := w.createReplicated("t", 3, 2)
@@ -33,10 +28,7 @@ func TestDiskFailsUnderLoad(t *testing.T) {
 				w.awaitInSync("t", 3)
 				w.awaitInSync("quiet", 3)
 				w.write("quiet", quiet, "x")
-				p, err := w.partition("t")
-				if err != nil {
-					t.Fatal(err)
-				}
+				p := w.partitionOf("t")
 				victim := w.nodes[p.Leader-1]
 				if !leads {
 					victim = w.nodes[p.Leader%3+1]
@@ -65,24 +57,13 @@ func TestDiskFailsUnderLoad(t *testing.T) {
 func TestDisksFailOneAfterTheOther(t *testing.T) {
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := newWorld(t, seed, 1, 3)
-		for _, n := range w.brokers() {
-			n.settings = map[string]string{"log.dirs": "/data/a,/data/b", "metadata.log.dir": "/data/meta"}
-		}
+		w.giveTwoDisks()
 		w.startAll()
 		defer w.stopAll()
 		topic := w.createReplicated("t", 3, 2)
-		var acknowledged []string
-		ctx, stop := context.WithCancel(context.Background())
-		var writing sync.WaitGroup
-		writing.Go(func() {
-			for ctx.Err() == nil {
-				value := fmt.Sprint(len(acknowledged))
-				w.write("t", topic, value)
-				acknowledged = append(acknowledged, value)
-				time.Sleep(50 * time.Millisecond)
-			}
-		})
+		stop := w.keepWriting("t", topic, 1, 50*time.Millisecond)
 		time.Sleep(time.Second) // until all replicas are made
+		synctest.Wait()
 		for range 4 {
 			w.awaitInSync("t", 3)
 			n := w.brokers()[w.rng.IntN(3)]
@@ -97,11 +78,8 @@ func TestDisksFailOneAfterTheOther(t *testing.T) {
 			w.startAll()
 		}
 		w.awaitInSync("t", 3)
-		stop()
-		writing.Wait()
-		time.Sleep(2 * time.Second) // until the followers know the high watermark
-		synctest.Wait()
-		w.checkReplicas(w.brokers(), topic, [][]string{acknowledged})
+		acknowledged := stop()
+		w.checkReplicas(w.brokers(), topic, acknowledged)
 	})
 }
 

@@ -40,7 +40,7 @@ func TestFailover(t *testing.T) {
 			seeds(t, func(t *testing.T, seed uint64) {
 				w := newWorld(t, seed, 1, 3)
 				if c.combined {
-					w = newCombinedWorld(t, seed, 3)
+					w = combinedWorld(t, seed, 3)
 				}
 				w.startAll()
 				defer w.stopAll()
@@ -60,15 +60,6 @@ func TestFailover(t *testing.T) {
 			})
 		})
 	}
-}
-
-// newCombinedWorld returns a world whose nodes all are controller and broker.
-func newCombinedWorld(t *testing.T, seed uint64, nodes int) *world {
-	w := newWorld(t, seed, nodes, 0)
-	for _, n := range w.nodes {
-		n.combined = true
-	}
-	return w
 }
 
 // createLed creates a topic of one partition with three replicas. If byController is set, the node
@@ -250,7 +241,6 @@ func TestStopLosesNothing(t *testing.T) {
 		}
 		stop()
 		acknowledged := <-written
-		time.Sleep(2 * time.Second) // until the followers know the high watermark
 		w.checkReplicas(w.brokers(), topic, [][]string{acknowledged})
 	})
 }

@@ -38,8 +38,6 @@ func TestPartitionIsGoneAtStart(t *testing.T) {
 		}
 		w.startAll()
 		w.awaitInSync("r", 3)
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, [][]string{acknowledged})
 	})
 }
@@ -70,8 +68,6 @@ func TestLostReplicaIsNotElected(t *testing.T) {
 		w.net.Heal(leader.host(), other.host())
 		w.startAll()
 		w.awaitInSync("r", 2)
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, [][]string{{"x"}})
 	})
 }
@@ -90,9 +86,7 @@ func TestLastReplicaIsGoneAtStart(t *testing.T) {
 		"power cut": (*world).cutPower,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, 1, 1, 3)
-			w.startAll()
-			defer w.stopAll()
+			w := startWorld(t, 1, 1, 3)
 			topic := w.createReplicated("r", 3, 1)
 			acknowledged := w.writeTen("r", topic)
 			w.awaitInSync("r", 3)
@@ -111,8 +105,6 @@ func TestLastReplicaIsGoneAtStart(t *testing.T) {
 			}
 			w.electUnclean("r")
 			w.awaitInSync("r", 3)
-			time.Sleep(2 * time.Second)
-			synctest.Wait()
 			w.checkReplicas(w.brokers(), topic, [][]string{acknowledged})
 		})
 	}
@@ -122,9 +114,7 @@ func TestLastReplicaIsGoneAtStart(t *testing.T) {
 // it begin anew.
 func TestAllReplicasAreGoneAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, 1, 3)
-		w.startAll()
-		defer w.stopAll()
+		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 1)
 		w.write("r", topic, "x")
 		time.Sleep(6 * time.Second)
@@ -188,8 +178,6 @@ func TestTopicIDRots(t *testing.T) {
 		}
 		w.startAll()
 		w.awaitInSync("r", 3)
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, [][]string{{"x"}})
 	})
 }
@@ -218,8 +206,6 @@ func TestNoNewBeginningWhileABrokerIsDown(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		w.electUnclean("r")
 		w.awaitInSync("r", 2)
-		time.Sleep(2 * time.Second) // until the follower knows the high watermark
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, [][]string{{"x"}})
 	})
 }

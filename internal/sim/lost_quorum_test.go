@@ -55,8 +55,6 @@ func TestAllMetadataLogsAreLost(t *testing.T) {
 		}
 		w.startAll()
 		w.awaitInSync("r", 3)
-		time.Sleep(2 * time.Second) // until the followers know the high watermark
-		synctest.Wait()
 		w.checkReplicas(w.nodes, topic, [][]string{{"x"}})
 	})
 }

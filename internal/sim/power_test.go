@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -21,21 +20,10 @@ func TestPowerLostEverywhere(t *testing.T) {
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := startWorld(t, seed, 1, 3)
 		topic := w.createReplicated("r", 3, 2)
-		const writers = 3
-		acknowledged := make([][]string, writers)
+		stopWriting := w.keepWriting("r", topic, 3, 20*time.Millisecond)
 		committed := int64(-1)
 		ctx, stop := context.WithCancel(context.Background())
 		var clients sync.WaitGroup
-		for i := range writers {
-			clients.Go(func() {
-				for n := 0; ctx.Err() == nil; n++ {
-					value := fmt.Sprintf("%d-%d", i, n)
-					w.write("r", topic, value)
-					acknowledged[i] = append(acknowledged[i], value)
-					time.Sleep(20 * time.Millisecond)
-				}
-			})
-		}
 		clients.Go(func() {
 			for n := int64(0); ctx.Err() == nil; n++ {
 				w.commitOffset("r", n)
@@ -50,10 +38,9 @@ func TestPowerLostEverywhere(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		stop()
+		acknowledged := stopWriting()
 		clients.Wait()
 		w.awaitInSync("r", 3)
-		time.Sleep(2 * time.Second) // until the followers know the high watermark
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, acknowledged)
 		if got := w.fetchOffset("r"); got < committed {
 			t.Errorf("seed %d: offset %d is committed, %d was acknowledged", seed, got, committed)

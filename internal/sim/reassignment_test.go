@@ -1,10 +1,7 @@
 package sim
 
 import (
-	"context"
-	"fmt"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,16 +18,7 @@ func TestReassignment(t *testing.T) {
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := startWorld(t, seed, 1, 5)
 		topic := w.createReplicated("r", 3, 2)
-		var acknowledged []string
-		ctx, stop := context.WithCancel(context.Background())
-		var writing sync.WaitGroup
-		writing.Go(func() {
-			for n := 0; ctx.Err() == nil; n++ {
-				w.write("r", topic, fmt.Sprint(n))
-				acknowledged = append(acknowledged, fmt.Sprint(n))
-				time.Sleep(50 * time.Millisecond)
-			}
-		})
+		stop := w.keepWriting("r", topic, 1, 50*time.Millisecond)
 		var target []int32
 		for range 6 {
 			target = nil
@@ -52,8 +40,7 @@ func TestReassignment(t *testing.T) {
 		}
 		w.reassign("r", target)
 		w.awaitReassigned("r")
-		stop()
-		writing.Wait()
+		acknowledged := stop()
 		w.awaitInSync("r", len(target))
 		time.Sleep(2 * time.Second) // until the followers know the high watermark
 		synctest.Wait()
@@ -69,7 +56,7 @@ func TestReassignment(t *testing.T) {
 				t.Errorf("seed %d: node %d still has the partition", seed, n.id)
 			}
 		}
-		w.checkReplicas(replicas, topic, [][]string{acknowledged})
+		w.checkReplicas(replicas, topic, acknowledged)
 	})
 }
 

@@ -42,8 +42,6 @@ func TestLostDiskIsTakenOut(t *testing.T) {
 			w.net.Heal(leader.host(), other.host())
 			w.startAll()
 			w.awaitInSync("r", 2)
-			time.Sleep(2 * time.Second) // until the follower knows the high watermark
-			synctest.Wait()
 			w.checkReplicas(w.brokers(), topic, [][]string{{"x"}})
 		})
 	}
@@ -69,8 +67,6 @@ func TestDiskOfLastLeaderIsTakenOut(t *testing.T) {
 		}
 		w.electUnclean("r")
 		w.awaitInSync("r", 2)
-		time.Sleep(2 * time.Second) // until the follower knows the high watermark
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, [][]string{{"x"}})
 	})
 }
@@ -78,11 +74,16 @@ func TestDiskOfLastLeaderIsTakenOut(t *testing.T) {
 // twoDisksWorld starts two brokers with two log directories each.
 func twoDisksWorld(t *testing.T) *world {
 	w := newWorld(t, 1, 1, 2)
+	w.giveTwoDisks()
+	w.startAll()
+	return w
+}
+
+// giveTwoDisks gives each broker the log directories /data/a and /data/b, and no other settings.
+func (w *world) giveTwoDisks() {
 	for _, n := range w.brokers() {
 		n.settings = map[string]string{"log.dirs": "/data/a,/data/b", "metadata.log.dir": "/data/meta"}
 	}
-	w.startAll()
-	return w
 }
 
 // takeOutDiskOf loses the log directory that holds a partition. The next start does without it.

@@ -25,26 +25,10 @@ func TestReplication(t *testing.T) {
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := startWorld(t, seed, 1, 3)
 		topic := w.createReplicated("r", 3, 2)
-		const writers = 3
-		acknowledged := make([][]string, writers)
-		ctx, stop := context.WithCancel(context.Background())
-		var writing sync.WaitGroup
-		for i := range writers {
-			writing.Go(func() {
-				for n := 0; ctx.Err() == nil; n++ {
-					value := fmt.Sprintf("%d-%d", i, n)
-					w.write("r", topic, value)
-					acknowledged[i] = append(acknowledged[i], value)
-					time.Sleep(50 * time.Millisecond)
-				}
-			})
-		}
+		stop := w.keepWriting("r", topic, 3, 50*time.Millisecond)
 		w.brokerMishaps(5)
-		stop()
-		writing.Wait()
+		acknowledged := stop()
 		w.awaitInSync("r", 3)
-		time.Sleep(2 * time.Second) // until the followers know the high watermark
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, acknowledged)
 	})
 }
@@ -134,6 +118,8 @@ func (w *world) brokerMishap() {
 // records, and all that were acknowledged to each writer.
 func (w *world) checkReplicas(nodes []*node, topic uuid.UUID, acknowledged [][]string) {
 	w.t.Helper()
+	time.Sleep(2 * time.Second) // until the followers know the high watermark
+	synctest.Wait()
 	var first []string
 	for _, n := range nodes {
 		values := n.readReplica(topic)
@@ -217,6 +203,29 @@ func (w *world) write(name string, topic uuid.UUID, value string) {
 		last = err
 	}
 	w.t.Fatalf("seed %d: record %s was not acknowledged within two minutes: %v", w.seed, value, last)
+}
+
+// keepWriting starts writers, each of which writes one record after the other, with a pause. stop
+// ends them, and returns what was acknowledged to each.
+func (w *world) keepWriting(name string, topic uuid.UUID, writers int, pause time.Duration) (stop func() [][]string) {
+	acknowledged := make([][]string, writers)
+	ctx, cancel := context.WithCancel(context.Background())
+	var writing sync.WaitGroup
+	for i := range writers {
+		writing.Go(func() {
+			for n := 0; ctx.Err() == nil; n++ {
+				value := fmt.Sprintf("%d-%d", i, n)
+				w.write(name, topic, value)
+				acknowledged[i] = append(acknowledged[i], value)
+				time.Sleep(pause)
+			}
+		})
+	}
+	return func() [][]string {
+		cancel()
+		writing.Wait()
+		return acknowledged
+	}
 }
 
 func (w *world) writeOnce(leader *node, topic uuid.UUID, value string) error {

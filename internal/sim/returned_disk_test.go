@@ -20,9 +20,7 @@ import (
 func TestDiskReturnsWithOldReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
-		for _, n := range w.brokers() {
-			n.settings = map[string]string{"log.dirs": "/data/a,/data/b", "metadata.log.dir": "/data/meta"}
-		}
+		w.giveTwoDisks()
 		w.startAll()
 		defer w.stopAll()
 		topic := w.createReplicated("r", 2, 1)
@@ -63,8 +61,6 @@ func TestDiskReturnsWithOldReplica(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		restart(func() { x.mount(second) })
 		w.awaitInSync("r", 2)
-		time.Sleep(2 * time.Second) // until the followers know the high watermark
-		synctest.Wait()
 		w.checkReplicas([]*node{x, y}, topic, [][]string{{"old", "new", "newest"}})
 	})
 }
@@ -72,41 +68,10 @@ func TestDiskReturnsWithOldReplica(t *testing.T) {
 // TestDiskReturnsAfterMove: the only replica in sync moved to another disk, the process was killed,
 // and that disk was missing at the next start. When it is back, the replica leads again.
 func TestDiskReturnsAfterMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, 1, 3)
-		for _, n := range w.brokers() {
-			n.settings = map[string]string{"log.dirs": "/data/a,/data/b", "metadata.log.dir": "/data/meta"}
-		}
-		w.startAll()
-		defer w.stopAll()
-		topic := w.createReplicated("r", 3, 1)
-		w.write("r", topic, "x")
-		w.awaitInSync("r", 3)
-		last := w.leaderOf("r")
-		for _, n := range w.brokers() {
-			if n != last {
-				n.stop()
-			}
-		}
-		time.Sleep(6 * time.Second) // the checkpoints are written
-		w.write("r", topic, "y")
-		first := last.dirOf("r-0")
-		second := map[string]string{"/data/a": "/data/b", "/data/b": "/data/a"}[first]
-		last.move("r", second)
+	diskReturnsAfter(t, 6*time.Second, func(n *node, _, to string) { // the checkpoints are written
+		n.move("r", to)
 		time.Sleep(200 * time.Millisecond)
-		last.kill()
-		last.unmount(second)
-		if err := last.start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(5 * time.Second)
-		last.stop()
-		last.mount(second)
-		w.startAll()
-		w.awaitInSync("r", 3)
-		time.Sleep(2 * time.Second) // until the followers know the high watermark
-		synctest.Wait()
-		w.checkReplicas(w.brokers(), topic, [][]string{{"x", "y"}})
+		n.kill()
 	})
 }
 
@@ -114,11 +79,31 @@ func TestDiskReturnsAfterMove(t *testing.T) {
 // when the process was killed, and that disk is missing at the next start. When it is back, the
 // replica leads again.
 func TestDiskReturnsAfterInterruptedMove(t *testing.T) {
+	diskReturnsAfter(t, 0, func(n *node, from, to string) {
+		var disk *vfs.Mem
+		var once sync.Once
+		fs := n.fs
+		fs.Inject(func(op vfs.Op) error { // the controller has noted the new place by then
+			if op.Kind == vfs.OpOpen && op.Path == from+"/r-0/ottla-moved-to.tmp" {
+				once.Do(func() { disk = fs.Crash(1, nil) })
+			}
+			return nil
+		})
+		n.move("r", to)
+		time.Sleep(200 * time.Millisecond)
+		n.kill()
+		if n.fs = disk; disk == nil {
+			n.w.t.Fatal("the replica did not move")
+		}
+	})
+}
+
+// diskReturnsAfter leaves one replica in sync, which gets one more record after a pause. Then its
+// node is killed in a move, and starts once without the disk to which the replica was to go.
+func diskReturnsAfter(t *testing.T, pause time.Duration, moveAndKill func(n *node, from, to string)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
-		for _, n := range w.brokers() {
-			n.settings = map[string]string{"log.dirs": "/data/a,/data/b", "metadata.log.dir": "/data/meta"}
-		}
+		w.giveTwoDisks()
 		w.startAll()
 		defer w.stopAll()
 		topic := w.createReplicated("r", 3, 1)
@@ -130,24 +115,11 @@ func TestDiskReturnsAfterInterruptedMove(t *testing.T) {
 				n.stop()
 			}
 		}
+		time.Sleep(pause)
 		w.write("r", topic, "y")
 		first := last.dirOf("r-0")
 		second := map[string]string{"/data/a": "/data/b", "/data/b": "/data/a"}[first]
-		var disk *vfs.Mem
-		var once sync.Once
-		fs := last.fs
-		fs.Inject(func(op vfs.Op) error { // the controller has noted the new place by then
-			if op.Kind == vfs.OpOpen && op.Path == first+"/r-0/ottla-moved-to.tmp" {
-				once.Do(func() { disk = fs.Crash(1, nil) })
-			}
-			return nil
-		})
-		last.move("r", second)
-		time.Sleep(200 * time.Millisecond)
-		last.kill()
-		if last.fs = disk; disk == nil {
-			t.Fatal("the replica did not move")
-		}
+		moveAndKill(last, first, second)
 		last.unmount(second)
 		if err := last.start(t.Context()); err != nil {
 			t.Fatal(err)
@@ -157,8 +129,6 @@ func TestDiskReturnsAfterInterruptedMove(t *testing.T) {
 		last.mount(second)
 		w.startAll()
 		w.awaitInSync("r", 3)
-		time.Sleep(2 * time.Second) // until the followers know the high watermark
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, [][]string{{"x", "y"}})
 	})
 }

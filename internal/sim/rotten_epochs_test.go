@@ -43,8 +43,6 @@ func TestLeaderEpochsRot(t *testing.T) {
 		}
 		w.startAll()
 		w.awaitInSync("r", 3)
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
 		w.checkReplicas(w.brokers(), topic, [][]string{{"x", "y"}})
 	})
 }

@@ -12,9 +12,7 @@ import (
 // long that took, until nobody writes any more.
 func TestTraffic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, 1, 2)
-		w.startAll()
-		defer w.stopAll()
+		w := startWorld(t, 1, 1, 2)
 		topic := w.createReplicated("t", 1, 1)
 		look := func() (in, p99 float64) {
 			for _, topic := range mustAsk[*protocol.DescribeReplicasResponse](w.leaderOf("t"), new(protocol.DescribeReplicasRequest)).Topics {

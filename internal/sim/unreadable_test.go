@@ -23,9 +23,7 @@ func TestUnreadableSector(t *testing.T) {
 	for _, restarted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("restarted=%t", restarted), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, 1, 1, 3)
-				w.startAll()
-				defer w.stopAll()
+				w := startWorld(t, 1, 1, 3)
 				bad := w.createReplicated("bad", 3, 2)
 				const records = 20
 				for i := range records {
@@ -38,11 +36,7 @@ func TestUnreadableSector(t *testing.T) {
 					w.startAll()
 					w.awaitInSync("bad", 3)
 				}
-				p, err := w.partition("bad")
-				if err != nil {
-					t.Fatal(err)
-				}
-				leader := w.nodes[p.Leader-1]
+				leader := w.leaderOf("bad")
 				good := w.createLedBy(leader)
 				leader.loseSector("/data/bad-0/00000000000000000000.log", 1_234_567)
 				next, refused := int64(0), 0

@@ -21,9 +21,7 @@ func startOldWorld(t *testing.T) (*world, uuid.UUID) {
 	w := newWorld(t, 1, 1, 3)
 	old := &records.FeatureLevelRecord{Name: protocol.FeatureMetadataVersion, FeatureLevel: int16(protocol.DirectoriesSince) - 1}
 	w.nodes[0].format(uuid.Random(), nil, records.AppendMetadata(nil, old, 0))
-	for _, n := range w.brokers() {
-		n.settings = map[string]string{"log.dirs": "/data/a,/data/b", "metadata.log.dir": "/data/meta"}
-	}
+	w.giveTwoDisks()
 	w.startAll()
 	topic := w.createReplicated("t", 3, 2)
 	w.write("t", topic, "x")

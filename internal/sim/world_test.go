@@ -130,11 +130,7 @@ const clusterID = "AAAAAAAAAAAAAAAAAAAAAQ"
 func newWorld(t *testing.T, seed uint64, controllers, brokers int) *world {
 	w := &world{clusterID: clusterID, t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, seed)), net: memnet.New()}
 	for id := 1; id <= controllers+brokers; id++ {
-		n := &node{w: w, id: id, controller: id <= controllers, fs: vfs.NewMem()}
-		// The disk is as good as mounted.
-		if err := errors.Join(n.fs.MkdirAll("/data", 0o755), n.fs.SyncDir("/")); err != nil {
-			t.Fatal(err)
-		}
+		n := &node{w: w, id: id, controller: id <= controllers, fs: mountedDisk(t)}
 		n.countOperations()
 		w.nodes = append(w.nodes, n)
 	}
