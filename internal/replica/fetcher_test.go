@@ -72,6 +72,14 @@ func (l *scriptedLeader) next() string {
 	return "?"
 }
 
+// expect fails the test unless the next request is the one wanted.
+func (l *scriptedLeader) expect(t *testing.T, want string) {
+	t.Helper()
+	if got := l.next(); got != want {
+		t.Fatalf("the leader was asked %q, want %q", got, want)
+	}
+}
+
 func (l *scriptedLeader) answer(session int32, partitions ...func(*kmsg.FetchResponseTopicPartition) uuid.UUID) {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SessionID = session
@@ -216,26 +224,20 @@ func TestFollowsALogThatBeginsWithinABatch(t *testing.T) {
 		l := &scriptedLeader{asked: make(chan kmsg.Request), answers: make(chan kmsg.Response)}
 		f := newFixture(t, vfs.NewMem(), func(o *Options) { o.Fetch.Call = l.call }, "/d")
 		defer f.close(false)
-		expect := func(want string) {
-			t.Helper()
-			if got := l.next(); got != want {
-				t.Fatalf("the leader was asked %q, want %q", got, want)
-			}
-		}
 		f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{2}))
-		expect("epoch 0: a@0/-1")
+		l.expect(t, "epoch 0: a@0/-1")
 		l.answer(5, fails(kerr.OffsetOutOfRange))
-		expect("list -1")
+		l.expect(t, "list -1")
 		l.answerOffset(4)
-		expect("list -2")
+		l.expect(t, "list -2")
 		l.answerOffset(2)
-		expect("epoch 1: a@2/-1")
+		l.expect(t, "epoch 1: a@2/-1")
 		l.answer(5, func(p *kmsg.FetchResponseTopicPartition) uuid.UUID {
 			id := sends(0, "v", "w", "x", "y")(p)
 			p.LogStartOffset = 2
 			return id
 		})
-		expect("epoch 2: a@4/0")
+		l.expect(t, "epoch 2: a@4/0")
 	})
 }
 
@@ -250,9 +252,7 @@ func TestFollowerConfirmsWhatIsDurable(t *testing.T) {
 		f.config.Log.FlushMessages = 1
 		f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{1, 2}))
 		p := f.ready(topicA)
-		if got := l.next(); got != "epoch 0: a@0/-1" {
-			t.Fatal(got)
-		}
+		l.expect(t, "epoch 0: a@0/-1")
 		hangs := make(chan struct{})
 		defer close(hangs)
 		disk.Inject(func(op vfs.Op) error {
@@ -278,16 +278,12 @@ func TestNewBrokerEpoch(t *testing.T) {
 		f := newFixture(t, vfs.NewMem(), func(o *Options) { o.Fetch.Call = l.call }, "/d")
 		defer f.close(false)
 		f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{1, 2}))
-		if got := l.next(); got != "epoch 0: a@0/-1" {
-			t.Fatal(got)
-		}
+		l.expect(t, "epoch 0: a@0/-1")
 		again := records.NewRegisterBrokerRecord()
 		again.BrokerID, again.IncarnationID, again.BrokerEpoch = 1, uuid.UUID{5}, 8
 		f.apply(again)
 		l.answer(5)
-		if got := l.next(); got != "epoch 0: a@0/-1" {
-			t.Fatalf("the leader was asked %q", got)
-		}
+		l.expect(t, "epoch 0: a@0/-1")
 	})
 }
 
@@ -308,9 +304,7 @@ func TestFollowerThatLostRecords(t *testing.T) {
 		f = newFixture(t, disk, func(o *Options) { o.Fetch.Call = l.call }, "/d")
 		defer f.close(false)
 		f.apply(topic(topicA, "a"), partition(topicA, 2, 1, []int32{1, 2}, []int32{2}))
-		if got := l.next(); got != "epoch 0: a@1/0" {
-			t.Errorf("the leader was asked %q", got)
-		}
+		l.expect(t, "epoch 0: a@1/0")
 	})
 }
 
@@ -331,12 +325,6 @@ func TestLateAnswerAfterAMove(t *testing.T) {
 			}
 		}, "/a", "/b")
 		defer f.close(false)
-		expect := func(l *scriptedLeader, want string) {
-			t.Helper()
-			if got := l.next(); got != want {
-				t.Fatalf("the leader was asked %q, want %q", got, want)
-			}
-		}
 		parts := func(p *kmsg.FetchResponseTopicPartition) uuid.UUID {
 			p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = 0, 3
 			return topicA
@@ -345,13 +333,13 @@ func TestLateAnswerAfterAMove(t *testing.T) {
 		p := f.ready(topicA)
 		f.append(p, "r", "s", "t", "u", "v")
 		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Replicas, r.ISR, r.Leader = []int32{1, 2}, []int32{1, 2}, 2 }))
-		expect(late, "epoch 0: a@5/0")
+		late.expect(t, "epoch 0: a@5/0")
 		f.ok(f.set.Move("a", 0, "/b"))
-		expect(next, "epoch 0: a@5/0")
+		next.expect(t, "epoch 0: a@5/0")
 		next.answer(6, parts)
-		expect(next, "epoch 1: a@3/0")
+		next.expect(t, "epoch 1: a@3/0")
 		next.answer(6, sends(3, "w", "x", "y", "z"))
-		expect(next, "epoch 2: a@7/0")
+		next.expect(t, "epoch 2: a@7/0")
 
 		late.answer(5, parts)
 		synctest.Wait()
