@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,17 @@ type shareCall struct {
 	op    share.Op
 	until time.Time // no try begins later
 	done  func(share.Result)
+	// wanted is asked before the operation is sent or performed. It may be nil.
+	wanted func() bool
+}
+
+// abandoned ends a call that is no longer wanted, and reports whether it did.
+func (c *shareCall) abandoned() bool {
+	if c.wanted == nil || c.wanted() {
+		return false
+	}
+	c.done(unavailable("This broker no longer coordinates the group."))
+	return true
 }
 
 const (
@@ -40,8 +52,11 @@ const (
 //
 // Ask does not block. done is called once, by any goroutine, perhaps before Ask returns. It must
 // not block. Until then the caller must not change the batches of op.
-func (s *Shares) Ask(op share.Op, done func(share.Result)) {
-	s.route(&shareCall{op, time.Now().Add(sharePatience), done})
+func (s *Shares) Ask(op share.Op, done func(share.Result)) { s.askWhile(nil, op, done) }
+
+// askWhile is Ask, but makes no try once wanted returns false.
+func (s *Shares) askWhile(wanted func() bool, op share.Op, done func(share.Result)) {
+	s.route(&shareCall{op, time.Now().Add(sharePatience), done, wanted})
 }
 
 // Summaries asks for the summaries of share-partitions, and waits for them. Each key gets a result:
@@ -72,6 +87,9 @@ func (s *Shares) Summaries(ctx context.Context, keys []share.Key) map[share.Key]
 
 // route begins a try.
 func (s *Shares) route(c *shareCall) {
+	if c.abandoned() {
+		return
+	}
 	switch leader := leaderOf(s.runner.Image(), records.ShareTopic, c.op.Key.String()); leader {
 	case nobody:
 		s.endTry(c, unavailable("Its partition of "+records.ShareTopic+" has no leader, or the topic cannot be created."))
@@ -110,7 +128,10 @@ func (s *Shares) sendCalls(ctx context.Context, broker int32, calls []*shareCall
 		s.retry(ctx, calls)
 		return
 	}
-	for len(calls) > 0 {
+	for {
+		if calls = slices.DeleteFunc(calls, (*shareCall).abandoned); len(calls) == 0 {
+			return
+		}
 		kind := calls[0].op.Kind
 		groups, later := nextRequests(kind, calls)
 		var all sync.WaitGroup

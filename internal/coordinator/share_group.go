@@ -119,8 +119,14 @@ func (r *request) deleteShareGroupOffsets(req *kmsg.DeleteShareGroupOffsetsReque
 }
 
 // changeShareState performs a task of a share group. It does not block.
+//
+// The tries end when this broker loses the group. A share coordinator cannot tell a late operation
+// from one of a new group with the same id: a deletion has no epoch, and a new group's begin again.
 func (g *Groups) changeShareState(partition int32, task *group.ChangeShareState) {
-	ask := func(i int, done func(share.Result)) { g.shares.Ask(task.Ops[i], done) }
+	coordinates := func() bool {
+		return leaderOf(g.runner.Image(), records.GroupTopic, task.Ops[0].Key.Group) == g.shares.options.NodeID
+	}
+	ask := func(i int, done func(share.Result)) { g.shares.askWhile(coordinates, task.Ops[i], done) }
 	gather(len(task.Ops), ask, func(results []share.Result) {
 		if i := slices.IndexFunc(results, func(r share.Result) bool { return r.Code != 0 }); i >= 0 {
 			g.shares.options.Logger.Warn("the state of a share-partition was not changed", "key", task.Ops[i].Key.String(), "error", results[i].Err())

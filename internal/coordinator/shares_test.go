@@ -237,3 +237,36 @@ func TestShareGroupRights(t *testing.T) {
 		}
 	})
 }
+
+// TestFormerGroupCoordinator: a broker that has lost a group stops trying to change its state. By
+// now the next coordinator may have deleted the group, and made a new one with the same id.
+func TestFormerGroupCoordinator(t *testing.T) {
+	alter := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+		{Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 9}}}}}
+	for name, late := range map[string]kmsg.Request{"initialize": alter, "delete": &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b, p := newBroker(t), newSharePair(t)
+				b.groups.shares = p.shares[1]
+				b.apply(&records.FeatureLevelRecord{Name: protocol.FeatureShare, FeatureLevel: 1})
+				b.ask(alter)
+				time.Sleep(time.Second)
+				p.cut.Store(true)
+				b.ask(late)
+				b.leader(2)
+				next := func(kind share.Kind, s share.State) share.Result {
+					result := make(chan share.Result, 1)
+					p.shares[2].Ask(share.Op{Kind: kind, Key: sharedPartition, State: s}, func(r share.Result) { result <- r })
+					return <-result
+				}
+				next(share.Delete, share.State{})
+				next(share.Initialize, share.State{StateEpoch: 2, StartOffset: 5})
+				p.cut.Store(false)
+				time.Sleep(sharePatience)
+				if r := next(share.Read, share.State{}); r.Code != 0 || r.State.StartOffset != 5 {
+					t.Errorf("after a late %s the new group starts at %d, want 5: %v", name, r.State.StartOffset, r.Err())
+				}
+			})
+		})
+	}
+}
