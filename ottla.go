@@ -158,16 +158,12 @@ func (b *Broker) openConsole(node *broker.Node, registry, partitions *prometheus
 	for _, e := range info.Endpoints {
 		hosts = append(hosts, e.Host)
 	}
-	var visit console.VisitFunc
-	if broker.Closed(b.config) {
-		visit = node.Visit
-	}
 	login, err := node.LogIn()
 	if err != nil {
 		return err
 	}
 	return b.console.Open(console.Options{
-		Visit: visit, Login: login, Certificates: node.Certificates,
+		Closed: node.AsksForLogin, Visit: node.Visit, Login: login, Certificates: node.Certificates,
 		Node: node, Registry: registry, Partitions: partitions, Logger: node.Logger("console"), Cluster: node.ClusterAddress, Dial: node.Dial, Hosts: hosts,
 		ReadOnly: b.config.Bool("ottla.console.readonly"), SchemaRegistry: b.config.String("ottla.console.schema.registry.url"), Info: console.Info{
 			Version: Version, Revision: BuiltFrom().Revision, NodeID: info.NodeID, ClusterID: info.ClusterID,

@@ -51,6 +51,10 @@ func Closed(c *config.Config) bool {
 	return false
 }
 
+// AsksForLogin reports whether the file or the dynamic settings close the console. The listeners
+// follow a dynamic ssl.client.auth.
+func (n *Node) AsksForLogin() bool { return Closed(n.static) || Closed(n.config()) }
+
 // ErrNotKnown says that there is no user with this name and password.
 var ErrNotKnown = errors.New("there is no user with this name and password")
 

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"ottla"
 	cluster "ottla/internal/ask" // whose name the function ask has
+	"ottla/internal/certs/authority"
 	"ottla/internal/console/pages"
 )
 
@@ -147,4 +149,36 @@ func TestAccessOpen(t *testing.T) {
 	}
 	refused(t, b.ConsoleURL()+"/api/v1/acls", `{"acls":[{"principal":"alice","permission":"ALLOW","operation":"READ","resource_type":"TOPIC","resource":"t","pattern_type":"LITERAL","host":"*"}]}`,
 		http.StatusConflict, "everybody may do everything here")
+}
+
+// TestClosedByMetadata: the console asks for a login if a listener asks for certificates, also if
+// the metadata say so and the node's file does not.
+func TestClosedByMetadata(t *testing.T) {
+	const key = "listener.name.ssl.ssl.client.auth"
+	properties := authority.New(t).Settings(authority.Subject{Name: "node", Hosts: []string{"localhost"}})
+	maps.Copy(properties, map[string]string{
+		"log.dirs": t.TempDir(), "ottla.console.listener": "127.0.0.1:0", key: "required",
+		"listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+	})
+	b := start(t, properties)
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The controller of ottla takes only the value that is in force; that of Apache takes any.
+	altered, err := kadm.NewClient(client).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: key, Value: new("required")}}, b.Info().NodeID)
+	client.Close()
+	if err != nil || altered[0].Err != nil {
+		t.Fatal(err, altered)
+	}
+	if err := b.Close(); err != nil {
+		t.Fatal(err)
+	}
+	delete(properties, key)
+	b = start(t, properties)
+	for _, path := range []string{"/metrics", "/api/v1/topics", "/debug/log"} {
+		if resp, _ := get(t, b.ConsoleURL()+path); resp.StatusCode != http.StatusUnauthorized {
+			t.Errorf("without a login, %s has status %d", path, resp.StatusCode)
+		}
+	}
 }

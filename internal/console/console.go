@@ -89,7 +89,9 @@ type Options struct {
 	// Hosts are the names of this machine by which a browser may open the pages, beside localhost
 	// and addresses in numbers.
 	Hosts []string
-	// Visit checks who logs in; nil in a cluster that asks nobody for a login.
+	// Closed reports whether the cluster asks for a login now; nil if it never does.
+	Closed func() bool
+	// Visit checks who logs in while the cluster is closed.
 	Visit VisitFunc
 	// Certificates returns those that HTTPS may show. It may be nil, or return none.
 	Certificates func() []tls.Certificate
@@ -101,6 +103,8 @@ type Options struct {
 	// disks.
 	BenchDir string
 }
+
+func (o Options) closed() bool { return o.Closed != nil && o.Closed() }
 
 const (
 	// Limits on clients. These are scrapers and people, so they are few and quick.
@@ -156,7 +160,7 @@ type Server struct {
 	wait    sync.WaitGroup // for what ends with ctx
 }
 
-// Start serves l, which it takes over. closed says that Options.Visit will ask for a login.
+// Start serves l, which it takes over. closed says that the node's file asks for a login.
 func Start(l net.Listener, closed bool, logger *slog.Logger) *Server {
 	s := &Server{address: l.Addr(), logger: logger, profiling: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -280,14 +284,14 @@ func (s *Server) opened(o Options) http.Handler {
 	}
 	mux.Handle("GET /livez", plain(func() (string, error) {
 		err := o.Node.Live()
-		if err != nil && o.Visit != nil {
+		if err != nil && o.closed() {
 			return withheld, err
 		}
 		return "", err
 	}))
 	mux.Handle("GET /readyz", plain(func() (string, error) {
 		problems := o.Node.Problems()
-		if o.Visit != nil {
+		if o.closed() {
 			return unreadyKind(problems), health.Ready(problems)
 		}
 		return list(problems), health.Ready(problems)
@@ -302,7 +306,7 @@ func (s *Server) opened(o Options) http.Handler {
 	for path, h := range files() {
 		mux.Handle("GET "+path, onlyAt(o.Hosts, h))
 	}
-	return secure(onlyVisitors(o.Visit, mux))
+	return secure(onlyVisitors(o.closed, o.Visit, mux))
 }
 
 // plain answers "ok" with status 200, or "not ok" with status 503 if check fails. The details

@@ -35,12 +35,10 @@ func knownVisitor(r *http.Request) bool { return r.Context().Value(visitorKey{})
 
 // onlyVisitors lets in who logs in with the name and password of a user of the cluster. Passwords
 // are asked for only where nobody can listen: on this machine, and by HTTPS.
-func onlyVisitors(visit VisitFunc, next http.Handler) http.Handler {
-	if visit == nil {
-		return next
-	}
+// While the cluster is not closed, it lets everybody in.
+func onlyVisitors(closed func() bool, visit VisitFunc, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if slices.ContainsFunc(open, func(path string) bool { return r.URL.Path == path || strings.HasPrefix(r.URL.Path, path+"/") }) {
+		if !closed() || slices.ContainsFunc(open, func(path string) bool { return r.URL.Path == path || strings.HasPrefix(r.URL.Path, path+"/") }) {
 			next.ServeHTTP(w, r)
 			return
 		}

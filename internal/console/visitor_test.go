@@ -30,7 +30,8 @@ func TestProbesNameNoTopic(t *testing.T) {
 		health.Problem{Kind: health.UnderReplicated, Unready: true, Means: "Not all replicas of salaries-0 are in sync."})
 	if err := s.Open(Options{
 		Node: n, Registry: prometheus.NewRegistry(), Partitions: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
-		Visit: func(context.Context, string, string, string, bool) (bool, error) { return false, nil },
+		Closed: func() bool { return true },
+		Visit:  func(context.Context, string, string, string, bool) (bool, error) { return false, nil },
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +52,7 @@ func TestVisitEnds(t *testing.T) {
 		tail := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _ = sleep.For(r.Context(), time.Hour) })
 		r := httptest.NewRequest(http.MethodGet, "https://localhost/api/v1/topics/t/records", nil)
 		r.SetBasicAuth("eve", "secret")
-		onlyVisitors(visit, tail).ServeHTTP(httptest.NewRecorder(), r)
+		onlyVisitors(func() bool { return true }, visit, tail).ServeHTTP(httptest.NewRecorder(), r)
 		if late := time.Since(revoked); late < 0 || late > 2*time.Second {
 			t.Errorf("the tail ends %s after the rights", late)
 		}
