@@ -132,8 +132,9 @@ type KeySet struct {
 	fetching chan struct{} // one token: the right to fetch
 	mu       struct {
 		sync.Mutex
-		keys  []jose.JSONWebKey
-		tried time.Time // to fetch them, last
+		keys   []jose.JSONWebKey
+		tried  time.Time // to fetch them, last
+		failed bool      // the last try
 	}
 }
 
@@ -147,7 +148,7 @@ func NewKeySet(address string, refresh time.Duration, client *http.Client) *KeyS
 
 const (
 	// strangers is how often the keys are fetched because a token names one that is not there.
-	// Anybody can make such tokens.
+	// Anybody can make such tokens. A fetch that has failed is repeated as often.
 	strangers = 10 * time.Second
 	// keySetBytes bounds what is read of a key set.
 	keySetBytes = 1 << 20
@@ -156,8 +157,8 @@ const (
 // find returns the key with an id. If it is not there, or the keys are old, they are fetched anew.
 // Old keys are good for as long as somebody else does that, and if it fails.
 func (k *KeySet) find(ctx context.Context, id string) (*jose.JSONWebKey, error) {
-	key, age := k.known(id)
-	if key != nil && age < k.refresh || key == nil && age < strangers {
+	key, age, pause := k.known(id)
+	if age < pause {
 		return key, unknownKey(key, id)
 	}
 	if key != nil {
@@ -175,10 +176,10 @@ func (k *KeySet) find(ctx context.Context, id string) (*jose.JSONWebKey, error) 
 	}
 	defer func() { k.fetching <- struct{}{} }()
 	var err error
-	if _, now := k.known(id); now >= age { // else somebody else has done it meanwhile
+	if _, now, _ := k.known(id); now >= age { // else somebody else has done it meanwhile
 		err = k.fetch(ctx)
 	}
-	if key, _ = k.known(id); key == nil && err != nil {
+	if key, _, _ = k.known(id); key == nil && err != nil {
 		return nil, fmt.Errorf("fetch the keys at %s: %w", k.url, err)
 	}
 	return key, unknownKey(key, id)
@@ -192,16 +193,19 @@ func unknownKey(key *jose.JSONWebKey, id string) error {
 }
 
 // known returns the key with an id if it is there, and the time since somebody last tried to fetch
-// keys.
-func (k *KeySet) known(id string) (*jose.JSONWebKey, time.Duration) {
+// keys. They are not fetched again until that time has reached pause.
+func (k *KeySet) known(id string) (_ *jose.JSONWebKey, age, pause time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	age := time.Since(k.mu.tried)
+	age = time.Since(k.mu.tried)
 	i := slices.IndexFunc(k.mu.keys, func(key jose.JSONWebKey) bool { return key.KeyID == id && key.IsPublic() && key.Valid() })
-	if i < 0 {
-		return nil, age
+	switch {
+	case i < 0:
+		return nil, age, strangers
+	case k.mu.failed:
+		return &k.mu.keys[i], age, min(strangers, k.refresh)
 	}
-	return &k.mu.keys[i], age
+	return &k.mu.keys[i], age, k.refresh
 }
 
 // fetch replaces the keys by those at the address.
@@ -213,7 +217,7 @@ func (k *KeySet) fetch(ctx context.Context) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.mu.tried = time.Now(); err == nil {
+	if k.mu.tried, k.mu.failed = time.Now(), err != nil; err == nil {
 		k.mu.keys = set.Keys
 	}
 	return err

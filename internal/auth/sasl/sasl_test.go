@@ -3,15 +3,18 @@ package sasl
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -240,6 +243,63 @@ func TestTokens(t *testing.T) {
 	}
 	if _, err := try(trial, good); err == nil {
 		t.Error("nobody has checked the signature of a token, and it is taken")
+	}
+}
+
+// A direct is a client's way to a handler, without a network. Without a handler, requests fail.
+type direct struct {
+	to    http.Handler
+	tries int
+}
+
+func (d *direct) RoundTrip(r *http.Request) (*http.Response, error) {
+	if d.tries++; d.to == nil {
+		return nil, errors.New("connection refused")
+	}
+	w := httptest.NewRecorder()
+	d.to.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+// TestIssuerComesBack: the old keys stay while the issuer is away, and it is not asked for each
+// login. Soon after it is back its new keys hold, also one that has the id of an old one.
+func TestIssuerComesBack(t *testing.T) {
+	for _, id := range []string{"old", "new"} {
+		t.Run(id, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				way := new(direct)
+				publish := func(id string, key ed25519.PublicKey) {
+					way.to = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+						if err := json.NewEncoder(w).Encode(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{KeyID: id, Key: key}}}); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				keys := NewKeySet("http://issuer", time.Hour, &http.Client{Transport: way})
+				has := func(id string, want ed25519.PublicKey) bool {
+					key, err := keys.find(t.Context(), id)
+					return err == nil && want.Equal(key.Key)
+				}
+				first, second := bytes.Repeat([]byte{2}, ed25519.PublicKeySize), bytes.Repeat([]byte{3}, ed25519.PublicKeySize)
+				publish("old", first)
+				has("old", first)
+				way.to = nil
+				time.Sleep(time.Hour)
+				for range 3 {
+					if !has("old", first) || way.tries != 2 {
+						t.Errorf("the old key is gone, or there were %d tries and not 2", way.tries)
+					}
+				}
+				publish(id, second)
+				time.Sleep(strangers)
+				if has("old", first) {
+					t.Errorf("the issuer has replaced a key by one with the id %q, and it still holds", id)
+				}
+				if !has(id, second) {
+					t.Errorf("the new key with the id %q does not hold", id)
+				}
+			})
+		})
 	}
 }
 
