@@ -2,8 +2,10 @@ package ask
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/uuid"
@@ -43,11 +45,12 @@ func ID(id kadm.TopicID) string { return uuid.UUID(id).String() }
 
 // A TopicDetail is a topic as `topic describe` prints it.
 type TopicDetail struct {
-	Name       string            `json:"name"`
-	ID         string            `json:"id"`
-	Internal   bool              `json:"internal"`
-	Partitions []Partition       `json:"partitions"`
-	Configs    map[string]string `json:"configs" doc:"what the topic sets for itself"`
+	Name          string            `json:"name"`
+	ID            string            `json:"id"`
+	Internal      bool              `json:"internal"`
+	Partitions    []Partition       `json:"partitions"`
+	Configs       map[string]string `json:"configs" doc:"what the topic sets for itself"`
+	ConfigsDenied bool              `json:"configs_denied,omitempty" doc:"configs is empty because the user lacks the right DESCRIBE_CONFIGS"`
 }
 
 // A Partition is a partition as `topic describe` and `partition list` print it.
@@ -132,7 +135,8 @@ func (c *Cluster) DescribeTopics(ctx context.Context, topics []kadm.TopicDetail)
 		d := TopicDetail{Name: t.Topic, ID: ID(t.ID), Internal: t.IsInternal, Configs: map[string]string{}, Partitions: rows[:len(t.Partitions)]}
 		rows = rows[len(t.Partitions):]
 		configs, err := c.admin.DescribeTopicConfigs(ctx, t.Topic)
-		if err != nil {
+		d.ConfigsDenied = errors.Is(err, kerr.TopicAuthorizationFailed)
+		if err != nil && !d.ConfigsDenied {
 			return nil, Failed("describe topic "+t.Topic, err, "", "")
 		}
 		for _, resource := range configs {

@@ -60,6 +60,26 @@ func TestSecureInit(t *testing.T) {
 	if code, out := run(alice, "topic", "create", "hers"); code == 0 {
 		t.Errorf("alice creates a topic: %s", out)
 	}
+	// The rights of a consumer are enough to look at its topic and its group.
+	for _, line := range []string{"produce t", "acl create --allow-principal alice --consumer --topic t --group g", "topic create last"} {
+		if code, out := run(admin, strings.Fields(line)...); code != 0 { // a new topic is waited for, and so are the ACLs
+			t.Fatalf("%s: %s", line, out)
+		}
+	}
+	for _, test := range []struct{ args, says string }{
+		{"topic list", "\nt "},
+		{"topic describe t", "1 partition\nTOPIC"},
+		{"topic describe t", "the settings of t are not shown: that takes the right DESCRIBE_CONFIGS"},
+		{"topic describe t -o json", `"configs_denied": true`},
+		{"consume t -n 1", "geheim"},
+		{"consume t -n 1 -g g", "geheim"},
+		{"group list", "\ng "},
+		{"group describe g", "\nt "},
+	} {
+		if code, out := run(alice, strings.Fields(test.args)...); code != 0 || !strings.Contains(out, test.says) {
+			t.Errorf("%s: code %d, %s", test.args, code, out)
+		}
+	}
 	// A refusal is told as one, and not as a broker that is down.
 	for _, test := range []struct {
 		args string

@@ -63,6 +63,11 @@ func (a *app) topicDescribe() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for _, d := range details {
+				if d.ConfigsDenied {
+					a.note("the settings of %s are not shown: that takes the right DESCRIBE_CONFIGS on the topic", d.Name)
+				}
+			}
 			return a.showTopics(details)
 		},
 	})
