@@ -20,6 +20,7 @@ type QuorumReplica struct {
 	ID           int32      `json:"id"`
 	DirectoryID  string     `json:"directory_id"`
 	Role         string     `json:"role" doc:"leader, follower or observer"`
+	Replaced     bool       `json:"replaced,omitempty" doc:"the node has followed the log with another directory since"`
 	LogEndOffset int64      `json:"log_end_offset"`
 	Lag          int64      `json:"lag" doc:"records behind the leader"`
 	LastFetch    *time.Time `json:"last_fetch" doc:"null if unknown"`
@@ -100,8 +101,15 @@ func quorumStatus(resp *kmsg.DescribeQuorumResponse) (QuorumStatus, error) {
 	add(p.Observers, "observer")
 	for i := range s.Replicas {
 		s.Replicas[i].Lag = max(end-s.Replicas[i].LogEndOffset, 0)
+		s.Replicas[i].Replaced = slices.ContainsFunc(s.Replicas, s.Replicas[i].isReplacedBy)
 	}
 	return s, nil
+}
+
+// isReplacedBy reports whether o is the same node with another directory, and was heard of later.
+func (r QuorumReplica) isReplacedBy(o QuorumReplica) bool {
+	return o.ID == r.ID && o.DirectoryID != r.DirectoryID && r.Role != "leader" &&
+		o.LastFetch != nil && (r.LastFetch == nil || o.LastFetch.After(*r.LastFetch))
 }
 
 // voterSilence is how long a controller may not have fetched the metadata log before it is missing.

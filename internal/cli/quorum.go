@@ -24,13 +24,32 @@ func (a *app) quorum() *cobra.Command {
 var quorumListing = listing[ask.QuorumReplica]{
 	columns: []column[ask.QuorumReplica]{
 		{title: "ID", right: true, cell: func(r ask.QuorumReplica) string { return number(r.ID) }},
-		{title: "ROLE", cell: func(r ask.QuorumReplica) string { return r.Role }},
+		{title: "ROLE", cell: quorumRole},
 		{title: "LOG END", right: true, cell: func(r ask.QuorumReplica) string { return offset(r.LogEndOffset) }},
 		{title: "LAG", right: true, cell: func(r ask.QuorumReplica) string { return count(r.Lag) }},
 		{title: "LAST FETCH", wide: true, cell: func(r ask.QuorumReplica) string { return moment(r.LastFetch) }},
 		{title: "CAUGHT UP", wide: true, cell: func(r ask.QuorumReplica) string { return moment(r.LastCaughtUp) }},
 		{title: "DIRECTORY", wide: true, cell: func(r ask.QuorumReplica) string { return r.DirectoryID }},
 	},
+}
+
+func quorumRole(r ask.QuorumReplica) string {
+	if r.Replaced {
+		return r.Role + " (replaced)"
+	}
+	return r.Role
+}
+
+// writeQuorum prints the status. If a node is listed with two directories, the table names them.
+func writeQuorum(w io.Writer, s ask.QuorumStatus, wide bool) {
+	fmt.Fprintf(w, "leader %d, epoch %d, high watermark %s\n", s.Leader, s.Epoch, count(s.HighWatermark))
+	twice := slices.ContainsFunc(s.Replicas, func(r ask.QuorumReplica) bool { return r.Replaced })
+	quorumListing.table(w, s.Replicas, wide || twice)
+	for _, r := range s.Replicas {
+		if r.Replaced && r.Role != "observer" {
+			fmt.Fprintf(w, "controller %[1]d has a new directory, and its vote is still that of the old one (next: ottla quorum remove %[1]d, then ottla quorum add %[1]d)\n", r.ID)
+		}
+	}
 }
 
 func (a *app) quorumStatus() *cobra.Command {
@@ -47,10 +66,7 @@ func (a *app) quorumStatus() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.showOne(s, number(s.Leader), func(w io.Writer) {
-				fmt.Fprintf(w, "leader %d, epoch %d, high watermark %s\n", s.Leader, s.Epoch, count(s.HighWatermark))
-				quorumListing.table(w, s.Replicas, a.format == "wide")
-			})
+			return a.showOne(s, number(s.Leader), func(w io.Writer) { writeQuorum(w, s, a.format == "wide") })
 		},
 	})
 }

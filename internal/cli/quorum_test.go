@@ -1,0 +1,59 @@
+package cli_test
+
+import (
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"ottla"
+)
+
+// TestReplacedController: the status tells the new directory of a controller from the old one, and
+// says how the new one gets the vote.
+func TestReplacedController(t *testing.T) {
+	var ports, voters []string
+	for id := range 3 {
+		free, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ports, voters = append(ports, free.Addr().String()), append(voters, fmt.Sprintf("%d@%s", id, free.Addr()))
+		free.Close()
+	}
+	config := func(id int) ottla.Config {
+		return ottla.Config{Properties: map[string]string{
+			"node.id": fmt.Sprint(id), "process.roles": "broker,controller", "log.dirs": t.TempDir(), "controller.listener.names": "CONTROLLER",
+			"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://" + ports[id], "controller.quorum.voters": strings.Join(voters, ","),
+			"controlled.shutdown.enable": "false", "broker.session.timeout.ms": "2000", "broker.heartbeat.interval.ms": "200",
+		}}
+	}
+	var nodes [3]*ottla.Broker
+	var starting sync.WaitGroup
+	for id := range nodes {
+		starting.Go(func() { nodes[id] = startBroker(t, config(id)) })
+	}
+	if starting.Wait(); t.Failed() {
+		return
+	}
+	if err := nodes[2].Close(); err != nil {
+		t.Fatal(err)
+	}
+	anew := config(2)
+	anew.FormatNew = []string{anew.Properties["log.dirs"]}
+	startBroker(t, anew)
+	address := nodes[0].Addr()
+	out := command(t, address, "", "quorum", "status")
+	for _, want := range []string{`(?m)^ 2  follower \(replaced\) .* [\w-]{22}$`, `(?m)^ 2  observer  .* [\w-]{22}$`, "ottla quorum remove 2, then ottla quorum add 2"} {
+		if !regexp.MustCompile(want).MatchString(out) {
+			t.Errorf("no %s in:\n%s", want, out)
+		}
+	}
+	command(t, address, "", "quorum", "remove", "2", "--yes")
+	command(t, address, "", "quorum", "add", "2")
+	if out := command(t, address, "", "quorum", "status"); strings.Contains(out, "replaced") || strings.Count(out, "\n 2  ") != 1 {
+		t.Errorf("after the vote has moved:\n%s", out)
+	}
+}
