@@ -42,6 +42,7 @@ type partition struct {
 		state    *state.Partition // nil while it is loaded, and once it is dropped
 		dropped  error
 		settings keptSettings
+		held     int64 // bytes of state that set.held counts
 		alarm    int64 // state.Due as run last saw it
 		zero     int64 // began, by the system's clock as state last saw it; see timeLocked
 		// unanchored says that the coordinator does not have the start offset of a new group yet.
@@ -101,10 +102,27 @@ func (p *partition) lock() {
 	}
 	start, _ := p.log.Bounds(false)
 	p.mu.state.SkipTo(start)
+	p.weighLocked()
+}
+
+// weighLocked counts the memory of the state, and tells the state how much all have left.
+func (p *partition) weighLocked() {
+	m, bytes := p.mu.state, int64(0)
+	if m != nil {
+		bytes = m.Bytes()
+	}
+	if bytes != p.mu.held {
+		p.set.held.Add(bytes - p.mu.held)
+		p.mu.held = bytes
+	}
+	if m != nil {
+		m.SetSpare(p.set.o.Memory - p.set.held.Load())
+	}
 }
 
 // unlock unlocks p.mu. It wakes run if that has work, and one fetch if there are records for it.
 func (p *partition) unlock() {
+	p.weighLocked()
 	m := p.mu.state
 	work := m != nil && (p.mustStoreLocked() || m.Due() < p.mu.alarm)
 	var next *claim
@@ -280,6 +298,7 @@ func (p *partition) drop(err error) {
 	p.countLocked()
 	p.mu.state, p.mu.dropped = nil, err
 	p.keepLocked(nil)
+	p.weighLocked()
 	writing, unwritten := p.mu.writing, p.mu.unwritten
 	p.mu.Unlock()
 	p.set.mu.Unlock()

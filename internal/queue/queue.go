@@ -75,7 +75,7 @@ type Options struct {
 	Settings    func(group string) Settings
 	MaxSessions int // group.share.max.share.sessions
 	// Memory is how many bytes each of these may take: all sessions, all share-partitions while
-	// idle, and the record batches that are kept for the next fetch.
+	// idle, their unfinished records, and the record batches that are kept for the next fetch.
 	Memory int64
 	Logger *slog.Logger
 }
@@ -85,6 +85,7 @@ type Set struct {
 	o        Options
 	settings atomic.Pointer[func(group string) Settings]
 	cached   atomic.Int64 // bytes in the chunks that partitions keep
+	held     atomic.Int64 // bytes in the states of partitions
 	metrics  metrics
 
 	ctx  context.Context

@@ -332,6 +332,41 @@ func TestManyDelays(t *testing.T) {
 	})
 }
 
+// TestMemoryOfDelays: all groups together hold back no more records than there is memory for. The
+// others wait in the log, and come when there is room again.
+func TestMemoryOfDelays(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		const n = 1500
+		f.o.Memory = 1000 * 56 // a record with a time of its own takes 56 bytes
+		var records []record.Record
+		for i := range int64(n) {
+			records = append(records, at(time.Now().Add(time.Minute).UnixMilli()+i))
+		}
+		f.produce(record.None, records...)
+		a := f.join("a")
+		se, err := f.Session(f.Context(), Member{"other", "b"}, InitialEpoch, []TopicPartition{{}}, nil)
+		f.equal("session", err, nil)
+		b := &client{se, f, nil, make(chan struct{}, 1)}
+		f.equal("too early", ranges(a.fetchWith(1, 1, time.Second))+ranges(b.fetchWith(1, 1, time.Second)), "")
+		all := f.Standings()
+		if x, y := all[0].Delayed, all[1].Delayed; x+y > 1100 || max(x, y) < 900 || min(x, y) != 100 {
+			f.Errorf("the groups hold back %d and %d records, want about 1000 and 100", x, y)
+		}
+		b.Close()
+		delivered := int64(0)
+		for got := a.fetch(n); len(got.Acquired) > 0; got = a.fetch(n) {
+			for _, r := range got.Acquired {
+				delivered += r.Next - r.First
+			}
+			f.equal("accept", a.say(state.Accept, got), nil)
+		}
+		f.equal("delivered", delivered, n)
+		a.Close()
+		pass(time.Second)
+		f.equal("bytes that are still counted", f.held.Load(), 0)
+	})
+}
+
 // TestDeadLetters: they wait for their topic, also for the next leader. One that is too large for
 // it has no value.
 func TestDeadLetters(t *testing.T) {

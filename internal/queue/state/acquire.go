@@ -77,7 +77,7 @@ func (p *Partition) nextFrom(from int64) (offset int64, ok bool) {
 
 // room returns how many unread records may be delivered, if limit records may be in flight.
 func (p *Partition) room(limit int64) int64 {
-	if p.limits.Delayed > 0 && p.counts[delayed] >= p.limits.Delayed {
+	if p.limits.Delayed > 0 && p.counts[delayed] >= min(p.limits.Delayed, p.affordable) {
 		return 0
 	}
 	return limit - p.inFlight()

@@ -19,6 +19,7 @@ import (
 	"slices"
 	"sort"
 	"time"
+	"unsafe"
 )
 
 // A State says how far the delivery of a record is.
@@ -66,6 +67,8 @@ type Partition struct {
 	spans  []span
 	counts [stateCount]int64 // of the offsets in spans, without the last
 	due    int64             // ≤ until of each acquired or delayed span
+	// affordable is how many records may be delayed for the memory that there is; see SetSpare.
+	affordable int64
 
 	changes     []StateBatch // since the last TakeChanges
 	storedStart int64        // the start offset as of the last TakeChanges
@@ -116,6 +119,22 @@ func (p *Partition) SetLimits(l Limits) {
 			p.store(s, Archived)
 		}
 	})
+}
+
+const (
+	spanBytes = int64(unsafe.Sizeof(span{}))
+	// alwaysDelayed is how many records may wait for their time however short memory is. So the
+	// delays of one group do not stop all others at their first delayed record.
+	alwaysDelayed = 100
+)
+
+// Bytes returns about how much memory the records take that are not finished.
+func (p *Partition) Bytes() int64 { return int64(len(p.spans)) * spanBytes }
+
+// SetSpare says how many more bytes delayed records may take; it may be negative. Once they are
+// used up, no more of the log is read, as at Limits.Delayed.
+func (p *Partition) SetSpare(bytes int64) {
+	p.affordable = max(alwaysDelayed, p.counts[delayed]+bytes/spanBytes)
 }
 
 // StartOffset returns the offset below which all records are finished.
@@ -252,4 +271,7 @@ func (p *Partition) tidy(from, to int) {
 		}
 	}
 	p.spans = slices.Delete(p.spans, kept, to)
+	if cap(p.spans) > 2*len(p.spans)+alwaysDelayed { // or Bytes would say far too little
+		p.spans = slices.Clone(p.spans)
+	}
 }

@@ -19,7 +19,7 @@ type StateBatch struct {
 // count as never delivered. It is an error if the batches overlap, are out of order, or have an
 // unknown state.
 func Restore(startOffset int64, batches []StateBatch, l Limits) (*Partition, error) {
-	p := &Partition{spans: []span{{startOffset, endless, delivery{state: unread}}}, due: Never, storedStart: startOffset, changedTo: startOffset}
+	p := &Partition{spans: []span{{startOffset, endless, delivery{state: unread}}}, due: Never, affordable: math.MaxInt64, storedStart: startOffset, changedTo: startOffset}
 	behind := int64(0)
 	for _, b := range batches {
 		if b.First < behind || b.Next <= b.First || b.State < Available || b.State > Archived || b.DeliveryCount < 0 {
