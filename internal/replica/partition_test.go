@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -66,6 +68,38 @@ func TestLastStableOffset(t *testing.T) {
 	}
 	if producers, err := p.Producers(); err != nil || len(producers) != 1 || producers[0].CoordinatorEpoch != 1 {
 		t.Errorf("producers %v, %v", producers, err)
+	}
+}
+
+// TestAbortedOfARead: a reader is told of the aborted transactions in what it gets, and not of all
+// up to the end of the log.
+func TestAbortedOfARead(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil, "/d")
+	p := f.lead([]int32{1}, []int32{1})
+	const n = 300
+	for id := range int64(n) {
+		f.appendBatch(p, transactional(id, 0, strings.Repeat("x", int(id%7)*100)))
+		f.appendBatch(p, record.AppendEndTxnBatch(nil, id, 0, record.EndTxnMarker{CoordinatorEpoch: 1}, 2))
+	}
+	for _, maxBytes := range []int{1, 1000, 5000, 1 << 20} {
+		for offset := int64(0); offset < 2*n; offset += 37 {
+			r, err := p.Read(ReadOptions{Offset: offset, MaxBytes: maxBytes, MinOne: true, LeaderEpoch: -1, LastFetchedEpoch: -1, Isolation: ReadCommitted})
+			f.ok(err)
+			b := make([]byte, r.Slice.Size())
+			_, err = r.Slice.ReadInto(b)
+			r.Slice.Release()
+			f.ok(err)
+			var read, told []int64
+			for h, err := record.ParseHeader(b); err == nil && h.Size() <= len(b); h, err = record.ParseHeader(b) {
+				read, b = append(read, h.ProducerID), b[h.Size():]
+			}
+			for _, a := range r.Aborted {
+				told = append(told, a.ProducerID)
+			}
+			if read = slices.Compact(read); len(told) < len(read) || len(told) > len(read)+1 || !slices.Equal(told[:len(read)], read) {
+				t.Fatalf("%d bytes at offset %d have %d transactions, and %d are listed", maxBytes, offset, len(read), len(told))
+			}
+		}
 	}
 }
 

@@ -150,7 +150,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 		More: slice.Size() == 0 && offset < upTo.Offset, Older: slice.Size() > 0 && slice.EndsBefore(upTo),
 	}
 	if o.Isolation == ReadCommitted && slice.Size() > 0 {
-		r.Aborted = slice.Aborted(o.Offset, upTo.Offset)
+		r.Aborted = slice.AbortedWithin(o.Offset, upTo.Offset)
 	}
 	return r, nil
 }

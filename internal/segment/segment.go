@@ -202,6 +202,27 @@ func (p *Pin) Find(offset, end int64) (record.Header, int64, error) {
 	return p.scan(0, end, offset, -1)
 }
 
+// OffsetBehind returns the first offset behind the batches that begin in bytes [pos, end). A batch
+// begins at pos. ok is false if damage hides the offset.
+func (p *Pin) OffsetBehind(pos, end int64) (offset int64, ok bool) {
+	m, err := p.floor(byPos, end-1)
+	if err != nil {
+		return 0, false
+	}
+	w := p.Walk(max(pos, int64(m.pos)), p.s.Size())
+	defer w.Close()
+	for {
+		h, at, err := w.Next()
+		misled := at > pos && at == int64(m.pos) && (h.BaseOffset < p.s.Base || h.BaseOffset > p.s.Base+int64(m.offset))
+		if err != nil || misled || h.NextOffset() <= offset {
+			return 0, false
+		}
+		if offset = h.NextOffset(); at+int64(h.Size()) >= end {
+			return offset, true
+		}
+	}
+}
+
 // floor returns the last indexed batch whose column is at most key. It is zero if there is none:
 // the first batch has no entry.
 func (p *Pin) floor(c column, key int64) (mark, error) {

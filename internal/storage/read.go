@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"math"
 	"runtime"
+	"slices"
+	"sort"
 
 	"ottla/internal/record"
 	"ottla/internal/segment"
@@ -78,6 +80,26 @@ func (s *Slice) Release() {
 // TransactionIndex.collectAbortedTxns.
 func (s *Slice) Aborted(from, upTo int64) []AbortedTxn { return abortedIn(s.segments, from, upTo) }
 
+// AbortedWithin is Aborted, without the transactions that begin behind the bytes of the Slice. A
+// reader far from upTo would be told of all up to there, with each read. Source: Kafka's
+// LocalLog.addAbortedTransactions.
+func (s *Slice) AbortedWithin(from, upTo int64) []AbortedTxn {
+	later := s.segments[max(0, segmentAt(s.segments, from)):]
+	if s.size == 0 || !slices.ContainsFunc(later, func(in *segment.Segment) bool { return len(abortedFrom(in, from)) > 0 }) {
+		return nil // and no header has to be read
+	}
+	if end, ok := s.pin.OffsetBehind(s.pos, s.pos+int64(s.size)); ok && end > from {
+		upTo = min(upTo, end)
+	}
+	return s.Aborted(from, upTo)
+}
+
+// abortedFrom returns the transactions that a segment's markers at an offset or later have aborted.
+func abortedFrom(in *segment.Segment, offset int64) []AbortedTxn {
+	all := in.Aborted()
+	return all[sort.Search(len(all), func(i int) bool { return all[i].LastOffset >= offset }):]
+}
+
 // Aborted returns the aborted transactions whose markers are at offset behind or later, and that
 // touch offsets [from, upTo).
 func (l *Log) Aborted(behind, from, upTo int64) (found []AbortedTxn) {
@@ -91,8 +113,8 @@ func (l *Log) Aborted(behind, from, upTo int64) (found []AbortedTxn) {
 
 func abortedIn(segments []*segment.Segment, from, upTo int64) (found []AbortedTxn) {
 	for _, in := range segments[max(0, segmentAt(segments, from)):] {
-		for _, a := range in.Aborted() {
-			if a.LastOffset >= from && a.FirstOffset < upTo {
+		for _, a := range abortedFrom(in, from) {
+			if a.FirstOffset < upTo {
 				found = append(found, a)
 			}
 			if a.LastStableOffset >= upTo {
