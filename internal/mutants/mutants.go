@@ -108,7 +108,7 @@ var mutants = []mutant{
 		new: "	case t.ending():",
 	},
 	{
-		name: "a marker is written whatever the epoch of its producer (KIP-1228)", file: "internal/record/fence.go",
+		name: "a marker is written whatever the epoch of its producer (KIP-1228)", file: "internal/record/fence.go", tests: "internal/storage",
 		old: "	case markerEpoch < f.ProducerEpoch, f.Open && !Ends(markerEpoch, version, f.ProducerEpoch):",
 		new: "	case false:",
 	},
