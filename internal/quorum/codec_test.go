@@ -179,9 +179,8 @@ func FuzzRaftState(f *testing.F) {
 	})
 }
 
-// TestReleaseBefore: as long as the members have not changed, release 0.1.0 can read the state, and
-// its leader can send a snapshot.
-func TestReleaseBefore(t *testing.T) {
+// TestRaftStateVersions: the state has version 1 as long as the members have not changed.
+func TestRaftStateVersions(t *testing.T) {
 	s := someState()
 	if b := s.encode(); b[11] != 2 {
 		t.Errorf("changed members are written in version %d", b[11])
@@ -190,10 +189,6 @@ func TestReleaseBefore(t *testing.T) {
 	b := s.encode()
 	if got, err := decodeRaftState(b); b[11] != 1 || err != nil || !slices.Equal(got.voters, s.voters) {
 		t.Errorf("version %d, read as %+v, %v", b[11], got, err)
-	}
-	id := SnapshotID{EndOffset: 7, Epoch: 2}
-	if got, group, err := decodeSnapshotData(appendSnapshotID(nil, id), s.membership); got != id || err != nil || !slices.Equal(group.voters, s.voters) {
-		t.Errorf("snapshot %v with the members %+v, %v", got, group, err)
 	}
 }
 
@@ -237,7 +232,7 @@ func FuzzMessage(f *testing.F) {
 			t.Errorf("%x is written as %x", b, got)
 		}
 		_, _, _ = takeMembership(m.body)
-		_, _, _ = decodeSnapshotData(m.body, membership{})
+		_, _, _ = decodeSnapshotData(m.body)
 		_, _ = decodeChunk(m.body)
 	})
 }

@@ -102,10 +102,10 @@ func decodeSnapshotID(b []byte) (SnapshotID, error) {
 }
 
 // decodeSnapshotData decodes what raft's snapshot message says: which checkpoint to fetch, and who
-// the members are. A leader of release 0.1.0 does not say the latter, for it cannot change them.
-func decodeSnapshotData(b []byte, now membership) (id SnapshotID, group membership, err error) {
-	if id, err = decodeSnapshotID(b); err != nil || len(b) == snapshotIDSize {
-		return id, now, err
+// the members are.
+func decodeSnapshotData(b []byte) (id SnapshotID, group membership, err error) {
+	if id, err = decodeSnapshotID(b); err != nil {
+		return id, group, err
 	}
 	group, rest, ok := takeMembership(b[snapshotIDSize:])
 	if !ok || len(rest) > 0 {

@@ -40,7 +40,7 @@ type raftMark struct {
 const (
 	stateMagic = 0x4f545251 // "OTRQ"
 	// stateVersion has members that have changed. As long as they have not, version 1 is written,
-	// which has only the voters. So a node can go back to release 0.1.0.
+	// which has only the voters. Release 0.9.0 writes both.
 	stateVersion = 2
 
 	stateHeadSize  = 12         // magic, crc, version

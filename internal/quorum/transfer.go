@@ -29,7 +29,7 @@ type transfer struct {
 
 // beginTransfer begins to fetch the checkpoint that a snapshot message names.
 func (v *Voter) beginTransfer(from member, m *pb.Message) error {
-	id, group, err := decodeSnapshotData(m.GetSnapshot().GetData(), v.state.membership)
+	id, group, err := decodeSnapshotData(m.GetSnapshot().GetData())
 	if err != nil {
 		v.o.Logger.Warn("dropped a message of another controller that makes no sense", "node", from.nodeID, "error", err)
 		return nil
@@ -136,7 +136,7 @@ func (v *Voter) finishTransfer() error {
 // install has both logs begin behind a checkpoint that was fetched. The state file is written
 // first; after a crash, the next start finishes the rest.
 func (v *Voter) install(s *pb.Snapshot) error {
-	id, group, err := decodeSnapshotData(s.GetData(), v.state.membership)
+	id, group, err := decodeSnapshotData(s.GetData())
 	if err != nil {
 		return err
 	}

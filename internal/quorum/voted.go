@@ -44,10 +44,7 @@ func (v *Voter) voted() (last vote, err error) {
 	if id != v.self.directory.String() {
 		return last, nil
 	}
-	switch n, err := fmt.Sscanf(rest, "term=%d\nvoters=%d\nchanged=%d", &last.term, &last.voters, &last.changed); {
-	case n == 1: // release 0.1.0 wrote no more, and then the configured controllers voted
-		last.voters = len(v.o.Voters)
-	case err != nil:
+	if _, err := fmt.Sscanf(rest, "term=%d\nvoters=%d\nchanged=%d", &last.term, &last.voters, &last.changed); err != nil {
 		return last, fmt.Errorf("%s cannot be used: %w", path, err)
 	}
 	return last, nil
