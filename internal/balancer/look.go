@@ -209,7 +209,7 @@ func (s *state) unknown(img *metadata.Image, now time.Time, deadAfter time.Durat
 	for b := range img.Brokers() {
 		r, since := s.reports[b.ID], s.away[b.ID]
 		switch {
-		case s.gone(img, b.ID, now, deadAfter), leaves(img, b.ID) && b.Fenced:
+		case s.gone(img, b.ID, now, deadAfter), img.BeingEmptied(b.ID) && b.Fenced:
 		case b.Fenced:
 			return fmt.Sprintf("broker %d is away; in %s others get its replicas", b.ID, (deadAfter - now.Sub(since)).Round(time.Second))
 		case b.InControlledShutdown:
@@ -264,7 +264,7 @@ func (s *state) cluster(img *metadata.Image, now time.Time, deadAfter time.Durat
 func (s *state) brokers(img *metadata.Image, now time.Time, deadAfter time.Duration) (all []balance.Broker) {
 	for b := range img.Brokers() {
 		x := balance.Broker{
-			ID: b.ID, Rack: rack(b), Closed: b.Cordoned() || b.Fenced, Leaves: leaves(img, b.ID),
+			ID: b.ID, Rack: rack(b), Closed: b.Cordoned() || b.Fenced, Leaves: img.BeingEmptied(b.ID),
 			Gone: s.gone(img, b.ID, now, deadAfter), Stalled: now.Sub(s.stalled[b.ID]) < resting,
 		}
 		if r := s.reports[b.ID]; r != nil && !b.Fenced {

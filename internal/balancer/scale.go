@@ -190,20 +190,11 @@ func (b *Balancer) forget(ctx context.Context, broker int32) error {
 	return kerr.ErrorForCode(answer.(*kmsg.UnregisterBrokerResponse).ErrorCode)
 }
 
-// emptyKey is set on a broker that is being emptied, so that the next active controller goes on.
-const emptyKey = "ottla.balance.empty"
-
-// leaves reports whether a broker is being emptied.
-func leaves(img *metadata.Image, broker int32) bool {
-	value, _ := img.ConfigValue(emptyKey, metadata.BrokerResource(broker))
-	return value == "true"
-}
-
 // empty begins to empty a broker, or lets it have replicas again.
 func (b *Balancer) empty(ctx context.Context, broker int32, begins bool) error {
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, fmt.Sprint(broker)
-	for key, value := range map[string]string{"cordoned.log.dirs": "*", emptyKey: "true"} {
+	for key, value := range map[string]string{"cordoned.log.dirs": "*", metadata.EmptyKey: "true"} {
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		if c.Name, c.Op = key, kmsg.IncrementalAlterConfigOpDelete; begins {
 			c.Op, c.Value = kmsg.IncrementalAlterConfigOpSet, &value

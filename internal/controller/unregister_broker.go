@@ -27,12 +27,11 @@ func (t *turn) unregisterBroker(req *kmsg.UnregisterBrokerRequest) answer {
 // endEmptying drops the settings by which the balancer has emptied a broker, so that the next one
 // with this id takes replicas. Nobody can change them once the broker is forgotten.
 func (t *turn) endEmptying(broker int32) {
-	const emptyKey = "ottla.balance.empty"
-	r := metadata.BrokerResource(broker)
-	if t.image().Config(r)[emptyKey] != "true" {
+	if !t.image().BeingEmptied(broker) {
 		return
 	}
-	for _, key := range []string{"cordoned.log.dirs", emptyKey} {
+	r := metadata.BrokerResource(broker)
+	for _, key := range []string{"cordoned.log.dirs", metadata.EmptyKey} {
 		t.emit(&records.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
 	}
 }

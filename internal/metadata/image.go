@@ -226,6 +226,14 @@ func (img *Image) ConfigValue(key string, from ...Resource) (value string, ok bo
 	return "", false
 }
 
+// EmptyKey is set on a broker that is being emptied, so that the next active controller goes on.
+const EmptyKey = "ottla.balance.empty"
+
+// BeingEmptied reports whether the balancer empties a broker, or has emptied it.
+func (img *Image) BeingEmptied(broker int32) bool {
+	return img.Config(BrokerResource(broker))[EmptyKey] == "true"
+}
+
 // Configs yields the resources that have a configuration, ordered by type and name.
 func (img *Image) Configs() iter.Seq2[Resource, map[string]string] { return all(img.configs) }
 
