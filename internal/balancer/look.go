@@ -69,9 +69,9 @@ func (b *Balancer) endMoves(img *metadata.Image, now time.Time) {
 		switch {
 		case p == nil:
 			m.outcome = "the topic was deleted"
-		case onItsWay(p) && p.Leader == metadata.NoLeader && now.Sub(m.began) > patience:
+		case p.Reassigning() && p.Leader == metadata.NoLeader && now.Sub(m.began) > patience:
 			m.outcome = "it has no leader, and goes on when it has one"
-		case onItsWay(p) && slices.Equal(without(p.Replicas, p.Removing), m.Replicas):
+		case p.Reassigning() && slices.Equal(without(p.Replicas, p.Removing), m.Replicas):
 			left = append(left, m)
 			continue
 		case slices.Equal(p.Replicas, m.Replicas):
@@ -101,8 +101,6 @@ func (b *Balancer) forgetDeleted(img *metadata.Image, s *state) {
 		}
 	}
 }
-
-func onItsWay(p *metadata.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
 
 func without(all, some []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(all), func(id int32) bool { return slices.Contains(some, id) })
@@ -196,7 +194,7 @@ func (s *state) obstacle(img *metadata.Image) verdict {
 	}
 	for t := range img.Topics() {
 		for id, p := range t.Partitions() {
-			if onItsWay(p) && p.Leader != metadata.NoLeader {
+			if p.Reassigning() && p.Leader != metadata.NoLeader {
 				return verdict{waiting, fmt.Sprintf("an administrator moves %s-%d (ottla partition move %[1]s:%[2]d --cancel ends that)", t.Name, id)}
 			}
 		}
@@ -248,7 +246,7 @@ func (s *state) cluster(img *metadata.Image, now time.Time, deadAfter time.Durat
 					c.brokers = append(c.brokers, balance.Broker{ID: b, Rack: fmt.Sprint("broker ", b), Gone: true})
 				}
 			}
-			x := balance.Partition{Topic: t.Name, ID: id, Replicas: p.Replicas, Leader: p.Leader, Moving: onItsWay(p)}
+			x := balance.Partition{Topic: t.Name, ID: id, Replicas: p.Replicas, Leader: p.Leader, Moving: p.Reassigning()}
 			key := partition{t.ID, id}
 			l := s.loads[key]
 			x.In, x.Out, x.Size = l.in, l.out, l.size

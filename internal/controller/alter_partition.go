@@ -64,7 +64,7 @@ func (t *turn) alterISR(req *kmsg.AlterPartitionRequest, rt *kmsg.AlterPartition
 	now := t.image().Topic(rt.TopicID).Partition(rp.Partition)
 	out.LeaderID, out.LeaderEpoch, out.ISR = now.Leader, now.LeaderEpoch, slices.Clone(now.ISR)
 	out.LeaderRecoveryState, out.PartitionEpoch = int8(now.LeaderRecoveryState), now.PartitionEpoch
-	if reassigning(p) && !reassigning(now) {
+	if p.Reassigning() && !now.Reassigning() {
 		t.growInternalTopics() // it may have waited for that
 	}
 	if now.Leader != req.BrokerID { // the reassignment ended, and another leads

@@ -45,7 +45,7 @@ func (t *turn) alterPartitionReassignments(req *kmsg.AlterPartitionAssignmentsRe
 // unlessMoving returns an error if the request is not to replace other reassignments, and there is
 // one of the partition.
 func (t *turn) unlessMoving(req *kmsg.AlterPartitionAssignmentsRequest, topic string, id int32) error {
-	if p := t.image().PartitionByName(topic, id); p != nil && reassigning(p) && protocol.UnlessMoving(req) {
+	if p := t.image().PartitionByName(topic, id); p != nil && p.Reassigning() && protocol.UnlessMoving(req) {
 		return refuse(kerr.ReassignmentInProgress, "Another reassignment of %s-%d is under way.", topic, id)
 	}
 	return nil
@@ -76,10 +76,8 @@ func (t *turn) reassign(name string, id int32, replicas []int32, anyFactor bool)
 	return nil
 }
 
-func reassigning(p *metadata.Partition) bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
-
 func cancelReassignment(c *change, p *metadata.Partition) error {
-	if !reassigning(p) {
+	if !p.Reassigning() {
 		return refuse(kerr.NoReassignmentInProgress, "No partition reassignment is in progress.")
 	}
 	isr := without(p.ISR, p.Adding...)
@@ -138,7 +136,7 @@ func listReassignments(resp *kmsg.ListPartitionReassignmentsResponse, topic *met
 	rt.Topic = topic.Name
 	for _, id := range ids {
 		p := topic.Partition(id)
-		if p == nil || !reassigning(p) {
+		if p == nil || !p.Reassigning() {
 			continue
 		}
 		rp := kmsg.NewListPartitionReassignmentsResponseTopicPartition()

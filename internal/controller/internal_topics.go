@@ -44,8 +44,8 @@ func (t *turn) growInternalTopics() {
 		}
 		spare := true // each partition has more in sync than are to be needed
 		for id, p := range topic.Partitions() {
-			spare = spare && len(p.ISR) > want.minISR && !reassigning(p)
-			if !reassigning(p) && len(p.Replicas) < factor {
+			spare = spare && len(p.ISR) > want.minISR && !p.Reassigning()
+			if !p.Reassigning() && len(p.Replicas) < factor {
 				t.addReplicas(topic, id, p, factor)
 			}
 		}

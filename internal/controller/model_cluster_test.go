@@ -410,7 +410,7 @@ func (m *model) String() string {
 	if !slices.Equal(p.Replicas, []int32{1, 2, 3}) {
 		text += fmt.Sprintf(", replicas %v", p.Replicas)
 	}
-	if reassigning(p) {
+	if p.Reassigning() {
 		text += fmt.Sprintf(", adding %v, removing %v", p.Adding, p.Removing)
 	}
 	for b := range m.img.Brokers() {

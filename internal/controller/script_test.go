@@ -160,7 +160,7 @@ func (s *script) partitions() string {
 			if len(p.LastKnownELR) > 0 {
 				fmt.Fprintf(&out, " lastKnown=%v", p.LastKnownELR)
 			}
-			if reassigning(p) {
+			if p.Reassigning() {
 				fmt.Fprintf(&out, " adding=%v removing=%v", p.Adding, p.Removing)
 			}
 			if p.LeaderRecoveryState != metadata.Recovered {

@@ -100,6 +100,9 @@ type Partition struct {
 	LeaderRecoveryState         RecoveryState
 }
 
+// Reassigning reports whether a reassignment of the partition is under way.
+func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
+
 // PreferredLeader returns the first replica, or NoLeader.
 func (p *Partition) PreferredLeader() int32 {
 	if len(p.Replicas) == 0 {
