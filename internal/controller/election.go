@@ -22,14 +22,8 @@ const (
 	electUnclean
 )
 
-const (
-	// leaderUnchanged and recoveryUnchanged are the values of a PartitionChangeRecord's fields that
-	// it does not change.
-	leaderUnchanged   int32 = -2
-	recoveryUnchanged int8  = -1
-	// nobody is not the id of any broker.
-	nobody int32 = -1
-)
+// nobody is not the id of any broker.
+const nobody int32 = -1
 
 // A change computes the record that changes a partition, including the election of a leader. Its
 // fields begin as the partition is now; the caller sets what is to change. Source: Kafka's
@@ -85,7 +79,7 @@ func (c *change) record() *records.PartitionChangeRecord {
 	c.completeReassignment()
 	c.keepELR()
 	c.elect(r)
-	if r.Leader == leaderUnchanged && c.bumpsEpoch() {
+	if r.Leader == metadata.LeaderUnchanged && c.bumpsEpoch() {
 		r.Leader = c.was.Leader
 	}
 	// Without an ELR the last member stays in the ISR: it says who may lead. If an unclean
@@ -119,8 +113,8 @@ func (c *change) record() *records.PartitionChangeRecord {
 }
 
 func isNoOp(r *records.PartitionChangeRecord) bool {
-	return r.ISR == nil && r.Leader == leaderUnchanged && r.Replicas == nil && r.RemovingReplicas == nil && r.AddingReplicas == nil &&
-		r.LeaderRecoveryState == recoveryUnchanged && r.Directories == nil && r.EligibleLeaderReplicas == nil && r.LastKnownELR == nil
+	return r.ISR == nil && r.Leader == metadata.LeaderUnchanged && r.Replicas == nil && r.RemovingReplicas == nil && r.AddingReplicas == nil &&
+		r.LeaderRecoveryState == int8(metadata.RecoveryUnchanged) && r.Directories == nil && r.EligibleLeaderReplicas == nil && r.LastKnownELR == nil
 }
 
 func notNil(ids []int32) []int32 {
@@ -251,7 +245,7 @@ func (c *change) rememberLeader(r *records.PartitionChangeRecord) {
 		if len(last) == 1 && slices.Contains(c.replicas, last[0]) {
 			c.lastKnown = last
 		}
-	case r.Leader >= 0, c.was.Leader != metadata.NoLeader && r.Leader == leaderUnchanged:
+	case r.Leader >= 0, c.was.Leader != metadata.NoLeader && r.Leader == metadata.LeaderUnchanged:
 		c.lastKnown = nil
 	}
 }

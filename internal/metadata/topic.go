@@ -67,18 +67,18 @@ func (t *Topic) with(changed map[int32]*Partition) *Topic {
 // NoLeader is the leader of a partition without one.
 const NoLeader int32 = -1
 
-// noLeaderChange is the leader in a PartitionChangeRecord that does not change it.
-const noLeaderChange int32 = -2
+// LeaderUnchanged is the leader in a PartitionChangeRecord that does not change it.
+const LeaderUnchanged int32 = -2
 
 // A RecoveryState says whether the leader was elected uncleanly and has not repaired its log yet.
 // Source: Kafka's LeaderRecoveryState.
 type RecoveryState int8
 
-// The recovery states. Only PartitionChangeRecords have recoveryUnchanged.
+// The recovery states. Only PartitionChangeRecords have RecoveryUnchanged.
 const (
 	Recovered         RecoveryState = 0
 	Recovering        RecoveryState = 1
-	recoveryUnchanged RecoveryState = -1
+	RecoveryUnchanged RecoveryState = -1
 )
 
 // A Partition is a partition at one offset of the metadata log. Source: Kafka's
@@ -156,7 +156,7 @@ func (p *Partition) check() error {
 func (p *Partition) changedBy(r *records.PartitionChangeRecord) (*Partition, error) {
 	next := *p
 	next.PartitionEpoch++
-	if r.Leader != noLeaderChange {
+	if r.Leader != LeaderUnchanged {
 		next.Leader = r.Leader
 		next.LeaderEpoch++
 	}
@@ -177,7 +177,7 @@ func (p *Partition) changedBy(r *records.PartitionChangeRecord) (*Partition, err
 	case r.Replicas != nil:
 		next.Directories = p.directoriesOf(r.Replicas)
 	}
-	if state := RecoveryState(r.LeaderRecoveryState); state != recoveryUnchanged {
+	if state := RecoveryState(r.LeaderRecoveryState); state != RecoveryUnchanged {
 		next.LeaderRecoveryState = state
 	}
 	return &next, next.check()
