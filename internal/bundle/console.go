@@ -18,12 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ottla/internal/ask"
-)
-
-// defaultConsole is where a node's console is if nothing else was configured.
-const (
-	defaultPort    = "9644"
-	defaultConsole = "127.0.0.1:" + defaultPort
+	"ottla/internal/config"
 )
 
 // pages are what is taken from each console, by the name of the part.
@@ -62,7 +57,7 @@ func (b *Bundle) nodeSources(ctx context.Context, o Options) (sources []source) 
 	}
 	consoles := o.Consoles
 	if len(consoles) == 0 && len(seen) == 0 {
-		consoles = []string{defaultConsole}
+		consoles = []string{config.DefaultConsole}
 	}
 	for _, address := range consoles {
 		folder, err := b.nodeAt(ctx, address)
@@ -114,9 +109,9 @@ func consoleOf(ctx context.Context, client *kgo.Client, broker ask.Broker) (stri
 	settings, err := ask.New(client, ask.Wait).Settings(ctx, r, []string{key})
 	if err != nil { // it hangs, or has not joined the others; its console may well answer
 		if here {
-			return defaultConsole, nil
+			return config.DefaultConsole, nil
 		}
-		return net.JoinHostPort(broker.Host, defaultPort), nil
+		return net.JoinHostPort(broker.Host, config.ConsolePort), nil
 	}
 	if len(settings) == 0 || settings[0].Value == nil || *settings[0].Value == "" {
 		return "", fmt.Errorf("it has none: %s is empty", key)

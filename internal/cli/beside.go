@@ -14,9 +14,8 @@ import (
 	"golang.org/x/term"
 
 	"ottla/internal/beside"
+	"ottla/internal/config"
 )
-
-const defaultConsole = "127.0.0.1:9644"
 
 // Exit codes of commands that run others, as of env, nice and timeout.
 const (
@@ -35,7 +34,7 @@ func (a *app) beside() *cobra.Command {
 			for _, name := range []string{"output", "schema"} {
 				f.Lookup(name).Hidden = true // the output is the job's
 			}
-			f.StringVar(&console, "console", cmp.Or(a.env("OTTLA_CONSOLE_LISTENER"), defaultConsole), "`host:port` of the broker's metrics, as ottla.console.listener has it")
+			f.StringVar(&console, "console", cmp.Or(a.env("OTTLA_CONSOLE_LISTENER"), config.DefaultConsole), "`host:port` of the broker's metrics, as ottla.console.listener has it")
 		},
 		run: func(ctx context.Context, args []string) error {
 			door, err := a.consoles()

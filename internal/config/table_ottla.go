@@ -1,5 +1,11 @@
 package config
 
+// Where a node's console is unless ottla.console.listener says otherwise.
+const (
+	ConsolePort    = "9644"
+	DefaultConsole = "127.0.0.1:" + ConsolePort
+)
+
 // remoteMetadataKeys are keys of Apache's class that keeps the metadata of remote segments.
 var remoteMetadataKeys = []Key{
 	{Name: "rlmm.config.remote.log.metadata.topic.min.isr", Type: Short, Default: to("2"), Rule: atLeast(1), State: Honoured, DefaultWhy: "1 when unset on a lone node, else 2 as in Apache",
@@ -33,7 +39,7 @@ var ottlaKeys = []Key{
 		Doc: "Directory of the runs that the console shows, and that `ottla bench` keeps there with --save; when empty, ottla-bench beside the first of log.dirs."},
 	{Name: "ottla.cluster.id", Type: String, State: Honoured,
 		Doc: "Cluster id given to an unformatted data directory, 22 characters; drawn at random when unset."},
-	{Name: "ottla.console.listener", Type: String, Default: to("127.0.0.1:9644"), Rule: hostPort{}, State: Honoured,
+	{Name: "ottla.console.listener", Type: String, Default: to(DefaultConsole), Rule: hostPort{}, State: Honoured,
 		Doc: "Address host:port of metrics, health and console; off when empty."},
 	{Name: "ottla.console.schema.registry.url", Type: Password, Default: to(""), State: Honoured,
 		Doc: "Address of a schema registry, such as https://user:password@registry:8081. The console then shows as text what was written with its Avro, " +
