@@ -10,13 +10,11 @@ import (
 // BatchOptions set the header of a [Builder]'s batch.
 type BatchOptions struct {
 	Compression Compression // Codec none to zstd
-	// Flags may hold FlagTransactional, FlagControl and FlagLogAppendTime.
+	// Flags may hold FlagTransactional and FlagControl.
 	Flags       Attributes
 	BaseOffset  int64
 	LeaderEpoch int32
 	Producer    *ProducerState // nil for a producer that is not idempotent
-	// MaxTimestamp, in ms, counts only with FlagLogAppendTime. Otherwise the builder computes it.
-	MaxTimestamp int64
 }
 
 // ProducerState identifies an idempotent producer and the position of a batch in its sequence.
@@ -68,9 +66,6 @@ func (b *Builder) Size() int { return len(b.buf) - b.start }
 
 // Bytes returns dst with the finished batch appended. The builder must not be used afterwards.
 func (b *Builder) Bytes() []byte {
-	if b.o.Flags.LogAppendTime() {
-		b.max = b.o.MaxTimestamp
-	}
 	if b.count == 0 {
 		b.base, b.max = NoTimestamp, NoTimestamp
 	}

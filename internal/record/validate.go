@@ -24,7 +24,6 @@ type Produce struct {
 	MaxDecompressedBytes int64
 	Compacted            bool // cleanup.policy includes compact: every record needs a key
 	NoZstd               bool // the request's version is below 7, whose clients do not know zstd
-	AllowControl         bool // the batch comes from a coordinator or a broker
 	// Done is closed when nobody waits for the answer any more. Validate then returns
 	// context.Canceled, as a small batch may decompress to much. It may be nil.
 	Done <-chan struct{}
@@ -167,9 +166,6 @@ func (p *Produce) checkBatch(batch []byte, h *Header) error {
 	}
 	if int64(h.LastOffsetDelta) != int64(h.Count)-1 {
 		return invalid("last offset delta %d does not fit %d records", h.LastOffsetDelta, h.Count)
-	}
-	if p.AllowControl {
-		return nil
 	}
 	if h.Attributes.Control() {
 		return invalid("clients must not write control records")
@@ -334,11 +330,11 @@ func (w *walk) check(i int32, f fields) {
 		w.fault(i, "offset delta is %d; those of a batch go up by one from 0", f.offsetDelta)
 		return
 	}
-	if w.p.Compacted && !f.hasKey && !w.h.Attributes.Control() {
+	if w.p.Compacted && !f.hasKey {
 		w.fault(i, "Compacted topic cannot accept message without key")
 		return
 	}
-	if w.h.Attributes.LogAppendTime() && !w.p.AllowControl {
+	if w.h.Attributes.LogAppendTime() {
 		w.fault(i, "producers must not set the timestamp type LogAppendTime")
 		w.faults.badTimestamp = true
 		return

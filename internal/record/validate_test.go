@@ -131,7 +131,6 @@ func TestProduceValidation(t *testing.T) {
 		{"an unfinished batch after it", append(bytes.Clone(good), good[:70]...), nil, none},
 		{"garbage after it", append(bytes.Clone(good), garbage...), nil, corrupt},
 		{"control batch", patched(func(b []byte) { b[22] = 0x20 }), nil, invalid},
-		{"control batch of a broker", patched(func(b []byte) { b[22] = 0x20 }), func(p *Produce) { p.AllowControl = true }, none},
 		{"baseOffset≠0", patched(func(b []byte) { b[7] = 5 }), nil, invalid},
 		{"seq -1 with pid", patched(func(b []byte) { copy(b[43:], make([]byte, 8)) }), nil, invalid},
 		{"both deltas 0", of(2, rec(0, 0, "a"), rec(0, 0, "b")).bytes(), nil, invalid},
