@@ -40,8 +40,6 @@ type DirOptions struct {
 	FS     vfs.FS // default vfs.OS
 	Path   string
 	NodeID int32
-	// ClusterID must be that of meta.properties; empty takes whatever is there.
-	ClusterID string
 	// RecoveryThreads is num.recovery.threads.per.data.dir: how many logs are opened at once;
 	// default, one for each CPU.
 	RecoveryThreads int

@@ -64,9 +64,6 @@ func (d *Dir) checkMeta(path string) error {
 	if d.meta.nodeID != d.o.NodeID {
 		return fmt.Errorf("%s belongs to node %d, not to %d (check node.id and log.dirs)", path, d.meta.nodeID, d.o.NodeID)
 	}
-	if d.o.ClusterID != "" && d.meta.clusterID != d.o.ClusterID {
-		return fmt.Errorf("%s belongs to cluster %s, not to %s (check log.dirs)", path, d.meta.clusterID, d.o.ClusterID)
-	}
 	if d.meta.directory.IsReserved() { // an early KRaft directory has none
 		d.meta.directory = uuid.Random()
 		return d.writeMeta()

@@ -323,7 +323,7 @@ func TestGroupCommit(t *testing.T) {
 func TestDir(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newMem(t)
-		o := DirOptions{FS: fsys, Path: root, NodeID: 1, ClusterID: "cluster"}
+		o := DirOptions{FS: fsys, Path: root, NodeID: 1}
 		d := loaded(t, o)
 		if _, err := OpenDir(context.Background(), o); !errors.Is(err, vfs.ErrLocked) {
 			t.Errorf("opened twice: %v", err)
@@ -371,11 +371,6 @@ func TestDir(t *testing.T) {
 		if err := d.Close(context.Background(), 78, false); err != nil {
 			t.Fatal(err)
 		}
-		o.ClusterID = "another"
-		if _, err := OpenDir(context.Background(), o); err == nil || !strings.Contains(err.Error(), "belongs to cluster") {
-			t.Errorf("another cluster's directory: %v", err)
-		}
-		o.ClusterID = ""
 		d = loaded(t, o)
 		if d.CleanShutdownEpoch() != -1 || d.ClusterID() != "cluster" {
 			t.Errorf("after a kill: epoch %d", d.CleanShutdownEpoch())
