@@ -166,7 +166,7 @@ func (b *Broker) openConsole(node *broker.Node, registry, partitions *prometheus
 		Closed: node.AsksForLogin, Visit: node.Visit, Login: login, Certificates: node.Certificates,
 		Node: node, Registry: registry, Partitions: partitions, Logger: node.Logger("console"), Cluster: node.ClusterAddress, Dial: node.Dial, Hosts: hosts,
 		ReadOnly: b.config.Bool("ottla.console.readonly"), SchemaRegistry: b.config.String("ottla.console.schema.registry.url"), Info: console.Info{
-			Version: Version, Revision: BuiltFrom().Revision, NodeID: info.NodeID, ClusterID: info.ClusterID,
+			Version: Version, Revision: BuiltFrom().Revision, NodeID: info.NodeID,
 			Rack: b.config.String("broker.rack"), Roles: b.config.List("process.roles"),
 		},
 		BenchDir: b.benchDir(),

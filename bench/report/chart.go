@@ -44,7 +44,7 @@ const (
 	left, right, top, bottom   = 62, 16, 54, 46
 	plotWidth, plotHeight      = panelWidth - left - right, panelHeight - top - bottom
 	apacheColor, ottlaColor    = "#c2571a", "#1b6ca8"
-	clientColor, machineColor  = "#7a7a7a", "#3f8f4f"
+	clientColor                = "#7a7a7a"
 	figureStyle                = `text{font-family:system-ui,"Segoe UI",Helvetica,Arial,sans-serif;font-size:11px;fill:#333}.t{font-size:13px;font-weight:600}.g{stroke:#e3e3e3}.f{stroke:#f1f1f1}.a{stroke:#888}`
 	legendSample, legendSpacer = 22, 14
 	letterWidth                = 5.9 // of the legend's font, roughly

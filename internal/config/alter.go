@@ -52,13 +52,13 @@ func (c *Config) ValidateTopic(overrides map[string]string) error {
 		return alterError(kerr.InvalidConfig, "conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}
 	if values["remote.storage.enable"].boolean {
-		return c.validateRemote(overrides, number)
+		return c.validateRemote(number)
 	}
 	return nil
 }
 
 // validateRemote checks the settings of a topic with remote storage.
-func (c *Config) validateRemote(overrides map[string]string, number func(string) int64) error {
+func (c *Config) validateRemote(number func(string) int64) error {
 	if !c.Bool("remote.log.storage.system.enable") {
 		return alterError(kerr.InvalidConfig, "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
 	}

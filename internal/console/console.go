@@ -63,12 +63,11 @@ type Node interface {
 
 // Info describes a node. It does not change while the node runs.
 type Info struct {
-	Version   string // of ottla
-	Revision  string // of its source, empty if not known
-	NodeID    int32
-	ClusterID string
-	Rack      string   // broker.rack, empty if not set
-	Roles     []string // broker, controller
+	Version  string // of ottla
+	Revision string // of its source, empty if not known
+	NodeID   int32
+	Rack     string   // broker.rack, empty if not set
+	Roles    []string // broker, controller
 }
 
 // Options configure a Server. All fields are required but those that may be empty.

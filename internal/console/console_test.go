@@ -67,7 +67,7 @@ func start(t *testing.T, n *node) (url string) {
 	s := serve(t)
 	err := s.Open(Options{
 		Node: n, Registry: prometheus.NewPedanticRegistry(), Partitions: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
-		Info: Info{Version: "0.1.0", NodeID: 3, ClusterID: "q1Zr9a_tRk2xWb0hK3m7Ag", Rack: "<rack & 1>", Roles: []string{"broker", "controller"}},
+		Info: Info{Version: "0.1.0", NodeID: 3, Rack: "<rack & 1>", Roles: []string{"broker", "controller"}},
 	})
 	if err != nil {
 		t.Fatal(err)

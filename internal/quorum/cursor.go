@@ -68,7 +68,7 @@ func (c *Cursor) leaderChange(v *view) Event {
 		return nil
 	}
 	c.last = l
-	return LeaderChange{ID: l.id, Epoch: l.epoch, Voters: v.voters}
+	return LeaderChange{ID: l.id, Epoch: l.epoch}
 }
 
 func (c *Cursor) snapshot(id SnapshotID) (Event, error) {

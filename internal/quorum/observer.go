@@ -139,9 +139,6 @@ func (b *Observer) LeaderEndpoint() (Endpoint, bool) {
 	return v.leader.endpoint, v.leader.endpoint != Endpoint{}
 }
 
-// Voters does what [Voter.Voters] does.
-func (b *Observer) Voters() []Replica { return b.log.view().voters }
-
 // Cursor implements [Quorum].
 func (b *Observer) Cursor() *Cursor { return newCursor(b.log) }
 

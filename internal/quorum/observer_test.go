@@ -114,8 +114,8 @@ func TestObserver(t *testing.T) {
 		if e, ok := o.LeaderEndpoint(); !ok || e.Host != c.set[leader.id].Endpoints[0].Host {
 			t.Errorf("leader at %v", e)
 		}
-		if !sameVoters(o.Voters(), leader.voter.Voters()) || len(o.Voters()) != 3 {
-			t.Errorf("voters %+v", o.Voters())
+		if voters := o.log.view().voters; !sameVoters(voters, leader.voter.Voters()) || len(voters) != 3 {
+			t.Errorf("voters %+v", voters)
 		}
 		leader.crash()
 		c.leader(epoch)

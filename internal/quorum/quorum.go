@@ -117,9 +117,8 @@ func (s Snapshot) Values(yield func(value []byte) error) error { return s.read(y
 // A LeaderChange says who leads from here on. Everything that earlier leaders committed comes
 // before it. So a node that reads its own id has read the whole log that it is going to add to.
 type LeaderChange struct {
-	ID     int32 // NoLeader: this node has lost the leadership of Epoch, and perhaps what it proposed last
-	Epoch  int32
-	Voters []Replica // as the log last named them; empty if it has not yet
+	ID    int32 // NoLeader: this node has lost the leadership of Epoch, and perhaps what it proposed last
+	Epoch int32
 }
 
 func (Batch) isEvent()        {}

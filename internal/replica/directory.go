@@ -234,7 +234,6 @@ type DirInfo struct {
 // A ReplicaInfo describes a replica in a log directory.
 type ReplicaInfo struct {
 	Topic     string
-	TopicID   uuid.UUID
 	Partition int32
 	Bytes     int64
 	Lag       int64 // high watermark minus log end, if the log ends below it; else 0
@@ -256,7 +255,7 @@ func (s *Set) DescribeDirs(include func(topic string, partition int32) bool) []D
 		if log == nil || info.Err != nil || include != nil && !include(p.topic, p.id) {
 			continue
 		}
-		replica := ReplicaInfo{Topic: p.topic, TopicID: p.topicID, Partition: p.id, Bytes: log.Size(), Lag: max(0, p.HighWatermark()-log.End().Offset)}
+		replica := ReplicaInfo{Topic: p.topic, Partition: p.id, Bytes: log.Size(), Lag: max(0, p.HighWatermark()-log.End().Offset)}
 		info.Replicas = append(info.Replicas, replica)
 		if to, bytes, end := p.onItsWay(); to != nil {
 			replica.Future, replica.Bytes, replica.Lag = true, bytes, max(0, log.End().Offset-end)
