@@ -58,7 +58,7 @@ func (c *Cluster) Alter(ctx context.Context, r Resource, values map[string]strin
 		add(key, nil, kmsg.IncrementalAlterConfigOpDelete)
 	}
 	req.Resources = append(req.Resources, rr)
-	to, err := c.On(ctx, r)
+	to, err := c.requestorFor(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -69,7 +69,7 @@ func (c *Cluster) Alter(ctx context.Context, r Resource, values map[string]strin
 	for _, answer := range resp.Resources {
 		if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
 			message := deref(answer.ErrorMessage)
-			return nil, nil, Failed("change "+r.String(), err, message, cmp.Or(nearTopicKey(message), r.Hint(err)))
+			return nil, nil, Failed("change "+r.String(), err, message, cmp.Or(nearTopicKey(message), r.hint(err)))
 		}
 	}
 	return changes, r.withoutEffect(values), nil

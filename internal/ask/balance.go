@@ -116,7 +116,7 @@ func movesOf(moves []protocol.DescribeBalanceResponseMove) []Move {
 	out := make([]Move, 0, len(moves))
 	for _, m := range moves {
 		out = append(out, Move{Topic: m.Topic, Partition: m.Partition, From: m.From, To: m.To, Leads: m.Leads, Replicas: m.Replicas, Bytes: m.Bytes, Why: m.Why,
-			Began: Time(m.BeganMs), Ended: Time(m.EndedMs), Outcome: m.Outcome})
+			Began: timeOf(m.BeganMs), Ended: timeOf(m.EndedMs), Outcome: m.Outcome})
 	}
 	return out
 }

@@ -90,7 +90,7 @@ func quorumStatus(resp *kmsg.DescribeQuorumResponse) (QuorumStatus, error) {
 	add := func(list []kmsg.DescribeQuorumResponseTopicPartitionReplicaState, role string) {
 		for _, r := range list {
 			q := QuorumReplica{ID: r.ReplicaID, DirectoryID: ID(r.ReplicaDirectoryID), Role: role, LogEndOffset: r.LogEndOffset,
-				LastFetch: Time(r.LastFetchTimestamp), LastCaughtUp: Time(r.LastCaughtUpTimestamp)}
+				LastFetch: timeOf(r.LastFetchTimestamp), LastCaughtUp: timeOf(r.LastCaughtUpTimestamp)}
 			if r.ReplicaID == p.LeaderID && role == "follower" {
 				q.Role, end = "leader", r.LogEndOffset
 			}
@@ -142,8 +142,8 @@ func (s *QuorumStatus) problems(now time.Time) []health.Problem {
 	return problems
 }
 
-// Time returns a time that Kafka has in milliseconds since 1970; nil if that is negative.
-func Time(ms int64) *time.Time {
+// timeOf returns a time that Kafka has in milliseconds since 1970; nil if that is negative.
+func timeOf(ms int64) *time.Time {
 	if ms < 0 {
 		return nil
 	}

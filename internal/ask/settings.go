@@ -31,9 +31,9 @@ func (r Resource) String() string {
 	return strings.ToLower(r.Kind.String()) + " " + r.Name
 }
 
-// On returns where to send requests about a resource: to the broker that it is or belongs to, else
-// to any.
-func (c *Cluster) On(ctx context.Context, r Resource) (kmsg.Requestor, error) {
+// requestorFor returns where to send requests about a resource: to the broker that it is or belongs
+// to, else to any.
+func (c *Cluster) requestorFor(ctx context.Context, r Resource) (kmsg.Requestor, error) {
 	if r.Kind != kmsg.ConfigResourceTypeBroker && r.Kind != kmsg.ConfigResourceTypeBrokerLogger || r.Name == "" {
 		return c.client, nil
 	}
@@ -78,7 +78,7 @@ func (c *Cluster) Settings(ctx context.Context, r Resource, keys []string) ([]Se
 		rr.ConfigNames = nil
 	}
 	req.Resources = append(req.Resources, rr)
-	to, err := c.On(ctx, r)
+	to, err := c.requestorFor(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (c *Cluster) Settings(ctx context.Context, r Resource, keys []string) ([]Se
 	var settings []Setting
 	for _, answer := range resp.Resources {
 		if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-			return nil, Failed(what, err, deref(answer.ErrorMessage), r.Hint(err))
+			return nil, Failed(what, err, deref(answer.ErrorMessage), r.hint(err))
 		}
 		for _, config := range answer.Configs {
 			settings = append(settings, setting(r, config))
@@ -113,8 +113,8 @@ func setting(r Resource, c kmsg.DescribeConfigsResponseResourceConfig) Setting {
 	return s
 }
 
-// Hint returns what helps after an error about the resource; empty if nothing is known.
-func (r Resource) Hint(err error) string {
+// hint returns what helps after an error about the resource; empty if nothing is known.
+func (r Resource) hint(err error) string {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return "ottla topic list shows what there is"
 	}

@@ -120,7 +120,7 @@ func (a *app) awaitEnd(ctx context.Context, b *ottla.Broker, log *slog.Logger) e
 
 func greeting(b *ottla.Broker) Greeting {
 	info := b.Info()
-	g := Greeting{Version: ottla.Version, Kafka: KafkaVersion, Metadata: info.MetadataVersion.String(), ClusterID: info.ClusterID, NewCluster: info.Founded,
+	g := Greeting{Version: ottla.Version, Kafka: kafkaVersion, Metadata: info.MetadataVersion.String(), ClusterID: info.ClusterID, NewCluster: info.Founded,
 		NodeID: info.NodeID, Roles: []string{}, Listeners: []string{}, Console: b.ConsoleURL(), LogDirs: info.LogDirs,
 		Partitions: info.Partitions, Bytes: info.Bytes, Millis: info.Took.Milliseconds()}
 	if info.Broker {

@@ -12,8 +12,8 @@ import (
 	"ottla"
 )
 
-// KafkaVersion is the release of Apache Kafka whose protocol and files are meant.
-const KafkaVersion = "4.4"
+// kafkaVersion is the release of Apache Kafka whose protocol and files are meant.
+const kafkaVersion = "4.4"
 
 // A VersionInfo says what this binary is.
 type VersionInfo struct {
@@ -37,7 +37,7 @@ func (a *app) version() *cobra.Command {
 }
 
 func versionInfo() VersionInfo {
-	v := VersionInfo{Version: ottla.Version, Revision: "unknown", Kafka: KafkaVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	v := VersionInfo{Version: ottla.Version, Revision: "unknown", Kafka: kafkaVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if from := ottla.BuiltFrom(); from.Revision != "" {
 		v.Revision, v.Date, v.Modified = from.Revision, from.Date.Format(time.DateOnly), from.Modified
 	}

@@ -55,7 +55,7 @@ type Node interface {
 	// Live says why the node should be restarted, or nil.
 	Live() error
 	// State is what the broker is doing, by Kafka's names of BrokerState in lower case, such as
-	// running; see States.
+	// running; see brokerStates.
 	State() string
 	// DesiredBrokers is how many brokers an autoscaler should keep; 0 if that is not known yet.
 	DesiredBrokers() int

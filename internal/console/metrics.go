@@ -14,8 +14,8 @@ import (
 	"ottla/internal/machine"
 )
 
-// States are the values of the label state of ottla_broker_state (Kafka's BrokerState).
-var States = []string{"not_running", "starting", "recovery", "running", "controlled_shutdown", "shutting_down"}
+// brokerStates are the values of the label state of ottla_broker_state (Kafka's BrokerState).
+var brokerStates = []string{"not_running", "starting", "recovery", "running", "controlled_shutdown", "shutting_down"}
 
 // register registers the metrics of the process and of the node.
 func register(r prometheus.Registerer, n Node, info Info, watch *machine.Watch) error {
@@ -45,7 +45,7 @@ func (stateCollector) Describe(c chan<- *prometheus.Desc) { c <- stateDesc }
 
 func (s stateCollector) Collect(c chan<- prometheus.Metric) {
 	now := strings.ReplaceAll(s.node.State(), " ", "_")
-	states := States
+	states := brokerStates
 	if !slices.Contains(states, now) {
 		states = append(slices.Clone(states), now)
 	}

@@ -22,8 +22,8 @@ type Alert struct {
 	Means    string `json:"means" doc:"what follows from it, and what to do"`
 }
 
-// Runbook is where to read more about the alert: a section of docs/howto/alerts.md.
-func (a Alert) Runbook() string { return "docs/howto/alerts.md#" + strings.ToLower(a.Name) }
+// runbook is where to read more about the alert: a section of docs/howto/alerts.md.
+func (a Alert) runbook() string { return "docs/howto/alerts.md#" + strings.ToLower(a.Name) }
 
 // bySeverity takes the severity that a problem has in `ottla cluster health`. It can change: a disk
 // that is nearly full is a warning at first.
@@ -120,7 +120,7 @@ func Rules(alerts []Alert) string {
 	for _, a := range alerts {
 		// YAML takes Go's quoted strings as they are, and an expression without quotes.
 		fmt.Fprintf(&b, "      - alert: %s\n        expr: %s\n        for: %s\n        labels:\n          severity: %q\n", a.Name, a.Expr, a.For, a.Severity)
-		fmt.Fprintf(&b, "        annotations:\n          summary: %q\n          description: %q\n          runbook: %s\n", a.Summary, a.Means, a.Runbook())
+		fmt.Fprintf(&b, "        annotations:\n          summary: %q\n          description: %q\n          runbook: %s\n", a.Summary, a.Means, a.runbook())
 	}
 	return b.String()
 }

@@ -250,7 +250,7 @@ const (
 // one and asks again (KIP-511).
 func UnsupportedApiVersions() *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	resp.ErrorCode = CodeUnsupportedVersion
+	resp.ErrorCode = codeUnsupportedVersion
 	k := kmsg.NewApiVersionsResponseApiKey()
 	a := byKey[apiVersionsKey]
 	k.ApiKey, k.MinVersion, k.MaxVersion = a.Key, a.Min, a.Max
@@ -258,5 +258,5 @@ func UnsupportedApiVersions() *kmsg.ApiVersionsResponse {
 	return resp
 }
 
-// CodeUnsupportedVersion is Kafka's error UNSUPPORTED_VERSION.
-const CodeUnsupportedVersion int16 = 35
+// codeUnsupportedVersion is Kafka's error UNSUPPORTED_VERSION.
+const codeUnsupportedVersion int16 = 35

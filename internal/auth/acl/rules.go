@@ -41,7 +41,7 @@ func (r *Rules) Allows(s *Set, q *Request) bool {
 	case Deny:
 		return false
 	}
-	return r.allowUncovered && !s.Covers(q.Resource, q.Name)
+	return r.allowUncovered && !s.covers(q.Resource, q.Name)
 }
 
 // AllowsAny reports whether a request is allowed for at least one resource of its type. q.Name is

@@ -153,8 +153,8 @@ func judge(rules []rule, r *Request) (found Permission) {
 	return found
 }
 
-// Covers reports whether any ACL names this resource, whoever it is for.
-func (s *Set) Covers(kind auth.ResourceType, name string) bool {
+// covers reports whether any ACL names this resource, whoever it is for.
+func (s *Set) covers(kind auth.ResourceType, name string) bool {
 	if s.patterns.at(pattern{kind, Literal, name}) > 0 || s.patterns.at(pattern{kind, Literal, Any}) > 0 {
 		return true
 	}

@@ -23,7 +23,7 @@ type Status struct {
 	// Offsets are the committed offsets by topic and partition: of the next record to read.
 	Offsets map[string]map[int32]int64
 	// Reads are the topics in Offsets that the group seems to be reading: a member subscribes to
-	// them, or there are no members, as with Flink, and the last commit is less than ReadLately
+	// them, or there are no members, as with Flink, and the last commit is less than readLately
 	// ago.
 	Reads map[string]bool
 
@@ -56,9 +56,9 @@ func (s *Status) SetShareOffsets(img *metadata.Image, summaries map[share.Key]sh
 	}
 }
 
-// ReadLately is longer than most readers without members take from one commit to the next. Flink
+// readLately is longer than most readers without members take from one commit to the next. Flink
 // commits at each checkpoint.
-const ReadLately = 12 * time.Minute
+const readLately = 12 * time.Minute
 
 func (m *Machine) survey() []Status {
 	out := make([]Status, 0, len(m.groups))
@@ -72,7 +72,7 @@ func (m *Machine) survey() []Status {
 				s.Offsets[topic][p] = o.offset
 				last = max(last, o.commitMs)
 			}
-			if g.hasMembers() && g.isSubscribed(topic) || !g.hasMembers() && m.nowMs()-last < ReadLately.Milliseconds() {
+			if g.hasMembers() && g.isSubscribed(topic) || !g.hasMembers() && m.nowMs()-last < readLately.Milliseconds() {
 				s.Reads[topic] = true
 			}
 		}
