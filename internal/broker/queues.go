@@ -24,7 +24,7 @@ func (s *start) startQueues() error {
 		Logger: s.loggers.named("coordinator"),
 	})
 	s.undo = append(s.undo, func() error { return within("stop the queues", s.queues.Close) })
-	return s.measure(s.registerer, s.queues, queueMetrics{s.Node})
+	return s.registerMetrics(s.registerer, s.queues, queueMetrics{s.Node})
 }
 
 func (n *Node) queueSettings(img *metadata.Image) func(group string) queue.Settings {

@@ -152,16 +152,16 @@ func (s *start) opened(context.Context) error {
 	s.lifecycle = s.newLifecycle()
 	s.watchHealth()
 	if s.balancer != nil {
-		if err := s.measure(s.registerer, balancer.Metrics{Balancer: s.balancer}); err != nil {
+		if err := s.registerMetrics(s.registerer, balancer.Metrics{Balancer: s.balancer}); err != nil {
 			return err
 		}
 	}
 	if s.guard != nil {
-		if err := s.measure(s.registerer, s.guard); err != nil {
+		if err := s.registerMetrics(s.registerer, s.guard); err != nil {
 			return err
 		}
 	}
-	if err := s.measure(s.registerer, nodeMetrics{s.Node}); err != nil || s.onOpened == nil {
+	if err := s.registerMetrics(s.registerer, nodeMetrics{s.Node}); err != nil || s.onOpened == nil {
 		return err
 	}
 	return s.onOpened(s.Node)
@@ -204,14 +204,14 @@ func (s *start) recoverLogs(ctx context.Context) error {
 		return err
 	}
 	if s.tier != nil {
-		if err := s.measure(s.registerer, s.tier); err != nil {
+		if err := s.registerMetrics(s.registerer, s.tier); err != nil {
 			return err
 		}
 	}
-	if err := s.measure(s.details, partitionMetrics{s.Node}); err != nil {
+	if err := s.registerMetrics(s.details, partitionMetrics{s.Node}); err != nil {
 		return err
 	}
-	return s.measure(s.registerer, topicMetrics{s.Node}, groupMetrics{s.Node}, transactionMetrics{s.Node}, s.telemetry)
+	return s.registerMetrics(s.registerer, topicMetrics{s.Node}, groupMetrics{s.Node}, transactionMetrics{s.Node}, s.telemetry)
 }
 
 // startCoordinators makes the coordinators, which lead nothing yet.
@@ -282,8 +282,8 @@ func (s *start) serve(context.Context) error {
 	return nil
 }
 
-// measure has Prometheus collect metrics until the node closes.
-func (s *start) measure(to prometheus.Registerer, metrics ...prometheus.Collector) error {
+// registerMetrics has Prometheus collect metrics until the node closes.
+func (s *start) registerMetrics(to prometheus.Registerer, metrics ...prometheus.Collector) error {
 	if to == nil {
 		return nil
 	}

@@ -294,9 +294,9 @@ func (c *Config) validateThreads(name string, n int64) error {
 	return alterError(kerr.InvalidRequest, "Dynamic thread count update validation failed for %s=%d, %s%d", name, n, problem, now)
 }
 
-// BrokerResource parses the resource name of a broker, which is a node id. An empty name means the
-// defaults of the whole cluster, and then id is -1. Errors are of type *AlterError.
-func BrokerResource(name string) (id int32, clusterDefault bool, err error) {
+// ParseBrokerResource parses the resource name of a broker, which is a node id. An empty name means
+// the defaults of the whole cluster, and then id is -1. Errors are of type *AlterError.
+func ParseBrokerResource(name string) (id int32, clusterDefault bool, err error) {
 	if name == "" {
 		return -1, true, nil
 	}

@@ -250,7 +250,7 @@ func (t *turn) checkResource(key resourceKey) error {
 		_, err := t.topicFor(key.name)
 		return err
 	case kmsg.ConfigResourceTypeBroker:
-		id, all, err := config.BrokerResource(key.name)
+		id, all, err := config.ParseBrokerResource(key.name)
 		if err != nil || all {
 			return err
 		}
