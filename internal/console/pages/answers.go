@@ -2,9 +2,6 @@ package pages
 
 import (
 	"fmt"
-	"slices"
-	"strings"
-	"time"
 
 	"ottla/internal/ask"
 	"ottla/internal/health"
@@ -198,70 +195,4 @@ func aboutSettings(settings []Setting, silent []int32) Answer {
 		a.Text += fmt.Sprintf(" Not asked, since there is no answer: %s.", brokers(silent))
 	}
 	return a
-}
-
-// brokers names brokers by id.
-func brokers(ids []int32) string {
-	slices.Sort(ids)
-	names := make([]string, 0, len(ids))
-	for _, id := range ids {
-		names = append(names, fmt.Sprint("broker ", id))
-	}
-	return list(names)
-}
-
-// namesInAList is how many names a sentence has. The others are counted.
-const namesInAList = 3
-
-func list(names []string) string {
-	if more := len(names) - namesInAList; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namesInAList], ", "), more)
-	}
-	return series(names)
-}
-
-// series returns all names as a sentence has them.
-func series(names []string) string {
-	if last := len(names) - 1; last > 0 {
-		return strings.Join(names[:last], ", ") + " and " + names[last]
-	}
-	return strings.Join(names, "")
-}
-
-// verb returns a verb as it stands behind a number.
-func verb(n int, plural string) string {
-	if n == 1 {
-		return plural + "s"
-	}
-	return plural
-}
-
-func are(n int) string {
-	if n == 1 {
-		return "is"
-	}
-	return "are"
-}
-
-func plural(n int, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	return fmt.Sprintf("%d %ss", n, word)
-}
-
-// duration says how long something is, in one unit.
-func duration(seconds float64) string {
-	switch d := time.Duration(seconds * float64(time.Second)); {
-	case d < 10*time.Second:
-		return fmt.Sprintf("%.1f s", d.Seconds())
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", int(d.Hours()))
-	default:
-		return fmt.Sprintf("%d days", int(d.Hours()/24))
-	}
 }

@@ -194,24 +194,6 @@ func against(is, was float64) string {
 	}
 }
 
-func milliseconds(n float64) string {
-	if n >= 1000 {
-		return duration(n / 1000)
-	}
-	return fmt.Sprintf("%.3g ms", n)
-}
-
-// many says a large number in a sentence.
-func many(n float64) string {
-	switch {
-	case n >= 1e6:
-		return fmt.Sprintf("%.1f million", n/1e6)
-	case n >= 10_000:
-		return fmt.Sprintf("%.0f thousand", n/1000)
-	}
-	return fmt.Sprintf("%.0f", n)
-}
-
 // changedSettings says which settings of two runs differ, but for where the cluster is.
 func changedSettings(before, after map[string]string) (out []string) {
 	keys := map[string]bool{}

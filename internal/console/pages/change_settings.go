@@ -147,28 +147,3 @@ func loss(key, was, next string) string {
 	}
 	return ""
 }
-
-// inWords returns a value as people say it, if it is a time or a size that is a whole number of a
-// larger unit.
-func inWords(key, value string) string {
-	n, err := strconv.ParseInt(value, 10, 64)
-	if err != nil || n <= 0 {
-		return value
-	}
-	for _, unit := range []struct {
-		key, name string
-		size      int64
-	}{
-		{".ms", "day", 86_400_000}, {".ms", "hour", 3_600_000}, {".ms", "minute", 60_000}, {".ms", "second", 1000},
-		{"bytes", "GiB", 1 << 30}, {"bytes", "MiB", 1 << 20}, {"bytes", "KiB", 1 << 10},
-	} {
-		switch whole := n % unit.size; {
-		case whole != 0 || !strings.HasSuffix(key, unit.key):
-		case unit.key == "bytes":
-			return fmt.Sprint(n/unit.size, " ", unit.name)
-		default:
-			return plural(int(n/unit.size), unit.name)
-		}
-	}
-	return value
-}
