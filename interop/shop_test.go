@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"os/exec"
-	"os/user"
+	osuser "os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,7 +29,7 @@ func startShop(t *testing.T) *shop {
 	if err := peer.Debian(t.Context(), "mariadb-server-core", "mariadb-client-core"); err != nil {
 		t.Fatal(err)
 	}
-	me, err := user.Current()
+	me, err := osuser.Current()
 	if err != nil {
 		t.Fatal(err)
 	}
