@@ -71,7 +71,7 @@ func (c *copiers) copy(ctx context.Context, id string) {
 	defer cancel()
 	s, err := kgo.NewGroupTransactSession(append(c.clients.cluster.clientOptions(), kgo.TransactionalID(id), kgo.TransactionTimeout(copyTimeout),
 		kgo.ConsumerGroup(copiersGroup), kgo.ConsumeTopics(c.clients.topic), kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.RequireStableFetchOffsets(), kgo.SessionTimeout(3*time.Second), kgo.HeartbeatInterval(300*time.Millisecond),
+		kgo.SessionTimeout(3*time.Second), kgo.HeartbeatInterval(300*time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1))...)
 	if err != nil {
 		c.clients.t.Error(err)
