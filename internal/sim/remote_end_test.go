@@ -37,7 +37,7 @@ func endRemoteStorage(t *testing.T, after time.Duration) {
 	w.startAll()
 	defer w.stopAll()
 	w.createReplicated("r", 2, 1, "remote.storage.enable=true", "internal.segment.bytes=2000", "retention.ms=-1", fmt.Sprintf("local.retention.ms=%d", kept*1000))
-	cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+	cl := w.writer()
 	defer cl.Close()
 	began := time.Now()
 	for i := range written {

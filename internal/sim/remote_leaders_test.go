@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,15 +8,16 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/objects"
 )
 
 // TestNewReplicaOfShortenedRemoteTopic: the first records of a topic are deleted, as retention does
 // it, and then a new replica takes over. It has all others, also those in remote storage only.
 func TestNewReplicaOfShortenedRemoteTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newRemoteWorld(t, 1, 2, memoryStore())
-		w.startAll()
-		defer w.stopAll()
+		w := startRemoteWorld(t, 2, memoryStore())
 		w.createReplicated("r", 1, 1, remoteTopic...)
 		w.writeNumbered(0, 40)
 		first := w.leaderOf("r")
@@ -33,43 +33,11 @@ func TestNewReplicaOfShortenedRemoteTopic(t *testing.T) {
 	})
 }
 
-// writeValues writes records with these values to topic "r", one after the other.
-func (w *world) writeValues(values []string) {
-	w.t.Helper()
-	cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
-	defer cl.Close()
-	for _, v := range values {
-		r := &kgo.Record{Topic: "r", Value: []byte(v)}
-		until(w.t, "write", func() error { return cl.ProduceSync(w.t.Context(), r).FirstErr() })
-	}
-}
-
-// valuesOf returns n values that say who has them.
-func valuesOf(who string, n int) (values []string) {
-	for i := range n {
-		values = append(values, fmt.Sprintf("%s %d %0200d", who, i, 0))
-	}
-	return values
-}
-
 // TestElectedBehindWhatIsCopied: a follower hears that records were copied which it never gets. It
 // is elected, and takes others at their offsets. It keeps those until they are copied themselves.
 func TestElectedBehindWhatIsCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newRemoteWorld(t, 1, 3, memoryStore())
-		for _, n := range w.nodes {
-			n.settings["rlmm.config.remote.log.metadata.topic.replication.factor"] = "1"
-			n.settings["rlmm.config.remote.log.metadata.topic.min.isr"] = "1"
-			n.settings["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
-		}
-		w.startAll()
-		defer w.stopAll()
-		w.createReplicated("r", 2, 1, remoteTopic...)
-		time.Sleep(10 * time.Second) // until the brokers have made __remote_log_metadata
-		leader, follower := w.leaderAndFollower("r")
-		third := w.brokers()[slices.IndexFunc(w.brokers(), func(n *node) bool { return n != leader && n != follower })]
-		w.reassign("__remote_log_metadata", []int32{int32(third.id)})
-		w.awaitReassigned("__remote_log_metadata")
+		w, leader, follower, third := startWithLedgerApart(t, memoryStore())
 		both, own := valuesOf("both", 10), valuesOf("follower", 20)
 		w.writeValues(both)
 		w.net.Cut(leader.host(), follower.host())
@@ -91,74 +59,46 @@ func TestElectedBehindWhatIsCopied(t *testing.T) {
 // other, and copies its records. Then the first leads again. Readers get its records only.
 func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newRemoteWorld(t, 1, 3, memoryStore())
-		for _, n := range w.nodes {
-			n.settings["rlmm.config.remote.log.metadata.topic.min.isr"] = "1"
-		}
-		w.startAll()
-		defer w.stopAll()
-		w.createReplicated("r", 2, 1, remoteTopic...)
-		time.Sleep(10 * time.Second) // until the brokers have made __remote_log_metadata
+		w, first, second, _ := startWithLedgerApart(t, memoryStore())
 		// The logs part where a segment ends.
 		both, own := valuesOf("both", 14), valuesOf("first", 30)
 		w.writeValues(both)
-		first, second := w.leaderAndFollower("r")
 		second.kill()
 		w.writeValues(own)
 		time.Sleep(10 * time.Second)
-		for _, turn := range []struct {
-			ends, leads *node
-			writes      []string
-		}{{first, second, valuesOf("second", 20)}, {second, first, nil}} {
-			turn.ends.kill()
-			if err := turn.leads.start(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			until(t, "elect a leader", func() error { return w.tryElectUnclean(turn.leads, "r") })
-			w.writeValues(turn.writes)
-			time.Sleep(20 * time.Second)
-		}
+		w.electInPlaceOf(first, second)
+		w.writeValues(valuesOf("second", 20))
+		time.Sleep(20 * time.Second)
+		w.electInPlaceOf(second, first)
+		time.Sleep(20 * time.Second)
 		w.expect(0, slices.Concat(both, own))
 	})
+}
+
+// electInPlaceOf kills the leader of topic "r", starts a replica that is behind, and elects it.
+func (w *world) electInPlaceOf(leader, behind *node) {
+	w.t.Helper()
+	leader.kill()
+	if err := behind.start(w.t.Context()); err != nil {
+		w.t.Fatal(err)
+	}
+	until(w.t, "elect a leader", func() error { return w.tryElectUnclean(behind, "r") })
 }
 
 // TestRestoredWithinTransaction: the store has a record of a transaction, and not the marker that
 // aborted it. Readers of committed records do not get it, and get what is written afterwards.
 func TestRestoredWithinTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := memoryStore()
-		lost := newRemoteWorld(t, 1, 3, store)
-		lost.startAll()
-		lost.createReplicated("r", 1, 1, "remote.storage.enable=true", "internal.segment.bytes=2000", "retention.ms=-1")
 		before, beside, after := valuesOf("before", 2), valuesOf("beside", 10), valuesOf("after", 1)
-		lost.writeValues(before)
-		cl := lost.client(kgo.TransactionalID("aborting"))
-		until(t, "begin a transaction", cl.BeginTransaction)
-		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "r", Value: []byte("aborted")}).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
-		lost.writeValues(beside)
-		if err := cl.EndTransaction(t.Context(), kgo.TryAbort); err != nil {
-			t.Fatal(err)
-		}
-		cl.Close()
-		time.Sleep(10 * time.Second)
-		lost.stopAll()
-
-		w := newRemoteWorld(t, 2, 1, store)
-		w.startAll()
-		defer w.stopAll()
-		w.restore("r", 1)
+		w := restoreAfter(t, func(lost *world) {
+			lost.writeValues(before)
+			cl := lost.client(kgo.TransactionalID("aborting"))
+			defer cl.Close()
+			lost.writeWithin(cl, "aborted", beside, kgo.TryAbort)
+		}, func(objects.Store) {})
 		w.writeValues(after)
 		copied := w.leaderOf("r").offset("r", -4)
-		reader := w.client(kgo.ConsumeTopics("r"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-		defer reader.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		var got []string
-		for !slices.Contains(got, after[0]) && ctx.Err() == nil {
-			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
-		}
+		got := w.committedUpTo(after[0])
 		if want := slices.Concat(before, beside[:copied-3], after); !slices.Equal(got, want) {
 			t.Errorf("the reader gets %.10q, want %.10q", got, want)
 		}
@@ -170,9 +110,7 @@ func TestRestoredWithinTransaction(t *testing.T) {
 func TestElectedBeforeItTookUpTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &steppedStore{Store: memoryStore(), reached: make(chan struct{}), dead: make(chan struct{})}
-		w := newRemoteWorld(t, 1, 3, s)
-		w.startAll()
-		defer w.stopAll()
+		w := startRemoteWorld(t, 3, s)
 		w.createReplicated("r", 1, 1, remoteTopic...)
 		w.writeNumbered(0, 40)
 		first := w.leaderOf("r")
@@ -200,36 +138,13 @@ func TestElectedBeforeItTookUpTheLog(t *testing.T) {
 // election. It takes none of its successor's segments for one that its own have replaced.
 func TestCutOffLeaderOfCompactedTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newRemoteWorld(t, 1, 3, memoryStore())
-		for _, n := range w.nodes {
-			n.settings["rlmm.config.remote.log.metadata.topic.replication.factor"] = "1"
-			n.settings["rlmm.config.remote.log.metadata.topic.min.isr"] = "1"
-			n.settings["rlmm.config.remote.log.metadata.topic.num.partitions"] = "1"
-			n.settings["log.cleaner.backoff.ms"], n.settings["replica.lag.time.max.ms"] = "1000", "2000"
-		}
-		w.startAll()
-		defer w.stopAll()
-		topic := w.createReplicated("r", 2, 1, append(remoteTopic, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")...)
-		time.Sleep(5 * time.Second) // until the brokers have made __remote_log_metadata
-		leader, follower := w.leaderAndFollower("r")
-		third := w.brokers()[slices.IndexFunc(w.brokers(), func(n *node) bool { return n != leader && n != follower })]
-		w.reassign("__remote_log_metadata", []int32{int32(third.id)})
-		w.awaitReassigned("__remote_log_metadata")
-		write := func(values []string) { // each with a key of its own
-			cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
-			defer cl.Close()
-			if err := cl.UpdateSeedBrokers(third.address()); err != nil {
-				t.Fatal(err)
-			}
-			for _, v := range values {
-				r := &kgo.Record{Topic: "r", Key: []byte(v[:12]), Value: []byte(v)}
-				until(t, "write", func() error { return cl.ProduceSync(t.Context(), r).FirstErr() })
-			}
-		}
+		w, leader, follower, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "replica.lag.time.max.ms=2000")
+		w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
+		topic := mustAsk[*kmsg.MetadataResponse](leader, metadataOf("r")).Topics[0].TopicID
 		both, own := valuesOf("both", 5), valuesOf("follower", 10)
-		write(both)
+		w.writeKeyed(third, both)
 		w.net.Cut(leader.host(), follower.host())
-		write(valuesOf("leader", 30))
+		w.writeKeyed(third, valuesOf("leader", 30))
 		time.Sleep(10 * time.Second)
 		w.net.Cut(leader.host(), w.controllers()[0].host())
 		until(t, "elect a leader", func() error {
@@ -238,7 +153,7 @@ func TestCutOffLeaderOfCompactedTopic(t *testing.T) {
 			}
 			return w.tryElectUnclean(follower, "r")
 		})
-		write(own)
+		w.writeKeyed(third, own)
 		time.Sleep(10 * time.Second)
 		leader.kill()
 		if end, err := follower.offset("r", -1), follower.fetchError(topic, -1, 5); end != 15 || err != nil {

@@ -29,9 +29,7 @@ func (s slowDeleter) Delete(ctx context.Context, name string) error {
 // being deleted. It keeps those that were left.
 func TestRestoredWhileCleared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newRemoteWorld(t, 1, 1, slowDeleter{memoryStore()})
-		w.startAll()
-		defer w.stopAll()
+		w := startRemoteWorld(t, 1, slowDeleter{memoryStore()})
 		w.createReplicated("r", 1, 1, remoteTopic...)
 		w.writeNumbered(0, 28) // 7 in a segment
 		w.deleteTopic("r")
@@ -71,46 +69,20 @@ func TestRestoredByLeaderWithEmptyStore(t *testing.T) {
 // transaction. Readers of committed records do not get its record, and get the producer's next one.
 func TestRestoredWithoutMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := memoryStore()
-		lost := newRemoteWorld(t, 1, 3, store)
-		lost.startAll()
-		lost.createReplicated("r", 1, 1, "remote.storage.enable=true", "internal.segment.bytes=2000", "retention.ms=-1")
-		cl := lost.client(kgo.TransactionalID("aborting"))
-		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
-			until(t, "begin a transaction", cl.BeginTransaction)
-			if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "r", Value: fmt.Append(nil, "committed: ", end)}).FirstErr(); err != nil {
+		w := restoreAfter(t, func(lost *world) {
+			cl := lost.client(kgo.TransactionalID("aborting"))
+			defer cl.Close()
+			for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+				lost.writeWithin(cl, fmt.Sprint("committed: ", end), valuesOf("beside", 8), end)
+				lost.writeValues(valuesOf("behind", 8))
+			}
+		}, func(store objects.Store) {
+			if err := store.Delete(t.Context(), segmentsIn(t, store)[1]); err != nil {
 				t.Fatal(err)
 			}
-			lost.writeValues(valuesOf("beside", 8))
-			if err := cl.EndTransaction(t.Context(), end); err != nil {
-				t.Fatal(err)
-			}
-			lost.writeValues(valuesOf("behind", 8))
-		}
-		cl.Close()
-		time.Sleep(3 * time.Second)
-		lost.stopAll()
-		if err := store.Delete(t.Context(), segmentsIn(t, store)[1]); err != nil {
-			t.Fatal(err)
-		}
-
-		w := newRemoteWorld(t, 2, 1, store)
-		w.startAll()
-		defer w.stopAll()
-		w.restore("r", 1)
+		})
 		w.writeValues([]string{"last"})
-		reader := w.client(kgo.ConsumeTopics("r"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-		defer reader.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		var got []string
-		for !slices.Contains(got, "last") && ctx.Err() == nil {
-			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-				if len(r.Value) < 200 {
-					got = append(got, string(r.Value))
-				}
-			})
-		}
+		got := slices.DeleteFunc(w.committedUpTo("last"), func(v string) bool { return len(v) >= 200 })
 		if want := []string{"committed: true", "last"}; !slices.Equal(got, want) {
 			t.Errorf("the reader gets %q, want %q", got, want)
 		}
@@ -121,9 +93,7 @@ func TestRestoredWithoutMarker(t *testing.T) {
 // are copied meanwhile.
 func TestCopiedWhileCleared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newRemoteWorld(t, 1, 1, slowDeleter{memoryStore()})
-		w.startAll()
-		defer w.stopAll()
+		w := startRemoteWorld(t, 1, slowDeleter{memoryStore()})
 		w.createReplicated("r", 1, 1, remoteTopic...)
 		w.writeValues(valuesOf("old", 28))
 		time.Sleep(5 * time.Second)

@@ -53,7 +53,7 @@ func loseAll(t *testing.T, damage func(objects.Store), killAfter time.Duration) 
 // copied to remote storage.
 func (w *world) writeNumbered(from, to int) {
 	w.t.Helper()
-	cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+	cl := w.writer()
 	defer cl.Close()
 	for i := from; i < to; i++ {
 		r := &kgo.Record{Topic: "r", Value: fmt.Appendf(nil, "%0200d", i)}

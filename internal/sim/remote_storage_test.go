@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -141,6 +142,110 @@ func newRemoteWorld(t *testing.T, seed uint64, brokers int, store objects.Store)
 	return w
 }
 
+// startRemoteWorld starts a newRemoteWorld whose nodes have these settings, too. It is stopped at
+// the end of the test.
+func startRemoteWorld(t *testing.T, brokers int, store objects.Store, settings ...string) *world {
+	w := newRemoteWorld(t, 1, brokers, store)
+	for _, n := range w.nodes {
+		for _, s := range settings {
+			key, value, _ := strings.Cut(s, "=")
+			n.settings[key] = value
+		}
+	}
+	w.startAll()
+	t.Cleanup(w.stopAll)
+	return w
+}
+
+// startWithLedgerApart starts three brokers with these settings. Two have topic "r", and the third
+// has __remote_log_metadata, which so does not depend on them.
+func startWithLedgerApart(t *testing.T, store objects.Store, settings ...string) (w *world, leader, follower, third *node) {
+	const ledger = "rlmm.config.remote.log.metadata.topic."
+	w = startRemoteWorld(t, 3, store, append(settings, ledger+"replication.factor=1", ledger+"min.isr=1", ledger+"num.partitions=1")...)
+	w.createReplicated("r", 2, 1, remoteTopic...)
+	time.Sleep(10 * time.Second) // until the brokers have made __remote_log_metadata
+	leader, follower = w.leaderAndFollower("r")
+	third = w.brokers()[slices.IndexFunc(w.brokers(), func(n *node) bool { return n != leader && n != follower })]
+	w.reassign("__remote_log_metadata", []int32{int32(third.id)})
+	w.awaitReassigned("__remote_log_metadata")
+	return w, leader, follower, third
+}
+
+// restoreAfter has a cluster write topic "r" and get lost. damage may change what the store has
+// then. It returns a new cluster that has restored the topic.
+func restoreAfter(t *testing.T, write func(lost *world), damage func(objects.Store)) *world {
+	lost := startRemoteWorld(t, 3, memoryStore())
+	lost.createReplicated("r", 1, 1, "remote.storage.enable=true", "internal.segment.bytes=2000", "retention.ms=-1")
+	write(lost)
+	time.Sleep(10 * time.Second)
+	lost.stopAll()
+	damage(lost.store)
+	w := newRemoteWorld(t, 2, 1, lost.store)
+	w.startAll()
+	t.Cleanup(w.stopAll)
+	w.restore("r", 1)
+	return w
+}
+
+// change changes settings of topic "r".
+func (w *world) change(settings ...string) {
+	w.t.Helper()
+	cl := w.client()
+	defer cl.Close()
+	alter(w.t, cl, settings...)
+}
+
+// writer returns a client that writes each record at once, as it is.
+func (w *world) writer() *kgo.Client {
+	return w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+}
+
+// writeValues writes records with these values to topic "r", one after the other.
+func (w *world) writeValues(values []string) {
+	w.t.Helper()
+	cl := w.writer()
+	defer cl.Close()
+	for _, v := range values {
+		r := &kgo.Record{Topic: "r", Value: []byte(v)}
+		until(w.t, "write", func() error { return cl.ProduceSync(w.t.Context(), r).FirstErr() })
+	}
+}
+
+// writeKeyed is writeValues through a broker, with a key of its own for each record.
+func (w *world) writeKeyed(through *node, values []string) {
+	w.t.Helper()
+	cl := w.writer()
+	defer cl.Close()
+	if err := cl.UpdateSeedBrokers(through.address()); err != nil {
+		w.t.Fatal(err)
+	}
+	for _, v := range values {
+		r := &kgo.Record{Topic: "r", Key: []byte(v[:12]), Value: []byte(v)}
+		until(w.t, "write", func() error { return cl.ProduceSync(w.t.Context(), r).FirstErr() })
+	}
+}
+
+// writeWithin writes a value to topic "r" in a transaction. Others are written before it ends.
+func (w *world) writeWithin(cl *kgo.Client, value string, others []string, end kgo.TransactionEndTry) {
+	w.t.Helper()
+	until(w.t, "begin a transaction", cl.BeginTransaction)
+	if err := cl.ProduceSync(w.t.Context(), &kgo.Record{Topic: "r", Value: []byte(value)}).FirstErr(); err != nil {
+		w.t.Fatal(err)
+	}
+	w.writeValues(others)
+	if err := cl.EndTransaction(w.t.Context(), end); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// valuesOf returns n values that say who has them.
+func valuesOf(who string, n int) (values []string) {
+	for i := range n {
+		values = append(values, fmt.Sprintf("%s %d %0200d", who, i, 0))
+	}
+	return values
+}
+
 // TestTransfersInRemoteStorage is TestTransfers with topics that are mostly in an object store,
 // which fails as often as the brokers do.
 func TestTransfersInRemoteStorage(t *testing.T) {
@@ -180,9 +285,7 @@ func TestTransfersInRemoteStorage(t *testing.T) {
 // can lead all the same. It knows the producers, which Apache Kafka forgets there.
 func TestNewReplicaOfRemoteTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newRemoteWorld(t, 1, 3, objects.NewDirectory(vfs.NewMem(), "/cold"))
-		w.startAll()
-		defer w.stopAll()
+		w := startRemoteWorld(t, 3, memoryStore())
 		w.createReplicated("r", 2, 1, remoteTopic...)
 		cl := w.client(kgo.ProducerLinger(0))
 		defer cl.Close()
@@ -224,11 +327,9 @@ func TestNewReplicaOfRemoteTopic(t *testing.T) {
 // all that both had in common.
 func TestRemoteStorageAfterUncleanElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newRemoteWorld(t, 1, 3, objects.NewDirectory(vfs.NewMem(), "/cold"))
-		w.startAll()
-		defer w.stopAll()
+		w := startRemoteWorld(t, 3, memoryStore())
 		w.createReplicated("r", 2, 1, remoteTopic...)
-		cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+		cl := w.writer()
 		defer cl.Close()
 		var want []string
 		write := func(what string, n int) {
@@ -295,4 +396,16 @@ func (w *world) expect(from int, want []string) {
 			next++
 		})
 	}
+}
+
+// committedUpTo returns the committed values of topic "r", from its beginning up to a last one.
+func (w *world) committedUpTo(last string) (got []string) {
+	reader := w.client(kgo.ConsumeTopics("r"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer reader.Close()
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	for !slices.Contains(got, last) && ctx.Err() == nil {
+		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	return got
 }
