@@ -1,9 +1,12 @@
 package sim
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"maps"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -207,4 +210,44 @@ func (c *compactedTopic) stored() (n int64) {
 		}
 	}
 	return n
+}
+
+// A stallingStore takes two minutes for the first indexes that are read from it.
+type stallingStore struct {
+	objects.Store
+	stalled atomic.Bool
+}
+
+func (s *stallingStore) Get(ctx context.Context, name string, off, n int64) (io.ReadCloser, error) {
+	if strings.HasSuffix(name, tiered.IndexesSuffix) && !s.stalled.Swap(true) {
+		time.Sleep(2 * time.Minute)
+	}
+	return s.Store.Get(ctx, name, off, n)
+}
+
+// TestMarkerLeavesDiskDuringRemoteCompaction is TestCompactionOfCopiedTransaction, but the segment
+// with the marker is copied and leaves the disk when the store is already being compacted.
+func TestMarkerLeavesDiskDuringRemoteCompaction(t *testing.T) {
+	withCompactedTopic(t, &stallingStore{Store: memoryStore()}, func(c *compactedTopic) {
+		cl := c.w.teller("teller")
+		defer cl.Close()
+		c.transact(cl, "earlier", "aborted", kgo.TryAbort) // the round begins with these indexes
+		c.want["k"] = "committed"
+		c.put(c.plain, "k", "committed")
+		if err := cl.BeginTransaction(); err != nil {
+			c.t.Fatal(err)
+		}
+		c.put(cl, "k", "aborted")
+		c.fill()
+		if err := cl.EndTransaction(c.t.Context(), kgo.TryAbort); err != nil {
+			c.t.Fatal(err)
+		}
+		time.Sleep(20 * time.Second)
+		alter(c.t, c.plain, "cleanup.policy=compact")
+		time.Sleep(10 * time.Second)
+		alter(c.t, c.plain, "local.retention.ms=1000")
+		c.fill()
+		time.Sleep(3 * time.Minute)
+		c.check()
+	}, "cleanup.policy=delete", "local.retention.ms=3600000")
 }

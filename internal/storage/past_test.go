@@ -56,6 +56,9 @@ func checkBehind(t *testing.T, leader, l *Log, offset int64) {
 	if _, err := l.Read(offset-1, 1, l.End(), true); err != ErrRemote {
 		t.Errorf("read what is in remote storage: %v", err)
 	}
+	if _, here := l.Aborted(offset-1, offset); here {
+		t.Error("the log claims to know what is aborted in remote storage")
+	}
 	got, want := l.Producers(), leader.Producers()
 	if !slices.Equal(got, want) {
 		t.Errorf("producers are %+v, not %+v", got, want)

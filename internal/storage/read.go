@@ -100,15 +100,14 @@ func abortedFrom(in *segment.Segment, offset int64) []AbortedTxn {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].LastOffset >= offset }):]
 }
 
-// Aborted returns the aborted transactions whose markers are at offset behind or later, and that
-// touch offsets [from, upTo).
-func (l *Log) Aborted(behind, from, upTo int64) (found []AbortedTxn) {
-	for _, a := range abortedIn(*l.segments.Load(), behind, upTo) {
-		if a.LastOffset >= from {
-			found = append(found, a)
-		}
+// Aborted is [Slice.Aborted] for any offsets. here is false if offset from is not on this disk:
+// then markers may be in remote storage only.
+func (l *Log) Aborted(from, upTo int64) (found []AbortedTxn, here bool) {
+	segments := *l.segments.Load()
+	if from < segments[0].Base {
+		return nil, false
 	}
-	return found
+	return abortedIn(segments, from, upTo), true
 }
 
 func abortedIn(segments []*segment.Segment, from, upTo int64) (found []AbortedTxn) {

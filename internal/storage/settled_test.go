@@ -38,7 +38,7 @@ func TestCompactionBesideRemoteStorage(t *testing.T) {
 	if first := contents(t, l.Log)[0]; first.key != "deleted" {
 		t.Errorf("the log begins with %+v, not with the tombstone", first)
 	}
-	if aborted := l.Aborted(0, 0, 3); len(aborted) != 1 {
+	if aborted, _ := l.Aborted(0, 3); len(aborted) != 1 {
 		t.Errorf("the log knows the aborted transactions %v", aborted)
 	}
 

@@ -152,7 +152,8 @@ func (r *round) aborted() (all []storage.AbortedTxn, err error) {
 	// Segments that were copied before the topic was compacted may end between a transaction and
 	// its marker.
 	end := r.path[len(r.path)-1].endIn(r.log)
-	return append(all, r.log.Aborted(end, 0, end)...), nil
+	later, err := r.abortedBy(func(s *Segment) (*contents, error) { return r.contentsNow(r.ctx, s) }, r.log, end, end)
+	return append(all, later...), err
 }
 
 // each calls f with the batches of a segment at offsets [from, to).

@@ -158,16 +158,22 @@ func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.P
 
 // Aborted returns the transactions that were aborted and touch offsets [from, upTo), which Read has
 // returned. The error is storage.ErrRemote while that is not known yet.
-func (r *Reader) Aborted(log *storage.Log, from, upTo int64) (found []storage.AbortedTxn, err error) {
+func (r *Reader) Aborted(log *storage.Log, from, upTo int64) ([]storage.AbortedTxn, error) {
+	return r.abortedBy(r.contentsOf, log, from, upTo)
+}
+
+// abortedBy is Aborted with a way to get the contents of segments. The markers may be in the store
+// or on the disk, which they may leave at any time.
+func (r *Reader) abortedBy(contentsOf func(*Segment) (*contents, error), log *storage.Log, from, upTo int64) (found []storage.AbortedTxn, err error) {
 	for at := from; ; {
-		if at >= log.LocalStart() {
-			return append(found, log.Aborted(at, from, upTo)...), nil
+		if rest, here := log.Aborted(at, upTo); here {
+			return append(found, rest...), nil
 		}
 		s, err := r.segmentOf(log, at)
 		if err != nil {
 			return nil, err
 		}
-		c, err := r.contentsOf(s)
+		c, err := contentsOf(s)
 		if err != nil {
 			return nil, err
 		}
