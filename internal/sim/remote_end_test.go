@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/objects"
 	"ottla/internal/tiered"
@@ -195,5 +196,60 @@ func (w *world) awaitSegments(n int) {
 			return fmt.Errorf("it has %q", left)
 		}
 		return nil
+	})
+}
+
+// TestRemoteStorageBeginsWhileEmptied: remote storage is switched on again while the store is being
+// emptied. The follower gives up no segment for a copy that is about to go, so it can lead.
+func TestRemoteStorageBeginsWhileEmptied(t *testing.T) {
+	for _, cutOff := range []bool{false, true} {
+		t.Run(fmt.Sprint("cutOff=", cutOff), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { beginWhileEmptied(t, cutOff) })
+		})
+	}
+}
+
+// beginWhileEmptied may have the leader cut off from the controller, so that it hears of nothing.
+func beginWhileEmptied(t *testing.T, cutOff bool) {
+	w, leader, follower, _ := startWithLedgerApart(t, slowDeleter{memoryStore()})
+	w.writeNumbered(0, 14) // these leave the disks, and are deleted first
+	w.change("local.retention.ms=-2")
+	w.writeNumbered(14, 40)
+	w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=90000")
+	leader.awaitStart(14)
+	time.Sleep(3 * time.Second)
+	if cutOff {
+		w.net.Cut(leader.host(), w.controllers()[0].host())
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "r", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "remote.storage.enable", Value: kmsg.StringPtr("true")}, {Name: "local.retention.ms", Value: kmsg.StringPtr("1000")},
+		},
+	}}
+	if r := mustAsk[*kmsg.IncrementalAlterConfigsResponse](follower, req).Resources[0]; r.ErrorCode != 0 {
+		t.Fatalf("the settings are refused: %+v", r)
+	}
+	time.Sleep(15 * time.Second)
+	leader.kill()
+	w.readNumbered(14, 40)
+}
+
+// TestRemoteStorageBeginsWhileReplicasAreAsked: remote storage is switched on again, with a short
+// local retention, while the leader waits to hear what its follower has. The log start stays.
+func TestRemoteStorageBeginsWhileReplicasAreAsked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, cl := withdrawing(t)
+		leader, follower := w.leaderAndFollower("r")
+		w.net.Cut(leader.host(), follower.host())
+		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=-2")
+		time.Sleep(2 * time.Second)
+		alter(t, cl, "remote.storage.enable=true", "local.retention.ms=1000")
+		time.Sleep(time.Second)
+		w.net.Heal(leader.host(), follower.host())
+		time.Sleep(5 * time.Second)
+		if start := leader.offset("r", -2); start != 0 {
+			t.Errorf("the log begins at %d", start)
+		}
 	})
 }

@@ -266,11 +266,14 @@ func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica) error {
 		return fmt.Errorf("ask the other replicas what they have on their disks: %w", err)
 	}
 	if wholly && othersWholly && begin <= log.StartOffset() {
-		return t.deleteAll(ctx, copied)
+		return t.deleteAll(ctx, log, copied)
 	}
 	begin = max(begin, log.LocalStart())
 	if needed, err := t.keepsLocally(ctx, log, begin); needed || err != nil {
 		return err
+	}
+	if !log.Config().RemoteEnds { // it was switched on again, perhaps with another local retention
+		return nil
 	}
 	return t.beginAt(log, begin)
 }
@@ -305,9 +308,22 @@ func (t *Tier) beginAt(log *storage.Log, start int64) error {
 	return log.SaveStart()
 }
 
-// deleteAll deletes all segments of a partition.
-func (t *Tier) deleteAll(ctx context.Context, segments []*Segment) error {
+// deleteAll deletes all segments of a log, until its remote storage is switched on again. From then
+// on replicas give up their own segments for those that count as copied, and this broker may hear
+// of it late or never. So first all are given up, which is quick.
+func (t *Tier) deleteAll(ctx context.Context, log *storage.Log, segments []*Segment) error {
 	for _, s := range segments {
+		if !log.Config().RemoteEnds {
+			return nil
+		}
+		if err := t.giveUp(ctx, s); err != nil {
+			return err
+		}
+	}
+	for _, s := range segments {
+		if !log.Config().RemoteEnds { // expire deletes the rest
+			return nil
+		}
 		if err := t.delete(ctx, *s); err != nil {
 			return err
 		}
@@ -458,10 +474,18 @@ func (t *Tier) put(ctx context.Context, s *Segment, e *storage.Export) error {
 	return t.o.Store.Put(ctx, s.String()+ManifestSuffix, bytes.NewReader(manifest), int64(len(manifest)))
 }
 
+// giveUp records that a segment is about to be deleted, unless that is known.
+func (t *Tier) giveUp(ctx context.Context, s *Segment) error {
+	if t.o.Ledger.has(s, Deleting) {
+		return nil
+	}
+	return t.o.Ledger.Record(ctx, *s, Deleting)
+}
+
 // delete deletes a segment from the store, and says so before and after. The topic's settings go
 // with the last one of a partition.
 func (t *Tier) delete(ctx context.Context, s Segment) error {
-	if err := t.o.Ledger.Record(ctx, s, Deleting); err != nil {
+	if err := t.giveUp(ctx, &s); err != nil {
 		return err
 	}
 	names := []string{s.String() + ManifestSuffix, s.String() + IndexesSuffix, s.String() + LogSuffix} // without the first it is none
