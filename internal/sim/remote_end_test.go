@@ -253,3 +253,24 @@ func TestRemoteStorageBeginsWhileReplicasAreAsked(t *testing.T) {
 		}
 	})
 }
+
+// TestStartTakenBackAfterRemoteStorageBeganAgain: the store was emptied once, and filled again. The
+// follower is elected before it hears that the first segment was deleted. It has the others.
+func TestStartTakenBackAfterRemoteStorageBeganAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, leader, follower, _ := startWithLedgerApart(t, memoryStore())
+		w.change("local.retention.ms=-2")
+		w.writeNumbered(0, 40) // 7 in a segment
+		w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		w.awaitSegments(0)
+		w.change("remote.storage.enable=true", "local.retention.ms=1000")
+		time.Sleep(10 * time.Second)
+		w.net.Cut(leader.host(), follower.host())
+		w.change("retention.bytes=8000")
+		w.awaitSegments(5)
+		w.change("retention.bytes=-1")
+		leader.kill()
+		follower.awaitStart(7)
+		w.readNumbered(7, 40)
+	})
+}

@@ -338,6 +338,12 @@ func (t *Tier) correctStart(p Partition, log *storage.Log) error {
 	if start <= log.StartOffset() || t.o.Ledger.Find(p, log.StartOffset(), log) != nil {
 		return nil
 	}
+	// What was deleted when remote storage was switched off may have been copied again since.
+	for _, s := range t.o.Ledger.Segments(p) {
+		if s.State == Copied && s.BaseOffset > log.StartOffset() && s.endIn(log) > s.BaseOffset {
+			start = min(start, s.BaseOffset)
+		}
+	}
 	return t.beginAt(log, start)
 }
 
