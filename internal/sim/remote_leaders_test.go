@@ -162,3 +162,33 @@ func TestCutOffLeaderOfCompactedTopic(t *testing.T) {
 		w.expect(0, slices.Concat(both, own))
 	})
 }
+
+// TestRetentionOfOverlappingSegments: the segments of two leaders begin at other offsets, so the
+// store has some records twice. retention.bytes counts them once.
+func TestRetentionOfOverlappingSegments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, first, second, _ := startWithLedgerApart(t, memoryStore())
+		second.stop()
+		w.change("local.retention.ms=-2", "internal.segment.bytes=1700")
+		w.writeNumbered(0, 14) // 6 in a segment
+		w.change("internal.segment.bytes=2000", "remote.log.copy.disable=true")
+		w.startAll()
+		time.Sleep(5 * time.Second)
+		w.awaitInSync("r", 2)
+		w.writeNumbered(14, 15)
+		first.stop()
+		w.change("local.retention.ms=1000", "remote.log.copy.disable=false")
+		w.writeNumbered(15, 40)
+		const size = 270 // bytes of a record in its batch
+		for kept := 39; kept > 20; kept-- {
+			w.change(fmt.Sprint("retention.bytes=", kept*size))
+			time.Sleep(2 * time.Second)
+			if start := int(second.offset("r", -2)); 40-start < kept {
+				t.Fatalf("retention.bytes is that of %d records, and %d are left", kept, 40-start)
+			}
+		}
+		if start := second.offset("r", -2); start < 12 {
+			t.Errorf("the log still begins at %d", start)
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -544,22 +545,37 @@ func retained(log *storage.Log, path []*Segment, now time.Time) int64 {
 	if !c.CleanupDelete {
 		return start
 	}
-	size, n := log.Size(), 0
-	for at := start; n < len(path) && at < here; n++ {
-		size += path[n].Size
-		at = path[n].endIn(log)
-	}
-	for _, s := range path[:n] {
-		size -= s.Size
+	enough := enoughFrom(log, path, here)
+	for _, s := range path {
+		if start >= here {
+			break
+		}
+		end := min(s.endIn(log), here)
 		newest := s.MaxTimestamp
 		if newest < 0 {
 			newest = s.Changed.UnixMilli()
 		}
 		expired := c.Retention >= 0 && now.UnixMilli()-newest > c.Retention.Milliseconds()
-		if !expired && (c.RetentionBytes < 0 || size < c.RetentionBytes) {
+		if !expired && end > enough {
 			break
 		}
-		start = min(s.endIn(log), here)
+		start = end
 	}
 	return start
+}
+
+// enoughFrom returns an offset from which a log has at least retention.bytes, or -1. The log is on
+// the disk from offset here on. Segments of different replicas overlap, and it is not recorded by
+// how many bytes. So a segment counts only if it lies wholly before what is counted already.
+func enoughFrom(log *storage.Log, path []*Segment, here int64) int64 {
+	wanted, from, size := log.Config().RetentionBytes, here, log.Size()
+	for _, s := range slices.Backward(path) {
+		if size < wanted && s.LastOffset < min(from, s.endIn(log)) {
+			from, size = s.BaseOffset, size+s.Size
+		}
+	}
+	if wanted < 0 || size < wanted {
+		return -1
+	}
+	return from
 }
