@@ -192,3 +192,39 @@ func TestRetentionOfOverlappingSegments(t *testing.T) {
 		}
 	})
 }
+
+// TestCompactedTopicAfterTwoUncleanElections is TestRemoteStorageAfterTwoUncleanElections for a
+// compacted topic. The first leader may not have copied its records yet when it leads again. A new
+// replica can take up the log, too.
+func TestCompactedTopicAfterTwoUncleanElections(t *testing.T) {
+	for _, copied := range []bool{false, true} {
+		t.Run(fmt.Sprint("copied=", copied), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { electTwiceWhileCompacted(t, copied) })
+		})
+	}
+}
+
+func electTwiceWhileCompacted(t *testing.T, copied bool) {
+	w, first, second, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
+	w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
+	both, own := valuesOf("both", 14), valuesOf("first", 20)
+	w.writeKeyed(third, both)
+	time.Sleep(10 * time.Second)
+	w.change(fmt.Sprint("remote.log.copy.disable=", !copied))
+	second.kill()
+	w.writeKeyed(third, own)
+	time.Sleep(10 * time.Second)
+	w.electInPlaceOf(first, second)
+	w.change("remote.log.copy.disable=false")
+	w.writeKeyed(third, valuesOf("second", 30))
+	time.Sleep(20 * time.Second)
+	w.electInPlaceOf(second, first)
+	time.Sleep(20 * time.Second)
+	w.expect(0, slices.Concat(both, own))
+	w.reassign("r", []int32{int32(third.id)})
+	time.Sleep(10 * time.Second)
+	if leader := w.leaderOf("r"); leader != third {
+		t.Fatalf("node %d still leads", leader.id)
+	}
+	w.expect(0, slices.Concat(both, own))
+}

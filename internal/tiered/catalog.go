@@ -141,14 +141,22 @@ func (p *stored) find(offset int64, log Lineage) (found *Segment) {
 
 // FindWrittenIn returns the segment that has the record at offset of a leader epoch; of several,
 // the one that was copied last. After unclean elections it may go on with other records than the
-// leader has, which tells so when they are compared.
-func (c *Catalog) FindWrittenIn(p Partition, offset int64, epoch int32) (found *Segment) {
+// leader has, which tells so when they are compared. If there is none, a compacted segment with
+// another epoch there will do: replicas of a compacted log differ in where epochs begin.
+func (c *Catalog) FindWrittenIn(p Partition, offset int64, epoch int32) *Segment {
+	var exact, compacted *Segment
 	for _, s := range c.Segments(p) {
-		if s.State == Copied && s.BaseOffset <= offset && offset <= s.LastOffset && (s.CompactedTo > 0 || s.epochAt(offset) == epoch) && (found == nil || s.Changed.After(found.Changed)) {
-			found = s
+		if s.State != Copied || offset < s.BaseOffset || offset > s.LastOffset {
+			continue
+		}
+		if s.epochAt(offset) == epoch && (exact == nil || s.Changed.After(exact.Changed)) {
+			exact = s
+		}
+		if s.CompactedTo > 0 && (compacted == nil || s.Changed.After(compacted.Changed)) {
+			compacted = s
 		}
 	}
-	return found
+	return cmp.Or(exact, compacted)
 }
 
 // Path returns the segments that one goes through who reads a log from an offset on, up to the

@@ -82,6 +82,27 @@ func TestEndAfterTwoUncleanElections(t *testing.T) {
 	}
 }
 
+// TestEndOfCompactedSegment: a log that lacks a segment's last epoch has other records there,
+// unless it has a later one of those that the segment's leader had. Then compaction has removed the
+// epoch.
+func TestEndOfCompactedSegment(t *testing.T) {
+	s := Segment{SegmentName: SegmentName{BaseOffset: 40}, LastOffset: 59, CompactedTo: 65, CompactedIn: 6,
+		Epochs: []storage.EpochStart{{Epoch: 2, Offset: 40}, {Epoch: 4, Offset: 50}}}
+	for _, c := range []struct {
+		log              Lineage
+		end, compactedTo int64
+	}{
+		{lineage{1: 0, 7: 70}, 40, 0},
+		{lineage{2: 0, 7: 70}, 50, 0},
+		{lineage{2: 0, 5: 62, 7: 70}, 60, 65},
+		{earlyEpochs{storage.NewEpochCache(storage.EpochStart{Epoch: 1})}, 60, 65},
+	} {
+		if end, to := s.endIn(c.log), s.compactedTo(c.log); end != c.end || to != c.compactedTo {
+			t.Errorf("a log with the epochs %v has the segment up to %d, compacted up to %d; want %d and %d", c.log, end, to, c.end, c.compactedTo)
+		}
+	}
+}
+
 // TestFindCompacted: the segment that is compacted best is read. Compaction has removed the records
 // by which the replicas knew where epochs began, so that they differ in that.
 func TestFindCompacted(t *testing.T) {

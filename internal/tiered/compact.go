@@ -202,8 +202,11 @@ func (r *round) replace(i, j int) error {
 	}
 	defer e.Release()
 	e.Next, e.Indexes.Producers, e.Indexes.Epochs = r.parts[j-1].Next, x.Producers, x.Epochs
-	for _, s := range r.path[i:j] {
+	for k, s := range r.path[i:j] {
 		for _, began := range s.Epochs {
+			if began.Offset >= r.parts[i+k].Next { // the log has other records from there on
+				break
+			}
 			if n := len(e.Epochs); n == 0 || e.Epochs[n-1].Epoch < began.Epoch {
 				e.Epochs = append(e.Epochs, began)
 			}

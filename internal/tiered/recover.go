@@ -62,10 +62,11 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32) (r re
 	}
 	// After an unclean election there may be other records of the same offsets. Those of the newest
 	// segment's leader epochs count.
-	lineage, err := storage.ReadEpochs(x.Epochs)
+	epochs, err := storage.ReadEpochs(x.Epochs)
 	if err != nil {
 		return r, &StoreError{newest.SegmentName, err}
 	}
+	lineage := earlyEpochs{epochs}
 	start := newest.BaseOffset
 	for _, s := range t.o.Ledger.Segments(p) {
 		if s.State < Deleting {
@@ -92,6 +93,12 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32) (r re
 	}
 }
 
+// earlyEpochs are the leader epochs of a log up to the end of a segment. The log may have had any
+// later one: the newest segment need not be the last if a round of compaction was interrupted.
+type earlyEpochs struct{ *storage.EpochCache }
+
+func (e earlyEpochs) Skips(epoch int32) bool { return epoch < e.Latest() && e.EpochCache.Skips(epoch) }
+
 // checkRestored fails if the store has nothing at all of a topic that is being restored. Then it is
 // the wrong store, such as a directory where nothing is mounted. A log that began empty would take
 // other records at the offsets of the stored ones.
@@ -113,7 +120,7 @@ func (t *Tier) checkRestored(ctx context.Context, log *storage.Log, epoch int32)
 // bridge copies a segment without records to the store for the offsets from one on, where a path
 // ends and the store has none. Readers pass over it, as where compaction has left nothing. It
 // aborts the transactions whose markers may have been there: nobody knows if they were committed.
-func (t *Tier) bridge(ctx context.Context, log *storage.Log, path []*Segment, from int64, lineage *storage.EpochCache) error {
+func (t *Tier) bridge(ctx context.Context, log *storage.Log, path []*Segment, from int64, lineage Lineage) error {
 	var behind *Segment
 	for _, s := range t.o.Ledger.Segments(partitionOf(log)) {
 		if s.State == Copied && s.BaseOffset > from && s.endIn(lineage) > s.BaseOffset {

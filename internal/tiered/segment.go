@@ -106,12 +106,11 @@ type Lineage interface {
 // when an epoch began.
 //
 // A second such election may bring back a log that never had the segment's last epochs. Their
-// records do not count. Of a compacted segment that cannot be told: a whole epoch may be gone from
-// a replica.
+// records do not count. For a compacted segment see sharedTo.
 func (s *Segment) endIn(log Lineage) int64 {
 	end := s.LastOffset + 1
 	if s.CompactedTo > 0 {
-		return min(end, log.FirstAbove(s.CompactedIn))
+		return min(end, s.sharedTo(log))
 	}
 	for _, e := range slices.Backward(s.Epochs) {
 		if !log.Skips(e.Epoch) {
@@ -120,6 +119,22 @@ func (s *Segment) endIn(log Lineage) int64 {
 		end = min(end, e.Offset)
 	}
 	return s.BaseOffset
+}
+
+// sharedTo returns the offset from which a log has other records than the leader that copied a
+// compacted segment. A replica may lack an epoch because compaction has left nothing of it. But
+// then it has the later records that replaced those. So an epoch is foreign to the log only if that
+// has none from there up to CompactedIn.
+func (s *Segment) sharedTo(log Lineage) int64 {
+	later := log.FirstAbove(s.CompactedIn)
+	to := later
+	for _, e := range slices.Backward(s.Epochs) {
+		if !log.Skips(e.Epoch) || log.FirstAbove(e.Epoch) < later {
+			break
+		}
+		to = min(to, e.Offset)
+	}
+	return to
 }
 
 // newestEpoch returns a leader epoch that none of the segment's records is newer than, and in which
@@ -145,7 +160,7 @@ func (s *Segment) epochAt(offset int64) int32 {
 // compactedTo returns CompactedTo, or 0 if the log has had other records since below that. Those it
 // had before would count as replaced by what is no longer there.
 func (s *Segment) compactedTo(log Lineage) int64 {
-	if s.CompactedTo > 0 && s.CompactedTo <= log.FirstAbove(s.CompactedIn) {
+	if s.CompactedTo > 0 && s.CompactedTo <= s.sharedTo(log) {
 		return s.CompactedTo
 	}
 	return 0
