@@ -128,13 +128,12 @@ func (n *Node) ledgerLed() (led []int32) {
 // remoteReplicas yields the replicas here whose topics have remote storage, or have had it.
 func (n *Node) remoteReplicas(yield func(tiered.Replica) bool) {
 	for p := range n.replicas.Partitions {
-		c := p.Config()
-		if !c.Log.Remote && !c.Log.RemoteEnds {
+		log, epoch, leads := p.Leadership()
+		if log == nil || !log.Config().Remote && !log.RemoteEnds() {
 			continue
 		}
-		log, epoch, leads := p.Leadership()
-		r := tiered.Replica{Log: log, Leads: leads, LeaderEpoch: epoch, LastStable: p.LastStableOffset(), ReadOnly: c.RemoteReadOnly || c.Log.RemoteEnds, OthersBegin: p.OthersBegin}
-		if log != nil && !yield(r) {
+		r := tiered.Replica{Log: log, Leads: leads, LeaderEpoch: epoch, LastStable: p.LastStableOffset(), ReadOnly: p.Config().RemoteReadOnly || log.RemoteEnds(), OthersBegin: p.OthersBegin}
+		if !yield(r) {
 			return
 		}
 	}

@@ -197,11 +197,14 @@ func (p *Partition) settleAs(target *metadata.Partition) (done bool, err error) 
 // open finds or makes the log.
 func (p *Partition) open() error {
 	log, err := p.dir.Load().open(p)
-	if c := &p.config.Load().Log; err == nil && !c.Remote && (!c.RemoteEnds || p.set.o.Remote == nil) {
-		err = log.DropRemote()
-	}
 	if err != nil {
 		return err
+	}
+	log.SetConfig(p.config.Load().Log) // it was opened by settings that may be old
+	if !log.Config().Remote && (!log.RemoteEnds() || p.set.o.Remote == nil) {
+		if err := log.DropRemote(); err != nil {
+			return err
+		}
 	}
 	hw := max(p.dir.Load().highWatermark(p.topicPartition()), log.StartOffset())
 	log.OnDurable(p.synced)

@@ -274,3 +274,25 @@ func TestStartTakenBackAfterRemoteStorageBeganAgain(t *testing.T) {
 		w.readNumbered(7, 40)
 	})
 }
+
+// TestRestartWhileRemoteStorageEnds: remote.log.delete.on.disable is taken back before remote
+// storage has ended, and the brokers are restarted. They keep what the local retention keeps, and
+// later the store is emptied.
+func TestRestartWhileRemoteStorageEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, cl := withdrawing(t)
+		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=-2")
+		alter(t, cl, "remote.log.delete.on.disable=false")
+		for _, n := range w.brokers() {
+			n.stop()
+			w.startAll()
+			time.Sleep(5 * time.Second)
+		}
+		if start := w.leaderOf("r").offset("r", -2); start != 0 {
+			t.Fatalf("the log begins at %d", start)
+		}
+		w.expect(0, valuesOf("old", 20))
+		w.change("local.retention.ms=1000")
+		w.awaitSegments(0)
+	})
+}

@@ -6,9 +6,9 @@
 // The files in order: log.go, append.go with joining.go, read.go, flush.go with flusher.go,
 // retain.go, truncate.go; what a start does, recover.go with epochs.go, producer.go and
 // snapshot.go; then dir.go with identity.go, checkpoint.go, background.go, room.go, scrub.go,
-// setaside.go, move.go, and compact.go and mend.go with exchange.go; export.go and past.go for what
-// goes to remote storage and comes back; last what needs no broker, inspect.go, verify.go and
-// repair.go. The rules of compaction are in the package of that name.
+// setaside.go, move.go, and compact.go and mend.go with exchange.go; export.go, past.go and
+// remote.go for what goes to remote storage and comes back; last what needs no broker, inspect.go,
+// verify.go and repair.go. The rules of compaction are in the package of that name.
 //
 // Replicas append and read through a Log, the quorum keeps the metadata log and raft's entries in
 // one of its own, and the command line dumps and verifies with [DumpSegment] and [VerifyPath]. The
@@ -119,6 +119,7 @@ type Log struct {
 	cuts          atomic.Int64                       // how often the log was cut before its active segment
 	copied        atomic.Int64                       // see SetCopied
 	settled       atomic.Int64                       // see SetSettled
+	markedRemote  atomic.Bool                        // the remoteFile is there
 	epochs        *EpochCache
 	unsynced      atomic.Uint32 // what is not durable beside the records, see unsyncedIdentity
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.
@@ -230,8 +231,7 @@ func (l *Log) Settled() int64 {
 
 // hasRemote reports whether the log has, or is to have, records in remote storage.
 func (l *Log) hasRemote() bool {
-	c := l.Config()
-	return c.Remote || c.RemoteEnds && l.StartOffset() < (*l.segments.Load())[0].Base
+	return l.Config().Remote || l.RemoteEnds() && l.StartOffset() < (*l.segments.Load())[0].Base
 }
 
 // CompactedTo returns the offset below which each key has only its last record left.

@@ -23,6 +23,9 @@ func (l *Log) StartBehind(past Past, offset int64) error {
 		return err
 	}
 	defer l.unlockBoth()
+	if err := l.markRemote(); err != nil {
+		return err
+	}
 	return l.startAt(offset, &past)
 }
 

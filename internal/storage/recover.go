@@ -191,6 +191,7 @@ func (r *recovery) files() error {
 			r.found = append(r.found, foundSegment{Files: r.l.segmentFiles(base), size: info.Size()})
 		}
 	}
+	r.l.markedRemote.Store(slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == remoteFile }))
 	for _, e := range entries {
 		path := filepath.Join(r.l.path, e.Name())
 		switch base, suffix, _ := segment.ParseName(e.Name()); suffix {

@@ -171,6 +171,11 @@ func (l *Log) expired(s *segment.Segment, now time.Time, retention time.Duration
 // to be removed later. Both slots are held. A segment whose .log file could not be deleted, for
 // want of room, stays in the log, to be tried again.
 func (l *Log) deleteOldest(n int) error {
+	if n > 0 && l.hasRemote() {
+		if err := l.markRemote(); err != nil && !segment.Exhausted(err) { // this makes room
+			return err
+		}
+	}
 	for _, s := range (*l.segments.Load())[:n] {
 		l.replaceSegments(func(now []*segment.Segment) []*segment.Segment { return now[1:] })
 		err := l.discard(s)

@@ -57,7 +57,7 @@ func (t *Tier) Collect(metrics chan<- prometheus.Metric) {
 // Pending returns the bytes of full segments that this broker is to copy to the object store.
 func (t *Tier) Pending() (n int64) {
 	for r := range t.o.Replicas {
-		if r.Leads && !r.ReadOnly && !r.Log.Config().RemoteEnds {
+		if r.Leads && !r.ReadOnly && !r.Log.RemoteEnds() {
 			n += r.Log.NotCopied()
 		}
 	}

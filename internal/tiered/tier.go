@@ -215,7 +215,7 @@ func (t *Tier) tend(ctx context.Context, r Replica, claimed bool) error {
 	if !claimed {
 		return nil
 	}
-	if r.Log.Config().RemoteEnds {
+	if r.Log.RemoteEnds() {
 		err := t.withdraw(ctx, p, r)
 		if r.Log.StartOffset() == r.Log.LocalStart() {
 			return err // from here on only withdraw deletes, since it waits for the other replicas
@@ -259,7 +259,10 @@ func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
 func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica) error {
 	log, copied := r.Log, t.o.Ledger.Segments(p)
 	wholly := log.StartOffset() == log.LocalStart()
-	if !r.Leads || wholly && len(copied) == 0 {
+	if wholly && len(copied) == 0 {
+		return log.RemoteEnded()
+	}
+	if !r.Leads {
 		return nil
 	}
 	begin, othersWholly, err := r.OthersBegin(ctx)
@@ -273,7 +276,7 @@ func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica) error {
 	if needed, err := t.keepsLocally(ctx, log, begin); needed || err != nil {
 		return err
 	}
-	if !log.Config().RemoteEnds { // it was switched on again, perhaps with another local retention
+	if !log.RemoteEnds() { // it was switched on again, perhaps with another local retention
 		return nil
 	}
 	return t.beginAt(log, begin)
@@ -314,7 +317,7 @@ func (t *Tier) beginAt(log *storage.Log, start int64) error {
 // of it late or never. So first all are given up, which is quick.
 func (t *Tier) deleteAll(ctx context.Context, log *storage.Log, segments []*Segment) error {
 	for _, s := range segments {
-		if !log.Config().RemoteEnds {
+		if !log.RemoteEnds() {
 			return nil
 		}
 		if err := t.giveUp(ctx, s); err != nil {
@@ -322,7 +325,7 @@ func (t *Tier) deleteAll(ctx context.Context, log *storage.Log, segments []*Segm
 		}
 	}
 	for _, s := range segments {
-		if !log.Config().RemoteEnds { // expire deletes the rest
+		if !log.RemoteEnds() { // expire deletes the rest
 			return nil
 		}
 		if err := t.delete(ctx, *s); err != nil {

@@ -1,0 +1,52 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"ottla/internal/vfs"
+)
+
+// remoteFile is an empty file in the directory of a log that has relied on remote storage. The
+// topic's settings do not always tell: remote.log.delete.on.disable may be taken back before remote
+// storage has ended. The file is ours, and ignored by Apache.
+const remoteFile = "ottla-remote"
+
+// RemoteEnds reports whether remote storage is switched off, and may still have some of the log.
+func (l *Log) RemoteEnds() bool {
+	c := l.Config()
+	return c.RemoteEnds || !c.Remote && l.markedRemote.Load()
+}
+
+// markRemote makes the remoteFile, if it is not there. The append slot is held.
+func (l *Log) markRemote() error {
+	if l.markedRemote.Load() {
+		return nil
+	}
+	if err := vfs.WriteFileAtomic(l.fs, filepath.Join(l.path, remoteFile), nil); err != nil {
+		return l.health.judge(fmt.Errorf("note that %s is in remote storage: %w", l.tp, err))
+	}
+	l.markedRemote.Store(true)
+	return nil
+}
+
+// RemoteEnded says that remote storage has nothing of the log any more.
+func (l *Log) RemoteEnded() error {
+	if !l.markedRemote.Load() {
+		return nil
+	}
+	if err := l.lock(); err != nil {
+		return err
+	}
+	defer l.unlock()
+	if l.hasRemote() { // it was switched on again
+		return nil
+	}
+	if err := l.fs.Remove(filepath.Join(l.path, remoteFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return l.health.judge(fmt.Errorf("note that %s has left remote storage: %w", l.tp, err))
+	}
+	l.markedRemote.Store(false)
+	return nil
+}
