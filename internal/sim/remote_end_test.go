@@ -296,3 +296,23 @@ func TestRestartWhileRemoteStorageEnds(t *testing.T) {
 		w.awaitSegments(0)
 	})
 }
+
+// TestKilledAfterRetentionOfUncopied: retention deletes segments that were never copied, and the
+// broker is killed. The log does not begin with them again, as if remote storage had them.
+func TestKilledAfterRetentionOfUncopied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startRemoteWorld(t, 1, memoryStore())
+		w.createReplicated("r", 1, 1, append(remoteTopic, "remote.log.copy.disable=true")...)
+		w.writeNumbered(0, 40) // 7 in a segment
+		n := w.leaderOf("r")
+		w.change("retention.bytes=8000")
+		n.awaitStart(7)
+		n.kill()
+		w.startAll()
+		time.Sleep(5 * time.Second)
+		if start := n.offset("r", -2); start != 7 {
+			t.Fatalf("the log begins at %d, want 7", start)
+		}
+		w.readNumbered(7, 40)
+	})
+}

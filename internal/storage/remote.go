@@ -20,6 +20,19 @@ func (l *Log) RemoteEnds() bool {
 	return c.RemoteEnds || !c.Remote && l.markedRemote.Load()
 }
 
+// prepareGap is called before the first segments go. If the log may have remote storage, a start
+// looks there for all between the saved log start and the first segment. The append slot is held.
+func (l *Log) prepareGap() error {
+	if l.hasRemote() {
+		if err := l.markRemote(); err != nil {
+			return err
+		}
+	} else if !l.RemoteEnds() {
+		return nil
+	}
+	return l.SaveStart()
+}
+
 // markRemote makes the remoteFile, if it is not there. The append slot is held.
 func (l *Log) markRemote() error {
 	if l.markedRemote.Load() {

@@ -171,8 +171,8 @@ func (l *Log) expired(s *segment.Segment, now time.Time, retention time.Duration
 // to be removed later. Both slots are held. A segment whose .log file could not be deleted, for
 // want of room, stays in the log, to be tried again.
 func (l *Log) deleteOldest(n int) error {
-	if n > 0 && l.hasRemote() {
-		if err := l.markRemote(); err != nil && !segment.Exhausted(err) { // this makes room
+	if n > 0 {
+		if err := l.prepareGap(); err != nil && !segment.Exhausted(err) { // deleting makes room
 			return err
 		}
 	}
