@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -14,17 +15,26 @@ import (
 // A usedTopic is topic "r", which has remote storage, and what it must have.
 type usedTopic struct {
 	*world
-	values  []string    // by offset
-	written []time.Time // no record is older
+	records []usedRecord // by offset
 	// mayBegin is the largest log start offset that deletions and retention have allowed so far.
 	mayBegin int
 	// The settings in force. A retention of -1 has no limit.
 	bytes, ms, localBytes, localMs int
-	remote                         bool
+	remote, copies                 bool
+	teller                         *kgo.Client
+	open                           []int // offsets of the records of the teller's transaction
 }
 
-// TestOrdinaryUseOfRemoteStorage does to a topic what operators do, in any order. Then each replica
-// leads in turn, and has all records that nobody allowed it to delete.
+// A usedRecord is what an offset of a usedTopic has.
+type usedRecord struct {
+	value   string    // empty: a marker
+	written time.Time // it is no older
+	aborted bool
+}
+
+// TestOrdinaryUseOfRemoteStorage does to a topic what operators do, in any order, while it is
+// written with transactions and without. Then each replica leads in turn, and has all records that
+// nobody allowed it to delete. Readers of committed records get no others.
 func TestOrdinaryUseOfRemoteStorage(t *testing.T) {
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := newRemoteWorld(t, seed, 3, memoryStore())
@@ -34,15 +44,18 @@ func TestOrdinaryUseOfRemoteStorage(t *testing.T) {
 		}
 		w.startAll()
 		defer w.stopAll()
-		u := &usedTopic{world: w}
+		u := &usedTopic{world: w, teller: w.client(append(batching(), kgo.TransactionalID("teller"), kgo.TransactionTimeout(15*time.Minute))...)}
+		defer u.teller.Close()
 		u.create()
-		steps := []func(){u.shorten, u.move, u.move, u.restart, u.restart, u.retain, u.retain, u.switchRemote, u.makeAgain, u.failWhileDeleting, u.grow}
+		steps := []func(){u.shorten, u.move, u.move, u.restart, u.restart, u.retain, u.retain, u.switchRemote, u.switchRemote, u.switchCopying, u.switchCopying,
+			u.read, u.makeAgain, u.failWhileDeleting, u.grow}
 		for range 8 {
 			u.add()
 			time.Sleep(time.Duration(w.rng.IntN(3000)) * time.Millisecond)
 			steps[w.rng.IntN(len(steps))]()
 		}
 		u.add()
+		u.endTransaction()
 		for _, id := range w.partitionOf("r").Replicas {
 			u.leadBy(w.nodes[id-1])
 			u.check()
@@ -51,36 +64,100 @@ func TestOrdinaryUseOfRemoteStorage(t *testing.T) {
 }
 
 func (u *usedTopic) create() {
-	*u = usedTopic{world: u.world, bytes: -1, ms: -1, localBytes: -1, localMs: 1000, remote: true}
+	*u = usedTopic{world: u.world, teller: u.teller, bytes: -1, ms: -1, localBytes: -1, localMs: 1000, remote: true, copies: true}
 	u.createReplicated("r", 2, 1, remoteTopic...)
 	time.Sleep(time.Second)
 }
 
 func (u *usedTopic) makeAgain() {
-	if len(u.values) < 40 || u.rng.IntN(2) == 0 {
+	if len(u.records) < 40 || u.rng.IntN(2) == 0 {
 		return
 	}
 	u.t.Log("delete the topic and make it again")
+	u.endTransaction()
 	u.deleteTopic("r")
+	u.teller.PurgeTopicsFromClient("r")
 	u.create()
 }
 
-// add writes some records, one to three in a batch.
+// batching returns the options of a client that writes in one batch what it is given at once.
+func batching() []kgo.Opt {
+	return []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(time.Millisecond),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond)}
+}
+
+// add writes some batches. A transaction reaches over several segments, and may stay open.
 func (u *usedTopic) add() {
-	cl := u.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(time.Millisecond),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
+	cl := u.client(batching()...)
 	defer cl.Close()
-	for range u.rng.IntN(12) {
-		var batch []*kgo.Record
-		for range 1 + u.rng.IntN(3) {
-			value := fmt.Sprintf("%0100d%0100d", len(u.values), u.rng.Uint64())
-			u.values, u.written = append(u.values, value), append(u.written, time.Now().Add(-time.Millisecond))
-			batch = append(batch, &kgo.Record{Topic: "r", Value: []byte(value)})
-		}
-		if err := cl.ProduceSync(u.t.Context(), batch...).FirstErr(); err != nil {
-			u.t.Fatal(err)
+	for range u.rng.IntN(16) {
+		switch u.rng.IntN(5) {
+		case 0:
+			if len(u.open) == 0 {
+				until(u.t, "begin a transaction", u.teller.BeginTransaction)
+			}
+			u.open = append(u.open, u.write(u.teller)...)
+		case 1:
+			u.endTransaction()
+		default:
+			u.write(cl)
 		}
 	}
+	if u.rng.IntN(3) > 0 {
+		u.endTransaction()
+	}
+}
+
+// write writes one to three records, and returns their offsets.
+func (u *usedTopic) write(cl *kgo.Client) (offsets []int) {
+	var batch []*kgo.Record
+	for range 1 + u.rng.IntN(3) {
+		batch = append(batch, &kgo.Record{Topic: "r", Value: fmt.Appendf(nil, "%0200d", u.rng.Uint64())})
+	}
+	if err := cl.ProduceSync(u.t.Context(), batch...).FirstErr(); err != nil {
+		u.t.Fatal(err)
+	}
+	for _, r := range batch {
+		u.markersUpTo(int(r.Offset))
+		offsets = append(offsets, len(u.records))
+		u.records = append(u.records, usedRecord{value: string(r.Value), written: r.Timestamp})
+	}
+	return offsets
+}
+
+// markersUpTo notes that the offsets up to end have markers. A coordinator may send one twice.
+func (u *usedTopic) markersUpTo(end int) {
+	if end < len(u.records) || end > 0 && len(u.records) == 0 {
+		u.t.Fatalf("seed %d: the log goes on at %d, want %d", u.seed, end, len(u.records))
+	}
+	for len(u.records) < end {
+		u.records = append(u.records, usedRecord{written: u.records[len(u.records)-1].written})
+	}
+}
+
+// endTransaction commits or aborts the open transaction, if any, and waits for its marker.
+func (u *usedTopic) endTransaction() {
+	if len(u.open) == 0 {
+		return
+	}
+	commit := u.rng.IntN(3) == 0
+	u.t.Log("end the transaction of", u.open, "with commit", commit)
+	if err := u.teller.EndTransaction(u.t.Context(), kgo.TransactionEndTry(commit)); err != nil {
+		u.t.Fatal(err)
+	}
+	for _, offset := range u.open {
+		u.records[offset].aborted = !commit
+	}
+	u.open = nil
+	time.Sleep(100 * time.Millisecond)
+	until(u.t, "wait for the marker", func() error {
+		end := int(u.leaderOf("r").offset("r", -1))
+		if end <= len(u.records) {
+			return fmt.Errorf("the log ends at %d", end)
+		}
+		u.markersUpTo(end)
+		return nil
+	})
 }
 
 // allow notes what the settings let go by now.
@@ -88,9 +165,9 @@ func (u *usedTopic) allow() {
 	keep := func(bytes, ms int) {
 		const largest = 280 // bytes of a record in a batch of its own
 		if bytes >= 0 {
-			u.mayBegin = max(u.mayBegin, len(u.values)-bytes/largest)
+			u.mayBegin = max(u.mayBegin, len(u.records)-bytes/largest)
 		}
-		for ms >= 0 && u.mayBegin < len(u.values) && time.Since(u.written[u.mayBegin]).Milliseconds() >= int64(ms) {
+		for ms >= 0 && u.mayBegin < len(u.records) && time.Since(u.records[u.mayBegin].written).Milliseconds() >= int64(ms) {
 			u.mayBegin++
 		}
 	}
@@ -103,9 +180,7 @@ func (u *usedTopic) allow() {
 // set changes settings, and returns when all brokers know.
 func (u *usedTopic) set(settings ...string) {
 	u.t.Log("set", settings)
-	cl := u.client()
-	defer cl.Close()
-	alter(u.t, cl, settings...)
+	u.change(settings...)
 	time.Sleep(100 * time.Millisecond)
 	u.allow()
 }
@@ -124,11 +199,27 @@ func (u *usedTopic) retain() {
 
 func (u *usedTopic) switchRemote() {
 	u.set(fmt.Sprint("remote.storage.enable=", !u.remote), "remote.log.delete.on.disable=true")
-	u.remote = !u.remote
+	if u.remote = !u.remote; u.rng.IntN(2) == 0 {
+		u.set("remote.log.delete.on.disable=false")
+	}
+}
+
+func (u *usedTopic) switchCopying() {
+	u.set(fmt.Sprint("remote.log.copy.disable=", u.copies))
+	u.copies = !u.copies
+}
+
+// read checks the topic in between, if no retention moves its start.
+func (u *usedTopic) read() {
+	if u.bytes < 0 && u.ms < 0 && u.remote {
+		u.endTransaction()
+		time.Sleep(3 * time.Second)
+		u.check()
+	}
 }
 
 func (u *usedTopic) shorten() {
-	before := u.rng.IntN(len(u.values) + 1)
+	before := u.rng.IntN(len(u.records) + 1)
 	u.t.Log("delete the records before", before)
 	u.deleteRecords(u.leaderOf("r"), "r", int64(before))
 	u.mayBegin = max(u.mayBegin, before)
@@ -211,8 +302,8 @@ func (u *usedTopic) check() {
 	synctest.Wait()
 	leader := u.leaderOf("r")
 	start, end := int(leader.offset("r", -2)), int(leader.offset("r", -1))
-	if start > u.mayBegin || end != len(u.values) {
-		u.t.Fatalf("seed %d: node %d has the offsets from %d up to %d, want at least those from %d up to %d", u.seed, leader.id, start, end, u.mayBegin, len(u.values))
+	if u.markersUpTo(end); start > u.mayBegin {
+		u.t.Fatalf("seed %d: node %d has the offsets from %d up to %d, want at least those from %d on", u.seed, leader.id, start, end, u.mayBegin)
 	}
 	if start < end {
 		topic := mustAsk[*kmsg.MetadataResponse](leader, metadataOf("r")).Topics[0].TopicID
@@ -223,5 +314,39 @@ func (u *usedTopic) check() {
 			u.t.Fatalf("seed %d: node %d begins at %d, and by time at %d", u.seed, leader.id, start, first)
 		}
 	}
-	u.expect(start, u.values[start:])
+	u.expectFrom(start, false)
+	u.expectFrom(start, true)
+	u.expectFrom(start+u.rng.IntN(end-start+1), true)
+}
+
+// expectFrom reads the topic from an offset to its end: all records, or the committed ones.
+func (u *usedTopic) expectFrom(next int, committed bool) {
+	level := kgo.ReadUncommitted()
+	if committed {
+		level = kgo.ReadCommitted()
+	}
+	reader := u.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"r": {0: kgo.NewOffset().At(int64(next))}}),
+		kgo.FetchIsolationLevel(level), kgo.KeepControlRecords())
+	defer reader.Close()
+	ctx, cancel := context.WithTimeout(u.t.Context(), time.Minute)
+	defer cancel()
+	for next < len(u.records) {
+		fetches := reader.PollFetches(ctx)
+		if ctx.Err() != nil {
+			u.t.Fatalf("seed %d: no more records from offset %d on", u.seed, next)
+		}
+		fetches.EachRecord(func(r *kgo.Record) {
+			for committed && u.records[next].aborted {
+				next++
+			}
+			value := string(r.Value)
+			if r.Attrs.IsControl() {
+				value = ""
+			}
+			if r.Offset != int64(next) || value != u.records[next].value {
+				u.t.Fatalf("seed %d: committed only: %t; offset %d has %q, want offset %d with %q", u.seed, committed, r.Offset, value, next, u.records[next].value)
+			}
+			next++
+		})
+	}
 }
