@@ -21,12 +21,14 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/sleep"
 	"ottla/internal/tiered"
+	"ottla/internal/uuid"
 )
 
 // A RestoredTopic is a topic that was made anew with what an object store has of it.
 type RestoredTopic struct {
 	Topic      string    `json:"topic"`
 	Partitions int       `json:"partitions"`
+	Replicas   int       `json:"replicas" doc:"of each partition"`
 	Records    int64     `json:"records" doc:"offsets from the start to the end of all partitions; 0 with --dry-run"`
 	Bytes      int64     `json:"bytes" doc:"of all objects"`
 	UpTo       time.Time `json:"up_to" doc:"when something was last copied; what was written later is lost"`
@@ -44,6 +46,7 @@ var restoredTopics = listing[RestoredTopic]{
 	columns: []column[RestoredTopic]{
 		{title: "TOPIC", cell: func(t RestoredTopic) string { return t.Topic }},
 		{title: "PARTITIONS", right: true, cell: func(t RestoredTopic) string { return count(t.Partitions) }},
+		{title: "REPLICAS", right: true, cell: func(t RestoredTopic) string { return count(t.Replicas) }},
 		{title: "RECORDS", right: true, cell: RestoredTopic.recordsCell},
 		{title: "SIZE", right: true, cell: func(t RestoredTopic) string { return size(t.Bytes) }},
 		{title: "UP TO", cell: func(t RestoredTopic) string { return t.UpTo.UTC().Format(time.RFC3339) }},
@@ -60,6 +63,7 @@ type restoration struct {
 	topics   []string // none: all
 	replicas int16
 	settings map[string]string // instead of those that were kept
+	brokers  int               // of the cluster
 	store    objects.Store
 	client   *kgo.Client
 }
@@ -102,22 +106,33 @@ func (r *restoration) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(stored) > 0 {
-		if yes, err := r.confirm(fmt.Sprintf("restore %s from %s", plenty(len(stored), "topic"), r.url)); err != nil || !yes && !r.dryRun {
-			return err
+	var plans []restorePlan
+	var errs []error
+	for i := range stored {
+		p, err := r.plan(ctx, &stored[i])
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		plans = append(plans, p)
+	}
+	if len(plans) == 0 && len(errs) > 0 {
+		return errors.Join(errs...)
+	}
+	if len(plans) > 0 {
+		if yes, err := r.confirmPlans(plans); err != nil || !yes && !r.dryRun {
+			return errors.Join(append(errs, err)...)
 		}
 	}
 	var rows []RestoredTopic
-	var errs []error
-	for i := range stored {
-		row := RestoredTopic{Topic: stored[i].Topic, Partitions: stored[i].Partitions, Bytes: stored[i].Bytes, UpTo: stored[i].Newest}
+	for _, p := range plans {
 		if !r.dryRun {
-			if row.Partitions, row.Records, err = r.restore(ctx, &stored[i]); err != nil {
+			if p.Records, err = r.restore(ctx, &p); err != nil {
 				errs = append(errs, err)
 				continue
 			}
 		}
-		rows = append(rows, row)
+		rows = append(rows, p.RestoredTopic)
 	}
 	if err := restoredTopics.show(r.app, rows); err != nil {
 		return err
@@ -128,6 +143,16 @@ func (r *restoration) run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// confirmPlans says how many replicas the topics get, and reports whether the user agrees.
+func (r *restoration) confirmPlans(plans []restorePlan) (bool, error) {
+	replicas := plans[0].Replicas
+	if better := min(r.brokers, 3); r.replicas < 0 && replicas < better {
+		r.note("each partition gets %s, by default.replication.factor, though there are %s: for more, add --replication-factor %d",
+			plenty(replicas, "replica"), plenty(r.brokers, "broker"), better)
+	}
+	return r.confirm(fmt.Sprintf("restore %s from %s, with %s of each partition", plenty(len(plans), "topic"), r.url, plenty(replicas, "replica")))
+}
+
 // checkOwner makes the store the cluster's. Whether another one that had it is gone, only the user
 // can know. It reports whether the user agrees.
 func (r *restoration) checkOwner(ctx context.Context) (mine bool, err error) {
@@ -135,6 +160,7 @@ func (r *restoration) checkOwner(ctx context.Context) (mine bool, err error) {
 	if err != nil {
 		return false, ask.Failed("ask for the cluster's id", err, "", "")
 	}
+	r.brokers = len(m.Brokers)
 	owners, err := tiered.Clusters(ctx, r.store)
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", r.url, err)
@@ -201,19 +227,24 @@ func (r *restoration) choose(ctx context.Context) ([]tiered.StoredTopic, error) 
 	return chosen, nil
 }
 
-// restore makes a topic with the id that it had. Its leaders do the rest.
-func (r *restoration) restore(ctx context.Context, stored *tiered.StoredTopic) (partitions int, records int64, err error) {
+// A restorePlan says how a stored topic is to be made anew.
+type restorePlan struct {
+	RestoredTopic
+	id      uuid.UUID
+	request kmsg.CreateTopicsRequestTopic
+}
+
+// plan reads the settings that were kept of a topic, and asks the cluster what it would make.
+func (r *restoration) plan(ctx context.Context, stored *tiered.StoredTopic) (restorePlan, error) {
 	settings, epoch, err := stored.Restorable(ctx, r.store)
 	if err != nil {
-		return 0, 0, fmt.Errorf("restore topic %s: %w", stored.Topic, err)
+		return restorePlan{}, fmt.Errorf("restore topic %s: %w", stored.Topic, err)
 	}
 	if settings.Config == nil {
 		settings.Config = map[string]string{}
 	}
 	settings.Config["remote.storage.enable"] = "true"
 	maps.Copy(settings.Config, r.settings)
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = int32(r.timeout.Milliseconds())
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = stored.Topic, int32(settings.Partitions), r.replicas
 	for _, key := range slices.Sorted(maps.Keys(settings.Config)) {
@@ -222,24 +253,42 @@ func (r *restoration) restore(ctx context.Context, stored *tiered.StoredTopic) (
 		t.Configs = append(t.Configs, c)
 	}
 	protocol.SetRestored(&t, stored.TopicID, epoch)
+	would, err := r.create(ctx, t, true)
+	row := RestoredTopic{Topic: stored.Topic, Partitions: settings.Partitions, Replicas: int(would.ReplicationFactor), Bytes: stored.Bytes, UpTo: stored.Newest}
+	return restorePlan{row, stored.TopicID, t}, err
+}
+
+// create has the cluster make a topic, or only check that it could.
+func (r *restoration) create(ctx context.Context, t kmsg.CreateTopicsRequestTopic, checkOnly bool) (made kmsg.CreateTopicsResponseTopic, err error) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.TimeoutMillis, req.ValidateOnly = int32(r.timeout.Milliseconds()), checkOnly
 	req.Topics = append(req.Topics, t)
 	resp, err := req.RequestWith(ctx, r.client)
 	if err != nil || len(resp.Topics) != 1 {
-		return 0, 0, ask.Failed("create topic "+stored.Topic, err, "", "")
+		return made, ask.Failed("create topic "+t.Topic, err, "", "")
 	}
-	made := resp.Topics[0]
+	made = resp.Topics[0]
 	if err := kerr.ErrorForCode(made.ErrorCode); err != nil {
-		return 0, 0, ask.CreateFailed(stored.Topic, err, made.ErrorMessage)
+		return made, ask.CreateFailed(t.Topic, err, made.ErrorMessage)
 	}
-	if made.TopicID != stored.TopicID {
-		_, err := kadm.NewClient(r.client).DeleteTopic(ctx, stored.Topic)
-		return 0, 0, errors.Join(fmt.Errorf("restore topic %s: the cluster has controllers of Apache Kafka, which give it another id than the one by which it is stored", stored.Topic), err)
+	return made, nil
+}
+
+// restore makes a topic with the id that it had. Its leaders do the rest.
+func (r *restoration) restore(ctx context.Context, p *restorePlan) (records int64, err error) {
+	made, err := r.create(ctx, p.request, false)
+	if err != nil {
+		return 0, err
 	}
-	records, err = r.await(ctx, stored.Topic)
+	if made.TopicID != p.id {
+		_, err := kadm.NewClient(r.client).DeleteTopic(ctx, p.Topic)
+		return 0, errors.Join(fmt.Errorf("restore topic %s: the cluster has controllers of Apache Kafka, which give it another id than the one by which it is stored", p.Topic), err)
+	}
+	records, err = r.await(ctx, p.Topic)
 	if err == nil && records == 0 {
-		err = fmt.Errorf("restore topic %s: the brokers found nothing of it; is their ottla.remote.url %s, too?", stored.Topic, r.url)
+		err = fmt.Errorf("restore topic %s: the brokers found nothing of it; is their ottla.remote.url %s, too?", p.Topic, r.url)
 	}
-	return settings.Partitions, records, err
+	return records, err
 }
 
 // await returns how many offsets the partitions of a topic have, once all of them are led.

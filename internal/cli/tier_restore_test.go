@@ -42,8 +42,8 @@ func TestTierRestore(t *testing.T) {
 	for i := range 300 {
 		fmt.Fprintf(&lines, "record %d\n", i)
 	}
-	command(t, old.Addr(), lines.String(), "produce", "events")
-	copied := regexp.MustCompile(`(?m)^events +3 .* 0 B +[1-9]`) // nothing of it is on the disk
+	command(t, old.Addr(), lines.String(), "produce", "events", "--partition", "1") // the others stay empty
+	copied := regexp.MustCompile(`(?m)^events +3 .* 0 B +[1-9]`)                    // nothing of it is on the disk
 	for began := time.Now(); !copied.MatchString(command(t, old.Addr(), "", "topic", "list", "-o", "wide")); {
 		if time.Since(began) > 20*time.Second {
 			t.Fatalf("the records are not copied:\n%s", command(t, old.Addr(), "", "topic", "list", "-o", "wide"))
@@ -59,8 +59,11 @@ func TestTierRestore(t *testing.T) {
 
 	b := start()
 	defer b.Close()
-	if text := command(t, b.Addr(), "", "tier", "restore", store, "--dry-run"); !regexp.MustCompile(`(?m)^events +[1-3] +- `).MatchString(text) {
+	if text := command(t, b.Addr(), "", "tier", "restore", store, "--dry-run"); !regexp.MustCompile(`(?m)^events +3 +1 +- `).MatchString(text) {
 		t.Errorf("to be restored is\n%s", text)
+	}
+	if text := fails(b, "tier", "restore", store, "--dry-run", "--replication-factor", "2"); !strings.Contains(text, "events") {
+		t.Errorf("a dry run with more replicas than brokers says %s", text)
 	}
 	refused := fails(b, "tier", "restore", store, "--yes")
 	lost := regexp.MustCompile(`add (--lost-cluster) (\S+)`).FindStringSubmatch(refused)
@@ -73,7 +76,7 @@ func TestTierRestore(t *testing.T) {
 	if text := command(t, b.Addr(), "", "topic", "list"); strings.Contains(text, "events") {
 		t.Fatalf("who does not take the store from the lost cluster has its topics all the same:\n%s", errs.String())
 	}
-	if text := command(t, b.Addr(), "", "tier", "restore", store, "--yes", lost[1], lost[2]); !regexp.MustCompile(`(?m)^events +3 +300 `).MatchString(text) {
+	if text := command(t, b.Addr(), "", "tier", "restore", store, "--yes", lost[1], lost[2]); !regexp.MustCompile(`(?m)^events +3 +1 +300 `).MatchString(text) {
 		t.Errorf("restored is\n%s", text)
 	}
 	text := command(t, b.Addr(), "", "consume", "events", "-e")
