@@ -288,6 +288,12 @@ func (v *Voter) show(batches []byte) error {
 	if err := absorb(batches, &leader, &voters); err != nil {
 		return err
 	}
+	// The log may begin behind the LeaderChange of its last epoch: a snapshot covers that record.
+	if epoch := v.applied.epoch; leader.epoch < epoch && uint64(epoch) == v.state.term {
+		if m, ok := v.state.find(v.leader); ok {
+			leader = leadership{id: m.nodeID, epoch: epoch, offset: -1}
+		}
+	}
 	if leader.id == v.self.nodeID && uint64(leader.epoch) != v.leading {
 		leader.id = NoLeader // this node led that epoch and does so no longer
 	}

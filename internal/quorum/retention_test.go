@@ -87,3 +87,46 @@ func TestRetention(t *testing.T) {
 		})
 	}
 }
+
+// TestLeaderOutlivesItsRecord: a follower starts with a log that begins behind the record that
+// names the leader. It still learns who leads, so that its broker can register. The follower has
+// deleted the record, or it got a snapshot in its place.
+func TestLeaderOutlivesItsRecord(t *testing.T) {
+	for name, fetched := range map[string]bool{"deleted": false, "fetched": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3, 1)
+				c.log = LogOptions{SegmentBytes: 100, MaxBytes: 1, MaxAge: -1}
+				if fetched { // as after a migration: one inherits, and the others get its snapshot
+					for _, n := range c.nodes {
+						(&kraftLog{epoch: 1, entries: []kraftEntry{{1, -1}}}).write(t, n.fs, c.set)
+					}
+				}
+				c.startAll()
+				defer c.stopAll()
+				leader := c.awaitAllVote()
+				_, epoch := leader.voter.Leader()
+				n := c.nodes[(leader.id+1)%3]
+				for i := range 2 {
+					c.propose(i)
+					c.converge()
+					if !fetched {
+						saveTopics(t, n, i+1)
+					}
+				}
+				n.stop()
+				n.start()
+				if n.voter.log.log.StartOffset() == 0 {
+					t.Fatal("the log still has its beginning")
+				}
+				time.Sleep(time.Second)
+				if id, e := n.voter.Leader(); id != leader.id || e != epoch {
+					t.Errorf("it takes node %d for the leader, in epoch %d; want %d in %d", id, e, leader.id, epoch)
+				}
+				if at, _ := n.voter.LeaderEndpoint(); at != leader.endpoints()[0] {
+					t.Errorf("it looks for the leader at %v, want %v", at, leader.endpoints()[0])
+				}
+			})
+		})
+	}
+}

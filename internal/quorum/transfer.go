@@ -168,14 +168,7 @@ func (v *Voter) install(s *pb.Snapshot) error {
 	if err := v.raft.restart(); err != nil {
 		return err
 	}
-	if err := v.log.beginBehind(id); err != nil {
-		return err
-	}
-	// The snapshot covers the LeaderChange that would say who leads.
-	if leader := (leadership{id: t.from.nodeID, epoch: int32(mark.term), offset: -1}); t.message.GetTerm() == mark.term {
-		v.log.update(func(view *view) { view.leader = leader })
-	}
-	return nil
+	return v.log.beginBehind(id)
 }
 
 // tickTransfers asks again for pieces that did not come. It tells raft about followers that have
