@@ -155,6 +155,10 @@ func (n *Node) askedAsController(ctx context.Context, req kmsg.Request) (kmsg.Re
 
 // forward returns the active controller's answer to a client's request.
 func (n *Node) forward(ctx context.Context, req kmsg.Request) kmsg.Response {
+	// Apache Kafka's controller logs an error with a stack trace for an API that it does not know.
+	if req.Key() == protocol.DescribeBalanceKey && n.lifecycle.followsApache() {
+		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code)
+	}
 	resp, err := n.controllers.forward(ctx, req)
 	if err != nil {
 		n.logger.Debug("forward to the controller", "api", kmsg.NameForKey(req.Key()), "error", err)

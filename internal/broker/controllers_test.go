@@ -192,3 +192,27 @@ func TestAlterConfigsAnswers(t *testing.T) {
 		t.Errorf("answers (-want +got):\n%s", d)
 	}
 }
+
+// TestOwnRequestStaysFromApache: the console asks for the balance twice a minute. Apache Kafka's
+// controller would log an error with a stack trace each time, so it is not asked.
+func TestOwnRequestStaysFromApache(t *testing.T) {
+	for _, apache := range []bool{false, true} {
+		asked := false
+		n := &Node{logger: slog.New(slog.DiscardHandler), lifecycle: new(lifecycle)}
+		n.controllers = &controllers{quorum: &fakeQuorum{leader: 1}, nodeID: 1, timeout: forwardTimeout,
+			local: func(context.Context, kmsg.Request) (kmsg.Response, error) {
+				asked = true
+				return sealed(new(protocol.DescribeBalanceResponse)), nil
+			}}
+		heartbeat := kmsg.NewPtrBrokerHeartbeatResponse()
+		if !apache {
+			protocol.SetWantsLoad(heartbeat)
+		}
+		n.lifecycle.state.Store(int32(StateRunning))
+		n.lifecycle.advance(heartbeat)
+		resp := n.forward(auth.With(t.Context(), new(auth.Session)), new(protocol.DescribeBalanceRequest))
+		if refused := protocol.HasCode(resp, kerr.UnsupportedVersion.Code); asked == apache || refused != apache {
+			t.Errorf("controller of Apache Kafka: %v; it was asked: %v; the answer is %+v", apache, asked, resp)
+		}
+	}
+}

@@ -201,6 +201,9 @@ const (
 
 func (l *lifecycle) State() State { return State(l.state.Load()) }
 
+// followsApache reports whether a controller of Apache Kafka answered the last heartbeat.
+func (l *lifecycle) followsApache() bool { return l.State() == StateRunning && !l.wantsLoad.Load() }
+
 // kick sends a heartbeat soon.
 func (l *lifecycle) kick() {
 	select {
