@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	kafka "github.com/twmb/franz-go/pkg/sasl"
 
 	"ottla/internal/auth"
 	"ottla/internal/balancer"
@@ -89,6 +90,7 @@ type Node struct {
 	newSettings chan struct{}    // of the certificates; see setCertificates
 	nodes       *transport.Nodes // connections to other brokers
 	quorumNodes *transport.Nodes // connections to controllers
+	watchNodes  *transport.Nodes // connections that do not log in; see watchedAddress
 	quorum      quorum.Quorum
 	quorumEnded chan struct{} // closed when the quorum has written its last; nil if it was never opened
 	controllers *controllers
@@ -186,13 +188,15 @@ func newNode(o Options) *Node {
 		n.dial = (&net.Dialer{Timeout: c.Duration("socket.connection.setup.timeout.ms")}).DialContext
 	}
 	n.certs, n.newSettings = certificates{}, make(chan struct{}, 1)
-	connect := func(listener, mechanism string) *transport.Nodes {
-		nodes := transport.NewNodes(transport.ClientOptions{Dial: n.dialTo(listener), Login: n.loginAt(listener, mechanism), ClientID: fmt.Sprintf("ottla-%d", n.nodeID)})
+	connect := func(listener string, login func() (kafka.Mechanism, error)) *transport.Nodes {
+		nodes := transport.NewNodes(transport.ClientOptions{Dial: n.dialTo(listener), Login: login, ClientID: fmt.Sprintf("ottla-%d", n.nodeID)})
 		n.undo = append(n.undo, func() error { nodes.Close(); return nil })
 		return nodes
 	}
-	n.nodes = connect(c.InterBrokerListenerName(), "sasl.mechanism.inter.broker.protocol")
-	n.quorumNodes = connect(c.ControllerListener(), "sasl.mechanism.controller.protocol")
+	toBrokers, toControllers := c.InterBrokerListenerName(), c.ControllerListener()
+	n.nodes = connect(toBrokers, n.loginAt(toBrokers, "sasl.mechanism.inter.broker.protocol"))
+	n.quorumNodes = connect(toControllers, n.loginAt(toControllers, "sasl.mechanism.controller.protocol"))
+	n.watchNodes = connect(toControllers, nil)
 	n.effective.Store(c)
 	n.end.done = make(chan struct{})
 	n.server = n.newServer()

@@ -78,14 +78,15 @@ func (n *Node) watchBrokers(ctx context.Context) error {
 // watchedAddress returns where to watch a broker, and by which connections; false if it listens
 // nowhere, or if it had not the listener between brokers yet when it registered. A controller that
 // is no broker need not be configured with the name of that listener. Then any will do, and with
-// TLS the node is there who it is to other controllers.
+// TLS the node is there who it is to other controllers. It does not log in: the broker may want
+// another login than the controllers, and a watch needs none.
 func (n *Node) watchedAddress(br *metadata.Broker) (*transport.Nodes, string, bool) {
 	if address, ok := n.interBrokerAddress(br); ok || len(br.Endpoints) == 0 || n.static.IsBroker() {
 		return n.nodes, address, ok
 	}
 	e, nodes := br.Endpoints[0], n.nodes
 	if e.SecurityProtocol != 0 {
-		nodes = n.quorumNodes
+		nodes = n.watchNodes
 	}
 	return nodes, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), true
 }
