@@ -19,7 +19,7 @@ type Change struct {
 	Resource string  `json:"resource" doc:"topic hello, broker 1, cluster, group g or client-metrics m"`
 	Key      string  `json:"key"`
 	Old      *string `json:"old" doc:"what was in effect; null if nothing or a secret"`
-	New      *string `json:"new" doc:"null: the setting is taken away and the default holds"`
+	New      *string `json:"new" doc:"null: the setting is taken away and the default holds; **** for a secret"`
 	DryRun   bool    `json:"dry_run,omitempty"`
 }
 
@@ -49,6 +49,9 @@ func (c *Cluster) Alter(ctx context.Context, r Resource, values map[string]strin
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		c.Name, c.Value, c.Op = key, value, op
 		rr.Configs = append(rr.Configs, c)
+		if k := config.Find(r.Kind, key); value != nil && k != nil && k.Sensitive() { // the output may end in a log
+			value = kmsg.StringPtr("****")
+		}
 		changes = append(changes, Change{r.String(), key, before[key], value, dryRun})
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
