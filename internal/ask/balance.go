@@ -2,6 +2,7 @@ package ask
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -105,6 +106,9 @@ func (c *Cluster) balance(ctx context.Context, plan bool) (*protocol.DescribeBal
 	answer, err := c.client.Request(ctx, &protocol.DescribeBalanceRequest{Plan: plan})
 	if err == nil {
 		err = kerr.ErrorForCode(answer.(*protocol.DescribeBalanceResponse).ErrorCode)
+	}
+	if errors.Is(err, kerr.UnsupportedVersion) {
+		return nil, Failed("ask how the cluster is balanced", err, "", "only ottla's controllers balance a cluster, and this one has Apache Kafka's")
 	}
 	if err != nil {
 		return nil, Failed("ask how the cluster is balanced", err, "", "")
