@@ -9,8 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/metadata"
 	"ottla/internal/sleep"
 	"ottla/internal/transport"
@@ -128,8 +126,6 @@ func holdConnection(ctx context.Context, nodes *transport.Nodes, address string)
 	if err != nil {
 		return err
 	}
-	// Who asks nothing is soon disconnected. The answer does not matter.
-	_, _ = client.Call(ctx, kmsg.NewPtrApiVersionsRequest())
 	select {
 	case <-client.Done():
 	case <-ctx.Done():
