@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"ottla"
 )
@@ -45,7 +46,11 @@ func TestReplacedController(t *testing.T) {
 	anew.FormatNew = []string{anew.Properties["log.dirs"]}
 	startBroker(t, anew)
 	address := nodes[0].Addr()
-	out := command(t, address, "", "quorum", "status")
+	// A new leader takes all voters for heard of at first, so it may take a second to tell.
+	var out string
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(out, "replaced") && time.Now().Before(deadline); {
+		out = command(t, address, "", "quorum", "status")
+	}
 	for _, want := range []string{`(?m)^ 2  follower \(replaced\) .* [\w-]{22}$`, `(?m)^ 2  observer  .* [\w-]{22}$`, "ottla quorum remove 2, then ottla quorum add 2"} {
 		if !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("no %s in:\n%s", want, out)
