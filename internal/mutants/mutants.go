@@ -282,4 +282,14 @@ var mutants = []mutant{
 		old: "			if leaving != nil {\n				counted++\n			}\n",
 		new: "",
 	},
+	{
+		name: "a controller whose log begins behind the last election knows no leader", file: "internal/quorum/driver.go",
+		old: "leader.epoch < epoch && uint64(epoch) == v.state.term {",
+		new: "leader.epoch < epoch && false {",
+	},
+	{
+		name: "a read is not told of a transaction that begins in its last batch", file: "internal/storage/read.go", tests: "internal/replica",
+		old: "upTo = min(upTo, end)",
+		new: "upTo = min(upTo, end-1)",
+	},
 }
