@@ -228,3 +228,35 @@ func electTwiceWhileCompacted(t *testing.T, copied bool) {
 	}
 	w.expect(0, slices.Concat(both, own))
 }
+
+// TestNewReplicaIsKilled: a new replica of a topic whose first records are deleted is killed before
+// its next checkpoint. It is elected when it is back, and its log begins where the leader's did.
+func TestNewReplicaIsKilled(t *testing.T) {
+	for _, copied := range []bool{false, true} {
+		t.Run(fmt.Sprint("copied=", copied), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { killNewReplica(t, copied) })
+		})
+	}
+}
+
+func killNewReplica(t *testing.T, copied bool) {
+	w, first, second, _ := startWithLedgerApart(t, memoryStore())
+	w.reassign("r", []int32{int32(first.id)})
+	w.awaitReassigned("r")
+	w.change(fmt.Sprint("remote.log.copy.disable=", !copied))
+	w.writeNumbered(0, 40)
+	time.Sleep(5 * time.Second)
+	w.deleteRecords(first, "r", 10)
+	w.reassign("r", []int32{int32(first.id), int32(second.id)})
+	for len(w.partitionOf("r").ISR) < 2 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	second.kill()
+	time.Sleep(20 * time.Second)
+	w.electInPlaceOf(first, second)
+	time.Sleep(10 * time.Second)
+	if start := second.offset("r", -2); start != 10 {
+		t.Fatalf("the log begins at %d, want 10", start)
+	}
+	w.readNumbered(10, 40)
+}

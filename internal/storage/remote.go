@@ -20,8 +20,9 @@ func (l *Log) RemoteEnds() bool {
 	return c.RemoteEnds || !c.Remote && l.markedRemote.Load()
 }
 
-// prepareGap is called before the first segments go. If the log may have remote storage, a start
-// looks there for all between the saved log start and the first segment. The append slot is held.
+// prepareGap is called before the first segments go, and when the log has begun anew. If the log
+// may have remote storage, a start looks there for all between the saved log start and the first
+// segment. The append slot is held.
 func (l *Log) prepareGap() error {
 	if l.hasRemote() {
 		if err := l.markRemote(); err != nil {

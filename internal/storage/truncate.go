@@ -87,6 +87,10 @@ func (l *Log) startAt(offset int64, past *Past) error {
 		return l.health.judge(err)
 	}
 	l.recoveryPoint.Store(offset) // an empty log is on the disk
+	// If the disk is full, a later checkpoint saves the start.
+	if err := l.prepareGap(); err != nil && !segment.Exhausted(err) {
+		return err
+	}
 	return nil
 }
 
