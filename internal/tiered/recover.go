@@ -213,6 +213,23 @@ func readAgain[T any](ctx context.Context, read func() (T, error)) (v T, err err
 	return v, err
 }
 
+// closeGap looks in the store for records of a log that are neither on the disk nor recorded as
+// copied: __remote_log_metadata may have lost something. If they are not there and remote storage
+// is switched off, the log begins on the disk. Apache Kafka does not save such a log start.
+func (t *Tier) closeGap(ctx context.Context, p Partition, log *storage.Log) error {
+	here := log.LocalStart()
+	if t.o.Ledger.CopiedTo(p, log.StartOffset(), log) >= here {
+		return nil
+	}
+	if err := t.recordStored(ctx, log, Copying); err != nil {
+		return err
+	}
+	if !log.RemoteEnds() || t.o.Ledger.Size(p) > 0 {
+		return nil
+	}
+	return t.beginAt(log, here)
+}
+
 // recordStored writes down which segments of a log the store has, but for those that are recorded
 // in this state or a later one.
 func (t *Tier) recordStored(ctx context.Context, log *storage.Log, but State) error {

@@ -237,10 +237,8 @@ func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
 	if err := t.correctStart(p, r.Log); err != nil {
 		return err
 	}
-	if t.o.Ledger.CopiedTo(p, r.Log.StartOffset(), r.Log) < r.Log.LocalStart() { // __remote_log_metadata has lost something
-		if err := t.recordStored(ctx, r.Log, Copying); err != nil {
-			return err
-		}
+	if err := t.closeGap(ctx, p, r.Log); err != nil {
+		return err
 	}
 	if t.o.Ledger.Size(p) > 0 { // else there is nothing yet that they would belong to
 		if err := t.keepSettings(ctx, r.Log, r.LeaderEpoch); err != nil {
