@@ -317,6 +317,61 @@ func TestKilledAfterRetentionOfUncopied(t *testing.T) {
 	})
 }
 
+// TestTombstoneWhileRemoteStorageEnds: remote storage is switched off for a compacted topic, and
+// cannot end as a replica is away. A value that the store has is deleted meanwhile. It does not
+// rise when remote storage is switched on again. The tombstone goes once remote storage has ended.
+func TestTombstoneWhileRemoteStorageEnds(t *testing.T) {
+	for _, again := range []bool{true, false} {
+		t.Run(fmt.Sprint("again=", again), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { deleteWhileRemoteStorageEnds(t, again) })
+		})
+	}
+}
+
+func deleteWhileRemoteStorageEnds(t *testing.T, again bool) {
+	w, leader, follower, _ := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
+	w.change("cleanup.policy=compact,delete", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=1000", "local.retention.ms=-2")
+	c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{}}
+	defer c.plain.Close()
+	fill := func() {
+		for range 3 {
+			c.fill()
+			time.Sleep(5 * time.Second)
+		}
+	}
+	c.put(c.plain, "deleted", "old")
+	for _, v := range valuesOf("kept", 20) { // else the first segment is joined with later ones
+		c.want[v[:8]] = v
+		c.put(c.plain, v[:8], v)
+	}
+	fill()
+	follower.stop()
+	w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	c.put(c.plain, "deleted", "")
+	fill()
+	if again {
+		w.change("remote.storage.enable=true", "local.retention.ms=1000")
+		time.Sleep(10 * time.Second)
+		if leader.offset("r", -4) == 0 {
+			t.Fatal("the leader still has all of the topic")
+		}
+		c.check()
+		return
+	}
+	w.startAll()
+	w.awaitSegments(0)
+	fill()
+	reader := w.client(kgo.ConsumeTopics("r"))
+	defer reader.Close()
+	for last := false; !last; {
+		reader.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) {
+			if last = last || string(r.Key) == "phase"; string(r.Key) == "deleted" {
+				t.Errorf("the deleted key is still at offset %d", r.Offset)
+			}
+		})
+	}
+}
+
 // TestRemoteStorageEndedUnderApache: remote storage is off, and has nothing of a topic. Apache
 // Kafka writes no log start into its checkpoint then, if the log begins with its first segment.
 // The log goes on to begin there, and its retention works.

@@ -163,7 +163,7 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	}
 	r.filter = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: time.Now(),
-		DeleteRetention: d.l.Config().DeleteRetention, Last: d.l.lastOfProducers(), Settled: d.l.Settled(), KeepEpochs: d.l.hasRemote(),
+		DeleteRetention: d.l.Config().DeleteRetention, Last: d.l.lastOfProducers(), Settled: d.l.Settled(), KeepEpochs: d.l.mayReadCopies(),
 	}
 	for i := 0; i < len(parts) && parts[i].Base < keys.Next(); {
 		n := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)

@@ -223,7 +223,7 @@ func (l *Log) SetSettled(offset int64) { l.settled.Store(offset) }
 
 // Settled returns what SetSettled was told; math.MaxInt64 if the log has no remote storage.
 func (l *Log) Settled() int64 {
-	if !l.hasRemote() {
+	if !l.mayReadCopies() {
 		return math.MaxInt64
 	}
 	return l.settled.Load()

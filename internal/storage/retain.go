@@ -40,7 +40,7 @@ func (l *Log) DropRemote() error {
 	}
 	defer l.unlock()
 	l.raiseStart((*l.segments.Load())[0].Base)
-	return nil
+	return l.unmarkRemote()
 }
 
 // raiseStart moves the log start offset up to offset.

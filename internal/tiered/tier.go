@@ -212,6 +212,11 @@ func (t *Tier) tend(ctx context.Context, r Replica, claimed bool) error {
 		t.mu.Unlock()
 		t.Reader.o.Arrived(p)
 	}
+	if t.o.Ledger.Size(p) > 0 {
+		if err := r.Log.MarkRemote(); err != nil {
+			return err
+		}
+	}
 	if !claimed {
 		return nil
 	}
