@@ -39,8 +39,8 @@ type Options struct {
 	// socket.receive.buffer.bytes; 0 or less leaves the choice to the system.
 	SendBufferBytes, ReceiveBufferBytes int
 
-	// Progress is the time within which a begun frame or a login must get on, and a handshake of TLS
-	// must end. 0 is 10 s.
+	// Progress is the time within which a begun frame or a login must get on, and a handshake of
+	// TLS must end. 0 is 10 s.
 	Progress time.Duration
 	// Stall bounds how long a client may take for the next 256 KiB of its answers, and so keep what
 	// they pin, before it is closed. 0 is 30 s.
