@@ -148,7 +148,7 @@ var mutants = []mutant{
 		new: "if left == 0 &&",
 	},
 	{
-		name: "a start serves the old place of a partition that was moved", file: "internal/replica/move.go", tests: "internal/broker",
+		name: "a start serves the old place of a partition that was moved", file: "internal/replica/move.go",
 		old: "		if err := d.settleMove(log); err != nil {",
 		new: "		if err := log.Stays(); err != nil {",
 	},

@@ -128,3 +128,27 @@ func TestOldPlaceOfLostReplica(t *testing.T) {
 	f = newFixture(t, mem, nil, "/d")
 	f.sees(f.lead([]int32{1}, []int32{1}), ReadUncommitted, "x")
 }
+
+// A replica was moved and written to, and the process ended before its old place was removed. The
+// new place is served, and the old one goes.
+func TestOldPlaceOfMovedReplica(t *testing.T) {
+	mem := vfs.NewMem()
+	f := newFixture(t, mem, nil, "/e")
+	p := f.lead([]int32{1}, []int32{1})
+	f.append(p, "x")
+	f.append(p, "y")
+	to := f.set.dirs[0].id
+	f.close(true)
+	f = newFixture(t, mem, nil, "/d")
+	f.append(f.lead([]int32{1}, []int32{1}), "x")
+	f.close(true)
+	f.ok(vfs.WriteFileAtomic(mem, "/d/a-0/ottla-moved-to", []byte(to.String()+"\n")))
+
+	f = newFixture(t, mem, nil, "/d", "/e")
+	if end := f.lead([]int32{1}, []int32{1}).LogEndOffset(); end != 2 {
+		t.Errorf("the replica ends at %d, want 2", end)
+	}
+	if _, err := mem.Stat("/d/a-0"); err == nil {
+		t.Error("the old place is still there")
+	}
+}
