@@ -90,8 +90,9 @@ func (n *Node) createAsNode(ctx context.Context, t kmsg.CreateTopicsRequestTopic
 const othersJoin = time.Minute
 
 // notCreated says why there is no internal topic. Clients try again, for ever, as long as their
-// coordinator is not available. So they are told another error if too few brokers are there for all
-// replicas, and no more are expected. Apache does not do that.
+// coordinator is not available. So transactional producers are told another error if too few
+// brokers are there for all replicas, and no more are expected. Apache does not do that. Consumers
+// are not told: one that chooses its own partitions reads without a coordinator.
 func (n *Node) notCreated(t *kmsg.CreateTopicsResponseTopic) error {
 	why := kerr.TypedErrorForCode(t.ErrorCode)
 	if why == nil { // it is on its way
@@ -103,7 +104,9 @@ func (n *Node) notCreated(t *kmsg.CreateTopicsResponseTopic) error {
 	}
 	answer := kerr.CoordinatorNotAvailable
 	if why == kerr.InvalidReplicationFactor && time.Since(n.began) > othersJoin {
-		answer = why
+		if t.Topic == records.TransactionTopic {
+			answer = why
+		}
 		if last, _ := n.uncreatable.Swap(t.Topic, text); last != text { // once, and not for each client that asks
 			n.logger.Warn("clients get no coordinator, as its topic cannot be created", "topic", t.Topic, "error", text)
 		}

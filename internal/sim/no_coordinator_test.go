@@ -12,31 +12,33 @@ import (
 
 // TestNoCoordinator: where a coordinator's topic wants more replicas than there are brokers, its
 // clients hear of that. Soon after the start, when others may still join, they are to try again.
-// Later they are not, for they would wait for ever. The log has one line, however many ask.
+// Later producers are not, for they would wait for ever. Consumers still are: one that chooses its
+// own partitions reads without a coordinator, and would end at another error. The log has one line, however many ask.
 func TestNoCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 1)
 		b := w.brokers()[0]
-		b.settings = map[string]string{"transaction.state.log.replication.factor": "3"}
+		b.settings = map[string]string{"transaction.state.log.replication.factor": "3", "offsets.topic.replication.factor": "3"}
 		w.startAll()
 		defer w.stopAll()
-		check := func(want *kerr.Error) {
+		check := func(kind int8, topic string, want *kerr.Error) {
 			t.Helper()
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.SetVersion(4)
-			req.CoordinatorType, req.CoordinatorKeys = 1, []string{"t"}
+			req.CoordinatorType, req.CoordinatorKeys = kind, []string{"t"}
 			c := mustAsk[*kmsg.FindCoordinatorResponse](b, req).Coordinators[0]
-			if c.ErrorCode != want.Code || c.ErrorMessage == nil || !strings.Contains(*c.ErrorMessage, "__transaction_state") {
+			if c.ErrorCode != want.Code || c.ErrorMessage == nil || !strings.Contains(*c.ErrorMessage, topic) {
 				t.Errorf("error %v, want %v; %s", kerr.ErrorForCode(c.ErrorCode), want, *c.ErrorMessage)
 			}
 			t.Log(*c.ErrorMessage)
 		}
-		check(kerr.CoordinatorNotAvailable)
+		check(1, "__transaction_state", kerr.CoordinatorNotAvailable)
 		time.Sleep(2 * time.Minute)
-		check(kerr.InvalidReplicationFactor)
-		check(kerr.InvalidReplicationFactor)
+		check(1, "__transaction_state", kerr.InvalidReplicationFactor)
+		check(1, "__transaction_state", kerr.InvalidReplicationFactor)
 		if n := strings.Count(w.log.String(), "clients get no coordinator"); n != 1 {
 			t.Errorf("the log speaks of it %d times:\n%s", n, &w.log)
 		}
+		check(0, "__consumer_offsets", kerr.CoordinatorNotAvailable)
 	})
 }
