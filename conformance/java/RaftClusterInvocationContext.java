@@ -250,6 +250,8 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
         @Override public void startBroker(int id) {
             launch(id);
             await("broker " + id + " is in service", () -> nodes().stream().anyMatch(node -> node.id() == id));
+            // Tests take it for granted that their clients have connected anew while Apache's broker finished its start. They try each second.
+            org.apache.kafka.common.utils.Utils.sleep(2500);
         }
 
         @Override public boolean started() { return !processes.isEmpty(); }
