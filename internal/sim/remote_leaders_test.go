@@ -137,15 +137,25 @@ func TestElectedBeforeItTookUpTheLog(t *testing.T) {
 // TestCutOffLeaderOfCompactedTopic: a leader loses the controller and does not hear of an unclean
 // election. It takes none of its successor's segments for one that its own have replaced.
 func TestCutOffLeaderOfCompactedTopic(t *testing.T) {
+	replaceCutOffLeader(t, 0, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
+}
+
+// TestCutOffLeaderWithRetention: the records of such a leader expire, and its log begins behind its
+// successor's. It leaves the successor's segments all the same.
+func TestCutOffLeaderWithRetention(t *testing.T) { replaceCutOffLeader(t, 5, "retention.ms=60000") }
+
+// replaceCutOffLeader has two leaders write 40 s apart, and reads the log after another 40 s.
+// It is to begin at start then.
+func replaceCutOffLeader(t *testing.T, start int, settings ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		w, leader, follower, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "replica.lag.time.max.ms=2000")
-		w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
+		w.change(settings...)
 		topic := mustAsk[*kmsg.MetadataResponse](leader, metadataOf("r")).Topics[0].TopicID
 		both, own := valuesOf("both", 5), valuesOf("follower", 10)
 		w.writeKeyed(third, both)
 		w.net.Cut(leader.host(), follower.host())
 		w.writeKeyed(third, valuesOf("leader", 30))
-		time.Sleep(10 * time.Second)
+		time.Sleep(40 * time.Second)
 		w.net.Cut(leader.host(), w.controllers()[0].host())
 		until(t, "elect a leader", func() error {
 			if p := w.partitionAt(third, "r"); p.Leader >= 0 {
@@ -154,12 +164,12 @@ func TestCutOffLeaderOfCompactedTopic(t *testing.T) {
 			return w.tryElectUnclean(follower, "r")
 		})
 		w.writeKeyed(third, own)
-		time.Sleep(10 * time.Second)
+		time.Sleep(40 * time.Second)
 		leader.kill()
 		if end, err := follower.offset("r", -1), follower.fetchError(topic, -1, 5); end != 15 || err != nil {
 			t.Fatalf("the log ends at %d, and a fetch of the new leader's first record gets %v", end, err)
 		}
-		w.expect(0, slices.Concat(both, own))
+		w.expect(start, slices.Concat(both, own)[start:])
 	})
 }
 
