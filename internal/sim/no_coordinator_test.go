@@ -13,7 +13,8 @@ import (
 // TestNoCoordinator: where a coordinator's topic wants more replicas than there are brokers, its
 // clients hear of that. Soon after the start, when others may still join, they are to try again.
 // Later producers are not, for they would wait for ever. Consumers still are: one that chooses its
-// own partitions reads without a coordinator, and would end at another error. The log has one line, however many ask.
+// own partitions reads without a coordinator, and would end at another error. The log has one line,
+// however many ask.
 func TestNoCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 1)
