@@ -22,6 +22,9 @@ func TestHighWatermark(t *testing.T) {
 		p.Become(reg, 0, 0, &env)
 		held, synced := map[int32]int64{1: 0, 2: 0, 3: 0}, map[int32]int64{1: 0, 2: 0, 3: 0}
 		var proposed *Proposal
+		// known is the ISR as the leader has taken it over. That may be later than the controller's
+		// answer: see Committed. Until then the leader waits for the members of both.
+		known := reg.ISR
 		leo, hw, durable := int64(0), int64(0), int64(0)
 		follower := rapid.SampledFrom([]int32{2, 3})
 
@@ -30,20 +33,20 @@ func TestHighWatermark(t *testing.T) {
 			if now < hw {
 				t.Fatalf("the high watermark went back from %d to %d", hw, now)
 			}
-			if now > hw && len(reg.ISR) < min(env.MinISR, len(replicas)) {
-				t.Fatalf("the high watermark moved to %d with ISR %v", now, reg.ISR)
+			if now > hw && len(known) < env.MinISR {
+				t.Fatalf("the high watermark moved to %d with ISR %v", now, known)
 			}
 			hw = now
 			if now := p.DurableOffset(); now < durable || now > hw {
 				t.Fatalf("the durable offset went from %d to %d, the high watermark is %d", durable, now, hw)
 			}
-			if p.DurableOffset() > durable && len(reg.ISR) < min(env.MinISR, len(replicas)) {
-				t.Fatalf("the durable offset moved to %d with ISR %v", p.DurableOffset(), reg.ISR)
+			if p.DurableOffset() > durable && len(known) < env.MinISR {
+				t.Fatalf("the durable offset moved to %d with ISR %v", p.DurableOffset(), known)
 			}
 			durable = p.DurableOffset()
-			isr := reg.ISR
+			isr := slices.Concat(known, reg.ISR)
 			if q := p.Proposed(); q != nil {
-				isr = append(slices.Clone(isr), q.ISR...)
+				isr = append(isr, q.ISR...)
 			}
 			for _, id := range isr {
 				if held[id] < hw {
@@ -106,11 +109,15 @@ func TestHighWatermark(t *testing.T) {
 				} else {
 					p.Committed(reg, &env)
 				}
+				if p.Proposed() == nil {
+					known = reg.ISR
+				}
 			},
 			"epoch": func(t *rapid.T) {
 				reg.LeaderEpoch++
 				reg.PartitionEpoch++
 				p.Become(reg, leo, synced[1], &env)
+				known = reg.ISR
 			},
 			"recheck": func(t *rapid.T) { p.Recheck(&env) },
 		})
