@@ -25,7 +25,7 @@ import (
 //
 // Each but the first two then prints the records that are not finished.
 func TestScripts(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		s := &script{limits: Limits{Lock: 30 * time.Second, Deliveries: 5, InFlight: 100, Delayed: 100, Renewals: true}, now: epoch}
 		s.p = s.stored.restore(t, s.limits)
 		datadriven.RunTest(t, path, s.run)

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScripts runs testdata: each event prints the partition as it is afterwards. The local
+// TestScripts runs testdata/scripts: each event prints the partition as it is afterwards. The local
 // replica is broker 1.
 //
 //	new hw= leo=
@@ -45,7 +45,7 @@ func TestExpand(t *testing.T) {
 }
 
 func TestScripts(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		s := script{env: Env{LagMax: 30000, MinISR: 1}}
 		s.env.Eligible = func(id int32, epoch int64) bool { return !slices.Contains(s.fenced, id) }
 		datadriven.RunTest(t, path, s.run)
