@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"syscall"
 	"testing"
 
 	"ottla/internal/record"
@@ -140,5 +142,35 @@ func TestDropRemoteLetsTombstonesGo(t *testing.T) {
 	}
 	if err := l.DropRemote(); err != nil || l.Settled() != math.MaxInt64 {
 		t.Errorf("tombstones stay from %d on: %v", l.Settled(), err)
+	}
+}
+
+// The note about remote storage is not removed, by an error or since the power is cut before that
+// is durable. Then tombstones stay, and the next try removes it.
+func TestRemoteEndedHalfWay(t *testing.T) {
+	for name, failure := range map[string]error{"error": syscall.EIO, "power cut": nil} {
+		t.Run(name, func(t *testing.T) {
+			fsys, o := newMem(t), LogOptions{Config: DefaultLogConfig()}
+			l := open(t, fsys, o)
+			if err := errors.Join(l.MarkRemote(), fsys.SyncDir("/data")); err != nil {
+				t.Fatal(err)
+			}
+			fsys.Inject(func(op vfs.Op) error {
+				if op.Kind == vfs.OpRemove {
+					return failure
+				}
+				return nil
+			})
+			if err := l.RemoteEnded(); !errors.Is(err, failure) || l.RemoteEnds() != (failure != nil) {
+				t.Fatalf("error %v, want %v; remote storage is still to end: %v", err, failure, l.RemoteEnds())
+			}
+			l = open(t, fsys.Crash(0, nil), o)
+			if !l.RemoteEnds() || l.Settled() != 0 {
+				t.Fatalf("after a start the note is gone: tombstones may go below %d", l.Settled())
+			}
+			if err := l.RemoteEnded(); err != nil || l.RemoteEnds() {
+				t.Errorf("the second try leaves the note: %v", err)
+			}
+		})
 	}
 }
