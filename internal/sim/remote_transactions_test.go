@@ -131,16 +131,7 @@ func TestCompactionOfCopiedTransaction(t *testing.T) {
 	withCompactedTopic(t, memoryStore(), func(c *compactedTopic) {
 		cl := c.w.teller("teller")
 		defer cl.Close()
-		c.want["k"] = "committed"
-		c.put(c.plain, "k", "committed")
-		if err := cl.BeginTransaction(); err != nil {
-			c.t.Fatal(err)
-		}
-		c.put(cl, "k", "aborted")
-		c.fill()
-		if err := cl.EndTransaction(c.t.Context(), kgo.TryAbort); err != nil {
-			c.t.Fatal(err)
-		}
+		c.abortAcrossSegments(cl)
 		time.Sleep(20 * time.Second)
 		alter(c.t, c.plain, "cleanup.policy=compact")
 		time.Sleep(time.Minute)
@@ -232,16 +223,7 @@ func TestMarkerLeavesDiskDuringRemoteCompaction(t *testing.T) {
 		cl := c.w.teller("teller")
 		defer cl.Close()
 		c.transact(cl, "earlier", "aborted", kgo.TryAbort) // the round begins with these indexes
-		c.want["k"] = "committed"
-		c.put(c.plain, "k", "committed")
-		if err := cl.BeginTransaction(); err != nil {
-			c.t.Fatal(err)
-		}
-		c.put(cl, "k", "aborted")
-		c.fill()
-		if err := cl.EndTransaction(c.t.Context(), kgo.TryAbort); err != nil {
-			c.t.Fatal(err)
-		}
+		c.abortAcrossSegments(cl)
 		time.Sleep(20 * time.Second)
 		alter(c.t, c.plain, "cleanup.policy=compact")
 		time.Sleep(10 * time.Second)
@@ -250,4 +232,19 @@ func TestMarkerLeavesDiskDuringRemoteCompaction(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		c.check()
 	}, "cleanup.policy=delete", "local.retention.ms=3600000")
+}
+
+// abortAcrossSegments gives key k a value, and then another in a transaction that is aborted in a
+// later segment.
+func (c *compactedTopic) abortAcrossSegments(cl *kgo.Client) {
+	c.want["k"] = "committed"
+	c.put(c.plain, "k", "committed")
+	if err := cl.BeginTransaction(); err != nil {
+		c.t.Fatal(err)
+	}
+	c.put(cl, "k", "aborted")
+	c.fill()
+	if err := cl.EndTransaction(c.t.Context(), kgo.TryAbort); err != nil {
+		c.t.Fatal(err)
+	}
 }
