@@ -132,7 +132,8 @@ func (n *Node) remoteReplicas(yield func(tiered.Replica) bool) {
 		if log == nil || !log.Config().Remote && !log.RemoteEnds() {
 			continue
 		}
-		r := tiered.Replica{Log: log, Leads: leads, LeaderEpoch: epoch, LastStable: p.LastStableOffset(), ReadOnly: p.Config().RemoteReadOnly || log.RemoteEnds(), OthersBegin: p.OthersBegin}
+		r := tiered.Replica{Log: log, Leads: leads, LeaderEpoch: epoch, LastStable: p.LastStableOffset(), AllInSync: p.AllInSync(),
+			ReadOnly: p.Config().RemoteReadOnly || log.RemoteEnds(), OthersBegin: p.OthersBegin}
 		if !yield(r) {
 			return
 		}

@@ -259,8 +259,13 @@ var mutants = []mutant{
 	},
 	{
 		name: "a leader that was replaced deletes what its successor has copied", file: "internal/tiered/tier.go", tests: "internal/sim",
-		old: "if s.newestEpoch() > epoch {",
+		old: "if s.newestEpoch() > r.LeaderEpoch {",
 		new: "if false {",
+	},
+	{
+		name: "the store is compacted by records that a replica lacks", file: "internal/tiered/tier.go", tests: "internal/sim",
+		old: "if r.Leads && r.AllInSync &&",
+		new: "if r.Leads &&",
 	},
 	{
 		name: "the leader of a deleted share group writes into its successor", file: "internal/coordinator/share/machine.go",

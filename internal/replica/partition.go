@@ -133,6 +133,12 @@ func (p *Partition) IsLeader() bool {
 // refuses records with acks=all.
 func (p *Partition) UnderMinISR() bool { return p.view.Load().underMinISR }
 
+// AllInSync reports whether every replica is in the ISR.
+func (p *Partition) AllInSync() bool {
+	v := p.view.Load()
+	return v.err == nil && v.isr == v.replicas
+}
+
 // HighWatermark returns the offset below which all records are committed.
 func (p *Partition) HighWatermark() int64 { return p.bounds.Load().hw.Offset }
 

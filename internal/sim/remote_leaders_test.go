@@ -239,6 +239,68 @@ func electTwiceWhileCompacted(t *testing.T, copied bool) {
 	w.expect(0, slices.Concat(both, own))
 }
 
+// TestCompactedByLostRecords: a leader replaces a value that both replicas have, and compacts. An
+// unclean election loses the new value. The old one is still there, whether the elected replica had
+// it on its disk or in remote storage only. When the other is back, both give up their segments.
+func TestCompactedByLostRecords(t *testing.T) {
+	for _, stored := range []bool{false, true} {
+		for _, elections := range []int{1, 2} {
+			t.Run(fmt.Sprint("stored=", stored, ",elections=", elections), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { loseWhatReplaced(t, stored, elections) })
+			})
+		}
+	}
+}
+
+func loseWhatReplaced(t *testing.T, stored bool, elections int) {
+	w, loser, winner, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "auto.leader.rebalance.enable=false")
+	w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=1000", fmt.Sprint("remote.log.copy.disable=", !stored))
+	c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{"replaced": "old"}}
+	defer c.plain.Close()
+	keep := func(values []string) {
+		w.writeKeyed(third, values)
+		for _, v := range values {
+			c.want[v[:12]] = v
+		}
+		time.Sleep(10 * time.Second)
+	}
+	c.put(c.plain, "replaced", "old")
+	if elections == 2 {
+		c.put(c.plain, "deleted", "old")
+	}
+	keep(valuesOf("both", 13))
+	w.change("remote.log.copy.disable=true")
+	winner.kill()
+	if elections == 2 {
+		c.put(c.plain, "deleted", "")
+		keep(valuesOf("winner", 40))
+		loser, winner = winner, loser
+		w.electInPlaceOf(winner, loser)
+	}
+	c.put(c.plain, "replaced", "new")
+	w.writeKeyed(third, valuesOf("loser", 20))
+	time.Sleep(10 * time.Second)
+	w.change("remote.log.copy.disable=false")
+	time.Sleep(20 * time.Second)
+	w.electInPlaceOf(loser, winner)
+	for _, running := range [][]*node{{winner}, {winner, loser}} {
+		if len(running) == 2 {
+			w.startAll()
+		}
+		end := winner.offset("r", -1)
+		for range 3 {
+			c.fill()
+			time.Sleep(10 * time.Second)
+		}
+		c.check()
+		for _, n := range running {
+			if start := n.offset("r", -4); start < end {
+				t.Fatalf("node %d still has offsets %d to %d on its disk", n.id, start, end)
+			}
+		}
+	}
+}
+
 // TestNewReplicaIsKilled: a new replica of a topic whose first records are deleted is killed before
 // its next checkpoint. It is elected when it is back, and its log begins where the leader's did.
 func TestNewReplicaIsKilled(t *testing.T) {

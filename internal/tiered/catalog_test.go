@@ -84,16 +84,17 @@ func TestEndAfterTwoUncleanElections(t *testing.T) {
 
 // TestEndOfCompactedSegment: a log that lacks a segment's last epoch has other records there,
 // unless it has a later one of those that the segment's leader had. Then compaction has removed the
-// epoch.
+// epoch. The same holds for the epoch by whose records the segment was compacted.
 func TestEndOfCompactedSegment(t *testing.T) {
-	s := Segment{SegmentName: SegmentName{BaseOffset: 40}, LastOffset: 59, CompactedTo: 65, CompactedIn: 6,
+	s := Segment{SegmentName: SegmentName{BaseOffset: 40}, LastOffset: 59, CompactedTo: 65, CompactedIn: 6, CompactedBy: 5,
 		Epochs: []storage.EpochStart{{Epoch: 2, Offset: 40}, {Epoch: 4, Offset: 50}}}
 	for _, c := range []struct {
 		log              Lineage
 		end, compactedTo int64
 	}{
-		{lineage{1: 0, 7: 70}, 40, 0},
-		{lineage{2: 0, 7: 70}, 50, 0},
+		{lineage{1: 0, 7: 70}, 40, -1},
+		{lineage{2: 0, 7: 70}, 50, -1},
+		{lineage{2: 0, 4: 50, 7: 70}, 60, -1},
 		{lineage{2: 0, 5: 62, 7: 70}, 60, 65},
 		{earlyEpochs{storage.NewEpochCache(storage.EpochStart{Epoch: 1})}, 60, 65},
 	} {

@@ -18,6 +18,23 @@ import (
 // with the offset up to which that was so (CompactedTo). Later records may replace or delete some
 // in them. Until a round here has removed those, the later ones stay, wherever they are: else a
 // deleted value would rise again. Up to where that is done, the Tier tells each log as "settled".
+//
+// All replicas share the store, and an unclean election may lose the records that replaced others.
+// The elected replica must still find the values that it had. So no replica gives up its segments
+// for copies that were compacted by records which it lacks. And while a replica is out of sync,
+// compaction removes nothing from the store.
+
+// spareTo returns the offset up to which the store can stand in for the segments on a log's disk.
+func (t *Tier) spareTo(log *storage.Log) int64 {
+	to, end := log.LocalStart(), log.End().Offset
+	for _, s := range t.o.Ledger.Path(partitionOf(log), to, log) {
+		if s.CompactedTo > end || s.isForeignTo(log) {
+			break
+		}
+		to = s.endIn(log)
+	}
+	return to
+}
 
 // settledTo returns the first offset of a log whose record may replace or delete others that the
 // segments of a path, from the log start on, still have.
@@ -38,7 +55,7 @@ func isReplaced(s *Segment, path []*Segment, log *storage.Log) bool {
 	for _, by := range path {
 		switch {
 		case by.endIn(log) <= s.BaseOffset:
-		case by.compactedTo(log) == 0 || !by.replaces(s, log):
+		case by.compactedTo(log) <= 0 || !by.replaces(s, log):
 			return false
 		case by.endIn(log) > s.LastOffset:
 			return s.endIn(log) > s.LastOffset
@@ -71,7 +88,9 @@ func (t *Tier) compactIfDue(ctx context.Context, log *storage.Log, epoch int32) 
 	p := partitionOf(log)
 	path := t.o.Ledger.Path(p, log.StartOffset(), log)
 	from := settledTo(path, log)
-	if !isDirty(log.Config(), path, from, time.Now()) || !t.compacting.TryLock() {
+	// Followers give up nothing behind a foreign segment, until a round has replaced it.
+	foreign := slices.ContainsFunc(path, func(s *Segment) bool { return s.isForeignTo(log) })
+	if !foreign && !isDirty(log.Config(), path, from, time.Now()) || !t.compacting.TryLock() {
 		return nil
 	}
 	defer t.compacting.Unlock()

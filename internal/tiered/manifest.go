@@ -78,6 +78,7 @@ type storedSegment struct {
 	// Of compacted topics, which only ottla stores.
 	CompactedTo int64 `json:"compactedTo,omitempty"`
 	CompactedIn int32 `json:"compactedIn,omitempty"`
+	CompactedBy int32 `json:"compactedBy,omitempty"`
 }
 
 type storedID struct {
@@ -107,7 +108,7 @@ func newManifest(s *Segment, x *storage.Indexes) (encoded, indexes []byte, err e
 	}
 	m.Segment = storedSegment{
 		BaseOffset: s.BaseOffset, LastOffset: s.LastOffset, MaxTimestamp: s.MaxTimestamp, Broker: s.Broker, Changed: s.Changed.UnixMilli(),
-		Epochs: map[string]int64{}, NoneAborted: s.NoneAborted, CompactedTo: s.CompactedTo, CompactedIn: s.CompactedIn,
+		Epochs: map[string]int64{}, NoneAborted: s.NoneAborted, CompactedTo: s.CompactedTo, CompactedIn: s.CompactedIn, CompactedBy: s.CompactedBy,
 	}
 	id := &m.Segment.ID
 	id.Partition.TopicID, id.Partition.Name.Topic, id.Partition.Name.ID, id.ID = s.TopicID.String(), s.Topic, s.Partition, s.ID.String()
@@ -157,7 +158,7 @@ func (m *manifest) segment(name SegmentName) (*Segment, error) {
 	}
 	s := &Segment{
 		SegmentName: name, LastOffset: of.LastOffset, Size: m.Chunks.FileSize, MaxTimestamp: of.MaxTimestamp, NoneAborted: of.NoneAborted,
-		CompactedTo: of.CompactedTo, CompactedIn: of.CompactedIn, Broker: of.Broker, Changed: time.UnixMilli(of.Changed),
+		CompactedTo: of.CompactedTo, CompactedIn: of.CompactedIn, CompactedBy: of.CompactedBy, Broker: of.Broker, Changed: time.UnixMilli(of.Changed),
 	}
 	for text, offset := range of.Epochs {
 		epoch, err := strconv.ParseInt(text, 10, 32)

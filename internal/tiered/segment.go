@@ -38,6 +38,8 @@ type Segment struct {
 	// CompactedIn is the leader epoch in which the segment of a compacted topic was copied. It may
 	// be above all of Epochs.
 	CompactedIn int32
+	// CompactedBy is the leader epoch of the last record below CompactedTo.
+	CompactedBy int32
 	// NoneAborted says that no transaction was aborted by a marker in the segment.
 	NoneAborted bool
 	Broker      int32 // that changed the state last
@@ -57,15 +59,16 @@ func newSegment(m *records.RemoteLogSegmentMetadataRecord) *Segment {
 		s.Epochs = append(s.Epochs, storage.EpochStart{Epoch: e.LeaderEpoch, Offset: e.Offset})
 	}
 	if c := m.CustomMetadata; len(c) == compactedSize {
-		s.CompactedTo, s.CompactedIn = int64(binary.BigEndian.Uint64(c)), int32(binary.BigEndian.Uint32(c[8:]))
+		s.CompactedTo = int64(binary.BigEndian.Uint64(c))
+		s.CompactedIn, s.CompactedBy = int32(binary.BigEndian.Uint32(c[8:])), int32(binary.BigEndian.Uint32(c[12:]))
 	}
 	return s
 }
 
 // compactedSize is how many bytes of "custom metadata" a segment of a compacted topic has in its
-// record: CompactedTo in 8 bytes, then CompactedIn in 4, big-endian. Apache Kafka has no such
-// topics in remote storage.
-const compactedSize = 12
+// record: CompactedTo in 8 bytes, then CompactedIn and CompactedBy in 4 each, big-endian. Apache
+// Kafka has no such topics in remote storage.
+const compactedSize = 16
 
 // announcement returns the record that begins the copying of a segment.
 func (s *Segment) announcement() records.Message {
@@ -74,7 +77,9 @@ func (s *Segment) announcement() records.Message {
 		SegmentSizeInBytes: int32(s.Size), RemoteLogSegmentState: int8(s.State), TxnIndexEmpty: s.NoneAborted,
 	}
 	if s.CompactedTo > 0 {
-		m.CustomMetadata = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(s.CompactedTo)), uint32(s.CompactedIn))
+		m.CustomMetadata = binary.BigEndian.AppendUint64(nil, uint64(s.CompactedTo))
+		m.CustomMetadata = binary.BigEndian.AppendUint32(m.CustomMetadata, uint32(s.CompactedIn))
+		m.CustomMetadata = binary.BigEndian.AppendUint32(m.CustomMetadata, uint32(s.CompactedBy))
 	}
 	m.RemoteLogSegmentID.ID = s.ID
 	m.RemoteLogSegmentID.TopicIDPartition = records.RemoteLogSegmentMetadataTopicIdPartitionEntry{Name: s.Topic, ID: s.TopicID, Partition: s.Partition}
@@ -122,19 +127,30 @@ func (s *Segment) endIn(log Lineage) int64 {
 }
 
 // sharedTo returns the offset from which a log has other records than the leader that copied a
-// compacted segment. A replica may lack an epoch because compaction has left nothing of it. But
-// then it has the later records that replaced those. So an epoch is foreign to the log only if that
-// has none from there up to CompactedIn.
+// compacted segment.
 func (s *Segment) sharedTo(log Lineage) int64 {
-	later := log.FirstAbove(s.CompactedIn)
-	to := later
+	to := log.FirstAbove(s.CompactedIn)
 	for _, e := range slices.Backward(s.Epochs) {
-		if !log.Skips(e.Epoch) || log.FirstAbove(e.Epoch) < later {
+		if !s.neverIn(log, e.Epoch) {
 			break
 		}
 		to = min(to, e.Offset)
 	}
 	return to
+}
+
+// neverIn reports whether a log never had an epoch of the leader that copied a compacted segment. A
+// replica may lack an epoch because compaction has left nothing of it. But then it has the later
+// records that replaced those. So it never had the epoch only if it has none from there up to
+// CompactedIn.
+func (s *Segment) neverIn(log Lineage, epoch int32) bool {
+	return log.Skips(epoch) && log.FirstAbove(epoch) >= log.FirstAbove(s.CompactedIn)
+}
+
+// isForeignTo reports whether a segment was compacted by records that a log does not have, as after
+// an unclean election. Then it may lack values that are the last ones in that log.
+func (s *Segment) isForeignTo(log Lineage) bool {
+	return s.CompactedTo > 0 && (s.CompactedTo > s.sharedTo(log) || s.neverIn(log, s.CompactedBy))
 }
 
 // newestEpoch returns a leader epoch that none of the segment's records is newer than, and in which
@@ -157,13 +173,13 @@ func (s *Segment) epochAt(offset int64) int32 {
 	return epoch
 }
 
-// compactedTo returns CompactedTo, or 0 if the log has had other records since below that. Those it
-// had before would count as replaced by what is no longer there.
+// compactedTo returns CompactedTo, or -1 if the segment is foreign to a log. Then any other segment
+// is better, even one that is not compacted.
 func (s *Segment) compactedTo(log Lineage) int64 {
-	if s.CompactedTo > 0 && s.CompactedTo <= s.sharedTo(log) {
-		return s.CompactedTo
+	if s.isForeignTo(log) {
+		return -1
 	}
-	return 0
+	return s.CompactedTo
 }
 
 // replaces reports whether a segment is to be read in place of another one that has some of the

@@ -68,6 +68,7 @@ type Replica struct {
 	Leads       bool
 	LeaderEpoch int32
 	LastStable  int64 // last stable offset; what is above may still change
+	AllInSync   bool  // of a leader: every replica has the records below LastStable
 	ReadOnly    bool  // no more segments are to be copied
 	// OthersBegin returns the largest offset at which one of the partition's other replicas begins
 	// on its disk, and whether none of them has anything in remote storage only.
@@ -159,7 +160,7 @@ func (t *Tier) Run(ctx context.Context) error {
 				t.troubles.note(ctx, p, r.Log.TopicPartition().String()+" and remote storage are not in step", t.tend(ctx, r, claimed))
 				t.end(p)
 				<-slots
-				if r.Leads && r.Log.Config().CleanupCompact && !r.ReadOnly && claimed && t.knows(p) {
+				if r.Leads && r.AllInSync && r.Log.Config().CleanupCompact && !r.ReadOnly && claimed && t.knows(p) {
 					t.troubles.note(ctx, p, "what remote storage has of "+r.Log.TopicPartition().String()+" is not compacted", t.compactIfDue(ctx, r.Log, r.LeaderEpoch))
 				}
 			})
@@ -236,7 +237,7 @@ func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
 		r.Log.SetSettled(settledTo(t.o.Ledger.Path(p, r.Log.StartOffset(), r.Log), r.Log))
 	}
 	if !r.Leads {
-		r.Log.SetCopied(t.o.Ledger.CopiedTo(p, r.Log.LocalStart(), r.Log))
+		r.Log.SetCopied(t.spareTo(r.Log))
 		return nil
 	}
 	if err := t.correctStart(p, r.Log); err != nil {
@@ -250,7 +251,7 @@ func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
 			return err
 		}
 	}
-	return errors.Join(t.copyDue(ctx, p, r), t.expire(ctx, p, r.Log, r.LeaderEpoch))
+	return errors.Join(t.copyDue(ctx, r), t.expire(ctx, p, r))
 }
 
 // withdraw has a log do without remote storage. First it begins where all replicas have it on their
@@ -356,9 +357,9 @@ func (t *Tier) correctStart(p Partition, log *storage.Log) error {
 
 // copyDue copies the sealed segments that can change no more and are not copied yet. Those of a
 // compacted topic are compacted first.
-func (t *Tier) copyDue(ctx context.Context, p Partition, r Replica) error {
+func (t *Tier) copyDue(ctx context.Context, r Replica) error {
 	for {
-		from := t.o.Ledger.CopiedTo(p, r.Log.LocalStart(), r.Log)
+		from := t.spareTo(r.Log)
 		r.Log.SetCopied(from)
 		if r.ReadOnly {
 			return nil
@@ -382,7 +383,7 @@ func (t *Tier) copyDue(ctx context.Context, p Partition, r Replica) error {
 		if e.Release(); err != nil || !due {
 			return err
 		}
-		if t.o.Ledger.Find(p, from, r.Log) == nil {
+		if t.spareTo(r.Log) <= from {
 			return fmt.Errorf("offset %d of %s was copied, and is no part of the log any more", from, r.Log.TopicPartition())
 		}
 	}
@@ -425,7 +426,7 @@ func (t *Tier) copy(ctx context.Context, log *storage.Log, epoch int32, e *stora
 		Broker: t.o.Ledger.broker, Changed: time.Now(),
 	}
 	if compactedTo > 0 {
-		s.CompactedTo, s.CompactedIn = compactedTo, epoch
+		s.CompactedTo, s.CompactedIn, s.CompactedBy = compactedTo, epoch, log.EpochAt(compactedTo-1)
 	}
 	t.mu.Lock()
 	t.mu.copying[s.ID] = true
@@ -521,8 +522,9 @@ const abandoned = time.Hour
 
 // expire raises the log start offset to behind the copied segments that retention no longer keeps,
 // and deletes what lies below it, what compaction has replaced, and what is left of copies that
-// failed. This broker leads in the given epoch.
-func (t *Tier) expire(ctx context.Context, p Partition, log *storage.Log, epoch int32) error {
+// failed. This broker leads.
+func (t *Tier) expire(ctx context.Context, p Partition, r Replica) error {
+	log := r.Log
 	path := t.o.Ledger.Path(p, log.StartOffset(), log)
 	if start := retained(log, path, time.Now()); start > log.StartOffset() {
 		if err := t.beginAt(log, start); err != nil {
@@ -530,10 +532,10 @@ func (t *Tier) expire(ctx context.Context, p Partition, log *storage.Log, epoch 
 		}
 	}
 	for _, s := range t.o.Ledger.Segments(p) {
-		if s.newestEpoch() > epoch { // a successor has copied it, of whom this broker has not heard
+		if s.newestEpoch() > r.LeaderEpoch { // a successor has copied it, of whom this broker has not heard
 			continue
 		}
-		needed := s.State == Copied && !isReplaced(s, path, log) || s.State == Copying && (time.Since(s.Changed) < abandoned || t.copies(s))
+		needed := s.State == Copied && !(r.AllInSync && isReplaced(s, path, log)) || s.State == Copying && (time.Since(s.Changed) < abandoned || t.copies(s))
 		if needed && s.LastOffset >= log.StartOffset() {
 			continue
 		}
