@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -204,6 +205,10 @@ func (p *Partition) open() error {
 	if !log.Config().Remote && (!log.RemoteEnds() || p.set.o.Remote == nil) {
 		if err := log.DropRemote(); err != nil {
 			return err
+		}
+		if log.Config().CleanupCompact && log.Settled() < math.MaxInt64 {
+			p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
+				"or, if that is gone for good, stop it and delete the file ottla-remote in the partition's directory", "topic", p.topic, "partition", p.id)
 		}
 	}
 	hw := max(p.dir.Load().highWatermark(p.topicPartition()), log.StartOffset())

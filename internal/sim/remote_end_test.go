@@ -319,16 +319,17 @@ func TestKilledAfterRetentionOfUncopied(t *testing.T) {
 
 // TestTombstoneWhileRemoteStorageEnds: remote storage is switched off for a compacted topic, and
 // cannot end as a replica is away. A value that the store has is deleted meanwhile. It does not
-// rise when remote storage is switched on again. The tombstone goes once remote storage has ended.
+// rise when remote storage is switched on again, even if the leader ran without its store by
+// mistake. The tombstone goes once remote storage has ended.
 func TestTombstoneWhileRemoteStorageEnds(t *testing.T) {
-	for _, again := range []bool{true, false} {
-		t.Run(fmt.Sprint("again=", again), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { deleteWhileRemoteStorageEnds(t, again) })
+	for _, c := range []struct{ again, withoutStore bool }{{true, false}, {true, true}, {false, true}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { deleteWhileRemoteStorageEnds(t, c.again, c.withoutStore) })
 		})
 	}
 }
 
-func deleteWhileRemoteStorageEnds(t *testing.T, again bool) {
+func deleteWhileRemoteStorageEnds(t *testing.T, again, withoutStore bool) {
 	w, leader, follower, _ := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
 	w.change("cleanup.policy=compact,delete", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=1000", "local.retention.ms=-2")
 	c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{}}
@@ -348,7 +349,16 @@ func deleteWhileRemoteStorageEnds(t *testing.T, again bool) {
 	follower.stop()
 	w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true")
 	c.put(c.plain, "deleted", "")
-	fill()
+	if withoutStore {
+		leader.restartWithStore(false)
+		fill()
+		leader.restartWithStore(true)
+		if !strings.Contains(w.log.String(), "tombstones stay") {
+			t.Error("the log does not say why tombstones stay")
+		}
+	} else {
+		fill()
+	}
 	if again {
 		w.change("remote.storage.enable=true", "local.retention.ms=1000")
 		time.Sleep(10 * time.Second)

@@ -218,18 +218,23 @@ func TestStartedOnceWithoutStore(t *testing.T) {
 		defer w.stopAll()
 		w.createReplicated("r", 1, 1, remoteTopic...)
 		w.writeNumbered(0, 40)
-		n := w.brokers()[0]
-		for _, enabled := range []string{"false", "true"} {
-			n.stop()
-			n.settings["remote.log.storage.system.enable"] = enabled
-			if err := n.start(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+		for _, with := range []bool{false, true} {
+			w.brokers()[0].restartWithStore(with)
 			time.Sleep(time.Minute)
 		}
 		w.writeNumbered(40, 60)
 		w.readNumbered(0, 60)
 	})
+}
+
+// restartWithStore stops a broker, and starts it with or without its object store.
+func (n *node) restartWithStore(with bool) {
+	n.w.t.Helper()
+	n.stop()
+	n.settings["remote.log.storage.system.enable"] = fmt.Sprint(with)
+	if err := n.start(n.w.t.Context()); err != nil {
+		n.w.t.Fatal(err)
+	}
 }
 
 // TestStartedOnceWithEmptyStore: a broker is started while its store is not mounted. The records

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"syscall"
 	"testing"
@@ -131,17 +130,6 @@ func TestStartBehindIsInterrupted(t *testing.T) {
 				checkBehind(t, leader, l, offset)
 			})
 		}
-	}
-}
-
-// A broker without a store never hears that it is empty. Its tombstones must not wait for that.
-func TestDropRemoteLetsTombstonesGo(t *testing.T) {
-	l := open(t, newMem(t), LogOptions{Config: DefaultLogConfig()})
-	if err := l.MarkRemote(); err != nil || l.Settled() != 0 {
-		t.Fatalf("tombstones may go below %d: %v", l.Settled(), err)
-	}
-	if err := l.DropRemote(); err != nil || l.Settled() != math.MaxInt64 {
-		t.Errorf("tombstones stay from %d on: %v", l.Settled(), err)
 	}
 }
 

@@ -67,7 +67,8 @@ func (l *Log) markRemote() error {
 	return nil
 }
 
-// RemoteEnded says that remote storage has nothing of the log any more.
+// RemoteEnded says that remote storage has nothing of the log any more. It removes the remoteFile,
+// unless remote storage was switched on again.
 func (l *Log) RemoteEnded() error {
 	if !l.markedRemote.Load() {
 		return nil
@@ -76,12 +77,6 @@ func (l *Log) RemoteEnded() error {
 		return err
 	}
 	defer l.unlock()
-	return l.unmarkRemote()
-}
-
-// unmarkRemote removes the remoteFile, unless remote storage was switched on again. The append slot
-// is held.
-func (l *Log) unmarkRemote() error {
 	if l.hasRemote() || !l.markedRemote.Load() {
 		return nil
 	}

@@ -33,14 +33,15 @@ func (l *Log) SaveStart() error {
 	return l.saveStart(l)
 }
 
-// DropRemote says that nothing of the log is in remote storage: it begins with its first segment.
+// DropRemote says that nothing of the log is read from remote storage: it begins with its first
+// segment. If the store may still have copies, tombstones stay until [Log.RemoteEnded].
 func (l *Log) DropRemote() error {
 	if err := l.lock(); err != nil {
 		return err
 	}
 	defer l.unlock()
 	l.raiseStart((*l.segments.Load())[0].Base)
-	return l.unmarkRemote()
+	return nil
 }
 
 // raiseStart moves the log start offset up to offset.
