@@ -17,7 +17,7 @@ import (
 // after a kill right behind the answer.
 func TestDeletedRecordsStayDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := loneNode(t, 1, mountedDisk(t))
+		n := loneNode(t, 1, emptyDisk(t))
 		w := n.w
 		w.startAll()
 		defer w.stopAll()

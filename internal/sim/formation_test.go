@@ -99,7 +99,7 @@ func TestFormationWaitsForAll(t *testing.T) {
 		}
 
 		w.nodes[2].stop()
-		w.nodes[2].fs = mountedDisk(t)
+		w.nodes[2].fs = emptyDisk(t)
 		err = within(10*time.Second, w.nodes[2])
 		if err == nil || !strings.Contains(err.Error(), "belongs to cluster "+w.nodes[0].clusterOf()) || !strings.Contains(err.Error(), "--format-new") {
 			t.Errorf("a controller with an emptied disk ended with %v", err)

@@ -11,14 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // TestFullDisk fills the disk of a lone node. Records are refused, but can be read. The node can be
 // killed and started there, and once a topic is deleted it takes records again.
 func TestFullDisk(t *testing.T) {
 	seeds(t, func(t *testing.T, seed uint64) {
-		n := loneNode(t, seed, mountedDisk(t))
+		n := loneNode(t, seed, emptyDisk(t))
 		n.settings = map[string]string{"ottla.disk.reserve.bytes": "1000000"}
 		w := n.w
 		w.startAll()
@@ -68,7 +67,7 @@ func TestFullDisk(t *testing.T) {
 // a start, until there is room.
 func TestDiskFullOfOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := loneNode(t, 1, mountedDisk(t))
+		n := loneNode(t, 1, emptyDisk(t))
 		w := n.w
 		w.startAll()
 		defer w.stopAll()
@@ -101,7 +100,7 @@ func TestDiskFullOfOthers(t *testing.T) {
 // producer is refused for long.
 func TestEmergencyRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := loneNode(t, 1, mountedDisk(t))
+		n := loneNode(t, 1, emptyDisk(t))
 		n.settings = map[string]string{"ottla.disk.reserve.bytes": "1000000", "ottla.disk.emergency.retention": "true", "log.segment.bytes": "1048576"}
 		w := n.w
 		w.startAll()
@@ -116,15 +115,6 @@ func TestEmergencyRetention(t *testing.T) {
 			t.Errorf("the last record is not there")
 		}
 	})
-}
-
-// mountedDisk returns an empty disk, mounted at /data.
-func mountedDisk(t *testing.T) *vfs.Mem {
-	disk := vfs.NewMem()
-	if err := errors.Join(disk.MkdirAll("/data", 0o755), disk.SyncDir("/")); err != nil {
-		t.Fatal(err)
-	}
-	return disk
 }
 
 // fill writes records until one is refused.

@@ -97,7 +97,7 @@ func loneNode(t *testing.T, seed uint64, disk *vfs.Mem) *node {
 // of the topic t.
 func writtenTo(t *testing.T, partitions int32) *vfs.Mem {
 	t.Helper()
-	disk := mountedDisk(t)
+	disk := emptyDisk(t)
 	n := loneNode(t, 0, disk)
 	n.w.startAll()
 	defer n.w.stopAll()

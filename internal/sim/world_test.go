@@ -130,7 +130,7 @@ const clusterID = "AAAAAAAAAAAAAAAAAAAAAQ"
 func newWorld(t *testing.T, seed uint64, controllers, brokers int) *world {
 	w := &world{clusterID: clusterID, t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, seed)), net: memnet.New()}
 	for id := 1; id <= controllers+brokers; id++ {
-		n := &node{w: w, id: id, controller: id <= controllers, fs: mountedDisk(t)}
+		n := &node{w: w, id: id, controller: id <= controllers, fs: emptyDisk(t)}
 		n.countOperations()
 		w.nodes = append(w.nodes, n)
 	}
