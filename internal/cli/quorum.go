@@ -120,6 +120,9 @@ func (a *app) addVoter(ctx context.Context, client *kgo.Client, id int32) error 
 		if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
 			return lines(a, []VoterChange{{id, directory.String(), true}}, VoterChange.line)
 		}
+		if errors.Is(err, kerr.InvalidRequest) { // Apache's leader does not know where a follower listens
+			return ask.Failed(what, err, deref(resp.ErrorMessage), "if the controllers are Apache Kafka's, use: kafka-metadata-quorum.sh add-controller")
+		}
 		if !errors.Is(err, kerr.RequestTimedOut) || ctx.Err() != nil {
 			return ask.Failed(what, err, deref(resp.ErrorMessage), "")
 		}
