@@ -238,9 +238,20 @@ func (w *world) electUnclean(topic string) {
 }
 
 func (w *world) tryElectUnclean(through *node, topic string) error {
+	return w.tryElect(through, topic, unclean)
+}
+
+// The types of an election, with Kafka's codes.
+const (
+	preferred int8 = 0
+	unclean   int8 = 1
+)
+
+// tryElect asks a broker for an election in the first partition of a topic.
+func (w *world) tryElect(through *node, topic string, election int8) error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.SetVersion(2)
-	req.ElectionType, req.TimeoutMillis = 1, 10_000
+	req.ElectionType, req.TimeoutMillis = election, 10_000
 	t := kmsg.NewElectLeadersRequestTopic()
 	t.Topic, t.Partitions = topic, []int32{0}
 	req.Topics = append(req.Topics, t)

@@ -301,6 +301,44 @@ func loseWhatReplaced(t *testing.T, stored bool, elections int) {
 	}
 }
 
+// TestFormerLeaderOfCompactedTopic: a leader waits for the store while its leadership moves on, and
+// its successor copies more. The former leader leaves nothing in the store that stays for good.
+func TestFormerLeaderOfCompactedTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &steppedStore{Store: memoryStore(), reached: make(chan struct{}), dead: make(chan struct{})}
+		w := startRemoteWorld(t, 3, s, "log.cleaner.backoff.ms=1000", "auto.leader.rebalance.enable=false")
+		w.createReplicated("r", 3, 2, append(remoteTopic, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")...)
+		c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{}}
+		defer c.plain.Close()
+		fill := func() {
+			c.fill()
+			time.Sleep(15 * time.Second)
+		}
+		fill()
+		s.mu.Lock()
+		s.at = s.steps + 1
+		s.mu.Unlock()
+		c.fill()
+		<-s.reached
+		ids := w.partitionOf("r").Replicas
+		w.reassign("r", []int32{ids[1], ids[0], ids[2]})
+		until(t, "elect a leader", func() error { return w.tryElect(w.brokers()[0], "r", preferred) })
+		w.nodes[ids[2]-1].stop() // so the successor leaves the store as dirty as it is
+		fill()
+		close(s.dead)
+		time.Sleep(5 * time.Second)
+		w.startAll()
+		old := segmentsIn(t, s)
+		fill()
+		for _, name := range segmentsIn(t, s) {
+			if slices.Contains(old, name) {
+				t.Errorf("all its records are replaced, and the store still has %s", name)
+			}
+		}
+		c.check()
+	})
+}
+
 // TestNewReplicaIsKilled: a new replica of a topic whose first records are deleted is killed before
 // its next checkpoint. It is elected when it is back, and its log begins where the leader's did.
 func TestNewReplicaIsKilled(t *testing.T) {

@@ -87,6 +87,10 @@ type round struct {
 func (t *Tier) compactIfDue(ctx context.Context, log *storage.Log, epoch int32) error {
 	p := partitionOf(log)
 	path := t.o.Ledger.Path(p, log.StartOffset(), log)
+	// A former leader leaves its successor's records alone: nobody would read or delete its copies.
+	if slices.ContainsFunc(path, func(s *Segment) bool { return s.newestEpoch() > epoch }) {
+		return nil
+	}
 	from := settledTo(path, log)
 	// Followers give up nothing behind a foreign segment, until a round has replaced it.
 	foreign := slices.ContainsFunc(path, func(s *Segment) bool { return s.isForeignTo(log) })
