@@ -63,6 +63,12 @@ func TestReassignment(t *testing.T) {
 // reassign has the partition of a topic move to these brokers, or stay if there are none.
 func (w *world) reassign(topic string, replicas []int32) {
 	w.t.Helper()
+	w.reassignThrough(w.brokers()[0], topic, replicas)
+}
+
+// reassignThrough is reassign through a broker.
+func (w *world) reassignThrough(through *node, topic string, replicas []int32) {
+	w.t.Helper()
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.SetVersion(1)
 	req.AllowReplicationFactorChange, req.TimeoutMillis = true, 10_000
@@ -70,7 +76,7 @@ func (w *world) reassign(topic string, replicas []int32) {
 	p.Replicas = replicas
 	t.Topic, t.Partitions = topic, append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
-	resp := mustAsk[*kmsg.AlterPartitionAssignmentsResponse](w.brokers()[0], req)
+	resp := mustAsk[*kmsg.AlterPartitionAssignmentsResponse](through, req)
 	code := resp.Topics[0].Partitions[0].ErrorCode
 	if err := kerr.ErrorForCode(code); err != nil && err != kerr.NoReassignmentInProgress {
 		w.t.Fatalf("seed %d: reassign %s to %v: %v", w.seed, topic, replicas, err)

@@ -339,6 +339,29 @@ func TestFormerLeaderOfCompactedTopic(t *testing.T) {
 	})
 }
 
+// TestCutOffLeaderStopsCopying: a leader loses the controller, and its replica is moved away. Its
+// successor compacts the store by later records. The former leader does not copy its own segments
+// again and again in their place.
+func TestCutOffLeaderStopsCopying(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, leader, follower, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
+		w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "local.retention.ms=-2")
+		w.writeKeyed(third, valuesOf("both", 20))
+		time.Sleep(10 * time.Second)
+		w.net.Cut(leader.host(), w.controllers()[0].host())
+		time.Sleep(20 * time.Second)
+		w.reassignThrough(third, "r", []int32{int32(follower.id), int32(third.id)})
+		w.writeKeyed(third, valuesOf("successor", 20))
+		time.Sleep(20 * time.Second)
+		before := third.offset("__remote_log_metadata", -1)
+		time.Sleep(10 * time.Second)
+		if n := third.offset("__remote_log_metadata", -1) - before; n > 0 {
+			t.Errorf("nobody writes, and there are %d more records about segments", n)
+		}
+		leader.kill()
+	})
+}
+
 // TestNewReplicaIsKilled: a new replica of a topic whose first records are deleted is killed before
 // its next checkpoint. It is elected when it is back, and its log begins where the leader's did.
 func TestNewReplicaIsKilled(t *testing.T) {

@@ -364,6 +364,9 @@ func (t *Tier) copyDue(ctx context.Context, r Replica) error {
 		if r.ReadOnly {
 			return nil
 		}
+		if s := t.o.Ledger.Find(partitionOf(r.Log), from, r.Log); s != nil && s.newestEpoch() > r.LeaderEpoch {
+			return nil // a successor has compacted these records, and would delete another copy
+		}
 		upTo, compactedTo := r.LastStable, int64(0)
 		if r.Log.Config().CleanupCompact {
 			compactedTo = r.Log.CompactedTo()
