@@ -141,7 +141,6 @@ func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 		link.up.Store(true)
 		l.carryOver(ctx, client, link)
 		link.up.Store(false)
-		client.Close()
 		l.voter.Disconnected(link.node.Load())
 		if sleep.For(ctx, raftRedial) != nil { // the other end may hang up at once, each time
 			return
@@ -149,9 +148,11 @@ func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 	}
 }
 
-// carryOver sends what is queued over one connection, until that ends or ctx does. It waits for
-// each answer before it sends the next message.
+// carryOver sends what is queued over a connection, until that ends or ctx does, and closes it. It
+// waits for each answer before it sends the next message. Before a login ends, it goes on with a
+// new connection.
 func (l *raftLinks) carryOver(ctx context.Context, client *transport.Client, link *raftLink) {
+	defer func() { client.Close() }()
 	for {
 		select {
 		case <-ctx.Done():
@@ -160,6 +161,9 @@ func (l *raftLinks) carryOver(ctx context.Context, client *transport.Client, lin
 			return
 		case message := <-link.queue:
 			once, cancel := context.WithTimeout(ctx, raftTimeout)
+			if renewed, err := l.nodes.Connect(once, link.address, forRaft); err == nil {
+				client = renewed
+			}
 			answer, err := client.Call(once, &protocol.RaftMessageRequest{Payload: message})
 			cancel()
 			if err != nil {

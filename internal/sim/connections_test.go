@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,6 +33,31 @@ func TestTimeToCreateATopic(t *testing.T) {
 			if took := time.Since(began); took > 2*roundTrip {
 				t.Errorf("topic %d took %s, want two round trips of %s at most", i, took, roundTrip)
 			}
+		}
+	})
+}
+
+// TestLoginsOfControllersEnd: where logins last only for a time, controllers connect to each other
+// anew before that is over. None is thrown out, and the active one stays.
+func TestLoginsOfControllersEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 3, 1)
+		for _, n := range w.nodes {
+			n.settings = map[string]string{
+				"listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT", "connections.max.reauth.ms": "10000",
+				"sasl.mechanism.controller.protocol": "PLAIN", "listener.name.controller.sasl.enabled.mechanisms": "PLAIN",
+				"listener.name.controller.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret";`,
+			}
+		}
+		w.startAll()
+		defer w.stopAll()
+		before := w.describeQuorum(w.brokers()[0]).LeaderEpoch
+		time.Sleep(2 * time.Minute)
+		if after := w.describeQuorum(w.brokers()[0]).LeaderEpoch; after != before {
+			t.Errorf("there were %d elections", after-before)
+		}
+		if n := strings.Count(w.log.String(), "login_expired"); n > 0 {
+			t.Errorf("the log says %d times that a login has expired", n)
 		}
 	})
 }
