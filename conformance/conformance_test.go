@@ -9,7 +9,8 @@
 //   - "pass";
 //   - "apache: why", when Apache Kafka 4.4 under the same suite does not pass it either;
 //   - "client: why", when a fault of the client's own makes it fail, with Apache Kafka more rarely;
-//   - "java: what", when it wants the broker to load Java code.
+//   - "java: what", when it wants the broker to load Java code;
+//   - "ottla: why", when ottla differs from Apache Kafka on purpose.
 //
 // Only the tests that must pass are run. The outcome is an error when one of them does not pass.
 // When all suites went as expected, the table of what passes is written into

@@ -54,10 +54,10 @@ func readLines(t *testing.T, path string, expected map[string][]expectation) {
 		kind, why, _ := strings.Cut(fields[2], ": ")
 		switch kind {
 		case "pass":
-		case "apache", "client", "java":
+		case "apache", "client", "java", "ottla":
 			e.never = why
 		default:
-			t.Fatalf("%s: %q is neither pass, apache: why, client: why nor java: what", path, fields[2])
+			t.Fatalf("%s: %q is neither pass, apache: why, client: why, java: what nor ottla: why", path, fields[2])
 		}
 		others := slices.DeleteFunc(expected[fields[0]], func(other expectation) bool { return other.test == e.test })
 		expected[fields[0]] = append(others, e)
@@ -106,7 +106,7 @@ func row(title string, expected []expectation) string {
 // writeTable puts the rows into the page of what works with ottla.
 func writeTable(t *testing.T, rows []string) {
 	t.Helper()
-	const head = "| suite | pass | fail on Apache too, by a fault of the client's, or want Java |\n| --- | --- | --- |\n"
+	const head = "| suite | pass | fail on Apache too, by a fault of the client's, want Java, or differ on purpose |\n| --- | --- | --- |\n"
 	if err := page.Write("../docs/reference/apis.md", "conformance", head+strings.Join(rows, "\n")+"\n"); err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,8 @@ import kafka.server.ControllerServer;
 import kafka.server.KafkaBroker;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.ListTopicsOptions;
 import org.apache.kafka.clients.admin.TopicDescription;
 import org.apache.kafka.clients.admin.TopicListing;
@@ -34,6 +36,7 @@ import org.apache.kafka.common.Node;
 import org.apache.kafka.common.acl.AccessControlEntry;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclBindingFilter;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
 import org.apache.kafka.common.test.ClusterInstance;
@@ -41,6 +44,7 @@ import org.apache.kafka.common.test.JaasUtils;
 import org.apache.kafka.common.test.KafkaClusterTestKit;
 import org.apache.kafka.common.test.api.ClusterConfig;
 import org.apache.kafka.common.test.api.Type;
+import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.controller.Controller;
 import org.apache.kafka.coordinator.group.GroupCoordinator;
 import org.apache.kafka.metadata.LeaderAndIsr;
@@ -94,6 +98,10 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
                 if (!List.of(SecurityProtocol.PLAINTEXT, SecurityProtocol.SASL_PLAINTEXT).contains(config.brokerSecurityProtocol())) throw new TestAbortedException("needs " + config.brokerSecurityProtocol());
                 // These count epochs, and take it for granted that a topic is made and initialised in the second between two assignments.
                 if (c.getRequiredTestClass().getSimpleName().equals("ShareGroupHeartbeatRequestTest")) cluster.more.put("group.share.assignment.interval.ms", "4000");
+                // Share consumers have connected anew while Apache's broker finishes its start. They try each second.
+                if (c.getRequiredTestClass().getSimpleName().startsWith("Share")) cluster.afterStartMs = 2500;
+                // This one wants a broker to stop without handing over, which ottla always does. A consumer that has heard of a new leader commits nothing as it closes.
+                cluster.kills = c.getRequiredTestMethod().getName().equals("testAsyncClose");
                 if (config.isAutoStart()) cluster.start();
             },
             (AfterTestExecutionCallback) c -> cluster.stop(),
@@ -140,6 +148,9 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
         private final Map<String, String> more = new TreeMap<>(); // settings that the test does not name
         private int port; // of node 0; the others have those above, the controller the last
         private Path dir;
+        private long afterStartMs; // a pause for clients, when a broker was started again
+        private boolean kills; // brokers get no time to stop
+        private int marks; // see ensureConsistentMetadata
         private boolean stopped;
         private Admin admin;
 
@@ -176,6 +187,8 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             // Some tests switch the persister off, which ottla cannot. They have one broker.
             if ("".equals(settings.get("group.share.persister.class.name")))
                 for (String key : List.of("replication.factor", "min.isr", "num.partitions")) settings.put("share.coordinator.state.topic." + key, "1");
+            // ottla forgets idle producers when it applies the retention.
+            if (settings.containsKey("producer.id.expiration.check.interval.ms")) settings.put("log.retention.check.interval.ms", settings.get("producer.id.expiration.check.interval.ms"));
             // Tests of migrations take it for granted that some fifty requests fit into the second between two assignments.
             if (settings.containsKey("group.consumer.migration.policy")) settings.put("group.consumer.assignment.interval.ms", "15000");
             List<String> command = new ArrayList<>();
@@ -243,15 +256,15 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
         }
 
         @Override public void shutdownBroker(int id) {
-            processes.get(id).destroy();
+            if (kills) processes.get(id).destroyForcibly();
+            else processes.get(id).destroy();
             processes.get(id).onExit().join();
         }
 
         @Override public void startBroker(int id) {
             launch(id);
             await("broker " + id + " is in service", () -> nodes().stream().anyMatch(node -> node.id() == id));
-            // Tests take it for granted that their clients have connected anew while Apache's broker finished its start. They try each second.
-            org.apache.kafka.common.utils.Utils.sleep(2500);
+            Utils.sleep(afterStartMs);
         }
 
         @Override public boolean started() { return !processes.isEmpty(); }
@@ -265,7 +278,7 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
         @Override public Set<Integer> brokerIds() { return IntStream.range(0, config.numBrokers()).boxed().collect(Collectors.toCollection(TreeSet::new)); }
         @Override public Set<Integer> controllerIds() { return Set.of(CONTROLLER); }
         @Override public List<Integer> brokerBoundPorts() { return brokerIds().stream().map(id -> port + id).toList(); }
-        @Override public void ensureConsistentMetadata() { }
+        @Override public List<Integer> controllerBoundPorts() { return List.of(port + config.numBrokers()); }
         @Override public void ensureConsistentMetadata(Collection<KafkaBroker> brokers, Collection<ControllerServer> controllers) { }
         public KafkaClusterTestKit getUnderlying() { throw new Inside("KafkaClusterTestKit"); }
 
@@ -305,6 +318,16 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
         @Override public String clusterId() { return ask(client().describeCluster().clusterId()); }
 
         @Override public void waitForReadyBrokers() { await("the brokers are in service", () -> nodes().size() == config.numBrokers()); }
+
+        /** Changes a setting that no test looks at, and waits until each broker shows that. Then it has all earlier metadata. */
+        @Override public void ensureConsistentMetadata() {
+            ConfigEntry mark = new ConfigEntry("log.cleaner.backoff.ms", "" + (15_000 + ++marks));
+            ask(client().incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.BROKER, ""), List.of(new AlterConfigOp(mark, AlterConfigOp.OpType.SET)))).all());
+            for (int id : aliveBrokers().keySet()) {
+                ConfigResource broker = new ConfigResource(ConfigResource.Type.BROKER, "" + id);
+                await("broker " + id + " has the metadata", () -> mark.value().equals(ask(client().describeConfigs(List.of(broker)).all()).get(broker).get(mark.name()).value()));
+            }
+        }
 
         @Override public void waitTopicCreation(String name, int partitions) {
             await("topic " + name + " is led", () -> topic(name).map(TopicDescription::partitions)
