@@ -239,6 +239,7 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             Runtime.getRuntime().addShutdownHook(new Thread(() -> processes.values().forEach(Process::destroyForcibly)));
             launch(CONTROLLER);
             brokerIds().forEach(this::launch);
+            brokers(); // The first stand-ins take seconds to make, which a consumer in the midst of a test may not have.
             waitForReadyBrokers();
         }
 
