@@ -263,7 +263,12 @@ var mutants = []mutant{
 		new: "if false {",
 	},
 	{
-		name: "the store is compacted by records that a replica lacks", file: "internal/tiered/tier.go", tests: "internal/sim",
+		name: "the store loses values that a replica out of sync needs", file: "internal/broker/remote_storage.go", tests: "internal/sim",
+		old: "AllInSync: p.AllInSync(),",
+		new: "AllInSync: true,",
+	},
+	{
+		name: "the store is compacted while no old copy may go", file: "internal/tiered/tier.go", tests: "internal/sim",
 		old: "if r.Leads && r.AllInSync &&",
 		new: "if r.Leads &&",
 	},

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/objects"
+	"ottla/internal/tiered"
 )
 
 // TestNewReplicaOfShortenedRemoteTopic: the first records of a topic are deleted, as retention does
@@ -282,6 +283,14 @@ func loseWhatReplaced(t *testing.T, stored bool, elections int) {
 	time.Sleep(10 * time.Second)
 	w.change("remote.log.copy.disable=false")
 	time.Sleep(20 * time.Second)
+	var bases []int64
+	for _, object := range segmentsIn(t, w.store) {
+		name, _, _ := tiered.ParseSegmentName(object)
+		if slices.Contains(bases, name.BaseOffset) {
+			t.Errorf("the store has offset %d twice, and no copy may go while a replica is away", name.BaseOffset)
+		}
+		bases = append(bases, name.BaseOffset)
+	}
 	w.electInPlaceOf(loser, winner)
 	for _, running := range [][]*node{{winner}, {winner, loser}} {
 		if len(running) == 2 {
