@@ -64,7 +64,7 @@ balance: ## a fourth broker joins three under load, gets its share, and goes aga
 scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made, written to, cut by retention, restarted, read; then the offsets of 10 million commits, compacted and loaded; the metadata of 100,000 partitions; a flood of 100,000 failed logins; some minutes
 	go test -count=1 ./internal/acceptance -run 'TestManyPartitions|TestOffsetsLoad|TestMetadataOfMany|TestLoginFlood' -v -timeout 1h -partitions 20000 -files 65536 -commits 10000000 -metadata.partitions 100000 -logins 50000
 
-hunt: ## by hand, some two hours on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the seed that it names, with the mend
+hunt: ## by hand, some 80 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the seed that it names, with the mend
 	RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 	git grep -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's|(.*)/[^/]*:func (.*)|go test -run ^$$ -fuzz ^\2$$ -fuzztime $(or $(INPUTS),100000x) -fuzzminimizetime 100x ./\1|' | sh -ex
 	go test -count=1 -timeout 1h -run TestModel ./internal/controller -seed $$(date +%s) -seeds 200000

@@ -161,6 +161,7 @@ func (l *raftLinks) carryOver(ctx context.Context, client *transport.Client, lin
 			return
 		case message := <-link.queue:
 			once, cancel := context.WithTimeout(ctx, raftTimeout)
+			// If there is no new connection, the old one carries the message, or fails.
 			if renewed, err := l.nodes.Connect(once, link.address, forRaft); err == nil {
 				client = renewed
 			}
