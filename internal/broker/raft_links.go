@@ -21,6 +21,10 @@ import (
 // has a link: a queue, and a goroutine that sends its messages in order, over a connection of its
 // own. So a controller that is slow or gone holds up nobody. If a queue is full, messages are
 // dropped, and raft sends them again.
+//
+// A link never waits for a response before it sends the next message. Raft sends a heartbeat every
+// tick and repeats appends that are not acknowledged, so a link that carried one message for each
+// round trip would fall ever further behind once a round trip takes about a tick.
 type raftLinks struct {
 	nodes  *transport.Nodes
 	voter  *quorum.Voter // set before run
@@ -36,14 +40,18 @@ type raftLink struct {
 	address string
 	queue   chan []byte
 	up      atomic.Bool // there is a connection
-	refusal int16       // the last error code that was logged; only the goroutine uses it
+	refusal int16       // the last error code that was logged; only awaitResponses uses it
 }
 
 const (
-	raftQueue   = 256                    // messages of a link that may wait
-	raftNew     = 64                     // links that may wait for their goroutine
-	raftTimeout = 2 * time.Second        // for one message to be taken
-	raftRedial  = 100 * time.Millisecond // after a connection could not be made, or ended
+	raftQueue  = 256                    // messages of a link that may wait
+	raftNew    = 64                     // links that may wait for their goroutine
+	raftWindow = 1024                   // messages of a link that may be in flight
+	raftRedial = 100 * time.Millisecond // after a connection could not be made, or ended
+	// raftTimeout is how long the oldest message in flight may lack its response, plus the time
+	// that its bytes take at raftMinRate, in bytes a second. Then the connection is replaced.
+	raftTimeout = 2 * time.Second
+	raftMinRate = 256 << 10
 	// raftUnused is how long a link without a connection goes on, if there is nothing to send. The
 	// controller there was removed, it seems.
 	raftUnused = 10 * time.Minute
@@ -148,11 +156,31 @@ func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 	}
 }
 
-// carryOver sends what is queued over a connection, until that ends or ctx does, and closes it. It
-// waits for each answer before it sends the next message. Before a login ends, it goes on with a
-// new connection.
+// A raftInFlight is a message whose response has not been read yet.
+type raftInFlight struct {
+	transport.InFlight
+	client  *transport.Client // that it was written to
+	timeout time.Duration
+}
+
+// carryOver sends what is queued over a connection, until that ends or ctx does, and closes it.
+// Before a login ends, it goes on with a new connection.
 func (l *raftLinks) carryOver(ctx context.Context, client *transport.Client, link *raftLink) {
-	defer func() { client.Close() }()
+	ctx, cancel := context.WithCancel(ctx)
+	window := make(chan raftInFlight, raftWindow)
+	var responses sync.WaitGroup
+	responses.Go(func() {
+		defer cancel()
+		l.awaitResponses(ctx, link, window)
+	})
+	defer func() {
+		cancel()
+		client.Close()
+		responses.Wait()
+		for len(window) > 0 { // some may be on the connection of an earlier login
+			(<-window).client.Close()
+		}
+	}()
 	for {
 		select {
 		case <-ctx.Done():
@@ -160,17 +188,49 @@ func (l *raftLinks) carryOver(ctx context.Context, client *transport.Client, lin
 		case <-client.Done():
 			return
 		case message := <-link.queue:
-			once, cancel := context.WithTimeout(ctx, raftTimeout)
-			// If there is no new connection, the old one carries the message, or fails.
-			if renewed, err := l.nodes.Connect(once, link.address, forRaft); err == nil {
-				client = renewed
-			}
-			answer, err := client.Call(once, &protocol.RaftMessageRequest{Payload: message})
-			cancel()
-			if err != nil {
+			sent, err := l.write(ctx, client, link, message)
+			if client = sent.client; err != nil {
 				return
 			}
-			l.answered(link, answer.(*protocol.RaftMessageResponse).ErrorCode)
+			select {
+			case window <- sent:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// write writes one message to client, or to the connection that replaces it. The result names the
+// connection after an error, too.
+func (l *raftLinks) write(ctx context.Context, client *transport.Client, link *raftLink, message []byte) (sent raftInFlight, err error) {
+	sent = raftInFlight{client: client, timeout: raftTimeout + time.Duration(len(message))*time.Second/raftMinRate}
+	ctx, cancel := context.WithTimeout(ctx, sent.timeout)
+	defer cancel()
+	// If there is no new connection, the old one carries the message, or fails.
+	if renewed, err := l.nodes.Connect(ctx, link.address, forRaft); err == nil {
+		sent.client = renewed
+	}
+	sent.InFlight, err = sent.client.Send(ctx, &protocol.RaftMessageRequest{Payload: message})
+	return sent, err
+}
+
+// awaitResponses reads the responses to the messages in window, in order. It returns when one fails
+// or times out, or when ctx ends.
+func (l *raftLinks) awaitResponses(ctx context.Context, link *raftLink, window <-chan raftInFlight) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case sent := <-window:
+			once, cancel := context.WithTimeout(ctx, sent.timeout)
+			resp, err := sent.Wait(once)
+			cancel()
+			if err != nil {
+				sent.client.Close()
+				return
+			}
+			l.answered(link, resp.(*protocol.RaftMessageResponse).ErrorCode)
 		}
 	}
 }

@@ -120,16 +120,36 @@ func (c *Client) failure() error {
 // may still carry out the request then, and other calls go on, unless the connection seems to be
 // dead: a firewall may have forgotten it, and then a new one works.
 func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	call := &call{done: make(chan struct{})}
-	if err := c.send(ctx, req, call); err != nil {
+	sent, err := c.Send(ctx, req)
+	if err != nil {
 		return nil, err
 	}
+	return sent.Wait(ctx)
+}
+
+// An InFlight is a request that was written, and whose response can be waited for.
+type InFlight struct {
+	client *Client
+	req    kmsg.Request
+	call   *call
+}
+
+// Send is the first half of [Client.Call]: it writes req and does not wait for the response. One
+// goroutine can thus keep many requests in flight, in order. ctx bounds the write only.
+func (c *Client) Send(ctx context.Context, req kmsg.Request) (InFlight, error) {
+	f := InFlight{c, req, &call{done: make(chan struct{})}}
+	return f, c.send(ctx, req, f.call)
+}
+
+// Wait is the second half of [Client.Call]: it returns the response, or the errors that Call does.
+func (f InFlight) Wait(ctx context.Context) (kmsg.Response, error) {
+	c := f.client
 	select {
-	case <-call.done:
-		if call.err != nil {
-			return nil, call.err
+	case <-f.call.done:
+		if f.call.err != nil {
+			return nil, f.call.err
 		}
-		_, resp, err := protocol.ParseResponse(call.frame, req)
+		_, resp, err := protocol.ParseResponse(f.call.frame, f.req)
 		if err != nil {
 			c.fail(err)
 			return nil, &ConnectionError{c.address, err}
@@ -139,7 +159,7 @@ func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 		if silence := c.silence(time.Now()); silence >= deadAfter && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			c.fail(fmt.Errorf("no answer for %s", silence.Round(time.Millisecond)))
 		}
-		return nil, fmt.Errorf("%s to %s: %w", kmsg.NameForKey(req.Key()), c.address, ctx.Err())
+		return nil, fmt.Errorf("%s to %s: %w", kmsg.NameForKey(f.req.Key()), c.address, ctx.Err())
 	}
 }
 
