@@ -26,7 +26,6 @@ type ProducerState struct {
 // A sentBatch is one of a producer's last batches.
 type sentBatch struct {
 	lastOffset   int64
-	written      int64 // ms; see producer.lastWritten
 	lastSequence int32
 	offsetDelta  int32 // last offset minus first
 }
@@ -38,7 +37,7 @@ func (b *sentBatch) firstSequence() int32 {
 	return int32((int64(b.lastSequence) - int64(b.offsetDelta)) & (1<<31 - 1))
 }
 
-// A producer is the state of one producer id: 176 bytes.
+// A producer is the state of one producer id: 112 bytes.
 type producer struct {
 	batches          [keptBatches]sentBatch // the oldest first
 	lastTimestamp    int64                  // ms, of its last batch, as the client says
@@ -261,7 +260,7 @@ func (s *producers) data(h *record.Header, pos Position) {
 	p.lastTimestamp, p.lastWritten = h.MaxTimestamp, time.Now().UnixMilli()
 	p.add(sentBatch{
 		lastOffset: h.LastOffset(), offsetDelta: h.LastOffsetDelta,
-		lastSequence: h.LastSequence(), written: p.lastWritten,
+		lastSequence: h.LastSequence(),
 	})
 	if p.txnFirst < 0 && h.Attributes.Transactional() {
 		delete(s.joining, h.ProducerID)

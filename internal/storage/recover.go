@@ -459,9 +459,6 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 		l.unsynced.Or(unsyncedEpochs)
 	}
 	producers, err := l.loadProducersFrom(r.snapshots, end)
-	if err == nil && !r.clean {
-		err = l.recall(producers)
-	}
 	if err != nil {
 		return err
 	}

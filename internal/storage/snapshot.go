@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"math"
 	"slices"
-	"sort"
 	"time"
 
 	"ottla/internal/record"
@@ -19,9 +18,14 @@ import (
 )
 
 // A producer snapshot, big endian (Kafka's ProducerSnapshot, version 1): int16 version, uint32
-// CRC-32C of what follows it, int32 count, then per producer int64 id, int16 epoch, int32 last
+// CRC-32C of what follows it, int32 count, then per entry int64 id, int16 epoch, int32 last
 // sequence, int64 last offset, int32 offset delta, int64 timestamp, int32 coordinator epoch, int64
 // first offset of the open transaction.
+//
+// Apache Kafka writes one entry for each producer, with its last batch. A producer may retry any of
+// its last five, so ottla writes one entry for each of them, the oldest first. Apache Kafka loads
+// the entries into a map by producer id (ProducerStateManager.loadProducerEntry). It keeps the last
+// one, which is the one that it would have written.
 const (
 	snapshotVersion    = 1
 	snapshotHeaderSize = 10
@@ -32,26 +36,38 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // encode returns the state as a producer snapshot.
 func (s *producers) encode() []byte {
-	b := make([]byte, 0, snapshotHeaderSize+len(s.byID)*snapshotEntrySize)
+	entries := 0
+	for _, p := range s.byID {
+		entries += max(1, int(p.count))
+	}
+	b := make([]byte, 0, snapshotHeaderSize+entries*snapshotEntrySize)
 	b = binary.BigEndian.AppendUint16(b, snapshotVersion)
 	b = binary.BigEndian.AppendUint32(b, 0)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(s.byID)))
+	b = binary.BigEndian.AppendUint32(b, uint32(entries))
 	for id, p := range s.byID {
 		last := sentBatch{lastOffset: -1, lastSequence: record.NoSequence}
 		if p.count > 0 {
+			for _, earlier := range p.batches[:p.count-1] {
+				b = p.appendEntry(b, id, earlier, -1) // a reader must meet the open transaction only once
+			}
 			last = p.batches[p.count-1]
 		}
-		b = binary.BigEndian.AppendUint64(b, uint64(id))
-		b = binary.BigEndian.AppendUint16(b, uint16(p.epoch))
-		b = binary.BigEndian.AppendUint32(b, uint32(last.lastSequence))
-		b = binary.BigEndian.AppendUint64(b, uint64(last.lastOffset))
-		b = binary.BigEndian.AppendUint32(b, uint32(last.offsetDelta))
-		b = binary.BigEndian.AppendUint64(b, uint64(p.savedTime()))
-		b = binary.BigEndian.AppendUint32(b, uint32(p.coordinatorEpoch))
-		b = binary.BigEndian.AppendUint64(b, uint64(p.txnFirst))
+		b = p.appendEntry(b, id, last, p.txnFirst)
 	}
 	binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], castagnoli))
 	return b
+}
+
+// appendEntry appends the snapshot entry of one of the producer's batches to b.
+func (p *producer) appendEntry(b []byte, id int64, batch sentBatch, txnFirst int64) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(id))
+	b = binary.BigEndian.AppendUint16(b, uint16(p.epoch))
+	b = binary.BigEndian.AppendUint32(b, uint32(batch.lastSequence))
+	b = binary.BigEndian.AppendUint64(b, uint64(batch.lastOffset))
+	b = binary.BigEndian.AppendUint32(b, uint32(batch.offsetDelta))
+	b = binary.BigEndian.AppendUint64(b, uint64(p.savedTime()))
+	b = binary.BigEndian.AppendUint32(b, uint32(p.coordinatorEpoch))
+	return binary.BigEndian.AppendUint64(b, uint64(txnFirst))
 }
 
 // decodeProducers reads a snapshot. Entries that expired at now (ms) are left out; an open
@@ -68,15 +84,19 @@ func decodeProducers(b []byte, now, expiration int64) (*producers, error) {
 	}
 	n := int(int32(binary.BigEndian.Uint32(b[6:])))
 	if b = b[snapshotHeaderSize:]; n < 0 || len(b) != n*snapshotEntrySize {
-		return nil, fmt.Errorf("producer snapshot says %d producers in %d bytes", n, len(b))
+		return nil, fmt.Errorf("producer snapshot says %d entries in %d bytes", n, len(b))
 	}
 	s := newProducers()
 	for ; len(b) > 0; b = b[snapshotEntrySize:] {
 		id, p := decodeProducer(b)
-		if p.txnFirst < 0 && now-p.lastWritten >= expiration {
-			continue
+		if earlier := s.byID[id]; earlier != nil && earlier.epoch == p.epoch && p.count > 0 {
+			earlier.add(p.batches[0])
+			p.batches, p.count = earlier.batches, earlier.count
 		}
 		s.byID[id] = p
+	}
+	s.expire(now, expiration)
+	for id, p := range s.byID {
 		if p.txnFirst >= 0 {
 			s.txns = append(s.txns, txn{producerID: id, first: Position{Offset: p.txnFirst, Pos: -1}, last: -1})
 		}
@@ -115,7 +135,6 @@ func decodeProducer(b []byte) (id int64, p *producer) {
 		lastSequence: int32(binary.BigEndian.Uint32(b[10:])),
 		lastOffset:   int64(binary.BigEndian.Uint64(b[14:])),
 		offsetDelta:  int32(binary.BigEndian.Uint32(b[22:])),
-		written:      p.lastWritten,
 	}
 	if last.lastOffset >= 0 {
 		p.add(last)
@@ -144,11 +163,7 @@ func (l *Log) loadProducers(end int64) (*producers, error) {
 			snapshots = append(snapshots, base)
 		}
 	}
-	state, err := l.loadProducersFrom(snapshots, end)
-	if err != nil {
-		return nil, err
-	}
-	return state, l.recall(state)
+	return l.loadProducersFrom(snapshots, end)
 }
 
 // loadProducersFrom builds the producer state as of offset end from the newest sound snapshot, of
@@ -244,91 +259,6 @@ func (s *producers) replay(in *segment.Segment, from, end int64) error {
 		aborted, ok := s.note(&h, marker, Position{Offset: h.BaseOffset, SegmentBase: in.Base, Pos: int32(pos)})
 		if a := in.Active(); ok && a != nil {
 			a.AddAborted(aborted)
-		}
-	}
-}
-
-const (
-	// recallBytes is how much of the log recall reads: room for the last batches of a few
-	// producers.
-	recallBytes = 5 << 20
-	// recallAge is for how long a producer is expected to repeat a batch, ms. Java's try for two
-	// minutes by default (delivery.timeout.ms), by the clock that stamps their records.
-	recallAge = 10 * 60 * 1000
-)
-
-// recall adds the batches that state lacks because a snapshot names only the last one of each
-// producer. A producer repeats up to five if their answers were lost, as with a broker that was
-// killed. Apache's broker knows only the last one then, and takes the others for out of order.
-func (l *Log) recall(state *producers) error {
-	segments := *l.segments.Load()
-	last := segmentAt(segments, l.snapshotAt-1)
-	if last < 0 || !state.mayLack(l.snapshotAt, time.Now().UnixMilli()-recallAge) {
-		return nil
-	}
-	first, room := last, int64(recallBytes)
-	for first > 0 && segments[first].Size() < room {
-		room -= segments[first].Size()
-		first--
-	}
-	older := newProducers()
-	for _, s := range segments[first : last+1] {
-		if err := older.glance(s, room, l.snapshotAt); err != nil {
-			return err
-		}
-		room = recallBytes
-	}
-	for id, p := range state.byID {
-		o := older.byID[id]
-		if o == nil || o.epoch != p.epoch || p.count == 0 || o.batches[o.count-1].lastOffset != p.batches[0].lastOffset {
-			continue
-		}
-		for _, b := range p.batches[1:p.count] {
-			o.add(b)
-		}
-		p.batches, p.count = o.batches, o.count
-	}
-	return nil
-}
-
-// mayLack reports whether the first batch known of some producer is from before the snapshot, and
-// from after since, ms, so that it may have sent others shortly before.
-func (s *producers) mayLack(snapshot, since int64) bool {
-	for _, p := range s.byID {
-		if p.count > 0 && p.count < keptBatches && p.batches[0].lastOffset < snapshot && p.batches[0].written > since {
-			return true
-		}
-	}
-	return false
-}
-
-// glance takes in the data batches below offset end within the last bytes of a segment.
-func (s *producers) glance(in *segment.Segment, bytes, end int64) error {
-	p, err := in.Pin()
-	if err != nil {
-		return err
-	}
-	defer p.Release()
-	pos, size := int64(0), in.Size()
-	if bytes < size {
-		sort.Search(int(end-in.Base), func(i int) bool { // the last call that is not true leaves a batch's position
-			_, at, err := p.Find(in.Base+int64(i), size)
-			if err == nil && at < size-bytes {
-				pos = at
-				return false
-			}
-			return true
-		})
-	}
-	w := p.Walk(pos, size)
-	defer w.Close()
-	for {
-		h, _, err := w.Next()
-		if err != nil || h.BaseOffset >= end {
-			return ignoreDamage(err)
-		}
-		if h.HasProducer() && !h.Attributes.Control() {
-			s.data(&h, Position{})
 		}
 	}
 }
