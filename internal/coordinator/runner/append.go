@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -57,7 +58,7 @@ func (p *partition[Op]) buildBatch(now time.Time) (n int) {
 	b := record.NewBuilder(p.batch[:0], options)
 	for ; n < len(p.pending) && p.pending[n].Txn.sharesBatch(txn); n++ {
 		r := p.encode(&p.pending[n])
-		if n > 0 && b.Size()+len(r.Key)+len(r.Value)+recordOverhead > p.known.MaxBatchBytes {
+		if n > 0 && b.Size()+maxSize(&r) > p.known.MaxBatchBytes {
 			break
 		}
 		r.Timestamp = now.UnixMilli()
@@ -65,6 +66,15 @@ func (p *partition[Op]) buildBatch(now time.Time) (n int) {
 	}
 	p.batch = b.Bytes()
 	return n
+}
+
+// maxSize returns how many bytes a record takes in a batch at most.
+func maxSize(r *record.Record) int {
+	size := len(r.Key) + len(r.Value) + recordOverhead
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value) + 2*binary.MaxVarintLen32
+	}
+	return size
 }
 
 // encode returns a record in p.record.
@@ -77,7 +87,7 @@ func (p *partition[Op]) encode(r *Record) record.Record {
 		value = b[keySize:]
 	}
 	p.record = b
-	return record.Record{Key: b[:keySize], Value: value}
+	return record.Record{Key: b[:keySize], Value: value, Headers: r.Headers}
 }
 
 // sharesBatch reports whether records of two transactions, or of none, may be in one batch.

@@ -109,7 +109,7 @@ func (p *partition[Op]) replayBatch(batch []byte, h *record.Header) error {
 		if err != nil {
 			return fmt.Errorf("record at offset %d: %w", r.Offset, err)
 		}
-		p.machine.Replay(Record{Key: k, Value: v, Time: time.UnixMilli(r.Timestamp), Txn: txn})
+		p.machine.Replay(Record{Key: k, Value: v, Time: time.UnixMilli(r.Timestamp), Headers: r.Headers, Txn: txn})
 		return nil
 	})
 }

@@ -20,8 +20,7 @@ import (
 // and a new one replays the log. So a machine refuses by itself what the log would refuse, such as
 // records of a fenced producer.
 type Machine[Op any] interface {
-	// Replay applies a record of the log; Version is not known. It may keep what the record refers
-	// to.
+	// Replay applies a record of the log; Version is not known. It may keep Key, Value and Txn.
 	Replay(r Record)
 	// Loaded is called once, after the last record of the log and before any method below. It
 	// starts timers, and returns tasks that an earlier leader did not finish.
@@ -77,6 +76,9 @@ type Record struct {
 	Key, Value records.Message
 	Version    int16     // of Value
 	Time       time.Time // when it was written; only a record that is replayed has it
+	// Headers carry what Kafka's schema of Value has no field for. Apache's coordinators ignore them.
+	// Those of a replayed record are valid until Replay returns.
+	Headers []record.RecordHeader
 	// Txn is the transaction that the record belongs to, or nil. The record goes into a batch of
 	// that producer.
 	Txn *Txn

@@ -71,7 +71,7 @@ func (m *Machine) add(t *transaction, req *AddPartitions) {
 	if begins {
 		v.TransactionStartTimestampMs = m.now.UnixMilli()
 	}
-	m.write(t.id, v)
+	m.write(t.id, v, t.lastEpoch)
 	if begins {
 		m.startTimeout(t)
 	}

@@ -143,12 +143,13 @@ func (m *Machine) end(t *transaction, v *records.TransactionLogValue, why Cause)
 		v.TransactionStartTimestampMs = m.now.UnixMilli() // nothing was added to it
 		v.TransactionPartitions = []records.PartitionsSchema{}
 	}
+	lastEpoch := t.lastEpoch
 	if v.ProducerEpoch > t.last.ProducerEpoch {
-		t.lastEpoch = t.last.ProducerEpoch
+		lastEpoch = t.last.ProducerEpoch
 	} else {
 		v.ClientTransactionVersion = 0
 	}
 	m.timers.Cancel(timer{timeoutTimer, t.id})
-	m.write(t.id, v)
+	m.write(t.id, v, lastEpoch)
 	m.writeMarkers(t, why)
 }

@@ -62,6 +62,7 @@ func (m *Machine) renew(t *transaction, op Op, req *kmsg.InitProducerIDRequest) 
 		m.refuse(op, kerr.ProducerFenced)
 		return
 	case repeated && v.ProducerEpoch <= maxEpoch: // it is answered again
+		v.PreviousProducerID = t.last.PreviousProducerID // this response may be lost as well
 	case v.ProducerEpoch < maxEpoch:
 		v.ProducerEpoch++
 	case op.NewProducerID == nil:
@@ -77,8 +78,7 @@ func (m *Machine) renew(t *transaction, op Op, req *kmsg.InitProducerIDRequest) 
 func (m *Machine) begin(id string, v *records.TransactionLogValue, req *kmsg.InitProducerIDRequest) {
 	v.TransactionTimeoutMs = req.TransactionTimeoutMillis
 	v.TransactionPartitions, v.TransactionStartTimestampMs, v.NextProducerID = nil, -1, -1
-	m.write(id, v)
-	m.transactions[id].lastEpoch = req.ProducerEpoch
+	m.write(id, v, req.ProducerEpoch)
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ProducerID, resp.ProducerEpoch = v.ProducerID, v.ProducerEpoch
 	m.reply(resp)

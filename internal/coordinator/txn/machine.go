@@ -202,35 +202,38 @@ func (m *Machine) SetImage(_ time.Time, img *metadata.Image, _ []runner.DeletedT
 func (m *Machine) Replay(r runner.Record) {
 	if key, ok := r.Key.(*records.TransactionLogKey); ok {
 		v, _ := r.Value.(*records.TransactionLogValue)
-		m.replay(key.TransactionalID, v)
+		m.replay(key.TransactionalID, v, parseLastEpoch(r.Headers))
 	}
 }
 
 // replay applies a record, while the log is loaded and while the machine runs. A nil value is a
 // tombstone.
-func (m *Machine) replay(id string, v *records.TransactionLogValue) {
+func (m *Machine) replay(id string, v *records.TransactionLogValue, lastEpoch int16) {
 	if v == nil {
 		delete(m.transactions, id)
 		return
 	}
 	t := m.transactions[id]
 	if t == nil {
-		t = &transaction{id: id, lastEpoch: noEpoch}
+		t = &transaction{id: id}
 		m.transactions[id] = t
 	}
 	t.set(v)
+	t.lastEpoch = lastEpoch
 }
 
 // write appends a record, which replaces the state of a transactional id, and replays it. The
-// machine keeps v.
-func (m *Machine) write(id string, v *records.TransactionLogValue) {
+// machine keeps v. For lastEpoch see the field of a transaction.
+func (m *Machine) write(id string, v *records.TransactionLogValue, lastEpoch int16) {
 	v.TransactionLastUpdateTimestampMs = m.now.UnixMilli()
 	version := int16(1)
 	if m.version() < 1 { // its format has no room for these fields, and the log must give the same state
 		version, v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion = 0, -1, -1, 0
 	}
-	m.out.Records = append(m.out.Records, runner.Record{Key: &records.TransactionLogKey{TransactionalID: id}, Value: v, Version: version})
-	m.replay(id, v)
+	m.out.Records = append(m.out.Records, runner.Record{
+		Key: &records.TransactionLogKey{TransactionalID: id}, Value: v, Version: version, Headers: lastEpochHeaders(lastEpoch),
+	})
+	m.replay(id, v, lastEpoch)
 }
 
 // version returns the cluster's level of the feature transaction.version.
@@ -255,7 +258,7 @@ func (m *Machine) expire() {
 	for _, id := range slices.Sorted(maps.Keys(m.transactions)) {
 		if t := m.transactions[id]; t.idle() && t.last.TransactionLastUpdateTimestampMs <= latest {
 			m.out.Records = append(m.out.Records, runner.Record{Key: &records.TransactionLogKey{TransactionalID: id}})
-			m.replay(id, nil)
+			m.replay(id, nil, noEpoch)
 		}
 	}
 	m.timers.Set(timer{kind: expiryTimer}, m.now.Add(m.settings.ExpiryChecked))

@@ -66,6 +66,6 @@ func (m *Machine) complete(t *transaction) {
 	if v.NextProducerID >= 0 {
 		v.ProducerID, v.ProducerEpoch, v.NextProducerID = v.NextProducerID, 0, -1
 	}
-	m.write(t.id, v)
+	m.write(t.id, v, t.lastEpoch)
 	m.wakeWaiting(t)
 }

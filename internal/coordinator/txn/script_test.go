@@ -97,10 +97,16 @@ func (w *world) checkReplay() {
 	}
 }
 
-func durable(m *Machine) map[string]records.TransactionLogValue {
-	out := map[string]records.TransactionLogValue{}
+// A durableState is what a transactional id keeps when its coordinator changes.
+type durableState struct {
+	Value     records.TransactionLogValue
+	LastEpoch int16
+}
+
+func durable(m *Machine) map[string]durableState {
+	out := map[string]durableState{}
 	for id, t := range m.transactions {
-		out[id] = *t.last
+		out[id] = durableState{*t.last, t.lastEpoch}
 	}
 	return out
 }
@@ -124,7 +130,7 @@ func (w *world) take(out runner.Output) string {
 		if err != nil {
 			w.t.Fatalf("%T: %v", r.Key, err)
 		}
-		w.log = append(w.log, runner.Record{Key: k, Value: v})
+		w.log = append(w.log, runner.Record{Key: k, Value: v, Headers: r.Headers})
 		fmt.Fprintf(&b, "record %s\n", showRecord(w.log[len(w.log)-1], r.Version))
 		if v, ok := v.(*records.TransactionLogValue); ok && w.appended != nil {
 			w.appended(v)
@@ -279,7 +285,7 @@ func (w *world) setEpoch(id string, epoch int16) string {
 	v := *w.machine.transactions[id].last
 	v.ProducerEpoch = epoch
 	w.machine.now = w.now
-	w.machine.write(id, &v)
+	w.machine.write(id, &v, noEpoch)
 	return w.take(w.machine.take())
 }
 

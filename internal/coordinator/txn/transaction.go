@@ -53,16 +53,16 @@ type transaction struct {
 	// transaction is ending it has the epoch of the markers already.
 	last       *records.TransactionLogValue
 	partitions map[TopicPartition]struct{} // of last
+	// lastEpoch is the epoch that the client had before the current one, or noEpoch if the current
+	// one belongs to a new client. It tells a repeated InitProducerId from one of a fenced
+	// producer. It is durable, see lastEpochHeader.
+	lastEpoch int16
 
 	// The fields below are lost with the leadership.
 
-	// lastEpoch is the epoch that the client had before the current one, or noEpoch if the current
-	// one belongs to a new client. It tells a repeated InitProducerId from one of a fenced
-	// producer.
-	lastEpoch int16
-	markers   *WriteMarkers // that are being written, or nil
-	ended     time.Time     // when they began to be written
-	waiting   []waiting     // for the markers
+	markers *WriteMarkers // that are being written, or nil
+	ended   time.Time     // when they began to be written
+	waiting []waiting     // for the markers
 }
 
 // A waiting is an operation that is performed when the markers are written.
