@@ -56,15 +56,12 @@ func (p *Partition) ListOffsets(ctx context.Context, o ListOffsetsOptions) (Foun
 		return v.offset(v.log.StartOffset()), nil
 	case EarliestLocalTimestamp:
 		return v.offset(v.log.LocalStart()), nil
-	case LatestTieredTimestamp:
-		return v.offset(v.log.CopiedTo() - 1), nil
-	case EarliestPendingTimestamp:
-		if copied := v.log.CopiedTo(); copied > 0 && copied < v.log.End().Offset {
-			return v.offset(copied), nil
-		}
-		return nothingFound, nil
+	case LatestTieredTimestamp, EarliestPendingTimestamp:
+		return p.tieredOffset(v, o.Timestamp)
+	case MaxTimestamp:
+		return p.maxTimestamp(ctx, v, o.Isolation)
 	}
-	if o.Timestamp < MaxTimestamp {
+	if o.Timestamp < 0 {
 		return nothingFound, ErrUnsupportedTimestamp
 	}
 	return p.searchTimestamp(ctx, v, o)
@@ -95,21 +92,86 @@ func (v *view) lags(p *Partition, i Isolation) bool {
 	return i != ReadReplica && v.role == state.Leader && v.epochStart > p.HighWatermark()
 }
 
+// tieredOffset responds to LatestTieredTimestamp and EarliestPendingTimestamp.
+func (p *Partition) tieredOffset(v *view, timestamp int64) (FoundOffset, error) {
+	remote := p.set.o.Remote
+	if remote == nil || !v.log.Config().Remote && !v.log.RemoteEnds() {
+		return nothingFound, nil
+	}
+	copied, loaded := remote.CopiedTo(v.log, v.leaderEpoch)
+	switch {
+	case !loaded:
+		return nothingFound, ErrOffsetNotAvailable
+	case timestamp == LatestTieredTimestamp && copied > v.log.StartOffset():
+		return v.offset(copied - 1), nil
+	case timestamp == EarliestPendingTimestamp && copied > 0 && copied < v.log.End().Offset:
+		return v.offset(copied), nil
+	}
+	return nothingFound, nil
+}
+
+// remoteToSearch returns the remote storage that has the records below the local log start, nil if
+// there are none. It is ErrOffsetNotAvailable until their segments are known.
+//
+// Call it after the search of the local log. Retention may delete a local segment at any time, and
+// in the other order neither search would cover that segment.
+func (p *Partition) remoteToSearch(v *view) (Remote, error) {
+	if v.log.LocalStart() <= v.log.StartOffset() {
+		return nil, nil
+	}
+	remote := p.set.o.Remote
+	if remote == nil {
+		return nil, errNoRemote
+	}
+	if _, loaded := remote.CopiedTo(v.log, v.leaderEpoch); !loaded {
+		return nil, ErrOffsetNotAvailable
+	}
+	return remote, nil
+}
+
+// maxTimestamp finds the first record with the highest timestamp among those that a reader sees.
+func (p *Partition) maxTimestamp(ctx context.Context, v *view, i Isolation) (FoundOffset, error) {
+	if v.lags(p, i) {
+		return nothingFound, ErrOffsetNotAvailable
+	}
+	end := p.end(v, i)
+	found, err := v.log.MaxTimestamp(end)
+	if err != nil {
+		return nothingFound, err
+	}
+	remote, err := p.remoteToSearch(v)
+	if remote != nil {
+		found, err = remote.MaxTimestamp(ctx, v.log, found, end)
+	}
+	if err != nil {
+		return nothingFound, err
+	}
+	return FoundOffset(found), nil
+}
+
+// searchTimestamp finds the first record whose timestamp is at least o.Timestamp.
 func (p *Partition) searchTimestamp(ctx context.Context, v *view, o ListOffsetsOptions) (FoundOffset, error) {
-	f, found, ts, err := p.searchRemote(ctx, v.log, o.Timestamp)
-	if err == nil && !found {
-		if ts == MaxTimestamp {
-			f.Offset, f.Timestamp, f.LeaderEpoch, found, err = v.log.MaxTimestamp()
-		} else {
-			f.Offset, f.Timestamp, f.LeaderEpoch, found, err = v.log.OffsetForTimestamp(ts)
+	lags := v.lags(p, o.Isolation) // before the end is read, which rises when the lag is over
+	offset, timestamp, epoch, found, localErr := v.log.OffsetForTimestamp(o.Timestamp)
+	remote, err := p.remoteToSearch(v)
+	if err != nil {
+		return nothingFound, err
+	}
+	if remote != nil {
+		r, remoteEpoch, ok, err := remote.FindTimestamp(ctx, v.log, o.Timestamp)
+		if err != nil {
+			return nothingFound, err
+		}
+		if ok {
+			offset, timestamp, epoch, found, localErr = r.Offset, r.Timestamp, remoteEpoch, true, nil
 		}
 	}
 	switch {
-	case err != nil:
-		return nothingFound, err
-	case found && f.Offset < p.end(v, o.Isolation):
-		return f, nil
-	case v.lags(p, o.Isolation):
+	case localErr != nil:
+		return nothingFound, localErr
+	case found && offset < p.end(v, o.Isolation):
+		return FoundOffset{offset, timestamp, epoch}, nil
+	case lags:
 		return nothingFound, ErrOffsetNotAvailable
 	}
 	return nothingFound, nil

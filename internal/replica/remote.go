@@ -24,8 +24,12 @@ type Remote interface {
 	Read(log *storage.Log, from int64, maxBytes int, upTo storage.Position, minOne bool) (s storage.Slice, next int64, err error)
 	// Aborted is [storage.Slice.Aborted] for what Read returned.
 	Aborted(log *storage.Log, from, upTo int64) ([]storage.AbortedTxn, error)
-	// LargestTimestamp returns the largest timestamp of all records, ms; -1 if none has one.
-	LargestTimestamp(log *storage.Log) int64
+	// CopiedTo returns the first offset that remote storage does not have. loaded is false while the
+	// list of copied segments is not known to be complete in that leader epoch.
+	CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded bool)
+	// MaxTimestamp returns the first record with the highest timestamp among best and the records
+	// below offset to. It waits for what it fetches.
+	MaxTimestamp(ctx context.Context, log *storage.Log, best storage.TimedOffset, to int64) (storage.TimedOffset, error)
 	// FindTimestamp finds the first record whose timestamp is at least ts, ms, and its leader
 	// epoch. It waits for what it fetches.
 	FindTimestamp(ctx context.Context, log *storage.Log, ts int64) (r record.Summary, epoch int32, found bool, err error)
@@ -270,28 +274,4 @@ func (p *Partition) startAnew(epoch int32, begin func(*storage.Log) error) error
 		p.cut(log, true)
 	}
 	return err
-}
-
-// searchRemote looks for the first record from ts on in what the log has in remote storage only. ts
-// may be MaxTimestamp; then it is the largest timestamp of the whole log that is looked for, and
-// returned if the local log is to be searched for that.
-func (p *Partition) searchRemote(ctx context.Context, log *storage.Log, ts int64) (f FoundOffset, found bool, next int64, err error) {
-	remote := p.set.o.Remote
-	if remote == nil || log.LocalStart() <= log.StartOffset() {
-		return nothingFound, false, ts, nil
-	}
-	if ts == MaxTimestamp {
-		_, local, _, found, err := log.MaxTimestamp()
-		if err != nil {
-			return nothingFound, false, ts, err
-		}
-		if ts = remote.LargestTimestamp(log); found && local > ts {
-			return nothingFound, false, MaxTimestamp, nil
-		}
-		if ts < 0 {
-			return nothingFound, false, MaxTimestamp, nil
-		}
-	}
-	r, epoch, found, err := remote.FindTimestamp(ctx, log, ts)
-	return FoundOffset{r.Offset, r.Timestamp, epoch}, found, ts, err
 }

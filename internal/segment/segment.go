@@ -361,12 +361,9 @@ func (s *Segment) FindTimestamp(ts, start int64) (r record.Summary, epoch int32,
 
 // recordAt looks in one batch for the first record from offset start on that is not older than ts.
 func (p *Pin) recordAt(header *record.Header, pos, ts, start int64) (found record.Summary, ok bool, err error) {
-	b := make([]byte, header.Size())
-	if _, err := p.log.ReadAt(b, pos); err != nil {
-		return found, false, fmt.Errorf("read %s at %d: %w", p.log.Name(), pos, err)
-	}
-	if err := record.CheckCRC(b); err != nil {
-		return found, false, &CorruptError{Path: p.log.Name(), Pos: pos, Reason: err.Error()}
+	b, err := p.readBatch(header, pos)
+	if err != nil {
+		return found, false, err
 	}
 	err = record.Scan(b, nil, func(r record.Summary) error {
 		if r.Timestamp >= ts && r.Offset >= start {

@@ -223,8 +223,8 @@ func TestOffsetForTimestamp(t *testing.T) {
 		if _, _, _, found, err := l.OffsetForTimestamp(1991); found || err != nil {
 			t.Errorf("%s: found a timestamp that is not there, %v", step, err)
 		}
-		if offset, ts, _, found, err := l.MaxTimestamp(); offset != 198 || ts != 1990 || !found || err != nil {
-			t.Errorf("%s: max timestamp %d at %d, %v", step, ts, offset, err)
+		if found, err := l.MaxTimestamp(l.End().Offset); found.Offset != 198 || found.Timestamp != 1990 || err != nil {
+			t.Errorf("%s: max timestamp %+v, %v", step, found, err)
 		}
 		if err := l.Flush(l.End().Offset); err != nil {
 			t.Fatal(err)

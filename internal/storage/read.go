@@ -439,24 +439,33 @@ func (l *Log) findTimestamp(ts int64) (r record.Summary, epoch int32, found bool
 	return r, UnknownEpoch, false, nil
 }
 
-// MaxTimestamp finds the first of the records with the largest timestamp, ms; found is false if no
-// record has one.
-func (l *Log) MaxTimestamp() (offset, timestamp int64, epoch int32, found bool, err error) {
-	largest := int64(math.MinInt64)
-	err = retry(func() error {
-		for _, s := range *l.segments.Load() {
-			t, err := s.LargestTimestamp()
-			if err != nil {
-				return err
-			}
-			if t != math.MaxInt64 {
-				largest = max(largest, t)
-			}
-		}
-		return nil
+// A TimedOffset is a record that a search by timestamp has found. All fields are -1 if there is none.
+type TimedOffset = segment.TimedOffset
+
+// MaxTimestamp finds the first record with the highest timestamp among those on this disk from the
+// log start offset up to, but not including, offset to.
+func (l *Log) MaxTimestamp(to int64) (found TimedOffset, err error) {
+	l.scans <- struct{}{}
+	defer func() { <-l.scans }()
+	err = retry(func() (err error) {
+		found, err = l.maxTimestamp(to)
+		return err
 	})
-	if largest < 0 || err != nil {
-		return 0, 0, UnknownEpoch, false, err
+	return found, err
+}
+
+func (l *Log) maxTimestamp(to int64) (TimedOffset, error) {
+	start, segments := l.StartOffset(), *l.segments.Load()
+	var ranges []segment.TimeRange
+	for _, s := range segments[max(0, segmentAt(segments, start)):] {
+		if s.Base >= to {
+			break
+		}
+		ceiling, err := s.LargestTimestamp()
+		if err != nil {
+			return segment.NoTimedOffset, err
+		}
+		ranges = append(ranges, segment.TimeRange{Base: s.Base, Ceiling: ceiling, Search: func() (TimedOffset, error) { return s.MaxTimestamp(start, to) }})
 	}
-	return l.OffsetForTimestamp(largest)
+	return segment.MaxTimestampOf(segment.NoTimedOffset, ranges)
 }

@@ -188,18 +188,6 @@ func (r *Reader) abortedBy(contentsOf func(*Segment) (*contents, error), log *st
 	}
 }
 
-// LargestTimestamp returns the largest timestamp of the records of a log that only remote storage
-// has, ms; -1 if none has one.
-func (r *Reader) LargestTimestamp(log *storage.Log) int64 {
-	largest := int64(record.NoTimestamp)
-	for _, s := range r.o.Catalog.Segments(partitionOf(log)) {
-		if s.State == Copied && s.endIn(log) > log.StartOffset() {
-			largest = max(largest, s.MaxTimestamp)
-		}
-	}
-	return largest
-}
-
 // FindTimestamp finds the first record of a log that only remote storage has and whose timestamp is
 // at least ts, ms, and the leader epoch it was written in. It waits for what it has to fetch.
 func (r *Reader) FindTimestamp(ctx context.Context, log *storage.Log, ts int64) (found record.Summary, epoch int32, ok bool, err error) {

@@ -1,0 +1,75 @@
+package tiered
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+
+	"ottla/internal/segment"
+	"ottla/internal/storage"
+)
+
+// CopiedTo returns the first offset of a log that remote storage does not have. loaded is false
+// until the Ledger was read to its end in the given leader epoch or a later one. Before that the
+// Catalog may lack segments, and no response may rest on it. The call then has it read soon.
+func (t *Tier) CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded bool) {
+	t.mu.Lock()
+	read, known := t.mu.known[partitionOf(log)]
+	t.mu.Unlock()
+	if known && read >= epoch {
+		return t.spareTo(log), true
+	}
+	select {
+	case t.hurry <- struct{}{}:
+	default:
+	}
+	return 0, false
+}
+
+// MaxTimestamp returns the first record with the highest timestamp among best and the records below
+// offset to that only remote storage has. It waits for what it has to fetch. It is a *MissingError
+// if no segment is known for some of those offsets.
+func (r *Reader) MaxTimestamp(ctx context.Context, log *storage.Log, best storage.TimedOffset, to int64) (storage.TimedOffset, error) {
+	var ranges []segment.TimeRange
+	for at, end := log.StartOffset(), min(to, log.LocalStart()); at < end; {
+		s, err := r.segmentOf(log, at)
+		if err != nil {
+			return segment.NoTimedOffset, err
+		}
+		from, next := at, min(s.endIn(log), end)
+		ranges = append(ranges, segment.TimeRange{Base: from, Ceiling: s.MaxTimestamp, Search: func() (segment.TimedOffset, error) {
+			return r.maxTimestampOf(ctx, s, from, next)
+		}})
+		at = next
+	}
+	return segment.MaxTimestampOf(best, ranges)
+}
+
+// maxTimestampOf searches offsets [from, to) of a copied segment.
+func (r *Reader) maxTimestampOf(ctx context.Context, s *Segment, from, to int64) (segment.TimedOffset, error) {
+	c, err := r.contentsNow(ctx, s)
+	if err != nil {
+		return segment.NoTimedOffset, err
+	}
+	var ranges []segment.TimeRange
+	for i, base := c.at(from), from; i < len(c.extents) && base < to; i++ {
+		ranges = append(ranges, segment.TimeRange{Base: base, Ceiling: c.extents[i].latest, Search: func() (segment.TimedOffset, error) {
+			return r.maxTimestampIn(ctx, c, i, from, to)
+		}})
+		base = max(base, c.extents[i].first) // the next extent begins behind that
+	}
+	return segment.MaxTimestampOf(segment.NoTimedOffset, ranges)
+}
+
+// maxTimestampIn searches offsets [from, to) of extent i.
+func (r *Reader) maxTimestampIn(ctx context.Context, c *contents, i int, from, to int64) (segment.TimedOffset, error) {
+	for {
+		piece, err := r.pieces.await(ctx, func() *item[*piece] { return r.fetch(c, i) })
+		if err != nil {
+			return segment.NoTimedOffset, err
+		}
+		if found, err := piece.MaxTimestamp(from, to); !errors.Is(err, fs.ErrNotExist) { // else it was evicted just now
+			return found, err
+		}
+	}
+}
