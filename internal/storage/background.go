@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,8 +34,10 @@ func (d *Dir) start() {
 			}
 		})
 	})
-	d.workers.Go(func() { every(ctx, d.o.RetentionInterval, d.retain) })
-	space := &spaceWatch{Dir: d}
+	d.workers.Go(func() { every(ctx, d.o.RetentionInterval, func() { d.retain(ctx) }) })
+	evictor := &evictor{Dir: d, wake: make(chan struct{}, 1)}
+	d.workers.Go(func() { evictor.run(ctx) })
+	space := &spaceWatch{Dir: d, evictor: evictor}
 	space.look() // before the first append
 	d.workers.Go(func() { every(ctx, spaceInterval, space.look) })
 	d.workers.Go(func() { every(ctx, syncReport, d.slowDiskReporter()) })
@@ -85,20 +88,46 @@ func every(ctx context.Context, interval time.Duration, f func()) {
 	}
 }
 
-func (d *Dir) retain() {
-	hw := d.HighWatermarks()
-	now := time.Now()
+// retain is one pass of retention over all logs, in the steps of a [Confirmer].
+func (d *Dir) retain(ctx context.Context) {
+	type choice struct {
+		Basis
+		expiry
+	}
+	var chosen []choice
+	hw, now := d.HighWatermarks(), time.Now()
 	for _, l := range d.Logs() {
 		l.scheduleSync() // a new log that nobody writes to has its identity to sync
-		n, err := l.Retain(now, hw[l.tp])
-		if errors.Is(err, ErrClosed) {
-			continue // it was deleted or moved just now
+		n, err := l.maintain(now)
+		d.reportRetention(l, n, err)
+		basis, ok := d.o.Confirmer.Basis(l)
+		if !ok {
+			continue
 		}
-		if err != nil {
-			d.o.Logger.Error("applying retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "error", err.Error())
-		} else if n > 0 {
-			d.o.Logger.Info("deleted segments past retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "segments", n, "logStartOffset", l.StartOffset())
+		e, err := l.chooseExpired(now, hw[l.tp])
+		if d.reportRetention(l, 0, err); e.local > 0 {
+			chosen = append(chosen, choice{basis, e})
 		}
+	}
+	if len(chosen) == 0 || d.o.Confirmer.Barrier(ctx) != nil {
+		return
+	}
+	for _, c := range chosen {
+		if c.Holds() {
+			n, err := c.log.deleteExpired(c.expiry)
+			d.reportRetention(c.log, n, err)
+		}
+	}
+}
+
+// reportRetention logs the outcome of a step of retention.
+func (d *Dir) reportRetention(l *Log, deleted int, err error) {
+	switch {
+	case errors.Is(err, ErrClosed): // it was deleted or moved just now
+	case err != nil:
+		d.o.Logger.Error("applying retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "error", err.Error())
+	case deleted > 0:
+		d.o.Logger.Info("deleted segments past retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "segments", deleted, "logStartOffset", l.StartOffset())
 	}
 }
 
@@ -197,6 +226,9 @@ func (j *janitor) remove(now time.Time) (wait time.Duration) {
 	}
 	return wait
 }
+
+// removeAll removes everything without its delay, for a full disk. Readers keep open what they read.
+func (j *janitor) removeAll() { j.remove(time.Unix(math.MaxInt32, 0)) }
 
 func (j *janitor) run(ctx context.Context) {
 	for {

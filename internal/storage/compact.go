@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,56 +27,62 @@ type CompactionConfig struct {
 // may be mended, or log.cleaner.dedupe.buffer.size raised.
 const compactionRest = time.Hour
 
-// compact compacts one log after the other, the dirtiest first.
+// compact compacts the logs that are due, pass after pass, in the steps of a [Confirmer].
 func (d *Dir) compact(ctx context.Context) {
 	resting := map[*Log]time.Time{} // until when they are left alone
-	for {
-		c := d.o.Compaction()
-		worst := d.dirtiest(resting)
-		if worst.l == nil {
-			if sleep.For(ctx, c.Backoff) != nil {
-				return
+	for ctx.Err() == nil {
+		due := d.due(resting)
+		backOff := len(due) == 0 || d.o.Confirmer.Barrier(ctx) != nil
+		if !backOff {
+			for i := range due {
+				backOff = !d.compactLog(ctx, &due[i], resting) || backOff
 			}
-			continue
 		}
-		l := worst.l
-		before, begun := l.Size(), time.Now()
-		err := worst.compact(ctx, c)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err == nil:
-			l.logger.Info("compacted", "bytes", before, "left", l.Size(), "upTo", l.compacted.Load(), "duration", time.Since(begun).String())
-		case l.usable() != nil: // it is gone
-		default:
-			if !errors.Is(err, errChanged) { // else the next round will do
-				l.logger.Error("log cannot be compacted now; all its records stay", "error", err.Error())
-				if !segment.Exhausted(err) {
-					resting[l] = time.Now().Add(compactionRest)
-				}
-			}
-			if sleep.For(ctx, c.Backoff) != nil {
-				return
-			}
+		if backOff {
+			_ = sleep.For(ctx, d.o.Compaction().Backoff) // the loop ends with ctx
 		}
 	}
 }
 
-// dirtiest returns the log that has most to gain from compaction. Its l is nil if none is due.
-func (d *Dir) dirtiest(resting map[*Log]time.Time) (worst dirt) {
+// compactLog compacts a log that was chosen before a barrier, and reports whether it did.
+func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]time.Time) bool {
+	if ctx.Err() != nil || !chosen.basis.Holds() {
+		return false
+	}
+	l := chosen.l
+	before, begun := l.Size(), time.Now()
+	err := chosen.compact(ctx, d.o.Compaction())
+	switch {
+	case err == nil:
+		l.logger.Info("compacted", "bytes", before, "left", l.Size(), "upTo", l.compacted.Load(), "duration", time.Since(begun).String())
+	case ctx.Err() != nil, l.usable() != nil: // it is gone
+	case errors.Is(err, errChanged): // the next round will do
+	default:
+		l.logger.Error("log cannot be compacted now; all its records stay", "error", err.Error())
+		if !segment.Exhausted(err) {
+			resting[l] = time.Now().Add(compactionRest)
+		}
+	}
+	return err == nil
+}
+
+// due returns the logs that are to be compacted, the one with most to gain first.
+func (d *Dir) due(resting map[*Log]time.Time) (due []dirt) {
 	hw, now := d.HighWatermarks(), time.Now()
 	for _, l := range d.Logs() {
-		if !l.Config().CleanupCompact || now.Before(resting[l]) || l.usable() != nil {
+		basis, ok := d.o.Confirmer.Basis(l)
+		if !ok || !l.Config().CleanupCompact || now.Before(resting[l]) || l.usable() != nil {
 			continue
 		}
 		dirty, err := l.dirt(now, hw[l.tp])
 		if err != nil {
 			l.logger.Warn("it cannot be told whether the log is to be compacted", "error", err.Error())
-		} else if dirty.due && (worst.l == nil || dirty.ratio > worst.ratio) {
-			worst = dirty
+		} else if dirty.basis = basis; dirty.due {
+			due = append(due, dirty)
 		}
 	}
-	return worst
+	slices.SortStableFunc(due, func(a, b dirt) int { return cmp.Compare(b.ratio, a.ratio) })
+	return due
 }
 
 // A dirt is what compaction has not seen of a log yet, and whether it is time for it.
@@ -87,6 +94,8 @@ type dirt struct {
 	end      int64              // the first offset behind the segments
 	ratio    float64            // of the bytes between the two to all
 	due      bool
+	basis    Basis
+	chosen   time.Time // a tombstone goes only if it had expired by then, before the barrier
 }
 
 // dirt looks at the segments that are sealed, on the disk, and wholly below the last stable offset.
@@ -97,7 +106,7 @@ func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
 		limit = min(limit, p.Offset)
 	}
 	c, all := l.Config(), *l.segments.Load()
-	d = dirt{l: l, cuts: cuts, from: l.compacted.Load(), end: all[0].Base}
+	d = dirt{l: l, chosen: now, cuts: cuts, from: l.compacted.Load(), end: all[0].Base}
 	if start := l.StartOffset(); d.from < start || d.from > l.End().Offset {
 		d.from = start
 	}
@@ -162,8 +171,8 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 		return fmt.Errorf("one batch of %s has more keys than fit into log.cleaner.dedupe.buffer.size, %d bytes: raise that", d.l.tp, c.Memory)
 	}
 	r.filter = compaction.Filter{
-		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: time.Now(),
-		DeleteRetention: d.l.Config().DeleteRetention, Last: d.l.lastOfProducers(), Settled: d.l.Settled(), KeepEpochs: d.l.mayReadCopies(),
+		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: d.chosen,
+		DeleteRetention: compaction.RetentionSince(d.chosen, d.l.Config().DeleteRetention), Last: d.l.lastOfProducers(), Settled: d.l.Settled(), KeepEpochs: d.l.mayReadCopies(),
 	}
 	for i := 0; i < len(parts) && parts[i].Base < keys.Next(); {
 		n := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)

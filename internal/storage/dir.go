@@ -67,6 +67,9 @@ type DirOptions struct {
 	// Space says what to do when the disk gets full; nil: nothing, and no room is kept. It is
 	// called every second.
 	Space func() SpaceConfig
+	// Confirmer confirms what retention, compaction and a full disk delete; nil: the logs belong to
+	// no cluster, and their settings are always current.
+	Confirmer *Confirmer
 	// Segments are the node's open segments, which all its directories share; nil makes some of the
 	// Dir's own.
 	Segments   *segment.Cache
@@ -95,6 +98,7 @@ func (o *DirOptions) defaults() {
 	o.RetentionInterval = cmp.Or(o.RetentionInterval, 5*time.Minute)
 	o.ScrubRate = cmp.Or(o.ScrubRate, defaultScrubRate)
 	o.ScrubInterval = cmp.Or(o.ScrubInterval, defaultScrubInterval)
+	o.Confirmer = cmp.Or(o.Confirmer, standalone)
 	if o.Space == nil {
 		o.Space = func() SpaceConfig { return SpaceConfig{} }
 	}

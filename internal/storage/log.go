@@ -193,8 +193,12 @@ func (l *Log) Path() string { return l.path }
 // Config returns the settings in force; they are not to be changed.
 func (l *Log) Config() *LogConfig { return l.config.Load() }
 
-// SetConfig replaces the settings, from the next append on.
+// SetConfig replaces the settings, from the next append on. Equal settings change nothing, so that
+// a [Basis] holds.
 func (l *Log) SetConfig(c LogConfig) {
+	if c == *l.Config() {
+		return
+	}
 	if c.Remote && !l.Config().Remote { // what was copied earlier may have been deleted since
 		l.copied.Store(0)
 		l.settled.Store(0)

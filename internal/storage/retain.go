@@ -55,37 +55,102 @@ func (l *Log) raiseStart(offset int64) {
 	}
 }
 
-// Retain forgets the producers that wrote nothing for producer.id.expiration.ms, and deletes whole
-// segments: those below the log start, and with cleanup.policy=delete those that retention.ms and
-// retention.bytes no longer keep, all of them below the high watermark hw. Of a log that is copied
-// to remote storage, it also deletes what has been copied, and what the local retention no longer
-// keeps. It returns how many went.
-func (l *Log) Retain(now time.Time, hw int64) (deleted int, err error) {
+// An expiry is what retention has chosen to delete of a log. It names offsets, not segments:
+// compaction may replace those before the choice is confirmed.
+type expiry struct {
+	at    time.Time // of the choice
+	hw    int64     // the high watermark then
+	start int64     // up to where the log start may rise
+	local int64     // segments that end at or below this offset may leave the disk; 0: none was chosen
+}
+
+// maintain forgets the producers that wrote nothing for producer.id.expiration.ms, rolls an idle
+// log that has remote storage, and deletes the segments below the log start. It returns how many
+// those were. None of this removes a record from the log, so it needs no confirmation.
+func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	if err := l.lock(); err != nil {
 		return 0, err
 	}
 	defer l.unlock()
-	c, segments := l.Config(), *l.segments.Load()
+	c := l.Config()
 	l.mu.Lock()
 	l.mu.producers.expire(now.UnixMilli(), c.ProducerIDExpiration.Milliseconds())
 	l.mu.Unlock()
-	ended := l.belowStart() // segments whose records are no part of the log any more
-	if c.CleanupDelete && l.StartOffset() >= segments[0].Base {
-		if ended, err = l.past(ended, now, hw, c.RetentionBytes, c.Retention); err != nil {
-			return 0, err
-		}
-	}
-	n := ended
-	if l.hasRemote() {
-		if n, err = l.past(ended, now, min(hw, l.copied.Load()), c.LocalRetentionBytes, c.LocalRetention); err != nil {
-			return 0, err
-		}
-	}
 	if c.Remote {
 		if err := l.rollIdle(now); err != nil {
 			return 0, err
 		}
 	}
+	return l.deleteFirstSegments(l.belowStart(), 0, now)
+}
+
+// chooseExpired returns what retention no longer keeps below the high watermark hw. It changes
+// nothing.
+func (l *Log) chooseExpired(now time.Time, hw int64) (expiry, error) {
+	e := expiry{at: now, hw: hw}
+	if err := l.lock(); err != nil {
+		return e, err
+	}
+	defer l.unlock()
+	n, ended, err := l.countExpired(now, hw)
+	if err != nil || n == l.belowStart() {
+		return e, err
+	}
+	segments := *l.segments.Load()
+	if e.local = l.nextOffset(segments, n-1); ended > 0 {
+		e.start = l.nextOffset(segments, ended-1)
+	}
+	return e, nil
+}
+
+// deleteExpired deletes the segments that were chosen and are still expired, and returns how many.
+// The caller has had the choice confirmed.
+func (l *Log) deleteExpired(e expiry) (deleted int, err error) {
+	if err := l.lock(); err != nil {
+		return 0, err
+	}
+	defer l.unlock()
+	n, ended, err := l.countExpired(e.at, e.hw) // the log may have been truncated, or its copies deleted
+	if err != nil {
+		return 0, err
+	}
+	n, chosen := min(n, l.countBelow(e.local)), l.countBelow(e.start)
+	if ended > chosen && !l.isCopied(e.local) { // these were chosen as copied, and are so no longer
+		n = min(n, chosen)
+	}
+	return l.deleteFirstSegments(n, min(ended, chosen), time.Now())
+}
+
+// countExpired returns how many of the first segments may leave the disk, all of them below the
+// high watermark hw. The first ended of these also leave the log: they are below the log start, or
+// cleanup.policy is delete and retention.ms or retention.bytes no longer keeps them. The others are
+// in remote storage and past the local retention. The append slot is held.
+func (l *Log) countExpired(now time.Time, hw int64) (n, ended int, err error) {
+	c, ended := l.Config(), l.belowStart()
+	if c.CleanupDelete && l.StartOffset() >= (*l.segments.Load())[0].Base {
+		if ended, err = l.past(ended, now, hw, c.RetentionBytes, c.Retention); err != nil {
+			return 0, 0, err
+		}
+	}
+	if !l.hasRemote() {
+		return ended, ended, nil
+	}
+	n, err = l.past(ended, now, min(hw, l.copied.Load()), c.LocalRetentionBytes, c.LocalRetention)
+	return n, ended, err
+}
+
+// countBelow returns how many segments end at or below an offset.
+func (l *Log) countBelow(offset int64) (n int) {
+	segments := *l.segments.Load()
+	for n < len(segments) && l.nextOffset(segments, n) <= offset {
+		n++
+	}
+	return n
+}
+
+// deleteFirstSegments deletes n segments, and raises the log start past the first ended of them.
+// It returns n. The append slot is held.
+func (l *Log) deleteFirstSegments(n, ended int, now time.Time) (int, error) {
 	if n == 0 {
 		return 0, nil
 	}

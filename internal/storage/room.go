@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"math"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -97,16 +96,9 @@ func (d *Dir) Crowded() bool { return d.crowded.Load() }
 // A spaceWatch looks every second how much room the disk of a Dir has.
 type spaceWatch struct {
 	*Dir
-	quiet int // looks in a row that found room
-	// freeing is how many bytes were deleted for want of room, the last of them at the time freed.
-	// The disk may not have them back yet: see slowToFree.
-	freeing int64
-	freed   time.Time
+	evictor *evictor
+	quiet   int // looks in a row that found room
 }
-
-// slowToFree is how long a disk may take to have the room of deleted files back: file systems do
-// that in the background, and a reader may have them open.
-const slowToFree = 30 * time.Second
 
 func (w *spaceWatch) look() {
 	c, refused := w.o.Space(), w.health.refused.Swap(nil)
@@ -133,8 +125,8 @@ func (w *spaceWatch) look() {
 		w.o.Logger.Error("a log directory is full, records are refused until there is room (delete topics, or lower their retention; "+
 			"ottla.disk.emergency.retention=true deletes the oldest segments)", "path", w.o.Path, "free", free, "error", refused.Err.Error())
 	}
-	w.deleteOldest(max(1, reserve+margin-int64(free)), c.Emergency)
-	w.janitor.remove(time.Unix(math.MaxInt32, 0)) // at once: readers keep open what they read
+	w.janitor.removeAll()
+	w.evictor.request(max(1, reserve+margin-int64(free)))
 }
 
 // found notes that there is room.
@@ -142,69 +134,4 @@ func (w *spaceWatch) found() {
 	if w.quiet++; w.quiet >= calm && w.full.Swap(false) {
 		w.o.Logger.Info("a log directory has room again", "path", w.o.Path)
 	}
-}
-
-// deleteOldest deletes the segment with the oldest records in the directory, then the next, and so
-// on, until that makes so many bytes of room or no other may go. If it is no emergency, only those
-// may that are in remote storage as well.
-func (w *spaceWatch) deleteOldest(wanted int64, emergency bool) {
-	if time.Since(w.freed) > slowToFree {
-		w.freeing = 0
-	}
-	for hw := w.HighWatermarks(); w.freeing < wanted; {
-		l := w.withOldest(hw, emergency)
-		if l == nil {
-			return
-		}
-		size, err := l.deleteFirst(hw[l.tp], emergency)
-		if err != nil || size == 0 {
-			return // the next look tries again
-		}
-		l.logger.Warn("the disk is full: deleted the oldest segment, if remote storage has it or ottla.disk.emergency.retention is set", "bytes", size,
-			"logStartOffset", l.StartOffset(), "localStartOffset", l.LocalStart())
-		w.freeing, w.freed = w.freeing+size, time.Now()
-	}
-}
-
-// withOldest returns the log whose first segment is to go next, nil if there is none.
-func (d *Dir) withOldest(hw map[TopicPartition]int64, emergency bool) (oldest *Log) {
-	least := int64(math.MaxInt64)
-	for _, l := range d.Logs() {
-		if !l.expendable(hw[l.tp], emergency) {
-			continue
-		}
-		t, err := (*l.segments.Load())[0].LargestTimestamp()
-		if err == nil && t < least {
-			oldest, least = l, t
-		}
-	}
-	return oldest
-}
-
-// expendable reports whether the first segment may go when the disk is full: it is sealed, below
-// the high watermark hw, and remote storage has it; or it is an emergency, and the topic's records
-// go with time.
-func (l *Log) expendable(hw int64, emergency bool) bool {
-	c, segments := l.Config(), *l.segments.Load()
-	return l.usable() == nil && !c.Essential && len(segments) > 1 && segments[0].Active() == nil && l.deletable(segments, 0, hw) &&
-		(emergency && c.CleanupDelete || l.isCopied(segments[1].Base))
-}
-
-// isCopied reports whether remote storage has all records below an offset.
-func (l *Log) isCopied(offset int64) bool { return l.hasRemote() && offset <= l.copied.Load() }
-
-// deleteFirst deletes the first segment, if it is expendable, and returns its size.
-func (l *Log) deleteFirst(hw int64, emergency bool) (size int64, err error) {
-	if err := l.lockBoth(); err != nil {
-		return 0, err
-	}
-	defer l.unlockBoth()
-	if !l.expendable(hw, emergency) {
-		return 0, nil
-	}
-	segments := *l.segments.Load()
-	if !l.isCopied(segments[1].Base) {
-		l.raiseStart(segments[1].Base)
-	}
-	return segments[0].Size(), l.deleteOldest(1)
 }

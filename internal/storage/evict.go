@@ -1,0 +1,153 @@
+package storage
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/segment"
+)
+
+// An evictor deletes the oldest segments of a directory whose disk is full: those that remote
+// storage has, and with ottla.disk.emergency.retention others too. It has a goroutine of its own,
+// because it waits for the controllers and the spaceWatch must not.
+type evictor struct {
+	*Dir
+	wake   chan struct{} // one slot
+	wanted atomic.Int64  // bytes, as of the last request
+	// freeing is how many bytes were evicted, the last of them at the time freed. The disk may not
+	// have them back yet: see slowToFree.
+	freeing int64
+	freed   time.Time
+}
+
+// slowToFree is how long a disk may take to have the room of deleted files back: file systems do
+// that in the background, and a reader may have them open.
+const slowToFree = 30 * time.Second
+
+// request asks for so many bytes of free space. It does not wait.
+func (e *evictor) request(bytes int64) {
+	e.wanted.Store(bytes)
+	nudge(e.wake)
+}
+
+func (e *evictor) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-e.wake:
+			e.evict(ctx)
+		}
+	}
+}
+
+// An eviction is a segment that was chosen.
+type eviction struct {
+	Basis
+	next   int64 // the first offset after it
+	copied bool  // remote storage has it, so the log start stays
+}
+
+// evict is one pass, in the steps of a [Confirmer]. What it leaves, the next request tries again.
+func (e *evictor) evict(ctx context.Context) {
+	if time.Since(e.freed) > slowToFree {
+		e.freeing = 0
+	}
+	chosen := e.choose(e.wanted.Load()-e.freeing, e.o.Space().Emergency)
+	if len(chosen) == 0 || e.o.Confirmer.Barrier(ctx) != nil {
+		return
+	}
+	emergency := e.o.Space().Emergency // a setting of the broker, which no Basis covers
+	for _, c := range chosen {
+		if !c.Holds() || !c.copied && !emergency {
+			continue
+		}
+		size, err := c.log.evictFirst(c)
+		if err != nil || size == 0 {
+			continue
+		}
+		c.log.logger.Warn("the disk is full: deleted the oldest segment, if remote storage has it or ottla.disk.emergency.retention is set", "bytes", size,
+			"logStartOffset", c.log.StartOffset(), "localStartOffset", c.log.LocalStart())
+		e.freeing, e.freed = e.freeing+size, time.Now()
+	}
+	e.janitor.removeAll()
+}
+
+// A candidate is a log with the segments that are not chosen yet.
+type candidate struct {
+	Basis
+	segments []*segment.Segment
+	hw       int64
+}
+
+// choose returns the segments with the oldest records in the directory, oldest first, until they
+// have so many bytes or no other may go.
+func (e *evictor) choose(wanted int64, emergency bool) (chosen []eviction) {
+	if wanted <= 0 {
+		return nil
+	}
+	var candidates []*candidate
+	hw := e.HighWatermarks()
+	for _, l := range e.Logs() {
+		if basis, ok := e.o.Confirmer.Basis(l); ok {
+			candidates = append(candidates, &candidate{basis, *l.segments.Load(), hw[l.tp]})
+		}
+	}
+	for wanted > 0 {
+		c := withOldest(candidates, emergency)
+		if c == nil {
+			break
+		}
+		next := c.segments[1].Base
+		chosen = append(chosen, eviction{c.Basis, next, c.log.isCopied(next)})
+		wanted, c.segments = wanted-c.segments[0].Size(), c.segments[1:]
+	}
+	return chosen
+}
+
+// withOldest returns the candidate whose first segment is to go next, nil if there is none.
+func withOldest(candidates []*candidate, emergency bool) (oldest *candidate) {
+	least := int64(math.MaxInt64)
+	for _, c := range candidates {
+		if !c.expendable(emergency) {
+			continue
+		}
+		t, err := c.segments[0].LargestTimestamp()
+		if err == nil && t < least {
+			oldest, least = c, t
+		}
+	}
+	return oldest
+}
+
+// expendable reports whether the first segment may go when the disk is full: it is sealed, below
+// the high watermark, and remote storage has it; or it is an emergency, and the topic's records go
+// with time.
+func (c *candidate) expendable(emergency bool) bool {
+	return c.log.usable() == nil && !c.config.Essential && len(c.segments) > 1 && c.segments[0].Active() == nil && c.segments[1].Base <= c.hw &&
+		(emergency && c.config.CleanupDelete || c.log.isCopied(c.segments[1].Base))
+}
+
+// isCopied reports whether remote storage has all records below an offset.
+func (l *Log) isCopied(offset int64) bool { return l.hasRemote() && offset <= l.copied.Load() }
+
+// evictFirst deletes the first segment, if the confirmed choice covers it, and returns its size.
+func (l *Log) evictFirst(chosen eviction) (size int64, err error) {
+	if err := l.lockBoth(); err != nil {
+		return 0, err
+	}
+	defer l.unlockBoth()
+	segments := *l.segments.Load()
+	if len(segments) < 2 || segments[1].Base > chosen.next {
+		return 0, nil
+	}
+	if !l.isCopied(segments[1].Base) {
+		if chosen.copied {
+			return 0, nil
+		}
+		l.raiseStart(segments[1].Base)
+	}
+	return segments[0].Size(), l.deleteOldest(1)
+}
