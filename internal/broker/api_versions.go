@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"maps"
 	"regexp"
 	"slices"
 
@@ -23,6 +24,11 @@ func (n *Node) apiVersions(_ context.Context, req *kmsg.ApiVersionsRequest) *kms
 	if !n.telemetry.HasSubscriptions() { // like Apache without a plug-in: clients then collect nothing
 		resp.ApiKeys = slices.DeleteFunc(resp.ApiKeys, isTelemetry)
 	}
+	if req.ClientSoftwareName == protocol.OwnSoftware && n.lifecycle.followsApache() { // its controllers cannot finalize a level of ottla's
+		resp.SupportedFeatures = slices.DeleteFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+			return f.Name == protocol.FeatureOttla
+		})
+	}
 	return resp
 }
 
@@ -34,7 +40,14 @@ func apiVersions(req *kmsg.ApiVersionsRequest, listener protocol.Listener, img *
 	}
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	resp.ApiKeys = protocol.Advertised(listener, req.ClientSoftwareName)
-	for _, f := range protocol.Features() {
+	features, finalized := protocol.Features(), maps.Collect(img.Features())
+	if req.ClientSoftwareName == protocol.OwnSoftware { // other clients see Kafka's features only
+		features = protocol.NodeFeatures()
+		if level := img.OttlaVersion(); level > 0 {
+			finalized[protocol.FeatureOttla] = int16(level)
+		}
+	}
+	for _, f := range features {
 		if req.Version < 4 && f.Min == 0 {
 			// Clients before version 4 reject a minimum of 0 (KAFKA-17011).
 			f.Min = 1
@@ -44,9 +57,9 @@ func apiVersions(req *kmsg.ApiVersionsRequest, listener protocol.Listener, img *
 		resp.SupportedFeatures = append(resp.SupportedFeatures, s)
 	}
 	resp.FinalizedFeaturesEpoch = img.Offset
-	for name, level := range img.Features() {
+	for _, name := range slices.Sorted(maps.Keys(finalized)) {
 		f := kmsg.NewApiVersionsResponseFinalizedFeature()
-		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, level, level
+		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, finalized[name], finalized[name]
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
 	}
 	return resp

@@ -93,6 +93,7 @@ func (n *Node) facts() health.Facts {
 	f := health.Facts{
 		Node: n.nodeID, Failure: n.Err(), Controller: n.static.IsController(), Unheard: n.lifecycle.unheard() > 0,
 		Fenced: fencedBrokers(img), Certificates: n.certificateHealth(time.Now()), Partitions: slices.Values(n.illPartitions(img)),
+		Protections: protections(img),
 	}
 	if n.static.IsBroker() {
 		f.State = n.State()
@@ -184,6 +185,17 @@ func (n *Node) worseThan(img *metadata.Image) iter.Seq[health.Partition] {
 				return
 			}
 		}
+	}
+}
+
+// protections returns what keeps the cluster from using the latest ottla.version.
+func protections(img *metadata.Image) health.Protections {
+	if img.MetadataVersion() == 0 {
+		return health.Protections{}
+	}
+	return health.Protections{
+		NotFinalized: img.OttlaVersion() < protocol.OttlaVersionLatest || img.FeatureLevel(protocol.FeatureELR) == 0,
+		Unsupported:  img.NodesBelow(protocol.OttlaVersionLatest),
 	}
 }
 

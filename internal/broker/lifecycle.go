@@ -109,7 +109,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, uint16(e.Port), e.ProtocolCode()
 		req.Listeners = append(req.Listeners, l)
 	}
-	for _, f := range append(protocol.Features(), protocol.Feature{Name: protocol.FeatureOttla}) {
+	for _, f := range protocol.NodeFeatures() {
 		rf := kmsg.NewBrokerRegistrationRequestFeature()
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, rf)

@@ -134,7 +134,7 @@ func (s *start) startController(context.Context) error {
 	}
 	s.controller = controller.New(controller.Options{
 		NodeID: s.nodeID, ClusterID: s.clusterID, Config: s.static, Listeners: s.advertised(protocol.OnController), Quorum: s.voter, Events: s.voter.Cursor(), Logger: s.loggers.named("controller"),
-		Connected: s.isConnected, OnFailure: s.fail,
+		Connected: s.isConnected, Voters: s.voterIDs, OnFailure: s.fail,
 	})
 	s.balancer = s.newBalancer()
 	s.controllers.local = s.askController
@@ -230,6 +230,9 @@ func (s *start) startCoordinators() {
 // followMetadata applies the metadata, registers the broker, and waits until it is unfenced.
 func (s *start) followMetadata(ctx context.Context) error {
 	s.goes("follow the metadata", (&applier{Node: s.Node, checkPlacements: s.checkPlacements}).follow)
+	if s.controller != nil {
+		s.goes("register the controller", s.registerController)
+	}
 	if !s.static.IsBroker() {
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // bootstrap emits the first records of a cluster. They are those that it was formatted with,
@@ -29,6 +28,9 @@ func (t *turn) bootstrap(formatted [][]byte) error {
 	if elr { // the ELR depends on it: it must be the same on all brokers
 		value := t.config.String(minISRKey)
 		first = append(first, &records.ConfigRecord{ResourceType: int8(metadata.BrokerConfig), Name: minISRKey, Value: &value})
+	}
+	if protocol.MetadataVersion(level) >= protocol.ELRSince {
+		first = append(first, metadata.OttlaVersionRecord(protocol.OttlaVersionLatest))
 	}
 	if protocol.MetadataVersion(level) >= protocol.TransactionsSince {
 		name := "Bootstrap records"
@@ -84,22 +86,4 @@ func checkLevel(m records.Message) error {
 	}
 	return fmt.Errorf("the cluster was formatted with level %d of %s, which this release of ottla does not support: format it again, with kafka-storage format --release-version %s",
 		level.FeatureLevel, level.Name, protocol.MetadataVersionLatest)
-}
-
-// registerSelf emits where this controller listens, unless the metadata says so already.
-func (t *turn) registerSelf(incarnation uuid.UUID, endpoints []metadata.Endpoint) {
-	if t.version < protocol.ControllerRegistrationSince || len(endpoints) == 0 {
-		return
-	}
-	if c := t.image().Controller(t.nodeID); c != nil && c.Incarnation == incarnation {
-		return
-	}
-	r := &records.RegisterControllerRecord{ControllerID: t.nodeID, IncarnationID: incarnation}
-	for _, e := range endpoints {
-		r.EndPoints = append(r.EndPoints, records.ControllerEndpoint(e))
-	}
-	for _, f := range protocol.Features() {
-		r.Features = append(r.Features, records.ControllerFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
-	}
-	t.emit(r)
 }

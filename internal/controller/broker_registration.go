@@ -156,6 +156,9 @@ func (t *turn) checkFeatures(ranges []metadata.FeatureRange) error {
 			return refuse(kerr.UnsupportedVersion, "the cluster is at level %d of %s, the node supports levels %d to %d", level, name, f.Min, f.Max)
 		}
 	}
+	if highest, isOttla := metadata.OttlaSupport(ranges); isOttla && highest < t.image().OttlaVersion() {
+		return refuse(kerr.UnsupportedVersion, "the cluster is at level %d of %s, the node supports levels 0 to %d", t.image().OttlaVersion(), protocol.FeatureOttla, highest)
+	}
 	return nil
 }
 

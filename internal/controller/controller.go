@@ -64,6 +64,9 @@ type Options struct {
 	// Connected reports whether the connection stands by which a broker sent its last heartbeat to
 	// this node. It must not block. nil: it does for every broker.
 	Connected func(broker int32) bool
+	// Voters returns the node ids of the controllers that vote. It must not block. nil: only this
+	// one does.
+	Voters func() []int32
 	// OnFailure is called once if the controller cannot go on: the metadata log cannot be read, or
 	// holds what no controller writes. By then all requests are answered with NOT_CONTROLLER.
 	// OnFailure must not call Close, which waits for it. It may be nil.
@@ -77,6 +80,8 @@ type Controller struct {
 	stopped chan struct{} // closed when the loop has ended and answered everything
 	epoch   atomic.Int64  // in which it is the active controller, or -1
 	elected elected
+
+	registration *kmsg.ControllerRegistrationRequest // never changes
 }
 
 // queueLength is how many requests may wait for the loop. Then Handle blocks.
@@ -88,6 +93,10 @@ func New(o Options) *Controller {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Controller{ops: make(chan *operation, queueLength), cancel: cancel, stopped: make(chan struct{})}
 	c.epoch.Store(-1)
+	if o.Listeners == nil {
+		o.Listeners = o.Config.AdvertisedControllerListeners()
+	}
+	c.registration = newRegistration(o.NodeID, o.Listeners)
 	l := newLoop(o, c)
 	go l.run(ctx)
 	return c

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/metadata/replay"
 	"ottla/internal/protocol"
@@ -27,17 +26,15 @@ import (
 // entries applied. Entries are committed in the order of pending. A waiter sits in the last entry
 // that the image had when its answer was computed.
 type loop struct {
-	c           *Controller
-	quorum      Quorum
-	logger      *slog.Logger
-	onFailure   func(error)
-	world       world
-	incarnation uuid.UUID
-	endpoints   []metadata.Endpoint
-	committed   *replay.Replay
-	source      Events
-	events      chan event
-	reader      sync.WaitGroup
+	c         *Controller
+	quorum    Quorum
+	logger    *slog.Logger
+	onFailure func(error)
+	world     world
+	committed *replay.Replay
+	source    Events
+	events    chan event
+	reader    sync.WaitGroup
 
 	leading bool
 	epoch   int32           // in which it leads
@@ -70,11 +67,11 @@ type event struct {
 
 func newLoop(o Options, c *Controller) *loop {
 	l := &loop{
-		c: c, quorum: o.Quorum, logger: o.Logger, onFailure: o.OnFailure, incarnation: uuid.Random(),
+		c: c, quorum: o.Quorum, logger: o.Logger, onFailure: o.OnFailure,
 		committed: replay.New(o.Config, o.Logger), source: o.Events, events: make(chan event),
 		world: world{
 			nodeID: o.NodeID, clusterID: o.ClusterID, config: o.Config, newID: uuid.Random,
-			sessions: newSessions(o.Config.Duration("broker.session.timeout.ms")), connected: o.Connected,
+			sessions: newSessions(o.Config.Duration("broker.session.timeout.ms")), connected: o.Connected, voters: o.Voters,
 		},
 		idle:   timer{interval: o.Config.Duration("metadata.max.idle.interval.ms")},
 		tokens: timer{interval: o.Config.Duration("delegation.token.expiry.check.interval.ms")},
@@ -85,22 +82,10 @@ func newLoop(o Options, c *Controller) *loop {
 	if o.Connected == nil {
 		l.world.connected = func(int32) bool { return true }
 	}
-	l.endpoints = endpoints(o.Listeners)
-	if o.Listeners == nil {
-		l.endpoints = endpoints(o.Config.AdvertisedControllerListeners())
+	if o.Voters == nil {
+		l.world.voters = func() []int32 { return []int32{o.NodeID} }
 	}
 	return l
-}
-
-func endpoints(listeners []config.Endpoint) []metadata.Endpoint {
-	var out []metadata.Endpoint
-	for _, e := range listeners {
-		if e.Port == 0 { // Apache's controllers and brokers fail on port 0
-			continue
-		}
-		out = append(out, metadata.Endpoint{Name: e.Name, Host: e.Host, Port: uint16(e.Port), SecurityProtocol: e.ProtocolCode()})
-	}
-	return out
 }
 
 // run is the loop's goroutine. It ends with ctx, or when the controller cannot go on.
@@ -307,7 +292,10 @@ func (l *loop) activate(epoch int32) error {
 			return err
 		}
 	}
-	l.decide(func(t *turn) { t.registerSelf(l.incarnation, l.endpoints) })
+	l.decide(func(t *turn) {
+		t.registerSelf(l.c.registration)
+		t.dropObsoleteControllers()
+	})
 	return nil
 }
 

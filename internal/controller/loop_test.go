@@ -271,9 +271,9 @@ func TestLoneBroker(t *testing.T) {
 		q.lead(1, 1)
 		synctest.Wait()
 		began := time.Now()
-		// Offsets 3–11 are the bootstrap transaction, 12 this controller.
-		if epoch := unfencedBroker(t, c); epoch != 13 {
-			t.Errorf("broker epoch %d, want 13", epoch)
+		// Offsets 3–12 are the bootstrap transaction, 13 this controller.
+		if epoch := unfencedBroker(t, c); epoch != 14 {
+			t.Errorf("broker epoch %d, want 14", epoch)
 		}
 		if took := time.Since(began); took > 5*time.Millisecond {
 			t.Errorf("took %s", took)
@@ -399,8 +399,8 @@ func TestSnapshots(t *testing.T) {
 		if len(q.snapshots) != 1 {
 			t.Fatalf("%d snapshots, want 1: %v", len(q.snapshots), q.snapshots)
 		}
-		// 10 batches: 9 records of the bootstrap from offset 3 on, the controller, 8 NoOps.
-		if want := (quorum.SnapshotID{EndOffset: 21, Epoch: 1}); q.snapshots[0] != want {
+		// 10 batches: 10 records of the bootstrap from offset 3 on, the controller, 8 NoOps.
+		if want := (quorum.SnapshotID{EndOffset: 22, Epoch: 1}); q.snapshots[0] != want {
 			t.Errorf("snapshot %v, want %v", q.snapshots[0], want)
 		}
 	})

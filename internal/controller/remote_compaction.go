@@ -1,13 +1,10 @@
 package controller
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 )
 
 // Compacted topics may have old segments in remote storage, which Apache Kafka does not know. Its
@@ -45,5 +42,6 @@ func (t *turn) checkRemoteCompaction(id int32, features []metadata.FeatureRange)
 }
 
 func isOttla(features []metadata.FeatureRange) bool {
-	return slices.ContainsFunc(features, func(f metadata.FeatureRange) bool { return f.Name == protocol.FeatureOttla })
+	_, ok := metadata.OttlaSupport(features)
+	return ok
 }

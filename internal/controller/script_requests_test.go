@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/uuid"
@@ -29,6 +30,13 @@ func (s *script) build(d *datadriven.TestData, a args) kmsg.Request {
 	switch d.Cmd {
 	case "register":
 		return s.register(a)
+	case "register-controller":
+		req := newRegistration(int32(a.int("id", 1)), []config.Endpoint{{Name: "CONTROLLER", Host: "localhost", Port: 9093}})
+		req.IncarnationID = uuid.UUID{0: 7, 15: 1}
+		if !a.has("ottla") {
+			req.Features = req.Features[:len(req.Features)-1]
+		}
+		return req
 	case "heartbeat":
 		req := kmsg.NewPtrBrokerHeartbeatRequest()
 		req.BrokerID = int32(a.int("id", 1))
@@ -181,9 +189,9 @@ func (s *script) register(a args) kmsg.Request {
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, int16(a.int(f.Name, int64(f.Max)))
 		req.Features = append(req.Features, rf)
 	}
-	if a.has("ottla") {
+	if _, level := a.named["ottla"]; level || a.has("ottla") {
 		rf := kmsg.NewBrokerRegistrationRequestFeature()
-		rf.Name = protocol.FeatureOttla
+		rf.Name, rf.MaxSupportedVersion = protocol.FeatureOttla, int16(a.int("ottla", int64(protocol.OttlaVersionLatest)))
 		req.Features = append(req.Features, rf)
 	}
 	for n := range byte(a.int("dirs", 1)) {

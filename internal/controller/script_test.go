@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/uuid"
 )
@@ -36,6 +37,7 @@ type script struct {
 	disconnected map[int32]bool
 	// vouched are the members of the ISR that a leader asked for last.
 	vouched []int32
+	voters  []int32
 }
 
 const testCluster = "test-cluster"
@@ -54,6 +56,7 @@ func newScript(t *testing.T) *script {
 	s.world = world{
 		nodeID: 3000, clusterID: testCluster, config: testConfig(t, "offsets.topic.replication.factor=1"), sessions: newSessions(9 * time.Second),
 		connected: func(broker int32) bool { return !s.disconnected[broker] }, newID: s.newID,
+		voters: func() []int32 { return s.voters },
 	}
 	return s
 }
@@ -90,6 +93,16 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 			}
 			turn.fence(id)
 		}
+	case "old-cluster": // as release 0.9.0 made it
+		turn.emit(metadata.OttlaVersionRecord(0))
+	case "ottla-version":
+		return fmt.Sprintf("finalized %d, in force: %t", s.img.OttlaVersion(), s.img.Supports(protocol.OttlaVersionLatest))
+	case "voters":
+		s.voters = nil
+		for _, arg := range d.CmdArgs {
+			s.voters = append(s.voters, int32(number(t, arg.Key)))
+		}
+		return ""
 	case "balance":
 		turn.balance()
 	case "new-controller":

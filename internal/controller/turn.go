@@ -33,6 +33,7 @@ type world struct {
 	config    *config.Config
 	sessions  *sessions
 	connected func(broker int32) bool // see [Options]
+	voters    func() []int32          // see [Options]
 	newID     func() uuid.UUID        // a random id
 	// spread says at which broker the placement of the next partition begins.
 	spread int

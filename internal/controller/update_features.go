@@ -53,6 +53,11 @@ func (t *turn) setFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate) {
 	if t.image().FeatureLevel(u.Feature) == u.MaxVersionLevel {
 		return
 	}
+	if u.Feature == protocol.FeatureOttla {
+		t.emit(metadata.OttlaVersionRecord(protocol.OttlaVersion(u.MaxVersionLevel)))
+		t.dropObsoleteControllers()
+		return
+	}
 	turnsELRoff := u.Feature == protocol.FeatureELR && u.MaxVersionLevel == 0
 	turnsELRon := u.Feature == protocol.FeatureELR && u.MaxVersionLevel > 0
 	if turnsELRon { // the ELR depends on it: from now on it must be the same on all brokers
@@ -129,7 +134,8 @@ func (t *turn) checkFeatureUpdate(u *kmsg.UpdateFeaturesRequestFeatureUpdate, ve
 		return bad("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case u.MaxVersionLevel > now && kind != upgradeOnly:
 		return bad("Can't downgrade to a newer version.")
-	case u.Feature == protocol.FeatureKRaftVersion: // it never changes: ottla's controllers begin with the newest
+	case u.Feature == protocol.FeatureKRaftVersion, // it never changes: ottla's controllers begin with the newest
+		u.Feature == protocol.FeatureOttla && u.MaxVersionLevel < now:
 		return bad("Can't downgrade the version of this feature.")
 	case u.MaxVersionLevel < now && u.Feature == protocol.FeatureMetadataVersion:
 		// Apache allows to lower a level that changed nothing in the records. Here no level may be
@@ -139,14 +145,19 @@ func (t *turn) checkFeatureUpdate(u *kmsg.UpdateFeaturesRequestFeatureUpdate, ve
 			why = "Unsafe metadata downgrade is not supported in this version."
 		}
 		return refuse(kerr.InvalidUpdateVersion, "Unsupported metadata.version downgrade from %d to %d. %s", now, u.MaxVersionLevel, why)
-	case u.Feature == protocol.FeatureELR && u.MaxVersionLevel > 0 && t.version < protocol.ELRSince:
+	case (u.Feature == protocol.FeatureELR || u.Feature == protocol.FeatureOttla) && u.MaxVersionLevel > 0 && t.version < protocol.ELRSince:
 		return bad("It needs metadata.version %s or newer.", protocol.ELRSince)
+	case u.Feature == protocol.FeatureOttla:
+		if below := t.nodesBelow(protocol.OttlaVersion(u.MaxVersionLevel)); len(below) > 0 {
+			return bad("Nodes %v have not registered with a release that supports it: upgrade and start them, or remove them.", below)
+		}
+		return nil
 	}
 	return t.allSupport(u)
 }
 
 func supported(feature string) *protocol.Feature {
-	for _, f := range protocol.Features() {
+	for _, f := range protocol.NodeFeatures() {
 		if f.Name == feature {
 			return &f
 		}

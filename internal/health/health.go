@@ -46,12 +46,14 @@ const (
 	GroupStuck      Kind = "group_stuck"
 	GroupBehind     Kind = "group_behind"
 	CertExpiry      Kind = "cert_expiry"
+	ProtectionsOff  Kind = "protections_off"
 )
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, NotInService, BrokerFenced,
-	ControllerGone, UnderReplicated, LittleSpace, RemoteStorage, CertExpiry, SetAside, HangingTxn, GroupStuck, GroupBehind}
+	ControllerGone, UnderReplicated, LittleSpace, RemoteStorage, CertExpiry, SetAside, HangingTxn, GroupStuck, GroupBehind,
+	ProtectionsOff}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -96,6 +98,8 @@ type Facts struct {
 	Fenced []Broker
 	// Partitions are those of the whole cluster, as the metadata say. Nil: none are known yet.
 	Partitions iter.Seq[Partition]
+	// Protections says which of those of acknowledged records are not on.
+	Protections Protections
 	// Behind: replicas of this node's broker have not been in sync since it started.
 	Behind bool
 	// Led are partitions led by this node's broker that have fewer replicas in sync than the
@@ -344,7 +348,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 		}
 		out = append(out, p)
 	}
-	return append(out, f.ofPartitions()...)
+	return slices.Concat(out, f.ofPartitions(), f.Protections.problems())
 }
 
 // The console's pages.

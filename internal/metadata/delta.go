@@ -57,6 +57,9 @@ func (d *Delta) Apply(offset int64, epoch int32) *Image {
 	d.applied = true
 	d.next.Offset, d.next.Epoch = offset, epoch
 	d.applyTopics()
+	if d.others || len(d.brokers) > 0 {
+		d.next.ottlaInForce = d.next.levelInForce()
+	}
 	return d.next
 }
 
@@ -102,7 +105,7 @@ func (d *Delta) replay(m records.Message) error {
 	case *records.ClearElrRecord:
 		return d.clearELR(r.TopicName)
 	case *records.ConfigRecord:
-		d.setConfig(Resource{ResourceType(r.ResourceType), r.ResourceName}, r.Name, r.Value)
+		return d.replayConfig(r)
 	case *records.FeatureLevelRecord:
 		d.setFeature(r.Name, r.FeatureLevel)
 	case *records.ProducerIdsRecord:

@@ -37,6 +37,9 @@ type Image struct {
 	// not metadata records.
 	KRaftVersion int16
 
+	// The finalized level of ottla.version, and the one in force: ottlaInForce ≤ ottlaVersion.
+	ottlaVersion, ottlaInForce protocol.OttlaVersion
+
 	features    *immutable.SortedMap[string, int16]
 	brokers     *immutable.SortedMap[int32, *Broker]
 	controllers *immutable.SortedMap[int32, *Controller]
@@ -79,12 +82,15 @@ func (img *Image) FeatureLevel(name string) int16 {
 	if name == protocol.FeatureKRaftVersion {
 		return img.KRaftVersion
 	}
+	if name == protocol.FeatureOttla {
+		return int16(img.ottlaVersion)
+	}
 	level, _ := img.features.Get(name)
 	return level
 }
 
 // Features yields the finalized features with a level above 0, ordered by name.
-// kraft.version is one of them.
+// kraft.version is one of them; ottla.version, which Apache Kafka does not know, is not.
 func (img *Image) Features() iter.Seq2[string, int16] {
 	return func(yield func(string, int16) bool) {
 		kraft := img.KRaftVersion > 0

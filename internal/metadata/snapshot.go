@@ -58,6 +58,9 @@ func (img *Image) snapshotFeatures(emit func(records.Message)) {
 			emit(&records.FeatureLevelRecord{Name: name, FeatureLevel: level})
 		}
 	}
+	if img.ottlaVersion > 0 {
+		emit(OttlaVersionRecord(img.ottlaVersion))
+	}
 }
 
 // WriteSnapshot calls emit with the records of Snapshot, encoded for a file in the versions that

@@ -13,9 +13,6 @@ const (
 	FeatureStreams         = "streams.version"
 )
 
-// FeatureOttla has no level to finalize. A broker that registers with it is one of ottla's.
-const FeatureOttla = "ottla.version"
-
 // A Feature is a feature that ottla supports, with its levels.
 type Feature struct {
 	Name string

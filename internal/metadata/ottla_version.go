@@ -1,0 +1,84 @@
+package metadata
+
+import (
+	"strconv"
+
+	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
+)
+
+// levelResource holds the finalized level of ottla.version in the metadata log, as a setting of a
+// broker that cannot exist. A FeatureLevelRecord would close the way back to Apache Kafka, whose
+// controllers stop at a feature that they do not know. They keep a setting, and so does ottla
+// 0.9.0. No request can read or change this resource.
+var levelResource = BrokerResource(-1)
+
+// OttlaVersionRecord returns the record that finalizes a level of ottla.version.
+func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
+	r := &records.ConfigRecord{ResourceType: int8(levelResource.Type), ResourceName: levelResource.Name, Name: protocol.FeatureOttla}
+	if level > 0 {
+		value := strconv.Itoa(int(level))
+		r.Value = &value
+	}
+	return r
+}
+
+// replayConfig applies a setting, or the level of ottla.version.
+func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
+	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
+	if resource != levelResource || r.Name != protocol.FeatureOttla {
+		d.setConfig(resource, r.Name, r.Value)
+		return nil
+	}
+	var level int64
+	if r.Value != nil {
+		level, err = strconv.ParseInt(*r.Value, 10, 16)
+	}
+	d.next.ottlaVersion, d.others = protocol.OttlaVersion(level), true
+	return err
+}
+
+// OttlaVersion returns the finalized level of ottla.version. [Image.Supports] says whether it is in
+// force.
+func (img *Image) OttlaVersion() protocol.OttlaVersion { return img.ottlaVersion }
+
+// Supports reports whether nodes may use the records and requests of a level of ottla.version: the
+// level is finalized, and every registered broker and controller supports it.
+func (img *Image) Supports(level protocol.OttlaVersion) bool { return img.ottlaInForce >= level }
+
+// NodesBelow returns the ids of the registered brokers and controllers that do not support a level
+// of ottla.version, each once.
+func (img *Image) NodesBelow(level protocol.OttlaVersion) []int32 {
+	below := map[int32]struct{}{}
+	for b := range img.Brokers() {
+		if supported, _ := OttlaSupport(b.Features); supported < level {
+			below[b.ID] = struct{}{}
+		}
+	}
+	for c := range img.Controllers() {
+		if supported, _ := OttlaSupport(c.Features); supported < level {
+			below[c.ID] = struct{}{}
+		}
+	}
+	return sorted(below)
+}
+
+// levelInForce returns the highest level that is finalized and that all nodes support.
+func (img *Image) levelInForce() protocol.OttlaVersion {
+	level := img.ottlaVersion
+	for level > 0 && len(img.NodesBelow(level)) > 0 {
+		level--
+	}
+	return level
+}
+
+// OttlaSupport returns the highest level of ottla.version among the features of a registration. ok
+// is false if it has none: the node is Apache Kafka's, or a controller of ottla 0.9.0 or earlier.
+func OttlaSupport(features []FeatureRange) (level protocol.OttlaVersion, ok bool) {
+	for _, f := range features {
+		if f.Name == protocol.FeatureOttla {
+			return protocol.OttlaVersion(f.Max), true
+		}
+	}
+	return 0, false
+}

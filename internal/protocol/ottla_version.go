@@ -1,0 +1,24 @@
+package protocol
+
+// FeatureOttla is the feature that gates ottla's own records and requests between nodes. A node
+// that registers with it is one of ottla's. Apache Kafka's nodes do not know it, and may join a
+// cluster at any of its levels.
+const FeatureOttla = "ottla.version"
+
+// An OttlaVersion is a level of the feature ottla.version. Level 0 is release 0.9.0 and earlier.
+type OttlaVersion int16
+
+// The levels.
+const (
+	// OttlaVersion1: brokers report their log ends for leader recovery, and have the quorum
+	// confirm deletions.
+	OttlaVersion1 OttlaVersion = 1
+
+	OttlaVersionLatest = OttlaVersion1
+)
+
+// NodeFeatures returns what a node of ottla registers with: [Features], and then ottla.version. The
+// caller owns the slice.
+func NodeFeatures() []Feature {
+	return append(Features(), Feature{Name: FeatureOttla, Max: int16(OttlaVersionLatest), Default: int16(OttlaVersionLatest)})
+}
