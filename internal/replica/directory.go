@@ -23,6 +23,7 @@ type directory struct {
 	count   atomic.Int32          // replicas placed here
 	// interrupted are the moves to here that the last process did not end, as of the start.
 	interrupted map[storage.TopicPartition]string
+	incoming    map[storage.IncomingReplica]bool // as of the start, see incoming.go
 
 	wake chan struct{} // one slot
 	mu   struct {
@@ -47,6 +48,9 @@ func (d *directory) load(ctx context.Context) error {
 		found[log.TopicPartition()] = log
 	}
 	d.interrupted = d.dir.Interrupted()
+	if d.incoming, err = d.dir.Incoming(); err != nil {
+		return fmt.Errorf("load log directory %s: %w", d.path, err)
+	}
 	d.mu.Lock()
 	d.mu.found, d.mu.highWatermarks = found, d.dir.HighWatermarks()
 	d.mu.Unlock()

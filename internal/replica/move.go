@@ -243,6 +243,7 @@ func (m *move) try(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	m.to.dir.ForgetIncoming(p.incoming())
 	p.set.logger.Info("moved a replica to another log directory", "topic", p.topic, "partition", p.id, "path", m.to.path, "bytes", copied, "duration", time.Since(began).String())
 	return nil
 }
@@ -253,6 +254,9 @@ func (m *move) place(ctx context.Context) error {
 	p := m.p
 	if p.set.o.Placed == nil {
 		return nil
+	}
+	if err := m.to.noteIncoming(ctx, p); err != nil {
+		return err
 	}
 	m.placed.Store(true)
 	if !p.set.o.Placed(p.topicID, p.id, m.to.id) {
@@ -334,6 +338,7 @@ func (m *move) swap(ctx context.Context, files *storage.Move) error {
 // placed. One that is offline may still be where it came from, so its move waits for another start.
 func (s *Set) resumeMoves() {
 	for _, d := range s.dirs {
+		d.forgetIncoming()
 		for tp, path := range d.interrupted {
 			p, err := s.GetByName(tp.Topic, tp.Partition)
 			if err != nil {

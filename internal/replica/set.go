@@ -396,7 +396,7 @@ func (s *Set) place(c metadata.TopicChange, pc metadata.PartitionChange, first b
 	if failed != nil && !first && fewest != nil {
 		failed = nil
 	}
-	if failed != nil && named != nil && named.interrupted[tp] != "" {
+	if failed != nil && named != nil && named.awaited(tp, c.ID()) {
 		named = nil
 	}
 	chosen := cmp.Or(holds, s.takePreferred(tp), named, failed, fewest)

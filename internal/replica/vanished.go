@@ -39,6 +39,9 @@ func (p *Partition) hasVanished(target *metadata.Partition, first bool) bool {
 		return true
 	}
 	was, _ := target.Directory(p.set.nodeID)
+	if first && was == placed.id && placed.awaited(tp, p.topicID) { // it had not left a directory that is gone
+		return true
+	}
 	return was == uuid.LostDir || !was.IsReserved() && !slices.ContainsFunc(dirs, func(d *directory) bool { return d.id == was })
 }
 

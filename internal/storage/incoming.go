@@ -1,0 +1,70 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"ottla/internal/uuid"
+	"ottla/internal/vfs"
+)
+
+// incomingPrefix begins the name of an empty file in a log directory; a topic id, a dot and a
+// partition number follow. The file says that the controller may name this directory for a replica
+// whose log is still in another one. It is ours; Apache ignores files in a log directory.
+const incomingPrefix = "ottla-incoming."
+
+// An IncomingReplica is a replica that was to move to a log directory, and is not known to have
+// arrived.
+type IncomingReplica struct {
+	TopicID   uuid.UUID
+	Partition int32
+}
+
+func (d *Dir) incomingPath(r IncomingReplica) string {
+	return filepath.Join(d.o.Path, fmt.Sprintf("%s%s.%d", incomingPrefix, r.TopicID, r.Partition))
+}
+
+// NoteIncoming durably notes a replica, before the controller is told that it is in this directory.
+func (d *Dir) NoteIncoming(r IncomingReplica) error {
+	if err := d.health.err(); err != nil {
+		return err
+	}
+	if err := vfs.WriteFileAtomic(d.fs, d.incomingPath(r), nil); err != nil {
+		return d.health.judge(fmt.Errorf("note a replica that moves here: %w", err))
+	}
+	return nil
+}
+
+// ForgetIncoming removes what NoteIncoming wrote. A note that stays, or comes back after a crash,
+// does no harm, so an error is only logged.
+func (d *Dir) ForgetIncoming(r IncomingReplica) {
+	if err := d.fs.Remove(d.incomingPath(r)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.o.Logger.Warn("the note of a move between log directories could not be removed", "path", d.incomingPath(r), "error", err.Error())
+	}
+}
+
+// Incoming returns the replicas that were noted and not forgotten. It lists the directory.
+func (d *Dir) Incoming() (map[IncomingReplica]bool, error) {
+	entries, err := d.fs.ReadDir(d.o.Path)
+	if err != nil {
+		return nil, d.health.judge(fmt.Errorf("list log directory: %w", err))
+	}
+	found := map[IncomingReplica]bool{}
+	for _, e := range entries {
+		name, ok := strings.CutPrefix(e.Name(), incomingPrefix)
+		if !ok {
+			continue
+		}
+		topic, number, _ := strings.Cut(name, ".")
+		id, idErr := uuid.Parse(topic)
+		partition, err := strconv.ParseInt(number, 10, 32)
+		if idErr == nil && err == nil {
+			found[IncomingReplica{id, int32(partition)}] = true
+		}
+	}
+	return found, nil
+}
