@@ -174,5 +174,28 @@ func (l *Log) producersBehind(segments []*segment.Segment, i int) ([]byte, error
 			return nil, err
 		}
 	}
+	l.completeProducers(state, segments, end)
 	return state.encode(), nil
+}
+
+// completeProducers adds to a producer state as of offset end, which was replayed from the
+// segments, what their batches no longer show. Compaction removes the snapshots beside the segments,
+// and older segments may be in remote storage only.
+func (l *Log) completeProducers(state *producers, segments []*segment.Segment, end int64) {
+	l.mu.Lock()
+	for id, p := range l.mu.producers.byID {
+		switch replayed := state.byID[id]; {
+		case p.txnFirst >= 0 || p.count > 0 && p.batches[p.count-1].lastOffset >= end:
+			// It has written since, and is known by that batch, which compaction keeps.
+		case replayed == nil:
+			*state.entry(id) = *p
+		case replayed.epoch == p.epoch:
+			replayed.batches, replayed.count = p.batches, p.count
+		}
+	}
+	l.mu.Unlock()
+	// A replica has to know where an aborted transaction began, to hide all its records.
+	for _, t := range abortedIn(segments, end, end) {
+		state.entry(t.ProducerID).txnFirst = t.FirstOffset
+	}
 }
