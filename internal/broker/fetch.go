@@ -277,7 +277,7 @@ func (f *fetching) look(c candidate) {
 		return
 	}
 	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = r.read.HighWatermark, r.read.LastStableOffset, r.read.LogStartOffset
-	r.RecordsSize, r.SyncTo = r.read.Slice.Size(), r.read.SyncTo
+	r.RecordsSize, r.SyncTo, r.Compaction = r.read.Slice.Size(), r.read.SyncTo, r.read.Compaction
 	if d := r.read.Diverging; d != nil {
 		r.DivergingEpoch = protocol.EpochEndOffset{Epoch: d.Epoch, EndOffset: d.Offset}
 		f.urgent = true

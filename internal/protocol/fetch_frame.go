@@ -63,6 +63,8 @@ type FetchPartition struct {
 	// SyncTo asks a follower to sync its log up to there at once, because an acknowledgement waits
 	// for that; 0 if none does. Only ottla's brokers know it.
 	SyncTo int64
+	// Compaction is for a follower of a compacted partition. Only ottla's brokers know it.
+	Compaction FetchCompaction
 }
 
 // An EpochEndOffset is the end of a leader epoch, or the id of a snapshot.
@@ -224,8 +226,8 @@ func appendAborted(b []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTr
 	return b
 }
 
-// appendTags appends the partition's tagged fields. Each is a struct of fixed size that ends with a
-// zero, the count of its own tagged fields.
+// appendTags appends the partition's tagged fields. Each of Kafka's is a struct of fixed size that
+// ends with a zero, the count of its own tagged fields.
 func (p *FetchPartition) appendTags(b []byte) []byte {
 	none := EpochEndOffset{-1, -1}
 	count := len(b)
@@ -244,6 +246,10 @@ func (p *FetchPartition) appendTags(b []byte) []byte {
 		b[count]++
 		b = append(b, 2, 8+4+1)
 		b = append(appendInt32(appendInt64(b, s.EndOffset), s.Epoch), 0)
+	}
+	if p.Compaction.Present {
+		b[count]++
+		b = p.Compaction.appendTag(b)
 	}
 	return b
 }

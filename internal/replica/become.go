@@ -247,6 +247,9 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if err := p.recover(log, target); err != nil {
 		return err
 	}
+	if err := log.LimitCompactionMarks(); err != nil {
+		return err
+	}
 	end := log.End().Offset
 	if p.config.Load().disks() != state.NobodyWaits {
 		log.SyncTo(end) // an earlier leader may have acknowledged it

@@ -277,7 +277,7 @@ func (f *fetcher) handle(ctx context.Context, g *following, rp *kmsg.FetchRespon
 	err := kerr.ErrorForCode(rp.ErrorCode)
 	switch g.p.next(g.epoch, err, rp.DivergingEpoch.EndOffset >= 0) {
 	case state.Append:
-		err = g.p.AppendAsFollower(g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset)
+		err = g.p.appendFetched(g, rp)
 		if err == nil && syncTo > 0 {
 			g.p.syncTo(syncTo)
 		}
@@ -289,7 +289,7 @@ func (f *fetcher) handle(ctx context.Context, g *following, rp *kmsg.FetchRespon
 			}
 		}
 	case state.Truncate:
-		err = g.p.truncate(g.epoch, g.told, EpochEnd{Epoch: rp.DivergingEpoch.Epoch, Offset: rp.DivergingEpoch.EndOffset})
+		err = g.p.truncate(g.epoch, g.told, EpochEnd{Epoch: rp.DivergingEpoch.Epoch, Offset: rp.DivergingEpoch.EndOffset}, rp.LogStartOffset)
 	case state.Realign:
 		err = f.realign(ctx, g)
 	case state.StartBehind:
@@ -313,6 +313,8 @@ func (f *fetcher) after(g *following, err error) {
 		f.session.touch(g)
 	case isOver(err):
 		f.session.remove(g.key())
+	case errors.Is(err, errFetchAgain):
+		f.session.rest(g, time.Now(), f.set.o.Fetch.Backoff)
 	default:
 		f.failed()
 		log := f.set.logger.Warn

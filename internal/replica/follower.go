@@ -159,8 +159,9 @@ func (p *Partition) cut(log *storage.Log, anew bool) {
 }
 
 // truncate cuts a follower's log that parted from its leader's, as the leader's EpochEnd says. told
-// is what the leader was told of the log.
-func (p *Partition) truncate(epoch int32, told fetchFrom, leader EpochEnd) error {
+// is what the leader was told of the log, and leaderStart is the leader's log start offset. The log
+// is emptied if what would be left of it cannot be continued.
+func (p *Partition) truncate(epoch int32, told fetchFrom, leader EpochEnd, leaderStart int64) error {
 	p.following <- struct{}{}
 	defer func() { <-p.following }()
 	log, err := p.follower(epoch)
@@ -170,6 +171,10 @@ func (p *Partition) truncate(epoch int32, told fetchFrom, leader EpochEnd) error
 	end := log.End().Offset
 	ownEpoch, ownEnd := log.EpochEndOffset(leader.Epoch, end)
 	to := state.TruncateTo(leader, state.EpochEnd{Epoch: ownEpoch, Offset: ownEnd}, end)
+	c := p.continuation(log, to, leaderStart)
+	if cause := c.Rebuild(); cause != "" {
+		return p.rebuild(log, leaderStart, cause)
+	}
 	if hw := p.HighWatermark(); to < hw {
 		p.set.logger.Warn("truncating below the high watermark", "topic", p.topic, "partition", p.id, "offset", to, "highWatermark", hw)
 	}

@@ -53,6 +53,7 @@ type Partition struct {
 	// the role, also during file calls.
 	following chan struct{}
 	whole     bool // the log is not cut at its damage any more, see cutAtDamage; guarded by following
+	copy      copyState
 	vanished  bool // see awaitsLeaderLocked
 
 	mu struct {

@@ -158,7 +158,7 @@ func TestFollowing(t *testing.T) {
 	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = 2 }))
 	f.ready(topicA)
 	told, _ := p.fetchFrom(1)
-	f.ok(p.truncate(1, told, state.EpochEnd{Epoch: 0, Offset: 2}))
+	f.ok(p.truncate(1, told, state.EpochEnd{Epoch: 0, Offset: 2}, 0))
 	if to := p.LogEndOffset(); to != 2 {
 		t.Errorf("truncated to %d, want 2", to)
 	}

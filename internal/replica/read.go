@@ -54,6 +54,8 @@ type ReadResult struct {
 	// SyncTo is up to where a follower is to sync its log at once, since somebody waits for that; 0
 	// if nobody does.
 	SyncTo int64
+	// Compaction is what a follower has to know about the compaction of the log.
+	Compaction protocol.FetchCompaction
 	// Diverging is set if the reader's log is not a prefix of this one and must be cut first;
 	// nothing was read then.
 	Diverging *EpochEnd
@@ -198,7 +200,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 			o.MaxBytes, o.MinOne = 0, false
 		}
 	}
-	r, err = p.read(v, &o)
+	r, err = p.readLeased(v, &o, f.Replica)
 	r.SyncTo, r.Held = syncTo, held
 	return r, err
 }

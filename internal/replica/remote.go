@@ -225,12 +225,31 @@ func (f *fetcher) takeUp(ctx context.Context, g *following) error {
 		return err
 	}
 	past, next, err := f.set.o.Remote.Past(ctx, log, here.Offset-1, epoch)
+	if err == nil && g.p.missesMarker(past, next) {
+		past, next, err = f.pastAtRemoteEnd(ctx, g, log)
+	}
 	if err != nil {
 		return err
 	}
 	past.Start = start.Offset
 	f.set.logger.Info("taking up a log behind what is in remote storage", "topic", g.p.topic, "partition", g.p.id, "offset", next, "logStartOffset", past.Start)
 	return g.p.startAnew(g.epoch, func(log *storage.Log) error { return log.StartBehind(past, next) })
+}
+
+// pastAtRemoteEnd returns what remote storage knows as of its end, and that offset. Compaction
+// removes no marker from there on, unless it did before the topic had remote storage.
+func (f *fetcher) pastAtRemoteEnd(ctx context.Context, g *following, log *storage.Log) (past storage.Past, next int64, err error) {
+	last, err := f.listOffset(ctx, g, LatestTieredTimestamp)
+	if err != nil {
+		return past, 0, err
+	}
+	if last.Offset >= 0 { // else the leader has yet to learn what is there
+		if past, next, err = f.set.o.Remote.Past(ctx, log, last.Offset, last.LeaderEpoch); err != nil || !g.p.missesMarker(past, next) {
+			return past, next, err
+		}
+	}
+	return past, 0, errors.New("remote storage ends within a transaction whose marker the leader may have removed: " +
+		"waiting until the leader has copied more, which needs remote.log.copy.disable=false")
 }
 
 // epochBefore returns the leader epoch of the record before one that the leader has found.

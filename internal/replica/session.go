@@ -36,6 +36,8 @@ type following struct {
 	member  bool // the leader's side of the session has it
 	touched bool
 	told    fetchFrom // what the leader was told last
+	// verified says that the log is known to be a prefix of the leader's, see Partition.admit.
+	verified bool
 	// After an error nothing is fetched before until. The pause doubles with each error in a row.
 	until time.Time
 	pause time.Duration

@@ -172,7 +172,8 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	}
 	r.filter = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: d.chosen,
-		DeleteRetention: compaction.RetentionSince(d.chosen, d.l.Config().DeleteRetention), Last: d.l.lastOfProducers(), Settled: d.l.Settled(), KeepEpochs: d.l.mayReadCopies(),
+		DeleteRetention: compaction.RetentionSince(d.chosen, d.l.Config().DeleteRetention), Last: d.l.lastOfProducers(), KeepEpochs: d.l.mayReadCopies(),
+		Settled: min(d.l.Settled(), d.l.guard.heldFrom()),
 	}
 	for i := 0; i < len(parts) && parts[i].Base < keys.Next(); {
 		n := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)
@@ -271,8 +272,9 @@ func (r *round) rewrite(old []*segment.Segment, parts []compaction.Part) error {
 	if err := r.l.space.claimForCopy(r.l, before); err != nil {
 		return err
 	}
+	defer r.l.guard.endPurge()
 	err := r.l.exchange(old, r.cuts, func(a *segment.Active) error {
-		r.filter.Aborted = a.AddAborted
+		r.filter.Aborted, r.filter.Purged = a.AddAborted, 0
 		err := r.filter.Rewrite(parts, func(b []byte, headers []record.Header) error {
 			_, err := a.Append(b, headers...)
 			if err == nil {
@@ -280,8 +282,10 @@ func (r *round) rewrite(old []*segment.Segment, parts []compaction.Part) error {
 			}
 			return r.l.judgeCompaction(err)
 		})
-		after = a.Size()
-		return err
+		if after = a.Size(); err != nil {
+			return err
+		}
+		return r.l.announceSwap(old[0], r.cuts, CompactionMarks{Compacted: r.filter.Keys.Next(), Purged: r.filter.Purged})
 	})
 	if m := r.l.health.metrics; m != nil && err == nil {
 		m.compacted.Add(float64(before))

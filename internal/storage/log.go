@@ -120,6 +120,7 @@ type Log struct {
 	copied        atomic.Int64                       // see SetCopied
 	settled       atomic.Int64                       // see SetSettled
 	markedRemote  atomic.Bool                        // the remoteFile is there
+	guard         compactionGuard
 	epochs        *EpochCache
 	unsynced      atomic.Uint32 // what is not durable beside the records, see unsyncedIdentity
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.

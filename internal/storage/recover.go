@@ -72,6 +72,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.mu.producers.release()
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
+	l.loadCompactionMarks(o.CleanedTo)
 	return l, nil
 }
 

@@ -28,14 +28,17 @@ type Filter struct {
 	// header stays, with the sequence number or the epoch that the producer goes on from.
 	Last func(h *record.Header) bool
 	// Settled is the first offset whose record may delete others that the round does not see: those
-	// that only remote storage has. From there on tombstones and markers stay, and the time after
-	// which they go does not begin. math.MaxInt64: the round sees all.
+	// that only remote storage or a lagging follower has. From there on tombstones and markers stay,
+	// and the time after which they go does not begin. math.MaxInt64: the round sees all.
 	Settled int64
 	// KeepEpochs says that the header of a leader epoch's first batch stays. A replica that copies
 	// the log knows by it where the epoch began.
 	KeepEpochs bool
 	// Aborted is told of each aborted transaction whose marker stays.
 	Aborted func(segment.AbortedTxn)
+	// Purged is set by the Filter: the offset after the last tombstone or marker that it has removed
+	// because its time was over.
+	Purged int64
 
 	epoch int32  // of the last batch
 	kept  []bool // the records of the running batch
@@ -91,7 +94,10 @@ func (f *Filter) judge(h *record.Header, batch []byte) (unneeded, all bool, err 
 	if needed && aborted != nil {
 		f.Aborted(*aborted)
 	}
-	return !needed, !needed && f.past(h), err
+	if all = !needed && f.past(h); all && h.Count > 0 {
+		f.Purged = h.NextOffset()
+	}
+	return !needed, all, err
 }
 
 // stays reports whether a data record stays.
@@ -103,8 +109,11 @@ func (f *Filter) stays(h *record.Header, r *record.Summary, key keyHash) bool {
 		return false
 	case f.Keys.replaced(key, r.Offset):
 		return false
+	case r.Tombstone && f.past(h):
+		f.Purged = r.Offset + 1
+		return false
 	}
-	return !r.Tombstone || !f.past(h)
+	return true
 }
 
 // past reports whether the delete horizon of a batch is over.

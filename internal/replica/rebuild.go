@@ -1,0 +1,176 @@
+package replica
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/protocol"
+	"ottla/internal/record"
+	"ottla/internal/replica/state"
+	"ottla/internal/storage"
+)
+
+// Leader epochs show where two logs diverge, but only from the leader's log start on, and they say
+// nothing of what compaction has removed. This file finds the followers whose logs cannot be
+// continued for these reasons, and has them copy the leader's log from its start.
+// [state.Continuation.Rebuild] decides; docs/explain/compaction.md has the whole picture.
+
+// A copyState is what a follower remembers of its leader's responses. Partition.following guards
+// it. A restart forgets it, so a copy that depends on a lease starts over.
+type copyState struct {
+	lease uint64 // under which the last records were fetched; 0 for none
+	// purged is the offset below which the leader has removed tombstones and markers, as it last
+	// said.
+	purged int64
+}
+
+// errFetchAgain says that the records of a response are of no use, and the next fetch follows after
+// a pause.
+var errFetchAgain = errors.New("the response does not continue the log")
+
+// readLeased reads for a follower, and adds what it has to know about the compaction of the log.
+func (p *Partition) readLeased(v *view, o *ReadOptions, follower int32) (ReadResult, error) {
+	if !v.log.Config().CleanupCompact && v.log.CompactionMarks().Compacted == 0 {
+		return p.read(v, o)
+	}
+	lease := v.log.RenewCopyLease(follower, o.Offset)
+	r, err := p.read(v, o)
+	if err != nil {
+		return r, err
+	}
+	if v.log.RenewCopyLease(follower, o.Offset) != lease {
+		lease = 0
+	}
+	marks := v.log.CompactionMarks() // after the read, so that they cover what was read
+	r.Compaction = protocol.FetchCompaction{
+		Present: true, Compacted: marks.Compacted, Purged: marks.Purged, Lease: uint64(lease),
+		Electable: o.Offset < marks.Purged && p.electable(follower),
+	}
+	return r, nil
+}
+
+// electable reports whether a replica is in the ISR or the ELR, or proposed for the ISR, as far as
+// this broker knows.
+func (p *Partition) electable(broker int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if proposed := p.mu.state.Proposed(); proposed != nil && slices.Contains(proposed.ISR, broker) {
+		return true
+	}
+	return slices.Contains(p.mu.state.Registration().ISR, broker) || slices.Contains(p.mu.target.ELR, broker)
+}
+
+// continuation describes a follower's log that is to be continued at offset, for a leader whose log
+// starts at leaderStart.
+func (p *Partition) continuation(log *storage.Log, offset, leaderStart int64) state.Continuation {
+	c := state.Continuation{
+		Offset: offset, LogStart: log.StartOffset(), HighWatermark: p.HighWatermark(), LeaderStart: leaderStart,
+		Electable: p.electable(p.set.nodeID),
+	}
+	if log.Settled() == math.MaxInt64 { // with remote storage, package tiered looks after lost records
+		c.Compacted = log.CompactionMarks().Compacted
+	}
+	if log.LocalStart() == log.End().Offset {
+		_, open := log.FirstUnstable(c.HighWatermark)
+		c.Blank = !open
+	}
+	return c
+}
+
+// admit decides whether a follower may append the records of a response, and prepares its log for
+// them. It returns errFetchAgain if not; it may have emptied the log then. Other errors are those
+// of AppendAsFollower.
+func (p *Partition) admit(g *following, leaderStart int64, leader protocol.FetchCompaction) error {
+	p.following <- struct{}{}
+	defer func() { <-p.following }()
+	log, err := p.follower(g.epoch)
+	if err != nil {
+		return err
+	}
+	end, own := log.End().Offset, log.CompactionMarks()
+	p.copy.purged = leader.Purged
+	if end > leaderStart && end >= max(own.Compacted, leader.Compacted) { // the usual case
+		p.copy.lease, g.verified = leader.Lease, true
+		return nil
+	}
+	if !g.told.stillEnds(log) || end < leader.Purged && leader.Lease == 0 {
+		return errFetchAgain
+	}
+	c := p.continuation(log, end, leaderStart)
+	c.Verified = g.verified || g.told.lastEpoch == g.epoch
+	c.Leased = leader.Lease != 0 && leader.Lease == p.copy.lease
+	c.LeaderPurged, c.LeaderCounts = leader.Purged, leader.Electable
+	if cause := c.Rebuild(); cause != "" {
+		if err := p.rebuild(log, leaderStart, cause); err != nil {
+			return err
+		}
+		return errFetchAgain
+	}
+	if err := log.InheritCompactionMarks(storage.CompactionMarks{Compacted: leader.Compacted, Purged: leader.Purged}); err != nil {
+		return err
+	}
+	p.copy.lease, g.verified = leader.Lease, true
+	return nil
+}
+
+// rebuild empties a follower's log, and starts it at the leader's log start offset. The caller
+// holds p.following.
+func (p *Partition) rebuild(log *storage.Log, leaderStart int64, cause state.RebuildCause) error {
+	p.set.logger.Warn("a follower's log cannot be continued, and is copied from the leader again", "topic", p.topic, "partition", p.id,
+		"cause", string(cause), "logEndOffset", log.End().Offset, "leaderLogStartOffset", leaderStart)
+	if err := log.TruncateFullyAndStartAt(max(leaderStart, 0)); err != nil {
+		return err
+	}
+	p.copy.lease = 0
+	p.cut(log, true)
+	return nil
+}
+
+// missesMarker reports whether a follower that starts at offset with the producer state of past may
+// never get the marker of a transaction that is open there.
+func (p *Partition) missesMarker(past storage.Past, offset int64) bool {
+	p.following <- struct{}{}
+	purged := p.copy.purged
+	<-p.following
+	open, err := storage.OldestOpenTxn(past.Producers)
+	return err == nil && open < offset && offset < purged
+}
+
+// hasGaps reports whether batches that continue a log at offset lack some offsets, as compaction
+// leaves them. A marker that compaction has emptied counts as a gap.
+func hasGaps(batches []byte, offset int64) bool {
+	for len(batches) >= record.HeaderSize {
+		h, err := record.ParseHeader(batches)
+		if err != nil || h.Size() > len(batches) {
+			break
+		}
+		if offset += int64(h.Count); offset < h.NextOffset() {
+			return true
+		}
+		batches = batches[h.Size():]
+	}
+	return false
+}
+
+// appendFetched appends the records of a leader's response, unless the log cannot be continued. See
+// admit for the errors.
+func (p *Partition) appendFetched(g *following, rp *kmsg.FetchResponseTopicPartition) error {
+	leader := protocol.CompactionOf(rp)
+	if err := p.admit(g, rp.LogStartOffset, leader); err != nil {
+		return err
+	}
+	if err := p.AppendAsFollower(g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset); err != nil {
+		return err
+	}
+	if leader.Present || !p.config.Load().Log.CleanupCompact || !hasGaps(rp.RecordBatches, g.told.offset) {
+		return nil
+	}
+	log, err := p.follower(g.epoch)
+	if err != nil {
+		return err
+	}
+	return log.NoteForeignCompaction() // the leader is Apache Kafka, or an older ottla
+}
