@@ -24,7 +24,7 @@ func (s *start) openDirs(ctx context.Context) error {
 	s.segments = segment.NewCache(0, s.loggers.named("storage"))
 	s.maxRanges = s.segments.Share()
 	s.fs = s.segments.FS(s.fs) // also for the metadata's files: they get a descriptor before idle segments keep one
-	confirmer := s.newConfirmer()
+	s.confirmer = s.newConfirmer()
 	for _, path := range s.paths() {
 		o := storage.DirOptions{
 			FS: s.fs, Segments: s.segments, Path: path, NodeID: s.nodeID, RecoveryThreads: c.Int("num.recovery.threads.per.data.dir"),
@@ -32,7 +32,7 @@ func (s *start) openDirs(ctx context.Context) error {
 			ScrubRate:     cmp.Or(c.Bytes("ottla.log.scrub.bytes.per.second"), -1),
 			FlushInterval: flushInterval(c), CheckpointInterval: checkpointInterval(c),
 			RetentionInterval: c.Duration("log.retention.check.interval.ms"), Registerer: s.registerer, Logger: s.loggers.named("storage"),
-			OnFailure: func(err error) { s.dirFailed(path, err) }, Compaction: s.compaction(), Space: s.spaceConfig, Confirmer: confirmer,
+			OnFailure: func(err error) { s.dirFailed(path, err) }, Compaction: s.compaction(), Space: s.spaceConfig, Confirmer: s.confirmer,
 			LogConfig: func(topic string) storage.LogConfig { return s.stored(topic) },
 		}
 		d, err := storage.OpenDir(ctx, o)

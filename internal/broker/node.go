@@ -119,6 +119,7 @@ type Node struct {
 	added         chan struct{}                                // holds one if a partition has begun to move here
 	speeds        atomic.Pointer[map[*replica.Partition]speed] // of the partitions led here; nil in the first seconds
 	producerIDs   *producerIDs
+	confirmer     *storage.Confirmer // of all deletions, on the disks and in the object store
 	changes       *outbox[partitionChange]
 	placements    *outbox[placement]
 	sessions      *sessionCache

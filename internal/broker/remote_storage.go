@@ -15,6 +15,7 @@ import (
 	"ottla/internal/objects"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
+	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/tiered"
 	"ottla/internal/uuid"
@@ -63,7 +64,7 @@ func (s *start) openRemoteStorage() error {
 	}
 	s.undo = append(s.undo, func() error { return within("stop reading remote storage", reader.Close) })
 	s.tier = tiered.NewTier(tiered.Options{
-		Reader: reader, Store: store, Ledger: ledger, Replicas: s.remoteReplicas, ClusterID: s.clusterID,
+		Reader: reader, Store: store, Ledger: ledger, Replicas: s.remoteReplicas, Barrier: s.confirmer.Barrier, ClusterID: s.clusterID,
 		Deleted: s.topicWasDeleted, LedgerLed: s.ledgerLed,
 		Interval: c.Duration("remote.log.manager.task.interval.ms"), AtATime: c.Int("remote.log.manager.copier.thread.pool.size"), Logger: logger,
 		Settings:         s.settingsToKeep,
@@ -128,16 +129,36 @@ func (n *Node) ledgerLed() (led []int32) {
 // remoteReplicas yields the replicas here whose topics have remote storage, or have had it.
 func (n *Node) remoteReplicas(yield func(tiered.Replica) bool) {
 	for p := range n.replicas.Partitions {
-		log, epoch, leads := p.Leadership()
-		if log == nil || !log.Config().Remote && !log.RemoteEnds() {
-			continue
-		}
-		r := tiered.Replica{Log: log, Leads: leads, LeaderEpoch: epoch, LastStable: p.LastStableOffset(), AllInSync: p.AllInSync(),
-			ReadOnly: p.Config().RemoteReadOnly || log.RemoteEnds(), OthersBegin: p.OthersBegin}
-		if !yield(r) {
+		if r, ok := n.remoteReplica(p); ok && !yield(r) {
 			return
 		}
 	}
+}
+
+// remoteReplica returns a replica for package tiered, or false if that has nothing to do with it.
+func (n *Node) remoteReplica(p *replica.Partition) (tiered.Replica, bool) {
+	log, _, _ := p.Leadership()
+	if log == nil || !log.Config().Remote && !log.RemoteEnds() {
+		return tiered.Replica{}, false
+	}
+	// Replicas apply a change before its image is published. So what is read below is at least as
+	// new as these two.
+	partitionEpoch := n.partitionEpoch(p)
+	basis, serves := n.confirmer.Basis(log)
+	serving, epoch, leads := p.Leadership()
+	return tiered.Replica{
+		Log: log, Leads: leads, LeaderEpoch: epoch, LastStable: p.LastStableOffset(), AllInSync: p.AllInSync(),
+		ReadOnly: p.Config().RemoteReadOnly || log.RemoteEnds(), OthersBegin: p.OthersBegin,
+		Unchanged: func() bool { return basis.Holds() && n.partitionEpoch(p) == partitionEpoch },
+	}, serves && serving == log
+}
+
+// partitionEpoch returns the partition epoch by the published image, -1 if that lacks the partition.
+func (n *Node) partitionEpoch(p *replica.Partition) int32 {
+	if t := n.image().Topic(p.TopicID()); t != nil && t.Partition(p.ID()) != nil {
+		return t.Partition(p.ID()).PartitionEpoch
+	}
+	return -1
 }
 
 // remoteBytes returns the bytes of a partition's records that remote storage has.

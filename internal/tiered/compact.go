@@ -76,7 +76,8 @@ type round struct {
 	*Tier
 	ctx      context.Context
 	log      *storage.Log
-	epoch    int32 // in which this broker leads
+	epoch    int32     // in which this broker leads
+	chosen   time.Time // before the barrier
 	path     []*Segment
 	parts    []compaction.Part // of path
 	compacts compaction.Filter
@@ -84,8 +85,8 @@ type round struct {
 
 // compactIfDue removes from the store the records of a log that others there replace or delete, if
 // they are many enough, and no other log is at it. Source: Kafka's LogCleanerManager.
-func (t *Tier) compactIfDue(ctx context.Context, log *storage.Log, epoch int32) error {
-	p := partitionOf(log)
+func (t *Tier) compactIfDue(ctx context.Context, replica Replica) error {
+	log, epoch, p := replica.Log, replica.LeaderEpoch, partitionOf(replica.Log)
 	path := t.o.Ledger.Path(p, log.StartOffset(), log)
 	// A former leader leaves its successor's records alone: nobody would read or delete its copies.
 	if slices.ContainsFunc(path, func(s *Segment) bool { return s.newestEpoch() > epoch }) {
@@ -98,7 +99,10 @@ func (t *Tier) compactIfDue(ctx context.Context, log *storage.Log, epoch int32) 
 		return nil
 	}
 	defer t.compacting.Unlock()
-	r := round{Tier: t, ctx: ctx, log: log, epoch: epoch, path: path}
+	r := round{Tier: t, ctx: ctx, log: log, epoch: epoch, path: path, chosen: time.Now()}
+	if t.o.Barrier(ctx) != nil || !replica.Unchanged() { // readers get a compacted copy as soon as it is recorded
+		return nil
+	}
 	begun := time.Now()
 	if err := r.run(from); err != nil {
 		return err
@@ -145,8 +149,9 @@ func (r *round) run(from int64) error {
 		return fmt.Errorf("one batch has more keys than fit into log.cleaner.dedupe.buffer.size, %d bytes: raise that", memory)
 	}
 	r.compacts = compaction.Filter{
-		Keys: keys, Transactions: compaction.NewTransactions(aborted), Now: time.Now(), DeleteRetention: r.log.Config().DeleteRetention,
-		Last: func(*record.Header) bool { return false }, Settled: from, // the producers are in the snapshots
+		Keys: keys, Transactions: compaction.NewTransactions(aborted), Now: r.chosen,
+		DeleteRetention: compaction.RetentionSince(r.chosen, r.log.Config().DeleteRetention),
+		Last:            func(*record.Header) bool { return false }, Settled: from, // the producers are in the snapshots
 	}
 	for i := 0; i < len(r.parts) && r.parts[i].Base < keys.Next(); {
 		j := i + compaction.Fit(r.parts[i:], r.log.Config().SegmentBytes)

@@ -215,19 +215,19 @@ func readAgain[T any](ctx context.Context, read func() (T, error)) (v T, err err
 
 // closeGap looks in the store for records of a log that are neither on the disk nor recorded as
 // copied: __remote_log_metadata may have lost something. If they are not there and remote storage
-// is switched off, the log begins on the disk. Apache Kafka does not save such a log start.
-func (t *Tier) closeGap(ctx context.Context, p Partition, log *storage.Log) error {
+// is switched off, the log is to begin on the disk. Apache Kafka does not save such a log start.
+func (t *Tier) closeGap(ctx context.Context, p Partition, log *storage.Log, d *deletion) error {
 	here := log.LocalStart()
-	if t.o.Ledger.CopiedTo(p, log.StartOffset(), log) >= here {
+	if t.o.Ledger.CopiedTo(p, d.startOf(log), log) >= here {
 		return nil
 	}
 	if err := t.recordStored(ctx, log, Copying); err != nil {
 		return err
 	}
-	if !log.RemoteEnds() || t.o.Ledger.Size(p) > 0 {
-		return nil
+	if log.RemoteEnds() && t.o.Ledger.Size(p) == 0 {
+		d.raiseStart(here)
 	}
-	return t.beginAt(log, here)
+	return nil
 }
 
 // recordStored writes down which segments of a log the store has, but for those that are recorded

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +44,8 @@ type Options struct {
 	Ledger *Ledger
 	// Replicas yields the replicas of this broker that have remote storage.
 	Replicas func(yield func(Replica) bool)
+	// Barrier is that of a [storage.Confirmer]. Nothing is deleted or compacted without it.
+	Barrier func(context.Context) error
 	// Deleted reports whether a topic was certainly deleted. It was there at the given time.
 	Deleted func(topicID uuid.UUID, at time.Time) bool
 	// LedgerLed returns the partitions of __remote_log_metadata that this broker leads. It deletes
@@ -70,6 +71,9 @@ type Replica struct {
 	LastStable  int64 // last stable offset; what is above may still change
 	AllInSync   bool  // of a leader: every replica has the records below LastStable
 	ReadOnly    bool  // no more segments are to be copied
+	// Unchanged reports whether the log's settings, and the partition's leader epoch, replicas and
+	// ISR, are still those from before the other fields were read.
+	Unchanged func() bool
 	// OthersBegin returns the largest offset at which one of the partition's other replicas begins
 	// on its disk, and whether none of them has anything in remote storage only.
 	OthersBegin func(ctx context.Context) (offset int64, wholly bool, err error)
@@ -138,10 +142,12 @@ func (t *Tier) Run(ctx context.Context) error {
 			t.troubles.note(ctx, theStore, "remote storage is read, and nothing is copied there", err)
 			claimed = err == nil
 		}
+		pass := newPass(t.o.Barrier, claimed)
 		if claimed && sweeping.CompareAndSwap(false, true) {
+			pass.add()
 			running.Go(func() {
 				defer sweeping.Store(false)
-				t.troubles.note(ctx, theStore, "what deleted topics have left in remote storage is still there", t.sweep(ctx))
+				t.troubles.note(ctx, theStore, "what deleted topics have left in remote storage is still there", t.sweep(ctx, pass))
 			})
 		}
 		here := map[Partition]bool{}
@@ -156,18 +162,32 @@ func (t *Tier) Run(ctx context.Context) error {
 			case <-ctx.Done():
 				return nil
 			}
-			running.Go(func() {
-				t.troubles.note(ctx, p, r.Log.TopicPartition().String()+" and remote storage are not in step", t.tend(ctx, r, claimed))
-				t.end(p)
-				<-slots
-				if r.Leads && r.AllInSync && r.Log.Config().CleanupCompact && !r.ReadOnly && claimed && t.knows(p) {
-					t.troubles.note(ctx, p, "what remote storage has of "+r.Log.TopicPartition().String()+" is not compacted", t.compactIfDue(ctx, r.Log, r.LeaderEpoch))
-				}
-			})
+			pass.add()
+			running.Go(func() { t.work(ctx, r, pass, slots) })
 		}
+		pass.done()
 		t.troubles.keep(here)
 	}
 	return nil
+}
+
+// work is the part of one replica in a pass. The caller has begun the partition and taken a slot.
+// The slot is free during the barrier, so that the other replicas of the pass can choose.
+func (t *Tier) work(ctx context.Context, r Replica, pass *pass, slots chan struct{}) {
+	p, name := partitionOf(r.Log), r.Log.TopicPartition().String()
+	var d deletion
+	err := t.tend(ctx, r, pass.claimed, &d)
+	<-slots
+	if pass.confirm(ctx, !d.empty()) {
+		slots <- struct{}{}
+		err = errors.Join(err, t.carryOut(ctx, r, &d))
+		<-slots
+	}
+	t.troubles.note(ctx, p, name+" and remote storage are not in step", err)
+	t.end(p)
+	if r.Leads && r.AllInSync && r.Log.Config().CleanupCompact && !r.ReadOnly && pass.claimed && t.knows(p) {
+		t.troubles.note(ctx, p, "what remote storage has of "+name+" is not compacted", t.compactIfDue(ctx, r))
+	}
 }
 
 // begin reports whether nobody works on a partition. Then the caller does.
@@ -198,8 +218,9 @@ func (t *Tier) wait(ctx context.Context) {
 	}
 }
 
-// tend does what is due for one replica. Before the store is claimed it only learns what is there.
-func (t *Tier) tend(ctx context.Context, r Replica, claimed bool) error {
+// tend copies what is due for one replica, and adds to d what is to be deleted. Before the store is
+// claimed it only learns what is there.
+func (t *Tier) tend(ctx context.Context, r Replica, claimed bool, d *deletion) error {
 	p := partitionOf(r.Log)
 	t.mu.Lock()
 	epoch, known := t.mu.known[p]
@@ -222,17 +243,18 @@ func (t *Tier) tend(ctx context.Context, r Replica, claimed bool) error {
 		return nil
 	}
 	if r.Log.RemoteEnds() {
-		err := t.withdraw(ctx, p, r)
-		if r.Log.StartOffset() == r.Log.LocalStart() {
+		err := t.withdraw(ctx, p, r, d)
+		if d.startOf(r.Log) >= r.Log.LocalStart() {
 			return err // from here on only withdraw deletes, since it waits for the other replicas
 		}
-		return errors.Join(err, t.keepInStep(ctx, p, r))
+		return errors.Join(err, t.keepInStep(ctx, p, r, d))
 	}
-	return t.keepInStep(ctx, p, r)
+	return t.keepInStep(ctx, p, r, d)
 }
 
-// keepInStep tells a log what is copied. For a leader it also copies and deletes what is due.
-func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
+// keepInStep tells a log what is copied. For a leader it also copies what is due, and chooses what
+// to delete.
+func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica, d *deletion) error {
 	if r.Log.Config().CleanupCompact {
 		r.Log.SetSettled(settledTo(t.o.Ledger.Path(p, r.Log.StartOffset(), r.Log), r.Log))
 	}
@@ -240,10 +262,8 @@ func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
 		r.Log.SetCopied(t.spareTo(r.Log))
 		return nil
 	}
-	if err := t.correctStart(p, r.Log); err != nil {
-		return err
-	}
-	if err := t.closeGap(ctx, p, r.Log); err != nil {
+	t.correctStart(p, r.Log, d)
+	if err := t.closeGap(ctx, p, r.Log, d); err != nil {
 		return err
 	}
 	if t.o.Ledger.Size(p) > 0 { // else there is nothing yet that they would belong to
@@ -251,108 +271,9 @@ func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica) error {
 			return err
 		}
 	}
-	return errors.Join(t.copyDue(ctx, r), t.expire(ctx, p, r))
-}
-
-// withdraw has a log do without remote storage. First it begins where all replicas have it on their
-// disks, or another leader would begin later. When all of them begin there, what was copied is
-// deleted.
-//
-// A new replica may have much less on its disk than the local retention keeps. Then all stays in
-// remote storage until the local retention has caught up.
-func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica) error {
-	log, copied := r.Log, t.o.Ledger.Segments(p)
-	wholly := log.StartOffset() == log.LocalStart()
-	if wholly && len(copied) == 0 {
-		return log.RemoteEnded()
-	}
-	if !r.Leads {
-		return nil
-	}
-	begin, othersWholly, err := r.OthersBegin(ctx)
-	if err != nil {
-		return fmt.Errorf("ask the other replicas what they have on their disks: %w", err)
-	}
-	if wholly && othersWholly && begin <= log.StartOffset() {
-		return t.deleteAll(ctx, log, copied)
-	}
-	begin = max(begin, log.LocalStart())
-	if needed, err := t.keepsLocally(ctx, log, begin); needed || err != nil {
-		return err
-	}
-	if !log.RemoteEnds() { // it was switched on again, perhaps with another local retention
-		return nil
-	}
-	return t.beginAt(log, begin)
-}
-
-// keepsLocally reports whether the local retention keeps anything below an offset, which is on this
-// disk. It does not heed what segments there are, as these differ between replicas.
-func (t *Tier) keepsLocally(ctx context.Context, log *storage.Log, offset int64) (bool, error) {
-	c := log.Config()
-	if c.LocalRetentionBytes >= 0 {
-		at, err := log.Position(offset)
-		if err != nil || log.SizeFrom(at.SegmentBase)-int64(at.Pos) >= c.LocalRetentionBytes {
-			return false, err
-		}
-	}
-	if c.LocalRetention < 0 {
-		return true, nil
-	}
-	since := time.Now().Add(-c.LocalRetention).UnixMilli()
-	r, _, found, err := t.FindTimestamp(ctx, log, since)
-	if err == nil && !found {
-		r.Offset, _, _, found, err = log.OffsetForTimestamp(since)
-	}
-	return found && r.Offset < offset, err
-}
-
-// beginAt raises the log start offset, on the disk too, and has the followers told.
-func (t *Tier) beginAt(log *storage.Log, start int64) error {
-	if _, err := log.DeleteRecordsBefore(start); err != nil {
-		return err
-	}
-	t.Reader.o.Arrived(partitionOf(log))
-	return log.SaveStart()
-}
-
-// deleteAll deletes all segments of a log, until its remote storage is switched on again. From then
-// on replicas give up their own segments for those that count as copied, and this broker may hear
-// of it late or never. So first all are given up, which is quick.
-func (t *Tier) deleteAll(ctx context.Context, log *storage.Log, segments []*Segment) error {
-	for _, s := range segments {
-		if !log.RemoteEnds() {
-			return nil
-		}
-		if err := t.giveUp(ctx, s); err != nil {
-			return err
-		}
-	}
-	for _, s := range segments {
-		if !log.RemoteEnds() { // expire deletes the rest
-			return nil
-		}
-		if err := t.delete(ctx, *s); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// correctStart raises the log start offset to behind what was deleted from remote storage, if a
-// crash has taken it back.
-func (t *Tier) correctStart(p Partition, log *storage.Log) error {
-	start := min(t.o.Ledger.DeletedTo(p), log.LocalStart())
-	if start <= log.StartOffset() || t.o.Ledger.Find(p, log.StartOffset(), log) != nil {
-		return nil
-	}
-	// What was deleted when remote storage was switched off may have been copied again since.
-	for _, s := range t.o.Ledger.Segments(p) {
-		if s.State == Copied && s.BaseOffset > log.StartOffset() && s.endIn(log) > s.BaseOffset {
-			start = min(start, s.BaseOffset)
-		}
-	}
-	return t.beginAt(log, start)
+	err := t.copyDue(ctx, r)
+	t.expire(p, r, d)
+	return err
 }
 
 // copyDue copies the sealed segments that can change no more and are not copied yet. Those of a
@@ -489,104 +410,4 @@ func (t *Tier) put(ctx context.Context, s *Segment, e *storage.Export) error {
 	}
 	manifest = seal(manifest)
 	return t.o.Store.Put(ctx, s.String()+ManifestSuffix, bytes.NewReader(manifest), int64(len(manifest)))
-}
-
-// giveUp records that a segment is about to be deleted, unless that is known.
-func (t *Tier) giveUp(ctx context.Context, s *Segment) error {
-	if t.o.Ledger.has(s, Deleting) {
-		return nil
-	}
-	return t.o.Ledger.Record(ctx, *s, Deleting)
-}
-
-// delete deletes a segment from the store, and says so before and after. The topic's settings go
-// with the last one of a partition.
-func (t *Tier) delete(ctx context.Context, s Segment) error {
-	if err := t.giveUp(ctx, &s); err != nil {
-		return err
-	}
-	names := []string{s.String() + ManifestSuffix, s.String() + IndexesSuffix, s.String() + LogSuffix} // without the first it is none
-	if left := t.o.Ledger.Segments(s.partition()); len(left) == 1 && left[0].ID == s.ID {
-		names = append(names, s.folder()+settingsObject)
-		t.forgetSettings(s.partition())
-	}
-	for _, name := range names {
-		if err := t.metrics.failed("delete", t.o.Store.Delete(ctx, name)); err != nil {
-			return fmt.Errorf("delete %s: %w", name, err)
-		}
-	}
-	return t.o.Ledger.Record(ctx, s, Deleted)
-}
-
-// abandoned is after how long a segment is given up of which only the beginning of its copying is
-// recorded. Nobody can be about to record its end by then: that would be read for a moment, and
-// enough for a log to give up what is deleted next.
-const abandoned = time.Hour
-
-// expire raises the log start offset to behind the copied segments that retention no longer keeps,
-// and deletes what lies below it, what compaction has replaced, and what is left of copies that
-// failed. This broker leads.
-func (t *Tier) expire(ctx context.Context, p Partition, r Replica) error {
-	log := r.Log
-	path := t.o.Ledger.Path(p, log.StartOffset(), log)
-	if start := retained(log, path, time.Now()); start > log.StartOffset() {
-		if err := t.beginAt(log, start); err != nil {
-			return err
-		}
-	}
-	for _, s := range t.o.Ledger.Segments(p) {
-		if s.newestEpoch() > r.LeaderEpoch { // a successor has copied it, of whom this broker has not heard
-			continue
-		}
-		needed := s.State == Copied && !(r.AllInSync && isReplaced(s, path, log)) || s.State == Copying && (time.Since(s.Changed) < abandoned || t.copies(s))
-		if needed && s.LastOffset >= log.StartOffset() {
-			continue
-		}
-		if err := t.delete(ctx, *s); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// retained returns the first offset of a log that its retention keeps, as far as remote storage has
-// it, by the path from the log start on. What only the local disk has is up to the log.
-func retained(log *storage.Log, path []*Segment, now time.Time) int64 {
-	c, start, here := log.Config(), log.StartOffset(), log.LocalStart()
-	if !c.CleanupDelete {
-		return start
-	}
-	enough := enoughFrom(log, path, here)
-	for _, s := range path {
-		if start >= here {
-			break
-		}
-		end := min(s.endIn(log), here)
-		newest := s.MaxTimestamp
-		if newest < 0 {
-			newest = s.Changed.UnixMilli()
-		}
-		expired := c.Retention >= 0 && now.UnixMilli()-newest > c.Retention.Milliseconds()
-		if !expired && end > enough {
-			break
-		}
-		start = end
-	}
-	return start
-}
-
-// enoughFrom returns an offset from which a log has at least retention.bytes, or -1. The log is on
-// the disk from offset here on. Segments of different replicas overlap, and it is not recorded by
-// how many bytes. So a segment counts only if it lies wholly before what is counted already.
-func enoughFrom(log *storage.Log, path []*Segment, here int64) int64 {
-	wanted, from, size := log.Config().RetentionBytes, here, log.Size()
-	for _, s := range slices.Backward(path) {
-		if size < wanted && s.LastOffset < min(from, s.endIn(log)) {
-			from, size = s.BaseOffset, size+s.Size
-		}
-	}
-	if wanted < 0 || size < wanted {
-		return -1
-	}
-	return from
 }
