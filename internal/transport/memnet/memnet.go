@@ -225,8 +225,13 @@ func (n *Network) CutOneWay(from, to string) {
 
 // Heal undoes Cut and CutOneWay, both ways. What was written meanwhile arrives now.
 func (n *Network) Heal(a, b string) {
-	n.set(link{a, b}, func(s *state) { s.cut = false })
-	n.set(link{b, a}, func(s *state) { s.cut = false })
+	n.HealOneWay(a, b)
+	n.HealOneWay(b, a)
+}
+
+// HealOneWay undoes CutOneWay. The opposite direction stays as it is.
+func (n *Network) HealOneWay(from, to string) {
+	n.set(link{from, to}, func(s *state) { s.cut = false })
 }
 
 // Delay makes all that is written from now on take d from a to b and d back.

@@ -1,0 +1,231 @@
+package system
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/quorum"
+)
+
+// A result is how a request ended after its retries.
+type result struct {
+	err     error
+	inDoubt bool // an attempt got no response, and may still take effect
+}
+
+// insist retries a change until the cluster accepts or refuses it.
+func (c *client) insist(what string, attempt func() error) result {
+	before := c.timeouts
+	err := c.retry(what, attempt)
+	return result{err, c.timeouts > before || err != nil && !isRefusal(err)}
+}
+
+// admin sends a request through any broker until the cluster accepts or refuses it. The errors in
+// final count as refusals, though clients may retry them.
+func (c *client) admin(req kmsg.Request, final ...error) result {
+	name := kmsg.NameForKey(req.Key())
+	res := c.insist(name, func() error {
+		// A broker that does not respond would put the request in doubt, so it is tried first.
+		timeouts := c.timeouts
+		if _, err := callAny[kmsg.Response](c, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}); err != nil {
+			c.timeouts = timeouts
+			return err
+		}
+		_, err := callAny[kmsg.Response](c, req)
+		if slices.ContainsFunc(final, func(f error) bool { return errors.Is(err, f) }) {
+			return finalError{err}
+		}
+		return finalIfRefused(err)
+	})
+	c.logf("%s: error %v%s", name, res.err, when(res.inDoubt, ", and an attempt is in doubt"))
+	return res
+}
+
+func drawReassign(d *draw) string {
+	return when(d.brokers > 1, drawTopic(d)+" replicas="+d.replicas()+when(d.chance(20), fmt.Sprint(" cancel=", d.span()/10)))
+}
+
+// reassign moves partition 0 of a topic to other "replicas". With "cancel", it takes that back
+// after some time.
+func reassign(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	c.admin(reassignment(s.text("topic"), 0, s.ids("replicas")))
+	if s.text("cancel") != "" && r.sleep(s.duration("cancel")) {
+		c.admin(reassignment(s.text("topic"), 0, nil))
+	}
+}
+
+func reassignment(topic string, index int32, replicas []int32) kmsg.Request {
+	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: timeoutMillis, AllowReplicationFactorChange: true,
+		Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
+			Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: index, Replicas: replicas}}}}}
+}
+
+// The types of an election, with Kafka's codes.
+const (
+	preferredElection int8 = 0
+	uncleanElection   int8 = 1
+)
+
+func election(kind int8, topic string, index int32) kmsg.Request {
+	return &kmsg.ElectLeadersRequest{ElectionType: kind, TimeoutMillis: timeoutMillis,
+		Topics: []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{index}}}}
+}
+
+// electPreferred has the first replica of partition 0 of a topic lead, if it is in sync.
+func electPreferred(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	c.admin(election(preferredElection, s.text("topic"), 0), kerr.ElectionNotNeeded, kerr.PreferredLeaderNotAvailable)
+}
+
+// electUnclean has any replica of partition 0 of a topic lead, if it has no leader. The partition
+// may then lose records, but has to recover. Tiered topics are left out: their unclean elections
+// have known faults.
+func electUnclean(r *run, s step) {
+	withTopic(r, s, func(c *client, t *topic) {
+		if r.settings["remote.log.storage.system.enable"] == "true" {
+			return
+		}
+		p := t.partition(0)
+		before := get(r.history, func() bool { return p.unclean })
+		r.history.update(func() { p.unclean = true })
+		if res := c.admin(election(uncleanElection, t.name, 0), kerr.ElectionNotNeeded, kerr.EligibleLeadersNotAvailable); res.err != nil && !res.inDoubt {
+			r.history.update(func() { p.unclean = before })
+		}
+	})
+}
+
+func drawMoveDir(d *draw) string {
+	return when(d.disks > 1, fmt.Sprintf("%s node=%s:%s dir=%s", drawTopic(d), pick(d, "leader", "follower"), d.topicName(), pick(d, "/a", "/b")))
+}
+
+// moveDir asks a node once to move its replica of partition 0 of a topic to the log directory
+// "dir".
+func moveDir(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	_, err := call[kmsg.Response](c, r.target(s).id, &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{
+		Dir: s.text("dir"), Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: s.text("topic"), Partitions: []int32{0}}}}}})
+	r.logf("AlterReplicaLogDirs: error %v", err)
+}
+
+func drawRevote(d *draw) string {
+	return when(d.controllers > 1, "node="+pick(d, "controller", fmt.Sprint(d.firstVoter()+d.IntN(d.controllers))))
+}
+
+// revote removes a controller from the voters, and adds it again. The quorum is one short
+// meanwhile, so this counts against the damage budget.
+func revote(r *run, s step) {
+	c, m := r.newClient(), r.target(s)
+	defer c.close()
+	release, ok := r.budget.take(m, harm{vote: true})
+	defer release()
+	if directory, err := m.directoryID(); ok && err == nil {
+		c.admin(&kmsg.RemoveRaftVoterRequest{VoterID: m.id, VoterDirectoryID: directory})
+		_ = r.retry(fmt.Sprint("add voter ", m.id), func() error { return c.restoreVote(m) })
+	}
+}
+
+// restoreVote returns nil if a controller votes with its current disk. Otherwise it takes the next
+// step towards that, and returns an error.
+func (c *client) restoreVote(m *machine) error {
+	if !m.isVoter() {
+		return nil
+	}
+	directory, err := m.directoryID()
+	if err != nil {
+		return err
+	}
+	q, err := c.describeQuorum()
+	if err != nil {
+		return err
+	}
+	var req kmsg.Request = &kmsg.AddRaftVoterRequest{VoterID: m.id, VoterDirectoryID: directory, TimeoutMillis: timeoutMillis}
+	for _, v := range q.CurrentVoters {
+		if v.ReplicaID == m.id && v.ReplicaDirectoryID == directory {
+			if v.LogEndOffset < q.HighWatermark {
+				return fmt.Errorf("voter %d is at offset %d of %d", m.id, v.LogEndOffset, q.HighWatermark)
+			}
+			return nil
+		}
+		if v.ReplicaID == m.id {
+			req = &kmsg.RemoveRaftVoterRequest{VoterID: m.id, VoterDirectoryID: v.ReplicaDirectoryID}
+		}
+	}
+	_, err = callAny[kmsg.Response](c, req)
+	return errors.Join(fmt.Errorf("node %d does not vote", m.id), err)
+}
+
+func (c *client) describeQuorum() (q kmsg.DescribeQuorumResponseTopicPartition, err error) {
+	resp, err := callAny[*kmsg.DescribeQuorumResponse](c, &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{
+		Topic: quorum.Topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
+	if err != nil {
+		return q, err
+	}
+	return resp.Topics[0].Partitions[0], nil
+}
+
+// activeController returns the active controller, or the first voter if no broker can name it now.
+func (r *run) activeController() *machine {
+	c := r.newClient()
+	defer c.close()
+	if r.controllers > 1 {
+		if q, err := c.describeQuorum(); err == nil && q.LeaderID > 0 {
+			return r.machine(q.LeaderID)
+		}
+	}
+	return r.voters()[0]
+}
+
+func drawQuota(d *draw) string { return fmt.Sprint("rate=", 1000+d.IntN(1000)) }
+
+// setQuota gives a new client id a produce quota of "rate" bytes a second.
+func setQuota(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	name := fmt.Sprint("client-", c.number)
+	quota := r.history.newRegister("the quota of "+name, "", func(c *client) (string, error) {
+		resp, err := callAny[*kmsg.DescribeClientQuotasResponse](c, &kmsg.DescribeClientQuotasRequest{
+			Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "client-id", Match: &name}}})
+		if err != nil || len(resp.Entries) == 0 {
+			return "", err
+		}
+		return fmt.Sprint(resp.Entries[0].Values[0].Value), nil
+	})
+	settle := r.history.assign(quota, s.text("rate"))
+	settle(c.admin(&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &name}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: float64(s.int("rate"))}},
+	}}}))
+}
+
+func drawUser(d *draw) string { return fmt.Sprint("iterations=", 4096+d.IntN(1000)) }
+
+// setUser creates a user with a SCRAM credential of so many "iterations".
+func setUser(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	name := fmt.Sprint("user-", c.number)
+	credential := r.history.newRegister("the credential of "+name, "", func(c *client) (string, error) {
+		resp, err := callAny[*kmsg.DescribeUserSCRAMCredentialsResponse](c, &kmsg.DescribeUserSCRAMCredentialsRequest{
+			Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}}})
+		if errors.Is(err, kerr.ResourceNotFound) {
+			return "", nil
+		} else if err != nil {
+			return "", err
+		}
+		return fmt.Sprint(resp.Results[0].CredentialInfos[0].Iterations), nil
+	})
+	const scramSHA256 = 1
+	settle := r.history.assign(credential, s.text("iterations"))
+	settle(c.admin(&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+		Name: name, Mechanism: scramSHA256, Iterations: int32(s.int("iterations")), Salt: []byte("salt"), SaltedPassword: bytes.Repeat([]byte{1}, 32),
+	}}}))
+}

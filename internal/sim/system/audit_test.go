@@ -1,0 +1,186 @@
+package system
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// audit examines the cluster after the last step. It waits until the cluster has settled, and then
+// has each replica of each partition lead in turn, those of the internal topics included. A fault
+// that only one replica has is thus seen by a reader.
+func (r *run) audit() {
+	c := r.newClient()
+	defer c.close()
+	r.logf("audit")
+	states := c.awaitSettled()
+	for round := range r.brokers {
+		leaders := map[partitionID]int32{}
+		for id, s := range states {
+			if round < len(s.replicas) {
+				leaders[id] = slices.Sorted(slices.Values(s.replicas))[round]
+			}
+		}
+		if len(leaders) == 0 || r.ctx.Err() != nil {
+			break
+		}
+		c.elect(leaders)
+		for _, p := range r.history.livePartitions() {
+			if _, ok := leaders[p.partitionID]; ok {
+				c.auditPartition(p)
+			}
+		}
+		c.auditRegisters()
+	}
+	for _, check := range r.history.atRest {
+		check()
+	}
+}
+
+// leaveCheck has the audit call check once for each replica of a partition, while it leads.
+func (r *run) leaveCheck(p *partition, check func(*client)) {
+	r.history.update(func() { p.afterElection = append(p.afterElection, check) })
+}
+
+// awaitSettled waits until all nodes run, all voters vote, all replicas are in sync, no partition
+// is being reassigned, and all brokers have the same metadata. It returns that.
+func (c *client) awaitSettled() (states map[partitionID]partitionState) {
+	_ = c.retry("settle", func() (err error) {
+		for _, m := range c.machines {
+			if m.node() == nil {
+				return fmt.Errorf("node %d is down: %w", m.id, m.lastFailure())
+			}
+			if err := errors.Join(c.restoreVote(m), c.checkInSync(m)); err != nil {
+				return err
+			}
+		}
+		moves, err := callAny[*kmsg.ListPartitionReassignmentsResponse](c, &kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: timeoutMillis})
+		if err != nil || len(moves.Topics) > 0 {
+			return errors.Join(err, errors.New("partitions are being reassigned"))
+		}
+		states, err = c.agreedMetadata()
+		return err
+	})
+	return states
+}
+
+// agreedMetadata returns the partitions if all brokers say the same about them, and none is
+// missing.
+func (c *client) agreedMetadata() (agreed map[partitionID]partitionState, err error) {
+	for _, m := range c.machines[:c.brokers] {
+		states, err := c.metadata(m.id)
+		if err != nil {
+			return nil, err
+		}
+		if agreed != nil && !reflect.DeepEqual(states, agreed) {
+			return nil, fmt.Errorf("node 1 has the metadata %v, and node %d has %v", agreed, m.id, states)
+		}
+		agreed = states
+	}
+	for _, p := range c.history.livePartitions() {
+		if _, ok := agreed[p.partitionID]; !ok {
+			return nil, fmt.Errorf("the metadata lacks %v", p)
+		}
+	}
+	return agreed, nil
+}
+
+// elect makes replicas the preferred ones, and has them lead. It restarts no node, so that each
+// replica keeps the state that it has in memory.
+func (c *client) elect(leaders map[partitionID]int32) {
+	c.logf("elect %v", leaders)
+	_ = c.retry("elect each replica", func() error {
+		states, err := c.agreedMetadata()
+		if err != nil {
+			return err
+		}
+		for id, leader := range leaders {
+			s := states[id]
+			at := slices.Index(s.replicas, leader)
+			if s.leader == leader || at < 0 { // the balancer may have moved the replica
+				continue
+			}
+			_, reassignErr := callAny[kmsg.Response](c, reassignment(id.topicName, id.index, rotated(s.replicas, at)))
+			_, electErr := callAny[kmsg.Response](c, election(preferredElection, id.topicName, id.index))
+			err = errors.Join(err, fmt.Errorf("node %d does not lead %v: %+v", leader, id, s), reassignErr, electErr)
+		}
+		return err
+	})
+	clear(c.leaders)
+}
+
+// auditPartition has the current leader of a partition recognise retries, take a new record and
+// return its whole log.
+func (c *client) auditPartition(p *partition) {
+	for _, check := range p.afterElection {
+		check(c)
+	}
+	probe := &producer{client: c, rng: p.topic.spec.rand()}
+	if probe.init(-1, -1) == nil {
+		if err := probe.send(probe.newBatch(p, nil)); isRefusal(err) && !c.history.isLossy(p) {
+			c.fail("refused", "%v refuses a new producer: %v", p, err)
+		}
+	}
+	var whole reading
+	err := c.retry(fmt.Sprint("read ", p), func() (err error) {
+		whole, err = c.readWhole(p)
+		return err
+	})
+	if err != nil {
+		return
+	}
+	c.logf("node %d has %d records of %v in offsets %d to %d", whole.leader, len(whole.sightings), p, whole.from, whole.to)
+	c.noteReading(p, whole)
+	if c.history.isLossy(p) {
+		return
+	}
+	if whole.logStart < p.deletedBefore && !c.history.damaged {
+		c.fail("undeleted", "node %d starts %v at offset %d, but DeleteRecords before %d was acknowledged", whole.leader, p, whole.logStart, p.deletedBefore)
+	}
+}
+
+// readWhole reads a partition from its log start to its high watermark. It returns an error while a
+// transaction is open.
+func (c *client) readWhole(p *partition) (reading, error) {
+	start, err := c.listOffset(p, earliestOffset)
+	if err != nil {
+		return reading{}, err
+	}
+	whole := reading{leader: c.leaders[p], began: time.Now(), logStart: start, from: start, to: start, whole: true}
+	for {
+		f, err := c.fetch(p, whole.to, time.Second)
+		switch {
+		case err != nil:
+			return reading{}, fmt.Errorf("offset %d: %w", whole.to, err)
+		case f.lastStable < f.highWatermark && !c.history.isLossy(p):
+			return reading{}, fmt.Errorf("node %d has the last stable offset %d and the high watermark %d", f.leader, f.lastStable, f.highWatermark)
+		case f.to == whole.to && f.to < f.lastStable:
+			return reading{}, fmt.Errorf("node %d returns nothing at offset %d, below the last stable offset %d", f.leader, f.to, f.lastStable)
+		}
+		whole.to, whole.ended, whole.sightings = f.to, f.ended, append(whole.sightings, f.sightings...)
+		if whole.to >= f.lastStable {
+			return whole, nil
+		}
+	}
+}
+
+// auditRegisters checks that the cluster has kept the settings, offsets and credentials that it
+// acknowledged.
+func (c *client) auditRegisters() {
+	for _, register := range c.history.registers {
+		var value string
+		err := c.retry("read "+register.name, func() (err error) {
+			if value, err = register.read(c); errors.Is(err, errTopicDeleted) {
+				return finalError{err}
+			}
+			return err
+		})
+		if err == nil && !slices.Contains(register.possible(), value) && !c.history.isBeyondBudget() {
+			c.fail("register", "%s is %q, want one of %q", register.name, value, register.possible())
+		}
+	}
+}

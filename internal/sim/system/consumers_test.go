@@ -1,0 +1,156 @@
+package system
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/record"
+)
+
+const readCommitted = 1 // Kafka's isolation level
+
+// A fetched is one fetch response.
+type fetched struct {
+	reading
+	highWatermark, lastStable int64
+}
+
+// fetch reads from an offset with read_committed. It fails the run if the response has a record
+// that no producer sent to this partition.
+func (c *client) fetch(p *partition, offset int64, wait time.Duration) (fetched, error) {
+	req, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.index, offset, 1<<20
+	req.ReplicaID, req.SessionEpoch, req.IsolationLevel = -1, -1, readCommitted
+	req.MinBytes, req.MaxWaitMillis = 1, int32(wait.Milliseconds())
+	req.Topics = []kmsg.FetchRequestTopic{{TopicID: p.topicID, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+	began := time.Now()
+	resp, err := callLeader[*kmsg.FetchResponse](c, p, req)
+	if err != nil {
+		return fetched{}, err
+	}
+	got := resp.Topics[0].Partitions[0]
+	f := fetched{reading{leader: c.leaders[p], began: began, ended: time.Now(), logStart: got.LogStartOffset, from: offset, to: offset},
+		got.HighWatermark, got.LastStableOffset}
+	if err := c.decode(p, got, &f.reading); err != nil {
+		c.fail("altered", "node %d as leader of %v, from offset %d on: %v", f.leader, p, offset, err)
+		return fetched{}, err
+	}
+	return f, nil
+}
+
+// decode adds the records of a response to a reading. It hides those of aborted transactions as
+// Kafka's consumer does: from the first offset that the response lists, up to the abort marker.
+func (c *client) decode(p *partition, got kmsg.FetchResponseTopicPartition, r *reading) error {
+	pending, aborting := got.AbortedTransactions, map[int64]bool{}
+	for rest := got.RecordBatches; len(rest) >= record.HeaderSize; {
+		h, err := record.ParseHeader(rest)
+		if err != nil || h.Size() > len(rest) { // a response may end within a batch
+			return err
+		}
+		batch := rest[:h.Size()]
+		rest = rest[h.Size():]
+		if err := record.CheckCRC(batch); err != nil {
+			return err
+		}
+		if h.NextOffset() <= r.to && r.to > r.from || h.NextOffset() > got.LastStableOffset {
+			return fmt.Errorf("the batch at offset %d follows offset %d; the last stable offset is %d", h.BaseOffset, r.to-1, got.LastStableOffset)
+		}
+		pending = slices.DeleteFunc(pending, func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+			aborting[a.ProducerID] = aborting[a.ProducerID] || a.FirstOffset <= h.LastOffset()
+			return a.FirstOffset <= h.LastOffset()
+		})
+		err = record.Iterate(batch, func(rec record.Record) error {
+			if h.Attributes.Control() {
+				kind, err := record.ParseControlKey(rec.Key)
+				aborting[h.ProducerID] = aborting[h.ProducerID] && kind != record.ControlAbort
+				return err
+			}
+			e, err := c.identify(p, rec)
+			if err == nil && rec.Offset >= r.from {
+				r.sightings = append(r.sightings, sighting{e, rec.Offset, h.Attributes.Transactional() && aborting[h.ProducerID]})
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		r.to = max(r.to, h.NextOffset())
+	}
+	return nil
+}
+
+// identify returns the entry of a record, or an error if the record is not as it was sent.
+func (c *client) identify(p *partition, rec record.Record) (*entry, error) {
+	var e *entry
+	if len(rec.Headers) > 0 {
+		id, _ := strconv.Atoi(string(rec.Headers[0].Value)) // a wrong id fails the comparison below
+		e = c.history.entry(id)
+	}
+	if e == nil || e.partition != p || e.key != string(rec.Key) || !bytes.Equal(e.value(), rec.Value) || e.timestamp.UnixMilli() != rec.Timestamp {
+		return nil, fmt.Errorf("no producer sent the record at offset %d: key %q, value %q", rec.Offset, rec.Key, rec.Value)
+	}
+	return e, nil
+}
+
+func (c *client) noteReading(p *partition, r reading) {
+	c.history.update(func() { p.readings = append(p.readings, r) })
+}
+
+func drawConsume(d *draw) string {
+	return fmt.Sprintf("topic=%s for=%v", d.topicName(), d.between(d.length/4, d.length*3/4))
+}
+
+// consume follows partition 0 of a topic, and sometimes starts over at the log start.
+func consume(r *run, s step) {
+	c, rng := r.newClient(), s.rand()
+	defer c.close()
+	p, next := r.topic(s.text("topic")).partition(0), int64(0)
+	r.during(s, 200*time.Millisecond, func() bool {
+		f, err := c.fetch(p, next, 500*time.Millisecond)
+		if err == nil {
+			c.noteReading(p, f.reading)
+			next = f.to
+		}
+		if errors.Is(err, kerr.OffsetOutOfRange) || rng.IntN(30) == 0 {
+			next, _ = c.listOffset(p, earliestOffset) // or 0, which leads here again
+		}
+		return !errors.Is(err, errTopicDeleted)
+	})
+}
+
+// commitOffsets commits ever higher offsets of partition 0 of a topic for a group of its own.
+func commitOffsets(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	p, group := r.topic(s.text("topic")).partition(0), fmt.Sprint("group-", c.number)
+	offsets := r.history.newRegister("the offset of "+group, "-1", func(c *client) (string, error) {
+		if c.history.isDeleted(p) {
+			return "", errTopicDeleted
+		}
+		resp, err := callCoordinator[*kmsg.OffsetFetchResponse](c, groupCoordinator, group, &kmsg.OffsetFetchRequest{
+			Group: group, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: p.topicName, Partitions: []int32{0}}}})
+		if err != nil {
+			return "", err
+		}
+		return fmt.Sprint(resp.Topics[0].Partitions[0].Offset), nil
+	})
+	offset := int64(0)
+	r.during(s, 300*time.Millisecond, func() bool {
+		offset++
+		req := &kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: p.topicName, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}}
+		settle := r.history.assign(offsets, fmt.Sprint(offset))
+		settle(c.insist("commit an offset", func() error {
+			_, err := callCoordinator[*kmsg.OffsetCommitResponse](c, groupCoordinator, group, req)
+			return finalIfRefused(err)
+		}))
+		return true
+	})
+}

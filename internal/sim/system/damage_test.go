@@ -1,0 +1,308 @@
+package system
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ottla/internal/health"
+	"ottla/internal/vfs"
+)
+
+// damageUsage lists the arguments that all damage has:
+//
+//	within   how long to wait for another step to take the node down
+//	how      stop or kill: how to take it down after that
+//	for      how long it then stays down
+//	beyond   exceed the budget if necessary, instead of skipping the step
+const damageUsage = "within how for beyond"
+
+// A damageBudget keeps damage within what ottla promises to survive: fewer than
+// min.insync.replicas brokers and a minority of the voters, until they are repaired.
+type damageBudget struct {
+	mu              sync.Mutex
+	brokers, voters map[*machine]int // unrepaired damage, in steps
+}
+
+// A harm says what a step damages on a node.
+type harm struct {
+	replicas, vote bool
+	// latent damage may go unnoticed, so it never counts as repaired.
+	latent bool
+}
+
+// take charges harm to the budget until release is called. ok is false if that exceeds the budget.
+func (b *damageBudget) take(m *machine, h harm) (release func(), ok bool) {
+	count := func(by int) bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if b.brokers == nil {
+			b.brokers, b.voters = map[*machine]int{}, map[*machine]int{}
+		}
+		charge := func(account map[*machine]int, applies bool) int {
+			if applies {
+				account[m] += by
+			}
+			if account[m] == 0 {
+				delete(account, m)
+			}
+			return len(account)
+		}
+		brokers, voters := charge(b.brokers, h.replicas && m.isBroker()), charge(b.voters, h.vote && m.isVoter())
+		return brokers < m.cluster.minISR && 2*voters < m.cluster.controllers
+	}
+	return func() { count(-1) }, count(1)
+}
+
+func drawDamage(d *draw) string {
+	return fmt.Sprintf("node=%s within=%v for=%v", d.node(), d.between(0, 6*time.Second), d.span()) +
+		when(d.chance(30), " how=stop") + when(d.beyond, " beyond=true")
+}
+
+func drawTopicDamage(d *draw) string { return drawDamage(d) + " topic=" + d.topicName() }
+
+// corruptible are the ends of the names of the files that corrupt draws from. "any" is every file
+// of the partition and its log directory, so that a new kind of file is covered from the start.
+var corruptible = []string{".log", ".log", "index", ".snapshot", "leader-epoch-checkpoint", "partition.metadata",
+	"log-start-offset-checkpoint", "log-start-offset-checkpoint", "offset-checkpoint", "any", "any"}
+
+func drawCorrupt(d *draw) string { return drawTopicDamage(d) + " file=" + pick(d, corruptible...) }
+
+// corrupt flips a bit in a file of partition 0 of a topic, or of its log directory. In a text file
+// it turns a digit into another one, which no parser notices.
+func corrupt(r *run, s step) {
+	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
+		dir := partitionDir(m, s.text("topic"))
+		files := slices.DeleteFunc(append(filesIn(m.disk, dir), filesIn(m.disk, path.Dir(dir))...), func(f file) bool {
+			return f.size == 0 || path.Base(f.path) == "meta.properties" || s.text("file") != "any" && !strings.HasSuffix(f.path, s.text("file"))
+		})
+		if dir == "" || len(files) == 0 {
+			return ""
+		}
+		name := pick(rng, files...).path
+		data, err := vfs.ReadFile(m.disk, name)
+		must(err)
+		at, bit := rng.IntN(len(data)), byte(1)<<rng.IntN(8)
+		if digits := digitsOf(string(data), s.text("topic")); strings.HasSuffix(name, "checkpoint") && len(digits) > 0 {
+			for at = pick(rng, digits...); data[at]^bit < '0' || data[at]^bit > '9'; {
+				bit = 1 << rng.IntN(4)
+			}
+		}
+		data[at] ^= bit
+		must(vfs.WriteFileAtomic(m.disk, name, data))
+		return fmt.Sprintf("byte %d of %s changes from %q to %q", at, name, data[at]^bit, data[at])
+	})
+}
+
+// digitsOf returns the positions of the digits in a checkpoint file: those of the offset of
+// partition 0 of a topic if the file has one, and all otherwise.
+func digitsOf(text, topic string) (positions []int) {
+	from, to := 0, len(text)
+	if before, rest, ok := strings.Cut(text, "\n"+topic+" 0 "); ok {
+		from = len(before) + len("\n"+topic+" 0 ")
+		to = from + strings.IndexByte(rest+"\n", '\n')
+	}
+	for i := from; i < to; i++ {
+		if '0' <= text[i] && text[i] <= '9' {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// shorten removes the tail of partition 0 of a topic, from a random byte of its last segments on.
+func shorten(r *run, s step) {
+	damage(r, s, r.target(s), harm{replicas: true}, func(m *machine, rng *rand.Rand) string {
+		segments := slices.DeleteFunc(filesIn(m.disk, partitionDir(m, s.text("topic"))), func(f file) bool {
+			return f.size == 0 || !strings.HasSuffix(f.path, ".log")
+		})
+		if len(segments) == 0 {
+			return ""
+		}
+		segments = segments[max(0, len(segments)-1-rng.IntN(3)):]
+		size := rng.Int64N(segments[0].size)
+		for i, f := range segments {
+			data, err := vfs.ReadFile(m.disk, f.path)
+			must(err)
+			if i > 0 {
+				data = nil
+			}
+			must(vfs.WriteFileAtomic(m.disk, f.path, data[:min(size, int64(len(data)))]))
+		}
+		return fmt.Sprintf("the log ends at byte %d of %s", size, segments[0].path)
+	})
+}
+
+// losePartition removes the directory of partition 0 of a topic.
+func losePartition(r *run, s step) {
+	damage(r, s, r.target(s), harm{replicas: true}, func(m *machine, _ *rand.Rand) string {
+		dir := partitionDir(m, s.text("topic"))
+		if dir == "" {
+			return ""
+		}
+		must(m.disk.RemoveAll(dir))
+		return dir + " is gone"
+	})
+}
+
+// emptyDisk replaces all disks of a node with new ones.
+func emptyDisk(r *run, s step) {
+	damage(r, s, r.target(s), harm{replicas: true, vote: true}, func(m *machine, _ *rand.Rand) string {
+		m.disk, m.newDisks = m.blankDisk(), m.logDirs()
+		return "the disk is new"
+	})
+}
+
+// rollBack copies a node's disk now, and restores the copy when the node is down.
+func rollBack(r *run, s step) {
+	m := r.target(s)
+	var old *vfs.Mem
+	var newDisks []string
+	m.update(func() { old, newDisks = m.disk.Crash(1, nil), m.newDisks })
+	damage(r, s, m, harm{replicas: true, vote: true}, func(m *machine, _ *rand.Rand) string {
+		m.disk, m.newDisks = old, newDisks
+		return "the disk is rolled back"
+	})
+}
+
+// damage takes a node down, has change alter its disk, and waits for the repair. change runs under
+// the machine's lock, and returns what it did, or "" if it found nothing to damage.
+func damage(r *run, s step, m *machine, h harm, change func(*machine, *rand.Rand) string) {
+	release, ok := r.budget.take(m, h)
+	if !ok && (!s.bool("beyond") || h.vote && m.isVoter()) {
+		release()
+		r.logf("skipped, as the damage budget is spent: %v", s)
+		return
+	}
+	endFault := r.beginFault()
+	for end := time.Now().Add(s.duration("within")); m.node() != nil && time.Now().Before(end) && r.sleep(50*time.Millisecond); {
+	}
+	restart := m.count(&m.faults.down)
+	if s.text("how") == "stop" {
+		m.stop()
+	}
+	var did string
+	m.update(func() {
+		m.killLocked(1, nil)
+		m.disk.SetCapacity(0)
+		did = change(m, s.rand())
+		m.disk, m.failures = m.disk.Crash(1, nil), 0 // the damage is durable
+	})
+	if did != "" {
+		r.logf("node %d: %s", m.id, did)
+		r.history.noteDamage(!ok, s.verb != "roll-back")
+	}
+	r.sleep(s.duration("for"))
+	restart()
+	endFault()
+	if did != "" {
+		r.repair(m)
+	}
+	if did == "" || !h.latent {
+		release()
+	}
+}
+
+// repair does what an operator does after damage. It waits until the node votes and its replicas
+// are in sync again, and replaces the disk if the node refuses it.
+func (r *run) repair(m *machine) {
+	c := r.newClient()
+	defer c.close()
+	_ = r.retry(fmt.Sprint("repair node ", m.id), func() error {
+		if r.calmFor() > 0 && m.refusesDisk() {
+			r.replaceDisk(m)
+		}
+		if m.node() == nil {
+			return fmt.Errorf("the node is down: %w", m.lastFailure())
+		}
+		return errors.Join(c.restoreVote(m), c.checkInSync(m))
+	})
+}
+
+// replaceDisk gives a node a new disk, unless that would lose the majority of the voters.
+func (r *run) replaceDisk(m *machine) {
+	release, ok := r.budget.take(m, harm{vote: true})
+	if !ok && !r.history.isBeyondBudget() || m.isVoter() && r.controllers == 1 {
+		release()
+		return
+	}
+	r.logf("node %d refuses its disk, and gets a new one", m.id)
+	m.update(func() {
+		m.killLocked(1, nil)
+		m.disk, m.newDisks, m.failures = m.blankDisk(), m.logDirs(), 0
+	})
+}
+
+// refusesDisk reports whether the node keeps failing, or has taken a log directory offline.
+func (m *machine) refusesDisk() bool {
+	offline := slices.ContainsFunc(m.problems(), func(p health.Problem) bool { return p.Kind == health.LogDirFailed && p.OfNode })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return offline || m.failures >= 3
+}
+
+func (m *machine) lastFailure() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.lastErr
+}
+
+// partitionDir returns the directory of partition 0 of a topic, or "" if the node has none.
+func partitionDir(m *machine, topic string) string {
+	for _, dir := range m.logDirs() {
+		if _, err := m.disk.Stat(path.Join(dir, topic+"-0")); err == nil {
+			return path.Join(dir, topic+"-0")
+		}
+	}
+	return ""
+}
+
+type file struct {
+	path string
+	size int64
+}
+
+// filesIn returns the files in a directory, sorted by name, and none if it does not exist.
+func filesIn(disk *vfs.Mem, dir string) (files []file) {
+	for _, e := range entriesOf(disk, dir) {
+		if info, err := e.Info(); err == nil && !e.IsDir() {
+			files = append(files, file{path.Join(dir, e.Name()), info.Size()})
+		}
+	}
+	return files
+}
+
+// filesBelow returns the files in a directory and in all directories below it.
+func filesBelow(disk *vfs.Mem, dir string) []file {
+	files := filesIn(disk, dir)
+	for _, e := range entriesOf(disk, dir) {
+		if e.IsDir() {
+			files = append(files, filesBelow(disk, path.Join(dir, e.Name()))...)
+		}
+	}
+	return files
+}
+
+func entriesOf(disk *vfs.Mem, dir string) []fs.DirEntry {
+	entries, err := disk.ReadDir(dir)
+	if !errors.Is(err, fs.ErrNotExist) {
+		must(err)
+	}
+	return entries
+}
+
+// bytesOn returns the size of all files on a disk. It looks at a copy, which has no faults.
+func bytesOn(disk *vfs.Mem) (bytes int64) {
+	for _, f := range filesBelow(disk.Crash(1, nil), "/") {
+		bytes += f.size
+	}
+	return bytes
+}
+
+func isIn(name, dir string) bool { return name == dir || strings.HasPrefix(name, dir+"/") }

@@ -1,0 +1,171 @@
+package system
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A draw makes the plan of one seed.
+//
+// Uniformly random steps rarely meet. So a seed switches on only a part of the menu (swarm testing,
+// Groce et al., ISSTA 2012), and draws its steps in bursts: those of one burst concern the same
+// topic, and most start while the burst's first step lasts.
+type draw struct {
+	*rand.Rand
+	plan
+	layout
+	minISR int
+	tiered bool // the cluster has an object store
+	beyond bool // damage may exceed the budget
+	length time.Duration
+	topic  args // of the current burst
+}
+
+func drawPlan(seed uint64) plan {
+	d := &draw{Rand: rand.New(rand.NewPCG(seed, 0))}
+	d.length = d.between(15*time.Second, 40*time.Second)
+	d.drawCluster()
+	for i := range pick(d, 1, 2, 2, 3) {
+		d.topics = append(d.topics, d.drawTopic(string(rune('a'+i))))
+	}
+	d.drawClients()
+	swarm := d.drawSwarm()
+	for at := d.between(0, 5*time.Second) * time.Duration(d.IntN(3)) / 2; at < d.length; {
+		at += d.drawBurst(at, swarm)
+	}
+	d.sort()
+	return d.plan
+}
+
+func (d *draw) drawCluster() {
+	d.layout = layout{brokers: pick(d, 3, 3, 3, 4), controllers: pick(d, 1, 1, 3), disks: pick(d, 1, 1, 2)}
+	d.combined = d.controllers == 3 && d.chance(60)
+	d.minISR = pick(d, 1, 2, 2, 2, 2)
+	if d.chance(5) {
+		d.layout, d.minISR = layout{brokers: 1, controllers: 1, disks: d.disks, combined: true}, 1
+	}
+	d.tiered, d.beyond = d.chance(50), d.chance(5)
+	d.cluster = strings.Fields(fmt.Sprintf("brokers=%d controllers=%d min.insync.replicas=%d", d.brokers, d.controllers, d.minISR) +
+		when(d.combined, " combined=true") + when(d.disks > 1, " disks=2") +
+		when(d.chance(12), " rtt="+pick(d, "20ms", "80ms", "300ms")) +
+		when(d.chance(30), " fsync="+pick(d, "1ms", "10ms")) +
+		when(d.chance(15), " stray=true") +
+		when(d.tiered, " remote.log.storage.system.enable=true") +
+		when(d.tiered && d.chance(30), " follower.fetch.last.tiered.offset.enable=true") +
+		when(d.chance(20), " broker.session.timeout.ms=9000 replica.lag.time.max.ms=30000") +
+		when(d.chance(20), " metadata.log.max.record.bytes.between.snapshots=4000"))
+}
+
+func (d *draw) drawTopic(name string) args {
+	text := fmt.Sprintf("name=%s replicas=%s", name, d.replicas()) + when(d.chance(20), " partitions=2")
+	policy := pick(d, "delete", "delete", "delete", "compact", "compact", "compact", "compact,delete")
+	if policy != "delete" {
+		text += " cleanup.policy=" + policy
+	}
+	if policy != "compact" && d.chance(50) {
+		text += pick(d, " retention.ms=6000", " retention.ms=12000", " retention.bytes=12000")
+	}
+	if d.tiered && d.chance(75) {
+		text += " remote.storage.enable=true" + pick(d, " local.retention.ms=1000", " local.retention.ms=6000", " local.retention.bytes=8000")
+	}
+	return strings.Fields(text)
+}
+
+// drawClients gives each topic a writer for the whole run, and other clients at random.
+func (d *draw) drawClients() {
+	for _, d.topic = range d.topics {
+		d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.length, pick(d, "100ms", "200ms", "400ms")))
+		for _, op := range menu {
+			if op.class == clientOp && d.chance(20*op.weight) {
+				d.addStep(d.between(0, d.length/4), op.verb, op.draw(d))
+			}
+		}
+	}
+}
+
+// drawSwarm returns the operations that this seed switches on, each as often as its weight says.
+func (d *draw) drawSwarm() (swarm []operation) {
+	share := pick(d, 15, 30, 60)
+	damage := d.beyond || d.minISR > 1 && d.chance(60)
+	for len(swarm) < 12 {
+		for _, op := range menu {
+			if d.chance(share) && (op.class != damageOp || damage) && op.draw(d) != "" {
+				swarm = append(swarm, slices.Repeat([]operation{op}, op.weight)...)
+			}
+		}
+	}
+	return swarm
+}
+
+// drawBurst adds some overlapping steps, and returns the time until the next burst.
+func (d *draw) drawBurst(at time.Duration, swarm []operation) time.Duration {
+	d.topic = pick(d, d.topics...)
+	window := time.Second
+	for i := range pick(d, 1, 2, 2, 3, 4) {
+		op, delay := pick(d, swarm...), time.Duration(0)
+		if i > 0 {
+			delay = d.between(0, pick(d, window/10, window, window))
+		}
+		if s := d.addStep(at+delay, op.verb, op.draw(d)); i == 0 && op.class != clientOp {
+			window = max(window, s.duration("for"))
+		}
+	}
+	return d.between(window/2, window+4*time.Second)
+}
+
+func (d *draw) addStep(at time.Duration, verb, arguments string) step {
+	s := step{at, verb, strings.Fields(arguments)}
+	if arguments != "" {
+		d.steps = append(d.steps, s)
+	}
+	return s
+}
+
+func (d *draw) topicName() string { return d.topic.text("name") }
+
+// replicas returns an assignment with at least min.insync.replicas brokers.
+func (d *draw) replicas() string {
+	var ids []string
+	for _, i := range d.Perm(d.brokers)[:min(max(pick(d, 1, 2, 2, 3, 3, 3, 3), d.minISR), d.brokers)] {
+		ids = append(ids, fmt.Sprint(i+1))
+	}
+	return strings.Join(ids, ",")
+}
+
+// node returns one node, mostly by its role in the burst's topic. See run.targets.
+func (d *draw) node() string {
+	leader, follower := "leader:"+d.topicName(), "follower:"+d.topicName()
+	return pick(d, leader, leader, leader, follower, follower, "controller", fmt.Sprint(1+d.IntN(d.nodes())))
+}
+
+// nodeOrGroup returns what node does, or several nodes.
+func (d *draw) nodeOrGroup() string {
+	return pick(d, d.node(), d.node(), d.node(), d.node(), "all", "brokers")
+}
+
+// span returns how long a fault lasts: less than a failover takes, a little more, or longer than
+// the topics retain records and tombstones.
+func (d *draw) span() time.Duration {
+	return pick(d, d.between(0, time.Second), d.between(time.Second, 6*time.Second), d.between(6*time.Second, 16*time.Second))
+}
+
+func (d *draw) between(least, most time.Duration) time.Duration {
+	return (least + time.Duration(d.Int64N(int64(most-least)+1))).Round(10 * time.Millisecond)
+}
+
+func (d *draw) chance(percent int) bool { return d.IntN(100) < percent }
+
+func pick[T any](rng interface{ IntN(int) int }, choices ...T) T {
+	return choices[rng.IntN(len(choices))]
+}
+
+// when returns text if the condition holds, and "" otherwise.
+func when(condition bool, text string) string {
+	if condition {
+		return text
+	}
+	return ""
+}

@@ -1,0 +1,263 @@
+package system
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A history is what clients and administrators asked for and were told. The oracle judges it when
+// the run is over. Its mutex also guards the partitions, entries, transactions and registers in it.
+type history struct {
+	mu         sync.Mutex
+	partitions []*partition
+	entries    []*entry // by id
+	registers  []*register
+	atRest     []func()                       // checks that clients have left for when the cluster has settled
+	latest     map[partitionID]partitionState // with the highest leader epoch seen
+	leaders    map[leadership]int32
+
+	lastPowerLoss time.Time
+	damaged       bool
+	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
+	// loss has to be reported, unless a disk was rolled back: no node can notice that.
+	beyondBudget, rolledBack, reported bool
+}
+
+type leadership struct {
+	partitionID
+	epoch int32
+}
+
+// A partition is the history of one partition.
+type partition struct {
+	partitionID
+	topic    *topic
+	entries  []*entry
+	readings []reading
+	// deleteBefore is the highest offset that DeleteRecords was sent with, and deletedBefore the
+	// highest that it acknowledged.
+	deleteBefore, deletedBefore int64
+	deleted                     bool // with its topic
+	unclean                     bool // an unclean election may have happened
+	// afterElection are the checks that clients have left for the audit. Each runs once for each
+	// replica, while that replica leads.
+	afterElection []func(*client)
+}
+
+// An entry is a record that a producer has sent, or tried to.
+type entry struct {
+	id         int // in a header of the record
+	partition  *partition
+	key        string
+	tombstone  bool
+	timestamp  time.Time
+	sent       time.Time
+	idempotent bool
+	txn        *transaction // nil outside transactions
+	// offset is -1 until an acks=all response or a consumer has told it, at the time placed.
+	offset int64
+	placed time.Time
+}
+
+// A transaction's outcome is what its producer knows, or what a consumer has seen.
+type transaction struct{ outcome outcome }
+
+type outcome int8
+
+const (
+	aborted   outcome = iota // or open: no commit was sent
+	undecided                // a commit was sent, and not acknowledged
+	committed
+)
+
+func (e *entry) outcome() outcome {
+	if e.txn == nil {
+		return committed
+	}
+	return e.txn.outcome
+}
+
+func (e *entry) String() string {
+	return fmt.Sprintf("record %d (%v offset %d, key %s%s%s)", e.id, e.partition, e.offset, e.key,
+		when(e.tombstone, ", tombstone"), when(e.txn != nil, ", transactional"))
+}
+
+// A reading is what a leader returned for the offsets in [from, to).
+type reading struct {
+	leader       int32
+	began, ended time.Time
+	logStart     int64
+	from, to     int64
+	sightings    []sighting // by offset, without markers
+	// whole is set if the reading is of the whole log at rest.
+	whole bool
+}
+
+// A sighting is a record in a fetch response.
+type sighting struct {
+	*entry
+	at     int64 // offset
+	hidden bool  // from read_committed consumers, as part of an aborted transaction
+}
+
+func newHistory() *history {
+	return &history{latest: map[partitionID]partitionState{}, leaders: map[leadership]int32{}}
+}
+
+// update changes the history, or something in it, under its lock.
+func (h *history) update(change func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	change()
+}
+
+// get reads from the history under its lock.
+func get[T any](h *history, read func() T) T {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return read()
+}
+
+func (h *history) isBeyondBudget() bool        { return get(h, func() bool { return h.beyondBudget }) }
+func (h *history) isDeleted(p *partition) bool { return get(h, func() bool { return p.deleted }) }
+
+// isLossy reports whether acknowledged records of a partition may be gone for good reason.
+func (h *history) isLossy(p *partition) bool {
+	return get(h, func() bool { return h.beyondBudget || p.unclean })
+}
+
+func (h *history) notePowerLoss() { h.update(func() { h.lastPowerLoss = time.Now() }) }
+
+func (h *history) noteDamage(beyondBudget, detectable bool) {
+	h.update(func() {
+		h.damaged, h.beyondBudget, h.rolledBack = true, h.beyondBudget || beyondBudget, h.rolledBack || !detectable
+	})
+}
+
+// add gives an entry its id.
+func (h *history) add(e *entry) {
+	h.update(func() {
+		e.id, e.offset, e.sent = len(h.entries), -1, time.Now()
+		h.entries, e.partition.entries = append(h.entries, e), append(e.partition.entries, e)
+	})
+}
+
+// entry returns the entry with an id, or nil.
+func (h *history) entry(id int) *entry {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if id < 0 || id >= len(h.entries) {
+		return nil
+	}
+	return h.entries[id]
+}
+
+// noteMetadata keeps the newest state of each partition, and checks that no leader epoch has two
+// leaders.
+func (h *history) noteMetadata(states map[partitionID]partitionState) *violation {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for id, s := range states {
+		if s.epoch >= h.latest[id].epoch {
+			h.latest[id] = s
+		}
+		if s.leader < 0 {
+			continue
+		}
+		if other, ok := h.leaders[leadership{id, s.epoch}]; ok && other != s.leader {
+			return violationf("two-leaders", "nodes %d and %d lead %v in epoch %d", other, s.leader, id, s.epoch)
+		}
+		h.leaders[leadership{id, s.epoch}] = s.leader
+	}
+	return nil
+}
+
+// lastSeen returns the newest state of a partition that any client has seen.
+func (h *history) lastSeen(p *partition) partitionState {
+	s := get(h, func() partitionState { return h.latest[p.partitionID] })
+	if len(s.replicas) == 0 {
+		s.replicas = p.topic.spec.ids("replicas")
+	}
+	return s
+}
+
+// livePartitions returns the partitions whose topics were not deleted.
+func (h *history) livePartitions() []*partition {
+	return slices.DeleteFunc(get(h, func() []*partition { return slices.Clone(h.partitions) }), h.isDeleted)
+}
+
+func (h *history) summary() string {
+	placed, readings := 0, 0
+	for _, e := range h.entries {
+		if e.offset >= 0 {
+			placed++
+		}
+	}
+	for _, p := range h.partitions {
+		readings += len(p.readings)
+	}
+	return fmt.Sprintf("%d records sent, %d acknowledged or read, %d readings", len(h.entries), placed, readings)
+}
+
+// A register is a value that the cluster keeps for clients: a setting, a committed offset, a quota.
+// One step at a time assigns to it. The audit checks that the cluster has a value that may be in
+// force.
+type register struct {
+	name   string
+	read   func(*client) (string, error)
+	values []*assignment
+}
+
+// An assignment is a value that was sent for a register.
+type assignment struct {
+	value string
+	// replaced is when a later value was acknowledged, and zero while this one may be in force.
+	replaced time.Time
+	// inDoubt is set if an attempt got no response. It may take effect at any later time.
+	inDoubt bool
+}
+
+// lastInForce returns the last moment up to now at which the value may have been in force.
+func (a *assignment) lastInForce(now time.Time) time.Time {
+	if a.replaced.IsZero() || a.inDoubt || now.Before(a.replaced) {
+		return now
+	}
+	return a.replaced
+}
+
+func (h *history) newRegister(name, initial string, read func(*client) (string, error)) *register {
+	r := &register{name: name, read: read, values: []*assignment{{value: initial}}}
+	h.update(func() { h.registers = append(h.registers, r) })
+	return r
+}
+
+// assign records that a value is about to be sent. The caller passes the result to settle.
+func (h *history) assign(r *register, value string) (settle func(result)) {
+	a := &assignment{value: value}
+	h.update(func() { r.values = append(r.values, a) })
+	return func(res result) {
+		h.update(func() {
+			a.inDoubt = res.inDoubt
+			if res.err != nil && !a.inDoubt {
+				r.values = slices.DeleteFunc(r.values, func(other *assignment) bool { return other == a })
+			}
+			for _, earlier := range r.values {
+				if res.err == nil && earlier != a && earlier.replaced.IsZero() {
+					earlier.replaced = time.Now()
+				}
+			}
+		})
+	}
+}
+
+// possible returns the values that may be in force now.
+func (r *register) possible() (values []string) {
+	for _, a := range r.values {
+		if a.replaced.IsZero() || a.inDoubt {
+			values = append(values, a.value)
+		}
+	}
+	return values
+}

@@ -1,0 +1,82 @@
+package system
+
+import "slices"
+
+// An operation is something that a client, an administrator or a fault does to the cluster.
+type operation struct {
+	verb  string
+	class class
+	// weight is how often a plan draws the operation, relative to the others that its seed has
+	// switched on.
+	weight int
+	// usage lists the arguments. The doc comment of run explains them.
+	usage string
+	// draw returns random arguments, or "" if the operation does not fit the cluster.
+	draw func(*draw) string
+	// run performs the step in a goroutine of its own, and returns when it is over.
+	run func(*run, step)
+}
+
+type class int8
+
+const (
+	// A client operation produces or consumes, and records what it was told in the history.
+	clientOp class = iota
+	// An admin operation retries until the cluster has accepted or refused it.
+	adminOp
+	// A fault lasts until its run function returns. Progress is demanded only between faults.
+	faultOp
+	// A damage operation is a fault that destroys data on a disk. See damageBudget.
+	damageOp
+	// A clock jump suspends the schedule: later steps keep their distance from its end.
+	clockOp
+)
+
+// menu is everything that a plan can do. A new feature adds its operations here.
+var menu = []operation{
+	{"write", clientOp, 2, "topic for every acks", drawWrite, write},
+	{"transact", clientOp, 2, "topic also for every open abandon", drawTransact, transact},
+	{"consume", clientOp, 1, "topic for", drawConsume, consume},
+	{"share", clientOp, 1, "topic for", drawConsume, share},
+	{"commit", clientOp, 1, "topic for", drawConsume, commitOffsets},
+	{"reinit", clientOp, 2, "after", drawReinit, reinit},
+
+	{"configure", adminOp, 8, "topic", drawConfigure, configure},
+	{"delete-records", adminOp, 5, "topic keep", drawDeleteRecords, deleteRecords},
+	{"reassign", adminOp, 5, "topic replicas cancel", drawReassign, reassign},
+	{"elect", adminOp, 2, "topic", drawTopic, electPreferred},
+	{"elect-unclean", adminOp, 1, "topic", drawTopic, electUnclean},
+	{"add-partition", adminOp, 1, "topic", drawTopic, addPartition},
+	{"recreate", adminOp, 1, "topic", drawTopic, recreate},
+	{"move-dir", adminOp, 3, "topic node dir", drawMoveDir, moveDir},
+	{"revote", adminOp, 1, "node", drawRevote, revote},
+	{"quota", adminOp, 1, "rate", drawQuota, setQuota},
+	{"user", adminOp, 1, "iterations", drawUser, setUser},
+
+	{"stop", faultOp, 5, "node for stagger", drawOutage, stop},
+	{"kill", faultOp, 6, "node for stagger ops", drawCrash, kill},
+	{"power", faultOp, 4, "node for stagger ops", drawCrash, cutPower},
+	{"pause", faultOp, 5, "node for", drawNodeFault, pause},
+	{"cut", faultOp, 6, "node from way for", drawCut, cut},
+	{"latency", faultOp, 2, "node rtt for", drawLatency, addLatency},
+	{"slow-disk", faultOp, 2, "node delay for", drawSlowDisk, slowDisk},
+	{"full-disk", faultOp, 2, "node free for", drawFullDisk, fillDisk},
+	{"fail-disk", faultOp, 1, "node for", drawNodeFault, failDisk},
+	{"store", faultOp, 4, "node is for", drawStoreFault, breakStore},
+	{"skew", faultOp, 1, "by for", drawSkew, skewProducers},
+	{"jump", clockOp, 1, "by", drawJump, jumpClock},
+
+	{"corrupt", damageOp, 6, "node topic file " + damageUsage, drawCorrupt, corrupt},
+	{"shorten", damageOp, 3, "node topic " + damageUsage, drawTopicDamage, shorten},
+	{"lose-partition", damageOp, 1, "node topic " + damageUsage, drawTopicDamage, losePartition},
+	{"empty-disk", damageOp, 2, "node " + damageUsage, drawDamage, emptyDisk},
+	{"roll-back", damageOp, 3, "node " + damageUsage, drawDamage, rollBack},
+}
+
+func operationOf(verb string) (operation, bool) {
+	i := slices.IndexFunc(menu, func(op operation) bool { return op.verb == verb })
+	if i < 0 {
+		return operation{}, false
+	}
+	return menu[i], true
+}

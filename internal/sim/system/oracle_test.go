@@ -1,0 +1,214 @@
+package system
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The oracle knows what clients were told and what administrators have allowed. It knows nothing of
+// segments, epochs or stores. Every reading, from whichever replica, has to show each acknowledged
+// record at its offset, once, unaltered, and hidden exactly if its transaction was aborted. A
+// record may be missing only if
+//
+//   - it lies below the log start, and DeleteRecords or a retention that was in force allowed that;
+//   - or its topic was compacted at some time, and it is aborted, superseded or an old tombstone.
+
+// largestRecord is more bytes than a record takes in a log, with its batch header and a marker.
+const largestRecord = 400
+
+// A violation is a broken invariant.
+type violation struct{ kind, detail string }
+
+func violationf(kind, format string, a ...any) *violation {
+	return &violation{kind, fmt.Sprintf(format, a...)}
+}
+
+// judge returns the first violation in the history, or nil. All clients have ended.
+func (h *history) judge() *violation {
+	// A transaction spans partitions, so all outcomes are learned before any is checked.
+	for _, check := range []func(*partition, reading) *violation{h.learn, checkOffsets, checkLogStart, checkNoneMissing, checkLastValues} {
+		for _, p := range h.partitions {
+			for _, r := range p.readings {
+				// Consumers do not wait for fsync, so a power loss may take back what they saw.
+				if !r.began.After(h.lastPowerLoss) || p.unclean || p.deleted {
+					continue
+				}
+				if v := check(p, r); v != nil && !h.excuses(v) {
+					v.detail = fmt.Sprintf("node %d as leader of %v: %s", r.leader, p, v.detail)
+					return v
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// excuses reports whether damage beyond the budget explains a violation.
+func (h *history) excuses(v *violation) bool {
+	if h.beyondBudget && !h.reported && !h.rolledBack && v.kind == "lost" {
+		v.kind = "unreported-loss"
+		return false
+	}
+	return h.beyondBudget
+}
+
+// learn takes from a reading the offsets and outcomes that producers were not told.
+func (h *history) learn(_ *partition, r reading) *violation {
+	for _, s := range r.sightings {
+		if s.offset < 0 {
+			s.offset, s.placed = s.at, r.ended
+		}
+		switch {
+		case s.hidden:
+		case s.outcome() == aborted:
+			return violationf("aborted-read", "%v is read as committed, but no commit was sent", s.entry)
+		case s.outcome() == undecided:
+			s.txn.outcome = committed
+		}
+	}
+	return nil
+}
+
+// checkOffsets finds records that moved, were written twice, or are hidden though committed.
+func checkOffsets(p *partition, r reading) *violation {
+	for _, s := range r.sightings {
+		// A partition may forget a producer whose records were deleted, and append a retry again.
+		if s.at != s.offset && s.idempotent && min(s.at, s.offset) >= p.highestLogStart() {
+			return violationf("duplicate", "%v is also at offset %d", s.entry, s.at)
+		}
+		if s.hidden && s.outcome() == committed {
+			return violationf("committed-hidden", "%v is committed, but listed as aborted", s.entry)
+		}
+	}
+	return nil
+}
+
+// checkLogStart finds records that are below the log start without permission.
+func checkLogStart(p *partition, r reading) *violation {
+	for _, e := range slices.Backward(p.entries) {
+		if e.isPlacedBy(r.began) && e.offset < r.logStart && !e.mayBeDeleted(r.ended) && !e.mayBeCompacted(r.ended) {
+			return violationf("deleted", "the log starts at %d, but nothing allowed %v to be deleted", r.logStart, e)
+		}
+	}
+	return nil
+}
+
+// checkNoneMissing finds gaps in a reading, and a log that ends too early.
+func checkNoneMissing(p *partition, r reading) *violation {
+	for _, e := range p.entries {
+		if !e.isPlacedBy(r.began) || e.offset < r.from || e.offset >= r.to && !r.whole {
+			continue
+		}
+		switch s, ok := r.at(e.offset); {
+		case ok && s.entry != e:
+			return violationf("lost", "%v was replaced by record %d", e, s.id)
+		case !ok && !e.mayBeCompacted(r.ended):
+			return violationf("lost", "%v is missing from offsets %d to %d", e, r.from, r.to)
+		}
+	}
+	return nil
+}
+
+// checkLastValues finds keys whose last value in the log is one that was replaced or deleted. As in
+// Kafka, only a reader that takes less than delete.retention.ms is sure to see all tombstones.
+func checkLastValues(p *partition, r reading) *violation {
+	if !r.whole || r.ended.Sub(r.began) >= tombstonesStay {
+		return nil
+	}
+	last := map[string]sighting{}
+	for _, s := range r.sightings {
+		if !s.hidden {
+			last[s.key] = s
+		}
+	}
+	for _, e := range p.entries {
+		if s, ok := last[e.key]; ok && !s.tombstone && e.isPlacedBy(r.began) && e.offset > s.at && e.outcome() == committed {
+			return violationf("resurrected", "%v is the last of its key, but %v came later", s.entry, e)
+		}
+	}
+	return nil
+}
+
+// at returns the record that a reading has at an offset.
+func (r reading) at(offset int64) (sighting, bool) {
+	i, ok := slices.BinarySearchFunc(r.sightings, offset, func(s sighting, offset int64) int { return cmp.Compare(s.at, offset) })
+	if !ok {
+		return sighting{}, false
+	}
+	return r.sightings[i], true
+}
+
+func (p *partition) highestLogStart() (start int64) {
+	for _, r := range p.readings {
+		start = max(start, r.logStart)
+	}
+	return start
+}
+
+func (e *entry) isPlacedBy(t time.Time) bool { return e.offset >= 0 && !e.placed.After(t) }
+
+// mayBeDeleted reports whether anything has allowed the log start to pass a record by now.
+func (e *entry) mayBeDeleted(now time.Time) bool {
+	p, settings := e.partition, e.partition.topic.settings
+	if e.offset < p.deleteBefore {
+		return true
+	}
+	// Switching tiered storage off deletes whatever only the store has.
+	for _, a := range settings["remote.storage.enable"].values[1:] {
+		if a.value == "false" && !e.sent.After(a.lastInForce(now)) {
+			return true
+		}
+	}
+	if !p.topic.everHadPolicy("delete") {
+		return false
+	}
+	for _, a := range settings["retention.ms"].values {
+		if limit := number(a.value); limit >= 0 && a.lastInForce(now).Sub(e.timestamp).Milliseconds() >= limit {
+			return true
+		}
+	}
+	for _, a := range settings["retention.bytes"].values {
+		if limit := number(a.value); limit >= 0 && e.mostBytesAfter(a.lastInForce(now)) >= limit {
+			return true
+		}
+	}
+	return false
+}
+
+// mostBytesAfter returns an upper bound of the bytes that followed a record in its log at a time.
+func (e *entry) mostBytesAfter(t time.Time) (bytes int64) {
+	for _, other := range e.partition.entries {
+		if !other.sent.After(t) && (other.offset < 0 || other.offset > e.offset) {
+			bytes += largestRecord
+		}
+	}
+	return bytes
+}
+
+// mayBeCompacted reports whether compaction may have removed a record by now.
+func (e *entry) mayBeCompacted(now time.Time) bool {
+	if !e.partition.topic.everHadPolicy("compact") {
+		return false
+	}
+	if e.outcome() != committed || e.tombstone && now.Sub(e.sent) >= tombstonesStay {
+		return true
+	}
+	return slices.ContainsFunc(e.partition.entries, func(later *entry) bool {
+		mayFollow := later.offset > e.offset || later.offset < 0 || !later.idempotent
+		return later.key == e.key && mayFollow && later.outcome() != aborted && !later.sent.After(now)
+	})
+}
+
+func (t *topic) everHadPolicy(policy string) bool {
+	return slices.ContainsFunc(t.settings["cleanup.policy"].values, func(a *assignment) bool { return strings.Contains(a.value, policy) })
+}
+
+func number(text string) int64 {
+	n, err := strconv.ParseInt(text, 10, 64)
+	must(err)
+	return n
+}

@@ -1,0 +1,284 @@
+package system
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/record"
+)
+
+const (
+	idHeader = "id"
+	// retriedBatches is how many of a producer's last batches a partition must recognise.
+	retriedBatches     = 5
+	transactionTimeout = 10 * time.Second
+)
+
+// value returns the value of an entry's record.
+func (e *entry) value() []byte {
+	if e.tombstone {
+		return nil
+	}
+	return fmt.Appendf(nil, "%0120d", e.id)
+}
+
+// A producer writes batches, one at a time, and retries each until it knows the outcome.
+type producer struct {
+	*client
+	rng             *rand.Rand
+	transactionalID *string
+	id              int64 // -1 for a producer that is not idempotent
+	epoch           int16
+	sequences       map[*partition]int32
+}
+
+// A batch is the records of one produce request.
+type batch struct {
+	partition *partition
+	entries   []*entry
+	bytes     []byte
+	offset    int64 // once acknowledged
+}
+
+func (r *run) newProducer(s step) *producer {
+	return &producer{client: r.newClient(), rng: s.rand(), id: -1, epoch: -1}
+}
+
+// newTransactionalProducer returns a producer with a transactional id of its own.
+func (r *run) newTransactionalProducer(s step) *producer {
+	p := r.newProducer(s)
+	p.transactionalID = new(fmt.Sprint("producer-", p.number))
+	return p
+}
+
+// init gets a producer id and epoch. A producer that passes its current ones asks for the next
+// epoch (KIP-360); -1 stands for none.
+func (p *producer) init(id int64, epoch int16) error {
+	req := &kmsg.InitProducerIDRequest{TransactionalID: p.transactionalID, ProducerID: id, ProducerEpoch: epoch,
+		TransactionTimeoutMillis: int32(transactionTimeout.Milliseconds())}
+	return p.retry("InitProducerId", func() (err error) {
+		var resp *kmsg.InitProducerIDResponse
+		if p.transactionalID == nil {
+			resp, err = callAny[*kmsg.InitProducerIDResponse](p.client, req)
+		} else {
+			resp, err = callCoordinator[*kmsg.InitProducerIDResponse](p.client, transactionCoordinator, *p.transactionalID, req)
+		}
+		if err == nil {
+			p.id, p.epoch, p.sequences = resp.ProducerID, resp.ProducerEpoch, map[*partition]int32{}
+		}
+		return finalIfRefused(err)
+	})
+}
+
+// newBatch returns a batch of one to three records. All producers share a few keys at a time, and
+// move on to others, so that each key's last value or tombstone stays its last.
+func (p *producer) newBatch(to *partition, txn *transaction) *batch {
+	b, count := &batch{partition: to}, 1+p.rng.IntN(3)
+	var options record.BatchOptions
+	if p.id >= 0 {
+		options.Producer = &record.ProducerState{ID: p.id, Epoch: p.epoch, BaseSequence: p.sequences[to]}
+		p.sequences[to] += int32(count)
+	}
+	if txn != nil {
+		options.Flags = record.FlagTransactional
+	}
+	builder := record.NewBuilder(nil, options)
+	for range count {
+		e := &entry{partition: to, txn: txn, idempotent: p.id >= 0, timestamp: p.producerTime(), tombstone: p.rng.IntN(5) == 0}
+		e.key = fmt.Sprint(when(!e.idempotent, "loose-"), int(time.Since(p.began)/time.Second)+p.rng.IntN(6))
+		p.history.add(e)
+		b.entries = append(b.entries, e)
+		builder.Append(record.Record{Timestamp: e.timestamp.UnixMilli(), Key: []byte(e.key), Value: e.value(),
+			Headers: []record.RecordHeader{{Key: []byte(idHeader), Value: strconv.AppendInt(nil, int64(e.id), 10)}}})
+	}
+	b.bytes = builder.Bytes()
+	return b
+}
+
+// sendOnce sends a batch, and returns the offset in the response.
+func (c *client) sendOnce(b *batch, transactionalID *string, acks int16) (int64, error) {
+	resp, err := callLeader[*kmsg.ProduceResponse](c, b.partition, &kmsg.ProduceRequest{
+		TransactionID: transactionalID, Acks: acks, TimeoutMillis: timeoutMillis,
+		Topics: []kmsg.ProduceRequestTopic{{
+			TopicID:    b.partition.topicID,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: b.partition.index, Records: b.bytes}},
+		}},
+	})
+	if err != nil {
+		return -1, finalIfRefused(err)
+	}
+	return resp.Topics[0].Partitions[0].BaseOffset, nil
+}
+
+// send sends a batch with acks=all until it is acknowledged or refused.
+func (p *producer) send(b *batch) error {
+	err := p.retry(fmt.Sprint("produce to ", b.partition), func() (err error) {
+		b.offset, err = p.sendOnce(b, p.transactionalID, -1)
+		return err
+	})
+	if err != nil {
+		p.logf("producer %d, epoch %d: %v", p.id, p.epoch, err)
+		return err
+	}
+	p.history.update(func() {
+		for i, e := range b.entries {
+			e.offset, e.placed = b.offset+int64(i), time.Now()
+		}
+	})
+	return nil
+}
+
+func drawWrite(d *draw) string {
+	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.span(), pick(d, "50ms", "300ms")) + when(d.chance(40), " acks=1")
+}
+
+// write produces a batch to a topic "every" so often. It is idempotent, and sometimes repeats one
+// of its last batches; the audit repeats them at each replica. With acks=1 it is not idempotent
+// and does not retry: such records may be lost, and make the logs of replicas diverge.
+func write(r *run, s step) {
+	p, topic := r.newProducer(s), r.topic(s.text("topic"))
+	defer p.close()
+	if s.int("acks") == 1 {
+		r.during(s, s.duration("every"), func() bool {
+			_, _ = p.sendOnce(p.newBatch(topic.anyPartition(p.rng), nil), nil, 1) // nothing is promised
+			return true
+		})
+		return
+	}
+	recent := map[*partition][]*batch{}
+	r.during(s, s.duration("every"), func() bool {
+		if p.id < 0 && p.init(-1, -1) != nil {
+			return false
+		}
+		to := topic.anyPartition(p.rng)
+		if len(recent[to]) > 0 && p.rng.IntN(10) == 0 {
+			p.repeat(pick(p.rng, recent[to]...))
+		}
+		b := p.newBatch(to, nil)
+		if err := p.send(b); err != nil {
+			p.checkRefusal(err, to, recent[to])
+			p.id, recent = -1, map[*partition][]*batch{}
+			return true
+		}
+		recent[to] = append(recent[to][max(0, len(recent[to])+1-retriedBatches):], b)
+		return true
+	})
+	for to, batches := range recent {
+		r.leaveCheck(to, func(c *client) {
+			for _, b := range batches {
+				c.repeat(b)
+			}
+		})
+	}
+}
+
+// checkRefusal fails the run if a partition refuses the next batch of an idempotent producer,
+// though it must still have the previous one.
+func (p *producer) checkRefusal(err error, to *partition, recent []*batch) {
+	if isRefusal(err) && !errors.Is(err, kerr.InvalidTimestamp) && len(recent) > 0 && p.mustRemember(recent[len(recent)-1]) {
+		p.fail("sequence", "%v refuses the batch after the one at offset %d: %v", to, recent[len(recent)-1].offset, err)
+	}
+}
+
+// mustRemember reports whether a partition has to know a batch: none of it may have been deleted.
+func (c *client) mustRemember(b *batch) bool {
+	return !c.history.isLossy(b.partition) && get(c.history, func() bool { return !b.entries[0].mayBeDeleted(time.Now()) })
+}
+
+// repeat sends an acknowledged batch again, as a producer does that has lost the response.
+func (c *client) repeat(b *batch) {
+	var offset int64
+	forgotten := false
+	err := c.retry(fmt.Sprint("repeat a batch of ", b.partition), func() (err error) {
+		if forgotten = !c.mustRemember(b); !forgotten {
+			offset, err = c.sendOnce(b, nil, -1)
+		}
+		return err
+	})
+	if !forgotten && (isRefusal(err) || err == nil && offset != b.offset) && !errors.Is(err, kerr.InvalidTimestamp) && c.mustRemember(b) {
+		c.fail("retry", "a retry of the batch at offset %d of %v gets offset %d, error %v", b.offset, b.partition, offset, err)
+	}
+}
+
+func drawTransact(d *draw) string {
+	return fmt.Sprintf("topic=%s also=%s for=%v every=%s open=%s", d.topicName(), pick(d, d.topics...).text("name"),
+		d.between(time.Second, d.length*3/4), pick(d, "50ms", "500ms"), pick(d, "20ms", "500ms", "3s")) + when(d.chance(20), " abandon=true")
+}
+
+// transact writes a transaction "every" so often to a topic and to the topic "also", keeps it
+// "open" for up to some time, and commits or aborts it. With "abandon", the last one times out.
+func transact(r *run, s step) {
+	p := r.newTransactionalProducer(s)
+	defer p.close()
+	topics := []*topic{r.topic(s.text("topic")), r.topic(cmp.Or(s.text("also"), s.text("topic")))}
+	begin := func() (txn *transaction, err error) {
+		if p.id < 0 {
+			err = p.init(-1, -1)
+		}
+		txn = &transaction{}
+		for i := 0; i < 1+p.rng.IntN(3) && err == nil; i++ {
+			err = p.send(p.newBatch(topics[i%2].anyPartition(p.rng), txn))
+		}
+		return txn, err
+	}
+	r.during(s, s.duration("every"), func() bool {
+		txn, err := begin()
+		r.sleep(time.Duration(p.rng.Int64N(int64(s.duration("open")) + 1)))
+		if err != nil || p.end(txn, p.rng.IntN(3) > 0) != nil {
+			p.id = -1 // the next InitProducerId ends the transaction
+		}
+		return true
+	})
+	if s.bool("abandon") {
+		_, _ = begin() // it is never committed, whatever happens
+	}
+}
+
+// end commits or aborts a transaction, and moves on to the next epoch (KIP-890).
+func (p *producer) end(txn *transaction, commit bool) error {
+	note := func(o outcome) {
+		if commit {
+			p.history.update(func() { txn.outcome = o })
+		}
+	}
+	note(undecided)
+	req := &kmsg.EndTxnRequest{TransactionalID: *p.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit}
+	return p.retry("EndTxn", func() error {
+		resp, err := callCoordinator[*kmsg.EndTxnResponse](p.client, transactionCoordinator, *p.transactionalID, req)
+		if err == nil {
+			note(committed)
+			p.id, p.epoch, p.sequences = resp.ProducerID, resp.ProducerEpoch, map[*partition]int32{}
+		}
+		return finalIfRefused(err)
+	})
+}
+
+func drawReinit(d *draw) string { return fmt.Sprint("after=", d.span()) }
+
+// reinit asks for a producer's next epoch, and repeats the request "after" some time, as if the
+// response had been lost. It must get the same epoch.
+func reinit(r *run, s step) {
+	p := r.newTransactionalProducer(s)
+	defer p.close()
+	// An attempt without an epoch that arrives late fences the producer, and rightly so.
+	if p.init(-1, -1) != nil || p.timeouts > 0 {
+		return
+	}
+	id, epoch := p.id, p.epoch
+	if p.init(id, epoch) != nil {
+		return
+	}
+	next := p.epoch
+	r.sleep(s.duration("after"))
+	err := p.init(id, epoch)
+	if (isRefusal(err) || p.epoch != next) && !r.history.isBeyondBudget() {
+		r.fail("reinit", "a repeated InitProducerId with epoch %d gets epoch %d, error %v; want epoch %d", epoch, p.epoch, err, next)
+	}
+}

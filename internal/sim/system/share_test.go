@@ -1,0 +1,140 @@
+package system
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A shareGroup is what the members of one share group have received.
+type shareGroup struct {
+	*run
+	name  string
+	topic *topic
+
+	mu       sync.Mutex
+	received map[*entry]bool
+	accepted map[*entry]time.Time // when the broker confirmed that
+}
+
+// share has two members of a new share group work off a topic. They accept most records, release
+// some, and let the locks of others expire. When the cluster has settled, the group must have got
+// every committed record and no aborted one, and must not get an accepted record again.
+func share(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	g := &shareGroup{run: r, name: fmt.Sprint("share-", c.number), topic: r.topic(s.text("topic")),
+		received: map[*entry]bool{}, accepted: map[*entry]time.Time{}}
+	settings := map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
+	if c.admin(alterConfigs(kmsg.ConfigResourceTypeGroupConfig, g.name, settings)).err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, s.duration("for"))
+	defer cancel()
+	var members sync.WaitGroup
+	for range 2 {
+		members.Go(func() { g.work(ctx, s, false) })
+	}
+	members.Wait()
+	r.history.update(func() { r.history.atRest = append(r.history.atRest, func() { g.drain(s) }) })
+}
+
+// work is one member. In a cluster at rest, it accepts all records.
+func (g *shareGroup) work(ctx context.Context, s step, atRest bool) {
+	var refusals atomic.Int64
+	var seeds []string
+	for _, m := range g.machines[:g.brokers] {
+		seeds = append(seeds, m.host+":9092")
+	}
+	member, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.Dialer(g.net.dialer(clientHost)), kgo.DisableClientMetrics(),
+		kgo.ShareGroup(g.name), kgo.ConsumeTopics(g.topic.name), kgo.FetchMaxWait(time.Second), kgo.MetadataMinAge(250*time.Millisecond),
+		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+			if !results.Ok() {
+				refusals.Add(1)
+			}
+		}))
+	must(err)
+	defer member.Close()
+	for rng := s.rand(); ctx.Err() == nil; {
+		records := member.PollFetches(ctx).Records()
+		entries, ack := g.receive(records, atRest), kgo.AckAccept
+		if !atRest && rng.IntN(5) == 0 && !slices.ContainsFunc(records, func(r *kgo.Record) bool { return r.DeliveryCount() > 1 }) {
+			ack = kgo.AckRelease
+			g.sleep(pick(rng, 0, 0, 0, shareLockPeriod+time.Second))
+		}
+		before := refusals.Load()
+		member.MarkAcks(ack)
+		if member.FlushAcks(ctx) == nil && refusals.Load() == before && ack == kgo.AckAccept {
+			g.noteAccepted(entries)
+		}
+		g.sleep(200 * time.Millisecond)
+	}
+}
+
+// receive notes delivered records, and returns their entries. A leader that is cut off may deliver
+// what its successor has delivered, so repeats are a violation only in a cluster at rest.
+func (g *shareGroup) receive(records []*kgo.Record, atRest bool) (entries []*entry) {
+	for _, rec := range records {
+		id, _ := strconv.Atoi(string(rec.Headers[0].Value)) // fetch checks that records are unaltered
+		e := g.history.entry(id)
+		g.mu.Lock()
+		g.received[e] = true
+		_, again := g.accepted[e]
+		g.mu.Unlock()
+		switch {
+		case g.history.isLossy(e.partition) || g.history.isDeleted(e.partition):
+		case get(g.history, e.outcome) == aborted:
+			g.fail("share-aborted", "%s gets %v, for which no commit was sent", g.name, e)
+		case again && atRest && e.idempotent:
+			g.fail("share-again", "%s gets %v again after it was accepted", g.name, e)
+		}
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+func (g *shareGroup) noteAccepted(entries []*entry) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, e := range entries {
+		g.accepted[e] = time.Now()
+	}
+}
+
+// drain has a last member work until the group has received all that it must.
+func (g *shareGroup) drain(s step) {
+	ctx, cancel := context.WithCancel(g.ctx)
+	var member sync.WaitGroup
+	defer member.Wait()
+	defer cancel()
+	member.Go(func() { g.work(ctx, s, true) })
+	_ = g.retry("drain "+g.name, func() error {
+		if e := g.firstMissing(); e != nil {
+			return fmt.Errorf("the group has not received %v", e)
+		}
+		return nil
+	})
+}
+
+func (g *shareGroup) firstMissing() *entry {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return get(g.history, func() *entry {
+		now := time.Now()
+		for _, e := range g.history.entries {
+			p := e.partition
+			due := p.topic == g.topic && !p.deleted && !p.unclean && e.offset >= 0 && e.outcome() == committed
+			if due && !g.received[e] && !e.mayBeDeleted(now) && !e.mayBeCompacted(now) {
+				return e
+			}
+		}
+		return nil
+	})
+}

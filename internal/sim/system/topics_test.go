@@ -1,0 +1,232 @@
+package system
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// topicDefaults are the settings that steps change, with the values that nodeSettings give them.
+var topicDefaults = map[string]string{
+	"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "local.retention.ms": "-2", "local.retention.bytes": "-2",
+	"remote.storage.enable": "false", "remote.log.copy.disable": "false", "remote.log.delete.on.disable": "false",
+}
+
+// A topic is a name in a plan. It outlives the deletion and re-creation of the Kafka topic.
+type topic struct {
+	name     string
+	spec     args
+	history  *history
+	settings map[string]*register
+	// turn holds a token while a step changes the topic's settings, partitions or identity.
+	turn chan struct{}
+
+	// Guarded by history.mu.
+	partitions []*partition
+	inDoubt    bool // a request that names the topic got no response, and may still take effect
+}
+
+// newTopic creates the topic that a line of the plan describes:
+//
+//	replicas     the brokers of partition 0; those of later partitions are rotated
+//	partitions   how many, if more than one
+func newTopic(r *run, spec args) *topic {
+	t := &topic{name: spec.text("name"), spec: spec, history: r.history, settings: map[string]*register{}, turn: make(chan struct{}, 1)}
+	initial := maps.Clone(topicDefaults)
+	maps.Copy(initial, spec.settings())
+	for key, value := range initial {
+		t.settings[key] = r.history.newRegister(key+" of topic "+t.name, value, func(c *client) (string, error) { return c.describeConfig(t.name, key) })
+	}
+	c := r.newClient()
+	defer c.close()
+	c.create(t, spec.settings())
+	return t
+}
+
+func (t *topic) partition(index int) *partition {
+	return get(t.history, func() *partition { return t.partitions[index] })
+}
+
+func (t *topic) allPartitions() []*partition {
+	return get(t.history, func() []*partition { return slices.Clone(t.partitions) })
+}
+
+func (t *topic) anyPartition(rng *rand.Rand) *partition { return pick(rng, t.allPartitions()...) }
+
+// addPartitionLocked adds a partition to the history.
+func (t *topic) addPartitionLocked(topicID [16]byte) {
+	p := &partition{partitionID: partitionID{t.name, topicID, int32(len(t.partitions))}, topic: t}
+	t.partitions, t.history.partitions = append(t.partitions, p), append(t.history.partitions, p)
+}
+
+// withTopic calls do with the step's topic and a client, once it is the step's turn.
+func withTopic(r *run, s step, do func(*client, *topic)) {
+	c, t := r.newClient(), r.topic(s.text("topic"))
+	defer c.close()
+	t.turn <- struct{}{}
+	defer func() { <-t.turn }()
+	do(c, t)
+	r.history.update(func() { t.inDoubt = t.inDoubt || c.timeouts > 0 })
+}
+
+// create creates a topic, and waits until a broker knows its id.
+func (c *client) create(t *topic, settings map[string]string) {
+	spec, count := kmsg.CreateTopicsRequestTopic{Topic: t.name, NumPartitions: -1, ReplicationFactor: -1}, max(t.spec.int("partitions"), 1)
+	for i := range count {
+		spec.ReplicaAssignment = append(spec.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: rotated(t.spec.ids("replicas"), i)})
+	}
+	settings["internal.segment.bytes"] = fmt.Sprint(segmentBytes)
+	for key, value := range settings {
+		spec.Configs = append(spec.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
+	var topicID [16]byte
+	_ = c.retry("create topic "+t.name, func() error {
+		_, err := callAny[kmsg.Response](c, &kmsg.CreateTopicsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.CreateTopicsRequestTopic{spec}})
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		states, err := c.metadata(c.bootstrap)
+		for id := range states {
+			if id.topicName == t.name && !c.history.knowsTopic(id.topicID) {
+				topicID = id.topicID
+				return nil
+			}
+		}
+		return errors.Join(err, errors.New("the broker does not know the topic"))
+	})
+	c.history.update(func() {
+		t.partitions = nil
+		for range count {
+			t.addPartitionLocked(topicID)
+		}
+	})
+}
+
+func (h *history) knowsTopic(id [16]byte) bool {
+	return get(h, func() bool {
+		return slices.ContainsFunc(h.partitions, func(p *partition) bool { return p.topicID == id })
+	})
+}
+
+func rotated(ids []int32, by int) []int32 { return slices.Concat(ids[by%len(ids):], ids[:by%len(ids)]) }
+
+func drawTopic(d *draw) string { return "topic=" + d.topicName() }
+
+// recreate deletes a topic and creates it again with its current settings. It does nothing if an
+// earlier request may still arrive, which would change the new topic.
+func recreate(r *run, s step) {
+	withTopic(r, s, func(c *client, t *topic) {
+		if get(r.history, func() bool { return t.inDoubt }) {
+			return
+		}
+		settings := map[string]string{}
+		r.history.update(func() {
+			for key, setting := range t.settings {
+				settings[key] = setting.possible()[0]
+			}
+			for _, p := range t.partitions {
+				p.deleted = true
+			}
+		})
+		req := &kmsg.DeleteTopicsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.partition(0).topicID}}}
+		c.admin(req, kerr.UnknownTopicID)
+		c.create(t, settings)
+	})
+}
+
+// addPartition adds a partition to a topic, on brokers that the controller chooses.
+func addPartition(r *run, s step) {
+	withTopic(r, s, func(c *client, t *topic) {
+		partitions := t.allPartitions()
+		res := c.admin(&kmsg.CreatePartitionsRequest{TimeoutMillis: timeoutMillis,
+			Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: t.name, Count: int32(len(partitions) + 1)}}})
+		if res.err == nil {
+			r.history.update(func() { t.addPartitionLocked(partitions[0].topicID) })
+		}
+	})
+}
+
+func drawConfigure(d *draw) string {
+	const keepAll = "retention.ms=-1 retention.bytes=-1"
+	choices := []string{keepAll, "retention.ms=6000", "retention.bytes=12000", "cleanup.policy=" + pick(d, "delete", "compact", "compact,delete")}
+	if d.topic.text("retention.ms")+d.topic.text("retention.bytes") != "" {
+		choices = append(choices, keepAll, keepAll, keepAll, keepAll)
+	}
+	if d.tiered {
+		choices = append(choices, "remote.storage.enable=true local.retention.ms=1000", "remote.storage.enable=false remote.log.delete.on.disable=true",
+			pick(d, "local.retention.ms=1000", "local.retention.ms=-2 local.retention.bytes=-2", "local.retention.bytes=4000"),
+			pick(d, "remote.log.copy.disable=false", "remote.log.copy.disable=true local.retention.ms=-2 local.retention.bytes=-2"))
+	}
+	return drawTopic(d) + " " + pick(d, choices...)
+}
+
+// configure changes settings of a topic. The cluster may refuse a combination.
+func configure(r *run, s step) {
+	withTopic(r, s, func(c *client, t *topic) {
+		var settlers []func(result)
+		for key, value := range s.settings() {
+			if t.settings[key] != nil {
+				settlers = append(settlers, r.history.assign(t.settings[key], value))
+			}
+		}
+		res := c.admin(alterConfigs(kmsg.ConfigResourceTypeTopic, t.name, s.settings()))
+		for _, settle := range settlers {
+			settle(res)
+		}
+	})
+}
+
+func alterConfigs(kind kmsg.ConfigResourceType, name string, settings map[string]string) kmsg.Request {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+	for key, value := range settings {
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
+	}
+	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
+}
+
+func (c *client) describeConfig(topic, key string) (string, error) {
+	resp, err := callAny[*kmsg.DescribeConfigsResponse](c, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{key}}}})
+	if err != nil {
+		return "", err
+	}
+	return strings.ReplaceAll(*resp.Resources[0].Configs[0].Value, " ", ""), nil
+}
+
+func drawDeleteRecords(d *draw) string {
+	return fmt.Sprint(drawTopic(d), " keep=", pick(d, 0, d.IntN(10), d.IntN(100)))
+}
+
+// deleteRecords deletes all but the last "keep" offsets of partition 0 of a topic.
+func deleteRecords(r *run, s step) {
+	withTopic(r, s, func(c *client, t *topic) {
+		p := t.partition(0)
+		res := c.insist("delete records", func() error {
+			end, err := c.listOffset(p, latestOffset)
+			if err != nil {
+				return err
+			}
+			before := max(0, end-int64(s.int("keep")))
+			allowed := get(r.history, func() int64 { return p.deleteBefore })
+			r.history.update(func() { p.deleteBefore = max(allowed, before) })
+			_, err = callLeader[kmsg.Response](c, p, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.DeleteRecordsRequestTopic{{
+				Topic: t.name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}}})
+			r.history.update(func() {
+				if err == nil {
+					p.deletedBefore = max(p.deletedBefore, before)
+				} else if errors.Is(err, kerr.PolicyViolation) { // the topic is only compacted
+					p.deleteBefore = allowed
+				}
+			})
+			return finalIfRefused(err)
+		})
+		r.logf("records of %v are deleted before offset %d: %v", p, get(r.history, func() int64 { return p.deletedBefore }), res.err)
+	})
+}
