@@ -31,11 +31,12 @@ const testCluster = "AAAAAAAAAAAAAAAAAAAAAQ"
 // A cluster is a number of voters in one synctest bubble. Each has a disk of its own; messages
 // between them travel through a network whose links can be cut.
 type cluster struct {
-	t     *testing.T
-	rng   *rand.Rand
-	nodes []*node
-	set   []Replica
-	log   LogOptions
+	t      *testing.T
+	rng    *rand.Rand
+	nodes  []*node
+	set    []Replica
+	log    LogOptions
+	logger *slog.Logger
 
 	mu  sync.Mutex
 	cut map[[2]int32]bool
@@ -58,7 +59,7 @@ type node struct {
 func newCluster(t *testing.T, size int, seed uint64) *cluster {
 	// Of the snapshots, and of the log that they cover, as little as can be is kept, so that
 	// whoever is behind needs one.
-	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 1)), cut: make(map[[2]int32]bool), log: LogOptions{MaxBytes: 1}}
+	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 1)), cut: make(map[[2]int32]bool), log: LogOptions{MaxBytes: 1}, logger: slog.New(slog.DiscardHandler)}
 	for id := range int32(size) { // node id 0 is legal
 		n := c.addNode()
 		c.set = append(c.set, Replica{NodeID: id, Endpoints: n.endpoints()})
@@ -112,7 +113,7 @@ func (n *node) open() error {
 	voter, err := OpenVoter(VoterOptions{
 		FS: n.fs, Dir: "/data", ClusterID: testCluster, NodeID: n.id, DirectoryID: n.dir, Endpoints: n.endpoints(), Voters: n.c.set,
 		Send: func(_ int32, at Endpoint, message []byte) { n.c.deliver(n.id, at, message) },
-		Log:  n.c.log, Logger: slog.New(slog.DiscardHandler), OnFailure: func(err error) { n.failed.Store(&err) },
+		Log:  n.c.log, Logger: n.c.logger, OnFailure: func(err error) { n.failed.Store(&err) },
 	})
 	if err != nil {
 		return err

@@ -74,6 +74,9 @@ func (v *Voter) drive() (err error) {
 // begin starts raft if the group is founded, and else finds out who the voters are.
 func (v *Voter) begin() error {
 	if v.state.founded() {
+		if !v.state.isAlone(v.self) {
+			v.sayHello()
+		}
 		return v.startRaft()
 	}
 	if _, ok := v.known[v.self.nodeID]; !ok {
@@ -141,7 +144,7 @@ func (v *Voter) work() error {
 // settle does what raft asks for until it asks for nothing more.
 func (v *Voter) settle() error {
 	for v.node != nil && v.node.HasReady() {
-		if err := v.ready(v.node.Ready()); err != nil {
+		if err := v.stall.write(v.log.dir, func() error { return v.ready(v.node.Ready()) }); err != nil {
 			return err
 		}
 		v.node.Advance(raft.Ready{})
@@ -334,6 +337,8 @@ func (v *Voter) tick() error {
 	}
 	v.tickTransfers()
 	v.noteSilence()
+	v.greetMissing()
+	v.checkStall()
 	return v.tendLearners()
 }
 

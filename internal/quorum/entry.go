@@ -150,7 +150,7 @@ func stampBrokerEpochs(data []byte, h record.Header, offset int64) ([]byte, erro
 // API key 0 and the record's version. The record begins with broker id int32, IsMigratingZkBroker
 // bool (from version 2 on), incarnation id uuid, broker epoch int64.
 func unsetBrokerEpoch(value []byte) (at int, ok bool) {
-	if len(value) < 3 || value[0] != 1 || value[1] != 0 {
+	if !isRegistration(value) {
 		return 0, false
 	}
 	at = 3 + 4 + 16
@@ -159,6 +159,9 @@ func unsetBrokerEpoch(value []byte) (at int, ok bool) {
 	}
 	return at, len(value) >= at+8 && int64(binary.BigEndian.Uint64(value[at:])) == -1
 }
+
+// isRegistration reports whether a framed metadata record is a RegisterBrokerRecord.
+func isRegistration(value []byte) bool { return len(value) >= 3 && value[0] == 1 && value[1] == 0 }
 
 // values returns copies of the values of a batch's records.
 func values(batch []byte) ([][]byte, error) {

@@ -21,8 +21,8 @@ import (
 // administrator says so ([Voter.AddVoter]), or when its configuration or the log of Apache Kafka
 // that it gave up did.
 //
-// A voter also says hello when it has heard of no leader for a while: the others may not know where
-// it listens, or no longer know it at all.
+// A voter also says hello when it starts, and when it has heard of no leader for a while: the
+// others may not know where it listens, no longer know it at all, or be of a later generation.
 
 // learn notes the directory id of a voter.
 func (v *Voter) learn(m member) { v.known[m.nodeID] = m.directory }
@@ -187,6 +187,9 @@ func (v *Voter) hello(m *message) error {
 		return nil
 	}
 	v.send(m.from, welcomeKind, v.introduce())
+	if outdated, err := v.checkGeneration(m.from, &i.group); outdated || err != nil {
+		return err
+	}
 	if v.mayChangeMembers() {
 		return v.greet(m.from, i.joins)
 	}
@@ -201,10 +204,14 @@ func (v *Voter) senseless(m *message, err error) {
 // welcome takes the answer to a hello: who the other voter is, and what it knows of the group.
 func (v *Voter) welcome(m *message) error {
 	i, ok := v.meet(m)
-	group := i.group
-	switch {
-	case !ok:
+	if !ok {
 		return nil
+	}
+	group := i.group
+	if outdated, err := v.checkGeneration(m.from, &group); outdated || err != nil {
+		return err
+	}
+	switch {
 	case !group.founded() && !v.state.founded():
 		if !i.copied {
 			v.learn(m.from)

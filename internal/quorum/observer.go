@@ -82,6 +82,9 @@ type Observer struct {
 	refusals  map[string]int16 // by host:port: the error code with which a controller turned down the last fetch
 	followed  bool             // a controller of this cluster has answered
 	saved     int32            // the epoch in quorum-state; -1 if that is to be written anew
+	// sameHistory says that checkHistory has passed, and no fetch has failed since.
+	sameHistory bool
+	oldEpoch    int32 // the last one that noteOldLeader logged
 }
 
 // versions are the highest that both the controller and this node know. fetch is 0 while they are
@@ -211,6 +214,7 @@ func (b *Observer) follow() error {
 func (b *Observer) backOff() {
 	wait := max(b.o.RetryBackoff, min(b.o.RetryBackoff<<min(b.failures, 10), observerMaxBackoff))
 	b.failures++
+	b.sameHistory = false
 	b.ask()
 	_ = sleep.For(b.ctx, wait)
 }
@@ -313,6 +317,9 @@ func (b *Observer) fetch() error {
 	if p.SnapshotID.EndOffset >= 0 {
 		return b.fetchSnapshot(SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch})
 	}
+	if err := b.checkHistory(b.log.log.End().Offset); err != nil {
+		return err
+	}
 	return b.take(record.SentBy(req.Topics[0].Partitions[0].CurrentLeaderEpoch, p.RecordBatches), p.HighWatermark)
 }
 
@@ -372,6 +379,7 @@ func (b *Observer) fetchRequest() *kmsg.FetchRequest {
 // leader of an older epoch than the last one.
 func (b *Observer) follows(id, epoch int32) (moved bool, err error) {
 	old := b.log.view().leader
+	b.noteOldLeader(id, epoch, old.epoch)
 	endpoint, known := b.endpoints[id]
 	if epoch < old.epoch || epoch == old.epoch && (id == old.id || id < 0) && (endpoint == old.endpoint || !known) {
 		return false, nil
@@ -414,13 +422,15 @@ func (b *Observer) truncate(epoch int32, end int64) error {
 	}
 	v := b.log.view()
 	if to < v.end.Offset {
-		return fmt.Errorf("the controllers' metadata log differs from this node's at offset %d, although all below %d was committed: "+
-			"the controllers lost data or are those of another cluster; to follow them, empty %s", to, v.end.Offset, b.log.dir)
+		return b.otherHistory(max(to, 0))
 	}
-	b.o.Logger.Info("truncating the metadata log to where the leader's agrees", "from", leo, "to", to, "epoch", epoch)
 	if to >= leo || to < 0 {
 		to = max(v.end.Offset, b.log.log.StartOffset()) // no common epoch: keep only what is committed
 	}
+	if err := b.checkTruncation(to); err != nil {
+		return err
+	}
+	b.o.Logger.Info("truncating the metadata log to where the leader's agrees", "from", leo, "to", to, "epoch", epoch)
 	return b.log.log.TruncateTo(to)
 }
 

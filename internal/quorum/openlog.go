@@ -140,7 +140,10 @@ func (m *metaLog) cutAtDamage() error {
 // prepareToFollow shows the newest snapshot and the last epoch in the log. If the log does not
 // reach up to the snapshot, it begins anew behind it.
 func (m *metaLog) prepareToFollow() error {
-	m.update(func(v *view) { v.leader.epoch = max(0, m.log.LatestEpoch()) })
+	m.update(func(v *view) {
+		newest, _ := v.newestSnapshot()
+		v.leader.epoch = max(newest.Epoch, m.log.LatestEpoch())
+	})
 	v := m.view()
 	newest, ok := v.newestSnapshot()
 	if !ok {

@@ -16,7 +16,9 @@
 //   - a start: recover.go with openlog.go and sound.go; takeover.go and inherit.go if Apache Kafka
 //     wrote the log, with its quorumstate.go
 //   - short logs: compact.go, and transfer.go for who lacks what was deleted
-//   - nodes that do not vote: observer.go asks, serve.go answers
+//   - nodes that do not vote: observer.go asks, with history.go; serve.go answers
+//   - when it goes wrong: stall.go logs why nothing commits; survivor.go recovers a quorum that
+//     lost its majority, and generation.go stops the voters that must not vote any more
 //
 // The package does not know what the metadata records mean: packages controller and metadata do.
 package quorum

@@ -2,6 +2,8 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -69,6 +71,12 @@ func (v *Voter) receiveRaft(m *message) error {
 	if err := proto.Unmarshal(m.body, rm); err != nil || rm.GetFrom() != m.from.raftID() || rm.GetType() == pb.MsgProp {
 		v.senseless(m, err)
 		return nil
+	}
+	if err := v.checkRollback(rm); err != nil {
+		return err
+	}
+	if slices.Contains(v.state.voters, m.from) {
+		v.stall.heard[m.from] = time.Now()
 	}
 	if rm.GetType() == pb.MsgSnap {
 		return v.beginTransfer(m.from, rm)

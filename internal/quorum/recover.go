@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,6 +32,9 @@ func (v *Voter) recoverAll() error {
 	if err := v.checkOptions(); err != nil {
 		return err
 	}
+	if err := cmp.Or(v.checkBarred(dir, supersededFile), v.checkBarred(dir, rolledBackFile)); err != nil {
+		return err
+	}
 	state, err := readState(v.o.FS, dir)
 	if errors.Is(err, errNoVotes) {
 		return v.forgot("%w", err)
@@ -41,6 +45,11 @@ func (v *Voter) recoverAll() error {
 	if err := v.checkVotes(dir, state); err != nil {
 		return err
 	}
+	return v.openLogs(dir, state)
+}
+
+// openLogs opens the metadata log in dir and raft's log. state is nil if there is no state file.
+func (v *Voter) openLogs(dir string, state *raftState) error {
 	quorum, err := readQuorumState(v.o.FS, dir)
 	if err != nil {
 		return err

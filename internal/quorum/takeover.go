@@ -131,7 +131,7 @@ func (v *Voter) seed(known, index uint64) error {
 	s := v.state
 	s.term = max(s.term, known, uint64(epoch))
 	s.vote = 0
-	index = max(index, s.mark.index, s.commit, s.changed) + 1
+	index = max(index, s.mark.index, s.commit, s.changed, uint64(Generation(log.End().Offset))<<generationShift) + 1
 	if v.raft != nil {
 		index = max(index, v.raft.last+1)
 	}

@@ -24,6 +24,7 @@ type transfer struct {
 	id       SnapshotID
 	file     vfs.File
 	position int64 // bytes received so far
+	asked    int64 // where the last piece ends that was asked for
 	idle     int   // ticks since the last piece came
 }
 
@@ -63,9 +64,23 @@ func (v *Voter) dropTransfer() error {
 	return errors.Join(t.file.Close(), ignoreNotExist(v.o.FS.Remove(checkpointPath(v.log.dir, t.id)+partSuffix)))
 }
 
+// chunkWindow is how many pieces may be in flight, so that a round trip does not bound the rate as
+// much. Raft's heartbeats wait behind them.
+const chunkWindow = 4
+
+// askForChunk asks for the first piece that is missing, and forgets what else was asked for.
 func (v *Voter) askForChunk() {
-	c := chunk{id: v.incoming.id, position: v.incoming.position}
-	v.send(v.incoming.from, chunkRequestKind, c.encode())
+	v.incoming.asked = v.incoming.position
+	v.askUpTo(v.incoming.position + 1)
+}
+
+// askUpTo asks for the pieces that begin below end and were not asked for yet.
+func (v *Voter) askUpTo(end int64) {
+	t := v.incoming
+	for t.asked = max(t.asked, t.position); t.asked < end; t.asked += chunkBytes {
+		c := chunk{id: t.id, position: t.asked}
+		v.send(t.from, chunkRequestKind, c.encode())
+	}
 }
 
 // serveChunk sends a follower the piece of a checkpoint that it asked for.
@@ -97,7 +112,8 @@ func (v *Voter) readSnapshot(id SnapshotID, position int64, maxBytes int) ([]byt
 	return readSnapshot(v.o.FS, v.log.dir, id, position, maxBytes)
 }
 
-// receiveChunk writes a piece and asks for the next one. After the last piece it ends the transfer.
+// receiveChunk writes a piece and asks for the next ones. After the last piece it ends the
+// transfer.
 func (v *Voter) receiveChunk(m *message) error {
 	c, err := decodeChunk(m.body)
 	t := v.incoming
@@ -109,7 +125,7 @@ func (v *Voter) receiveChunk(m *message) error {
 	}
 	t.position, t.idle = t.position+int64(len(c.bytes)), 0
 	if t.position < c.size {
-		v.askForChunk()
+		v.askUpTo(min(c.size, t.position+chunkWindow*chunkBytes))
 		return nil
 	}
 	return v.finishTransfer()

@@ -115,9 +115,9 @@ func (v *Voter) forgot(format string, args ...any) error {
 // goOnWithout says how the cluster and this node go on without the vote of this controller.
 func (v *Voter) goOnWithout() string {
 	return fmt.Sprintf("Bring the disk back as it was when this node stopped. Meanwhile the other controllers go on, as long as more than half of all %d run; "+
-		"this node can go on as a broker, with process.roles=broker and without itself in its controller.quorum.voters. If the disk is lost: "+
-		"move %s-0 away, delete the line directory.id in meta.properties, start the node, and give it a new vote with: ottla quorum remove %d && ottla quorum add %d",
-		len(v.o.Voters), Topic, v.self.nodeID, v.self.nodeID)
+		"this node can go on as a broker, with process.roles=broker and without itself in its controller.quorum.voters. If that state of the disk is lost: "+
+		"%s, and give it a new vote with: ottla quorum remove %d && ottla quorum add %d. If most controllers are lost: ottla quorum recover",
+		len(v.o.Voters), v.startAsNew(), v.self.nodeID, v.self.nodeID)
 }
 
 // holdsRecords reports whether there is anything of a metadata log in dir.

@@ -121,6 +121,9 @@ type Voter struct {
 	// log has not the address of this voter.
 	unheard  int
 	stranger bool // the others said that this voter is no member
+	// outdated is the last controller of an earlier generation that was logged as refused.
+	outdated member
+	stall    *stallWatch
 	// copied says that the metadata log is that of others, a copy or one to inherit. No reader sees
 	// it.
 	copied bool
@@ -159,16 +162,7 @@ type proposal struct {
 // OpenVoter opens the voter whose files are in o.Dir, and starts it. A lone voter leads within
 // milliseconds.
 func OpenVoter(o VoterOptions) (*Voter, error) {
-	if o.ElectionTimeout <= 0 {
-		o.ElectionTimeout = time.Second
-	}
-	o.Voters = slices.Clone(o.Voters)
-	slices.SortFunc(o.Voters, func(a, b Replica) int { return cmp.Compare(a.NodeID, b.NodeID) }) // the same order on all nodes
-	v := &Voter{
-		o: o, self: member{o.NodeID, o.DirectoryID}, known: make(map[int32]uuid.UUID), outgoing: make(map[uint64]int),
-		places: make(map[member][]Endpoint), silent: make(map[member]int), goals: make(map[member]uint64), offers: make(map[int32]offer),
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
-	}
+	v := newVoter(o)
 	if err := v.recoverAll(); err != nil {
 		return nil, err
 	}
@@ -178,6 +172,20 @@ func OpenVoter(o VoterOptions) (*Voter, error) {
 	}
 	go v.run()
 	return v, nil
+}
+
+// newVoter returns a voter that has opened no file.
+func newVoter(o VoterOptions) *Voter {
+	if o.ElectionTimeout <= 0 {
+		o.ElectionTimeout = time.Second
+	}
+	o.Voters = slices.Clone(o.Voters)
+	slices.SortFunc(o.Voters, func(a, b Replica) int { return cmp.Compare(a.NodeID, b.NodeID) }) // the same order on all nodes
+	return &Voter{
+		o: o, self: member{o.NodeID, o.DirectoryID}, known: make(map[int32]uuid.UUID), outgoing: make(map[uint64]int),
+		places: make(map[member][]Endpoint), silent: make(map[member]int), goals: make(map[member]uint64), offers: make(map[int32]offer),
+		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}), stall: newStallWatch(o.Logger, o.ElectionTimeout),
+	}
 }
 
 // Propose adds values, framed metadata records, to the log as one batch, if this node leads in that
