@@ -36,6 +36,9 @@ func (a *applier) follow(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if err := a.checkGeneration(event, log.Image()); err != nil {
+			return err
+		}
 		delta, err := log.Apply(event)
 		if err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -76,10 +75,10 @@ func (s *start) newClusterID(ctx context.Context) (string, error) {
 // cluster is where it was also told to look for one. It may have grown from this node, before the
 // disks were lost.
 func (s *start) checkAlone(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	const advice = "To have it join that cluster, take controller.quorum.voters out of its configuration, and name its disks as new: --format-new"
-	for i, at := range s.bootstrapControllers() {
+	for i, at := range bootstrapControllers(s.static) {
 		if s.static.IsOwn(s.static.BootstrapServers()[i]) {
 			continue
 		}

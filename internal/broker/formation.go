@@ -187,7 +187,7 @@ func (s *start) noteCluster(id string) error {
 // askFounders asks all other controllers how far they are, and returns the addresses of those that
 // do not answer. This node must be among the controllers, too.
 func (s *start) askFounders(ctx context.Context) (others []founder, missing []string) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout) // with TLS and SASL, six round trips
 	defer cancel()
 	all := s.knownControllers()
 	found := slices.ContainsFunc(all, func(r quorum.Replica) bool { return r.NodeID == s.nodeID })

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 	"ottla/internal/storage"
@@ -35,13 +36,15 @@ func (n *Node) voters(dir *storage.Dir) ([]quorum.Replica, error) {
 }
 
 // knownControllers are the controllers that the configuration names.
-func (n *Node) knownControllers() (out []quorum.Replica) {
-	name := n.static.ControllerListenerNames()[0]
-	for _, v := range n.static.Voters() {
+func (n *Node) knownControllers() []quorum.Replica { return configuredControllers(n.static) }
+
+func configuredControllers(c *config.Config) (out []quorum.Replica) {
+	name := c.ControllerListenerNames()[0]
+	for _, v := range c.Voters() {
 		out = append(out, quorum.Replica{NodeID: v.ID, Endpoints: []quorum.Endpoint{{Name: name, Host: v.Host, Port: uint16(v.Port)}}})
 	}
-	if len(n.static.Voters()) == 0 {
-		for _, at := range n.bootstrapControllers() {
+	if len(c.Voters()) == 0 {
+		for _, at := range bootstrapControllers(c) {
 			out = append(out, quorum.Replica{NodeID: -1, Endpoints: []quorum.Endpoint{at}})
 		}
 	}
@@ -50,9 +53,9 @@ func (n *Node) knownControllers() (out []quorum.Replica) {
 
 // bootstrapControllers are the addresses in controller.quorum.bootstrap.servers. One may be this
 // node's own.
-func (n *Node) bootstrapControllers() (out []quorum.Endpoint) {
-	for _, s := range n.static.BootstrapServers() {
-		out = append(out, quorum.Endpoint{Name: n.static.ControllerListenerNames()[0], Host: s.Host, Port: uint16(s.Port)})
+func bootstrapControllers(c *config.Config) (out []quorum.Endpoint) {
+	for _, s := range c.BootstrapServers() {
+		out = append(out, quorum.Endpoint{Name: c.ControllerListenerNames()[0], Host: s.Host, Port: uint16(s.Port)})
 	}
 	return out
 }

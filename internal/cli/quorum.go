@@ -18,7 +18,7 @@ import (
 )
 
 func (a *app) quorum() *cobra.Command {
-	return group("quorum", "The controllers that decide about the metadata: show, add, remove.", a.quorumStatus(), a.quorumAdd(), a.quorumRemove())
+	return group("quorum", "The controllers that decide about the metadata: show, add, remove, recover.", a.quorumStatus(), a.quorumAdd(), a.quorumRemove(), a.quorumRecover())
 }
 
 var quorumListing = listing[ask.QuorumReplica]{

@@ -1,0 +1,71 @@
+package controller
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
+	"ottla/internal/quorum"
+	"ottla/internal/uuid"
+)
+
+// producerIDGap is how many producer ids a recovery of the quorum skips: a million blocks.
+const producerIDGap = 1_000_000 * producerIDBlock
+
+// RecoveredImage returns the metadata with which a quorum begins that is recovered from the
+// controller on node survivor. img is what that controller has, and first the snapshot that the
+// result is written to.
+//
+// The lost controllers may have committed more than img holds. So every epoch and the next producer
+// id are raised beyond what they can have given out. All brokers are fenced and must register
+// again, and no partition has a leader.
+func RecoveredImage(img *metadata.Image, survivor int32, first quorum.SnapshotID) (_ *metadata.Image, err error) {
+	d := metadata.NewDelta(metadata.Empty)
+	img.Snapshot(func(m records.Message) {
+		switch r := m.(type) {
+		case *records.RegisterControllerRecord:
+			if r.ControllerID != survivor {
+				return
+			}
+		case *records.RegisterBrokerRecord: // of no process, and never stopped cleanly
+			r.BrokerEpoch, r.IncarnationID, r.Fenced, r.InControlledShutdown = first.EndOffset-1, uuid.Random(), true, false
+		case *records.ProducerIdsRecord:
+			r.NextProducerID = min(r.NextProducerID, math.MaxInt64-producerIDGap) + producerIDGap
+		case *records.PartitionRecord:
+			if max(r.LeaderEpoch, r.PartitionEpoch) > math.MaxInt32-2*quorum.EpochGap {
+				err = cmp.Or(err, fmt.Errorf("the epochs of %s-%d are too high to be raised by %d", img.Topic(r.TopicID).Name, r.PartitionID, quorum.EpochGap))
+				return
+			}
+			r.LeaderEpoch, r.PartitionEpoch = r.LeaderEpoch+quorum.EpochGap, r.PartitionEpoch+quorum.EpochGap
+			depose(r, img, survivor)
+		}
+		err = cmp.Or(err, d.Replay(m))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return d.Apply(first.EndOffset-1, first.Epoch), nil
+}
+
+// depose takes a partition's leader away, and leaves the candidates for the next one.
+//
+// The candidate is the survivor if it was in sync, else the last leader.
+func depose(r *records.PartitionRecord, img *metadata.Image, survivor int32) {
+	inSync, last := slices.Concat(r.ISR, r.EligibleLeaderReplicas), r.Leader
+	r.Leader = metadata.NoLeader
+	useELR := img.MetadataVersion() >= protocol.ELRSince && img.FeatureLevel(protocol.FeatureELR) > 0
+	if slices.Contains(inSync, survivor) {
+		last = survivor
+	}
+	switch {
+	case last == metadata.NoLeader: // it was offline, and waits for the same replicas
+	case useELR:
+		r.ISR, r.EligibleLeaderReplicas, r.LastKnownELR = []int32{}, nil, []int32{last}
+	default:
+		r.ISR = []int32{last}
+	}
+}
