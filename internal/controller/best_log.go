@@ -1,0 +1,122 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ottla/internal/protocol"
+)
+
+// A ballot has what the controller knows when it looks for the best log of a partition that has no
+// clean candidate.
+//
+// The members are the replicas in the ELR and the last known ELR. Each held all acknowledged
+// records when it left the ISR, and the high watermark has not moved since. So an intact member is
+// a safe leader. But a member that has crashed cannot prove that it is intact: its disk may be an
+// old copy. A member that lost acknowledged records has a strict prefix of an intact member's log,
+// so the best of all members' logs is safe if any is.
+//
+// Replicas outside cannot be ranked in this way. One may have a batch of a later epoch that was
+// never committed, and lack acknowledged records of an earlier one.
+type ballot struct {
+	replicas, members []int32
+	reports           []report // of the replicas that have reported, in the order of replicas
+	minISR            int
+	waited, timeout   time.Duration // since the first report; ottla.leader.recovery.timeout.ms
+}
+
+// A report is the end of one broker's log.
+type report struct {
+	broker      int32
+	brokerEpoch int64
+	protocol.LogEnd
+}
+
+// loneReportFactor multiplies the timeout while too few replicas have reported to accept writes
+// with acks=all. An election would then gain little, and rest on the evidence of few disks. With
+// the default timeout it gives the five minutes that KIP-966 proposes.
+const loneReportFactor = 15
+
+// winner returns the replica to elect. ok is false if the partition has to wait.
+func (b *ballot) winner() (best report, ok bool) {
+	heardAll := b.heard(b.members)
+	intact, ok := b.best(func(r report) bool { return !r.Incomplete && slices.Contains(b.members, r.broker) })
+	if !ok {
+		return b.incompleteWinner()
+	}
+	// Without durable acks, any member that crashed may have lost acknowledged records unnoticed.
+	durable := !slices.ContainsFunc(b.reports, func(r report) bool { return !r.DurableAcks })
+	if !heardAll && !(durable && b.timedOut()) {
+		return report{}, false
+	}
+	// When all replicas crash at once, the controller takes them out of the ISR one by one, and the
+	// first to go is no member. If its log contains the member's, it is at least as safe.
+	best, _ = b.best(func(r report) bool {
+		return r.broker == intact.broker || !r.Incomplete && r.contains(intact) && r.compare(intact) > 0
+	})
+	if longer, ok := b.best(func(r report) bool { return slices.Contains(b.members, r.broker) }); heardAll && ok && longer.compare(best) > 0 {
+		return longer, true
+	}
+	return best, true
+}
+
+// incompleteWinner returns the best member where none is intact. It leads only if no replica is
+// known to have more: that one would truncate its log to the winner's.
+func (b *ballot) incompleteWinner() (best report, ok bool) {
+	best, ok = b.best(func(r report) bool { return slices.Contains(b.members, r.broker) })
+	if !ok || !b.heard(b.members) || !b.heard(b.replicas) && !b.timedOut() {
+		return report{}, false
+	}
+	return best, !slices.ContainsFunc(b.reports, func(r report) bool { return r.compare(best) > 0 })
+}
+
+// heard reports whether all of the brokers have reported.
+func (b *ballot) heard(brokers []int32) bool {
+	return !slices.ContainsFunc(brokers, func(id int32) bool {
+		return !slices.ContainsFunc(b.reports, func(r report) bool { return r.broker == id })
+	})
+}
+
+func (b *ballot) timedOut() bool {
+	if len(b.reports) < min(b.minISR, len(b.replicas)-1) {
+		return b.waited/loneReportFactor >= b.timeout
+	}
+	return b.waited >= b.timeout
+}
+
+// best returns the best log among the eligible reports, of equal ones the first.
+func (b *ballot) best(eligible func(report) bool) (best report, ok bool) {
+	for _, r := range b.reports {
+		if r.EndOffset != protocol.NoLog && eligible(r) && (!ok || r.compare(best) > 0) {
+			best, ok = r, true
+		}
+	}
+	return best, ok
+}
+
+// compare orders logs by the leader epoch of the last batch, then by the log end offset. A log whose
+// records were all deleted has no last batch, and goes by its end alone.
+func (r report) compare(o report) int {
+	byEpoch := 0
+	if len(r.Epochs) > 0 && len(o.Epochs) > 0 {
+		byEpoch = cmp.Compare(r.Epochs[len(r.Epochs)-1].Epoch, o.Epochs[len(o.Epochs)-1].Epoch)
+	}
+	return cmp.Or(byEpoch, cmp.Compare(r.EndOffset, o.EndOffset))
+}
+
+// contains reports whether o's log is known to be a prefix of r's. Two logs that have a batch of the
+// same leader epoch at the same offset are equal up to there (KIP-101).
+func (r report) contains(o report) bool {
+	if len(o.Epochs) == 0 {
+		return o.EndOffset == 0
+	}
+	last, end := o.Epochs[len(o.Epochs)-1].Epoch, r.EndOffset
+	for _, e := range slices.Backward(r.Epochs) {
+		if e.Epoch == last {
+			return end >= o.EndOffset
+		}
+		end = e.StartOffset
+	}
+	return false
+}

@@ -1,0 +1,64 @@
+package controller
+
+import (
+	"slices"
+
+	"ottla/internal/protocol"
+	"ottla/internal/replica/state"
+)
+
+// shorten takes records off the disk of a broker that is down, synced ones too. The broker notices
+// it if the disk is corrupt, and not if it is an old copy.
+func (b *broker) shorten(records int, noticed bool) {
+	records = min(records, len(b.disk.log))
+	if !b.m.recovery || b.up || b.disk.failed || records == 0 || !b.m.bears(b, true) {
+		return
+	}
+	b.disk.truncate(b.disk.end() - int64(records))
+	b.disk.recover()
+	b.disk.clean, b.disk.hw, b.disk.incomplete = -1, min(b.disk.hw, b.disk.end()), b.disk.incomplete || noticed
+}
+
+// reportLogEnd takes part in a leader recovery, if the broker knows of one.
+func (b *broker) reportLogEnd() {
+	if b.p == nil || b.p.Registration().Leader >= 0 || !b.m.recovery {
+		return
+	}
+	end := protocol.LogEnd{
+		TopicID: b.image.TopicByName(modelTopic).ID, LeaderEpoch: b.p.Registration().LeaderEpoch, EndOffset: b.disk.end(),
+		Incomplete: b.disk.incomplete, DurableAcks: b.m.disks != state.NobodyWaits,
+	}
+	for i, r := range b.disk.log {
+		if i == 0 || r.epoch != b.disk.log[i-1].epoch {
+			end.Epochs = append(end.Epochs, protocol.LogEndEpoch{Epoch: r.epoch, StartOffset: b.disk.start + int64(i)})
+		}
+	}
+	req := &protocol.ReportLogEndsRequest{BrokerID: b.id, BrokerEpoch: b.epoch, Logs: []protocol.LogEnd{end}}
+	b.request(theController, forRecovery, func() func() {
+		b.m.takeReport(req)
+		return func() {}
+	})
+}
+
+// takeReport hands a report to the controller. A recovery promises nothing in one case: it has
+// timed out, and a member that did report has lost records without noticing.
+func (m *model) takeReport(req *protocol.ReportLogEndsRequest) {
+	was := m.partition()
+	m.ask(req)
+	if was.Leader >= 0 || m.partition().Leader < 0 {
+		return
+	}
+	reports := m.world.recoveries[partitionID{topic: req.Logs[0].TopicID}].reports
+	absent, deceived := false, false
+	for _, id := range slices.Concat(was.ELR, was.LastKnownELR) {
+		r, reported := reports[id]
+		b := m.img.Broker(id)
+		dir, _ := was.Directory(id)
+		if !reported || b == nil || b.Epoch != r.brokerEpoch || b.Fenced || b.InControlledShutdown || !b.HasLogDir(dir) {
+			absent = true
+		} else if m.lossy&(1<<id) != 0 && !r.Incomplete && r.DurableAcks {
+			deceived = true
+		}
+	}
+	m.uncleanly = m.uncleanly || absent && deceived
+}

@@ -1,0 +1,112 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/uuid"
+)
+
+// Leader recovery elects a leader for a partition whose ISR and ELR have no replica that can lead,
+// as after a crash of all replicas (KIP-966's unclean recovery). The metadata is the question: a
+// broker that sees such a partition reports the end of its log, and repeats that until there is a
+// leader. So a new controller needs nothing from the old one, and no timer: each report has the
+// [ballot] counted again.
+
+// A partitionID names a partition.
+type partitionID struct {
+	topic     uuid.UUID
+	partition int32
+}
+
+// A recovery has the reports about one partition in one leader epoch.
+type recovery struct {
+	leaderEpoch int32
+	began       time.Time
+	reports     map[int32]report // by broker
+	intact      bool             // a replica was elected that does not know of a loss
+}
+
+// recoveries are those under way, and those whose election is not committed yet. They are not in
+// the metadata: after a change of the controller they start again.
+type recoveries map[partitionID]*recovery
+
+// prune drops the recoveries that a committed image has ended.
+func (rs recoveries) prune(committed *metadata.Image) {
+	maps.DeleteFunc(rs, func(id partitionID, r *recovery) bool {
+		p := committed.Partition(id.topic, id.partition)
+		return p == nil || p.LeaderEpoch > r.leaderEpoch
+	})
+}
+
+// electedIntact reports whether a recovery has ended a leader epoch by electing an intact replica.
+func (rs recoveries) electedIntact(id partitionID, leaderEpoch int32) bool {
+	r := rs[id]
+	return r != nil && r.leaderEpoch == leaderEpoch && r.intact
+}
+
+// recoversLeaders reports whether leader recovery is in force. If not, the last leader is elected.
+func (t *turn) recoversLeaders() bool { return t.elr() && t.image().Supports(protocol.OttlaVersion1) }
+
+// reportLogEnds notes a broker's logs, and elects leaders for the partitions that can have one now.
+func (t *turn) reportLogEnds(req *protocol.ReportLogEndsRequest) answer {
+	resp := new(protocol.ReportLogEndsResponse)
+	err := t.checkBroker(req.BrokerID, req.BrokerEpoch)
+	if err == nil && !t.recoversLeaders() {
+		err = refuse(kerr.UnsupportedVersion, "level 1 of %s is not in force", protocol.FeatureOttla)
+	}
+	if err != nil {
+		resp.ErrorCode, _ = codeOf(err)
+		return reply(resp)
+	}
+	for _, log := range req.Logs {
+		topic := t.image().Topic(log.TopicID)
+		if topic == nil {
+			continue
+		}
+		p := topic.Partition(log.Partition)
+		if p == nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != log.LeaderEpoch || !slices.Contains(p.Replicas, req.BrokerID) {
+			continue
+		}
+		id := partitionID{topic.ID, log.Partition}
+		r := t.recoveries[id]
+		if r == nil || r.leaderEpoch != p.LeaderEpoch {
+			r = &recovery{leaderEpoch: p.LeaderEpoch, began: t.now, reports: map[int32]report{}}
+			t.recoveries[id] = r
+		}
+		r.reports[req.BrokerID] = report{req.BrokerID, req.BrokerEpoch, log}
+		t.recoverLeader(topic, log.Partition, r)
+	}
+	return reply(resp)
+}
+
+// recoverLeader elects the best log, unless the partition has to wait for more reports.
+func (t *turn) recoverLeader(topic *metadata.Topic, id int32, r *recovery) {
+	c := t.change(topic, id)
+	b := ballot{
+		replicas: c.replicas, members: slices.Concat(c.isr, c.elr, c.lastKnown), minISR: c.minISR,
+		waited: t.now.Sub(r.began), timeout: t.config.Duration("ottla.leader.recovery.timeout.ms"),
+	}
+	for _, broker := range c.replicas {
+		// A report counts while the process that sent it is in service: only that one has the log.
+		report, ok := r.reports[broker]
+		current := ok && t.active(broker) && t.image().Broker(broker).Epoch == report.brokerEpoch
+		switch {
+		case current && (report.EndOffset == protocol.NoLog || c.mayLead(broker)):
+			b.reports = append(b.reports, report)
+		case !current && t.active(broker) && b.waited < b.timeout:
+			return // its report is about to come
+		}
+	}
+	winner, ok := b.winner()
+	if !ok {
+		return
+	}
+	c.recovered, r.intact = winner.broker, !winner.Incomplete
+	t.emit(c.record())
+}

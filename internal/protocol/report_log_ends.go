@@ -1,0 +1,57 @@
+package protocol
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/uuid"
+)
+
+// A ReportLogEndsRequest tells the active controller what a broker's replicas hold of partitions
+// that have no leader, so that it can elect the best log. It needs [OttlaVersion1]. Source: the
+// idea is KIP-966's GetReplicaLogInfo.
+type ReportLogEndsRequest struct {
+	own
+	BrokerID    int32
+	BrokerEpoch int64
+	Logs        []LogEnd
+}
+
+// A LogEnd describes the end of one replica's log.
+type LogEnd struct {
+	TopicID   uuid.UUID
+	Partition int32
+	// LeaderEpoch is the partition's, in which it has no leader. The log does not change within it.
+	LeaderEpoch int32
+	EndOffset   int64 // the log end offset; NoLog if the replica's directory is missing
+	// Epochs are the last leader epochs that have batches in the log, the oldest first.
+	Epochs []LogEndEpoch
+	// Incomplete: the replica knows that it has lost records since it was last in sync.
+	Incomplete bool
+	// DurableAcks: the broker acknowledges records of this partition only once they are on disk.
+	DurableAcks bool
+}
+
+// NoLog is the EndOffset of a replica that has no log.
+const NoLog int64 = -1
+
+// A LogEndEpoch says at which offset a leader epoch begins in a log.
+type LogEndEpoch struct {
+	Epoch       int32
+	StartOffset int64
+}
+
+// A ReportLogEndsResponse has no result: an election appears in the metadata.
+type ReportLogEndsResponse struct {
+	own
+	ErrorCode int16
+}
+
+func (*ReportLogEndsRequest) Key() int16                   { return ReportLogEndsKey }
+func (*ReportLogEndsRequest) ResponseKind() kmsg.Response  { return new(ReportLogEndsResponse) }
+func (m *ReportLogEndsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+func (m *ReportLogEndsRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
+
+func (*ReportLogEndsResponse) Key() int16                   { return ReportLogEndsKey }
+func (*ReportLogEndsResponse) RequestKind() kmsg.Request    { return new(ReportLogEndsRequest) }
+func (m *ReportLogEndsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+func (m *ReportLogEndsResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }
