@@ -104,6 +104,9 @@ func (n *Node) facts() health.Facts {
 	if f.State == StateRunning.String() { // before, there may be no replicas
 		f.Behind = n.behind(img)
 		f.Stalled = n.stalled(time.Now())
+		f.ElectedIncomplete = each(n.replicas.ElectedIncomplete(), func(p *replica.Partition) health.Partition {
+			return health.Partition{Topic: p.Topic(), ID: p.ID()}
+		})
 		if late := n.wellness.late.Load(); late != nil {
 			f.Late = *late
 		}

@@ -239,6 +239,7 @@ func (s *start) followMetadata(ctx context.Context) error {
 	s.lifecycle.registration = s.registration() // says what was lost, which is known since the logs are open
 	s.goes("keep the registration", s.lifecycle.run)
 	s.goes("report the load", (&loadReporter{Node: s.Node}).run)
+	s.goes("report the ends of logs", s.reportLogEnds)
 	s.goes("send partition changes", s.changes.run)
 	s.goes("send the places of replicas", s.placements.run)
 	return s.awaitUnfenced(ctx)

@@ -312,7 +312,7 @@ func (t *turn) minISRChanged(key resourceKey) {
 			continue
 		}
 		for id, p := range topic.Partitions() {
-			if len(p.ELR) == 0 {
+			if len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
 				continue
 			}
 			if r := t.change(topic, id).record(); r != nil {

@@ -55,7 +55,7 @@ func (t *turn) assignDirectory(broker int32, dir, topicID uuid.UUID, partition i
 	b := t.image().Broker(broker)
 	madeAnew := !was.IsReserved() && !b.HasLogDir(was) // without its records
 	if madeAnew && len(p.Replicas) > 1 {
-		c.lastKnown = without(p.LastKnownELR, broker)
+		c.emptied = broker
 	}
 	if !b.HasLogDir(dir) {
 		c.isr = without(p.ISR, broker)

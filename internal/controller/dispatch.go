@@ -2,6 +2,8 @@ package controller
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/protocol"
 )
 
 // A handler evaluates a request of one API.
@@ -34,6 +36,7 @@ var handlers = map[kmsg.Key]handler{
 	kmsg.ControllerRegistration:     by((*turn).controllerRegistration),
 	kmsg.AssignReplicasToDirs:       by((*turn).assignReplicasToDirs),
 	kmsg.UnregisterController:       by((*turn).unregisterController),
+	protocol.ReportLogEndsKey:       by((*turn).reportLogEnds),
 }
 
 // by makes a handler from the method for an API's requests.

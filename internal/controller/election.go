@@ -34,6 +34,7 @@ type change struct {
 	was       *metadata.Partition
 	level     protocol.MetadataVersion
 	useELR    bool
+	recovers  bool // leader recovery is in force, see report_log_ends.go
 	minISR    int
 	mode      election
 	mayLead   func(broker int32) bool
@@ -44,15 +45,18 @@ type change struct {
 	directories                     map[int32]uuid.UUID // of replicas that moved to another, by broker
 	recovery                        metadata.RecoveryState
 	uncleanShutdown                 int32 // a broker that may have lost its tail, or nobody
+	emptied                         int32 // a broker whose replica was created again without its records, or nobody
+	recovered                       int32 // the broker that leader recovery has chosen, or nobody
 }
 
 // change returns a change of a partition. Active brokers whose log directory is online may lead it.
 func (t *turn) change(topic *metadata.Topic, id int32) *change {
 	p := topic.Partition(id)
 	c := &change{
-		topicID: topic.ID, id: id, was: p, level: t.version, useELR: t.elr(), minISR: t.minISR(topic.Name), directory: t.directory,
+		topicID: topic.ID, id: id, was: p, level: t.version, useELR: t.elr(), recovers: t.recoversLeaders(),
+		minISR: t.minISR(topic.Name), directory: t.directory,
 		replicas: p.Replicas, isr: p.ISR, adding: p.Adding, removing: p.Removing, elr: p.ELR, lastKnown: p.LastKnownELR,
-		recovery: p.LeaderRecoveryState, uncleanShutdown: nobody, mode: electOnline,
+		recovery: p.LeaderRecoveryState, uncleanShutdown: nobody, emptied: nobody, recovered: nobody, mode: electOnline,
 	}
 	c.mayLead = func(broker int32) bool {
 		return t.active(broker) && t.image().Broker(broker).HasLogDir(c.directoryOf(broker))
@@ -102,7 +106,9 @@ func (c *change) record() *records.PartitionChangeRecord {
 		r.LeaderRecoveryState = int8(c.recovery)
 	}
 	if c.useELR {
-		c.rememberLeader(r)
+		if !c.recovers {
+			c.rememberLeader(r)
+		}
 		r.EligibleLeaderReplicas = changed(c.elr, c.was.ELR)
 		r.LastKnownELR = changed(c.lastKnown, c.was.LastKnownELR)
 	}
@@ -148,7 +154,8 @@ func (c *change) completeReassignment() {
 
 // keepELR puts replicas that leave the ISR into the ELR, while the ISR is smaller than
 // min.insync.replicas. The high watermark does not move then, so they hold everything that was
-// acknowledged.
+// acknowledged. One that may have lost records since goes to the last known ELR instead, from which
+// only leader recovery elects.
 func (c *change) keepELR() {
 	if !c.useELR {
 		return
@@ -163,7 +170,12 @@ func (c *change) keepELR() {
 			elr = append(elr, id)
 		}
 	}
-	c.elr, c.lastKnown = elr, within(c.lastKnown, c.replicas)
+	known := c.lastKnown
+	if c.recovers {
+		left := within(slices.Concat(c.was.ELR, c.was.ISR), []int32{c.uncleanShutdown})
+		known = without(append(without(known, left...), left...), slices.Concat(c.isr, elr)...)
+	}
+	c.elr, c.lastKnown = elr, without(within(known, c.replicas), c.emptied)
 }
 
 // enoughInSync reports whether the ISR is large enough for the high watermark to move.
@@ -178,13 +190,17 @@ func (c *change) elect(r *records.PartitionChangeRecord) {
 	r.Leader = leader
 	switch {
 	case unclean:
-		// The other replicas may hold what the new leader lacks. None of them may lead before it
-		// has caught up.
-		c.isr, c.elr = []int32{leader}, nil
+		// The other replicas may hold what the new leader lacks. None of them is a clean candidate
+		// before it has caught up. After a recovery they still have what was acknowledged.
+		members := slices.Concat(c.lastKnown, c.elr)
+		c.isr, c.elr, c.lastKnown = []int32{leader}, nil, nil
+		if leader == c.recovered && !c.enoughInSync() {
+			c.lastKnown = without(members, leader)
+		}
 		c.recovery = metadata.Recovering
 	case slices.Contains(c.elr, leader):
 		if c.isr, c.elr = []int32{leader}, without(c.elr, leader); c.enoughInSync() { // min.insync.replicas was lowered
-			c.elr = nil
+			c.elr, c.lastKnown = nil, nil
 		}
 	}
 }
@@ -204,9 +220,15 @@ func (c *change) choose() (leader int32, unclean bool) {
 			}
 		}
 	}
-	// No replica is known to hold everything. The last leader is as good as any other.
-	if c.useELR && len(c.isr) == 0 && len(c.elr) == 0 && len(c.lastKnown) == 1 && c.mayLead(c.lastKnown[0]) {
-		return c.lastKnown[0], true
+	// No replica is known to hold everything.
+	if c.recovered != nobody {
+		return c.recovered, true
+	}
+	// A lone replica has no rival. Without leader recovery, the last to leave the ISR is as good as
+	// any other.
+	if last := len(c.lastKnown) - 1; c.useELR && (!c.recovers || len(c.replicas) == 1) &&
+		len(c.isr) == 0 && len(c.elr) == 0 && last >= 0 && c.mayLead(c.lastKnown[last]) {
+		return c.lastKnown[last], true
 	}
 	if c.mode == electUnclean {
 		for _, id := range c.replicas {

@@ -24,13 +24,18 @@ func (c *Controller) Elections() Elections {
 }
 
 // count counts the elections among committed changes, and logs those that may have lost records.
-func (e *elected) count(d *metadata.Delta, logger *slog.Logger) {
+func (e *elected) count(d *metadata.Delta, recoveries recoveries, logger *slog.Logger) {
 	for topic := range d.Topics() {
 		for p := range topic.Partitions() {
 			if p.Old == nil || p.New == nil || p.New.Leader == p.Old.Leader || p.New.Leader == metadata.NoLeader {
 				continue
 			}
 			switch leader := p.New.Leader; {
+			case recoveries.electedIntact(partitionID{topic.ID(), p.ID}, p.Old.LeaderEpoch):
+				e.clean.Add(1)
+				logger.Info("leader recovery: elected the best log", "topic", topic.Name(), "partition", p.ID, "leader", leader)
+			case len(p.Old.Replicas) == 1 && slices.Contains(p.Old.LastKnownELR, leader):
+				e.clean.Add(1) // the only replica is back; its broker reports what it has lost
 			case !slices.Contains(p.Old.ISR, leader) && !slices.Contains(p.Old.ELR, leader):
 				e.unclean.Add(1)
 				logger.Warn("unclean election: the new leader may lack acknowledged records",

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 
 	"ottla/internal/metadata"
@@ -35,7 +36,8 @@ func TestElectionsAreCounted(t *testing.T) {
 			}
 		}
 		var e elected
-		e.count(applied(d, 1), slog.New(slog.DiscardHandler))
+		var log strings.Builder
+		e.count(applied(d, 1), nil, slog.New(slog.DiscardHandler))
 		next := metadata.NewDelta(d.Image())
 		r := records.NewPartitionChangeRecord()
 		r.TopicID, r.PartitionID = topic, 0
@@ -43,9 +45,12 @@ func TestElectionsAreCounted(t *testing.T) {
 		if err := next.Replay(r); err != nil {
 			t.Fatal(err)
 		}
-		e.count(applied(next, 2), slog.New(slog.DiscardHandler))
+		e.count(applied(next, 2), nil, slog.New(slog.NewTextHandler(&log, nil)))
 		if got := (Elections{e.clean.Load(), e.preferred.Load(), e.unclean.Load()}); got != test.want {
 			t.Errorf("%s: %+v, want %+v", test.name, got, test.want)
+		}
+		if logged := strings.Contains(log.String(), "topic=t partition=0"); logged != (test.want.Unclean > 0) {
+			t.Errorf("%s: the log says %q", test.name, &log)
 		}
 	}
 }

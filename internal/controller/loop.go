@@ -70,7 +70,7 @@ func newLoop(o Options, c *Controller) *loop {
 		c: c, quorum: o.Quorum, logger: o.Logger, onFailure: o.OnFailure,
 		committed: replay.New(o.Config, o.Logger), source: o.Events, events: make(chan event),
 		world: world{
-			nodeID: o.NodeID, clusterID: o.ClusterID, config: o.Config, newID: uuid.Random,
+			nodeID: o.NodeID, clusterID: o.ClusterID, config: o.Config, newID: uuid.Random, recoveries: recoveries{},
 			sessions: newSessions(o.Config.Duration("broker.session.timeout.ms")), connected: o.Connected, voters: o.Voters,
 		},
 		idle:   timer{interval: o.Config.Duration("metadata.max.idle.interval.ms")},
@@ -196,7 +196,7 @@ func (l *loop) apply(e event) error {
 	case quorum.Batch:
 		if l.leading && e.Epoch == l.epoch && len(e.Values) > 0 {
 			if changes != nil {
-				l.c.elected.count(changes, l.logger)
+				l.c.elected.count(changes, l.world.recoveries, l.logger)
 			}
 			return l.commit(e)
 		}
@@ -313,6 +313,7 @@ func (l *loop) deactivate() {
 		op.refuse()
 	}
 	l.pending, l.parked = nil, nil
+	clear(l.world.recoveries)
 }
 
 // serve evaluates an operation, and those that already wait behind it. It proposes their records as
@@ -445,6 +446,7 @@ func (l *loop) tick() {
 			return
 		}
 	}
+	l.world.recoveries.prune(l.committed.Image())
 	if l.balancing.due(now) {
 		l.balancing.last = now
 		l.decide((*turn).balance)

@@ -542,9 +542,9 @@ func TestControlledShutdownInFlight(t *testing.T) {
 	})
 }
 
-// The only broker of a partition comes back after a crash, and may lack records. The controller's
-// log names the partition.
-func TestUncleanElectionIsLogged(t *testing.T) {
+// The only replica of a partition comes back after a crash. Nothing was chosen, so that is no
+// unclean election.
+func TestLoneReplicaIsElectedCleanly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		q := newFakeQuorum(time.Millisecond)
@@ -561,7 +561,7 @@ func TestUncleanElectionIsLogged(t *testing.T) {
 		epoch := ask[*kmsg.BrokerRegistrationResponse](t, c, registrationOf(1, 2)).BrokerEpoch
 		ask[*kmsg.BrokerHeartbeatResponse](t, c, heartbeatOf(1, epoch, epoch))
 		c.Close()
-		if c.Elections().Unclean != 1 || !strings.Contains(log.String(), "topic=orders partition=0") {
+		if c.Elections() != (Elections{Clean: 1}) || strings.Contains(log.String(), "unclean") {
 			t.Errorf("%+v, and the log says:\n%s", c.Elections(), &log)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 	"ottla/internal/uuid"
@@ -179,6 +180,9 @@ func (b *broker) heartbeat() {
 func (b *broker) register() {
 	req := registrationOf(b.id, 0)
 	req.IncarnationID, req.PreviousBrokerEpoch, req.LogDirs = b.incarnation, b.previous, [][16]byte{b.disk.dir}
+	if b.m.recovery {
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: protocol.FeatureOttla, MaxSupportedVersion: int16(protocol.OttlaVersion1)})
+	}
 	if b.m.logDirs > 1 {
 		req.LogDirs = append(req.LogDirs, dir(b.id, 0))
 	}
@@ -234,6 +238,7 @@ func (b *broker) apply(img *metadata.Image) {
 		was = nil
 		b.p = state.New(b.id, max(b.disk.hw, b.disk.start), b.disk.end())
 	}
+	b.disk.incomplete = b.disk.incomplete && !slices.Contains(now.ISR, b.id)
 	if now.Leader == b.id {
 		b.disk.epochs.Assign(now.LeaderEpoch, b.disk.end())
 	}
@@ -469,6 +474,8 @@ type disk struct {
 	failed bool      // nobody can read it
 	clean  int64     // broker epoch of a process that was shut down cleanly, or -1
 	epochs *storage.EpochCache
+	// incomplete: the broker knows that the log has lost records, and it was not in sync since.
+	incomplete bool
 }
 
 func emptyDisk(dir uuid.UUID) disk { return disk{dir: dir, clean: -1, epochs: storage.NewEpochCache()} }

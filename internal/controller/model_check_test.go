@@ -191,6 +191,7 @@ func (m *model) settle() {
 			b.start()
 			b.heartbeat()
 			b.follow(0)
+			b.reportLogEnd()
 			b.shrink()
 			b.sendProposal()
 			b.fetch()

@@ -33,6 +33,8 @@ type modelOptions struct {
 	// logDirs is how many log directories a broker has. With two, the one that has the replica may
 	// fail while the broker lives.
 	logDirs int
+	// recovery: the brokers are of a release that has leader recovery.
+	recovery bool
 }
 
 // diskWaits are the names of state.DiskWait in scripts.
@@ -42,6 +44,9 @@ func (o modelOptions) String() string {
 	text := fmt.Sprintf("cluster min-isr=%d waits-for-disks=%s", o.minISR, diskWaits[o.disks])
 	if o.logDirs > 1 {
 		text += fmt.Sprintf(" log-dirs=%d", o.logDirs)
+	}
+	if o.recovery {
+		text += " recovery"
 	}
 	return text
 }
@@ -79,11 +84,12 @@ const (
 	forHeartbeats
 	forPartitions
 	forPlaces
+	forRecovery
 	purposes // their number
 )
 
 func (p purpose) String() string {
-	return [...]string{"records", "the broker", "the in-sync set", "the log directory"}[p]
+	return [...]string{"records", "the broker", "the in-sync set", "the log directory", "the log end"}[p]
 }
 
 // modelBase returns a controller of a new cluster. Models begin with copies of it.
@@ -101,7 +107,7 @@ func modelBase(t *testing.T) *script {
 // leads it.
 func newModel(base *script, o modelOptions) *model {
 	s := *base
-	s.world.sessions, s.world.newID = newSessions(base.world.sessions.timeout), s.newID
+	s.world.sessions, s.world.recoveries, s.world.newID = newSessions(base.world.sessions.timeout), recoveries{}, s.newID
 	s.world.connected = func(int32) bool { return false } // only processes that have ended are said to have
 	m := &model{script: &s, modelOptions: o, log: []*metadata.Image{s.img}, checks: newChecks()}
 	for id := int32(1); id <= modelBrokers; id++ {
@@ -246,6 +252,12 @@ var verbs = []verb{
 	{name: "stop", weight: 1, do: func(_ *model, b *broker, _ int) { b.stopping = b.up }},
 	// The disk of a broker that is down is replaced by an empty one.
 	{name: "replace-disk", weight: 1, do: func(_ *model, b *broker, _ int) { b.replaceDisk() }},
+	// The disk of a broker that is down loses its last records: it is corrupt, which the broker
+	// notices, or it is replaced by an old copy.
+	{name: "corrupt", number: "lose", weight: 1, draw: upTo(8), do: func(_ *model, b *broker, lose int) { b.shorten(lose, true) }},
+	{name: "roll-back", number: "lose", weight: 1, draw: upTo(8), do: func(_ *model, b *broker, lose int) { b.shorten(lose, false) }},
+	// The broker reports the end of its log for a leader recovery.
+	{name: "report", sends: true, weight: 8, do: func(_ *model, b *broker, _ int) { b.reportLogEnd() }},
 	// The controller notices that the broker's process has ended.
 	{name: "hang-up", weight: 1, do: func(m *model, b *broker, _ int) {
 		if !b.up {
@@ -278,7 +290,10 @@ var verbs = []verb{
 	{name: "repeat", number: "message", alone: true, sends: true, weight: 3, draw: upTo(4), do: func(m *model, _ *broker, number int) { m.deliver(number, true, true) }},
 	{name: "lose", number: "message", alone: true, weight: 3, draw: upTo(4), do: func(m *model, _ *broker, number int) { m.deliver(number, false, false) }},
 	// Another controller becomes active. It knows no sessions.
-	{name: "new-controller", alone: true, weight: 1, do: func(m *model, _ *broker, _ int) { m.world.sessions.reset(m.img, m.now) }},
+	{name: "new-controller", alone: true, weight: 1, do: func(m *model, _ *broker, _ int) {
+		m.world.sessions.reset(m.img, m.now)
+		clear(m.world.recoveries)
+	}},
 	// Partitions return to their preferred leaders.
 	{name: "balance", alone: true, weight: 1, do: func(m *model, _ *broker, _ int) { m.decide((*turn).balance) }},
 	{name: "settle", alone: true, do: func(m *model, _ *broker, _ int) { m.settle() }},
@@ -404,7 +419,9 @@ func (m *model) String() string {
 	if len(p.ELR) > 0 {
 		text += fmt.Sprintf(", elr %v", p.ELR)
 	}
-	if len(p.LastKnownELR) > 0 {
+	if len(p.LastKnownELR) > 0 && m.recovery {
+		text += fmt.Sprintf(", last known elr %v", p.LastKnownELR)
+	} else if len(p.LastKnownELR) > 0 {
 		text += fmt.Sprintf(", last leader %v", p.LastKnownELR)
 	}
 	if !slices.Equal(p.Replicas, []int32{1, 2, 3}) {

@@ -62,7 +62,7 @@ func TestModel(t *testing.T) {
 // kinds of steps are missing in it and others are frequent.
 func drawRun(seed uint64) (modelOptions, []step) {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	o := modelOptions{minISR: 1 + rng.IntN(3), disks: state.DiskWait(rng.IntN(len(diskWaits))), logDirs: 1 + rng.IntN(2)}
+	o := modelOptions{minISR: 1 + rng.IntN(3), disks: state.DiskWait(rng.IntN(len(diskWaits))), logDirs: 1 + rng.IntN(2), recovery: rng.IntN(4) > 0}
 	weights, sum := make([]int, len(verbs)), 0
 	steps := make([]step, 0, modelSteps+1)
 	for n := range modelSteps {
@@ -139,7 +139,7 @@ func TestModelScripts(t *testing.T) {
 			if d.Cmd == "cluster" {
 				a := parseArgs(t, d)
 				disks := max(0, slices.Index(diskWaits, a.named["waits-for-disks"]))
-				m = newModel(base, modelOptions{minISR: int(a.int("min-isr", 1)), disks: state.DiskWait(disks), logDirs: int(a.int("log-dirs", 1))})
+				m = newModel(base, modelOptions{minISR: int(a.int("min-isr", 1)), disks: state.DiskWait(disks), logDirs: int(a.int("log-dirs", 1)), recovery: a.has("recovery")})
 				return m.tell()
 			}
 			m.t = t

@@ -56,7 +56,7 @@ func newScript(t *testing.T) *script {
 	s.world = world{
 		nodeID: 3000, clusterID: testCluster, config: testConfig(t, "offsets.topic.replication.factor=1"), sessions: newSessions(9 * time.Second),
 		connected: func(broker int32) bool { return !s.disconnected[broker] }, newID: s.newID,
-		voters: func() []int32 { return s.voters },
+		recoveries: recoveries{}, voters: func() []int32 { return s.voters },
 	}
 	return s
 }

@@ -25,16 +25,17 @@ type answer func(offset int64) kmsg.Response
 // reply returns an answer that does not depend on offsets.
 func reply(resp kmsg.Response) answer { return func(int64) kmsg.Response { return resp } }
 
-// A world is what decisions depend on besides the metadata. A turn only reads it. The exception is
-// sessions, which may get lost with the leadership.
+// A world is what decisions depend on besides the metadata. A turn only reads it. The exceptions are
+// sessions and recoveries, which may get lost with the leadership.
 type world struct {
-	nodeID    int32
-	clusterID string
-	config    *config.Config
-	sessions  *sessions
-	connected func(broker int32) bool // see [Options]
-	voters    func() []int32          // see [Options]
-	newID     func() uuid.UUID        // a random id
+	nodeID     int32
+	clusterID  string
+	config     *config.Config
+	sessions   *sessions
+	recoveries recoveries
+	connected  func(broker int32) bool // see [Options]
+	voters     func() []int32          // see [Options]
+	newID      func() uuid.UUID        // a random id
 	// spread says at which broker the placement of the next partition begins.
 	spread int
 	// signatures has those of delegation tokens, by id. The secret never changes while a node runs.

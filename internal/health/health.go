@@ -29,31 +29,32 @@ const (
 type Kind string
 
 const (
-	NodeFailed      Kind = "node_failed"
-	NoController    Kind = "no_controller"
-	NoAnswer        Kind = "no_answer" // of a broker; only who asks it can tell
-	LogDirFailed    Kind = "log_dir_failed"
-	Offline         Kind = "offline_partitions"
-	UnderMinISR     Kind = "under_min_isr_partitions"
-	NotInService    Kind = "not_in_service"
-	BrokerFenced    Kind = "broker_fenced"
-	ControllerGone  Kind = "controller_missing"
-	UnderReplicated Kind = "under_replicated_partitions"
-	LittleSpace     Kind = "little_space"
-	RemoteStorage   Kind = "remote_storage"
-	SetAside        Kind = "set_aside"
-	HangingTxn      Kind = "hanging_transactions"
-	GroupStuck      Kind = "group_stuck"
-	GroupBehind     Kind = "group_behind"
-	CertExpiry      Kind = "cert_expiry"
-	ProtectionsOff  Kind = "protections_off"
+	NodeFailed       Kind = "node_failed"
+	NoController     Kind = "no_controller"
+	NoAnswer         Kind = "no_answer" // of a broker; only who asks it can tell
+	LogDirFailed     Kind = "log_dir_failed"
+	Offline          Kind = "offline_partitions"
+	UnderMinISR      Kind = "under_min_isr_partitions"
+	NotInService     Kind = "not_in_service"
+	BrokerFenced     Kind = "broker_fenced"
+	ControllerGone   Kind = "controller_missing"
+	UnderReplicated  Kind = "under_replicated_partitions"
+	LittleSpace      Kind = "little_space"
+	RemoteStorage    Kind = "remote_storage"
+	SetAside         Kind = "set_aside"
+	HangingTxn       Kind = "hanging_transactions"
+	GroupStuck       Kind = "group_stuck"
+	GroupBehind      Kind = "group_behind"
+	CertExpiry       Kind = "cert_expiry"
+	ProtectionsOff   Kind = "protections_off"
+	IncompleteLeader Kind = "incomplete_leader"
 )
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, NotInService, BrokerFenced,
 	ControllerGone, UnderReplicated, LittleSpace, RemoteStorage, CertExpiry, SetAside, HangingTxn, GroupStuck, GroupBehind,
-	ProtectionsOff}
+	IncompleteLeader, ProtectionsOff}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -108,6 +109,9 @@ type Facts struct {
 	// Stalled are partitions led by this node's broker in which a transaction has been open for
 	// longer than any may be.
 	Stalled []Partition
+	// ElectedIncomplete are partitions whose replica on this node's broker was recently elected
+	// although it had lost records.
+	ElectedIncomplete []Partition
 	// Remote is why this broker's old segments do not get to remote storage; nil if they do, or
 	// need not. Waiting are the bytes of those that should be there.
 	Remote  error
@@ -215,11 +219,14 @@ func (f *Facts) ofNode() (out []Problem) {
 	for _, id := range f.Missing {
 		add(f.missing(id))
 	}
-	var stalled tally
+	var stalled, incomplete tally
 	for _, p := range f.Stalled {
 		stalled.add(p)
 	}
-	for _, p := range stalled.problems(HangingTxn, "") {
+	for _, p := range f.ElectedIncomplete {
+		incomplete.add(p)
+	}
+	for _, p := range append(stalled.problems(HangingTxn, ""), incomplete.problems(IncompleteLeader, fmt.Sprintf("on broker %d ", f.Node))...) {
 		p.OfNode, p.Severity = true, Warning
 		out = append(out, p)
 	}

@@ -184,6 +184,7 @@ func TestHealth(t *testing.T) {
 		{Certificates: []health.Certificate{{Listener: "SSL", Left: 1000 * time.Hour, Failure: bad}}},
 		{Partitions: partition(false, 0, 1)}, {Partitions: partition(true, 1, 2)}, {Partitions: partition(true, 2, 2)},
 		{Stalled: []health.Partition{{Topic: "a"}, {Topic: "b"}}},
+		{ElectedIncomplete: []health.Partition{{Topic: "a"}}},
 		{Late: []health.LateGroup{{Name: "a"}, {Name: "b", Stuck: &health.Stuck{}}}},
 	} {
 		for _, p := range health.Problems(f) {

@@ -77,6 +77,7 @@ func TestAlertsFire(t *testing.T) {
 			`ottla_build_info{job="ottla",instance="b"}`: "1+0x200", `up{job="ottla",instance="b"}`: "1+0x200",
 			`up{job="other",instance="c"}`: "0+0x200",
 		}, firing{9: "", 10: "OttlaNodeDown"}},
+		{"a log that lost its tail is elected", series{problem("incomplete_leader", "warning"): from5}, firing{5: "", 6: "OttlaIncompleteLeader"}},
 		{"a node starts for long", series{problem("not_in_service", "critical"): from5}, firing{9: "", 10: "OttlaNodeNotInService"}},
 		{"a node cannot go on", series{problem("node_failed", "critical"): from5}, firing{9: "", 10: "OttlaNodeNotInService"}},
 		{"a disk fails", series{problem("log_dir_failed", "critical"): from5}, firing{5: "", 6: "OttlaLogDirFailed"}},

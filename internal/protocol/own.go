@@ -23,6 +23,7 @@ const (
 	ReportLoadKey
 	DescribeBalanceKey
 	DescribeQueuesKey
+	ReportLogEndsKey
 )
 
 // ownAPIs has the requests of ottla's own by their keys.
@@ -35,6 +36,7 @@ var ownAPIs = map[int16]ownAPI{
 	ReportLoadKey:        ownRequest[ReportLoadRequest](),
 	DescribeBalanceKey:   ownRequest[DescribeBalanceRequest](),
 	DescribeQueuesKey:    ownRequest[DescribeQueuesRequest](),
+	ReportLogEndsKey:     ownRequest[ReportLogEndsRequest](),
 }
 
 type ownAPI struct {

@@ -175,6 +175,7 @@ func (p *Partition) settle() {
 			break
 		}
 	}
+	p.markComplete()
 	p.set.fetchers.follow(p)
 }
 
@@ -199,6 +200,9 @@ func (p *Partition) settleAs(target *metadata.Partition) (done bool, err error) 
 func (p *Partition) open() error {
 	log, err := p.dir.Load().open(p)
 	if err != nil {
+		return err
+	}
+	if err := p.checkComplete(log); err != nil {
 		return err
 	}
 	log.SetConfig(p.config.Load().Log) // it was opened by settings that may be old
@@ -244,6 +248,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 		return p.cutAtDamage(log, target)
 	}
 	p.whole = true
+	p.noteElected(log, target)
 	if err := p.recover(log, target); err != nil {
 		return err
 	}
@@ -281,6 +286,9 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 		return nil
 	}
 	p.set.logger.Info("a follower's log lacks records, and is fetched anew from there", "topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", end)
+	if err := p.markIncomplete(log); err != nil {
+		return err
+	}
 	if err := log.TruncateTo(to); err != nil {
 		return err
 	}

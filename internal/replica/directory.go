@@ -40,6 +40,9 @@ func newDirectory(s *Set, d *storage.Dir) *directory {
 
 func (d *directory) load(ctx context.Context) error {
 	logs, err := d.dir.Load(ctx)
+	if err == nil {
+		err = markLostTails(logs)
+	}
 	if err != nil {
 		return fmt.Errorf("load log directory %s: %w", d.path, err)
 	}

@@ -43,10 +43,11 @@ type Partition struct {
 	dir      atomic.Pointer[directory]            // its log directory
 	eligible func(broker int32, epoch int64) bool // mayJoinLocked
 
-	config atomic.Pointer[Config]
-	view   atomic.Pointer[view]
-	bounds atomic.Pointer[bounds]
-	opened atomic.Bool // bounds has valid offsets
+	config     atomic.Pointer[Config]
+	view       atomic.Pointer[view]
+	bounds     atomic.Pointer[bounds]
+	opened     atomic.Bool // bounds has valid offsets
+	incomplete atomic.Bool // the log has lost records, and was not in sync since
 	// mending: a goroutine runs mend.
 	mending atomic.Bool
 	// following is a slot that is held to append as a follower, to truncate the log, or to change

@@ -121,6 +121,11 @@ func (p *Partition) admit(g *following, leaderStart int64, leader protocol.Fetch
 func (p *Partition) rebuild(log *storage.Log, leaderStart int64, cause state.RebuildCause) error {
 	p.set.logger.Warn("a follower's log cannot be continued, and is copied from the leader again", "topic", p.topic, "partition", p.id,
 		"cause", string(cause), "logEndOffset", log.End().Offset, "leaderLogStartOffset", leaderStart)
+	if log.End().Offset > leaderStart { // a leader recovery must not take what is left for all it had
+		if err := p.markIncomplete(log); err != nil {
+			return err
+		}
+	}
 	if err := log.TruncateFullyAndStartAt(max(leaderStart, 0)); err != nil {
 		return err
 	}

@@ -91,17 +91,18 @@ type Options struct {
 // A Set is all replicas of this broker. Load it, then Apply the metadata, delta by delta, from one
 // goroutine; everything else may be called by many.
 type Set struct {
-	o        Options
-	nodeID   int32
-	logger   *slog.Logger
-	started  time.Time    // what the times of ages.Ring count from, by a clock that never goes back
-	lagMax   atomic.Int64 // ms
-	image    atomic.Pointer[metadata.Image]
-	byID     index[uuid.UUID]
-	byName   index[string]
-	metrics  *metrics
-	dirs     []*directory
-	fetchers *fetchers
+	o          Options
+	nodeID     int32
+	logger     *slog.Logger
+	started    time.Time    // what the times of ages.Ring count from, by a clock that never goes back
+	lagMax     atomic.Int64 // ms
+	image      atomic.Pointer[metadata.Image]
+	byID       index[uuid.UUID]
+	byName     index[string]
+	metrics    *metrics
+	dirs       []*directory
+	fetchers   *fetchers
+	recoveries *recoveries
 
 	leaving atomic.Bool   // the broker stops; see HandOver
 	moving  chan struct{} // a slot for each replica that may move to another log directory at the same time
@@ -130,6 +131,7 @@ func NewSet(o Options) *Set {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Set{o: o, nodeID: o.NodeID, logger: o.Logger, started: time.Now(), byID: newIndex(hashID), byName: newIndex(hashName)}
+	s.recoveries = newRecoveries()
 	s.lagMax.Store(o.LagTimeMax.Milliseconds())
 	s.image.Store(metadata.Empty)
 	s.o.Fetch.defaults()
@@ -319,6 +321,7 @@ func (s *Set) deleteTopic(id uuid.UUID, name string) {
 // remove deletes a replica, which nobody finds any more.
 func (s *Set) remove(p *Partition) {
 	p.retire(ErrUnknownPartition)
+	s.recoveries.follow(p, nil)
 	s.forgetMissing(p.topicPartition())
 	p.dir.Load().do(func() {
 		p.following <- struct{}{} // it may be about to move to another directory
@@ -357,7 +360,11 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 			partitions[pc.ID], changed = p, true
 		}
 		target := pc.New
-		follow = append(follow, func() { p.follow(target) })
+		follow = append(follow, func() {
+			p.follow(target)
+			s.recoveries.follow(p, target)
+			p.completeIfInSync(target)
+		})
 	}
 	if changed {
 		if !slices.ContainsFunc(partitions, func(p *Partition) bool { return p != nil }) {
