@@ -27,7 +27,7 @@ func (p *Partition) fetchFrom(epoch int32) (from fetchFrom, ok bool) {
 		return fetchFrom{}, false
 	}
 	from.synced = log.Durable() // before the end, as it may move meanwhile
-	from.offset, from.logStart, from.lastEpoch = log.End().Offset, log.StartOffset(), log.LatestEpoch()
+	from.offset, from.logStart, from.lastEpoch = log.End().Offset, log.ReadableStart(), log.LatestEpoch()
 	return from, true
 }
 
@@ -74,10 +74,8 @@ func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, lead
 			return err
 		}
 	}
-	if end := log.End(); leaderLogStart > log.StartOffset() && leaderLogStart <= end.Offset {
-		if _, err := log.DeleteRecordsBefore(leaderLogStart); err != nil {
-			return err
-		}
+	if err := p.followStart(log, leaderLogStart, leaderHW); err != nil {
+		return err
 	}
 	var w wakes
 	p.mu.Lock()

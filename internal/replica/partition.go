@@ -173,7 +173,7 @@ func (p *Partition) LogEndOffset() int64 {
 // LogStartOffset returns the first offset that can be read; 0 before the log is open.
 func (p *Partition) LogStartOffset() int64 {
 	if log := p.view.Load().log; log != nil {
-		return log.StartOffset()
+		return log.ReadableStart()
 	}
 	return 0
 }

@@ -82,13 +82,18 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	if err != nil || r.Diverging != nil {
 		return r, err
 	}
+	if err := v.hidden(&o); err != nil {
+		return ReadResult{}, err
+	}
 	if o.Near != nil && v.role == state.Leader {
 		if id := p.preferredReadReplica(&o); id >= 0 {
 			b, start := p.bounds.Load(), v.log.StartOffset()
 			return ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, ReadFrom: &id}, nil
 		}
 	}
-	return p.read(v, &o)
+	r, err = p.read(v, &o)
+	r.LogStartOffset = v.startFor(o.Isolation)
+	return r, err
 }
 
 func (p *Partition) preferredReadReplica(o *ReadOptions) int32 {
@@ -194,6 +199,9 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 	if err != nil {
 		return ReadResult{}, err
 	}
+	if err := p.confirmStart(v.log, f.LogStartOffset); err != nil {
+		return ReadResult{}, err
+	}
 	var held time.Duration
 	if p.throttledTo(f.Replica) {
 		if held = p.set.sending.wait(time.Now()); held > 0 {
@@ -201,7 +209,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 		}
 	}
 	r, err = p.readLeased(v, &o, f.Replica)
-	r.SyncTo, r.Held = syncTo, held
+	r.SyncTo, r.Held, r.LogStartOffset = syncTo, held, v.log.VerifiedStart()
 	return r, err
 }
 

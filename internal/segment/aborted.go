@@ -61,14 +61,18 @@ func DecodeAborted(b []byte, base int64) (list []AbortedTxn, rest int) {
 	return list, len(b)
 }
 
-// readAborted reads the transaction index; a segment without aborted transactions has none.
-func readAborted(f Files) (list []AbortedTxn, rest int, err error) {
+// readAborted reads the transaction index; a segment without aborted transactions has none. The
+// first verified entries have a checksum. corrupt says that entries after those in list are lost.
+func readAborted(f Files) (list []AbortedTxn, verified int, corrupt bool, err error) {
 	b, err := vfs.ReadFile(f.FS, f.Path(TxnIndexSuffix))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, fmt.Errorf("read transaction index: %w", err)
+		return nil, 0, false, fmt.Errorf("read transaction index: %w", err)
 	}
-	list, rest = DecodeAborted(b, f.Base)
-	return list, rest, nil
+	list, rest := DecodeAborted(b, f.Base)
+	if verified, corrupt, err = VerifyAborted(f, list); corrupt {
+		list = list[:verified]
+	}
+	return list, verified, corrupt || rest > 0, err
 }
 
 // Aborted returns the transactions whose abort markers are in the segment, in the markers' order.
@@ -88,29 +92,20 @@ func (a *Active) AddAborted(t AbortedTxn) {
 		list = append(list, t) // behind what readers of the old list see
 	default: // a crash took it from the middle; nobody reads or syncs yet
 		list = slices.Insert(slices.Clone(list), i, t)
-		a.abortedInFile = i
+		a.abortedInFile, a.checksumsInFile = min(a.abortedInFile, i), min(a.checksumsInFile, i)
 	}
 	a.aborted.Store(&list)
 }
 
-// syncAborted makes the file say what the list says.
-func (a *Active) syncAborted() (err error) {
+// syncAborted makes the file, and then its checksums, say what the list says.
+func (a *Active) syncAborted() error {
 	list := a.Aborted()
-	if len(list) == a.abortedInFile {
-		return nil
+	if len(list) != a.abortedInFile {
+		inFile := max(0, a.abortedInFile)
+		if err := a.syncTail(TxnIndexSuffix, inFile*abortedSize, EncodeAborted(list[inFile:])); err != nil {
+			return err
+		}
+		a.abortedInFile = len(list)
 	}
-	f, err := a.FS.OpenReadWrite(a.Path(TxnIndexSuffix))
-	if err != nil {
-		return fmt.Errorf("open transaction index: %w", err)
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	inFile := max(0, a.abortedInFile)
-	if _, err := f.WriteAt(EncodeAborted(list[inFile:]), int64(inFile*abortedSize)); err != nil {
-		return fmt.Errorf("write transaction index: %w", err)
-	}
-	if err := errors.Join(f.Truncate(int64(len(list)*abortedSize)), f.Sync()); err != nil {
-		return fmt.Errorf("sync transaction index: %w", err)
-	}
-	a.abortedInFile = len(list)
-	return nil
+	return a.syncChecksums(list)
 }

@@ -21,10 +21,10 @@ type Active struct {
 	*Segment
 	firstTimestamp int64 // of the appender
 	writtenBack    atomic.Int64
-	// Of who syncs: how many entries of the transaction index are in its file, -1 if that is
-	// damaged; and whether the other two say all that they have, durably.
-	abortedInFile int
-	indexed       bool
+	// Of who syncs: how many entries of the transaction index are in its file, and how many of
+	// their checksums, -1 if it is corrupt; and whether the other two say all that they have, durably.
+	abortedInFile, checksumsInFile int
+	indexed                        bool
 
 	mu struct {
 		sync.Mutex
@@ -182,7 +182,7 @@ func (s Sync) Done(err error) error {
 // Complete makes everything durable that the segment's files should hold: what a seal does, and the
 // end of a log that is closed. Nobody may append meanwhile.
 func (a *Active) Complete() error {
-	if a.synced.Load() < a.Size() || len(a.Aborted()) > a.abortedInFile {
+	if a.synced.Load() < a.Size() || len(a.Aborted()) > min(a.abortedInFile, a.checksumsInFile) {
 		s, err := a.BeginSync()
 		if err != nil {
 			return err

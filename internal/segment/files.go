@@ -28,6 +28,8 @@ const (
 	IndexSuffix     = ".index"
 	TimeIndexSuffix = ".timeindex"
 	TxnIndexSuffix  = ".txnindex"
+	// TxnChecksumSuffix is that of the transaction index's checksums. It is ours; Apache ignores it.
+	TxnChecksumSuffix = ".txncrc"
 	// SnapshotSuffix is that of the producers as of the base offset. The file goes with the
 	// segment; package storage writes and reads it.
 	SnapshotSuffix = ".snapshot"
@@ -37,7 +39,7 @@ const (
 )
 
 // Suffixes has those of the files that a segment may have.
-var Suffixes = []string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, SnapshotSuffix}
+var Suffixes = []string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, TxnChecksumSuffix, SnapshotSuffix}
 
 // Files names the files of a segment: <Dir>/<20 digits of Base><suffix><Mark>.
 type Files struct {

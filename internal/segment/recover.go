@@ -106,7 +106,7 @@ func (a *Active) resume(limit int64, complete bool) (pos, due int64, err error) 
 		h, _, err := w.Next()
 		return h, err
 	}
-	if h, err := header(int64(last.pos)); err == nil && h.LastOffset() == a.Base+int64(last.offset) {
+	if h, err := header(int64(last.pos)); err == nil && h.LastOffset() == a.Base+int64(last.offset) && !a.largestRefuted(p, int64(last.pos)) {
 		if first, err := header(0); err == nil { // else there is damage, which a reader will meet
 			a.firstTimestamp = first.MaxTimestamp
 		}
@@ -305,7 +305,7 @@ func (a *Active) copyOut(path string, in vfs.File, stretches ...rot) (size int64
 
 // loadAborted reads the transaction index, up to markers below offset end.
 func (a *Active) loadAborted(end int64) error {
-	list, rest, err := readAborted(a.Files)
+	list, verified, corrupt, err := readAborted(a.Files)
 	if err != nil {
 		return err
 	}
@@ -313,15 +313,18 @@ func (a *Active) loadAborted(end int64) error {
 	for n > 0 && list[n-1].LastOffset >= end {
 		n--
 	}
-	a.abortedInFile, a.LacksAborted = n, rest > 0
-	if n < len(list) || rest > 0 {
-		size := n * abortedSize
-		if rest > 0 { // until the file is written anew, one byte too many tells the next start of the damage
-			size, a.abortedInFile = size+1, -1
+	a.abortedInFile, a.checksumsInFile, a.LacksAborted = n, min(n, verified), corrupt
+	switch {
+	case corrupt: // until the file is written anew, one byte too many tells the next start of the damage
+		a.abortedInFile, a.checksumsInFile = -1, -1
+		err = a.truncateFile(TxnIndexSuffix, int64(n*abortedSize+1))
+	case n < len(list):
+		if err = a.truncateFile(TxnChecksumSuffix, int64(a.checksumsInFile*txnChecksumSize)); err == nil {
+			err = a.truncateFile(TxnIndexSuffix, int64(n*abortedSize))
 		}
-		if err := a.truncateFile(TxnIndexSuffix, int64(size)); err != nil {
-			return err
-		}
+	}
+	if err != nil {
+		return err
 	}
 	list = list[:n:n]
 	a.aborted.Store(&list)

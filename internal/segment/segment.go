@@ -61,15 +61,15 @@ func newSegment(f Files, c *Cache, size int64, aborted []AbortedTxn) *Segment {
 // anew.
 func Open(f Files, c *Cache, size int64, hasTxnIndex bool) (*Segment, error) {
 	var aborted []AbortedTxn
-	rest := 0
+	corrupt := false
 	if hasTxnIndex {
 		var err error
-		if aborted, rest, err = readAborted(f); err != nil {
+		if aborted, _, corrupt, err = readAborted(f); err != nil {
 			return nil, err
 		}
 	}
 	s := newSegment(f, c, size, aborted)
-	s.LacksAborted = rest > 0
+	s.LacksAborted = corrupt
 	s.synced.Store(size)
 	s.found = size
 	return s, nil
@@ -316,8 +316,8 @@ func (p *Pin) timeEntry(ts int64) (offset int64, err error) {
 		return s.Base, err
 	}
 	if ok {
-		h, _, err := p.Find(s.Base+int64(m.offset), s.Size())
-		if err == nil && h.MaxTimestamp == m.timestamp {
+		h, pos, err := p.Find(s.Base+int64(m.offset), s.Size())
+		if err == nil && h.MaxTimestamp == m.timestamp && (ts < math.MaxInt64 || !p.exceeds(pos, s.Size(), m.timestamp)) {
 			if ts == math.MaxInt64 {
 				s.largest.Store(m.timestamp)
 			}
@@ -340,7 +340,8 @@ func (s *Segment) FindTimestamp(ts, start int64) (r record.Summary, epoch int32,
 	defer p.Release()
 	from := s.Base
 	if a := s.writer; a != nil {
-		from += int64(a.floor(byTimestamp, ts-1).offset)
+		// One entry further back: the last one may be corrupt and still be in order.
+		from += int64(a.floor(byTimestamp, a.floor(byTimestamp, ts-1).timestamp-1).offset)
 	} else if from, err = p.timeEntry(ts - 1); err != nil {
 		return r, 0, false, err
 	}

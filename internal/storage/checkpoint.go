@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"sort"
 	"strconv"
@@ -113,16 +112,18 @@ func checkpoint(entries []string) []byte {
 }
 
 // ReadOffsetFile reads one of a log directory's offset checkpoints. One that is not there holds
-// nothing.
+// nothing. The file is taken as it is, whatever its guard says.
 func ReadOffsetFile(fsys vfs.FS, path string) (map[TopicPartition]int64, error) {
-	offsets := map[TopicPartition]int64{}
 	b, err := vfs.ReadFile(fsys, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return offsets, nil
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read checkpoint: %w", err)
 	}
+	return parseOffsets(path, b)
+}
+
+// parseOffsets parses b, the content of the offset checkpoint at path.
+func parseOffsets(path string, b []byte) (map[TopicPartition]int64, error) {
+	offsets := map[TopicPartition]int64{}
 	list, err := entries(b, 3)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -138,13 +139,13 @@ func ReadOffsetFile(fsys vfs.FS, path string) (map[TopicPartition]int64, error) 
 	return offsets, nil
 }
 
-func writeOffsets(fsys vfs.FS, path string, offsets map[TopicPartition]int64) error {
+func encodeOffsets(offsets map[TopicPartition]int64) []byte {
 	entries := make([]string, 0, len(offsets))
 	for tp, o := range offsets {
 		entries = append(entries, fmt.Sprintf("%s %d %d", tp.Topic, tp.Partition, o))
 	}
 	sort.Strings(entries)
-	return vfs.WriteFileAtomic(fsys, path, checkpoint(entries))
+	return checkpoint(entries)
 }
 
 // readEpochs reads a leader-epoch-checkpoint. Entries that do not rise are an error.
@@ -175,30 +176,36 @@ func encodeEpochs(starts []EpochStart) []byte {
 	return checkpoint(l)
 }
 
-// readTopicID reads partition.metadata; Zero if it is not there or not readable, for the topic's id
-// is also known to the cluster metadata.
+// readTopicID reads partition.metadata with its guard; Zero if it is not there or not readable, for
+// the topic's id is also known to the cluster metadata.
 func readTopicID(fsys vfs.FS, dir string) (uuid.UUID, error) {
+	id, _, err := readGuardedTopicID(fsys, dir)
+	return id, err
+}
+
+func readGuardedTopicID(fsys vfs.FS, dir string) (uuid.UUID, trust, error) {
 	path := filepath.Join(dir, partitionMetadataFile)
-	b, err := vfs.ReadFile(fsys, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return uuid.Zero, nil
-	}
+	c, err := readGuarded(fsys, path)
 	if err != nil {
-		return uuid.Zero, fmt.Errorf("read topic id: %w", err)
+		return uuid.Zero, absent, fmt.Errorf("read topic id: %w", err)
 	}
-	id, ok := strings.CutPrefix(strings.TrimSpace(string(b)), partitionMetadataStart)
+	if c.trust == absent {
+		return uuid.Zero, absent, nil
+	}
+	id, ok := strings.CutPrefix(strings.TrimSpace(string(c.data)), partitionMetadataStart)
 	if !ok {
-		return uuid.Zero, &CorruptError{Path: path, Reason: "it does not read version: 0, topic_id: …"}
+		return uuid.Zero, c.trust, &CorruptError{Path: path, Reason: "it does not read version: 0, topic_id: …"}
 	}
 	u, err := uuid.Parse(id)
 	if err != nil {
-		return uuid.Zero, &CorruptError{Path: path, Reason: err.Error()}
+		return uuid.Zero, c.trust, &CorruptError{Path: path, Reason: err.Error()}
 	}
-	return u, nil
+	return u, c.trust, nil
 }
 
 func writeTopicID(fsys vfs.FS, dir string, id uuid.UUID) error {
-	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, partitionMetadataFile), []byte(partitionMetadataStart+id.String()))
+	b := []byte(partitionMetadataStart + id.String())
+	return writeGuarded(fsys, filepath.Join(dir, partitionMetadataFile), b, b)
 }
 
 // metaProperties is what meta.properties says of a log directory.
@@ -307,68 +314,3 @@ func parseRetiredName(name, suffix string) (tp TopicPartition, ok bool) {
 	return parsePartitionDir(name[:i])
 }
 
-// checkpoint writes the offset checkpoints that changed.
-func (d *Dir) checkpoint() error {
-	d.checkpointing <- struct{}{}
-	defer func() { <-d.checkpointing }()
-	if err := d.health.err(); err != nil {
-		return err
-	}
-	points, starts, marks, compacted := map[TopicPartition]int64{}, map[TopicPartition]int64{}, map[TopicPartition]int64{}, map[TopicPartition]int64{}
-	hw := d.HighWatermarks()
-	for _, l := range append(d.comingLogs(), d.Logs()...) {
-		points[l.tp] = l.Durable()
-		if start := l.StartOffset(); start > 0 { // a power cut may bring back segments before it
-			starts[l.tp] = start
-		}
-		if offset, ok := hw[l.tp]; ok {
-			marks[l.tp] = offset
-		}
-		if offset := l.compacted.Load(); offset > 0 {
-			compacted[l.tp] = offset
-		}
-	}
-	d.mu.Lock()
-	maps.Copy(points, d.mu.missing) // so that the next start misses them too
-	d.mu.Unlock()
-	for _, c := range []struct {
-		name    string
-		offsets map[TopicPartition]int64
-	}{{recoveryPointFile, points}, {logStartFile, starts}, {highWatermarkFile, marks}, {cleanerFile, compacted}} {
-		if maps.Equal(d.written[c.name], c.offsets) && d.written[c.name] != nil {
-			continue
-		}
-		if err := writeOffsets(d.o.FS, filepath.Join(d.o.Path, c.name), c.offsets); err != nil {
-			return d.health.judge(err)
-		}
-		d.written[c.name] = c.offsets
-	}
-	return nil
-}
-
-// retract makes sure that no checkpoint on the disk has more than offset for a partition, before
-// the log is cut there or made anew.
-func (d *Dir) retract(tp TopicPartition, offset int64) error {
-	d.checkpointing <- struct{}{}
-	more := false
-	for _, offsets := range d.written {
-		known, ok := offsets[tp]
-		more = more || ok && known > offset
-	}
-	<-d.checkpointing
-	if !more {
-		return nil
-	}
-	return d.checkpoint()
-}
-
-// saveStart makes sure that the checkpoint on the disk has the log start offset of a log.
-func (d *Dir) saveStart(l *Log) error {
-	d.checkpointing <- struct{}{}
-	saved := d.written[logStartFile][l.tp] >= l.StartOffset()
-	<-d.checkpointing
-	if saved {
-		return nil
-	}
-	return d.checkpoint()
-}

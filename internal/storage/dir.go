@@ -138,8 +138,8 @@ type Dir struct {
 		interrupted    map[TopicPartition]string       // see Interrupted
 		highWatermarks func() map[TopicPartition]int64 // see SetHighWatermarks
 	}
-	checkpointing chan struct{}                       // one slot: who writes checkpoints, and what was written last
-	written       map[string]map[TopicPartition]int64 // what the checkpoints hold; no entry: write it anew
+	checkpointing chan struct{}           // one slot: who writes checkpoints, and what was written last
+	written       map[string]savedOffsets // what the checkpoints hold, by their names
 }
 
 // OpenDir makes the directory if it is not there, locks it, reads meta.properties and takes the
@@ -175,7 +175,7 @@ func OfflineDir(o DirOptions, err error) *Dir {
 
 func newDir(o DirOptions) *Dir {
 	o.defaults()
-	d := &Dir{o: o, checkpointing: make(chan struct{}, 1), written: map[string]map[TopicPartition]int64{}, cleanEpoch: -1}
+	d := &Dir{o: o, checkpointing: make(chan struct{}, 1), written: map[string]savedOffsets{}, cleanEpoch: -1}
 	d.metrics = newMetrics(o.Path)
 	o.Registerer.MustRegister(d.metrics.all)
 	d.home.init(d)
@@ -227,22 +227,17 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	if err := d.health.err(); err != nil {
 		return nil, err
 	}
-	points := d.readCheckpoint(recoveryPointFile)
-	starts := d.readCheckpoint(logStartFile)
-	marks := d.readCheckpoint(highWatermarkFile)
-	compacted := d.readCheckpoint(cleanerFile)
-	d.SetHighWatermarks(func() map[TopicPartition]int64 { return maps.Clone(marks) })
-	for name, offsets := range map[string]map[TopicPartition]int64{recoveryPointFile: points, logStartFile: starts, highWatermarkFile: marks, cleanerFile: compacted} {
-		if len(offsets) > 0 {
-			d.written[name] = maps.Clone(offsets)
-		}
+	for _, name := range offsetFiles {
+		d.written[name] = d.loadCheckpoint(name)
 	}
+	points, marks := maps.Clone(d.written[recoveryPointFile].offsets), d.written[highWatermarkFile].offsets
+	d.SetHighWatermarks(func() map[TopicPartition]int64 { return maps.Clone(marks) })
 	found, err := d.partitions()
 	if err != nil {
 		return nil, d.health.judge(err)
 	}
 	begun := time.Now()
-	logs, err := d.openAll(ctx, found, points, starts, compacted)
+	logs, err := d.openAll(ctx, found, maps.Clone(d.written))
 	if err != nil {
 		return nil, err
 	}
@@ -262,17 +257,6 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	d.mu.Unlock()
 	d.start()
 	return logs, nil
-}
-
-// readCheckpoint reads an offset checkpoint; a damaged one is as good as none, for all of them only
-// save work or are known better by the log.
-func (d *Dir) readCheckpoint(name string) map[TopicPartition]int64 {
-	offsets, err := ReadOffsetFile(d.o.FS, filepath.Join(d.o.Path, name))
-	if err != nil {
-		d.o.Logger.Warn("checkpoint is not readable, going by the logs", "error", err.Error())
-		return map[TopicPartition]int64{}
-	}
-	return offsets
 }
 
 // partitions lists the partition directories, sorted, and has those removed that were deleted.
@@ -317,7 +301,7 @@ func (d *Dir) partitions() ([]TopicPartition, error) {
 	return found, nil
 }
 
-func (d *Dir) openAll(ctx context.Context, found []TopicPartition, points, starts, cleaned map[TopicPartition]int64) ([]*Log, error) {
+func (d *Dir) openAll(ctx context.Context, found []TopicPartition, saved map[string]savedOffsets) ([]*Log, error) {
 	logs := make([]*Log, len(found))
 	errs := make([]error, len(found))
 	var reported atomic.Int64 // when progress last was, ns since 1970
@@ -327,10 +311,11 @@ func (d *Dir) openAll(ctx context.Context, found []TopicPartition, points, start
 			return
 		}
 		tp := found[i]
-		o := d.logOptions(tp, uuid.Zero, d.o.LogConfig(tp.Topic), points[tp], starts[tp])
-		o.CleanedTo, o.MayBeRemote = cleaned[tp], true // the settings known by now may be old
+		o := d.logOptions(tp, uuid.Zero, d.o.LogConfig(tp.Topic), saved[recoveryPointFile].offsets[tp], 0)
+		saved[logStartFile].setStart(&o)
+		o.CleanedTo, o.MayBeRemote = saved[cleanerFile].offsets[tp], true // the settings known by now may be old
 		logs[i], errs[i] = OpenLog(o)
-		if segment.Exhausted(errs[i]) && o.RecoveryPoint == 0 && o.StartOffset == 0 {
+		if segment.Exhausted(errs[i]) && o.RecoveryPoint == 0 && saved[logStartFile].offsets[tp] == 0 {
 			// If the partition was only about to be made, Create does that once there is room.
 			if has, err := hasSegment(d.o.FS, o.Path); err == nil && !has {
 				errs[i] = nil

@@ -7,7 +7,6 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,7 +19,7 @@ const (
 	cleanedSuffix = ".cleaned" // being written in place of another; worthless after a crash
 	swapSuffix    = ".swap"    // written whole, to replace what it covers
 	// replacedSuffix is that of a file with the base offsets of the segments that a swap file
-	// replaces, one a line. Ours; Apache goes by the offsets of the records that are left.
+	// replaces: see encodeReplaced. Ours; Apache goes by the offsets of the records that are left.
 	replacedSuffix = ".replaced"
 )
 
@@ -118,11 +117,7 @@ func (l *Log) replace(old []*segment.Segment, cuts int64, by *segment.Segment) e
 // replace. Once it has returned, a start finishes what is left to do. If it fails, nothing is left
 // that a start could take for a swap.
 func (l *Log) beginSwap(list string, old []*segment.Segment, by *segment.Segment) (err error) {
-	var bases []byte
-	for _, s := range old {
-		bases = fmt.Appendf(bases, "%d\n", s.Base)
-	}
-	if err := vfs.WriteFileAtomic(l.fs, list, bases); err != nil {
+	if err := vfs.WriteFileAtomic(l.fs, list, encodeReplaced(old)); err != nil {
 		return errors.Join(fmt.Errorf("write %s: %w", filepath.Base(list), err), l.remove(list))
 	}
 	cleaned, swap := by.Files, by.Files
@@ -184,7 +179,9 @@ func (r *recovery) interrupted(entries []fs.DirEntry) (changed bool, err error) 
 			}
 			cleaned = append(cleaned, name)
 		case deletedSuffix, ".tmp":
-			worthless = append(worthless, name)
+			if !isGuard(name) {
+				worthless = append(worthless, name)
+			}
 		}
 	}
 	for _, name := range swaps {
@@ -233,11 +230,12 @@ func (r *recovery) replaced(swap string, base int64, entries []fs.DirEntry) (nam
 	if err != nil {
 		return nil, fmt.Errorf("read what a swap file replaces: %w", err)
 	}
-	for line := range strings.Lines(string(list)) {
-		base, err := strconv.ParseInt(strings.TrimSpace(line), 10, 64)
-		if err != nil {
-			return nil, fmt.Errorf("what swap file %s replaces is not readable: %w", swap, err)
-		}
+	bases, ok := decodeReplaced(list)
+	if !ok {
+		r.l.logger.Error("the list of what a swap file replaces is corrupt, going by its records (check the disk)", "swap", swap)
+		return r.covered(filepath.Join(r.l.path, swap), base, entries)
+	}
+	for _, base := range bases {
 		for _, e := range entries {
 			if other, suffix, ok := segment.ParseName(e.Name()); ok && other == base && filepath.Ext(suffix) == suffix {
 				names = append(names, e.Name())

@@ -197,7 +197,7 @@ func TestCompile(t *testing.T) {
 	}
 	defer again.Close()
 	for _, name := range filesOf(t, disk, l) {
-		if strings.HasSuffix(name, ".tmp") {
+		if strings.HasSuffix(name, ".tmp") && !isGuard(name) {
 			t.Errorf("after a start there is still %s", name)
 		}
 	}

@@ -61,7 +61,8 @@ func (l *Log) syncEpochs() error {
 	if l.unsynced.And(^unsyncedEpochs)&unsyncedEpochs == 0 {
 		return nil
 	}
-	if err := vfs.WriteFileAtomic(l.fs, filepath.Join(l.path, epochFile), encodeEpochs(l.epochs.list())); err != nil {
+	b := encodeEpochs(l.epochs.list())
+	if err := writeGuarded(l.fs, filepath.Join(l.path, epochFile), b, b); err != nil {
 		l.unsynced.Or(unsyncedEpochs)
 		return fmt.Errorf("write leader epochs of %s: %w", l.tp, err)
 	}

@@ -67,6 +67,10 @@ type LogOptions struct {
 
 	home     *home // of the Dir; nil: the log is on its own
 	thorough bool  // all batches are read again, and were on the disk; see Repair
+	// claimedStart is the log start offset in the checkpoint, of which StartOffset is the verified
+	// part. startUnverified says that the checkpoint has no guard.
+	claimedStart    int64
+	startUnverified bool
 }
 
 // A home is what the logs of a directory share.
@@ -121,6 +125,7 @@ type Log struct {
 	settled       atomic.Int64                       // see SetSettled
 	markedRemote  atomic.Bool                        // the remoteFile is there
 	guard         compactionGuard
+	evidence      startEvidence
 	epochs        *EpochCache
 	unsynced      atomic.Uint32 // what is not durable beside the records, see unsyncedIdentity
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.

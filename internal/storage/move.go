@@ -310,7 +310,7 @@ func (m *Move) copyRest(ctx context.Context) error {
 		base, suffix, _ := segment.ParseName(e.Name()) // what recovery has kept of a segment is named after it, too
 		i := segmentAt(segments, base)
 		done := slices.Contains(segment.Suffixes, suffix) && i >= 0 && segments[i].Base == base && m.copied[segments[i]]
-		if done || e.IsDir() || slices.Contains([]string{deletedSuffix, cleanedSuffix, swapSuffix, ".tmp"}, filepath.Ext(e.Name())) {
+		if done || e.IsDir() || slices.Contains([]string{deletedSuffix, cleanedSuffix, swapSuffix, ".tmp"}, filepath.Ext(e.Name())) && !isGuard(e.Name()) {
 			continue
 		}
 		if err := m.copyFile(ctx, 0, e.Name()); err != nil {
@@ -348,6 +348,7 @@ func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	next.evidence.inherit(&l.evidence)
 	if next.End().Offset == l.End().Offset { // else l knows of batches that are gone
 		// The files do not say all that l knows of its producers.
 		l.mu.Lock()

@@ -53,7 +53,7 @@ func TestMoveFailsOnFullDisk(t *testing.T) {
 		}
 		m := beginMove(t, from, l, to)
 		fsys.Inject(func(op vfs.Op) error {
-			if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Path, epochFile+".tmp") {
+			if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Path, epochFile+stagingSuffix) {
 				return syscall.ENOSPC
 			}
 			return nil

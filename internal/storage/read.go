@@ -430,7 +430,7 @@ func retry(f func() error) (err error) {
 }
 
 func (l *Log) findTimestamp(ts int64) (r record.Summary, epoch int32, found bool, err error) {
-	start, segments := l.StartOffset(), *l.segments.Load()
+	start, segments := l.ReadableStart(), *l.segments.Load()
 	for _, s := range segments[max(0, segmentAt(segments, start)):] {
 		if r, epoch, found, err = s.FindTimestamp(ts, start); found || err != nil {
 			return r, epoch, found, err
@@ -455,7 +455,7 @@ func (l *Log) MaxTimestamp(to int64) (found TimedOffset, err error) {
 }
 
 func (l *Log) maxTimestamp(to int64) (TimedOffset, error) {
-	start, segments := l.StartOffset(), *l.segments.Load()
+	start, segments := l.ReadableStart(), *l.segments.Load()
 	var ranges []segment.TimeRange
 	for _, s := range segments[max(0, segmentAt(segments, start)):] {
 		if s.Base >= to {

@@ -124,7 +124,7 @@ func (r *recovery) run(o *LogOptions) error {
 	if err := r.epochs(); err != nil {
 		return err
 	}
-	r.checkStart(o)
+	r.verifyStart(o)
 	end, err := r.openSegments()
 	if err == nil && r.wrongEpochs {
 		err = r.mendEpochs()
@@ -151,7 +151,7 @@ func (r *recovery) run(o *LogOptions) error {
 
 // topicID reads the topic's id, or takes the one the caller knows where there is none to be read.
 func (r *recovery) topicID(known uuid.UUID) error {
-	id, err := readTopicID(r.l.fs, r.l.path)
+	id, trust, err := readGuardedTopicID(r.l.fs, r.l.path)
 	var c *CorruptError
 	if errors.As(err, &c) {
 		r.l.logger.Warn("partition.metadata is damaged", "reason", c.Reason)
@@ -159,6 +159,7 @@ func (r *recovery) topicID(known uuid.UUID) error {
 		return err
 	}
 	r.l.topicID = id
+	r.guard(partitionMetadataFile, trust, unsyncedIdentity|unsyncedTopicID)
 	if id.IsZero() {
 		r.l.topicID = known
 		r.l.unsynced.Or(unsyncedTopicID)
@@ -198,10 +199,10 @@ func (r *recovery) files() error {
 		switch base, suffix, _ := segment.ParseName(e.Name()); suffix {
 		case snapshotSuffix:
 			r.snapshots = append(r.snapshots, base)
-		case segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix:
+		case segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix, segment.TxnChecksumSuffix:
 			i, ok := slices.BinarySearchFunc(r.found, base, func(f foundSegment, base int64) int { return cmp.Compare(f.Base, base) })
 			if ok {
-				r.found[i].hasTxns = r.found[i].hasTxns || suffix == segment.TxnIndexSuffix
+				r.found[i].hasTxns = r.found[i].hasTxns || suffix == segment.TxnIndexSuffix || suffix == segment.TxnChecksumSuffix
 			} else if err := r.l.fs.Remove(path); err != nil {
 				return fmt.Errorf("remove index without a segment: %w", err)
 			}
@@ -229,15 +230,16 @@ func (r *recovery) files() error {
 // crash it may name an epoch that was taken back.
 func (r *recovery) epochs() error {
 	r.l.epochs = NewEpochCache()
-	b, err := vfs.ReadFile(r.l.fs, filepath.Join(r.l.path, epochFile))
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(b) == 0 {
-		r.deriveEpochs = len(r.found) > 0
-		return nil
-	}
+	c, err := readGuarded(r.l.fs, filepath.Join(r.l.path, epochFile))
 	if err != nil {
 		return fmt.Errorf("read leader epochs: %w", err)
 	}
-	if r.savedEpochs, err = readEpochs(b); err != nil {
+	r.guard(epochFile, c.trust, unsyncedEpochs)
+	if len(c.data) == 0 {
+		r.deriveEpochs = len(r.found) > 0
+		return nil
+	}
+	if r.savedEpochs, err = readEpochs(c.data); err != nil {
 		r.l.logger.Warn("leader-epoch-checkpoint is damaged, deriving it from the log", "reason", err.Error())
 		r.deriveEpochs = true
 		r.l.unsynced.Or(unsyncedEpochs)
@@ -253,17 +255,6 @@ func (r *recovery) epochs() error {
 	return nil
 }
 
-// checkStart compares the log start offset with the leader epochs, the first of which began there
-// when the log was closed. The checkpoint that has it has no checksum. If it rots, a leader would
-// delete records, and have the followers delete theirs.
-func (r *recovery) checkStart(o *LogOptions) {
-	if !r.clean || len(r.savedEpochs) == 0 || o.StartOffset <= r.savedEpochs[0].Offset {
-		return
-	}
-	r.l.logger.Warn("the log start offset in the checkpoint is wrong, going by the leader epochs", "checkpoint", o.StartOffset, "logStartOffset", r.savedEpochs[0].Offset)
-	o.StartOffset = r.savedEpochs[0].Offset
-}
-
 func (r *recovery) noteEpoch(h *record.Header) {
 	if known := r.l.epochs.list(); len(known) > 0 && h.BaseOffset >= known[len(known)-1].Offset && h.LeaderEpoch < known[len(known)-1].Epoch {
 		r.wrongEpochs = true // in a log they never fall
@@ -273,8 +264,8 @@ func (r *recovery) noteEpoch(h *record.Header) {
 	}
 }
 
-// mendEpochs derives the leader epochs from the batches, as their checkpoint has rotted. It has no
-// checksum. By wrong epochs a leader would have its followers cut their logs.
+// mendEpochs derives the leader epochs from the batches, as their unverified checkpoint is corrupt.
+// By wrong epochs a leader would have its followers cut their logs.
 func (r *recovery) mendEpochs() error {
 	r.l.logger.Warn("leader-epoch-checkpoint does not fit the batches, deriving it from the log")
 	r.l.epochs = NewEpochCache()
@@ -445,9 +436,10 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	}
 	l.start.Store(o.StartOffset)
 	if !o.MayBeRemote {
-		l.raiseStart(r.segments[0].Base)
+		l.beginAtFirstSegment()
 	}
 	l.publish(l.active(), end, noLastBatch)
+	r.claimStart(o.claimedStart)
 	l.recoveryPoint.Store(min(r.point, end))
 	if o.RecoveryPoint > end {
 		l.lost = o.RecoveryPoint

@@ -47,11 +47,12 @@ func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) 
 	if _, d.clean, err = takeCleanShutdown(fsys, dir); err != nil { // whoever starts next looks for himself
 		return err
 	}
-	points, starts, compacted := d.readCheckpoint(recoveryPointFile), d.readCheckpoint(logStartFile), d.readCheckpoint(cleanerFile)
+	points, starts, compacted := d.readCheckpoint(recoveryPointFile), d.loadCheckpoint(logStartFile), d.readCheckpoint(cleanerFile)
 	c := DefaultLogConfig()
 	c.ProducerIDExpiration = math.MaxInt64 // that is the broker's to decide
 	for _, tp := range found {
-		o := d.logOptions(tp, uuid.Zero, c, points[tp], starts[tp])
+		o := d.logOptions(tp, uuid.Zero, c, points[tp], 0)
+		starts.setStart(&o)
 		o.CleanedTo = compacted[tp]
 		for _, o.thorough = range []bool{false, true} { // first the end, by what is known to have been on the disk
 			if err := ctx.Err(); err != nil {

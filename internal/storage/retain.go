@@ -40,12 +40,12 @@ func (l *Log) DropRemote() error {
 		return err
 	}
 	defer l.unlock()
-	l.raiseStart((*l.segments.Load())[0].Base)
+	l.beginAtFirstSegment()
 	return nil
 }
 
-// raiseStart moves the log start offset up to offset.
-func (l *Log) raiseStart(offset int64) {
+// moveStart moves the log start offset up to offset. See raiseStart.
+func (l *Log) moveStart(offset int64) {
 	if offset <= l.start.Load() {
 		return
 	}

@@ -125,7 +125,7 @@ func (n noNewFiles) OpenReadWrite(name string) (vfs.File, error) {
 
 // A log that could not be emptied for want of room is as it was, and is emptied once there is some.
 func TestStartAtOnFullDisk(t *testing.T) {
-	for _, refused := range []string{"checkpoint.tmp", "00005.log", "00000005.log.tmp"} {
+	for _, refused := range []string{"checkpoint" + stagingSuffix, "00005.log", "00000005.log.tmp"} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := newMem(t)
 			d := loaded(t, DirOptions{FS: fsys, OnFailure: func(err error) { t.Errorf("the directory failed: %v", err) }})

@@ -175,12 +175,12 @@ func (s SetAside) recover(fsys vfs.FS, dir string) error {
 		return err
 	}
 	path := filepath.Join(dir, recoveryPointFile)
-	points, err := ReadOffsetFile(fsys, path)
+	points, err := readOffsets(fsys, path)
 	if err != nil {
 		return err
 	}
-	points[s.Partition] = l.End().Offset
-	return writeOffsets(fsys, path, points)
+	points.offsets[s.Partition] = l.End().Offset
+	return writeOffsets(fsys, path, points.offsets)
 }
 
 // mayReplace returns why the partition's present directory must stay, if it must.

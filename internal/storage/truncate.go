@@ -78,6 +78,7 @@ func (l *Log) startAt(offset int64, past *Past) error {
 	if past != nil {
 		l.start.Store(past.Start)
 	}
+	l.evidence.reset(l.StartOffset())
 	l.publish(s, offset, noLastBatch)
 	l.setProducers(state)
 	l.forgetDamage(0)
@@ -135,6 +136,8 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 // and batches of older epochs that are appended next would count as theirs.
 func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
 	start, epochs := l.start.Load(), l.epochs.list()
+	var evidence startEvidence
+	evidence.inherit(&l.evidence)
 	if err = l.lowerCheckpoints(offset); err == nil {
 		producers, err = l.loadProducers(known)
 	}
@@ -147,6 +150,7 @@ func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
 	}
 	if err != nil {
 		l.start.Store(start)
+		l.evidence.inherit(&evidence)
 		l.epochs.entries.Store(&epochs)
 	}
 	return producers, err
@@ -202,6 +206,7 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 func (l *Log) lowerCheckpoints(offset int64) error {
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), offset))
 	l.start.Store(min(l.start.Load(), offset))
+	l.evidence.lower(offset)
 	l.compacted.Store(min(l.compacted.Load(), offset))
 	l.copied.Store(min(l.copied.Load(), offset))
 	if offset < l.active().Base {

@@ -92,8 +92,8 @@ func TestTruncateBehindRotOnFullDisk(t *testing.T) {
 	overwrite(t, fsys, l.Segments()[0].Path, l.Size()/5*2+70, 9)
 	writes := 0
 	fsys.Inject(func(op vfs.Op) error {
-		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, epochFile+".tmp") {
-			if writes++; writes == 2 {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, epochFile+stagingSuffix) {
+			if writes++; writes == 3 { // each time the guard, then the file
 				return syscall.ENOSPC
 			}
 		}

@@ -93,10 +93,12 @@ func (v *verifier) dir(path string) error {
 		}
 	}
 	checkpoints := map[string]map[TopicPartition]int64{}
-	for _, name := range []string{recoveryPointFile, highWatermarkFile, logStartFile, cleanerFile} {
-		if checkpoints[name], err = ReadOffsetFile(v.fs, filepath.Join(path, name)); err != nil {
+	for _, name := range offsetFiles {
+		saved, err := readOffsets(v.fs, filepath.Join(path, name))
+		if checkpoints[name] = saved.offsets; err != nil {
 			v.found(filepath.Join(path, name), "%v", err)
 		}
+		v.guard(filepath.Join(path, name))
 	}
 	for _, e := range entries {
 		tp, ok := parsePartitionDir(e.Name())
@@ -116,12 +118,22 @@ func (v *verifier) dir(path string) error {
 	return nil
 }
 
+// guard reports a guarded file that does not match its checksum. One that has none is no finding.
+func (v *verifier) guard(path string) {
+	for range 2 { // a running broker may replace both between the two reads
+		if c, err := readGuarded(v.fs, path); err != nil || c.trust != repaired {
+			return
+		}
+	}
+	v.found(path, "does not match its checksum; the broker goes by the copy in %s", filepath.Base(path)+guardSuffix)
+}
+
 // compacted reports whether the cleaner has been at work on a partition, which leaves gaps between
 // its offsets.
 func (v *verifier) compacted(partition string) bool {
 	tp, ok := parsePartitionDir(filepath.Base(partition))
-	offsets, err := ReadOffsetFile(v.fs, filepath.Join(filepath.Dir(partition), cleanerFile))
-	_, compacted := offsets[tp]
+	saved, err := readOffsets(v.fs, filepath.Join(filepath.Dir(partition), cleanerFile))
+	_, compacted := saved.offsets[tp]
 	return ok && err == nil && compacted
 }
 
@@ -147,8 +159,10 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 		case e.IsDir(): // raft's own log
 			_, err = v.segments(path, false)
 		case e.Name() == epochFile:
+			v.guard(path)
 			err = v.epochs(path, end)
 		case e.Name() == partitionMetadataFile:
+			v.guard(path)
 			_, err = readTopicID(v.fs, dir)
 		case strings.HasSuffix(e.Name(), checkpointSuffix) && !ok:
 			_, err = v.segment(path, 0, true)
@@ -249,13 +263,21 @@ func (v *verifier) segment(path string, base int64, last bool) (next int64, err 
 // transactions verifies a transaction index, if there is one.
 func (v *verifier) transactions(path string, end int64) error {
 	list, rest, err := ReadTxnIndexFile(v.fs, path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
+	}
+	var verified int
+	var corrupt bool
+	if base, suffix, _ := segment.ParseName(filepath.Base(path)); suffix == segment.TxnIndexSuffix {
+		if verified, corrupt, err = segment.VerifyAborted(segment.Files{FS: v.fs, Dir: filepath.Dir(path), Base: base}, list); err != nil {
+			return err
+		}
+	}
+	switch {
 	case rest > 0:
 		v.found(path, "%d bytes are no entries", rest)
+	case corrupt:
+		v.found(path, "entry %d is missing or does not match its checksum; the broker rebuilds the index", verified+1)
 	case len(list) > 0 && list[len(list)-1].LastOffset >= end:
 		v.found(path, "names a marker at offset %d, but the segment ends at %d", list[len(list)-1].LastOffset, end)
 	}
