@@ -18,6 +18,23 @@ import (
 	"ottla"
 )
 
+// TestInfo: a program learns the node's id, and whether this start formatted its directory.
+func TestInfo(t *testing.T) {
+	c := ottla.Config{Dir: t.TempDir(), Properties: map[string]string{"node.id": "7"}}
+	for _, first := range []bool{true, false} {
+		b, err := ottla.Start(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if id, formatted := b.NodeID(), b.Info().Formatted; id != 7 || formatted != first {
+			t.Errorf("first start: %t, node id %d, formatted: %t", first, id, formatted)
+		}
+		if err := b.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestEmbeddedLeavesNothing: after Close no goroutine is left, and no file if no
 // directory was given.
 func TestEmbeddedLeavesNothing(t *testing.T) {

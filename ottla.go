@@ -247,6 +247,9 @@ func (b *Broker) ConsoleURL() string {
 	return b.console.URL()
 }
 
+// NodeID returns node.id.
+func (b *Broker) NodeID() int32 { return b.config.NodeID() }
+
 // Info describes the node, for a greeting.
 func (b *Broker) Info() broker.Info { return b.node.Info() }
 

@@ -39,6 +39,7 @@ func (s *start) formatDirs(context.Context) error {
 			if err := d.Format(s.clusterID, s.nodeID); err != nil {
 				return err
 			}
+			s.formatted = true
 			if s.declaredNew(d) {
 				if err := s.noteReplaced(append(s.replaced, anyReplaced)); err != nil {
 					return err

@@ -12,6 +12,7 @@ type Info struct {
 	NodeID             int32
 	ClusterID          string
 	Founded            bool // this start made the cluster
+	Formatted          bool // this start formatted a log directory that was empty
 	Broker, Controller bool
 	Endpoints          []config.Endpoint // for clients, as advertised
 	LogDirs            []string
@@ -24,7 +25,7 @@ type Info struct {
 // Info returns what this node is. Took is the time from Start to ready.
 func (n *Node) Info() Info {
 	info := Info{
-		NodeID: n.nodeID, ClusterID: n.clusterID, Founded: n.founded, Broker: n.static.IsBroker(), Controller: n.static.IsController(),
+		NodeID: n.nodeID, ClusterID: n.clusterID, Founded: n.founded, Formatted: n.formatted, Broker: n.static.IsBroker(), Controller: n.static.IsController(),
 		Endpoints: n.advertised(protocol.OnBroker), LogDirs: n.static.LogDirs(), MetadataVersion: n.image().MetadataVersion(), Took: n.took,
 	}
 	if n.replicas != nil {

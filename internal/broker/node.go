@@ -82,6 +82,7 @@ type Node struct {
 	visitors    *visitors
 	began       time.Time
 	took        time.Duration // from began to ready
+	formatted   bool          // this start formatted a log directory
 	founded     bool          // this start made the cluster; unknown, and so false, if it has several controllers
 	dirs        []*storage.Dir
 	listeners   []listener

@@ -18,7 +18,7 @@ import (
 
 func (a *app) cluster() *cobra.Command {
 	return group("cluster", "The whole cluster: status, health, features, restart, upgrade; start and stop one on this machine.",
-		a.clusterStatus(), a.clusterHealth(), a.clusterFeatures(), a.clusterUpgrade(), a.clusterRestart(), a.clusterStart(), a.clusterStop())
+		a.clusterStatus(), a.clusterHealth(), a.clusterQuorum(), a.clusterFeatures(), a.clusterUpgrade(), a.clusterRestart(), a.clusterStart(), a.clusterStop())
 }
 
 func (a *app) clusterStatus() *cobra.Command {

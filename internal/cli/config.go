@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/ask"
@@ -216,10 +217,15 @@ func (a *app) alter(ctx context.Context, target ask.Resource, values map[string]
 			names = append(names, t.Topic)
 		}
 	}
+	return a.alterEach(ctx, client, target.Kind, names, values, drop)
+}
+
+// alterEach sets values and drops keys of the named resources, and prints what changed.
+func (a *app) alterEach(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, names []string, values map[string]string, drop []string) error {
 	var changes []ask.Change
 	var errs []error
 	for _, name := range names {
-		made, notes, err := a.ask(client).Alter(ctx, ask.Resource{Kind: target.Kind, Name: name}, values, drop, a.dryRun)
+		made, notes, err := a.ask(client).Alter(ctx, ask.Resource{Kind: kind, Name: name}, values, drop, a.dryRun)
 		changes, errs = append(changes, made...), append(errs, err)
 		for _, note := range notes {
 			a.note("%s", note)

@@ -20,7 +20,7 @@ import (
 
 func (a *app) topics() *cobra.Command {
 	return plural(group("topic", "Topics: list, create, describe, add-partitions, trim, delete.",
-		a.topicList(), a.topicCreate(), a.topicDescribe(), a.topicAddPartitions(), a.topicTrim(), a.topicDelete()))
+		a.topicList(), a.topicCreate(), a.topicDescribe(), a.topicAlter(), a.topicAddPartitions(), a.topicTrim(), a.topicDelete()))
 }
 
 var topicListing = listing[ask.Topic]{

@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/ask"
+)
+
+// These commands were released, and what they do has another name now. They stay for the scripts
+// that use them: docs/reference/compatibility.md.
+
+func (a *app) clusterQuorum() *cobra.Command {
+	cmd := a.quorumStatus()
+	cmd.Use, cmd.Short, cmd.Example = "quorum", "The same as `ottla quorum status`.", indent("ottla cluster quorum")
+	return cmd
+}
+
+func (a *app) topicAlter() *cobra.Command {
+	var settings, drop []string
+	return a.leaf(leaf{
+		use: "alter NAME…", short: "Change settings of topics, as `ottla config set topic` and `ottla config unset topic` do.",
+		example: "ottla topic alter hello -c retention.ms=30d --delete-config segment.ms",
+		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []ask.Change{},
+		flags: func(f *pflag.FlagSet) {
+			f.StringArrayVarP(&settings, "config", "c", nil, "setting `key=value`; may be repeated")
+			f.StringSliceVar(&drop, "delete-config", nil, "`key`s to give back to the default")
+			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and change nothing")
+		},
+		run: func(ctx context.Context, args []string) error {
+			values, err := parseSettings(kmsg.ConfigResourceTypeTopic, "--config ", settings)
+			if err != nil {
+				return err
+			}
+			if len(values)+len(drop) == 0 {
+				return usagef("topic alter: nothing to change; add -c key=value or --delete-config key")
+			}
+			client, err := a.dial(ctx)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			topics, err := a.matchTopics(ctx, a.adminOf(client), args, false, false)
+			if err != nil {
+				return err
+			}
+			var names []string
+			for _, t := range topics {
+				names = append(names, t.Topic)
+			}
+			return a.alterEach(ctx, client, kmsg.ConfigResourceTypeTopic, names, values, drop)
+		},
+	})
+}
