@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -38,36 +39,54 @@ func ottlaCommand(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// A program returns commands that run one build of ottla. ottlaCommand is today's.
+type program func(ctx context.Context, t *testing.T, args ...string) *exec.Cmd
+
 // A process is a broker in a process of its own.
 type process struct {
-	cmd     *exec.Cmd
-	address string // of its clients' listener
+	cmd      *exec.Cmd
+	stdout   io.Reader
+	log      *logText
+	greeting cli.Greeting // set by awaitReady, as is address
+	address  string       // of its first listener for clients
 }
 
 // serve starts a broker on free ports and returns when it answers clients. The broker logs to log.
 // It is killed when the test ends.
 func serve(t *testing.T, log *logText, dir string, settings ...string) *process {
 	t.Helper()
+	p := launch(t, ottlaCommand, log, dir, settings...)
+	p.awaitReady(t)
+	return p
+}
+
+// launch is serve for any build of ottla, and does not wait for the broker.
+func launch(t *testing.T, build program, log *logText, dir string, settings ...string) *process {
+	t.Helper()
 	args := []string{"serve", "-o", "jsonl"}
 	for _, set := range append([]string{"listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "log.dirs=" + dir, "ottla.console.listener="}, settings...) {
 		args = append(args, "--set", set)
 	}
-	p := &process{cmd: ottlaCommand(context.Background(), t, args...)}
+	p := &process{cmd: build(context.Background(), t, args...), log: log}
 	p.cmd.Stderr = log
-	out, err := p.cmd.StdoutPipe()
-	if err == nil {
+	var err error
+	if p.stdout, err = p.cmd.StdoutPipe(); err == nil {
 		err = p.cmd.Start()
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.kill)
-	var g cli.Greeting
-	if err := json.NewDecoder(out).Decode(&g); err != nil {
-		t.Fatalf("the broker does not start: %v\n%s", err, log)
-	}
-	_, p.address, _ = strings.Cut(g.Listeners[0], "://")
 	return p
+}
+
+// awaitReady returns when the broker answers clients.
+func (p *process) awaitReady(t *testing.T) {
+	t.Helper()
+	if err := json.NewDecoder(p.stdout).Decode(&p.greeting); err != nil {
+		t.Fatalf("the broker does not start: %v\n%s", err, p.log)
+	}
+	_, p.address, _ = strings.Cut(p.greeting.Listeners[0], "://")
 }
 
 // kill sends SIGKILL, unless the broker has ended.
