@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/coordinator/share"
+	"ottla/internal/protocol"
 	"ottla/internal/uuid"
 )
 
@@ -203,6 +204,7 @@ func splitDelete(req *kmsg.DeleteShareGroupStateRequest) (_ kmsg.Response, parts
 		resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: out})
 		for i, p := range t.Partitions {
 			op := share.Op{Kind: share.Delete, Key: shareKey(req.GroupID, t.TopicID, p.Partition)}
+			op.State.StateEpoch = protocol.GroupEpoch(&p)
 			parts = append(parts, sharePart{op, func(r share.Result) {
 				out[i].Partition, out[i].ErrorCode, out[i].ErrorMessage = p.Partition, r.Code, r.Message
 			}})
@@ -217,6 +219,7 @@ func deleteRequest(group string, topics map[uuid.UUID][]share.Op) kmsg.Request {
 		t := kmsg.DeleteShareGroupStateRequestTopic{TopicID: id}
 		for _, op := range ops {
 			p := kmsg.DeleteShareGroupStateRequestTopicPartition{Partition: op.Key.Partition}
+			protocol.SetGroupEpoch(&p, op.State.StateEpoch)
 			t.Partitions = append(t.Partitions, p)
 		}
 		req.Topics = append(req.Topics, t)

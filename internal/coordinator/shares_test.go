@@ -119,6 +119,8 @@ func TestSharesElsewhere(t *testing.T) {
 		if diff := cmp.Diff(read, p.ask(share.Read, summary, nil)) + cmp.Diff(summary, p.ask(share.ReadSummary, share.State{}, nil)); diff != "" {
 			t.Error(diff)
 		}
+		p.ask(share.Delete, share.State{StateEpoch: 1}, nil) // a late one
+		p.ask(share.Read, summary, nil)
 		p.ask(share.Delete, share.State{}, nil)
 		p.ask(share.Read, summary, kerr.InvalidRequest)
 	})

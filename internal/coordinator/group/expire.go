@@ -11,6 +11,7 @@ func (m *Machine) expire() {
 		}
 	}
 	m.forgetFences()
+	m.deletedShares.expire(m.isOld)
 	maps.DeleteFunc(m.offsets.read, func(_ groupTopic, atMs int64) bool { return m.isOld(atMs) })
 	m.timers.Set(timer{kind: expiryTimer}, m.now.Add(m.settings.OffsetsRetentionCheckInterval))
 }

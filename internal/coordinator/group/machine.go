@@ -92,13 +92,14 @@ type Machine struct {
 	ticket runner.Ticket
 	out    runner.Output
 
-	timers       runner.Timers[timer]
-	writable     bool // see SetWritable
-	groups       map[string]group
-	pending      list.List // of pendingMember, oldest first
-	pendingBytes int       // that they take
-	offsets      offsets
-	joining      map[*TxnOffsetCommit]*joining // commits that wait for the coordinator of their transaction
+	timers        runner.Timers[timer]
+	writable      bool // see SetWritable
+	groups        map[string]group
+	deletedShares deletedShareGroups
+	pending       list.List // of pendingMember, oldest first
+	pendingBytes  int       // that they take
+	offsets       offsets
+	joining       map[*TxnOffsetCommit]*joining // commits that wait for the coordinator of their transaction
 }
 
 // New returns a machine without groups.
@@ -106,6 +107,7 @@ func New(img *metadata.Image, c *config.Config) *Machine {
 	m := &Machine{
 		settings: newSettings(c), image: img, imageSeq: 1, topicsSince: img.Offset, digests: map[uuid.UUID]topicDigest{},
 		newID: uuid.Random, groups: map[string]group{}, offsets: newOffsets(), joining: map[*TxnOffsetCommit]*joining{}, writable: true,
+		deletedShares: deletedShareGroups{},
 	}
 	m.imageChanged(false)
 	return m

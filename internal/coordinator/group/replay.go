@@ -18,6 +18,7 @@ func (m *Machine) Replay(r runner.Record) {
 	if k, ok := r.Key.(*records.GroupMetadataKey); ok && r.Value != nil {
 		m.forget(k.Group) // members may have joined with something new since the record before
 	}
+	m.deletedShares.replay(&r)
 	m.replay(r.Key, r.Value, r.Txn)
 }
 

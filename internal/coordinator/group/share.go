@@ -138,5 +138,5 @@ func (g *shareGroup) fence(member string) {
 func (g *shareGroup) delete() {
 	g.m.tombstone(&records.ShareGroupTargetAssignmentMetadataKey{GroupID: g.id})
 	g.m.tombstone(&records.ShareGroupStatePartitionMetadataKey{GroupID: g.id})
-	g.m.tombstone(&records.ShareGroupMetadataKey{GroupID: g.id})
+	g.writeTombstone()
 }

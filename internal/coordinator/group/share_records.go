@@ -118,8 +118,9 @@ func (g *shareGroup) writeTopics(topics sharedTopics) {
 
 // nextEpoch begins a new epoch of the group. Its target is computed later.
 func (g *shareGroup) nextEpoch() {
+	epoch := max(g.epoch, g.m.deletedShares[g.id].epoch) + 1
 	g.m.write(&records.ShareGroupMetadataKey{GroupID: g.id},
-		&records.ShareGroupMetadataValue{Epoch: g.epoch + 1, MetadataHash: g.m.hashTopics(g.subscribed())}, 0)
+		&records.ShareGroupMetadataValue{Epoch: epoch, MetadataHash: g.m.hashTopics(g.subscribed())}, 0)
 }
 
 // writeTargetEpoch writes that the target is for the group's epoch, and when it was computed.

@@ -172,7 +172,7 @@ func (g *shareGroup) deleteState(ids []uuid.UUID, then func(failed map[uuid.UUID
 			continue
 		}
 		for p := range t.Partitions() {
-			ops = append(ops, share.Op{Kind: share.Delete, Key: g.key(id, p)})
+			ops = append(ops, share.Op{Kind: share.Delete, Key: g.key(id, p), State: share.State{StateEpoch: g.epoch}})
 		}
 	}
 	g.writeTopics(topics)

@@ -146,8 +146,8 @@ func (w *world) take(out runner.Output) []runner.Answer {
 		if err != nil {
 			w.t.Fatalf("%T: %v", r.Key, err)
 		}
-		w.log = append(w.log, runner.Record{Key: k, Value: v, Version: r.Version, Time: w.now, Txn: r.Txn})
-		w.shadow.Replay(runner.Record{Key: k, Value: v, Time: w.now, Txn: r.Txn})
+		w.log = append(w.log, runner.Record{Key: k, Value: v, Version: r.Version, Time: w.now, Headers: r.Headers, Txn: r.Txn})
+		w.shadow.Replay(runner.Record{Key: k, Value: v, Time: w.now, Headers: r.Headers, Txn: r.Txn})
 	}
 	for _, a := range out.Answers {
 		if w.started[a.Ticket] == nil {

@@ -75,7 +75,9 @@ func (m *Machine) perform(op Op) Result {
 	case op.Key.Group == "" || op.Key.Partition < 0:
 		return refuse(kerr.InvalidRequest, "Share-partition %v lacks a group or has a negative partition.", op.Key)
 	case op.Kind == Delete:
-		m.delete(op.Key)
+		if late := p != nil && 0 < op.State.StateEpoch && op.State.StateEpoch < p.StateEpoch; !late {
+			m.delete(op.Key)
+		}
 		return Result{}
 	case m.image.Partition(op.Key.TopicID, op.Key.Partition) == nil:
 		return refuse(kerr.UnknownTopicOrPartition, "The share coordinator does not know the partition of %v.", op.Key)
@@ -144,7 +146,7 @@ func (m *Machine) write(op Op, p *partition) Result {
 	if isFenced(op.State.StateEpoch, p.StateEpoch) {
 		return fencedState(op, p)
 	}
-	// The epochs of a group that was deleted and made anew begin again, so they prove nothing.
+	// Under Apache's group coordinator the epochs of a group that was deleted and made anew begin again.
 	if p.LeaderEpoch == Unknown && op.State.LeaderEpoch != Unknown {
 		return refuse(kerr.FencedStateEpoch, "Share-partition %v was initialised anew, and no leader has read it since.", op.Key)
 	}

@@ -36,7 +36,7 @@ const (
 	Initialize  Kind = iota // starts anew with StateEpoch and StartOffset
 	Read                    // returns the state, and fences the leaders before LeaderEpoch
 	Write                   // adds Batches, sets StartOffset and DeliveryCompleteCount; checks both epochs
-	Delete                  // succeeds also if there is nothing to delete
+	Delete                  // spares state of a later epoch than StateEpoch, unless that is 0; always succeeds
 	ReadSummary             // returns the state without batches; without one, StartOffset is Unknown
 )
 
