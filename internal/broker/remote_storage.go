@@ -64,7 +64,7 @@ func (s *start) openRemoteStorage() error {
 	}
 	s.undo = append(s.undo, func() error { return within("stop reading remote storage", reader.Close) })
 	s.tier = tiered.NewTier(tiered.Options{
-		Reader: reader, Store: store, Ledger: ledger, Replicas: s.remoteReplicas, Barrier: s.confirmer.Barrier, ClusterID: s.clusterID,
+		Reader: reader, Store: store, Ledger: ledger, Replicas: s.remoteReplicas, Barrier: s.confirmer.Barrier, Claim: s.claimOptions(ledger),
 		Deleted: s.topicWasDeleted, LedgerLed: s.ledgerLed,
 		Interval: c.Duration("remote.log.manager.task.interval.ms"), AtATime: c.Int("remote.log.manager.copier.thread.pool.size"), Logger: logger,
 		Settings:         s.settingsToKeep,
@@ -72,6 +72,31 @@ func (s *start) openRemoteStorage() error {
 		Rate:             func() int64 { return s.config().Long("remote.log.manager.copy.max.bytes.per.second") },
 	})
 	return nil
+}
+
+// storeFile, in the directory of the metadata log, names the object store that this broker has used.
+const storeFile = "ottla-store"
+
+// claimOptions returns the evidence by which the broker tells a new store from an empty mount point.
+func (n *Node) claimOptions(ledger *tiered.Ledger) tiered.ClaimOptions {
+	address, _ := n.static.RemoteURL() // empty if Options.Store is set instead
+	return tiered.ClaimOptions{
+		ClusterID: n.clusterID, Broker: n.nodeID, Address: address, FS: n.fs, File: filepath.Join(n.static.MetadataLogDir(), storeFile),
+		Alone: func() bool {
+			for b := range n.image().Brokers() {
+				if _, ottla := metadata.OttlaSupport(b.Features); ottla && b.ID != n.nodeID {
+					return false
+				}
+			}
+			return true
+		},
+		Used: func(ctx context.Context) (bool, error) {
+			if n.image().TopicByName(records.RemoteTopic) == nil {
+				return false, nil
+			}
+			return ledger.HasSegments(ctx)
+		},
+	}
 }
 
 // settingsToKeep returns with which settings a topic is to be restored if the cluster is lost. The

@@ -2,25 +2,40 @@ package tiered
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/objects"
+	"ottla/internal/protocol/records"
+	"ottla/internal/vfs"
 )
 
 // clusters begins the names of the objects by which clusters say that a place is theirs.
 const clusters = "ottla-clusters/"
 
 // Clusters returns the ids of the clusters that use a store.
-func Clusters(ctx context.Context, store objects.Store) (ids []string, err error) {
-	for o, err := range store.List(ctx, clusters) {
+func Clusters(ctx context.Context, store objects.Store) ([]string, error) {
+	return names(ctx, store, clusters)
+}
+
+// names returns the names of the objects that begin with a prefix, without it.
+func names(ctx context.Context, store objects.Store, prefix string) (rest []string, err error) {
+	for o, err := range store.List(ctx, prefix) {
 		if err != nil {
 			return nil, err
 		}
-		ids = append(ids, strings.TrimPrefix(o.Name, clusters))
+		rest = append(rest, strings.TrimPrefix(o.Name, prefix))
 	}
-	return ids, nil
+	return rest, nil
 }
 
 // Disown notes that a cluster uses a store no more. It must be gone for good: it would delete what
@@ -29,24 +44,226 @@ func Disown(ctx context.Context, store objects.Store, cluster string) error {
 	return store.Delete(ctx, clusters+cluster)
 }
 
-// claim notes in the store that this cluster uses it. It fails if another one does, too: neither
-// knows which of the other's objects are needed. Then it leaves no note, or the other one would
-// fail as well when it is restarted.
-func (t *Tier) claim(ctx context.Context) error {
-	ids, err := Clusters(ctx, t.o.Store)
-	if err == nil && len(ids) == 0 {
-		if err = t.o.Store.Put(ctx, clusters+t.o.ClusterID, bytes.NewReader(nil), 0); err == nil {
-			ids, err = Clusters(ctx, t.o.Store) // another one may have come at the same time
+// probes begins the names of the objects by which the brokers of a cluster find out whether they
+// share a store that is not claimed yet: ottla-probes/<cluster id>/<broker id>.
+const probes = "ottla-probes/"
+
+// ClaimOptions are the evidence by which a broker tells a new store from an empty mount point.
+type ClaimOptions struct {
+	ClusterID string
+	Broker    int32
+	// Alone reports whether no other broker of ottla is registered.
+	Alone func() bool
+	// Used reports whether the cluster has recorded segments that the store should have.
+	Used func(context.Context) (bool, error)
+	// Address names the store. File, on this broker's disk, says how far the broker has used it, in
+	// one line: "probed" or "claimed", a space, and the address.
+	Address string
+	FS      vfs.FS
+	File    string
+}
+
+// A claim is the object that says that a store is this cluster's. Nothing is written to a store or
+// deleted in it without that object, since it may be a directory where nothing is mounted.
+type claim struct {
+	ClaimOptions
+	store objects.Store
+	held  atomic.Bool // the last look found it
+
+	// Of the goroutine that calls acquire.
+	waiting time.Time // since when its probe has had no witness; zero if it has not
+	use     string    // how far this broker has used the store, as far as this process knows
+	saved   bool      // File says so
+}
+
+// How far a broker has used a store.
+const (
+	probed  = "probed"
+	claimed = "claimed"
+)
+
+// probeTimeout is how long a broker waits for the probe of another one before it reports that.
+const probeTimeout = time.Minute
+
+// acquire reports whether the store is claimed, and claims it if it is the right one. needed says
+// that this broker has a topic with remote storage. Without an error, false means "not yet".
+func (c *claim) acquire(ctx context.Context, needed bool) (bool, error) {
+	if !c.held.Load() {
+		found, err := c.establish(ctx, needed)
+		if err != nil {
+			return false, fmt.Errorf("claim the store: %w", err)
+		}
+		if !found {
+			return false, nil
+		}
+		c.held.Store(true)
+	}
+	c.remember(claimed)
+	return true, nil
+}
+
+func (c *claim) establish(ctx context.Context, needed bool) (bool, error) {
+	// The probes are listed first: they are deleted only after the claim is written.
+	probing, err := names(ctx, c.store, c.probePrefix())
+	if err != nil {
+		return false, err
+	}
+	found, err := c.find(ctx)
+	if err == nil && !found {
+		if found, err = c.mayWrite(ctx, probing, needed); found && err == nil {
+			err = c.write(ctx)
 		}
 	}
-	if err != nil {
+	if !found || err != nil {
+		return false, err
+	}
+	probing, err = names(ctx, c.store, c.probePrefix())
+	for _, broker := range probing {
+		err = errors.Join(err, c.store.Delete(ctx, c.probePrefix()+broker))
+	}
+	return true, err
+}
+
+// mayWrite reports whether a store without a claim is shown to be the right one: it has segments,
+// as Apache Kafka or a lost cluster leaves it, or it is new and another broker sees it too. A broker
+// that is alone has no such witness. It claims a new store as late as it can, since others may come.
+// probing are the brokers whose probes are there.
+func (c *claim) mayWrite(ctx context.Context, probing []string, needed bool) (bool, error) {
+	use := c.recall()
+	if use == claimed { // segments prove nothing then: a copy may have met the empty mount point
+		return false, c.missing("this broker has used it before")
+	}
+	if has, err := hasSegments(ctx, c.store); has || err != nil {
+		return has, err
+	}
+	if used, err := c.Used(ctx); err != nil {
+		return false, err
+	} else if used {
+		return false, c.missing("the cluster has copied segments before")
+	}
+	self := strconv.Itoa(int(c.Broker))
+	other := func(broker string) bool { return broker != self }
+	if len(probing) == 0 {
+		if use == probed {
+			return false, c.missing("this broker has used it before")
+		}
+		if err := c.store.Put(ctx, c.probePrefix()+self, bytes.NewReader(nil), 0); err != nil {
+			return false, err
+		}
+		var err error
+		if probing, err = names(ctx, c.store, c.probePrefix()); err != nil { // of two that probe at once, one sees the other
+			return false, err
+		}
+	}
+	if slices.ContainsFunc(probing, other) || needed && c.Alone() {
+		return true, nil
+	}
+	c.remember(probed)
+	if c.waiting.IsZero() {
+		c.waiting = time.Now()
+	}
+	if needed && time.Since(c.waiting) > probeTimeout {
+		return false, c.missing("no other broker has written to it")
+	}
+	return false, nil
+}
+
+func (c *claim) probePrefix() string { return probes + c.ClusterID + "/" }
+
+// write writes the claim. It fails if another cluster has come at the same time.
+func (c *claim) write(ctx context.Context) error {
+	if err := c.store.Put(ctx, clusters+c.ClusterID, bytes.NewReader(nil), 0); err != nil {
 		return err
 	}
-	for _, id := range ids {
-		if id != t.o.ClusterID {
-			return fmt.Errorf("the place belongs to cluster %s: give this one, %s, another prefix in ottla.remote.url; "+
-				"if the other cluster is gone for good, take over what it has left by: ottla tier restore URL --lost-cluster %s", id, t.o.ClusterID, id)
+	return c.verify(ctx)
+}
+
+// remember notes how far this broker has used the store. If the disk is full, a later call saves it.
+func (c *claim) remember(use string) {
+	if c.recall() != use || !c.saved {
+		c.use, c.saved = use, vfs.WriteFileAtomic(c.FS, c.File, []byte(use+" "+c.Address+"\n")) == nil
+	}
+}
+
+// recall returns how far this broker has used the store; "" if it has not, or File is lost.
+func (c *claim) recall() string {
+	if c.use == "" {
+		line, _ := vfs.ReadFile(c.FS, c.File) // without it the other evidence has to do
+		if use, ok := strings.CutSuffix(string(line), " "+c.Address+"\n"); ok {
+			c.use, c.saved = use, true
 		}
 	}
-	return nil
+	return c.use
+}
+
+// verify fails unless the store has the claim now.
+func (c *claim) verify(ctx context.Context) error {
+	found, err := c.find(ctx)
+	if err == nil && !found {
+		c.held.Store(false)
+		return c.missing("it had that a moment ago")
+	}
+	return err
+}
+
+// find reports whether the store has the claim. It fails if another cluster has one there: neither
+// knows which of the other's objects are needed.
+func (c *claim) find(ctx context.Context) (bool, error) {
+	ids, err := Clusters(ctx, c.store)
+	for _, id := range ids {
+		if id != c.ClusterID {
+			return false, fmt.Errorf("the place belongs to cluster %s: give this one, %s, another prefix in ottla.remote.url; "+
+				"if the other cluster is gone for good, take over what it has left by: ottla tier restore URL --lost-cluster %s", id, c.ClusterID, id)
+		}
+	}
+	return len(ids) > 0, err
+}
+
+// missing returns the error for a store without the claim, and why it is not taken for a new one.
+func (c *claim) missing(why string) error {
+	return fmt.Errorf("the store lacks the object %s%s, and %s: mount it, or correct ottla.remote.url; "+
+		"if it is the right store, and is new or was emptied on purpose, create that object, empty", clusters, c.ClusterID, why)
+}
+
+// hasSegments reports whether a store has a whole segment.
+func hasSegments(ctx context.Context, store objects.Store) (bool, error) {
+	for o, err := range store.List(ctx, "") {
+		if _, suffix, ok := ParseSegmentName(o.Name); err != nil || ok && suffix == ManifestSuffix {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// verifyStored fails unless the claimed store has the objects of a segment that were just written.
+// The store may have been unmounted, or mounted again, while they were.
+func (c *claim) verifyStored(ctx context.Context, s *Segment) error {
+	if err := c.verify(ctx); err != nil {
+		return err
+	}
+	suffixes, err := names(ctx, c.store, s.String())
+	for _, suffix := range []string{LogSuffix, IndexesSuffix, ManifestSuffix} {
+		if err == nil && !slices.Contains(suffixes, suffix) {
+			return fmt.Errorf("the store lacks %s%s, which was just written: see that it stays mounted", s.String(), suffix)
+		}
+	}
+	return err
+}
+
+// HasSegments reports whether segments of any partition are recorded as copied. It reads all
+// of the topic, which must exist.
+func (l *Ledger) HasSegments(ctx context.Context) (bool, error) {
+	ends, err := kadm.NewClient(l.client).ListEndOffsets(ctx, records.RemoteTopic)
+	if err = cmp.Or(err, ends.Error()); err != nil {
+		return false, fmt.Errorf("find the end of %s: %w", records.RemoteTopic, err)
+	}
+	for n, end := range ends[records.RemoteTopic] {
+		if end.Offset == 0 {
+			continue
+		}
+		if err := l.awaitAll(ctx, n); err != nil {
+			return false, err
+		}
+	}
+	return slices.ContainsFunc(l.Partitions(), func(p Partition) bool { return l.Size(p) > 0 }), nil
 }

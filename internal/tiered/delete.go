@@ -30,6 +30,12 @@ func (t *Tier) carryOut(ctx context.Context, r Replica, d *deletion) error {
 			return err
 		}
 	}
+	if len(d.segments) == 0 {
+		return nil
+	}
+	if err := t.claim.verify(ctx); err != nil { // else the objects would stay, and count as deleted
+		return err
+	}
 	// If remote storage is switched on again, replicas delete their own segments for those that
 	// count as copied. So first all are given up, which is quick.
 	for _, s := range d.segments {

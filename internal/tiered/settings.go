@@ -41,6 +41,9 @@ func (t *Tier) keepSettings(ctx context.Context, log *storage.Log, epoch int32) 
 	if same {
 		return nil
 	}
+	if err := t.claim.verify(ctx); err != nil {
+		return err
+	}
 	sealed, of := seal(b), SegmentName{Topic: log.Topic(), TopicID: p.TopicID, Partition: p.ID}
 	if err := t.o.Store.Put(ctx, of.folder()+settingsObject, bytes.NewReader(sealed), int64(len(sealed))); err != nil {
 		return fmt.Errorf("store the settings of topic %s: %w", log.Topic(), err)

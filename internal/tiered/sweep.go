@@ -14,6 +14,9 @@ func (t *Tier) sweep(ctx context.Context, pass *pass) error {
 	if !pass.confirm(ctx, len(chosen) > 0) {
 		return err
 	}
+	if err := t.claim.verify(ctx); err != nil {
+		return err
+	}
 	for p, segments := range chosen {
 		if t.begin(p) {
 			err = errors.Join(err, t.clear(ctx, segments))

@@ -22,6 +22,7 @@ import (
 type Tier struct {
 	*Reader
 	o        Options
+	claim    *claim
 	pace     pace
 	troubles troubles
 	hurry    chan struct{} // one slot: somebody waits for what the next turn does
@@ -51,7 +52,7 @@ type Options struct {
 	// LedgerLed returns the partitions of __remote_log_metadata that this broker leads. It deletes
 	// what is left of deleted topics that these have records about.
 	LedgerLed func() []int32
-	ClusterID string
+	Claim     ClaimOptions
 	Interval  time.Duration // between two looks at all replicas
 	// AtATime is how many partitions are worked on at the same time.
 	AtATime int
@@ -81,7 +82,7 @@ type Replica struct {
 
 // NewTier returns a Tier that reads, and does no more until Run is called.
 func NewTier(o Options) *Tier {
-	t := &Tier{Reader: o.Reader, o: o, pace: pace{rate: o.Rate}, hurry: make(chan struct{}, 1),
+	t := &Tier{Reader: o.Reader, o: o, claim: &claim{ClaimOptions: o.Claim, store: o.Store}, pace: pace{rate: o.Rate}, hurry: make(chan struct{}, 1),
 		troubles: troubles{logger: o.Logger, of: map[matter]trouble{}}}
 	t.mu.busy, t.mu.known = map[Partition]bool{}, map[Partition]int32{}
 	t.mu.settings, t.mu.copying = map[Partition]string{}, map[uuid.UUID]bool{}
@@ -136,12 +137,9 @@ func (t *Tier) Run(ctx context.Context) error {
 	defer running.Wait()
 	slots := make(chan struct{}, t.o.AtATime)
 	var sweeping atomic.Bool // that takes long after a large topic was deleted
-	for claimed := false; ctx.Err() == nil; t.wait(ctx) {
-		if !claimed {
-			err := t.claim(ctx)
-			t.troubles.note(ctx, theStore, "remote storage is read, and nothing is copied there", err)
-			claimed = err == nil
-		}
+	for ; ctx.Err() == nil; t.wait(ctx) {
+		claimed, err := t.claim.acquire(ctx, t.hasReplicas())
+		t.troubles.note(ctx, theStore, "remote storage is read, and nothing is copied there", err)
 		pass := newPass(t.o.Barrier, claimed)
 		if claimed && sweeping.CompareAndSwap(false, true) {
 			pass.add()
@@ -169,6 +167,13 @@ func (t *Tier) Run(ctx context.Context) error {
 		t.troubles.keep(here)
 	}
 	return nil
+}
+
+func (t *Tier) hasReplicas() bool {
+	for range t.o.Replicas {
+		return true
+	}
+	return false
 }
 
 // work is the part of one replica in a pass. The caller has begun the partition and taken a slot.
@@ -360,12 +365,18 @@ func (t *Tier) copy(ctx context.Context, log *storage.Log, epoch int32, e *stora
 		delete(t.mu.copying, s.ID)
 		t.mu.Unlock()
 	}()
+	if err := t.metrics.failed("copy", t.claim.verify(ctx)); err != nil {
+		return err
+	}
 	if err := t.o.Ledger.Record(ctx, s, Copying); err != nil {
 		return err
 	}
 	err := t.keepSettings(ctx, log, epoch) // the leader epoch must be known before its records are there
 	if err == nil {
 		err = t.put(ctx, &s, e)
+	}
+	if err == nil {
+		err = t.claim.verifyStored(ctx, &s)
 	}
 	if err := t.metrics.failed("copy", err); err != nil {
 		err = fmt.Errorf("copy %s: %w", &s, err)
