@@ -65,7 +65,8 @@ func (s *start) openRemoteStorage() error {
 	s.undo = append(s.undo, func() error { return within("stop reading remote storage", reader.Close) })
 	s.tier = tiered.NewTier(tiered.Options{
 		Reader: reader, Store: store, Ledger: ledger, Replicas: s.remoteReplicas, Barrier: s.confirmer.Barrier, Claim: s.claimOptions(ledger),
-		Deleted: s.topicWasDeleted, LedgerLed: s.ledgerLed,
+		MarksWithdrawn: func() bool { return s.image().Supports(protocol.OttlaVersion1) },
+		Deleted:        s.topicWasDeleted, LedgerLed: s.ledgerLed,
 		Interval: c.Duration("remote.log.manager.task.interval.ms"), AtATime: c.Int("remote.log.manager.copier.thread.pool.size"), Logger: logger,
 		Settings:         s.settingsToKeep,
 		CompactionMemory: func() int64 { return s.config().Long("log.cleaner.dedupe.buffer.size") },

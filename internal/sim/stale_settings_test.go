@@ -1,13 +1,18 @@
 package sim
 
 import (
+	"context"
 	"fmt"
+	"iter"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/objects"
 )
 
 // changeThrough changes settings of topic "r" by a request to one broker.
@@ -60,6 +65,49 @@ func TestStaleSettingsDeleteNothing(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A pausingStore holds up one look for the cluster's claim, which is a leader's first step after
+// the barrier of a deletion in the store.
+type pausingStore struct {
+	objects.Store
+	armed          atomic.Bool
+	paused, resume chan struct{}
+}
+
+func (s *pausingStore) List(ctx context.Context, prefix string) iter.Seq2[objects.Object, error] {
+	if prefix == "ottla-clusters/" && s.armed.Swap(false) {
+		close(s.paused)
+		<-s.resume
+	}
+	return s.Store.List(ctx, prefix)
+}
+
+// TestPausedAfterWithdrawalIsConfirmed: a leader is about to empty the store, and is paused. Remote
+// storage is switched on again, and the follower deletes its segments. It has copied them again
+// before, so the former leader may finish.
+func TestPausedAfterWithdrawalIsConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &pausingStore{Store: memoryStore(), paused: make(chan struct{}), resume: make(chan struct{})}
+		w, leader, follower, third := startWithLedgerApart(t, s)
+		w.changeThrough(third, "local.retention.ms=-2")
+		w.writeNumbered(0, 40) // 7 in a segment
+		s.armed.Store(true)
+		w.changeThrough(third, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		<-s.paused
+		w.net.Cut(leader.host(), w.controllers()[0].host())
+		w.changeThrough(third, "remote.storage.enable=true", "local.retention.ms=1000")
+		time.Sleep(30 * time.Second)
+		here := follower.offset("r", -4)
+		close(s.resume)
+		time.Sleep(10 * time.Second)
+		leader.kill()
+		if start := follower.offset("r", -2); start != 0 || here != 40 {
+			t.Fatalf("the log begins at %d, and on the follower's disk at %d", start, here)
+		}
+		w.awaitSegments(6)
+		w.readNumbered(0, 40)
+	})
 }
 
 // startExpiring starts a cluster with one broker, whose topic "r" has ten records.

@@ -69,9 +69,13 @@ func (c *Catalog) update(of Partition, m *records.RemoteLogSegmentMetadataUpdate
 	}
 	old := p.byID[m.RemoteLogSegmentID.ID]
 	s := *old
-	s.Broker, s.State, s.Changed = m.BrokerID, State(m.RemoteLogSegmentState), time.UnixMilli(m.EventTimestampMs)
-	if s.State <= old.State {
+	switch state := State(m.RemoteLogSegmentState); {
+	case state == Copied && old.State == Copied && string(m.CustomMetadata) == withdrawnMark:
+		s.Withdrawn = true
+	case state <= old.State:
 		return // the broker that copied it did not know that another had given it up
+	default:
+		s.Broker, s.State, s.Changed = m.BrokerID, state, time.UnixMilli(m.EventTimestampMs)
 	}
 	if s.State > Copied && old.State == Copied {
 		if from := p.coveredFrom(old); from > s.BaseOffset {
@@ -119,7 +123,8 @@ func (c *Catalog) Find(p Partition, offset int64, log Lineage) *Segment {
 	return c.partitions[p].find(offset, log)
 }
 
-// find is Find. Of several segments it returns the one that is compacted best.
+// find is Find. Of several segments it returns the one that is compacted best, and a withdrawn one
+// only if there is no other.
 func (p *stored) find(offset int64, log Lineage) (found *Segment) {
 	if p == nil {
 		return nil
@@ -129,10 +134,10 @@ func (p *stored) find(offset int64, log Lineage) (found *Segment) {
 		if s.State != Copied || s.endIn(log) <= offset {
 			continue
 		}
-		if !p.compacted {
+		if !p.compacted && !s.Withdrawn {
 			return s
 		}
-		if found == nil || s.replaces(found, log) {
+		if found == nil || found.Withdrawn && !s.Withdrawn || found.Withdrawn == s.Withdrawn && p.compacted && s.replaces(found, log) {
 			found = s
 		}
 	}

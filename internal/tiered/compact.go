@@ -28,7 +28,7 @@ import (
 func (t *Tier) spareTo(log *storage.Log) int64 {
 	to, end := log.LocalStart(), log.End().Offset
 	for _, s := range t.o.Ledger.Path(partitionOf(log), to, log) {
-		if s.CompactedTo > end || s.isForeignTo(log) {
+		if s.CompactedTo > end || s.isForeignTo(log) || s.Withdrawn {
 			break
 		}
 		to = s.endIn(log)

@@ -13,9 +13,11 @@ type deletion struct {
 	start    int64 // the new log start offset; 0 if it stays
 	segments []*Segment
 	all      bool // the segments are all that the store has: remote storage is switched off
+	// withdrawn are only marked, and deleted by a later pass: see [Tier.withdraw].
+	withdrawn []*Segment
 }
 
-func (d *deletion) empty() bool { return d.start == 0 && len(d.segments) == 0 }
+func (d *deletion) empty() bool { return d.start == 0 && len(d.segments)+len(d.withdrawn) == 0 }
 
 func (d *deletion) raiseStart(offset int64) { d.start = max(d.start, offset) }
 
@@ -30,14 +32,17 @@ func (t *Tier) carryOut(ctx context.Context, r Replica, d *deletion) error {
 			return err
 		}
 	}
+	if len(d.withdrawn) > 0 && r.Unchanged() {
+		return t.markWithdrawn(ctx, d.withdrawn)
+	}
 	if len(d.segments) == 0 {
 		return nil
 	}
 	if err := t.claim.verify(ctx); err != nil { // else the objects would stay, and count as deleted
 		return err
 	}
-	// If remote storage is switched on again, replicas delete their own segments for those that
-	// count as copied. So first all are given up, which is quick.
+	// Where segments cannot be marked as withdrawn, replicas delete their own for them if remote
+	// storage is switched on again. So first all are given up, which is quick.
 	for _, s := range d.segments {
 		if !d.all || !r.Unchanged() {
 			break

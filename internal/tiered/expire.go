@@ -43,7 +43,7 @@ func (t *Tier) expire(p Partition, r Replica, d *deletion) {
 			continue
 		}
 		needed := s.State == Copied && !(r.AllInSync && isReplaced(s, path, log)) || s.State == Copying && (time.Since(s.Changed) < abandoned || t.copies(s))
-		if !needed || s.LastOffset < start {
+		if !needed || s.LastOffset < start || isCopiedAgain(s, path, log) {
 			d.segments = append(d.segments, s)
 		}
 	}

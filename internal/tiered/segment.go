@@ -42,9 +42,13 @@ type Segment struct {
 	CompactedBy int32
 	// NoneAborted says that no transaction was aborted by a marker in the segment.
 	NoneAborted bool
-	Broker      int32 // that changed the state last
-	State       State
-	Changed     time.Time
+	// Withdrawn says that a leader has announced the deletion of a Copied segment, because remote
+	// storage was switched off. It is still read, but stands in for no segment on a disk: see
+	// [Tier.withdraw].
+	Withdrawn bool
+	Broker    int32 // that changed the state last
+	State     State
+	Changed   time.Time
 }
 
 // newSegment returns what a record of __remote_log_metadata says about a segment that is new.
@@ -89,9 +93,16 @@ func (s *Segment) announcement() records.Message {
 	return m
 }
 
+// withdrawnMark is the "custom metadata" of an update from Copied to Copied that sets Withdrawn.
+// Brokers that do not know it take the update for a repeated one.
+const withdrawnMark = "ottla-withdrawn"
+
 // update returns the record that says of a segment that its state has changed.
 func (s *Segment) update() records.Message {
 	m := &records.RemoteLogSegmentMetadataUpdateRecord{BrokerID: s.Broker, EventTimestampMs: s.Changed.UnixMilli(), RemoteLogSegmentState: int8(s.State)}
+	if s.Withdrawn && s.State == Copied {
+		m.CustomMetadata = []byte(withdrawnMark)
+	}
 	m.RemoteLogSegmentID.ID = s.ID
 	m.RemoteLogSegmentID.TopicIDPartition = records.RemoteLogSegmentMetadataUpdateTopicIdPartitionEntry{Name: s.Topic, ID: s.TopicID, Partition: s.Partition}
 	return m

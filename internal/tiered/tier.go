@@ -32,9 +32,10 @@ type Tier struct {
 	mu         struct {
 		sync.Mutex
 		busy     map[Partition]bool
-		settings map[Partition]string // as they were last stored
-		copying  map[uuid.UUID]bool   // segments that this broker copies
-		known    map[Partition]int32  // the leader epoch in which the Ledger was read to its end
+		settings map[Partition]string             // as they were last stored
+		copying  map[uuid.UUID]bool               // segments that this broker copies
+		known    map[Partition]int32              // the leader epoch in which the Ledger was read to its end
+		knownBy  map[Partition]*storage.LogConfig // the log's settings then
 	}
 }
 
@@ -47,6 +48,8 @@ type Options struct {
 	Replicas func(yield func(Replica) bool)
 	// Barrier is that of a [storage.Confirmer]. Nothing is deleted or compacted without it.
 	Barrier func(context.Context) error
+	// MarksWithdrawn reports whether all brokers know [Segment].Withdrawn.
+	MarksWithdrawn func() bool
 	// Deleted reports whether a topic was certainly deleted. It was there at the given time.
 	Deleted func(topicID uuid.UUID, at time.Time) bool
 	// LedgerLed returns the partitions of __remote_log_metadata that this broker leads. It deletes
@@ -85,6 +88,7 @@ func NewTier(o Options) *Tier {
 	t := &Tier{Reader: o.Reader, o: o, claim: &claim{ClaimOptions: o.Claim, store: o.Store}, pace: pace{rate: o.Rate}, hurry: make(chan struct{}, 1),
 		troubles: troubles{logger: o.Logger, of: map[matter]trouble{}}}
 	t.mu.busy, t.mu.known = map[Partition]bool{}, map[Partition]int32{}
+	t.mu.knownBy = map[Partition]*storage.LogConfig{}
 	t.mu.settings, t.mu.copying = map[Partition]string{}, map[uuid.UUID]bool{}
 	return t
 }
@@ -229,13 +233,15 @@ func (t *Tier) tend(ctx context.Context, r Replica, claimed bool, d *deletion) e
 	p := partitionOf(r.Log)
 	t.mu.Lock()
 	epoch, known := t.mu.known[p]
+	config, knownBy := r.Log.Config(), t.mu.knownBy[p]
 	t.mu.Unlock()
-	if !known || epoch != r.LeaderEpoch { // another leader may have copied segments
+	// Another leader may have copied segments, or withdrawn them while remote storage was off.
+	if !known || epoch != r.LeaderEpoch || config != knownBy {
 		if err := t.o.Ledger.Await(ctx, p); err != nil {
 			return err
 		}
 		t.mu.Lock()
-		t.mu.known[p] = r.LeaderEpoch
+		t.mu.known[p], t.mu.knownBy[p] = r.LeaderEpoch, config
 		t.mu.Unlock()
 		t.Reader.o.Arrived(p)
 	}

@@ -3,6 +3,7 @@ package tiered
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/internal/storage"
@@ -14,6 +15,12 @@ import (
 //
 // A new replica may have much less on its disk than the local retention keeps. Then all stays in
 // remote storage until the local retention has caught up.
+//
+// The copies of records that are still part of the log take two passes. This broker may be paused
+// after a barrier, while remote storage is switched on again and replicas delete their segments for
+// those copies. So the first pass only records them as Withdrawn, and the second deletes them. The
+// second barrier shows that remote storage was still off when they were marked. So a replica that
+// reads the Ledger after it was switched on finds the marks, and waits for new copies.
 func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica, d *deletion) error {
 	log, copied := r.Log, t.o.Ledger.Segments(p)
 	wholly := log.StartOffset() == log.LocalStart()
@@ -28,7 +35,14 @@ func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica, d *deletion
 		return fmt.Errorf("ask the other replicas what they have on their disks: %w", err)
 	}
 	if wholly && othersWholly && begin <= log.StartOffset() {
-		d.segments, d.all = copied, true
+		for _, s := range copied {
+			if s.State == Copied && !s.Withdrawn && s.LastOffset >= log.StartOffset() && t.o.MarksWithdrawn() {
+				d.withdrawn = append(d.withdrawn, s)
+			}
+		}
+		if len(d.withdrawn) == 0 {
+			d.segments, d.all = copied, true
+		}
 		return nil
 	}
 	begin = max(begin, log.LocalStart())
@@ -37,6 +51,25 @@ func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica, d *deletion
 		d.raiseStart(begin)
 	}
 	return err
+}
+
+// markWithdrawn records segments as Withdrawn.
+func (t *Tier) markWithdrawn(ctx context.Context, segments []*Segment) error {
+	for _, s := range segments {
+		marked := *s
+		marked.Withdrawn = true
+		if err := t.o.Ledger.Record(ctx, marked, Copied); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isCopiedAgain reports whether a segment is withdrawn, and the segments of a path have all its
+// records: remote storage was switched on again before it was deleted.
+func isCopiedAgain(s *Segment, path []*Segment, log *storage.Log) bool {
+	isRead := slices.ContainsFunc(path, func(on *Segment) bool { return on.ID == s.ID })
+	return s.Withdrawn && !isRead && len(path) > 0 && min(s.endIn(log), path[len(path)-1].endIn(log)) > s.LastOffset
 }
 
 // keepsLocally reports whether the local retention keeps anything below an offset, which is on this
