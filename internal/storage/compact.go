@@ -194,25 +194,19 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 }
 
 // lastOfProducers returns what [compaction.Filter].Last asks for. Source: Kafka's
-// ProducerStateManager.lastRecordsOfActiveProducers.
+// ProducerStateManager.lastRecordsOfActiveProducers. Kafka keeps only a producer's very last batch,
+// so that a replica which copies the compacted log refuses a retry of the four before it.
 func (l *Log) lastOfProducers() func(h *record.Header) bool {
-	type last struct {
-		offset int64 // of the last data; -1: there is none
-		epoch  int16
-	}
-	all := map[int64]last{}
+	all := map[int64]producer{}
 	l.mu.Lock()
 	for id, p := range l.mu.producers.byID {
-		all[id] = last{-1, p.epoch}
-		if p.count > 0 {
-			all[id] = last{p.batches[p.count-1].lastOffset, p.epoch}
-		}
+		all[id] = *p
 	}
 	l.mu.Unlock()
 	return func(h *record.Header) bool {
 		p, known := all[h.ProducerID]
-		if p.offset >= 0 {
-			return known && h.LastOffset() == p.offset
+		if p.count > 0 {
+			return slices.ContainsFunc(p.batches[:p.count], func(b sentBatch) bool { return b.lastOffset == h.LastOffset() })
 		}
 		return known && h.Attributes.Control() && h.ProducerEpoch == p.epoch
 	}

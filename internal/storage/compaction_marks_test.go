@@ -189,3 +189,33 @@ func TestExportKnowsWhereAbortedTransactionBegan(t *testing.T) {
 		t.Errorf("at offset %d the oldest open transaction begins at %d, %v; want 0", e.Next, first, err)
 	}
 }
+
+// TestCopyOfCompactedLogRecognisesRetries: a replica that copies a compacted log knows each of a
+// producer's last five batches, although their records are gone.
+func TestCopyOfCompactedLogRecognisesRetries(t *testing.T) {
+	l := &keyedLog{Log: open(t, newMem(t), LogOptions{Config: compactConfig()})}
+	batch := func(sequence int32) []byte {
+		b := record.NewBuilder(nil, record.BatchOptions{Producer: &record.ProducerState{ID: 7, BaseSequence: sequence}})
+		b.Append(record.Record{Timestamp: 1000, Key: []byte("0"), Value: []byte("replaced")})
+		return b.Bytes()
+	}
+	for sequence := range int32(7) {
+		appendRaw(t, l.Log, batch(sequence))
+	}
+	l.fillAndCompact(t)
+	replica := open(t, newMem(t), LogOptions{Config: compactConfig()})
+	for replica.End().Offset < l.End().Offset {
+		b, err := l.Batch(replica.End().Offset, nil)
+		if err == nil {
+			_, err = replica.AppendAsFollower(b)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for sequence := int32(2); sequence < 7; sequence++ {
+		if a := appendRaw(t, replica, batch(sequence)); !a.Duplicate || a.FirstOffset != int64(sequence) {
+			t.Errorf("the retry of batch %d: %+v", sequence, a)
+		}
+	}
+}

@@ -184,13 +184,17 @@ func (l *Log) producersBehind(segments []*segment.Segment, i int) ([]byte, error
 func (l *Log) completeProducers(state *producers, segments []*segment.Segment, end int64) {
 	l.mu.Lock()
 	for id, p := range l.mu.producers.byID {
+		then := *p
+		for then.count > 0 && then.batches[then.count-1].lastOffset >= end {
+			then.count--
+		}
 		switch replayed := state.byID[id]; {
-		case p.txnFirst >= 0 || p.count > 0 && p.batches[p.count-1].lastOffset >= end:
-			// It has written since, and is known by that batch, which compaction keeps.
+		case then.count == 0 && p.count > 0: // its last batches are yet to come, and compaction keeps them
 		case replayed == nil:
-			*state.entry(id) = *p
+			then.txnFirst = -1 // end is not beyond the last stable offset
+			*state.entry(id) = then
 		case replayed.epoch == p.epoch:
-			replayed.batches, replayed.count = p.batches, p.count
+			replayed.batches, replayed.count = then.batches, then.count
 		}
 	}
 	l.mu.Unlock()

@@ -6,7 +6,7 @@
 //
 // What always holds: offsets never change. The last record of a key stays, unless it is a tombstone
 // that everybody had delete.retention.ms to read. Records behind what Keys knows stay. So does what
-// tells a producer's last sequence number, and the marker of a transaction that has records left.
+// tells a producer's last sequence numbers, and the marker of a transaction that has records left.
 // On the same input the same records stay as with Apache Kafka's LogCleaner, which is the source of
 // these rules.
 package compaction
@@ -24,8 +24,9 @@ type Filter struct {
 	Transactions    *Transactions
 	Now             time.Time
 	DeleteRetention time.Duration // delete.retention.ms
-	// Last reports whether a batch is the last one of a producer that the log still remembers. Its
-	// header stays, with the sequence number or the epoch that the producer goes on from.
+	// Last reports whether a batch is one of the last five of a producer that the log still
+	// remembers. Its header stays, with the sequence numbers that a retry is recognised by, or the
+	// epoch that the producer goes on from.
 	Last func(h *record.Header) bool
 	// Settled is the first offset whose record may delete others that the round does not see: those
 	// that only remote storage or a lagging follower has. From there on tombstones and markers stay,
