@@ -164,13 +164,15 @@ func batches(t *testing.T, dir string) string {
 			if err != nil {
 				break // what Apache has preallocated
 			}
+			if b = b[h.Size():]; h.Count == 0 && !h.Attributes.Control() {
+				continue // ottla keeps the headers of a producer's last five batches, Apache Kafka one
+			}
 			horizon := h.Attributes.DeleteHorizon()
 			if horizon {
 				h.BaseTimestamp = 0
 			}
 			fmt.Fprintf(&out, "%d-%d flags %x horizon %v count %d time %d-%d producer %d/%d sequence %d epoch %d\n", h.BaseOffset, h.LastOffset(), h.Attributes, horizon, h.Count,
 				h.BaseTimestamp, h.MaxTimestamp, h.ProducerID, h.ProducerEpoch, h.BaseSequence, h.LeaderEpoch)
-			b = b[h.Size():]
 		}
 	}
 	return out.String()
