@@ -268,9 +268,9 @@ var mutants = []mutant{
 		new: "AllInSync: true,",
 	},
 	{
-		name: "the store is compacted while no old copy may go", file: "internal/tiered/tier.go", tests: "internal/sim",
-		old: "if r.Leads && r.AllInSync &&",
-		new: "if r.Leads &&",
+		name: "the store is compacted while no old copy may go", file: "internal/tiered/compact.go", tests: "internal/sim",
+		old: "path = compactable(path, replica, time.Now())",
+		new: "_ = replica",
 	},
 	{
 		name: "the leader of a deleted share group writes into its successor", file: "internal/coordinator/share/machine.go",

@@ -354,3 +354,27 @@ func TestSlowCopyOfCompactedTopic(t *testing.T) {
 		a.checkAt(a.third)
 	})
 }
+
+// TestReplicaOfTieredTopicAway: remote storage is compacted although a replica stays away. When it
+// is back it does not have the key that was deleted meanwhile.
+func TestReplicaOfTieredTopicAway(t *testing.T) {
+	withAbsence(t, purgedSoonAndTiered, func(a *absence) {
+		a.put(a.plain, "k", "deleted")
+		a.compactFor(1, 20*time.Second)
+		a.follower.stop()
+		time.Sleep(time.Minute)
+		a.put(a.plain, "k", "")
+		a.compactFor(4, 20*time.Second)
+		before := a.stored()
+		time.Sleep(32 * time.Minute)
+		if after := a.stored(); after > before/2 {
+			a.t.Errorf("the store had %d bytes, and has %d half an hour later", before, after)
+		}
+		a.compactFor(3, 20*time.Second)
+		if n := a.removable(a.leader); n > 0 {
+			a.t.Fatalf("the leader keeps %d tombstones for a dead replica", n)
+		}
+		a.restart(a.follower)
+		a.checkAt(a.follower)
+	})
+}

@@ -22,7 +22,25 @@ import (
 // All replicas share the store, and an unclean election may lose the records that replaced others.
 // The elected replica must still find the values that it had. So no replica gives up its segments
 // for copies that were compacted by records which it lacks. And while a replica is out of sync,
-// compaction removes nothing from the store.
+// compaction leaves the recent segments of the store alone, see compactable.
+
+// minAbsence is the least time for which compaction of the store waits for a replica.
+const minAbsence = 15 * time.Minute
+
+// compactable returns the first segments of a leader's path, as far as they may replace what the
+// store has. While a replica is out of sync, those are the ones that have been in the store for
+// delete.retention.ms, and for minAbsence at least. So a dead replica delays compaction, and does
+// not stop it.
+func compactable(path []*Segment, r Replica, now time.Time) []*Segment {
+	if r.AllInSync {
+		return path
+	}
+	wait := max(r.Log.Config().DeleteRetention, minAbsence)
+	if i := slices.IndexFunc(path, func(s *Segment) bool { return now.Sub(s.Changed) < wait }); i >= 0 {
+		return path[:i]
+	}
+	return path
+}
 
 // spareTo returns the offset up to which the store can stand in for the segments on a log's disk.
 func (t *Tier) spareTo(log *storage.Log) int64 {
@@ -92,6 +110,8 @@ func (t *Tier) compactIfDue(ctx context.Context, replica Replica) error {
 	if slices.ContainsFunc(path, func(s *Segment) bool { return s.newestEpoch() > epoch }) {
 		return nil
 	}
+	all := bytesOf(path)
+	path = compactable(path, replica, time.Now())
 	from := settledTo(path, log)
 	// Followers give up nothing behind a foreign segment, until a round has replaced it.
 	foreign := slices.ContainsFunc(path, func(s *Segment) bool { return s.isForeignTo(log) })
@@ -108,7 +128,7 @@ func (t *Tier) compactIfDue(ctx context.Context, replica Replica) error {
 		return err
 	}
 	left := t.o.Ledger.Path(p, log.StartOffset(), log)
-	t.o.Logger.Info("compacted what remote storage has", "topic", log.Topic(), "partition", log.Partition(), "bytes", bytesOf(path), "left", bytesOf(left), "duration", time.Since(begun).String())
+	t.o.Logger.Info("compacted what remote storage has", "topic", log.Topic(), "partition", log.Partition(), "bytes", all, "left", bytesOf(left), "duration", time.Since(begun).String())
 	return nil
 }
 

@@ -38,11 +38,12 @@ func (t *Tier) expire(p Partition, r Replica, d *deletion) {
 	if start > log.StartOffset() {
 		d.raiseStart(start)
 	}
+	replacing := compactable(path, r, time.Now())
 	for _, s := range t.o.Ledger.Segments(p) {
 		if s.newestEpoch() > r.LeaderEpoch { // a successor has copied it, of whom this broker has not heard
 			continue
 		}
-		needed := s.State == Copied && !(r.AllInSync && isReplaced(s, path, log)) || s.State == Copying && (time.Since(s.Changed) < abandoned || t.copies(s))
+		needed := s.State == Copied && !isReplaced(s, replacing, log) || s.State == Copying && (time.Since(s.Changed) < abandoned || t.copies(s))
 		if !needed || s.LastOffset < start || isCopiedAgain(s, path, log) {
 			d.segments = append(d.segments, s)
 		}

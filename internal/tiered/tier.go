@@ -194,7 +194,7 @@ func (t *Tier) work(ctx context.Context, r Replica, pass *pass, slots chan struc
 	}
 	t.troubles.note(ctx, p, name+" and remote storage are not in step", err)
 	t.end(p)
-	if r.Leads && r.AllInSync && r.Log.Config().CleanupCompact && !r.ReadOnly && pass.claimed && t.knows(p) {
+	if r.Leads && r.Log.Config().CleanupCompact && !r.ReadOnly && pass.claimed && t.knows(p) {
 		t.troubles.note(ctx, p, "what remote storage has of "+name+" is not compacted", t.compactIfDue(ctx, r))
 	}
 }
