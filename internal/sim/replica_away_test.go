@@ -378,3 +378,23 @@ func TestReplicaOfTieredTopicAway(t *testing.T) {
 		a.checkAt(a.follower)
 	})
 }
+
+// TestDivergenceWithinCompactedRecords: a former leader has records that its successor lacks, and
+// the successor's at these offsets are compacted away. A replica that has copied the compacted log
+// leads when the former leader is back. It knows where their logs diverge.
+func TestDivergenceWithinCompactedRecords(t *testing.T) {
+	withAbsence(t, purgedSoon, func(a *absence) {
+		a.writeDistinct("a", 1)
+		a.follower.stop()
+		a.put(a.plain, "k", "lost")
+		a.w.electInPlaceOf(a.leader, a.follower)
+		a.plain = a.w.writer() // the sequence numbers of the other are lost, too
+		defer a.plain.Close()
+		a.compactFor(2, 20*time.Second)
+		a.w.reassignThrough(a.third, "r", []int32{int32(a.leader.id), int32(a.follower.id), int32(a.third.id)})
+		time.Sleep(20 * time.Second)
+		a.follower.stop()
+		a.restart(a.leader)
+		a.checkAt(a.leader)
+	})
+}

@@ -33,7 +33,8 @@ type Filter struct {
 	// and the time after which they go does not begin. math.MaxInt64: the round sees all.
 	Settled int64
 	// KeepEpochs says that the header of a leader epoch's first batch stays. A replica that copies
-	// the log knows by it where the epoch began.
+	// the log knows by it where the epoch began, and so where a follower's log diverges. Remote
+	// storage has the epochs in its metadata.
 	KeepEpochs bool
 	// Aborted is told of each aborted transaction whose marker stays.
 	Aborted func(segment.AbortedTxn)
