@@ -53,19 +53,22 @@ func RecoveredImage(img *metadata.Image, survivor int32, first quorum.SnapshotID
 
 // depose takes a partition's leader away, and leaves the candidates for the next one.
 //
-// The candidate is the survivor if it was in sync, else the last leader.
+// The ISR may be out of date, so no replica is a clean candidate. All that were in sync go to the
+// last known ELR, among which leader recovery elects the best log. Where that is not in force the
+// last of the list leads: the survivor if it was in sync, else the last leader.
 func depose(r *records.PartitionRecord, img *metadata.Image, survivor int32) {
-	inSync, last := slices.Concat(r.ISR, r.EligibleLeaderReplicas), r.Leader
-	r.Leader = metadata.NoLeader
-	useELR := img.MetadataVersion() >= protocol.ELRSince && img.FeatureLevel(protocol.FeatureELR) > 0
+	inSync, best := slices.Concat(r.EligibleLeaderReplicas, r.ISR), r.Leader
 	if slices.Contains(inSync, survivor) {
-		last = survivor
+		best = survivor
 	}
-	switch {
-	case last == metadata.NoLeader: // it was offline, and waits for the same replicas
-	case useELR:
-		r.ISR, r.EligibleLeaderReplicas, r.LastKnownELR = []int32{}, nil, []int32{last}
-	default:
-		r.ISR = []int32{last}
+	candidates := slices.Concat(without(r.LastKnownELR, inSync...), inSync)
+	if best != metadata.NoLeader {
+		candidates = append(without(candidates, best), best)
+	}
+	r.Leader = metadata.NoLeader
+	if img.MetadataVersion() >= protocol.ELRSince && img.FeatureLevel(protocol.FeatureELR) > 0 {
+		r.ISR, r.EligibleLeaderReplicas, r.LastKnownELR = []int32{}, nil, candidates
+	} else if best != metadata.NoLeader { // without an ELR, the last member of the ISR says who may lead
+		r.ISR = []int32{best}
 	}
 }

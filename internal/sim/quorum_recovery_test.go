@@ -89,6 +89,7 @@ func TestOneControllerSurvives(t *testing.T) {
 		returns.kill()
 
 		survivor.recoverQuorum()
+		survivor.settings = map[string]string{"ottla.leader.recovery.timeout.ms": "1000"}
 		survivor.startNow()
 		w.awaitInSync("r", 1)
 		w.checkReplicas(w.nodes[:1], topic, [][]string{{"x"}})
@@ -111,6 +112,28 @@ func TestOneControllerSurvives(t *testing.T) {
 		w.startAll()
 		w.awaitInSync("r", 3)
 		w.checkReplicas(w.nodes, topic, [][]string{{"x", "y"}})
+	})
+}
+
+// TestRecoveredQuorumElectsBestLog: the survivor's metadata is old, and names a leader that has
+// left the ISR since. The replicas that have the later records keep them.
+func TestRecoveredQuorumElectsBestLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startWorld(t, 1, 3, 3)
+		survivor, topic := w.nodes[0], w.createReplicated("r", 3, 2)
+		w.write("r", topic, "x")
+		w.awaitInSync("r", 3)
+		survivor.stop()
+		w.nodes[w.partitionOf("r").Leader-1].stop()
+		w.write("r", topic, "y")
+		w.stopAll()
+		survivor.recoverQuorum()
+		for _, lost := range w.nodes[1:3] {
+			lost.fs = emptyDisk(t)
+		}
+		w.startAll()
+		w.awaitInSync("r", 3)
+		w.checkReplicas(w.brokers(), topic, [][]string{{"x", "y"}})
 	})
 }
 
