@@ -33,7 +33,7 @@ func (s *start) openDirs(ctx context.Context) error {
 			FlushInterval: flushInterval(c), CheckpointInterval: checkpointInterval(c),
 			RetentionInterval: c.Duration("log.retention.check.interval.ms"), Registerer: s.registerer, Logger: s.loggers.named("storage"),
 			OnFailure: func(err error) { s.dirFailed(path, err) }, Compaction: s.compaction(), Space: s.spaceConfig, Confirmer: s.confirmer,
-			LogConfig: func(topic string) storage.LogConfig { return s.stored(topic) },
+			LogConfig: func(topic string) storage.LogConfig { return s.stored(topic) }, Quarantine: s.quarantineConfig,
 		}
 		d, err := storage.OpenDir(ctx, o)
 		if failed := new(storage.DirFailedError); errors.As(err, &failed) && s.canLack(path) {

@@ -50,10 +50,11 @@ type unstable struct {
 
 // A dirState is the result of the last check of a log directory.
 type dirState struct {
-	total, free atomic.Int64             // bytes of its file system; total is 0 before the first check
-	fullIn      atomic.Int64             // ns; see health.Dir.FullIn
-	setAside    atomic.Pointer[[]string] // see storage.Dir.SetAside
-	trend       health.Trend             // of who looks
+	total, free atomic.Int64                        // bytes of its file system; total is 0 before the first check
+	fullIn      atomic.Int64                        // ns; see health.Dir.FullIn
+	setAside    atomic.Pointer[[]string]            // see storage.Dir.SetAside
+	truncations atomic.Pointer[[]health.Truncation] // nil before the first check
+	trend       health.Trend                        // of who looks
 }
 
 // illPartitions has the partitions with a problem in an image. They are kept, because one image is
@@ -123,6 +124,9 @@ func (n *Node) facts() health.Facts {
 		s := n.wellness.dirs[d]
 		f.Dirs = append(f.Dirs, health.Dir{Path: d.Path(), Failure: d.Err(), Total: s.total.Load(), Free: s.free.Load(), Full: d.Full(),
 			FullIn: time.Duration(s.fullIn.Load()), SetAside: *s.setAside.Load()})
+		if t := s.truncations.Load(); t != nil {
+			f.Dirs[len(f.Dirs)-1].Truncations = *t
+		}
 	}
 	return f
 }
@@ -262,6 +266,7 @@ func (n *Node) watchHealth() {
 		n.goes("look after a log directory", func(ctx context.Context) error {
 			for next := time.Second; sleep.For(ctx, next) == nil; next = lookInterval { // soon after the start there is more to find
 				s.look(d)
+				s.truncations.Store(new(truncations(d, n.image(), n.nodeID)))
 				n.Problems()
 			}
 			return ctx.Err()

@@ -83,7 +83,8 @@ func (a *app) dumpPrinter(d *dump) (end func() error) {
 	return end
 }
 
-// path dumps a file, or all files of a directory that are not empty, sorted by name.
+// path dumps a file, or all files of a directory that are not empty, sorted by name. Quarantined
+// files are no part of a log, and are dumped only by name.
 func (d *dump) path(ctx context.Context, path string) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -94,7 +95,7 @@ func (d *dump) path(ctx context.Context, path string) error {
 	}
 	if !info.IsDir() {
 		if _, ok := storage.KindOf(path); !ok {
-			return usagef("%s holds nothing to dump: name .log, .checkpoint, .torn, .index, .timeindex, .txnindex, .snapshot or checkpoint files", path)
+			return usagef("%s holds nothing to dump: name .log, .checkpoint, .quarantine, .torn, .index, .timeindex, .txnindex, .snapshot or checkpoint files", path)
 		}
 		return d.file(path)
 	}
@@ -103,7 +104,7 @@ func (d *dump) path(ctx context.Context, path string) error {
 		return err
 	}
 	for _, e := range entries {
-		if _, ok := storage.KindOf(e.Name()); !ok && !e.IsDir() {
+		if _, ok := storage.KindOf(e.Name()); !ok && !e.IsDir() || storage.IsQuarantined(e.Name()) {
 			continue
 		}
 		if err := d.path(ctx, filepath.Join(path, e.Name())); err != nil {

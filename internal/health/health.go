@@ -41,6 +41,7 @@ const (
 	UnderReplicated  Kind = "under_replicated_partitions"
 	LittleSpace      Kind = "little_space"
 	RemoteStorage    Kind = "remote_storage"
+	Truncated        Kind = "committed_records_truncated"
 	SetAside         Kind = "set_aside"
 	HangingTxn       Kind = "hanging_transactions"
 	GroupStuck       Kind = "group_stuck"
@@ -52,7 +53,7 @@ const (
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
-var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, NotInService, BrokerFenced,
+var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, Truncated, NotInService, BrokerFenced,
 	ControllerGone, UnderReplicated, LittleSpace, RemoteStorage, CertExpiry, SetAside, HangingTxn, GroupStuck, GroupBehind,
 	IncompleteLeader, ProtectionsOff}
 
@@ -132,6 +133,8 @@ type Dir struct {
 	// SetAside are the names of its directories that hold partitions which the cluster does not
 	// place here.
 	SetAside []string
+	// Truncations are those below a high watermark, sorted by path.
+	Truncations []Truncation
 }
 
 // A Broker is one that is registered.
@@ -286,6 +289,9 @@ func (d *Dir) problems(node int32) (out []Problem) {
 			Means: sentence(d.Failure.Error()) + " Its partitions are out of service here until the disk is mended and the node started again."}}
 	}
 	if p, ok := d.space(where); ok {
+		out = append(out, p)
+	}
+	if p, ok := d.truncated(where); ok {
 		out = append(out, p)
 	}
 	if n := len(d.SetAside); n > 0 {

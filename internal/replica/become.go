@@ -233,6 +233,7 @@ func (p *Partition) open() error {
 // being opened.
 func (p *Partition) useLocked(log *storage.Log) {
 	p.mu.log = log
+	log.WatchHighWatermark(p.HighWatermark)
 	log.SetConfig(p.config.Load().Log)
 }
 

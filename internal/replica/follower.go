@@ -173,9 +173,6 @@ func (p *Partition) truncate(epoch int32, told fetchFrom, leader EpochEnd, leade
 	if cause := c.Rebuild(); cause != "" {
 		return p.rebuild(log, leaderStart, cause)
 	}
-	if hw := p.HighWatermark(); to < hw {
-		p.set.logger.Warn("truncating below the high watermark", "topic", p.topic, "partition", p.id, "offset", to, "highWatermark", hw)
-	}
 	if err := log.TruncateTo(to); err != nil {
 		return err
 	}

@@ -33,8 +33,8 @@ const (
 	// SnapshotSuffix is that of the producers as of the base offset. The file goes with the
 	// segment; package storage writes and reads it.
 	SnapshotSuffix = ".snapshot"
-	// TornSuffix marks bytes that recovery cut out of a .log file. It is ours; Apache ignores such
-	// files.
+	// TornSuffix marks corrupt batches that recovery took out of the middle of a .log file: see
+	// [KeptDamage]. It is ours; Apache ignores such files.
 	TornSuffix = ".torn"
 )
 
@@ -52,17 +52,6 @@ type Files struct {
 // Path returns the path of the file with the given suffix.
 func (f Files) Path(suffix string) string {
 	return filepath.Join(f.Dir, fmt.Sprintf("%020d%s%s", f.Base, suffix, f.Mark))
-}
-
-// FreeMark returns mark. If there is a file path+mark already, a number comes before the mark.
-func (f Files) FreeMark(path, mark string) string {
-	free := mark
-	for n := 2; ; n++ {
-		if _, err := f.FS.Stat(path + free); err != nil { // whoever makes the file meets any other error again
-			return free
-		}
-		free = fmt.Sprintf(".%d%s", n, mark)
-	}
 }
 
 // Rename replaces the mark of all files there are, and returns their new paths. The new names are

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -29,9 +30,9 @@ type Recovery struct {
 }
 
 // Recover opens a segment whose last writer may have been killed, and which may therefore end
-// anywhere, to be appended to or sealed. Bytes behind the last whole batch are cut. Bad batches
-// with good ones behind them are taken out of the file, and returned as damage. Of both the bytes
-// are kept in a file of their own, with TornSuffix. end is the first offset behind the segment's
+// anywhere, to be appended to or sealed. Bytes behind the last whole batch are quarantined. Bad
+// batches with good ones behind them are taken out into a file with TornSuffix, and returned as
+// damage. end is the first offset behind the segment's
 // last batch.
 //
 // A full disk is no obstacle. Then what is cut is not kept, and bad batches stay where they are:
@@ -169,15 +170,10 @@ func (a *Active) cut(pos int64) error {
 		return err
 	}
 	if !zeros {
-		kept = fmt.Sprintf("%s.%d", a.Path(LogSuffix), pos)
-		kept += a.FreeMark(kept, TornSuffix)
-		_, err := a.copyOut(kept, p.log, rot{from: pos, to: size})
-		if vfs.Full(err) {
-			kept, err = "not, as the disk is full", nil
+		if kept, err = a.QuarantineTail(pos); err != nil {
+			return err
 		}
-		if err := errors.Join(err, a.FS.SyncDir(a.Dir)); err != nil {
-			return fmt.Errorf("keep torn bytes: %w", err)
-		}
+		kept = cmp.Or(kept, "not, as the disk is full")
 	}
 	a.cache.logger.Warn("segment ends in bytes that are no whole batch, cutting them",
 		"segment", p.log.Name(), "position", pos, "bytes", size-pos, "kept", kept)
@@ -279,14 +275,14 @@ func KeptDamage(path string) (d Damage, ok bool) {
 
 // copyOut writes stretches of a file to a new one, syncs it, and returns its size. After an error
 // there is no such file.
-func (a *Active) copyOut(path string, in vfs.File, stretches ...rot) (size int64, err error) {
-	out, err := a.FS.Create(path)
+func (f Files) copyOut(path string, in vfs.File, stretches ...rot) (size int64, err error) {
+	out, err := f.FS.Create(path)
 	if err != nil {
 		return 0, fmt.Errorf("create %s: %w", path, err)
 	}
 	defer func() {
 		if err = errors.Join(err, out.Close()); err != nil {
-			err = errors.Join(err, a.FS.Remove(path))
+			err = errors.Join(err, f.FS.Remove(path))
 		}
 	}()
 	w := io.NewOffsetWriter(out, 0)

@@ -41,6 +41,7 @@ func (d *Dir) start() {
 	space.look() // before the first append
 	d.workers.Go(func() { every(ctx, spaceInterval, space.look) })
 	d.workers.Go(func() { every(ctx, syncReport, d.slowDiskReporter()) })
+	d.workers.Go(func() { every(ctx, quarantineInterval, d.expireQuarantine) })
 	d.workers.Go(func() { every(ctx, sweepInterval, d.cache.Sweep) })
 	if d.o.MaxProducers > 0 {
 		d.workers.Go(func() { every(ctx, trimInterval, d.trimProducers) })

@@ -313,4 +313,3 @@ func parseRetiredName(name, suffix string) (tp TopicPartition, ok bool) {
 	}
 	return parsePartitionDir(name[:i])
 }
-

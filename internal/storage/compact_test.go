@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"ottla/internal/record"
+	"ottla/internal/segment"
 	"ottla/internal/vfs"
 )
 
@@ -322,7 +323,7 @@ func TestCompactionCrash(t *testing.T) {
 					t.Errorf("the log ends at %d, not at %d; damage %+v", l.End().Offset, o.RecoveryPoint, l.Damage())
 				}
 				entries, err := after.ReadDir(l.path)
-				if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == asideSuffix }) {
+				if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == segment.QuarantineSuffix }) {
 					t.Errorf("a segment was set aside: %v, %v", entries, err)
 				}
 				if err := compactNow(l, 1<<20); err != nil {

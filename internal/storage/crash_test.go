@@ -412,8 +412,8 @@ func TestLostSegmentTail(t *testing.T) {
 	if end := l.End().Offset; end != 1 {
 		t.Errorf("the log ends at %d, want 1", end)
 	}
-	if _, err := fsys.Stat(second.Path + asideSuffix); err != nil {
-		t.Errorf("the segment behind the hole was not kept: %v", err)
+	if kept, _ := inQuarantine(t, fsys, l.path); !slices.Equal(kept, offsetRange(second.BaseOffset, 10)) {
+		t.Errorf("of the segments behind the hole %v were kept", kept)
 	}
 }
 
@@ -438,7 +438,7 @@ func TestKeptTwice(t *testing.T) {
 	for _, e := range entries {
 		kept[filepath.Ext(e.Name())]++
 	}
-	if kept[segment.TornSuffix] != 2 || kept[asideSuffix] != 2 {
+	if kept[segment.QuarantineSuffix] != 4 {
 		t.Errorf("two times a tail was cut off and a segment set aside, and the directory holds %v", entries)
 	}
 }

@@ -67,6 +67,9 @@ type DirOptions struct {
 	// Space says what to do when the disk gets full; nil: nothing, and no room is kept. It is
 	// called every second.
 	Space func() SpaceConfig
+	// Quarantine bounds what truncations have removed; nil: DefaultQuarantineConfig. It is called
+	// every few seconds.
+	Quarantine func() QuarantineConfig
 	// Confirmer confirms what retention, compaction and a full disk delete; nil: the logs belong to
 	// no cluster, and their settings are always current.
 	Confirmer *Confirmer
@@ -101,6 +104,9 @@ func (o *DirOptions) defaults() {
 	o.Confirmer = cmp.Or(o.Confirmer, standalone)
 	if o.Space == nil {
 		o.Space = func() SpaceConfig { return SpaceConfig{} }
+	}
+	if o.Quarantine == nil {
+		o.Quarantine = DefaultQuarantineConfig
 	}
 	if o.LogConfig == nil {
 		o.LogConfig = func(string) LogConfig { return DefaultLogConfig() }
@@ -313,6 +319,7 @@ func (d *Dir) openAll(ctx context.Context, found []TopicPartition, saved map[str
 		tp := found[i]
 		o := d.logOptions(tp, uuid.Zero, d.o.LogConfig(tp.Topic), saved[recoveryPointFile].offsets[tp], 0)
 		saved[logStartFile].setStart(&o)
+		o.highWatermark = saved[highWatermarkFile].offsets[tp]
 		o.CleanedTo, o.MayBeRemote = saved[cleanerFile].offsets[tp], true // the settings known by now may be old
 		logs[i], errs[i] = OpenLog(o)
 		if segment.Exhausted(errs[i]) && o.RecoveryPoint == 0 && saved[logStartFile].offsets[tp] == 0 {

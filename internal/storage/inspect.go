@@ -16,7 +16,7 @@ type FileKind string
 
 // The kinds of file that can be dumped.
 const (
-	KindBatches   FileKind = "batches"       // .log, .checkpoint of the metadata log, .torn of recovery
+	KindBatches   FileKind = "batches"       // .log, .checkpoint of the metadata log, .quarantine, .torn
 	KindIndex     FileKind = "offset index"  // .index
 	KindTimeIndex FileKind = "time index"    // .timeindex
 	KindTxnIndex  FileKind = "txn index"     // .txnindex
@@ -41,7 +41,7 @@ func KindOf(path string) (kind FileKind, ok bool) {
 	}
 	_, suffix, ok := segment.ParseName(name)
 	switch {
-	case strings.HasSuffix(name, checkpointSuffix), strings.HasSuffix(name, segment.TornSuffix):
+	case strings.HasSuffix(name, checkpointSuffix), strings.HasSuffix(name, segment.TornSuffix), IsQuarantined(name):
 		return KindBatches, true
 	case !ok:
 		return "", false

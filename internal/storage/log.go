@@ -18,7 +18,7 @@
 // the appender nor the reverse, and keeps what it pinned although the segment is deleted; a write
 // or fsync that failed is not tried again, the directory takes nothing more; recovery yields a
 // prefix of what was appended, except where damage lies below what was known to be on the disk: it
-// reports that ([Log.Damage]) and keeps the rest. What it cuts out it keeps aside.
+// reports that ([Log.Damage]) and keeps the rest. What any truncation removes is quarantined.
 package storage
 
 import (
@@ -71,6 +71,8 @@ type LogOptions struct {
 	// part. startUnverified says that the checkpoint has no guard.
 	claimedStart    int64
 	startUnverified bool
+	highWatermark   int64 // of the checkpoint; recovery reports a truncation below it
+	keepQuarantine  bool  // a log on its own is not to apply the default bounds
 }
 
 // A home is what the logs of a directory share.
@@ -87,6 +89,8 @@ type home struct {
 	// batch is decompressed, or to check what was not read since the start. Many of them at once
 	// would take memory and the processors from others.
 	scans chan struct{}
+	// boundsQuarantine: no Dir applies a QuarantineConfig, so the log applies the default.
+	boundsQuarantine bool
 	// Of the Dir; nil without one.
 	retract    func(tp TopicPartition, offset int64) error
 	saveStart  func(*Log) error
@@ -126,6 +130,7 @@ type Log struct {
 	markedRemote  atomic.Bool                        // the remoteFile is there
 	guard         compactionGuard
 	evidence      startEvidence
+	quarantine    logQuarantine
 	epochs        *EpochCache
 	unsynced      atomic.Uint32 // what is not durable beside the records, see unsyncedIdentity
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.

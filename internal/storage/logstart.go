@@ -76,7 +76,7 @@ func (r *recovery) verifyStart(o *LogOptions) {
 	}
 	witness := r.savedEpochs[0].Offset
 	o.StartOffset = min(o.claimedStart, witness)
-	r.l.evidence.reset(witness) // Apache's checkpoint has no entry if the log starts with its first segment
+	r.l.evidence.reset(witness)              // Apache's checkpoint has no entry if the log starts with its first segment
 	if r.clean && o.claimedStart > witness { // a clean shutdown writes both files
 		r.l.logger.Warn("the log start offset in the checkpoint is corrupt, going by the leader epochs", "checkpoint", o.claimedStart, "logStartOffset", witness)
 		o.claimedStart = 0

@@ -23,16 +23,13 @@ import (
 const (
 	snapshotSuffix = segment.SnapshotSuffix
 	deletedSuffix  = ".deleted" // renamed, to be removed after file.delete.delay.ms
-	// asideSuffix marks files that recovery took out of a log. Ours, ignored by Apache; never
-	// removed by the broker.
-	asideSuffix = ".aside"
 )
 
 // OpenLog opens the log in o.Path, recovering it from whatever a crash, a disk or another broker
 // left there, or makes an empty one. What it does for each kind of damage is the table of
-// TestRecovery; the principles: bytes that were never whole are cut and kept in a .torn file; bad
-// batches with good ones behind are taken out into one; what can be derived from the log (indexes,
-// producer state, leader epochs) is; whole segments that do not belong are renamed to .aside. An
+// TestRecovery; the principles: bytes that were never whole are quarantined; bad batches
+// with good ones behind are taken out into a .torn file; what can be derived from the log (indexes,
+// producer state, leader epochs) is; whole segments that do not belong are quarantined too. An
 // error means that the disk itself failed, or has no room.
 func OpenLog(o LogOptions) (*Log, error) {
 	if o.Logger == nil {
@@ -41,6 +38,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if o.home == nil {
 		o.home = &home{cache: segment.NewCache(0, o.Logger), scans: newScans()}
 		o.home.fs = o.home.cache.FS(o.FS)
+		o.home.boundsQuarantine = !o.keepQuarantine
 		o.home.health.path, o.home.health.onFailure = o.Path, o.OnFailure
 		o.home.janitor.fs, o.home.janitor.logger = o.home.fs, o.Logger
 		o.home.parent.init(o.home.fs, filepath.Dir(o.Path))
@@ -65,6 +63,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if r.thorough = o.thorough; o.Clean || r.thorough {
 		r.point = math.MaxInt64
 	}
+	began := time.Now()
 	if err := r.run(&o); err != nil {
 		for _, s := range r.segments {
 			s.Drop()
@@ -73,6 +72,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
 	l.loadCompactionMarks(o.CleanedTo)
+	r.listQuarantine(began, o.highWatermark)
 	return l, nil
 }
 
@@ -135,9 +135,9 @@ func (r *recovery) run(o *LogOptions) error {
 	if end >= o.StartOffset {
 		return r.finish(o, end)
 	}
-	r.l.logger.Warn("log ends below its start, setting its segments aside", "logEndOffset", end, "logStartOffset", o.StartOffset)
+	r.l.logger.Warn("log ends below its start, quarantining its segments", "logEndOffset", end, "logStartOffset", o.StartOffset)
 	for _, s := range r.segments {
-		if err := r.setAside(s.Files); err != nil {
+		if err := r.quarantineSegment(s.Files); err != nil {
 			return err
 		}
 		s.Drop()
@@ -290,14 +290,6 @@ func (r *recovery) readEpochs(p *segment.Pin) {
 	}
 }
 
-// setAside renames a segment's files so that no broker takes them for part of the log.
-func (r *recovery) setAside(f segment.Files) error {
-	if _, err := f.Rename(f.FreeMark(f.Path(segment.LogSuffix), asideSuffix)); err != nil {
-		return err
-	}
-	return r.l.fs.SyncDir(r.l.path)
-}
-
 // openSegments opens the segments in order, and returns the log end offset. Those that were sealed
 // are taken as they are. What follows is checked from the recovery point on, and is sealed later.
 func (r *recovery) openSegments() (end int64, err error) {
@@ -347,7 +339,7 @@ func (r *recovery) sealed() int {
 }
 
 // join compares a segment with the end of the log before it, and reports whether it belongs to the
-// log. Else it was set aside.
+// log. Else it was quarantined.
 func (r *recovery) join(f foundSegment, end int64) (keep bool, err error) {
 	reason := ""
 	switch gap := f.Base - end; {
@@ -363,8 +355,8 @@ func (r *recovery) join(f foundSegment, end int64) (keep bool, err error) {
 		r.damage = append(r.damage, Damage{From: end, To: f.Base, Reason: "segment is missing or cut off"})
 		return true, nil
 	}
-	r.l.logger.Warn("setting a segment aside", "segment", f.Path(segment.LogSuffix), "logEndOffset", end, "reason", reason)
-	return false, r.setAside(f.Files)
+	r.l.logger.Warn("quarantining a segment", "segment", f.Path(segment.LogSuffix), "logEndOffset", end, "reason", reason)
+	return false, r.quarantineSegment(f.Files)
 }
 
 // openSealed takes a segment whose records are known to be on the disk without reading it again,

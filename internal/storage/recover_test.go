@@ -297,7 +297,7 @@ func TestRecovery(t *testing.T) {
 			active := p.file(2, segment.LogSuffix)
 			p.write(active, x.tail(p.read(active)))
 			p.recovers(x.want)
-			if x.kept && !p.exists(segment.TornSuffix) {
+			if x.kept && !p.exists(segment.QuarantineSuffix) {
 				t.Error("cut bytes are not kept")
 			}
 		})
@@ -387,7 +387,7 @@ func TestRecovery(t *testing.T) {
 			p := admit(t, clean, 0)
 			p.write(fmt.Sprintf("t-0/%020d%s", p.bases[1]+200, segment.LogSuffix), p.read(p.file(1, segment.LogSuffix)))
 			p.recovers(prognosis{end: all})
-			if !p.exists(asideSuffix) {
+			if !p.exists(segment.QuarantineSuffix) {
 				t.Error("the copy is not kept")
 			}
 		}

@@ -167,6 +167,7 @@ func (s SetAside) recover(fsys vfs.FS, dir string) error {
 	c.ProducerIDExpiration = math.MaxInt64 // that is the broker's to decide
 	l, err := OpenLog(LogOptions{
 		FS: fsys, Path: s.Path, Topic: s.Partition.Topic, Partition: s.Partition.Partition, Config: c, CleanedTo: math.MaxInt64,
+		keepQuarantine: true, // that is the broker's to decide too
 	})
 	if err == nil {
 		err = l.Close()
@@ -197,8 +198,8 @@ func (s SetAside) mayReplace(fsys vfs.FS, place string) error {
 		return err
 	}
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), segment.TornSuffix) || strings.HasSuffix(e.Name(), asideSuffix) {
-			return fmt.Errorf("%s has %s, which recovery kept: move that elsewhere first; nothing was changed", place, e.Name())
+		if _, quarantined := quarantinedAt(e.Name()); quarantined || strings.HasSuffix(e.Name(), segment.TornSuffix) {
+			return fmt.Errorf("%s has %s, which recovery kept or a truncation quarantined: move that elsewhere first; nothing was changed", place, e.Name())
 		}
 		base, suffix, ok := segment.ParseName(e.Name())
 		if !ok || suffix != segment.LogSuffix {

@@ -10,9 +10,9 @@ import (
 )
 
 // TruncateTo cuts the log so that offset becomes its end, if it reaches that far; a batch that
-// offset lies in goes whole. Producer state, leader epochs and the recovery point follow. It must
-// not cut below what a reader was given: a follower truncates above the high watermark. Source:
-// Kafka's UnifiedLog.truncateTo.
+// offset lies in goes whole. Producer state, leader epochs and the recovery point follow. What it
+// removes is quarantined, and reported if that was committed: see [Truncation]. Source: Kafka's
+// UnifiedLog.truncateTo.
 func (l *Log) TruncateTo(offset int64) error {
 	if err := l.lockBoth(); err != nil {
 		return err
@@ -37,8 +37,8 @@ func (l *Log) TruncateTo(offset int64) error {
 }
 
 // TruncateFullyAndStartAt empties the log and lets it begin at offset: what a follower does whose
-// log has nothing in common with the leader's. Source: KIP-107, Kafka's
-// UnifiedLog.truncateFullyAndStartAt.
+// log has nothing in common with the leader's. All records are quarantined, and reported if offset is
+// below the high watermark. Source: KIP-107, Kafka's UnifiedLog.truncateFullyAndStartAt.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if err := l.lockBoth(); err != nil {
 		return err
@@ -50,6 +50,7 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 // startAt empties the log. What is new is made first, under names that recovery removes. If there
 // is no room for it the log stays as it was, and this can be tried again.
 func (l *Log) startAt(offset int64, past *Past) error {
+	committed := l.committedFrom(offset)
 	files := l.segmentFiles(offset)
 	files.Mark = ".tmp"
 	state, epochs, err := l.recollect(files, past)
@@ -63,7 +64,9 @@ func (l *Log) startAt(offset int64, past *Past) error {
 	if err != nil {
 		return l.health.judge(fmt.Errorf("empty %s: %w", l.tp, err))
 	}
-	if err = l.discard(*l.segments.Load()...); err == nil && past != nil {
+	l.reportTruncation(committed)
+	defer l.quarantined()
+	if err = l.quarantineSegments(*l.segments.Load()); err == nil && past != nil {
 		err = l.remember(files, epochs)
 	}
 	if err == nil {
@@ -101,8 +104,9 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 	i := segmentAt(segments, offset)
 	pos, end, err := l.truncatePos(segments, i, offset)
 	var producers *producers
+	var committed *Truncation
 	if err == nil {
-		offset = end
+		offset, committed = end, l.committedFrom(end)
 		producers, err = l.takeBack(offset, offset)
 	}
 	if err != nil {
@@ -110,6 +114,8 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 	}
 	l.end.Store(&logEnd{Position{Offset: offset, SegmentBase: segments[i].Base, Pos: int32(pos)}, noLastBatch})
 	l.setProducers(producers)
+	l.reportTruncation(committed)
+	defer l.quarantined()
 	kept := slices.Clone(segments[:i+1])
 	l.segments.Store(&kept)
 	end, err = l.cutSegments(kept, segments[i+1:], pos, offset)
@@ -175,10 +181,10 @@ func (l *Log) truncatePos(segments []*segment.Segment, i int, offset int64) (pos
 	return s.TruncatePos(offset)
 }
 
-// cutSegments deletes the segments that are gone, cuts the last of those that are kept to pos, and
+// cutSegments quarantines the segments that are gone, cuts the last of those that are kept to pos, and
 // has it take the appends. It returns where the log ends then; see [segment.Segment.Truncate].
 func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end int64, err error) {
-	if err := l.discard(gone...); err != nil {
+	if err := l.quarantineSegments(gone); err != nil {
 		return 0, err
 	}
 	if len(gone) > 0 {
@@ -187,6 +193,9 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 		}
 	}
 	last := len(kept) - 1
+	if err := l.quarantineTail(kept[last], pos); err != nil {
+		return 0, err
+	}
 	active, end, damage, err := kept[last].Truncate(pos, offset, l.Config().IndexInterval)
 	if err != nil {
 		return 0, err

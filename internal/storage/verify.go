@@ -173,6 +173,9 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 		case strings.HasSuffix(e.Name(), segment.TornSuffix) || strings.HasSuffix(e.Name(), asideSuffix):
 			v.found(path, "kept by an earlier recovery: records that were not whole, or did not belong")
 		}
+		if t, ok := parseTruncation(dir, e.Name()); ok {
+			v.found(path, "committed offsets %d to %d were truncated (see: ottla log quarantine list)", t.From, t.To-1)
+		}
 		if damaged := new(CorruptError); errors.As(err, &damaged) {
 			v.found(path, "%s", damaged.Reason)
 		} else if err != nil {
