@@ -192,14 +192,13 @@ func writeIdempotent(t *testing.T, n *dataNode) {
 	w.produce("idempotent", idempotentBatch(producer, 1))
 }
 
+// checkIdempotent checks that the producer's id is not given out again. Its sequence numbers have
+// expired long ago.
 func checkIdempotent(t *testing.T, n *dataNode) {
 	var producer int64
 	_, err := fmt.Sscanf(n.readAll(t, "idempotent", 1), "0:=%d", &producer)
 	must(t, err)
-	w := dial(t, n.address)
-	equal(t, "offset of a retry", words(w.produce("idempotent", idempotentBatch(producer, 1))), "1")
-	equal(t, "a gap", outcome(w, produceOf("idempotent", idempotentBatch(producer, 3)), produceCode), "OUT_OF_ORDER_SEQUENCE_NUMBER")
-	if next := initProducer(t, w, nil).ProducerID; next <= producer {
+	if next := initProducer(t, dial(t, n.address), nil).ProducerID; next <= producer {
 		t.Errorf("a new producer gets id %d, after %d was given out", next, producer)
 	}
 }

@@ -81,7 +81,7 @@ func startDataNode(t *testing.T, build program, root string, contents []dataCont
 	t.Helper()
 	settings := append([]string{
 		"ottla.console.listener=127.0.0.1:0", "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
-		"log.retention.ms=-1", "offsets.retention.minutes=2147483647", "log.initial.task.delay.ms=0",
+		"log.retention.ms=-1", "offsets.retention.minutes=52560000", "log.initial.task.delay.ms=0",
 		"metadata.log.max.record.bytes.between.snapshots=4096", // so that there are snapshots
 	}, more...)
 	for _, c := range contents {
@@ -129,12 +129,14 @@ func TestReleasedData(t *testing.T) {
 func checkData(t *testing.T, r release, left string, restart bool) {
 	root, contents := t.TempDir(), contentsOf(t, r)
 	unpack(t, r.path(left+".tar.gz"), root)
-	// Retention would forget the producers, which have been silent since the release.
-	const noRetention = "log.initial.task.delay.ms=3600000"
-	n := startDataNode(t, ottlaCommand, root, contents, noRetention)
+	// Producers and transactional ids have been idle since the release. They are expired by these
+	// settings from the first day, so that the test does not change with the date. The periodic
+	// removal of transactional ids does not run within the test.
+	aged := []string{"producer.id.expiration.ms=1", "transactional.id.expiration.ms=1", "log.retention.check.interval.ms=100"}
+	n := startDataNode(t, ottlaCommand, root, contents, aged...)
 	if restart {
 		n.kill()
-		n = startDataNode(t, ottlaCommand, root, contents, noRetention)
+		n = startDataNode(t, ottlaCommand, root, contents, aged...)
 	}
 	if n.greeting.NewCluster {
 		t.Fatal("the node has made a new cluster")

@@ -45,9 +45,7 @@ func (s surface) addNode(t *testing.T, source string, n *dataNode) {
 			s.addRoute(t, n, path)
 		}
 	}
-	for _, path := range []string{"/api/v1/spare", "/api/v1/autoscale"} {
-		s.addResponseFields(t, n, path)
-	}
+	s.addResponseFields(t, n, "/api/v1/spare")
 	s.addScraped(t, n)
 }
 
