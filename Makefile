@@ -1,5 +1,5 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
-.PHONY: build image release test race lint browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate bench performance
+.PHONY: build image release test race lint upgrade browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate bench performance
 
 build: ## the one static binary, ./ottla
 	CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o ottla ./cmd/ottla
@@ -21,8 +21,11 @@ race:
 	go test -race -timeout 1h ./...
 
 lint: ## vet also sees the tests that are run by hand, or nobody would notice that they no longer compile
-	go vet -tags browser,chaos,conformance,interop,kubernetes,pipelines,prometheus,release ./...
+	go vet -tags browser,chaos,conformance,interop,kubernetes,pipelines,prometheus,release,upgrade ./...
 	go tool staticcheck ./...
+
+upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
+	go test -count=1 -tags upgrade -timeout 12m -v -run TestRollingUpgrade ./internal/acceptance
 
 browser: ## the console in Chromium: axe-core inspects every page and form, narrow and wide, light and dark; the keyboard alone changes things; a broker stops; 10,000 records a second. PICTURES=folder keeps what it looks like
 	go test -count=1 -tags browser -timeout 30m -v -run TestBrowser ./internal/console $(if $(PICTURES),-screenshots $(abspath $(PICTURES)))
