@@ -229,3 +229,40 @@ func setUser(r *run, s step) {
 		Name: name, Mechanism: scramSHA256, Iterations: int32(s.int("iterations")), Salt: []byte("salt"), SaltedPassword: bytes.Repeat([]byte{1}, 32),
 	}}}))
 }
+
+const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+func drawACL(d *draw) string { return when(slices.Contains(d.cluster, authorizer), drawTopic(d)) }
+
+// allowReading creates an ACL that lets a new user read a topic.
+func allowReading(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	principal := fmt.Sprint("User:reader-", c.number)
+	acls := r.history.newRegister("the number of ACLs of "+principal, "0", func(c *client) (string, error) {
+		resp, err := callAny[*kmsg.DescribeACLsResponse](c, &kmsg.DescribeACLsRequest{Principal: &principal, ResourceType: kmsg.ACLResourceTypeAny,
+			ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny})
+		if errors.Is(err, kerr.SecurityDisabled) {
+			return "0", nil
+		} else if err != nil {
+			return "", err
+		}
+		return fmt.Sprint(len(resp.Resources)), nil
+	})
+	settle := r.history.assign(acls, "1")
+	settle(c.admin(&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: s.text("topic"), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: principal, Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
+	}}}))
+}
+
+func drawBrokerSetting(d *draw) string {
+	return pick(d, "log.roll.ms=500", "log.index.interval.bytes=200", "log.cleaner.threads=2", "num.replica.fetchers=2", "log.segment.delete.delay.ms=0")
+}
+
+// configureBrokers changes cluster-wide settings that permit no deletion.
+func configureBrokers(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	c.admin(alterConfigs(kmsg.ConfigResourceTypeBroker, "", s.settings()))
+}

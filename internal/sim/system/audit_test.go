@@ -39,11 +39,17 @@ func (r *run) audit() {
 	for _, check := range r.history.atRest {
 		check()
 	}
+	r.compareMetadataLogs()
 }
 
 // leaveCheck has the audit call check once for each replica of a partition, while it leads.
 func (r *run) leaveCheck(p *partition, check func(*client)) {
 	r.history.update(func() { p.afterElection = append(p.afterElection, check) })
+}
+
+// leaveForRest has the audit call check after it has read all replicas.
+func (r *run) leaveForRest(check func()) {
+	r.history.update(func() { r.history.atRest = append(r.history.atRest, check) })
 }
 
 // awaitSettled waits until all nodes run, all voters vote, all replicas are in sync, no partition
@@ -62,8 +68,10 @@ func (c *client) awaitSettled() (states map[partitionID]partitionState) {
 		if err != nil || len(moves.Topics) > 0 {
 			return errors.Join(err, errors.New("partitions are being reassigned"))
 		}
-		states, err = c.agreedMetadata()
-		return err
+		if states, err = c.agreedMetadata(); err != nil {
+			return err
+		}
+		return c.checkPlacement(states)
 	})
 	return states
 }
@@ -135,11 +143,21 @@ func (c *client) auditPartition(p *partition) {
 	}
 	c.logf("node %d has %d records of %v in offsets %d to %d", whole.leader, len(whole.sightings), p, whole.from, whole.to)
 	c.noteReading(p, whole)
-	if c.history.isLossy(p) {
-		return
+	if len(whole.sightings) > 0 && !c.history.isLossy(p) {
+		c.auditSeek(p, whole, pick(probe.rng, whole.sightings...))
 	}
-	if whole.logStart < p.deletedBefore && !c.history.damaged {
-		c.fail("undeleted", "node %d starts %v at offset %d, but DeleteRecords before %d was acknowledged", whole.leader, p, whole.logStart, p.deletedBefore)
+}
+
+// auditSeek reads from a record in the middle of a log, and looks the record up by its timestamp.
+func (c *client) auditSeek(p *partition, whole reading, s sighting) {
+	if f, err := c.fetch(p, s.at, time.Second); err == nil {
+		c.noteReading(p, f.reading)
+	}
+	offset, err := c.listOffset(p, s.timestamp.UnixMilli())
+	mayBeGone := get(c.history, func() bool { return s.mayBeDeleted(time.Now()) || s.mayBeCompacted(time.Now()) })
+	earlier, ok := whole.at(offset)
+	if err == nil && !mayBeGone && (offset < whole.logStart || offset > s.at || ok && earlier.timestamp.UnixMilli() < s.timestamp.UnixMilli()) {
+		c.fail("timestamp", "node %d finds offset %d for the timestamp of %v", whole.leader, offset, s.entry)
 	}
 }
 
@@ -150,7 +168,7 @@ func (c *client) readWhole(p *partition) (reading, error) {
 	if err != nil {
 		return reading{}, err
 	}
-	whole := reading{leader: c.leaders[p], began: time.Now(), logStart: start, from: start, to: start, whole: true}
+	whole := reading{leader: c.leaders[p], began: time.Now(), logStart: start, from: start, to: start}
 	for {
 		f, err := c.fetch(p, whole.to, time.Second)
 		switch {
@@ -163,6 +181,7 @@ func (c *client) readWhole(p *partition) (reading, error) {
 		}
 		whole.to, whole.ended, whole.sightings = f.to, f.ended, append(whole.sightings, f.sightings...)
 		if whole.to >= f.lastStable {
+			whole.whole = f.lastStable == f.highWatermark
 			return whole, nil
 		}
 	}

@@ -26,7 +26,7 @@ var versions = map[kmsg.Key]int16{
 	kmsg.OffsetCommit: 8, kmsg.OffsetFetch: 7, kmsg.InitProducerID: 5, kmsg.EndTxn: 5,
 	kmsg.CreateTopics: 7, kmsg.DeleteTopics: 6, kmsg.CreatePartitions: 3, kmsg.DeleteRecords: 2,
 	kmsg.IncrementalAlterConfigs: 1, kmsg.DescribeConfigs: 4, kmsg.ElectLeaders: 2,
-	kmsg.AlterReplicaLogDirs: 2, kmsg.DescribeQuorum: 2,
+	kmsg.CreateACLs: 3, kmsg.DescribeACLs: 3, kmsg.AlterReplicaLogDirs: 2, kmsg.DescribeQuorum: 2,
 }
 
 // errNotSent wraps the error of a request that has certainly not reached a broker.
@@ -241,8 +241,9 @@ func (c *client) checkInSync(m *machine) error {
 
 // The special timestamps of ListOffsets.
 const (
-	latestOffset   = -1
-	earliestOffset = -2
+	latestOffset        = -1
+	earliestOffset      = -2
+	earliestLocalOffset = -4
 )
 
 // listOffset returns the offset that the leader has for a timestamp.

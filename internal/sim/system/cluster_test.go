@@ -60,6 +60,14 @@ func (l layout) firstVoter() int {
 	return l.brokers + 1
 }
 
+// An observer is told what happens in a cluster.
+type observer interface {
+	logf(format string, a ...any)
+	fail(kind, format string, a ...any)
+	// warned passes on a warning or an error in the log of a node.
+	warned(line string)
+}
+
 // A cluster is the machines of a run, their network and their object store.
 type cluster struct {
 	layout
@@ -69,9 +77,8 @@ type cluster struct {
 	net      *network
 	store    objects.Store
 	machines []*machine // by id, from 1 on
-	logf     func(format string, a ...any)
-	fail     func(kind, format string, a ...any)
-	running  sync.WaitGroup // the goroutines of the machines
+	observer
+	running sync.WaitGroup // the goroutines of the machines
 }
 
 // startCluster switches on the machines that the cluster line of a plan describes:
@@ -80,11 +87,11 @@ type cluster struct {
 //	rtt     the round trip between any two nodes
 //	fsync   how long each takes
 //	stray   some requests arrive late, twice or out of order
-func startCluster(spec args, logf func(string, ...any), fail func(string, string, ...any)) *cluster {
+func startCluster(spec args, o observer) *cluster {
 	c := &cluster{
 		layout: layout{spec.int("brokers"), spec.int("controllers"), spec.bool("combined"), max(spec.int("disks"), 1)},
 		minISR: max(spec.int("min.insync.replicas"), 1), settings: maps.Clone(nodeSettings),
-		fsync: spec.duration("fsync"), store: newStore(), logf: logf, fail: fail,
+		fsync: spec.duration("fsync"), store: newStore(), observer: o,
 	}
 	c.net = &network{Network: memnet.New(), cuts: map[link]int{}, delays: map[link]time.Duration{}}
 	if spec.bool("stray") {

@@ -20,8 +20,9 @@ import (
 //	within   how long to wait for another step to take the node down
 //	how      stop or kill: how to take it down after that
 //	for      how long it then stays down
+//	others   kill all other nodes at the same moment, and hold them down for this long
 //	beyond   exceed the budget if necessary, instead of skipping the step
-const damageUsage = "within how for beyond"
+const damageUsage = "within how for others beyond"
 
 // A damageBudget keeps damage within what ottla promises to survive: fewer than
 // min.insync.replicas brokers and a minority of the voters, until they are repaired.
@@ -35,7 +36,13 @@ type harm struct {
 	replicas, vote bool
 	// latent damage may go unnoticed, so it never counts as repaired.
 	latent bool
+	// undetectable damage leaves a disk that looks intact. Its replicas may be elected if the others
+	// stay away for longer than recoveryWaits, which is beyond what ottla promises.
+	undetectable bool
 }
+
+// recoveryWaits is a little less than ottla.leader.recovery.timeout.ms.
+const recoveryWaits = 15 * time.Second
 
 // take charges harm to the budget until release is called. ok is false if that exceeds the budget.
 func (b *damageBudget) take(m *machine, h harm) (release func(), ok bool) {
@@ -61,8 +68,9 @@ func (b *damageBudget) take(m *machine, h harm) (release func(), ok bool) {
 }
 
 func drawDamage(d *draw) string {
-	return fmt.Sprintf("node=%s within=%v for=%v", d.node(), d.between(0, 6*time.Second), d.span()) +
-		when(d.chance(30), " how=stop") + when(d.beyond, " beyond=true")
+	down := d.span()
+	return fmt.Sprintf("node=%s within=%v for=%v", d.node(), d.between(0, 4*time.Second), down) +
+		pick(d, "", " how=stop", fmt.Sprint(" others=", d.between(0, down+time.Second))) + when(d.beyond, " beyond=true")
 }
 
 func drawTopicDamage(d *draw) string { return drawDamage(d) + " topic=" + d.topicName() }
@@ -95,7 +103,10 @@ func corrupt(r *run, s step) {
 			}
 		}
 		data[at] ^= bit
-		must(vfs.WriteFileAtomic(m.disk, name, data))
+		edit(m.disk, name, func(f vfs.File) error {
+			_, err := f.WriteAt(data, 0)
+			return err
+		})
 		return fmt.Sprintf("byte %d of %s changes from %q to %q", at, name, data[at]^bit, data[at])
 	})
 }
@@ -118,7 +129,7 @@ func digitsOf(text, topic string) (positions []int) {
 
 // shorten removes the tail of partition 0 of a topic, from a random byte of its last segments on.
 func shorten(r *run, s step) {
-	damage(r, s, r.target(s), harm{replicas: true}, func(m *machine, rng *rand.Rand) string {
+	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
 		segments := slices.DeleteFunc(filesIn(m.disk, partitionDir(m, s.text("topic"))), func(f file) bool {
 			return f.size == 0 || !strings.HasSuffix(f.path, ".log")
 		})
@@ -127,13 +138,9 @@ func shorten(r *run, s step) {
 		}
 		segments = segments[max(0, len(segments)-1-rng.IntN(3)):]
 		size := rng.Int64N(segments[0].size)
-		for i, f := range segments {
-			data, err := vfs.ReadFile(m.disk, f.path)
-			must(err)
-			if i > 0 {
-				data = nil
-			}
-			must(vfs.WriteFileAtomic(m.disk, f.path, data[:min(size, int64(len(data)))]))
+		edit(m.disk, segments[0].path, func(f vfs.File) error { return f.Truncate(size) })
+		for _, later := range segments[1:] {
+			edit(m.disk, later.path, func(f vfs.File) error { return f.Truncate(0) })
 		}
 		return fmt.Sprintf("the log ends at byte %d of %s", size, segments[0].path)
 	})
@@ -165,7 +172,7 @@ func rollBack(r *run, s step) {
 	var old *vfs.Mem
 	var newDisks []string
 	m.update(func() { old, newDisks = m.disk.Crash(1, nil), m.newDisks })
-	damage(r, s, m, harm{replicas: true, vote: true}, func(m *machine, _ *rand.Rand) string {
+	damage(r, s, m, harm{replicas: true, vote: true, undetectable: true}, func(m *machine, _ *rand.Rand) string {
 		m.disk, m.newDisks = old, newDisks
 		return "the disk is rolled back"
 	})
@@ -180,41 +187,61 @@ func damage(r *run, s step, m *machine, h harm, change func(*machine, *rand.Rand
 		r.logf("skipped, as the damage budget is spent: %v", s)
 		return
 	}
-	endFault := r.beginFault()
-	for end := time.Now().Add(s.duration("within")); m.node() != nil && time.Now().Before(end) && r.sleep(50*time.Millisecond); {
-	}
-	restart := m.count(&m.faults.down)
-	if s.text("how") == "stop" {
-		m.stop()
-	}
-	var did string
-	m.update(func() {
-		m.killLocked(1, nil)
-		m.disk.SetCapacity(0)
-		did = change(m, s.rand())
-		m.disk, m.failures = m.disk.Crash(1, nil), 0 // the damage is durable
+	damaged := inflict(r, s, m, func() bool {
+		did := change(m, s.rand())
+		if did != "" {
+			r.logf("node %d: %s", m.id, did)
+			r.history.noteDamage(!ok, !h.undetectable)
+		}
+		return did != ""
 	})
-	if did != "" {
-		r.logf("node %d: %s", m.id, did)
-		r.history.noteDamage(!ok, s.verb != "roll-back")
+	if damaged {
+		r.repair(m, h)
 	}
-	r.sleep(s.duration("for"))
-	restart()
-	endFault()
-	if did != "" {
-		r.repair(m)
-	}
-	if did == "" || !h.latent {
+	if !damaged || !h.latent {
 		release()
 	}
 }
 
+// inflict is the part of damage during which the node is down.
+func inflict(r *run, s step, m *machine, change func() bool) (damaged bool) {
+	defer r.beginFault()()
+	for end := time.Now().Add(s.duration("within")); m.node() != nil && time.Now().Before(end) && r.sleep(50*time.Millisecond); {
+	}
+	var others sync.WaitGroup
+	defer others.Wait()
+	defer m.count(&m.faults.down)()
+	if s.text("how") == "stop" {
+		m.stop()
+	}
+	for _, other := range r.machines {
+		if other != m && s.text("others") != "" {
+			others.Go(func() {
+				defer other.count(&other.faults.down)()
+				other.kill()
+				r.sleep(s.duration("others"))
+			})
+		}
+	}
+	m.update(func() {
+		m.killLocked(1, nil)
+		m.disk.SetCapacity(0)
+		damaged = change()
+		m.disk, m.failures = m.disk.Crash(1, nil), 0 // the damage is durable
+	})
+	r.sleep(s.duration("for"))
+	return damaged
+}
+
 // repair does what an operator does after damage. It waits until the node votes and its replicas
 // are in sync again, and replaces the disk if the node refuses it.
-func (r *run) repair(m *machine) {
-	c := r.newClient()
+func (r *run) repair(m *machine, h harm) {
+	c, began := r.newClient(), time.Now()
 	defer c.close()
 	_ = r.retry(fmt.Sprint("repair node ", m.id), func() error {
+		if h.undetectable && r.calmFor() == 0 && time.Since(began) > recoveryWaits {
+			r.history.noteDamage(true, false)
+		}
 		if r.calmFor() > 0 && m.refusesDisk() {
 			r.replaceDisk(m)
 		}
@@ -261,6 +288,13 @@ func partitionDir(m *machine, topic string) string {
 		}
 	}
 	return ""
+}
+
+// edit changes a file in place, as a failing disk does.
+func edit(disk *vfs.Mem, name string, change func(vfs.File) error) {
+	f, err := disk.OpenReadWrite(name)
+	must(err)
+	must(errors.Join(change(f), f.Close()))
 }
 
 type file struct {

@@ -52,6 +52,7 @@ func (d *draw) drawCluster() {
 		when(d.combined, " combined=true") + when(d.disks > 1, " disks=2") +
 		when(d.chance(12), " rtt="+pick(d, "20ms", "80ms", "300ms")) +
 		when(d.chance(30), " fsync="+pick(d, "1ms", "10ms")) +
+		when(d.chance(15), " "+authorizer+" allow.everyone.if.no.acl.found=true super.users=User:ANONYMOUS") +
 		when(d.chance(15), " stray=true") +
 		when(d.tiered, " remote.log.storage.system.enable=true") +
 		when(d.tiered && d.chance(30), " follower.fetch.last.tiered.offset.enable=true") +
@@ -79,7 +80,7 @@ func (d *draw) drawClients() {
 	for _, d.topic = range d.topics {
 		d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.length, pick(d, "100ms", "200ms", "400ms")))
 		for _, op := range menu {
-			if op.class == clientOp && d.chance(20*op.weight) {
+			if op.class == clientOp && d.chance(18*op.weight) {
 				d.addStep(d.between(0, d.length/4), op.verb, op.draw(d))
 			}
 		}
@@ -88,7 +89,7 @@ func (d *draw) drawClients() {
 
 // drawSwarm returns the operations that this seed switches on, each as often as its weight says.
 func (d *draw) drawSwarm() (swarm []operation) {
-	share := pick(d, 15, 30, 60)
+	share := pick(d, 10, 20, 40)
 	damage := d.beyond || d.minISR > 1 && d.chance(60)
 	for len(swarm) < 12 {
 		for _, op := range menu {
@@ -104,7 +105,7 @@ func (d *draw) drawSwarm() (swarm []operation) {
 func (d *draw) drawBurst(at time.Duration, swarm []operation) time.Duration {
 	d.topic = pick(d, d.topics...)
 	window := time.Second
-	for i := range pick(d, 1, 2, 2, 3, 4) {
+	for i := range pick(d, 1, 2, 3, 3, 4) {
 		op, delay := pick(d, swarm...), time.Duration(0)
 		if i > 0 {
 			delay = d.between(0, pick(d, window/10, window, window))
@@ -113,7 +114,7 @@ func (d *draw) drawBurst(at time.Duration, swarm []operation) time.Duration {
 			window = max(window, s.duration("for"))
 		}
 	}
-	return d.between(window/2, window+4*time.Second)
+	return d.between(window/4, window+2*time.Second)
 }
 
 func (d *draw) addStep(at time.Duration, verb, arguments string) step {

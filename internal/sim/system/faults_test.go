@@ -174,10 +174,10 @@ func failDisk(r *run, s step) {
 }
 
 func drawStoreFault(d *draw) string {
-	return when(d.tiered, fmt.Sprintf("node=%s is=%s for=%v", d.nodeOrGroup(), pick(d, storeFaultNames...), d.span()))
+	return when(d.tiered, fmt.Sprintf("node=%s is=%s for=%v", d.nodeOrGroup(), pick(d, "unmounted", pick(d, storeFaultNames...)), d.span()))
 }
 
-// breakStore makes the object store what "is" says for some nodes: down, flaky or unmounted.
+// breakStore makes the object store what "is" says for some nodes: down, full, flaky or unmounted.
 func breakStore(r *run, s step) {
 	fault := slices.Index(storeFaultNames, s.text("is"))
 	for _, m := range r.targets(s, "node") {
@@ -212,5 +212,8 @@ func jumpClock(r *run, s step) {
 		defer m.count(&m.faults.down)()
 		m.kill()
 	}
+	r.mu.Lock()
+	r.jumpEnd = time.Now().Add(s.duration("by"))
+	r.mu.Unlock()
 	r.sleep(s.duration("by"))
 }

@@ -19,10 +19,10 @@ type history struct {
 	leaders    map[leadership]int32
 
 	lastPowerLoss time.Time
-	damaged       bool
 	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
 	// loss has to be reported, unless a disk was rolled back: no node can notice that.
-	beyondBudget, rolledBack, reported bool
+	beyondBudget, rolledBack bool
+	warnings                 []string // in the logs of the nodes
 }
 
 type leadership struct {
@@ -33,14 +33,12 @@ type leadership struct {
 // A partition is the history of one partition.
 type partition struct {
 	partitionID
-	topic    *topic
-	entries  []*entry
-	readings []reading
-	// deleteBefore is the highest offset that DeleteRecords was sent with, and deletedBefore the
-	// highest that it acknowledged.
-	deleteBefore, deletedBefore int64
-	deleted                     bool // with its topic
-	unclean                     bool // an unclean election may have happened
+	topic        *topic
+	entries      []*entry
+	readings     []reading
+	deleteBefore int64 // the highest offset that DeleteRecords was sent with
+	deleted      bool  // with its topic
+	unclean      bool  // an unclean election may have happened
 	// afterElection are the checks that clients have left for the audit. Each runs once for each
 	// replica, while that replica leads.
 	afterElection []func(*client)
@@ -53,6 +51,7 @@ type entry struct {
 	key        string
 	tombstone  bool
 	timestamp  time.Time
+	due        time.Time // before which no share group may get it; zero for at once
 	sent       time.Time
 	idempotent bool
 	txn        *transaction // nil outside transactions
@@ -132,7 +131,7 @@ func (h *history) notePowerLoss() { h.update(func() { h.lastPowerLoss = time.Now
 
 func (h *history) noteDamage(beyondBudget, detectable bool) {
 	h.update(func() {
-		h.damaged, h.beyondBudget, h.rolledBack = true, h.beyondBudget || beyondBudget, h.rolledBack || !detectable
+		h.beyondBudget, h.rolledBack = h.beyondBudget || beyondBudget, h.rolledBack || !detectable
 	})
 }
 

@@ -1,6 +1,7 @@
 package system
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -295,7 +296,9 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	if faults.tripwire != nil {
 		m.trip(p, faults.tripwire)
 	}
-	_, err = m.proceed(p)
+	if faults, err = m.proceed(p); err == nil && op.Kind == vfs.OpTruncate && faults.capacity == 0 {
+		m.checkQuarantined(disk.Crash(1, nil), op.Path, op.Off)
+	}
 	return err
 }
 
@@ -325,6 +328,9 @@ func (m *machine) logger(p *process) *slog.Logger {
 	return slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {
 		if !m.isKilled(p) {
 			m.cluster.logf("node %d %s", m.id, line)
+		}
+		if bytes.HasPrefix(line, []byte("level=WARN")) || bytes.HasPrefix(line, []byte("level=ERROR")) {
+			m.cluster.warned(string(line))
 		}
 	}), options))
 }

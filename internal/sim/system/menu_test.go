@@ -34,12 +34,14 @@ const (
 
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
-	{"write", clientOp, 2, "topic for every acks", drawWrite, write},
+	{"write", clientOp, 3, "topic for every acks", drawWrite, write},
 	{"transact", clientOp, 2, "topic also for every open abandon", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
-	{"share", clientOp, 1, "topic for", drawConsume, share},
+	{"share", clientOp, 1, "topic for pin", drawShare, share},
 	{"commit", clientOp, 1, "topic for", drawConsume, commitOffsets},
-	{"reinit", clientOp, 2, "after", drawReinit, reinit},
+	{"trim", clientOp, 2, "topic keep for", drawTrim, trim},
+	{"await-cleanup", clientOp, 1, "topic", drawTopic, awaitCleanup},
+	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 
 	{"configure", adminOp, 8, "topic", drawConfigure, configure},
 	{"delete-records", adminOp, 5, "topic keep", drawDeleteRecords, deleteRecords},
@@ -51,6 +53,8 @@ var menu = []operation{
 	{"move-dir", adminOp, 3, "topic node dir", drawMoveDir, moveDir},
 	{"revote", adminOp, 1, "node", drawRevote, revote},
 	{"quota", adminOp, 1, "rate", drawQuota, setQuota},
+	{"acl", adminOp, 1, "topic", drawACL, allowReading},
+	{"configure-brokers", adminOp, 1, "", drawBrokerSetting, configureBrokers},
 	{"user", adminOp, 1, "iterations", drawUser, setUser},
 
 	{"stop", faultOp, 5, "node for stagger", drawOutage, stop},

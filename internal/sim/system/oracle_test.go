@@ -3,6 +3,7 @@ package system
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,8 +18,8 @@ import (
 //   - it lies below the log start, and DeleteRecords or a retention that was in force allowed that;
 //   - or its topic was compacted at some time, and it is aborted, superseded or an old tombstone.
 
-// largestRecord is more bytes than a record takes in a log, with its batch header and a marker.
-const largestRecord = 400
+// Bounds of the bytes that a record takes in a log, with its share of batch headers and markers.
+const smallestRecord, largestRecord = 40, 400
 
 // A violation is a broken invariant.
 type violation struct{ kind, detail string }
@@ -37,7 +38,7 @@ func (h *history) judge() *violation {
 				if !r.began.After(h.lastPowerLoss) || p.unclean || p.deleted {
 					continue
 				}
-				if v := check(p, r); v != nil && !h.excuses(v) {
+				if v := check(p, r); v != nil && !h.excuses(p, v) {
 					v.detail = fmt.Sprintf("node %d as leader of %v: %s", r.leader, p, v.detail)
 					return v
 				}
@@ -48,12 +49,22 @@ func (h *history) judge() *violation {
 }
 
 // excuses reports whether damage beyond the budget explains a violation.
-func (h *history) excuses(v *violation) bool {
-	if h.beyondBudget && !h.reported && !h.rolledBack && v.kind == "lost" {
+func (h *history) excuses(p *partition, v *violation) bool {
+	if h.beyondBudget && v.kind == "lost" && !h.rolledBack && !h.reportsLoss(p) {
 		v.kind = "unreported-loss"
 		return false
 	}
 	return h.beyondBudget
+}
+
+var lossWords = regexp.MustCompile(`lost|lack|gone|missing|corrupt|damage|no whole batch`)
+
+// reportsLoss reports whether a node has warned that a partition has lost records.
+func (h *history) reportsLoss(p *partition) bool {
+	return slices.ContainsFunc(h.warnings, func(line string) bool {
+		named := strings.Contains(line, p.String()) || strings.Contains(line, fmt.Sprintf("topic=%s partition=%d", p.topicName, p.index))
+		return named && lossWords.MatchString(line)
+	})
 }
 
 // learn takes from a reading the offsets and outcomes that producers were not told.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/protocol"
 	"ottla/internal/record"
 )
 
@@ -21,12 +22,17 @@ const (
 	transactionTimeout = 10 * time.Second
 )
 
-// value returns the value of an entry's record.
-func (e *entry) value() []byte {
-	if e.tombstone {
-		return nil
+// record returns the record of an entry.
+func (e *entry) record() record.Record {
+	r := record.Record{Timestamp: e.timestamp.UnixMilli(), Key: []byte(e.key),
+		Headers: []record.RecordHeader{{Key: []byte(idHeader), Value: strconv.AppendInt(nil, int64(e.id), 10)}}}
+	if !e.tombstone {
+		r.Value = fmt.Appendf(nil, "%0120d", e.id)
 	}
-	return fmt.Appendf(nil, "%0120d", e.id)
+	if !e.due.IsZero() {
+		r.Headers = append(r.Headers, record.RecordHeader{Key: []byte(protocol.DeliverAtHeader), Value: e.due.AppendFormat(nil, time.RFC3339)})
+	}
+	return r
 }
 
 // A producer writes batches, one at a time, and retries each until it knows the outcome.
@@ -80,26 +86,35 @@ func (p *producer) init(id int64, epoch int16) error {
 // newBatch returns a batch of one to three records. All producers share a few keys at a time, and
 // move on to others, so that each key's last value or tombstone stays its last.
 func (p *producer) newBatch(to *partition, txn *transaction) *batch {
-	b, count := &batch{partition: to}, 1+p.rng.IntN(3)
+	entries := make([]*entry, 1+p.rng.IntN(3))
+	for i := range entries {
+		e := &entry{partition: to, txn: txn, idempotent: p.id >= 0, timestamp: p.producerTime(), tombstone: p.rng.IntN(5) == 0}
+		e.key = fmt.Sprint(when(!e.idempotent, "loose-"), int(time.Since(p.began)/time.Second)+p.rng.IntN(6))
+		if p.rng.IntN(20) == 0 {
+			e.due = time.Now().Add(5 * time.Second).Truncate(time.Second)
+		}
+		entries[i] = e
+	}
+	return p.batchOf(entries...)
+}
+
+// batchOf adds entries of one partition and transaction to the history, and returns their batch.
+func (p *producer) batchOf(entries ...*entry) *batch {
+	to := entries[0].partition
 	var options record.BatchOptions
 	if p.id >= 0 {
 		options.Producer = &record.ProducerState{ID: p.id, Epoch: p.epoch, BaseSequence: p.sequences[to]}
-		p.sequences[to] += int32(count)
+		p.sequences[to] += int32(len(entries))
 	}
-	if txn != nil {
+	if entries[0].txn != nil {
 		options.Flags = record.FlagTransactional
 	}
 	builder := record.NewBuilder(nil, options)
-	for range count {
-		e := &entry{partition: to, txn: txn, idempotent: p.id >= 0, timestamp: p.producerTime(), tombstone: p.rng.IntN(5) == 0}
-		e.key = fmt.Sprint(when(!e.idempotent, "loose-"), int(time.Since(p.began)/time.Second)+p.rng.IntN(6))
+	for _, e := range entries {
 		p.history.add(e)
-		b.entries = append(b.entries, e)
-		builder.Append(record.Record{Timestamp: e.timestamp.UnixMilli(), Key: []byte(e.key), Value: e.value(),
-			Headers: []record.RecordHeader{{Key: []byte(idHeader), Value: strconv.AppendInt(nil, int64(e.id), 10)}}})
+		builder.Append(e.record())
 	}
-	b.bytes = builder.Bytes()
-	return b
+	return &batch{partition: to, entries: entries, bytes: builder.Bytes()}
 }
 
 // sendOnce sends a batch, and returns the offset in the response.
@@ -136,7 +151,10 @@ func (p *producer) send(b *batch) error {
 }
 
 func drawWrite(d *draw) string {
-	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.span(), pick(d, "50ms", "300ms")) + when(d.chance(40), " acks=1")
+	if d.chance(50) {
+		return drawConsume(d) + " every=100ms acks=1"
+	}
+	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.span(), pick(d, "50ms", "300ms"))
 }
 
 // write produces a batch to a topic "every" so often. It is idempotent, and sometimes repeats one

@@ -30,6 +30,7 @@ type run struct {
 	faults    int           // that last now
 	lastFault time.Time     // when the last one ended
 	skew      time.Duration // of the producers' clock
+	jumpEnd   time.Time     // of the last clock jump
 	clients   int           // made so far
 }
 
@@ -37,7 +38,7 @@ type run struct {
 func execute(t *testing.T, p plan) {
 	r := &run{t: t, began: time.Now(), lastFault: time.Now(), history: newHistory(), topics: map[string]*topic{}}
 	r.ctx, r.end = context.WithCancel(context.Background())
-	r.cluster = startCluster(p.cluster, r.logf, r.fail)
+	r.cluster = startCluster(p.cluster, r)
 	defer r.cluster.close()
 	defer r.end()
 
@@ -104,6 +105,13 @@ func (r *run) calmFor() time.Duration {
 	return time.Since(r.lastFault)
 }
 
+// jumpLeft returns how much of a clock jump is still to pass. Clients sleep through it.
+func (r *run) jumpLeft() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Until(r.jumpEnd)
+}
+
 // A finalError ends the attempts of run.retry.
 type finalError struct{ error }
 
@@ -114,7 +122,7 @@ func (e finalError) Unwrap() error { return e.error }
 // when the run has ended, retry returns the last error.
 func (r *run) retry(what string, attempt func() error) error {
 	began := time.Now()
-	for backoff := 20 * time.Millisecond; ; backoff = min(2*backoff, max(500*time.Millisecond, time.Since(began)/20)) {
+	for backoff := 20 * time.Millisecond; ; backoff = min(2*backoff, 500*time.Millisecond) {
 		err := attempt()
 		if err == nil || errors.As(err, new(finalError)) {
 			return err
@@ -126,7 +134,7 @@ func (r *run) retry(what string, attempt func() error) error {
 		if stuck > patience {
 			r.fail("stuck", "%s: no success in %v without a fault: %v", what, patience, err)
 		}
-		if !r.sleep(backoff) {
+		if !r.sleep(max(backoff, r.jumpLeft())) {
 			return err
 		}
 	}
@@ -153,8 +161,13 @@ func (r *run) producerTime() time.Time {
 
 // logf adds a line to the trace of the run.
 func (r *run) logf(format string, a ...any) {
-	line := strings.TrimSpace(fmt.Sprintf(format, a...))
+	line := strings.ReplaceAll(strings.TrimSpace(fmt.Sprintf(format, a...)), "\n", "; ")
 	fmt.Fprintf(r.t.Output(), "%8.3f %s\n", time.Since(r.began).Seconds(), line)
+}
+
+// warned keeps a node's warning: beyond the damage budget, loss has to be reported.
+func (r *run) warned(line string) {
+	r.history.update(func() { r.history.warnings = append(r.history.warnings, line) })
 }
 
 // fail reports a violation and ends the run. kind is one word, by which the shrinker tells whether

@@ -21,20 +21,37 @@ type shareGroup struct {
 
 	mu       sync.Mutex
 	received map[*entry]bool
-	accepted map[*entry]time.Time // when the broker confirmed that
+	turns    map[*entry][]turn
 }
+
+// A turn is a time for which a member held a record, and whose end the broker has confirmed. Other
+// deliveries prove nothing: a leader that is cut off may hand out what its successor does.
+type turn struct {
+	from, to time.Time
+	accepted bool
+}
+
+func drawShare(d *draw) string { return drawConsume(d) + when(d.chance(50), " pin=true") }
 
 // share has two members of a new share group work off a topic. They accept most records, release
 // some, and let the locks of others expire. When the cluster has settled, the group must have got
-// every committed record and no aborted one, and must not get an accepted record again.
+// every committed record and no aborted one, none before it was due, and must not get an accepted
+// record again.
+//
+// A broker confirms any acknowledgement below the group's start offset, as Apache's does. With
+// "pin", a record that is due in a year holds that offset back, so that confirmations also show
+// whether two members held a record at once.
 func share(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
 	g := &shareGroup{run: r, name: fmt.Sprint("share-", c.number), topic: r.topic(s.text("topic")),
-		received: map[*entry]bool{}, accepted: map[*entry]time.Time{}}
+		received: map[*entry]bool{}, turns: map[*entry][]turn{}}
 	settings := map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
 	if c.admin(alterConfigs(kmsg.ConfigResourceTypeGroupConfig, g.name, settings)).err != nil {
 		return
+	}
+	if s.bool("pin") {
+		defer g.checkTurns(g.pin(s))
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, s.duration("for"))
 	defer cancel()
@@ -43,7 +60,36 @@ func share(r *run, s step) {
 		members.Go(func() { g.work(ctx, s, false) })
 	}
 	members.Wait()
-	r.history.update(func() { r.history.atRest = append(r.history.atRest, func() { g.drain(s) }) })
+	r.leaveForRest(func() { g.drain(s) })
+}
+
+// pin writes a record to partition 0 that stays undelivered.
+func (g *shareGroup) pin(s step) *entry {
+	p := g.newProducer(s)
+	defer p.close()
+	e := &entry{partition: g.topic.partition(0), key: g.name, idempotent: true, offset: -1, timestamp: time.Now(), due: time.Now().AddDate(1, 0, 0)}
+	if p.init(-1, -1) == nil {
+		_ = p.send(p.batchOf(e)) // without an offset it pins nothing
+	}
+	return e
+}
+
+// checkTurns checks that no record after the pin was held twice at once, or after it was accepted.
+func (g *shareGroup) checkTurns(pin *entry) {
+	if g.history.isLossy(pin.partition) || g.history.isDeleted(pin.partition) {
+		return
+	}
+	for e, turns := range g.turns {
+		pinned := get(g.history, func() bool {
+			return pin.offset >= 0 && !pin.mayBeDeleted(time.Now()) && e.partition == pin.partition && e.offset > pin.offset && e.idempotent
+		})
+		slices.SortFunc(turns, func(a, b turn) int { return a.from.Compare(b.from) })
+		for i, next := range turns[1:] {
+			if pinned && (turns[i].accepted || next.from.Before(turns[i].to)) {
+				g.fail("share-twice", "%s got record %d while it was held, or after it was accepted: %v", g.name, e.id, turns)
+			}
+		}
+	}
 }
 
 // work is one member. In a cluster at rest, it accepts all records.
@@ -64,17 +110,18 @@ func (g *shareGroup) work(ctx context.Context, s step, atRest bool) {
 	defer member.Close()
 	for rng := s.rand(); ctx.Err() == nil; {
 		records := member.PollFetches(ctx).Records()
-		entries, ack := g.receive(records, atRest), kgo.AckAccept
+		entries, from, ack := g.receive(records, atRest), time.Now(), kgo.AckAccept
 		if !atRest && rng.IntN(5) == 0 && !slices.ContainsFunc(records, func(r *kgo.Record) bool { return r.DeliveryCount() > 1 }) {
 			ack = kgo.AckRelease
 			g.sleep(pick(rng, 0, 0, 0, shareLockPeriod+time.Second))
 		}
-		before := refusals.Load()
+		g.sleep(50 * time.Millisecond)
+		before, held := refusals.Load(), turn{from, time.Now(), ack == kgo.AckAccept}
 		member.MarkAcks(ack)
-		if member.FlushAcks(ctx) == nil && refusals.Load() == before && ack == kgo.AckAccept {
-			g.noteAccepted(entries)
+		if member.FlushAcks(ctx) == nil && refusals.Load() == before {
+			g.noteTurn(entries, held)
 		}
-		g.sleep(200 * time.Millisecond)
+		g.sleep(150 * time.Millisecond)
 	}
 }
 
@@ -86,12 +133,14 @@ func (g *shareGroup) receive(records []*kgo.Record, atRest bool) (entries []*ent
 		e := g.history.entry(id)
 		g.mu.Lock()
 		g.received[e] = true
-		_, again := g.accepted[e]
+		again := slices.ContainsFunc(g.turns[e], func(t turn) bool { return t.accepted })
 		g.mu.Unlock()
 		switch {
 		case g.history.isLossy(e.partition) || g.history.isDeleted(e.partition):
 		case get(g.history, e.outcome) == aborted:
 			g.fail("share-aborted", "%s gets %v, for which no commit was sent", g.name, e)
+		case time.Now().Before(e.due):
+			g.fail("share-early", "%s gets record %d %v before it is due", g.name, e.id, time.Until(e.due))
 		case again && atRest && e.idempotent:
 			g.fail("share-again", "%s gets %v again after it was accepted", g.name, e)
 		}
@@ -100,11 +149,11 @@ func (g *shareGroup) receive(records []*kgo.Record, atRest bool) (entries []*ent
 	return entries
 }
 
-func (g *shareGroup) noteAccepted(entries []*entry) {
+func (g *shareGroup) noteTurn(entries []*entry, held turn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, e := range entries {
-		g.accepted[e] = time.Now()
+		g.turns[e] = append(g.turns[e], held)
 	}
 }
 
@@ -130,7 +179,7 @@ func (g *shareGroup) firstMissing() *entry {
 		now := time.Now()
 		for _, e := range g.history.entries {
 			p := e.partition
-			due := p.topic == g.topic && !p.deleted && !p.unclean && e.offset >= 0 && e.outcome() == committed
+			due := p.topic == g.topic && !p.deleted && !p.unclean && e.offset >= 0 && e.outcome() == committed && e.due.Before(now.Add(time.Minute))
 			if due && !g.received[e] && !e.mayBeDeleted(now) && !e.mayBeCompacted(now) {
 				return e
 			}

@@ -19,12 +19,13 @@ import (
 // The faults of the object store, as one machine sees it.
 const (
 	storeDown      = iota // every call fails
+	storeFull             // Put fails
 	storeFlaky            // calls are slow, fail before or after they act, or return bad data
 	storeUnmounted        // calls reach an empty directory under the mount point
 	storeFaults
 )
 
-var storeFaultNames = []string{storeDown: "down", storeFlaky: "flaky", storeUnmounted: "unmounted"}
+var storeFaultNames = []string{storeDown: "down", storeFull: "full", storeFlaky: "flaky", storeUnmounted: "unmounted"}
 
 var errStore = errors.New("injected failure of the object store")
 
@@ -75,6 +76,9 @@ func (s *mountedStore) Put(ctx context.Context, name string, data io.ReaderAt, s
 	store, flaky, err := s.reach(ctx)
 	if err != nil {
 		return err
+	}
+	if faults, err := s.machine.proceed(s.process); err != nil || faults.store[storeFull] > 0 {
+		return errStore
 	}
 	if err := store.Put(ctx, name, data, size); err != nil || !flaky {
 		return err

@@ -21,6 +21,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -33,7 +34,7 @@ import (
 
 var (
 	seedFlag   = flag.Uint64("seed", 0, "the first seed; 0 is 1, or with -for one taken from the clock")
-	seedsFlag  = flag.Uint64("seeds", 1, "how many seeds to run")
+	seedsFlag  = flag.Uint64("seeds", 12, "how many seeds to run")
 	forFlag    = flag.Duration("for", 0, "run seeds for this long, instead of -seeds")
 	shrinkFlag = flag.Duration("shrink", time.Minute, "how long a failing plan may be shrunk")
 	allFlag    = flag.Bool("all", false, "go on after a seed has failed")
@@ -82,6 +83,22 @@ func TestSystem(t *testing.T) {
 	}
 	workers.Wait()
 	t.Logf("%d seeds from %d on in %v", finished.Load(), first, time.Since(began).Round(time.Second))
+}
+
+// TestScripts runs the plans in testdata, each of which has shown a fault.
+func TestScripts(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no scripts: %v", err)
+	}
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			if f := runApart(t.Context(), readPlan(t, file)); f != nil {
+				t.Errorf("%s: %s\n%s", f.kind, f.detail, f.trace)
+			}
+		})
+	}
 }
 
 func readPlan(t *testing.T, file string) plan {

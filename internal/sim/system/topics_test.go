@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -208,7 +209,7 @@ func drawDeleteRecords(d *draw) string {
 func deleteRecords(r *run, s step) {
 	withTopic(r, s, func(c *client, t *topic) {
 		p := t.partition(0)
-		res := c.insist("delete records", func() error {
+		c.insist("delete records", func() error {
 			end, err := c.listOffset(p, latestOffset)
 			if err != nil {
 				return err
@@ -218,15 +219,59 @@ func deleteRecords(r *run, s step) {
 			r.history.update(func() { p.deleteBefore = max(allowed, before) })
 			_, err = callLeader[kmsg.Response](c, p, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.DeleteRecordsRequestTopic{{
 				Topic: t.name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}}})
-			r.history.update(func() {
-				if err == nil {
-					p.deletedBefore = max(p.deletedBefore, before)
-				} else if errors.Is(err, kerr.PolicyViolation) { // the topic is only compacted
-					p.deleteBefore = allowed
-				}
-			})
+			r.logf("delete the records of %v before offset %d: error %v", p, before, err)
+			if errors.Is(err, kerr.PolicyViolation) { // the topic is only compacted
+				r.history.update(func() { p.deleteBefore = allowed })
+			}
 			return finalIfRefused(err)
 		})
-		r.logf("records of %v are deleted before offset %d: %v", p, get(r.history, func() int64 { return p.deletedBefore }), res.err)
+	})
+}
+
+func drawTrim(d *draw) string {
+	return when(d.topic.text("cleanup.policy") != "compact", fmt.Sprint(drawConsume(d), " keep=", pick(d, 3, 15, 50)))
+}
+
+// trim deletes records every second, as Kafka Streams does in its repartition topics.
+func trim(r *run, s step) {
+	r.during(s, time.Second, func() bool {
+		deleteRecords(r, s)
+		return true
+	})
+}
+
+// awaitCleanup checks, once the cluster is at rest, that the faults have stopped neither local
+// retention nor compaction of partition 0 of a topic. The oracle alone would be content with a
+// cluster that never deletes anything.
+func awaitCleanup(r *run, s step) {
+	t := r.topic(s.text("topic"))
+	is := func(key, value string) bool { return slices.Equal(t.settings[key].possible(), []string{value}) }
+	r.leaveForRest(func() {
+		c, p := r.newClient(), t.partition(0)
+		defer c.close()
+		tiered := is("remote.storage.enable", "true") && is("remote.log.copy.disable", "false") && is("local.retention.ms", "1000")
+		compacted := is("cleanup.policy", "compact") && (tiered || is("remote.storage.enable", "false"))
+		if r.history.isLossy(p) || slices.ContainsFunc(p.entries, func(e *entry) bool { return e.timestamp.After(time.Now()) }) {
+			return
+		}
+		_ = r.retry(fmt.Sprint("clean up ", p), func() error {
+			whole, err := c.readWhole(p)
+			local, localErr := c.listOffset(p, earliestLocalOffset)
+			if err != nil || localErr != nil {
+				return errors.Join(err, localErr)
+			}
+			recent := whole.to - 2*segmentBytes/smallestRecord // the last segments may stay as they are
+			if tiered && local < recent && slices.ContainsFunc(whole.sightings, func(s sighting) bool { return local <= s.at && s.at < recent }) {
+				return fmt.Errorf("node %d keeps offsets %d to %d on its disk", whole.leader, local, whole.to)
+			}
+			seen := map[string]bool{}
+			for _, s := range whole.sightings {
+				if compacted && s.at < recent && !s.hidden && seen[s.key] {
+					return fmt.Errorf("node %d still has a record that %v has replaced", whole.leader, s.entry)
+				}
+				seen[s.key] = seen[s.key] || !s.hidden
+			}
+			return nil
+		})
 	})
 }
