@@ -1,7 +1,7 @@
 // Command mutants plants known faults in ottla, one at a time, and shows which test finds each and
 // how fast. A fault that no suite finds is a hole in the tests.
 //
-//	go run ./internal/mutants [-run REGEXP]
+//	go run ./internal/mutants [-run REGEXP] [-system] [-for DURATION]
 //
 // Run it in the module's root. No file is changed: go test compiles the faulty source by -overlay.
 package main
@@ -18,6 +18,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -27,14 +28,20 @@ const within = 10 * time.Minute
 
 func main() {
 	only := flag.String("run", "", "plant only the faults whose names match this `regexp`")
+	systemOnly := flag.Bool("system", false, "plant only the faults that the whole-system test has to find")
+	limit := flag.Duration("for", within, "how long the whole-system test may look for a fault")
 	flag.Parse()
-	if err := plantAll(*only); err != nil {
+	all := slices.Concat(mutants, systemMutants)
+	if *systemOnly {
+		all = systemMutants
+	}
+	if err := plantAll(all, *only, *limit); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
 		os.Exit(1)
 	}
 }
 
-func plantAll(only string) error {
+func plantAll(all []mutant, only string, limit time.Duration) error {
 	wanted, err := regexp.Compile(only)
 	if err != nil {
 		return err
@@ -45,7 +52,7 @@ func plantAll(only string) error {
 	}
 	defer os.RemoveAll(scratch)
 	var survivors []string
-	for _, m := range mutants {
+	for _, m := range all {
 		if !wanted.MatchString(m.name) {
 			continue
 		}
@@ -54,15 +61,9 @@ func plantAll(only string) error {
 		if err != nil {
 			return err
 		}
-		found := false
-		for _, s := range m.suites() {
-			test, err := s.run(overlay)
-			if err != nil {
-				return fmt.Errorf("%s: %w", m.name, err)
-			}
-			if found = test != ""; found {
-				break
-			}
+		found, err := m.find(overlay, limit)
+		if err != nil {
+			return fmt.Errorf("%s: %w", m.name, err)
 		}
 		if !found {
 			survivors = append(survivors, m.name)
@@ -72,6 +73,19 @@ func plantAll(only string) error {
 		return fmt.Errorf("no suite finds: %s", strings.Join(survivors, "; "))
 	}
 	return nil
+}
+
+// find runs the tests that are to find a planted fault, and reports whether one does.
+func (m *mutant) find(overlay string, limit time.Duration) (bool, error) {
+	if slices.Contains(systemMutants, *m) {
+		return hunt(overlay, limit)
+	}
+	for _, s := range m.suites() {
+		if test, err := s.run(overlay); err != nil || test != "" {
+			return test != "", err
+		}
+	}
+	return false, nil
 }
 
 // plant writes the faulty source and the overlay that puts it in place, and returns the path of
@@ -122,7 +136,7 @@ func (m *mutant) suites() []suite {
 	return []suite{
 		{"go test " + dir, []string{dir}},
 		{"model", []string{"-run", "^TestModel", "./internal/controller"}},
-		{"simulation", []string{"./internal/sim"}},
+		{"simulation", []string{"./internal/sim/..."}},
 	}
 }
 

@@ -3,12 +3,13 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
 // TestMutantsApply: whoever changes a line that a fault replaces must adapt the fault.
 func TestMutantsApply(t *testing.T) {
-	for _, m := range mutants {
+	for _, m := range slices.Concat(mutants, systemMutants) {
 		source, err := os.ReadFile(filepath.Join("..", "..", filepath.FromSlash(m.file)))
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,78 @@
+package main
+
+// systemMutants are faults that lose acknowledged records or stall a cluster. Each has a scripted
+// test, but here the whole-system test has to find it with seeds that were not chosen for it.
+var systemMutants = []mutant{
+	{
+		name: "after a crash of all replicas the last one in sync leads, whatever it holds", file: "internal/controller/report_log_ends.go",
+		old: "{ return t.elr() && t.image().Supports(protocol.OttlaVersion1) }",
+		new: "{ return t.elr() && t.image().Supports(protocol.OttlaVersion1) && false }",
+	},
+	{
+		name: "a truncation keeps no copy of what it removes", file: "internal/storage/quarantine.go",
+		old: "if pos >= s.Size() {",
+		new: "if pos >= 0 {",
+	},
+	{
+		name: "a corrupt checkpoint passes for verified", file: "internal/storage/guarded.go",
+		old: "return guardedContent{repaired, vouched, vouched}, nil",
+		new: "return guardedContent{verified, data, data}, nil",
+	},
+	{
+		name: "a broker deletes by settings that the quorum has not confirmed", file: "internal/broker/barrier.go",
+		old: "return &storage.Confirmer{Barrier: b.await,",
+		new: "_ = b\n	return &storage.Confirmer{Barrier: func(context.Context) error { return nil },",
+	},
+	{
+		name: "a deletion is carried out though the confirmation brought newer settings", file: "internal/storage/confirm.go",
+		old: "return ok && now == b",
+		new: "return ok && now.log == b.log",
+	},
+	{
+		name: "copies go to a store that is not mounted", file: "internal/tiered/claim.go",
+		old: "return len(ids) > 0, err",
+		new: "return len(ids) >= 0, err",
+	},
+	{
+		name: "a follower continues though it has missed tombstones or markers", file: rebuildFile,
+		old: "case c.Offset < c.LeaderPurged && !c.LeaderCounts:",
+		new: "case false:",
+	},
+	{
+		name: "a follower that diverges before the leader's log start is only truncated to it", file: rebuildFile,
+		old: "case c.Offset <= c.LeaderStart && c.LogStart < c.LeaderStart && !c.Verified && !committed:",
+		new: "case false && committed:",
+	},
+	{
+		name: "a new replica of a tiered topic starts within a transaction whose marker is gone", file: "internal/replica/rebuild.go",
+		old: "c.Blank = !open",
+		new: "c.Blank = true || open",
+	},
+	{
+		name: "the store has incomplete producer snapshots of compacted topics", file: "internal/storage/export.go",
+		old: "l.completeProducers(state, segments, end)",
+		new: "",
+	},
+	{
+		name: "compaction keeps the header of only a producer's last batch", file: "internal/storage/compact.go",
+		old: "slices.ContainsFunc(p.batches[:p.count],",
+		new: "slices.ContainsFunc(p.batches[p.count-1:p.count],",
+	},
+	{
+		name: "a producer snapshot restores only the last batch", file: "internal/storage/snapshot.go",
+		old: "earlier != nil && earlier.epoch == p.epoch && p.count > 0",
+		new: "earlier != nil && earlier.epoch == p.epoch && p.count > keptBatches",
+	},
+	{
+		name: "a new coordinator fences a repeated InitProducerId", file: "internal/coordinator/txn/machine.go",
+		old: "m.replay(key.TransactionalID, v, parseLastEpoch(r.Headers))",
+		new: "m.replay(key.TransactionalID, v, noEpoch)",
+	},
+	{
+		name: "raft messages are sent one for each round trip", file: "internal/broker/raft_links.go",
+		old: "			select {\n			case window <- sent:",
+		new: "			_, _ = sent.Wait(ctx)\n			select {\n			case window <- sent:",
+	},
+}
+
+const rebuildFile = "internal/replica/state/rebuild.go"
