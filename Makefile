@@ -49,13 +49,14 @@ pipelines: ## Flink, Debezium, Canal and OpenSearch, each killed on the way, as 
 conformance: ## suites that others wrote; conformance/expected.tsv says what must pass. Some 10 minutes; without the longest test, SHORT=-short, 5. Against clusters of three: NODES=3
 	go test -count=1 -tags conformance -timeout 1h -parallel 4 -v $(SHORT) ./conformance -nodes $(or $(NODES),1)
 
-simulation: ## whole clusters in one process: more seeds than go test runs, and a power cut at every file operation
+simulation: ## whole clusters in one process: more seeds than go test runs, and a power cut at every file operation. FOR=10m runs the whole-system test that long, on new seeds
 	go test -count=1 -timeout 5m -run TestModel ./internal/controller -seeds 20000
 	go test -count=1 -timeout 5m ./internal/balance -clusters 2000
 	go test -count=1 -timeout 30m ./internal/sim -seeds 15 -crashes 0
+	go test -count=1 -timeout 0 -v -run TestSystem ./internal/sim/system $(if $(FOR),-for $(FOR),-seeds 100)
 
-mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, half an hour or more
-	go run ./internal/mutants
+mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, an hour or more. RUN=regexp picks faults by name, SYSTEM=1 those for the whole-system test
+	go run ./internal/mutants -run '$(RUN)' $(if $(SYSTEM),-system)
 
 chaos: ## groups, and then logs, through 50 kills of a broker; then a cluster of three, killed, stopped and cut off. FOR=10m SEED=7 AGAINST=apache: chaos/chaos_test.go
 	go test -count=1 -timeout 30m -v -run SurviveKill ./internal/acceptance -kills 50
@@ -67,11 +68,12 @@ balance: ## a fourth broker joins three under load, gets its share, and goes aga
 scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made, written to, cut by retention, restarted, read; then the offsets of 10 million commits, compacted and loaded; the metadata of 100,000 partitions; a flood of 100,000 failed logins; some minutes
 	go test -count=1 ./internal/acceptance -run 'TestManyPartitions|TestOffsetsLoad|TestMetadataOfMany|TestLoginFlood' -v -timeout 1h -partitions 20000 -files 65536 -commits 10000000 -metadata.partitions 100000 -logins 50000
 
-hunt: ## by hand, some 80 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the seed that it names, with the mend
+hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the script that it prints, with the fix. FOR=2h is the time of the whole-system test
 	RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 	git grep -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's|(.*)/[^/]*:func (.*)|go test -run ^$$ -fuzz ^\2$$ -fuzztime $(or $(INPUTS),100000x) -fuzzminimizetime 100x ./\1|' | sh -ex
 	go test -count=1 -timeout 1h -run TestModel ./internal/controller -seed $$(date +%s) -seeds 200000
 	go test -count=1 -timeout 1h ./internal/sim -seed $$(date +%s) -seeds 40 -crashes 0
+	go test -count=1 -timeout 0 -v -run TestSystem ./internal/sim/system -for $(or $(FOR),20m)
 	go test -count=1 -timeout 2h -v -run SurviveKill ./internal/acceptance -kills 200 -seed $$(date +%s)
 	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./chaos -for 20m -cuts 50 -seed $$(date +%s)
 	go test -count=1 -timeout 1h -tags conformance -parallel 4 -v ./conformance -retries 0

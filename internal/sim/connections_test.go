@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
@@ -11,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ottla/internal/transport"
 )
 
 // TestTimeToCreateATopic: on a node that is only a broker, creating a topic takes two round trips
@@ -100,7 +101,7 @@ func TestForgottenConnections(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
 		var mu sync.Mutex
 		made := map[string][]*forgettable{} // by host
-		w.stray = &strayRequests{rng: rand.New(rand.NewPCG(w.seed, 1)), network: func(host string) dialFunc {
+		w.dialer = func(host string) transport.DialFunc {
 			return func(ctx context.Context, network, address string) (net.Conn, error) {
 				conn, err := w.net.Dialer(host)(ctx, network, address)
 				if err != nil {
@@ -112,7 +113,7 @@ func TestForgottenConnections(t *testing.T) {
 				made[host] = append(made[host], c)
 				return c, nil
 			}
-		}}
+		}
 		w.startAll()
 		defer w.stopAll()
 		w.createReplicated("t", 3, 2)

@@ -11,52 +11,6 @@ import (
 	"ottla/internal/vfs"
 )
 
-// TestControllers creates topics while links fail and heal, and controllers lose their power or
-// their vote. In the end all nodes have the same metadata, with every topic whose creation was
-// acknowledged.
-func TestControllers(t *testing.T) {
-	seeds(t, func(t *testing.T, seed uint64) {
-		w := startWorld(t, seed, 3, 2)
-		for i := range 15 {
-			w.mishap()
-			w.createTopic(w.brokers()[w.rng.IntN(2)], fmt.Sprintf("topic-%d", i))
-		}
-		w.heal()
-		w.compareLogs()
-	})
-}
-
-// mishap breaks one controller for a while. The other two keep working, so that a majority is left.
-func (w *world) mishap() {
-	w.t.Helper()
-	n := w.controllers()[w.rng.IntN(len(w.controllers()))]
-	switch w.rng.IntN(5) {
-	case 0:
-		n.crash()
-		w.startAll()
-	case 1:
-		n.isolate(true)
-		time.Sleep(time.Duration(w.rng.IntN(5000)) * time.Millisecond)
-		n.isolate(false)
-	case 2:
-		other := w.nodes[w.rng.IntN(len(w.nodes))]
-		if other == n {
-			return
-		}
-		w.net.CutOneWay(n.host(), other.host())
-		time.Sleep(time.Duration(w.rng.IntN(3000)) * time.Millisecond)
-		w.net.Heal(n.host(), other.host())
-	case 3:
-		n.stop()
-		time.Sleep(time.Duration(w.rng.IntN(3000)) * time.Millisecond)
-		w.startAll()
-	case 4:
-		through := w.brokers()[0]
-		w.removeVoter(through, n, w.directoryOf(through, n))
-		w.addVoter(through, n)
-	}
-}
-
 // TestPowerCut cuts the power of a controller at each of its file operations, one a run. With
 // -short it cuts at a quarter of them.
 func TestPowerCut(t *testing.T) {

@@ -72,11 +72,11 @@ func TestFarTransactions(t *testing.T) {
 				return nil
 			})
 		}
-		b, cl := &bank{w: w, outcomes: map[string]outcome{}}, w.teller("teller")
+		cl := w.teller("teller")
 		defer cl.Close()
 		for i := range 4 {
 			began := time.Now()
-			if err := b.transfer(cl, "teller"); err != nil {
+			if err := transfer(cl, "teller", i+1); err != nil {
 				t.Fatal(err)
 			}
 			if took := time.Since(began); took > 50*farRoundTrip {

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"context"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,41 +10,6 @@ import (
 
 	"ottla/internal/vfs"
 )
-
-// TestPowerLostEverywhere cuts the power of all nodes at once, again and again, while producers
-// write with acks=all and a group commits offsets. Each disk loses some of what was not synced.
-// Nothing that was acknowledged is missing in the end.
-func TestPowerLostEverywhere(t *testing.T) {
-	seeds(t, func(t *testing.T, seed uint64) {
-		w := startWorld(t, seed, 1, 3)
-		topic := w.createReplicated("r", 3, 2)
-		stopWriting := w.keepWriting("r", topic, 3, 20*time.Millisecond)
-		committed := int64(-1)
-		ctx, stop := context.WithCancel(context.Background())
-		var clients sync.WaitGroup
-		clients.Go(func() {
-			for n := int64(0); ctx.Err() == nil; n++ {
-				w.commitOffset("r", n)
-				committed = n
-				time.Sleep(20 * time.Millisecond)
-			}
-		})
-		for range 3 {
-			time.Sleep(time.Duration(w.rng.IntN(5000)) * time.Millisecond)
-			w.cutPower()
-			w.startAll()
-		}
-		time.Sleep(time.Second)
-		stop()
-		acknowledged := stopWriting()
-		clients.Wait()
-		w.awaitInSync("r", 3)
-		w.checkReplicas(w.brokers(), topic, acknowledged)
-		if got := w.fetchOffset("r"); got < committed {
-			t.Errorf("seed %d: offset %d is committed, %d was acknowledged", seed, got, committed)
-		}
-	})
-}
 
 // cutPower cuts the power of all nodes at the same moment.
 func (w *world) cutPower() {
@@ -111,19 +74,6 @@ func (w *world) commitOffset(topic string, offset int64) {
 	t.Topic, t.Partitions = topic, append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	askCoordinator(w, req, func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
-}
-
-// fetchOffset returns what the group has committed.
-func (w *world) fetchOffset(topic string) int64 {
-	w.t.Helper()
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.SetVersion(7)
-	req.Group = "g"
-	t := kmsg.NewOffsetFetchRequestTopic()
-	t.Topic, t.Partitions = topic, []int32{0}
-	req.Topics = append(req.Topics, t)
-	resp := askCoordinator(w, req, func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })
-	return resp.Topics[0].Partitions[0].Offset
 }
 
 // TestAcksAllTakesOneSync: an answer to acks=all comes after one fsync, which all replicas do at

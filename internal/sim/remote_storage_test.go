@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/objects"
-	"ottla/internal/vfs"
 )
 
 // remoteTopic has the settings of a topic that keeps next to nothing on the brokers' disks.
@@ -244,41 +243,6 @@ func valuesOf(who string, n int) (values []string) {
 		values = append(values, fmt.Sprintf("%s %d %0200d", who, i, 0))
 	}
 	return values
-}
-
-// TestTransfersInRemoteStorage is TestTransfers with topics that are mostly in an object store,
-// which fails as often as the brokers do.
-func TestTransfersInRemoteStorage(t *testing.T) {
-	seeds(t, func(t *testing.T, seed uint64) {
-		w := newRemoteWorld(t, seed, 3, &badStore{Store: objects.NewDirectory(vfs.NewMem(), "/cold"), rng: rand.New(rand.NewPCG(seed, 1))})
-		w.startAll()
-		defer w.stopAll()
-		for i := range accounts {
-			w.createReplicated(account(i), 3, 2, remoteTopic...)
-		}
-		b := &bank{w: w, outcomes: map[string]outcome{}}
-		ctx, stop := context.WithCancel(context.Background())
-		var tellers sync.WaitGroup
-		for i := range 3 {
-			tellers.Go(func() { b.work(ctx, fmt.Sprintf("teller-%d", i)) })
-		}
-		mishaps := 4
-		if testing.Short() {
-			mishaps = 2
-		}
-		w.brokerMishaps(mishaps)
-		stop()
-		tellers.Wait()
-		b.close()
-		time.Sleep(time.Minute) // until the brokers have given up all that is copied
-		synctest.Wait()
-		for i := range accounts {
-			if leader := w.leaderOf(account(i)); leader.offset(account(i), -4) == 0 {
-				t.Errorf("seed %d: node %d still has all of account %d", seed, leader.id, i)
-			}
-		}
-		b.audit(b.read())
-	})
 }
 
 // TestNewReplicaOfRemoteTopic: a new replica copies only what is not in remote storage alone, and

@@ -18,21 +18,6 @@ import (
 	"ottla/internal/uuid"
 )
 
-// TestReplication writes to a replicated partition with acks=all while one of its brokers after the
-// other fails. In the end all replicas have the same records, with every one that was acknowledged,
-// in the order in which each writer sent them.
-func TestReplication(t *testing.T) {
-	seeds(t, func(t *testing.T, seed uint64) {
-		w := startWorld(t, seed, 1, 3)
-		topic := w.createReplicated("r", 3, 2)
-		stop := w.keepWriting("r", topic, 3, 50*time.Millisecond)
-		w.brokerMishaps(5)
-		acknowledged := stop()
-		w.awaitInSync("r", 3)
-		w.checkReplicas(w.brokers(), topic, acknowledged)
-	})
-}
-
 // TestNewPartitionIsFollowedAtOnce: a follower whose fetch waits for records of quiet partitions
 // does not keep the first write to a new one waiting.
 func TestNewPartitionIsFollowedAtOnce(t *testing.T) {
@@ -78,40 +63,6 @@ func TestInSyncSoonAfterRestart(t *testing.T) {
 			t.Errorf("seed %d: all were in sync %v after the start", seed, took)
 		}
 	})
-}
-
-// brokerMishaps has some brokers fail, one after the other.
-func (w *world) brokerMishaps(n int) {
-	for range n {
-		w.brokerMishap()
-		time.Sleep(time.Duration(w.rng.IntN(3000)) * time.Millisecond)
-	}
-}
-
-// brokerMishap has a broker fail for a while. The others keep working.
-func (w *world) brokerMishap() {
-	n := w.brokers()[w.rng.IntN(len(w.brokers()))]
-	pause := func() { time.Sleep(time.Duration(w.rng.IntN(12_000)) * time.Millisecond) }
-	switch w.rng.IntN(4) {
-	case 0:
-		n.crash()
-		pause()
-	case 1:
-		n.stop()
-		pause()
-	case 2:
-		n.isolate(true)
-		pause()
-		n.isolate(false)
-	case 3:
-		other := w.nodes[w.rng.IntN(len(w.nodes))]
-		if other != n {
-			w.net.CutOneWay(n.host(), other.host())
-			pause()
-			w.net.Heal(n.host(), other.host())
-		}
-	}
-	w.startAll()
 }
 
 // checkReplicas checks that the replicas of a partition, which are on these nodes, have the same

@@ -1,10 +1,11 @@
 // Package sim runs whole clusters in one process, each in a testing/synctest bubble. Brokers and
 // controllers run as in production, but on a network and on disks in memory that a test can break.
-// It is made of tests only.
+// It is made of tests only. Each test here is a script for one behaviour. The random workload is
+// package system, below this one.
 //
-// A seed determines the faults of a run, but not which goroutine runs first. So a seed that failed
-// may pass the next time: run it some hundred times (-seed N -seeds 1 -count 100) and report how
-// often it fails. A failing test prints its seed.
+// A seed varies a script's delays and victims, but not which goroutine runs first. So a seed that
+// failed may pass the next time: run it some hundred times (-seed N -seeds 1 -count 100) and report
+// how often it fails. A failing test prints its seed.
 package sim
 
 import (
@@ -38,6 +39,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/objects"
 	"ottla/internal/record"
+	"ottla/internal/transport"
 	"ottla/internal/transport/memnet"
 	"ottla/internal/vfs"
 )
@@ -75,12 +77,12 @@ var errPower = errors.New("the power was cut")
 
 // A world is a cluster of controllers and brokers, with the means to break it.
 type world struct {
-	t     *testing.T
-	seed  uint64
-	rng   *rand.Rand
-	net   *memnet.Network
-	stray *strayRequests // nil: all requests arrive once, and in order
-	nodes []*node        // controllers first
+	t      *testing.T
+	seed   uint64
+	rng    *rand.Rand
+	net    *memnet.Network
+	dialer func(host string) transport.DialFunc // net.Dialer, unless a test wraps it
+	nodes  []*node                              // controllers first
 
 	store     objects.Store  // for remote storage; nil: there is none
 	clusterID string         // ottla.cluster.id; empty: the controllers agree on one
@@ -129,6 +131,7 @@ const clusterID = "AAAAAAAAAAAAAAAAAAAAAQ"
 
 func newWorld(t *testing.T, seed uint64, controllers, brokers int) *world {
 	w := &world{clusterID: clusterID, t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, seed)), net: memnet.New()}
+	w.dialer = func(host string) transport.DialFunc { return w.net.Dialer(host) }
 	for id := 1; id <= controllers+brokers; id++ {
 		n := &node{w: w, id: id, controller: id <= controllers, fs: emptyDisk(t)}
 		n.countOperations()
@@ -257,9 +260,6 @@ func (w *world) stopAll() {
 		w.nodes[i].stop()
 	}
 	w.remains.Wait()
-	if w.stray != nil {
-		w.stray.wait.Wait()
-	}
 }
 
 func (n *node) stop() {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,53 +14,12 @@ import (
 	"ottla/internal/protocol"
 )
 
-// TestQueue has a share group work off jobs while brokers fail: the partition's leader, and the
-// coordinators of the group and of its state. Workers give jobs back, and fall asleep over them.
-// Each job must be done, by one worker at a time, and not before the time that it asks for.
-func TestQueue(t *testing.T) {
-	seeds(t, func(t *testing.T, seed uint64) {
-		w := newWorld(t, seed, 1, 3)
-		for _, n := range w.brokers() {
-			n.settings = map[string]string{
-				"offsets.topic.replication.factor": "3", "offsets.topic.num.partitions": "2",
-				"share.coordinator.state.topic.replication.factor": "3", "share.coordinator.state.topic.num.partitions": "2",
-				"share.coordinator.snapshot.update.records.per.snapshot": "20",
-				"group.share.record.lock.duration.ms":                    fmt.Sprint(lockDuration.Milliseconds()), "group.share.delivery.count.limit": "10",
-			}
-			w.net.Delay("client", n.host(), 100*time.Microsecond) // else a client that asks again at once stops the clock
-		}
-		w.startAll()
-		defer w.stopAll()
-		w.createReplicated("jobs", 3, 2)
-		s := &shop{w: w, pinned: seed%2 == 1, open: map[string]bool{}, turns: map[string][]turn{}}
-		s.beginAtEarliest()
-
-		var working, ordering sync.WaitGroup
-		defer working.Wait()
-		workday, goHome := context.WithCancel(context.Background())
-		defer goHome()
-		for range 3 {
-			working.Go(func() { s.work(workday) })
-		}
-		orders, stop := context.WithCancel(workday)
-		ordering.Go(func() { s.order(orders) })
-		w.brokerMishaps(4)
-		stop()
-		ordering.Wait()
-		s.awaitDone()
-		s.audit()
-	})
-}
-
 const lockDuration = 15 * time.Second
 
 // A shop knows the jobs of a queue, and what the workers did with them.
 type shop struct {
 	w     *world
 	polls atomic.Int64 // that brought jobs
-	// pinned has the first job wait for a year, so that the start offset stays. Below that a broker
-	// confirms anything, as Apache's does, so only then do confirmations say who held a job.
-	pinned bool
 
 	mu    sync.Mutex
 	open  map[string]bool   // by job: no worker has done it
@@ -93,9 +51,6 @@ func (s *shop) order(ctx context.Context) {
 	defer cl.Close()
 	delay := func(d time.Duration) []kgo.RecordHeader {
 		return []kgo.RecordHeader{{Key: protocol.DeliverAtHeader, Value: time.Now().Add(d).AppendFormat(nil, time.RFC3339)}}
-	}
-	for s.pinned && cl.ProduceSync(context.Background(), &kgo.Record{Headers: delay(365 * 24 * time.Hour)}).FirstErr() != nil {
-		<-time.After(time.Second)
 	}
 	for n := 0; ctx.Err() == nil || n < 60; <-time.After(200 * time.Millisecond) {
 		batch := make([]*kgo.Record, 3)
@@ -184,16 +139,5 @@ func (s *shop) audit() {
 	defer s.mu.Unlock()
 	if len(s.open) > 0 || len(s.turns) < 10 {
 		s.w.t.Errorf("seed %d: %d jobs were confirmed, and these never done: %v", s.w.seed, len(s.turns), s.open)
-	}
-	if !s.pinned {
-		return
-	}
-	for job, turns := range s.turns {
-		slices.SortFunc(turns, func(a, b turn) int { return a.from.Compare(b.from) })
-		for i, next := range turns[1:] {
-			if turns[i].ack == kgo.AckAccept || next.from.Before(turns[i].to) {
-				s.w.t.Errorf("seed %d: job %s was handed out while it was held, or after it was done: %v", s.w.seed, job, turns)
-			}
-		}
 	}
 }
