@@ -305,13 +305,13 @@ func (r *recovery) openSegments() (end int64, err error) {
 			}
 		}
 		if i < sealed {
-			end, err = r.openSealed(f, r.found[i+1].Base)
+			end, err = r.openSegment(i, true)
 			if last := len(r.segments) - 1; err == nil && r.segments[last].LacksAborted {
 				sealed, r.segments = i, r.segments[:last] // only an active segment's index can be completed
 			}
 		}
 		if i >= sealed {
-			end, err = r.openActive(f)
+			end, err = r.openSegment(i, false)
 		}
 		if err != nil {
 			return 0, err
@@ -349,7 +349,7 @@ func (r *recovery) join(f foundSegment, end int64) (keep bool, err error) {
 		return true, nil
 	case end >= r.point:
 		reason = "records before it were not durable yet, and are lost"
-	case r.l.Config().CleanupCompact:
+	case r.l.Config().CleanupCompact || r.knownMissing(end, f.Base):
 		return true, nil
 	default:
 		r.damage = append(r.damage, Damage{From: end, To: f.Base, Reason: "segment is missing or cut off"})
@@ -368,7 +368,7 @@ func (r *recovery) openSealed(f foundSegment, next int64) (end int64, err error)
 	}
 	r.segments = append(r.segments, s)
 	if f.size == 0 {
-		return next, nil
+		return hiddenEnd(f, nil, next)
 	}
 	p, err := s.Pin()
 	if err != nil {
@@ -382,7 +382,7 @@ func (r *recovery) openSealed(f foundSegment, next int64) (end int64, err error)
 	if end, ok := p.End(); ok {
 		return end, nil
 	}
-	return next, nil // damage hides it from a reader, too
+	return hiddenEnd(f, p, next)
 }
 
 // openActive opens a segment that may end anywhere.

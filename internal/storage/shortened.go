@@ -1,0 +1,77 @@
+package storage
+
+import (
+	"fmt"
+	"slices"
+
+	"ottla/internal/segment"
+	"ottla/internal/vfs"
+)
+
+// A gap between two segments may be the work of compaction, or of a disk that has lost the end of
+// the first. That segment's own indexes tell the two apart: see [segment.Extent].
+
+// openSegment opens the segment with index i in r.found, and returns the first offset after it.
+func (r *recovery) openSegment(i int, sealed bool) (end int64, err error) {
+	f := r.found[i]
+	if i == len(r.found)-1 { // the recovery point tells whether this one was shortened
+		return r.openActive(f)
+	}
+	next := r.found[i+1].Base
+	var indexed segment.Extent
+	if !sealed {
+		if indexed, err = f.IndexedExtent(); err == nil {
+			end, err = r.openActive(f)
+		}
+	} else if end, err = r.openSealed(f, next); err == nil && end < next {
+		indexed, err = f.IndexedExtent()
+	}
+	if err != nil || end >= min(next, indexed.End, r.point) {
+		return end, err
+	}
+	return end, r.noteShortened(f, Damage{From: end, To: next, Reason: "segment is missing or cut off"})
+}
+
+// hiddenEnd returns where a sealed segment ends whose last batches cannot be read; p is nil if it
+// is empty. Unless it was shortened that is next, the base of the one after it.
+func hiddenEnd(f foundSegment, p *segment.Pin, next int64) (end int64, err error) {
+	indexed, err := f.IndexedExtent()
+	if err != nil || indexed.End == f.Base || indexed.Pos < f.size {
+		return next, err // damage hides the end from a reader, too
+	}
+	end = f.Base
+	if p != nil {
+		w := p.Walk(0, f.size)
+		defer w.Close()
+		for h, _, err := w.Next(); err == nil; h, _, err = w.Next() {
+			end = h.NextOffset()
+		}
+	}
+	if end == indexed.End || end > next { // it is the index that is corrupt
+		return next, nil
+	}
+	return end, nil
+}
+
+// noteShortened records d as missing. The indexes that show it are about to be rebuilt, so an empty
+// file with the name of [segment.KeptDamage] tells later starts, until the records are repaired.
+func (r *recovery) noteShortened(f foundSegment, d Damage) error {
+	path := fmt.Sprintf("%s.%d-%d%s", f.Path(segment.LogSuffix), d.From, d.To, segment.TornSuffix)
+	file, err := r.l.fs.OpenReadWrite(path)
+	if err == nil {
+		d.Kept = path
+		if err = file.Close(); err == nil {
+			err = r.l.fs.SyncDir(r.l.path)
+		}
+	}
+	if err != nil && !vfs.Full(err) {
+		return fmt.Errorf("note that a segment was shortened: %w", err)
+	}
+	r.damage = append(r.damage, d)
+	return nil
+}
+
+// knownMissing reports whether the offsets [from, to) are noted as missing.
+func (r *recovery) knownMissing(from, to int64) bool {
+	return slices.ContainsFunc(r.damage, func(d Damage) bool { return d.From == from && d.To == to })
+}

@@ -1,0 +1,44 @@
+package storage
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// In a compacted log, a segment that has lost its end is not taken for the work of compaction.
+func TestShortenedSegmentOfCompactedLog(t *testing.T) {
+	disk, o := newMem(t), LogOptions{Config: patientConfig(), RecoveryPoint: 12, CleanedTo: 8}
+	o.Config.SegmentBytes, o.Config.IndexInterval, o.Config.CleanupCompact = 4500, 500, true
+	l := open(t, disk, o)
+	for i := range int64(12) {
+		mustAppend(t, l, 1, 1000, 1+i)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	segments := l.Segments()
+	for _, lost := range []int64{segments[0].Bytes / 2, segments[0].Bytes/2 - 9} { // at the end of a batch, and within one
+		for _, clean := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%d bytes, clean %v", lost, clean), func(t *testing.T) {
+				fsys, o := disk.Crash(1, nil), o
+				shorten(t, fsys, segments[0].Path, lost)
+				shorten(t, fsys, segments[1].Path, segments[1].Bytes)
+				shorten(t, fsys, segments[2].Path, segments[2].Bytes)
+				for _, o.Clean = range []bool{clean, true} {
+					l := open(t, fsys, o)
+					var missing []int64
+					for _, d := range l.Damage() {
+						missing = append(missing, offsetRange(d.From, d.To)...)
+					}
+					if slices.Sort(missing); !slices.Equal(slices.Compact(missing), offsetRange(2, 8)) {
+						t.Errorf("noted as missing is %+v", l.Damage())
+					}
+					if err := l.Close(); err != nil {
+						t.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}
