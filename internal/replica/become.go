@@ -248,6 +248,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if target.Leader != p.set.nodeID {
 		return p.cutAtDamage(log, target)
 	}
+	first := !p.whole
 	p.whole = true
 	p.noteElected(log, target)
 	if err := p.recover(log, target); err != nil {
@@ -263,7 +264,10 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if err := log.AssignEpoch(target.LeaderEpoch, end); err != nil {
 		return err
 	}
-	return p.abortOrphans(log, target)
+	if err := p.abortOrphans(log, target); err != nil || !first || len(target.Replicas) > 1 {
+		return err
+	}
+	return log.InterruptTxnsOfLostTail()
 }
 
 // cutAtDamage ends a follower's log before the first records that recovery found to be missing. The

@@ -34,6 +34,7 @@ func (p *Partition) DeleteRecords(offset int64) (meant, low int64, err error) {
 	if _, err := v.log.DeleteRecordsBefore(offset); err != nil {
 		return 0, 0, err
 	}
+	p.publishStable()
 	p.logStartMoved()
 	low, err = p.LowWatermark()
 	return offset, low, err

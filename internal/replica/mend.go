@@ -60,6 +60,7 @@ func (p *Partition) mend(ctx context.Context) {
 				p.set.logger.Warn("damaged records are not mended yet", "topic", p.topic, "partition", p.id, "from", d.From, "to", d.To, "error", err.Error())
 			}
 		}
+		p.publishStable()
 		if len(v.log.Damage()) > 0 && sleep.For(ctx, pause) != nil {
 			return
 		}

@@ -130,6 +130,10 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 		upTo = v.log.End()
 	}
 	offset := o.Offset
+	upTo, err := limitAtUnresolved(v.log, o.Isolation, offset, upTo)
+	if err != nil {
+		return ReadResult{}, err
+	}
 	slice, err := v.log.Read(offset, o.MaxBytes, upTo, o.MinOne)
 	if err == storage.ErrRemote {
 		slice, aborted, err := p.readRemote(v.log, o, upTo)
@@ -157,9 +161,9 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 		More: slice.Size() == 0 && offset < upTo.Offset, Older: slice.Size() > 0 && slice.EndsBefore(upTo),
 	}
 	if o.Isolation == ReadCommitted && slice.Size() > 0 {
-		r.Aborted = slice.AbortedWithin(o.Offset, upTo.Offset)
+		err = r.addAborted(v.log, o, offset, upTo)
 	}
-	return r, nil
+	return r, err
 }
 
 // CountSent counts bytes that were read and are now being sent to a follower, or to a consumer,

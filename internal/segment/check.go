@@ -78,7 +78,7 @@ func (s *Segment) findRot(sc *scanner, pos, to, due, end int64) (found []rot, er
 			pos, due = known.to, known.To
 			continue
 		}
-		h, damage, err := sc.next(pos, due)
+		h, damage, err := s.nextRestored(sc, pos, due)
 		if err != nil {
 			return found, err
 		}

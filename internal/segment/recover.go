@@ -129,7 +129,7 @@ func (a *Active) check(r *Recovery, pos, due int64) (bad []rot, cut, end int64, 
 	defer p.Release()
 	start, sc := pos, newScanner(p.log, p.log.Name(), a.Base, r.Size)
 	for pos < r.Size {
-		h, damage, err := sc.next(pos, due)
+		h, damage, err := a.nextRestored(sc, pos, due)
 		switch {
 		case err != nil:
 			return nil, 0, 0, err

@@ -90,13 +90,6 @@ func (w *Walker) Next() (h record.Header, pos int64, err error) {
 	return h, pos, nil
 }
 
-// PassOver has Next go on behind the damage that it has just met, with the next sound batch at
-// offset due or later. base is that of the segment.
-func (w *Walker) PassOver(base, due int64) (err error) {
-	w.pos, _, err = newScanner(w.f, w.path, base, w.end).resync(w.pos+1, due)
-	return err
-}
-
 func (w *Walker) corrupt(pos int64, reason string) error {
 	return &CorruptError{Path: w.path, Pos: pos, Reason: reason}
 }

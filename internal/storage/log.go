@@ -374,13 +374,17 @@ func (l *Log) Producers() []ProducerState {
 	return l.mu.producers.list()
 }
 
-// FirstUnstable returns where the first transaction begins that is open or whose marker is not
-// below the high watermark hw: the last stable offset. ok is false if there is none, and the last
-// stable offset is hw. hw must not go back.
+// FirstUnstable returns where the first transaction begins that is open, unresolved, or whose
+// marker is not below the high watermark hw: the last stable offset. ok is false if there is none,
+// and the last stable offset is hw. hw must not go back.
 func (l *Log) FirstUnstable(hw int64) (p Position, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.producers.firstUnstable(hw)
+	p, ok = l.mu.producers.firstUnstable(hw)
+	if u, found := l.mu.producers.firstUnresolved(l.StartOffset()); found && (!ok || u.First < p.Offset) {
+		return Position{Offset: u.First, Pos: -1}, true
+	}
+	return p, ok
 }
 
 // usable says why nothing can be written any more.

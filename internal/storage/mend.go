@@ -33,9 +33,11 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 	}
 	s, next := segments[i], l.nextOffset(segments, i)
 	limit := min(hw, l.Durable())
-	if p, ok := l.FirstUnstable(hw); ok {
+	l.mu.Lock()
+	if p, ok := l.mu.producers.firstUnstable(hw); ok { // not the unresolved ones, which wait for this repair
 		limit = min(limit, p.Offset)
 	}
+	l.mu.Unlock()
 	if s.Active() != nil || next > limit {
 		return errNotYet
 	}
@@ -50,6 +52,9 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 		}
 		return err
 	})
+	if err == nil {
+		err = l.resolveRepaired()
+	}
 	if err != nil {
 		return err
 	}

@@ -103,6 +103,8 @@ type txn struct {
 type producers struct {
 	byID map[int64]*producer
 	txns []txn // by first offset
+	// unresolved are the transactions whose outcome was lost, by the offset of their gap.
+	unresolved []UnresolvedTxns
 	// joining are the producers whose transactions are about to open here, by id.
 	joining map[int64]*Joining
 	budget  *producerBudget // that byID counts in; nil while no log has this state
@@ -190,7 +192,7 @@ func (s *producers) checkMarker(h *record.Header, m *record.EndTxnMarker, versio
 	case record.StaleCoordinator:
 		return false, &CoordinatorFencedError{ProducerID: h.ProducerID, Epoch: m.CoordinatorEpoch, Current: p.coordinatorEpoch}
 	case record.Repeated:
-		return true, nil
+		return len(s.unresolved) == 0, nil // an unresolved transaction may still be open on other replicas
 	}
 	return false, nil
 }

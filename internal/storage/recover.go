@@ -59,7 +59,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if made || !o.Clean && o.RecoveryPoint == 0 { // what was never flushed need not have a durable identity
 		l.unsynced.Store(unsyncedIdentity)
 	}
-	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, cleaned: o.CleanedTo}
+	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, cleaned: o.CleanedTo, trusted: math.MaxInt64}
 	if r.thorough = o.thorough; o.Clean || r.thorough {
 		r.point = math.MaxInt64
 	}
@@ -98,9 +98,10 @@ type recovery struct {
 
 	thorough bool // see LogOptions
 
-	found        []foundSegment
-	segments     []*segment.Segment
-	snapshots    []int64      // offsets of the producer snapshots there are, rising
+	found    []foundSegment
+	segments []*segment.Segment
+	producerFiles
+	trusted      int64        // producer snapshots behind this offset are void: a marker may be lost there
 	damage       []Damage     // that an earlier start took out
 	savedEpochs  []EpochStart // as the leader-epoch checkpoint has them
 	deriveEpochs bool         // from all batches
@@ -196,9 +197,8 @@ func (r *recovery) files() error {
 	r.l.markedRemote.Store(slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == remoteFile }))
 	for _, e := range entries {
 		path := filepath.Join(r.l.path, e.Name())
+		r.producerFiles.note(e.Name())
 		switch base, suffix, _ := segment.ParseName(e.Name()); suffix {
-		case snapshotSuffix:
-			r.snapshots = append(r.snapshots, base)
 		case segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix, segment.TxnChecksumSuffix:
 			i, ok := slices.BinarySearchFunc(r.found, base, func(f foundSegment, base int64) int { return cmp.Compare(f.Base, base) })
 			if ok {
@@ -406,6 +406,11 @@ func (r *recovery) openActive(f foundSegment) (end int64, err error) {
 	}
 	r.segments = append(r.segments, a.Segment)
 	r.damage = append(r.damage, damage...)
+	for _, d := range damage {
+		if d.MayHideMarker(r.l.fs) { // the replay has to see which transactions were open there
+			r.trusted = min(r.trusted, d.From)
+		}
+	}
 	return end, nil
 }
 
@@ -443,7 +448,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	if !slices.Equal(l.epochs.list(), r.savedEpochs) {
 		l.unsynced.Or(unsyncedEpochs)
 	}
-	producers, err := l.loadProducersFrom(r.snapshots, end)
+	producers, err := l.loadProducersFrom(r.producerFiles, r.trusted, end)
 	if err != nil {
 		return err
 	}

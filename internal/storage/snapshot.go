@@ -3,18 +3,12 @@ package storage
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
-	"io/fs"
 	"math"
 	"slices"
-	"time"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
 )
 
 // A producer snapshot, big endian (Kafka's ProducerSnapshot, version 1): int16 version, uint32
@@ -149,127 +143,4 @@ func (l *Log) setProducers(s *producers) {
 	l.mu.producers.release()
 	l.mu.producers, l.mu.snapshots = s, nil
 	l.mu.Unlock()
-}
-
-// loadProducers builds the producer state as of offset end.
-func (l *Log) loadProducers(end int64) (*producers, error) {
-	entries, err := l.fs.ReadDir(l.path)
-	if err != nil {
-		return nil, fmt.Errorf("list log directory: %w", err)
-	}
-	var snapshots []int64
-	for _, e := range entries {
-		if base, suffix, ok := segment.ParseName(e.Name()); ok && suffix == snapshotSuffix {
-			snapshots = append(snapshots, base)
-		}
-	}
-	return l.loadProducersFrom(snapshots, end)
-}
-
-// loadProducersFrom builds the producer state as of offset end from the newest sound snapshot, of
-// those at the given offsets, and the batches behind it. Snapshots that are unsound or of another
-// time are removed.
-func (l *Log) loadProducersFrom(snapshots []int64, end int64) (*producers, error) {
-	now, expiration := time.Now().UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds()
-	segments := *l.segments.Load()
-	first := segments[0].Base
-	state, from, found := newProducers(), l.StartOffset(), false
-	l.snapshotAt = -1
-	for _, offset := range slices.Backward(snapshots) {
-		if found && offset >= first {
-			continue
-		}
-		if offset <= end && offset >= first {
-			b, err := vfs.ReadFile(l.fs, l.snapshotPath(offset))
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return nil, fmt.Errorf("read producer snapshot: %w", err)
-			}
-			s, err := decodeProducers(b, now, expiration)
-			if err == nil {
-				state, from, found, l.snapshotAt = s, offset, true, offset
-				continue
-			}
-			l.logger.Warn("producer snapshot is damaged, building the state from the log", "offset", offset, "reason", err.Error())
-		}
-		l.unsynced.Or(unsyncedNames) // a snapshot that came back after a crash would be believed
-		if err := l.fs.Remove(l.snapshotPath(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("remove producer snapshot: %w", err)
-		}
-	}
-	for _, s := range segments[max(0, segmentAt(segments, from)):] {
-		if from >= end || s.Base >= end {
-			break
-		}
-		if err := state.replay(s, from, end); err != nil {
-			return nil, err
-		}
-	}
-	state.expire(now, expiration)
-	return state, nil
-}
-
-// replay takes in a segment's batches of offsets [from, end), also those behind damage, which is
-// for readers to meet. Aborted transactions that a crash took from an active segment's index go
-// back into it.
-func (s *producers) replay(in *segment.Segment, from, end int64) error {
-	p, err := in.Pin()
-	if err != nil {
-		return err
-	}
-	defer p.Release()
-	_, pos, err := p.Find(from, in.Size())
-	if ignoreDamage(err) != nil {
-		return err
-	}
-	w := p.Walk(pos, in.Size())
-	defer w.Close()
-	for {
-		h, pos, err := w.Next()
-		switch {
-		case err == io.EOF || err == nil && h.NextOffset() > end:
-			return nil
-		case err != nil:
-			if err = ignoreDamage(err); err == nil {
-				err = w.PassOver(in.Base, from)
-			}
-			if err != nil {
-				return err
-			}
-			continue
-		case h.LastOffset() < from:
-			continue
-		}
-		from = h.NextOffset()
-		if !h.HasProducer() {
-			continue
-		}
-		var marker *record.EndTxnMarker
-		if h.Attributes.Control() {
-			b := make([]byte, h.Size())
-			if _, err := p.File().ReadAt(b, pos); err != nil {
-				return fmt.Errorf("read %s at %d: %w", p.File().Name(), pos, err)
-			}
-			if marker, err = readMarker(b, &h); err != nil {
-				if ignoreDamage(err) != nil {
-					return err
-				}
-				continue
-			}
-		}
-		aborted, ok := s.note(&h, marker, Position{Offset: h.BaseOffset, SegmentBase: in.Base, Pos: int32(pos)})
-		if a := in.Active(); ok && a != nil {
-			a.AddAborted(aborted)
-		}
-	}
-}
-
-// ignoreDamage drops io.EOF and what says that bytes in an old segment are rotten: that is for
-// readers to meet.
-func ignoreDamage(err error) error {
-	var ours *CorruptError
-	var records *record.CorruptError
-	if err == io.EOF || errors.As(err, &ours) || errors.As(err, &records) {
-		return nil
-	}
-	return err
 }

@@ -1,0 +1,50 @@
+package replica
+
+import "ottla/internal/storage"
+
+// A log may have lost transaction markers, see [storage.UnresolvedTxns]. This file keeps readers
+// from taking the records around such a gap for what they are not.
+
+// limitAtUnresolved returns up to where a reader at offset may read, at most upTo. It is a
+// *storage.CorruptError if a read_committed consumer has reached unresolved transactions, or a
+// follower their gap.
+func limitAtUnresolved(log *storage.Log, i Isolation, offset int64, upTo storage.Position) (storage.Position, error) {
+	if i == ReadUncommitted || i == ReadCommitted && offset < upTo.Offset { // the last stable offset is before them
+		return upTo, nil
+	}
+	u, ok := log.Unresolved()
+	switch {
+	case !ok:
+	case i == ReadCommitted && offset >= u.First, i == ReadReplica && offset == u.From:
+		return upTo, &storage.CorruptError{Path: log.Path(), Reason: u.String()}
+	case i == ReadReplica && offset < u.From && u.From < upTo.Offset:
+		return storage.Position{Offset: u.From, Pos: -1}, nil
+	}
+	return upTo, nil
+}
+
+// addAborted completes the result of a read_committed read from offset on with its aborted
+// transactions. If the marker of one is missing from the log, the records end before that gap.
+func (r *ReadResult) addAborted(log *storage.Log, o *ReadOptions, offset int64, upTo storage.Position) (err error) {
+	from := max(offset, r.Slice.FirstOffset) // a marker before the first batch ends nothing in the response
+	r.Aborted = r.Slice.AbortedWithin(from, upTo.Offset)
+	gap, missing := log.MissingAbortMarker(r.Aborted)
+	if !missing || gap <= from || gap >= upTo.Offset {
+		return nil
+	}
+	r.Slice.Release()
+	r.Slice, err = log.Read(offset, o.MaxBytes, storage.Position{Offset: gap, Pos: -1}, o.MinOne)
+	r.Older = true // more bytes will not come by waiting
+	return err
+}
+
+// publishStable publishes the last stable offset after transactions may have been resolved.
+func (p *Partition) publishStable() {
+	var w wakes
+	p.mu.Lock()
+	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
+		p.publishBoundsLocked(&w)
+	}
+	p.mu.Unlock()
+	w.run()
+}

@@ -1,0 +1,210 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"time"
+
+	"ottla/internal/segment"
+	"ottla/internal/vfs"
+)
+
+// producerFiles are the files in a log's directory that its producer state is rebuilt from.
+type producerFiles struct {
+	snapshots  []int64 // their offsets, rising
+	unresolved []UnresolvedTxns
+}
+
+// note takes in a file's name, if it is one of these.
+func (f *producerFiles) note(name string) {
+	if base, suffix, ok := segment.ParseName(name); ok && suffix == snapshotSuffix {
+		f.snapshots = append(f.snapshots, base)
+	} else if u, ok := parseUnresolved(name); ok {
+		f.unresolved = append(f.unresolved, u)
+	}
+}
+
+// loadProducers builds the producer state as of offset end. Both slots are held.
+func (l *Log) loadProducers(end int64) (*producers, error) {
+	if err := l.saveUnresolved(l.unresolvedTxns()); err != nil {
+		return nil, err
+	}
+	entries, err := l.fs.ReadDir(l.path)
+	if err != nil {
+		return nil, fmt.Errorf("list log directory: %w", err)
+	}
+	var files producerFiles
+	for _, e := range entries {
+		files.note(e.Name())
+	}
+	return l.loadProducersFrom(files, end, end)
+}
+
+// loadProducersFrom builds the producer state as of offset end, from the newest intact snapshot up
+// to offset trusted and the batches behind it. It removes the files that no longer apply.
+func (l *Log) loadProducersFrom(files producerFiles, trusted, end int64) (*producers, error) {
+	var unresolved []UnresolvedTxns
+	repaired := false
+	for _, u := range files.unresolved {
+		switch {
+		case u.From <= (*l.segments.Load())[0].Base: // deleted with its segments
+		case u.From > end || u.From == end && u.To > end: // truncated
+		case l.isRepaired(u): // all that was derived behind the gap is derived again
+			repaired, trusted = true, min(trusted, u.From)
+		default:
+			unresolved = append(unresolved, u)
+		}
+	}
+	now, expiration := time.Now().UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds()
+	state, from, err := l.loadSnapshot(files.snapshots, min(trusted, end), now, expiration)
+	if err != nil {
+		return nil, err
+	}
+	for _, gap := range l.gapsIn(from, end, unresolved) {
+		if err := l.replayRange(state, from, gap.From, repaired); err != nil {
+			return nil, err
+		}
+		state.interrupt(gap.From, gap.To)
+		from = max(from, gap.From)
+	}
+	if err := l.replayRange(state, from, end, repaired); err != nil {
+		return nil, err
+	}
+	state.expire(now, expiration)
+	for _, u := range state.unresolved {
+		l.isRepaired(u) // reports corruption that only the replay has met
+	}
+	return state, l.keepUnresolved(state, unresolved, files.unresolved)
+}
+
+// loadSnapshot returns the state of the newest intact snapshot up to offset limit, and its offset.
+// Without one that is an empty state at the log start. Snapshots that are corrupt, later, or before
+// the first segment are removed. now and expiration are in ms.
+func (l *Log) loadSnapshot(snapshots []int64, limit, now, expiration int64) (state *producers, from int64, err error) {
+	first := (*l.segments.Load())[0].Base
+	state, from, found := newProducers(), l.StartOffset(), false
+	l.snapshotAt = -1
+	for _, offset := range slices.Backward(snapshots) {
+		if found && offset >= first {
+			continue
+		}
+		if offset <= limit && offset >= first {
+			b, err := vfs.ReadFile(l.fs, l.snapshotPath(offset))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, 0, fmt.Errorf("read producer snapshot: %w", err)
+			}
+			s, err := decodeProducers(b, now, expiration)
+			if err == nil {
+				state, from, found, l.snapshotAt = s, offset, true, offset
+				continue
+			}
+			l.logger.Warn("producer snapshot is damaged, building the state from the log", "offset", offset, "reason", err.Error())
+		}
+		l.unsynced.Or(unsyncedNames) // a snapshot that came back after a crash would be believed
+		if err := l.fs.Remove(l.snapshotPath(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, 0, fmt.Errorf("remove producer snapshot: %w", err)
+		}
+	}
+	return state, from, nil
+}
+
+// gapsIn returns the gaps in offsets [from, end) that a replay would not notice and that may have
+// held transaction markers, in order. Corrupt batches that are still in their segment it notices.
+func (l *Log) gapsIn(from, end int64, unresolved []UnresolvedTxns) (gaps []Damage) {
+	for _, d := range l.Damage() {
+		if d.From >= from && d.From < end && l.isAbsent(d) && d.MayHideMarker(l.fs) {
+			gaps = append(gaps, d)
+		}
+	}
+	for _, u := range unresolved {
+		if u.From >= from {
+			gaps = append(gaps, Damage{From: u.From, To: u.To})
+		}
+	}
+	slices.SortFunc(gaps, func(a, b Damage) int { return cmp.Compare(a.From, b.From) })
+	return gaps
+}
+
+// isAbsent reports whether the damaged records are in no segment, so that a read goes past them.
+func (l *Log) isAbsent(d Damage) bool {
+	s, err := l.Read(d.From, 1, l.End(), false)
+	defer s.Release()
+	return err == nil && (s.pin == nil || s.FirstOffset > d.From)
+}
+
+// replayRange takes the batches of offsets [from, end) into state. With correct set the transaction
+// indexes of all their segments are corrected by that, else only active ones are completed.
+func (l *Log) replayRange(state *producers, from, end int64, correct bool) error {
+	segments := *l.segments.Load()
+	for _, s := range segments[max(0, segmentAt(segments, from)):] {
+		if from >= end || s.Base >= end {
+			break
+		}
+		if !correct {
+			if err := state.replay(s, from, end); err != nil {
+				return err
+			}
+			continue
+		}
+		aborted, err := state.scan(s, from, end)
+		if err == nil {
+			err = s.CorrectAborted(aborted)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replay is scan. Aborted transactions that a crash took from an active segment's index go back
+// into it.
+func (s *producers) replay(in *segment.Segment, from, end int64) error {
+	aborted, err := s.scan(in, from, end)
+	if a := in.Active(); a != nil {
+		for _, t := range aborted {
+			a.AddAborted(t)
+		}
+	}
+	return err
+}
+
+// scan takes in a segment's batches of offsets [from, end), also those behind corruption, and
+// returns the transactions that they abort.
+func (s *producers) scan(in *segment.Segment, from, end int64) (aborted []AbortedTxn, err error) {
+	p, err := in.Pin()
+	if err != nil {
+		return nil, err
+	}
+	defer p.Release()
+	w, err := p.WalkProducers(from, func(id int64) bool { return s.byID[id] != nil && s.byID[id].txnFirst >= 0 })
+	if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+	for {
+		b, err := w.Next()
+		h := &b.Header
+		switch {
+		case err == io.EOF:
+			return aborted, nil
+		case err != nil:
+			return aborted, err
+		case b.Gap != nil && b.Gap.From >= end, b.Gap == nil && h.NextOffset() > end:
+			return aborted, nil
+		case b.Gap != nil:
+			s.interrupt(b.Gap.From, b.Gap.To)
+		case h.LastOffset() >= from:
+			if from = h.NextOffset(); !h.HasProducer() {
+				continue
+			}
+			if t, ok := s.note(h, b.Marker, Position{Offset: h.BaseOffset, SegmentBase: in.Base, Pos: int32(b.Pos)}); ok {
+				aborted = append(aborted, t)
+			}
+		}
+	}
+}
