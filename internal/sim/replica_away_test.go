@@ -173,6 +173,9 @@ func TestReplicaAwayMissesNothing(t *testing.T) {
 				a.fill()
 				a.restart(a.follower)
 				a.checkAt(a.follower)
+				if got := kinds(a.follower.process.Problems()); got != "" {
+					a.t.Errorf("the replica has copied the log again, and reports %q", got)
+				}
 			})
 		})
 	}

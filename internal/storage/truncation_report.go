@@ -131,7 +131,11 @@ func (l *Log) Truncations() []Truncation {
 // at an offset are equal up to there (KIP-101). That is how it ends when a replica was truncated
 // only to fetch its records again.
 func (l *Log) restored(t Truncation) bool {
-	return t.Epoch != UnknownEpoch && l.End().Offset >= t.To && l.EpochAt(t.To-1) == t.Epoch
+	epoch := l.EpochAt(t.To - 1)
+	if epoch == UnknownEpoch && t.To <= l.CompactionMarks().Compacted {
+		epoch = 0 // compaction keeps the first batch of each epoch but this one
+	}
+	return t.Epoch != UnknownEpoch && l.End().Offset >= t.To && epoch == t.Epoch
 }
 
 // expireTruncations removes the truncations that are older than retention.
