@@ -134,8 +134,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "compaction takes a tombstone before everybody had time to read it", file: compactionFile,
-		old: "	return !r.Tombstone || !f.past(h)",
-		new: "	return !r.Tombstone",
+		old: "case r.Tombstone && f.past(h):",
+		new: "case r.Tombstone:",
 	},
 	{
 		name: "compaction goes beyond the last stable offset", file: "internal/storage/compact.go",

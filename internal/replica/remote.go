@@ -24,8 +24,8 @@ type Remote interface {
 	Read(log *storage.Log, from int64, maxBytes int, upTo storage.Position, minOne bool) (s storage.Slice, next int64, err error)
 	// Aborted is [storage.Slice.Aborted] for what Read returned.
 	Aborted(log *storage.Log, from, upTo int64) ([]storage.AbortedTxn, error)
-	// CopiedTo returns the first offset that remote storage does not have. loaded is false while the
-	// list of copied segments is not known to be complete in that leader epoch.
+	// CopiedTo returns the first offset that remote storage does not have. loaded is false while
+	// the list of copied segments is not known to be complete in that leader epoch.
 	CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded bool)
 	// MaxTimestamp returns the first record with the highest timestamp among best and the records
 	// below offset to. It waits for what it fetches.

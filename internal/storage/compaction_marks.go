@@ -219,8 +219,8 @@ func (l *Log) saveCompactionMarks(m CompactionMarks) error {
 }
 
 // loadCompactionMarks reads the marks of a log that has just been recovered. cleanedTo is the log's
-// entry in the cleaner's checkpoint. Where the file cannot tell, the marks are the highest possible:
-// that may cost a follower a new copy, but never a tombstone.
+// entry in the cleaner's checkpoint. Where the file cannot tell, the marks are the highest
+// possible: that may cost a follower a new copy, but never a tombstone.
 func (l *Log) loadCompactionMarks(cleanedTo int64) {
 	var m CompactionMarks
 	end := l.End().Offset

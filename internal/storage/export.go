@@ -179,8 +179,8 @@ func (l *Log) producersBehind(segments []*segment.Segment, i int) ([]byte, error
 }
 
 // completeProducers adds to a producer state as of offset end, which was replayed from the
-// segments, what their batches no longer show. Compaction removes the snapshots beside the segments,
-// and older segments may be in remote storage only.
+// segments, what their batches no longer show. Compaction removes the snapshots beside the
+// segments, and older segments may be in remote storage only.
 func (l *Log) completeProducers(state *producers, segments []*segment.Segment, end int64) {
 	l.mu.Lock()
 	for id, p := range l.mu.producers.byID {

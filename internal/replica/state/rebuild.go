@@ -43,8 +43,8 @@ func (c *Continuation) Rebuild() RebuildCause {
 	committed := c.Electable && c.HighWatermark >= c.Offset
 	switch {
 	case c.Offset <= c.LeaderStart && c.LogStart < c.LeaderStart && !c.Verified && !committed:
-		// The leader has forgotten the epochs before its log start, and names that offset as the end
-		// of each. No record is lost by this, but producer state that may be wrong.
+		// The leader has forgotten the epochs before its log start, and names that offset as the
+		// end of each. No record is lost by this, but producer state that may be wrong.
 		return UnverifiedStart
 	case c.Blank || c.Leased:
 		return ""

@@ -29,8 +29,8 @@ type Filter struct {
 	// epoch that the producer goes on from.
 	Last func(h *record.Header) bool
 	// Settled is the first offset whose record may delete others that the round does not see: those
-	// that only remote storage or a lagging follower has. From there on tombstones and markers stay,
-	// and the time after which they go does not begin. math.MaxInt64: the round sees all.
+	// that only remote storage or a lagging follower has. From there on tombstones and markers
+	// stay, and the time after which they go does not begin. math.MaxInt64: the round sees all.
 	Settled int64
 	// KeepEpochs says that the header of a leader epoch's first batch stays. A replica that copies
 	// the log knows by it where the epoch began, and so where a follower's log diverges. Remote
@@ -38,8 +38,8 @@ type Filter struct {
 	KeepEpochs bool
 	// Aborted is told of each aborted transaction whose marker stays.
 	Aborted func(segment.AbortedTxn)
-	// Purged is set by the Filter: the offset after the last tombstone or marker that it has removed
-	// because its time was over.
+	// Purged is set by the Filter: the offset after the last tombstone or marker that it has
+	// removed because its time was over.
 	Purged int64
 
 	epoch int32  // of the last batch
