@@ -6,16 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/segment"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
 	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // openDirs takes the log directories, and checks that they belong to this node.
@@ -116,22 +113,6 @@ func (n *Node) metadataDir() *storage.Dir {
 	}
 	panic("broker: the directory of the metadata log was not opened: " + n.static.MetadataLogDir())
 }
-
-// metadataFS returns the file system for the metadata log. A node could not do without what it
-// writes there, so on a full disk a write waits until there is room, or the node stops.
-func (s *start) metadataFS() vfs.FS {
-	var told atomic.Int64 // ns since the node began
-	return vfs.Patient(s.fs, func(err error) bool {
-		if now, last := int64(time.Since(s.began)), told.Load(); (last == 0 || now-last > int64(time.Minute)) && told.CompareAndSwap(last, now) {
-			s.logger.Error("the disk of the metadata log is full, even of what ottla.disk.reserve.bytes keeps free: this node waits for room "+
-				"(remove what is not ottla's, or the oldest segments of a partition that can spare them)", "dir", s.static.MetadataLogDir(), "error", err)
-		}
-		return sleep.For(s.running, roomInterval) == nil
-	})
-}
-
-// roomInterval is how often a write of metadata is tried again on a full disk.
-const roomInterval = time.Second
 
 // dirFailed reacts to a log directory whose disk failed: its partitions are out of service, and the
 // next heartbeat tells the controller, which elects others. A node that has no directory left, or

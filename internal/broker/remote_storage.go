@@ -75,10 +75,12 @@ func (s *start) openRemoteStorage() error {
 	return nil
 }
 
-// storeFile, in the directory of the metadata log, names the object store that this broker has used.
+// storeFile, in the directory of the metadata log, names the object store that this broker has
+// used.
 const storeFile = "ottla-store"
 
-// claimOptions returns the evidence by which the broker tells a new store from an empty mount point.
+// claimOptions returns the evidence by which the broker tells a new store from an empty mount
+// point.
 func (n *Node) claimOptions(ledger *tiered.Ledger) tiered.ClaimOptions {
 	address, _ := n.static.RemoteURL() // empty if Options.Store is set instead
 	return tiered.ClaimOptions{
@@ -179,7 +181,8 @@ func (n *Node) remoteReplica(p *replica.Partition) (tiered.Replica, bool) {
 	}, serves && serving == log
 }
 
-// partitionEpoch returns the partition epoch by the published image, -1 if that lacks the partition.
+// partitionEpoch returns the partition epoch by the published image, -1 if that lacks the
+// partition.
 func (n *Node) partitionEpoch(p *replica.Partition) int32 {
 	if t := n.image().Topic(p.TopicID()); t != nil && t.Partition(p.ID()) != nil {
 		return t.Partition(p.ID()).PartitionEpoch

@@ -50,7 +50,9 @@ func (s *start) run(ctx context.Context) error {
 
 // openQuorum opens the metadata log, as a voter if this node is a controller, else as an observer.
 func (s *start) openQuorum(ctx context.Context) error {
-	c, files := s.static, s.metadataFS()
+	c := s.static
+	files, opened := s.metadataFS(ctx)
+	defer opened()
 	dir := s.metadataDir()
 	s.controllers = &controllers{nodeID: s.nodeID, nodes: s.quorumNodes, timeout: c.Duration("controller.socket.timeout.ms")}
 	onFailure := func(err error) {

@@ -16,8 +16,8 @@ import (
 // The log commands work on files, not on brokers.
 
 func (a *app) logs() *cobra.Command {
-	return group("log", "Files of a log directory, offline: dump, verify, repair, adopt, discard, quarantine.",
-		a.logDump(), a.logVerify(), a.logRepair(), a.logAdopt(), a.logDiscard(), a.logQuarantine())
+	return group("log", "Files of a log directory, offline: dump, verify, repair, adopt, discard, free, quarantine.",
+		a.logDump(), a.logVerify(), a.logRepair(), a.logAdopt(), a.logDiscard(), a.logFree(), a.logQuarantine())
 }
 
 // A VerifyReport counts what was read in log directories, and lists what is wrong there.

@@ -342,7 +342,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 		// leads: to take all brokers out of service would mend nothing, and cut off the clients
 		// that are still served.
 		out = append(out, Problem{Kind: NoController, Severity: Critical, Unready: f.Controller, Path: brokersPage, What: NobodyLeads,
-			Means: "Topics and settings cannot be changed, new producers may get no id, and a partition that loses its leader gets no other, until a majority of the controllers runs. What has a leader goes on. " +
+			Means: "Topics and settings cannot be changed, retention and compaction wait, new producers may get no id, and a partition that loses its leader gets no other, until a majority of the controllers runs. What has a leader goes on. " +
 				"Of the partitions of others, each node knows only how they were before."})
 	}
 	for _, b := range f.Fenced {

@@ -45,8 +45,8 @@ func (m *mountPoint) List(ctx context.Context, prefix string) iter.Seq2[objects.
 
 func (m *mountPoint) Delete(ctx context.Context, name string) error { return m.now().Delete(ctx, name) }
 
-// TestUnmountedStoreTakesNoCopies: the store is not mounted at the leader of a partition that has no
-// copies yet. All records can be read, from the store, once it is back.
+// TestUnmountedStoreTakesNoCopies: the store is not mounted at the leader of a partition that has
+// no copies yet. All records can be read, from the store, once it is back.
 func TestUnmountedStoreTakesNoCopies(t *testing.T) {
 	for _, x := range []struct {
 		name                string

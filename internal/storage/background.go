@@ -228,7 +228,8 @@ func (j *janitor) remove(now time.Time) (wait time.Duration) {
 	return wait
 }
 
-// removeAll removes everything without its delay, for a full disk. Readers keep open what they read.
+// removeAll removes everything without its delay, for a full disk. Readers keep open what they
+// read.
 func (j *janitor) removeAll() { j.remove(time.Unix(math.MaxInt32, 0)) }
 
 func (j *janitor) run(ctx context.Context) {

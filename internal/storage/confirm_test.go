@@ -150,7 +150,7 @@ func TestOnlyChosenRecordsAreDeleted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var q fakeQuorum
 				a, _ := x.start(t, &q)
-				a.space.bound(0, false)
+				a.space.bound(0, 0, false)
 				grow(t, a)
 				time.Sleep(30 * time.Second)
 				q.end(nil)
@@ -165,8 +165,8 @@ func TestOnlyChosenRecordsAreDeleted(t *testing.T) {
 	}
 }
 
-// TestNoBarrierWithoutDeletion: a pass makes no call if nothing is due, or if the logs do not follow
-// the metadata, as after a start.
+// TestNoBarrierWithoutDeletion: a pass makes no call if nothing is due, or if the logs do not
+// follow the metadata, as after a start.
 func TestNoBarrierWithoutDeletion(t *testing.T) {
 	for _, x := range append(deleters, deleter{"nothing due", func(*DirOptions, *LogConfig) {}}) {
 		synctest.Test(t, func(t *testing.T) {

@@ -11,7 +11,8 @@ import (
 type SpaceConfig struct {
 	// Reserve is how many bytes of the file system the records of clients leave free. So what is
 	// needed to delete a topic can still be written: the metadata, logs that are Essential, and the
-	// markers of transactions. Negative: a hundredth of the file system, but no more than 1 GiB.
+	// markers of transactions. Essential logs leave the last of it to the metadata, without which
+	// no deletion is confirmed. Negative: a hundredth of the file system, but no more than 1 GiB.
 	Reserve int64 // ottla.disk.reserve.bytes
 	// Emergency has the oldest segments deleted when only the reserve is left, whatever the
 	// retention of their topics says.
@@ -22,6 +23,8 @@ const (
 	// spaceInterval is how often the Dir asks how much room there is.
 	spaceInterval = time.Second
 	mostReserved  = 1 << 30
+	// mostForMetadata bounds the quarter of the reserve that Essential logs leave free; bytes.
+	mostForMetadata = 16 << 20
 	// calm is how many looks in a row must find room before a disk that was full is no longer
 	// called so.
 	calm = 10
@@ -43,24 +46,33 @@ type space struct {
 	// left is how many bytes clients' records may still take: as of the last look, without what was
 	// appended since. Nil: there is no bound but the disk's own.
 	left atomic.Pointer[atomic.Int64]
+	// essential is the same for the records of logs that are Essential.
+	essential atomic.Pointer[atomic.Int64]
 }
 
-// bound sets how many bytes clients' records may take, if there is a bound.
-func (s *space) bound(left int64, bounded bool) {
+// bound sets how many bytes the records of clients, and of Essential logs, may take, if there is a
+// bound.
+func (s *space) bound(left, essential int64, bounded bool) {
 	if !bounded {
 		s.left.Store(nil)
+		s.essential.Store(nil)
 		return
 	}
-	n := new(atomic.Int64)
-	n.Store(left)
-	s.left.Store(n)
+	n := new([2]atomic.Int64)
+	n[0].Store(left)
+	n[1].Store(essential)
+	s.left.Store(&n[0])
+	s.essential.Store(&n[1])
 }
 
-// claim takes n bytes of the disk for records that clients append, unless the log is Essential. If
-// they are not there, that is a full disk, and the error an *ExhaustedError.
+// claim takes n bytes of the disk for records that are appended. If they are not there, that is a
+// full disk, and the error an *ExhaustedError.
 func (l *Log) claim(n int64) error {
 	left := l.space.left.Load()
-	if l.Config().Essential || left == nil || left.Add(-n) >= 0 {
+	if l.Config().Essential {
+		left = l.space.essential.Load()
+	}
+	if left == nil || left.Add(-n) >= 0 {
 		return nil
 	}
 	return fmt.Errorf("append to %s: %w", l.tp, l.health.judge(errReserved))
@@ -112,7 +124,7 @@ func (w *spaceWatch) look() {
 	if w.full.Load() && left < margin {
 		left = 0 // else it would be full again at once
 	}
-	w.space.bound(left, reserve > 0)
+	w.space.bound(left, int64(free)-min(reserve/4, mostForMetadata), reserve > 0)
 	if refused == nil && (left > 0 || reserve == 0) {
 		w.found()
 		return

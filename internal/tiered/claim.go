@@ -125,9 +125,9 @@ func (c *claim) establish(ctx context.Context, needed bool) (bool, error) {
 }
 
 // mayWrite reports whether a store without a claim is shown to be the right one: it has segments,
-// as Apache Kafka or a lost cluster leaves it, or it is new and another broker sees it too. A broker
-// that is alone has no such witness. It claims a new store as late as it can, since others may come.
-// probing are the brokers whose probes are there.
+// as Apache Kafka or a lost cluster leaves it, or it is new and another broker sees it too. A
+// broker that is alone has no such witness. It claims a new store as late as it can, since others
+// may come. probing are the brokers whose probes are there.
 func (c *claim) mayWrite(ctx context.Context, probing []string, needed bool) (bool, error) {
 	use := c.recall()
 	if use == claimed { // segments prove nothing then: a copy may have met the empty mount point
@@ -178,7 +178,8 @@ func (c *claim) write(ctx context.Context) error {
 	return c.verify(ctx)
 }
 
-// remember notes how far this broker has used the store. If the disk is full, a later call saves it.
+// remember notes how far this broker has used the store. If the disk is full, a later call saves
+// it.
 func (c *claim) remember(use string) {
 	if c.recall() != use || !c.saved {
 		c.use, c.saved = use, vfs.WriteFileAtomic(c.FS, c.File, []byte(use+" "+c.Address+"\n")) == nil

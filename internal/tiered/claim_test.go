@@ -88,7 +88,8 @@ func TestNewStoreNeedsWitness(t *testing.T) {
 	})
 }
 
-// TestEmptyMountPointIsNotClaimed: a lone broker has the evidence of its own disk, or of the cluster.
+// TestEmptyMountPointIsNotClaimed: a lone broker has the evidence of its own disk, or of the
+// cluster.
 func TestEmptyMountPointIsNotClaimed(t *testing.T) {
 	store, mountPoint := emptyStore(), emptyStore()
 	c := newClaim(store, "c", 1, true)

@@ -170,7 +170,7 @@ func (r *round) run(from int64) error {
 	}
 	r.compacts = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(aborted), Now: r.chosen,
-		DeleteRetention: compaction.RetentionSince(r.chosen, r.log.Config().DeleteRetention),
+		DeleteRetention: compaction.RetentionSince(r.chosen, time.Now(), r.log.Config().DeleteRetention),
 		Last:            func(*record.Header) bool { return false }, Settled: from, // the producers are in the snapshots
 	}
 	for i := 0; i < len(r.parts) && r.parts[i].Base < keys.Next(); {

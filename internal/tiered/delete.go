@@ -24,8 +24,8 @@ func (d *deletion) raiseStart(offset int64) { d.start = max(d.start, offset) }
 // startOf returns the start offset that a log will have after the deletion.
 func (d *deletion) startOf(log *storage.Log) int64 { return max(d.start, log.StartOffset()) }
 
-// carryOut carries out a deletion after its barrier. When the replica changes, it leaves the rest to
-// a later pass.
+// carryOut carries out a deletion after its barrier. When the replica changes, it leaves the rest
+// to a later pass.
 func (t *Tier) carryOut(ctx context.Context, r Replica, d *deletion) error {
 	if d.start > r.Log.StartOffset() && r.Unchanged() {
 		if err := t.beginAt(r.Log, d.start); err != nil {

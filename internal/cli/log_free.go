@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"ottla/internal/storage"
+	"ottla/internal/vfs"
+)
+
+// A Freed is a file, a directory or a segment that `ottla log free` has removed.
+type Freed struct {
+	Path  string `json:"path"`
+	Bytes int64  `json:"bytes"`
+	// FromOffset and ToOffset are the offsets of a segment's records, the second exclusive. Both
+	// are 0 for what was deleted already.
+	FromOffset int64 `json:"from_offset"`
+	ToOffset   int64 `json:"to_offset"`
+}
+
+func (a *app) logFree() *cobra.Command {
+	var segments int
+	return a.leaf(leaf{
+		use: "free DIR", short: "Free disk space while the broker is stopped: remove what is deleted already, or a partition's oldest segments.",
+		example: "ottla log free ottla-data --dry-run\nottla log free ottla-data\nottla log free ottla-data/hello-0 --segments 2",
+		args:    cobra.ExactArgs(1), result: []Freed{},
+		flags: func(f *pflag.FlagSet) {
+			f.IntVar(&segments, "segments", 0, "how many of the oldest segments to delete, with their records; DIR is a partition's directory then")
+			a.changes(f)
+		},
+		run: func(_ context.Context, args []string) error {
+			freer, err := storage.OpenFreer(vfs.OS, args[0])
+			if err != nil {
+				return err
+			}
+			return errors.Join(a.free(freer, args[0], segments), freer.Close())
+		},
+	})
+}
+
+// free shows what would be removed, asks, and removes it.
+func (a *app) free(freer *storage.Freer, path string, segments int) error {
+	found, err := a.chooseToFree(freer, path, segments)
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 {
+		return lines(a, []Freed(nil), nil)
+	}
+	var bytes int64
+	for _, x := range found {
+		a.note("%s: %s", x.Path, size(x.Bytes))
+		bytes += x.Bytes
+	}
+	if agreed, err := a.confirm("delete " + size(bytes)); err != nil || !agreed {
+		return err
+	}
+	var freed []Freed
+	for _, x := range found {
+		if err = freer.Remove(x); err != nil {
+			break
+		}
+		freed = append(freed, Freed{x.Path, x.Bytes, x.From, x.To})
+	}
+	return errors.Join(err, lines(a, freed, func(f Freed) (string, string) { return f.Path, "deleted " + f.Path }))
+}
+
+// chooseToFree lists what the command is to remove, and says what follows from that.
+func (a *app) chooseToFree(freer *storage.Freer, path string, segments int) ([]storage.Freeable, error) {
+	switch {
+	case freer.Partition == nil && segments != 0:
+		return nil, usagef("--segments needs the directory of one partition, such as %s/TOPIC-0", path)
+	case freer.Partition != nil && segments <= 0:
+		return nil, usagef("%s is a partition: say with --segments how many of its oldest segments to delete, 1 or more", path)
+	case freer.Partition == nil:
+		found, err := freer.Leftovers()
+		if len(found) == 0 && err == nil {
+			a.note("nothing that is deleted already takes space there; to delete records: ottla log free %s/TOPIC-0 --segments 1", path)
+		}
+		return found, err
+	}
+	found, err := freer.OldestSegments(segments)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) < segments {
+		a.note("%s has %s that may go: the last one stays, and so do those above the high watermark", freer.Partition, plenty(len(found), "segment"))
+	}
+	if len(found) > 0 {
+		a.note("this replica of %s loses the records at offsets %d to %d, whatever the retention says; they stay only where other replicas or remote storage have them",
+			freer.Partition, found[0].From, found[len(found)-1].To-1)
+	}
+	return found, nil
+}
