@@ -71,7 +71,7 @@ func TestSurfaceBreaks(t *testing.T) {
 
 // contradicted are the entries of 0.1.0 that 0.9.0 was released with in another form. No build can
 // have both forms, so that of 0.9.0 stands. Nothing may be added to this list.
-var contradicted = []string{"key broker ottla.max.producer.ids", "json ottla cluster health $.problems[]"}
+var contradicted = []string{"json ottla cluster health $.problems[]"}
 
 // TestReleasedSurface: today's source has every command, flag, JSON field, key, metric, route,
 // chart value, API version and Go name of every release.

@@ -79,10 +79,13 @@ func checkpointInterval(c *config.Config) time.Duration {
 }
 
 // maxProducers is how many producers each of so many log directories may remember. Together they
-// take a sixteenth of the memory.
+// take a sixteenth of the memory, unless ottla.max.producer.ids is set.
 func maxProducers(c *config.Config, dirs int) int64 {
 	const entry = 200 // bytes, of package storage for each
-	all := memoryLimit(c.Bytes("ottla.memory.limit")) / 16 / entry
+	all := c.Bytes("ottla.max.producer.ids")
+	if all == 0 {
+		all = memoryLimit(c.Bytes("ottla.memory.limit")) / 16 / entry
+	}
 	return max(1, all/int64(dirs))
 }
 

@@ -64,6 +64,9 @@ var ottlaKeys = []Key{
 		Doc: "Longest time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the system."},
 	{Name: "ottla.log.scrub.bytes.per.second", Type: Long, Default: to("10485760"), Rule: atLeast(0), State: Honoured,
 		Doc: "Bytes that each log directory's sealed segments are read with a second, once in two days, to find what rots on the disk; 0 leaves them alone."},
+	{Name: "ottla.max.producer.ids", Type: Long, Default: to("0"), Rule: atLeast(0), State: Honoured,
+		Doc: "Most idempotent producers that this node remembers, counted once for each partition they wrote to. Beyond it, those that have been " +
+			"idle for longest are forgotten, as after producer.id.expiration.ms; 0 is as many as fit into a sixteenth of ottla.memory.limit."},
 	{Name: "ottla.memory.limit", Type: Long, Default: to("0"), Rule: atLeast(0), State: Honoured,
 		Doc: "Memory that this process may use, in bytes; 0 is what the machine or the container allows. Requests, sessions and " +
 			"the idempotent producers that it remembers each get a share."},
