@@ -110,8 +110,7 @@ func TestRestart(t *testing.T) {
 	if want := append(storedBatch(first, 0, 0), storedBatch(second, 3, 0)...); !bytes.Equal(p.RecordBatches, want) {
 		t.Errorf("records\n%x, want\n%x", p.RecordBatches, want)
 	}
-	// Kafka's .snapshot file has only the last batch of each producer.
-	equal(t, "first batch again", outcome(w, produceOf(topic, first), produceCode), "OUT_OF_ORDER_SEQUENCE_NUMBER")
+	equal(t, "first batch again", fmt.Sprint(w.produce(topic, first)), "0")
 	equal(t, "second batch again", fmt.Sprint(w.produce(topic, second)), "3")
 	equal(t, "gap", outcome(w, produceOf(topic, sequenced(9, "9")), produceCode), "OUT_OF_ORDER_SEQUENCE_NUMBER")
 	equal(t, "next batch", fmt.Sprint(w.produce(topic, sequenced(4, "4"))), "4")

@@ -164,7 +164,7 @@ func (n *Node) stalled(now time.Time) (out []health.Partition) {
 			u = unstable{offset, now}
 		}
 		seen[p] = u
-		if now.Sub(u.since) > longest {
+		if now.Sub(u.since) > longest || p.HasUnresolvedTxns() {
 			out = append(out, health.Partition{Topic: p.Topic(), ID: p.ID()})
 		}
 	}

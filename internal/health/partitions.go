@@ -82,7 +82,8 @@ var partitionTexts = map[Kind]struct{ how, means string }{
 	Offline:     {"offline", "Nobody can read or write %s: no replica that holds all their records is in service."},
 	UnderMinISR: {"below min.insync.replicas", "Too few replicas of %s are in sync. Writes with acks=all are refused."},
 	HangingTxn: {"held back by a transaction that does not end", "Consumers with read_committed get no further in %s. " +
-		"`ottla txn hanging` shows the transactions of which no coordinator knows; with --abort it ends them."},
+		"`ottla txn hanging` shows the transactions of which no coordinator knows; with --abort it ends them. " +
+		"If it shows none, a transaction marker was lost: the leader's log names the unresolved transactions, and what to do."},
 	IncompleteLeader: {"possibly missing acknowledged records", "The replica of %s had lost records, and was elected since no better one was known. " +
 		"The broker's log says where its log ended. Check its disk. This is reported for a day."},
 	UnderReplicated: {"under-replicated", "Not all replicas of %s are in sync. If another broker stops, they may refuse writes or go offline."},

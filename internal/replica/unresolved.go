@@ -38,6 +38,14 @@ func (r *ReadResult) addAborted(log *storage.Log, o *ReadOptions, offset int64, 
 	return err
 }
 
+// HasUnresolvedTxns reports whether the outcome of some transactions in the replica is unknown.
+func (p *Partition) HasUnresolvedTxns() (unresolved bool) {
+	if log := p.view.Load().log; log != nil {
+		_, unresolved = log.Unresolved()
+	}
+	return unresolved
+}
+
 // publishStable publishes the last stable offset after transactions may have been resolved.
 func (p *Partition) publishStable() {
 	var w wakes

@@ -194,6 +194,9 @@ func TestUnresolvedTransactionsAreAccepted(t *testing.T) {
 			if _, err := l.consume(0); err == nil || !strings.Contains(err.Error(), "ottla-unresolved-0-1-2") {
 				t.Fatalf("%s: %v", fates, err)
 			}
+			if !l.p.HasUnresolvedTxns() {
+				t.Errorf("%s: health is not told", fates)
+			}
 			if got := l.read(l.p, 0, ReadReplica); len(got) != 1 {
 				t.Errorf("%s: a follower is sent %q", fates, got)
 			}

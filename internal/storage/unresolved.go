@@ -149,7 +149,9 @@ func (l *Log) saveUnresolved(list []UnresolvedTxns) error {
 // found, and those of carried. It removes the files of the others in saved.
 func (l *Log) keepUnresolved(state *producers, carried, saved []UnresolvedTxns) error {
 	all := slices.Concat(carried, state.unresolved)
-	slices.SortFunc(all, func(a, b UnresolvedTxns) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.First, b.First)) })
+	slices.SortFunc(all, func(a, b UnresolvedTxns) int {
+		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.First, b.First))
+	})
 	state.unresolved = slices.Compact(all)
 	l.reportUnresolved(state.unresolved)
 	if err := l.saveUnresolved(state.unresolved); err != nil && !segment.Exhausted(err) { // else the next snapshot does it

@@ -173,6 +173,9 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 		case strings.HasSuffix(e.Name(), segment.TornSuffix) || strings.HasSuffix(e.Name(), asideSuffix):
 			v.found(path, "kept by an earlier recovery: records that were not whole, or did not belong")
 		}
+		if u, ok := parseUnresolved(e.Name()); ok {
+			v.found(path, "%s", u)
+		}
 		if t, ok := parseTruncation(dir, e.Name()); ok {
 			v.found(path, "committed offsets %d to %d were truncated (see: ottla log quarantine list)", t.From, t.To-1)
 		}
