@@ -90,7 +90,7 @@ func TestUnmountedStoreTakesNoCopies(t *testing.T) {
 				w.change(remoteTopic...)
 				w.writeNumbered(0, 20)
 				if copies := segmentsIn(t, m.below); len(copies) > 0 && !x.gap {
-					t.Errorf("the directory below the mount point has %q", copies)
+					t.Fatalf("the directory below the mount point has %q", copies)
 				}
 				if want := "mount"; !strings.Contains(w.log.String(), want) {
 					t.Errorf("no warning says %q:\n%s", want, w.log.String())
