@@ -31,5 +31,5 @@ func (p Protections) problems() []Problem {
 		return nil
 	}
 	return []Problem{{Kind: ProtectionsOff, Severity: Warning, Path: brokersPage, What: "Some protections of acknowledged records are not on yet",
-		Means: "After a crash of all replicas the last leader is elected whatever its log holds, and the quorum does not confirm deletions. " + remedy}}
+		Means: "After a crash of all replicas the last leader is elected whatever its log holds. " + remedy}}
 }
