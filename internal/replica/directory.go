@@ -115,12 +115,13 @@ func (d *directory) holds(tp storage.TopicPartition, topicID uuid.UUID) bool {
 	return log != nil && sameTopic(log, topicID)
 }
 
-// holdsOther reports whether records of another topic are where those of a partition belong.
+// holdsOther reports whether the records where a partition's belong may be its own under a corrupt
+// topic id. An id with a checksum is that of a deleted topic of the same name.
 func (d *directory) holdsOther(tp storage.TopicPartition, topicID uuid.UUID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	log := d.mu.found[tp]
-	return log != nil && !sameTopic(log, topicID) && log.End().Offset > 0
+	return log != nil && !sameTopic(log, topicID) && !log.TopicIDVerified() && log.End().Offset > 0
 }
 
 // sameTopic reports whether a log is of the topic with that id; one without an id is older than

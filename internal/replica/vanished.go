@@ -11,11 +11,11 @@ import (
 )
 
 // A replica has vanished if its records had been on the disk, and its directory is gone. So it is
-// if its log directory was taken out of log.dirs, or if there is another topic's in its place: a
-// single letter may have rotted there. It is made anew only to follow another replica. If it led,
-// the others would cut their logs to its empty one. Until another leads, the controller is told
-// that the replica's log directory is lost, so that it elects others. Where all replicas have
-// vanished, an administrator can have one lead all the same.
+// if its log directory was taken out of log.dirs, or if its place has another topic id that no
+// checksum vouches for: a single letter may be corrupt. It is made anew only to follow another
+// replica. If it led, the others would cut their logs to its empty one. Until another leads, the
+// controller is told that the replica's log directory is lost, so that it elects others. Where all
+// replicas have vanished, an administrator can have one lead all the same.
 
 // errVanished says why a vanished replica does not lead.
 var errVanished = errors.New("the partition's directory is gone, or says that it is another topic's, and other replicas may have its records: waiting until one of them leads " +

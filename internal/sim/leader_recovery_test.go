@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/health"
 )
 
@@ -119,6 +121,33 @@ func TestIncompleteLogWaitsForAll(t *testing.T) {
 				t.Errorf("the log of broker %d is in sync, and still marked as incomplete", n.id)
 			}
 		}
+	})
+}
+
+// TestTopicRecreatedWhileItsReplicaIsDown: a broker that finds the log of a deleted topic under the
+// name of a new one has lost nothing, and leads.
+func TestTopicRecreatedWhileItsReplicaIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startWorld(t, 1, 1, 3)
+		w.write("r", w.createReplicated("r", 3, 1), "old")
+		w.awaitInSync("r", 3)
+		time.Sleep(6 * time.Second) // the checkpoints are written
+		for _, n := range w.brokers() {
+			n.crash()
+		}
+		// The controller has not noticed yet, and places the new topic on them.
+		deletion := kmsg.NewPtrDeleteTopicsRequest()
+		deletion.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("r")}}
+		deletion.Version = deletion.MaxVersion()
+		mustAsk[*kmsg.DeleteTopicsResponse](w.nodes[0], deletion)
+		created := mustAsk[*kmsg.CreateTopicsResponse](w.nodes[0], createTopicOf("r", 1, 3)).Topics[0]
+		if created.ErrorCode != 0 {
+			t.Fatalf("%+v", created)
+		}
+		w.startInTurn()
+		w.awaitInSync("r", 3)
+		w.write("r", created.TopicID, "new")
+		w.checkReplicas(w.brokers(), created.TopicID, [][]string{{"new"}})
 	})
 }
 

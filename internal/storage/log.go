@@ -102,12 +102,13 @@ type home struct {
 // take no lock.
 type Log struct {
 	*home
-	path    string
-	tp      TopicPartition
-	topicID uuid.UUID
-	movedTo uuid.UUID // see MovedTo
-	logger  *slog.Logger
-	config  atomic.Pointer[LogConfig]
+	path              string
+	tp                TopicPartition
+	topicID           uuid.UUID
+	topicIDUnverified bool      // see TopicIDVerified
+	movedTo           uuid.UUID // see MovedTo
+	logger            *slog.Logger
+	config            atomic.Pointer[LogConfig]
 
 	// Two slots, each held over file calls. Whoever appends or cuts the log holds the first,
 	// whoever flushes or seals the second. Whoever needs both takes them in this order: an append
@@ -180,9 +181,14 @@ func (l *Log) TopicPartition() TopicPartition { return l.tp }
 // is not known.
 func (l *Log) TopicID() uuid.UUID { return l.topicID }
 
+// TopicIDVerified reports whether a checksum vouches for the topic id. An id that Apache Kafka or an
+// earlier release wrote has none until AdoptTopicID confirms it. The caller excludes AdoptTopicID.
+func (l *Log) TopicIDVerified() bool { return !l.topicIDUnverified }
+
 // AdoptTopicID gives the id to a log that has none: one that was made just before a crash, or by a
-// broker older than topic ids. It is in partition.metadata before the next append. Nobody may ask
-// for the topic id meanwhile.
+// broker older than topic ids. It also confirms an id that has no checksum yet. The id is in
+// partition.metadata, with a checksum, before the next append. Nobody may ask for the topic id
+// meanwhile.
 func (l *Log) AdoptTopicID(id uuid.UUID) error {
 	if err := l.lock(); err != nil {
 		return err
@@ -190,8 +196,8 @@ func (l *Log) AdoptTopicID(id uuid.UUID) error {
 	defer l.unlock()
 	l.identifying <- struct{}{}
 	defer func() { <-l.identifying }()
-	if l.topicID.IsZero() && !id.IsZero() {
-		l.topicID = id
+	if !id.IsZero() && (l.topicID.IsZero() || l.topicID == id && l.topicIDUnverified) {
+		l.topicID, l.topicIDUnverified = id, false
 		l.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
 		l.scheduleSync()
 	}

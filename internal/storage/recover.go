@@ -160,7 +160,9 @@ func (r *recovery) topicID(known uuid.UUID) error {
 		return err
 	}
 	r.l.topicID = id
-	r.guard(partitionMetadataFile, trust, unsyncedIdentity|unsyncedTopicID)
+	if r.l.topicIDUnverified = trust == unverified; !r.l.topicIDUnverified { // else AdoptTopicID vouches for it
+		r.guard(partitionMetadataFile, trust, unsyncedIdentity|unsyncedTopicID)
+	}
 	if id.IsZero() {
 		r.l.topicID = known
 		r.l.unsynced.Or(unsyncedTopicID)
