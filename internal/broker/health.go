@@ -101,6 +101,7 @@ func (n *Node) facts() health.Facts {
 	}
 	if n.voter != nil {
 		f.Voters, f.Missing = len(n.voter.Voters()), n.voter.Missing()
+		f.NoVote = f.Voters > 0 && !slices.ContainsFunc(n.voter.Voters(), func(r quorum.Replica) bool { return r.NodeID == n.nodeID })
 	}
 	if f.State == StateRunning.String() { // before, there may be no replicas
 		f.Behind = n.behind(img)

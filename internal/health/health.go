@@ -93,7 +93,9 @@ type Facts struct {
 	// controller, which alone knows them.
 	Voters  int
 	Missing []int32
-	Dirs    []Dir
+	// NoVote: the node is a controller that follows the voters and is none of them.
+	NoVote bool
+	Dirs   []Dir
 	// Certificates are those of the node's listeners with TLS.
 	Certificates []Certificate
 	// Fenced are the brokers that the controller keeps out of service, this node's own included.
@@ -219,6 +221,9 @@ func (f *Facts) ofNode() (out []Problem) {
 		p.OfNode, p.subject = true, whose
 		out = append(out, p)
 	}
+	if f.NoVote {
+		add(f.noVote())
+	}
 	for _, id := range f.Missing {
 		add(f.missing(id))
 	}
@@ -265,6 +270,13 @@ func (f *Facts) missing(id int32) Problem {
 	}
 	p.Means += fmt.Sprintf(" Start it. If its disk was replaced: `ottla quorum remove %d`, then `ottla quorum add %d`. If it is gone for good, remove it.", id, id)
 	return p
+}
+
+// noVote returns the problem of a controller that runs and does not vote.
+func (f *Facts) noVote() Problem {
+	return Problem{Kind: ControllerGone, Severity: Warning, subject: "no vote", What: fmt.Sprintf("Controller %d has no vote", f.Node),
+		Means: fmt.Sprintf("It follows the metadata log, and does not help the quorum survive a failure. Let it vote: `ottla quorum add %d`. "+
+			"If it is not meant to, take controller out of its process.roles.", f.Node)}
 }
 
 // brokerState says why the node's broker serves nobody; empty if it does, or if the node has no
@@ -342,7 +354,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 		// leads: to take all brokers out of service would mend nothing, and cut off the clients
 		// that are still served.
 		out = append(out, Problem{Kind: NoController, Severity: Critical, Unready: f.Controller, Path: brokersPage, What: NobodyLeads,
-			Means: "Topics and settings cannot be changed, retention and compaction wait, new producers may get no id, and a partition that loses its leader gets no other, until a majority of the controllers runs. What has a leader goes on. " +
+			Means: "Topics and settings cannot be changed, retention and compaction wait, new producers may get no id, and a partition that loses its leader gets no other, until a majority of the controllers runs; if their disks are lost: `ottla quorum recover`. What has a leader goes on. " +
 				"Of the partitions of others, each node knows only how they were before."})
 	}
 	for _, b := range f.Fenced {

@@ -99,6 +99,9 @@ func TestOneControllerSurvives(t *testing.T) {
 
 		replaced.fs, replaced.formatNew = emptyDisk(t), []string{"/data"}
 		replaced.startNow()
+		if problems := fmt.Sprint(replaced.process.Problems()); !strings.Contains(problems, "ottla quorum add 2") {
+			t.Errorf("a controller without a vote has the problems %s", problems)
+		}
 		w.addVoter(survivor, replaced)
 		if err := returns.start(t.Context()); err == nil || !strings.Contains(err.Error(), "--format-new /data") {
 			t.Fatalf("a voter of the old quorum starts with %v", err)
