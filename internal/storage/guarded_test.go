@@ -121,6 +121,15 @@ func wantStarts(t *testing.T, l *Log, verified, start, readable int64) {
 	}
 }
 
+// named reports whether log verify of dir has a finding about the file at path.
+func named(t *testing.T, fsys vfs.FS, dir, path string) (found bool) {
+	t.Helper()
+	if _, err := VerifyPath(fsys, dir, func(f Finding) { found = found || f.Path == path }); err != nil {
+		t.Fatal(err)
+	}
+	return found
+}
+
 // No flipped bit in a guarded file changes what a start finds, and log verify names the file.
 func TestEveryFlipOfAGuardedFileIsRepaired(t *testing.T) {
 	for _, clean := range []bool{true, false} {
@@ -134,9 +143,8 @@ func TestEveryFlipOfAGuardedFileIsRepaired(t *testing.T) {
 			for bit := 0; bit < 8*len(intact); bit += 3 {
 				fsys := disk.Crash(1, nil)
 				corruptInPlace(t, fsys, path, flipBit(bit))
-				named := false
-				if _, err := VerifyPath(fsys, root, func(f Finding) { named = named || f.Path == path }); err != nil || !named {
-					t.Fatalf("%s, bit %d: verify names it: %v, %v", name, bit, named, err)
+				if !named(t, fsys, root, path) {
+					t.Fatalf("%s, bit %d: log verify does not name it", name, bit)
 				}
 				d := loaded(t, dirOptions(fsys))
 				l := d.Log(trimmedPartition)
@@ -261,6 +269,12 @@ func TestTransactionIndexHasChecksums(t *testing.T) {
 					corruptInPlace(t, fsys, path, change)
 				} else if err := fsys.Remove(path); err != nil {
 					t.Fatal(err)
+				}
+				if !named(t, fsys, l.path, path) {
+					t.Errorf("%s in segment %d: log verify does not name the index", name, s.BaseOffset)
+				}
+				if err := fsys.Remove(l.path + "/" + epochFile + guardSuffix); err != nil || named(t, fsys, l.path, path) {
+					t.Errorf("%s in segment %d: log verify takes another broker's index for corrupt; %v", name, s.BaseOffset, err)
 				}
 				for _, o.Clean = range []bool{clean, true} {
 					l := open(t, fsys, o)

@@ -36,6 +36,9 @@ func DefaultQuarantineConfig() QuarantineConfig {
 // quarantineInterval is how often a Dir applies its QuarantineConfig.
 const quarantineInterval = 5 * time.Second
 
+// mostQuarantinedAlone is how many bytes a log without a Dir keeps in quarantine, at most.
+const mostQuarantinedAlone = 256 << 20
+
 // asideSuffix marks whole segments that the recovery of earlier releases took out of a log.
 const asideSuffix = ".aside"
 
@@ -240,11 +243,17 @@ func (l *Log) listQuarantine() *Quarantine {
 }
 
 // quarantined is called when the log may have put something in quarantine. A log without a Dir,
-// such as the metadata log, has no background work, so it applies the default bounds now.
+// such as the metadata log, has no background work, so it applies its bounds now. They are
+// tighter: a voter rebuilds its metadata log after each crash, and a full disk frees none of this.
 func (l *Log) quarantined() {
 	l.saveTruncation()
-	if l.listQuarantine() != nil && l.boundsQuarantine {
-		expireQuarantine(l.fs, l.path, []*Log{l}, DefaultQuarantineConfig(), false, l.logger)
+	if l.listQuarantine() == nil || !l.boundsQuarantine {
+		return
+	}
+	if total, _, err := l.fs.Space(l.path); err == nil { // else the next call does it
+		c := DefaultQuarantineConfig()
+		c.Bytes = int64(min(total/100, mostQuarantinedAlone))
+		expireQuarantine(l.fs, l.path, []*Log{l}, c, false, l.logger)
 	}
 }
 

@@ -128,6 +128,13 @@ func (v *verifier) guard(path string) {
 	v.found(path, "does not match its checksum; the broker goes by the copy in %s", filepath.Base(path)+guardSuffix)
 }
 
+// foreign reports whether another broker had a partition last, which leaves its leader epochs
+// without a guard. It may have changed a transaction index, and left the old checksums.
+func (v *verifier) foreign(partition string) bool {
+	c, err := readGuarded(v.fs, filepath.Join(partition, epochFile))
+	return err == nil && c.trust == unverified
+}
+
 // compacted reports whether the cleaner has been at work on a partition, which leaves gaps between
 // its offsets.
 func (v *verifier) compacted(partition string) bool {
@@ -282,7 +289,7 @@ func (v *verifier) transactions(path string, end int64) error {
 	switch {
 	case rest > 0:
 		v.found(path, "%d bytes are no entries", rest)
-	case corrupt:
+	case corrupt && !v.foreign(filepath.Dir(path)):
 		v.found(path, "entry %d is missing or does not match its checksum; the broker rebuilds the index", verified+1)
 	case len(list) > 0 && list[len(list)-1].LastOffset >= end:
 		v.found(path, "names a marker at offset %d, but the segment ends at %d", list[len(list)-1].LastOffset, end)
