@@ -48,7 +48,7 @@ func (a *app) logRepair() *cobra.Command {
 // remedy says what a repair does about a finding.
 func (f *VerifyFinding) remedy() string {
 	if f.Loss {
-		return "what is unreadable is taken out and kept in a file beside it (.torn); all other records stay"
+		return "what is unreadable is taken out and kept in a file beside it (.torn or .quarantine); all other records stay"
 	}
 	return "it is made anew from the records, or cut off where it was never whole"
 }

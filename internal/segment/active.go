@@ -22,7 +22,8 @@ type Active struct {
 	firstTimestamp int64 // of the appender
 	writtenBack    atomic.Int64
 	// Of who syncs: how many entries of the transaction index are in its file, and how many of
-	// their checksums, -1 if it is corrupt; and whether the other two say all that they have, durably.
+	// their checksums, -1 if it is corrupt; and whether the other two say all that they have,
+	// durably.
 	abortedInFile, checksumsInFile int
 	indexed                        bool
 

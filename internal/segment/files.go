@@ -28,7 +28,8 @@ const (
 	IndexSuffix     = ".index"
 	TimeIndexSuffix = ".timeindex"
 	TxnIndexSuffix  = ".txnindex"
-	// TxnChecksumSuffix is that of the transaction index's checksums. It is ours; Apache ignores it.
+	// TxnChecksumSuffix is that of the transaction index's checksums. It is ours; Apache ignores
+	// it.
 	TxnChecksumSuffix = ".txncrc"
 	// SnapshotSuffix is that of the producers as of the base offset. The file goes with the
 	// segment; package storage writes and reads it.

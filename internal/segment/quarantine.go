@@ -11,7 +11,8 @@ import (
 
 // QuarantineSuffix ends the name of a file with bytes that a truncation took out of a .log file:
 // <base>.log.<position>.<ms since 1970>.quarantine. The name has the time because a renamed file
-// keeps its old one. The file is ours; Apache ignores it. Package storage bounds their age and size.
+// keeps its old one. The file is ours; Apache ignores it. Package storage bounds their age and
+// size.
 const QuarantineSuffix = ".quarantine"
 
 // QuarantinedAt returns when the file of that name was quarantined; ok is false for another file.

@@ -10,8 +10,9 @@ import (
 	"ottla/internal/vfs"
 )
 
-// TestOneDisksLogStartDoesNotSpread: the leader is killed, and its disk then says that the log starts
-// at 9 and not at 1. Whether or not its checkpoint has a guard, each replica serves all records.
+// TestOneDisksLogStartDoesNotSpread: the leader is killed, and its disk then says that the log
+// starts at 9 and not at 1. Whether or not its checkpoint has a guard, each replica serves all
+// records.
 func TestOneDisksLogStartDoesNotSpread(t *testing.T) {
 	const file = "/data/log-start-offset-checkpoint"
 	for _, guarded := range []bool{true, false} {

@@ -79,7 +79,8 @@ func quarantinedAt(name string) (at time.Time, ok bool) {
 	return time.Time{}, ofSegment && (strings.HasSuffix(name, asideSuffix) || strings.HasSuffix(name, segment.TornSuffix) && !corruptRange)
 }
 
-// IsQuarantined reports whether name is that of a quarantined file of batches that is not called .torn.
+// IsQuarantined reports whether name is that of a quarantined file of batches that is not called
+// .torn.
 func IsQuarantined(name string) bool {
 	_, ok := quarantinedAt(name)
 	return ok && strings.Contains(name, segment.LogSuffix+".") && !strings.HasSuffix(name, segment.TornSuffix)

@@ -10,8 +10,8 @@ import (
 )
 
 // encodeReplaced returns the list of the segments that a swap file replaces: a base offset a line,
-// then a minus sign and 1 plus the CRC-32C of those lines, in decimal. Recovery deletes by this list.
-// Earlier releases take the last line for the base offset of a segment that is not there.
+// then a minus sign and 1 plus the CRC-32C of those lines, in decimal. Recovery deletes by this
+// list. Earlier releases take the last line for the base offset of a segment that is not there.
 func encodeReplaced(old []*segment.Segment) (b []byte) {
 	for _, s := range old {
 		b = fmt.Appendf(b, "%d\n", s.Base)

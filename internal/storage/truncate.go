@@ -37,8 +37,8 @@ func (l *Log) TruncateTo(offset int64) error {
 }
 
 // TruncateFullyAndStartAt empties the log and lets it begin at offset: what a follower does whose
-// log has nothing in common with the leader's. All records are quarantined, and reported if offset is
-// below the high watermark. Source: KIP-107, Kafka's UnifiedLog.truncateFullyAndStartAt.
+// log has nothing in common with the leader's. All records are quarantined, and reported if offset
+// is below the high watermark. Source: KIP-107, Kafka's UnifiedLog.truncateFullyAndStartAt.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if err := l.lockBoth(); err != nil {
 		return err
@@ -181,8 +181,8 @@ func (l *Log) truncatePos(segments []*segment.Segment, i int, offset int64) (pos
 	return s.TruncatePos(offset)
 }
 
-// cutSegments quarantines the segments that are gone, cuts the last of those that are kept to pos, and
-// has it take the appends. It returns where the log ends then; see [segment.Segment.Truncate].
+// cutSegments quarantines the segments that are gone, cuts the last of those that are kept to pos,
+// and has it take the appends. It returns where the log ends then; see [segment.Segment.Truncate].
 func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end int64, err error) {
 	if err := l.quarantineSegments(gone); err != nil {
 		return 0, err

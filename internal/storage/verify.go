@@ -183,9 +183,6 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 		if u, ok := parseUnresolved(e.Name()); ok {
 			v.found(path, "%s", u)
 		}
-		if t, ok := parseTruncation(dir, e.Name()); ok {
-			v.found(path, "committed offsets %d to %d were truncated (see: ottla log quarantine list)", t.From, t.To-1)
-		}
 		if damaged := new(CorruptError); errors.As(err, &damaged) {
 			v.found(path, "%s", damaged.Reason)
 		} else if err != nil {
