@@ -6,7 +6,6 @@ import (
 
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/protocol/records"
-	"ottla/internal/record"
 )
 
 // The epoch of a share group is the state epoch of the share-partitions that it initialises, and
@@ -31,7 +30,7 @@ type deletedShareGroup struct {
 func (g *shareGroup) writeTombstone() {
 	r := runner.Record{
 		Key: &records.ShareGroupMetadataKey{GroupID: g.id}, Time: g.m.now,
-		Headers: []record.RecordHeader{{Key: []byte(lastEpochHeader), Value: binary.BigEndian.AppendUint32(nil, uint32(g.epoch))}},
+		Headers: []runner.Header{{Key: []byte(lastEpochHeader), Value: binary.BigEndian.AppendUint32(nil, uint32(g.epoch))}},
 	}
 	g.m.out.Records = append(g.m.out.Records, r)
 	g.m.Replay(r)

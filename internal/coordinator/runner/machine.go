@@ -78,11 +78,14 @@ type Record struct {
 	Time       time.Time // when it was written; only a record that is replayed has it
 	// Headers carry what Kafka's schema of Value has no field for. Apache's coordinators ignore them.
 	// Those of a replayed record are valid until Replay returns.
-	Headers []record.RecordHeader
+	Headers []Header
 	// Txn is the transaction that the record belongs to, or nil. The record goes into a batch of
 	// that producer.
 	Txn *Txn
 }
+
+// A Header is a key and a value beside those of a record.
+type Header = record.RecordHeader
 
 // A Txn is a producer's transaction in this partition.
 type Txn struct {

@@ -3,7 +3,7 @@ package txn
 import (
 	"encoding/binary"
 
-	"ottla/internal/record"
+	"ottla/internal/coordinator/runner"
 )
 
 // lastEpochHeader is the record header in __transaction_state that holds transaction.lastEpoch, as
@@ -13,15 +13,15 @@ import (
 const lastEpochHeader = "ottla.last.epoch"
 
 // lastEpochHeaders returns the headers of a record whose transactional id has that last epoch.
-func lastEpochHeaders(epoch int16) []record.RecordHeader {
+func lastEpochHeaders(epoch int16) []runner.Header {
 	if epoch == noEpoch {
 		return nil
 	}
-	return []record.RecordHeader{{Key: []byte(lastEpochHeader), Value: binary.BigEndian.AppendUint16(nil, uint16(epoch))}}
+	return []runner.Header{{Key: []byte(lastEpochHeader), Value: binary.BigEndian.AppendUint16(nil, uint16(epoch))}}
 }
 
 // parseLastEpoch is the reverse of lastEpochHeaders.
-func parseLastEpoch(headers []record.RecordHeader) int16 {
+func parseLastEpoch(headers []runner.Header) int16 {
 	for _, h := range headers {
 		if string(h.Key) == lastEpochHeader && len(h.Value) == 2 {
 			return int16(binary.BigEndian.Uint16(h.Value))
