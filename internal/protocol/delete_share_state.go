@@ -6,9 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// groupEpochTag is a tagged field of a partition in a DeleteShareGroupState request: an INT32. Kafka's
-// request names no epoch, so a late one would delete the state of a later group with the same id.
-// Apache's brokers ignore the field.
+// groupEpochTag is a tagged field of a partition in a DeleteShareGroupState request: an INT32.
+// Kafka's request names no epoch, so a late one would delete the state of a later group with the
+// same id. Apache's brokers ignore the field.
 const groupEpochTag = 10_020
 
 // SetGroupEpoch adds the epoch in which the group asked for the deletion.

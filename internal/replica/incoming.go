@@ -8,10 +8,10 @@ import (
 )
 
 // The controller learns of a replica's new log directory before the log is there, and learns late
-// that a move was cancelled. A start that went by the metadata alone, and lacked the old disk, would
-// make the replica anew in the new directory, empty. So that directory keeps a note from before the
-// controller is told. The note goes when the log has arrived, or at a start whose metadata names
-// another directory: no request of the earlier process can change that any more.
+// that a move was cancelled. A start that went by the metadata alone, and lacked the old disk,
+// would make the replica anew in the new directory, empty. So that directory keeps a note from
+// before the controller is told. The note goes when the log has arrived, or at a start whose
+// metadata names another directory: no request of the earlier process can change that any more.
 
 func (p *Partition) incoming() storage.IncomingReplica {
 	return storage.IncomingReplica{TopicID: p.topicID, Partition: p.id}
@@ -36,8 +36,8 @@ func (d *directory) awaited(tp storage.TopicPartition, topicID uuid.UUID) bool {
 	return d.incoming[storage.IncomingReplica{TopicID: topicID, Partition: tp.Partition}] || d.interrupted[tp] != ""
 }
 
-// forgetIncoming removes the notes of the earlier process that are no longer needed. The first image
-// was applied.
+// forgetIncoming removes the notes of the earlier process that are no longer needed. The first
+// image was applied.
 func (d *directory) forgetIncoming() {
 	for r := range d.incoming {
 		if p := d.set.Image().Partition(r.TopicID, r.Partition); p != nil {

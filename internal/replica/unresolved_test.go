@@ -24,7 +24,8 @@ type txnLog struct {
 	markers []int64 // their positions in the segment
 }
 
-// newTxnLog writes a transaction for each letter of fates, c or a. Values have valueBytes of padding.
+// newTxnLog writes a transaction for each letter of fates, c or a. Values have valueBytes of
+// padding.
 func newTxnLog(t *testing.T, fates string, valueBytes int) *txnLog {
 	l := &txnLog{mem: vfs.NewMem()}
 	l.fixture = newFixture(t, l.mem, nil, "/d")
@@ -163,8 +164,8 @@ func TestMarkerWithOneCorruptByte(t *testing.T) {
 	}
 }
 
-// TestMarkerBeyondRepair: a consumer gets the committed records or an error, also after more starts.
-// It can go on once the records before the marker are deleted.
+// TestMarkerBeyondRepair: a consumer gets the committed records or an error, also after more
+// starts. It can go on once the records before the marker are deleted.
 func TestMarkerBeyondRepair(t *testing.T) {
 	eachMarkerCase(t, func(l *txnLog, fates string, clean bool) {
 		l.restart(clean, func() { l.flip(l.markers[0]+50, l.markers[0]+69, l.markers[0]+75) })

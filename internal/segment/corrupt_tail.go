@@ -10,9 +10,9 @@ import (
 )
 
 // TailMayHideMarker reports whether recovery has cut corrupt batches off the segment, where it ends
-// now, that may have included a transaction marker. A write that a crash interrupted does not count:
-// it was never acknowledged, so the coordinator sends that marker again. end is the first offset
-// behind the segment.
+// now, that may have included a transaction marker. A write that a crash interrupted does not
+// count: it was never acknowledged, so the coordinator sends that marker again. end is the first
+// offset behind the segment.
 func (s *Segment) TailMayHideMarker(end int64) (bool, error) {
 	entries, err := s.FS.ReadDir(s.Dir)
 	if err != nil {

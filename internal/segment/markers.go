@@ -146,8 +146,8 @@ func (w *ProducerWalker) read() (b ProducerBatch, err error) {
 	return b, nil
 }
 
-// passOver moves the walker from corruption at pos to the next intact batch, which is the one at pos
-// if it can be restored. It returns the offsets in between if they may have held a marker.
+// passOver moves the walker from corruption at pos to the next intact batch, which is the one at
+// pos if it can be restored. It returns the offsets in between if they may have held a marker.
 func (w *ProducerWalker) passOver(pos int64) (gap *Damage, err error) {
 	s := w.p.s
 	w.w.n = 0 // a restored marker is read again
@@ -169,8 +169,8 @@ func (w *ProducerWalker) passOver(pos int64) (gap *Damage, err error) {
 	return &Damage{From: w.due, To: max(h.BaseOffset, w.due+1), Reason: "corrupt batches"}, nil
 }
 
-// MayHideMarker reports whether the missing records may have included a transaction marker. Only the
-// bytes that recovery has kept of them can rule that out.
+// MayHideMarker reports whether the missing records may have included a transaction marker. Only
+// the bytes that recovery has kept of them can rule that out.
 func (d Damage) MayHideMarker(fsys vfs.FS) bool {
 	if d.Kept == "" {
 		return true

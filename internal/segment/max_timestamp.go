@@ -28,8 +28,9 @@ func rank(a, b TimedOffset) int {
 
 // A TimeRange is a part of a log that can be searched for its highest timestamp.
 type TimeRange struct {
-	// No record of the part has an offset below Base, or a timestamp above Ceiling (ms). The ceiling
-	// comes from an index, so it may be that of a record that is deleted or not yet committed.
+	// No record of the part has an offset below Base, or a timestamp above Ceiling (ms). The
+	// ceiling comes from an index, so it may be that of a record that is deleted or not yet
+	// committed.
 	Base, Ceiling int64
 	// Search returns the first record with the highest timestamp in the part, or NoTimedOffset.
 	Search func() (TimedOffset, error)

@@ -56,8 +56,8 @@ func TestListOffsetsOfTieredTopic(t *testing.T) {
 	})
 }
 
-// awaitListedOffset returns the offset in the first response to ListOffsets for partition 0 of topic
-// "r" that is no retriable error.
+// awaitListedOffset returns the offset in the first response to ListOffsets for partition 0 of
+// topic "r" that is no retriable error.
 func (n *node) awaitListedOffset(timestamp int64) int64 {
 	n.w.t.Helper()
 	req := kmsg.NewPtrListOffsetsRequest()

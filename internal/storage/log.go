@@ -181,8 +181,9 @@ func (l *Log) TopicPartition() TopicPartition { return l.tp }
 // is not known.
 func (l *Log) TopicID() uuid.UUID { return l.topicID }
 
-// TopicIDVerified reports whether a checksum vouches for the topic id. An id that Apache Kafka or an
-// earlier release wrote has none until AdoptTopicID confirms it. The caller excludes AdoptTopicID.
+// TopicIDVerified reports whether a checksum vouches for the topic id. An id that Apache Kafka or
+// an earlier release wrote has none until AdoptTopicID confirms it. The caller excludes
+// AdoptTopicID.
 func (l *Log) TopicIDVerified() bool { return !l.topicIDUnverified }
 
 // AdoptTopicID gives the id to a log that has none: one that was made just before a crash, or by a

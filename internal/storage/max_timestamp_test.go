@@ -30,8 +30,8 @@ func TestMaxTimestampAfterDeleteRecords(t *testing.T) {
 	}
 }
 
-// TestMaxTimestampInEveryRange compares with a list of all timestamps, for bounds within batches and
-// within sealed and active segments, with ties and with records that have no timestamp.
+// TestMaxTimestampInEveryRange compares with a list of all timestamps, for bounds within batches
+// and within sealed and active segments, with ties and with records that have no timestamp.
 func TestMaxTimestampInEveryRange(t *testing.T) {
 	for seed := range uint64(12) {
 		rng, c := rand.New(rand.NewPCG(seed, 0)), testConfig()

@@ -439,7 +439,8 @@ func (l *Log) findTimestamp(ts int64) (r record.Summary, epoch int32, found bool
 	return r, UnknownEpoch, false, nil
 }
 
-// A TimedOffset is a record that a search by timestamp has found. All fields are -1 if there is none.
+// A TimedOffset is a record that a search by timestamp has found. All fields are -1 if there is
+// none.
 type TimedOffset = segment.TimedOffset
 
 // MaxTimestamp finds the first record with the highest timestamp among those on this disk from the

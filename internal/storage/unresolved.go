@@ -23,8 +23,8 @@ import (
 //   - Transactions behind the gap are tracked as usual.
 //
 // They are resolved when the gap is repaired from another replica, when the log is truncated below
-// it, or when the log start offset reaches it. An operator may also delete their file, and so accept
-// as committed what the transaction index does not list as aborted.
+// it, or when the log start offset reaches it. An operator may also delete their file, and so
+// accept as committed what the transaction index does not list as aborted.
 
 // UnresolvedTxns are the transactions that were open where records are missing from a log.
 type UnresolvedTxns struct {
@@ -88,9 +88,9 @@ func (l *Log) Unresolved() (u UnresolvedTxns, ok bool) {
 	return l.mu.producers.firstUnresolved(l.StartOffset())
 }
 
-// InterruptTxnsOfLostTail makes the open transactions unresolved, if the log has lost records at its
-// end that were once whole on the disk. It is for a log without another replica, before its first
-// append: the markers may have been in the tail, and no coordinator sends them again.
+// InterruptTxnsOfLostTail makes the open transactions unresolved, if the log has lost records at
+// its end that were once whole on the disk. It is for a log without another replica, before its
+// first append: the markers may have been in the tail, and no coordinator sends them again.
 func (l *Log) InterruptTxnsOfLostTail() error {
 	end := l.End().Offset
 	if _, open := l.FirstUnstable(end); !open {

@@ -9,9 +9,9 @@ import (
 	"ottla/internal/segment"
 )
 
-// TestRepairResolvesTransactions: two batches are lost in the middle of an aborted transaction, whose
-// marker is in a later segment. Its index entry is lost too, and is rebuilt for the part behind the
-// gap. The repair gives it back its first offset, durably.
+// TestRepairResolvesTransactions: two batches are lost in the middle of an aborted transaction,
+// whose marker is in a later segment. Its index entry is lost too, and is rebuilt for the part
+// behind the gap. The repair gives it back its first offset, durably.
 func TestRepairResolvesTransactions(t *testing.T) {
 	fsys, c := newMem(t), patientConfig()
 	c.SegmentBytes = 400

@@ -76,8 +76,8 @@ type Record struct {
 	Key, Value records.Message
 	Version    int16     // of Value
 	Time       time.Time // when it was written; only a record that is replayed has it
-	// Headers carry what Kafka's schema of Value has no field for. Apache's coordinators ignore them.
-	// Those of a replayed record are valid until Replay returns.
+	// Headers carry what Kafka's schema of Value has no field for. Apache's coordinators ignore
+	// them. Those of a replayed record are valid until Replay returns.
 	Headers []Header
 	// Txn is the transaction that the record belongs to, or nil. The record goes into a batch of
 	// that producer.
