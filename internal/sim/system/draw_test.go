@@ -12,7 +12,7 @@ import (
 //
 // Uniformly random steps rarely meet. So a seed switches on only a part of the menu (swarm testing,
 // Groce et al., ISSTA 2012), and draws its steps in bursts: those of one burst concern the same
-// topic, and most start while the burst's first step lasts.
+// topic, and start while the burst's first fault lasts.
 type draw struct {
 	*rand.Rand
 	plan
@@ -32,9 +32,9 @@ func drawPlan(seed uint64) plan {
 		d.topics = append(d.topics, d.drawTopic(string(rune('a'+i))))
 	}
 	d.drawClients()
-	swarm := d.drawSwarm()
-	for at := d.between(0, 5*time.Second) * time.Duration(d.IntN(3)) / 2; at < d.length; {
-		at += d.drawBurst(at, swarm)
+	operations := d.drawSwarm()
+	for at := d.between(0, pick(d, time.Second, 5*time.Second)); at < d.length; {
+		at += d.drawBurst(at, operations)
 	}
 	d.sort()
 	return d.plan
@@ -66,11 +66,12 @@ func (d *draw) drawTopic(name string) args {
 	if policy != "delete" {
 		text += " cleanup.policy=" + policy
 	}
-	if policy != "compact" && d.chance(50) {
-		text += pick(d, " retention.ms=6000", " retention.ms=12000", " retention.bytes=12000")
+	if policy != "compact" && d.chance(55) {
+		text += pick(d, " retention.ms=3000", " retention.ms=6000", " retention.ms=12000", " retention.bytes=12000")
 	}
 	if d.tiered && d.chance(75) {
-		text += " remote.storage.enable=true" + pick(d, " local.retention.ms=1000", " local.retention.ms=6000", " local.retention.bytes=8000")
+		longer := when(!strings.Contains(text, "retention.ms"), " local.retention.ms=6000") // or as long as retention.ms
+		text += " remote.storage.enable=true" + pick(d, " local.retention.ms=1000", longer, " local.retention.bytes=8000")
 	}
 	return strings.Fields(text)
 }
@@ -87,32 +88,45 @@ func (d *draw) drawClients() {
 	}
 }
 
-// drawSwarm returns the operations that this seed switches on, each as often as its weight says.
-func (d *draw) drawSwarm() (swarm []operation) {
-	share := pick(d, 10, 20, 40)
-	damage := d.beyond || d.minISR > 1 && d.chance(60)
-	for len(swarm) < 12 {
-		for _, op := range menu {
-			if d.chance(share) && (op.class != damageOp || damage) && op.draw(d) != "" {
-				swarm = append(swarm, slices.Repeat([]operation{op}, op.weight)...)
-			}
-		}
-	}
-	return swarm
+// A swarm is the part of the menu that a seed has switched on.
+type swarm struct {
+	faults []operation // and damage
+	others []operation // of clients and administrators
 }
 
-// drawBurst adds some overlapping steps, and returns the time until the next burst.
-func (d *draw) drawBurst(at time.Duration, swarm []operation) time.Duration {
+func (d *draw) drawSwarm() swarm {
+	size := pick(d, 1, 2, 2, 3, 3, 6)
+	s := swarm{d.drawOperations(size, faultOp, clockOp), d.drawOperations(size, adminOp, clientOp)}
+	if d.beyond || d.minISR > 1 && d.chance(50) {
+		s.faults = append(s.faults, d.drawOperations((size+1)/2, damageOp)...)
+	}
+	return s
+}
+
+// drawOperations returns n operations of some classes that fit the cluster, by their weights.
+func (d *draw) drawOperations(n int, classes ...class) (drawn []operation) {
+	var urn []operation
+	for _, op := range menu {
+		if slices.Contains(classes, op.class) && op.draw(d) != "" {
+			urn = append(urn, slices.Repeat([]operation{op}, op.weight)...)
+		}
+	}
+	for range n {
+		drawn = append(drawn, pick(d, urn...))
+	}
+	return drawn
+}
+
+// drawBurst adds a fault and some steps that overlap it, and returns the time until the next burst.
+func (d *draw) drawBurst(at time.Duration, s swarm) time.Duration {
 	d.topic = pick(d, d.topics...)
 	window := time.Second
-	for i := range pick(d, 1, 2, 3, 3, 4) {
-		op, delay := pick(d, swarm...), time.Duration(0)
-		if i > 0 {
-			delay = d.between(0, pick(d, window/10, window, window))
-		}
-		if s := d.addStep(at+delay, op.verb, op.draw(d)); i == 0 && op.class != clientOp {
-			window = max(window, s.duration("for"))
-		}
+	if op := pick(d, s.faults...); d.chance(85) {
+		window = max(window, d.addStep(at, op.verb, op.draw(d)).duration("for"))
+	}
+	for range pick(d, 0, 1, 2, 2, 3) {
+		op := pick(d, pick(d, s.faults, s.others, s.others)...)
+		d.addStep(at+d.between(0, pick(d, window/10, window, window)), op.verb, op.draw(d))
 	}
 	return d.between(window/4, window+2*time.Second)
 }

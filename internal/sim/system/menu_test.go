@@ -6,8 +6,7 @@ import "slices"
 type operation struct {
 	verb  string
 	class class
-	// weight is how often a plan draws the operation, relative to the others that its seed has
-	// switched on.
+	// weight is how likely a seed switches the operation on, relative to the others.
 	weight int
 	// usage lists the arguments. The doc comment of run explains them.
 	usage string
@@ -43,9 +42,9 @@ var menu = []operation{
 	{"await-cleanup", clientOp, 1, "topic", drawTopic, awaitCleanup},
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 
-	{"configure", adminOp, 8, "topic", drawConfigure, configure},
+	{"configure", adminOp, 12, "topic", drawConfigure, configure},
 	{"delete-records", adminOp, 5, "topic keep", drawDeleteRecords, deleteRecords},
-	{"reassign", adminOp, 5, "topic replicas cancel", drawReassign, reassign},
+	{"reassign", adminOp, 9, "topic replicas cancel", drawReassign, reassign},
 	{"elect", adminOp, 2, "topic", drawTopic, electPreferred},
 	{"elect-unclean", adminOp, 1, "topic", drawTopic, electUnclean},
 	{"add-partition", adminOp, 1, "topic", drawTopic, addPartition},
@@ -66,7 +65,7 @@ var menu = []operation{
 	{"slow-disk", faultOp, 2, "node delay for", drawSlowDisk, slowDisk},
 	{"full-disk", faultOp, 2, "node free for", drawFullDisk, fillDisk},
 	{"fail-disk", faultOp, 1, "node for", drawNodeFault, failDisk},
-	{"store", faultOp, 4, "node is for", drawStoreFault, breakStore},
+	{"store", faultOp, 7, "node is for", drawStoreFault, breakStore},
 	{"skew", faultOp, 1, "by for", drawSkew, skewProducers},
 	{"jump", clockOp, 1, "by", drawJump, jumpClock},
 

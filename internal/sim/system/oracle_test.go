@@ -30,6 +30,8 @@ func violationf(kind, format string, a ...any) *violation {
 
 // judge returns the first violation in the history, or nil. All clients have ended.
 func (h *history) judge() *violation {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	// A transaction spans partitions, so all outcomes are learned before any is checked.
 	for _, check := range []func(*partition, reading) *violation{h.learn, checkOffsets, checkLogStart, checkNoneMissing, checkLastValues} {
 		for _, p := range h.partitions {
