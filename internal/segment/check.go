@@ -56,7 +56,11 @@ func (s *Segment) Check(p *Pin, f io.ReaderAt, from, to, end int64) (found []Dam
 			pos, due = at, h.BaseOffset
 		}
 	}
-	rotten, err := s.findRot(newScanner(f, p.log.Name(), s.Base, size), pos, to, due, end)
+	sc := newScanner(f, p.log.Name(), s.Base, size)
+	if s.writer == nil { // no CRC covers a batch's base offset; an active segment may have grown
+		sc.last = min(sc.last, end-1)
+	}
+	rotten, err := s.findRot(sc, pos, to, due, end)
 	if s.Size() < size {
 		return nil, nil
 	}
