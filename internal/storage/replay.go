@@ -112,6 +112,25 @@ func (l *Log) loadSnapshot(snapshots []int64, limit, now, expiration int64) (sta
 	return state, from, nil
 }
 
+// ensureSnapshot writes the producer snapshot at the base of segment i if a crash has kept it from
+// being written. It is called before the segments below are deleted. If their records stay in the
+// log, in remote storage, no start could rebuild the producer state without it. Both slots are held.
+func (l *Log) ensureSnapshot(i int) error {
+	segments := *l.segments.Load()
+	path := l.snapshotPath(segments[i].Base)
+	if segments[i].Base <= l.StartOffset() || !missing(l.fs, path) {
+		return nil
+	}
+	snapshot, err := l.producersBehind(segments, i-1)
+	if err != nil {
+		return err
+	}
+	if err := vfs.WriteFileAtomic(l.fs, path, snapshot); err != nil {
+		return l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
+	}
+	return nil
+}
+
 // gapsIn returns the gaps in offsets [from, end) that a replay would not notice and that may have
 // held transaction markers, in order. Corrupt batches that are still in their segment it notices.
 func (l *Log) gapsIn(from, end int64, unresolved []UnresolvedTxns) (gaps []Damage) {

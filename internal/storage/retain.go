@@ -238,8 +238,10 @@ func (l *Log) expired(s *segment.Segment, now time.Time, retention time.Duration
 // want of room, stays in the log, to be tried again.
 func (l *Log) deleteOldest(n int) error {
 	if n > 0 {
-		if err := l.prepareGap(); err != nil && !segment.Exhausted(err) { // deleting makes room
-			return err
+		for _, err := range []error{l.prepareGap(), l.ensureSnapshot(n)} {
+			if err != nil && !segment.Exhausted(err) { // deleting makes room
+				return err
+			}
 		}
 	}
 	for _, s := range (*l.segments.Load())[:n] {
