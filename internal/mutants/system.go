@@ -35,7 +35,7 @@ func hunt(overlay string, limit time.Duration) (found bool, err error) {
 			break
 		}
 		took := time.Since(began).Round(time.Second)
-		_, without, err := firstFailure(sound, "-seed", fmt.Sprint(seed), "-seeds", "1", "-test.count", "3")
+		_, without, err := firstFailure(sound, "-seed", fmt.Sprint(seed), "-seeds", "1", "-test.count", "5")
 		if err != nil {
 			return false, err
 		}

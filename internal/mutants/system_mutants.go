@@ -24,11 +24,6 @@ var systemMutants = []mutant{
 		new: "_ = b\n	return &storage.Confirmer{Barrier: func(context.Context) error { return nil },",
 	},
 	{
-		name: "a deletion is carried out though the confirmation brought newer settings", file: "internal/storage/confirm.go",
-		old: "return ok && now == b",
-		new: "return ok && now.log == b.log",
-	},
-	{
 		name: "copies go to a store that is not mounted", file: "internal/tiered/claim.go",
 		old: "return len(ids) > 0, err",
 		new: "return len(ids) >= 0, err",

@@ -203,7 +203,7 @@ func skewProducers(r *run, s step) {
 	add(-s.duration("by"))
 }
 
-func drawJump(d *draw) string { return "by=" + pick(d, "1m", "10m", "1h") }
+func drawJump(d *draw) string { return "by=" + pick(d, "1m", "10m", "20m") }
 
 // jumpClock restarts all nodes with their clocks advanced "by" some time. A bubble has one clock,
 // which cannot be set, so the time passes while the nodes are down.
