@@ -78,7 +78,7 @@ func drawTopicDamage(d *draw) string { return drawDamage(d) + " topic=" + d.topi
 // corruptible are the ends of the names of the files that corrupt draws from. "any" is every file
 // of the partition and its log directory, so that a new kind of file is covered from the start.
 var corruptible = []string{".log", ".log", "index", ".snapshot", "leader-epoch-checkpoint", "partition.metadata",
-	"log-start-offset-checkpoint", "log-start-offset-checkpoint", "offset-checkpoint", "any", "any"}
+	"log-start-offset-checkpoint", "log-start-offset-checkpoint", "log-start-offset-checkpoint", "offset-checkpoint", "any", "any"}
 
 func drawCorrupt(d *draw) string { return drawTopicDamage(d) + " file=" + pick(d, corruptible...) }
 
@@ -98,9 +98,8 @@ func corrupt(r *run, s step) {
 		must(err)
 		at, bit := rng.IntN(len(data)), byte(1)<<rng.IntN(8)
 		if digits := digitsOf(string(data), s.text("topic")); strings.HasSuffix(name, "checkpoint") && len(digits) > 0 {
-			for at = pick(rng, digits...); data[at]^bit < '0' || data[at]^bit > '9'; {
-				bit = 1 << rng.IntN(4)
-			}
+			at = pick(rng, digits[0], pick(rng, digits...)) // a leading digit does most harm
+			bit = digitFlip(data[at], rng)
 		}
 		data[at] ^= bit
 		edit(m.disk, name, func(f vfs.File) error {
@@ -109,6 +108,16 @@ func corrupt(r *run, s step) {
 		})
 		return fmt.Sprintf("byte %d of %s changes from %q to %q", at, name, data[at]^bit, data[at])
 	})
+}
+
+// digitFlip returns a bit that turns a digit into another one, mostly a higher one.
+func digitFlip(digit byte, rng *rand.Rand) byte {
+	for {
+		bit := byte(1) << rng.IntN(4)
+		if flipped := digit ^ bit; flipped <= '9' && (flipped > digit || rng.IntN(4) == 0) {
+			return bit
+		}
+	}
 }
 
 // digitsOf returns the positions of the digits in a checkpoint file: those of the offset of
