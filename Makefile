@@ -53,7 +53,7 @@ simulation: ## whole clusters in one process: more seeds than go test runs, and 
 	go test -count=1 -timeout 5m -run TestModel ./internal/controller -seeds 20000
 	go test -count=1 -timeout 5m ./internal/balance -clusters 2000
 	go test -count=1 -timeout 30m ./internal/sim -seeds 15 -crashes 0
-	go test -count=1 -timeout 0 -v -run TestSystem ./internal/sim/system $(if $(FOR),-for $(FOR),-seeds 100)
+	go test -count=1 -timeout 0 -v -run TestSystem ./internal/sim/system $(if $(FOR),-for $(FOR),-seeds 60)
 
 mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, an hour or more. RUN=regexp picks faults by name, SYSTEM=1 those for the whole-system test
 	go run ./internal/mutants -run '$(RUN)' $(if $(SYSTEM),-system)

@@ -80,6 +80,9 @@ func (d *draw) drawTopic(name string) args {
 func (d *draw) drawClients() {
 	for _, d.topic = range d.topics {
 		d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.length, pick(d, "100ms", "200ms", "400ms")))
+		if d.chance(35) { // so that a leader that is cut off diverges far
+			d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=150ms acks=1", d.topicName(), d.length))
+		}
 		for _, op := range menu {
 			if op.class == clientOp && d.chance(18*op.weight) {
 				d.addStep(d.between(0, d.length/4), op.verb, op.draw(d))

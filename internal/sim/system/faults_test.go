@@ -101,7 +101,10 @@ func pause(r *run, s step) {
 }
 
 func drawCut(d *draw) string {
-	return drawNodeFault(d) + " from=" + pick(d, "all", "all", "controllers", "brokers", d.node()) + pick(d, "", "", " way=in", " way=out")
+	if d.chance(45) { // a leader that is replaced, and does not know
+		return fmt.Sprintf("node=leader:%s for=%v from=all", d.topicName(), d.between(4*time.Second, 14*time.Second))
+	}
+	return drawNodeFault(d) + " from=" + pick(d, "all", "controllers", "brokers", d.node()) + pick(d, "", " way=in", " way=out")
 }
 
 // cut stops the traffic between a node and the nodes "from", in both directions or only the "way"

@@ -33,7 +33,7 @@ const (
 
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
-	{"write", clientOp, 3, "topic for every acks", drawWrite, write},
+	{"write", clientOp, 2, "topic for every acks", drawWrite, write},
 	{"transact", clientOp, 2, "topic also for every open abandon", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
 	{"share", clientOp, 1, "topic for pin", drawShare, share},
@@ -43,7 +43,7 @@ var menu = []operation{
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 
 	{"configure", adminOp, 12, "topic", drawConfigure, configure},
-	{"delete-records", adminOp, 5, "topic keep", drawDeleteRecords, deleteRecords},
+	{"delete-records", adminOp, 10, "topic keep", drawDeleteRecords, deleteRecords},
 	{"reassign", adminOp, 9, "topic replicas cancel", drawReassign, reassign},
 	{"elect", adminOp, 2, "topic", drawTopic, electPreferred},
 	{"elect-unclean", adminOp, 1, "topic", drawTopic, electUnclean},
@@ -60,7 +60,7 @@ var menu = []operation{
 	{"kill", faultOp, 6, "node for stagger ops", drawCrash, kill},
 	{"power", faultOp, 4, "node for stagger ops", drawCrash, cutPower},
 	{"pause", faultOp, 5, "node for", drawNodeFault, pause},
-	{"cut", faultOp, 6, "node from way for", drawCut, cut},
+	{"cut", faultOp, 11, "node from way for", drawCut, cut},
 	{"latency", faultOp, 2, "node rtt for", drawLatency, addLatency},
 	{"slow-disk", faultOp, 2, "node delay for", drawSlowDisk, slowDisk},
 	{"full-disk", faultOp, 2, "node free for", drawFullDisk, fillDisk},

@@ -151,10 +151,7 @@ func (p *producer) send(b *batch) error {
 }
 
 func drawWrite(d *draw) string {
-	if d.chance(50) {
-		return drawConsume(d) + " every=100ms acks=1"
-	}
-	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.span(), pick(d, "50ms", "300ms"))
+	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.span(), pick(d, "50ms", "300ms")) + when(d.chance(25), " acks=1")
 }
 
 // write produces a batch to a topic "every" so often. It is idempotent, and sometimes repeats one

@@ -202,7 +202,7 @@ func (c *client) describeConfig(topic, key string) (string, error) {
 }
 
 func drawDeleteRecords(d *draw) string {
-	return fmt.Sprint(drawTopic(d), " keep=", pick(d, 0, d.IntN(10), d.IntN(100)))
+	return fmt.Sprint(drawTopic(d), " keep=", pick(d, 0, d.IntN(10), d.IntN(10), d.IntN(100)))
 }
 
 // deleteRecords deletes all but the last "keep" offsets of partition 0 of a topic.
