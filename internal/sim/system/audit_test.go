@@ -187,14 +187,20 @@ func (c *client) readWhole(p *partition) (reading, error) {
 	}
 }
 
+// metadataLag is how long a broker may serve metadata from before an acknowledged change.
+const metadataLag = 5 * time.Second
+
 // auditRegisters checks that the cluster has kept the settings, offsets and credentials that it
 // acknowledged.
 func (c *client) auditRegisters() {
 	for _, register := range c.history.registers {
-		var value string
+		value, began := "", time.Now()
 		err := c.retry("read "+register.name, func() (err error) {
 			if value, err = register.read(c); errors.Is(err, errTopicDeleted) {
 				return finalError{err}
+			}
+			if err == nil && !slices.Contains(register.possible(), value) && time.Since(began) < metadataLag {
+				return errors.New("the broker may not have heard of the last change yet")
 			}
 			return err
 		})

@@ -224,7 +224,7 @@ func (c *client) repeat(b *batch) {
 
 func drawTransact(d *draw) string {
 	return fmt.Sprintf("topic=%s also=%s for=%v every=%s open=%s", d.topicName(), pick(d, d.topics...).text("name"),
-		d.between(time.Second, d.length*3/4), pick(d, "50ms", "500ms"), pick(d, "20ms", "500ms", "3s")) + when(d.chance(20), " abandon=true")
+		d.between(time.Second, d.length*3/4), pick(d, "50ms", "500ms"), pick(d, "20ms", "500ms", "3s")) + when(d.chance(50), " abandon=true")
 }
 
 // transact writes a transaction "every" so often to a topic and to the topic "also", keeps it
