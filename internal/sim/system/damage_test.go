@@ -36,8 +36,8 @@ type harm struct {
 	replicas, vote bool
 	// latent damage may go unnoticed, so it never counts as repaired.
 	latent bool
-	// undetectable damage leaves a disk that looks intact. Its replicas may be elected if the others
-	// stay away for longer than recoveryWaits, which is beyond what ottla promises.
+	// undetectable damage leaves a disk that looks intact. Its replicas may be elected if the
+	// others stay away for longer than recoveryWaits, which is beyond what ottla promises.
 	undetectable bool
 }
 
