@@ -222,16 +222,9 @@ func (l *Log) saveCompactionMarks(m CompactionMarks) error {
 // entry in the cleaner's checkpoint. Where the file cannot tell, the marks are the highest
 // possible: that may cost a follower a new copy, but never a tombstone.
 func (l *Log) loadCompactionMarks(cleanedTo int64) {
-	var m CompactionMarks
 	end := l.End().Offset
-	b, err := readChecksummed(l.fs, filepath.Join(l.path, compactionMarksFile))
-	if err == nil && len(b) != compactionMarksSize {
-		err = fmt.Errorf("it has %d bytes of content, not %d", len(b), compactionMarksSize)
-	}
-	switch {
-	case err == nil:
-		m = CompactionMarks{Compacted: int64(binary.BigEndian.Uint64(b)), Purged: int64(binary.BigEndian.Uint64(b[8:]))}
-	case !errors.Is(err, fs.ErrNotExist):
+	m, err := l.readCompactionMarks()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.logger.Warn("the compaction marks cannot be read; followers that are out of sync will copy the whole log again", "file", compactionMarksFile, "error", err.Error())
 		m = CompactionMarks{Compacted: end, Purged: end}
 	}
@@ -239,4 +232,27 @@ func (l *Log) loadCompactionMarks(cleanedTo int64) {
 		m = CompactionMarks{Compacted: cleanedTo, Purged: cleanedTo}
 	}
 	l.guard.marks = m
+}
+
+// readCompactionMarks returns what the compactionMarksFile says; zero marks with an error.
+func (l *Log) readCompactionMarks() (CompactionMarks, error) {
+	b, err := readChecksummed(l.fs, filepath.Join(l.path, compactionMarksFile))
+	if err != nil {
+		return CompactionMarks{}, err
+	}
+	if len(b) != compactionMarksSize {
+		return CompactionMarks{}, fmt.Errorf("it has %d bytes of content, not %d", len(b), compactionMarksSize)
+	}
+	return CompactionMarks{Compacted: int64(binary.BigEndian.Uint64(b)), Purged: int64(binary.BigEndian.Uint64(b[8:]))}, nil
+}
+
+// mayBeCompacted reports whether compaction may have removed the record at offset. The settings
+// alone do not tell: after a power loss a log is opened before the node knows them again, and
+// cleanup.policy may have changed. The marks are on the disk before compaction removes anything.
+func (r *recovery) mayBeCompacted(offset int64) bool {
+	if r.l.Config().CleanupCompact {
+		return true
+	}
+	marks, _ := r.l.readCompactionMarks() // without them the gap counts as a loss, and is repaired
+	return offset < marks.Compacted
 }

@@ -219,3 +219,23 @@ func TestCopyOfCompactedLogRecognisesRetries(t *testing.T) {
 		}
 	}
 }
+
+// TestGapOfCompactionIsNoLoss: after a power loss a log may be opened with neither its settings nor
+// its entry in the cleaner's checkpoint.
+func TestGapOfCompactionIsNoLoss(t *testing.T) {
+	fsys := newMem(t)
+	l := &keyedLog{Log: open(t, fsys, LogOptions{Config: compactConfig()})}
+	for i := range 60 {
+		l.put(t, fmt.Sprint("key", min(i%3, 1)*i)) // a third of the records replace each other
+	}
+	l.compact(t)
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	c := compactConfig()
+	c.CleanupCompact = false
+	reopened := open(t, fsys, LogOptions{Config: c, Clean: true})
+	if d := reopened.Damage(); len(d) > 0 {
+		t.Errorf("noted as missing: %+v", d)
+	}
+}

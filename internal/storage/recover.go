@@ -351,7 +351,7 @@ func (r *recovery) join(f foundSegment, end int64) (keep bool, err error) {
 		return true, nil
 	case end >= r.point:
 		reason = "records before it were not durable yet, and are lost"
-	case r.l.Config().CleanupCompact || r.knownMissing(end, f.Base):
+	case r.mayBeCompacted(end) || r.knownMissing(end, f.Base):
 		return true, nil
 	default:
 		r.damage = append(r.damage, Damage{From: end, To: f.Base, Reason: "segment is missing or cut off"})
