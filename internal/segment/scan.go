@@ -130,11 +130,29 @@ func newScanner(f io.ReaderAt, path string, base, size int64) *scanner {
 // to the end of the file, and damage.To is -1.
 func (r *scanner) next(pos, due int64) (h record.Header, damage *rot, err error) {
 	h, reason, err := r.batch(pos, due)
+	if err == nil && reason == "" && h.BaseOffset > due {
+		reason, err = r.checkGap(&h, pos, due)
+	}
 	if err != nil || reason == "" {
 		return h, nil, err
 	}
 	to, sound, err := r.resync(pos+1, due)
 	return h, &rot{pos, to, Damage{From: due, To: sound.BaseOffset, Reason: reason}}, err
+}
+
+// checkGap returns why the batch at pos cannot begin after offset due, or "" if it can. No CRC
+// covers a base offset, and compaction leaves real gaps. But if the next batch continues this one as
+// if it began at due, then it does, and its base offset is corrupt.
+func (r *scanner) checkGap(h *record.Header, pos, due int64) (bad string, err error) {
+	after := pos + int64(h.Size())
+	if r.end-after < record.HeaderSize {
+		return "", nil
+	}
+	b, err := r.bytes(after, record.HeaderSize)
+	if err != nil || int64(binary.BigEndian.Uint64(b)) != due+int64(h.LastOffsetDelta)+1 {
+		return "", err
+	}
+	return fmt.Sprintf("batch at offset %d lies between batches that put it at %d", h.BaseOffset, due), nil
 }
 
 // batch reads the header at pos and checks the whole batch, which must not begin before offset
