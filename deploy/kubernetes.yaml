@@ -127,7 +127,7 @@ spec:
             app.kubernetes.io/component: broker
       containers:
       - name: ottla
-        image: "ottla:0.9.0"
+        image: "ottla:0.10.0"
         args:
         - serve
         - --format-new=/data/log # without its volume a pod does not start, so an empty one is new
@@ -234,7 +234,7 @@ spec:
             app.kubernetes.io/component: controller
       containers:
       - name: ottla
-        image: "ottla:0.9.0"
+        image: "ottla:0.10.0"
         args:
         - serve
         - --format-new=/data/log # without its volume a pod does not start, so an empty one is new

@@ -16,7 +16,8 @@ const (
 	logEndsInterval = time.Second
 	// logEndsRetry is the pause while logs are being opened, or the broker is not in service yet.
 	logEndsRetry = 50 * time.Millisecond
-	// maxLogEnds bounds the logs in one request, and so the elections in one turn of the controller.
+	// maxLogEnds bounds the logs in one request, and so the elections in one turn of the
+	// controller.
 	maxLogEnds = 1000
 )
 

@@ -95,8 +95,8 @@ func (b *ballot) best(eligible func(report) bool) (best report, ok bool) {
 	return best, ok
 }
 
-// compare orders logs by the leader epoch of the last batch, then by the log end offset. A log whose
-// records were all deleted has no last batch, and goes by its end alone.
+// compare orders logs by the leader epoch of the last batch, then by the log end offset. A log
+// whose records were all deleted has no last batch, and goes by its end alone.
 func (r report) compare(o report) int {
 	byEpoch := 0
 	if len(r.Epochs) > 0 && len(o.Epochs) > 0 {
@@ -105,8 +105,8 @@ func (r report) compare(o report) int {
 	return cmp.Or(byEpoch, cmp.Compare(r.EndOffset, o.EndOffset))
 }
 
-// contains reports whether o's log is known to be a prefix of r's. Two logs that have a batch of the
-// same leader epoch at the same offset are equal up to there (KIP-101).
+// contains reports whether o's log is known to be a prefix of r's. Two logs that have a batch of
+// the same leader epoch at the same offset are equal up to there (KIP-101).
 func (r report) contains(o report) bool {
 	if len(o.Epochs) == 0 {
 		return o.EndOffset == 0

@@ -25,8 +25,8 @@ type answer func(offset int64) kmsg.Response
 // reply returns an answer that does not depend on offsets.
 func reply(resp kmsg.Response) answer { return func(int64) kmsg.Response { return resp } }
 
-// A world is what decisions depend on besides the metadata. A turn only reads it. The exceptions are
-// sessions and recoveries, which may get lost with the leadership.
+// A world is what decisions depend on besides the metadata. A turn only reads it. The exceptions
+// are sessions and recoveries, which may get lost with the leadership.
 type world struct {
 	nodeID     int32
 	clusterID  string

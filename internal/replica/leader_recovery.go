@@ -66,8 +66,8 @@ func (r *recoveries) follow(p *Partition, target *metadata.Partition) {
 // RecoveryBegan receives when [Set.LogEnds] may have more to return.
 func (s *Set) RecoveryBegan() <-chan struct{} { return s.recoveries.began }
 
-// LogEnds describes the logs of the replicas whose partitions wait for a leader recovery. opening is
-// true if there are more of them, whose logs are not ready yet.
+// LogEnds describes the logs of the replicas whose partitions wait for a leader recovery. opening
+// is true if there are more of them, whose logs are not ready yet.
 func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 	s.recoveries.mu.Lock()
 	waiting := slices.Collect(maps.Keys(s.recoveries.mu.waiting))
@@ -135,7 +135,8 @@ func (p *Partition) markIncomplete(log *storage.Log) error {
 	return log.MarkIncomplete()
 }
 
-// completeIfInSync has markComplete called if the metadata has put an incomplete replica into the ISR.
+// completeIfInSync has markComplete called if the metadata has put an incomplete replica into the
+// ISR.
 func (p *Partition) completeIfInSync(target *metadata.Partition) {
 	if p.incomplete.Load() && slices.Contains(target.ISR, p.set.nodeID) {
 		p.dir.Load().do(p.markComplete)
@@ -143,7 +144,8 @@ func (p *Partition) completeIfInSync(target *metadata.Partition) {
 }
 
 // markComplete ends the incompleteness of a replica that is in the ISR. It has caught up with its
-// leader, or has been elected, so that its log defines the partition. The directory's worker runs it.
+// leader, or has been elected, so that its log defines the partition. The directory's worker runs
+// it.
 func (p *Partition) markComplete() {
 	p.mu.Lock()
 	target, log, ready := p.mu.target, p.mu.log, p.mu.ready == nil && p.mu.gone == nil

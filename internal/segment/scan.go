@@ -141,8 +141,8 @@ func (r *scanner) next(pos, due int64) (h record.Header, damage *rot, err error)
 }
 
 // checkGap returns why the batch at pos cannot begin after offset due, or "" if it can. No CRC
-// covers a base offset, and compaction leaves real gaps. But if the next batch continues this one as
-// if it began at due, then it does, and its base offset is corrupt.
+// covers a base offset, and compaction leaves real gaps. But if the next batch continues this one
+// as if it began at due, then it does, and its base offset is corrupt.
 func (r *scanner) checkGap(h *record.Header, pos, due int64) (bad string, err error) {
 	after := pos + int64(h.Size())
 	if r.end-after < record.HeaderSize {

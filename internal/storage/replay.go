@@ -114,7 +114,8 @@ func (l *Log) loadSnapshot(snapshots []int64, limit, now, expiration int64) (sta
 
 // ensureSnapshot writes the producer snapshot at the base of segment i if a crash has kept it from
 // being written. It is called before the segments below are deleted. If their records stay in the
-// log, in remote storage, no start could rebuild the producer state without it. Both slots are held.
+// log, in remote storage, no start could rebuild the producer state without it. Both slots are
+// held.
 func (l *Log) ensureSnapshot(i int) error {
 	segments := *l.segments.Load()
 	path := l.snapshotPath(segments[i].Base)

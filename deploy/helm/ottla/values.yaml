@@ -1,5 +1,5 @@
 # Where the image is. `make image` makes it; push it to a registry that the nodes reach.
-image: ottla:0.9.0
+image: ottla:0.10.0
 
 controllers: # always three
   storage: 10Gi
