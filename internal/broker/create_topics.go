@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/uuid"
 )
 
 // createTopicsVersion is the version of the broker's own CreateTopics requests.
@@ -26,18 +28,19 @@ func (n *Node) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) 
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			continue
 		}
-		if n.awaitTopic(ctx, t.Topic) != nil {
+		if n.awaitTopic(ctx, t.Topic, t.TopicID) != nil {
 			break
 		}
 	}
 	return resp
 }
 
-// awaitTopic waits until this broker's metadata has the topic.
-func (n *Node) awaitTopic(ctx context.Context, topic string) error {
+// awaitTopic waits until this broker's metadata has the topic. With an id that is not zero, a
+// deleted topic of the same name does not count.
+func (n *Node) awaitTopic(ctx context.Context, topic string, id uuid.UUID) error {
 	for {
 		img, changed := n.images.current()
-		if img.TopicByName(topic) != nil {
+		if t := img.TopicByName(topic); t != nil && (id.IsZero() || t.ID == id) {
 			return nil
 		}
 		select {
