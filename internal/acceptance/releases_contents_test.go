@@ -225,8 +225,9 @@ func writeTiered(t *testing.T, n *dataNode) {
 
 func checkTiered(t *testing.T, n *dataNode) {
 	equal(t, "records", n.readAll(t, "tiered", 3), "0:a=0 1:b=1 2:c=2 3:d=3")
-	equal(t, "start, local start, end, and offset by time",
-		offsetsAt(dial(t, n.address), "tiered", earliestOffset, earliestLocalOffset, latestOffset, hour(1)), "0 3 4 1")
+	// The lookup by time is OFFSET_NOT_AVAILABLE until the list of remote segments is loaded.
+	w := dial(t, n.address)
+	await(t, "0 3 4 1", func() string { return offsetsAt(w, "tiered", earliestOffset, earliestLocalOffset, latestOffset, hour(1)) })
 }
 
 func writeAccess(t *testing.T, n *dataNode) {

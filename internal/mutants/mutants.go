@@ -234,7 +234,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "two clusters use one place in an object store", file: "internal/tiered/claim.go",
-		old: "if id != t.o.ClusterID {",
+		old: "if id != c.ClusterID {",
 		new: "if false {",
 	},
 	{
@@ -258,7 +258,7 @@ var mutants = []mutant{
 		new: "l.copied.Store(offset)",
 	},
 	{
-		name: "a leader that was replaced deletes what its successor has copied", file: "internal/tiered/tier.go", tests: "internal/sim",
+		name: "a leader that was replaced deletes what its successor has copied", file: "internal/tiered/expire.go", tests: "internal/sim",
 		old: "if s.newestEpoch() > r.LeaderEpoch {",
 		new: "if false {",
 	},

@@ -79,7 +79,7 @@ func TestTableIsSound(t *testing.T) {
 			t.Errorf("%s: kmsg's request has key %d and versions up to %d, want %d and at least %d", a.Name, req.Key(), req.MaxVersion(), a.Key, a.Max)
 		}
 	}
-	for _, key := range []int16{-1, 4, 5, 6, 7, 95, 127, 128, 9999, 10008, -32768, 32767} {
+	for _, key := range []int16{-1, 4, 5, 6, 7, 95, 127, 128, 9999, 10999, -32768, 32767} {
 		if a, ok := Lookup(key); ok {
 			t.Errorf("Lookup(%d) = %s, want none", key, a.Name)
 		}
