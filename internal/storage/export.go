@@ -112,7 +112,7 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	segments := *l.segments.Load()
 	i := max(0, segmentAt(segments, from))
 	s, next := segments[i], l.nextOffset(segments, i)
-	if s.Active() != nil || next > upTo {
+	if i == len(segments)-1 || s.Active() != nil || next > upTo { // the last is sealed during a truncation
 		return nil, nil
 	}
 	p, err := s.Pin()
