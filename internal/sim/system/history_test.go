@@ -19,6 +19,7 @@ type history struct {
 	leaders    map[leadership]int32
 
 	lastPowerLoss time.Time
+	damaged       bool // a disk was
 	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
 	// loss has to be reported, unless a disk was rolled back: no node can notice that.
 	beyondBudget, rolledBack bool
@@ -131,6 +132,7 @@ func (h *history) notePowerLoss() { h.update(func() { h.lastPowerLoss = time.Now
 
 func (h *history) noteDamage(beyondBudget, detectable bool) {
 	h.update(func() {
+		h.damaged = true
 		h.beyondBudget, h.rolledBack = h.beyondBudget || beyondBudget, h.rolledBack || !detectable
 	})
 }

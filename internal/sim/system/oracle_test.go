@@ -32,6 +32,11 @@ func violationf(kind, format string, a ...any) *violation {
 func (h *history) judge() *violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	for _, line := range h.warnings {
+		if !h.damaged && strings.Contains(line, "foundBy=") { // how a node reports corruption
+			return violationf("false-alarm", "no disk was damaged, but a node logs: %s", line)
+		}
+	}
 	// A transaction spans partitions, so all outcomes are learned before any is checked.
 	for _, check := range []func(*partition, reading) *violation{h.learn, checkOffsets, checkLogStart, checkNoneMissing, checkLastValues} {
 		for _, p := range h.partitions {
