@@ -9,7 +9,7 @@ import (
 
 // The controller learns of a replica's new log directory before the log is there, and learns late
 // that a move was cancelled. A start that went by the metadata alone, and lacked the old disk,
-// would make the replica anew in the new directory, empty. So that directory keeps a note from
+// would recreate the replica in the new directory, empty. So that directory keeps a note from
 // before the controller is told. The note goes when the log has arrived, or at a start whose
 // metadata names another directory: no request of the earlier process can change that any more.
 

@@ -58,7 +58,7 @@ func TestCancelledMoveWithoutOldDisk(t *testing.T) {
 					p, err := f.set.Get(topicA, 0)
 					f.ok(err)
 					if _, err := disks.Stat("/d2/a-0"); p.IsLeader() || !errors.Is(err, fs.ErrNotExist) {
-						t.Errorf("start %d: the replica was made anew (leads: %t)", start, p.IsLeader())
+						t.Errorf("start %d: the replica was recreated (leads: %t)", start, p.IsLeader())
 					}
 					f.close(true)
 				}

@@ -311,7 +311,7 @@ func (a *Active) loadAborted(end int64) error {
 	}
 	a.abortedInFile, a.checksumsInFile, a.LacksAborted = n, min(n, verified), corrupt
 	switch {
-	case corrupt: // until the file is written anew, one byte too many tells the next start of the damage
+	case corrupt: // until the file is rewritten, one byte too many tells the next start of the damage
 		a.abortedInFile, a.checksumsInFile = -1, -1
 		err = a.truncateFile(TxnIndexSuffix, int64(n*abortedSize+1))
 	case n < len(list):

@@ -146,7 +146,7 @@ func (m *Machine) write(op Op, p *partition) Result {
 	if isFenced(op.State.StateEpoch, p.StateEpoch) {
 		return fencedState(op, p)
 	}
-	// Under Apache's group coordinator the epochs of a group that was deleted and made anew begin
+	// Under Apache's group coordinator the epochs of a group that was deleted and recreated begin
 	// again.
 	if p.LeaderEpoch == Unknown && op.State.LeaderEpoch != Unknown {
 		return refuse(kerr.FencedStateEpoch, "Share-partition %v was initialised anew, and no leader has read it since.", op.Key)
