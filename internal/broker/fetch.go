@@ -456,7 +456,11 @@ func (f *fetching) addPartition(r *fetchResult, newTopic bool) {
 	if !f.session.kept {
 		return
 	}
-	f.session.noteSent(r.part, r.HighWatermark, r.LogStartOffset, r.SyncTo)
+	if r.read.Diverging != nil { // the follower only truncates, so the next response tells it all again
+		f.session.noteSent(r.part, -1, -1, 0)
+	} else {
+		f.session.noteSent(r.part, r.HighWatermark, r.LogStartOffset, r.SyncTo)
+	}
 	if r.err != nil || r.RecordsSize > 0 || r.read.More || r.read.Diverging != nil || r.read.ReadFrom != nil {
 		f.session.requeue(r.part)
 	}
