@@ -55,7 +55,10 @@ func (b *ballot) winner() (best report, ok bool) {
 	best, _ = b.best(func(r report) bool {
 		return r.broker == intact.broker || !r.Incomplete && r.contains(intact) && r.compare(intact) > 0
 	})
-	if longer, ok := b.best(func(r report) bool { return slices.Contains(b.members, r.broker) }); heardAll && ok && longer.compare(best) > 0 {
+	// A member that has lost its tail may still have the most. One with a hole does not contain the
+	// others' logs, and with durable acks an intact one has all that was acknowledged.
+	longer, ok := b.best(func(r report) bool { return slices.Contains(b.members, r.broker) && !(durable && r.Corrupt) })
+	if heardAll && ok && longer.compare(best) > 0 {
 		return longer, true
 	}
 	return best, true

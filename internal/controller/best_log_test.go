@@ -38,6 +38,8 @@ func TestBestLog(t *testing.T) {
 
 		{name: "intact before incomplete", logs: [3]string{"", "0@0 ..9 incomplete", "0@0 ..9"}, want: 3},
 		{name: "incomplete, but the longest", logs: [3]string{"", "0@0 ..9 incomplete", "0@0 ..5"}, want: 2},
+		{name: "the longest has a hole", logs: [3]string{"", "0@0 ..9 corrupt", "0@0 ..5"}, want: 3},
+		{name: "the longest has a hole, without durable acks", logs: [3]string{"", "0@0 ..9 corrupt", "0@0 ..5"}, volatile: true, want: 2},
 		{name: "incomplete, and a member is absent", logs: [3]string{"0@0 ..1", "0@0 ..9 incomplete", ""}, waited: time.Hour, want: waits},
 		{name: "all incomplete", logs: [3]string{"0@0 ..1", "0@0 ..4 incomplete", "0@0 ..5 incomplete"}, want: 3},
 		{name: "all incomplete, and an outsider is absent", logs: [3]string{"", "0@0 ..4 incomplete", "0@0 ..5 incomplete"}, want: waits},
@@ -77,7 +79,7 @@ func parseLogEnd(t *testing.T, text string) (log protocol.LogEnd) {
 		} else if end, ok := strings.CutPrefix(word, ".."); ok {
 			log.EndOffset = integer(end)
 		} else {
-			log.Incomplete = word == "incomplete"
+			log.Incomplete, log.Corrupt = true, word == "corrupt"
 		}
 	}
 	return log

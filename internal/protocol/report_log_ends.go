@@ -27,6 +27,8 @@ type LogEnd struct {
 	Epochs []LogEndEpoch
 	// Incomplete: the replica knows that it has lost records since it was last in sync.
 	Incomplete bool
+	// Corrupt: some of those are missing from the middle of the log, not from its end.
+	Corrupt bool
 	// DurableAcks: the broker acknowledges records of this partition only once they are on disk.
 	DurableAcks bool
 }

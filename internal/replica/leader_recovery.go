@@ -99,7 +99,8 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 	if log == nil {
 		return end
 	}
-	end.EndOffset, end.Incomplete = log.End().Offset, p.incomplete.Load() || len(log.Damage()) > 0
+	end.EndOffset, end.Corrupt = log.End().Offset, len(log.Damage()) > 0
+	end.Incomplete = end.Corrupt || p.incomplete.Load()
 	epochs := log.BatchEpochs()
 	for _, e := range epochs[max(0, len(epochs)-reportedEpochs):] {
 		end.Epochs = append(end.Epochs, protocol.LogEndEpoch{Epoch: e.Epoch, StartOffset: e.Offset})
