@@ -23,6 +23,9 @@ func (r *recovery) openSegment(i int, sealed bool) (end int64, err error) {
 		if indexed, err = f.IndexedExtent(); err == nil {
 			end, err = r.openActive(f)
 		}
+		if err == nil && r.segments[len(r.segments)-1].Size() < f.size {
+			indexed.End = next // compaction leaves no torn batch, whatever the sparse indexes say
+		}
 	} else if end, err = r.openSealed(f, next); err == nil && end < next {
 		indexed, err = f.IndexedExtent()
 	}

@@ -42,3 +42,22 @@ func TestShortenedSegmentOfCompactedLog(t *testing.T) {
 		}
 	}
 }
+
+// A torn batch shows the loss also where the indexes do not reach that far.
+func TestTornSegmentOfCompactedLog(t *testing.T) {
+	fsys, o := newMem(t), LogOptions{Config: patientConfig(), RecoveryPoint: 8, CleanedTo: 4}
+	o.Config.SegmentBytes, o.Config.IndexInterval, o.Config.CleanupCompact = 4500, 1<<20, true
+	l := open(t, fsys, o)
+	for range 8 {
+		mustAppend(t, l, 1, 1000, 1) // the time index names only the first
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	segments := l.Segments()
+	shorten(t, fsys, segments[0].Path, segments[0].Bytes/2-9)
+	shorten(t, fsys, segments[1].Path, segments[1].Bytes)
+	if d := open(t, fsys, o).Damage(); len(d) != 1 || d[0].From != 2 || d[0].To != 4 {
+		t.Errorf("noted as missing is %+v", d)
+	}
+}
