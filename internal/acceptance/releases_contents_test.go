@@ -227,7 +227,9 @@ func checkTiered(t *testing.T, n *dataNode) {
 	equal(t, "records", n.readAll(t, "tiered", 3), "0:a=0 1:b=1 2:c=2 3:d=3")
 	// The lookup by time is OFFSET_NOT_AVAILABLE until the list of remote segments is loaded.
 	w := dial(t, n.address)
-	await(t, "0 3 4 1", func() string { return offsetsAt(w, "tiered", earliestOffset, earliestLocalOffset, latestOffset, hour(1)) })
+	await(t, "0 3 4 1", func() string {
+		return offsetsAt(w, "tiered", earliestOffset, earliestLocalOffset, latestOffset, hour(1))
+	})
 }
 
 func writeAccess(t *testing.T, n *dataNode) {
