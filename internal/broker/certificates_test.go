@@ -16,7 +16,7 @@ import (
 // new one as soon as the file has changed, but no broken one.
 func TestCertificateEnds(t *testing.T) {
 	a := authority.New(t)
-	soon := time.Date(2000, 1, 20, 0, 0, 0, 0, time.UTC) // a bubble begins in 2000
+	soon := time.Date(2000, 1, 20, 12, 0, 0, 0, time.UTC) // a bubble begins in 2000, and a start takes some time
 	settings := a.Settings(authority.Subject{Name: "node", Hosts: []string{"node"}, Expires: soon})
 	file := settings["ssl.keystore.location"]
 	maps.Copy(settings, map[string]string{

@@ -33,12 +33,6 @@ func (w *world) table(phase int) map[string]string {
 	return got
 }
 
-// batching returns the options of a client that writes in one batch what it is given at once.
-func batching() []kgo.Opt {
-	return []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(time.Millisecond),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond)}
-}
-
 // alter changes settings of topic "r".
 func alter(t *testing.T, cl *kgo.Client, settings ...string) {
 	t.Helper()
