@@ -170,6 +170,9 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	if keys.Next() <= d.from {
 		return fmt.Errorf("one batch of %s has more keys than fit into log.cleaner.dedupe.buffer.size, %d bytes: raise that", d.l.tp, c.Memory)
 	}
+	if err := d.l.snapshotBeforeCompaction(d.end); err != nil {
+		return err
+	}
 	r.filter = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: d.chosen,
 		DeleteRetention: compaction.RetentionSince(d.chosen, time.Now(), d.l.Config().DeleteRetention), Last: d.l.lastOfProducers(), KeepEpochs: true,

@@ -132,6 +132,20 @@ func (l *Log) ensureSnapshot(i int) error {
 	return nil
 }
 
+// snapshotBeforeCompaction is ensureSnapshot for a round of compaction that ends at offset end. The
+// round removes the snapshots below, and the local batches do not show what remote storage has.
+func (l *Log) snapshotBeforeCompaction(end int64) error {
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	segments := *l.segments.Load()
+	if i := segmentAt(segments, end); i > 0 && segments[i].Base == end && l.LocalStart() > l.StartOffset() {
+		return l.ensureSnapshot(i)
+	}
+	return nil
+}
+
 // gapsIn returns the gaps in offsets [from, end) that a replay would not notice and that may have
 // held transaction markers, in order. Corrupt batches that are still in their segment it notices.
 func (l *Log) gapsIn(from, end int64, unresolved []UnresolvedTxns) (gaps []Damage) {
