@@ -12,7 +12,7 @@ import (
 
 // A replica has vanished if its records had been on the disk, and its directory is gone. So it is
 // if its log directory was taken out of log.dirs, or if its place has another topic id that no
-// checksum vouches for: a single letter may be corrupt. It is made anew only to follow another
+// checksum vouches for: a single letter may be corrupt. It is recreated only to follow another
 // replica. If it led, the others would cut their logs to its empty one. Until another leads, the
 // controller is told that the replica's log directory is lost, so that it elects others. Where all
 // replicas have vanished, an administrator can have one lead all the same.
