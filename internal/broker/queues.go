@@ -21,7 +21,7 @@ func (s *start) startQueues() error {
 	s.queues = queue.NewSet(queue.Options{
 		Log: s.queueLog, Ask: s.shares.Ask, DeadLetterTopic: s.deadLetterTopic, Settings: s.queueSettings(metadata.Empty),
 		MaxSessions: s.static.Int("group.share.max.share.sessions"), Memory: memoryLimit(s.static.Bytes("ottla.memory.limit")) / 16,
-		Logger: s.loggers.named("coordinator"),
+		Barrier: s.confirmer.Barrier, Logger: s.loggers.named("coordinator"),
 	})
 	s.undo = append(s.undo, func() error { return within("stop the queues", s.queues.Close) })
 	return s.registerMetrics(s.registerer, s.queues, queueMetrics{s.Node})

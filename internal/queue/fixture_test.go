@@ -59,6 +59,7 @@ func withFixture(t *testing.T, test func(f *fixture)) {
 	f := &fixture{T: t, start: -1, stored: map[int64]share.Batch{}, news: map[*func()]bool{}}
 	f.Set = NewSet(Options{
 		Log: f.lead, Ask: f.ask, DeadLetterTopic: f.deadLetterTopic, MaxSessions: 1000, Memory: 4 << 20, Logger: slog.New(slog.DiscardHandler),
+		Barrier: func(context.Context) error { return nil },
 	})
 	defer f.Close()
 	f.settings = SettingsOf(config.Default(), nil, 2)

@@ -9,6 +9,7 @@
 //   - An acknowledgement is confirmed only when the share coordinator has stored it. All that come
 //     during one write are in the next.
 //   - The stored state names no record that a power loss could take from the log.
+//   - A new group skips records only by settings that the controllers have confirmed as current.
 //   - If the state cannot be stored, or the leadership ends, it is dropped and read again.
 //   - News wakes one fetch. That one wakes the next if it leaves records behind.
 //
@@ -71,6 +72,9 @@ type Options struct {
 	Ask func(op share.Op, done func(share.Result))
 	// DeadLetterTopic returns where the dead letters of a partition go, or why they cannot.
 	DeadLetterTopic func(ctx context.Context, name string, partition int32) (DeadLetterTopic, error)
+	// Barrier returns nil once [Set.Configure] has been given all settings that the controllers had
+	// committed when the call began. It returns an error if it cannot show that in bounded time.
+	Barrier func(ctx context.Context) error
 	// Settings returns those of a group, until [Set.Configure] is called.
 	Settings    func(group string) Settings
 	MaxSessions int // group.share.max.share.sessions
@@ -87,6 +91,7 @@ type Set struct {
 	cached   atomic.Int64 // bytes in the chunks that partitions keep
 	held     atomic.Int64 // bytes in the states of partitions
 	metrics  metrics
+	barrier  *sharedBarrier
 
 	ctx  context.Context
 	stop context.CancelFunc
@@ -102,7 +107,7 @@ type Set struct {
 
 // NewSet returns a set without sessions. The caller ends it with Close.
 func NewSet(o Options) *Set {
-	s := &Set{o: o, metrics: newMetrics()}
+	s := &Set{o: o, metrics: newMetrics(), barrier: newSharedBarrier(o.Barrier)}
 	s.settings.Store(&o.Settings)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.mu.sessions, s.mu.partitions = map[Member]*Session{}, map[share.Key]*partition{}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/config"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/queue/state"
 	"ottla/internal/sleep"
@@ -68,7 +67,7 @@ func (p *partition) load() (stateEpoch int32, err error) {
 	}
 	start := stored.StartOffset
 	if start < 0 {
-		if start, err = p.resetOffset(ctx); err != nil {
+		if start, err = p.firstOffset(); err != nil {
 			return 0, err
 		}
 	}
@@ -82,21 +81,6 @@ func (p *partition) load() (stateEpoch int32, err error) {
 	p.unlock()
 	p.wakeAll()
 	return stored.StateEpoch, err
-}
-
-// resetOffset returns where a new group begins.
-func (p *partition) resetOffset(ctx context.Context) (int64, error) {
-	p.lock()
-	back := p.mu.settings.Reset
-	p.unlock()
-	switch back {
-	case 0:
-		return p.log.OffsetAt(ctx, state.Never)
-	case config.Earliest:
-		start, _ := p.log.Bounds(false)
-		return start, nil
-	}
-	return p.log.OffsetAt(ctx, max(0, time.Now().Add(-back).UnixMilli()))
 }
 
 // mustStoreLocked reports whether a write is needed. While members wait at a log that never had a
