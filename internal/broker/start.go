@@ -109,7 +109,8 @@ func (s *start) openVoter(files vfs.FS, dir *storage.Dir, onFailure func(error))
 		FS: files, Dir: dir.Path(), ClusterID: s.clusterID, NodeID: s.nodeID, DirectoryID: dir.ID(), Endpoints: s.controllerEndpoints(), Voters: voters,
 		Belongs: belongs, Join: s.static.Bool("controller.quorum.auto.join.enable"),
 		Send: s.raft.send, ElectionTimeout: s.static.Duration("controller.quorum.election.timeout.ms"), Log: metadataLog(s.static),
-		Logger: s.loggers.named("quorum"), Registerer: s.registerer, OnFailure: onFailure,
+		RollCallTimeout: s.static.Duration("ottla.leader.recovery.timeout.ms"),
+		Logger:          s.loggers.named("quorum"), Registerer: s.registerer, OnFailure: onFailure,
 	})
 	s.raft.voter = s.voter
 	return err

@@ -59,7 +59,8 @@ var ottlaKeys = []Key{
 		Doc: "Time without a byte after which a half received request, or a login, closes its connection, in milliseconds."},
 	{Name: "ottla.leader.recovery.timeout.ms", Type: Long, Default: to("20000"), Rule: atLeast(0), State: Honoured,
 		Doc: "After a crash of all replicas of a partition, how long the controller waits for all that were last in sync before it elects the best log " +
-			"among those that are back. It waits 15 times as long while too few are back to accept acks=all, and without limit if ottla.acks.durable=false."},
+			"among those that are back. It waits 15 times as long while too few are back to accept acks=all, and without limit if ottla.acks.durable=false. " +
+			"A controller that starts waits as long for the other controllers before it votes."},
 	{Name: "ottla.log.flush.background.ms", Type: Long, Default: to("1000"), Rule: atLeast(0), State: Honoured,
 		Doc: "Longest time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the system."},
 	{Name: "ottla.log.scrub.bytes.per.second", Type: Long, Default: to("10485760"), Rule: atLeast(0), State: Honoured,

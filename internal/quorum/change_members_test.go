@@ -81,8 +81,8 @@ func TestOneGrowsToThree(t *testing.T) {
 					n.stop()
 					c.propose(30 + i)
 					n.start()
+					c.converge()
 				}
-				c.converge()
 				for _, n := range c.nodes {
 					if got := topics(t, n.voter); !slices.Equal(got, topicNames(33)) {
 						t.Errorf("node %d has the topics %v", n.id, got)

@@ -28,6 +28,8 @@ import (
 
 const testCluster = "AAAAAAAAAAAAAAAAAAAAAQ"
 
+const rollCallTimeout = 20 * time.Second
+
 // A cluster is a number of voters in one synctest bubble. Each has a disk of its own; messages
 // between them travel through a network whose links can be cut.
 type cluster struct {
@@ -112,8 +114,9 @@ func (n *node) open() error {
 	inbox, stopped := make(chan []byte, 10_000), make(chan struct{})
 	voter, err := OpenVoter(VoterOptions{
 		FS: n.fs, Dir: "/data", ClusterID: testCluster, NodeID: n.id, DirectoryID: n.dir, Endpoints: n.endpoints(), Voters: n.c.set,
-		Send: func(_ int32, at Endpoint, message []byte) { n.c.deliver(n.id, at, message) },
-		Log:  n.c.log, Logger: n.c.logger, OnFailure: func(err error) { n.failed.Store(&err) },
+		Send:            func(_ int32, at Endpoint, message []byte) { n.c.deliver(n.id, at, message) },
+		RollCallTimeout: rollCallTimeout,
+		Log:             n.c.log, Logger: n.c.logger, OnFailure: func(err error) { n.failed.Store(&err) },
 	})
 	if err != nil {
 		return err

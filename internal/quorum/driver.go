@@ -71,13 +71,14 @@ func (v *Voter) drive() (err error) {
 	}
 }
 
-// begin starts raft if the group is founded, and else finds out who the voters are.
+// begin begins the roll call if the group is founded, and else finds out who the voters are.
 func (v *Voter) begin() error {
+	v.rollCall = newRollCall(v.o.RollCallTimeout)
 	if v.state.founded() {
 		if !v.state.isAlone(v.self) {
 			v.sayHello()
 		}
-		return v.startRaft()
+		return v.tryStartRaft()
 	}
 	if _, ok := v.known[v.self.nodeID]; !ok {
 		v.learn(v.self)
@@ -327,7 +328,7 @@ func (v *Voter) announce() error {
 func (v *Voter) tick() error {
 	if v.node == nil {
 		v.sayHello()
-		return nil
+		return v.tryStartRaft()
 	}
 	v.tickRaft()
 	if v.leading != 0 {

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -66,7 +67,7 @@ func duplicateRaftID(group []member) int {
 	return -1
 }
 
-// belongTo makes this voter, which has no group yet, a member of one, and starts raft.
+// belongTo makes this voter, which has no group yet, a member of one.
 func (v *Voter) belongTo(group membership, how string) error {
 	v.state.membership = group
 	if err := v.saveState(); err != nil {
@@ -74,7 +75,7 @@ func (v *Voter) belongTo(group membership, how string) error {
 	}
 	v.o.Logger.Info(how, "voters", len(group.voters), "votes", slices.Contains(group.voters, v.self))
 	clear(v.offers)
-	return v.startRaft()
+	return v.tryStartRaft()
 }
 
 // An introduction is the body of a hello and of its answer. Its bytes are drawn in
@@ -87,19 +88,30 @@ type introduction struct {
 	copied bool
 	offer  *offer // nil: the sender has no log to inherit
 	// who has the sender, and then those of the group, with their addresses.
-	who []Replica
+	who      []Replica
+	standing standing // zero if the sender is of release 0.9.0
 }
+
+// standingField is the tagged fields of an introduction's VotersRecord, up to the value: one field,
+// with tag 0. Controllers that do not know it skip it.
+const standingField = "\x01\x00" + string(rune(standingSize))
 
 func (i *introduction) encode() []byte {
 	b := appendBool(appendBool(i.group.append(nil), i.joins), i.copied)
 	if b = appendBool(b, i.offer != nil); i.offer != nil {
 		b = i.offer.append(b)
 	}
+	return i.standing.append(append(appendUntagged(b, i.who), standingField...))
+}
+
+// appendUntagged appends a VotersRecord up to its tagged fields.
+func appendUntagged(b []byte, who []Replica) []byte {
 	m := new(records.VotersRecord)
-	for _, r := range i.who {
+	for _, r := range who {
 		m.Voters = append(m.Voters, votersVoter(r))
 	}
-	return records.Append(b, m, 0)
+	b = records.Append(b, m, 0)
+	return b[:len(b)-1] // the count of tagged fields, which is 0
 }
 
 func decodeIntroduction(b []byte) (i introduction, err error) {
@@ -114,11 +126,16 @@ func decodeIntroduction(b []byte) (i introduction, err error) {
 			return i, errMessageSize
 		}
 	}
-	i.who, err = parseVoters(b)
-	if err == nil && (len(i.who) == 0 || len(i.who[0].Endpoints) == 0) {
-		err = errors.New("the sender does not say where it listens")
+	if i.who, err = parseVoters(b); err != nil {
+		return i, err
 	}
-	return i, err
+	if len(i.who) == 0 || len(i.who[0].Endpoints) == 0 {
+		return i, errors.New("the sender does not say where it listens")
+	}
+	if value, ok := bytes.CutPrefix(b, append(appendUntagged(nil, i.who), standingField...)); ok {
+		i.standing = decodeStanding(value)
+	}
+	return i, nil
 }
 
 func appendBool(b []byte, yes bool) []byte {
@@ -131,6 +148,7 @@ func appendBool(b []byte, yes bool) []byte {
 // introduce returns what this voter tells of itself and the group.
 func (v *Voter) introduce() []byte {
 	i := introduction{group: v.state.membership, joins: v.joins(), copied: v.copied || v.o.Belongs, who: v.replicas(append([]member{v.self}, v.state.voters...))}
+	i.standing = v.standing()
 	if own, ok := v.offers[v.self.nodeID]; ok {
 		i.offer = &own
 	}
@@ -165,6 +183,7 @@ func (v *Voter) meet(m *message) (i introduction, ok bool) {
 		clear(v.places) // somebody makes up ids
 	}
 	v.places[m.from] = i.who[0].Endpoints
+	v.rollCall.note(m.from, i.standing)
 	for _, r := range i.who[1:] {
 		if o := (member{r.NodeID, r.DirectoryID}); len(r.Endpoints) > 0 && len(v.endpoints(o)) == 0 {
 			v.places[o] = r.Endpoints

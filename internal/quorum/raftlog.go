@@ -267,6 +267,9 @@ func (r *raftLog) Term(i uint64) (uint64, error) {
 	}
 }
 
+// lastTerm returns the term of the last entry, or that of the base if there is none.
+func (r *raftLog) lastTerm() uint64 { return r.terms[len(r.terms)-1].term }
+
 // LastIndex implements [raft.Storage].
 func (r *raftLog) LastIndex() (uint64, error) { return r.last, nil }
 

@@ -39,22 +39,26 @@ func (v *Voter) accept(m *message) error {
 }
 
 // receive handles one message of another voter.
-func (v *Voter) receive(m *message) error {
+func (v *Voter) receive(m *message) (err error) {
 	if m.from == v.self { // one of the configured addresses is its own
 		return nil
 	}
 	switch m.kind {
 	case helloKind:
-		return v.hello(m)
+		err = v.hello(m)
 	case welcomeKind:
-		return v.welcome(m)
+		err = v.welcome(m)
 	case chunkRequestKind:
 		v.serveChunk(m)
-		return nil
 	case chunkKind:
-		return v.receiveChunk(m)
+		err = v.receiveChunk(m)
+	default:
+		err = v.receiveRaft(m)
 	}
-	return v.receiveRaft(m)
+	if err != nil {
+		return err
+	}
+	return v.tryStartRaft()
 }
 
 func (v *Voter) receiveRaft(m *message) error {
@@ -78,6 +82,9 @@ func (v *Voter) receiveRaft(m *message) error {
 	if slices.Contains(v.state.voters, m.from) {
 		v.stall.heard[m.from] = time.Now()
 	}
+	if v.rollCall.forbids(rm) {
+		return nil
+	}
 	if rm.GetType() == pb.MsgSnap {
 		return v.beginTransfer(m.from, rm)
 	}
@@ -90,6 +97,9 @@ func (v *Voter) receiveRaft(m *message) error {
 }
 
 func (v *Voter) sendRaft(rm *pb.Message) {
+	if v.rollCall.forbids(rm) {
+		return
+	}
 	to, ok := v.state.find(rm.GetTo())
 	if !ok {
 		if to, ok = v.newer.find(rm.GetTo()); !ok {

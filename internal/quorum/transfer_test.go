@@ -49,6 +49,7 @@ func newLaggard(t *testing.T, c *cluster) *laggard {
 	leader.stop()
 	l.other.stop()
 	l.start()
+	time.Sleep(rollCallTimeout + time.Second)
 	return l
 }
 

@@ -48,6 +48,9 @@ type VoterOptions struct {
 	// ElectionTimeout is how long followers wait for a silent leader before they elect another
 	// (controller.quorum.election.timeout.ms). Default 1 s.
 	ElectionTimeout time.Duration
+	// RollCallTimeout is how long a voter that starts waits for the others before it trusts its own
+	// disk; see rollcall.go. With 0 it does not wait.
+	RollCallTimeout time.Duration
 	Log             LogOptions
 	Logger          *slog.Logger
 	Registerer      prometheus.Registerer // nil: no metrics
@@ -101,10 +104,11 @@ type Voter struct {
 
 	// Only the driver uses the fields below.
 
-	state *raftState
-	raft  *raftLog
-	node  *raft.RawNode // nil until this voter is a member of a group
-	known map[int32]uuid.UUID
+	state    *raftState
+	raft     *raftLog
+	node     *raft.RawNode // nil until this voter is a member of a group, and during the roll call
+	known    map[int32]uuid.UUID
+	rollCall *rollCall
 	// newer is the newest membership that another voter told, if it is newer than that of state.
 	newer membership
 	// places is where other voters said that they listen.
