@@ -245,6 +245,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if err := log.AssignEpoch(storage.UnknownEpoch, storage.UnknownOffset); err != nil {
 		return err
 	}
+	log.SetRepairing(len(target.Replicas) > 1 && len(log.Damage()) > 0)
 	if target.Leader != p.set.nodeID {
 		return p.cutAtDamage(log, target)
 	}
@@ -294,10 +295,15 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 	if err := p.markIncomplete(log); err != nil {
 		return err
 	}
-	if err := log.TruncateTo(to); err != nil {
+	truncate, fully := log.TruncateTo, to <= log.LocalStart()
+	if fully { // the producer state of that offset may be lost too; remote storage has it, if it matters
+		truncate, to = log.TruncateFullyAndStartAt, log.StartOffset()
+	}
+	if err := truncate(to); err != nil {
 		return err
 	}
-	p.cut(log, false)
+	log.SetRepairing(false)
+	p.cut(log, fully)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,10 +25,24 @@ const (
 	// mendRetry is the pause before damage is looked at again that could not be mended. It doubles
 	// up to mendMaxRetry.
 	mendRetry, mendMaxRetry = time.Second, time.Minute
-	// mendBytes is how much is asked for at once, and mendMost how much one stretch of damage may
-	// take.
-	mendBytes, mendMost = 4 << 20, 256 << 20
+	// mendBytes is how much is asked for at once.
+	mendBytes = 4 << 20
 )
+
+// limitAtAwaitedGap returns up to where a reader at offset may read, at most upTo. It is a
+// *storage.CorruptError at missing records that another replica may still supply: a consumer would
+// skip them, and a follower would copy the gap.
+func limitAtAwaitedGap(v *view, offset int64, upTo storage.Position) (storage.Position, error) {
+	gap, ok := v.log.AwaitedGap(offset)
+	switch {
+	case !ok || v.replicas < 2 || gap.From >= upTo.Offset:
+		return upTo, nil
+	case offset < gap.From:
+		return storage.Position{Offset: gap.From, Pos: -1}, nil
+	}
+	reason := fmt.Sprintf("the records from offset %d to %d are missing, and are being fetched from another replica", gap.From, gap.To)
+	return upTo, &storage.CorruptError{Path: v.log.Path(), Reason: reason}
+}
 
 // mendSoon has the damage of the log mended, if there is any and another replica to ask.
 func (p *Partition) mendSoon() {
@@ -47,27 +62,35 @@ func (p *Partition) mendSoon() {
 func (p *Partition) mend(ctx context.Context) {
 	for pause := mendRetry; ; pause = min(2*pause, mendMaxRetry) {
 		v := p.view.Load()
-		if v.log == nil || v.replicas < 2 || v.err != nil && !errors.Is(v.err, ErrOpening) {
+		if v.log == nil || v.err != nil && !errors.Is(v.err, ErrOpening) {
 			return
 		}
 		damage := v.log.Damage()
-		if len(damage) == 0 {
+		done := len(damage) == 0 || v.err == nil && v.replicas < 2
+		if done || pause == mendMaxRetry { // if no replica has the records, readers go on behind them
+			v.log.SetRepairing(false)
+		}
+		if done || v.replicas < 2 {
 			return
 		}
+		slices.SortFunc(damage, func(a, b storage.Damage) int { return cmp.Compare(a.From, b.From) })
 		for _, d := range damage {
+			if !slices.Contains(v.log.Damage(), d) {
+				continue // it was in the same segment as an earlier one
+			}
 			err := v.log.Mend(d, p.HighWatermark(), func(from, to int64) ([]byte, error) { return p.fetchAgain(ctx, from, to) })
 			if err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrClosed) {
 				p.set.logger.Warn("damaged records are not mended yet", "topic", p.topic, "partition", p.id, "from", d.From, "to", d.To, "error", err.Error())
 			}
+			p.publishStable()
 		}
-		p.publishStable()
 		if len(v.log.Damage()) > 0 && sleep.For(ctx, pause) != nil {
 			return
 		}
 	}
 }
 
-// fetchAgain returns the batches that another replica has of the offsets [from, to).
+// fetchAgain returns the first batches that another replica has of the offsets [from, to).
 func (p *Partition) fetchAgain(ctx context.Context, from, to int64) (batches []byte, err error) {
 	p.mu.Lock()
 	target := p.mu.target
@@ -91,7 +114,7 @@ func (p *Partition) fetchAgain(ctx context.Context, from, to int64) (batches []b
 
 func (p *Partition) fetchAgainFrom(ctx context.Context, broker int32, from, to int64) (batches []byte, err error) {
 	compacted := p.config.Load().Log.CleanupCompact
-	for next := from; next < to; {
+	for next := from; next < to && len(batches) < mendBytes; {
 		req := kmsg.NewPtrFetchRequest()
 		req.Version, req.ReplicaID, req.SessionEpoch, req.MaxBytes, req.MinBytes = consumerFetchVersion, -1, -1, mendBytes, 1
 		topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
@@ -119,9 +142,6 @@ func (p *Partition) fetchAgainFrom(ctx context.Context, broker int32, from, to i
 		}
 		if next == was {
 			return nil, fmt.Errorf("it has nothing at offset %d yet", next)
-		}
-		if len(batches) > mendMost {
-			return nil, fmt.Errorf("%d records in a row are more than can be mended at once", to-from)
 		}
 	}
 	return batches, nil

@@ -194,7 +194,7 @@ func (h *home) init(d *Dir) {
 	h.fs, h.cache, h.scans = d.o.FS, d.o.Segments, newScans()
 	h.health.path, h.health.onFailure, h.health.metrics = d.o.Path, d.o.OnFailure, &d.metrics
 	h.parent.init(h.fs, d.o.Path)
-	h.budget.max = d.o.MaxProducers
+	h.budget.max, h.listsSegments = d.o.MaxProducers, true
 	h.janitor.fs, h.janitor.logger, h.janitor.wake = h.fs, d.o.Logger, make(chan struct{}, 1)
 	h.retract, h.saveStart, h.checkpoint = d.retract, d.saveStart, d.checkpoint
 	h.flusher.fs, h.flusher.interval, h.flusher.threads, h.flusher.metrics = h.fs, d.o.FlushInterval, d.o.FlushThreads, &d.metrics
@@ -211,7 +211,7 @@ func (d *Dir) Path() string { return d.o.Path }
 func (d *Dir) ClusterID() string { return d.meta.clusterID }
 
 // CleanShutdownEpoch returns the broker epoch that the last process here had if it shut down
-// cleanly, else -1. After Load it is also -1 if a partition, or the end of one, has vanished since:
+// cleanly, else -1. After Load it is also -1 if a partition, or a part of one, has vanished since:
 // the replicas here can no longer vouch for what they acknowledged.
 func (d *Dir) CleanShutdownEpoch() int64 { return d.cleanEpoch }
 
@@ -253,7 +253,7 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 		d.mu.logs[l.tp] = l
 		l.scheduleSync()
 		delete(points, l.tp)
-		if _, lost := l.LostTo(); lost {
+		if _, lost := l.LostTo(); lost || l.newlyDamaged {
 			d.cleanEpoch = -1
 		}
 	}

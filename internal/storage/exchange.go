@@ -82,6 +82,10 @@ func (l *Log) replace(old []*segment.Segment, cuts int64, by *segment.Segment) e
 		return l.judgeCompaction(err)
 	}
 	defer p.Release()
+	if err := l.unlist(by.Base, all[i+len(old)].Base); err != nil {
+		by.Drop()
+		return l.judgeCompaction(err)
+	}
 	list := l.segmentFiles(by.Base).Path(replacedSuffix) + swapSuffix
 	if err := l.beginSwap(list, old, by); err != nil {
 		by.Drop()
@@ -110,7 +114,7 @@ func (l *Log) replace(old []*segment.Segment, cuts int64, by *segment.Segment) e
 		return l.health.fail(fmt.Errorf("compact %s: %v", l.tp, err))
 	}
 	by.Displaced(false)
-	return l.judgeCompaction(l.remove(list))
+	return l.judgeCompaction(errors.Join(l.remove(list), l.updateSegmentList()))
 }
 
 // beginSwap gives the files of by the suffix .swap, after it has written down which segments they
@@ -179,7 +183,7 @@ func (r *recovery) interrupted(entries []fs.DirEntry) (changed bool, err error) 
 			}
 			cleaned = append(cleaned, name)
 		case deletedSuffix, ".tmp":
-			if !isGuard(name) {
+			if !isGuard(name) && (name != segmentListFile || !r.l.listsSegments) {
 				worthless = append(worthless, name)
 			}
 		}

@@ -115,6 +115,9 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	if i == len(segments)-1 || s.Active() != nil || next > upTo { // the last is sealed during a truncation
 		return nil, nil
 	}
+	if gap, ok := l.AwaitedGap(s.Base); ok && gap.From < next { // other replicas would delete their records for the copy
+		return nil, nil
+	}
 	p, err := s.Pin()
 	if err != nil {
 		return nil, err

@@ -160,6 +160,7 @@ func (l *Log) seal(segments []*segment.Segment) error {
 			now[i] = sealed
 			return now
 		})
+		l.listOutdated.Store(true)
 	}
 	return nil
 }
@@ -178,6 +179,9 @@ func (f *flush) end(err error) error {
 	l := f.l
 	defer func() { <-l.flushing }()
 	if err = f.Done(err); err == nil {
+		err = l.updateSegmentList()
+	}
+	if err == nil {
 		err = l.writeSnapshots(f.upTo)
 	}
 	if err != nil {

@@ -71,7 +71,7 @@ func (f *Freer) Leftovers() (found []Freeable, err error) {
 		}
 		whole := Freeable{Path: path}
 		for name, size := range sizes {
-			if whole.Bytes += size; partition && strings.HasSuffix(name, deletedSuffix) {
+			if whole.Bytes += size; partition && strings.HasSuffix(name, deletedSuffix) && name != segmentListFile {
 				found = append(found, Freeable{Path: filepath.Join(path, name), Bytes: size})
 			}
 		}
@@ -143,7 +143,9 @@ func (f *Freer) OldestSegments(n int) (found []Freeable, err error) {
 func (f *Freer) Remove(x Freeable) error {
 	var err error
 	if x.To > x.From {
-		err = segment.Files{FS: f.fs, Dir: filepath.Dir(x.Path), Base: x.From}.Remove()
+		if _, err = writeSegmentList(f.fs, filepath.Dir(x.Path), nil); err == nil { // else a start would fetch it again
+			err = segment.Files{FS: f.fs, Dir: filepath.Dir(x.Path), Base: x.From}.Remove()
+		}
 	} else {
 		err = f.fs.RemoveAll(x.Path)
 	}

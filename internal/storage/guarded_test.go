@@ -213,6 +213,9 @@ func TestMissingFirstSegmentsDoNotVerifyTheStart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if err := fsys.Remove(partition + "/" + segmentListFile); err != nil { // else the loss is known
+		t.Fatal(err)
+	}
 	for range 2 {
 		d := loaded(t, dirOptions(fsys))
 		wantStarts(t, d.Log(trimmedPartition), 150, 300, 300)

@@ -91,6 +91,8 @@ type home struct {
 	scans chan struct{}
 	// boundsQuarantine: no Dir applies a QuarantineConfig, so the log applies the default.
 	boundsQuarantine bool
+	// listsSegments: the logs keep a segmentListFile. A log on its own does not, and removes one.
+	listsSegments bool
 	// Of the Dir; nil without one.
 	retract    func(tp TopicPartition, offset int64) error
 	saveStart  func(*Log) error
@@ -140,6 +142,11 @@ type Log struct {
 	lost       int64 // offset up to which the log once was durable, if it ends below that; else -1
 	queued     queuedFlush
 	snapshotAt int64 // offset of the newest producer snapshot on the disk; of who flushes
+
+	listed       []int64     // base offsets in the segmentListFile; guarded by the flush slot
+	listOutdated atomic.Bool // see updateSegmentList
+	newlyDamaged bool        // recovery has found records missing that no earlier start knew of
+	repairing    atomic.Bool // see SetRepairing
 
 	// Of who holds the append slot: when the active segment was begun, and by how much it rolls
 	// earlier than segment.ms; ms.

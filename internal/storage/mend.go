@@ -14,10 +14,13 @@ import (
 // disk.
 var errNotYet = errors.New("the records around are not committed yet")
 
+// errEarlierGap says that the transactions of a segment cannot be followed yet.
+var errEarlierGap = errors.New("earlier records are missing too, and have to be repaired first")
+
 // Mend replaces the segment that damage d lies in by one that has all its records. fetch returns
-// whole batches, in order, that another replica has of the offsets [from, to); it is asked about
-// each stretch of the segment that is damaged. hw is the high watermark. If fetch fails the segment
-// stays as it is, and its error is returned.
+// the first whole batches, in order, that another replica has of the offsets [from, to), and none
+// only if that has none. It is asked about each stretch of the segment that is damaged. hw is the
+// high watermark. If fetch fails the segment stays as it is, and its error is returned.
 func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error)) error {
 	cuts := l.cuts.Load()
 	segments := *l.segments.Load()
@@ -41,12 +44,20 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 	if s.Active() != nil || next > limit {
 		return errNotYet
 	}
+	gaps := l.gapsIn(l.StartOffset(), next, nil)
+	lacksMarkers := len(gaps) > 0 && gaps[len(gaps)-1].From >= s.Base
+	if lacksMarkers && gaps[0].From < s.Base {
+		return errEarlierGap
+	}
 	if !l.exchanging.TryLock() {
 		return errChanged
 	}
 	defer l.exchanging.Unlock()
 	err := l.exchange([]*segment.Segment{s}, cuts, func(a *segment.Active) error {
 		err := l.rebuild(a, s, next, fetch)
+		if err == nil && lacksMarkers {
+			err = l.indexRepairedTxns(a, next)
+		}
 		if err == nil { // compaction has not seen the keys of what comes back; the exchange notes that first
 			l.compacted.Store(min(l.compacted.Load(), s.Base))
 		}
@@ -93,19 +104,7 @@ func (l *Log) rebuild(a *segment.Active, s *segment.Segment, next int64, fetch f
 		if !damaged && !l.lacks(due, to) {
 			return nil // compaction has left a gap
 		}
-		b, err := fetch(due, to)
-		if err != nil {
-			return err
-		}
-		headers, _, err := checkBatches(b, due)
-		if err != nil || len(headers) == 0 {
-			return err
-		}
-		if last := headers[len(headers)-1].NextOffset(); last > to {
-			return &UnexpectedOffsetError{Got: last, Want: to}
-		}
-		_, err = a.Append(b, headers...)
-		return l.judgeCompaction(err)
+		return l.appendFetched(a, due, to, fetch)
 	}
 	damaged := false
 	err = segment.Dump(segment.Overlook(p.File()), s.Base, s.Size(), func(b segment.DumpedBatch) error {
@@ -124,6 +123,68 @@ func (l *Log) rebuild(a *segment.Active, s *segment.Segment, next int64, fetch f
 		return err
 	}
 	return fill(damaged, next)
+}
+
+// appendFetched appends to a what fetch returns of the offsets [from, to).
+func (l *Log) appendFetched(a *segment.Active, from, to int64, fetch func(from, to int64) ([]byte, error)) error {
+	for max(from, l.StartOffset()) < to {
+		b, err := fetch(max(from, l.StartOffset()), to)
+		if err != nil {
+			return err
+		}
+		headers, _, err := checkBatches(b, from)
+		if err != nil || len(headers) == 0 {
+			return err
+		}
+		if from = headers[len(headers)-1].NextOffset(); from > to {
+			return &UnexpectedOffsetError{Got: from, Want: to}
+		}
+		if _, err := a.Append(b, headers...); err != nil {
+			return l.judgeCompaction(err)
+		}
+	}
+	return nil
+}
+
+// indexRepairedTxns completes the transaction index of a, a repaired segment that ends at offset
+// next: the entries may have been lost with the records. If another gap follows, the transactions
+// that are open there become unresolved.
+func (l *Log) indexRepairedTxns(a *segment.Active, next int64) error {
+	state, err := l.producersAt(a.Base)
+	if err == nil {
+		err = state.replay(a.Segment, a.Base, next)
+	}
+	if err != nil {
+		return err
+	}
+	gaps := l.gapsIn(next, next+1, nil)
+	if len(gaps) == 0 {
+		return nil
+	}
+	state.interrupt(gaps[0].From, gaps[0].To)
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	return l.addUnresolved(state.unresolved)
+}
+
+// SetRepairing says whether other replicas are expected to repair the log's damage soon.
+func (l *Log) SetRepairing(repairing bool) { l.repairing.Store(repairing) }
+
+// AwaitedGap returns the first missing records at or behind offset, while they are being repaired.
+// A read passes over missing records without an error, so its caller has to stop there. Without a
+// repair AwaitedGap takes no lock.
+func (l *Log) AwaitedGap(offset int64) (gap Damage, ok bool) {
+	if !l.repairing.Load() {
+		return gap, false
+	}
+	for _, d := range l.Damage() {
+		if d.Kept != "" && d.To > offset && d.To > l.LocalStart() && (!ok || d.From < gap.From) {
+			gap, ok = d, true
+		}
+	}
+	return gap, ok
 }
 
 // lacks reports whether records from offset from up to to are known to be missing.

@@ -187,6 +187,9 @@ func (l *Log) quarantineSegments(gone []*segment.Segment) error {
 // quarantineSegment takes a whole segment that does not belong out of the log. Unlike a follower,
 // recovery has no other replica's word for that, so it fails if the disk has no room for the name.
 func (r *recovery) quarantineSegment(f segment.Files) error {
+	if err := r.l.unlist(f.Base, f.Base+1); err != nil {
+		return err
+	}
 	path, err := f.Quarantine()
 	if err == nil && path == "" {
 		err = fmt.Errorf("quarantine %s: %w", f.Path(segment.LogSuffix), syscall.ENOSPC)

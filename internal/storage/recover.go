@@ -59,7 +59,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if made || !o.Clean && o.RecoveryPoint == 0 { // what was never flushed need not have a durable identity
 		l.unsynced.Store(unsyncedIdentity)
 	}
-	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, cleaned: o.CleanedTo, trusted: math.MaxInt64}
+	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, cleaned: o.CleanedTo, start: o.StartOffset, trusted: math.MaxInt64}
 	if r.thorough = o.thorough; o.Clean || r.thorough {
 		r.point = math.MaxInt64
 	}
@@ -102,7 +102,10 @@ type recovery struct {
 	segments []*segment.Segment
 	producerFiles
 	trusted      int64        // producer snapshots behind this offset are void: a marker may be lost there
-	damage       []Damage     // that an earlier start took out
+	start        int64        // the log start offset that the checkpoint's guard vouches for
+	damage       []Damage     // that this start has found, or an earlier one
+	noted        []Damage     // the part of damage that an earlier start has found
+	lost         []Damage     // the part of damage that is lost segments, found by this start
 	savedEpochs  []EpochStart // as the leader-epoch checkpoint has them
 	deriveEpochs bool         // from all batches
 	wrongEpochs  bool         // a batch is of an older epoch than the checkpoint says
@@ -180,6 +183,11 @@ func (r *recovery) files() error {
 	if err != nil {
 		return fmt.Errorf("list log directory: %w", err)
 	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == segmentListFile }) {
+		if err := r.loadSegmentList(); err != nil {
+			return err
+		}
+	}
 	changed, err := r.interrupted(entries)
 	if err == nil && changed {
 		entries, err = r.l.fs.ReadDir(r.l.path)
@@ -197,6 +205,9 @@ func (r *recovery) files() error {
 		}
 	}
 	r.l.markedRemote.Store(slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == remoteFile }))
+	if err := r.findLostSegments(); err != nil {
+		return err
+	}
 	for _, e := range entries {
 		path := filepath.Join(r.l.path, e.Name())
 		r.producerFiles.note(e.Name())
@@ -210,7 +221,7 @@ func (r *recovery) files() error {
 			}
 		default:
 			if d, ok := segment.KeptDamage(path); ok {
-				r.damage = append(r.damage, d)
+				r.damage, r.noted = append(r.damage, d), append(r.noted, d)
 			}
 			if e.Name() == movedFile {
 				b, err := vfs.ReadFile(r.l.fs, path)
@@ -349,12 +360,14 @@ func (r *recovery) join(f foundSegment, end int64) (keep bool, err error) {
 		reason = "it overlaps the one before"
 	case gap == 0 || gap > math.MaxInt32 || f.Base <= r.cleaned: // the last two are what a roll and compaction leave
 		return true, nil
+	case r.knownMissing(end, f.Base):
+		return true, nil
 	case end >= r.point:
 		reason = "records before it were not durable yet, and are lost"
-	case r.mayBeCompacted(end) || r.knownMissing(end, f.Base):
+	case r.mayBeCompacted(end):
 		return true, nil
 	default:
-		r.damage = append(r.damage, Damage{From: end, To: f.Base, Reason: "segment is missing or cut off"})
+		r.noteLost(r.segments[len(r.segments)-1].Files, Damage{From: end, To: f.Base, Reason: lostSegmentReason})
 		return true, nil
 	}
 	r.l.logger.Warn("quarantining a segment", "segment", f.Path(segment.LogSuffix), "logEndOffset", end, "reason", reason)
@@ -444,18 +457,24 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 		l.lost = o.RecoveryPoint
 		l.logger.Error("log lost its tail: it was durable further than it reaches", "logEndOffset", end, "recoveryPoint", o.RecoveryPoint)
 	}
-	l.damaged("recovery", nil, slices.DeleteFunc(r.damage, l.isMended))
+	r.damage, r.lost = slices.DeleteFunc(r.damage, l.isMended), slices.DeleteFunc(r.lost, l.isMended)
+	l.damaged("recovery", nil, r.damage)
+	l.newlyDamaged = slices.ContainsFunc(r.damage, func(d Damage) bool { return !slices.Contains(r.noted, d) })
 	l.epochs.TruncateEnd(end)
 	l.epochs.TruncateStart(l.StartOffset())
 	if !slices.Equal(l.epochs.list(), r.savedEpochs) {
 		l.unsynced.Or(unsyncedEpochs)
+	}
+	if err := r.interruptAtLostSegments(); err != nil {
+		return err
 	}
 	producers, err := l.loadProducersFrom(r.producerFiles, r.trusted, end)
 	if err != nil {
 		return err
 	}
 	l.setProducers(producers)
-	return nil
+	l.listOutdated.Store(len(r.segments) > 1)
+	return r.saveLostSegments()
 }
 
 // damaged notes stretches of offsets that were found to be unreadable, each once. If they were

@@ -442,7 +442,7 @@ func TestRecovery(t *testing.T) {
 		p.write(p.file(2, segment.LogSuffix+cleanedSuffix), garbage(500))
 		p.write(p.file(0, segment.LogSuffix+deletedSuffix), garbage(500))
 		p.recovers(prognosis{end: all})
-		for _, suffix := range []string{"77.index", swapSuffix, cleanedSuffix, deletedSuffix} {
+		for _, suffix := range []string{"77.index", swapSuffix, cleanedSuffix, segment.LogSuffix + deletedSuffix} {
 			if p.exists(suffix) {
 				t.Errorf("%s is still there", suffix)
 			}

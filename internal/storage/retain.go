@@ -76,6 +76,9 @@ func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	l.mu.Lock()
 	l.mu.producers.expire(now.UnixMilli(), c.ProducerIDExpiration.Milliseconds())
 	l.mu.Unlock()
+	if err := l.maintainSegmentList(); err != nil {
+		return 0, err
+	}
 	if c.Remote {
 		if err := l.rollIdle(now); err != nil {
 			return 0, err
@@ -178,7 +181,11 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 		if excess -= segments[n].Size(); bytes >= 0 && excess >= 0 {
 			continue
 		}
-		if old, err := l.expired(segments[n], now, age); err != nil || !old {
+		dated := n // a segment whose records are lost expires with the next one
+		for dated < len(segments)-1 && segments[dated].Size() == 0 && l.lacks(segments[dated].Base, segments[dated+1].Base) {
+			dated++
+		}
+		if old, err := l.expired(segments[dated], now, age); err != nil || !old {
 			return n, err
 		}
 	}
@@ -242,6 +249,9 @@ func (l *Log) deleteOldest(n int) error {
 			if err != nil && !segment.Exhausted(err) { // deleting makes room
 				return err
 			}
+		}
+		if err := l.unlist(0, (*l.segments.Load())[n].Base); err != nil {
+			return l.health.judge(err)
 		}
 	}
 	for _, s := range (*l.segments.Load())[:n] {

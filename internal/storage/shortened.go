@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -32,7 +33,7 @@ func (r *recovery) openSegment(i int, sealed bool) (end int64, err error) {
 	if err != nil || end >= min(next, indexed.End, r.point) {
 		return end, err
 	}
-	return end, r.noteShortened(f, Damage{From: end, To: next, Reason: "segment is missing or cut off"})
+	return end, r.noteShortened(f, Damage{From: end, To: next, Reason: lostSegmentReason})
 }
 
 // hiddenEnd returns where a sealed segment ends whose last batches cannot be read; p is nil if it
@@ -56,25 +57,39 @@ func hiddenEnd(f foundSegment, p *segment.Pin, next int64) (end int64, err error
 	return end, nil
 }
 
-// noteShortened records d as missing. The indexes that show it are about to be rebuilt, so an empty
-// file with the name of [segment.KeptDamage] tells later starts, until the records are repaired.
+// noteShortened records d as missing. The indexes that show it are about to be rebuilt.
 func (r *recovery) noteShortened(f foundSegment, d Damage) error {
-	path := fmt.Sprintf("%s.%d-%d%s", f.Path(segment.LogSuffix), d.From, d.To, segment.TornSuffix)
-	file, err := r.l.fs.OpenReadWrite(path)
-	if err == nil {
-		d.Kept = path
-		if err = file.Close(); err == nil {
-			err = r.l.fs.SyncDir(r.l.path)
-		}
+	if r.knownMissing(d.From, d.To) {
+		return nil
 	}
-	if err != nil && !vfs.Full(err) {
-		return fmt.Errorf("note that a segment was shortened: %w", err)
-	}
+	d.Kept = missingPath(f.Files, d)
 	r.damage = append(r.damage, d)
+	if err := r.saveMissing(d.Kept); !vfs.Full(err) {
+		return err
+	}
 	return nil
 }
 
-// knownMissing reports whether the offsets [from, to) are noted as missing.
+// missingPath returns the path of the empty file that tells later starts of the records that are
+// missing from segment f, until they are repaired. See [segment.KeptDamage].
+func missingPath(f segment.Files, d Damage) string {
+	return fmt.Sprintf("%s.%d-%d%s", f.Path(segment.LogSuffix), d.From, d.To, segment.TornSuffix)
+}
+
+// saveMissing durably creates the file at a missingPath.
+func (r *recovery) saveMissing(path string) error {
+	file, err := r.l.fs.OpenReadWrite(path)
+	if err == nil {
+		err = errors.Join(file.Close(), r.l.fs.SyncDir(r.l.path))
+	}
+	if err != nil {
+		return fmt.Errorf("note that records are missing: %w", err)
+	}
+	return nil
+}
+
+// knownMissing reports whether the offsets [from, to) are noted as missing, as far as they are not
+// below the log start.
 func (r *recovery) knownMissing(from, to int64) bool {
-	return slices.ContainsFunc(r.damage, func(d Damage) bool { return d.From == from && d.To == to })
+	return slices.ContainsFunc(r.damage, func(d Damage) bool { return d.From >= from && d.From <= max(from, r.start) && d.To == to })
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -144,7 +145,11 @@ func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
 	start, epochs := l.start.Load(), l.epochs.list()
 	var evidence startEvidence
 	evidence.inherit(&l.evidence)
-	if err = l.lowerCheckpoints(offset); err == nil {
+	segments := *l.segments.Load()
+	if err = l.unlist(segments[max(0, segmentAt(segments, known))].Base, math.MaxInt64); err == nil {
+		err = l.lowerCheckpoints(offset)
+	}
+	if err == nil {
 		producers, err = l.loadProducers(known)
 	}
 	if err == nil {
@@ -269,7 +274,7 @@ func (l *Log) complete() error {
 	}
 	err := errors.Join(l.syncEpochs(), l.seal(*l.segments.Load()), l.active().Complete(), l.syncNames())
 	if err == nil { // else a start would go by the snapshot, and lack what could not be written
-		err = l.writeSnapshots(end)
+		err = errors.Join(l.updateSegmentList(), l.writeSnapshots(end))
 	}
 	if err != nil {
 		return err

@@ -108,7 +108,16 @@ func (l *Log) InterruptTxnsOfLostTail() error {
 	l.mu.Lock()
 	l.mu.producers.interrupt(end, end)
 	l.mu.Unlock()
-	list := l.unresolvedTxns()
+	return l.addUnresolved(nil)
+}
+
+// addUnresolved adds to the log's unresolved transactions, and reports and saves all of them. Both
+// slots are held.
+func (l *Log) addUnresolved(more []UnresolvedTxns) error {
+	l.mu.Lock()
+	list := mergeUnresolved(l.mu.producers.unresolved, more)
+	l.mu.producers.unresolved = list
+	l.mu.Unlock()
 	l.reportUnresolved(list)
 	if err := l.saveUnresolved(list); err != nil {
 		return l.health.judge(err)
@@ -145,14 +154,19 @@ func (l *Log) saveUnresolved(list []UnresolvedTxns) error {
 	return nil
 }
 
-// keepUnresolved sets the unresolved transactions of a rebuilt state: those that its replay has
-// found, and those of carried. It removes the files of the others in saved.
-func (l *Log) keepUnresolved(state *producers, carried, saved []UnresolvedTxns) error {
-	all := slices.Concat(carried, state.unresolved)
+// mergeUnresolved returns a new list with the entries of two, each once, ordered by their gaps.
+func mergeUnresolved(x, y []UnresolvedTxns) []UnresolvedTxns {
+	all := slices.Concat(x, y)
 	slices.SortFunc(all, func(a, b UnresolvedTxns) int {
 		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.First, b.First))
 	})
-	state.unresolved = slices.Compact(all)
+	return slices.Compact(all)
+}
+
+// keepUnresolved sets the unresolved transactions of a rebuilt state: those that its replay has
+// found, and those of carried. It removes the files of the others in saved.
+func (l *Log) keepUnresolved(state *producers, carried, saved []UnresolvedTxns) error {
+	state.unresolved = mergeUnresolved(carried, state.unresolved)
 	l.reportUnresolved(state.unresolved)
 	if err := l.saveUnresolved(state.unresolved); err != nil && !segment.Exhausted(err) { // else the next snapshot does it
 		return err

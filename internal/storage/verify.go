@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"ottla/internal/record"
@@ -168,6 +169,8 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 		case e.Name() == epochFile:
 			v.guard(path)
 			err = v.epochs(path, end)
+		case e.Name() == segmentListFile:
+			err = v.segmentList(dir)
 		case e.Name() == partitionMetadataFile:
 			v.guard(path)
 			_, err = readTopicID(v.fs, dir)
@@ -190,6 +193,21 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 		}
 	}
 	return end, nil
+}
+
+// segmentList reports the segments that a partition's list names, and that are gone.
+func (v *verifier) segmentList(dir string) error {
+	bases, err := readSegmentList(v.fs, dir)
+	for _, base := range bases {
+		path := segment.Files{Dir: dir, Base: base}.Path(segment.LogSuffix)
+		if !missing(v.fs, path) {
+			continue
+		}
+		if now, _ := readSegmentList(v.fs, dir); slices.Contains(now, base) { // else a running broker has just removed it
+			v.report(Finding{Path: path, Pos: -1, Offset: base, Reason: "is missing, and the broker has not deleted it", Loss: true})
+		}
+	}
+	return err
 }
 
 // segments verifies a directory's segments in order and returns the first offset behind them.

@@ -31,7 +31,10 @@ func TestVerifyFindings(t *testing.T) {
 			p.write(p.file(0, segment.IndexSuffix), append(p.read(p.file(0, segment.IndexSuffix)), make([]byte, 64)...))
 		}, "", "", false},
 		{"transaction index", func(p *patient) { p.write(p.file(0, segment.TxnIndexSuffix), []byte("x")) }, segment.TxnIndexSuffix, "1 bytes are no entries", false},
-		{"segment gone", func(p *patient) { p.remove(p.file(1, segment.LogSuffix)) }, segment.LogSuffix, "the one before it ends at", true},
+		{"segment gone", func(p *patient) {
+			p.remove(p.file(1, segment.LogSuffix))
+			p.remove("t-0/" + segmentListFile)
+		}, segment.LogSuffix, "the one before it ends at", true},
 		{"log ends early", func(p *patient) { p.remove(p.file(2, segment.LogSuffix)) }, "t-0", "it was on the disk up to", true},
 		{"topic id", func(p *patient) { p.write("t-0/"+partitionMetadataFile, []byte("x")) }, partitionMetadataFile, "topic_id", false},
 		{"meta.properties", func(p *patient) { p.write(metaPropertiesFile, []byte("x")) }, metaPropertiesFile, "version", false},

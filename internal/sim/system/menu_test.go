@@ -71,6 +71,7 @@ var menu = []operation{
 
 	{"corrupt", damageOp, 6, "node topic file " + damageUsage, drawCorrupt, corrupt},
 	{"shorten", damageOp, 3, "node topic " + damageUsage, drawTopicDamage, shorten},
+	{"lose-segments", damageOp, 3, "node topic first files " + damageUsage, drawLoseSegments, loseSegments},
 	{"lose-partition", damageOp, 1, "node topic " + damageUsage, drawTopicDamage, losePartition},
 	{"empty-disk", damageOp, 2, "node " + damageUsage, drawDamage, emptyDisk},
 	{"roll-back", damageOp, 3, "node " + damageUsage, drawDamage, rollBack},

@@ -1,0 +1,128 @@
+package storage
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"ottla/internal/segment"
+	"ottla/internal/vfs"
+)
+
+// Retention removes a log's first segments, and compaction leaves gaps between the others. So the
+// segments that a start finds do not show whether the disk has lost one. The segment list does: it
+// names sealed segments that have records. A segment leaves the list, durably, before anything
+// removes or empties it. So a listed segment that is absent or empty was lost.
+//
+// Apache Kafka and earlier releases remove segments and know nothing of the list. Its name keeps it
+// from outliving that: they delete all files with this suffix when they open a log. Source: Kafka's
+// LogLoader.removeTempFilesAndCollectSwapFiles.
+//
+// It is a checksummed file, whose payload is the rising base offsets, each an int64, big endian.
+// See docs/reference/format/checksums.md.
+const segmentListFile = "ottla-segments" + deletedSuffix
+
+// readSegmentList returns the base offsets in the segment list of a log's directory, and none if
+// there is no list. The error is a *CorruptError if the list is corrupt.
+func readSegmentList(fsys vfs.FS, dir string) (bases []int64, err error) {
+	b, err := readChecksummed(fsys, filepath.Join(dir, segmentListFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for ; len(b) >= 8; b = b[8:] {
+		bases = append(bases, int64(binary.BigEndian.Uint64(b)))
+	}
+	return bases, err
+}
+
+// writeSegmentList durably replaces the segment list of a log's directory. Without bases, or if the
+// disk is full, it removes the list: that needs no space, and no list is never wrong. It returns
+// what the list names then.
+func writeSegmentList(fsys vfs.FS, dir string, bases []int64) (listed []int64, err error) {
+	path := filepath.Join(dir, segmentListFile)
+	if len(bases) > 0 {
+		var b []byte
+		for _, base := range bases {
+			b = binary.BigEndian.AppendUint64(b, uint64(base))
+		}
+		if err = writeChecksummed(fsys, path, b); err == nil {
+			return bases, nil
+		}
+		if !segment.Exhausted(err) {
+			return nil, fmt.Errorf("write the segment list: %w", err)
+		}
+	}
+	if err = fsys.Remove(path); err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = fsys.SyncDir(dir)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("remove the segment list: %w", err)
+	}
+	return nil, nil
+}
+
+// setListed makes the segment list name these base offsets. The flush slot is held.
+func (l *Log) setListed(bases []int64) error {
+	if slices.Equal(bases, l.listed) {
+		return nil
+	}
+	listed, err := writeSegmentList(l.fs, l.path, bases)
+	if err != nil { // the file may be the old one or the new one
+		l.listed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.listed, bases))))
+		l.listOutdated.Store(true)
+		return err
+	}
+	if l.listed = listed; len(listed) < len(bases) {
+		l.listOutdated.Store(true)
+	}
+	return nil
+}
+
+// unlist takes the segments that begin at offsets [from, to) off the segment list, before they are
+// removed, replaced or truncated. The flush slot is held.
+func (l *Log) unlist(from, to int64) error {
+	l.listOutdated.Store(true) // in case they stay
+	return l.setListed(slices.DeleteFunc(slices.Clone(l.listed), func(base int64) bool { return from <= base && base < to }))
+}
+
+// updateSegmentList has the segment list name all sealed segments that have records, if they may
+// have changed. A later call makes up for one that lacks space or descriptors. The flush slot is
+// held.
+func (l *Log) updateSegmentList() error {
+	if !l.listsSegments || !l.listOutdated.Swap(false) {
+		return nil
+	}
+	var bases []int64
+	for _, s := range *l.segments.Load() {
+		if s.Active() == nil && s.Size() > 0 {
+			bases = append(bases, s.Base)
+		}
+	}
+	if slices.Equal(bases, l.listed) {
+		return nil
+	}
+	err := l.syncNames()
+	if err == nil {
+		err = l.setListed(bases)
+	}
+	if segment.Exhausted(err) {
+		l.listOutdated.Store(true)
+		return nil
+	}
+	return err
+}
+
+// maintainSegmentList is updateSegmentList for a log that is not flushed, as nobody appends to it.
+func (l *Log) maintainSegmentList() error {
+	if !l.listOutdated.Load() || !l.tryLockFlush() {
+		return nil
+	}
+	defer func() { <-l.flushing }()
+	if err := l.updateSegmentList(); err != nil {
+		return l.health.judge(err)
+	}
+	return nil
+}
