@@ -39,6 +39,7 @@ func (r *run) audit() {
 	for _, check := range r.history.atRest {
 		check()
 	}
+	r.seeRemainingSegments()
 	r.compareMetadataLogs()
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/objects"
 	"ottla/internal/transport/memnet"
+	"ottla/internal/vfs"
 )
 
 // clientHost is where all clients are in the network.
@@ -66,6 +67,8 @@ type observer interface {
 	fail(kind, format string, a ...any)
 	// warned passes on a warning or an error in the log of a node.
 	warned(line string)
+	// sawSegment passes on the file of a committed segment on the disk of a node.
+	sawSegment(node int32, disk *vfs.Mem, name string)
 }
 
 // A cluster is the machines of a run, their network and their object store.

@@ -20,6 +20,7 @@ type history struct {
 
 	lastPowerLoss time.Time
 	damaged       bool // a disk was
+	bitFlipped    bool // by the operation corrupt
 	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
 	// loss has to be reported, unless a disk was rolled back: no node can notice that.
 	beyondBudget, rolledBack bool
@@ -37,6 +38,7 @@ type partition struct {
 	topic        *topic
 	entries      []*entry
 	readings     []reading
+	segments     []committedSegment
 	deleteBefore int64 // the highest offset that DeleteRecords was sent with
 	deleted      bool  // with its topic
 	unclean      bool  // an unclean election may have happened

@@ -136,7 +136,7 @@ func (m *machine) optionsLocked(p *process) broker.Options {
 	disk.Inject(func(op vfs.Op) error { return m.beforeDiskOp(p, disk, op) })
 	dial := m.cluster.net.dialer(m.host)
 	return broker.Options{
-		Config: settings, FS: disk, FormatNew: m.newDisks, Store: newMountedStore(m, p), Logger: m.logger(p),
+		Config: settings, FS: watchedDisk{disk, m}, FormatNew: m.newDisks, Store: newMountedStore(m, p), Logger: m.logger(p),
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
 			m.mu.Lock()
 			defer m.mu.Unlock()

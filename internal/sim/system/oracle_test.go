@@ -54,6 +54,11 @@ func (h *history) judge() *violation {
 			}
 		}
 	}
+	for _, p := range h.partitions {
+		if v := h.checkAgreement(p); v != nil {
+			return v
+		}
+	}
 	return nil
 }
 
