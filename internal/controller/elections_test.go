@@ -24,12 +24,16 @@ func TestElectionsAreCounted(t *testing.T) {
 		{"a member of the ELR takes over", func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 4, []int32{4} }, Elections{Clean: 1}},
 		{"the preferred leader takes over", func(r *records.PartitionChangeRecord) { r.Leader = 1 }, Elections{Preferred: 1}},
 		{"a replica that was not in sync takes over", func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 3, []int32{3} }, Elections{Unclean: 1}},
+		{"a new replica catches up and takes over", func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 5, []int32{1, 5} }, Elections{Clean: 1}},
+		{"a new replica takes over before it has caught up", func(r *records.PartitionChangeRecord) {
+			r.Leader, r.ISR, r.LeaderRecoveryState = 5, []int32{5}, int8(metadata.Recovering)
+		}, Elections{Unclean: 1}},
 	} {
 		d := metadata.NewDelta(metadata.Empty)
 		p := records.NewPartitionRecord()
 		p.PartitionID, p.LeaderEpoch, p.PartitionEpoch = 0, 0, 0
-		p.TopicID, p.Replicas, p.ISR, p.EligibleLeaderReplicas, p.Leader = topic, []int32{1, 2, 3, 4}, []int32{1, 2}, []int32{4}, 2
-		p.Directories = make([]uuid.UUID, 4)
+		p.TopicID, p.Replicas, p.ISR, p.EligibleLeaderReplicas, p.Leader = topic, []int32{1, 2, 3, 4, 5}, []int32{1, 2}, []int32{4}, 2
+		p.Directories, p.AddingReplicas = make([]uuid.UUID, 5), []int32{5}
 		for _, r := range []records.Message{&records.TopicRecord{Name: "t", TopicID: topic}, p} {
 			if err := d.Replay(r); err != nil {
 				t.Fatal(err)
