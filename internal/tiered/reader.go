@@ -82,12 +82,15 @@ const maxRecoveries = 1000
 // maxContents is how much memory the contents of segments may take together.
 const maxContents = 16 << 20
 
-// Close ends the fetching. What was read stays readable.
+// Close ends the fetching, and closes the files of the extents. What was read stays readable.
 func (r *Reader) Close() {
 	r.stop()
 	r.contents.loading.Wait()
 	r.pieces.loading.Wait()
 	r.recoveries.loading.Wait()
+	for _, p := range r.pieces.loaded() {
+		p.Drop()
+	}
 }
 
 // discard removes an extent from the disk. Who reads it goes on.

@@ -88,6 +88,22 @@ func (s *shelf[K, V]) await(ctx context.Context, get func() *item[V]) (v V, err 
 	}
 }
 
+// loaded returns all that is on the shelf.
+func (s *shelf[K, V]) loaded() (all []V) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, it := range s.mu.items {
+		select {
+		case <-it.done:
+			if it.err == nil {
+				all = append(all, it.value)
+			}
+		default:
+		}
+	}
+	return all
+}
+
 func (s *shelf[K, V]) load(key K, it *item[V], load func(context.Context) (V, error)) {
 	defer close(it.done)
 	if it.err = s.makeRoom(it.size); it.err == nil {
