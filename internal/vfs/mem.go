@@ -20,6 +20,7 @@ type Mem struct {
 	mu       sync.Mutex
 	root     *node
 	locked   map[string]bool
+	files    map[*memFile]struct{} // that are open
 	inject   func(Op) error
 	ops      int    // operations so far
 	capacity uint64 // bytes that all files together may hold; 0 = no bound
@@ -179,7 +180,25 @@ func (m *Mem) open(name string, write, truncate bool) (File, error) {
 	case truncate:
 		n.resize(0)
 	}
-	return &memFile{m: m, n: n, name: name, write: write}, nil
+	f := &memFile{m: m, n: n, name: name, write: write}
+	if m.files == nil {
+		m.files = map[*memFile]struct{}{}
+	}
+	m.files[f] = struct{}{}
+	return f, nil
+}
+
+// OpenFiles returns the names under which the files that are still open were opened, sorted. A
+// lock that is held counts as its file.
+func (m *Mem) OpenFiles() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var names []string
+	for f := range m.files {
+		names = append(names, f.name)
+	}
+	slices.Sort(names)
+	return names
 }
 
 // Remove implements [FS].
@@ -557,5 +576,6 @@ func (f *memFile) Close() error {
 	}
 	defer f.m.mu.Unlock()
 	f.closed = true
+	delete(f.m.files, f)
 	return nil
 }

@@ -275,6 +275,19 @@ func (n *Network) Crash(host string) {
 	}
 }
 
+// OpenConns counts the connections that a host has not closed, by the host at their other end.
+func (n *Network) OpenConns(host string) map[string]int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	open := map[string]int{}
+	for p := range n.pipes {
+		if p.way.from == host && !p.writer.closed {
+			open[p.way.to]++
+		}
+	}
+	return open
+}
+
 // A Conn is a net.Conn of the network.
 type Conn struct {
 	in, out       *pipe
