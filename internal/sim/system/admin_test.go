@@ -184,7 +184,21 @@ func (r *run) activeController() *machine {
 	return r.voters()[0]
 }
 
-func drawQuota(d *draw) string { return fmt.Sprint("rate=", 1000+d.IntN(1000)) }
+func drawUndo(d *draw) string { return when(d.chance(50), fmt.Sprint(" undo=", d.span())) }
+
+// undo sends a request that gives a register its first value again, if the step has the argument
+// "undo", and after that time.
+func (c *client) undo(s step, r *register, req kmsg.Request) {
+	if s.text("undo") == "" || !c.sleep(s.duration("undo")) {
+		return
+	}
+	settle := c.history.assign(r, r.values[0].value)
+	res := c.admin(req, kerr.ResourceNotFound)
+	res.inDoubt = res.inDoubt || errors.Is(res.err, kerr.ResourceNotFound) // an earlier attempt may have removed it
+	settle(res)
+}
+
+func drawQuota(d *draw) string { return fmt.Sprint("rate=", 1000+d.IntN(1000), drawUndo(d)) }
 
 // setQuota gives a new client id a produce quota of "rate" bytes a second.
 func setQuota(r *run, s step) {
@@ -199,14 +213,18 @@ func setQuota(r *run, s step) {
 		}
 		return fmt.Sprint(resp.Entries[0].Values[0].Value), nil
 	})
+	request := func(remove bool) kmsg.Request {
+		return &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &name}},
+			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: float64(s.int("rate")), Remove: remove}},
+		}}}
+	}
 	settle := r.history.assign(quota, s.text("rate"))
-	settle(c.admin(&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
-		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &name}},
-		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: float64(s.int("rate"))}},
-	}}}))
+	settle(c.admin(request(false)))
+	c.undo(s, quota, request(true))
 }
 
-func drawUser(d *draw) string { return fmt.Sprint("iterations=", 4096+d.IntN(1000)) }
+func drawUser(d *draw) string { return fmt.Sprint("iterations=", 4096+d.IntN(1000), drawUndo(d)) }
 
 // setUser creates a user with a SCRAM credential of so many "iterations".
 func setUser(r *run, s step) {
@@ -228,11 +246,14 @@ func setUser(r *run, s step) {
 	settle(c.admin(&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
 		Name: name, Mechanism: scramSHA256, Iterations: int32(s.int("iterations")), Salt: []byte("salt"), SaltedPassword: bytes.Repeat([]byte{1}, 32),
 	}}}))
+	c.undo(s, credential, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: name, Mechanism: scramSHA256}}})
 }
 
 const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-func drawACL(d *draw) string { return when(slices.Contains(d.cluster, authorizer), drawTopic(d)) }
+func drawACL(d *draw) string {
+	return when(slices.Contains(d.cluster, authorizer), drawTopic(d)+drawUndo(d))
+}
 
 // allowReading creates an ACL that lets a new user read a topic.
 func allowReading(r *run, s step) {
@@ -254,6 +275,8 @@ func allowReading(r *run, s step) {
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: s.text("topic"), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: principal, Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
 	}}}))
+	c.undo(s, acls, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{Principal: &principal, ResourceType: kmsg.ACLResourceTypeAny,
+		ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}}})
 }
 
 func drawBrokerSetting(d *draw) string {

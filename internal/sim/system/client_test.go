@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -20,13 +21,16 @@ const (
 	timeoutMillis  = int32(requestTimeout / time.Millisecond)
 )
 
-// versions are the request versions that clients send.
+// versions are the request versions that clients send, unless a step changes those of its client.
 var versions = map[kmsg.Key]int16{
 	kmsg.Produce: 13, kmsg.Fetch: 13, kmsg.ListOffsets: 8, kmsg.Metadata: 12, kmsg.FindCoordinator: 3,
-	kmsg.OffsetCommit: 8, kmsg.OffsetFetch: 7, kmsg.InitProducerID: 5, kmsg.EndTxn: 5,
+	kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 7, kmsg.InitProducerID: 5, kmsg.EndTxn: 5,
 	kmsg.CreateTopics: 7, kmsg.DeleteTopics: 6, kmsg.CreatePartitions: 3, kmsg.DeleteRecords: 2,
 	kmsg.IncrementalAlterConfigs: 1, kmsg.DescribeConfigs: 4, kmsg.ElectLeaders: 2,
 	kmsg.CreateACLs: 3, kmsg.DescribeACLs: 3, kmsg.AlterReplicaLogDirs: 2, kmsg.DescribeQuorum: 2,
+	kmsg.JoinGroup: 9, kmsg.SyncGroup: 5, kmsg.Heartbeat: 4, kmsg.LeaveGroup: 5, kmsg.ConsumerGroupHeartbeat: 1,
+	kmsg.AddPartitionsToTxn: 3, kmsg.AddOffsetsToTxn: 3, kmsg.TxnOffsetCommit: 5, kmsg.WriteTxnMarkers: 1,
+	kmsg.DeleteGroups: 2, kmsg.DeleteACLs: 3,
 }
 
 // errNotSent wraps the error of a request that has certainly not reached a broker.
@@ -38,6 +42,7 @@ var errNotSent = errors.New("not sent")
 type client struct {
 	*run
 	number       int // unique in the run
+	versions     map[kmsg.Key]int16
 	conns        map[int32]*transport.Client
 	bootstrap    int32 // the broker that is asked for metadata
 	leaders      map[*partition]int32
@@ -50,7 +55,7 @@ func (r *run) newClient() *client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.clients++
-	return &client{run: r, number: r.clients, conns: map[int32]*transport.Client{}, bootstrap: int32(1 + r.clients%r.brokers),
+	return &client{run: r, number: r.clients, versions: maps.Clone(versions), conns: map[int32]*transport.Client{}, bootstrap: int32(1 + r.clients%r.brokers),
 		leaders: map[*partition]int32{}, epochs: map[*partition]int32{}, coordinators: map[string]int32{}}
 }
 
@@ -74,7 +79,7 @@ func call[R kmsg.Response](c *client, broker int32, req kmsg.Request) (resp R, e
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout+time.Second)
 	defer cancel()
-	req.SetVersion(versions[kmsg.Key(req.Key())])
+	req.SetVersion(c.versions[kmsg.Key(req.Key())])
 	response, err := c.conns[broker].Call(ctx, req)
 	if err != nil {
 		c.conns[broker].Close()

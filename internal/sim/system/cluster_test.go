@@ -41,8 +41,10 @@ var nodeSettings = args(strings.Fields(fmt.Sprintf(`
 	transaction.abort.timed.out.transaction.cleanup.interval.ms=2000
 	share.coordinator.state.topic.num.partitions=1 share.coordinator.snapshot.update.records.per.snapshot=20
 	group.share.min.record.lock.duration.ms=1000 group.share.record.lock.duration.ms=%d
-	group.share.min.heartbeat.interval.ms=1000 group.share.heartbeat.interval.ms=1000`,
-	reservedBytes, tombstonesStay.Milliseconds(), shareLockPeriod.Milliseconds()))).settings()
+	group.share.min.heartbeat.interval.ms=1000 group.share.heartbeat.interval.ms=1000
+	group.initial.rebalance.delay.ms=200 group.min.session.timeout.ms=1000 group.consumer.min.session.timeout.ms=1000
+	group.consumer.session.timeout.ms=%d group.consumer.min.heartbeat.interval.ms=400 group.consumer.heartbeat.interval.ms=400`,
+	reservedBytes, tombstonesStay.Milliseconds(), shareLockPeriod.Milliseconds(), memberSession.Milliseconds()))).settings()
 
 // A layout says which nodes a cluster has. The brokers have the ids from 1 on. The controllers are
 // the first brokers if the roles are combined, and follow the brokers otherwise.

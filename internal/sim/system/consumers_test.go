@@ -124,33 +124,3 @@ func consume(r *run, s step) {
 		return !errors.Is(err, errTopicDeleted)
 	})
 }
-
-// commitOffsets commits ever higher offsets of partition 0 of a topic for a group of its own.
-func commitOffsets(r *run, s step) {
-	c := r.newClient()
-	defer c.close()
-	p, group := r.topic(s.text("topic")).partition(0), fmt.Sprint("group-", c.number)
-	offsets := r.history.newRegister("the offset of "+group, "-1", func(c *client) (string, error) {
-		if c.history.isDeleted(p) {
-			return "", errTopicDeleted
-		}
-		resp, err := callCoordinator[*kmsg.OffsetFetchResponse](c, groupCoordinator, group, &kmsg.OffsetFetchRequest{
-			Group: group, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: p.topicName, Partitions: []int32{0}}}})
-		if err != nil {
-			return "", err
-		}
-		return fmt.Sprint(resp.Topics[0].Partitions[0].Offset), nil
-	})
-	offset := int64(0)
-	r.during(s, 300*time.Millisecond, func() bool {
-		offset++
-		req := &kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-			Topic: p.topicName, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}}
-		settle := r.history.assign(offsets, fmt.Sprint(offset))
-		settle(c.insist("commit an offset", func() error {
-			_, err := callCoordinator[*kmsg.OffsetCommitResponse](c, groupCoordinator, group, req)
-			return finalIfRefused(err)
-		}))
-		return true
-	})
-}

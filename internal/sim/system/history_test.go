@@ -14,6 +14,8 @@ type history struct {
 	partitions []*partition
 	entries    []*entry // by id
 	registers  []*register
+	offsets    []*groupOffset
+	lastOffset int64                          // that a client has committed for any group
 	atRest     []func()                       // checks that clients have left for when the cluster has settled
 	latest     map[partitionID]partitionState // with the highest leader epoch seen
 	leaders    map[leadership]int32
@@ -205,8 +207,8 @@ func (h *history) summary() string {
 }
 
 // A register is a value that the cluster keeps for clients: a setting, a committed offset, a quota.
-// One step at a time assigns to it. The audit checks that the cluster has a value that may be in
-// force.
+// Assignments that overlap may take effect in any order. The audit checks that the cluster has a
+// value that may be in force.
 type register struct {
 	name   string
 	read   func(*client) (string, error)
@@ -220,6 +222,7 @@ type assignment struct {
 	replaced time.Time
 	// inDoubt is set if an attempt got no response. It may take effect at any later time.
 	inDoubt bool
+	pending bool // its request is under way
 }
 
 // lastInForce returns the last moment up to now at which the value may have been in force.
@@ -238,21 +241,30 @@ func (h *history) newRegister(name, initial string, read func(*client) (string, 
 
 // assign records that a value is about to be sent. The caller passes the result to settle.
 func (h *history) assign(r *register, value string) (settle func(result)) {
-	a := &assignment{value: value}
-	h.update(func() { r.values = append(r.values, a) })
+	a := &assignment{value: value, pending: true}
+	var ended []*assignment
+	h.update(func() {
+		ended = slices.DeleteFunc(slices.Clone(r.values), func(other *assignment) bool { return other.pending })
+		r.values = append(r.values, a)
+	})
 	return func(res result) {
 		h.update(func() {
-			a.inDoubt = res.inDoubt
+			a.inDoubt, a.pending = res.inDoubt, false
 			if res.err != nil && !a.inDoubt {
 				r.values = slices.DeleteFunc(r.values, func(other *assignment) bool { return other == a })
 			}
-			for _, earlier := range r.values {
-				if res.err == nil && earlier != a && earlier.replaced.IsZero() {
+			for _, earlier := range ended {
+				if res.err == nil && earlier.replaced.IsZero() {
 					earlier.replaced = time.Now()
 				}
 			}
 		})
 	}
+}
+
+// everHad reports whether a value may have been in force at any time.
+func (r *register) everHad(value string) bool {
+	return slices.ContainsFunc(r.values, func(a *assignment) bool { return a.value == value })
 }
 
 // possible returns the values that may be in force now.

@@ -1,7 +1,6 @@
 package system
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -18,8 +17,7 @@ import (
 const (
 	idHeader = "id"
 	// retriedBatches is how many of a producer's last batches a partition must recognise.
-	retriedBatches     = 5
-	transactionTimeout = 10 * time.Second
+	retriedBatches = 5
 )
 
 // record returns the record of an entry.
@@ -122,7 +120,7 @@ func (c *client) sendOnce(b *batch, transactionalID *string, acks int16) (int64,
 	resp, err := callLeader[*kmsg.ProduceResponse](c, b.partition, &kmsg.ProduceRequest{
 		TransactionID: transactionalID, Acks: acks, TimeoutMillis: timeoutMillis,
 		Topics: []kmsg.ProduceRequestTopic{{
-			TopicID:    b.partition.topicID,
+			Topic: b.partition.topicName, TopicID: b.partition.topicID,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: b.partition.index, Records: b.bytes}},
 		}},
 	})
@@ -220,59 +218,6 @@ func (c *client) repeat(b *batch) {
 	if !forgotten && (isRefusal(err) || err == nil && offset != b.offset) && !errors.Is(err, kerr.InvalidTimestamp) && c.mustRemember(b) {
 		c.fail("retry", "a retry of the batch at offset %d of %v gets offset %d, error %v", b.offset, b.partition, offset, err)
 	}
-}
-
-func drawTransact(d *draw) string {
-	return fmt.Sprintf("topic=%s also=%s for=%v every=%s open=%s", d.topicName(), pick(d, d.topics...).text("name"),
-		d.between(time.Second, d.length*3/4), pick(d, "50ms", "500ms"), pick(d, "20ms", "500ms", "3s")) + when(d.chance(50), " abandon=true")
-}
-
-// transact writes a transaction "every" so often to a topic and to the topic "also", keeps it
-// "open" for up to some time, and commits or aborts it. With "abandon", the last one times out.
-func transact(r *run, s step) {
-	p := r.newTransactionalProducer(s)
-	defer p.close()
-	topics := []*topic{r.topic(s.text("topic")), r.topic(cmp.Or(s.text("also"), s.text("topic")))}
-	begin := func() (txn *transaction, err error) {
-		if p.id < 0 {
-			err = p.init(-1, -1)
-		}
-		txn = &transaction{}
-		for i := 0; i < 1+p.rng.IntN(3) && err == nil; i++ {
-			err = p.send(p.newBatch(topics[i%2].anyPartition(p.rng), txn))
-		}
-		return txn, err
-	}
-	r.during(s, s.duration("every"), func() bool {
-		txn, err := begin()
-		r.sleep(time.Duration(p.rng.Int64N(int64(s.duration("open")) + 1)))
-		if err != nil || p.end(txn, p.rng.IntN(3) > 0) != nil {
-			p.id = -1 // the next InitProducerId ends the transaction
-		}
-		return true
-	})
-	if s.bool("abandon") {
-		_, _ = begin() // it is never committed, whatever happens
-	}
-}
-
-// end commits or aborts a transaction, and moves on to the next epoch (KIP-890).
-func (p *producer) end(txn *transaction, commit bool) error {
-	note := func(o outcome) {
-		if commit {
-			p.history.update(func() { txn.outcome = o })
-		}
-	}
-	note(undecided)
-	req := &kmsg.EndTxnRequest{TransactionalID: *p.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit}
-	return p.retry("EndTxn", func() error {
-		resp, err := callCoordinator[*kmsg.EndTxnResponse](p.client, transactionCoordinator, *p.transactionalID, req)
-		if err == nil {
-			note(committed)
-			p.id, p.epoch, p.sequences = resp.ProducerID, resp.ProducerEpoch, map[*partition]int32{}
-		}
-		return finalIfRefused(err)
-	})
 }
 
 func drawReinit(d *draw) string { return fmt.Sprint("after=", d.span()) }

@@ -2,6 +2,7 @@ package system
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -31,7 +33,9 @@ type turn struct {
 	accepted bool
 }
 
-func drawShare(d *draw) string { return drawConsume(d) + when(d.chance(50), " pin=true") }
+func drawShare(d *draw) string {
+	return drawConsume(d) + when(d.chance(50), " pin=true") + when(d.chance(30), " rewind="+pick(d, "seek", "delete-offsets", "delete"))
+}
 
 // share has two members of a new share group work off a topic. They accept most records, release
 // some, and let the locks of others expire. When the cluster has settled, the group must have got
@@ -40,7 +44,7 @@ func drawShare(d *draw) string { return drawConsume(d) + when(d.chance(50), " pi
 //
 // A broker confirms any acknowledgement below the group's start offset, as Apache's does. With
 // "pin", a record that is due in a year holds that offset back, so that confirmations also show
-// whether two members held a record at once.
+// whether two members held a record at once. See shareGroup.rewind for "rewind".
 func share(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
@@ -49,6 +53,9 @@ func share(r *run, s step) {
 	settings := map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
 	if c.admin(alterConfigs(kmsg.ConfigResourceTypeGroupConfig, g.name, settings)).err != nil {
 		return
+	}
+	if s.text("rewind") != "" {
+		defer g.rewind(c, s.text("rewind"))
 	}
 	if s.bool("pin") {
 		defer g.checkTurns(g.pin(s))
@@ -61,6 +68,31 @@ func share(r *run, s step) {
 	}
 	members.Wait()
 	r.leaveForRest(func() { g.drain(s) })
+}
+
+// rewind has a group whose members have ended begin again at the log start. how is the command of
+// `ottla group` that does it: seek, delete-offsets or delete. If the coordinator accepts that, the
+// group has to get all records again.
+func (g *shareGroup) rewind(c *client, how string) {
+	seek := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: g.topic.name}
+	for _, p := range g.topic.allPartitions() {
+		seek.Partitions = append(seek.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p.index})
+	}
+	req := map[string]kmsg.Request{
+		"seek":           &kmsg.AlterShareGroupOffsetsRequest{GroupID: g.name, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{seek}},
+		"delete-offsets": &kmsg.DeleteShareGroupOffsetsRequest{GroupID: g.name, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: g.topic.name}}},
+		"delete":         &kmsg.DeleteGroupsRequest{Groups: []string{g.name}},
+	}[how]
+	_, err := callCoordinator[kmsg.Response](c, groupCoordinator, g.name, req)
+	g.logf("%s %s: error %v", how, g.name, err)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err == nil {
+		clear(g.received)
+	}
+	if !errors.Is(err, errNotSent) && !errors.Is(err, kerr.NonEmptyGroup) { // it may have taken effect in part
+		clear(g.turns)
+	}
 }
 
 // pin writes a record to partition 0 that stays undelivered.

@@ -76,6 +76,13 @@ func withTopic(r *run, s step, do func(*client, *topic)) {
 	r.history.update(func() { t.inDoubt = t.inDoubt || c.timeouts > 0 })
 }
 
+// keepIdentity rules out that a topic is deleted and created again from now on.
+func (t *topic) keepIdentity() {
+	t.turn <- struct{}{}
+	defer func() { <-t.turn }()
+	t.history.update(func() { t.inDoubt = true })
+}
+
 // create creates a topic, and waits until a broker knows its id.
 func (c *client) create(t *topic, settings map[string]string) {
 	spec, count := kmsg.CreateTopicsRequestTopic{Topic: t.name, NumPartitions: -1, ReplicationFactor: -1}, max(t.spec.int("partitions"), 1)

@@ -1,0 +1,207 @@
+package system
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const transactionTimeout = 10 * time.Second
+
+// beforeKIP890 are the last request versions with which a producer adds partitions to its
+// transaction itself, and keeps its epoch from one transaction to the next.
+var beforeKIP890 = map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.EndTxn: 4, kmsg.TxnOffsetCommit: 4}
+
+var errNotCommitted = errors.New("the transaction is not known to be committed")
+
+// A transactor is a producer of transactions.
+type transactor struct {
+	*producer
+	topics []*topic
+	old    bool         // it uses the versions beforeKIP890
+	offset *groupOffset // that each transaction commits; nil for none
+}
+
+// An openTransaction is a transaction as its producer sees it.
+type openTransaction struct {
+	*transaction
+	partitions []*partition
+	settle     func(result) // of its offset; nil if it has none
+}
+
+func drawTransact(d *draw) string {
+	return fmt.Sprintf("topic=%s also=%s for=%v every=%s open=%s", d.topicName(), pick(d, d.topics...).text("name"),
+		d.between(time.Second, d.length*3/4), pick(d, "50ms", "500ms"), pick(d, "20ms", "500ms", "3s")) +
+		when(d.chance(50), " abandon=true"+when(d.chance(30), " force=true")) + when(d.chance(35), " old=true") + when(d.chance(35), " offsets=true")
+}
+
+// transact writes a transaction "every" so often to a topic and to the topic "also", keeps it
+// "open" for up to some time, and commits or aborts it.
+//
+//	old      the producer speaks the protocol before KIP-890
+//	offsets  each transaction also commits an offset of a group
+//	abandon  the last transaction times out
+//	force    before it does, an administrator aborts it as `ottla txn hanging --abort` would
+func transact(r *run, s step) {
+	p := &transactor{producer: r.newTransactionalProducer(s), old: s.bool("old"),
+		topics: []*topic{r.topic(s.text("topic")), r.topic(cmp.Or(s.text("also"), s.text("topic")))}}
+	defer p.close()
+	if p.old {
+		maps.Copy(p.versions, beforeKIP890)
+		for _, t := range p.topics {
+			t.keepIdentity() // this version of Produce names the topic
+		}
+	}
+	if s.bool("offsets") {
+		p.offset = r.history.newGroupOffset(fmt.Sprint("group-", p.number), p.topics[0].partition(0))
+	}
+	r.during(s, s.duration("every"), func() bool {
+		timeouts := p.timeouts
+		txn, err := p.begin()
+		r.sleep(upTo(p.rng, s.duration("open")))
+		if err == nil {
+			err = p.end(txn, p.rng.IntN(3) > 0)
+		}
+		p.settleOffset(txn)
+		// Before KIP-890, no broker can tell a late request from one of the next transaction.
+		if mayBeLate := p.timeouts > timeouts || r.net.stray != nil; err != nil || p.old && mayBeLate {
+			p.id = -1 // the next InitProducerId ends the transaction, and raises the epoch
+		}
+		return true
+	})
+	if s.bool("abandon") {
+		txn, err := p.begin() // it is never committed, whatever happens
+		p.settleOffset(txn)
+		if err == nil && s.bool("force") {
+			p.forceAbort(txn.partitions[0])
+		}
+	}
+}
+
+// begin opens a transaction with one to three batches, and with an offset if it is to have one.
+func (p *transactor) begin() (txn *openTransaction, err error) {
+	txn = &openTransaction{transaction: &transaction{}}
+	if p.id < 0 {
+		err = p.init(-1, -1)
+	}
+	for i := 0; i < 1+p.rng.IntN(3) && err == nil; i++ {
+		to := p.topics[i%2].anyPartition(p.rng)
+		if p.old && !slices.Contains(txn.partitions, to) {
+			err = p.tell(transactionCoordinator, *p.transactionalID, &kmsg.AddPartitionsToTxnRequest{
+				TransactionalID: *p.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch,
+				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.topicName, Partitions: []int32{to.index}}}})
+		}
+		if txn.partitions = append(txn.partitions, to); err == nil {
+			err = p.send(p.newBatch(to, txn.transaction))
+		}
+	}
+	if err == nil && p.offset != nil && !p.history.isDeleted(p.offset.partition) {
+		err = p.addOffset(txn)
+	}
+	return txn, err
+}
+
+// tell sends a request to a coordinator until that accepts or refuses it.
+func (p *transactor) tell(kind int8, key string, req kmsg.Request) error {
+	return p.retry(kmsg.NameForKey(req.Key()), func() error {
+		_, err := callCoordinator[kmsg.Response](p.client, kind, key, req)
+		return finalIfRefused(err)
+	})
+}
+
+// addOffset makes the commit of an offset a part of a transaction.
+func (p *transactor) addOffset(txn *openTransaction) error {
+	o, offset := p.offset, p.history.nextOffset()
+	if p.old {
+		req := &kmsg.AddOffsetsToTxnRequest{TransactionalID: *p.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: o.group}
+		if err := p.tell(transactionCoordinator, *p.transactionalID, req); err != nil {
+			return err
+		}
+	}
+	txn.settle = p.history.assign(o.register, fmt.Sprint(offset))
+	return p.tell(groupCoordinator, o.group, &kmsg.TxnOffsetCommitRequest{
+		TransactionalID: *p.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: o.group, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: o.partition.topicName,
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: o.partition.index, Offset: offset, LeaderEpoch: -1}}}}})
+}
+
+// settleOffset tells the history how the offset of a transaction has ended. It then checks that
+// the group shows no offset of an aborted transaction.
+func (p *transactor) settleOffset(txn *openTransaction) {
+	if txn.settle == nil {
+		return
+	}
+	if outcome := get(p.history, func() outcome { return txn.outcome }); outcome == committed {
+		txn.settle(result{})
+	} else {
+		txn.settle(result{errNotCommitted, outcome == undecided})
+	}
+	p.sleep(20 * time.Millisecond) // for the marker
+	value, err := p.offset.fetch(p.client)
+	if err == nil && !p.history.isBeyondBudget() && !get(p.history, func() bool { return p.offset.everHad(value) }) {
+		p.fail("aborted-offset", "%s is %s, which no client has committed", p.offset.name, value)
+	}
+}
+
+// end commits or aborts a transaction. Since KIP-890 that also raises the epoch.
+func (p *transactor) end(txn *openTransaction, commit bool) error {
+	note := func(o outcome) {
+		if commit {
+			p.history.update(func() { txn.outcome = o })
+		}
+	}
+	note(undecided)
+	req := &kmsg.EndTxnRequest{TransactionalID: *p.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit}
+	return p.retry("EndTxn", func() error {
+		resp, err := callCoordinator[*kmsg.EndTxnResponse](p.client, transactionCoordinator, *p.transactionalID, req)
+		if err == nil {
+			note(committed)
+		}
+		if err == nil && !p.old {
+			p.id, p.epoch, p.sequences = resp.ProducerID, resp.ProducerEpoch, map[*partition]int32{}
+		}
+		return finalIfRefused(err)
+	})
+}
+
+// forceAbort asks a leader once to write an abort marker for the producer's open transaction, past
+// its coordinator (KIP-664).
+func (p *transactor) forceAbort(in *partition) {
+	described, err := callLeader[*kmsg.DescribeProducersResponse](p.client, in, &kmsg.DescribeProducersRequest{
+		Topics: []kmsg.DescribeProducersRequestTopic{{Topic: in.topicName, Partitions: []int32{in.index}}}})
+	if err != nil {
+		return
+	}
+	for _, active := range described.Topics[0].Partitions[0].ActiveProducers {
+		if active.ProducerID == p.id && active.CurrentTxnStartOffset >= 0 {
+			_, err := callLeader[kmsg.Response](p.client, in, &kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+				ProducerID: p.id, ProducerEpoch: int16(active.ProducerEpoch), CoordinatorEpoch: max(active.CoordinatorEpoch, 0),
+				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: in.topicName, Partitions: []int32{in.index}}}}}})
+			p.logf("abort the transaction of producer %d in %v: error %v", p.id, in, err)
+		}
+	}
+}
+
+func drawAbort(d *draw) string {
+	return when(slices.ContainsFunc(d.steps, func(s step) bool { return s.verb == "transact" }), fmt.Sprint("most=", 1+d.IntN(3)))
+}
+
+// abortTransactions does what `ottla txn abort` does, to at "most" so many open transactions.
+func abortTransactions(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	// The transaction log has one partition, so the coordinator of any id lists all.
+	open, err := callCoordinator[*kmsg.ListTransactionsResponse](c, transactionCoordinator, "any", &kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing"}})
+	if err != nil {
+		return
+	}
+	for _, txn := range open.TransactionStates[:min(s.int("most"), len(open.TransactionStates))] {
+		successor := &producer{client: c, transactionalID: &txn.TransactionalID}
+		r.logf("abort the transaction of %s: error %v", txn.TransactionalID, successor.init(-1, -1))
+	}
+}
