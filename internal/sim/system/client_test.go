@@ -43,7 +43,7 @@ type client struct {
 	*run
 	number       int // unique in the run
 	versions     map[kmsg.Key]int16
-	conns        map[int32]*transport.Client
+	conns        map[int32]*connection
 	bootstrap    int32 // the broker that is asked for metadata
 	leaders      map[*partition]int32
 	epochs       map[*partition]int32
@@ -55,7 +55,7 @@ func (r *run) newClient() *client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.clients++
-	return &client{run: r, number: r.clients, versions: maps.Clone(versions), conns: map[int32]*transport.Client{}, bootstrap: int32(1 + r.clients%r.brokers),
+	return &client{run: r, number: r.clients, versions: maps.Clone(versions), conns: map[int32]*connection{}, bootstrap: int32(1 + r.clients%r.brokers),
 		leaders: map[*partition]int32{}, epochs: map[*partition]int32{}, coordinators: map[string]int32{}}
 }
 
@@ -71,23 +71,23 @@ func call[R kmsg.Response](c *client, broker int32, req kmsg.Request) (resp R, e
 	if c.conns[broker] == nil {
 		ctx, cancel := context.WithTimeout(c.ctx, time.Second)
 		defer cancel()
-		conn, err := transport.Dial(ctx, c.machine(broker).host+":9092", transport.ClientOptions{Dial: c.net.dialer(clientHost), ClientID: "system"})
+		m := c.machine(broker)
+		process := m.currentProcess()
+		conn, err := transport.Dial(ctx, m.host+":9092", transport.ClientOptions{Dial: c.net.dialer(clientHost), ClientID: "system"})
 		if err != nil {
 			return resp, fmt.Errorf("%w: %w", errNotSent, err)
 		}
-		c.conns[broker] = conn
+		c.conns[broker] = &connection{conn, m, process}
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout+time.Second)
-	defer cancel()
 	req.SetVersion(c.versions[kmsg.Key(req.Key())])
-	response, err := c.conns[broker].Call(ctx, req)
+	response, err := c.exchange(c.conns[broker], req)
 	if err != nil {
-		c.conns[broker].Close()
 		delete(c.conns, broker)
 		c.timeouts++
 		return resp, err
 	}
 	if err := firstError(reflect.ValueOf(response).Elem()); err != nil {
+		c.checkErrorCode(c.conns[broker], req, err)
 		if err == kerr.RequestTimedOut || err == kerr.UnknownServerError {
 			c.timeouts++
 		}

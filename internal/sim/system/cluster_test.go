@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/objects"
@@ -79,11 +80,14 @@ type cluster struct {
 	minISR   int               // of all topics, the internal ones included
 	settings map[string]string // of all nodes
 	fsync    time.Duration     // that a sound disk takes
+	rtt      time.Duration     // between two nodes without a fault
 	net      *network
 	store    objects.Store
 	machines []*machine // by id, from 1 on
 	observer
 	running sync.WaitGroup // the goroutines of the machines
+	// storageFailed is set once a disk has been full or has failed, or the object store has.
+	storageFailed atomic.Bool
 }
 
 // startCluster switches on the machines that the cluster line of a plan describes:
@@ -96,7 +100,7 @@ func startCluster(spec args, o observer) *cluster {
 	c := &cluster{
 		layout: layout{spec.int("brokers"), spec.int("controllers"), spec.bool("combined"), max(spec.int("disks"), 1)},
 		minISR: max(spec.int("min.insync.replicas"), 1), settings: maps.Clone(nodeSettings),
-		fsync: spec.duration("fsync"), store: newStore(), observer: o,
+		fsync: spec.duration("fsync"), rtt: cmp.Or(spec.duration("rtt"), localRoundTrip), store: newStore(), observer: o,
 	}
 	c.net = &network{Network: memnet.New(), cuts: map[link]int{}, delays: map[link]time.Duration{}}
 	if spec.bool("stray") {
@@ -116,7 +120,7 @@ func startCluster(spec args, o observer) *cluster {
 		c.net.addDelay(m.host, m.host, localRoundTrip/2)
 		for _, other := range c.machines {
 			jitter := time.Duration(rng.IntN(800)) * time.Microsecond
-			c.net.addDelay(m.host, other.host, cmp.Or(spec.duration("rtt"), localRoundTrip)/2+jitter)
+			c.net.addDelay(m.host, other.host, c.rtt/2+jitter)
 		}
 		c.machines = append(c.machines, m)
 	}

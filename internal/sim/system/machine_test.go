@@ -47,6 +47,8 @@ type machine struct {
 type machineFaults struct {
 	down, paused int
 	failedDisk   int           // the last log directory returns EIO
+	stalledDisk  int           // changes to the last log directory wait
+	readDelay    time.Duration // of each read
 	diskDelay    time.Duration // of each write and sync
 	capacity     uint64        // of the disk in bytes; 0 is unbounded
 	store        [storeFaults]int
@@ -103,6 +105,9 @@ func (m *machine) update(change func()) {
 	defer m.mu.Unlock()
 	change()
 	m.disk.SetCapacity(m.faults.capacity)
+	if f := m.faults; f.failedDisk > 0 || f.capacity > 0 || f.store != [storeFaults]int{} {
+		m.cluster.storageFailed.Store(true)
+	}
 	m.changed.Broadcast()
 }
 
@@ -124,8 +129,8 @@ func (m *machine) supervise() {
 		p := &process{}
 		p.ctx, p.stop = context.WithCancel(context.Background())
 		m.process = p
-		options := m.optionsLocked(p)
-		m.cluster.running.Go(func() { m.live(p, options) })
+		options, disk := m.optionsLocked(p), m.disk
+		m.cluster.running.Go(func() { m.live(p, options, disk) })
 	}
 }
 
@@ -159,7 +164,7 @@ func (m *machine) optionsLocked(p *process) broker.Options {
 }
 
 // live runs a process until it is stopped, is killed or fails.
-func (m *machine) live(p *process, options broker.Options) {
+func (m *machine) live(p *process, options broker.Options, disk *vfs.Mem) {
 	defer p.stop()
 	node, err := broker.Start(p.ctx, options)
 	if err == nil {
@@ -174,6 +179,7 @@ func (m *machine) live(p *process, options broker.Options) {
 		}
 		err = errors.Join(node.Err(), node.Close())
 	}
+	m.checkReleased(p, disk)
 	if p.ctx.Err() == nil {
 		m.cluster.logf("node %d ended by itself: %v", m.id, err)
 		m.update(func() { m.failures, m.lastErr = m.failures+1, err })
@@ -223,6 +229,20 @@ func (m *machine) isKilled(p *process) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return p.killed
+}
+
+// currentProcess returns the process of the node, or nil if it is down.
+func (m *machine) currentProcess() *process {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.process
+}
+
+// isServing reports whether a process has started, and has neither failed nor been told to end.
+func (m *machine) isServing(p *process) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return p != nil && p.ctx.Err() == nil && p.node != nil && p.node.Err() == nil
 }
 
 // node returns the running node, or nil if it is down or still starting.
@@ -287,8 +307,16 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	case vfs.OpSync, vfs.OpSyncDir:
 		delay += m.cluster.fsync
 	case vfs.OpWrite, vfs.OpRename, vfs.OpRemove, vfs.OpTruncate:
+	case vfs.OpRead:
+		if faults.readDelay > 0 {
+			_ = sleep.For(context.Background(), faults.readDelay) // this context does not end
+		}
+		return nil
 	default:
 		return nil
+	}
+	if faults.stalledDisk > 0 {
+		m.awaitDisk(p, op.Path)
 	}
 	if delay > 0 {
 		_ = sleep.For(context.Background(), delay) // this context does not end
@@ -300,6 +328,15 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 		m.checkQuarantined(disk.Crash(1, nil), op.Path, op.Off)
 	}
 	return err
+}
+
+// awaitDisk blocks while a file is in a log directory that stalls.
+func (m *machine) awaitDisk(p *process, name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for dirs := m.logDirs(); m.faults.stalledDisk > 0 && isIn(name, dirs[len(dirs)-1]) && !p.killed; {
+		m.changed.Wait()
+	}
 }
 
 // trip counts a change to the disk. From the last one on, it blocks until the wire is removed.

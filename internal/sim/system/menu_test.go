@@ -41,6 +41,8 @@ var menu = []operation{
 	{"group", clientOp, 1, "topic also for protocol static", drawGroup, consumeInGroup},
 	{"trim", clientOp, 2, "topic keep for", drawTrim, trim},
 	{"await-cleanup", clientOp, 1, "topic", drawTopic, awaitCleanup},
+	{"failover", clientOp, 1, "topic node", drawFailover, failover},
+	{"stall", clientOp, 1, "node", drawStall, stall},
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 
 	{"configure", adminOp, 12, "topic", drawConfigure, configure},
@@ -69,6 +71,7 @@ var menu = []operation{
 	{"cut", faultOp, 11, "node from way for", drawCut, cut},
 	{"latency", faultOp, 2, "node rtt for", drawLatency, addLatency},
 	{"slow-disk", faultOp, 2, "node delay for", drawSlowDisk, slowDisk},
+	{"slow-reads", faultOp, 1, "node delay for", drawSlowDisk, slowReads},
 	{"full-disk", faultOp, 2, "node free for", drawFullDisk, fillDisk},
 	{"fail-disk", faultOp, 1, "node for", drawNodeFault, failDisk},
 	{"store", faultOp, 7, "node is for", drawStoreFault, breakStore},

@@ -25,6 +25,7 @@ type run struct {
 	history *history
 	budget  damageBudget
 	topics  map[string]*topic // by name; constant once the steps start
+	overdue sync.WaitGroup    // the goroutines that wait for late responses
 
 	mu        sync.Mutex
 	faults    int           // that last now
@@ -40,6 +41,7 @@ func execute(t *testing.T, p plan) {
 	r.ctx, r.end = context.WithCancel(context.Background())
 	r.cluster = startCluster(p.cluster, r)
 	defer r.cluster.close()
+	defer r.overdue.Wait()
 	defer r.end()
 
 	for _, spec := range p.topics {
@@ -47,9 +49,11 @@ func execute(t *testing.T, p plan) {
 	}
 	r.perform(p.steps)
 	r.audit()
+	r.checkConnectionsEnd()
 	if r.ctx.Err() != nil {
 		return
 	}
+	r.stopAll()
 	if v := r.history.judge(); v != nil {
 		r.fail(v.kind, "%s", v.detail)
 	}

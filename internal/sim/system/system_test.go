@@ -11,7 +11,8 @@
 //
 // A plan fixes the steps, but not which goroutine runs first, so a failure may need -count 20.
 //
-// Read plan_test.go, menu_test.go, run_test.go and oracle_test.go, in this order.
+// Read plan_test.go, menu_test.go, run_test.go and oracle_test.go, in this order. README.md
+// says which check holds which invariant.
 package system
 
 import (
