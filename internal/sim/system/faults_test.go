@@ -162,7 +162,7 @@ func fillDisk(r *run, s step) {
 	m := r.target(s)
 	m.update(func() { m.faults.capacity = uint64(bytesOn(m.disk) + int64(s.int("free")) + 1) })
 	r.sleep(s.duration("for"))
-	m.update(func() { m.faults.capacity = 0 })
+	m.update(func() { m.faults.capacity, m.faults.lastFull = 0, time.Now() })
 }
 
 // failDisk has a node's last log directory return EIO. A failed directory stays offline, so the

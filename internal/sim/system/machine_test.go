@@ -51,6 +51,7 @@ type machineFaults struct {
 	readDelay    time.Duration // of each read
 	diskDelay    time.Duration // of each write and sync
 	capacity     uint64        // of the disk in bytes; 0 is unbounded
+	lastFull     time.Time     // when the capacity was last lifted
 	store        [storeFaults]int
 	tripwire     *tripwire
 }
@@ -324,7 +325,9 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	if faults.tripwire != nil {
 		m.trip(p, faults.tripwire)
 	}
-	if faults, err = m.proceed(p); err == nil && op.Kind == vfs.OpTruncate && faults.capacity == 0 {
+	// A slow disk may have been full when the copy was tried, some operations before the truncation.
+	faults, err = m.proceed(p)
+	if err == nil && op.Kind == vfs.OpTruncate && faults.capacity == 0 && time.Since(faults.lastFull) > 10*delay {
 		m.checkQuarantined(disk.Crash(1, nil), op.Path, op.Off)
 	}
 	return err
