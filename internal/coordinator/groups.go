@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -46,13 +47,14 @@ type Groups struct {
 	matches      *courier[*group.MatchTopics]  // by partition instead of broker
 	creations    *courier[*group.CreateTopics] // likewise
 	createTopics TopicCreator
+	logger       *slog.Logger
 	config       atomic.Pointer[config.Config]
 }
 
 // NewGroups returns a coordinator that leads nothing. Apply tells it what to lead, Close ends it.
 // Commits that are part of a transaction need t, and share groups need s. Both are closed later.
 func NewGroups(o Options, t *Transactions, s *Shares) *Groups {
-	g := &Groups{authorize: o.Authorize, transactions: t, shares: s, createTopics: o.CreateTopics}
+	g := &Groups{authorize: o.Authorize, transactions: t, shares: s, createTopics: o.CreateTopics, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	if g.authorize == nil {
 		g.authorize = auth.AllowAll
 	}
@@ -99,6 +101,8 @@ func (g *Groups) perform(partition, _ int32, task any) {
 		g.changeShareState(partition, task)
 	case group.JoinTxn:
 		g.join(partition, task)
+	case group.ReportLostMarker:
+		g.logger.Error("the offsets of a transaction are dropped, since its marker was lost", "topic", records.GroupTopic, "partition", partition, "producerId", task.ProducerID)
 	case *group.CreateTopics:
 		g.creations.send(partition, task)
 	case *group.MatchTopics:

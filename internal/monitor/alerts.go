@@ -73,7 +73,7 @@ func Alerts() []Alert {
 			"Acknowledged records may be lost. The log of the active controller names the partitions."},
 		{"OttlaIncompleteLeader", bySeverity, ofNode(health.IncompleteLeader), "1m",
 			"Partitions of {{ $labels.instance }} are possibly missing acknowledged records",
-			"A replica that had lost records was elected, since no better one was known. `ottla cluster health` names the partitions. Check the broker's disk."},
+			"A replica that had lost records was elected, since no better one was known, or it had lost a transaction marker. `ottla cluster health` names the partitions. Check the broker's disk."},
 		{"OttlaNodeDown", "critical", "up == 0 and on (job, instance) last_over_time(ottla_build_info[1d])", "5m",
 			"Node {{ $labels.instance }} does not answer",
 			"Prometheus cannot reach it. Others lead its partitions, if they have replicas. If another node stops, partitions may refuse writes or go offline. Look at its log, and start it."},

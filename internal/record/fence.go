@@ -40,3 +40,14 @@ func (f Fence) Judge(markerEpoch int16, m EndTxnMarker, version int8) Verdict {
 	}
 	return Fresh
 }
+
+// LacksMarker reports whether a producer's next transactional batch proves that the marker of its
+// open transaction is missing. epoch is that of the batch, which is a marker if isMarker is set.
+//
+// A coordinator lets a producer write in a new epoch only after all markers of the old one are
+// replicated. A marker has the epoch of its transaction, or the next one. Since KIP-890 each
+// transaction has a new epoch; before, only the first one after an InitProducerId has.
+func (f Fence) LacksMarker(epoch int16, isMarker bool) bool {
+	ahead := int(epoch) - int(f.ProducerEpoch)
+	return f.Open && (ahead > 1 || ahead == 1 && !isMarker)
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -83,12 +82,7 @@ func (p *Partition) abortOrphans(log *storage.Log, target *metadata.Partition) e
 		if s.CurrentTxnStartOffset < 0 || s.CurrentTxnStartOffset >= here {
 			continue
 		}
-		marker := record.EndTxnMarker{CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}
-		batch := record.AppendEndTxnBatch(nil, s.ProducerID, s.ProducerEpoch, marker, time.Now().UnixMilli())
-		h, err := record.ParseHeader(batch)
-		if err != nil {
-			panic("replica: a marker of our own is invalid: " + err.Error())
-		}
+		batch, h := abortMarker(s)
 		a, err := log.AppendAsLeader(batch, h, storage.LeaderAppend{LeaderEpoch: target.LeaderEpoch})
 		if err == nil {
 			err = log.Flush(a.End.Offset) // after a crash the partition no longer counts as recovering

@@ -47,8 +47,8 @@ type Appended struct {
 // [Log.Durable]. b may be used again afterwards.
 //
 // Errors of the batch are *OutOfOrderSequenceError, *InvalidProducerEpochError,
-// *InvalidTxnStateError, *CoordinatorFencedError and *TooLargeError; nothing was written then, nor
-// after an *ExhaustedError.
+// *InvalidTxnStateError, *CoordinatorFencedError, *LostMarkerError and *TooLargeError; nothing was
+// written then, nor after an *ExhaustedError.
 // After a *DirFailedError part of the batch may be in the file, but no reader sees it.
 func (l *Log) AppendAsLeader(b []byte, h record.Header, a LeaderAppend) (Appended, error) {
 	if err := l.lock(); err != nil {
@@ -127,14 +127,15 @@ func (l *Log) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppe
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if marker != nil {
-		repeated, err := l.mu.producers.checkMarker(h, marker, a.TxnVersion)
-		if repeated {
+		var repeated bool
+		if repeated, err = l.mu.producers.checkMarker(h, marker, a.TxnVersion); repeated {
 			duplicate = &sentBatch{lastOffset: l.End().Offset - 1} // it is somewhere before
 		}
-		return duplicate, err
-	}
-	if duplicate, err = l.mu.producers.check(h); duplicate == nil && err == nil && !a.Unverified {
+	} else if duplicate, err = l.mu.producers.check(h); duplicate == nil && err == nil && !a.Unverified {
 		err = l.mu.producers.checkJoined(h, a.Joined)
+	}
+	if duplicate == nil && err == nil {
+		err = l.mu.producers.checkEnded(h)
 	}
 	return duplicate, err
 }

@@ -112,6 +112,14 @@ func (e *CoordinatorFencedError) Error() string {
 	return fmt.Sprintf("marker for producer %d came from coordinator epoch %d, but %d is known", e.ProducerID, e.Epoch, e.Current)
 }
 
+// A LostMarkerError says that a batch belongs to a later transaction than the one that its producer
+// has open in the log, whose marker is therefore lost. That one has to be ended first.
+type LostMarkerError struct{ ProducerState }
+
+func (e *LostMarkerError) Error() string {
+	return fmt.Sprintf("the transaction of producer %d at offset %d has lost its marker", e.ProducerID, e.CurrentTxnStartOffset)
+}
+
 // An UnexpectedOffsetError says that a follower was handed batches that do not continue its log.
 type UnexpectedOffsetError struct{ Got, Want int64 }
 

@@ -91,6 +91,17 @@ func (p *producer) add(b sentBatch) {
 // plain reports whether the producer has written no transaction here.
 func (p *producer) plain() bool { return p.txnFirst < 0 && p.coordinatorEpoch < 0 }
 
+func (p *producer) fence() record.Fence {
+	return record.Fence{ProducerEpoch: p.epoch, CoordinatorEpoch: p.coordinatorEpoch, Open: p.txnFirst >= 0}
+}
+
+func (p *producer) state(id int64) ProducerState {
+	return ProducerState{
+		ProducerID: id, ProducerEpoch: p.epoch, LastSequence: p.lastSequence(), LastTimestamp: p.lastTimestamp,
+		CoordinatorEpoch: p.coordinatorEpoch, CurrentTxnStartOffset: p.txnFirst,
+	}
+}
+
 // A txn is a transaction that is open, or ended but not yet below the high watermark.
 type txn struct {
 	producerID int64
@@ -185,8 +196,7 @@ func (s *producers) checkMarker(h *record.Header, m *record.EndTxnMarker, versio
 	if p == nil {
 		return false, nil
 	}
-	f := record.Fence{ProducerEpoch: p.epoch, CoordinatorEpoch: p.coordinatorEpoch, Open: p.txnFirst >= 0}
-	switch f.Judge(h.ProducerEpoch, *m, version) {
+	switch p.fence().Judge(h.ProducerEpoch, *m, version) {
 	case record.StaleProducer:
 		return false, &InvalidProducerEpochError{ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Current: p.epoch}
 	case record.StaleCoordinator:
@@ -195,6 +205,18 @@ func (s *producers) checkMarker(h *record.Header, m *record.EndTxnMarker, versio
 		return len(s.unresolved) == 0, nil // an unresolved transaction may still be open on other replicas
 	}
 	return false, nil
+}
+
+// checkEnded returns a *LostMarkerError if a batch that is otherwise admitted would become part of
+// an earlier transaction than its own.
+func (s *producers) checkEnded(h *record.Header) error {
+	if !h.Attributes.Transactional() {
+		return nil
+	}
+	if p := s.byID[h.ProducerID]; p != nil && p.fence().LacksMarker(h.ProducerEpoch, h.Attributes.Control()) {
+		return &LostMarkerError{p.state(h.ProducerID)}
+	}
+	return nil
 }
 
 // entry returns the state of a producer id, made if there was none.
@@ -326,10 +348,7 @@ func (s *producers) expire(now, after int64) {
 func (s *producers) list() []ProducerState {
 	out := make([]ProducerState, 0, len(s.byID))
 	for id, p := range s.byID {
-		out = append(out, ProducerState{
-			ProducerID: id, ProducerEpoch: p.epoch, LastSequence: p.lastSequence(), LastTimestamp: p.lastTimestamp,
-			CoordinatorEpoch: p.coordinatorEpoch, CurrentTxnStartOffset: p.txnFirst,
-		})
+		out = append(out, p.state(id))
 	}
 	slices.SortFunc(out, func(a, b ProducerState) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	return out

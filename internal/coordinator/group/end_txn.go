@@ -45,10 +45,28 @@ func (m *Machine) endTxn(req EndTxn) int16 {
 	if verdict == record.Repeated {
 		return 0
 	}
-	txn := runner.Txn{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, End: &req.EndTxnMarker}
+	m.abortIfMarkerLost(req.ProducerID, req.ProducerEpoch, true)
+	m.writeMarker(req.ProducerID, req.ProducerEpoch, req.EndTxnMarker)
+	return 0
+}
+
+func (m *Machine) writeMarker(producerID int64, epoch int16, marker record.EndTxnMarker) {
+	txn := runner.Txn{ProducerID: producerID, ProducerEpoch: epoch, End: &marker}
 	m.out.Records = append(m.out.Records, runner.Record{Txn: &txn})
 	m.replayEnd(&txn)
-	return 0
+}
+
+// ReportLostMarker is a task: to report that the offsets of a producer's transaction were dropped,
+// since its marker was lost.
+type ReportLostMarker struct{ ProducerID int64 }
+
+// abortIfMarkerLost aborts a producer's open transaction if its next record belongs to a later one,
+// whose outcome it would share. See [record.Fence.LacksMarker].
+func (m *Machine) abortIfMarkerLost(producerID int64, epoch int16, isMarker bool) {
+	if f := m.offsets.fences[producerID]; f != nil && f.LacksMarker(epoch, isMarker) {
+		m.writeMarker(producerID, f.ProducerEpoch, record.EndTxnMarker{CoordinatorEpoch: max(f.CoordinatorEpoch, 0)})
+		m.out.Tasks = append(m.out.Tasks, ReportLostMarker{producerID})
+	}
 }
 
 // replayEnd applies a marker.

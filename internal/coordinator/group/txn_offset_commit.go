@@ -73,6 +73,7 @@ func (m *Machine) joined(r Joined) {
 // commitInTxn commits the offsets, unless refusal is an error code.
 func (m *Machine) commitInTxn(req *TxnOffsetCommit, refusal int16) {
 	if refusal == 0 {
+		m.abortIfMarkerLost(req.ProducerID, req.ProducerEpoch, false)
 		refusal = codeOf(m.checkCommitInTxn(req.OffsetCommitRequest))
 	}
 	txn := &runner.Txn{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}

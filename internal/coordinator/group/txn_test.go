@@ -14,7 +14,8 @@ import (
 // A txnWorld is a world in which offsets are committed in transactions.
 type txnWorld struct {
 	*world
-	tasks []JoinTxn
+	tasks       []JoinTxn
+	lostMarkers int // that were reported
 }
 
 // step performs an operation and returns what it is answered with, if it is.
@@ -22,7 +23,11 @@ func (w *txnWorld) step(request any) (answers []any) {
 	w.tickets++
 	out := w.machine.Step(w.now, w.tickets, Op{Request: request})
 	for _, t := range out.Tasks {
-		w.tasks = append(w.tasks, t.(JoinTxn))
+		if _, ok := t.(ReportLostMarker); ok {
+			w.lostMarkers++
+		} else {
+			w.tasks = append(w.tasks, t.(JoinTxn))
+		}
 	}
 	for _, a := range out.Answers {
 		if a.Response != nil {
@@ -186,4 +191,26 @@ func TestTxnOffsetCommitBecomesUnwritable(t *testing.T) {
 	w.machine.SetWritable(true)
 	want("commit", w.commit(7, 0, 5), "waits")
 	want("answer", w.joined(0), "ok")
+}
+
+// TestLostMarker: the offsets of a transaction whose marker the log has lost are not committed with
+// a later transaction, whether that has offsets in the partition or only its marker.
+func TestLostMarker(t *testing.T) {
+	w, want := newTxnWorld(t)
+	want("commit", w.commit(7, 0, 5), "waits")
+	want("its coordinator agrees", w.joined(0), "ok")
+	want("marker of the next transaction", w.end(7, 2, 3, true, 2), "ok 2")
+	want("offset", fetched(w.world, uuid.Zero), int64(-1))
+	want("reports", w.lostMarkers, 1)
+
+	want("commit", w.commit(7, 2, 6), "waits")
+	want("its coordinator agrees", w.joined(0), "ok")
+	other := kmsg.NewPtrOffsetCommitRequest()
+	other.Version, other.Group, other.Generation = 9, "other", -1
+	other.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
+	w.step(&TxnOffsetCommit{OffsetCommitRequest: other, TransactionalID: "x", ProducerID: 7, ProducerEpoch: 3})
+	want("commit of the next transaction, for another group", w.joined(0), "ok")
+	want("its marker", w.end(7, 4, 3, true, 2), "ok 1")
+	want("offset", fetched(w.world, uuid.Zero), int64(-1))
+	want("reports", w.lostMarkers, 2)
 }
