@@ -113,8 +113,9 @@ type Node struct {
 	replicas      *replica.Set
 	recovered     bool // the logs of the replicas were opened
 	groups        *coordinator.Groups
-	shares        *coordinator.Shares                          // also the share-partitions that others coordinate
-	transactions  *coordinator.Transactions                    // also those that others coordinate
+	shares        *coordinator.Shares       // also the share-partitions that others coordinate
+	transactions  *coordinator.Transactions // also those that others coordinate
+	lateMarkers   lateMarkers
 	uncreatable   sync.Map                                     // internal topic → why it could not be created, as was logged last
 	wanted        atomic.Int32                                 // how many brokers, as the active controller said last
 	added         chan struct{}                                // holds one if a partition has begun to move here

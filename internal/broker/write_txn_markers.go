@@ -29,8 +29,8 @@ func (n *Node) writeTxnMarkers(ctx context.Context, r *transport.Request) (trans
 }
 
 // markerReplication is how long the answer waits for markers to be replicated. The coordinator
-// sends the others again. Meanwhile the next transactions get theirs, which a slow replica of one
-// partition would hold up.
+// sends the others again, see lateMarkers. Meanwhile the next transactions get theirs, which a slow
+// replica of one partition would hold up.
 const markerReplication = time.Second
 
 // writeMarkers appends the markers and calls done when they are replicated, or after
@@ -41,7 +41,7 @@ const markerReplication = time.Second
 // then end the next transaction, which has the same epoch if its client speaks the old protocol.
 func (n *Node) writeMarkers(ctx context.Context, req *kmsg.WriteTxnMarkersRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
-	w := &markerWrites{done: func() { done(resp) }}
+	w := &markerWrites{late: &n.lateMarkers, done: func() { done(resp) }}
 	l := n.lookup(ctx, time.Now())
 	newest, began := newestCoordinatorEpoch(l.img), time.Now()
 	for i := range req.Markers {
@@ -85,10 +85,6 @@ func newestCoordinatorEpoch(img *metadata.Image) int32 {
 // writeMarker writes a marker to one partition.
 func (l *lookup) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, w *markerWrite) {
 	marker := record.EndTxnMarker{Commit: m.Committed, CoordinatorEpoch: m.CoordinatorEpoch}
-	if topic == records.GroupTopic { // its coordinator has to hear of it
-		l.groups.EndTxn(partition, m.ProducerID, m.ProducerEpoch, marker, m.TransactionVersion, w.settle)
-		return
-	}
 	t := l.img.TopicByName(topic)
 	if t == nil {
 		w.settle(kerr.UnknownTopicOrPartition.Code)
@@ -99,23 +95,38 @@ func (l *lookup) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string,
 		w.settle(code(err))
 		return
 	}
-	batch := record.AppendEndTxnBatch(nil, m.ProducerID, m.ProducerEpoch, marker, time.Now().UnixMilli())
+	_, leaderEpoch, _ := part.Leadership()
+	w.key = markerKey{t.ID, partition, leaderEpoch, m.ProducerID, m.ProducerEpoch, marker}
+	if topic == records.GroupTopic { // its coordinator has to hear of it
+		l.groups.EndTxn(partition, m.ProducerID, m.ProducerEpoch, marker, m.TransactionVersion, w.finish)
+	} else {
+		w.append(part, m.TransactionVersion)
+	}
+	if w.of.late.repeat(w) {
+		w.settle(0)
+	}
+}
+
+// append appends the marker to a partition, and waits for its replication.
+func (m *markerWrite) append(part *replica.Partition, txnVersion int8) {
+	batch := record.AppendEndTxnBatch(nil, m.key.producerID, m.key.producerEpoch, m.key.EndTxnMarker, time.Now().UnixMilli())
 	h, err := record.ParseHeader(batch)
 	if err != nil {
 		panic("broker: a marker of our own is invalid: " + err.Error())
 	}
-	a, err := part.Append(batch, h, replica.AppendOptions{LeaderEpoch: -1, Acks: acksAll, TxnVersion: m.TransactionVersion})
+	a, err := part.Append(batch, h, replica.AppendOptions{LeaderEpoch: -1, Acks: acksAll, TxnVersion: txnVersion})
 	if err != nil {
-		w.settle(code(err))
+		m.settle(code(err))
 		return
 	}
-	if part.Await(&w.Waiter, a.LeaderEpoch, a.LastOffset+1, w.replicated) {
-		w.replicated()
+	if part.Await(&m.Waiter, a.LeaderEpoch, a.LastOffset+1, m.replicated) {
+		m.replicated()
 	}
 }
 
 // markerWrites are the markers of one request.
 type markerWrites struct {
+	late  *lateMarkers
 	done  func()
 	timer *time.Timer
 	mu    struct {
@@ -130,8 +141,9 @@ type markerWrites struct {
 type markerWrite struct {
 	replica.Waiter
 	of      *markerWrites
-	code    *int16 // of the answer
-	settled bool   // guarded by of.mu
+	key     markerKey // zero if it is not written
+	code    *int16    // of the answer
+	settled bool      // guarded by of.mu
 }
 
 // begin adds a marker. Its code goes to the answer, unless that has left.
@@ -172,26 +184,45 @@ func (w *markerWrites) expire() {
 // replicated is called when the wait for the marker is over.
 func (m *markerWrite) replicated() {
 	if over, err := m.Done(); over {
-		m.settle(code(err))
+		m.finish(code(err))
 	}
 }
 
-// settle sets the code of the marker. Only the first one counts.
-func (m *markerWrite) settle(code int16) {
+// finish takes in the result of the write, which may come after the response has left.
+func (m *markerWrite) finish(code int16) {
+	if m.settle(code) {
+		return
+	}
+	if repeat := m.of.late.finish(m, code == 0); repeat != nil {
+		repeat.settle(0)
+	}
+}
+
+// settle sets the code of the marker, and reports whether it was the first. Only that one counts.
+func (m *markerWrite) settle(code int16) bool {
 	w := m.of
 	w.mu.Lock()
 	if m.settled || w.mu.over {
 		w.mu.Unlock()
-		return
+		return false
 	}
 	m.settled, *m.code = true, code
+	late := false
+	if code != kerr.RequestTimedOut.Code {
+		w.late.forget(m.key)
+	} else if m.key != (markerKey{}) {
+		late = w.late.timedOut(m)
+	}
 	w.mu.left--
 	last := w.mu.left == 0 && w.timer != nil // else there may be more
 	w.mu.over = last
 	w.mu.Unlock()
-	m.Cancel()
+	if !late {
+		m.Cancel()
+	}
 	if last {
 		w.timer.Stop()
 		w.done()
 	}
+	return true
 }
