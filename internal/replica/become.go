@@ -246,6 +246,9 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 		return err
 	}
 	log.SetRepairing(len(target.Replicas) > 1 && len(log.Damage()) > 0)
+	if err := log.LimitEpoch(target.LeaderEpoch); err != nil {
+		return err
+	}
 	if target.Leader != p.set.nodeID {
 		return p.cutAtDamage(log, target)
 	}

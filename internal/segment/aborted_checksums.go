@@ -45,14 +45,14 @@ func VerifyAborted(f Files, list []AbortedTxn) (verified int, corrupt bool, err 
 func (f Files) syncTail(suffix string, pos int, b []byte) (err error) {
 	file, err := f.FS.OpenReadWrite(f.Path(suffix))
 	if err != nil {
-		return fmt.Errorf("open transaction index: %w", err)
+		return fmt.Errorf("open %s file: %w", suffix, err)
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	if _, err := file.WriteAt(b, int64(pos)); err != nil {
-		return fmt.Errorf("write transaction index: %w", err)
+		return fmt.Errorf("write %s file: %w", suffix, err)
 	}
 	if err := errors.Join(file.Truncate(int64(pos+len(b))), file.Sync()); err != nil {
-		return fmt.Errorf("sync transaction index: %w", err)
+		return fmt.Errorf("sync %s file: %w", suffix, err)
 	}
 	return nil
 }

@@ -26,10 +26,12 @@ type Active struct {
 	// durably.
 	abortedInFile, checksumsInFile int
 	indexed                        bool
+	endsAt                         int64 // see EndAt
 
 	mu struct {
 		sync.Mutex
-		index index
+		index   index
+		anchors anchorWriter
 	}
 }
 
@@ -47,7 +49,7 @@ func Create(f Files, c *Cache, interval int64) (*Active, error) {
 func newActive(f Files, c *Cache, interval, size int64) *Active {
 	a := &Active{Segment: newSegment(f, c, size, nil), firstTimestamp: record.NoTimestamp}
 	a.writer = a
-	a.mu.index = newIndex(f.Base, interval)
+	a.mu.index, a.mu.anchors = newIndex(f.Base, interval), newAnchorWriter(f.Base)
 	return a
 }
 
@@ -104,6 +106,7 @@ func (a *Active) Append(b []byte, headers ...record.Header) (pos int64, err erro
 	a.mu.Lock()
 	for i := range headers {
 		a.mu.index.add(&headers[i], end)
+		a.mu.anchors.add(&headers[i], end)
 		end += int64(headers[i].Size())
 	}
 	a.mu.Unlock()
@@ -165,15 +168,15 @@ func (a *Active) BeginSync() (Sync, error) {
 	return Sync{File: p.log, a: a, pin: p, size: size}, nil
 }
 
-// Done ends a Sync whose fsync has ended with err. It makes the transaction index durable too, and
-// writes out entries of the other indexes if many are waiting. A failed fsync must not be tried
-// again.
+// Done ends a Sync whose fsync has ended with err. It makes the transaction index and the anchors
+// durable too, and writes out entries of the other indexes if many are waiting. A failed fsync must
+// not be tried again.
 func (s Sync) Done(err error) error {
 	defer s.pin.Release()
 	if err != nil {
 		return &SyncError{err}
 	}
-	if err := s.a.syncAborted(); err != nil {
+	if err := errors.Join(s.a.syncAborted(), s.a.syncAnchors(0)); err != nil {
 		return err
 	}
 	s.a.synced.Store(s.size)
@@ -192,6 +195,9 @@ func (a *Active) Complete() error {
 			return err
 		}
 	}
+	if err := a.syncAnchors(0); err != nil {
+		return err
+	}
 	a.mu.Lock()
 	a.mu.index.addTime()
 	a.mu.Unlock()
@@ -209,7 +215,7 @@ func (a *Active) Seal() (*Segment, error) {
 		return nil, fmt.Errorf("sync %s: %w", a.Dir, err)
 	}
 	s := newSegment(a.Files, a.cache, a.Size(), a.Aborted())
-	s.displaced = a.displaced
+	s.displaced, s.next = a.displaced, a.endsAt
 	s.synced.Store(a.Size())
 	s.largest.Store(a.largestTimestamp())
 	s.found = a.Size()

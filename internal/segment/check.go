@@ -47,16 +47,8 @@ func (s *Segment) Checked(from, to int64) bool {
 func (s *Segment) Check(p *Pin, f io.ReaderAt, from, to, end int64) (found []Damage, err error) {
 	part, bits, size := s.part(), s.parts(from, to), s.Size()
 	from, to = from/part*part, max(to, min(s.found, (to+part-1)/part*part))
-	// The part's first batch is behind the last indexed one before it.
-	pos, due := int64(0), s.Base
-	if m, err := p.floor(byPos, from); err == nil && m.pos > 0 {
-		w := p.Walk(int64(m.pos), size)
-		defer w.Close()
-		if h, at, err := w.Next(); err == nil && h.BaseOffset <= s.Base+int64(m.offset) {
-			pos, due = at, h.BaseOffset
-		}
-	}
-	sc := newScanner(f, p.log.Name(), s.Base, size)
+	pos, due := p.scanStart(from)
+	sc := newScanner(f, p.log.Name(), s.Base, size).examine(s)
 	if s.writer == nil { // no CRC covers a batch's base offset; an active segment may have grown
 		sc.last = min(sc.last, end-1)
 	}

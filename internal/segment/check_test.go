@@ -34,7 +34,7 @@ func TestCheck(t *testing.T) {
 	if err := vfs.WriteFileAtomic(fsys, sealed.Path(LogSuffix), b); err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(sealed.Files, c, sealed.Size(), false)
+	s, err := Open(sealed.Files, c, sealed.Size(), 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestReindexBehindDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(sealed.Files, c, sealed.Size(), false)
+	s, err := Open(sealed.Files, c, sealed.Size(), 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}

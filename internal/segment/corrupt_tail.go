@@ -43,7 +43,7 @@ func (s *Segment) cutMayHideMarker(path string, end int64) (bool, error) {
 	}
 	pos := s.Size()
 	sc := newScanner(shifted{f, pos}, path, s.Base, pos+size)
-	if _, bad, err := sc.batch(pos, end); bad == "" || err != nil {
+	if h, bad, err := sc.batch(pos, end); bad == "" && h.BaseOffset == end || err != nil {
 		return false, err // intact batches, which a follower has truncated
 	}
 	head, err := sc.bytes(pos, record.HeaderSize)

@@ -8,8 +8,8 @@
 // segments through one [Cache], which bounds how many are open.
 //
 // Read the files in this order: files.go (names), segment.go (reading), active.go (writing and
-// sealing), index.go, aborted.go, recover.go (what a crash left), check.go (what rots), cache.go
-// (open files), scan.go (the bytes themselves).
+// sealing), index.go, aborted.go, recover.go (what a crash left), check.go (what rots), headers.go
+// with anchors.go (what no CRC covers), cache.go (open files), scan.go (the bytes themselves).
 package segment
 
 import (
@@ -31,6 +31,9 @@ const (
 	// TxnChecksumSuffix is that of the transaction index's checksums. It is ours; Apache ignores
 	// it.
 	TxnChecksumSuffix = ".txncrc"
+	// AnchorSuffix is that of the base offsets of batches beside gaps. It is ours; Apache ignores
+	// it.
+	AnchorSuffix = ".anchors"
 	// SnapshotSuffix is that of the producers as of the base offset. The file goes with the
 	// segment; package storage writes and reads it.
 	SnapshotSuffix = ".snapshot"
@@ -40,7 +43,7 @@ const (
 )
 
 // Suffixes has those of the files that a segment may have.
-var Suffixes = []string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, TxnChecksumSuffix, SnapshotSuffix}
+var Suffixes = []string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, TxnChecksumSuffix, AnchorSuffix, SnapshotSuffix}
 
 // Files names the files of a segment: <Dir>/<20 digits of Base><suffix><Mark>.
 type Files struct {
@@ -48,6 +51,8 @@ type Files struct {
 	Dir  string
 	Base int64  // offset that the entries of the indexes count from
 	Mark string // empty for a segment in use; Kafka's are .deleted, .cleaned and .swap
+	// Epochs is the witness of the segment's log; nil if the segment belongs to none.
+	Epochs EpochWitness
 }
 
 // Path returns the path of the file with the given suffix.

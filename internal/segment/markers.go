@@ -17,7 +17,7 @@ import (
 // than that of any other batch. It is also so small that its CRC can correct one byte.
 
 // restoreMarker corrects the batch at pos in the file, if it is a transaction marker with one
-// corrupt byte, and reports whether it did. The write of one byte is atomic, and gives the file the
+// corrupt byte, and reports whether it did. The write changes one byte, and gives the file the
 // content that it was written with. So it is safe beside readers, and in a sealed segment too.
 func (s *Segment) restoreMarker(log io.ReaderAt, pos int64) (restored bool, err error) {
 	if s.Size()-pos < record.EndTxnBatchSize {
@@ -29,31 +29,40 @@ func (s *Segment) restoreMarker(log io.ReaderAt, pos int64) (restored bool, err 
 	}
 	corrupt := slices.Clone(b)
 	at, ok := record.RestoreEndTxnBatch(b)
-	if !ok || s.IsDisplaced() {
+	if !ok {
 		return false, nil
 	}
-	if _, err := s.FS.Stat(s.Path(LogSuffix)); err != nil { // it was deleted, and must not be made again
+	if restored, err = s.overwrite(pos, corrupt, b); restored {
+		s.cache.logger.Warn("corrected a corrupt byte of a transaction marker by its CRC", "segment", s.Path(LogSuffix), "position", pos+int64(at))
+	}
+	return restored, err
+}
+
+// overwrite durably replaces the corrupt bytes at pos of the .log file by those that it was written
+// with, and reports whether the file has these now. It does not if the disk is full, or if the file
+// is no longer the segment's.
+func (s *Segment) overwrite(pos int64, corrupt, intact []byte) (done bool, err error) {
+	if _, err := s.FS.Stat(s.Path(LogSuffix)); err != nil || s.IsDisplaced() || pos >= s.Size() { // a deleted file must not be made again
 		return false, nil
 	}
 	f, err := s.FS.OpenReadWrite(s.Path(LogSuffix))
 	if err != nil {
-		return false, fmt.Errorf("restore a transaction marker: %w", err)
+		return false, fmt.Errorf("restore corrupt bytes: %w", err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	now := make([]byte, len(b))
+	now := make([]byte, len(corrupt))
 	if _, err := f.ReadAt(now, pos); err != nil || !slices.Equal(now, corrupt) {
-		return false, nil // the name is another file's by now
+		return err == nil && slices.Equal(now, intact), nil // another reader was quicker, or the name is another file's
 	}
-	if _, err = f.WriteAt(b[at:at+1], pos+int64(at)); vfs.Full(err) {
+	if _, err = f.WriteAt(intact, pos); vfs.Full(err) {
 		return false, nil
 	}
 	if err == nil {
 		err = f.Sync()
 	}
 	if err != nil {
-		return false, fmt.Errorf("restore a transaction marker: %w", err)
+		return false, fmt.Errorf("restore corrupt bytes: %w", err)
 	}
-	s.cache.logger.Warn("corrected a corrupt byte of a transaction marker by its CRC", "segment", s.Path(LogSuffix), "position", pos+int64(at))
 	return true, nil
 }
 
@@ -104,6 +113,7 @@ func (p *Pin) WalkProducers(from int64, isOpen func(producerID int64) bool) (*Pr
 	if r := p.s.rotHolding(max(from, p.s.Base)); r != nil { // Find passes over known corruption
 		pos, due = r.from, r.From
 	}
+	p.RestoreHeaders(pos, p.s.Size())
 	return &ProducerWalker{p: p, w: Walk(p.log, pos, p.s.Size()), due: due, isOpen: isOpen}, nil
 }
 

@@ -105,6 +105,7 @@ func (p *Pin) walkMaxTimestamp(best TimedOffset, from, to int64) (TimedOffset, e
 	if err != nil {
 		return NoTimedOffset, err
 	}
+	p.RestoreHeaders(pos, size)
 	w := p.Walk(pos, size)
 	defer w.Close()
 	inner, innerPos := record.Header{MaxTimestamp: best.Timestamp}, int64(-1) // the best batch within the bounds

@@ -25,6 +25,13 @@ type Recovery struct {
 	// Durable is the offset below which all batches were on the disk. Only behind it may a write
 	// have been lost. math.MaxInt64 says that the indexes are complete, too.
 	Durable int64
+	// Next is an offset at which the segment may end: the base of the next one, or the recovery
+	// point. It is 0 if none is known.
+	Next int64
+	// Missing is set for a log's last segment, and reports whether offsets [from, to) are known to
+	// be missing. A last batch after a gap that nothing confirms is cut, as its base offset may be
+	// corrupt.
+	Missing func(from, to int64) bool
 	// Batch is called with each batch that was read again, in order.
 	Batch func(h *record.Header)
 }
@@ -45,6 +52,9 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 	}()
 	for from := r.From; ; from = 0 { // from the start once more if the index leads astray, or batches have moved
 		a = newActive(r.Files, r.Cache, r.Interval, r.Size)
+		if err := a.trimAnchors(r.Size); err != nil {
+			return a, 0, nil, err
+		}
 		pos, next, err := a.resume(from, r.Durable == math.MaxInt64)
 		if err != nil {
 			return a, 0, nil, err
@@ -70,7 +80,7 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 				damage = append(damage, b.Damage)
 			}
 			if size < r.Size {
-				r.Size = size
+				r.Size, r.Missing = size, nil
 				a.Drop()
 				continue
 			}
@@ -81,6 +91,9 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 		a.found = pos // what follows was just read
 		a.indexed = a.mu.index.exact && r.Durable == math.MaxInt64
 		a.writtenBack.Store(r.Size)
+		if err := a.syncAnchors(0); err != nil && !Exhausted(err) { // else the next sync does it
+			return a, 0, nil, err
+		}
 		return a, end, damage, a.loadAborted(end)
 	}
 }
@@ -127,17 +140,21 @@ func (a *Active) check(r *Recovery, pos, due int64) (bad []rot, cut, end int64, 
 		return nil, 0, 0, err
 	}
 	defer p.Release()
-	start, sc := pos, newScanner(p.log, p.log.Name(), a.Base, r.Size)
+	start, sc := pos, newScanner(p.log, p.log.Name(), a.Base, r.Size).examine(a.Segment)
+	sc.endsAt, a.mu.anchors.due = r.Next, due
 	for pos < r.Size {
 		h, damage, err := a.nextRestored(sc, pos, due)
 		switch {
 		case err != nil:
 			return nil, 0, 0, err
+		case damage == nil && r.Missing != nil && len(bad) == 0 && sc.unconfirmedGap(&h, pos, due, r.Missing):
+			return nil, pos, due, nil
 		case damage == nil:
 			if pos == 0 {
 				a.firstTimestamp = h.MaxTimestamp
 			}
 			a.mu.index.add(&h, pos)
+			a.mu.anchors.add(&h, pos)
 			r.Batch(&h)
 			pos, due = pos+int64(h.Size()), h.NextOffset()
 			continue
@@ -186,7 +203,7 @@ func (a *Active) truncate(pos int64) error {
 	x := &a.mu.index
 	x.final, x.exact = mark{}, false
 	a.size.Store(pos)
-	return errors.Join(a.truncateFile(IndexSuffix, x.inOffsets), a.truncateFile(TimeIndexSuffix, x.inTimes), a.truncateFile(LogSuffix, pos))
+	return errors.Join(a.truncateFile(IndexSuffix, x.inOffsets), a.truncateFile(TimeIndexSuffix, x.inTimes), a.trimAnchors(pos), a.truncateFile(LogSuffix, pos))
 }
 
 // truncateFile cuts one of the segment's files to size bytes, durably. It does not wait for room in
@@ -223,8 +240,8 @@ func (a *Active) takeOut(bad []rot) (size int64, err error) {
 	} else if err != nil {
 		return 0, err
 	}
-	// The indexes are built anew, as batches have moved.
-	if err := errors.Join(a.truncateFile(IndexSuffix, 0), a.truncateFile(TimeIndexSuffix, 0), a.FS.SyncDir(a.Dir)); err != nil {
+	// The indexes and anchors are built anew, as batches have moved.
+	if err := errors.Join(a.truncateFile(IndexSuffix, 0), a.truncateFile(TimeIndexSuffix, 0), a.truncateFile(AnchorSuffix, 0), a.FS.SyncDir(a.Dir)); err != nil {
 		return 0, err
 	}
 	if err := a.FS.Rename(good.Path(LogSuffix), a.Path(LogSuffix)); err != nil {
@@ -352,6 +369,11 @@ func (s *Segment) TruncatePos(offset int64) (pos, end int64, err error) {
 // unreadable. Nobody may write the segment meanwhile, and readers must not have been given what is
 // cut.
 func (s *Segment) Truncate(pos, offset, interval int64) (opened *Active, end int64, damage []Damage, err error) {
+	if s.writer != nil {
+		if err := s.writer.syncAnchors(0); err != nil && !Exhausted(err) {
+			return nil, 0, nil, err
+		}
+	}
 	s.size.Store(min(pos, s.Size())) // for those who still have it
 	s.Drop()
 	a := newActive(s.Files, s.cache, interval, pos)
@@ -362,7 +384,7 @@ func (s *Segment) Truncate(pos, offset, interval int64) (opened *Active, end int
 		return nil, 0, nil, err
 	}
 	opened, end, damage, err = Recover(Recovery{
-		Files: s.Files, Cache: s.cache, Interval: interval, Size: pos, From: math.MaxInt64, Durable: math.MaxInt64,
+		Files: s.Files, Cache: s.cache, Interval: interval, Size: pos, From: math.MaxInt64, Durable: math.MaxInt64, Next: offset,
 		Batch: func(*record.Header) {},
 	})
 	if err != nil {

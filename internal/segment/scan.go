@@ -112,47 +112,37 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // a batch claims to be.
 type scanner struct {
 	window
+	headerEvidence
 	last int64 // the largest offset that may stand in the file
 }
 
 // newScanner returns a scanner of a segment's file. A base below 0 says that the file is none whose
 // offsets count from a base.
 func newScanner(f io.ReaderAt, path string, base, size int64) *scanner {
+	return scannerOf(window{f: f, path: path, end: size, buf: make([]byte, min(scanChunk, max(size, record.HeaderSize)))}, base)
+}
+
+func scannerOf(w window, base int64) *scanner {
 	last := int64(math.MaxInt64 - 1) // so that the next offset is one too
 	if base >= 0 && base < last-math.MaxInt32 {
 		last = base + math.MaxInt32 // what an index entry can hold
 	}
-	return &scanner{window{f: f, path: path, end: size, buf: make([]byte, min(scanChunk, max(size, record.HeaderSize)))}, last}
+	return &scanner{window: w, headerEvidence: headerEvidence{lastEpoch: -1}, last: last}
 }
 
 // next reads what begins at pos: a sound batch, which does not begin before offset due, or damage.
 // The damage reaches up to the next sound batch, at offset damage.To. If there is none it reaches
 // to the end of the file, and damage.To is -1.
 func (r *scanner) next(pos, due int64) (h record.Header, damage *rot, err error) {
-	h, reason, err := r.batch(pos, due)
-	if err == nil && reason == "" && h.BaseOffset > due {
-		reason, err = r.checkGap(&h, pos, due)
+	reason, err := r.checkHeader(pos, due)
+	if err == nil && reason == "" {
+		h, reason, err = r.batch(pos, due)
 	}
 	if err != nil || reason == "" {
 		return h, nil, err
 	}
 	to, sound, err := r.resync(pos+1, due)
 	return h, &rot{pos, to, Damage{From: due, To: sound.BaseOffset, Reason: reason}}, err
-}
-
-// checkGap returns why the batch at pos cannot begin after offset due, or "" if it can. No CRC
-// covers a base offset, and compaction leaves real gaps. But if the next batch continues this one
-// as if it began at due, then it does, and its base offset is corrupt.
-func (r *scanner) checkGap(h *record.Header, pos, due int64) (bad string, err error) {
-	after := pos + int64(h.Size())
-	if r.end-after < record.HeaderSize {
-		return "", nil
-	}
-	b, err := r.bytes(after, record.HeaderSize)
-	if err != nil || int64(binary.BigEndian.Uint64(b)) != due+int64(h.LastOffsetDelta)+1 {
-		return "", err
-	}
-	return fmt.Sprintf("batch at offset %d lies between batches that put it at %d", h.BaseOffset, due), nil
 }
 
 // batch reads the header at pos and checks the whole batch, which must not begin before offset
@@ -335,30 +325,40 @@ type DumpedBatch struct {
 }
 
 // Dump calls f with each batch of the first size bytes of a file, in order, and with each stretch
-// of damage between them. base is the segment's base offset; -1 for a file that is no segment. It
-// stops at f's first error, which it returns.
-func Dump(file vfs.File, base, size int64, f func(DumpedBatch) error) error {
-	sc, due := newScanner(file, file.Name(), base, size), int64(math.MinInt64)
-	if base >= 0 {
-		due = base
+// of damage between them. It changes nothing. of names the segment's files; its Base is -1 for a
+// file that is no segment. It stops at f's first error, which it returns.
+func Dump(file vfs.File, of Files, size int64, f func(DumpedBatch) error) error {
+	sc, due := newScanner(file, file.Name(), of.Base, size), int64(math.MinInt64)
+	if of.Base >= 0 {
+		due, sc.anchors.files = of.Base, of
 	}
+	return sc.dump(due, f)
+}
+
+// Dump is [Dump] for the segment's own file, which it may read by any means. It restores corrupt
+// base offsets and leader epochs on the way.
+func (s *Segment) Dump(file vfs.File, f func(DumpedBatch) error) error {
+	return newScanner(file, file.Name(), s.Base, s.Size()).examine(s).dump(s.Base, f)
+}
+
+func (r *scanner) dump(due int64, f func(DumpedBatch) error) error {
 	var buf []byte
-	for pos := int64(0); pos < size; {
-		h, damage, err := sc.next(pos, due)
+	for pos := int64(0); pos < r.end; {
+		h, damage, err := r.next(pos, due)
 		if err != nil {
 			return err
 		}
 		b := DumpedBatch{Pos: pos, Header: h, Size: int64(h.Size())}
 		if damage != nil {
-			b.Size, b.Err = damage.to-pos, &CorruptError{Path: file.Name(), Pos: pos, Reason: damage.Reason}
+			b.Size, b.Err = damage.to-pos, &CorruptError{Path: r.path, Pos: pos, Reason: damage.Reason}
 		} else {
 			due = h.NextOffset()
 			if cap(buf) < h.Size() {
 				buf = make([]byte, h.Size())
 			}
 			b.Bytes = buf[:h.Size()]
-			if _, err := file.ReadAt(b.Bytes, pos); err != nil {
-				return fmt.Errorf("read %s at %d: %w", file.Name(), pos, err)
+			if _, err := r.f.ReadAt(b.Bytes, pos); err != nil {
+				return fmt.Errorf("read %s at %d: %w", r.path, pos, err)
 			}
 		}
 		if err := f(b); err != nil {

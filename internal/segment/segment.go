@@ -19,6 +19,7 @@ type Segment struct {
 	Files
 	cache  *Cache
 	writer *Active // nil once the segment is sealed
+	next   int64   // base offset of the segment after a sealed one; 0 if that is not known
 
 	// Compacted says that the segment has taken the place of others, so that positions in these
 	// mean nothing here. It is set before the segment is read.
@@ -58,8 +59,8 @@ func newSegment(f Files, c *Cache, size int64, aborted []AbortedTxn) *Segment {
 
 // Open returns the sealed segment of the given files, whose .log file has size bytes. Only its
 // transaction index is read, if it has one; indexes that turn out to be missing or wrong are built
-// anew.
-func Open(f Files, c *Cache, size int64, hasTxnIndex bool) (*Segment, error) {
+// anew. next is the base offset of the segment after it.
+func Open(f Files, c *Cache, size, next int64, hasTxnIndex bool) (*Segment, error) {
 	var aborted []AbortedTxn
 	corrupt := false
 	if hasTxnIndex {
@@ -69,7 +70,7 @@ func Open(f Files, c *Cache, size int64, hasTxnIndex bool) (*Segment, error) {
 		}
 	}
 	s := newSegment(f, c, size, aborted)
-	s.LacksAborted = corrupt
+	s.LacksAborted, s.next = corrupt, next
 	s.synced.Store(size)
 	s.found = size
 	return s, nil
@@ -187,19 +188,29 @@ var errMisled = errors.New("index entry leads to no fitting batch")
 // io.EOF if there is none before byte end. A *CorruptError says that a batch on the way has no
 // sound header.
 func (p *Pin) Find(offset, end int64) (record.Header, int64, error) {
-	m, err := p.floor(byOffset, offset-p.s.Base)
-	start := int64(m.pos)
-	switch {
-	case err == nil && start > 0 && start < end:
-		header, pos, err := p.scan(start, end, offset, p.s.Base+int64(m.offset))
-		if !errors.Is(err, errMisled) {
-			return header, pos, err
-		}
-	case err == nil && m == mark{}, err == nil && start > 0 && start < p.s.Size():
-		return p.scan(0, end, offset, -1)
+	header, start, pos, err := p.find(offset, end)
+	if p.RestoreHeaders(min(start, pos), pos+1) {
+		header, _, pos, err = p.find(offset, end)
 	}
-	_ = p.reindex() // if that fails, the scan says why, or the next reader tries again
-	return p.scan(0, end, offset, -1)
+	return header, pos, err
+}
+
+// find is Find by the headers as they are. It has read those from byte start to pos.
+func (p *Pin) find(offset, end int64) (header record.Header, start, pos int64, err error) {
+	m, err := p.floor(byOffset, offset-p.s.Base)
+	start = int64(m.pos)
+	misled := err != nil || m != mark{} && (start <= 0 || start >= p.s.Size())
+	if !misled && start > 0 && start < end {
+		header, pos, err = p.scan(start, end, offset, p.s.Base+int64(m.offset))
+		if misled = errors.Is(err, errMisled); !misled {
+			return header, start, pos, err
+		}
+	}
+	if misled {
+		_ = p.reindex() // if that fails, the scan says why, or the next reader tries again
+	}
+	header, pos, err = p.scan(0, end, offset, -1)
+	return header, 0, pos, err
 }
 
 // OffsetBehind returns the first offset behind the batches that begin in bytes [pos, end). A batch
@@ -266,7 +277,14 @@ func (p *Pin) End() (offset int64, ok bool) {
 	if err != nil || int64(last.pos) >= p.s.Size() && last.pos > 0 {
 		return 0, false
 	}
-	w := p.Walk(int64(last.pos), p.s.Size())
+	if offset, ok = p.endFrom(int64(last.pos)); offset != p.s.next && p.RestoreHeaders(int64(last.pos), p.s.Size()) {
+		return p.endFrom(int64(last.pos))
+	}
+	return offset, ok
+}
+
+func (p *Pin) endFrom(pos int64) (offset int64, ok bool) {
+	w := p.Walk(pos, p.s.Size())
 	defer w.Close()
 	offset = p.s.Base
 	for {
@@ -350,6 +368,9 @@ func (s *Segment) FindTimestamp(ts, start int64) (r record.Summary, epoch int32,
 		if header.MaxTimestamp < ts {
 			continue
 		}
+		if p.RestoreHeaders(pos, pos+1) {
+			return s.FindTimestamp(ts, start)
+		}
 		if r, found, err = p.recordAt(&header, pos, ts, start); found || err != nil {
 			return r, header.LeaderEpoch, found, err
 		}
@@ -396,7 +417,7 @@ func (p *Pin) reindex() error {
 	}
 	s.cache.logger.Warn("index does not match its segment, building it anew", "segment", s.Path(LogSuffix))
 	x := newIndex(s.Base, rebuiltInterval)
-	sc := newScanner(p.log, p.log.Name(), s.Base, s.Size())
+	sc := newScanner(p.log, p.log.Name(), s.Base, s.Size()).examine(s)
 	for pos, due := int64(0), s.Base; pos < s.Size(); {
 		h, damage, err := sc.next(pos, due)
 		if err != nil {

@@ -186,7 +186,7 @@ func TestLife(t *testing.T) {
 		}
 	}
 	warned := new(bytes.Buffer) // of an index that is built anew
-	again, err := Open(copied, NewCache(10, slog.New(slog.NewTextHandler(warned, nil))), sealed.Size(), true)
+	again, err := Open(copied, NewCache(10, slog.New(slog.NewTextHandler(warned, nil))), sealed.Size(), 0, true)
 	if err != nil {
 		t.Fatal(err)
 	}

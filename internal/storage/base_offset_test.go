@@ -1,52 +1,229 @@
 package storage
 
-import "testing"
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"testing"
 
-// No CRC covers a batch's base offset. One that points past its sealed segment is corruption of
-// that batch, and is not served.
-func TestBaseOffsetPastItsSegment(t *testing.T) {
-	fsys, o := newMem(t), LogOptions{Config: patientConfig(), Clean: true}
-	o.Config.SegmentBytes = 4500
-	l := open(t, fsys, o)
-	appendInEpoch(t, l, 0, 10)
-	if err := l.Close(); err != nil {
+	"ottla/internal/record"
+	"ottla/internal/segment"
+	"ottla/internal/vfs"
+)
+
+// lastEpoch is the newest leader epoch of a log of headerLog.
+const lastEpoch = 6
+
+// headerLog writes a flushed log of several segments and leader epochs. kind is "plain",
+// "compacted", or "copied" for a follower's copy of the compacted log, which has gaps up to its
+// end.
+func headerLog(t *testing.T, kind string) (*vfs.Mem, *Log) {
+	fsys := newMem(t)
+	l := open(t, fsys, LogOptions{Config: compactConfig()})
+	for i := range 36 {
+		key := fmt.Sprint("key-", i)
+		if i%7 > 2 || i > 26 {
+			key = "replaced"
+		}
+		b := record.NewBuilder(nil, record.BatchOptions{})
+		b.Append(record.Record{Timestamp: int64(1000 + i), Key: []byte(key), Value: make([]byte, 200)})
+		raw := b.Bytes()
+		h, err := record.ParseHeader(raw)
+		if err == nil {
+			_, err = l.AppendAsLeader(raw, h, LeaderAppend{LeaderEpoch: []int32{2, 2, 3, lastEpoch}[i/9]})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if kind != "plain" {
+		(&keyedLog{Log: l}).compact(t)
+	}
+	if kind == "copied" {
+		batches := batchesOf(t, l)
+		l.abandon()
+		fsys = newMem(t)
+		l = open(t, fsys, LogOptions{Config: compactConfig()})
+		if _, err := l.AppendAsFollower(slices.Concat(batches[:len(batches)-1]...)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := l.Flush(l.End().Offset); err != nil {
 		t.Fatal(err)
 	}
-	first := l.Segments()[0]
-	corruptInPlace(t, fsys, first.Path, flipBit(8*int(first.Bytes/4+5)+4)) // offset 1 becomes 1048577
-	l = open(t, fsys, o)
-	defer l.Close()
-	if s, err := l.Read(1, 1<<20, l.End(), true); err == nil {
-		t.Errorf("offset 1 is served as %d", s.FirstOffset)
-		s.Release()
-	}
-	if d := l.Damage(); len(d) != 1 || d[0].From != 1 || d[0].To != 2 {
-		t.Errorf("noted as corrupt is %+v", d)
+	return fsys, l
+}
+
+// batchesOf returns the batches that a reader of a log gets.
+func batchesOf(t *testing.T, l *Log) (all [][]byte) {
+	t.Helper()
+	for at := l.StartOffset(); ; {
+		b, err := l.Batch(at, nil)
+		if err == io.EOF {
+			return all
+		}
+		h, invalid := record.ParseHeader(b)
+		if err := errors.Join(err, invalid); err != nil {
+			t.Fatalf("batch at %d: %v", at, err)
+		}
+		all, at = append(all, b), h.NextOffset()
 	}
 }
 
-// A base offset that was raised within its segment is told from a gap by the batch after it.
-func TestBaseOffsetWithinItsSegment(t *testing.T) {
-	for _, clean := range []bool{true, false} {
-		fsys, o := newMem(t), LogOptions{Config: patientConfig(), Clean: clean}
-		o.Config.SegmentBytes = 4500
-		l := open(t, fsys, o)
-		appendInEpoch(t, l, 0, 10)
-		if err := l.Close(); err != nil {
+// A storedBatch says where a batch is.
+type storedBatch struct {
+	path string
+	DumpedBatch
+}
+
+func storedBatches(t *testing.T, fsys vfs.FS, l *Log) (all []storedBatch) {
+	for _, s := range l.Segments() {
+		if err := DumpSegment(fsys, s.Path, func(b DumpedBatch) error { all = append(all, storedBatch{s.Path, b}); return nil }); err != nil {
 			t.Fatal(err)
 		}
-		first := l.Segments()[0]
-		corruptInPlace(t, fsys, first.Path, flipBit(8*int(first.Bytes/4+7)+1)) // offset 1 becomes 3
-		l = open(t, fsys, o)
-		if s, err := l.Read(1, 1<<20, l.End(), true); err == nil {
-			if s.FirstOffset != 2 {
-				t.Errorf("clean=%t: a read at offset 1 is served offset %d", clean, s.FirstOffset)
+	}
+	return all
+}
+
+// No CRC covers a batch's base offset or leader epoch. Whichever bit of them flips in whichever
+// batch, no reader gets a wrong one, and the log is as it was. Only a last batch above the recovery
+// point has no witness of its offset, and is quarantined like a torn one.
+func TestCorruptHeaderIsRestored(t *testing.T) {
+	const base, epoch = 8 * 7, 8 * 15 // the lowest bit of each
+	bits := []int{base, base + 1, base + 2, base - 8, base - 24, 7, epoch, epoch + 2, epoch - 24, epoch - 24 + 7}
+	for _, kind := range []string{"plain", "compacted", "copied"} {
+		for _, stop := range []string{"closed", "killed", "killed before a checkpoint"} {
+			intact, l := headerLog(t, kind)
+			want, stored, end, epochs := batchesOf(t, l), storedBatches(t, intact, l), l.End().Offset, l.epochs.list()
+			o := LogOptions{Config: compactConfig(), Clean: stop == "closed", CleanedTo: l.CompactedTo()}
+			if stop != "killed before a checkpoint" {
+				o.RecoveryPoint = end
 			}
-			s.Release()
+			if err := l.close(o.Clean); err != nil {
+				t.Fatal(err)
+			}
+			for i, b := range stored {
+				for _, bit := range bits {
+					name := fmt.Sprintf("%s, %s, bit %d of the batch at %d", kind, stop, bit, b.Header.BaseOffset)
+					fsys := intact.Crash(1, nil)
+					corruptInPlace(t, fsys, b.path, flipBit(8*int(b.Pos)+bit))
+					l := open(t, fsys, o)
+					if err := l.LimitEpoch(lastEpoch); err != nil {
+						t.Fatal(err)
+					}
+					want, end := want, end
+					if i == len(stored)-1 && bit < 64 && o.RecoveryPoint == 0 && l.End().Offset != end {
+						want, end = want[:i], stored[i-1].Header.NextOffset()
+					} else if at, _, e, _, err := l.OffsetForTimestamp(b.Header.MaxTimestamp); bit%2 == 0 && b.Header.Count > 0 && (at != b.Header.BaseOffset || e != b.Header.LeaderEpoch) {
+						t.Errorf("%s: its timestamp is found at offset %d in epoch %d, error %v", name, at, e, err)
+					}
+					if got := batchesOf(t, l); !slices.EqualFunc(got, want, bytes.Equal) || l.End().Offset != end {
+						t.Fatalf("%s: the log has %d batches up to %d, want the same %d up to %d as before", name, len(got), l.End().Offset, len(want), end)
+					}
+					if got := l.epochs.list(); !slices.Equal(got, epochs) || len(l.Damage()) > 0 {
+						t.Fatalf("%s: the leader epochs are %v, want %v; corrupt is %v", name, got, epochs, l.Damage())
+					}
+					l.abandon()
+				}
+			}
 		}
-		if d := l.Damage(); len(d) != 1 || d[0].From != 1 || d[0].To != 2 {
-			t.Errorf("clean=%t: noted as corrupt is %+v", clean, d)
+	}
+}
+
+// Compaction and truncation go by the offset that a batch was written with, although no reader has
+// checked it since the start.
+func TestCorruptOffsetBeforeRewrite(t *testing.T) {
+	for _, rewrite := range []string{"compaction", "truncation"} {
+		var results [2][][]byte
+		for corrupt := range results {
+			fsys, l := headerLog(t, "compacted")
+			b := storedBatches(t, fsys, l)[2] // the last before a gap
+			o := LogOptions{Config: compactConfig(), Clean: true, RecoveryPoint: l.End().Offset}
+			if err := l.Close(); err != nil {
+				t.Fatal(err)
+			}
+			if corrupt == 1 {
+				corruptInPlace(t, fsys, b.path, flipBit(8*int(b.Pos+7)+2)) // offset 2 becomes 6
+			}
+			l = open(t, fsys, o)
+			if rewrite == "compaction" {
+				(&keyedLog{Log: l}).compact(t)
+			} else if err := l.TruncateTo(5); err != nil {
+				t.Fatal(err)
+			}
+			results[corrupt] = batchesOf(t, l)
+			l.abandon()
 		}
-		l.Close()
+		if !slices.EqualFunc(results[0], results[1], bytes.Equal) {
+			t.Errorf("%s leaves other batches if an offset is corrupt", rewrite)
+		}
+	}
+}
+
+// Verification reports a corrupt base offset beside a gap, and changes nothing.
+func TestVerifyFindsCorruptOffset(t *testing.T) {
+	fsys, l := headerLog(t, "compacted")
+	b := storedBatches(t, fsys, l)[2]
+	l.abandon()
+	corruptInPlace(t, fsys, b.path, flipBit(8*int(b.Pos+7)+2))
+	for range 2 {
+		var found []Finding
+		if _, err := VerifyPath(fsys, b.path, func(f Finding) { found = append(found, f) }); err != nil || len(found) == 0 || found[0].Pos != b.Pos {
+			t.Errorf("found %+v, error %v, want the batch at byte %d", found, err, b.Pos)
+		}
+	}
+}
+
+// Anchors that are corrupt, or are those of a segment that another broker has replaced, change no
+// offset.
+func TestWrongAnchorsChangeNothing(t *testing.T) {
+	fsys, l := headerLog(t, "compacted")
+	path := l.segmentFiles(0).Path(segment.AnchorSuffix)
+	old, err := vfs.ReadFile(fsys, path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := keyedLog{Log: l}
+	for range 10 {
+		k.put(t, "key-1")
+	}
+	k.compact(t)
+	want, o := batchesOf(t, l), LogOptions{Config: compactConfig(), Clean: true, RecoveryPoint: l.End().Offset}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	changes := []func([]byte) []byte{func([]byte) []byte { return old }, func(b []byte) []byte { return b[:len(b)-3] }}
+	for at := range 40 {
+		changes = append(changes, flipBit(8*at))
+	}
+	for i, change := range changes {
+		fsys := fsys.Crash(1, nil)
+		corruptInPlace(t, fsys, path, change)
+		l := open(t, fsys, o)
+		if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) {
+			t.Errorf("change %d of the anchors changes the log", i)
+		}
+		l.abandon()
+	}
+}
+
+// A leader epoch that began with the last batch before a kill is kept. It does not count in a
+// leader recovery: it cannot be told from a corrupt one, and nothing of it was flushed.
+func TestUnflushedEpochIsKept(t *testing.T) {
+	fsys, l := headerLog(t, "plain")
+	appendInEpoch(t, l, lastEpoch+1, l.End().Offset+1)
+	want := batchesOf(t, l)
+	l.abandon()
+	l = open(t, fsys, LogOptions{Config: compactConfig()})
+	defer l.abandon()
+	if err := l.LimitEpoch(math.MaxInt32); err != nil {
+		t.Fatal(err)
+	}
+	reported := l.BatchEpochs()
+	if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.LatestEpoch() != lastEpoch+1 || reported[len(reported)-1].Epoch != lastEpoch {
+		t.Errorf("the log has changed, or its latest epoch is %d and it reports %v", l.LatestEpoch(), reported)
 	}
 }

@@ -249,7 +249,7 @@ func (r *round) each(s *segment.Segment, f func(h *record.Header, batch []byte) 
 	if r.rate > 0 && r.rate < math.MaxInt64 {
 		file = &pacedFile{file, r.ctx, int64(max(r.rate, 1))}
 	}
-	return segment.Dump(file, s.Base, s.Size(), func(b segment.DumpedBatch) error {
+	return s.Dump(file, func(b segment.DumpedBatch) error {
 		if b.Err != nil {
 			return b.Err
 		}
@@ -275,7 +275,7 @@ func (r *round) rewrite(old []*segment.Segment, parts []compaction.Part) error {
 		err := r.filter.Rewrite(parts, func(b []byte, headers []record.Header) error {
 			_, err := a.Append(b, headers...)
 			if err == nil {
-				err = a.StartWriteback() // so that the fsync finds little to do
+				err = errors.Join(a.SpillAnchors(), a.StartWriteback()) // so that the fsync finds little to do
 			}
 			return r.l.judgeCompaction(err)
 		})

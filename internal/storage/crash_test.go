@@ -446,7 +446,7 @@ func TestKeptTwice(t *testing.T) {
 // Zeros in records are not taken for sectors that a power cut took: one flipped bit costs one
 // batch.
 func TestFlipAmongZeros(t *testing.T) {
-	for _, where := range []int{3, 8, 18, 60, 3000} { // in the offset, the length, the CRC, a record, its zeros
+	for _, where := range []int{8, 18, 60, 3000} { // in the length, the CRC, a record, its zeros
 		fsys := newMem(t)
 		l := open(t, fsys, LogOptions{})
 		var size int

@@ -49,6 +49,8 @@ func (l *Log) exchange(old []*segment.Segment, cuts int64, write func(*segment.A
 	if err := write(a); err != nil {
 		return err
 	}
+	all := *l.segments.Load()
+	a.EndAt(l.nextOffset(all, segmentAt(all, old[len(old)-1].Base)))
 	by, err := a.Seal()
 	if err != nil {
 		return l.judgeCompaction(err)

@@ -152,6 +152,7 @@ func (l *Log) seal(segments []*segment.Segment) error {
 		first--
 	}
 	for i := first; i < len(segments)-1; i++ {
+		segments[i].Active().EndAt(segments[i+1].Base)
 		sealed, err := segments[i].Active().Seal()
 		if err != nil {
 			return fmt.Errorf("seal segment of %s: %w", l.tp, err)

@@ -47,5 +47,8 @@ func (l *Log) MarkComplete() error {
 }
 
 // BatchEpochs returns the leader epochs of the log's batches, the oldest first. An epoch in which
-// nothing was appended is not among them. The caller owns the slice.
-func (l *Log) BatchEpochs() []EpochStart { return l.epochs.between(l.StartOffset(), l.End().Offset) }
+// nothing was appended is not among them, nor a [doubtedEpoch]: if that is real, no flush has
+// covered a record of it. The caller owns the slice.
+func (l *Log) BatchEpochs() []EpochStart {
+	return l.epochs.between(l.StartOffset(), min(l.End().Offset, l.doubtedFrom()))
+}

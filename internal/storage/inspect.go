@@ -71,11 +71,13 @@ func DumpSegment(fsys vfs.FS, path string, f func(DumpedBatch) error) (err error
 	if err != nil {
 		return fmt.Errorf("size segment: %w", err)
 	}
-	base, _, ok := segment.ParseName(filepath.Base(path))
-	if !ok {
-		base = -1
+	of := segment.Files{Base: -1}
+	if base, suffix, ok := segment.ParseName(filepath.Base(path)); suffix == segment.LogSuffix {
+		of = segment.Files{FS: fsys, Dir: filepath.Dir(path), Base: base}
+	} else if ok {
+		of.Base = base
 	}
-	return segment.Dump(file, base, size, f)
+	return segment.Dump(file, of, size, f)
 }
 
 // ReadIndexFile reads the entries of an .index or .timeindex file that are in order. rest is how

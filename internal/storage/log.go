@@ -135,6 +135,8 @@ type Log struct {
 	evidence      startEvidence
 	quarantine    logQuarantine
 	epochs        *EpochCache
+	recovering    atomic.Pointer[savedEpochs] // see WitnessEpoch; nil once the log is open
+	doubted       atomic.Pointer[doubtedEpoch]
 	unsynced      atomic.Uint32 // what is not durable beside the records, see unsyncedIdentity
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.
 	awaited    atomic.Int64
@@ -498,7 +500,7 @@ func (l *Log) publish(s *segment.Active, end int64, last lastBatch) Position {
 
 // segmentFiles names the files of a segment of this log.
 func (l *Log) segmentFiles(base int64) segment.Files {
-	return segment.Files{FS: l.fs, Dir: l.path, Base: base}
+	return segment.Files{FS: l.fs, Dir: l.path, Base: base, Epochs: l}
 }
 
 // newSegment makes an empty segment, which is to take the appends. Why its file is not made ahead:

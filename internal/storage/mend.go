@@ -107,7 +107,7 @@ func (l *Log) rebuild(a *segment.Active, s *segment.Segment, next int64, fetch f
 		return l.appendFetched(a, due, to, fetch)
 	}
 	damaged := false
-	err = segment.Dump(segment.Overlook(p.File()), s.Base, s.Size(), func(b segment.DumpedBatch) error {
+	err = s.Dump(segment.Overlook(p.File()), func(b segment.DumpedBatch) error {
 		if b.Err != nil {
 			damaged = true
 			return nil

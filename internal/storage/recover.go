@@ -59,7 +59,8 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if made || !o.Clean && o.RecoveryPoint == 0 { // what was never flushed need not have a durable identity
 		l.unsynced.Store(unsyncedIdentity)
 	}
-	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, cleaned: o.CleanedTo, start: o.StartOffset, trusted: math.MaxInt64}
+	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, recorded: o.RecoveryPoint, lastBatch: -1,
+		cleaned: o.CleanedTo, start: o.StartOffset, trusted: math.MaxInt64}
 	if r.thorough = o.thorough; o.Clean || r.thorough {
 		r.point = math.MaxInt64
 	}
@@ -71,6 +72,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.mu.producers.release()
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
+	r.endWitness()
 	l.loadCompactionMarks(o.CleanedTo)
 	r.listQuarantine(began, o.highWatermark)
 	return l, nil
@@ -92,6 +94,8 @@ type recovery struct {
 	l     *Log
 	clean bool
 	point int64 // recovery point; math.MaxInt64 if the log was closed
+	// recorded is the recovery point as the checkpoint has it.
+	recorded int64
 	// cleaned is the offset up to which a cleaner has compacted the log. Below it the recovery
 	// point may be missing, and gaps are still no loss.
 	cleaned int64
@@ -107,6 +111,8 @@ type recovery struct {
 	noted        []Damage     // the part of damage that an earlier start has found
 	lost         []Damage     // the part of damage that is lost segments, found by this start
 	savedEpochs  []EpochStart // as the leader-epoch checkpoint has them
+	epochsTrust  trust        // of that checkpoint
+	lastBatch    int64        // base offset of the last batch that was read; -1 if none was
 	deriveEpochs bool         // from all batches
 	wrongEpochs  bool         // a batch is of an older epoch than the checkpoint says
 }
@@ -129,6 +135,7 @@ func (r *recovery) run(o *LogOptions) error {
 		return err
 	}
 	r.verifyStart(o)
+	r.witnessEpochs()
 	end, err := r.openSegments()
 	if err == nil && r.wrongEpochs {
 		err = r.mendEpochs()
@@ -212,7 +219,7 @@ func (r *recovery) files() error {
 		path := filepath.Join(r.l.path, e.Name())
 		r.producerFiles.note(e.Name())
 		switch base, suffix, _ := segment.ParseName(e.Name()); suffix {
-		case segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix, segment.TxnChecksumSuffix:
+		case segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix, segment.TxnChecksumSuffix, segment.AnchorSuffix:
 			i, ok := slices.BinarySearchFunc(r.found, base, func(f foundSegment, base int64) int { return cmp.Compare(f.Base, base) })
 			if ok {
 				r.found[i].hasTxns = r.found[i].hasTxns || suffix == segment.TxnIndexSuffix || suffix == segment.TxnChecksumSuffix
@@ -248,6 +255,7 @@ func (r *recovery) epochs() error {
 		return fmt.Errorf("read leader epochs: %w", err)
 	}
 	r.guard(epochFile, c.trust, unsyncedEpochs)
+	r.epochsTrust = c.trust
 	if len(c.data) == 0 {
 		r.deriveEpochs = len(r.found) > 0
 		return nil
@@ -269,6 +277,7 @@ func (r *recovery) epochs() error {
 }
 
 func (r *recovery) noteEpoch(h *record.Header) {
+	r.lastBatch = h.BaseOffset
 	if known := r.l.epochs.list(); len(known) > 0 && h.BaseOffset >= known[len(known)-1].Offset && h.LeaderEpoch < known[len(known)-1].Epoch {
 		r.wrongEpochs = true // in a log they never fall
 	}
@@ -296,6 +305,7 @@ func (r *recovery) mendEpochs() error {
 
 // readEpochs notes the leader epochs of a segment's batches, up to damage that a reader will meet.
 func (r *recovery) readEpochs(p *segment.Pin) {
+	p.RestoreHeaders(0, p.Segment().Size())
 	w := p.Walk(0, p.Segment().Size())
 	defer w.Close()
 	for h, _, err := w.Next(); err == nil; h, _, err = w.Next() {
@@ -377,7 +387,7 @@ func (r *recovery) join(f foundSegment, end int64) (keep bool, err error) {
 // openSealed takes a segment whose records are known to be on the disk without reading it again,
 // except for the last stretch, to see whether it reaches the next segment at offset next.
 func (r *recovery) openSealed(f foundSegment, next int64) (end int64, err error) {
-	s, err := segment.Open(f.Files, r.l.cache, f.size, f.hasTxns)
+	s, err := segment.Open(f.Files, r.l.cache, f.size, next, f.hasTxns)
 	if err != nil {
 		return 0, err
 	}
@@ -400,14 +410,15 @@ func (r *recovery) openSealed(f foundSegment, next int64) (end int64, err error)
 	return hiddenEnd(f, p, next)
 }
 
-// openActive opens a segment that may end anywhere.
-func (r *recovery) openActive(f foundSegment) (end int64, err error) {
+// openActive opens a segment that may end anywhere. next and missing are as in [segment.Recovery].
+func (r *recovery) openActive(f foundSegment, next int64, missing func(from, to int64) bool) (end int64, err error) {
 	from := r.point
 	if r.deriveEpochs || r.thorough {
 		from = 0
 	}
 	a, end, damage, err := segment.Recover(segment.Recovery{
 		Files: f.Files, Cache: r.l.cache, Interval: r.l.Config().IndexInterval, Size: f.size, From: from, Durable: r.point, Batch: r.noteEpoch,
+		Next: next, Missing: missing,
 	})
 	if err != nil {
 		return 0, err

@@ -94,7 +94,7 @@ func TestScrub(t *testing.T) {
 	}{
 		{"a flipped bit", func(b []byte, at func(int) int) { b[at(20)+300] ^= 4 }, 200, 210},
 		{"the length in a header", func(b []byte, at func(int) int) { b[at(20)+8] ^= 0x40 }, 200, 210},
-		{"the offset in a header", func(b []byte, at func(int) int) { b[at(20)+7]-- }, 200, 210},
+		{"the offset and a record", func(b []byte, at func(int) int) { b = b[at(20):]; b[7]--; b[300]++ }, 200, 210},
 		{"the first batch", func(b []byte, at func(int) int) { b[at(0)+100]++ }, 0, 10},
 		{"a sector of zeros over two batches", func(b []byte, at func(int) int) { clear(b[at(21)-100:][:512]) }, 200, 220},
 		{"the last batch", func(b []byte, at func(int) int) { b[at(last)+100]++ }, last * perBatch, (last + 1) * perBatch},

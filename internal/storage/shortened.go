@@ -16,13 +16,13 @@ import (
 func (r *recovery) openSegment(i int, sealed bool) (end int64, err error) {
 	f := r.found[i]
 	if i == len(r.found)-1 { // the recovery point tells whether this one was shortened
-		return r.openActive(f)
+		return r.openActive(f, r.recorded, r.knownMissing)
 	}
 	next := r.found[i+1].Base
 	var indexed segment.Extent
 	if !sealed {
 		if indexed, err = f.IndexedExtent(); err == nil {
-			end, err = r.openActive(f)
+			end, err = r.openActive(f, next, nil)
 		}
 		if err == nil && r.segments[len(r.segments)-1].Size() < f.size {
 			indexed.End = next // compaction leaves no torn batch, whatever the sparse indexes say

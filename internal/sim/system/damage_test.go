@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ottla/internal/health"
+	"ottla/internal/record"
 	"ottla/internal/vfs"
 )
 
@@ -77,7 +78,8 @@ func drawTopicDamage(d *draw) string { return drawDamage(d) + " topic=" + d.topi
 
 // corruptible are the ends of the names of the files that corrupt draws from. "any" is every file
 // of the partition and its log directory, so that a new kind of file is covered from the start.
-var corruptible = []string{".log", ".log", "index", ".snapshot", "leader-epoch-checkpoint", "partition.metadata",
+// "header" is a base offset or a leader epoch in a .log file, which no CRC covers.
+var corruptible = []string{".log", ".log", "header", "header", "index", ".snapshot", "leader-epoch-checkpoint", "partition.metadata",
 	"log-start-offset-checkpoint", "log-start-offset-checkpoint", "log-start-offset-checkpoint", "offset-checkpoint", "any", "any"}
 
 func drawCorrupt(d *draw) string { return drawTopicDamage(d) + " file=" + pick(d, corruptible...) }
@@ -86,17 +88,25 @@ func drawCorrupt(d *draw) string { return drawTopicDamage(d) + " file=" + pick(d
 // it turns a digit into another one, which no parser notices.
 func corrupt(r *run, s step) {
 	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
-		dir := partitionDir(m, s.text("topic"))
+		dir, suffix := partitionDir(m, s.text("topic")), strings.Replace(s.text("file"), "header", ".log", 1)
 		files := slices.DeleteFunc(append(filesIn(m.disk, dir), filesIn(m.disk, path.Dir(dir))...), func(f file) bool {
-			return f.size == 0 || path.Base(f.path) == "meta.properties" || s.text("file") != "any" && !strings.HasSuffix(f.path, s.text("file"))
+			return f.size == 0 || path.Base(f.path) == "meta.properties" || suffix != "any" && !strings.HasSuffix(f.path, suffix)
 		})
 		if dir == "" || len(files) == 0 {
 			return ""
 		}
 		name := pick(rng, files...).path
+		if s.text("file") == "header" {
+			name = pick(rng, name, files[len(files)-1].path) // the end of a log has the fewest witnesses
+		}
 		data, err := vfs.ReadFile(m.disk, name)
 		must(err)
 		at, bit := rng.IntN(len(data)), byte(1)<<rng.IntN(8)
+		if batches := batchPositions(data); s.text("file") == "header" && len(batches) > 0 {
+			const offsetEnd, epochEnd = 7, 15 // the lowest byte of each, where a flip is the most plausible
+			at = pick(rng, pick(rng, batches...), batches[len(batches)-1]) + pick(rng, offsetEnd, epochEnd) - pick(rng, 0, 0, rng.IntN(4))
+			bit = pick(rng, bit, 1<<rng.IntN(3))
+		}
 		if digits := digitsOf(string(data), s.text("topic")); strings.HasSuffix(name, "checkpoint") && len(digits) > 0 {
 			at = pick(rng, digits[0], pick(rng, digits...)) // a leading digit does most harm
 			bit = digitFlip(data[at], rng)
@@ -109,6 +119,18 @@ func corrupt(r *run, s step) {
 		})
 		return fmt.Sprintf("byte %d of %s changes from %q to %q", at, name, data[at]^bit, data[at])
 	})
+}
+
+// batchPositions returns the bytes at which the batches of a .log file begin, up to any corruption.
+func batchPositions(data []byte) (positions []int) {
+	for pos := 0; pos < len(data); {
+		h, err := record.ParseHeader(data[pos:])
+		if err != nil {
+			break
+		}
+		positions, pos = append(positions, pos), pos+h.Size()
+	}
+	return positions
 }
 
 // digitFlip returns a bit that turns a digit into another one, mostly a higher one.

@@ -1,0 +1,227 @@
+package segment
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"ottla/internal/record"
+)
+
+// A batch's CRC covers neither its base offset nor its leader epoch. Both are recorded elsewhere
+// too, so a corrupt one is found, and its value is restored in place:
+//
+//   - A base offset is fixed by the batch's neighbours where they leave no room for a gap, and by
+//     an [anchor] where they do. The neighbour of a segment's last batch is the next segment's
+//     name, or the recovery point.
+//   - A leader epoch is fixed by the log's checksummed leader epochs, or by two neighbours of the
+//     same epoch, since epochs never fall.
+//
+// Every scan checks this, and so does a lookup in bytes that no scan has seen since the start.
+
+// An EpochWitness knows the leader epochs of a log from another source than its batches.
+type EpochWitness interface {
+	// WitnessEpoch returns the leader epoch of the batch at offset, -1 if nothing is known. Unless
+	// exact is set, a later epoch may have begun by then.
+	WitnessEpoch(offset int64) (epoch int32, exact bool)
+}
+
+// headerEvidence is what a scanner holds batch headers against.
+type headerEvidence struct {
+	anchors anchorReader
+	epochs  EpochWitness // may be nil
+	endsAt  int64        // an offset at which the file's batches may end; 0 if none is known
+	// segment is the one whose file is scanned. If it is nil, corrupt headers are only reported.
+	segment  *Segment
+	restored bool // a header was
+
+	// Of the batch before: its leader epoch, -1 if there is none, and whether epochs contradicts
+	// it.
+	lastEpoch    int32
+	lastDisputed bool
+}
+
+// examine has the scanner use what the segment knows, and restore the headers in its file.
+func (r *scanner) examine(s *Segment) *scanner {
+	if !s.IsDisplaced() { // else the anchors are another segment's
+		r.anchors.files = s.Files
+	}
+	r.epochs, r.endsAt, r.segment = s.Epochs, s.next, s
+	return r
+}
+
+// checkHeader restores the base offset and the leader epoch of the batch at pos, if they are
+// corrupt. due is the first offset after the batch before. bad says what is corrupt and could not
+// be restored. Other corruption is left to [scanner.batch].
+func (r *scanner) checkHeader(pos, due int64) (bad string, err error) {
+	h, ok, err := r.header(pos)
+	if !ok || int64(h.Size()) > r.end-pos {
+		return "", err
+	}
+	base, err := r.trueBase(&h, pos, due)
+	if err != nil {
+		return "", err
+	}
+	epoch, err := r.trueEpoch(&h, pos, base)
+	if err != nil || base == h.BaseOffset && epoch == h.LeaderEpoch {
+		return "", err
+	}
+	if crc, err := r.crc(pos+crcStart, pos+int64(h.Size())); crc != h.CRC || err != nil {
+		return "", err
+	}
+	if r.segment != nil {
+		if done, err := r.segment.restoreHeader(&h, pos, base, epoch); done || err != nil {
+			r.n, r.restored = 0, done // the buffer has the corrupt bytes
+			return "", err
+		}
+	}
+	return fmt.Sprintf("batch has offset %d and leader epoch %d, but was written with %d and %d", h.BaseOffset, h.LeaderEpoch, base, epoch), nil
+}
+
+// header returns the header at pos. ok is false if there is none.
+func (r *scanner) header(pos int64) (h record.Header, ok bool, err error) {
+	if r.end-pos < record.HeaderSize {
+		return h, false, nil
+	}
+	b, err := r.bytes(pos, record.HeaderSize)
+	if err != nil {
+		return h, false, err
+	}
+	h, invalid := record.ParseHeader(b)
+	return h, invalid == nil, nil
+}
+
+// trueBase returns the base offset with which the batch at pos was written, as far as is known.
+func (r *scanner) trueBase(h *record.Header, pos, due int64) (int64, error) {
+	if base, ok := r.anchors.baseOf(pos, h.CRC); ok && base >= due {
+		return base, nil
+	}
+	if h.BaseOffset == due {
+		return due, nil
+	}
+	next, ok, err := r.header(pos + int64(h.Size()))
+	if !ok {
+		next.BaseOffset = r.endsAt
+	}
+	if h.LastOffsetDelta >= 0 && next.BaseOffset > 0 && next.BaseOffset == due+int64(h.LastOffsetDelta)+1 {
+		return due, err
+	}
+	return h.BaseOffset, err
+}
+
+// trueEpoch returns the leader epoch with which the batch at pos and offset base was written, as
+// far as is known. The witness decides only if it agrees with the neighbours: a log that another
+// broker has written may have whole ranges of which it is wrong.
+func (r *scanner) trueEpoch(h *record.Header, pos, base int64) (epoch int32, err error) {
+	known, exact := r.witness(base)
+	epoch = h.LeaderEpoch
+	if epoch != known && epoch != -1 && (epoch != r.lastEpoch || exact && !r.lastDisputed) {
+		var next record.Header
+		var ok bool
+		if next, ok, err = r.header(pos + int64(h.Size())); err != nil {
+			return epoch, err
+		}
+		before, _ := r.witness(base - 1)
+		nextKnown, nextExact := r.witness(next.BaseOffset)
+		switch {
+		case ok && r.lastEpoch >= 0 && next.LeaderEpoch == r.lastEpoch && !(exact && !r.lastDisputed):
+			epoch = r.lastEpoch
+		case known < 0 || r.lastDisputed:
+		case ok && (next.LeaderEpoch == nextKnown || exact && !nextExact && next.LeaderEpoch != epoch):
+			epoch = known
+		case !ok && (exact || epoch < before):
+			epoch = known
+		}
+	}
+	r.lastEpoch, r.lastDisputed = epoch, known >= 0 && epoch != known
+	return epoch, nil
+}
+
+func (r *scanner) witness(offset int64) (epoch int32, exact bool) {
+	if r.epochs == nil {
+		return -1, false
+	}
+	return r.epochs.WitnessEpoch(offset)
+}
+
+// restoreHeader writes a base offset and a leader epoch into the batch at pos, whose header is h,
+// and reports whether it did.
+func (s *Segment) restoreHeader(h *record.Header, pos, base int64, epoch int32) (bool, error) {
+	corrupt := make([]byte, magicPos)
+	record.SetBaseOffset(corrupt, h.BaseOffset)
+	binary.BigEndian.PutUint32(corrupt[lengthEnd-4:], uint32(h.Size()-lengthEnd))
+	record.SetLeaderEpoch(corrupt, h.LeaderEpoch)
+	restored := slices.Clone(corrupt)
+	record.SetBaseOffset(restored, base)
+	record.SetLeaderEpoch(restored, epoch)
+	done, err := s.overwrite(pos, corrupt, restored)
+	if done {
+		s.cache.logger.Warn("restored the corrupt header of a batch (check the disk)", "segment", s.Path(LogSuffix), "position", pos,
+			"offset", base, "leaderEpoch", epoch, "corruptOffset", h.BaseOffset, "corruptLeaderEpoch", h.LeaderEpoch)
+	}
+	return done, err
+}
+
+// RestoreEpoch gives the batch at offset the leader epoch that it was written with, and reports
+// whether the file could be changed.
+func (p *Pin) RestoreEpoch(offset int64, epoch int32) (bool, error) {
+	h, pos, err := p.Find(offset, p.s.Size())
+	if err != nil || h.LeaderEpoch == epoch {
+		return err == nil, err
+	}
+	return p.s.restoreHeader(&h, pos, h.BaseOffset, epoch)
+}
+
+// RestoreHeaders restores the corrupt base offsets and leader epochs of the batches that begin in
+// bytes [from, to), unless those are checked, and reports whether there were any. It reads only
+// headers, and stops at other corruption or an error: the caller's own read meets that too.
+func (p *Pin) RestoreHeaders(from, to int64) bool {
+	s := p.s
+	if s.Checked(from, to) {
+		return false
+	}
+	memory := headerWindows.Get().(*[headerWindow]byte)
+	defer headerWindows.Put(memory)
+	r := scannerOf(window{f: p.log, path: p.log.Name(), end: s.Size(), buf: memory[:]}, s.Base).examine(s)
+	for pos, due := p.scanStart(from); pos < min(to, r.end); {
+		if known := s.rotAt(pos); known != nil {
+			pos, due = known.to, known.To
+			continue
+		}
+		if _, err := r.checkHeader(pos, due); err != nil {
+			break
+		}
+		h, ok, _ := r.header(pos)
+		if !ok {
+			break
+		}
+		pos, due = pos+int64(h.Size()), h.NextOffset()
+	}
+	return r.restored
+}
+
+// scanStart returns the position and the offset of an indexed batch before byte pos, or those of
+// the segment's start. A scan from there has seen the predecessor of the batch at pos.
+func (p *Pin) scanStart(pos int64) (start, due int64) {
+	m, err := p.floor(byPos, pos-1)
+	if err != nil || m.pos <= 0 {
+		return 0, p.s.Base
+	}
+	w := p.Walk(int64(m.pos), p.s.Size())
+	defer w.Close()
+	h, at, err := w.Next()
+	if err != nil || h.BaseOffset < p.s.Base || h.BaseOffset > p.s.Base+int64(m.offset) {
+		return 0, p.s.Base
+	}
+	return at, h.BaseOffset
+}
+
+// unconfirmedGap reports whether the batch at pos is the file's last, and follows a gap for which
+// there is no evidence. No neighbour can tell that gap from a corrupt base offset.
+func (r *scanner) unconfirmedGap(h *record.Header, pos, due int64, missing func(from, to int64) bool) bool {
+	if h.BaseOffset == due || r.end-pos-int64(h.Size()) >= record.HeaderSize || h.NextOffset() <= r.endsAt || missing(due, h.BaseOffset) {
+		return false
+	}
+	_, anchored := r.anchors.baseOf(pos, h.CRC)
+	return !anchored
+}

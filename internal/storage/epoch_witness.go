@@ -1,0 +1,111 @@
+package storage
+
+import (
+	"fmt"
+	"math"
+)
+
+// No CRC covers the leader epoch of a batch. The log's leader epochs are its witness: their
+// checkpoint has a checksum, and a flush writes it before the batches.
+
+// A savedEpochs is the leader-epoch checkpoint, as the witness during recovery.
+type savedEpochs struct {
+	*EpochCache
+	// flushed is an offset below which the checkpoint has every epoch. After it, one that no flush
+	// has covered may be missing.
+	flushed int64
+}
+
+// WitnessEpoch implements [segment.EpochWitness].
+func (l *Log) WitnessEpoch(offset int64) (epoch int32, exact bool) {
+	if saved := l.recovering.Load(); saved != nil {
+		epoch = saved.at(offset)
+		return epoch, epoch >= 0 && offset < saved.flushed
+	}
+	epoch = l.epochs.at(offset)
+	if epoch < 0 || offset >= l.Durable() { // read second: a truncation lowers it before the epochs change
+		return UnknownEpoch, false
+	}
+	return epoch, true
+}
+
+// witnessEpochs makes the checkpoint that recovery has read the witness, if its checksum matched.
+func (r *recovery) witnessEpochs() {
+	w := &savedEpochs{EpochCache: NewEpochCache()}
+	if n := len(r.savedEpochs); n > 0 && r.epochsTrust != unverified {
+		w.EpochCache, w.flushed = NewEpochCache(r.savedEpochs...), max(r.point, r.savedEpochs[n-1].Offset)
+		if n := len(r.snapshots); n > 0 { // a producer snapshot is written after a flush
+			w.flushed = max(w.flushed, r.snapshots[n-1])
+		}
+	}
+	r.l.recovering.Store(w)
+}
+
+// A doubtedEpoch is that of a log's last batch after a crash, if only that batch names it. Either
+// the epoch began just before the crash and was never flushed, or the field is corrupt.
+type doubtedEpoch struct {
+	EpochStart
+	end    int64 // the first offset after the batch
+	before int32 // the epoch that the batch has otherwise
+}
+
+// endWitness makes the recovered epochs the witness, and notes what they cannot confirm.
+func (r *recovery) endWitness() {
+	l := r.l
+	saved, list := l.recovering.Swap(nil), l.epochs.list()
+	if len(list) == 0 {
+		return
+	}
+	last := list[len(list)-1]
+	before := saved.at(last.Offset)
+	if len(list) > 1 {
+		before = max(before, list[len(list)-2].Epoch)
+	}
+	if last.Offset == r.lastBatch && last.Offset >= saved.flushed && last.Offset >= r.point && last.Epoch > before {
+		l.doubted.Store(&doubtedEpoch{last, l.End().Offset, before})
+	}
+}
+
+// doubtedFrom returns the offset of the last batch if its leader epoch is in doubt, and else
+// math.MaxInt64.
+func (l *Log) doubtedFrom() int64 {
+	d := l.doubted.Load()
+	if d == nil || d.before < 0 || d.end != l.End().Offset || l.epochs.at(d.Offset) != d.Epoch {
+		return math.MaxInt64
+	}
+	return d.Offset
+}
+
+// LimitEpoch tells the log the highest leader epoch in which its partition can have been written.
+// If a crash has left a last batch whose epoch nothing confirms and that is higher, the field is
+// corrupt: it gets the epoch before, or newest if there is none. Errors are those of the disk.
+func (l *Log) LimitEpoch(newest int32) error {
+	d := l.doubted.Load()
+	if d == nil || d.Epoch <= newest {
+		return nil
+	}
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	if l.doubted.Store(nil); d.end != l.End().Offset || l.epochs.Latest() != d.Epoch {
+		return nil
+	}
+	epoch := d.before
+	if epoch < 0 { // the batch was never flushed
+		epoch = newest
+	}
+	segments := *l.segments.Load()
+	p, err := segments[max(0, segmentAt(segments, d.Offset))].Pin()
+	if err != nil {
+		return l.health.judge(err)
+	}
+	defer p.Release()
+	l.epochs.TruncateEnd(d.Offset)
+	l.assignEpoch(epoch, d.Offset)
+	l.unsynced.Or(unsyncedEpochs)
+	if _, err := p.RestoreEpoch(d.Offset, epoch); err != nil {
+		return l.health.judge(fmt.Errorf("restore a leader epoch of %s: %w", l.tp, err))
+	}
+	return nil
+}
