@@ -74,6 +74,7 @@ func (t *turn) morePartitions(req *kmsg.CreatePartitionsRequestTopic, budget *in
 		}
 	}
 	*budget -= more
+	t.admitAbsent(topic.Name, partitions)
 	for _, p := range partitions {
 		t.emit(p)
 	}

@@ -113,6 +113,9 @@ func (t *turn) createTopic(req *kmsg.CreateTopicsRequestTopic, rt *kmsg.CreateTo
 	for _, c := range req.Configs {
 		t.emit(&records.ConfigRecord{ResourceType: int8(metadata.TopicConfig), ResourceName: req.Topic, Name: c.Name, Value: c.Value})
 	}
+	if !restored {
+		t.admitAbsent(req.Topic, partitions)
+	}
 	for _, p := range partitions {
 		t.emit(p)
 	}

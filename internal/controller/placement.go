@@ -172,3 +172,15 @@ func (t *turn) newPartition(topicID uuid.UUID, id int32, replicas []int32) (*rec
 	r.Leader, r.LeaderEpoch, r.PartitionEpoch = r.ISR[0], 0, 0
 	return r, nil
 }
+
+// admitAbsent puts the replicas of new partitions that are not active into the ELR, where the ISR
+// is smaller than min.insync.replicas. Nothing is committed before the ISR has grown, so their
+// empty logs lack nothing. Otherwise the loss of the leader's disk would leave no candidate. The
+// topic's settings have been emitted.
+func (t *turn) admitAbsent(topic string, partitions []*records.PartitionRecord) {
+	for _, r := range partitions {
+		if len(r.ISR) < len(r.Replicas) && t.elr() && len(r.ISR) < t.minISR(topic) {
+			r.EligibleLeaderReplicas = without(r.Replicas, r.ISR...)
+		}
+	}
+}
