@@ -68,6 +68,31 @@ var systemMutants = []mutant{
 		old: "			select {\n			case window <- sent:",
 		new: "			_, _ = sent.Wait(ctx)\n			select {\n			case window <- sent:",
 	},
+	{
+		name: "a group accepts the commits of fenced members", file: "internal/coordinator/group/offset_commit.go",
+		old: "return g.checkOffsetCommit(req)",
+		new: "return nil",
+	},
+	{
+		name: "the offsets of an aborted transaction are committed", file: "internal/coordinator/group/end_txn.go",
+		old: "m.offsets.end(txn.ProducerID, txn.End.Commit)",
+		new: "m.offsets.end(txn.ProducerID, true)",
+	},
+	{
+		name: "a killed broker is noticed only when its session ends", file: "internal/broker/watch_brokers.go",
+		old: "func holdConnection(ctx context.Context, nodes *transport.Nodes, address string) error {",
+		new: "func holdConnection(ctx context.Context, nodes *transport.Nodes, address string) error {\n	<-ctx.Done()",
+	},
+	{
+		name: "one fetcher serves the replicas of all log directories", file: "internal/replica/fetchers.go",
+		old: "lane{v.leader, p.dir.Load(),",
+		new: "lane{v.leader, f.set.dirs[0],",
+	},
+	{
+		name: "a stopped node keeps the cache of the object store open", file: "internal/tiered/reader.go",
+		old: "range r.pieces.loaded() {",
+		new: "range r.pieces.loaded()[:0] {",
+	},
 }
 
 const rebuildFile = "internal/replica/state/rebuild.go"

@@ -89,7 +89,13 @@ func (r *run) isolate(m *machine) (heal func()) {
 }
 
 // pause stands for SIGSTOP or a stalled virtual machine. The node's disk, store and network stand
-// still, though its timers do not. It acts on its old view before news can reach it.
+// still. It acts on its old view before news can reach it.
+//
+// Its timers go on, since a bubble has one clock and cannot stop a goroutine. So the node decides
+// during the pause what a stopped process decides when its timers fire together, and carries that
+// out afterwards. One order never occurs: a request that is served after the pause and before a
+// timer that was due, as by a controller that has yet to notice the loss of its majority. Package
+// chaos sends real signals for that.
 func pause(r *run, s step) {
 	m := r.target(s)
 	defer r.isolate(m)()
