@@ -320,7 +320,9 @@ func (s *Set) deleteTopic(id uuid.UUID, name string) {
 
 // remove deletes a replica, which nobody finds any more.
 func (s *Set) remove(p *Partition) {
-	p.retire(ErrUnknownPartition)
+	if log := p.retire(ErrUnknownPartition); log != nil {
+		log.ExpectRetirement()
+	}
 	s.recoveries.follow(p, nil)
 	s.forgetMissing(p.topicPartition())
 	p.dir.Load().do(func() {

@@ -43,7 +43,7 @@ func (d *directory) setStraysAside(img *metadata.Image) {
 			d.dir.ForgetMissing(tp)
 		}
 	}
-	aside := 0
+	var strays []*storage.Log
 	for _, log := range d.unclaimed() {
 		if belongsTo(log, img, d.set.nodeID) && !d.isOutdated(log, img) {
 			d.reportUnclaimed(log)
@@ -52,16 +52,19 @@ func (d *directory) setStraysAside(img *metadata.Image) {
 		if p, err := d.set.GetByName(log.Topic(), log.Partition()); err == nil && p.vanished && !p.opened.Load() {
 			continue // by this the next start knows that the replica has vanished
 		}
+		log.ExpectRetirement()
+		strays = append(strays, log)
+	}
+	for _, log := range strays {
 		d.claim(log.TopicPartition())
 		if err := d.dir.MarkStray(log); err != nil {
 			d.set.logger.Error("setting a stray replica aside", "topic", log.Topic(), "partition", log.Partition(), "error", err.Error())
 			return
 		}
-		aside++
 	}
-	if aside > 0 {
+	if len(strays) > 0 {
 		d.set.logger.Warn("partitions that the metadata does not place here were set aside (see: ottla log adopt, ottla log discard)",
-			"path", d.path, "directories", aside)
+			"path", d.path, "directories", len(strays))
 	}
 }
 

@@ -443,57 +443,6 @@ func (d *Dir) Logs() []*Log {
 	return d.mu.list
 }
 
-// Delete takes a log out of the directory; its files are removed after file.delete.delay.ms.
-// Readers in flight go on.
-func (d *Dir) Delete(l *Log) error {
-	path, err := d.retire(l, deleteDirSuffix)
-	if err != nil {
-		return err
-	}
-	d.janitor.removeAfter(l.Config().FileDeleteDelay, path)
-	return nil
-}
-
-// MarkStray takes a log out of the directory whose partition the cluster does not place here. Its
-// files stay under another name: see [SetAside].
-func (d *Dir) MarkStray(l *Log) error {
-	path, err := d.retire(l, strayDirSuffix)
-	if err == nil {
-		// Whoever adopts it has no newer place. If this fails, the file is to be removed by hand
-		// then.
-		_ = d.o.FS.Remove(filepath.Join(path, movedFile))
-		d.mu.Lock()
-		d.mu.setAside = append(d.mu.setAside, filepath.Base(path))
-		d.mu.Unlock()
-		d.o.Logger.Info("partition does not belong here, its directory is set aside", "topic", l.tp.Topic, "partition", l.tp.Partition, "path", path)
-	}
-	return err
-}
-
-// retire closes a log without writing anything more and renames its directory as Kafka does.
-func (d *Dir) retire(l *Log, suffix string) (string, error) {
-	d.mu.Lock()
-	delete(d.mu.logs, l.tp)
-	d.mu.list = nil
-	d.mu.Unlock()
-	l.abandon()
-	path := filepath.Join(d.o.Path, retiredName(l.tp, suffix))
-	err := d.o.FS.Rename(l.path, path)
-	if segment.Exhausted(err) && suffix == deleteDirSuffix { // the records make room for the name
-		if err = l.removeSegments(); err == nil {
-			err = d.o.FS.Rename(l.path, path)
-		}
-	}
-	if err != nil {
-		return "", d.health.judge(fmt.Errorf("delete %s: %w", l.tp, err))
-	}
-	d.parent.made.Add(1)
-	if err := d.parent.sync(); err != nil {
-		return "", d.health.judge(fmt.Errorf("delete %s: %w", l.tp, err))
-	}
-	return path, nil
-}
-
 // HighWatermarks returns what the function given to [Dir.SetHighWatermarks] says; before there is
 // one, the high watermarks that the last process checkpointed. The map is the caller's.
 func (d *Dir) HighWatermarks() map[TopicPartition]int64 {

@@ -141,7 +141,8 @@ type Log struct {
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.
 	awaited    atomic.Int64
 	closed     atomic.Bool
-	lost       int64 // offset up to which the log once was durable, if it ends below that; else -1
+	retiring   atomic.Bool // see ExpectRetirement
+	lost       int64       // offset up to which the log once was durable, if it ends below that; else -1
 	queued     queuedFlush
 	snapshotAt int64 // offset of the newest producer snapshot on the disk; of who flushes
 

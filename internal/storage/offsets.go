@@ -77,7 +77,9 @@ func (d *Dir) checkpoint() error {
 	starts, verifiedStarts := map[TopicPartition]int64{}, map[TopicPartition]int64{}
 	hw := d.HighWatermarks()
 	for _, l := range append(d.comingLogs(), d.Logs()...) {
-		points[l.tp] = l.Durable()
+		if !l.retiring.Load() {
+			points[l.tp] = l.Durable()
+		}
 		if start := l.VerifiedStart(); start > 0 {
 			verifiedStarts[l.tp] = start
 		}
