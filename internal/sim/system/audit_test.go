@@ -18,6 +18,9 @@ func (r *run) audit() {
 	defer c.close()
 	r.logf("audit")
 	states := c.awaitSettled()
+	for _, p := range r.history.livePartitions() {
+		c.auditFollowers(p)
+	}
 	for round := range r.brokers {
 		leaders := map[partitionID]int32{}
 		for id, s := range states {
@@ -96,6 +99,25 @@ func (c *client) agreedMetadata() (agreed map[partitionID]partitionState, err er
 		}
 	}
 	return agreed, nil
+}
+
+// auditFollowers waits until all replicas of a quiet partition let consumers read as far as its
+// leader does (KIP-392). It comes before the elections, which would tell them the high watermark.
+func (c *client) auditFollowers(p *partition) {
+	_ = c.retry(fmt.Sprint("read the followers of ", p), func() error {
+		defer clear(c.leaders)
+		end, err := c.listOffset(p, latestOffset)
+		if err != nil {
+			return err
+		}
+		for _, id := range c.history.lastSeen(p).replicas {
+			c.leaders[p] = id
+			if f, err := c.fetch(p, end, 0); err != nil || f.highWatermark < end {
+				return errors.Join(err, fmt.Errorf("node %d has the high watermark %d, and the leader %d", id, f.highWatermark, end))
+			}
+		}
+		return nil
+	})
 }
 
 // elect makes replicas the preferred ones, and has them lead. It restarts no node, so that each
