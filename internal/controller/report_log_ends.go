@@ -70,6 +70,9 @@ func (t *turn) reportLogEnds(req *protocol.ReportLogEndsRequest) answer {
 			continue
 		}
 		p := topic.Partition(log.Partition)
+		if p != nil && log.Withdraws && p.Leader != metadata.NoLeader && p.PartitionEpoch == log.PartitionEpoch {
+			t.withdrawReplica(topic, log.Partition, req.BrokerID)
+		}
 		if p == nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != log.LeaderEpoch || !slices.Contains(p.Replicas, req.BrokerID) {
 			continue
 		}

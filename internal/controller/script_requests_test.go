@@ -30,6 +30,11 @@ func (s *script) build(d *datadriven.TestData, a args) kmsg.Request {
 	switch d.Cmd {
 	case "register":
 		return s.register(a)
+	case "withdraw": // from partition 0 of a topic
+		id, topic := int32(a.int("id", 1)), s.img.TopicByName(a.words[0])
+		p := topic.Partition(0)
+		log := protocol.LogEnd{TopicID: topic.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: int32(a.int("partition-epoch", int64(p.PartitionEpoch))), Withdraws: true}
+		return &protocol.ReportLogEndsRequest{BrokerID: id, BrokerEpoch: s.epochOf(id), Logs: []protocol.LogEnd{log}}
 	case "register-controller":
 		req := newRegistration(int32(a.int("id", 1)), []config.Endpoint{{Name: "CONTROLLER", Host: "localhost", Port: 9093}})
 		req.IncarnationID = uuid.UUID{0: 7, 15: 1}

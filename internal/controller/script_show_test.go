@@ -72,7 +72,7 @@ func showStruct(out *strings.Builder, v reflect.Value) {
 	first := true
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
-		if slices.Contains(hidden, f.Name) || reflect.DeepEqual(v.Field(i).Interface(), defaults.Field(i).Interface()) {
+		if !f.IsExported() || slices.Contains(hidden, f.Name) || reflect.DeepEqual(v.Field(i).Interface(), defaults.Field(i).Interface()) {
 			continue
 		}
 		if f.Name == "Configs" && v.Field(i).Len() == 0 {

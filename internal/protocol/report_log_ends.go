@@ -7,8 +7,8 @@ import (
 )
 
 // A ReportLogEndsRequest tells the active controller what a broker's replicas hold of partitions
-// that have no leader, so that it can elect the best log. It needs [OttlaVersion1]. Source: the
-// idea is KIP-966's GetReplicaLogInfo.
+// that have no leader, so that it can elect the best log. It also withdraws corrupt replicas. It
+// needs [OttlaVersion1]. Source: the idea is KIP-966's GetReplicaLogInfo.
 type ReportLogEndsRequest struct {
 	own
 	BrokerID    int32
@@ -31,6 +31,10 @@ type LogEnd struct {
 	Corrupt bool
 	// DurableAcks: the broker acknowledges records of this partition only once they are on disk.
 	DurableAcks bool
+	// Withdraws: the partition has a leader, and the replica asks to leave the ISR and the ELR
+	// because it is corrupt. The request is void once the partition has left PartitionEpoch.
+	Withdraws      bool
+	PartitionEpoch int32
 }
 
 // NoLog is the EndOffset of a replica that has no log.

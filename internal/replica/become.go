@@ -252,6 +252,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if target.Leader != p.set.nodeID {
 		return p.cutAtDamage(log, target)
 	}
+	p.withdrawn.Store(false)
 	first := !p.whole
 	p.whole = true
 	p.noteElected(log, target)
@@ -274,12 +275,12 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	return log.InterruptTxnsOfLostTail()
 }
 
-// cutAtDamage ends a follower's log before the first records that recovery found to be missing. The
-// leader sends them again. While there is no leader the log stays as it is, for it may be the only
-// copy. It also stays if the replica may be elected, since it has to have what was acknowledged.
-// Then only the damage is mended, see mendSoon.
+// cutAtDamage ends a follower's log before the first records that recovery found to be missing, or
+// for which it has withdrawn. The leader sends them again. While there is no leader the log stays
+// as it is, for it may be the only copy. It also stays if the replica may be elected, since it has
+// to have what was acknowledged. Then only the damage is mended, see mendSoon.
 func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) error {
-	if p.whole || target.Leader < 0 {
+	if target.Leader < 0 || !p.withdrawn.Swap(false) && p.whole {
 		return nil
 	}
 	p.whole = true

@@ -32,12 +32,15 @@ type recoveries struct {
 		sync.Mutex
 		waiting map[*Partition]struct{}  // their partitions have no leader, and members that crashed
 		lossy   map[*Partition]time.Time // they were elected with an incomplete log, and when
+		// withdrawing has the replicas that ask to leave the ISR, and in which leader epoch.
+		withdrawing map[*Partition]int32
 	}
 }
 
 func newRecoveries() *recoveries {
 	r := &recoveries{began: make(chan struct{}, 1)}
 	r.mu.waiting, r.mu.lossy = map[*Partition]struct{}{}, map[*Partition]time.Time{}
+	r.mu.withdrawing = map[*Partition]int32{}
 	return r
 }
 
@@ -54,20 +57,27 @@ func (r *recoveries) follow(p *Partition, target *metadata.Partition) {
 	if target == nil {
 		delete(r.mu.lossy, p)
 	}
+	if target == nil || target.LeaderEpoch != r.mu.withdrawing[p] {
+		delete(r.mu.withdrawing, p)
+	}
 	r.mu.Unlock()
 	if waits {
-		select {
-		case r.began <- struct{}{}:
-		default:
-		}
+		r.wake()
+	}
+}
+
+func (r *recoveries) wake() {
+	select {
+	case r.began <- struct{}{}:
+	default:
 	}
 }
 
 // RecoveryBegan receives when [Set.LogEnds] may have more to return.
 func (s *Set) RecoveryBegan() <-chan struct{} { return s.recoveries.began }
 
-// LogEnds describes the logs of the replicas whose partitions wait for a leader recovery. opening
-// is true if there are more of them, whose logs are not ready yet.
+// LogEnds describes the logs of the replicas whose partitions wait for a leader recovery, and of
+// those that withdraw. opening is true if there are more of them, whose logs are not ready yet.
 func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 	s.recoveries.mu.Lock()
 	waiting := slices.Collect(maps.Keys(s.recoveries.mu.waiting))
@@ -87,13 +97,14 @@ func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 			opening = true
 		}
 	}
-	return ends, opening
+	return append(ends, s.recoveries.withdrawals()...), opening
 }
 
 // logEnd describes a log that takes no appends in target's leader epoch. A nil log has vanished.
 func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protocol.LogEnd {
 	end := protocol.LogEnd{
-		TopicID: p.topicID, Partition: p.id, LeaderEpoch: target.LeaderEpoch, EndOffset: protocol.NoLog, Incomplete: true,
+		TopicID: p.topicID, Partition: p.id, LeaderEpoch: target.LeaderEpoch, PartitionEpoch: target.PartitionEpoch,
+		EndOffset: protocol.NoLog, Incomplete: true,
 		DurableAcks: p.config.Load().disks() != state.NobodyWaits,
 	}
 	if log == nil {
@@ -161,11 +172,12 @@ func (p *Partition) markComplete() {
 
 // noteElected reports the loss if a recovery or an unclean election makes an incomplete log lead.
 func (p *Partition) noteElected(log *storage.Log, target *metadata.Partition) {
-	if !p.incomplete.Load() || target.LeaderRecoveryState != metadata.Recovering {
+	if !p.incomplete.Load() && len(log.Damage()) == 0 || target.LeaderRecoveryState != metadata.Recovering {
 		return
 	}
 	p.set.logger.Error("a replica that has lost records was elected: acknowledged records may be missing",
 		"topic", p.topic, "partition", p.id, "logEndOffset", log.End().Offset)
+	p.lastResort.Store(int64(target.LeaderEpoch) + 1)
 	r := p.set.recoveries
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/sleep"
 	"ottla/internal/storage"
@@ -78,7 +79,10 @@ func (p *Partition) mend(ctx context.Context) {
 			if !slices.Contains(v.log.Damage(), d) {
 				continue // it was in the same segment as an earlier one
 			}
-			err := v.log.Mend(d, p.HighWatermark(), func(from, to int64) ([]byte, error) { return p.fetchAgain(ctx, from, to) })
+			err := v.log.Mend(d, p.HighWatermark(), func(from, to int64) ([]byte, error) { return p.fetchAgain(ctx, v, from, to) })
+			if errors.Is(err, storage.ErrCompactedApart) {
+				p.withdraw(p.view.Load().leaderEpoch, "no other replica has the corrupt range as this log was compacted")
+			}
 			if err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrClosed) {
 				p.set.logger.Warn("damaged records are not mended yet", "topic", p.topic, "partition", p.id, "from", d.From, "to", d.To, "error", err.Error())
 			}
@@ -91,7 +95,7 @@ func (p *Partition) mend(ctx context.Context) {
 }
 
 // fetchAgain returns the first batches that another replica has of the offsets [from, to).
-func (p *Partition) fetchAgain(ctx context.Context, from, to int64) (batches []byte, err error) {
+func (p *Partition) fetchAgain(ctx context.Context, v *view, from, to int64) (batches []byte, err error) {
 	p.mu.Lock()
 	target := p.mu.target
 	p.mu.Unlock()
@@ -104,19 +108,22 @@ func (p *Partition) fetchAgain(ctx context.Context, from, to int64) (batches []b
 		if slices.Contains(sources[:i], id) {
 			continue
 		}
-		if batches, err = p.fetchAgainFrom(ctx, id, from, to); err == nil {
+		if batches, err = p.fetchAgainFrom(ctx, v.log, id, from, to); err == nil {
 			return batches, nil
 		}
 		errs = append(errs, fmt.Errorf("broker %d: %w", id, err))
 	}
+	if len(errs) == len(target.Replicas)-1 && !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, errLacks) }) {
+		p.giveUp(v, to) // the others have copied the gap under an earlier leader epoch
+	}
 	return nil, errors.Join(errs...)
 }
 
-func (p *Partition) fetchAgainFrom(ctx context.Context, broker int32, from, to int64) (batches []byte, err error) {
+func (p *Partition) fetchAgainFrom(ctx context.Context, log *storage.Log, broker int32, from, to int64) (batches []byte, err error) {
 	compacted := p.config.Load().Log.CleanupCompact
 	for next := from; next < to && len(batches) < mendBytes; {
 		req := kmsg.NewPtrFetchRequest()
-		req.Version, req.ReplicaID, req.SessionEpoch, req.MaxBytes, req.MinBytes = consumerFetchVersion, -1, -1, mendBytes, 1
+		req.Version, req.ReplicaID, req.SessionEpoch, req.MaxBytes, req.MinBytes = consumerFetchVersion, debugConsumerID, -1, mendBytes, 1
 		topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 		partition.Partition, partition.FetchOffset, partition.CurrentLeaderEpoch, partition.PartitionMaxBytes = p.id, next, -1, mendBytes
 		topic.TopicID, topic.Partitions = p.topicID, append(topic.Partitions, partition)
@@ -143,12 +150,24 @@ func (p *Partition) fetchAgainFrom(ctx context.Context, broker int32, from, to i
 		if next == was {
 			return nil, fmt.Errorf("it has nothing at offset %d yet", next)
 		}
+		if source := protocol.CompactionOf(got); p.mayWithdraw() { // else there is no better copy to be had
+			if err := log.AdmitRepair(from, storage.CompactionMarks{Compacted: source.Compacted, Purged: source.Purged}, batches); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return batches, nil
 }
 
 // consumerFetchVersion is the first version of Fetch with topic ids.
 const consumerFetchVersion = 13
+
+// debugConsumerID is the replica id of a reader that any replica answers, as it does a consumer.
+// ottla's brokers add their compaction marks.
+const debugConsumerID = -2
+
+// errLacks says that another replica has a gap where this one is corrupt.
+var errLacks = errors.New("it lacks the records too")
 
 // takeBatches appends to batches those of b that begin in [next, to), and returns the offset up to
 // which all is known. Only compaction leaves gaps.
@@ -167,7 +186,7 @@ func takeBatches(batches, b []byte, next, to int64, compacted bool) ([]byte, int
 			continue
 		}
 		if h.BaseOffset > next && !compacted {
-			return batches, next, fmt.Errorf("it lacks the records from offset %d, too", next)
+			return batches, next, fmt.Errorf("%w, from offset %d", errLacks, next)
 		}
 		if h.BaseOffset >= to {
 			return batches, to, nil

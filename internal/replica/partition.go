@@ -50,6 +50,12 @@ type Partition struct {
 	incomplete atomic.Bool // the log has lost records, and was not in sync since
 	// mending: a goroutine runs mend.
 	mending atomic.Bool
+	// withdrawn: the replica has asked to leave the ISR, and is truncated at its damage once it
+	// has.
+	withdrawn atomic.Bool
+	givenUp   atomic.Pointer[givenUp]
+	// lastResort is 1 plus the leader epoch for which the log was last elected as incomplete.
+	lastResort atomic.Int64
 	// following is a slot that is held to append as a follower, to truncate the log, or to change
 	// the role, also during file calls.
 	following chan struct{}

@@ -39,6 +39,8 @@ type ReadOptions struct {
 	// Near reports whether a broker is closer to the reader than this one. The leader then names a
 	// follower to read from, if a good one is near. nil: the reader is to read here.
 	Near func(broker int32) bool
+	// WithMarks asks for the log's compaction marks, which a replica that repairs its log needs.
+	WithMarks bool
 }
 
 // A ReadResult is what there is. Slice must be released.
@@ -93,6 +95,10 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	r, err = p.read(v, &o)
 	r.LogStartOffset = v.startFor(o.Isolation)
+	if o.WithMarks {
+		marks := v.log.CompactionMarks() // after the read, so that they cover what was read
+		r.Compaction = protocol.FetchCompaction{Present: true, Compacted: marks.Compacted, Purged: marks.Purged}
+	}
 	return r, err
 }
 
@@ -145,11 +151,11 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 			More: slice.Size() == 0 && !o.MinOne && offset < upTo.Offset, // the first batch may not have fitted
 		}, err
 	}
-	// What is rotten here may be sound on another replica. If there is none, the reader goes on
+	// What is rotten here may be sound on another replica. If none has it, the reader goes on
 	// behind it.
-	for err != nil && v.replicas == 1 {
+	for err != nil {
 		damaged := new(storage.CorruptError)
-		if !errors.As(err, &damaged) || damaged.Next <= offset {
+		if !errors.As(err, &damaged) || damaged.Next <= offset || v.replicas > 1 && !p.hasGivenUp(v, damaged.Next) {
 			break
 		}
 		offset = damaged.Next
@@ -215,7 +221,9 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 			o.MaxBytes, o.MinOne = 0, false
 		}
 	}
-	r, err = p.readLeased(v, &o, f.Replica)
+	if r, err = p.readLeased(v, &o, f.Replica); err != nil {
+		p.followerBlocked(v, f.Replica, o.Offset, err)
+	}
 	r.SyncTo, r.Held, r.LogStartOffset = syncTo, held, v.log.VerifiedStart()
 	return r, err
 }

@@ -325,7 +325,8 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	if faults.tripwire != nil {
 		m.trip(p, faults.tripwire)
 	}
-	// A slow disk may have been full when the copy was tried, some operations before the truncation.
+	// A slow disk may have been full when the copy was tried, some operations before the
+	// truncation.
 	faults, err = m.proceed(p)
 	if err == nil && op.Kind == vfs.OpTruncate && faults.capacity == 0 && time.Since(faults.lastFull) > 10*delay {
 		m.checkQuarantined(disk.Crash(1, nil), op.Path, op.Off)
