@@ -108,7 +108,10 @@ func (l *Log) InterruptTxnsOfLostTail() error {
 	l.mu.Lock()
 	l.mu.producers.interrupt(end, end)
 	l.mu.Unlock()
-	return l.addUnresolved(nil)
+	if err := l.addUnresolved(nil); !segment.Exhausted(err) { // else the next snapshot saves them
+		return err
+	}
+	return nil
 }
 
 // addUnresolved adds to the log's unresolved transactions, and reports and saves all of them. Both
