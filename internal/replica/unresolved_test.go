@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -74,14 +75,17 @@ func (l *txnLog) restart(clean bool, change func()) {
 }
 
 // flip changes the lowest bit of bytes of the segment.
-func (l *txnLog) flip(positions ...int64) {
+func (l *txnLog) flip(positions ...int64) { l.xor(1, positions...) }
+
+// xor changes the bits of mask in bytes of the segment.
+func (l *txnLog) xor(mask byte, positions ...int64) {
 	f, err := l.mem.OpenReadWrite(firstSegment)
 	l.ok(err)
 	for _, pos := range positions {
 		b := make([]byte, 1)
 		_, err = f.ReadAt(b, pos)
 		l.ok(err)
-		_, err = f.WriteAt([]byte{b[0] ^ 1}, pos)
+		_, err = f.WriteAt([]byte{b[0] ^ mask}, pos)
 		l.ok(err)
 	}
 	l.ok(errors.Join(f.Sync(), f.Close()))
@@ -234,5 +238,83 @@ func TestTornMarkerIsSentAgain(t *testing.T) {
 		if u, ok := log.Unresolved(); ok || log.Producers()[0].CurrentTxnStartOffset != 0 {
 			t.Errorf("unresolved: %t, %+v; producers %+v", ok, u, log.Producers())
 		}
+	})
+}
+
+// replayWithCorruptByte writes two batches of a transaction in epoch 0x70, and its marker if ended
+// is set. It changes a byte of the last of these, and returns the producer as a replay finds it.
+func replayWithCorruptByte(t *testing.T, ended, sealed bool, at int64, mask byte) storage.ProducerState {
+	l := newTxnLog(t, "", 0)
+	log, small := l.p.view.Load().log, l.config.Log
+	if sealed {
+		small.SegmentBytes = 16_000
+		log.SetConfig(small)
+	}
+	second := record.NewBuilder(nil, record.BatchOptions{Flags: record.FlagTransactional, Producer: &record.ProducerState{ID: 7, Epoch: 0x70, BaseSequence: 1}})
+	second.Append(record.Record{Timestamp: 1, Value: []byte("second")})
+	l.send(txnRecord(0x70, "first"))
+	at += int64(log.End().Pos)
+	l.send(second.Bytes())
+	if ended {
+		l.send(commitMarker(0x71))
+	}
+	for range 4 { // a start checks the CRCs behind the last index entry
+		l.append(l.p, strings.Repeat(" ", 5000))
+	}
+	l.restart(true, func() {
+		l.xor(mask, at)
+		entries, err := l.mem.ReadDir("/d/a-0")
+		l.ok(err)
+		for _, e := range entries {
+			if strings.HasSuffix(e.Name(), ".snapshot") {
+				l.ok(l.mem.Remove("/d/a-0/" + e.Name()))
+			}
+		}
+	})
+	return l.p.view.Load().log.Producers()[0]
+}
+
+// TestCorruptHeaderMisleadsNoReplay: a replay reads mostly headers. A corrupt one hides no marker,
+// or the transaction would take the outcome of the next one. It lowers no epoch, or the
+// transaction's own marker would be taken for a later one's.
+func TestCorruptHeaderMisleadsNoReplay(t *testing.T) {
+	const secondBatchSize = 74
+	for _, sealed := range []bool{false, true} {
+		for at := range int64(record.HeaderSize) {
+			for _, mask := range []byte{0x10, 0x30} {
+				for name, c := range map[string]struct {
+					ended bool
+					at    int64
+				}{"batch": {true, at}, "marker": {true, secondBatchSize + at}, "batch of an open transaction": {false, at}} {
+					synctest.Test(t, func(t *testing.T) {
+						if p := replayWithCorruptByte(t, c.ended, sealed, c.at, mask); p.CurrentTxnStartOffset >= 0 && (c.ended || p.ProducerEpoch != 0x70) {
+							t.Errorf("byte %d of the %s changed by %#x (sealed: %t): the producer is %+v", at, name, mask, sealed, p)
+						}
+					})
+				}
+			}
+		}
+	}
+}
+
+// TestLostTailOnFullDisk: a lone replica that cannot save its unresolved transactions still leads.
+func TestLostTailOnFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newTxnLog(t, "c", 0)
+		l.restart(true, func() {
+			f, err := l.mem.OpenReadWrite(firstSegment)
+			l.ok(err)
+			l.ok(errors.Join(f.Truncate(l.markers[0]), f.Close()))
+			l.mem.Inject(func(op vfs.Op) error {
+				if op.Kind == vfs.OpOpen && strings.Contains(op.Path, "ottla-unresolved") {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+		})
+		if !l.p.IsLeader() || !l.p.HasUnresolvedTxns() {
+			t.Errorf("leads: %t; has unresolved transactions: %t", l.p.IsLeader(), l.p.HasUnresolvedTxns())
+		}
+		l.mem.Inject(nil)
 	})
 }

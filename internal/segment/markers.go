@@ -91,12 +91,14 @@ type ProducerBatch struct {
 
 // A ProducerWalker goes over the batches of a segment to rebuild the state of their producers. It
 // reads only headers, except where a wrong one would change the outcome of a transaction: it checks
-// the CRC of markers and of the batches that open a transaction.
+// the CRC of markers, of the batches that open a transaction or change its epoch, and of those whose
+// length and last offset the next batch does not confirm.
 type ProducerWalker struct {
 	p      *Pin
 	w      Walker
 	due    int64 // the first offset behind the last batch
 	isOpen func(producerID int64) bool
+	epochs map[int64]int16 // by producer id, of the last transactional batch whose CRC was checked
 }
 
 // WalkProducers begins at or before the batch that holds offset from. isOpen reports whether a
@@ -114,7 +116,7 @@ func (p *Pin) WalkProducers(from int64, isOpen func(producerID int64) bool) (*Pr
 		pos, due = r.from, r.From
 	}
 	p.RestoreHeaders(pos, p.s.Size())
-	return &ProducerWalker{p: p, w: Walk(p.log, pos, p.s.Size()), due: due, isOpen: isOpen}, nil
+	return &ProducerWalker{p: p, w: Walk(p.log, pos, p.s.Size()), due: due, isOpen: isOpen, epochs: map[int64]int16{}}, nil
 }
 
 // Close releases the walker's memory.
@@ -140,11 +142,14 @@ func (w *ProducerWalker) read() (b ProducerBatch, err error) {
 		return b, err
 	}
 	h := &b.Header
-	inTxn := h.Attributes.Transactional()
-	if h.Attributes.Control() || inTxn && (h.Size() == record.EndTxnBatchSize || !w.isOpen(h.ProducerID)) {
+	mayBeMarker := h.Attributes.Control() || h.HasProducer() && h.Size() == record.EndTxnBatchSize
+	if mayBeMarker || h.Attributes.Transactional() && !w.continuesTxn(h) || !w.continuesAt(h.NextOffset()) {
 		raw, err := w.p.readBatch(h, b.Pos)
 		if err != nil {
 			return b, err
+		}
+		if h.Attributes.Transactional() {
+			w.epochs[h.ProducerID] = h.ProducerEpoch
 		}
 		if h.Attributes.Control() && h.HasProducer() {
 			if marker, ok, err := record.ParseEndTxnMarker(raw); ok && err == nil {
@@ -154,6 +159,19 @@ func (w *ProducerWalker) read() (b ProducerBatch, err error) {
 	}
 	w.due = max(w.due, h.NextOffset())
 	return b, nil
+}
+
+// continuesTxn reports whether a batch belongs to an open transaction, and has the epoch of a batch
+// that was checked.
+func (w *ProducerWalker) continuesTxn(h *record.Header) bool {
+	epoch, checked := w.epochs[h.ProducerID]
+	return checked && epoch == h.ProducerEpoch && w.isOpen(h.ProducerID)
+}
+
+// continuesAt reports whether the batch at the walker's position begins at offset.
+func (w *ProducerWalker) continuesAt(offset int64) bool {
+	b, err := w.w.bytes(w.w.pos, 8) // an error comes again when that batch is read
+	return err == nil && len(b) == 8 && int64(binary.BigEndian.Uint64(b)) == offset
 }
 
 // passOver moves the walker from corruption at pos to the next intact batch, which is the one at
