@@ -207,7 +207,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 	if o.Offset < v.log.LocalStart() {
 		return ReadResult{}, storage.ErrRemote
 	}
-	f.Offset = o.Offset
+	f.Offset, f.LeaderStart = o.Offset, v.log.VerifiedStart()
 	syncTo, err := p.fetched(v.leaderEpoch, f, o.LeaderEpoch >= 0)
 	if err != nil {
 		return ReadResult{}, err

@@ -75,6 +75,7 @@ type Replica struct {
 	SyncedOffset   int64 // below it everything is on its disk; at most LogEndOffset
 	BrokerEpoch    int64 // of its last fetch; -1 for none
 	LastCaughtUp   int64 // ms; when it last had everything that the leader had
+	unchecked      bool  // of its last fetch
 	lastFetch      int64 // ms
 	lastFetchLEO   int64 // the leader's log end at that fetch
 	// Since owedSince (ms) somebody waits until everything below owed is on its disk. It owes
@@ -325,6 +326,15 @@ type Fetch struct {
 	LogStartOffset int64
 	SyncedOffset   int64 // below it everything is on its disk; Offset, if it does not say
 	BrokerEpoch    int64 // -1 for none
+	// LeaderStart is the log start offset that the leader's response has.
+	LeaderStart int64
+}
+
+// unchecked reports whether the follower has records that the leader could not compare with its
+// own: all lie before the leader's log start. The follower judges them when it gets the response
+// (see UnverifiedStart), and fetches again with the leader's log start offset.
+func (f Fetch) unchecked() bool {
+	return f.Offset <= f.LeaderStart && f.LogStartOffset >= 0 && f.LogStartOffset < f.LeaderStart
 }
 
 // ErrNotReplica says that a broker fetched as a replica of a partition without being one.
@@ -344,7 +354,7 @@ func (p *Partition) Fetched(f Fetch, leo int64, env *Env) (moved bool, join *Pro
 		r.LastCaughtUp = max(r.LastCaughtUp, r.lastFetch)
 	}
 	r.LogEndOffset, r.LogStartOffset, r.BrokerEpoch = f.Offset, f.LogStartOffset, f.BrokerEpoch
-	r.lastFetch, r.lastFetchLEO = env.Now, max(r.lastFetchLEO, leo)
+	r.lastFetch, r.lastFetchLEO, r.unchecked = env.Now, max(r.lastFetchLEO, leo), f.unchecked()
 	if r.SyncedOffset = min(f.SyncedOffset, f.Offset); r.SyncedOffset >= r.owed {
 		r.owed, r.owedSince = p.wanted, env.Now
 	}
@@ -354,9 +364,9 @@ func (p *Partition) Fetched(f Fetch, leo int64, env *Env) (moved bool, join *Pro
 
 // join returns a proposal to add a follower to the ISR, or nil. The follower must have everything
 // that is committed, and keep everything that is durable or was in the log when this leadership
-// began.
+// began. It must have no records that may differ from the leader's.
 func (p *Partition) join(r *Replica, env *Env) *Proposal {
-	if p.proposed != nil || slices.Contains(p.reg.ISR, r.ID) || r.LogEndOffset < p.hw ||
+	if p.proposed != nil || slices.Contains(p.reg.ISR, r.ID) || r.LogEndOffset < p.hw || r.unchecked ||
 		kept(r.LogEndOffset, r.SyncedOffset, env) < max(p.durable, p.epochStart) || !env.Eligible(r.ID, r.BrokerEpoch) {
 		return nil
 	}

@@ -262,3 +262,16 @@ func TestFollowerTellsOfASyncAfterAnISRChange(t *testing.T) {
 		t.Error("the leader does not hear that the follower's disk has all")
 	}
 }
+
+// A follower whose log ends at the leader's log start joins only when it has taken that start over.
+func TestJoinAtLogStart(t *testing.T) {
+	env := Env{Now: 1000, LagMax: 100, MinISR: 1, Eligible: func(int32, int64) bool { return true }}
+	p := New(1, 0, 5)
+	p.Become(Registration{Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1}, 5, 5, &env)
+	if _, join, err := p.Fetched(Fetch{Replica: 2, Offset: 5, LeaderStart: 5}, 5, &env); join != nil || err != nil || p.Expand(&env) != nil {
+		t.Fatalf("a follower with records that the leader cannot compare joins (%v, %v)", join, err)
+	}
+	if _, join, err := p.Fetched(Fetch{Replica: 2, Offset: 5, LogStartOffset: 5, LeaderStart: 5}, 5, &env); join == nil || err != nil {
+		t.Errorf("the follower does not join without these records (%v)", err)
+	}
+}
