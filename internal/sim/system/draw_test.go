@@ -21,12 +21,17 @@ type draw struct {
 	tiered bool // the cluster has an object store
 	beyond bool // damage may exceed the budget
 	length time.Duration
+	// stress is the chance, in percent, of each condition that lasts for the whole run. It differs
+	// between seeds: with one chance for all, many conditions would hardly ever hold together.
+	stress int
+	brisk  bool // tombstones and markers go within about a second, and not after a good part of the run
 	topic  args // of the current burst
 }
 
 func drawPlan(seed uint64) plan {
 	d := &draw{Rand: rand.New(rand.NewPCG(seed, 0))}
 	d.length = d.between(15*time.Second, 40*time.Second)
+	d.stress = pick(d, 10, 10, 40, 90)
 	d.drawCluster()
 	for i := range pick(d, 1, 2, 2, 3) {
 		d.topics = append(d.topics, d.drawTopic(string(rune('a'+i))))
@@ -47,7 +52,7 @@ func (d *draw) drawCluster() {
 	if d.chance(5) {
 		d.layout, d.minISR = layout{brokers: 1, controllers: 1, disks: d.disks, combined: true}, 1
 	}
-	d.tiered, d.beyond = d.chance(50), d.chance(5)
+	d.tiered, d.beyond, d.brisk = d.chance(50), d.chance(5), d.chance(d.stress)
 	d.cluster = strings.Fields(fmt.Sprintf("brokers=%d controllers=%d min.insync.replicas=%d", d.brokers, d.controllers, d.minISR) +
 		when(d.combined, " combined=true") + when(d.disks > 1, " disks=2") +
 		when(d.chance(12), " rtt="+pick(d, "20ms", "80ms", "300ms")) +
@@ -57,6 +62,7 @@ func (d *draw) drawCluster() {
 		when(d.tiered, " remote.log.storage.system.enable=true") +
 		when(d.tiered && d.chance(30), " follower.fetch.last.tiered.offset.enable=true") +
 		when(d.chance(20), " broker.session.timeout.ms=9000 replica.lag.time.max.ms=30000") +
+		when(d.brisk, " log.cleaner.backoff.ms=250 remote.log.manager.task.interval.ms=250") +
 		when(d.chance(20), " metadata.log.max.record.bytes.between.snapshots=4000"))
 }
 
@@ -64,14 +70,14 @@ func (d *draw) drawTopic(name string) args {
 	text := fmt.Sprintf("name=%s replicas=%s", name, d.replicas()) + when(d.chance(20), " partitions=2")
 	policy := pick(d, "delete", "delete", "delete", "compact", "compact", "compact", "compact,delete")
 	if policy != "delete" {
-		text += " cleanup.policy=" + policy
+		text += " cleanup.policy=" + policy + when(d.brisk, " delete.retention.ms=200")
 	}
 	if policy != "compact" && d.chance(55) {
 		text += pick(d, " retention.ms=3000", " retention.ms=6000", " retention.ms=12000", " retention.bytes=12000")
 	}
 	if d.tiered && d.chance(75) {
-		longer := when(!strings.Contains(text, "retention.ms"), " local.retention.ms=6000") // or as long as retention.ms
-		text += " remote.storage.enable=true" + pick(d, " local.retention.ms=1000", longer, " local.retention.bytes=8000")
+		longer := when(!strings.Contains(text, " retention.ms"), pick(d, " local.retention.ms=3000", " local.retention.ms=6000")) // or as long as retention.ms
+		text += " remote.storage.enable=true" + pick(d, " local.retention.ms=1000", longer, longer, pick(d, " local.retention.bytes=4000", " local.retention.bytes=8000"))
 	}
 	return strings.Fields(text)
 }
@@ -83,11 +89,25 @@ func (d *draw) drawClients() {
 		if d.chance(35) { // so that a leader that is cut off diverges far
 			d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=150ms acks=1", d.topicName(), d.length))
 		}
+		if d.chance(d.stress) { // so that most offsets lie within a transaction
+			d.addStep(0, "transact", fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.length, pick(d, "50ms open=500ms", "200ms open=1s")))
+		}
+		if d.chance(d.stress) {
+			d.drawRebalancing()
+		}
 		for _, op := range menu {
 			if op.class == clientOp && d.chance(18*op.weight) {
 				d.addStep(d.between(0, d.length/4), op.verb, op.draw(d))
 			}
 		}
+	}
+}
+
+// drawRebalancing moves the topic again and again, as a restless balancer does. New replicas then
+// start from many states of its log.
+func (d *draw) drawRebalancing() {
+	for at := d.between(0, d.length/2); at < d.length; at += d.between(0, 2*time.Second) {
+		d.addStep(at, "reassign", drawReassign(d))
 	}
 }
 

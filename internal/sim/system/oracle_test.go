@@ -141,7 +141,7 @@ func checkNoneMissing(p *partition, r reading) *violation {
 // checkLastValues finds keys whose last value in the log is one that was replaced or deleted. As in
 // Kafka, only a reader that takes less than delete.retention.ms is sure to see all tombstones.
 func checkLastValues(p *partition, r reading) *violation {
-	if !r.whole || r.ended.Sub(r.began) >= tombstonesStay {
+	if !r.whole || r.ended.Sub(r.began) >= p.topic.deleteRetention() {
 		return nil
 	}
 	last := map[string]sighting{}
@@ -219,13 +219,18 @@ func (e *entry) mayBeCompacted(now time.Time) bool {
 	if !e.partition.topic.everHadPolicy("compact") {
 		return false
 	}
-	if e.outcome() != committed || e.tombstone && now.Sub(e.sent) >= tombstonesStay {
+	if e.outcome() != committed || e.tombstone && now.Sub(e.sent) >= e.partition.topic.deleteRetention() {
 		return true
 	}
 	return slices.ContainsFunc(e.partition.entries, func(later *entry) bool {
 		mayFollow := later.offset > e.offset || later.offset < 0 || !later.idempotent
 		return later.key == e.key && mayFollow && later.outcome() != aborted && !later.sent.After(now)
 	})
+}
+
+// deleteRetention returns the topic's delete.retention.ms, which no step changes.
+func (t *topic) deleteRetention() time.Duration {
+	return cmp.Or(time.Duration(t.spec.int("delete.retention.ms"))*time.Millisecond, tombstonesStay)
 }
 
 func (t *topic) everHadPolicy(policy string) bool {
