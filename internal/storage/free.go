@@ -143,7 +143,7 @@ func (f *Freer) OldestSegments(n int) (found []Freeable, err error) {
 func (f *Freer) Remove(x Freeable) error {
 	var err error
 	if x.To > x.From {
-		if _, err = writeSegmentList(f.fs, filepath.Dir(x.Path), nil); err == nil { // else a start would fetch it again
+		if _, err = writeSegmentList(f.fs, filepath.Dir(x.Path), 0, nil); err == nil { // else a start would fetch it again
 			err = segment.Files{FS: f.fs, Dir: filepath.Dir(x.Path), Base: x.From}.Remove()
 		}
 	} else {

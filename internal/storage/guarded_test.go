@@ -163,9 +163,13 @@ func TestEveryFlipOfAGuardedFileIsRepaired(t *testing.T) {
 	}
 }
 
-// rewriteStart replaces the checkpoint as Apache Kafka or an earlier release does.
+// rewriteStart replaces the checkpoint as Apache Kafka or an earlier release does. These also
+// delete the segment list.
 func rewriteStart(t *testing.T, fsys vfs.FS, start int64) {
 	t.Helper()
+	if _, err := writeSegmentList(fsys, partition, 0, nil); err != nil {
+		t.Fatal(err)
+	}
 	if err := vfs.WriteFileAtomic(fsys, root+"/"+logStartFile, encodeOffsets(map[TopicPartition]int64{trimmedPartition: start})); err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,8 @@ import "sync/atomic"
 //
 //	VerifiedStart ≤ StartOffset ≤ ReadableStart
 //
-// StartOffset is above VerifiedStart if the first segments are missing and no checkpoint says why:
-// retention may have deleted them just before a crash, or the disk may have lost them.
+// StartOffset is above VerifiedStart if the first segments are missing and no file says why:
+// another broker may have deleted them just before a crash, or the disk may have lost them.
 // ReadableStart is above StartOffset if an unverified checkpoint says so: it may be another
 // broker's DeleteRecords, or a flipped bit.
 type startEvidence struct {
@@ -64,9 +64,20 @@ func (l *Log) raiseStart(offset int64) {
 	l.evidence.raise(offset)
 }
 
-// verifyStart sets o.StartOffset and o.claimedStart, if no guard vouches for the checkpoint. The
-// first leader epoch is a second witness then: brokers move it along with the log start offset.
+// verifyStart sets o.StartOffset and o.claimedStart by the checkpoint and the segment list. The
+// list only explains why segments are gone, so it deletes no record.
 func (r *recovery) verifyStart(o *LogOptions) {
+	r.verifyCheckpoint(o)
+	if len(r.found) > 0 {
+		listed := min(r.start, r.found[0].Base)
+		o.StartOffset = max(o.StartOffset, listed)
+		r.l.evidence.raise(listed)
+	}
+}
+
+// verifyCheckpoint sets o.StartOffset and o.claimedStart, if no guard vouches for the checkpoint.
+// The first leader epoch is a second witness then: brokers move it along with the log start offset.
+func (r *recovery) verifyCheckpoint(o *LogOptions) {
 	if !o.startUnverified {
 		r.l.evidence.reset(o.StartOffset)
 		return

@@ -22,10 +22,12 @@ func (r *recovery) loadSegmentList() (err error) {
 	if !l.listsSegments {
 		return nil
 	}
-	l.listed, err = readSegmentList(l.fs, l.path)
+	var start int64
+	start, l.listed, err = readSegmentList(l.fs, l.path)
+	r.start = max(r.start, start)
 	if errors.As(err, new(*CorruptError)) {
 		l.logger.Warn("the segment list is corrupt, so this start may not notice a lost segment (check the disk)", "error", err.Error())
-		_, err = writeSegmentList(l.fs, l.path, nil)
+		_, err = writeSegmentList(l.fs, l.path, 0, nil)
 	}
 	return err
 }

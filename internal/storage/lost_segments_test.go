@@ -265,3 +265,23 @@ func TestVerifyNamesLostSegmentsAndACorruptList(t *testing.T) {
 	l.Log = l.d.Logs()[0]
 	l.wantMissing("with a corrupt list")
 }
+
+// Segments are deleted, remote storage is switched on, and the broker is killed before its next
+// checkpoint. The deleted records must not count as being in remote storage.
+func TestStartOfDeletedSegmentsSurvivesAKill(t *testing.T) {
+	for name, remove := range map[string]func(l *listedLog) error{
+		"first segments": func(l *listedLog) error { _, err := l.DeleteRecordsBefore(6); return err },
+		"sealed ones":    func(l *listedLog) error { _, err := l.DeleteRecordsBefore(12); return err },
+		"whole log":      func(l *listedLog) error { return l.TruncateFullyAndStartAt(40) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newListedLog(t, newMem(t), testConfig())
+			l.ok(remove(l))
+			start := l.StartOffset()
+			l.mem, l.config.Remote = l.mem.Crash(1, nil), true
+			l.restart(false)
+			wantStarts(t, l.Log, start, start, start)
+			l.wantMissing("after the restart")
+		})
+	}
+}

@@ -250,7 +250,7 @@ func (l *Log) deleteOldest(n int) error {
 				return err
 			}
 		}
-		if err := l.unlist(0, (*l.segments.Load())[n].Base); err != nil {
+		if err := l.listFrom((*l.segments.Load())[n].Base); err != nil {
 			return l.health.judge(err)
 		}
 	}

@@ -21,30 +21,38 @@ import (
 // from outliving that: they delete all files with this suffix when they open a log. Source: Kafka's
 // LogLoader.removeTempFilesAndCollectSwapFiles.
 //
-// It is a checksummed file, whose payload is the rising base offsets, each an int64, big endian.
+// The list also has the verified log start offset, which the directory's checkpoint gets only
+// later. Without it, a start after a crash would look in remote storage for the records that
+// retention has deleted, if remote storage was switched on meanwhile.
+//
+// It is a checksummed file. Its payload is that offset and the rising base offsets, each an int64,
+// big endian.
 // See docs/reference/format/checksums.md.
 const segmentListFile = "ottla-segments" + deletedSuffix
 
-// readSegmentList returns the base offsets in the segment list of a log's directory, and none if
-// there is no list. The error is a *CorruptError if the list is corrupt.
-func readSegmentList(fsys vfs.FS, dir string) (bases []int64, err error) {
+// readSegmentList returns the segment list of a log's directory, and an empty one if there is
+// none. The error is a *CorruptError if the list is corrupt.
+func readSegmentList(fsys vfs.FS, dir string) (start int64, bases []int64, err error) {
 	b, err := readChecksummed(fsys, filepath.Join(dir, segmentListFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return 0, nil, nil
+	}
+	if len(b) >= 8 {
+		start, b = int64(binary.BigEndian.Uint64(b)), b[8:]
 	}
 	for ; len(b) >= 8; b = b[8:] {
 		bases = append(bases, int64(binary.BigEndian.Uint64(b)))
 	}
-	return bases, err
+	return start, bases, err
 }
 
-// writeSegmentList durably replaces the segment list of a log's directory. Without bases, or if the
+// writeSegmentList durably replaces the segment list of a log's directory. If it is empty, or the
 // disk is full, it removes the list: that needs no space, and no list is never wrong. It returns
 // what the list names then.
-func writeSegmentList(fsys vfs.FS, dir string, bases []int64) (listed []int64, err error) {
+func writeSegmentList(fsys vfs.FS, dir string, start int64, bases []int64) (listed []int64, err error) {
 	path := filepath.Join(dir, segmentListFile)
-	if len(bases) > 0 {
-		var b []byte
+	if start > 0 || len(bases) > 0 {
+		b := binary.BigEndian.AppendUint64(nil, uint64(start))
 		for _, base := range bases {
 			b = binary.BigEndian.AppendUint64(b, uint64(base))
 		}
@@ -69,7 +77,12 @@ func (l *Log) setListed(bases []int64) error {
 	if slices.Equal(bases, l.listed) {
 		return nil
 	}
-	listed, err := writeSegmentList(l.fs, l.path, bases)
+	return l.writeListed(bases)
+}
+
+// writeListed is setListed that writes in any case.
+func (l *Log) writeListed(bases []int64) error {
+	listed, err := writeSegmentList(l.fs, l.path, l.VerifiedStart(), bases)
 	if err != nil { // the file may be the old one or the new one
 		l.listed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.listed, bases))))
 		l.listOutdated.Store(true)
@@ -86,6 +99,16 @@ func (l *Log) setListed(bases []int64) error {
 func (l *Log) unlist(from, to int64) error {
 	l.listOutdated.Store(true) // in case they stay
 	return l.setListed(slices.DeleteFunc(slices.Clone(l.listed), func(base int64) bool { return from <= base && base < to }))
+}
+
+// listFrom takes the segments below base off the segment list, and saves the log start offset with
+// it. The flush slot is held.
+func (l *Log) listFrom(base int64) error {
+	if !l.listsSegments {
+		return nil
+	}
+	l.listOutdated.Store(true) // in case they stay
+	return l.writeListed(slices.DeleteFunc(slices.Clone(l.listed), func(listed int64) bool { return listed < base }))
 }
 
 // updateSegmentList has the segment list name all sealed segments that have records, if they may

@@ -92,6 +92,9 @@ func (l *Log) startAt(offset int64, past *Past) error {
 		return l.health.judge(err)
 	}
 	l.recoveryPoint.Store(offset) // an empty log is on the disk
+	if err := l.listFrom(offset); err != nil && !segment.Exhausted(err) {
+		return l.health.judge(err)
+	}
 	// If the disk is full, a later checkpoint saves the start.
 	if err := l.prepareGap(); err != nil && !segment.Exhausted(err) {
 		return err

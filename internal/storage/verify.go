@@ -197,13 +197,13 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 
 // segmentList reports the segments that a partition's list names, and that are gone.
 func (v *verifier) segmentList(dir string) error {
-	bases, err := readSegmentList(v.fs, dir)
+	_, bases, err := readSegmentList(v.fs, dir)
 	for _, base := range bases {
 		path := segment.Files{Dir: dir, Base: base}.Path(segment.LogSuffix)
 		if !missing(v.fs, path) {
 			continue
 		}
-		if now, _ := readSegmentList(v.fs, dir); slices.Contains(now, base) { // else a running broker has just removed it
+		if _, now, _ := readSegmentList(v.fs, dir); slices.Contains(now, base) { // else a running broker has just removed it
 			v.report(Finding{Path: path, Pos: -1, Offset: base, Reason: "is missing, and the broker has not deleted it", Loss: true})
 		}
 	}
