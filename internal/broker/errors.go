@@ -114,6 +114,7 @@ var sentinels = []struct {
 	{replica.ErrClosed, kerr.NotLeaderForPartition},
 	{replica.ErrUnknownDir, kerr.LogDirNotFound},
 	{storage.ErrClosed, kerr.NotLeaderForPartition},
+	{storage.ErrProducersLoading, kerr.NotLeaderForPartition},
 	{storage.ErrRemote, kerr.OffsetMovedToTieredStorage},
 	{errNoController, kerr.NotController},
 	{context.DeadlineExceeded, kerr.RequestTimedOut},

@@ -48,7 +48,7 @@ type Appended struct {
 //
 // Errors of the batch are *OutOfOrderSequenceError, *InvalidProducerEpochError,
 // *InvalidTxnStateError, *CoordinatorFencedError, *LostMarkerError and *TooLargeError; nothing was
-// written then, nor after an *ExhaustedError.
+// written then, nor after an *ExhaustedError or ErrProducersLoading.
 // After a *DirFailedError part of the batch may be in the file, but no reader sees it.
 func (l *Log) AppendAsLeader(b []byte, h record.Header, a LeaderAppend) (Appended, error) {
 	if err := l.lock(); err != nil {
@@ -126,6 +126,9 @@ func (l *Log) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppe
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.lacksRemoteProducersLocked() {
+		return nil, ErrProducersLoading
+	}
 	if marker != nil {
 		var repeated bool
 		if repeated, err = l.mu.producers.checkMarker(h, marker, a.TxnVersion); repeated {
@@ -205,7 +208,9 @@ func (l *Log) beginSegment(now int64) {
 func (l *Log) snapshotProducers(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.snapshots = append(l.mu.snapshots, pendingSnapshot{offset: offset, data: l.mu.producers.encode()})
+	if !l.lacksRemoteProducersLocked() {
+		l.mu.snapshots = append(l.mu.snapshots, pendingSnapshot{offset: offset, data: l.mu.producers.encode()})
+	}
 }
 
 // write appends batches with the given headers to the active segment, at once, and makes them

@@ -116,6 +116,9 @@ type producers struct {
 	txns []txn // by first offset
 	// unresolved are the transactions whose outcome was lost, by the offset of their gap.
 	unresolved []UnresolvedTxns
+	// knownFrom is the offset below which the state has seen neither the batches nor a snapshot.
+	// See [Log.LacksRemoteProducers].
+	knownFrom int64
 	// joining are the producers whose transactions are about to open here, by id.
 	joining map[int64]*Joining
 	budget  *producerBudget // that byID counts in; nil while no log has this state

@@ -109,6 +109,9 @@ func (l *Log) loadSnapshot(snapshots []int64, limit, now, expiration int64) (sta
 			return nil, 0, fmt.Errorf("remove producer snapshot: %w", err)
 		}
 	}
+	if !found {
+		state.knownFrom = first
+	}
 	return state, from, nil
 }
 
@@ -119,7 +122,7 @@ func (l *Log) loadSnapshot(snapshots []int64, limit, now, expiration int64) (sta
 func (l *Log) ensureSnapshot(i int) error {
 	segments := *l.segments.Load()
 	path := l.snapshotPath(segments[i].Base)
-	if segments[i].Base <= l.StartOffset() || !missing(l.fs, path) {
+	if segments[i].Base <= l.StartOffset() || !missing(l.fs, path) || l.LacksRemoteProducers() {
 		return nil
 	}
 	snapshot, err := l.producersBehind(segments, i-1)

@@ -250,6 +250,12 @@ func (t *Tier) tend(ctx context.Context, r Replica, claimed bool, d *deletion) e
 			return err
 		}
 	}
+	if r.Log.LacksRemoteProducers() {
+		// A copy made now would have an incomplete snapshot.
+		if err := t.restoreProducers(ctx, r.Log); err != nil || r.Log.LacksRemoteProducers() {
+			return err
+		}
+	}
 	if !claimed {
 		return nil
 	}
