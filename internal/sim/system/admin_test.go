@@ -86,8 +86,8 @@ func electPreferred(r *run, s step) {
 }
 
 // electUnclean has any replica of partition 0 of a topic lead, if it has no leader. The partition
-// may then lose records, but has to recover. Tiered topics are left out: their unclean elections
-// have known faults.
+// may then lose records, but has to recover, and serves no aborted ones. Tiered topics are left
+// out: their unclean elections have known faults.
 func electUnclean(r *run, s step) {
 	withTopic(r, s, func(c *client, t *topic) {
 		if r.settings["remote.log.storage.system.enable"] == "true" {
@@ -99,7 +99,25 @@ func electUnclean(r *run, s step) {
 		if res := c.admin(election(uncleanElection, t.name, 0), kerr.ElectionNotNeeded, kerr.EligibleLeadersNotAvailable); res.err != nil && !res.inDoubt {
 			r.history.update(func() { p.unclean = before })
 		}
+		r.leaveForRest(func() {
+			if v := get(r.history, func() *violation { return r.history.checkNoneAborted(p) }); v != nil {
+				r.fail(v.kind, "%s", v.detail)
+			}
+		})
 	})
+}
+
+// checkNoneAborted finds aborted records that were read as committed in a partition that may have
+// lost markers. Before KIP-890, nothing shows that a marker is lost. The history is locked.
+func (h *history) checkNoneAborted(p *partition) *violation {
+	for _, r := range p.readings {
+		for _, s := range r.sightings {
+			if !s.hidden && s.outcome() == aborted && !s.txn.old && !h.beyondBudget {
+				return violationf("aborted-read", "node %d as leader of %v: %v is read as committed, but no commit was sent", r.leader, p, s.entry)
+			}
+		}
+	}
+	return nil
 }
 
 func drawMoveDir(d *draw) string {

@@ -66,7 +66,10 @@ type entry struct {
 }
 
 // A transaction's outcome is what its producer knows, or what a consumer has seen.
-type transaction struct{ outcome outcome }
+type transaction struct {
+	outcome outcome
+	old     bool // its producer speaks the protocol before KIP-890
+}
 
 type outcome int8
 

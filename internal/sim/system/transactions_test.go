@@ -85,7 +85,7 @@ func transact(r *run, s step) {
 
 // begin opens a transaction with one to three batches, and with an offset if it is to have one.
 func (p *transactor) begin() (txn *openTransaction, err error) {
-	txn = &openTransaction{transaction: &transaction{}}
+	txn = &openTransaction{transaction: &transaction{old: p.old}}
 	if p.id < 0 {
 		err = p.init(-1, -1)
 	}
