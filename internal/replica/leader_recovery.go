@@ -31,7 +31,7 @@ type recoveries struct {
 	mu    struct {
 		sync.Mutex
 		waiting map[*Partition]struct{}  // their partitions have no leader, and members that crashed
-		lossy   map[*Partition]time.Time // they were elected with an incomplete log, and when
+		lossy   map[*Partition]time.Time // see [Set.ElectedIncomplete], and when
 		// withdrawing has the replicas that ask to leave the ISR, and in which leader epoch.
 		withdrawing map[*Partition]int32
 	}
@@ -184,8 +184,9 @@ func (p *Partition) noteElected(log *storage.Log, target *metadata.Partition) {
 	r.mu.lossy[p] = time.Now()
 }
 
-// ElectedIncomplete returns the partitions whose replica here was elected with an incomplete log,
-// within the last day and since this broker started. They are ordered by topic and partition.
+// ElectedIncomplete returns the partitions whose replica here was elected with an incomplete log, or
+// found as the leader that it had lost a transaction marker, within the last day and since this
+// broker started. They are ordered by topic and partition.
 func (s *Set) ElectedIncomplete() []*Partition {
 	r := s.recoveries
 	r.mu.Lock()

@@ -91,8 +91,8 @@ type ProducerBatch struct {
 
 // A ProducerWalker goes over the batches of a segment to rebuild the state of their producers. It
 // reads only headers, except where a wrong one would change the outcome of a transaction: it checks
-// the CRC of markers, of the batches that open a transaction or change its epoch, and of those whose
-// length and last offset the next batch does not confirm.
+// the CRC of markers, of the batches that open a transaction or change its epoch, and of those
+// whose length and last offset the next batch does not confirm.
 type ProducerWalker struct {
 	p      *Pin
 	w      Walker
