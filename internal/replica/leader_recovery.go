@@ -184,8 +184,8 @@ func (p *Partition) noteElected(log *storage.Log, target *metadata.Partition) {
 	r.mu.lossy[p] = time.Now()
 }
 
-// ElectedIncomplete returns the partitions whose replica here was elected with an incomplete log, or
-// found as the leader that it had lost a transaction marker, within the last day and since this
+// ElectedIncomplete returns the partitions whose replica here was elected with an incomplete log,
+// or found as the leader that it had lost a transaction marker, within the last day and since this
 // broker started. They are ordered by topic and partition.
 func (s *Set) ElectedIncomplete() []*Partition {
 	r := s.recoveries

@@ -41,7 +41,8 @@ func loseSegments(r *run, s step) {
 // listedSegments returns the base offsets in a partition's segment list. The loss of any other
 // segment may leave no evidence: it was just rolled, or just being removed.
 func listedSegments(disk *vfs.Mem, dir string) (bases []int64) {
-	const headerSize = 5 + 8 // checksum and version, then the log start offset
+	// The checksum and the version come first, then the log start offset.
+	const headerSize = 5 + 8
 	list, _ := vfs.ReadFile(disk, path.Join(dir, "ottla-segments.deleted")) // a young log has none
 	for at := headerSize; at+8 <= len(list); at += 8 {
 		bases = append(bases, int64(binary.BigEndian.Uint64(list[at:])))
