@@ -59,8 +59,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "a follower joins the in-sync set before it has all committed records", file: stateFile,
-		old: "r.LogEndOffset < p.hw ||\n		kept(r.LogEndOffset, r.SyncedOffset, env) < max(p.durable, p.epochStart) ||",
-		new: "r.LogEndOffset < 0 ||",
+		old: "r.LogEndOffset < p.hw || r.unchecked ||\n		kept(r.LogEndOffset, r.SyncedOffset, env) < max(p.durable, p.epochStart) ||",
+		new: "r.LogEndOffset < 0 || r.unchecked ||",
 	},
 	{
 		name: "a lost answer to AlterPartition is taken for no", file: verdictFile,

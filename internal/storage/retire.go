@@ -61,8 +61,8 @@ func (d *Dir) retire(l *Log, suffix string) (string, error) {
 	return path, nil
 }
 
-// ExpectRetirement says that [Dir.Delete] or [Dir.MarkStray] will be called for the log. It does not
-// wait. Logs for which it is called together share one write of the checkpoints.
+// ExpectRetirement says that [Dir.Delete] or [Dir.MarkStray] will be called for the log. It does
+// not wait. Logs for which it is called together share one write of the checkpoints.
 func (l *Log) ExpectRetirement() { l.retiring.Store(true) }
 
 // dropRecoveryPoint takes a log out of the recovery point checkpoint, before its directory goes.
