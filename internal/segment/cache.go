@@ -179,6 +179,9 @@ func (c *Cache) Sweep() {
 	}
 }
 
+// CloseIdle closes all segments that are synced and that nobody has pinned.
+func (c *Cache) CloseIdle() { c.closeIdle(math.MaxInt, true) }
+
 // closeIdle looks at so many segments, in turn, and closes those that are not in use. One that was
 // used since it was last looked at is spared, unless all is set; so is one with bytes that are not
 // synced, as closing it could hide an error of the disk.
@@ -218,7 +221,7 @@ func (c *Cache) try(f func() error, patience time.Duration) error {
 		if err == nil || !outOfDescriptors(err) || time.Since(begun) > patience {
 			return err
 		}
-		c.closeIdle(math.MaxInt, true)
+		c.CloseIdle()
 		time.Sleep(wait)
 	}
 }

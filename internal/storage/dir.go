@@ -513,6 +513,7 @@ func (d *Dir) close(ctx context.Context, brokerEpoch int64, clean bool) error {
 	for _, l := range d.Logs() {
 		l.abandon()
 	}
+	d.cache.CloseIdle() // a reader may have opened a segment again just after its log had dropped it
 	if d.lock != nil {
 		err = errors.Join(err, d.lock.Close())
 	}

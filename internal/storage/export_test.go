@@ -214,3 +214,32 @@ func filesOf(t *testing.T, disk vfs.FS, l *Log) (names []string) {
 	}
 	return names
 }
+
+// A topic is deleted and created again while the tier still holds its log. The old log does not
+// open the new topic's files.
+func TestExportOfDeletedLog(t *testing.T) {
+	fsys := newMem(t)
+	d := loaded(t, dirOptions(fsys))
+	c := patientConfig()
+	c.SegmentBytes = 4500
+	fill := func(l *Log) *Log {
+		appendInEpoch(t, l, 0, 10)
+		if err := l.Flush(10); err != nil {
+			t.Fatal(err)
+		}
+		return l
+	}
+	old := fill(created(t, d, "t", topicID, c))
+	if err := d.Delete(old); err != nil {
+		t.Fatal(err)
+	}
+	fill(created(t, d, "t", secondID, c))
+	if e, err := old.Export(0, 10); err == nil {
+		t.Errorf("the deleted log exports offsets %d to %d", e.Base, e.Next)
+		e.Release()
+	}
+	closeClean(t, d)
+	if open := fsys.OpenFiles(); len(open) > 0 {
+		t.Errorf("these files are still open: %v", open)
+	}
+}

@@ -258,6 +258,7 @@ func (l *Log) close(complete bool) error {
 	}
 	l.closed.Store(true)
 	for _, s := range *l.segments.Load() {
+		s.Displaced(true) // a topic of the same name may get their paths
 		s.Drop()
 	}
 	l.mu.Lock()
