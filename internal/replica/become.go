@@ -288,7 +288,7 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 		return nil
 	}
 	end := log.End().Offset
-	to := end
+	to := min(end, log.DoubtedFrom()) // a corrupt epoch could hide that the log diverges
 	for _, d := range log.Damage() {
 		to = min(to, d.From)
 	}

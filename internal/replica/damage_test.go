@@ -128,3 +128,27 @@ func TestReplicaWaitsForRoom(t *testing.T) {
 		})
 	}
 }
+
+// A replica is killed with an uncommitted last batch, whose leader epoch then flips to that of the
+// next leader. That leader would take the batch for its own, so the follower fetches it again.
+func TestFollowerDropsBatchOfDoubtedEpoch(t *testing.T) {
+	mem := vfs.NewMem()
+	f := newFixture(t, mem, nil, "/d")
+	p := f.lead([]int32{1, 2}, []int32{1, 2})
+	for _, value := range []string{"a", "b", "c"} {
+		f.append(p, value)
+	}
+	f.ok(p.view.Load().log.Flush(3))
+	f.close(false)
+	const path, epochEnd = "/d/a-0/00000000000000000000.log", 15
+	b, err := vfs.ReadFile(mem, path)
+	f.ok(err)
+	b[len(b)/3*2+epochEnd] ^= 1
+	f.ok(vfs.WriteFileAtomic(mem, path, b))
+
+	f = newFixture(t, mem, nil, "/d")
+	f.apply(topic(topicA, "a"), partition(topicA, 2, 1, []int32{1, 2}, []int32{2}))
+	if log := f.ready(topicA).view.Load().log; log.End().Offset != 2 || log.LatestEpoch() != 0 {
+		t.Errorf("the log ends at %d in leader epoch %d, want 2 and 0", log.End().Offset, log.LatestEpoch())
+	}
+}

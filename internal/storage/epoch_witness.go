@@ -66,9 +66,9 @@ func (r *recovery) endWitness() {
 	}
 }
 
-// doubtedFrom returns the offset of the last batch if its leader epoch is in doubt, and else
+// DoubtedFrom returns the offset of the last batch if its leader epoch is in doubt, and else
 // math.MaxInt64.
-func (l *Log) doubtedFrom() int64 {
+func (l *Log) DoubtedFrom() int64 {
 	d := l.doubted.Load()
 	if d == nil || d.before < 0 || d.end != l.End().Offset || l.epochs.at(d.Offset) != d.Epoch {
 		return math.MaxInt64

@@ -50,5 +50,5 @@ func (l *Log) MarkComplete() error {
 // nothing was appended is not among them, nor a [doubtedEpoch]: if that is real, no flush has
 // covered a record of it. The caller owns the slice.
 func (l *Log) BatchEpochs() []EpochStart {
-	return l.epochs.between(l.StartOffset(), min(l.End().Offset, l.doubtedFrom()))
+	return l.epochs.between(l.StartOffset(), min(l.End().Offset, l.DoubtedFrom()))
 }
