@@ -23,10 +23,21 @@ import (
 
 // A committedSegment is what a replica had in a segment below its high watermark.
 type committedSegment struct {
+	file    flippedFile
 	node    int32
 	seen    time.Time
 	open    []storage.ProducerState // the transactions in the snapshot at its base
 	batches []record.Header
+}
+
+// A flippedFile names a file of a node, in whichever of its log directories.
+type flippedFile struct {
+	node            int32
+	partition, name string
+}
+
+func fileOf(node int32, name string) flippedFile {
+	return flippedFile{node, path.Base(path.Dir(name)), path.Base(name)}
 }
 
 // A watchedDisk shows each segment to an observer before a node deletes it.
@@ -58,7 +69,7 @@ func (r *run) sawSegment(node int32, disk *vfs.Mem, name string) {
 	if i < 0 {
 		return
 	}
-	s := committedSegment{node: node, seen: time.Now()}
+	s := committedSegment{file: fileOf(node, name), node: node, seen: time.Now()}
 	s.open, _ = storage.OpenTxns(read(strings.TrimSuffix(name, segment.LogSuffix) + segment.SnapshotSuffix)) // there need not be one
 	for _, batch := range intactBatches(read(name)) {
 		h, _ := record.ParseHeader(batch) // it is intact
@@ -79,14 +90,16 @@ func (r *run) seeRemainingSegments() {
 	}
 }
 
-// checkAgreement compares the committed segments of a partition's replicas. No CRC covers the
-// offset and the leader epoch of a batch, so it does not after a bit was flipped.
+// checkAgreement compares the committed segments of a partition's replicas. It leaves out a file in
+// which a bit was flipped: that is repaired only once somebody reads it. No copy may have the flip.
 func (h *history) checkAgreement(p *partition) *violation {
-	if h.bitFlipped || h.beyondBudget || p.unclean || p.deleted {
+	if h.beyondBudget || p.unclean || p.deleted {
 		return nil
 	}
 	// Retention does not wait for fsync, so a power loss may take back what it has deleted.
-	segments := slices.DeleteFunc(slices.Clone(p.segments), func(s committedSegment) bool { return !s.seen.After(h.lastPowerLoss) })
+	segments := slices.DeleteFunc(slices.Clone(p.segments), func(s committedSegment) bool {
+		return !s.seen.After(h.lastPowerLoss) || slices.Contains(h.flipped, s.file)
+	})
 	type origin struct{ node, epoch int32 }
 	origins, markers := map[int64]origin{}, map[int64][]int64{} // by offset, and by producer id
 	for _, s := range segments {

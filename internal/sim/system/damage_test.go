@@ -112,7 +112,7 @@ func corrupt(r *run, s step) {
 			bit = digitFlip(data[at], rng)
 		}
 		data[at] ^= bit
-		r.history.update(func() { r.history.bitFlipped = true })
+		r.history.update(func() { r.history.flipped = append(r.history.flipped, fileOf(m.id, name)) })
 		edit(m.disk, name, func(f vfs.File) error {
 			_, err := f.WriteAt(data, 0)
 			return err

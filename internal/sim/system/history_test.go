@@ -21,8 +21,8 @@ type history struct {
 	leaders    map[leadership]int32
 
 	lastPowerLoss time.Time
-	damaged       bool // a disk was
-	bitFlipped    bool // by the operation corrupt
+	damaged       bool          // a disk was
+	flipped       []flippedFile // by the operation corrupt
 	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
 	// loss has to be reported, unless a disk was rolled back: no node can notice that.
 	beyondBudget, rolledBack bool
