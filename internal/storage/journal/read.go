@@ -1,0 +1,142 @@
+package journal
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"ottla/internal/vfs"
+)
+
+// A Stored is an entry in a journal's file.
+type Stored struct {
+	Entry
+	At int64 // position of the entry's bytes in the journal's file
+}
+
+// Contents is what a journal has that was committed and not released.
+type Contents struct {
+	// Entries are those of all intact commits, ordered by token, segment and position. The last commit may
+	// not have been acknowledged.
+	Entries []Stored
+	// Corruption, unless it is empty, says why durable commits may be missing from Entries.
+	Corruption string
+	// Shrunk says that the file has only its header, as after [Empty].
+	Shrunk bool
+}
+
+// Read reads a journal's file, and checks all commits against their checksums. An error means that
+// the disk has failed, or that the file is of a later format version.
+//
+// A last commit that is not intact counts as torn by a crash, and is left out. Nothing tells that
+// from a corruption of just this commit.
+func Read(file vfs.File) (c Contents, err error) {
+	size, err := file.Size()
+	if err != nil {
+		return c, fmt.Errorf("read journal: %w", err)
+	}
+	s := scan{names: map[string]string{}}
+	r := bufio.NewReaderSize(io.NewSectionReader(file, 0, size), int(min(size, 2*maxCommitBytes)))
+	found, err := s.readHeader(r, size)
+	if err == nil && found {
+		err = s.readCommits(r, size)
+	}
+	if err != nil {
+		return c, fmt.Errorf("read %s: %w", file.Name(), err)
+	}
+	if !found {
+		return Contents{Corruption: "it has no intact header"}, nil
+	}
+	slices.SortFunc(s.entries, func(a, b Stored) int {
+		return cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Pos, b.Pos))
+	})
+	return Contents{Entries: s.entries, Corruption: s.corruption(size), Shrunk: size == firstCommit}, nil
+}
+
+// A scan is one pass over the file.
+type scan struct {
+	header    header
+	entries   []Stored
+	sequences []uint64          // of the intact commits
+	fileBytes int64             // the longest that the file has been, by these
+	names     map[string]string // so that the entries of a log share its name
+}
+
+// readHeader takes the first copy that is intact, which is the newest.
+func (s *scan) readHeader(r *bufio.Reader, size int64) (found bool, err error) {
+	if size < firstCommit {
+		return false, nil
+	}
+	b, err := r.Peek(firstCommit)
+	for i := 0; i < headerCopies && err == nil && !found; i++ {
+		s.header, found, err = decodeHeader(b[i*blockBytes:])
+	}
+	return found, err
+}
+
+// readCommits looks at the start of every block that is not part of an intact commit.
+func (s *scan) readCommits(r *bufio.Reader, size int64) error {
+	for pos, skip := int64(0), int64(firstCommit); pos+skip+commitHeaderBytes <= size; {
+		if _, err := r.Discard(int(skip)); err != nil {
+			return err
+		}
+		pos, skip = pos+skip, blockBytes
+		b, err := r.Peek(commitHeaderBytes)
+		if err != nil {
+			return err
+		}
+		h := decodeCommitHeader(b)
+		if h.salt != s.header.salt || h.sequence < s.header.oldest || h.bytes < commitHeaderBytes || int64(h.bytes) > min(maxCommitBytes, size-pos) {
+			continue
+		}
+		if b, err = r.Peek(h.bytes); err != nil {
+			return err
+		}
+		if intact(b) && s.addEntries(b[commitHeaderBytes:], pos+commitHeaderBytes) {
+			s.sequences, s.fileBytes = append(s.sequences, h.sequence), max(s.fileBytes, h.fileBytes)
+			skip = padded(int64(h.bytes))
+		}
+	}
+	return nil
+}
+
+// addEntries adds the entries in b, which is at pos of the file. It adds none, and returns false,
+// if they do not fill b exactly.
+func (s *scan) addEntries(b []byte, pos int64) bool {
+	entries := s.entries
+	for len(b) > 0 {
+		e, name, ok := decodeEntry(b)
+		if !ok {
+			return false
+		}
+		if e.Log, ok = s.names[string(name)]; !ok {
+			e.Log = string(name)
+			s.names[e.Log] = e.Log
+		}
+		entries = append(entries, Stored{e, pos + int64(entryHeaderBytes+len(name))})
+		b, pos = b[e.size():], pos+int64(e.size())
+	}
+	s.entries = entries
+	return true
+}
+
+// corruption returns the evidence that a durable commit is missing, or "".
+func (s *scan) corruption(size int64) string {
+	slices.Sort(s.sequences)
+	want := s.header.oldest
+	for _, sequence := range slices.Compact(s.sequences) { // one that found the disk full may be there twice
+		if sequence != want {
+			return fmt.Sprintf("commit %d is corrupt, and commit %d follows it", want, sequence)
+		}
+		want++
+	}
+	switch {
+	case want < s.header.next:
+		return fmt.Sprintf("commit %d is corrupt, and was durable", want)
+	case size < s.fileBytes:
+		return fmt.Sprintf("it has %d bytes, and had %d", size, s.fileBytes)
+	}
+	return ""
+}
