@@ -27,6 +27,7 @@ func (s *start) openDirs(ctx context.Context) error {
 			FS: s.fs, Segments: s.segments, Path: path, NodeID: s.nodeID, RecoveryThreads: c.Int("num.recovery.threads.per.data.dir"),
 			MaxProducers:  maxProducers(c, len(s.paths())),
 			ScrubRate:     cmp.Or(c.Bytes("ottla.log.scrub.bytes.per.second"), -1),
+			JournalBytes:  c.Bytes("ottla.log.journal.max.bytes"),
 			FlushInterval: flushInterval(c), CheckpointInterval: checkpointInterval(c),
 			RetentionInterval: c.Duration("log.retention.check.interval.ms"), Registerer: s.registerer, Logger: s.loggers.named("storage"),
 			OnFailure: func(err error) { s.dirFailed(path, err) }, Compaction: s.compaction(), Space: s.spaceConfig, Confirmer: s.confirmer,

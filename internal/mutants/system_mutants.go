@@ -64,6 +64,26 @@ var systemMutants = []mutant{
 		new: "m.replay(key.TransactionalID, v, noEpoch)",
 	},
 	{
+		name: "the journal's space is reused before its logs are synced", file: "internal/storage/sweep.go",
+		old: "	for all := len(left); len(left) > 0; {",
+		new: "	for all := len(left); len(left) > 0 && all < 0; {",
+	},
+	{
+		name: "a truncation leaves the journal's entries in force", file: "internal/storage/binding.go",
+		old: "	token := newToken()\n	if err := l.fs.Rename(",
+		new: "	token := l.binding.token.Load()\n	if err := l.fs.Rename(",
+	},
+	{
+		name: "records are acknowledged before the journal's commit is synced", file: "internal/storage/journal/journal.go",
+		old: "	if err := syncFile(j.file); err != nil {\n		return err\n	}\n	j.space.take(",
+		new: "	j.space.take(",
+	},
+	{
+		name: "journal entries are replayed into a topic of the same name", file: "internal/storage/binding.go",
+		old: "	token := newToken()\n	f, err :=",
+		new: "	token := uint64(1)\n	f, err :=",
+	},
+	{
 		name: "raft messages are sent one for each round trip", file: "internal/broker/raft_links.go",
 		old: "			select {\n			case window <- sent:",
 		new: "			_, _ = sent.Wait(ctx)\n			select {\n			case window <- sent:",

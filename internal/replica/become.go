@@ -65,7 +65,7 @@ func (p *Partition) follow(target *metadata.Partition) {
 func (p *Partition) stepLocked(target *metadata.Partition, w *wakes) {
 	env := p.env()
 	was, wasLeader := p.mu.state.Registration(), p.mu.state.Role() == state.Leader
-	synced := p.mu.log.Durable() // before the end, as it may move meanwhile
+	synced := p.mu.log.DurableOffset() // before the end, as it may move meanwhile
 	p.mu.state.Become(registration(target), p.mu.log.End().Offset, synced, &env)
 	interrupted := target.LeaderEpoch > was.LeaderEpoch+1 // another broker may have led in between
 	if p.mu.state.Role() == state.Leader && (!wasLeader || interrupted) {

@@ -46,7 +46,7 @@ func TestMakingCostsNoSync(t *testing.T) {
 		time.Sleep(5*time.Minute - time.Second)
 		ofDir.Store(0)
 		time.Sleep(3 * time.Second)
-		if n := ofDir.Load(); n != 1 {
+		if n := ofDir.Load(); n != 2 { // once for the journal, and once for all logs
 			t.Errorf("the log directory was synced %d times", n)
 		}
 		f.close(false)

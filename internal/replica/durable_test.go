@@ -26,10 +26,15 @@ type stuckDisk struct {
 	fail     atomic.Bool  // once released
 }
 
+// syncsRecords reports whether op makes records durable, in a segment or in the journal.
+func syncsRecords(op vfs.Op) bool {
+	return op.Kind == vfs.OpSync && (filepath.Ext(op.Path) == ".log" || filepath.Base(op.Path) == "ottla-journal")
+}
+
 func newStuckDisk() *stuckDisk {
 	d := &stuckDisk{Mem: vfs.NewMem(), released: make(chan struct{})}
 	d.Inject(func(op vfs.Op) error {
-		if op.Kind != vfs.OpSync || filepath.Ext(op.Path) != ".log" {
+		if !syncsRecords(op) {
 			return nil
 		}
 		d.syncs.Add(1)

@@ -256,7 +256,7 @@ func TestFollowerConfirmsWhatIsDurable(t *testing.T) {
 		hangs := make(chan struct{})
 		defer close(hangs)
 		disk.Inject(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, ".log") {
+			if syncsRecords(op) {
 				<-hangs
 			}
 			return nil
@@ -265,7 +265,7 @@ func TestFollowerConfirmsWhatIsDurable(t *testing.T) {
 		synctest.Wait()
 		select {
 		case <-l.asked:
-			t.Fatalf("the leader hears of records while the disk has those below %d", p.view.Load().log.Durable())
+			t.Fatalf("the leader hears of records while the disk has those below %d", p.view.Load().log.DurableOffset())
 		default:
 		}
 	})

@@ -26,7 +26,7 @@ func (p *Partition) fetchFrom(epoch int32) (from fetchFrom, ok bool) {
 	if err != nil {
 		return fetchFrom{}, false
 	}
-	from.synced = log.Durable() // before the end, as it may move meanwhile
+	from.synced = log.DurableOffset() // before the end, as it may move meanwhile
 	from.offset, from.logStart, from.lastEpoch = log.End().Offset, log.ReadableStart(), log.LatestEpoch()
 	return from, true
 }

@@ -317,7 +317,7 @@ func (p *Partition) synced() {
 	p.mu.Lock()
 	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
 		env := p.env()
-		news := p.mu.state.Synced(p.mu.log.Durable(), &env)
+		news := p.mu.state.Synced(p.mu.log.DurableOffset(), &env)
 		if tell = news && p.mu.state.Role() == state.Follower; news && !tell {
 			p.movedLocked(&w)
 		}

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"math"
-	"path/filepath"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -348,7 +347,7 @@ func TestGroupCommit(t *testing.T) {
 	f.config.Log.FlushMessages = 1
 	p := f.lead([]int32{1}, []int32{1})
 	mem.Inject(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && filepath.Ext(op.Path) == ".log" {
+		if syncsRecords(op) {
 			<-syncs
 		}
 		return nil

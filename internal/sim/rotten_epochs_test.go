@@ -21,7 +21,7 @@ func TestLeaderEpochsRot(t *testing.T) {
 		w.startAll()
 		w.awaitInSync("r", 3)
 		w.write("r", topic, "y")
-		time.Sleep(6 * time.Second) // the checkpoints are written
+		time.Sleep(70 * time.Second) // the segments are synced, and the checkpoints written
 		leader := w.leaderOf("r")
 		for _, n := range w.brokers() {
 			if n != leader {

@@ -44,7 +44,7 @@ type Appended struct {
 
 // AppendAsLeader appends b, one batch that was validated and whose header is h, with the next
 // offsets, which it stamps into b in place together with the leader epoch. One write, no fsync: see
-// [Log.Durable]. b may be used again afterwards.
+// [Log.DurableOffset]. b may be used again afterwards.
 //
 // Errors of the batch are *OutOfOrderSequenceError, *InvalidProducerEpochError,
 // *InvalidTxnStateError, *CoordinatorFencedError, *LostMarkerError and *TooLargeError; nothing was

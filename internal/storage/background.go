@@ -26,6 +26,8 @@ func (d *Dir) start() {
 	d.stop = cancel
 	d.workers.Go(func() { d.flusher.run(ctx) })
 	d.workers.Go(func() { d.flusher.startWriteback(ctx, func(err error) { _ = d.health.judge(err) }) })
+	d.workers.Go(func() { d.committer.run(ctx) })
+	d.workers.Go(func() { d.committer.sweeper.run(ctx) })
 	d.workers.Go(func() { d.janitor.run(ctx) })
 	d.workers.Go(func() {
 		every(ctx, d.o.CheckpointInterval, func() {

@@ -101,7 +101,7 @@ type dirt struct {
 // dirt looks at the segments that are sealed, on the disk, and wholly below the last stable offset.
 // So no position that a reader has lies within them. Source: Kafka's LogCleanerManager.
 func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
-	cuts, limit := l.cuts.Load(), min(hw, l.Durable())
+	cuts, limit := l.cuts.Load(), min(hw, l.RecoveryPoint())
 	if p, ok := l.FirstUnstable(hw); ok {
 		limit = min(limit, p.Offset)
 	}

@@ -284,7 +284,7 @@ func compactedOnce(t *testing.T) (disk *vfs.Mem, o LogOptions, all []keyed) {
 			t.Fatal(err)
 		}
 	}
-	o.RecoveryPoint, o.CleanedTo = l.Durable(), l.compacted.Load()
+	o.RecoveryPoint, o.CleanedTo = l.DurableOffset(), l.compacted.Load()
 	return disk, o, all
 }
 
@@ -393,7 +393,7 @@ func TestCompactionFails(t *testing.T) {
 					}
 					sameTable(t, l, all)
 				}
-				o.RecoveryPoint = l.Durable()
+				o.RecoveryPoint = l.DurableOffset()
 				l.abandon()
 				l := open(t, disk.Crash(0, nil), o)
 				defer l.Close()

@@ -15,7 +15,7 @@ type LogConfig struct {
 	IndexInterval     int64         // index.interval.bytes
 	RetentionBytes    int64         // retention.bytes, -1 no limit
 	Retention         time.Duration // retention.ms, negative: no limit
-	FlushMessages     int64         // flush.messages; 1 is group commit, see [Log.Durable]
+	FlushMessages     int64         // flush.messages; 1 is group commit, see [Log.DurableOffset]
 	FlushInterval     time.Duration // flush.ms
 	FileDeleteDelay   time.Duration // file.delete.delay.ms
 	CleanupDelete     bool          // cleanup.policy contains delete

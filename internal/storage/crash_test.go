@@ -230,8 +230,8 @@ func TestCrashAfterKill(t *testing.T) {
 			t.Fatalf("%d segments", n)
 		}
 		l = open(t, fsys, LogOptions{Config: c, RecoveryPoint: 2}) // after a kill
-		if err := l.Flush(8); err != nil || l.Durable() != 8 {
-			t.Fatalf("durable to %d after the flush, %v", l.Durable(), err)
+		if err := l.Flush(8); err != nil || l.DurableOffset() != 8 {
+			t.Fatalf("durable to %d after the flush, %v", l.DurableOffset(), err)
 		}
 		l = open(t, fsys.Crash(keep, rand.New(rand.NewPCG(1, 1))), LogOptions{Config: c, RecoveryPoint: 8})
 		if end := l.End().Offset; end != 8 {
@@ -359,7 +359,7 @@ func TestKillAfterRoll(t *testing.T) {
 	if err := l.Flush(30); err != nil {
 		t.Fatal(err)
 	}
-	point := l.Durable()
+	point := l.DurableOffset()
 	mustAppend(t, l, 1, 200, 8*day+100)
 	if n := len(l.Segments()); n != 2 {
 		t.Fatalf("%d segments", n)

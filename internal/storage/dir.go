@@ -50,6 +50,7 @@ type DirOptions struct {
 	// FlushInterval is how long an appended record may wait for its fsync when flush.messages and
 	// flush.ms do not ask for more; default 1 s. Negative leaves it to the kernel, as Apache does.
 	FlushInterval      time.Duration
+	JournalBytes       int64         // ottla.log.journal.max.bytes; default 256 MiB
 	FlushThreads       int           // concurrent fsyncs for acknowledgements; default 8
 	CheckpointInterval time.Duration // of the three offset checkpoints; default 5 s
 	RetentionInterval  time.Duration // log.retention.check.interval.ms; default 5 min
@@ -96,6 +97,7 @@ func (o *DirOptions) defaults() {
 	o.FS = o.Segments.FS(cmp.Or(o.FS, vfs.OS))
 	o.RecoveryThreads = cmp.Or(o.RecoveryThreads, min(runtime.GOMAXPROCS(0), runtime.NumCPU()))
 	o.FlushInterval = cmp.Or(o.FlushInterval, time.Second)
+	o.JournalBytes = cmp.Or(o.JournalBytes, 256<<20)
 	o.FlushThreads = cmp.Or(o.FlushThreads, 8)
 	o.CheckpointInterval = cmp.Or(o.CheckpointInterval, 5*time.Second)
 	o.RetentionInterval = cmp.Or(o.RetentionInterval, 5*time.Minute)
@@ -196,6 +198,7 @@ func (h *home) init(d *Dir) {
 	h.parent.init(h.fs, d.o.Path)
 	h.budget.max, h.listsSegments = d.o.MaxProducers, true
 	h.janitor.fs, h.janitor.logger, h.janitor.wake = h.fs, d.o.Logger, make(chan struct{}, 1)
+	h.committer = newCommitter(d)
 	h.retract, h.saveStart, h.checkpoint = d.retract, d.saveStart, d.checkpoint
 	h.flusher.fs, h.flusher.interval, h.flusher.threads, h.flusher.metrics = h.fs, d.o.FlushInterval, d.o.FlushThreads, &d.metrics
 	h.flusher.began, h.flusher.changed, h.flusher.writeOut = time.Now(), make(chan struct{}, 1), make(chan *segment.Active)
@@ -224,11 +227,11 @@ func (d *Dir) TakeOffline(err error) { _ = d.health.fail(err) }
 // Err returns a *DirFailedError once the directory is offline.
 func (d *Dir) Err() error { return d.health.err() }
 
-// Load opens the logs of all partition directories, recovering several at a time, and starts the
-// background work. It leaves alone what is no partition's directory. It is to be called once. The
-// logs come sorted by topic and partition. A log that can not be opened, because the disk fails,
-// fails the whole directory. Left out are partitions that never had a segment, if there is no room
-// for the first.
+// Load replays the journal, and opens the logs of all partition directories, recovering several at
+// a time, and starts the background work. It leaves alone what is no partition's directory. It is
+// to be called once. The logs come sorted by topic and partition. A log that can not be opened,
+// because the disk fails, fails the whole directory. Left out are partitions that never had a
+// segment, if there is no room for the first.
 func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	if err := d.health.err(); err != nil {
 		return nil, err
@@ -238,12 +241,16 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	}
 	points, marks := maps.Clone(d.written[recoveryPointFile].offsets), d.written[highWatermarkFile].offsets
 	d.SetHighWatermarks(func() map[TopicPartition]int64 { return maps.Clone(marks) })
-	found, err := d.partitions()
+	journaled, err := d.replayJournal()
+	var found []TopicPartition
+	if err == nil {
+		found, err = d.partitions()
+	}
 	if err != nil {
 		return nil, d.health.judge(err)
 	}
 	begun := time.Now()
-	logs, err := d.openAll(ctx, found, maps.Clone(d.written))
+	logs, err := d.openAll(ctx, found, maps.Clone(d.written), journaled)
 	if err != nil {
 		return nil, err
 	}
@@ -256,6 +263,9 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 		if _, lost := l.LostTo(); lost || l.newlyDamaged {
 			d.cleanEpoch = -1
 		}
+	}
+	for tp, point := range points {
+		points[tp] = max(point, journaled[tp])
 	}
 	if d.mu.missing = points; len(points) > 0 {
 		d.cleanEpoch = -1
@@ -280,7 +290,9 @@ func (d *Dir) partitions() ([]TopicPartition, error) {
 		_, deleted := parseRetiredName(name, deleteDirSuffix)
 		coming, future := parseRetiredName(name, futureDirSuffix)
 		switch {
-		case !e.IsDir() || name == metadataDir || name == RemoteCacheDir:
+		case !e.IsDir():
+			d.expireQuarantinedJournal(name)
+		case name == metadataDir || name == RemoteCacheDir:
 		case deleted:
 			d.janitor.removeAfter(0, filepath.Join(d.o.Path, name))
 		case strings.HasSuffix(name, strayDirSuffix):
@@ -307,7 +319,7 @@ func (d *Dir) partitions() ([]TopicPartition, error) {
 	return found, nil
 }
 
-func (d *Dir) openAll(ctx context.Context, found []TopicPartition, saved map[string]savedOffsets) ([]*Log, error) {
+func (d *Dir) openAll(ctx context.Context, found []TopicPartition, saved map[string]savedOffsets, journaled map[TopicPartition]int64) ([]*Log, error) {
 	logs := make([]*Log, len(found))
 	errs := make([]error, len(found))
 	var reported atomic.Int64 // when progress last was, ns since 1970
@@ -319,7 +331,7 @@ func (d *Dir) openAll(ctx context.Context, found []TopicPartition, saved map[str
 		tp := found[i]
 		o := d.logOptions(tp, uuid.Zero, d.o.LogConfig(tp.Topic), saved[recoveryPointFile].offsets[tp], 0)
 		saved[logStartFile].setStart(&o)
-		o.highWatermark = saved[highWatermarkFile].offsets[tp]
+		o.highWatermark, o.journaledTo = saved[highWatermarkFile].offsets[tp], journaled[tp]
 		o.CleanedTo, o.MayBeRemote = saved[cleanerFile].offsets[tp], true // the settings known by now may be old
 		logs[i], errs[i] = OpenLog(o)
 		if segment.Exhausted(errs[i]) && o.RecoveryPoint == 0 && saved[logStartFile].offsets[tp] == 0 {
@@ -505,6 +517,7 @@ func (d *Dir) close(ctx context.Context, brokerEpoch int64, clean bool) error {
 	if clean && d.stop != nil {
 		err = d.closeLogs(ctx)
 	}
+	err = errors.Join(err, d.committer.close(clean && err == nil && d.health.err() == nil))
 	if clean && err == nil {
 		if err = d.health.err(); err == nil {
 			err = writeCleanShutdown(d.o.FS, d.o.Path, brokerEpoch)

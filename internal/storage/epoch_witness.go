@@ -23,7 +23,7 @@ func (l *Log) WitnessEpoch(offset int64) (epoch int32, exact bool) {
 		return epoch, epoch >= 0 && offset < saved.flushed
 	}
 	epoch = l.epochs.at(offset)
-	if epoch < 0 || offset >= l.Durable() { // read second: a truncation lowers it before the epochs change
+	if epoch < 0 || offset >= l.DurableOffset() { // read second: a truncation lowers it before the epochs change
 		return UnknownEpoch, false
 	}
 	return epoch, true

@@ -29,7 +29,7 @@ func beforeExchange(t *testing.T) exchanged {
 	if err = errors.Join(err, endTxn(t, l, 0, 1, false), l.sealUpTo(l.active().Segment)); err != nil {
 		t.Fatal(err)
 	}
-	x.o.RecoveryPoint = l.Durable()
+	x.o.RecoveryPoint = l.DurableOffset()
 	return x
 }
 

@@ -191,7 +191,7 @@ func TestCompile(t *testing.T) {
 		t.Fatalf("%d bytes (%v) in files %v", e.Size(), err, filesOf(t, disk, l))
 	}
 	l.abandon()
-	again, err := OpenLog(LogOptions{FS: disk, Path: l.Path(), Topic: l.Topic(), Config: *l.Config(), RecoveryPoint: l.Durable(), Logger: l.logger})
+	again, err := OpenLog(LogOptions{FS: disk, Path: l.Path(), Topic: l.Topic(), Config: *l.Config(), RecoveryPoint: l.DurableOffset(), Logger: l.logger})
 	if err != nil || again.End().Offset != before {
 		t.Fatalf("after a crash the log ends at %d, not at %d (%v)", again.End().Offset, before, err)
 	}

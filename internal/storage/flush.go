@@ -21,7 +21,7 @@ import (
 // the files say what is, above it recovery reads the batches. So a leader takes over without an
 // fsync.
 const (
-	unsyncedIdentity uint32 = 1 << iota // the directory's own name, and partition.metadata
+	unsyncedIdentity uint32 = 1 << iota // the directory's own name, partition.metadata, and the binding
 	unsyncedTopicID                     // partition.metadata is to be written for that
 	unsyncedNames                       // files were made or renamed in the directory
 	unsyncedEpochs                      // the leader-epoch checkpoint does not say what epochs says
@@ -40,16 +40,20 @@ func (l *Log) syncIdentity() error {
 	if unsynced&unsyncedIdentity == 0 {
 		return nil
 	}
-	var err error
-	if unsynced&unsyncedTopicID != 0 && !l.topicID.IsZero() {
+	err := l.bind()
+	names := l.unsynced.And(^unsyncedNames) & unsyncedNames // either branch syncs the directory
+	switch {
+	case err != nil:
+	case unsynced&unsyncedTopicID != 0 && !l.topicID.IsZero():
 		err = writeTopicID(l.fs, l.path, l.topicID) // never in part, which would keep an Apache broker from starting
-	} else {
+	default:
 		err = l.fs.SyncDir(l.path) // an earlier process need not have come to that
 	}
 	if err == nil {
 		err = l.parent.sync()
 	}
 	if err != nil {
+		l.unsynced.Or(names)
 		return l.health.judge(fmt.Errorf("sync identity of %s: %w", l.tp, err))
 	}
 	l.unsynced.And(^(unsyncedIdentity | unsyncedTopicID))
@@ -103,7 +107,7 @@ func (l *Log) flush(upTo int64) error {
 type flush struct {
 	segment.Sync
 	l    *Log
-	upTo int64 // the log's end when it began
+	upTo *Position // the log's end when it began
 }
 
 // beginFlush does all that comes before the data. It returns nil if everything below upTo is
@@ -125,7 +129,7 @@ func (l *Log) beginFlush(upTo int64) (f *flush, err error) {
 	}
 	// First the end, then the segments, once: so they hold all that is below it. What is appended
 	// or rolled meanwhile is synced in part, and does not count.
-	f = &flush{l: l, upTo: l.End().Offset}
+	f = &flush{l: l, upTo: &l.end.Load().Position}
 	segments := *l.segments.Load()
 	if err = errors.Join(l.syncEpochs(), l.seal(segments), l.syncNames()); err == nil {
 		f.Sync, err = segments[len(segments)-1].Active().BeginSync()
@@ -152,6 +156,9 @@ func (l *Log) seal(segments []*segment.Segment) error {
 		first--
 	}
 	for i := first; i < len(segments)-1; i++ {
+		if err := l.voidEntries(); err != nil { // a sealed segment may be rewritten
+			return err
+		}
 		segments[i].Active().EndAt(segments[i+1].Base)
 		sealed, err := segments[i].Active().Seal()
 		if err != nil {
@@ -183,22 +190,40 @@ func (f *flush) end(err error) error {
 		err = l.updateSegmentList()
 	}
 	if err == nil {
-		err = l.writeSnapshots(f.upTo)
+		err = l.writeSnapshots(f.upTo.Offset)
 	}
 	if err != nil {
 		return l.health.judge(err)
 	}
-	if f.upTo <= l.recoveryPoint.Load() {
-		return nil
-	}
-	l.recoveryPoint.Store(f.upTo)
-	l.mu.Lock()
-	wake := l.mu.onDurable
-	l.mu.Unlock()
-	if wake != nil {
-		wake()
-	}
+	wake := l.advanceDurable(f.upTo)
+	l.recoveryPoint.Store(f.upTo.Offset)
+	wake()
 	return nil
+}
+
+// advanceDurable says that all records before a position are durable. The flush slot is held.
+// The caller calls wake, which tells those who wait.
+func (l *Log) advanceDurable(to *Position) (wake func()) {
+	was := l.durable.Swap(to).Offset
+	if end := l.End().Offset; to.Offset < was || to.Offset > end {
+		panic(fmt.Sprintf("storage: the durable offset of %s moves from %d to %d, and the log ends at %d", l.tp, was, to.Offset, end))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.onDurable == nil || to.Offset == was {
+		return func() {}
+	}
+	return l.mu.onDurable
+}
+
+// setSynced sets the recovery point and the durable offset of a log that has no entries in the
+// journal. The flush slot is held.
+func (l *Log) setSynced(to Position) {
+	if l.binding.used {
+		panic(fmt.Sprintf("storage: %s has entries in the journal, and its durable offset is set to %d", l.tp, to.Offset))
+	}
+	l.recoveryPoint.Store(to.Offset)
+	l.durable.Store(&to)
 }
 
 // writeSnapshots writes the producer snapshots that are waiting, of offsets up to durable. Recovery

@@ -36,11 +36,13 @@ const (
 	writebackStep = 4 << 20
 )
 
-// A flusher syncs the logs of a directory. Its rule: each log that has something to sync stands in
-// one of two queues.
+// A flusher decides when the logs of a directory become durable. Its rule: each log that has
+// something to sync stands in one of its two queues, or in the committer's.
 //
-// Logs with a waiting acknowledgement are synced at once, each by itself, in the order in which
-// they came. The others are synced in the background before flush.ms is over, a few at a time.
+// A log with a waiting acknowledgement is due at once, any other before flush.ms is over. The
+// committer takes a due log if the journal can. Otherwise the log's own files are synced: for an
+// acknowledgement each log by itself, in the order in which they came, and in the background a few
+// at a time.
 type flusher struct {
 	fs       vfs.FS
 	began    time.Time     // what queuedFlush.by counts from
@@ -79,12 +81,17 @@ func (f *flusher) schedule(l *Log, by int64) {
 	f.mu.Lock()
 	first := f.scheduleLocked(l, by)
 	f.mu.Unlock()
-	if first {
+	switch {
+	case !first:
+	case by != atOnce:
 		nudge(f.changed)
+	case !l.committer.offer(l):
+		f.bypass(l)
 	}
 }
 
-// scheduleLocked reports whether l is now the next to be synced and nobody is about to do that.
+// scheduleLocked reports whether l is now the next to be synced and nobody is about to do that. If
+// by is atOnce, the caller then has to pass it to the committer or to bypass.
 func (f *flusher) scheduleLocked(l *Log, by int64) (first bool) {
 	queued := l.queued.by.Load()
 	if queued != notQueued && queued <= by {
@@ -95,8 +102,7 @@ func (f *flusher) scheduleLocked(l *Log, by int64) (first bool) {
 			heap.Remove(&f.mu.queue, l.queued.index)
 		}
 		l.queued.by.Store(atOnce)
-		f.mu.awaited = append(f.mu.awaited, l)
-		return f.mu.syncing < f.threads
+		return true
 	}
 	l.queued.by.Store(by)
 	if queued == notQueued {
@@ -107,12 +113,23 @@ func (f *flusher) scheduleLocked(l *Log, by int64) (first bool) {
 	return f.mu.queue[0] == l
 }
 
+// bypass has the files of a due log synced at once, without the journal.
+func (f *flusher) bypass(l *Log) {
+	f.mu.Lock()
+	f.mu.awaited = append(f.mu.awaited, l)
+	idle := f.mu.syncing < f.threads
+	f.mu.Unlock()
+	if idle {
+		nudge(f.changed)
+	}
+}
+
 // scheduleSync has the flusher sync what the log has to sync. It is called after each change that
 // makes such, and once more after each sync. So no change is missed: either the change finds that
 // the sync has ended, or the end of the sync finds the change.
 func (l *Log) scheduleSync() {
 	f := &l.flusher
-	durable := l.recoveryPoint.Load()
+	durable := l.DurableOffset()
 	waiting := l.End().Offset - durable
 	if waiting > 0 && (l.awaited.Load() > durable || waiting >= l.Config().FlushMessages) {
 		f.schedule(l, atOnce)
@@ -157,7 +174,7 @@ func (l *Log) appended() {
 	if l.flusher.changed == nil {
 		return
 	}
-	if l.queued.by.Load() == notQueued || l.awaited.Load() > l.recoveryPoint.Load() || l.Config().FlushMessages < math.MaxInt64 {
+	if l.queued.by.Load() == notQueued || l.awaited.Load() > l.DurableOffset() || l.Config().FlushMessages < math.MaxInt64 {
 		l.scheduleSync()
 	}
 	if s := l.active(); s.NotWrittenBack() >= writebackStep {
@@ -278,6 +295,9 @@ func (f *flusher) syncBackground(logs []*Log) {
 	var flushes []*flush
 	var files []vfs.File
 	for _, l := range logs {
+		if l.committer.offer(l) {
+			continue
+		}
 		if l.unsynced.Load() != 0 || l.unsealed() {
 			rest = append(rest, l)
 			continue

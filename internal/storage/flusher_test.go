@@ -61,7 +61,7 @@ func TestFlushInterval(t *testing.T) {
 				// late returns the first offset that should be durable, and is not.
 				late := func() (int64, bool) {
 					synctest.Wait() // who has something to do at this moment has done it
-					durable := l.Durable()
+					durable := l.DurableOffset()
 					return durable, durable < l.End().Offset && time.Since(appended[durable]) >= x.interval
 				}
 				const intervals = 6
@@ -88,7 +88,7 @@ func TestFlushInterval(t *testing.T) {
 				}
 				last := appended[len(appended)-1]
 				time.Sleep(time.Until(last.Add(x.interval)))
-				if offset, is := late(); is || l.Durable() != l.End().Offset {
+				if offset, is := late(); is || l.DurableOffset() != l.End().Offset {
 					t.Errorf("offset %d waits at the end", offset)
 				}
 				syncs.Store(0)
@@ -162,7 +162,7 @@ func (x *flusherTest) freeze() {
 func (x *flusherTest) durable(logs []*Log) (n int64) {
 	synctest.Wait()
 	for _, l := range logs {
-		n += l.Durable()
+		n += l.DurableOffset()
 	}
 	return n
 }
@@ -181,11 +181,11 @@ func TestFlusherIsPatient(t *testing.T) {
 		x := newFlusherTest(t)
 		const n = 5
 		due, awaited := x.create("due", n, math.MaxInt64), x.create("urgent", 1, 1)
-		time.Sleep(2 * time.Second) // what a new log needs is done
+		time.Sleep(3 * sweepTime) // what a new log needs is done
 		synctest.Wait()
 		x.freeze()
 		for _, l := range due {
-			mustAppend(t, l, 1, 10, 1)
+			mustAppend(t, l, 1, bypassBytes, 1)
 		}
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
@@ -294,7 +294,7 @@ func TestFlusherMissesNoAppend(t *testing.T) {
 			producers.Go(func() {
 				for i := range 500 {
 					end, begun := mustAppend(t, l, 1, 10, 1).End.Offset, time.Now()
-					for l.Durable() < end {
+					for l.DurableOffset() < end {
 						time.Sleep(50 * time.Microsecond)
 					}
 					if waited := time.Since(begun); waited > 10*time.Millisecond {
@@ -321,14 +321,14 @@ func TestFlusherMeetsShorterInterval(t *testing.T) {
 		time.Sleep(time.Hour)
 		mustAppend(t, l, 1, 10, 1)
 		time.Sleep(time.Hour)
-		if l.Durable() == 2 {
+		if l.DurableOffset() == 2 {
 			t.Fatal("a record is durable that nobody asked for")
 		}
 		c.FlushInterval = 100 * time.Millisecond
 		l.SetConfig(c)
 		time.Sleep(100 * time.Millisecond)
 		synctest.Wait()
-		if l.Durable() != 2 {
+		if l.DurableOffset() != 2 {
 			t.Error("the records wait for longer than the new flush.ms")
 		}
 		closeClean(t, d)
@@ -398,7 +398,7 @@ func TestRollDuringFlush(t *testing.T) {
 		if ops < stop {
 			return
 		}
-		durable := l.Durable()
+		durable := l.DurableOffset()
 		l = open(t, fsys.Crash(0, rand.New(rand.NewPCG(1, 1))), LogOptions{Config: c, RecoveryPoint: durable})
 		if end := l.End().Offset; end < durable || durable < 3 || len(l.Damage()) > 0 {
 			t.Errorf("rolled before operation %d: %d records were durable, %d are there, damage %+v", stop, durable, end, l.Damage())
@@ -428,7 +428,7 @@ func TestAcknowledgementsInTurn(t *testing.T) {
 			l.OnDurable(func() { nudge(durable) })
 			producers.Go(func() {
 				for time.Now().Before(stop) {
-					for end := mustAppend(t, l, 1, 10, 1).End.Offset; l.Durable() < end; {
+					for end := mustAppend(t, l, 1, 10, 1).End.Offset; l.DurableOffset() < end; {
 						select {
 						case <-durable:
 						case <-time.After(time.Until(stop)):
@@ -443,7 +443,7 @@ func TestAcknowledgementsInTurn(t *testing.T) {
 		if least := slices.Min(acknowledged); least < 100 {
 			t.Errorf("acknowledgements are not given in turn: %v", acknowledged)
 		}
-		if background.Durable() != 2 {
+		if background.DurableOffset() != 2 {
 			t.Error("a log that nobody waits for was not synced in 2 s")
 		}
 		x.close()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ottla/internal/vfs"
 )
@@ -55,6 +56,8 @@ func TestMetadataKeepsItsReserve(t *testing.T) {
 		c.Essential = true
 		d := loaded(t, DirOptions{FS: fsys, Space: func() SpaceConfig { return SpaceConfig{Reserve: 40_000} }})
 		l := created(t, d, "__consumer_offsets", topicID, c)
+		mustAppend(t, l, 1, 10, 1)
+		time.Sleep(2 * spaceInterval) // so that the files of a first append are counted
 		var err error
 		for err == nil {
 			b, h := batch(t, 1, 1000, 1)

@@ -18,11 +18,15 @@ const incompleteFile = "ottla-incomplete"
 // MarkIncomplete durably notes that the log may lack records that it once had. On a full disk it
 // does nothing. An error means that the disk has failed.
 func (l *Log) MarkIncomplete() error {
-	err := vfs.WriteFileAtomic(l.fs, filepath.Join(l.path, incompleteFile), nil)
+	err := markIncomplete(l.fs, l.path)
 	if err == nil || segment.Exhausted(err) {
 		return nil
 	}
 	return l.health.judge(fmt.Errorf("mark %s as incomplete: %w", l.tp, err))
+}
+
+func markIncomplete(fsys vfs.FS, dir string) error {
+	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, incompleteFile), nil)
 }
 
 // MarkedIncomplete reports whether [Log.MarkIncomplete] was called, by any process, and

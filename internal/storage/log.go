@@ -4,6 +4,7 @@
 // background work. A log is made of segments, which package segment keeps.
 //
 // The files in order: log.go, append.go with joining.go, read.go, flush.go with flusher.go,
+// the journal (commit.go, sweep.go, binding.go, journal_replay.go),
 // retain.go, truncate.go; what a start does, recover.go with epochs.go, producer.go and
 // snapshot.go; then dir.go with identity.go, checkpoint.go, background.go, room.go, scrub.go,
 // setaside.go, move.go, and compact.go and mend.go with exchange.go; export.go, past.go and
@@ -71,20 +72,22 @@ type LogOptions struct {
 	// part. startUnverified says that the checkpoint has no guard.
 	claimedStart    int64
 	startUnverified bool
+	journaledTo     int64 // the offset up to which the journal has made the log durable; 0 if not known
 	highWatermark   int64 // of the checkpoint; recovery reports a truncation below it
 	keepQuarantine  bool  // a log on its own is not to apply the default bounds
 }
 
 // A home is what the logs of a directory share.
 type home struct {
-	fs      vfs.FS
-	cache   *segment.Cache
-	health  health
-	parent  parentDir
-	space   space
-	budget  producerBudget
-	flusher flusher
-	janitor janitor
+	fs        vfs.FS
+	cache     *segment.Cache
+	health    health
+	parent    parentDir
+	space     space
+	budget    producerBudget
+	flusher   flusher
+	committer *committer // nil: the log is on its own, and has no journal
+	janitor   janitor
 	// scans has a slot for each reader that scans a log: to find a timestamp, for which a whole
 	// batch is decompressed, or to check what was not read since the start. Many of them at once
 	// would take memory and the processors from others.
@@ -105,6 +108,7 @@ type home struct {
 type Log struct {
 	*home
 	path              string
+	name              string // of its directory
 	tp                TopicPartition
 	topicID           uuid.UUID
 	topicIDUnverified bool      // see TopicIDVerified
@@ -122,15 +126,19 @@ type Log struct {
 	// exchanging is held by whoever compacts or mends the log. Nobody waits for it.
 	exchanging sync.Mutex
 
-	segments      atomic.Pointer[[]*segment.Segment] // by base offset, never empty; the last takes the appends
-	start         atomic.Int64                       // log start offset
-	end           atomic.Pointer[logEnd]             // what was written
-	recoveryPoint atomic.Int64                       // everything below is on the disk
-	compacted     atomic.Int64                       // up to where compaction has come
-	cuts          atomic.Int64                       // how often the log was cut before its active segment
-	copied        atomic.Int64                       // see SetCopied
-	settled       atomic.Int64                       // see SetSettled
-	markedRemote  atomic.Bool                        // the remoteFile is there
+	segments atomic.Pointer[[]*segment.Segment] // by base offset, never empty; the last takes the appends
+	start    atomic.Int64                       // log start offset
+	// Invariant: recoveryPoint <= durable.Offset <= end.Offset. The first two change under the
+	// flush slot. advanceDurable checks it; only a truncation lowers them.
+	end           atomic.Pointer[logEnd]   // what was written
+	durable       atomic.Pointer[Position] // see DurableOffset; Pos is -1 if the journal cannot continue there
+	recoveryPoint atomic.Int64             // see RecoveryPoint
+	binding       binding
+	compacted     atomic.Int64 // up to where compaction has come
+	cuts          atomic.Int64 // how often the log was cut before its active segment
+	copied        atomic.Int64 // see SetCopied
+	settled       atomic.Int64 // see SetSettled
+	markedRemote  atomic.Bool  // the remoteFile is there
 	guard         compactionGuard
 	evidence      startEvidence
 	quarantine    logQuarantine
@@ -232,7 +240,7 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.settled.Store(0)
 	}
 	l.config.Store(&c)
-	if l.End().Offset > l.Durable() { // its records may have less time now
+	if l.End().Offset > l.DurableOffset() { // its records may have less time now
 		l.scheduleSync()
 	}
 }
@@ -296,9 +304,13 @@ func (l *Log) CopiedTo() int64 { return l.copied.Load() }
 // End returns the log end offset, the one the next record gets, and where.
 func (l *Log) End() Position { return l.end.Load().Position }
 
-// Durable returns the offset below which everything is on the disk: Kafka's recovery point. It
-// advances when a flush has come back.
-func (l *Log) Durable() int64 { return l.recoveryPoint.Load() }
+// DurableOffset returns the offset below which all records survive a power failure, in their
+// segment files or in the journal. They may be acknowledged.
+func (l *Log) DurableOffset() int64 { return l.durable.Load().Offset }
+
+// RecoveryPoint returns the offset below which the log's own files are synced. It is at most
+// DurableOffset.
+func (l *Log) RecoveryPoint() int64 { return l.recoveryPoint.Load() }
 
 // SyncTo has the log synced up to offset at once, because somebody waits for that. It does not wait
 // itself: see [Log.OnDurable]. The log need not reach that far yet.
@@ -313,8 +325,8 @@ func (l *Log) await(offset int64) {
 	}
 }
 
-// OnDurable sets the one function that is called each time Durable has advanced, from the goroutine
-// that flushed, with no lock of the log held but the flush's.
+// OnDurable sets the one function that is called each time DurableOffset has advanced, from the
+// goroutine that flushed, with no lock of the log held but the flush's.
 func (l *Log) OnDurable(f func()) {
 	l.mu.Lock()
 	l.mu.onDurable = f

@@ -11,6 +11,7 @@ import (
 type metrics struct {
 	all                      *prometheus.Registry // registered as one, so that they go as one
 	fsync                    prometheus.Histogram
+	commits, journaled       prometheus.Counter
 	scrubbed                 prometheus.Counter
 	rotten                   prometheus.Counter
 	compacted, compactedAway prometheus.Counter
@@ -22,8 +23,14 @@ func newMetrics(path string) metrics {
 	return metrics{
 		all: all,
 		fsync: metric.NewHistogram(prometheus.HistogramOpts{
-			Name: "ottla_log_fsync_duration_seconds", Help: "Time an fsync of a segment took.",
+			Name: "ottla_log_fsync_duration_seconds", Help: "Time an fsync of records took, in the journal or in a segment.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 9), // 0.1 ms to 6.5 s
+		}),
+		commits: metric.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_journal_commits_total", Help: "Group commits of the write-ahead journal.",
+		}),
+		journaled: metric.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_journal_written_bytes_total", Help: "Bytes of journal commits, with their padding.",
 		}),
 		scrubbed: metric.NewCounter(prometheus.CounterOpts{
 			Name: "ottla_log_scrubbed_bytes_total", Help: "Bytes of cold segments that were read to see whether they are sound.",
@@ -52,4 +59,11 @@ func (m *metrics) synced(begun time.Time) {
 	if m != nil {
 		m.fsync.Observe(time.Since(begun).Seconds())
 	}
+}
+
+// committed counts a journal commit that began at the given time.
+func (m *metrics) committed(begun time.Time, bytes int64) {
+	m.synced(begun)
+	m.commits.Inc()
+	m.journaled.Add(float64(bytes))
 }

@@ -274,6 +274,9 @@ func (m *Move) Finish(ctx context.Context) (*Log, error) {
 // putInPlace copies what is left of the log, which is closed, and gives the copy its name. After an
 // error, unsure says that the copy may have it all the same.
 func (m *Move) putInPlace(ctx context.Context) (unsure bool, err error) {
+	if _, err := m.to.committer.open(); err != nil { // the copy has a binding
+		return false, m.to.health.judge(err)
+	}
 	if err := m.copyRest(ctx); err != nil {
 		return false, err
 	}
@@ -310,7 +313,7 @@ func (m *Move) copyRest(ctx context.Context) error {
 		base, suffix, _ := segment.ParseName(e.Name()) // what recovery has kept of a segment is named after it, too
 		i := segmentAt(segments, base)
 		done := slices.Contains(segment.Suffixes, suffix) && i >= 0 && segments[i].Base == base && m.copied[segments[i]]
-		if done || e.IsDir() || slices.Contains([]string{deletedSuffix, cleanedSuffix, swapSuffix, ".tmp"}, filepath.Ext(e.Name())) && !isGuard(e.Name()) {
+		if done || e.IsDir() || slices.Contains([]string{deletedSuffix, cleanedSuffix, swapSuffix, ".tmp"}, filepath.Ext(e.Name())) && !isGuard(e.Name()) && parseBinding(e.Name()) == 0 {
 			continue
 		}
 		if err := m.copyFile(ctx, 0, e.Name()); err != nil {
@@ -342,13 +345,14 @@ func (d *Dir) forgetComing(tp TopicPartition) {
 // reopen opens the directory's log of a partition as l was when it was closed. clean says whether
 // Close returned nil. Else recovery reads again what was not flushed.
 func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
-	o := d.logOptions(l.tp, l.topicID, *l.Config(), l.Durable(), l.StartOffset())
+	o := d.logOptions(l.tp, l.topicID, *l.Config(), l.RecoveryPoint(), l.StartOffset())
 	o.Clean, o.CleanedTo, o.MayBeRemote = clean, l.compacted.Load(), true // it begins where l did
 	next, err := OpenLog(o)
 	if err != nil {
 		return nil, err
 	}
 	next.evidence.inherit(&l.evidence)
+	next.binding.used = l.binding.used       // if Close has failed
 	if next.End().Offset == l.End().Offset { // else l knows of batches that are gone
 		// The files do not say all that l knows of its producers.
 		l.mu.Lock()

@@ -78,7 +78,7 @@ func (d *Dir) checkpoint() error {
 	hw := d.HighWatermarks()
 	for _, l := range append(d.comingLogs(), d.Logs()...) {
 		if !l.retiring.Load() {
-			points[l.tp] = l.Durable()
+			points[l.tp] = l.RecoveryPoint()
 		}
 		if start := l.VerifiedStart(); start > 0 {
 			verifiedStarts[l.tp] = start

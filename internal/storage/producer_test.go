@@ -91,7 +91,7 @@ func TestRepeatedAfterKill(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		point := l.Durable()
+		point := l.DurableOffset()
 		l.abandon()
 		l = open(t, fsys, LogOptions{Config: c, RecoveryPoint: point})
 		for i := int32(7); i < 12; i++ {
@@ -414,7 +414,7 @@ func TestProducerOfOldRecords(t *testing.T) {
 	if err := l.Flush(l.End().Offset); err != nil {
 		t.Fatal(err)
 	}
-	point := l.Durable()
+	point := l.DurableOffset()
 	l.abandon()
 	l = open(t, fsys, LogOptions{RecoveryPoint: point})
 	defer l.abandon()
@@ -513,7 +513,7 @@ func TestAbortBesideSnapshot(t *testing.T) {
 	}
 	fsys.Inject(nil)
 	l.abandon()
-	l = open(t, fsys, LogOptions{Config: c, RecoveryPoint: l.Durable()})
+	l = open(t, fsys, LogOptions{Config: c, RecoveryPoint: l.DurableOffset()})
 	firstIsAborted(t, l, l.End().Offset)
 }
 

@@ -44,11 +44,12 @@ func OpenLog(o LogOptions) (*Log, error) {
 		o.home.parent.init(o.home.fs, filepath.Dir(o.Path))
 	}
 	l := &Log{
-		home: o.home, path: o.Path, tp: TopicPartition{o.Topic, o.Partition}, lost: -1,
+		home: o.home, path: o.Path, name: filepath.Base(o.Path), tp: TopicPartition{o.Topic, o.Partition}, lost: -1,
 		appending: make(chan struct{}, 1), flushing: make(chan struct{}, 1), identifying: make(chan struct{}, 1),
 		logger: o.Logger.With("topic", o.Topic, "partition", o.Partition),
 	}
 	l.config.Store(&o.Config)
+	l.durable.Store(&Position{Pos: -1})
 	l.compacted.Store(o.CleanedTo)
 	l.mu.producers = newProducers()
 	l.mu.producers.adopt(&l.budget)
@@ -210,6 +211,9 @@ func (r *recovery) files() error {
 			}
 			r.found = append(r.found, foundSegment{Files: r.l.segmentFiles(base), size: info.Size()})
 		}
+	}
+	if r.l.binding.token.Store(findBinding(entries)); r.l.committer != nil && r.l.binding.token.Load() == 0 {
+		r.l.unsynced.Or(unsyncedIdentity)
 	}
 	r.l.markedRemote.Store(slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == remoteFile }))
 	if err := r.findLostSegments(); err != nil {
@@ -463,10 +467,12 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	}
 	l.publish(l.active(), end, noLastBatch)
 	r.claimStart(o.claimedStart)
-	l.recoveryPoint.Store(min(r.point, end))
-	if o.RecoveryPoint > end {
-		l.lost = o.RecoveryPoint
-		l.logger.Error("log lost its tail: it was durable further than it reaches", "logEndOffset", end, "recoveryPoint", o.RecoveryPoint)
+	if l.setSynced(l.End()); r.point < end {
+		l.setSynced(Position{Offset: r.point, Pos: -1})
+	}
+	if durable := max(o.RecoveryPoint, o.journaledTo); durable > end {
+		l.lost = durable
+		l.logger.Error("log lost its tail: it was durable further than it reaches", "logEndOffset", end, "recoveryPoint", durable)
 	}
 	r.damage, r.lost = slices.DeleteFunc(r.damage, l.isMended), slices.DeleteFunc(r.lost, l.isMended)
 	l.damaged("recovery", nil, r.damage)

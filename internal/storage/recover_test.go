@@ -515,7 +515,7 @@ func TestKillBehindEmptiedSegment(t *testing.T) {
 	if s := l.Segments(); len(s) != 4 || s[1].Bytes > 0 {
 		t.Fatalf("segments are %+v, want four with nothing in the second", s)
 	}
-	o.RecoveryPoint, o.CleanedTo = l.Durable(), l.compacted.Load()
+	o.RecoveryPoint, o.CleanedTo = l.DurableOffset(), l.compacted.Load()
 	l.abandon()
 	l.Log = open(t, fsys, o)
 	for range 20 {

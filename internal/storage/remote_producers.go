@@ -29,9 +29,9 @@ func (l *Log) LacksRemoteProducers() bool {
 func (l *Log) lacksRemoteProducersLocked() bool { return l.StartOffset() < l.mu.producers.knownFrom }
 
 // RestoreProducers rebuilds the producer state from a snapshot as of offset, and the batches behind
-// it. It does nothing unless offset is on the disk, from [Log.LocalStart] to [Log.Durable]. The
-// caller has checked that the snapshot is of this log. Errors are those of the disk, or say that
-// the snapshot is corrupt.
+// it. It does nothing unless offset is on the disk, from [Log.LocalStart] to [Log.RecoveryPoint].
+// The caller has checked that the snapshot is of this log. Errors are those of the disk, or say
+// that the snapshot is corrupt.
 func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
 	if _, err := OpenTxns(snapshot); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
 		return err
 	}
 	defer l.unlockBoth()
-	if offset < l.LocalStart() || offset > l.Durable() {
+	if offset < l.LocalStart() || offset > l.RecoveryPoint() {
 		return nil
 	}
 	if err := vfs.WriteFileAtomic(l.fs, l.snapshotPath(offset), snapshot); err != nil {

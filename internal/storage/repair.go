@@ -47,6 +47,10 @@ func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) 
 	if _, d.clean, err = takeCleanShutdown(fsys, dir); err != nil { // whoever starts next looks for himself
 		return err
 	}
+	if _, err := d.replayJournal(); err != nil {
+		return err
+	}
+	defer d.committer.close(false) // it has no commits
 	points, starts, compacted := d.readCheckpoint(recoveryPointFile), d.loadCheckpoint(logStartFile), d.readCheckpoint(cleanerFile)
 	c := DefaultLogConfig()
 	c.ProducerIDExpiration = math.MaxInt64 // that is the broker's to decide

@@ -299,20 +299,20 @@ func TestGroupCommit(t *testing.T) {
 		l.OnDurable(func() { woken.Add(1) })
 		a := mustAppend(t, l, 3, 10, 1)
 		synctest.Wait() // no time passes: the flush is not the one of the clock
-		if l.Durable() != a.LastOffset+1 || woken.Load() == 0 {
-			t.Errorf("durable to %d after the append of %+v, woken %d times", l.Durable(), a, woken.Load())
+		if l.DurableOffset() != a.LastOffset+1 || woken.Load() == 0 {
+			t.Errorf("durable to %d after the append of %+v, woken %d times", l.DurableOffset(), a, woken.Load())
 		}
 		c.FlushMessages = 1 << 40
 		l.SetConfig(c)
 		mustAppend(t, l, 3, 10, 1)
 		synctest.Wait()
-		if l.Durable() != 3 {
-			t.Errorf("durable to %d without a reason", l.Durable())
+		if l.DurableOffset() != 3 {
+			t.Errorf("durable to %d without a reason", l.DurableOffset())
 		}
 		time.Sleep(1100 * time.Millisecond)
 		synctest.Wait()
-		if l.Durable() != 6 {
-			t.Errorf("durable to %d after a second", l.Durable())
+		if l.DurableOffset() != 6 {
+			t.Errorf("durable to %d after a second", l.DurableOffset())
 		}
 		if err := d.Close(context.Background(), 7, true); err != nil {
 			t.Fatal(err)

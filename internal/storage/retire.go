@@ -21,6 +21,12 @@ func (d *Dir) Delete(l *Log) error {
 // MarkStray takes a log out of the directory whose partition the cluster does not place here. Its
 // files stay under another name: see [SetAside].
 func (d *Dir) MarkStray(l *Log) error {
+	l.flushing <- struct{}{}
+	err := l.voidEntries() // the journal will not keep them
+	<-l.flushing
+	if err != nil {
+		return d.health.judge(err)
+	}
 	path, err := d.retire(l, strayDirSuffix)
 	if err == nil {
 		// Whoever adopts it has no newer place. If this fails, the file is to be removed by hand

@@ -97,6 +97,16 @@ func (s *space) claimForCopy(l *Log, n int64) error {
 	}
 }
 
+// claimSpare takes n bytes for what the directory can do without, if they are at most a sixteenth
+// of what the records of clients may still take.
+func (s *space) claimSpare(n int64) bool {
+	left := s.left.Load()
+	if left != nil && left.Load() < 16*n {
+		return false
+	}
+	return left == nil || left.Add(-n) >= 0
+}
+
 // Full reports whether the directory refuses the records of clients for want of room, or did so in
 // the last seconds.
 func (d *Dir) Full() bool { return d.full.Load() }

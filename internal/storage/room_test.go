@@ -28,7 +28,8 @@ func TestFullDisk(t *testing.T) {
 		l := created(t, d, "t", topicID, c)
 		mustAppend(t, l, 1, 500, 1)
 		time.Sleep(2 * time.Second)
-		fsys.SetCapacity(6000)
+		total, free, _ := d.Space()
+		fsys.SetCapacity(total - free + 5000)
 		full := new(ExhaustedError)
 		appended, refused := int64(1), 0
 		for refused < 20 {
@@ -48,8 +49,8 @@ func TestFullDisk(t *testing.T) {
 			mustAppend(t, l, 1, 500, 1)
 		}
 		time.Sleep(3 * time.Second)
-		if l.Durable() != appended+10 {
-			t.Errorf("%d of %d records are durable once there is room", l.Durable(), appended+10)
+		if l.DurableOffset() != appended+10 {
+			t.Errorf("%d of %d records are durable once there is room", l.DurableOffset(), appended+10)
 		}
 		if err := d.Close(t.Context(), 1, false); err != nil { // killed
 			t.Fatal(err)
@@ -387,8 +388,8 @@ func TestLoadBesideHalfMadeLog(t *testing.T) {
 func TestReserve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newMem(t)
-		fsys.SetCapacity(100_000)
-		const looks = 5 // in so many halves of the interval there are two looks, and none at the end
+		fsys.SetCapacity(100_000 + 8192) // and the journal's header
+		const looks = 5                  // in so many halves of the interval there are two looks, and none at the end
 		var emergency atomic.Bool
 		d := loaded(t, DirOptions{FS: fsys, Space: func() SpaceConfig { return SpaceConfig{Reserve: 40_000, Emergency: emergency.Load()} }})
 		create := func(topic string, essential bool) *Log {

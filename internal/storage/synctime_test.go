@@ -21,14 +21,14 @@ func TestSyncTo(t *testing.T) {
 		for _, want := range []int64{3, 6, 6} {
 			mustAppend(t, l, 3, 10, 1)
 			synctest.Wait()
-			if l.Durable() != want {
-				t.Errorf("with %d records it is durable to %d, want %d", l.End().Offset, l.Durable(), want)
+			if l.DurableOffset() != want {
+				t.Errorf("with %d records it is durable to %d, want %d", l.End().Offset, l.DurableOffset(), want)
 			}
 		}
 		l.SyncTo(7)
 		synctest.Wait()
-		if l.Durable() != 9 {
-			t.Errorf("durable to %d, want all", l.Durable())
+		if l.DurableOffset() != 9 {
+			t.Errorf("durable to %d, want all", l.DurableOffset())
 		}
 		if err := d.Close(context.Background(), 7, true); err != nil {
 			t.Fatal(err)

@@ -91,7 +91,7 @@ func (l *Log) startAt(offset int64, past *Past) error {
 	if err := l.syncNames(); err != nil {
 		return l.health.judge(err)
 	}
-	l.recoveryPoint.Store(offset) // an empty log is on the disk
+	l.setSynced(l.End()) // an empty log is on the disk
 	if err := l.listFrom(offset); err != nil && !segment.Exhausted(err) {
 		return l.health.judge(err)
 	}
@@ -149,7 +149,10 @@ func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
 	var evidence startEvidence
 	evidence.inherit(&l.evidence)
 	segments := *l.segments.Load()
-	if err = l.unlist(segments[max(0, segmentAt(segments, known))].Base, math.MaxInt64); err == nil {
+	if err = l.voidEntries(); err == nil {
+		err = l.unlist(segments[max(0, segmentAt(segments, known))].Base, math.MaxInt64)
+	}
+	if err == nil {
 		err = l.lowerCheckpoints(offset)
 	}
 	if err == nil {
@@ -222,6 +225,7 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 // has cut. The flush slot is held.
 func (l *Log) lowerCheckpoints(offset int64) error {
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), offset))
+	l.durable.Store(&Position{Offset: min(l.DurableOffset(), offset), Pos: -1})
 	l.start.Store(min(l.start.Load(), offset))
 	l.evidence.lower(offset)
 	l.compacted.Store(min(l.compacted.Load(), offset))
@@ -276,13 +280,13 @@ func (l *Log) complete() error {
 	if l.snapshotAt != end {
 		l.snapshotProducers(end)
 	}
-	err := errors.Join(l.syncEpochs(), l.seal(*l.segments.Load()), l.active().Complete(), l.syncNames())
+	err := errors.Join(l.voidEntries(), l.syncEpochs(), l.seal(*l.segments.Load()), l.active().Complete(), l.syncNames())
 	if err == nil { // else a start would go by the snapshot, and lack what could not be written
 		err = errors.Join(l.updateSegmentList(), l.writeSnapshots(end))
 	}
 	if err != nil {
 		return err
 	}
-	l.recoveryPoint.Store(end)
+	l.setSynced(l.End())
 	return nil
 }

@@ -93,6 +93,9 @@ func (v *verifier) dir(path string) error {
 			v.found(filepath.Join(path, metaPropertiesFile), "%v", err)
 		}
 	}
+	if err := v.journal(path); err != nil {
+		return err
+	}
 	checkpoints := map[string]map[TopicPartition]int64{}
 	for _, name := range offsetFiles {
 		saved, err := readOffsets(v.fs, filepath.Join(path, name))

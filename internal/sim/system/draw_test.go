@@ -63,6 +63,7 @@ func (d *draw) drawCluster() {
 		when(d.tiered && d.chance(30), " follower.fetch.last.tiered.offset.enable=true") +
 		when(d.chance(20), " broker.session.timeout.ms=9000 replica.lag.time.max.ms=30000") +
 		when(d.brisk, " log.cleaner.backoff.ms=250 remote.log.manager.task.interval.ms=250") +
+		when(d.chance(60), " ottla.log.journal.max.bytes="+pick(d, "65536", "524288")) +
 		when(d.chance(20), " metadata.log.max.record.bytes.between.snapshots=4000"))
 }
 

@@ -2,9 +2,9 @@
 // many segment files durable with one write and one fsync.
 //
 // The journal holds copies of bytes that their segment files already have in the page cache. A
-// [Batch] collects them, and [Journal.Commit] makes them durable. Once the segment files are synced,
-// [Journal.Release] frees the space. After a crash, [Read] returns what was committed and not
-// released. Which entries still apply is the caller's decision: see package storage.
+// [Batch] collects them, and [Journal.Commit] makes them durable. Once the segment files are
+// synced, [Journal.Release] frees the space. After a crash, [Read] returns what was committed and
+// not released. Which entries still apply is the caller's decision: see package storage.
 //
 // The file is written once and then overwritten. An fsync of overwritten blocks changes no metadata
 // of the file system, and so takes a half to a quarter of the time of an append's.
@@ -40,7 +40,8 @@ type Options struct {
 const MinBytes = leastExtents * blockBytes
 
 // A Journal is the open file. It may be used by many goroutines, and starts none. After any error
-// but [ErrFull] it may only be closed: the kernel may have dropped what a failed fsync was to write.
+// but [ErrFull] it may only be closed: the kernel may have dropped what a failed fsync was to
+// write.
 type Journal struct {
 	file    vfs.File
 	mayGrow func(bytes int64) bool
@@ -68,7 +69,8 @@ func Open(fsys vfs.FS, path string, o Options) (*Journal, error) {
 }
 
 // Empty durably discards all commits of the journal at path, and shrinks it to its header. If there
-// is no file it creates one. The journal must not be open. After a crash it has all commits or none.
+// is no file it creates one. The journal must not be open. After a crash it has all commits or
+// none.
 func Empty(fsys vfs.FS, path string) error {
 	_, err := empty(fsys, path)
 	return err

@@ -297,7 +297,8 @@ func TestNoRoom(t *testing.T) {
 	}
 }
 
-// FuzzRead gives Read a file with an intact header, and a commit of any bytes with a right checksum.
+// FuzzRead gives Read a file with an intact header, and a commit of any bytes with a right
+// checksum.
 func FuzzRead(f *testing.F) {
 	e := Entry{Log: "t-0", Token: 1, Bytes: 3}
 	f.Add(append(e.appendHeader(nil), "abc"...), []byte("rest"))

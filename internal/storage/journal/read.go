@@ -18,8 +18,8 @@ type Stored struct {
 
 // Contents is what a journal has that was committed and not released.
 type Contents struct {
-	// Entries are those of all intact commits, ordered by token, segment and position. The last commit may
-	// not have been acknowledged.
+	// Entries are those of all intact commits, ordered by token, segment and position. The last
+	// commit may not have been acknowledged.
 	Entries []Stored
 	// Corruption, unless it is empty, says why durable commits may be missing from Entries.
 	Corruption string

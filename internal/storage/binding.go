@@ -1,0 +1,110 @@
+package storage
+
+import (
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+)
+
+// A binding is an empty file in a log's directory, whose name holds a random token. A journal entry
+// is replayed only if its token is that of the log's binding. This one rule orders the journal with
+// everything that removes or rewrites records:
+//
+//   - A log takes a new token before a journaled segment is truncated or sealed, and when it
+//     is closed. Compaction, repair and remote storage work on sealed segments only.
+//   - A deleted log takes its binding with it, and a new log of the same name has another token.
+//   - The name ends in ".deleted". Apache Kafka and earlier releases of ottla remove such files
+//     when they open a log, so nothing is replayed into a log that they have used since.
+//
+// So replay only ever writes bytes where the same bytes were before.
+type binding struct {
+	token atomic.Uint64 // 0 if there is no file
+	// used says that the journal may have entries with the token. The flush slot guards it.
+	used bool
+}
+
+const bindingPrefix = "ottla-journal."
+
+func bindingName(token uint64) string {
+	return fmt.Sprintf("%s%016x%s", bindingPrefix, token, deletedSuffix)
+}
+
+// parseBinding returns the token in the name of a binding, and 0 for any other name.
+func parseBinding(name string) uint64 {
+	hex := strings.TrimSuffix(strings.TrimPrefix(name, bindingPrefix), deletedSuffix)
+	if token, err := strconv.ParseUint(hex, 16, 64); err == nil && name == bindingName(token) {
+		return token
+	}
+	return 0
+}
+
+// findBinding returns the token of the binding among the entries of a log's directory, or 0.
+func findBinding(entries []fs.DirEntry) uint64 {
+	for _, e := range entries {
+		if token := parseBinding(e.Name()); token != 0 {
+			return token
+		}
+	}
+	return 0
+}
+
+func newToken() uint64 { return rand.Uint64() | 1 }
+
+// bind creates the binding of a log that has none and belongs to a Dir. The caller holds the
+// identity slot, and syncs the directory.
+func (l *Log) bind() error {
+	if l.committer == nil || l.binding.token.Load() != 0 {
+		return nil
+	}
+	if _, err := l.committer.open(); err != nil { // a binding without a journal means that the journal is lost
+		return err
+	}
+	token := newToken()
+	f, err := l.fs.Create(filepath.Join(l.path, bindingName(token)))
+	if err != nil {
+		return err
+	}
+	l.binding.token.Store(token)
+	return f.Close()
+}
+
+// voidEntries makes the journal's entries of this log unnecessary, and then keeps them from being
+// replayed. The flush slot is held. After an error the entries may still be replayed, and it may be
+// called again.
+func (l *Log) voidEntries() error {
+	if !l.binding.used {
+		return nil
+	}
+	if err := l.syncJournaled(); err != nil {
+		return err
+	}
+	token := newToken()
+	if err := l.fs.Rename(filepath.Join(l.path, bindingName(l.binding.token.Load())), filepath.Join(l.path, bindingName(token))); err != nil {
+		return fmt.Errorf("void journal entries of %s: %w", l.tp, err)
+	}
+	l.binding.token.Store(token)
+	if err := l.fs.SyncDir(l.path); err != nil {
+		return fmt.Errorf("void journal entries of %s: %w", l.tp, err)
+	}
+	l.binding.used = false
+	return nil
+}
+
+// syncJournaled syncs the segment whose last durable records are only in the journal, if there is
+// one. The flush slot is held.
+func (l *Log) syncJournaled() error {
+	durable, segments := l.durable.Load(), *l.segments.Load()
+	i := segmentAt(segments, durable.SegmentBase)
+	if durable.Offset == l.RecoveryPoint() || i < 0 || segments[i].Active() == nil {
+		return nil
+	}
+	s, err := segments[i].Active().BeginSync()
+	if err != nil {
+		return err
+	}
+	return s.Done(s.File.Sync())
+}

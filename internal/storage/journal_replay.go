@@ -1,0 +1,231 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/internal/segment"
+	"ottla/internal/storage/journal"
+	"ottla/internal/vfs"
+)
+
+// replayBytes is the size of the writes of a replay.
+const replayBytes = 1 << 20
+
+// A journalReplay copies the entries of a log directory's journal into their segment files, before
+// any log is opened. It writes only bytes that were at the same place before (see binding), and
+// empties the journal only when they are synced. So it can be interrupted and repeated.
+type journalReplay struct {
+	d    *Dir
+	file vfs.File // the journal
+}
+
+// A replayedLog is the outcome for the entries with one token.
+type replayedLog struct {
+	tp  TopicPartition
+	end int64 // the offset up to which the log was durable; 0 if the entries do not apply
+	// unbound says that the log has the entries' segment, and no binding: another broker has opened
+	// it.
+	unbound bool
+	err     error
+}
+
+// replayJournal replays the journal that the last process has left. It returns, for the logs that
+// had entries, the offset up to which they were durable. An error means that the disk has failed or
+// is full, and that nothing is lost.
+func (d *Dir) replayJournal() (ends map[TopicPartition]int64, err error) {
+	path := filepath.Join(d.o.Path, journalFile)
+	file, err := d.fs.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if marked, err := d.markJournaledIncomplete("it is missing"); err != nil || !marked {
+			return nil, err
+		}
+		return nil, journal.Empty(d.fs, path) // else each start would find it missing again
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open journal: %w", err)
+	}
+	began := time.Now()
+	contents, err := journal.Read(file)
+	var logs []replayedLog
+	if err == nil {
+		logs = (&journalReplay{d, file}).run(contents.Entries)
+	}
+	_ = file.Close() // it was only read
+	ends, foreign := map[TopicPartition]int64{}, false
+	for _, l := range logs {
+		if err, foreign = errors.Join(err, l.err), foreign || l.unbound; l.end > 0 {
+			ends[l.tp] = max(ends[l.tp], l.end)
+		}
+	}
+	switch {
+	case err != nil || contents.Shrunk:
+		return nil, err
+	case contents.Corruption != "":
+		if _, err = d.markJournaledIncomplete(contents.Corruption); err == nil {
+			err = d.quarantineJournal(path)
+		}
+	case foreign:
+		d.o.Logger.Warn("another broker has used the log directory since ottla was killed: the journal is not replayed. "+
+			"If the power failed, the logs may lack their last records", "path", path)
+		err = d.quarantineJournal(path)
+	case len(contents.Entries) > 0:
+		d.o.Logger.Info("replayed the journal", "path", path, "logs", len(ends), "duration", time.Since(began).String())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ends, journal.Empty(d.fs, path)
+}
+
+// run replays entries, which are ordered by token, for several logs at a time.
+func (r *journalReplay) run(entries []journal.Stored) []replayedLog {
+	var byToken [][]journal.Stored
+	for len(entries) > 0 {
+		n := runLength(entries, func(a, b *journal.Stored) bool { return a.Token == b.Token })
+		byToken, entries = append(byToken, entries[:n]), entries[n:]
+	}
+	logs := make([]replayedLog, len(byToken))
+	concurrently(r.d.o.FlushThreads, len(logs), func(i int) { logs[i] = r.log(byToken[i]) })
+	return logs
+}
+
+// runLength returns how many entries at the front belong together, pair by pair.
+func runLength(entries []journal.Stored, together func(a, b *journal.Stored) bool) int {
+	n := 1
+	for n < len(entries) && together(&entries[n-1], &entries[n]) {
+		n++
+	}
+	return n
+}
+
+// log replays the entries of one token, if a log is still bound to it.
+func (r *journalReplay) log(entries []journal.Stored) (l replayedLog) {
+	tp, ok := parsePartitionDir(entries[0].Log)
+	if !ok {
+		return l
+	}
+	dir := filepath.Join(r.d.o.Path, tp.String())
+	files, err := r.d.fs.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) { // it was deleted, moved or lost: the checkpoint tells which
+		return replayedLog{tp: tp, end: entries[len(entries)-1].NextOffset}
+	}
+	l.tp, l.err = tp, err
+	for token := findBinding(files); len(entries) > 0 && l.err == nil; {
+		n := runLength(entries, func(a, b *journal.Stored) bool { return a.Segment == b.Segment })
+		path := segment.Files{Dir: dir, Base: entries[0].Segment}.Path(segment.LogSuffix)
+		switch info, err := r.d.fs.Stat(path); {
+		case errors.Is(err, fs.ErrNotExist): // retention has deleted it
+		case err != nil:
+			l.err = err
+		case token == entries[0].Token:
+			l.end, l.err = entries[n-1].NextOffset, r.segment(path, entries[:n])
+		case token == 0 && info.Size() > 0: // a new log gets its binding before its first record
+			l.unbound = true
+		}
+		entries = entries[n:]
+	}
+	return l
+}
+
+// segment writes entries, which are ordered by position, into a segment file, and syncs it.
+func (r *journalReplay) segment(path string, entries []journal.Stored) (err error) {
+	f, err := r.d.fs.OpenReadWrite(path)
+	if err != nil {
+		return fmt.Errorf("replay journal: %w", err)
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	var buf []byte
+	for len(entries) > 0 {
+		from := entries[0].Pos
+		n := runLength(entries, func(a, b *journal.Stored) bool { return a.Pos+a.Bytes == b.Pos && b.Pos-from < replayBytes })
+		buf = buf[:0]
+		for _, e := range entries[:n] {
+			at := len(buf)
+			buf = slices.Grow(buf, int(e.Bytes))[:at+int(e.Bytes)]
+			if n, err := r.file.ReadAt(buf[at:], e.At); n < int(e.Bytes) {
+				return fmt.Errorf("read journal: %w", err)
+			}
+		}
+		if _, err := f.WriteAt(buf, int64(from)); err != nil {
+			return fmt.Errorf("replay journal: %w", err)
+		}
+		entries = entries[n:]
+	}
+	if err := f.Sync(); err != nil {
+		return &segment.SyncError{Err: err}
+	}
+	return nil
+}
+
+// markJournaledIncomplete marks every log that has a binding as incomplete, since the journal may
+// have had its last records. cause says what is wrong with the journal. found says that there is
+// such a log.
+func (d *Dir) markJournaledIncomplete(cause string) (found bool, err error) {
+	entries, err := d.fs.ReadDir(d.o.Path)
+	if err != nil {
+		return false, fmt.Errorf("list log directory: %w", err)
+	}
+	errs, bound := make([]error, len(entries)), make([]bool, len(entries))
+	concurrently(d.o.FlushThreads, len(entries), func(i int) {
+		if _, ok := parsePartitionDir(entries[i].Name()); !ok || !entries[i].IsDir() {
+			return
+		}
+		dir := filepath.Join(d.o.Path, entries[i].Name())
+		files, err := d.fs.ReadDir(dir)
+		if errs[i], bound[i] = err, findBinding(files) != 0; bound[i] && !d.clean { // a clean stop has synced all segments
+			errs[i] = markIncomplete(d.fs, dir)
+		}
+	})
+	if found = slices.Contains(bound, true); found && !d.clean {
+		d.o.Logger.Error("the journal is lost, so the logs of this directory may lack their last records: they count as incomplete until they are in sync (check the disk)",
+			"path", filepath.Join(d.o.Path, journalFile), "cause", cause)
+	}
+	return found, errors.Join(errs...)
+}
+
+// quarantineJournal renames the journal, which is removed after the quarantine's retention.
+func (d *Dir) quarantineJournal(path string) error {
+	if err := d.fs.Rename(path, fmt.Sprintf("%s.%d%s", path, time.Now().UnixMilli(), segment.QuarantineSuffix)); err != nil {
+		return fmt.Errorf("quarantine journal: %w", err)
+	}
+	return nil
+}
+
+// expireQuarantinedJournal has the file name in the log directory removed in due time, if
+// quarantineJournal has made it.
+func (d *Dir) expireQuarantinedJournal(name string) {
+	rest, isJournal := strings.CutPrefix(name, journalFile+".")
+	ms, err := strconv.ParseInt(strings.TrimSuffix(rest, segment.QuarantineSuffix), 10, 64)
+	if isJournal && err == nil && strings.HasSuffix(rest, segment.QuarantineSuffix) {
+		d.janitor.removeAfter(d.o.Quarantine().Retention-time.Since(time.UnixMilli(ms)), filepath.Join(d.o.Path, name))
+	}
+}
+
+// journal reports if the journal of a log directory has records that the segments may lack.
+func (v *verifier) journal(dir string) error {
+	path := filepath.Join(dir, journalFile)
+	file, err := v.fs.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("open journal: %w", err)
+	}
+	defer file.Close()
+	switch c, err := journal.Read(file); {
+	case err != nil:
+		return err
+	case c.Corruption != "":
+		v.report(Finding{Path: path, Pos: -1, Offset: -1, Loss: true, Reason: "the journal is corrupt, so the logs may lack their last records: " + c.Corruption})
+	case len(c.Entries) > 0:
+		v.found(path, "has records that the segments may lack after a power failure: start ottla on this directory and stop it, before another broker uses it")
+	}
+	return nil
+}
