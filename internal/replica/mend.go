@@ -33,8 +33,11 @@ const (
 // limitAtAwaitedGap returns up to where a reader at offset may read, at most upTo. It is a
 // *storage.CorruptError at missing records that another replica may still supply: a consumer would
 // skip them, and a follower would copy the gap.
-func limitAtAwaitedGap(v *view, offset int64, upTo storage.Position) (storage.Position, error) {
+func (p *Partition) limitAtAwaitedGap(v *view, offset int64, upTo storage.Position) (storage.Position, error) {
 	gap, ok := v.log.AwaitedGap(offset)
+	for ok && p.hasGivenUp(v, gap.To) {
+		gap, ok = v.log.AwaitedGap(gap.To)
+	}
 	switch {
 	case !ok || v.replicas < 2 || gap.From >= upTo.Offset:
 		return upTo, nil
@@ -42,7 +45,7 @@ func limitAtAwaitedGap(v *view, offset int64, upTo storage.Position) (storage.Po
 		return storage.Position{Offset: gap.From, Pos: -1}, nil
 	}
 	reason := fmt.Sprintf("the records from offset %d to %d are missing, and are being fetched from another replica", gap.From, gap.To)
-	return upTo, &storage.CorruptError{Path: v.log.Path(), Reason: reason}
+	return upTo, &storage.CorruptError{Path: v.log.Path(), Reason: reason, Next: gap.To}
 }
 
 // mendSoon has the damage of the log mended, if there is any and another replica to ask.
@@ -68,7 +71,8 @@ func (p *Partition) mend(ctx context.Context) {
 		}
 		damage := v.log.Damage()
 		done := len(damage) == 0 || v.err == nil && v.replicas < 2
-		if done || pause == mendMaxRetry { // if no replica has the records, readers go on behind them
+		awaited := slices.ContainsFunc(damage, func(d storage.Damage) bool { return !p.hasGivenUp(v, d.To) })
+		if done || !awaited { // remote storage may have what is left
 			v.log.SetRepairing(false)
 		}
 		if done || v.replicas < 2 {
@@ -114,7 +118,7 @@ func (p *Partition) fetchAgain(ctx context.Context, v *view, from, to int64) (ba
 		errs = append(errs, fmt.Errorf("broker %d: %w", id, err))
 	}
 	if len(errs) == len(target.Replicas)-1 && !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, errLacks) }) {
-		p.giveUp(v, to) // the others have copied the gap under an earlier leader epoch
+		p.giveUp(v, to) // the others have lost them too, or copied the gap under an earlier leader epoch
 	}
 	return nil, errors.Join(errs...)
 }
@@ -140,7 +144,9 @@ func (p *Partition) fetchAgainFrom(ctx context.Context, log *storage.Log, broker
 			return nil, errors.New("the answer is about something else")
 		}
 		got := &resp.Topics[0].Partitions[0]
-		if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
+		if err := kerr.ErrorForCode(got.ErrorCode); errors.Is(err, kerr.CorruptMessage) && next == from {
+			return nil, fmt.Errorf("%w: %w", errLacks, err)
+		} else if err != nil {
 			return nil, err
 		}
 		was := next
@@ -166,7 +172,7 @@ const consumerFetchVersion = 13
 // ottla's brokers add their compaction marks.
 const debugConsumerID = -2
 
-// errLacks says that another replica has a gap where this one is corrupt.
+// errLacks says that another replica has a gap, or corruption, where this one is corrupt.
 var errLacks = errors.New("it lacks the records too")
 
 // takeBatches appends to batches those of b that begin in [next, to), and returns the offset up to

@@ -138,7 +138,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	offset := o.Offset
 	upTo, err := limitAtUnresolved(v.log, o.Isolation, offset, upTo)
 	if err == nil {
-		upTo, err = limitAtAwaitedGap(v, offset, upTo)
+		upTo, err = p.limitAtAwaitedGap(v, offset, upTo)
 	}
 	if err != nil {
 		return ReadResult{}, err

@@ -101,3 +101,30 @@ func TestSegmentThatAllReplicasHaveLost(t *testing.T) {
 		})
 	}
 }
+
+// TestGapAwaitsAbsentReplica: a replica with a gap is elected, and the intact one stays away for
+// long. A third replica that has lost its disk must not copy the gap meanwhile.
+func TestGapAwaitsAbsentReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, values := startReplicasWithSegments(t, 3, 1)
+		for _, n := range w.brokers() {
+			n.stop()
+		}
+		intact, emptied, damaged := w.brokers()[0], w.brokers()[1], w.brokers()[2]
+		emptied.loseDirectory("/data/r-0")
+		damaged.loseSegment(1)
+		w.startThese(damaged, emptied)
+		time.Sleep(10 * time.Minute)
+		if leader := w.partitionOf("r").Leader; int(leader) != damaged.id {
+			t.Fatalf("the leader is %d", leader)
+		}
+		w.startThese(intact)
+		time.Sleep(2 * time.Minute)
+		w.awaitInSync("r", 3)
+		intact.stop()
+		damaged.stop()
+		if got := w.committedUpTo(values[len(values)-1]); !slices.Equal(got, values) {
+			t.Errorf("the new replica has %d of %d records", len(got), len(values))
+		}
+	})
+}
