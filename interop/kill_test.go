@@ -5,6 +5,7 @@ package interop
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -23,7 +24,12 @@ func TestKill(t *testing.T) {
 	for round, kind := range []string{"ottla", "ottla", "apache", "ottla", "apache", "ottla", "ottla"} {
 		var b *broker
 		if kind == "apache" {
+			before := ownFiles(t, dir, topic)
 			b = startApacheProcess(t, freePort(t), dir)
+			b.lead(t, topic, partitions)
+			if after := ownFiles(t, dir, topic); len(before) < partitions || len(after) > 0 {
+				t.Errorf("of the files %v, Apache Kafka has left %v", before, after)
+			}
 		} else {
 			b = startBroker(t, dir)
 		}
@@ -38,6 +44,17 @@ func TestKill(t *testing.T) {
 	b := startBroker(t, dir)
 	b.lead(t, topic, partitions)
 	checkAcked(t, b.read(t, topic), acked, "at the end")
+}
+
+// ownFiles returns a topic's journal bindings and segment lists. They would be wrong once another
+// broker has changed the segments, so ottla relies on Apache Kafka to remove them.
+func ownFiles(t *testing.T, dir, topic string) []string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, topic+"-*", "ottla-*.deleted"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
 }
 
 // lead waits until every partition of topic has a leader.
