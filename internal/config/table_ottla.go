@@ -64,7 +64,7 @@ var ottlaKeys = []Key{
 	{Name: "ottla.log.flush.background.ms", Type: Long, Default: to("1000"), Rule: atLeast(0), State: Honoured,
 		Doc: "Longest time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the system."},
 	{Name: "ottla.log.journal.max.bytes", Type: Long, Default: to("268435456"), Rule: atLeast(65536), State: Honoured,
-		Doc: "Largest size of the write-ahead journal of each log directory, in bytes. It grows only as far as the load requires. " +
+		Doc: "Largest size of the write-ahead journal of each log directory, in bytes. It grows only as far as the load requires, and to a sixteenth of the disk at most. " +
 			"A smaller journal makes the broker sync segment files more often."},
 	{Name: "ottla.log.scrub.bytes.per.second", Type: Long, Default: to("10485760"), Rule: atLeast(0), State: Honoured,
 		Doc: "Bytes that each log directory's sealed segments are read with a second, once in two days, to find what rots on the disk; 0 leaves them alone."},

@@ -57,7 +57,11 @@ func (c *committer) open() (*journal.Journal, error) {
 	if j := c.journal.Load(); j != nil {
 		return j, nil
 	}
-	j, err := journal.Open(c.d.fs, c.path(), journal.Options{MaxBytes: c.d.o.JournalBytes, MayGrow: c.d.space.claimSpare})
+	o := journal.Options{MaxBytes: c.d.o.JournalBytes, MayGrow: c.d.space.claimSpare}
+	if total, _, err := c.d.Space(); err == nil { // the journal shrinks only at a stop
+		o.MaxBytes = min(o.MaxBytes, int64(total/16))
+	}
+	j, err := journal.Open(c.d.fs, c.path(), o)
 	c.journal.Store(j)
 	return j, err
 }

@@ -65,7 +65,7 @@ func (d *Dir) replayJournal() (ends map[TopicPartition]int64, err error) {
 		}
 	}
 	switch {
-	case err != nil || contents.Shrunk:
+	case err != nil || contents.Shrunk && contents.Corruption == "":
 		return nil, err
 	case contents.Corruption != "":
 		if _, err = d.markJournaledIncomplete(contents.Corruption); err == nil {
@@ -208,7 +208,8 @@ func (d *Dir) expireQuarantinedJournal(name string) {
 	}
 }
 
-// journal reports if the journal of a log directory has records that the segments may lack.
+// journal reports if the journal of a log directory has records that the segments may lack. The
+// journal of a running broker always has some, and changes while it is read.
 func (v *verifier) journal(dir string) error {
 	path := filepath.Join(dir, journalFile)
 	file, err := v.fs.Open(path)
@@ -220,12 +221,23 @@ func (v *verifier) journal(dir string) error {
 	}
 	defer file.Close()
 	switch c, err := journal.Read(file); {
+	case c.Corruption == "" && len(c.Entries) == 0 && err == nil, v.inUse(dir):
 	case err != nil:
 		return err
 	case c.Corruption != "":
 		v.report(Finding{Path: path, Pos: -1, Offset: -1, Loss: true, Reason: "the journal is corrupt, so the logs may lack their last records: " + c.Corruption})
-	case len(c.Entries) > 0:
+	default:
 		v.found(path, "has records that the segments may lack after a power failure: start ottla on this directory and stop it, before another broker uses it")
 	}
 	return nil
+}
+
+// inUse reports whether a broker holds a log directory. If none does, it holds the lock for a
+// moment.
+func (v *verifier) inUse(dir string) bool {
+	lock, err := v.fs.Lock(filepath.Join(dir, lockFile))
+	if err == nil {
+		_ = lock.Close() // the end of the process releases it too
+	}
+	return errors.Is(err, vfs.ErrLocked)
 }

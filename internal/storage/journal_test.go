@@ -443,6 +443,14 @@ func TestToolsKnowTheJournal(t *testing.T) {
 			t.Errorf("after a repair verify finds %+v", found)
 		}
 		cut.check(t, disk)
+
+		s := newJournalScript(t)
+		defer kill(t, s.dirs...)
+		s.create("t", topicID)
+		s.write(20, "t")
+		if disk = s.fsys; len(verify()) > 0 {
+			t.Errorf("while the broker runs, verify finds %+v", verify())
+		}
 	})
 }
 

@@ -33,7 +33,7 @@ type Verified struct {
 
 // VerifyPath reads every segment, index, snapshot and checkpoint of a log directory and calls
 // report with all that is wrong. It does the same for a partition's directory, or a single .log or
-// .checkpoint file with the indexes beside it. It only reads and takes no lock; under a running
+// .checkpoint file with the indexes beside it. It only reads, and needs no lock; under a running
 // broker the end of an active segment may look torn. An error means that path could not be read.
 func VerifyPath(fsys vfs.FS, path string, report func(Finding)) (Verified, error) {
 	v := verifier{fs: fsys, report: report}

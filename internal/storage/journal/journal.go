@@ -18,6 +18,7 @@ import (
 	"io"
 	"io/fs"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -96,6 +97,9 @@ func overwrite(fsys vfs.FS, path string, h header) error {
 	}
 	if err = writeHeader(file, h); err == nil {
 		err = file.Truncate(firstCommit) // if a crash undoes this, the salt tells the blocks apart
+	}
+	if err == nil { // the process that created the file may have been killed before this
+		err = fsys.SyncDir(filepath.Dir(path))
 	}
 	return errors.Join(err, file.Close())
 }
