@@ -288,7 +288,10 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 		return nil
 	}
 	end := log.End().Offset
-	to := min(end, log.DoubtedFrom()) // a corrupt epoch could hide that the log diverges
+	to := end
+	if !slices.Contains(target.LastKnownELR, p.set.nodeID) { // a leader recovery may need the batch
+		to = min(end, log.DoubtedFrom()) // a corrupt epoch could hide that the log diverges
+	}
 	for _, d := range log.Damage() {
 		to = min(to, d.From)
 	}

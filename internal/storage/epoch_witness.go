@@ -49,8 +49,9 @@ type doubtedEpoch struct {
 	before int32 // the epoch that the batch has otherwise
 }
 
-// endWitness makes the recovered epochs the witness, and notes what they cannot confirm.
-func (r *recovery) endWitness() {
+// endWitness makes the recovered epochs the witness, and notes what they cannot confirm. Below
+// journaledTo, the journal's checksums have covered the batches.
+func (r *recovery) endWitness(journaledTo int64) {
 	l := r.l
 	saved, list := l.recovering.Swap(nil), l.epochs.list()
 	if len(list) == 0 {
@@ -61,7 +62,7 @@ func (r *recovery) endWitness() {
 	if len(list) > 1 {
 		before = max(before, list[len(list)-2].Epoch)
 	}
-	if last.Offset == r.lastBatch && last.Offset >= saved.flushed && last.Offset >= r.point && last.Epoch > before {
+	if last.Offset == r.lastBatch && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
 		l.doubted.Store(&doubtedEpoch{last, l.End().Offset, before})
 	}
 }

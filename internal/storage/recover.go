@@ -73,7 +73,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.mu.producers.release()
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
-	r.endWitness()
+	r.endWitness(o.journaledTo)
 	l.loadCompactionMarks(o.CleanedTo)
 	r.listQuarantine(began, o.highWatermark)
 	return l, nil
