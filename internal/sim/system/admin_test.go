@@ -98,6 +98,8 @@ func electUnclean(r *run, s step) {
 		r.history.update(func() { p.unclean = true })
 		if res := c.admin(election(uncleanElection, t.name, 0), kerr.ElectionNotNeeded, kerr.EligibleLeadersNotAvailable); res.err != nil && !res.inDoubt {
 			r.history.update(func() { p.unclean = before })
+		} else {
+			r.history.update(func() { r.history.uncleanElection = true })
 		}
 		r.leaveForRest(func() {
 			if v := get(r.history, func() *violation { return r.history.checkNoneAborted(p) }); v != nil {

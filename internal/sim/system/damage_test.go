@@ -223,7 +223,7 @@ func damage(r *run, s step, m *machine, h harm, change func(*machine, *rand.Rand
 		did := change(m, s.rand())
 		if did != "" {
 			r.logf("node %d: %s", m.id, did)
-			r.history.noteDamage(!ok, !h.undetectable)
+			r.history.noteDamage(!ok || r.history.hasUncleanElection(), !h.undetectable)
 		}
 		return did != ""
 	})

@@ -26,6 +26,7 @@ type history struct {
 	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
 	// loss has to be reported, unless a disk was rolled back: no node can notice that.
 	beyondBudget, rolledBack bool
+	uncleanElection          bool     // see hasUncleanElection
 	warnings                 []string // in the logs of the nodes
 }
 
@@ -129,6 +130,10 @@ func get[T any](h *history, read func() T) T {
 
 func (h *history) isBeyondBudget() bool        { return get(h, func() bool { return h.beyondBudget }) }
 func (h *history) isDeleted(p *partition) bool { return get(h, func() bool { return p.deleted }) }
+
+// hasUncleanElection reports whether one may have happened. Its winner is at first the only replica
+// that may lead, so any damage can then exceed what ottla promises to survive.
+func (h *history) hasUncleanElection() bool { return get(h, func() bool { return h.uncleanElection }) }
 
 // isLossy reports whether acknowledged records of a partition may be gone for good reason.
 func (h *history) isLossy(p *partition) bool {
