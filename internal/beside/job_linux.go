@@ -130,7 +130,12 @@ func set(group, file, value string) {
 func startLowest(cmd *exec.Cmd, oldGroup string) error {
 	started := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for good: the thread ends with the goroutine, and its priority with it
+		runtime.LockOSThread()            // for good: the thread ends with the goroutine, and its priority with it
+		if unix.Gettid() == os.Getpid() { // Go never ends the main thread, which would stay in the group
+			defer runtime.UnlockOSThread()
+			started <- startLowest(cmd, oldGroup) // on another thread, as this one is taken
+			return
+		}
 		if oldGroup != "" {
 			set(oldGroup, "tasks", strconv.Itoa(unix.Gettid()))
 		}
