@@ -22,8 +22,12 @@ const replayBytes = 1 << 20
 // any log is opened. It writes only bytes that were at the same place before (see binding), and
 // empties the journal only when they are synced. So it can be interrupted and repeated.
 type journalReplay struct {
-	d    *Dir
-	file vfs.File // the journal
+	fs      vfs.FS
+	dir     string   // the log directory
+	file    vfs.File // the journal
+	threads int
+	// apply is called with the entries that apply to the segment file at path, ordered by position.
+	apply func(r *journalReplay, path string, entries []journal.Stored) error
 }
 
 // A replayedLog is the outcome for the entries with one token.
@@ -55,7 +59,7 @@ func (d *Dir) replayJournal() (ends map[TopicPartition]int64, err error) {
 	contents, err := journal.Read(file)
 	var logs []replayedLog
 	if err == nil {
-		logs = (&journalReplay{d, file}).run(contents.Entries)
+		logs = (&journalReplay{fs: d.fs, dir: d.o.Path, file: file, threads: d.o.FlushThreads, apply: writeSegment}).run(contents.Entries)
 	}
 	_ = file.Close() // it was only read
 	ends, foreign := map[TopicPartition]int64{}, false
@@ -92,7 +96,7 @@ func (r *journalReplay) run(entries []journal.Stored) []replayedLog {
 		byToken, entries = append(byToken, entries[:n]), entries[n:]
 	}
 	logs := make([]replayedLog, len(byToken))
-	concurrently(r.d.o.FlushThreads, len(logs), func(i int) { logs[i] = r.log(byToken[i]) })
+	concurrently(r.threads, len(logs), func(i int) { logs[i] = r.log(byToken[i]) })
 	return logs
 }
 
@@ -111,8 +115,8 @@ func (r *journalReplay) log(entries []journal.Stored) (l replayedLog) {
 	if !ok {
 		return l
 	}
-	dir := filepath.Join(r.d.o.Path, tp.String())
-	files, err := r.d.fs.ReadDir(dir)
+	dir := filepath.Join(r.dir, tp.String())
+	files, err := r.fs.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) { // it was deleted, moved or lost: the checkpoint tells which
 		return replayedLog{tp: tp, end: entries[len(entries)-1].NextOffset}
 	}
@@ -120,12 +124,12 @@ func (r *journalReplay) log(entries []journal.Stored) (l replayedLog) {
 	for token := findBinding(files); len(entries) > 0 && l.err == nil; {
 		n := runLength(entries, func(a, b *journal.Stored) bool { return a.Segment == b.Segment })
 		path := segment.Files{Dir: dir, Base: entries[0].Segment}.Path(segment.LogSuffix)
-		switch info, err := r.d.fs.Stat(path); {
+		switch info, err := r.fs.Stat(path); {
 		case errors.Is(err, fs.ErrNotExist): // retention has deleted it
 		case err != nil:
 			l.err = err
 		case token == entries[0].Token:
-			l.end, l.err = entries[n-1].NextOffset, r.segment(path, entries[:n])
+			l.end, l.err = entries[n-1].NextOffset, r.apply(r, path, entries[:n])
 		case token == 0 && info.Size() > 0: // a new log gets its binding before its first record
 			l.unbound = true
 		}
@@ -134,13 +138,29 @@ func (r *journalReplay) log(entries []journal.Stored) (l replayedLog) {
 	return l
 }
 
-// segment writes entries, which are ordered by position, into a segment file, and syncs it.
-func (r *journalReplay) segment(path string, entries []journal.Stored) (err error) {
-	f, err := r.d.fs.OpenReadWrite(path)
+// writeSegment writes entries into a segment file, and syncs it.
+func writeSegment(r *journalReplay, path string, entries []journal.Stored) (err error) {
+	f, err := r.fs.OpenReadWrite(path)
 	if err != nil {
 		return fmt.Errorf("replay journal: %w", err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	err = r.eachRun(entries, func(data []byte, pos int64) error {
+		_, err := f.WriteAt(data, pos)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("replay journal: %w", err)
+	}
+	if err := f.Sync(); err != nil {
+		return &segment.SyncError{Err: err}
+	}
+	return nil
+}
+
+// eachRun calls f with the bytes of adjacent entries, and their position in the segment file. The
+// bytes are valid until f returns.
+func (r *journalReplay) eachRun(entries []journal.Stored, f func(data []byte, pos int64) error) error {
 	var buf []byte
 	for len(entries) > 0 {
 		from := entries[0].Pos
@@ -150,16 +170,13 @@ func (r *journalReplay) segment(path string, entries []journal.Stored) (err erro
 			at := len(buf)
 			buf = slices.Grow(buf, int(e.Bytes))[:at+int(e.Bytes)]
 			if n, err := r.file.ReadAt(buf[at:], e.At); n < int(e.Bytes) {
-				return fmt.Errorf("read journal: %w", err)
+				return err
 			}
 		}
-		if _, err := f.WriteAt(buf, int64(from)); err != nil {
-			return fmt.Errorf("replay journal: %w", err)
+		if err := f(buf, int64(from)); err != nil {
+			return err
 		}
 		entries = entries[n:]
-	}
-	if err := f.Sync(); err != nil {
-		return &segment.SyncError{Err: err}
 	}
 	return nil
 }
@@ -206,38 +223,4 @@ func (d *Dir) expireQuarantinedJournal(name string) {
 	if isJournal && err == nil && strings.HasSuffix(rest, segment.QuarantineSuffix) {
 		d.janitor.removeAfter(d.o.Quarantine().Retention-time.Since(time.UnixMilli(ms)), filepath.Join(d.o.Path, name))
 	}
-}
-
-// journal reports if the journal of a log directory has records that the segments may lack. The
-// journal of a running broker always has some, and changes while it is read.
-func (v *verifier) journal(dir string) error {
-	path := filepath.Join(dir, journalFile)
-	file, err := v.fs.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("open journal: %w", err)
-	}
-	defer file.Close()
-	switch c, err := journal.Read(file); {
-	case c.Corruption == "" && len(c.Entries) == 0 && err == nil, v.inUse(dir):
-	case err != nil:
-		return err
-	case c.Corruption != "":
-		v.report(Finding{Path: path, Pos: -1, Offset: -1, Loss: true, Reason: "the journal is corrupt, so the logs may lack their last records: " + c.Corruption})
-	default:
-		v.found(path, "has records that the segments may lack after a power failure: start ottla on this directory and stop it, before another broker uses it")
-	}
-	return nil
-}
-
-// inUse reports whether a broker holds a log directory. If none does, it holds the lock for a
-// moment.
-func (v *verifier) inUse(dir string) bool {
-	lock, err := v.fs.Lock(filepath.Join(dir, lockFile))
-	if err == nil {
-		_ = lock.Close() // the end of the process releases it too
-	}
-	return errors.Is(err, vfs.ErrLocked)
 }

@@ -445,11 +445,13 @@ func TestToolsKnowTheJournal(t *testing.T) {
 		cut.check(t, disk)
 
 		s := newJournalScript(t)
-		defer kill(t, s.dirs...)
 		s.create("t", topicID)
 		s.write(20, "t")
 		if disk = s.fsys; len(verify()) > 0 {
 			t.Errorf("while the broker runs, verify finds %+v", verify())
+		}
+		if kill(t, s.dirs...); len(verify()) > 0 {
+			t.Errorf("after a kill, verify finds %+v", verify())
 		}
 	})
 }
