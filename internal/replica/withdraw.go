@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
@@ -113,6 +114,22 @@ func (p *Partition) giveUp(v *view, next int64) {
 	}
 	p.givenUp.Store(now) // an update that is lost to another is made again
 	p.set.logger.Error("no replica has an intact copy of corrupt records; readers pass over them", "topic", p.topic, "partition", p.id, "to", next)
+	if v.role == state.Leader && next >= v.log.End().Offset {
+		p.appendEmptyBatch(v.leaderEpoch)
+	}
+}
+
+// appendEmptyBatch gives followers a batch behind records that are given up. Without one they
+// cannot reach the log's end and join the ISR, and without them no producer may append one.
+func (p *Partition) appendEmptyBatch(epoch int32) {
+	batch := record.NewBuilder(nil, record.BatchOptions{}).Bytes()
+	h, err := record.ParseHeader(batch)
+	if err == nil {
+		_, err = p.Append(batch, h, AppendOptions{LeaderEpoch: epoch, Acks: 1, Coordinator: true})
+	}
+	if err != nil {
+		p.givenUp.Store(nil) // the next fetch of a follower tries again
+	}
 }
 
 func (p *Partition) hasGivenUp(v *view, next int64) bool {
