@@ -147,6 +147,14 @@ func (a *Active) EndAt(next int64) {
 	}
 }
 
+// HasUnsyncedAnchors reports whether a batch depends on an anchor that only a sync of the segment
+// makes durable. Recovery truncates a last batch that follows a gap and has no anchor.
+func (a *Active) HasUnsyncedAnchors() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.mu.anchors.pending) > 0
+}
+
 // SpillAnchors writes the anchors that wait in memory, if they are many. It is for a writer that
 // fills a whole segment without a sync. Nobody may sync the segment meanwhile.
 func (a *Active) SpillAnchors() error { return a.syncAnchors(64 * anchorChunk) }

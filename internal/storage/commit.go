@@ -192,12 +192,16 @@ func (l *Log) unjournaled() (e journal.Entry, end *Position, ok bool) {
 	return e, end, ok && l.unsynced.Load()&^unsyncedEpochs == 0 && !l.unsealed() && l.usable() == nil
 }
 
-// copyTo adds e to a batch, with its bytes from the segment file. The flush slot is held.
+// copyTo adds e to a batch, with its bytes from the segment file. After an error the segment has to
+// be synced instead. The flush slot is held.
 func (l *Log) copyTo(b *journal.Batch, e journal.Entry) error {
 	segments := *l.segments.Load()
 	i := segmentAt(segments, e.Segment) // the log may have rolled since
 	if i < 0 || segments[i].Base != e.Segment {
 		return fmt.Errorf("segment %d of %s is gone", e.Segment, l.tp)
+	}
+	if a := segments[i].Active(); a != nil && a.HasUnsyncedAnchors() {
+		return fmt.Errorf("segment %d of %s has a gap, whose anchors the journal cannot hold", e.Segment, l.tp)
 	}
 	p, err := segments[i].Pin()
 	if err != nil {

@@ -110,6 +110,21 @@ func (s *journalScript) append(topic string, size int) {
 	appendRaw(s.t, l, b.Bytes())
 }
 
+// followGap appends a record behind a gap, as the follower of a compacted log does, and waits until
+// it is durable.
+func (s *journalScript) followGap(topic string) {
+	s.t.Helper()
+	l := s.logs[topic]
+	r := keyed{l.End().Offset + 2, "behind-gap", "value"}
+	s.promise(topic, func(p *promise) { p.may = append(p.may, r) })
+	b := record.NewBuilder(nil, record.BatchOptions{BaseOffset: r.offset, LeaderEpoch: l.LatestEpoch()})
+	b.Append(record.Record{Timestamp: 1, Key: []byte(r.key), Value: []byte(r.value)})
+	_, err := l.AppendAsFollower(b.Bytes())
+	s.must(err)
+	l.SyncTo(r.offset + 1)
+	synctest.Wait()
+}
+
 // write appends to logs, and waits until they are durable.
 func (s *journalScript) write(size int, topics ...string) {
 	s.t.Helper()
@@ -203,6 +218,9 @@ func (s *journalScript) run() {
 	left := compacted(s.promises["compacted"].may, next)
 	s.remove("compacted", func([]keyed) []keyed { return left }, func(l *Log) error { return compactNow(l, 1<<20) })
 	s.write(20, "compacted")
+
+	s.write(20, "compacted")
+	s.followGap("compacted")
 
 	// The first directory's journal still has entries of the log when it comes back, changed.
 	s.write(20, "moved")
