@@ -31,6 +31,8 @@ type headerEvidence struct {
 	anchors anchorReader
 	epochs  EpochWitness // may be nil
 	endsAt  int64        // an offset at which the file's batches may end; 0 if none is known
+	// missing, if set, reports whether the offsets [from, to) are known to be lost.
+	missing func(from, to int64) bool
 	// segment is the one whose file is scanned. If it is nil, corrupt headers are only reported.
 	segment  *Segment
 	restored bool // a header was
@@ -101,6 +103,9 @@ func (r *scanner) trueBase(h *record.Header, pos, due int64) (int64, error) {
 	}
 	next, ok, err := r.header(pos + int64(h.Size()))
 	if !ok {
+		if r.missing != nil && r.missing(due, h.BaseOffset) { // an old recovery point may be where the lost records ended
+			return h.BaseOffset, err
+		}
 		next.BaseOffset = r.endsAt
 	}
 	if h.LastOffsetDelta >= 0 && next.BaseOffset > 0 && next.BaseOffset == due+int64(h.LastOffsetDelta)+1 {
@@ -218,8 +223,8 @@ func (p *Pin) scanStart(pos int64) (start, due int64) {
 
 // unconfirmedGap reports whether the batch at pos is the file's last, and follows a gap for which
 // there is no evidence. No neighbour can tell that gap from a corrupt base offset.
-func (r *scanner) unconfirmedGap(h *record.Header, pos, due int64, missing func(from, to int64) bool) bool {
-	if h.BaseOffset == due || r.end-pos-int64(h.Size()) >= record.HeaderSize || h.NextOffset() <= r.endsAt || missing(due, h.BaseOffset) {
+func (r *scanner) unconfirmedGap(h *record.Header, pos, due int64) bool {
+	if r.missing == nil || h.BaseOffset == due || r.end-pos-int64(h.Size()) >= record.HeaderSize || h.NextOffset() <= r.endsAt || r.missing(due, h.BaseOffset) {
 		return false
 	}
 	_, anchored := r.anchors.baseOf(pos, h.CRC)

@@ -80,7 +80,7 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 				damage = append(damage, b.Damage)
 			}
 			if size < r.Size {
-				r.Size, r.Missing = size, nil
+				r.Size, r.Missing = size, func(int64, int64) bool { return true } // the first pass has judged all gaps
 				a.Drop()
 				continue
 			}
@@ -141,13 +141,13 @@ func (a *Active) check(r *Recovery, pos, due int64) (bad []rot, cut, end int64, 
 	}
 	defer p.Release()
 	start, sc := pos, newScanner(p.log, p.log.Name(), a.Base, r.Size).examine(a.Segment)
-	sc.endsAt, a.mu.anchors.due = r.Next, due
+	sc.endsAt, sc.missing, a.mu.anchors.due = r.Next, r.Missing, due
 	for pos < r.Size {
 		h, damage, err := a.nextRestored(sc, pos, due)
 		switch {
 		case err != nil:
 			return nil, 0, 0, err
-		case damage == nil && r.Missing != nil && len(bad) == 0 && sc.unconfirmedGap(&h, pos, due, r.Missing):
+		case damage == nil && len(bad) == 0 && sc.unconfirmedGap(&h, pos, due):
 			return nil, pos, due, nil
 		case damage == nil:
 			if pos == 0 {
@@ -240,7 +240,7 @@ func (a *Active) takeOut(bad []rot) (size int64, err error) {
 	} else if err != nil {
 		return 0, err
 	}
-	// The indexes and anchors are built anew, as batches have moved.
+	// The indexes and anchors are rebuilt, as batches have moved.
 	if err := errors.Join(a.truncateFile(IndexSuffix, 0), a.truncateFile(TimeIndexSuffix, 0), a.truncateFile(AnchorSuffix, 0), a.FS.SyncDir(a.Dir)); err != nil {
 		return 0, err
 	}
