@@ -278,7 +278,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 // cutAtDamage ends a follower's log before the first records that recovery found to be missing, or
 // for which it has withdrawn. The leader sends them again. While there is no leader the log stays
 // as it is, for it may be the only copy. It also stays if the replica may be elected, since it has
-// to have what was acknowledged. Then only the damage is mended, see mendSoon.
+// to have what was acknowledged. Then only the corruption is repaired, see mendSoon.
 func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) error {
 	if target.Leader < 0 || !p.withdrawn.Swap(false) && p.whole {
 		return nil

@@ -151,7 +151,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 			More: slice.Size() == 0 && !o.MinOne && offset < upTo.Offset, // the first batch may not have fitted
 		}, err
 	}
-	// What is rotten here may be sound on another replica. If none has it, the reader goes on
+	// Another replica may have an intact copy of a corrupt batch. If none has, the reader goes on
 	// behind it.
 	for err != nil {
 		damaged := new(storage.CorruptError)

@@ -58,8 +58,8 @@ func newSegment(f Files, c *Cache, size int64, aborted []AbortedTxn) *Segment {
 }
 
 // Open returns the sealed segment of the given files, whose .log file has size bytes. Only its
-// transaction index is read, if it has one; indexes that turn out to be missing or wrong are built
-// anew. next is the base offset of the segment after it.
+// transaction index is read, if it has one; indexes that turn out to be missing or wrong are
+// rebuilt. next is the base offset of the segment after it.
 func Open(f Files, c *Cache, size, next int64, hasTxnIndex bool) (*Segment, error) {
 	var aborted []AbortedTxn
 	corrupt := false
