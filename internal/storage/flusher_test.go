@@ -50,10 +50,14 @@ func TestFlushInterval(t *testing.T) {
 				c.FlushInterval = x.topic
 				l := created(t, d, "t", topicID, c)
 				time.Sleep(x.first)
-				var syncs atomic.Int64
+				var syncs, journalSyncs, advances atomic.Int64
+				l.OnDurable(func() { advances.Add(1) })
 				fsys.Inject(func(op vfs.Op) error {
 					if op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, segment.LogSuffix) {
 						syncs.Add(1)
+					}
+					if op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, journalFile) {
+						journalSyncs.Add(1)
 					}
 					return nil
 				})
@@ -86,14 +90,19 @@ func TestFlushInterval(t *testing.T) {
 				if n := int(syncs.Load()); n > most {
 					t.Errorf("%d flushes in %d intervals, want at most %d", n, intervals, most)
 				}
+				if n, sweeps := int(advances.Load()), int(intervals*x.interval/sweepTime); n > most+sweeps {
+					t.Errorf("the durable offset moved %d times in %d intervals, want at most %d", n, intervals, most+sweeps)
+				}
 				last := appended[len(appended)-1]
 				time.Sleep(time.Until(last.Add(x.interval)))
 				if offset, is := late(); is || l.DurableOffset() != l.End().Offset {
 					t.Errorf("offset %d waits at the end", offset)
 				}
+				time.Sleep(2*sweepTime + time.Second) // what the journal has made durable reaches the segment
 				syncs.Store(0)
+				journalSyncs.Store(0)
 				time.Sleep(5 * x.interval)
-				if n := syncs.Load(); n > 0 {
+				if n := syncs.Load() + journalSyncs.Load(); n > 0 {
 					t.Errorf("%d flushes of nothing", n)
 				}
 				closeClean(t, d)
