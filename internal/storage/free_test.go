@@ -57,7 +57,7 @@ func TestMetadataKeepsItsReserve(t *testing.T) {
 		d := loaded(t, DirOptions{FS: fsys, Space: func() SpaceConfig { return SpaceConfig{Reserve: 40_000} }})
 		l := created(t, d, "__consumer_offsets", topicID, c)
 		mustAppend(t, l, 1, 10, 1)
-		time.Sleep(2 * spaceInterval) // so that the files of a first append are counted
+		time.Sleep(5 * spaceInterval / 2) // until the first files are counted, and between two looks
 		var err error
 		for err == nil {
 			b, h := batch(t, 1, 1000, 1)
