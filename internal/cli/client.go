@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -110,13 +109,9 @@ func (a *app) adminOf(client *kgo.Client) *kadm.Client {
 func (a *app) clientProperties() (map[string]string, error) {
 	props := map[string]string{"bootstrap.servers": defaultBootstrap, "client.id": "ottla-cli"}
 	if a.commandConfig != "" {
-		b, err := os.ReadFile(a.commandConfig)
+		file, err := config.ReadProperties(a.commandConfig)
 		if err != nil {
 			return nil, usagef("--command-config: %s", err)
-		}
-		file, err := config.ParseProperties(b)
-		if err != nil {
-			return nil, usagef("--command-config %s: %s", a.commandConfig, err)
 		}
 		maps.Copy(props, file)
 	}

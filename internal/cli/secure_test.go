@@ -18,11 +18,7 @@ func TestSecureInit(t *testing.T) {
 	if code, _, stderr := tryCommand(t, "", "secure", "init", "--dir", dir, "--host", "localhost"); code != 0 {
 		t.Fatal(stderr)
 	}
-	text, err := os.ReadFile(filepath.Join(dir, "server.properties"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	properties, err := config.ParseProperties(text)
+	properties, err := config.ReadProperties(filepath.Join(dir, "server.properties"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +40,7 @@ func TestSecureInit(t *testing.T) {
 	if code, _, said := tryCommand(t, "", "beside", "--command-config", admin, "--console", strings.TrimPrefix(b.ConsoleURL(), "http://"), "--", "true"); code != 0 || strings.Contains(said, "not held back") {
 		t.Errorf("beside: code %d, %s", code, said)
 	}
-	text, err = os.ReadFile(admin)
+	text, err := os.ReadFile(admin)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,8 @@ package config
 import (
 	"strings"
 	"testing"
+
+	"ottla/internal/textfile"
 )
 
 // FuzzParse parses random text. That must not panic, and an accepted configuration must survive
@@ -18,13 +20,14 @@ func FuzzParse(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		m, err := ParseProperties([]byte(text))
+		settings, err := textfile.ParseProperties("fuzz", []byte(text))
 		if err != nil {
 			return
 		}
-		for k, v := range m {
-			if strings.Contains(v, "${") { // a fuzzer must not choose files to read
-				delete(m, k)
+		m := map[string]string{}
+		for _, p := range settings {
+			if !strings.Contains(p.Value, "${") { // a fuzzer must not choose files to read
+				m[p.Key] = p.Value
 			}
 		}
 		c, err := Parse(Sources{Properties: m})

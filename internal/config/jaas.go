@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"strings"
+	"unicode/utf8"
 )
 
 // A LoginModule is one entry of a JAAS configuration, as in sasl.jaas.config:
@@ -66,6 +67,9 @@ func parseModules(r *jaasReader) (all []LoginModule, closed bool, err error) {
 				return nil, false, fmt.Errorf(`line %d: write options as name="value", and a ; after the last`, r.line())
 			}
 			m.Options[key] = r.next()
+			if !utf8.ValidString(key) || !utf8.ValidString(m.Options[key]) {
+				return nil, false, fmt.Errorf("line %d: an option is not valid UTF-8; save the file as UTF-8", r.line())
+			}
 		}
 		all = append(all, m)
 	}

@@ -3,8 +3,9 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+
+	"ottla/internal/textfile"
 )
 
 // loginClasses has the ends of the names of Kafka's login modules, by SASL mechanism. The keys are
@@ -33,11 +34,11 @@ func (c *Config) Login(listener, mechanism string) (LoginModule, error) {
 	if path == "" {
 		return LoginModule{}, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return LoginModule{}, err
 	}
-	entries, err := ParseLoginFile(string(text))
+	entries, err := ParseLoginFile(text)
 	if err != nil {
 		return LoginModule{}, fmt.Errorf("%s: %w", path, err)
 	}

@@ -10,12 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// maxFileBytes is the size limit of a configuration file, and of a file that a value refers to.
-const maxFileBytes = 16 << 20
+	"ottla/internal/textfile"
+)
 
 // program is the origin of Sources.Properties.
 const program = "the program"
@@ -33,9 +31,9 @@ func (s Sources) read() (map[string]rawSetting, error) {
 		raw[name] = rawSetting{text, Origin{kmsg.ConfigSourceStaticBrokerConfig, from}}
 	}
 	if s.File != "" {
-		file, err := readProperties(s.File)
+		file, err := ReadProperties(s.File)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("configuration file: %w", err)
 		}
 		for name, text := range file {
 			put(name, text, s.File)
@@ -55,41 +53,6 @@ func (s Sources) read() (map[string]rawSetting, error) {
 		put(name, text, "--set")
 	}
 	return raw, resolve(raw)
-}
-
-// readProperties reads a file in the syntax of java.util.Properties: ISO 8859-1, escapes and
-// continuation lines. The last setting of a key counts.
-func readProperties(path string) (map[string]string, error) {
-	b, err := readFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("configuration file: %w", err)
-	}
-	m, err := ParseProperties(b)
-	if err != nil {
-		return nil, fmt.Errorf("configuration file %s: %w", path, err)
-	}
-	return m, nil
-}
-
-// ParseProperties parses text in the syntax of java.util.Properties. It does not expand variables.
-func ParseProperties(b []byte) (map[string]string, error) {
-	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
-	p, err := loader.LoadBytes(b)
-	if err != nil {
-		return nil, err
-	}
-	return p.Map(), nil
-}
-
-func readFile(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if info.IsDir() || info.Size() > maxFileBytes {
-		return nil, fmt.Errorf("%s is no file of less than %d MiB", path, maxFileBytes>>20)
-	}
-	return os.ReadFile(path)
 }
 
 // variable matches ${provider:key} and ${provider:path:key}. Source: ConfigTransformer.
@@ -142,13 +105,12 @@ func lookUp(kind, path, key string, files map[string]map[string]string) (string,
 		}
 		return text, nil
 	case "dir":
-		b, err := readFile(filepath.Join(path, filepath.Base(key)))
-		return string(b), err
+		return textfile.ReadValue(filepath.Join(path, filepath.Base(key)))
 	}
 	file, ok := files[path]
 	if !ok {
 		var err error
-		if file, err = readProperties(path); err != nil {
+		if file, err = ReadProperties(path); err != nil {
 			return "", err
 		}
 		files[path] = file

@@ -39,7 +39,8 @@ var mayImport = map[string][]string{
 	"internal/protocol":           {"internal/uuid"},
 	"internal/protocol/records":   {"internal/uuid"},
 	"internal/record":             {},
-	"internal/config":             {},
+	"internal/textfile":           {},
+	"internal/config":             {"internal/textfile"},
 	"internal/auth":               {},
 	"internal/auth/oidc":          {"internal/auth/sasl", "internal/certs", "internal/config"},
 	"internal/auth/sasl":          {},
@@ -160,7 +161,7 @@ func TestArchitecture(t *testing.T) {
 			if ours == "" {
 				ours = module
 			}
-			if !slices.Contains([]string{"internal/uuid", "internal/vfs", "internal/protocol", "internal/sleep"}, ours) && !strings.HasPrefix(ours, pkg+"/") {
+			if !slices.Contains([]string{"internal/uuid", "internal/vfs", "internal/protocol", "internal/sleep", "internal/textfile"}, ours) && !strings.HasPrefix(ours, pkg+"/") {
 				want = append(want, strings.TrimPrefix(strings.TrimPrefix(ours, "internal/"), "protocol/"))
 			}
 		}
