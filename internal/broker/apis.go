@@ -161,7 +161,7 @@ func (n *Node) forward(ctx context.Context, req kmsg.Request) kmsg.Response {
 	}
 	resp, err := n.controllers.forward(ctx, req)
 	if err != nil {
-		n.logger.Debug("forward to the controller", "api", kmsg.NameForKey(req.Key()), "error", err)
+		n.logger.Debug("forward to the controller", "api", protocol.NameForKey(req.Key()), "error", err)
 		return protocol.ErrorAnswer(req, code(err))
 	}
 	return resp

@@ -187,7 +187,7 @@ var apis = []API{
 }
 
 // byKey has the rows of Kafka's own keys by their number.
-var byKey = func() (rows [128]*API) {
+var byKey = func() (rows [kafkaSlots]*API) {
 	for i := range apis {
 		if key := apis[i].Key; int(key) < len(rows) {
 			rows[key] = &apis[i]

@@ -24,6 +24,7 @@ const (
 	DescribeBalanceKey
 	DescribeQueuesKey
 	ReportLogEndsKey
+	endOfOwnKeys
 )
 
 // ownAPIs has the requests of ottla's own by their keys.

@@ -159,7 +159,7 @@ func (f InFlight) Wait(ctx context.Context) (kmsg.Response, error) {
 		if silence := c.silence(time.Now()); silence >= deadAfter && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			c.fail(fmt.Errorf("no answer for %s", silence.Round(time.Millisecond)))
 		}
-		return nil, fmt.Errorf("%s to %s: %w", kmsg.NameForKey(f.req.Key()), c.address, ctx.Err())
+		return nil, fmt.Errorf("%s to %s: %w", protocol.NameForKey(f.req.Key()), c.address, ctx.Err())
 	}
 }
 
@@ -183,7 +183,7 @@ func (c *Client) send(ctx context.Context, req kmsg.Request, call *call) error {
 	case <-c.done:
 		return &ConnectionError{c.address, c.failure()}
 	case <-ctx.Done():
-		return fmt.Errorf("%s to %s: %w", kmsg.NameForKey(req.Key()), c.address, ctx.Err())
+		return fmt.Errorf("%s to %s: %w", protocol.NameForKey(req.Key()), c.address, ctx.Err())
 	}
 	defer func() { c.sending <- struct{}{} }()
 

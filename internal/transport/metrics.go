@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"reflect"
 	"strings"
 	"sync"
 	"syscall"
@@ -34,8 +33,8 @@ type metrics struct {
 	responses     *prometheus.CounterVec   // api, error
 
 	mu       sync.Mutex
-	software map[string]struct{} // values of that label in use
-	apis     [2][128]apiMetrics  // of clients and of nodes, by key; the last is that of our one private API
+	software map[string]struct{}           // values of that label in use
+	apis     [2][protocol.Slots]apiMetrics // of clients and of nodes
 }
 
 // buckets are the classic ones beside the native histogram: 0.5 ms to 10 s.
@@ -86,7 +85,7 @@ func (m *metrics) api(api *protocol.API, ofNode bool) *apiMetrics {
 	if ofNode {
 		apis, from = &m.apis[1], "node"
 	}
-	a := &apis[min(int(api.Key), len(apis)-1)]
+	a := &apis[api.Slot()]
 	a.once.Do(func() {
 		a.duration, a.ok = m.duration.WithLabelValues(api.Name, from), m.responses.WithLabelValues(api.Name, "NONE")
 		for i, name := range phaseNames {
@@ -166,29 +165,12 @@ func (m *metrics) softwareLabel(name string) string {
 	return name
 }
 
-// topLevelError finds the field ErrorCode of an API's answers.
-var topLevelError = func() (index [128]int) {
-	for key := range index {
-		index[key] = -1
-		resp := kmsg.ResponseForKey(int16(key))
-		if resp == nil {
-			continue
-		}
-		t := reflect.TypeOf(resp).Elem()
-		if f, ok := t.FieldByName("ErrorCode"); ok && f.Type.Kind() == reflect.Int16 {
-			index[key] = f.Index[0]
-		}
-	}
-	return index
-}()
-
 // errorCodeOf returns the top-level error code of an answer, 0 if it has none.
 func errorCodeOf(resp Response) int16 {
-	r, ok := resp.(kmsg.Response)
-	if !ok || int(r.Key()) >= len(topLevelError) || topLevelError[r.Key()] < 0 {
-		return 0
+	if r, ok := resp.(kmsg.Response); ok {
+		return protocol.TopLevelError(r)
 	}
-	return int16(reflect.ValueOf(r).Elem().Field(topLevelError[r.Key()]).Int())
+	return 0
 }
 
 // note counts and, where it helps somebody, logs why a connection ended.
