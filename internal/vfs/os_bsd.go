@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Sync uses F_FULLFSYNC on macOS, as os.File.Sync does: fsync(2) leaves the drive's cache unflushed.
 func (o *osFile) Sync() error { return o.f.Sync() }
 
 // SyncAll implements [FS].
@@ -27,15 +28,10 @@ func (o *osFile) sendToTCP(conn *net.TCPConn, off, n int64) (int64, error) {
 	return copyTo(conn, o.f, off, n)
 }
 
-// lock takes two locks: one that works within this process and between ottla processes, and the
-// fcntl lock that a JVM takes.
-func lock(f *os.File) error {
-	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if err == nil {
-		err = unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
-	}
-	if err == unix.EAGAIN || err == unix.EACCES {
-		return ErrLocked
-	}
-	return err
-}
+// lock takes a flock(2) lock and no other. macOS and FreeBSD keep flock and fcntl locks in one
+// list, so it also excludes the fcntl lock of a JVM. For the same reason an fcntl lock on top of it
+// would fail, even in the same process. Source: lf_findoverlap in XNU's bsd/kern/kern_lockf.c.
+func lock(f *os.File) error { return flock(f) }
+
+// blockBytes returns the unit of the block counts in st. See statfs(2).
+func blockBytes(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -159,10 +160,15 @@ func lock(f *os.File) error {
 	l := unix.Flock_t{Type: unix.F_WRLCK}
 	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &l)
 	if errors.Is(err, unix.EINVAL) { // a kernel without them
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		return flock(f)
 	}
 	if err == unix.EAGAIN || err == unix.EACCES {
 		return ErrLocked
 	}
 	return err
 }
+
+// blockBytes returns the unit of the block counts in st. On Linux that is f_frsize. f_bsize is the
+// preferred size of a transfer, which is 256 times larger on Docker Desktop's virtiofs. See
+// statvfs(3).
+func blockBytes(st *unix.Statfs_t) uint64 { return cmp.Or(uint64(st.Frsize), uint64(st.Bsize)) }

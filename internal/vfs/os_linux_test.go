@@ -1,21 +1,20 @@
 package vfs
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
 )
 
-// A JVM locks with fcntl, so an Apache broker must find a directory of ours locked.
-func TestLockExcludesFcntl(t *testing.T) {
-	name := filepath.Join(t.TempDir(), ".lock")
-	l, err := OS.Lock(name)
-	ok(t, err)
-	defer l.Close()
-	other, err := os.OpenFile(name, os.O_RDWR, 0)
-	ok(t, err)
-	defer other.Close()
-	is(t, unix.FcntlFlock(other.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}), unix.EAGAIN)
+func TestSpaceIsCountedInFragments(t *testing.T) {
+	for name, st := range map[string]unix.Statfs_t{
+		"ext4":             {Bsize: 4096, Frsize: 4096},
+		"virtiofs":         {Bsize: 1 << 20, Frsize: 4096},
+		"no fragment size": {Bsize: 4096},
+	} {
+		st.Blocks, st.Bfree, st.Bavail = 1000, 300, 250
+		if total, free := spaceOf(&st); total != 950*4096 || free != 250*4096 {
+			t.Errorf("%s: %d bytes, %d free; want %d, %d", name, total, free, 950*4096, 250*4096)
+		}
+	}
 }

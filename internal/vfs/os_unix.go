@@ -13,6 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+func openFile(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, 0o644) }
+
+func rename(oldName, newName string) error { return os.Rename(oldName, newName) }
+
 func syncDir(name string) error {
 	d, err := os.Open(name)
 	if err != nil {
@@ -21,19 +25,27 @@ func syncDir(name string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
+// flock takes an exclusive flock(2) lock without waiting. It returns ErrLocked if the lock is held.
+func flock(f *os.File) error {
+	err := ignoringEINTR(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
+	if err == unix.EWOULDBLOCK {
+		return ErrLocked
+	}
+	return err
+}
+
 // lockDir takes a lock on a directory. Some network file systems have none: then it returns nil.
 func lockDir(name string) (*os.File, error) {
 	d, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	err = ignoringEINTR(func() error { return unix.Flock(int(d.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
-	if err == nil {
+	if err = flock(d); err == nil {
 		return d, nil
 	}
 	d.Close() // nothing was written
-	if err == unix.EWOULDBLOCK {
-		return nil, ErrLocked
+	if err == ErrLocked {
+		return nil, err
 	}
 	return nil, nil
 }
@@ -43,9 +55,15 @@ func space(dir string) (total, free uint64, err error) {
 	if err := ignoringEINTR(func() error { return unix.Statfs(dir, &st) }); err != nil {
 		return 0, 0, err
 	}
-	size := uint64(st.Bsize)
+	total, free = spaceOf(&st)
+	return total, free, nil
+}
+
+// spaceOf returns the size of a file system and its free space in bytes, as df counts them.
+func spaceOf(st *unix.Statfs_t) (total, free uint64) {
 	used := st.Blocks - st.Bfree
-	return (used + uint64(st.Bavail)) * size, uint64(st.Bavail) * size, nil // as df counts
+	available := uint64(max(st.Bavail, 0)) // negative on FreeBSD once root's reserve is in use
+	return (used + available) * blockBytes(st), available * blockBytes(st)
 }
 
 func ignoringEINTR(call func() error) error {

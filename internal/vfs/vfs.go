@@ -36,7 +36,7 @@ type FS interface {
 	RemoveAll(name string) error
 	// Rename renames a file or a directory within one file system. It replaces a file or
 	// an empty directory that has the new name. It is atomic: after a crash exactly one of
-	// the two names exists.
+	// the two names exists. Windows refuses to rename a directory while a file in it is open.
 	Rename(oldName, newName string) error
 	// MkdirAll makes the directory and its missing parents.
 	MkdirAll(name string, perm fs.FileMode) error

@@ -198,6 +198,24 @@ func TestDirectory(t *testing.T) {
 	})
 }
 
+// Compaction and retention rename, replace and remove segments while readers have them open.
+func TestOpenFileOutlivesItsName(t *testing.T) {
+	each(t, func(t *testing.T, fsys FS, dir string) {
+		segment, cleaned := filepath.Join(dir, "0.log"), filepath.Join(dir, "0.log.cleaned")
+		files := map[string]File{"old": write(t, fsys, segment, "old"), "new": write(t, fsys, cleaned, "new")}
+		ok(t, fsys.Rename(cleaned, segment))
+		ok(t, fsys.SyncDir(dir))
+		holds(t, fsys, segment, "new")
+		ok(t, fsys.Remove(segment))
+		for want, f := range files {
+			got := make([]byte, len(want))
+			if _, err := f.ReadAt(got, 0); err != nil || string(got) != want {
+				t.Errorf("read %q, %v; want %q", got, err, want)
+			}
+		}
+	})
+}
+
 func TestLock(t *testing.T) {
 	each(t, func(t *testing.T, fsys FS, dir string) {
 		name := filepath.Join(dir, ".lock")
