@@ -1,5 +1,5 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
-.PHONY: build image release test race lint upgrade browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate bench performance
+.PHONY: build image release test race lint cross upgrade browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate bench performance
 
 build: ## the one static binary, ./ottla
 	CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o ottla ./cmd/ottla
@@ -20,9 +20,19 @@ test:
 race:
 	go test -race -timeout 1h ./...
 
-lint: ## vet also sees the tests that are run by hand, or nobody would notice that they no longer compile
+lint: cross ## vet also sees the tests that are run by hand, or nobody would notice that they no longer compile
 	go vet -tags browser,chaos,conformance,interop,kubernetes,pipelines,prometheus,release,upgrade ./...
 	go tool staticcheck ./...
+
+# Nobody runs these binaries, so they are compiled without optimization, which is faster. vet has
+# the same flags, and so compiles only the tests.
+UNOPTIMIZED = -gcflags='all=-N -l'
+cross: ## builds and vets the product, with its packages' tests, for macOS and Windows
+	set -e; export CGO_ENABLED=0; for target in darwin/arm64 windows/amd64; do \
+		export GOOS=$${target%/*} GOARCH=$${target#*/}; \
+		go build $(UNOPTIMIZED) -o /dev/null ./cmd/ottla; \
+		go vet $(UNOPTIMIZED) $$(go list -deps -f '{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}' ./cmd/ottla); \
+	done
 
 upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
 	go test -count=1 -tags upgrade -timeout 12m -v -run TestRollingUpgrade ./internal/acceptance
