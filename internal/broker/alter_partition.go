@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,7 +64,7 @@ func (n *Node) endRecovery(topicID uuid.UUID, partition int32, m *metadata.Parti
 
 // sendChanges sends changes, one of each partition, and returns those that are to be sent again.
 func (n *Node) sendChanges(ctx context.Context, queued []partitionChange) []partitionChange {
-	changes, later := onePerPartition(queued)
+	changes, later := onePerPartition(withoutSuperseded(queued))
 	n.changes.add(later...)
 	answer, err := n.controllers.attempt(ctx, forPartitions, n.alterPartitionRequest(changes))
 	if err == nil {
@@ -83,6 +84,20 @@ func (n *Node) sendChanges(ctx context.Context, queued []partitionChange) []part
 type changeKey struct {
 	topicID   uuid.UUID
 	partition int32
+}
+
+// withoutSuperseded removes the changes that rest on an older state of their partition than another
+// change does. The controller would refuse them, and their leader waits for no response. Each would
+// hold up the newer one for a round trip.
+func withoutSuperseded(changes []partitionChange) []partitionChange {
+	newest := make(map[changeKey]int32, len(changes)) // partition epochs
+	for _, c := range changes {
+		key := changeKey{c.topicID, c.partition}
+		newest[key] = max(newest[key], c.partitionEpoch)
+	}
+	return slices.DeleteFunc(changes, func(c partitionChange) bool {
+		return c.partitionEpoch < newest[changeKey{c.topicID, c.partition}]
+	})
 }
 
 // onePerPartition returns the first change of each partition, and those that have to wait for the

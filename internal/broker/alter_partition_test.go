@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,16 +83,38 @@ func TestEachProposalHasItsAnswer(t *testing.T) {
 			if len(asked) > 1 {
 				t.Errorf("one request has %d proposals of a partition", len(asked))
 			}
-			if asked[0].PartitionEpoch == 0 {
+			if len(asked[0].NewEpochISR) == 1 {
 				return answerProposal(req, kerr.InvalidUpdateVersion), nil
 			}
 			return answerProposal(req, kerr.IneligibleReplica), nil
 		}
 		propose(t, topic, controller,
 			partitionChange{topicID: topic, isr: []int32{1}, change: first},
-			partitionChange{topicID: topic, partitionEpoch: 1, isr: []int32{1, 2}, change: next})
+			partitionChange{topicID: topic, isr: []int32{1, 2}, change: next})
 		if first.outcome != "" || next.outcome != "refused" {
 			t.Errorf("the leader is told %q and %q, want nothing of the first, and that the next is refused", first.outcome, next.outcome)
+		}
+	})
+}
+
+// A request has one change of a partition. Over a slow network, changes that newer ones have
+// superseded would keep the ISR from growing for a round trip each.
+func TestSupersededProposalsAreNotSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		topic := uuid.Random()
+		var sent []int32
+		controller := func(_ context.Context, r kmsg.Request) (kmsg.Response, error) {
+			req := r.(*kmsg.AlterPartitionRequest)
+			sent = append(sent, req.Topics[0].Partitions[0].PartitionEpoch)
+			return answerProposal(req, nil), nil
+		}
+		var changes []partitionChange
+		for _, epoch := range []int32{3, 4, 7, 5} {
+			changes = append(changes, partitionChange{topicID: topic, partitionEpoch: epoch, isr: []int32{1, 2}, change: &fakeProposal{}})
+		}
+		propose(t, topic, controller, changes...)
+		if !slices.Equal(sent, []int32{7}) {
+			t.Errorf("changes of the partition epochs %v are sent, want only that of 7", sent)
 		}
 	})
 }
