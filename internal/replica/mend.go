@@ -87,6 +87,9 @@ func (p *Partition) mend(ctx context.Context) {
 			if errors.Is(err, storage.ErrCompactedApart) {
 				p.withdraw(p.view.Load().leaderEpoch, "no other replica has the corrupt range as this log was compacted")
 			}
+			if errors.Is(err, storage.ErrBeforeFirstSegment) {
+				err = p.repairFirstSegments(ctx, v, d)
+			}
 			if err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrClosed) {
 				p.set.logger.Warn("damaged records are not mended yet", "topic", p.topic, "partition", p.id, "from", d.From, "to", d.To, "error", err.Error())
 			}
@@ -96,6 +99,26 @@ func (p *Partition) mend(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// repairFirstSegments deals with lost segments at the start of a tiered log. Nothing has to be done
+// if remote storage has their records. Otherwise the replica withdraws and copies the log again,
+// but only once another replica has shown that it can supply them.
+func (p *Partition) repairFirstSegments(ctx context.Context, v *view, d storage.Damage) error {
+	from := max(d.From, v.log.StartOffset())
+	if remote := p.set.o.Remote; remote != nil {
+		switch has, loaded := remote.Has(v.log, v.leaderEpoch, from, d.To); {
+		case has:
+			return v.log.ForgetCopied(d)
+		case !loaded:
+			return storage.ErrBeforeFirstSegment
+		}
+	}
+	_, err := p.fetchAgain(ctx, v, from, from+1)
+	if err == nil && p.mayWithdraw() {
+		p.withdraw(v.leaderEpoch, "its first segments are lost, and remote storage does not have them")
+	}
+	return errors.Join(storage.ErrBeforeFirstSegment, err)
 }
 
 // fetchAgain returns the first batches that another replica has of the offsets [from, to).

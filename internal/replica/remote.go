@@ -26,6 +26,9 @@ type Remote interface {
 	// CopiedTo returns the first offset that remote storage does not have. loaded is false while
 	// the list of copied segments is not known to be complete in that leader epoch.
 	CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded bool)
+	// Has reports whether remote storage has all records in the offsets [from, to). loaded is as
+	// for CopiedTo.
+	Has(log *storage.Log, epoch int32, from, to int64) (has, loaded bool)
 	// MaxTimestamp returns the first record with the highest timestamp among best and the records
 	// below offset to. It waits for what it fetches.
 	MaxTimestamp(ctx context.Context, log *storage.Log, best storage.TimedOffset, to int64) (storage.TimedOffset, error)
@@ -173,7 +176,8 @@ func (f *fetcher) startBehind(ctx context.Context, g *following) {
 		for pause := firstPause; ; pause = min(2*pause, f.set.o.Fetch.Backoff) {
 			err := f.takeUp(ctx, g)
 			if err == nil {
-				f.change(g.p, g.epoch)
+				// The leader epoch may have changed by now. Only the worker knows the latest.
+				g.p.dir.Load().do(func() { f.set.fetchers.follow(g.p) })
 				return
 			}
 			if isOver(err) {

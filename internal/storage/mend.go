@@ -14,9 +14,9 @@ import (
 // disk.
 var errNotYet = errors.New("the records around are not committed yet")
 
-// errNotCopied says that the first segments of a tiered log are lost. The log lacks their records
-// until it learns that remote storage has them, or is copied from the leader again.
-var errNotCopied = errors.New("the records are before the first segment, and not known to be in remote storage")
+// ErrBeforeFirstSegment says that the first segments of a tiered log are lost. The log lacks their
+// records until [Log.ForgetCopied] is called, or it is copied from the leader again.
+var ErrBeforeFirstSegment = errors.New("the records are before the first segment, and not known to be in remote storage")
 
 // errEarlierGap says that the transactions of a segment cannot be followed yet.
 var errEarlierGap = errors.New("earlier records are missing too, and have to be repaired first")
@@ -29,8 +29,8 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 	cuts := l.cuts.Load()
 	segments := *l.segments.Load()
 	i := segmentAt(segments, d.From)
-	if i < 0 && d.To <= segments[0].Base && d.To > max(l.StartOffset(), l.CopiedTo()) {
-		return errNotCopied
+	if i < 0 && d.To <= segments[0].Base && d.To > l.StartOffset() {
+		return ErrBeforeFirstSegment
 	}
 	if i < 0 {
 		return l.forgetMended(d.From, d.To) // it was deleted with its segment
@@ -78,6 +78,10 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 	}
 	return l.forgetMended(s.Base, next)
 }
+
+// ForgetCopied forgets damage before the first segment, since remote storage has these records.
+// [Log.CopiedTo] is no evidence of that: it counts from the first segment on.
+func (l *Log) ForgetCopied(d Damage) error { return l.forgetMended(d.From, d.To) }
 
 // sealUpTo begins a new segment if s takes the appends, and has those before it sealed.
 func (l *Log) sealUpTo(s *segment.Segment) error {

@@ -26,6 +26,13 @@ func (t *Tier) CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded boo
 	return 0, false
 }
 
+// Has reports whether all records of a log in the offsets [from, to) can be read from the object
+// store. loaded is as for [Tier.CopiedTo].
+func (t *Tier) Has(log *storage.Log, epoch int32, from, to int64) (has, loaded bool) {
+	_, loaded = t.CopiedTo(log, epoch)
+	return loaded && t.o.Ledger.CopiedTo(partitionOf(log), from, log) >= to, loaded
+}
+
 // MaxTimestamp returns the first record with the highest timestamp among best and the records below
 // offset to that only remote storage has. It waits for what it has to fetch. It is a *MissingError
 // if no segment is known for some of those offsets.
