@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/ask"
 	"ottla/internal/bench"
+	"ottla/internal/quote"
 )
 
 func (a *app) measure(ctx context.Context, client *kgo.Client, b *benchFlags) (*bench.Meter, error) {
@@ -114,7 +115,7 @@ func (a *app) measureConsume(ctx context.Context, client *kgo.Client, b *benchFl
 		ends.Each(func(o kadm.ListedOffset) { number += o.Offset })
 		starts.Each(func(o kadm.ListedOffset) { number -= o.Offset })
 		if number == 0 {
-			return nil, ask.Failed("consume "+b.topic, errors.New("it is empty"), "", "ottla bench produce --topic "+b.topic+" fills it")
+			return nil, ask.Failed("consume "+b.topic, errors.New("it is empty"), "", "ottla bench produce --topic "+quote.Words(b.topic)+" fills it")
 		}
 	}
 	client.AddConsumeTopics(b.topic)

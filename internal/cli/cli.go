@@ -7,6 +7,8 @@
 //   - The result goes to stdout, everything else to stderr.
 //   - -o json prints the result as JSON, and --schema the schema of that.
 //   - An error is one line with Kafka's name for it and a next step.
+//   - Text for people has no control characters: output.go quotes them. A suggested command is
+//     built by [quote.Command].
 //   - The exit code tells the kind of error: see [ExitUsage] and its neighbours.
 package cli
 
@@ -25,6 +27,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
+
+	"ottla/internal/quote"
 )
 
 // IO is what a command gets from the process that runs it.
@@ -249,7 +253,7 @@ func indent(example string) string {
 func (a *app) note(format string, args ...any) {
 	if !a.quiet {
 		_ = a.out.Flush() // the writer keeps an error, and Run reports it
-		fmt.Fprintf(a.err, format+"\n", args...)
+		fmt.Fprintf(quote.Lines(a.err), format+"\n", args...)
 	}
 }
 
@@ -271,7 +275,7 @@ func (a *app) confirm(question string) (bool, error) {
 	case !a.Terminal:
 		return false, usagef("%s needs --yes when nobody can be asked (or --dry-run to look first)", question)
 	}
-	fmt.Fprintf(a.err, "%s? [y/N] ", question)
+	fmt.Fprintf(quote.Lines(a.err), "%s? [y/N] ", question)
 	answer, err := bufio.NewReader(a.In).ReadString('\n')
 	if err != nil && err != io.EOF {
 		return false, fmt.Errorf("read the answer: %w", err)

@@ -69,7 +69,8 @@ func (a *app) showHealth(h ask.ClusterHealth) error {
 			if lasts := time.Since(p.Since).Round(time.Second); lasts > 0 {
 				since = ", for " + lasts.String()
 			}
-			fmt.Fprintf(w, "  %-8s  %s%s\n            %s\n", p.Severity, p.What, since, p.Means)
+			fmt.Fprintf(w, "  %-8s  %s%s\n", p.Severity, p.What, since)
+			fmt.Fprintf(w, "            %s\n", p.Means)
 		}
 	})
 }

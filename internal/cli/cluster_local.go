@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ottla/internal/quote"
 )
 
 // A ClusterStarted is a cluster that runs on this machine now, for trying things out.
@@ -101,7 +103,7 @@ func dirArgument(dir string) string {
 	if dir == defaultClusterDir {
 		return ""
 	}
-	return " --dir " + dir
+	return " --dir " + quote.Words(dir)
 }
 
 func (a *app) clusterStop() *cobra.Command {

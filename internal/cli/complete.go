@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/quote"
 )
 
 // completion asks the broker for names to complete. After a second, or on an error, the shell gets
@@ -32,7 +34,9 @@ func (a *app) complete(ctx context.Context, prefix string, ask func(*kadm.Client
 	if err != nil {
 		return nil
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
+	return slices.DeleteFunc(names, func(name string) bool {
+		return !strings.HasPrefix(name, prefix) || quote.Text(name) != name // the shell would print it as it is
+	})
 }
 
 func (a *app) completeTopics(ctx context.Context, prefix string) []string {

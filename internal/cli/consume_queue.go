@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 )
 
 // consumeQueue reads as a member of a share group (KIP-932). It accepts a record once that is
@@ -33,7 +34,7 @@ func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start ask.StartR
 		return fmt.Errorf("group %s is no share group (choose another name for --queue, or read with --group)", c.queue)
 	}
 	if a.Terminal {
-		a.note("a new queue begins with the records that come next; for older ones, stop it and run: ottla group seek %s TOPIC --to-earliest", c.queue)
+		a.note("a new queue begins with the records that come next; for older ones, stop it and run: %s", quote.Command("ottla group seek", "--to-earliest", c.queue, "TOPIC"))
 	}
 	var refusals sync.Mutex
 	var refused error
@@ -73,9 +74,9 @@ func (c *consumeFlags) checkQueue() error {
 	case c.toEnd:
 		return usagef("consume: a queue has no end, since records may come back to it; stop with -n or Ctrl-C")
 	case c.set.Changed("offset"):
-		return usagef("consume: a queue knows where it is; leave --offset out (to move it: ottla group seek %s TOPIC --queue --to-earliest)", c.queue)
+		return usagef("consume: a queue knows where it is; leave --offset out (to move it: %s)", quote.Command("ottla group seek", "--queue --to-earliest", c.queue, "TOPIC"))
 	case c.committed:
-		return usagef("consume: all members of a queue read alike: ottla config set group %s share.isolation.level=read_committed", c.queue)
+		return usagef("consume: all members of a queue read alike: %s", quote.Command("ottla config set group", "", c.queue, "share.isolation.level=read_committed"))
 	}
 	return nil
 }

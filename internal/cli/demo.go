@@ -71,9 +71,9 @@ func (a *app) greetDemo(d *demo.Demo, took time.Duration) error {
 		r.Bootstrap += d.Addr(id + 1)
 		r.Consoles = append(r.Consoles, d.ConsoleURL(id+1))
 	}
-	return a.showOne(r, r.Bootstrap, func(w io.Writer) {
+	return a.showOne(r, r.Bootstrap, func(io.Writer) {
 		server := " -b " + d.Addr(1)
-		fmt.Fprintf(w, `Three nodes run in this process. A web shop writes its log and the changes of its
+		fmt.Fprintf(a.out, `Three nodes run in this process. A web shop writes its log and the changes of its
 MySQL table to them, and two groups read that. The shop is pretended, the rest is real.
 
   console   %s   open it in a browser

@@ -62,7 +62,7 @@ func (a *app) generateSystemd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.showOne(Unit{text}, "ottla.service", func(w io.Writer) { io.WriteString(w, text) })
+			return a.showOne(Unit{text}, "ottla.service", func(io.Writer) { a.out.WriteString(text) })
 		},
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 )
 
 // An OffsetDeleted is a committed offset that was, or with --dry-run would be, deleted.
@@ -44,7 +45,7 @@ func (a *app) groupDeleteOffsets() *cobra.Command {
 		run: func(ctx context.Context, args []string) error {
 			topics = append(args[1:], topics...)
 			if len(topics) == 0 {
-				return usagef("group delete-offsets: name topics, as in: ottla group delete-offsets %s hello", args[0])
+				return usagef("group delete-offsets: name topics, as in: %s", quote.Command("ottla group delete-offsets", "", args[0], "hello"))
 			}
 			set, err := parsePartitions(topics)
 			if err != nil {

@@ -71,12 +71,12 @@ func (a *app) dumpPrinter(d *dump) (end func() error) {
 		d.print = func(e DumpEntry) error {
 			if e.File != file {
 				file = e.File
-				fmt.Fprintln(a.out, file)
+				fmt.Fprintln(a.text(), file)
 			}
 			if a.format == "name" {
 				return nil
 			}
-			_, err := fmt.Fprintln(a.out, "  "+e.line())
+			_, err := fmt.Fprintln(a.text(), "  "+e.line())
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ottla/internal/quote"
 	"ottla/internal/storage"
 	"ottla/internal/vfs"
 )
@@ -78,7 +79,7 @@ func (a *app) chooseToFree(freer *storage.Freer, path string, segments int) ([]s
 	case freer.Partition == nil:
 		found, err := freer.Leftovers()
 		if len(found) == 0 && err == nil {
-			a.note("nothing that is deleted already takes space there; to delete records: ottla log free %s/TOPIC-0 --segments 1", path)
+			a.note("nothing that is deleted already takes space there; to delete records: %s", quote.Command("ottla log free", "--segments 1", path+"/TOPIC-0"))
 		}
 		return found, err
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -81,12 +81,11 @@ func (a *app) logQuarantineList() *cobra.Command {
 			for _, q := range found {
 				dirs = append(dirs, quarantineDir(q))
 			}
-			return lines(a, dirs, func(d QuarantineDir) (string, string) {
-				text := []string{d.summary()}
+			return blocks(a, dirs, func(d QuarantineDir) string { return d.Path }, func(w io.Writer, d QuarantineDir) {
+				fmt.Fprintln(w, d.summary())
 				for _, f := range d.Files {
-					text = append(text, filepath.Base(f))
+					fmt.Fprintln(w, "  "+filepath.Base(f))
 				}
-				return d.Path, strings.Join(text, "\n  ")
 			})
 		},
 	})

@@ -6,6 +6,8 @@ import (
 	"io"
 	"strings"
 	"unicode/utf8"
+
+	"ottla/internal/quote"
 )
 
 // A column of a table. Wide ones appear with -o wide only.
@@ -57,17 +59,18 @@ func (l listing[T]) table(w io.Writer, rows []T, wide bool) {
 	writeTable(w, cells, right)
 }
 
-// writeTable prints a table. Columns are two blanks apart.
+// writeTable prints a table. Columns are two blanks apart. Control characters are quoted.
 func writeTable(w io.Writer, cells [][]string, right []bool) {
 	widths := make([]int, len(right))
 	for _, row := range cells {
 		for i, cell := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+			widths[i] = max(widths[i], utf8.RuneCountInString(quote.Text(cell)))
 		}
 	}
 	for _, row := range cells {
 		var line strings.Builder
 		for i, cell := range row {
+			cell = quote.Text(cell)
 			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))
 			if right[i] {
 				line.WriteString(pad + cell)
@@ -80,7 +83,11 @@ func writeTable(w io.Writer, cells [][]string, right []bool) {
 	}
 }
 
-// showOne prints a single result in the form that -o asks for. human writes it for people.
+// text returns stdout for lines that people read. Only records, JSON and generated files bypass it.
+func (a *app) text() io.Writer { return quote.Lines(a.out) }
+
+// showOne prints a single result in the form that -o asks for. human writes it for people, one
+// line with each Write: see [quote.Lines].
 func (a *app) showOne(value any, name string, human func(w io.Writer)) error {
 	switch a.format {
 	case "json":
@@ -88,10 +95,10 @@ func (a *app) showOne(value any, name string, human func(w io.Writer)) error {
 	case "jsonl":
 		return writeJSON(a.out, value, false)
 	case "name":
-		fmt.Fprintln(a.out, name)
+		fmt.Fprintln(a.text(), name)
 		return nil
 	}
-	human(a.out)
+	human(a.text())
 	return nil
 }
 
@@ -103,6 +110,15 @@ func lines[T any](a *app, values []T, text func(T) (name, line string)) error {
 		for _, v := range values {
 			_, line := text(v)
 			fmt.Fprintln(a.out, line)
+		}
+	})
+}
+
+// blocks is like lines for results of several lines. write prints one line with each Write.
+func blocks[T any](a *app, values []T, name func(T) string, write func(io.Writer, T)) error {
+	return printList(a, values, name, func() {
+		for _, v := range values {
+			write(a.text(), v)
 		}
 	})
 }
@@ -123,7 +139,7 @@ func printList[T any](a *app, values []T, name func(T) string, human func()) err
 		}
 	case "name":
 		for _, v := range values {
-			fmt.Fprintln(a.out, name(v))
+			fmt.Fprintln(a.text(), name(v))
 		}
 	default:
 		human()

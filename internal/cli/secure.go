@@ -21,6 +21,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ottla/internal/quote"
 )
 
 func (a *app) secure() *cobra.Command {
@@ -76,8 +78,8 @@ func (a *app) secureInit() *cobra.Command {
 			}
 			return a.showOne(Secured{Dir: path, Hosts: s.hosts, Admin: adminName}, path, func(w io.Writer) {
 				fmt.Fprintf(w, "made %s: an authority, a certificate for %s, and the user %s\n", dir, strings.Join(s.hosts, ", "), adminName)
-				fmt.Fprintf(w, "next: ottla serve %s\n", filepath.Join(dir, "server.properties"))
-				fmt.Fprintf(w, "then: export OTTLA_COMMAND_CONFIG=%s; ottla user create alice\n", filepath.Join(path, "client.properties"))
+				fmt.Fprintf(w, "next: ottla serve %s\n", quote.Words(filepath.Join(dir, "server.properties")))
+				fmt.Fprintf(w, "then: export OTTLA_COMMAND_CONFIG=%s; ottla user create alice\n", quote.Words(filepath.Join(path, "client.properties")))
 			})
 		},
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 )
 
 // A Trimmed is a partition whose oldest records were deleted.
@@ -87,7 +88,7 @@ func choices(given ...bool) (n int) {
 func trimPlan(ctx context.Context, adm *kadm.Client, topic kadm.TopicDetail, only []int32, at int64, before string) ([]Trimmed, error) {
 	for _, p := range only {
 		if _, ok := topic.Partitions[p]; !ok {
-			return nil, ask.Failed(fmt.Sprintf("trim %s-%d", topic.Topic, p), kerr.UnknownTopicOrPartition, "", "see: ottla topic describe "+topic.Topic)
+			return nil, ask.Failed(fmt.Sprintf("trim %s-%d", topic.Topic, p), kerr.UnknownTopicOrPartition, "", "see: "+quote.Command("ottla topic describe", "", topic.Topic))
 		}
 	}
 	var cut kadm.ListedOffsets

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 	"unicode/utf8"
+
+	"ottla/internal/quote"
 )
 
 const (
@@ -182,11 +184,12 @@ func (g *LateGroup) problem(kind Kind) Problem {
 	p := Problem{Kind: kind, Severity: Warning, OfNode: true, Path: groupsPage + "/" + url.PathEscape(g.Name), Group: g.Name, Groups: 1, subject: g.Name}
 	if s := g.Stuck; s != nil {
 		p.What = fmt.Sprintf("Group %s is stuck", g.Name)
-		p.Means = fmt.Sprintf("It does not get past offset %d in partition %d of %s. If its consumers run, that record may be one that they cannot handle: `ottla consume %[3]s -p %[2]d --offset %[1]d -n 1` shows it.",
-			s.Committed, s.Partition, s.Topic)
+		p.Means = fmt.Sprintf("It does not get past offset %d in partition %d of %s. If its consumers run, that record may be one that they cannot handle: `%s` shows it.",
+			s.Committed, s.Partition, s.Topic, quote.Command("ottla consume", fmt.Sprintf("-p %d --offset %d -n 1", s.Partition, s.Committed), s.Topic))
 		return p
 	}
 	p.What = fmt.Sprintf("Group %s is behind", g.Name)
-	p.Means = fmt.Sprintf("Its oldest unread record has waited for %s. `ottla group describe %s` shows in which partitions, and who reads them. More members help, up to the number of partitions.", about(g.Age), g.Name)
+	p.Means = fmt.Sprintf("Its oldest unread record has waited for %s. `%s` shows in which partitions, and who reads them. More members help, up to the number of partitions.",
+		about(g.Age), quote.Command("ottla group describe", "", quote.Glob(g.Name)))
 	return p
 }

@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"path/filepath"
+
+	"ottla/internal/quote"
 )
 
 // A Truncation says that a replica was truncated below its high watermark, and does not have those
@@ -43,8 +45,8 @@ func (d *Dir) truncated(where string) (p Problem, ok bool) {
 		p.Means += "The quarantine does not hold them: the disk was full, or they are beyond `ottla.quarantine.retention.ms` or `ottla.quarantine.retention.bytes`. "
 	} else {
 		p.Means += fmt.Sprintf("They are quarantined for `ottla.quarantine.retention.ms`. On that machine `ottla log dump --print-data-log %s` prints them. ",
-			filepath.Join(example, "*.quarantine"))
+			filepath.Join(quote.Words(example), "*.quarantine"))
 	}
-	p.Means += fmt.Sprintf("`ottla log quarantine discard %s` deletes the quarantined files and clears this problem.", d.Path)
+	p.Means += fmt.Sprintf("`ottla log quarantine discard %s` deletes the quarantined files and clears this problem.", quote.Words(d.Path))
 	return p, true
 }
