@@ -138,6 +138,7 @@ func (b *Broker) start(ctx context.Context, c Config) (err error) {
 	registry, partitions := prometheus.NewRegistry(), prometheus.NewRegistry()
 	b.node, err = broker.Start(ctx, broker.Options{
 		Config: b.config, FS: vfs.OS, Logger: logger, Registerer: registry, PartitionRegisterer: partitions, FormatNew: c.FormatNew,
+		Release:  Version,
 		OnOpened: func(node *broker.Node) error { return b.openConsole(node, registry, partitions) },
 	})
 	if err != nil && b.console != nil {

@@ -148,6 +148,11 @@ func TestLocalCluster(t *testing.T) {
 	if notes, err := command(&restarted, "restart", "--yes"); err != nil || len(restarted) != 3 {
 		t.Errorf("restart: %v, %+v\n%s", err, restarted, notes)
 	}
+	for _, n := range restarted {
+		if n.VerifiedBy != "incarnation" {
+			t.Errorf("the restart of node %d is verified by %q", n.ID, n.VerifiedBy)
+		}
+	}
 	write()
 
 	began := time.Now()

@@ -48,7 +48,11 @@ func TestRestartWithoutReturn(t *testing.T) {
 	if err != nil || strings.Count(string(plan), "would restart node ") != len(ports) {
 		t.Errorf("dry run: %v, %s", err, plan)
 	}
-	out, err := ottlaCommand(t.Context(), t, "cluster", "restart", "--yes", "--patience", "1s", "--command", "kill $(cat "+dir+"/pid$OTTLA_NODE_ID)", "-b", address).CombinedOutput()
+	out, err := ottlaCommand(t.Context(), t, "cluster", "restart", "--yes", "--patience", "0s", "--command", "true", "-b", address).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "did not restart") || !strings.Contains(string(out), "3 nodes not restarted") {
+		t.Errorf("a command that does nothing: %v, %s", err, out)
+	}
+	out, err = ottlaCommand(t.Context(), t, "cluster", "restart", "--yes", "--patience", "1s", "--command", "kill $(cat "+dir+"/pid$OTTLA_NODE_ID)", "-b", address).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "does not answer; 3 nodes not restarted") {
 		t.Errorf("restart: %v, %s", err, out)
 	}

@@ -23,6 +23,9 @@ type Broker struct {
 	Bytes      int64    `json:"bytes" doc:"size of its logs; -1 if unknown"`
 	FreeBytes  int64    `json:"free_bytes" doc:"space left in its log directories; -1 if unknown"`
 	Dirs       []LogDir `json:"log_dirs"`
+
+	Version       string `json:"version" doc:"its release of ottla; empty if unknown, as of 0.9.0 and Apache Kafka"`
+	UptimeSeconds int64  `json:"uptime_seconds" doc:"since its process started; -1 if unknown"`
 }
 
 // A LogDir is a log directory of a broker.
@@ -51,7 +54,7 @@ func (c *Cluster) Brokers(ctx context.Context) ([]Broker, error) {
 	add := func(b kadm.BrokerDetail, state string) {
 		at[b.NodeID] = len(rows)
 		rows = append(rows, Broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack), State: state, Controller: b.NodeID == controller,
-			Bytes: -1, FreeBytes: -1, Dirs: []LogDir{}})
+			Bytes: -1, FreeBytes: -1, Dirs: []LogDir{}, UptimeSeconds: -1})
 	}
 	for _, b := range m.Brokers {
 		state := "up"
@@ -72,6 +75,7 @@ func (c *Cluster) Brokers(ctx context.Context) ([]Broker, error) {
 			}
 		}
 	})
+	c.addProcesses(ctx, rows)
 	lags := said.lags()
 	for i := range rows {
 		b := &rows[i]

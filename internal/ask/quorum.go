@@ -34,7 +34,7 @@ type QuorumStatus struct {
 	HighWatermark int64           `json:"high_watermark"`
 	Replicas      []QuorumReplica `json:"replicas"`
 
-	Hosts map[int32]string `json:"-"` // of the controllers, by id
+	Listeners map[int32]kmsg.DescribeQuorumResponseNodeListener `json:"-"` // of the controllers, by id
 }
 
 // Controller returns the id of the active controller, or -1 if none is known. The metadata
@@ -80,10 +80,11 @@ func quorumStatus(resp *kmsg.DescribeQuorumResponse) (QuorumStatus, error) {
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		return QuorumStatus{}, Failed("describe the quorum", err, deref(p.ErrorMessage), "")
 	}
-	s := QuorumStatus{Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, Replicas: []QuorumReplica{}, Hosts: map[int32]string{}}
+	s := QuorumStatus{Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, Replicas: []QuorumReplica{},
+		Listeners: map[int32]kmsg.DescribeQuorumResponseNodeListener{}}
 	for _, n := range resp.Nodes {
 		for _, l := range n.Listeners {
-			s.Hosts[n.NodeID] = l.Host
+			s.Listeners[n.NodeID] = l
 		}
 	}
 	var end int64

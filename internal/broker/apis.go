@@ -83,6 +83,7 @@ var handlers = map[int16]handler{
 	protocol.DescribeLagKey:                  answer((*Node).describeLag),
 	protocol.DescribeQueuesKey:               answer((*Node).describeQueues),
 	protocol.DescribeHealthKey:               answer((*Node).describeHealth),
+	protocol.DescribeNodeKey:                 answer((*Node).describeNode),
 	protocol.DescribeReplicasKey:             answer((*Node).describeReplicas),
 
 	int16(kmsg.StreamsGroupHeartbeat):                 (*Node).group,

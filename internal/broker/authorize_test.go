@@ -69,7 +69,7 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.DescribeHealthKey: new(protocol.DescribeHealthRequest), protocol.DescribeFormationKey: new(protocol.DescribeFormationRequest),
 			protocol.DescribeReplicasKey: new(protocol.DescribeReplicasRequest), protocol.ReportLoadKey: new(protocol.ReportLoadRequest),
 			protocol.DescribeBalanceKey: new(protocol.DescribeBalanceRequest), protocol.DescribeQueuesKey: new(protocol.DescribeQueuesRequest),
-			protocol.ReportLogEndsKey: new(protocol.ReportLogEndsRequest),
+			protocol.ReportLogEndsKey: new(protocol.ReportLogEndsRequest), protocol.DescribeNodeKey: new(protocol.DescribeNodeRequest),
 		}[api.Key]
 	}
 	fill(reflect.ValueOf(req).Elem())

@@ -44,6 +44,8 @@ type Options struct {
 	Config *config.Config
 	FS     vfs.FS
 	Logger *slog.Logger
+	// Release is ottla's version, which the node reports to the command line and the console.
+	Release string
 	// Registerer takes the node's metrics, and PartitionRegisterer those of each partition, which
 	// are many; either may be nil.
 	Registerer, PartitionRegisterer prometheus.Registerer
@@ -66,6 +68,7 @@ type Node struct {
 	nodeID      int32
 	clusterID   string
 	incarnation uuid.UUID
+	release     string
 	static      *config.Config // of file, environment and command line
 	effective   atomic.Pointer[config.Config]
 	fs          vfs.FS
@@ -172,7 +175,7 @@ func newNode(o Options) *Node {
 	c := o.Config
 	n := &Node{
 		nodeID: c.NodeID(), incarnation: uuid.Random(), static: c, fs: o.FS, loggers: newLoggers(o.Logger.Handler()), registerer: o.Registerer, details: o.PartitionRegisterer,
-		authorizer: auth.AllowAll, visitors: newVisitors(), began: time.Now(),
+		authorizer: auth.AllowAll, visitors: newVisitors(), began: time.Now(), release: o.Release,
 		quotas: quota.NewMeters(quota.Windows{Number: c.Int("quota.window.num"), Size: c.Duration("quota.window.size.seconds")},
 			quota.Windows{Number: c.Int("controller.quota.window.num"), Size: c.Duration("controller.quota.window.size.seconds")}),
 		telemetry: telemetry.NewReceiver(telemetry.Limits{PushBytes: c.Int("telemetry.max.bytes"), Series: c.Int("ottla.metrics.max.series")}),

@@ -30,9 +30,28 @@ var brokerListing = listing[ask.Broker]{
 		{title: "LAG", right: true, cell: func(b ask.Broker) string { return offset(b.Lag) }},
 		{title: "SIZE", right: true, cell: func(b ask.Broker) string { return sizeOrDash(b.Bytes) }},
 		{title: "FREE", right: true, cell: func(b ask.Broker) string { return sizeOrDash(b.FreeBytes) }},
+		{title: "VERSION", cell: func(b ask.Broker) string { return orDash(b.Version) }},
+		{title: "UPTIME", right: true, cell: uptime},
 		{title: "CONTROLLER", wide: true, cell: func(b ask.Broker) string { return strconv.FormatBool(b.Controller) }},
 	},
 	name: func(b ask.Broker) string { return number(b.ID) },
+}
+
+// uptime formats a broker's uptime in at most two units, without blanks: 45s, 3m20s, 2d5h.
+func uptime(b ask.Broker) string {
+	const minute, hour, day = 60, 60 * 60, 24 * 60 * 60
+	switch s := b.UptimeSeconds; {
+	case s < 0:
+		return "-"
+	case s < minute:
+		return fmt.Sprintf("%ds", s)
+	case s < hour:
+		return fmt.Sprintf("%dm%ds", s/minute, s%minute)
+	case s < day:
+		return fmt.Sprintf("%dh%dm", s/hour, s%hour/minute)
+	default:
+		return fmt.Sprintf("%dd%dh", s/day, s%day/hour)
+	}
 }
 
 // shownState is the state for people. To them it matters that a broker gets no new replicas.
@@ -53,7 +72,7 @@ func (a *app) brokerRows(ctx context.Context, client *kgo.Client) ([]ask.Broker,
 
 func (a *app) brokerList() *cobra.Command {
 	return a.leaf(leaf{
-		use: "list", short: "List brokers with their load and free space.",
+		use: "list", short: "List brokers with their load, free space, version and uptime.",
 		example: "ottla broker list\nottla broker list -o json", result: []ask.Broker{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
@@ -129,6 +148,9 @@ func (a *app) brokerDescribe() *cobra.Command {
 			b := rows[i]
 			return a.showOne(b, number(id), func(w io.Writer) {
 				fmt.Fprintf(w, "broker %d  %s:%d  rack %s  %s  leads %d of %d replicas, %d out of sync\n", b.ID, b.Host, b.Port, orDash(b.Rack), shownState(b), b.Leaders, b.Replicas, b.OutOfSync)
+				if b.Version != "" {
+					fmt.Fprintf(w, "version %s  up %s\n", b.Version, uptime(b))
+				}
 				dirListing.table(w, b.Dirs, a.format == "wide")
 			})
 		}),

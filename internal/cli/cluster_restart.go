@@ -26,13 +26,20 @@ type RestartedNode struct {
 	Millis int64  `json:"took_ms" doc:"until the cluster was healthy again"`
 	DryRun bool   `json:"dry_run,omitempty"`
 
-	host  string
-	local *localNode // nil: a command restarts it
+	VerifiedBy string `json:"verified_by,omitempty" doc:"incarnation: the node is a new process; connection: it reports no incarnation, and a connection to it closed; nothing: it reports none, and cannot be reached from here"`
+
+	host   string
+	port   int32
+	broker bool       // else it is only a controller
+	local  *localNode // nil: a command restarts it
 }
 
 func (n RestartedNode) line() (name, line string) {
 	if n.DryRun {
 		return number(n.ID), fmt.Sprintf("would restart node %d on %s", n.ID, n.host)
+	}
+	if n.VerifiedBy == byNothing {
+		return number(n.ID), fmt.Sprintf("ran the command for node %d, but cannot verify the restart: the node reports no incarnation, and cannot be reached from here", n.ID)
 	}
 	return number(n.ID), fmt.Sprintf("restarted node %d in %s", n.ID, time.Duration(n.Millis)*time.Millisecond)
 }
@@ -128,11 +135,11 @@ func (a *app) restartOrder(ctx context.Context, client *kgo.Client, brokers kadm
 	}
 	var nodes []RestartedNode
 	for _, b := range brokers {
-		nodes = append(nodes, RestartedNode{ID: b.NodeID, Rack: deref(b.Rack), host: b.Host})
+		nodes = append(nodes, RestartedNode{ID: b.NodeID, Rack: deref(b.Rack), host: b.Host, port: b.Port, broker: true})
 	}
 	for _, r := range q.Replicas {
-		if host, ok := q.Hosts[r.ID]; ok && r.Role != "observer" && !slices.ContainsFunc(nodes, func(n RestartedNode) bool { return n.ID == r.ID }) {
-			nodes = append(nodes, RestartedNode{ID: r.ID, host: host})
+		if l, ok := q.Listeners[r.ID]; ok && r.Role != "observer" && !slices.ContainsFunc(nodes, func(n RestartedNode) bool { return n.ID == r.ID }) {
+			nodes = append(nodes, RestartedNode{ID: r.ID, host: l.Host, port: int32(l.Port)})
 		}
 	}
 	last := func(n RestartedNode) int {
@@ -147,10 +154,10 @@ func (a *app) restartOrder(ctx context.Context, client *kgo.Client, brokers kadm
 	return nodes, nil
 }
 
-// restart restarts nodes in their order. It stops if the cluster is not healthy before, or does not
-// get so after one.
+// restart restarts nodes in their order. It stops if the cluster is not healthy before, if a node
+// does not restart, or if the cluster does not get healthy after one.
 func (a *app) restart(ctx context.Context, client *kgo.Client, nodes []RestartedNode, command string, patience time.Duration) error {
-	if why := a.awaitHealth(ctx, client, 0); why != nil {
+	if why := checkHealth(ctx, a.ask(client)); why != nil {
 		return &conditionError{fmt.Sprintf("nothing was restarted: %s", why)}
 	}
 	agreed, err := a.confirm(fmt.Sprintf("restart %s, one after the other", plenty(len(nodes), "node")))
@@ -164,26 +171,46 @@ func (a *app) restart(ctx context.Context, client *kgo.Client, nodes []Restarted
 		return err
 	}
 	for i := range nodes {
-		n, began := &nodes[i], time.Now()
+		n := &nodes[i]
 		a.note("restarting node %d of %d: %d", i+1, len(nodes), n.ID)
-		if n.local != nil {
-			err = a.restartLocal(ctx, n.local)
-		} else {
-			cmd := exec.CommandContext(ctx, "sh", "-c", command)
-			cmd.Env = append(slices.Clone(a.Env), "OTTLA_HOST="+n.host, "OTTLA_NODE_ID="+number(n.ID))
-			cmd.Stdout, cmd.Stderr = a.err, a.err
-			err = errors.Join(cmd.Run(), sleep.For(ctx, untilMissed))
+		if err := a.restartNode(ctx, client, n, command, patience); err != nil {
+			if left := len(nodes) - i - 1; left > 0 {
+				err = fmt.Errorf("%w; %s not restarted", err, plenty(left, "node"))
+			}
+			return errors.Join(err, lines(a, nodes[:i], RestartedNode.line))
 		}
-		if err != nil {
-			return errors.Join(fmt.Errorf("restart node %d: %w", n.ID, err), lines(a, nodes[:i], RestartedNode.line))
-		}
-		if why := a.awaitHealth(ctx, client, patience); why != nil {
-			left := plenty(len(nodes)-i-1, "node")
-			return errors.Join(&conditionError{fmt.Sprintf("after the restart of node %d: %s; %s not restarted", n.ID, why, left)}, lines(a, nodes[:i], RestartedNode.line))
-		}
-		n.Millis = time.Since(began).Milliseconds()
 	}
 	return lines(a, nodes, RestartedNode.line)
+}
+
+// restartNode restarts one node, waits until the cluster is healthy, and fills in the result.
+func (a *app) restartNode(ctx context.Context, client *kgo.Client, n *RestartedNode, command string, patience time.Duration) error {
+	check, err := a.beginRestartCheck(ctx, client, n)
+	if err != nil {
+		return fmt.Errorf("before the restart of node %d: %w", n.ID, err)
+	}
+	defer check.close()
+	began := time.Now()
+	if n.local != nil {
+		err = a.restartLocal(ctx, n.local)
+	} else {
+		cmd := exec.CommandContext(ctx, "sh", "-c", command)
+		cmd.Env = append(slices.Clone(a.Env), "OTTLA_HOST="+n.host, "OTTLA_NODE_ID="+number(n.ID))
+		cmd.Stdout, cmd.Stderr = a.err, a.err
+		err = errors.Join(cmd.Run(), sleep.For(ctx, untilMissed))
+	}
+	if err != nil {
+		return fmt.Errorf("restart node %d: %w", n.ID, err)
+	}
+	n.VerifiedBy, err = check.await(ctx, patience)
+	n.Millis = time.Since(began).Milliseconds()
+	switch {
+	case errors.Is(err, errSameProcess):
+		return &conditionError{fmt.Sprintf("node %d did not restart: %s", n.ID, err)}
+	case err != nil:
+		return &conditionError{fmt.Sprintf("after the restart of node %d: %s", n.ID, err)}
+	}
+	return nil
 }
 
 func (a *app) restartLocal(ctx context.Context, n *localNode) error {
@@ -196,21 +223,11 @@ func (a *app) restartLocal(ctx context.Context, n *localNode) error {
 	return n.await(ctx)
 }
 
-// awaitHealth waits until the cluster is healthy, and returns what is wrong if it does not get so.
-func (a *app) awaitHealth(ctx context.Context, client *kgo.Client, patience time.Duration) error {
-	for deadline := time.Now().Add(patience); ; {
-		h, err := a.ask(client).Health(ctx)
-		if err == nil && h.Healthy {
-			return nil
-		}
-		if err == nil {
-			err = errors.New(h.Problems[0].What)
-		}
-		if time.Now().After(deadline) {
-			return err
-		}
-		if err := sleep.For(ctx, time.Second); err != nil {
-			return err
-		}
+// checkHealth returns the cluster's worst problem, or nil if it is healthy.
+func checkHealth(ctx context.Context, c *ask.Cluster) error {
+	h, err := c.Health(ctx)
+	if err != nil || h.Healthy {
+		return err
 	}
+	return errors.New(h.Problems[0].What)
 }

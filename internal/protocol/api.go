@@ -184,6 +184,7 @@ var apis = []API{
 	{Key: DescribeBalanceKey, Name: "DescribeBalance", Min: 0, Max: 0, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: describe, Resource: cluster, Private: true},
 	{Key: DescribeQueuesKey, Name: "DescribeQueues", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: group, Private: true},
 	{Key: ReportLogEndsKey, Name: "ReportLogEnds", Min: 0, Max: 0, Listeners: OnController, Built: OnController, Operation: clusterAction, Resource: cluster, Private: true},
+	{Key: DescribeNodeKey, Name: "DescribeNode", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: cluster, Private: true},
 }
 
 // byKey has the rows of Kafka's own keys by their number.

@@ -24,6 +24,7 @@ const (
 	DescribeBalanceKey
 	DescribeQueuesKey
 	ReportLogEndsKey
+	DescribeNodeKey
 	endOfOwnKeys
 )
 
@@ -38,6 +39,7 @@ var ownAPIs = map[int16]ownAPI{
 	DescribeBalanceKey:   ownRequest[DescribeBalanceRequest](),
 	DescribeQueuesKey:    ownRequest[DescribeQueuesRequest](),
 	ReportLogEndsKey:     ownRequest[ReportLogEndsRequest](),
+	DescribeNodeKey:      ownRequest[DescribeNodeRequest](),
 }
 
 type ownAPI struct {

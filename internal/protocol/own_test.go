@@ -20,6 +20,8 @@ func TestOwnMessages(t *testing.T) {
 			&DescribeLagResponse{Topics: []DescribeLagResponseTopic{{"t", []DescribeLagResponsePartition{{3, 0, 1500, true}, {0, 6, -1, false}}}}}},
 		{new(DescribeHealthRequest), &DescribeHealthResponse{Problems: []DescribeHealthResponseProblem{
 			{Severity: "critical", What: "w", Means: "m", SinceMs: 1 << 40, Path: "/", OfNode: true}, {Severity: "warning"}}}},
+		{new(DescribeNodeRequest), &DescribeNodeResponse{Release: "1.2.3", UptimeMs: 1 << 40, Incarnation: uuid.UUID{1, 15: 2},
+			Controllers: []DescribeNodeResponseController{{3, uuid.UUID{4}}}}},
 		{new(DescribeFormationRequest), &DescribeFormationResponse{NodeID: 3, Incarnation: uuid.UUID{1, 15: 2}, ClusterID: "c", Proposed: "p", Voters: "1, 3"}},
 		{&DescribeReplicasRequest{Topics: []string{"t", "u"}}, &DescribeReplicasResponse{UnheardMs: 1 << 40, Topics: []DescribeReplicasResponseTopic{{"t",
 			[]DescribeReplicasResponsePartition{{3, 7, 1 << 40, []DescribeReplicasResponseFollower{{2, true, 0}, {1, false, 1 << 40}}, 1.5, 0}, {Followers: []DescribeReplicasResponseFollower{}}}}}}},

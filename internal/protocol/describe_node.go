@@ -1,0 +1,37 @@
+package protocol
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/uuid"
+)
+
+// A DescribeNodeRequest asks a broker about its process. Release 0.9.0 does not have this API.
+type DescribeNodeRequest struct{ own }
+
+// A DescribeNodeResponse describes the process of the broker that responds.
+type DescribeNodeResponse struct {
+	own
+	ErrorCode   int16
+	Release     string    // of ottla, such as 0.10.0
+	UptimeMs    int64     // since the node began to start
+	Incarnation uuid.UUID // new at each start
+	// Controllers has the controllers that register at each start, since clients cannot ask them.
+	Controllers []DescribeNodeResponseController
+}
+
+// A DescribeNodeResponseController is a controller's last registration in the metadata.
+type DescribeNodeResponseController struct {
+	NodeID      int32
+	Incarnation uuid.UUID
+}
+
+func (*DescribeNodeRequest) Key() int16                   { return DescribeNodeKey }
+func (*DescribeNodeRequest) ResponseKind() kmsg.Response  { return new(DescribeNodeResponse) }
+func (m *DescribeNodeRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+func (m *DescribeNodeRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
+
+func (*DescribeNodeResponse) Key() int16                   { return DescribeNodeKey }
+func (*DescribeNodeResponse) RequestKind() kmsg.Request    { return new(DescribeNodeRequest) }
+func (m *DescribeNodeResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+func (m *DescribeNodeResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }
