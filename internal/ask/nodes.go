@@ -40,12 +40,13 @@ func (c *Cluster) lacksAPI(ctx context.Context, broker *kgo.Broker, key int16) b
 	return err == nil && !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
 }
 
-// APIVersions sends ApiVersions to one broker of a client, under the client's software name.
-func APIVersions(ctx context.Context, client *kgo.Client, broker *kgo.Broker) (*kmsg.ApiVersionsResponse, error) {
+// APIVersions sends ApiVersions under a client's software name. to is that client, or one of its
+// brokers.
+func APIVersions(ctx context.Context, client *kgo.Client, to kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	software := client.OptValues(kgo.SoftwareNameAndVersion)
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = software[0].(string), software[1].(string)
-	resp, err := req.RequestWith(ctx, broker)
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return nil, err
 	}

@@ -8,12 +8,10 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla"
 	"ottla/internal/ask"
-	"ottla/internal/protocol"
 )
 
 func (a *app) cluster() *cobra.Command {
@@ -84,7 +82,7 @@ func (a *app) clusterFeatures() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			rows, err := askFeatures(ctx, client)
+			rows, err := askFeatures(ctx, client, client)
 			if err != nil {
 				return ask.Failed("ask for features", err, "", "")
 			}
@@ -94,13 +92,8 @@ func (a *app) clusterFeatures() *cobra.Command {
 }
 
 // askFeatures asks a broker for the features that it supports, and for their levels in the cluster.
-func askFeatures(ctx context.Context, broker kmsg.Requestor) (rows []Feature, err error) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = protocol.OwnSoftware, ottla.Version
-	resp, err := req.RequestWith(ctx, broker)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+func askFeatures(ctx context.Context, client *kgo.Client, broker kmsg.Requestor) (rows []Feature, err error) {
+	resp, err := ask.APIVersions(ctx, client, broker)
 	if err != nil {
 		return nil, err
 	}

@@ -94,7 +94,7 @@ func raisable(ctx context.Context, client *kgo.Client) ([]FeatureChange, error) 
 	}
 	var common []Feature
 	for i, b := range brokers {
-		supported, err := askFeatures(ctx, client.Broker(int(b.NodeID)))
+		supported, err := askFeatures(ctx, client, client.Broker(int(b.NodeID)))
 		if err != nil {
 			return nil, ask.Failed(fmt.Sprintf("ask broker %d for its features", b.NodeID), err, "", "start it first: it has to support what is used")
 		}

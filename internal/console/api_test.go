@@ -115,7 +115,8 @@ func TestAPI(t *testing.T) {
 	if groups := ask[pages.Groups](t, url+"groups"); len(groups.Groups) != 1 || groups.Groups[0].Lag != 2 || groups.Groups[0].Topics[0] != "hello" || groups.Answer.Text != "All groups keep up." {
 		t.Errorf("%+v", groups)
 	}
-	if brokers := ask[pages.Brokers](t, url+"brokers"); len(brokers.Brokers) != 1 || brokers.Answer.Text != "The only broker is in service." {
+	if brokers := ask[pages.Brokers](t, url+"brokers"); len(brokers.Brokers) != 1 || brokers.Answer.Text != "The only broker is in service." ||
+		brokers.Brokers[0].Version != ottla.Version || brokers.Brokers[0].UptimeSeconds < 0 {
 		t.Errorf("%+v", brokers)
 	}
 	if balance := ask[pages.Balance](t, url+"balance"); len(balance.Brokers) != 1 || balance.State == "" {

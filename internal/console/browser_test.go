@@ -68,6 +68,7 @@ func TestBrowser(t *testing.T) {
 		} {
 			look(t, ctx, url+page.path, page.shows, name)
 		}
+		do(t, ctx, chromedp.Navigate(url+"/brokers"), waitFor("Version "+ottla.Version+", up "))
 	})
 
 	// A topic is found by the keyboard alone.
