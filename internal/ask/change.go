@@ -21,6 +21,9 @@ type TopicCreated struct {
 	Configs    map[string]string `json:"configs,omitempty" doc:"all that is in effect"`
 	Existed    bool              `json:"existed" doc:"it was there before, and --if-not-exists was given"`
 	DryRun     bool              `json:"dry_run,omitempty"`
+
+	Differences []Difference `json:"differences,omitempty" doc:"in which a topic that existed is not as requested"`
+	NotCompared string       `json:"not_compared,omitempty" doc:"why a topic that existed was not compared with all of the request"`
 }
 
 // CreateRequest returns a request for topics that differ only in their names. For -1 partitions or
@@ -42,19 +45,23 @@ func CreateRequest(names []string, partitions int32, replicas int16, configs map
 
 // CreateTopics creates topics, or has the broker check the request if that says so. It returns
 // those that were created, nil if no broker answered, and an error for each other. With ifNot, a
-// topic that exists is no error.
+// topic that exists is no error, and is compared with the request.
 func (c *Cluster) CreateTopics(ctx context.Context, req *kmsg.CreateTopicsRequest, ifNot bool) ([]TopicCreated, error) {
 	req.TimeoutMillis = c.timeoutMs()
 	resp, err := req.RequestWith(ctx, c.client)
 	if err != nil {
 		return nil, Failed("create topics", err, "", "")
 	}
+	wanted := map[string]*kmsg.CreateTopicsRequestTopic{}
+	for i := range req.Topics {
+		wanted[req.Topics[i].Topic] = &req.Topics[i]
+	}
 	created := []TopicCreated{}
 	var errs []error
 	for _, t := range resp.Topics {
 		err := kerr.ErrorForCode(t.ErrorCode)
-		if errors.Is(err, kerr.TopicAlreadyExists) && ifNot {
-			created = append(created, TopicCreated{Name: t.Topic, Existed: true})
+		if errors.Is(err, kerr.TopicAlreadyExists) && ifNot && wanted[t.Topic] != nil {
+			created = append(created, c.existingTopic(ctx, wanted[t.Topic]))
 			continue
 		}
 		if err != nil {

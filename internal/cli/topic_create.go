@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,12 @@ import (
 // createdLine says in a line what became of a topic.
 func createdLine(t ask.TopicCreated) string {
 	switch {
+	case len(t.Differences) > 0:
+		var parts []string
+		for _, d := range t.Differences {
+			parts = append(parts, fmt.Sprintf("%s %s, not %s", d.What, cmp.Or(d.Actual, "unset"), cmp.Or(d.Wanted, "empty")))
+		}
+		return fmt.Sprintf("exists %s, but differs: %s", t.Name, strings.Join(parts, "; "))
 	case t.Existed:
 		return "exists " + t.Name
 	case t.DryRun:
@@ -58,7 +65,7 @@ func (a *app) topicCreate() *cobra.Command {
 			f.StringVar(&assignment, "replica-assignment", "", "replicas by hand: `1:2,2:3` is partition 0 on 1 and 2, partition 1 on 2 and 3")
 			f.StringArrayVarP(&settings, "config", "c", nil, "topic setting `key=value`; may be repeated")
 			f.StringSliceVar(&names, "topic", nil, "another way to name topics")
-			f.BoolVar(&ifNot, "if-not-exists", false, "a topic that exists is no error")
+			f.BoolVar(&ifNot, "if-not-exists", false, "a topic that exists is no error; say how it differs from the other flags")
 			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and create nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
@@ -125,6 +132,11 @@ func (a *app) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest, i
 	created, err := a.ask(client).CreateTopics(ctx, req, ifNot)
 	if created == nil {
 		return err
+	}
+	for _, t := range created {
+		if t.NotCompared != "" {
+			a.note("topic %s may differ from the request: %s", t.Name, t.NotCompared)
+		}
 	}
 	return errors.Join(err, lines(a, created, func(c ask.TopicCreated) (string, string) { return c.Name, createdLine(c) }))
 }
