@@ -36,6 +36,8 @@ type SeekGoal struct {
 	Share bool
 	// OnlyLook allows a group with members: the plan is saved, and not carried out.
 	OnlyLook bool
+	// MustExist makes a group that does not exist an error. Otherwise the seek creates it.
+	MustExist bool
 }
 
 // SeekFrom says what a SeekGoal starts out from.
@@ -53,7 +55,8 @@ const (
 // which PlanSeek adds to set. Nothing changes yet. A group with members is an error, unless the
 // goal is OnlyLook.
 func (c *Cluster) PlanSeek(ctx context.Context, group string, set kadm.TopicsSet, goal SeekGoal) ([]Seek, error) {
-	groupType, err := idle(ctx, c.admin, group)
+	listed, err := idle(ctx, c.admin, group)
+	groupType := listed.GroupType
 	if err != nil && !(goal.OnlyLook && errors.Is(err, kerr.NonEmptyGroup)) {
 		return nil, err
 	}
@@ -64,6 +67,9 @@ func (c *Cluster) PlanSeek(ctx context.Context, group string, set kadm.TopicsSet
 	committed, err := CommittedOffsets(ctx, c.admin, group, share, c.patience)
 	if err != nil {
 		return nil, err
+	}
+	if goal.MustExist && listed.Group == "" && len(committed) == 0 {
+		return nil, Failed("group "+group, kerr.GroupIDNotFound, "", "ottla group list shows what there is")
 	}
 	if set == nil {
 		set = committed.Partitions()
@@ -120,17 +126,17 @@ func (c *Cluster) Seek(ctx context.Context, group string, plan []Seek) (moved []
 	return moved, errors.Join(errs...)
 }
 
-// idle returns the type of a group, and an error if it has members. A group that does not exist
-// yet has no type and no members, and may be given offsets, as in Kafka.
-func idle(ctx context.Context, adm *kadm.Client, group string) (groupType string, err error) {
+// idle returns a group as it is listed, and an error if it has members. A group that does not exist
+// yet is the zero value. It may be given offsets, as in Kafka.
+func idle(ctx context.Context, adm *kadm.Client, group string) (kadm.ListedGroup, error) {
 	groups, incomplete := Groups(ctx, adm)
 	switch g, ok := groups[group]; {
 	case !ok && incomplete != nil:
-		return "", incomplete
+		return g, incomplete
 	case !ok || g.State == "" || g.State == "Empty" || g.State == "Dead":
-		return g.GroupType, nil
+		return g, nil
 	default:
-		return g.GroupType, Failed("seek group "+group, kerr.NonEmptyGroup, "it is "+g.State, GroupHint(kerr.NonEmptyGroup, group))
+		return g, Failed("seek group "+group, kerr.NonEmptyGroup, "it is "+g.State, GroupHint(kerr.NonEmptyGroup, group))
 	}
 }
 

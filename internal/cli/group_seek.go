@@ -159,6 +159,7 @@ func (a *app) groupSeek() *cobra.Command {
 				return err
 			}
 			goal.Share, goal.OnlyLook = queue, export && a.dryRun
+			goal.MustExist = all || goal.OnlyLook // else the output is an empty or made-up backup
 			switch {
 			case goal.From == ask.SeekFile && (all || len(topics) > 0):
 				return usagef("group seek: --from-file names the partitions; leave topics and --all-topics out")
