@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -67,8 +69,12 @@ func (a *app) drain(ctx context.Context, adm *kadm.Client, id int32, how moving)
 	if err != nil {
 		return err
 	}
+	var unfinished error
+	if !how.leave { // else the moves wait in the cluster until the leaders are back
+		moves, unfinished = withoutOffline(id, moves, m)
+	}
 	if a.dryRun {
-		return a.showDryRun(moves)
+		return errors.Join(a.showDryRun(moves), unfinished)
 	}
 	agreed, err := a.confirm(fmt.Sprintf("move %s away from broker %d", plenty(len(moves), "replica"), id))
 	if err != nil || !agreed {
@@ -81,9 +87,9 @@ func (a *app) drain(ctx context.Context, adm *kadm.Client, id int32, how moving)
 		}
 	}
 	if len(moves) == 0 {
-		return movedListing.show(a, nil)
+		return errors.Join(movedListing.show(a, nil), unfinished)
 	}
-	return a.carryOut(ctx, adm, moves, how)
+	return errors.Join(a.carryOut(ctx, adm, moves, how), unfinished)
 }
 
 // drained returns where the replicas of a broker are to go. Each goes to the broker with the fewest
@@ -102,7 +108,7 @@ func drained(id int32, m kadm.Metadata) ([]assignment, error) {
 		}
 	})
 	var moves []assignment
-	stuck := int64(0) // partitions that no other broker can take
+	var stuck []assignment // partitions that no other broker can take
 	for _, t := range m.Topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {
 			at := slices.Index(p.Replicas, id)
@@ -123,7 +129,7 @@ func drained(id int32, m kadm.Metadata) ([]assignment, error) {
 				}
 			}
 			if best < 0 {
-				stuck++
+				stuck = append(stuck, assignment{topic: p.Topic, partition: p.Partition})
 				continue
 			}
 			replicas[best]++
@@ -132,10 +138,41 @@ func drained(id int32, m kadm.Metadata) ([]assignment, error) {
 			moves = append(moves, assignment{p.Topic, p.Partition, p.Replicas, to})
 		}
 	}
-	if stuck == 0 {
+	if len(stuck) == 0 {
 		return moves, nil
 	}
 	others := len(slices.DeleteFunc(m.Brokers.NodeIDs(), func(b int32) bool { return b == id }))
-	return nil, fmt.Errorf("drain broker %d: %s cannot move: without broker %d there are only %s (start another broker first, or give them fewer replicas: ottla partition move TOPIC --to …)",
-		id, plenty(stuck, "partition"), id, plenty(others, "broker"))
+	return nil, cannotMove(id, stuck, fmt.Sprintf("without broker %d there are only %s", id, plenty(others, "broker")),
+		"start another broker first, or give them fewer replicas: ottla partition move TOPIC --to …")
+}
+
+// withoutOffline returns the moves of partitions that have a leader, and an error that names the
+// other topics. Their new replicas would have nothing to copy from, and would hold up the rest.
+func withoutOffline(id int32, moves []assignment, m kadm.Metadata) ([]assignment, error) {
+	var online, offline []assignment
+	for _, move := range moves {
+		if m.Topics[move.topic].Partitions[move.partition].Leader < 0 {
+			offline = append(offline, move)
+		} else {
+			online = append(online, move)
+		}
+	}
+	if len(offline) == 0 {
+		return online, nil
+	}
+	return online, cannotMove(id, offline, "there is no leader to copy from", "start their brokers, and drain again; see: ottla partition list --offline")
+}
+
+// cannotMove reports the partitions that keep a drain from finishing.
+func cannotMove(id int32, stuck []assignment, cause, remedy string) error {
+	return fmt.Errorf("drain broker %d: %s cannot move: %s; topics: %s (%s)",
+		id, plenty(len(stuck), "partition"), cause, strings.Join(topicsMoved(stuck), ", "), remedy)
+}
+
+// topicsMoved returns the topics of moves, which are sorted by topic.
+func topicsMoved(moves []assignment) (topics []string) {
+	for _, m := range moves {
+		topics = append(topics, m.topic)
+	}
+	return slices.Compact(topics)
 }

@@ -159,7 +159,13 @@ func (a *app) moveInTurn(ctx context.Context, adm *kadm.Client, rows []MovedPart
 		}
 		if time.Since(noted) > moveNote {
 			noted = time.Now()
-			a.note("partitions moved: %d of %d", began-left, len(rows))
+			var waiting []string
+			for _, m := range rows[:began] {
+				if m.Result == isMoving {
+					waiting = append(waiting, fmt.Sprintf("%s-%d", m.Topic, m.Partition))
+				}
+			}
+			a.note("partitions moved: %d of %d; waiting for %s", began-len(waiting), len(rows), orDash(few(waiting)))
 		}
 		if err := sleep.For(ctx, moveLook); err != nil {
 			return append(errs, err)
