@@ -58,6 +58,21 @@ func Principal(name string) string {
 	return auth.UserType + ":" + name
 }
 
+// CheckPrincipal returns an error if a principal, as [Principal] returns it, is a misspelt user.
+// Brokers store such an ACL, but compare principals letter by letter: it would apply to nobody.
+// Other types than User pass, since other brokers have them.
+func CheckPrincipal(principal string) error {
+	kind, name, _ := strings.Cut(principal, ":")
+	meant := auth.UserType + ":" + strings.TrimSpace(name)
+	switch {
+	case strings.TrimSpace(name) == "":
+		return fmt.Errorf("principal %q has no name; * stands for all users", principal)
+	case strings.EqualFold(strings.TrimSpace(kind), auth.UserType) && principal != meant:
+		return fmt.Errorf("principal %q matches no user, since case and blanks count; write %q", principal, meant)
+	}
+	return nil
+}
+
 // Operations are the operations of ACLs as people write them, in the order of Kafka's codes.
 var Operations = []string{"all", "read", "write", "create", "delete", "alter", "describe", "cluster-action", "describe-configs", "alter-configs", "idempotent-write", "create-tokens", "describe-tokens", "two-phase-commit"}
 

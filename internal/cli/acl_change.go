@@ -47,6 +47,11 @@ func (a *app) aclCreate() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for _, who := range slices.Concat(n.allow, n.deny) {
+				if err := a.checkPrincipal(who); err != nil {
+					return err
+				}
+			}
 			if a.dryRun {
 				a.note("dry run: nothing changed")
 				return lines(a, wanted, aclLine)
@@ -60,6 +65,18 @@ func (a *app) aclCreate() *cobra.Command {
 			return errors.Join(err, lines(a, created, aclLine))
 		},
 	})
+}
+
+// checkPrincipal refuses a misspelt user, and warns of a type that ottla gives to no client.
+func (a *app) checkPrincipal(who string) error {
+	principal := ask.Principal(who)
+	if err := ask.CheckPrincipal(principal); err != nil {
+		return usagef("%s", err)
+	}
+	if p, _ := acl.ParsePrincipal(principal); p.Type != auth.UserType {
+		a.note("principal %q matches no client of ottla, which all have the type User; a user of that name is %q", principal, auth.UserType+":"+principal)
+	}
+	return nil
 }
 
 // acls returns an ACL for each combination that the flags ask for.

@@ -49,6 +49,9 @@ func (a *app) aclCheck() *cobra.Command {
 			f.StringVar(&host, "host", "", "the `address` that the user comes from")
 		},
 		run: func(ctx context.Context, args []string) error {
+			if err := a.checkPrincipal(args[0]); err != nil {
+				return err
+			}
 			var asked []auth.Operation
 			for _, text := range operations {
 				op, err := parseOperation(text)

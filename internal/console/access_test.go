@@ -94,6 +94,7 @@ func TestAccess(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 	refused(t, api+"acls?dry_run", `{"acls":[`+acl("FLY")+`]}`, http.StatusBadRequest, "FLY")
+	refused(t, api+"acls", `{"acls":[`+strings.Replace(acl("READ"), "alice", "user:alice", 1)+`]}`, http.StatusBadRequest, "matches no user")
 	_, acls := made[[]cluster.ACL](t, api+"acls", `{"acls":[`+acl("DESCRIBE")+`,`+acl("READ")+`]}`)
 
 	for operations, want := range map[string]string{"READ,WRITE": "nobody may read or write group *", "ALL": "everybody may do nothing with group *"} {

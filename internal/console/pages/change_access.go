@@ -101,6 +101,11 @@ func (p *Pages) CreateACLs(ctx context.Context, _ string, wanted ACLs, dryRun bo
 	if err := wanted.check(); err != nil {
 		return Change{}, err
 	}
+	for _, l := range wanted.ACLs {
+		if err := ask.CheckPrincipal(l.Principal); err != nil {
+			return Change{}, wrong("%s", err)
+		}
+	}
 	if !dryRun {
 		if _, err := p.ask().CreateACLs(ctx, wanted.ACLs); err != nil {
 			return Change{}, err
