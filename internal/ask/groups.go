@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // A Group is a group as `group list` prints it.
@@ -51,6 +52,8 @@ type GroupDetail struct {
 	Partitions   []GroupPartition `json:"partitions" doc:"of all topics of which a partition is assigned or has a committed offset"`
 
 	MissingTopics []string `json:"missing_topics,omitempty" doc:"that a streams group needs before it can run"`
+
+	gone bool // the coordinator no longer has the group
 }
 
 // A GroupMember is a member of a group.
@@ -83,7 +86,7 @@ type GroupPartition struct {
 }
 
 // DescribeGroups describes groups, in the order of listed, with how far they are behind in records
-// and in time.
+// and in time. It leaves out a group that was deleted or has expired since it was listed.
 func (c *Cluster) DescribeGroups(ctx context.Context, listed []kadm.ListedGroup) ([]GroupDetail, error) {
 	details := make([]GroupDetail, len(listed))
 	byName := map[string]*GroupDetail{}
@@ -125,7 +128,13 @@ func (c *Cluster) DescribeGroups(ctx context.Context, listed []kadm.ListedGroup)
 	for _, name := range share {
 		c.addQueues(ctx, byName[name])
 	}
-	return details, nil
+	return slices.DeleteFunc(details, func(g GroupDetail) bool { return g.gone }), nil
+}
+
+// noteGone marks the group as gone if err says that it does not exist, and reports whether it is.
+func (g *GroupDetail) noteGone(err error) bool {
+	g.gone = g.gone || errors.Is(err, kerr.GroupIDNotFound)
+	return g.gone
 }
 
 func (c *Cluster) describeClassic(ctx context.Context, names []string, into map[string]*GroupDetail) error {
@@ -137,6 +146,9 @@ func (c *Cluster) describeClassic(ctx context.Context, names []string, into map[
 		return Failed("describe groups", err, "", "")
 	}
 	for _, d := range described {
+		if into[d.Group].noteGone(d.Err) {
+			continue
+		}
 		if d.Err != nil {
 			return Failed("describe group "+d.Group, d.Err, d.ErrMessage, "")
 		}
@@ -164,6 +176,9 @@ func (c *Cluster) describeConsumer(ctx context.Context, names []string, into map
 		return Failed("describe groups", err, "", "")
 	}
 	for _, d := range described {
+		if into[d.Group].noteGone(d.Err) {
+			continue
+		}
 		if d.Err != nil {
 			return Failed("describe group "+d.Group, d.Err, "", "")
 		}
@@ -190,6 +205,9 @@ func (c *Cluster) addOffsets(ctx context.Context, names []string, into map[strin
 	}
 	fetched := c.admin.FetchManyOffsets(ctx, names...)
 	for _, name := range names {
+		if into[name].noteGone(fetched[name].Err) {
+			continue
+		}
 		if err := fetched[name].Err; err != nil {
 			return Failed("offsets of group "+name, err, "", "")
 		}

@@ -40,7 +40,11 @@ func (c *Cluster) describeShare(ctx context.Context, names []string, into map[st
 		return Failed("offsets of groups", err, "", "")
 	}
 	for name, d := range described {
-		if err := cmp.Or(d.Err, offsets[name].Err); err != nil {
+		err := cmp.Or(d.Err, offsets[name].Err)
+		if into[name].noteGone(err) {
+			continue
+		}
+		if err != nil {
 			return Failed("describe group "+name, err, "", "")
 		}
 		into[name].setShare(d, offsets[name].Offsets)

@@ -26,7 +26,11 @@ func (c *Cluster) describeStreams(ctx context.Context, g *GroupDetail) error {
 		return Failed("describe group "+g.Name, err, "", "")
 	}
 	for _, d := range resp.(*kmsg.StreamsGroupDescribeResponse).Groups {
-		if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
+		err := kerr.ErrorForCode(d.ErrorCode)
+		if g.noteGone(err) {
+			continue
+		}
+		if err != nil {
 			return Failed("describe group "+g.Name, err, deref(d.ErrorMessage), "")
 		}
 		g.State, g.Assignor, g.Epoch = d.State, deref(d.AssignorName), d.Epoch

@@ -127,7 +127,8 @@ func filled(list []int32) []int32 {
 	return list
 }
 
-// DescribeTopics returns topics with their partitions and settings, in the same order.
+// DescribeTopics returns topics with their partitions and settings, in the same order. It leaves
+// out a topic that was deleted since it was listed.
 func (c *Cluster) DescribeTopics(ctx context.Context, topics []kadm.TopicDetail) ([]TopicDetail, error) {
 	details := []TopicDetail{}
 	rows := c.Partitions(ctx, topics)
@@ -138,6 +139,9 @@ func (c *Cluster) DescribeTopics(ctx context.Context, topics []kadm.TopicDetail)
 		d.ConfigsDenied = errors.Is(err, kerr.TopicAuthorizationFailed)
 		if err != nil && !d.ConfigsDenied {
 			return nil, Failed("describe topic "+t.Topic, err, "", "")
+		}
+		if len(configs) == 1 && errors.Is(configs[0].Err, kerr.UnknownTopicOrPartition) {
+			continue
 		}
 		for _, resource := range configs {
 			if resource.Err != nil {

@@ -158,6 +158,11 @@ func (a *app) describeGroups(ctx context.Context, client *kgo.Client, patterns [
 		if err != nil {
 			return err
 		}
+		for _, name := range exactNames(patterns, f.regex) {
+			if incomplete == nil && !slices.ContainsFunc(details, func(g ask.GroupDetail) bool { return g.Name == name }) {
+				incomplete = noGroup(name, nil)
+			}
+		}
 		if f.watch && a.Terminal {
 			_, _ = a.out.WriteString("\x1b[H\x1b[2J") // cursor home, erase; an error is met at the flush
 		}

@@ -142,4 +142,13 @@ func matchNames(names, patterns []string, regex bool) ([]string, error) {
 	return slices.Sorted(maps.Keys(set)), nil
 }
 
+// exactNames returns the patterns that are plain names. What they name must exist, while a match of
+// another pattern may be deleted or expire before it is described.
+func exactNames(patterns []string, regex bool) []string {
+	if regex {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(patterns), isGlob)
+}
+
 func isGlob(pattern string) bool { return strings.ContainsAny(pattern, "*?[") }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/ask"
 )
@@ -50,7 +51,8 @@ func (a *app) topicDescribe() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			topics, err := a.matchTopics(ctx, kadm.NewClient(client), append(args, names...), regex, false)
+			patterns := append(args, names...)
+			topics, err := a.matchTopics(ctx, kadm.NewClient(client), patterns, regex, false)
 			if err != nil {
 				return err
 			}
@@ -62,6 +64,11 @@ func (a *app) topicDescribe() *cobra.Command {
 			a.noteAge(c)
 			if err != nil {
 				return err
+			}
+			for _, name := range exactNames(patterns, regex) {
+				if !slices.ContainsFunc(details, func(d ask.TopicDetail) bool { return d.Name == name }) {
+					return ask.Failed("topic "+name, kerr.UnknownTopicOrPartition, "it was deleted just now", "")
+				}
 			}
 			for _, d := range details {
 				if d.ConfigsDenied {

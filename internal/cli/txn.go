@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -106,20 +107,26 @@ func matchTxns(ctx context.Context, adm *kadm.Client, patterns []string, regex b
 	if err != nil || len(ids) == 0 {
 		return nil, cmp.Or(err, incomplete)
 	}
+	rows, err := describeTxns(ctx, adm, ids, exactNames(patterns, regex), listed.TransactionalIDs())
+	return rows, cmp.Or(err, incomplete)
+}
+
+// describeTxns describes transactional ids. It leaves out one that has expired since it was listed,
+// unless the user named it. The error for that suggests one of all.
+func describeTxns(ctx context.Context, adm *kadm.Client, ids, named, all []string) ([]TxnRow, error) {
 	described, err := adm.DescribeTransactions(ctx, ids...)
-	incomplete = cmp.Or(incomplete, ask.Failed("describe transactions", err, "", "see: ottla cluster health"))
 	var rows []TxnRow
 	for _, id := range ids {
 		d, ok := described[id]
-		if !ok {
+		if !ok || errors.Is(d.Err, kerr.TransactionalIDNotFound) && !slices.Contains(named, id) {
 			continue
 		}
 		if d.Err != nil {
-			return nil, ask.Failed("transaction "+id, d.Err, "", txnHint(id, listed.TransactionalIDs(), d.Err))
+			return nil, ask.Failed("transaction "+id, d.Err, "", txnHint(id, all, d.Err))
 		}
 		rows = append(rows, txnRow(d))
 	}
-	return rows, incomplete
+	return rows, ask.Failed("describe transactions", err, "", "see: ottla cluster health")
 }
 
 func txnHint(id string, all []string, err error) string {
@@ -157,7 +164,7 @@ func (a *app) txnDescribe() *cobra.Command {
 			defer adm.Close()
 			rows, err := matchTxns(ctx, adm, []string{args[0]}, false)
 			if len(rows) != 1 {
-				return err
+				return cmp.Or(err, usagef("txn describe: %s matches %s; name one (see: ottla txn list)", args[0], plenty(len(rows), "transactional id")))
 			}
 			t := rows[0]
 			return a.showOne(t, t.ID, func(w io.Writer) {

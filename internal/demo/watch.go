@@ -58,7 +58,7 @@ func (w *watcher) look(ctx context.Context) {
 		w.tellProblems(h.Problems)
 	}
 	groups, err := w.cluster.DescribeGroups(ctx, []kadm.ListedGroup{{Group: FastGroup}, {Group: SlowGroup}})
-	if err != nil {
+	if err != nil || len(groups) < 2 {
 		return
 	}
 	if fast, slow := groups[0].Lag, groups[1].Lag; slow >= 2*w.lag {

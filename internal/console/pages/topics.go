@@ -110,6 +110,9 @@ func (p *Pages) Topic(ctx context.Context, name string) (TopicDetail, error) {
 		if err != nil {
 			return page, err
 		}
+		if len(described) == 0 {
+			return page, &NotFoundError{"topic", name}
+		}
 		rows, err := p.ask().Topics(ctx, these)
 		if err != nil {
 			return page, err
