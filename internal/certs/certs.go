@@ -38,8 +38,8 @@ type Store struct {
 	settings Settings
 	files    []stamp
 	chain    []*x509.Certificate // the own certificate first; nil if there is none
-	trusted  *x509.CertPool      // nil: the authorities that the system trusts
-	checks   bool                // the name in a server's certificate
+	trusted  trustStore
+	checks   bool // the name in a server's certificate
 	rules    []rule
 	warnings []string
 	server   *tls.Config
@@ -75,23 +75,24 @@ func Load(settings Settings) (*Store, error) {
 		common.Certificates = []tls.Certificate{*own}
 	}
 	s.client, s.server = common, common.Clone()
-	s.client.RootCAs = s.trusted
-	s.client.InsecureSkipVerify = true // checkServer verifies instead
-	s.server.ClientCAs = s.trusted
+	s.client.RootCAs = s.trusted.pool
+	s.client.InsecureSkipVerify = true  // checkServer verifies instead
+	s.server.ClientCAs = s.trusted.pool // named to clients, which choose their certificate by it
+	s.server.VerifyConnection = s.checkClient
 	s.server.SessionTicketsDisabled = true // or a client could go on with a certificate that is no longer trusted
 	switch auth := settings.get("ssl.client.auth", "none"); auth {
 	case "none":
 	case "requested":
-		s.server.ClientAuth = tls.VerifyClientCertIfGiven
+		s.server.ClientAuth = tls.RequestClientCert
 	case "required":
-		s.server.ClientAuth = tls.RequireAndVerifyClientCert
+		s.server.ClientAuth = tls.RequireAnyClientCert
 	default:
 		return nil, fmt.Errorf("ssl.client.auth=%s: choose required, requested or none", auth)
 	}
 	return s, nil
 }
 
-// Warnings returns what of the settings has no effect, one sentence each.
+// Warnings returns one sentence for each setting that has no effect or is unsafe.
 func (s *Store) Warnings() []string { return s.warnings }
 
 // Expires returns when the first certificate of the own chain ends; zero without a chain.
@@ -150,11 +151,24 @@ func explain(err error) error {
 // the common name (CN). Kafka's clients do if the certificate has no alternative names of hosts,
 // and many brokers have such certificates.
 func (s *Store) checkServer(chain []*x509.Certificate, host string) error {
-	err := verify(chain, s.trusted, x509.ExtKeyUsageServerAuth)
+	err := s.trusted.verify(chain, x509.ExtKeyUsageServerAuth)
 	if err == nil && s.checks {
 		err = checkHost(chain[0], host)
 	}
 	if err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	return nil
+}
+
+// checkClient verifies the certificates of a client, if it has sent any. crypto/tls enforces
+// ssl.client.auth=required, but its own verification would refuse signatures with SHA-1.
+func (s *Store) checkClient(state tls.ConnectionState) error {
+	chain := state.PeerCertificates
+	if len(chain) == 0 {
+		return nil
+	}
+	if err := s.trusted.verify(chain, x509.ExtKeyUsageClientAuth); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}
 	return nil
@@ -166,17 +180,6 @@ func checkHost(c *x509.Certificate, host string) error {
 		c = &x509.Certificate{Subject: c.Subject, DNSNames: []string{c.Subject.CommonName}}
 	}
 	return c.VerifyHostname(host)
-}
-
-// verify checks that a chain, the end's own certificate first, leads to a trusted one and may be
-// used in this way.
-func verify(chain []*x509.Certificate, trusted *x509.CertPool, usage x509.ExtKeyUsage) error {
-	between := x509.NewCertPool()
-	for _, c := range chain[1:] {
-		between.AddCert(c)
-	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}})
-	return err
 }
 
 // User returns the name of the user that a client is by its certificate. It is empty if the client

@@ -26,15 +26,27 @@ func inLine(t *testing.T, path string) string {
 func TestKeyStores(t *testing.T) {
 	plain := inLine(t, "testdata/plain.pem")
 	for name, settings := range map[string]Settings{
-		"keytool.jks":     {"ssl.keystore.password": password},
-		"separate.jks":    {"ssl.keystore.password": password, "ssl.key.password": "keypass"},
-		"keytool.p12":     {"ssl.keystore.password": password, "ssl.keystore.type": "PKCS12"},
-		"openssl.p12":     {"ssl.keystore.password": password, "ssl.keystore.type": "PKCS12"},
-		"legacy.p12":      {"ssl.keystore.password": password, "ssl.keystore.type": "JKS"},
-		"plain.pem":       {"ssl.keystore.type": "PEM"},
-		"traditional.pem": {"ssl.keystore.type": "PEM"},
-		"encrypted.pem":   {"ssl.keystore.type": "PEM", "ssl.key.password": password},
-		"":                {"ssl.keystore.type": "PEM", "ssl.keystore.key": plain[:strings.Index(plain, "-----BEGIN CERT")], "ssl.keystore.certificate.chain": plain[strings.Index(plain, "-----BEGIN CERT"):]},
+		"keytool.jks":      {"ssl.keystore.password": password},
+		"separate.jks":     {"ssl.keystore.password": password, "ssl.key.password": "keypass"},
+		"keytool.p12":      {"ssl.keystore.password": password, "ssl.keystore.type": "PKCS12"},
+		"openssl.p12":      {"ssl.keystore.password": password, "ssl.keystore.type": "PKCS12"},
+		"legacy.p12":       {"ssl.keystore.password": password, "ssl.keystore.type": "JKS"},
+		"nomac.p12":        {"ssl.keystore.password": password},
+		"unencrypted.p12":  {"ssl.keystore.password": password},
+		"sha512.p12":       {"ssl.keystore.password": "pässwörd"},
+		"sha1-3des.pem":    {"ssl.key.password": password},
+		"sha1-2des.pem":    {"ssl.key.password": password},
+		"sha1-rc2-40.pem":  {"ssl.key.password": password},
+		"sha1-rc2-128.pem": {"ssl.key.password": password},
+		"sha1-rc4-40.pem":  {"ssl.key.password": password},
+		"sha1-rc4-128.pem": {"ssl.key.password": password},
+		"md5-des.pem":      {"ssl.key.password": password},
+		"pbes2-3des.pem":   {"ssl.key.password": password},
+		"scrypt.pem":       {"ssl.key.password": password},
+		"plain.pem":        {"ssl.keystore.type": "PEM"},
+		"traditional.pem":  {"ssl.keystore.type": "PEM"},
+		"encrypted.pem":    {"ssl.keystore.type": "PEM", "ssl.key.password": password},
+		"":                 {"ssl.keystore.type": "PEM", "ssl.keystore.key": plain[:strings.Index(plain, "-----BEGIN CERT")], "ssl.keystore.certificate.chain": plain[strings.Index(plain, "-----BEGIN CERT"):]},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "" {
@@ -45,12 +57,15 @@ func TestKeyStores(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := verify(s.chain, s.trusted, x509.ExtKeyUsageServerAuth); err != nil {
+			if err := s.trusted.verify(s.chain, x509.ExtKeyUsageServerAuth); err != nil {
 				t.Error(err)
 			}
 			own, err := DistinguishedName(s.chain[0].RawSubject)
 			if err != nil || own != "CN=broker-1.example.com,OU=Kafka,O=Example,C=DE" {
 				t.Errorf("the first certificate is of %s, %v", own, err)
+			}
+			if len(s.chain) > 2 {
+				t.Errorf("the chain has %d certificates, and there are only two", len(s.chain))
 			}
 			if err := checkHost(s.chain[0], "localhost"); err != nil {
 				t.Error(err)
@@ -65,12 +80,17 @@ func TestTrustStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, settings := range map[string]Settings{
-		"trust.jks":            {"ssl.truststore.password": password},
-		"trust.jks, no secret": {},
-		"trust.p12":            {"ssl.truststore.password": password, "ssl.truststore.type": "PKCS12"},
-		"ca.pem":               {"ssl.truststore.type": "PEM"},
-		"keytool.jks":          {"ssl.truststore.password": password},
-		"":                     {"ssl.truststore.type": "PEM", "ssl.truststore.certificates": inLine(t, "testdata/ca.pem")},
+		"trust.jks":                  {"ssl.truststore.password": password},
+		"trust.jks, no secret":       {},
+		"trust.p12":                  {"ssl.truststore.password": password, "ssl.truststore.type": "PKCS12"},
+		"keytool.p12":                {"ssl.truststore.password": password},
+		"openssl.p12":                {"ssl.truststore.password": password},
+		"trust-nomac.p12":            {"ssl.truststore.password": password},
+		"trust-nomac.p12, no secret": {},
+		"trust-clear.p12, no secret": {},
+		"ca.pem":                     {"ssl.truststore.type": "PEM"},
+		"keytool.jks":                {"ssl.truststore.password": password},
+		"":                           {"ssl.truststore.type": "PEM", "ssl.truststore.certificates": inLine(t, "testdata/ca.pem")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if file, _, _ := strings.Cut(name, ","); file != "" {
@@ -80,7 +100,7 @@ func TestTrustStores(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := verify(own.chain, s.trusted, x509.ExtKeyUsageServerAuth); err != nil {
+			if err := s.trusted.verify(own.chain, x509.ExtKeyUsageServerAuth); err != nil {
 				t.Error(err)
 			}
 		})
@@ -97,15 +117,20 @@ func TestBadSettings(t *testing.T) {
 		{Settings{"ssl.keystore.location": "testdata/keytool.jks", "ssl.keystore.password": "geheim"}, "ssl.keystore.location=testdata/keytool.jks: it is damaged, or ssl.keystore.password is wrong"},
 		{Settings{"ssl.keystore.location": "testdata/separate.jks", "ssl.keystore.password": password}, "is ssl.key.password right?"},
 		{Settings{"ssl.keystore.location": "testdata/keytool.p12", "ssl.keystore.password": "geheim"}, "the password is wrong: set ssl.keystore.password"},
-		{Settings{"ssl.keystore.location": "testdata/trust.p12", "ssl.keystore.password": password}, "private key missing; a key store has one private key"},
+		{Settings{"ssl.keystore.location": "testdata/trust.p12", "ssl.keystore.password": password}, "it has 0 private keys"},
 		{Settings{"ssl.keystore.location": "testdata/trust.jks", "ssl.keystore.password": password}, "it has 0 private keys"},
 		{Settings{"ssl.keystore.location": "testdata/encrypted.pem"}, "is encrypted: set ssl.key.password"},
 		{Settings{"ssl.keystore.location": "testdata/encrypted.pem", "ssl.key.password": "geheim"}, "is ssl.key.password right?"},
+		{Settings{"ssl.keystore.location": "testdata/sha1-3des.pem", "ssl.key.password": "geheim"}, "is ssl.key.password right?"},
+		{Settings{"ssl.keystore.location": "testdata/sha1-rc4-40.pem", "ssl.key.password": "geheim"}, "is ssl.key.password right?"},
+		{Settings{"ssl.keystore.location": "testdata/camellia.pem", "ssl.key.password": password}, "which ottla does not support; encrypt it with AES"},
+		{Settings{"ssl.keystore.location": "testdata/nomac.p12", "ssl.keystore.password": "geheim"}, "the password is wrong: set ssl.keystore.password"},
+		{Settings{"ssl.truststore.location": "testdata/trust-clear.p12", "ssl.truststore.password": "geheim"}, "the password is wrong: set ssl.truststore.password"},
 		{Settings{"ssl.keystore.location": "testdata/ca.pem"}, "it has no private key"},
 		{Settings{"ssl.keystore.location": "testdata/make.sh"}, "neither PEM, PKCS12 nor JKS"},
 		{Settings{"ssl.keystore.location": "testdata"}, "testdata is no file"},
 		{Settings{"ssl.keystore.key": "geheim"}, "ssl.keystore.key and ssl.keystore.certificate.chain go together"},
-		{Settings{"ssl.truststore.location": "testdata/unmarked.p12", "ssl.truststore.password": password}, "not marked as trusted; a trust store has only certificates, added by keytool -importcert"},
+		{Settings{"ssl.truststore.location": "testdata/unmarked.p12", "ssl.truststore.password": password}, "it has no trusted certificate that can be read; keytool -importcert adds one"},
 		{Settings{"ssl.truststore.location": "testdata/trust.p12"}, "the password is wrong: set ssl.truststore.password"},
 		{Settings{"ssl.truststore.location": "testdata/trust.jks", "ssl.truststore.password": "geheim"}, "ssl.truststore.password is wrong"},
 		{Settings{"ssl.client.auth": "maybe"}, "ssl.client.auth=maybe: choose required, requested or none"},
@@ -132,6 +157,8 @@ func TestVersionsAndSuites(t *testing.T) {
 		warnings        string
 	}{
 		{"TLSv1.2,TLSv1.3", "", 0x303, 0x304, 0, ""},
+		{"", "", 0x303, 0x304, 0, ""},
+		{" , ", "", 0x303, 0x304, 0, ""},
 		{"TLSv1.2", "", 0x303, 0x303, 0, ""},
 		{"TLSv1.3, TLSv1.2, SSLv2Hello", "", 0x303, 0x304, 0, "ssl.enabled.protocols: ottla has no SSLv2Hello"},
 		{"TLSv1.2,TLSv1.3", old, 0x303, 0x303, 1, ""},

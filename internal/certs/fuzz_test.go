@@ -41,10 +41,9 @@ func FuzzDistinguishedName(f *testing.F) {
 	})
 }
 
-// FuzzStores has files that are damaged, or something else. PKCS12 is left out: a file can ask for
-// hours of work on its password.
+// FuzzStores has files that are damaged, or something else.
 func FuzzStores(f *testing.F) {
-	files, err := filepath.Glob("testdata/*.[jp][ke][sm]")
+	files, err := filepath.Glob("testdata/*.[jp][ke1][sm2]")
 	if err != nil || len(files) < 5 {
 		f.Fatal(files, err)
 	}
@@ -57,10 +56,10 @@ func FuzzStores(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		kind, err := formatOf(data)
-		if err != nil || kind == (pkcs12Store{}) {
+		if err != nil {
 			return
 		}
-		if private, found, err := kind.keys(data, password, ""); err == nil {
+		if private, found, err := kind.keys(data, password, password); err == nil {
 			_, _ = new(Store).own(private, found)
 		}
 		_, _, _ = kind.trusted(data, "")

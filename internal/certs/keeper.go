@@ -104,13 +104,13 @@ func (k *Keeper) Try(settings Settings) (*Store, error) {
 
 // admits returns an error if a node with this store would not talk to one with the other.
 func (s *Store) admits(other *Store) error {
-	if err := verify(other.chain, s.trusted, x509.ExtKeyUsageServerAuth); err != nil {
+	if err := s.trusted.verify(other.chain, x509.ExtKeyUsageServerAuth); err != nil {
 		return fmt.Errorf("ssl.truststore.location does not trust the certificate of a node: %w", err)
 	}
 	if s.server.ClientAuth == tls.NoClientCert {
 		return nil
 	}
-	if err := verify(other.chain, s.trusted, x509.ExtKeyUsageClientAuth); err != nil {
+	if err := s.trusted.verify(other.chain, x509.ExtKeyUsageClientAuth); err != nil {
 		return fmt.Errorf("ssl.client.auth asks for a certificate, and that of a node cannot be one of a client: %w", err)
 	}
 	return nil

@@ -94,47 +94,46 @@ func (s *Store) own(private crypto.PrivateKey, certificates []*x509.Certificate)
 	for next >= 0 {
 		last := certificates[next]
 		s.chain, out.Certificate = append(s.chain, last), append(out.Certificate, last.Raw)
-		certificates = slices.Delete(certificates, next, next+1)
-		next = slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return last.CheckSignatureFrom(c) == nil })
+		certificates = slices.DeleteFunc(certificates, last.Equal) // a store may have it twice
+		next = slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return signedBy(last, c) })
+	}
+	if i := slices.IndexFunc(s.chain, signedWithSHA1); i >= 0 {
+		s.warnings = append(s.warnings, fmt.Sprintf("the key store's certificate of %s is signed with SHA-1, which many clients refuse: have it signed with SHA-256", s.chain[i].Subject))
 	}
 	return out, nil
 }
 
-// loadTrusted reads the authorities whose certificates are accepted; nil for those of the system.
-func (s *Store) loadTrusted() (*x509.CertPool, error) {
+// loadTrusted reads the authorities whose certificates are accepted.
+func (s *Store) loadTrusted() (trustStore, error) {
 	const at, inline = "ssl.truststore.location", "ssl.truststore.certificates"
 	path, text := s.settings.get(at, ""), s.settings.get(inline, "")
 	from, data := at+"="+path, []byte(text)
 	switch {
 	case path != "" && text != "":
-		return nil, fmt.Errorf("%s and %s are both set: take one out", at, inline)
+		return trustStore{}, fmt.Errorf("%s and %s are both set: take one out", at, inline)
 	case path == "" && text == "":
-		return nil, nil
+		return trustStore{}, nil
 	case path == "":
 		from = inline
 	default:
 		var err error
 		if data, err = s.read(path); err != nil {
-			return nil, fmt.Errorf("%s: %w", at, err)
+			return trustStore{}, fmt.Errorf("%s: %w", at, err)
 		}
 	}
 	kind, err := formatOf(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", from, err)
+		return trustStore{}, fmt.Errorf("%s: %w", from, err)
 	}
 	certificates, unreadable, err := kind.trusted(data, s.settings.get("ssl.truststore.password", ""))
 	if err == nil && len(certificates) == 0 {
 		err = errors.New("it has no trusted certificate that can be read; keytool -importcert adds one")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", from, err)
+		return trustStore{}, fmt.Errorf("%s: %w", from, err)
 	}
 	for _, why := range unreadable {
 		s.warnings = append(s.warnings, from+": "+why)
 	}
-	pool := x509.NewCertPool()
-	for _, c := range certificates {
-		pool.AddCert(c)
-	}
-	return pool, nil
+	return newTrustStore(certificates), nil
 }

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-
-	"github.com/youmark/pkcs8"
 )
 
 // pemStore reads PEM. A value in server.properties mostly has it in a single line, with blanks
@@ -94,11 +92,11 @@ func (b block) key(password, setting string) (crypto.PrivateKey, error) {
 		if password == "" {
 			return nil, errors.New("its private key is encrypted: set " + setting)
 		}
-		key, err := pkcs8.ParsePKCS8PrivateKey(der, []byte(password))
-		if err != nil {
-			return nil, fmt.Errorf("its private key cannot be decrypted; is %s right? (%w)", setting, err)
+		key, err := decryptKey(der, newSecret(password))
+		if errors.Is(err, errPassword) {
+			return nil, fmt.Errorf("its private key cannot be decrypted; is %s right?", setting)
 		}
-		return key, nil
+		return key, err
 	}
 	return x509.ParsePKCS8PrivateKey(der)
 }

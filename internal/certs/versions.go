@@ -14,7 +14,10 @@ var versions = map[string]uint16{"TLSv1": tls.VersionTLS10, "TLSv1.1": tls.Versi
 // with nothing else the older ones.
 func versionsAndSuites(settings Settings) (c *tls.Config, warnings []string, err error) {
 	c = &tls.Config{}
-	enabled := settings.get("ssl.enabled.protocols", "TLSv1.2,TLSv1.3")
+	enabled := settings.get("ssl.enabled.protocols", "")
+	if len(list(enabled)) == 0 { // Kafka leaves an empty list to Java, whose default is the same
+		enabled = "TLSv1.2,TLSv1.3"
+	}
 	on := map[uint16]bool{}
 	for _, name := range list(enabled) {
 		version, known := versions[name]

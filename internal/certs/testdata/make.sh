@@ -5,7 +5,7 @@
 #
 # All of them hold the same certificate, of broker-1.example.com, or the authority that signed it.
 # They are valid for a hundred years. The password is changeit, that of the key in separate.jks is
-# keypass.
+# keypass, and that of sha512.p12 is pässwörd.
 set -eu
 rm -f -- *.jks *.p12 *.pem names.txt
 days=36500 pass=changeit
@@ -33,10 +33,28 @@ cat plain.key broker.crt ca.pem > plain.pem
 cat traditional.key broker.crt > traditional.pem
 openssl pkcs12 -export -inkey plain.key -in broker.crt -certfile ca.pem -passout pass:$pass -out openssl.p12
 openssl pkcs12 -export -legacy -inkey plain.key -in broker.crt -certfile ca.pem -passout pass:$pass -out legacy.p12
+openssl pkcs12 -export -nomac -certpbe aes-256-cbc -inkey plain.key -in broker.crt -certfile ca.pem -passout pass:$pass -out nomac.p12
+openssl pkcs12 -export -keypbe NONE -certpbe NONE -inkey plain.key -in broker.crt -certfile ca.pem -passout pass:$pass -out unencrypted.p12
+openssl pkcs12 -export -macalg sha512 -keypbe PBE-SHA1-3DES -certpbe aes-128-cbc -inkey plain.key -in broker.crt -passout pass:pässwörd -out sha512.p12
+
+# The key in other schemes of encryption. ottla does not support the last one.
+encrypt() { # FILE OPTIONS
+	file=$1 && shift
+	openssl pkcs8 -topk8 -provider default -provider legacy -in plain.key -passout pass:$pass "$@" | cat - broker.crt > "$file"
+}
+for scheme in SHA1-3DES SHA1-2DES SHA1-RC2-40 SHA1-RC2-128 SHA1-RC4-40 SHA1-RC4-128 MD5-DES; do
+	encrypt "$(echo $scheme | tr '[:upper:]' '[:lower:]').pem" -v1 PBE-$scheme
+done
+encrypt pbes2-3des.pem -v2 des3 -v2prf hmacWithSHA1
+encrypt scrypt.pem -scrypt -scrypt_N 16 -scrypt_r 8 -scrypt_p 1
+encrypt camellia.pem -v2 camellia-128-cbc
 
 # Trust stores. Java trusts nothing in the last one: openssl 3.0 does not mark certificates for it.
 keytool -importcert -noprompt -keystore trust.jks -storetype JKS -storepass $pass -alias authority -file ca.pem
 keytool -importcert -noprompt -keystore trust.p12 -storetype PKCS12 -storepass $pass -alias authority -file ca.pem
+clear=-J-Dkeystore.pkcs12.certProtectionAlgorithm=NONE
+keytool $clear -importcert -noprompt -keystore trust-clear.p12 -storepass $pass -alias authority -file ca.pem
+keytool $clear -J-Dkeystore.pkcs12.macAlgorithm=NONE -importcert -noprompt -keystore trust-nomac.p12 -storepass $pass -alias authority -file ca.pem
 openssl pkcs12 -export -nokeys -in ca.pem -passout pass:$pass -out unmarked.p12
 
 # Names of X.509, as Java prints them.

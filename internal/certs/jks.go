@@ -8,40 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
-	"software.sslmate.com/src/go-pkcs12"
 )
-
-// pkcs12Store reads PKCS12, as keytool and openssl write it. The library takes one private key, and
-// trusted certificates only where there is none.
-type pkcs12Store struct{}
-
-func (pkcs12Store) keys(data []byte, password, _ string) (crypto.PrivateKey, []*x509.Certificate, error) {
-	private, first, others, err := pkcs12.DecodeChain(data, password)
-	if err != nil {
-		return nil, nil, explainPKCS12(err, "ssl.keystore.password")
-	}
-	return private, append(others, first), nil
-}
-
-func (pkcs12Store) trusted(data []byte, password string) (found []*x509.Certificate, _ []string, err error) {
-	if found, err = pkcs12.DecodeTrustStore(data, password); err != nil {
-		return nil, nil, explainPKCS12(err, "ssl.truststore.password")
-	}
-	return found, nil, nil
-}
-
-func explainPKCS12(err error, key string) error {
-	if errors.Is(err, pkcs12.ErrIncorrectPassword) || errors.Is(err, pkcs12.ErrDecryption) {
-		return fmt.Errorf("the password is wrong: set %s", key)
-	}
-	if strings.HasPrefix(key, "ssl.truststore") {
-		return fmt.Errorf("%w; a trust store has only certificates, added by keytool -importcert", err)
-	}
-	return fmt.Errorf("%w; a key store has one private key and its certificates", err)
-}
 
 // jksStore reads JKS, which was Java's own kind until Java 9.
 type jksStore struct{}
