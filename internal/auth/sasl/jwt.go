@@ -37,12 +37,8 @@ func SignedTokens(keys *KeySet, want Claims) TokenCheck {
 		if len(token.Headers) != 1 {
 			return nil, errors.New("it has several signatures")
 		}
-		key, err := keys.find(ctx, token.Headers[0].KeyID)
+		payload, err := keys.verify(ctx, token)
 		if err != nil {
-			return nil, err
-		}
-		var payload json.RawMessage
-		if err := token.Claims(key, &payload); err != nil {
 			return nil, err
 		}
 		who, issued, err := want.identity(payload)

@@ -2,18 +2,16 @@ package sasl
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
-	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
 )
 
 // A KeySet has the public keys of those who issue tokens, as a JSON Web Key Set from an address.
@@ -23,12 +21,14 @@ type KeySet struct {
 	refresh  time.Duration
 	client   *http.Client
 	fetching chan struct{} // one token: the right to fetch
-	mu       struct {
-		sync.Mutex
-		keys   []jose.JSONWebKey
-		tried  time.Time // to fetch them, last
-		failed bool      // the last try
-	}
+	last     atomic.Pointer[fetchedKeys]
+}
+
+// fetchedKeys is the state of a KeySet after a fetch. It is immutable.
+type fetchedKeys struct {
+	keys  []issuerKey // of the last fetch that succeeded
+	tried time.Time   // when the last fetch ended
+	err   error       // of the last fetch
 }
 
 // NewKeySet returns the keys at an address, which is a URL of http, https or file. The first login
@@ -36,6 +36,7 @@ type KeySet struct {
 func NewKeySet(address string, refresh time.Duration, client *http.Client) *KeySet {
 	k := &KeySet{url: address, refresh: refresh, client: client, fetching: make(chan struct{}, 1)}
 	k.fetching <- struct{}{}
+	k.last.Store(new(fetchedKeys))
 	return k
 }
 
@@ -47,73 +48,61 @@ const (
 	keySetBytes = 1 << 20
 )
 
-// find returns the key with an id. If it is not there, or the keys are old, they are fetched anew.
-// Old keys are good for as long as somebody else does that, and if it fails.
-func (k *KeySet) find(ctx context.Context, id string) (*jose.JSONWebKey, error) {
-	key, age, pause := k.known(id)
-	if age < pause {
-		return key, unknownKey(key, id)
+// verify checks the signature of a token, which has exactly one, and returns its payload.
+//
+// It fetches the keys again if they are old, or if the token's key is missing. Old keys stay valid
+// while another login fetches, and after a fetch has failed.
+func (k *KeySet) verify(ctx context.Context, token *jwt.JSONWebToken) ([]byte, error) {
+	before := k.last.Load()
+	payload, err := verifySignature(token, before.keys)
+	missing := errors.Is(err, errNoKey)
+	pause := k.refresh
+	if missing {
+		pause = strangers
+	} else if before.err != nil {
+		pause = min(strangers, k.refresh)
 	}
-	if key != nil {
-		select {
-		case <-k.fetching:
-		default:
-			return key, nil
-		}
-	} else {
+	if time.Since(before.tried) < pause {
+		return payload, err
+	}
+	if missing {
 		select {
 		case <-k.fetching:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
+	} else {
+		select {
+		case <-k.fetching:
+		default:
+			return payload, err
+		}
 	}
+	after := k.fetch(ctx, before)
+	if payload, err = verifySignature(token, after.keys); errors.Is(err, errNoKey) && after.err != nil {
+		return nil, fmt.Errorf("fetch the keys at %s: %w", k.url, after.err)
+	}
+	return payload, err
+}
+
+// fetch replaces the keys by those at the address, unless another login has replaced before
+// meanwhile. The caller has taken the token of k.fetching, and fetch returns it.
+func (k *KeySet) fetch(ctx context.Context, before *fetchedKeys) *fetchedKeys {
 	defer func() { k.fetching <- struct{}{} }()
-	var err error
-	if _, now, _ := k.known(id); now >= age { // else somebody else has done it meanwhile
-		err = k.fetch(ctx)
+	if now := k.last.Load(); now != before {
+		return now
 	}
-	if key, _, _ = k.known(id); key == nil && err != nil {
-		return nil, fmt.Errorf("fetch the keys at %s: %w", k.url, err)
-	}
-	return key, unknownKey(key, id)
-}
-
-func unknownKey(key *jose.JSONWebKey, id string) error {
-	if key == nil {
-		return fmt.Errorf("no key has the id %q", id)
-	}
-	return nil
-}
-
-// known returns the key with an id if it is there, and the time since somebody last tried to fetch
-// keys. They are not fetched again until that time has reached pause.
-func (k *KeySet) known(id string) (_ *jose.JSONWebKey, age, pause time.Duration) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	age = time.Since(k.mu.tried)
-	i := slices.IndexFunc(k.mu.keys, func(key jose.JSONWebKey) bool { return key.KeyID == id && key.IsPublic() && key.Valid() })
-	switch {
-	case i < 0:
-		return nil, age, strangers
-	case k.mu.failed:
-		return &k.mu.keys[i], age, min(strangers, k.refresh)
-	}
-	return &k.mu.keys[i], age, k.refresh
-}
-
-// fetch replaces the keys by those at the address.
-func (k *KeySet) fetch(ctx context.Context) error {
+	var keys []issuerKey
 	b, err := k.read(ctx)
-	var set jose.JSONWebKeySet
 	if err == nil {
-		err = json.Unmarshal(b, &set)
+		keys, err = parseKeySet(b)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.mu.tried, k.mu.failed = time.Now(), err != nil; err == nil {
-		k.mu.keys = set.Keys
+	if err != nil {
+		keys = before.keys
 	}
-	return err
+	after := &fetchedKeys{keys, time.Now(), err}
+	k.last.Store(after)
+	return after
 }
 
 func (k *KeySet) read(ctx context.Context) ([]byte, error) {

@@ -268,19 +268,19 @@ func TestIssuerComesBack(t *testing.T) {
 		t.Run(id, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				way := new(direct)
-				publish := func(id string, key ed25519.PublicKey) {
+				publish := func(id string, key ed25519.PrivateKey) {
 					way.to = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-						if err := json.NewEncoder(w).Encode(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{KeyID: id, Key: key}}}); err != nil {
+						if err := json.NewEncoder(w).Encode(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{KeyID: id, Key: key.Public()}}}); err != nil {
 							t.Error(err)
 						}
 					})
 				}
 				keys := NewKeySet("http://issuer", time.Hour, &http.Client{Transport: way})
-				has := func(id string, want ed25519.PublicKey) bool {
-					key, err := keys.find(t.Context(), id)
-					return err == nil && want.Equal(key.Key)
+				has := func(id string, key ed25519.PrivateKey) bool {
+					_, err := SignedTokens(keys, Claims{User: "sub"})(t.Context(), signedToken(t, jose.EdDSA, key, id))
+					return err == nil
 				}
-				first, second := bytes.Repeat([]byte{2}, ed25519.PublicKeySize), bytes.Repeat([]byte{3}, ed25519.PublicKeySize)
+				first, second := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{2}, ed25519.SeedSize)), ed25519.NewKeyFromSeed(bytes.Repeat([]byte{3}, ed25519.SeedSize))
 				publish("old", first)
 				has("old", first)
 				way.to = nil
