@@ -89,6 +89,10 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	}
+	const withMap = `syntax = "proto3"; message A { repeated MEntry m = 1; message MEntry { option map_entry = true; int32 key = 1; A value = 2; } }`
+	for _, schema := range []string{withMap, asDescriptor(f, withMap)} {
+		f.Add(int(sr.TypeProtobuf), schema, []byte("\x00\x0a\x02\x08\x01"))
+	}
 	f.Fuzz(func(t *testing.T, kind int, schema string, payload []byte) {
 		text, err := decode(t, sr.SchemaType(kind), schema, payload, shared[sr.SchemaType(kind)]...)
 		if err != nil {

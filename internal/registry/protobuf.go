@@ -1,80 +1,25 @@
 package registry
 
 import (
-	"context"
-	"embed"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"math"
 	"math/big"
 	"strings"
 	"time"
 
-	"github.com/bufbuild/protocompile"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
-	"google.golang.org/protobuf/types/descriptorpb"
 )
-
-// protos has the files that schemas may import without a reference, because Confluent's registry
-// and serialisers have them: confluent/… and google/type/…. Those of google/protobuf come with the
-// compiler.
-//
-//go:embed protos
-var protos embed.FS
 
 // A protobufSchema decodes messages of one file. They say which of its messages they are.
 type protobufSchema struct {
 	file protoreflect.FileDescriptor
 	all  *protoregistry.Files // also those that it imports
-}
-
-// parseProtobuf compiles a .proto file and what it imports.
-func parseProtobuf(ctx context.Context, s *source) (decoder, error) {
-	const main = "the schema" // its name in error messages; it has none in the registry
-	files := map[string]string{main: s.text}
-	for _, i := range s.imported {
-		files[i.name] = i.text
-	}
-	open := func(path string) (io.ReadCloser, error) {
-		if text, ok := files[path]; ok {
-			return io.NopCloser(strings.NewReader(text)), nil
-		}
-		return protos.Open("protos/" + path)
-	}
-	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: open})}
-	compiled, err := compiler.Compile(ctx, main)
-	if err != nil {
-		return nil, err
-	}
-	all, err := indexed(compiled[0])
-	if err != nil {
-		return nil, err
-	}
-	file, err := all.FindFileByPath(main)
-	return &protobufSchema{file, all}, err
-}
-
-// indexed returns a file and all that it imports as Go's own descriptors. Those of the compiler
-// search through all fields for one, and through all values of an enum.
-func indexed(file protoreflect.FileDescriptor) (*protoregistry.Files, error) {
-	set, seen := new(descriptorpb.FileDescriptorSet), map[string]bool{}
-	var add func(protoreflect.FileDescriptor)
-	add = func(f protoreflect.FileDescriptor) {
-		if seen[f.Path()] {
-			return
-		}
-		seen[f.Path()] = true
-		for i := range f.Imports().Len() {
-			add(f.Imports().Get(i).FileDescriptor)
-		}
-		set.File = append(set.File, protodesc.ToFileDescriptorProto(f))
-	}
-	add(file)
-	return protodesc.NewFiles(set)
+	// declared has the messages that the file's text declares. It is nil if the schema is a
+	// descriptor.
+	declared map[protoreflect.FullName]bool
 }
 
 func (s *protobufSchema) decode(payload []byte) ([]byte, string, error) {
@@ -88,7 +33,7 @@ func (s *protobufSchema) decode(payload []byte) ([]byte, string, error) {
 }
 
 // find returns the message that a payload is, and its bytes. In front of them stands its place in
-// the file: a number of steps, and for each the place among the messages of the file, and then of
+// the file: a number of steps, and for each the index among the messages of the file, and then of
 // the message before. No steps stand for the first message. If there is no such message, find
 // returns nil.
 func (s *protobufSchema) find(payload []byte) (protoreflect.MessageDescriptor, []byte) {
@@ -100,20 +45,43 @@ func (s *protobufSchema) find(payload []byte) (protoreflect.MessageDescriptor, [
 	var found protoreflect.MessageDescriptor
 	among := s.file.Messages()
 	for i := range max(steps, 1) {
-		place := int64(0)
+		index := int64(0)
 		if steps > 0 {
-			if place, size = binary.Varint(payload); size <= 0 {
+			if index, size = binary.Varint(payload); size <= 0 {
 				return nil, nil
 			}
 			payload = payload[size:]
 		}
-		if place < 0 || place >= int64(among.Len()) || i > maxDepth {
+		if found = s.messageAt(among, index); found == nil || i > maxDepth {
 			return nil, nil
 		}
-		found = among.Get(int(place))
 		among = found.Messages()
 	}
 	return found, payload
+}
+
+// messageAt returns the message with an index among its siblings, or nil.
+//
+// The index counts the messages in the schema's text (Confluent's ProtobufSchema.toMessageName). A
+// descriptor also has one that the compiler adds for each map field. Serializers outside Java count
+// in their descriptor, so an index beyond the text's messages is looked up there.
+func (s *protobufSchema) messageAt(among protoreflect.MessageDescriptors, index int64) protoreflect.MessageDescriptor {
+	if index < 0 || index >= int64(among.Len()) {
+		return nil
+	}
+	left := index
+	for i := range among.Len() {
+		if m := among.Get(i); s.declared[m.FullName()] {
+			if left == 0 {
+				return m
+			}
+			left--
+		}
+	}
+	if m := among.Get(int(index)); !m.IsMapEntry() {
+		return m
+	}
+	return nil
 }
 
 // A protobufReader prints messages. Like the canonical JSON of Protobuf it leaves out fields that
