@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/quote"
 )
 
 // A TopicCreated is a topic that was, or with DryRun would be, created.
@@ -84,7 +86,7 @@ func CreateFailed(topic string, err error, message *string) error {
 	text, hint := deref(message), ""
 	switch {
 	case errors.Is(err, kerr.TopicAlreadyExists):
-		text, hint = "", "add --if-not-exists, or see: ottla topic describe "+topic
+		text, hint = "", "add --if-not-exists, or see: "+quote.Command("ottla topic describe", "", topic)
 	case errors.Is(err, kerr.InvalidConfig):
 		hint = nearTopicKey(text)
 	case errors.Is(err, kerr.InvalidReplicationFactor):
@@ -152,7 +154,7 @@ func (c *Cluster) DeleteGroups(ctx context.Context, names ...string) (map[string
 func GroupHint(err error, name string) string {
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup), errors.Is(err, kerr.GroupSubscribedToTopic), errors.Is(err, kerr.UnknownMemberID):
-		return "stop its members first; see: ottla group describe " + name
+		return "stop its members first; see: " + quote.Command("ottla group describe", "", quote.Glob(name))
 	}
 	return ""
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/quote"
 	"ottla/internal/sleep"
 )
 
@@ -156,7 +157,7 @@ func (s *Seek) aim(l Landmarks, goal SeekGoal) error {
 			o.Err = kerr.UnknownTopicOrPartition
 		}
 		if o.Err != nil {
-			return Failed(what, o.Err, "", "ottla topic describe "+s.Topic)
+			return Failed(what, o.Err, "", quote.Command("ottla topic describe", "", s.Topic))
 		}
 		*landmark.into = o.Offset
 	}

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/ask"
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
+	"ottla/internal/quote"
 )
 
 // A Verdict says what a principal may do with a resource, by the ACLs alone.
@@ -62,7 +63,7 @@ func (a *app) aclCheck() *cobra.Command {
 			}
 			resources := t.resources()
 			if len(resources) == 0 {
-				return usagef("acl check: name what it is about, as in: ottla acl check %s --topic hello", args[0])
+				return usagef("acl check: name what it is about, as in: %s", quote.Command("ottla acl check", "--topic hello", args[0]))
 			}
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -81,11 +82,7 @@ func (a *app) aclCheck() *cobra.Command {
 				denied += len(v.Denied)
 			}
 			a.note("super users and allow.everyone.if.no.acl.found of the nodes are not looked at")
-			err = printList(a, verdicts, func(v Verdict) string { return v.Resource }, func() {
-				for _, v := range verdicts {
-					v.print(a.out)
-				}
-			})
+			err = blocks(a, verdicts, func(v Verdict) string { return v.Resource }, func(w io.Writer, v Verdict) { v.print(w) })
 			if err == nil && len(asked) > 0 && denied > 0 {
 				return &conditionError{fmt.Sprintf("%s may not do all of that", ask.Principal(args[0]))}
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 	"ottla/internal/sleep"
 )
 
@@ -176,10 +177,8 @@ func (a *app) describeGroups(ctx context.Context, client *kgo.Client, patterns [
 }
 
 func (a *app) showGroups(details []ask.GroupDetail, members bool) error {
-	return lines(a, details, func(g ask.GroupDetail) (string, string) {
-		var b strings.Builder
-		writeGroup(&b, &g, members, a.format == "wide")
-		return g.Name, strings.TrimRight(b.String(), "\n")
+	return blocks(a, details, func(g ask.GroupDetail) string { return g.Name }, func(w io.Writer, g ask.GroupDetail) {
+		writeGroup(w, &g, members, a.format == "wide")
 	})
 }
 
@@ -229,7 +228,8 @@ func tooFarBehind(details []ask.GroupDetail, f describeFlags) error {
 		}
 		for _, p := range g.Partitions {
 			if p.Lag < 0 || f.maxBehind >= 0 && p.LagSeconds == nil {
-				return &conditionError{fmt.Sprintf("how far group %s is behind in %s-%d is not known (see: ottla partition list %s)", g.Name, p.Topic, p.Partition, p.Topic)}
+				return &conditionError{fmt.Sprintf("how far group %s is behind in %s-%d is not known (see: %s)", g.Name, p.Topic, p.Partition,
+					quote.Command("ottla partition list", "", p.Topic))}
 			}
 		}
 	}

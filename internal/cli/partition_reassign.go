@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 	"ottla/internal/sleep"
 )
 
@@ -97,7 +98,7 @@ func (a *app) carryOut(ctx context.Context, adm *kadm.Client, moves []assignment
 	switch {
 	case how.throttle == 0:
 	case how.leave || ctx.Err() != nil:
-		a.note("the throttle stays until you end it: ottla partition move %s --throttle 0", rows[0].Topic)
+		a.note("the throttle stays until you end it: %s", quote.Command("ottla partition move", "--throttle 0", rows[0].Topic))
 	default:
 		topics := kadm.TopicsSet{}
 		for _, m := range moves {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -81,10 +80,8 @@ func (a *app) topicDescribe() *cobra.Command {
 }
 
 func (a *app) showTopics(details []ask.TopicDetail) error {
-	return lines(a, details, func(d ask.TopicDetail) (string, string) {
-		var b strings.Builder
-		writeTopic(&b, &d, a.format == "wide")
-		return d.Name, strings.TrimRight(b.String(), "\n")
+	return blocks(a, details, func(d ask.TopicDetail) string { return d.Name }, func(w io.Writer, d ask.TopicDetail) {
+		writeTopic(w, &d, a.format == "wide")
 	})
 }
 

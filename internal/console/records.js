@@ -160,7 +160,7 @@ function record(r, j, fields) {
     open && h('div.whole', h('pre', { tabindex: 0, 'aria-label': 'Value' }, r.tree ? pretty(r.tree) : r.shown ?? 'null: it deletes the key'),
       h('dl', h('dt', 'Time'), h('dd', r.timestamp), h('dt', 'Partition'), h('dd', r.partition), h('dt', 'Offset'), h('dd', count(r.offset)), h('dt', 'Key'), h('dd', r.name ?? 'none'),
         schema('Schema', r.value_schema), schema('Schema of the key', r.key_schema), (r.headers || []).map(x => [h('dt', x.name), h('dd', x.value ?? x.value_base64 ?? 'null')]),
-        h('dd.do', size > 0 && h('button', { type: 'button', 'data-do': 'copy', 'data-text': r.shown }, 'Copy value'), h('button', { type: 'button', 'data-do': 'copy', 'data-text': `ottla consume ${quote(j.name)} -p ${r.partition} --offset ${r.offset} -n 1` }, 'Copy as command'), r.key && link(search({ key: r.key, when: 3600 }), 'All with this key'),
+        h('dd.do', size > 0 && h('button', { type: 'button', 'data-do': 'copy', 'data-text': r.shown }, 'Copy value'), h('button', { type: 'button', 'data-do': 'copy', 'data-text': commandLine('ottla consume', `-p ${r.partition} --offset ${r.offset} -n 1`, j.name) }, 'Copy as command'), r.key && link(search({ key: r.key, when: 3600 }), 'All with this key'),
           link(search({ partition: r.partition, offset: r.offset }), 'Link to this record')))));
 }
 

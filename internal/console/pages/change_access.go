@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/ask"
 	"ottla/internal/health"
+	"ottla/internal/quote"
 )
 
 // A NewUser is a user to make. The page makes up the password, so that no answer has it.
@@ -22,7 +23,7 @@ type NewUser struct {
 
 // CreateUser makes a user who logs in with a password.
 func (p *Pages) CreateUser(ctx context.Context, _ string, u NewUser, dryRun bool) (Change, error) {
-	c := newChange(dryRun, "user", "create", u.Name)
+	c := newChange(dryRun, quote.Command("ottla user create", "", u.Name))
 	if u.Name == "" || u.Password == "" {
 		return c, wrong("a user needs a name and a password")
 	}
@@ -31,7 +32,7 @@ func (p *Pages) CreateUser(ctx context.Context, _ string, u NewUser, dryRun bool
 		return c, err
 	}
 	if len(known) > 0 {
-		return c, ask.Failed("create user "+u.Name, kerr.DuplicateResource, "", "ottla user password "+quoted(u.Name)+" gives the user a new password")
+		return c, ask.Failed("create user "+u.Name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", u.Name)+" gives the user a new password")
 	}
 	created := ask.User{Name: u.Name}
 	if !dryRun {
@@ -47,7 +48,7 @@ func (p *Pages) CreateUser(ctx context.Context, _ string, u NewUser, dryRun bool
 
 // DeleteUser takes the password of a user away.
 func (p *Pages) DeleteUser(ctx context.Context, name string, typed Typed, dryRun bool) (Change, error) {
-	c := newChange(dryRun, "user", "delete", name)
+	c := newChange(dryRun, quote.Command("ottla user delete", "", name))
 	known, err := p.ask().Users(ctx, name)
 	if err != nil {
 		return c, err
@@ -141,11 +142,11 @@ func (p *Pages) DeleteACLs(ctx context.Context, _ string, wanted ACLs, dryRun bo
 func aboutACLs(dryRun bool, acls []ask.ACL, verb string) (c Change, says string) {
 	var commands, all []string
 	for _, r := range rulesOf(acls) {
-		commands = append(commands, "ottla "+quoted(r.command(verb)...))
+		commands = append(commands, "ottla "+quote.Words(r.command(verb)...))
 		all = append(all, strings.Replace(nameOf(r.ACLs[0].Principal)+" "+r.Text, "everybody may not ", "nobody may ", 1))
 	}
-	c = newChange(dryRun)
-	c.Command, c.Result = strings.Join(commands, " && "), acls
+	c = newChange(dryRun, strings.Join(commands, " && "))
+	c.Result = acls
 	return c, series(all)
 }
 
@@ -202,14 +203,14 @@ func (p *Pages) LimitUser(ctx context.Context, _ string, l NewLimit, dryRun bool
 	if l.User == "*" {
 		who += " without a limit of their own"
 	}
-	c := newChange(dryRun, "quota", "unset", "--user", l.User, l.Key)
+	c := newChange(dryRun, "ottla quota unset --user "+quote.Words(l.User, l.Key))
 	c.say("", fmt.Sprintf("Ends the limit %s of %s.", l.Key, who), fmt.Sprintf("Ended the limit %s of %s.", l.Key, who))
 	if !op.Remove {
 		var err error
 		if op.Value, err = ask.ParseLimit(l.Value); err != nil {
 			return Change{}, wrong("%s is no number; write such as 10M", l.Value)
 		}
-		c = newChange(dryRun, "quota", "set", "--user", l.User, l.Key+"="+l.Value)
+		c = newChange(dryRun, "ottla quota set --user "+quote.Words(l.User, l.Key+"="+l.Value))
 		says := fmt.Sprintf("%s may "+limits[l.Key]+" at each broker.", who, l.Value)
 		c.say("", "From then on "+says, "Now "+says)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/ask"
 	"ottla/internal/health"
+	"ottla/internal/quote"
 )
 
 // A Goal says where a group is to go on reading.
@@ -62,7 +63,11 @@ func (p *Pages) Seek(ctx context.Context, group string, goal Goal, dryRun bool) 
 		return Change{}, err
 	}
 	set, where := goal.partitions()
-	c := newChange(dryRun, "group", "seek", group, where, flag)
+	command := quote.Command("ottla group seek", flag, group, where)
+	if set == nil { // where is a flag
+		command = quote.Command("ottla group seek", where+" "+flag, group)
+	}
+	c := newChange(dryRun, command)
 	plan, err := p.ask().PlanSeek(ctx, group, set, ask.SeekGoal{Rule: rule})
 	if err != nil {
 		return c, err
@@ -117,7 +122,7 @@ func aboutSeek(plan []ask.Seek) string {
 
 // DeleteGroup deletes a group without members.
 func (p *Pages) DeleteGroup(ctx context.Context, name string, typed Typed, dryRun bool) (Change, error) {
-	c := newChange(dryRun, "group", "delete", name)
+	c := newChange(dryRun, quote.Command("ottla group delete", "", quote.Glob(name)))
 	g, err := p.Group(ctx, name)
 	if err != nil {
 		return c, err

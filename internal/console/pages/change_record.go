@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 	"ottla/internal/registry"
 )
 
@@ -23,21 +24,21 @@ type NewRecord struct {
 // Produce writes a record to a topic.
 func (p *Pages) Produce(ctx context.Context, topic string, r NewRecord, dryRun bool) (c Change, err error) {
 	reads := Query{Topic: topic, Partition: -1}
-	words := []string{"produce", topic, "-i", "jsonl"}
+	flags := "-i jsonl"
 	if r.Partition != nil {
 		reads.Partition = *r.Partition
-		words = append(words, "-p", fmt.Sprint(*r.Partition))
+		flags += fmt.Sprint(" -p ", *r.Partition)
 	}
 	if _, err := p.newReader(ctx, reads); err != nil { // it has to be there
 		return c, err
 	}
-	c = newChange(dryRun, words...)
+	c = newChange(dryRun, quote.Command("ottla produce", flags, topic))
 	r.Partition = nil // the command line has it as a flag
 	line, err := json.Marshal(r)
 	if err != nil {
 		return c, err
 	}
-	c.Command = `printf '%s\n' ` + quoted(string(line)) + " | " + c.Command
+	c.Command = `printf '%s\n' ` + quote.Words(string(line)) + " | " + c.Command
 	size := len(text(r.Key)) + len(text(r.Value))
 	where := topic
 	if reads.Partition >= 0 {

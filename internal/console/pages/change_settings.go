@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/ask"
 	"ottla/internal/health"
+	"ottla/internal/quote"
 )
 
 // NewSettings has the new value of each setting; null gives it back to its default. Times and sizes
@@ -76,16 +77,16 @@ func (p *Pages) alter(ctx context.Context, r ask.Resource, before []ask.Setting,
 	if err != nil {
 		return Change{}, err
 	}
-	c := newChange(dryRun)
 	var commands []string
 	of := strings.Fields(r.String())
 	if len(pairs) > 0 {
-		commands = append(commands, "ottla config set "+quoted(slices.Concat(of, pairs)...))
+		commands = append(commands, quote.Command("ottla config set", "", slices.Concat(of, pairs)...))
 	}
 	if len(resets) > 0 {
-		commands = append(commands, "ottla config unset "+quoted(slices.Concat(of, resets)...))
+		commands = append(commands, quote.Command("ottla config unset", "", slices.Concat(of, resets)...))
 	}
-	c.Command, c.Result = strings.Join(commands, " && "), changes
+	c := newChange(dryRun, strings.Join(commands, " && "))
+	c.Result = changes
 	for _, note := range notes {
 		c.note("%s.", note)
 	}

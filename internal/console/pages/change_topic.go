@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/ask"
 	"ottla/internal/health"
+	"ottla/internal/quote"
 	"ottla/internal/sleep"
 )
 
@@ -28,12 +29,12 @@ type NewTopic struct {
 
 // CreateTopic creates a topic.
 func (p *Pages) CreateTopic(ctx context.Context, _ string, t NewTopic, dryRun bool) (Change, error) {
-	words := []string{"topic", "create", t.Name}
+	var flags []string
 	if t.Partitions != 0 {
-		words = append(words, "-p", fmt.Sprint(t.Partitions))
+		flags = append(flags, "-p", fmt.Sprint(t.Partitions))
 	}
 	if t.Replicas != 0 {
-		words = append(words, "--replication-factor", fmt.Sprint(t.Replicas))
+		flags = append(flags, "--replication-factor", fmt.Sprint(t.Replicas))
 	}
 	configs := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
@@ -42,9 +43,9 @@ func (p *Pages) CreateTopic(ctx context.Context, _ string, t NewTopic, dryRun bo
 			return Change{}, wrong("%s: %s", key, err)
 		}
 		configs[key] = value
-		words = append(words, "-c", key+"="+t.Configs[key])
+		flags = append(flags, "-c", key+"="+t.Configs[key])
 	}
-	c := newChange(dryRun, words...)
+	c := newChange(dryRun, quote.Command("ottla topic create", quote.Words(flags...), t.Name))
 	orDefault := func(n int32) int32 {
 		if n == 0 {
 			return -1
@@ -120,7 +121,7 @@ type MorePartitions struct {
 
 // AddPartitions gives a topic more partitions.
 func (p *Pages) AddPartitions(ctx context.Context, name string, wanted MorePartitions, dryRun bool) (Change, error) {
-	c := newChange(dryRun, "topic", "add-partitions", name, "--to", fmt.Sprint(wanted.Partitions))
+	c := newChange(dryRun, quote.Command("ottla topic add-partitions", fmt.Sprint("--to ", wanted.Partitions), name))
 	t, err := p.Topic(ctx, name)
 	if err != nil {
 		return c, err
@@ -140,7 +141,7 @@ func (p *Pages) AddPartitions(ctx context.Context, name string, wanted MoreParti
 
 // DeleteTopic deletes a topic with all its records.
 func (p *Pages) DeleteTopic(ctx context.Context, name string, typed Typed, dryRun bool) (Change, error) {
-	c := newChange(dryRun, "topic", "delete", name)
+	c := newChange(dryRun, quote.Command("ottla topic delete", "", name))
 	t, err := p.Topic(ctx, name)
 	if err != nil {
 		return c, err

@@ -3,8 +3,6 @@ package pages
 import (
 	"context"
 	"fmt"
-	"regexp"
-	"strings"
 
 	"ottla/internal/health"
 )
@@ -39,23 +37,10 @@ func (c *Change) note(format string, args ...any) {
 	c.Notes = append(c.Notes, fmt.Sprintf(format, args...))
 }
 
-// newChange returns a change that a command of ottla can make, too.
-func newChange(dryRun bool, command ...string) Change {
-	return Change{Notes: []string{}, Command: "ottla " + quoted(command...), DryRun: dryRun}
-}
-
-// harmless matches words that a shell takes as they are.
-var harmless = regexp.MustCompile(`^[\w.,:=@/+-]+$`)
-
-// quoted returns words as a shell wants them.
-func quoted(words ...string) string {
-	out := make([]string, len(words))
-	for i, w := range words {
-		if out[i] = w; !harmless.MatchString(w) {
-			out[i] = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(out, " ")
+// newChange returns a change that a command of ottla can make, too. Names in the command
+// must be quoted: see [quote.Command].
+func newChange(dryRun bool, command string) Change {
+	return Change{Notes: []string{}, Command: command, DryRun: dryRun}
 }
 
 // A Typed name has to be the name of what is deleted, so that nobody deletes something else.
@@ -81,11 +66,11 @@ func (p *Pages) PauseBalance(ctx context.Context, _ string, wanted Pausing, dryR
 		return Change{}, err
 	}
 	if !wanted.Paused {
-		c := newChange(dryRun, "balance", "pause", "--undo")
+		c := newChange(dryRun, "ottla balance pause --undo")
 		c.say("", "Has the cluster even out the load by itself again.", "The cluster evens out the load by itself again.")
 		return c, nil
 	}
-	c := newChange(dryRun, "balance", "pause")
+	c := newChange(dryRun, "ottla balance pause")
 	c.say("", "Leaves all partitions where they are, until somebody resumes the balance.", "The cluster moves nothing by itself now.")
 	c.note("What is on its way arrives. If a broker stays away, its replicas are not made anew meanwhile.")
 	return c, nil
