@@ -23,6 +23,7 @@ func (s *start) findCluster(ctx context.Context) error {
 			return fmt.Errorf("no log directory says which cluster this is, and one cannot be read: %w", d.Err())
 		}
 	}
+	s.warnOfMissingUsers()
 	id, err := s.newClusterID(ctx)
 	if err != nil {
 		return err

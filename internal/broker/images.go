@@ -11,6 +11,7 @@ import (
 // Readers take no lock.
 type images struct {
 	newest atomic.Pointer[metadata.Image]
+	early  earlyUsers // stand in for the users of an image that is not there yet
 	mu     struct {
 		sync.Mutex
 		changed chan struct{} // closed by the next publish

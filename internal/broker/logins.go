@@ -126,7 +126,7 @@ func (n *Node) scramCredential(mechanism string) func(user string) (sasl.ScramCr
 			if name != mechanism {
 				continue
 			}
-			if c := n.image().ScramCredential(metadata.ScramUser{Name: user, Mechanism: number}); c != nil {
+			if c := n.images.early.credential(n.image(), metadata.ScramUser{Name: user, Mechanism: number}); c != nil {
 				return sasl.ScramCredential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int(c.Iterations)}, true
 			}
 		}

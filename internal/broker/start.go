@@ -39,7 +39,7 @@ type start struct {
 // run does one step after the other. What each step begins, undo ends.
 func (s *start) run(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		s.openCertificates, s.openListeners, s.openDirs, s.findCluster, s.formatDirs, s.openQuorum, s.startController, s.opened, s.recoverLogs, s.followMetadata, s.serve,
+		s.openCertificates, s.openListeners, s.openDirs, s.admitInitialUsers, s.findCluster, s.formatDirs, s.openQuorum, s.startController, s.opened, s.recoverLogs, s.followMetadata, s.serve,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -134,6 +134,9 @@ func metadataLog(c *config.Config) quorum.LogOptions {
 func (s *start) startController(context.Context) error {
 	if s.voter == nil {
 		return nil
+	}
+	if err := s.admitStoredUsers(); err != nil {
+		return err
 	}
 	s.controller = controller.New(controller.Options{
 		NodeID: s.nodeID, ClusterID: s.clusterID, Config: s.static, Listeners: s.advertised(protocol.OnController), Quorum: s.voter, Events: s.voter.Cursor(), Logger: s.loggers.named("controller"),
@@ -282,6 +285,9 @@ func (s *start) serve(context.Context) error {
 		s.goes("keep remote storage", s.tier.Run)
 	}
 	s.took = time.Since(s.began)
+	if s.known != nil && s.static.IsBroker() && controller.TakesInitialUsers(s.image()) { // on a first start findCluster has warned
+		s.warnOfMissingUsers()
+	}
 	for _, w := range s.config().Overruled() {
 		s.logger.Warn("configuration", "key", w.Key, "warning", w.Message, "origin", w.Origin.From)
 	}

@@ -23,11 +23,10 @@ func (n *Node) replicaConfig(topic string, img *metadata.Image) replica.Config {
 	}
 }
 
-// storedLogConfig returns the settings of topics' logs as this node's own metadata files have them.
-// Recovery needs them to rebuild indexes, before the controllers can say what is committed. If the
-// files cannot be read to the end, the settings up to there are used: the error shows up again when
-// the node follows the metadata.
-func (n *Node) storedLogConfig() func(topic string) storage.LogConfig {
+// storedImage returns the metadata in this node's own files, of which the end may not be committed.
+// If the files cannot be read to the end, it returns the metadata up to there: the error shows up
+// again when the node follows the metadata.
+func (n *Node) storedImage() *metadata.Image {
 	log := replay.New(n.static, n.logger)
 	err := n.quorum.Stored(func(event quorum.Event) error {
 		_, err := log.Apply(event)
@@ -35,9 +34,16 @@ func (n *Node) storedLogConfig() func(topic string) storage.LogConfig {
 	})
 	img := log.Image()
 	if err != nil {
-		n.logger.Warn("the metadata in this node's files cannot be read to its end; logs that need recovery are opened by the settings up to there",
+		n.logger.Warn("the metadata in this node's files cannot be read to its end; the start goes by the settings and users up to there",
 			"offset", img.Offset, "error", err)
 	}
+	return img
+}
+
+// storedLogConfig returns the settings of topics' logs as this node's own metadata files have them.
+// Recovery needs them to rebuild indexes, before the controllers can say what is committed.
+func (n *Node) storedLogConfig() func(topic string) storage.LogConfig {
+	img := n.storedImage()
 	c := n.static.WithDynamic(img.Config(metadata.BrokerResource(n.nodeID)), img.Config(metadata.ClusterDefaults))
 	return func(topic string) storage.LogConfig {
 		return logConfig(topic, c, c.Topic(img.Config(metadata.TopicResource(topic))))

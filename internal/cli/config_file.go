@@ -36,18 +36,22 @@ var verdictListing = listing[config.Finding]{
 func (a *app) configCheck() *cobra.Command {
 	var from sources
 	return a.leaf(leaf{
-		use: "check FILE", short: "Say of each key of a server.properties what becomes of it; exit 1 if ottla would not start with it.",
-		example: "ottla config check server.properties\nottla config check /etc/kafka/server.properties --no-env -o json",
-		args:    cobra.ExactArgs(1), result: config.Report{}, flags: from.flags,
+		use: "check [FILE]", short: "Say of each key of a server.properties and the environment what becomes of it; exit 1 if ottla would not start with it.",
+		example: "ottla config check server.properties\nottla config check\nottla config check /etc/kafka/server.properties --no-env -o json",
+		args:    cobra.MaximumNArgs(1), result: config.Report{}, flags: from.flags,
 		run: func(_ context.Context, args []string) error {
 			report, err := config.Check(a.sources(from, args))
 			if err != nil {
 				return err
 			}
 			if c, err := config.Parse(a.sources(from, args)); err == nil {
-				report.Errors, report.Warnings = tryDirs(c)
-				errs, warnings := tryCertificates(c)
-				report.Errors, report.Warnings = append(report.Errors, errs...), append(report.Warnings, warnings...)
+				for _, try := range []func(*config.Config) (errs, warnings []string){tryDirs, tryCertificates} {
+					errs, warnings := try(c)
+					report.Errors, report.Warnings = append(report.Errors, errs...), append(report.Warnings, warnings...)
+				}
+				if !isFormatted(c.MetadataLogDir()) {
+					report.Warnings = append(report.Warnings, c.MissingInitialUsers()...)
+				}
 				report.Costs = costOf(c)
 				if why := unaccompanied(c); why != "" {
 					report.Errors = append(report.Errors, why)
@@ -83,16 +87,20 @@ func unaccompanied(c *config.Config) string {
 	if !c.IsController() || c.LoneVoter() || len(c.Voters()) > 0 || others {
 		return ""
 	}
-	if _, err := os.Stat(filepath.Join(c.MetadataLogDir(), "meta.properties")); err == nil {
+	if isFormatted(c.MetadataLogDir()) {
 		return "" // it has found them, or was formatted
 	}
 	return fmt.Sprintf("controller.quorum.bootstrap.servers names this controller only: name them all. If it is to be the only one, say so with controller.quorum.voters=%d@host:port", c.NodeID())
 }
 
+func isFormatted(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "meta.properties"))
+	return err == nil
+}
+
 // tryDirs tries whether this user can write to the directories of the node, or make them, and
 // measures those that exist. It returns why the node would not start, and what else to know.
 func tryDirs(c *config.Config) (errs, warnings []string) {
-	errs, warnings = []string{}, []string{}
 	var unusable []string
 	dirs, metadata := c.LogDirs(), c.MetadataLogDir()
 	canLack := false // a node that has run before starts without a log directory, but not without its metadata
@@ -101,7 +109,7 @@ func tryDirs(c *config.Config) (errs, warnings []string) {
 			unusable = append(unusable, err.Error())
 			continue
 		}
-		if _, err := os.Stat(filepath.Join(dir, "meta.properties")); err == nil {
+		if isFormatted(dir) {
 			canLack = true
 		}
 		if !c.Bool("ottla.acks.durable") {

@@ -257,6 +257,9 @@ func (c *Config) validateDynamic(name, text string) error {
 	if !known {
 		return nil
 	}
+	if hasReference(name, text) { // to resolve it would let a client read the node's files
+		return alterError(kerr.InvalidRequest, "%s: ${…} is resolved only in the broker's file and environment; give the value itself", name)
+	}
 	v, err := k.parse(text)
 	if err != nil {
 		return orAlterError(err, kerr.InvalidRequest)

@@ -25,7 +25,7 @@ type Finding struct {
 type Report struct {
 	Findings []Finding `json:"findings"` // ordered by key
 	Errors   []string  `json:"errors"`   // why the node would not start; one line each
-	Warnings []string  `json:"warnings"` // what else to know about this machine; one line each
+	Warnings []string  `json:"warnings"` // what else to know; one line each
 	// Costs says what keeping records costs by these settings. Empty: that is not bounded by time.
 	Costs string `json:"costs,omitempty"`
 }
@@ -33,12 +33,16 @@ type Report struct {
 // Check reads the sources as [Parse] does. It reports for every key in them what the key does. It
 // returns an error if the sources cannot be read.
 func Check(s Sources) (*Report, error) {
-	raw, err := s.read()
+	in, err := s.read()
 	if err != nil {
 		return nil, err
 	}
-	c, errs := build(raw)
+	raw := in.raw
+	c, errs := build(in)
 	report := &Report{Findings: []Finding{}, Errors: []string{}, Warnings: []string{}}
+	for _, w := range in.warnings {
+		report.Warnings = append(report.Warnings, w.String())
+	}
 	wrong := map[string]Finding{} // verdict and reason of keys at fault; the first error counts
 	for _, err := range errs {
 		report.Errors = append(report.Errors, err.Error())
@@ -52,7 +56,7 @@ func Check(s Sources) (*Report, error) {
 		}
 	}
 	if len(errs) == 0 {
-		for _, w := range c.listenerWarnings() {
+		for _, w := range slices.Concat(c.listenerWarnings(), c.idleACLKeys()) {
 			if why, ignored := strings.CutPrefix(w.Message, "is ignored: "); ignored {
 				wrong[w.Key] = Finding{Verdict: "ignored", Why: why}
 			} else {
@@ -87,7 +91,7 @@ func finding(name string, r rawSetting) Finding {
 				f.Why = ""
 			}
 		}
-	case strings.HasPrefix(name, "config.providers."):
+	case strings.HasPrefix(name, "config.providers."), name == loginFile:
 		f.Verdict = "used"
 	default:
 		f.Verdict, f.Why = "unknown", unknown(name, brokerTable)

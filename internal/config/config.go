@@ -10,6 +10,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -26,6 +27,8 @@ type Sources struct {
 	Properties map[string]string // settings of an embedding program
 	Env        []string          // as os.Environ returns it, or nil
 	Set        []string          // "key=value", from the command line
+
+	root string // where the directories of Bitnami's image are; empty except in tests
 }
 
 // An Origin says where a value was set.
@@ -45,11 +48,12 @@ func (w Warning) String() string {
 	return fmt.Sprintf("%s: %s (from %s)", w.Key, w.Message, w.Origin.From)
 }
 
-// A RefusedError reports a key that asks for protection which is not built yet. Without that
-// protection the node would be open although its operator believes otherwise.
+// A RefusedError reports a key that is meant to protect the cluster or to place its data, and
+// cannot take effect. The node would be open, or empty, although its operator believes otherwise.
 type RefusedError struct {
 	Key, Value string
 	Why        string
+	Advice     string // what to do; empty if that is to take the key out
 	Origin     Origin
 }
 
@@ -59,8 +63,8 @@ func (e *RefusedError) Error() string {
 	if e.Key == "listeners" || e.Key == "controller.listener.names" { // Value is one of several
 		what = "this listener"
 	}
-	return fmt.Sprintf("%s=%s refuses the start: %s; take %s out to run without it, from %s",
-		e.Key, e.Value, e.Why, what, e.Origin.From)
+	return fmt.Sprintf("%s=%s refuses the start: %s; %s, from %s",
+		e.Key, e.Value, e.Why, cmp.Or(e.Advice, "take "+what+" out to run without it"), e.Origin.From)
 }
 
 // setting is a value with its origin.
@@ -79,7 +83,8 @@ type Config struct {
 	broker   map[string]string // dynamic settings of this node
 	cluster  map[string]string // dynamic settings of all nodes
 	net      network
-	topic    *Topic // of a topic without settings of its own
+	jvm      SystemProperties // for the references in the JAAS file
+	topic    *Topic           // of a topic without settings of its own
 	warnings []Warning
 }
 
@@ -93,23 +98,27 @@ func Default() *Config {
 	return c
 }
 
-// Parse reads the sources into a configuration. Besides File it reads only the files that ${file:…}
-// and ${dir:…} name. The error joins everything that is wrong, each as an *InvalidError or a
+// Parse reads the sources into a configuration. Besides File it reads only the files that the
+// sources name. The error joins everything that is wrong, each as an *InvalidError or a
 // *RefusedError of one line. Unknown keys are warnings, as in Kafka.
 func Parse(s Sources) (*Config, error) {
-	raw, err := s.read()
+	in, err := s.read()
 	if err != nil {
 		return nil, err
 	}
-	c, errs := build(raw)
+	c, errs := build(in)
 	return c, errors.Join(errs...)
 }
 
 // build makes a Config from raw settings and returns everything that is wrong with them. The Config
 // is valid only if there are no errors.
-func build(raw map[string]rawSetting) (*Config, []error) {
-	c := &Config{values: newValues(brokerTable), others: map[string]setting{}}
+func build(in *input) (*Config, []error) {
+	raw := in.raw
+	c := &Config{values: newValues(brokerTable), others: map[string]setting{}, jvm: in.jvm, warnings: slices.Clone(in.warnings)}
 	c.static = c
+	if err := zooKeeperRefusal(raw); err != nil {
+		return c, []error{err}
+	}
 	var errs []error
 	for i := range brokerTable.keys {
 		k := &brokerTable.keys[i]
@@ -136,7 +145,7 @@ func build(raw map[string]rawSetting) (*Config, []error) {
 	if errs = c.derive(); len(errs) == 0 {
 		errs = c.crossCheck()
 	}
-	errs = c.refusals(errs)
+	errs = c.refusals(append(c.ineffectiveProtection(), errs...))
 	c.topic = c.deriveTopic(nil)
 	c.warn()
 	return c, errs
@@ -187,8 +196,8 @@ func (k *Key) defaultValue() value {
 	return v
 }
 
-// Warnings returns the warnings about unknown keys, and about keys that were
-// set but have no effect.
+// Warnings returns the warnings about unknown keys, about keys that were set but have no effect,
+// and about keys that are set twice or hold a path that looks like a mistake.
 func (c *Config) Warnings() []Warning { return c.static.warnings }
 
 func (c *Config) warn() {
@@ -203,7 +212,7 @@ func (c *Config) warn() {
 		k := &brokerTable.keys[i]
 		c.warnOfState(k, k.Name, c.settings[k.Name])
 	}
-	c.warnings = append(c.warnings, c.listenerWarnings()...)
+	c.warnings = slices.Concat(c.warnings, c.listenerWarnings(), c.idleACLKeys())
 }
 
 // warnOfState warns if a setting has no effect, unless its value is the default. name is
@@ -228,11 +237,7 @@ func (c *Config) refusals(others []error) []error {
 		if s.null || !k.refuses(name, s.text) {
 			return
 		}
-		shown := s.text
-		if k.Sensitive() {
-			shown = "****"
-		}
-		errs = append(errs, &RefusedError{Key: name, Value: shown, Why: k.Why, Origin: s.origin})
+		errs = append(errs, &RefusedError{Key: name, Value: shown(name, s.text), Why: k.Why, Origin: s.origin})
 	}
 	for i := range brokerTable.keys {
 		k := &brokerTable.keys[i]

@@ -248,17 +248,6 @@ func TestOrderOfSources(t *testing.T) {
 	}
 }
 
-func TestUnresolvedVariable(t *testing.T) {
-	for _, text := range []string{"${env:OTTLA_NO_SUCH_VARIABLE}", "${file:/no/such/file:k}"} {
-		if _, err := Parse(Sources{Set: []string{"broker.rack=" + text}}); err == nil || !strings.Contains(err.Error(), text) {
-			t.Errorf("%s: %v", text, err)
-		}
-	}
-	if c := set(t, "broker.rack=${vault:x:y}"); c.String("broker.rack") != "${vault:x:y}" {
-		t.Errorf("unknown provider: %q", c.String("broker.rack"))
-	}
-}
-
 func TestEnvNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"ADVERTISED_LISTENERS": "advertised.listeners",

@@ -54,10 +54,6 @@ func (c *Config) crossCheck() []error {
 }
 
 func (c *Config) checkRoles(need demand) {
-	if !c.IsSet("process.roles") {
-		zk := c.others["zookeeper.connect"]
-		need(zk.text == "", "process.roles", fmt.Sprintf("zookeeper.connect=%s is of a broker that keeps its metadata in ZooKeeper; migrate that cluster to KRaft with Apache Kafka 3.9 first, or set process.roles to start a new one here", zk.text))
-	}
 	own := strconv.Itoa(int(c.NodeID()))
 	ids := make([]string, 0, len(c.net.voters))
 	for _, v := range c.net.voters {

@@ -58,9 +58,10 @@ func (c *Config) defaultListeners() {
 		named := slices.ContainsFunc(s.list, func(l string) bool {
 			return strings.HasPrefix(strings.ToUpper(l), "CONTROLLER://")
 		})
-		if ownName && !named && !c.IsSet("process.roles") {
+		alone := !c.IsSet("controller.quorum.voters") && !c.IsSet("controller.quorum.bootstrap.servers")
+		if ownName && !named && (!c.IsSet("process.roles") || alone && c.net.broker && c.net.controller) {
 			added := controller
-			c.net.anyControllerPort = !c.IsSet("controller.quorum.voters") && !c.IsSet("controller.quorum.bootstrap.servers")
+			c.net.anyControllerPort = alone
 			if c.net.anyControllerPort && s.origin.From == program { // which may start several nodes
 				added = "CONTROLLER://127.0.0.1:0"
 			}
@@ -98,6 +99,14 @@ func (c *Config) deriveProtocols() error {
 		c.net.protocols[strings.ToUpper(strings.TrimSpace(name))] = protocol
 	}
 	if c.IsSet(key) {
+		// An added controller listener is PLAINTEXT only if all the others are.
+		open := !slices.ContainsFunc(c.List("listeners"), func(l string) bool {
+			name, _, _ := strings.Cut(strings.ToUpper(l), "://")
+			return name != "CONTROLLER" && c.net.protocols[name] != "PLAINTEXT"
+		})
+		if c.net.anyControllerPort && open && c.net.protocols["CONTROLLER"] == "" {
+			c.net.protocols["CONTROLLER"] = "PLAINTEXT"
+		}
 		return nil
 	}
 	secured := func(name string) bool { return slices.Contains(protocols[1:], strings.ToUpper(name)) }
@@ -239,11 +248,7 @@ func (c *Config) defaultsOfLoneNode() {
 
 // problem returns an error about a key whose value does not fit other keys.
 func (c *Config) problem(key, sentence string) *InvalidError {
-	shown := c.String(key)
-	if IsSecret(key) {
-		shown = "****"
-	}
-	return &InvalidError{Key: key, Value: shown, Problem: sentence, Origin: c.Origin(key), bare: true}
+	return &InvalidError{Key: key, Value: shown(key, c.String(key)), Problem: sentence, Origin: c.Origin(key), bare: true}
 }
 
 func parseVoters(list []string) ([]Voter, error) {

@@ -10,7 +10,8 @@ import (
 
 // WithDynamic returns the static configuration of c together with the dynamic settings of this node
 // and of the whole cluster. Settings that are read-only or invalid have no effect, as in Kafka: the
-// controller may have accepted them for another version. The maps are copied.
+// controller may have accepted them for another version. Neither have those with a reference,
+// whose text must not become a password. The maps are copied.
 func (c *Config) WithDynamic(broker, clusterDefault map[string]string) *Config {
 	d := *c.static
 	d.settings, d.others = maps.Clone(d.settings), maps.Clone(d.others)
@@ -43,12 +44,15 @@ func (c *Config) Overruled() (out []Warning) {
 func (c *Config) overlay(layer map[string]string, origin Origin) {
 	for name, text := range layer {
 		k, known := Lookup(name)
+		if name == loginFile { // a client must not choose the file
+			continue
+		}
 		if !known {
 			c.others[name] = setting{value{text: text}, origin}
 			continue
 		}
 		s, err := k.set(rawSetting{text, origin})
-		if err != nil || k.Mode == ReadOnly {
+		if err != nil || k.Mode == ReadOnly || hasReference(name, text) {
 			continue
 		}
 		if k.Name != name {

@@ -23,33 +23,39 @@ var imageEnv = []string{
 // kafka or ottla, such as KAFKA_PORT=tcp://10.0.0.1:9092.
 var serviceEnv = regexp.MustCompile(`^(KAFKA|OTTLA)_(SERVICE_(HOST|PORT)(_.*)?|PORT(_[0-9]+_(TCP|UDP)(_.*)?)?)$`)
 
-// loginFileOption matches the option in KAFKA_OPTS that names a JAAS file.
-var loginFileOption = regexp.MustCompile(`-D` + regexp.QuoteMeta(loginFile) + `==?(\S+)`)
-
 type envSetting struct{ name, key, text string }
 
-// readEnv turns environment variables into settings: KAFKA_… as Apache's image does, then OTTLA_…,
-// which override them. CLUSTER_ID is the image's name for the cluster id. It counts only if a
-// KAFKA_ variable sets a key.
+// variables returns an environment by the names of its variables. The last of a name counts.
+func variables(env []string) map[string]string {
+	vars := make(map[string]string, len(env))
+	for _, e := range env {
+		name, text, _ := strings.Cut(e, "=")
+		vars[name] = text
+	}
+	return vars
+}
+
+// readEnv turns environment variables into settings, of which a later one overrides an earlier one:
+// KAFKA_… as Apache's image does, KAFKA_CFG_… as Bitnami's does, then OTTLA_…. CLUSTER_ID is the
+// name of the cluster id in Apache's image. It counts only if a KAFKA_ variable sets a key.
 func readEnv(env []string) []envSetting {
-	var kafka, ottla []envSetting
+	var kafka, cfg, ottla []envSetting
 	cluster := ""
 	for _, e := range env {
 		name, text, _ := strings.Cut(e, "=")
 		switch {
 		case name == "CLUSTER_ID":
 			cluster = text
-		case name == "KAFKA_OPTS":
-			if m := loginFileOption.FindStringSubmatch(text); m != nil {
-				kafka = append(kafka, envSetting{name, loginFile, m[1]})
-			}
-		case slices.Contains(imageEnv, name), slices.Contains(clientEnv, name), serviceEnv.MatchString(name):
+		case slices.Contains(imageEnv, name), slices.Contains(clientEnv, name), serviceEnv.MatchString(name), bitnamiEnv.MatchString(name):
+		case strings.HasPrefix(name, bitnamiPrefix):
+			cfg = append(cfg, envSetting{name, bitnamiKey(name[len(bitnamiPrefix):]), text})
 		case strings.HasPrefix(name, "KAFKA_"):
 			kafka = append(kafka, imageSecret(envSetting{name, envKey(name[len("KAFKA_"):]), text}))
 		case strings.HasPrefix(name, "OTTLA_"):
 			ottla = append(ottla, envSetting{name, ownEnvKey(name[len("OTTLA_"):]), text})
 		}
 	}
+	kafka = append(kafka, cfg...)
 	if cluster != "" && len(kafka) > 0 {
 		kafka = append(kafka, envSetting{"CLUSTER_ID", "ottla.cluster.id", cluster})
 	}
@@ -78,18 +84,19 @@ var advertisedHost = regexp.MustCompile(`://[^:]*:`)
 // ones, if only those are given: the same ports on all interfaces. Source: the image's script
 // configure.
 func imageListeners(kafka []envSetting) []envSetting {
-	find := func(key string) string {
-		i := slices.IndexFunc(kafka, func(s envSetting) bool { return s.key == key })
-		if i < 0 {
-			return ""
+	find := func(key string) envSetting {
+		for _, s := range slices.Backward(kafka) {
+			if s.key == key {
+				return s
+			}
 		}
-		return kafka[i].text
+		return envSetting{}
 	}
 	advertised := find("advertised.listeners")
-	if advertised == "" || find("listeners") != "" || find("process.roles") == "controller" {
+	if advertised.text == "" || find("listeners").text != "" || find("process.roles").text == "controller" {
 		return nil
 	}
-	return []envSetting{{"KAFKA_ADVERTISED_LISTENERS", "listeners", advertisedHost.ReplaceAllString(advertised, "://0.0.0.0:")}}
+	return []envSetting{{advertised.name, "listeners", advertisedHost.ReplaceAllString(advertised.text, "://0.0.0.0:")}}
 }
 
 // envKey reverses the image's mapping: one underscore is a dot, two are an

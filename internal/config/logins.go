@@ -3,9 +3,8 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
-
-	"ottla/internal/textfile"
 )
 
 // loginClasses has the ends of the names of Kafka's login modules, by SASL mechanism. The keys are
@@ -13,9 +12,6 @@ import (
 var loginClasses = map[string]string{
 	"PLAIN": "PlainLoginModule", "SCRAM-SHA-256": "ScramLoginModule", "SCRAM-SHA-512": "ScramLoginModule", "OAUTHBEARER": "OAuthBearerLoginModule",
 }
-
-// loginFile is the property that tells a JVM where its JAAS file is. Kafka gets it by KAFKA_OPTS.
-const loginFile = "java.security.auth.login.config"
 
 // UsesSASL reports whether clients of the listener log in.
 func (e Endpoint) UsesSASL() bool { return strings.HasPrefix(e.SecurityProtocol, "SASL_") }
@@ -34,13 +30,9 @@ func (c *Config) Login(listener, mechanism string) (LoginModule, error) {
 	if path == "" {
 		return LoginModule{}, nil
 	}
-	text, err := textfile.ReadFile(path)
+	entries, err := c.jvm.ReadLoginFile(path)
 	if err != nil {
 		return LoginModule{}, err
-	}
-	entries, err := ParseLoginFile(text)
-	if err != nil {
-		return LoginModule{}, fmt.Errorf("%s: %w", path, err)
 	}
 	for _, entry := range []string{strings.ToLower(listener) + ".KafkaServer", "KafkaServer"} {
 		for _, m := range entries[entry] {
@@ -72,25 +64,52 @@ func (c *Config) checkLogins(need demand) {
 		mechanisms := c.Listener(l.Name).List(key)
 		need(len(mechanisms) > 0, key, "No SASL mechanisms are enabled")
 		for _, m := range mechanisms {
-			if m == "GSSAPI" {
-				need(false, key, "listener "+l.Name+" asks for GSSAPI, and ottla has no Kerberos", "set "+own+" to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+			if err := CheckMechanism(m); err != nil {
+				need(false, key, "listener "+l.Name+": "+err.Error(), "set "+own+" to "+supportedMechanisms)
 				continue
 			}
-			need(loginClasses[m] != "", key, "there is no SASL mechanism "+m)
 			c.checkLogin(need, l.Name, m)
 		}
 	}
+	for _, l := range c.nodeLogins() {
+		c.checkNodeLogin(need, l.listener, l.key)
+	}
+}
+
+const supportedMechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+
+// CheckMechanism returns an error that names a SASL mechanism, unless ottla supports it.
+func CheckMechanism(name string) error {
+	switch {
+	case loginClasses[name] != "":
+		return nil
+	case name == "GSSAPI":
+		return errors.New("the SASL mechanism GSSAPI, Kafka's default, is not supported: ottla has no Kerberos")
+	case loginClasses[strings.ToUpper(name)] != "":
+		return fmt.Errorf("there is no SASL mechanism %s: its name is %s", name, strings.ToUpper(name))
+	}
+	return fmt.Errorf("there is no SASL mechanism %s in ottla", name)
+}
+
+// A nodeLogin is a listener at which this node authenticates, and the key that has the mechanism.
+type nodeLogin struct{ listener, key string }
+
+func (c *Config) nodeLogins() (all []nodeLogin) {
 	if c.net.broker && strings.HasPrefix(c.SecurityProtocol(c.net.interBroker), "SASL_") {
-		c.checkNodeLogin(need, c.net.interBroker, "sasl.mechanism.inter.broker.protocol")
+		all = append(all, nodeLogin{c.net.interBroker, "sasl.mechanism.inter.broker.protocol"})
 	}
 	if to := c.ControllerListener(); strings.HasPrefix(c.SecurityProtocol(to), "SASL_") {
-		c.checkNodeLogin(need, to, "sasl.mechanism.controller.protocol")
+		all = append(all, nodeLogin{to, "sasl.mechanism.controller.protocol"})
 	}
+	return all
 }
 
 // CheckLogin returns what a start would find wrong with a SASL mechanism at a listener, or nil. It
 // is for mechanisms that are switched on while the node runs.
 func (c *Config) CheckLogin(listener, mechanism string) (err error) {
+	if err := CheckMechanism(mechanism); err != nil {
+		return err
+	}
 	c.checkLogin(func(ok bool, _, sentence string, advice ...string) {
 		if !ok {
 			err = errors.Join(err, errors.New(strings.Join(append([]string{sentence}, advice...), "; ")))
@@ -126,9 +145,8 @@ func (c *Config) checkLogin(need demand, listener, mechanism string) {
 // checkNodeLogin checks how this node logs in to others.
 func (c *Config) checkNodeLogin(need demand, listener, key string) {
 	mechanism := c.String(key)
-	known := loginClasses[mechanism] != ""
-	need(known, key, "nodes log in to each other by PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
-	if !known {
+	if err := CheckMechanism(mechanism); err != nil {
+		need(false, key, err.Error(), "nodes log in to each other by "+supportedMechanisms)
 		return
 	}
 	if mechanism == "OAUTHBEARER" {
@@ -137,5 +155,10 @@ func (c *Config) checkNodeLogin(need demand, listener, key string) {
 		return
 	}
 	module, err := c.Login(listener, mechanism)
+	offered := slices.ContainsFunc(c.net.listeners, func(l Endpoint) bool { return l.Name == listener }) &&
+		slices.Contains(c.Listener(listener).List("sasl.enabled.mechanisms"), mechanism)
+	if err != nil && !offered { // else checkLogin has reported it
+		need(false, key, fmt.Sprintf("the login module for %s at listener %s: %v", mechanism, listener, err))
+	}
 	need(err != nil || module.Options["username"] != "", key, fmt.Sprintf("no login module for %s at listener %s has a username, by which this node logs in to others", mechanism, listener))
 }

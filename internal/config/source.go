@@ -1,22 +1,17 @@
 package config
 
 import (
-	"errors"
 	"fmt"
-	"maps"
-	"os"
-	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/textfile"
 )
 
 // program is the origin of Sources.Properties.
 const program = "the program"
+
+// fromEnv begins the origin of a setting of the environment. The variable's name follows.
+const fromEnv = "the environment, "
 
 // A rawSetting is a value before it is parsed.
 type rawSetting struct {
@@ -24,100 +19,89 @@ type rawSetting struct {
 	origin Origin
 }
 
-// read merges the sources and replaces ${provider:path:key}.
-func (s Sources) read() (map[string]rawSetting, error) {
-	raw := map[string]rawSetting{}
-	put := func(name, text, from string) {
-		raw[name] = rawSetting{text, Origin{kmsg.ConfigSourceStaticBrokerConfig, from}}
+// An input is what the sources say, before the values are parsed.
+type input struct {
+	raw      map[string]rawSetting
+	jvm      SystemProperties
+	warnings []Warning // about how the settings are written
+}
+
+func (in *input) put(name, text, from string) {
+	in.raw[name] = rawSetting{text, Origin{kmsg.ConfigSourceStaticBrokerConfig, from}}
+}
+
+func (in *input) warn(name, message, from string) {
+	in.warnings = append(in.warnings, Warning{name, message, Origin{kmsg.ConfigSourceStaticBrokerConfig, from}})
+}
+
+// read merges the sources and resolves the references in them.
+func (s Sources) read() (*input, error) {
+	env, err := loadBitnamiFiles(s.Env)
+	if err != nil {
+		return nil, err
 	}
-	if s.File != "" {
-		file, err := ReadProperties(s.File)
-		if err != nil {
-			return nil, fmt.Errorf("configuration file: %w", err)
-		}
-		for name, text := range file {
-			put(name, text, s.File)
-		}
+	in := &input{raw: map[string]rawSetting{}, jvm: ReadSystemProperties(env)}
+	if err := in.addFile(s.File); err != nil {
+		return nil, err
 	}
 	for name, text := range s.Properties {
-		put(name, text, program)
+		in.put(name, text, program)
 	}
-	for _, e := range readEnv(s.Env) {
-		put(e.key, e.text, "the environment, "+e.name)
+	if err := in.addEnv(env); err != nil {
+		return nil, err
 	}
 	for _, kv := range s.Set {
 		name, text, ok := strings.Cut(kv, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {
 			return nil, fmt.Errorf("--set %s: write key=value", kv)
 		}
-		put(name, text, "--set")
+		in.put(name, text, "--set")
 	}
-	return raw, resolve(raw)
+	if err := s.addBitnami(in, variables(env)); err != nil {
+		return nil, err
+	}
+	if err := resolve(in.raw, env); err != nil {
+		return nil, err
+	}
+	in.warnOfPaths()
+	return in, nil
 }
 
-// variable matches ${provider:key} and ${provider:path:key}. Source: ConfigTransformer.
-var variable = regexp.MustCompile(`\$\{([^}]*?):(([^}]*?):)?([^}]*?)\}`)
-
-// providerClasses has Apache's own configuration providers. All of them are built in.
-var providerClasses = map[string]string{
-	"org.apache.kafka.common.config.provider.EnvVarConfigProvider":    "env",
-	"org.apache.kafka.common.config.provider.FileConfigProvider":      "file",
-	"org.apache.kafka.common.config.provider.DirectoryConfigProvider": "dir",
+// addFile adds the settings of a server.properties, unless path is empty.
+func (in *input) addFile(path string) error {
+	if path == "" {
+		return nil
+	}
+	settings, err := ReadSettings(path)
+	if err != nil {
+		return fmt.Errorf("configuration file: %w", err)
+	}
+	lines := map[string]int{}
+	for _, p := range settings {
+		if earlier, twice := lines[p.Key]; twice {
+			in.warn(p.Key, fmt.Sprintf("is set twice, on lines %d and %d; the later one counts", earlier, p.Line), path)
+		}
+		lines[p.Key] = p.Line
+		in.put(p.Key, p.Value, path)
+	}
+	return nil
 }
 
-// resolve replaces the variables in all values. As in Kafka, variables of unknown providers stay as
-// they are. If a known provider cannot resolve one, that is an error; Kafka would keep the text.
-func resolve(raw map[string]rawSetting) error {
-	names := map[string]string{"env": "env", "file": "file", "dir": "dir"}
-	for _, name := range splitList(raw["config.providers"].text) {
-		if kind, ok := providerClasses[raw["config.providers."+name+".class"].text]; ok {
-			names[name] = kind
+func (in *input) addEnv(env []string) error {
+	path, err := in.jvm.LoginFile()
+	if err != nil {
+		return err
+	}
+	if path != "" {
+		in.put(loginFile, path, fromEnv+in.jvm[loginFile].variable)
+	}
+	earlier := map[string]envSetting{}
+	for _, e := range readEnv(env) {
+		if o, twice := earlier[e.key]; twice && o.text != e.text && o.name != e.name && strings.HasPrefix(e.name, bitnamiPrefix) {
+			in.warn(e.key, fmt.Sprintf("is set twice, by %s and %s; the latter counts", o.name, e.name), fromEnv+e.name)
 		}
+		earlier[e.key] = e
+		in.put(e.key, e.text, fromEnv+e.name)
 	}
-	files := map[string]map[string]string{}
-	var errs []error
-	for _, name := range slices.Sorted(maps.Keys(raw)) {
-		r := raw[name]
-		r.text = variable.ReplaceAllStringFunc(r.text, func(match string) string {
-			m := variable.FindStringSubmatch(match)
-			kind, known := names[m[1]]
-			if !known {
-				return match
-			}
-			text, err := lookUp(kind, m[3], m[4], files)
-			if err != nil {
-				errs = append(errs, fmt.Errorf("%s: %s: %w, from %s", name, match, err, r.origin.From))
-			}
-			return text
-		})
-		raw[name] = r
-	}
-	return errors.Join(errs...)
-}
-
-// lookUp returns the value that a provider has for key. files caches the property files.
-func lookUp(kind, path, key string, files map[string]map[string]string) (string, error) {
-	switch kind {
-	case "env":
-		text, ok := os.LookupEnv(key)
-		if !ok {
-			return "", fmt.Errorf("the environment has no %s", key)
-		}
-		return text, nil
-	case "dir":
-		return textfile.ReadValue(filepath.Join(path, filepath.Base(key)))
-	}
-	file, ok := files[path]
-	if !ok {
-		var err error
-		if file, err = ReadProperties(path); err != nil {
-			return "", err
-		}
-		files[path] = file
-	}
-	text, ok := file[key]
-	if !ok {
-		return "", fmt.Errorf("%s has no key %s", path, key)
-	}
-	return text, nil
+	return nil
 }

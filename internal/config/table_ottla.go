@@ -85,6 +85,9 @@ var ottlaKeys = []Key{
 		Doc: "Time for which records that a truncation removed from a log stay in quarantine, in milliseconds."},
 	{Name: "ottla.remote.url", Type: String, Default: to(""), State: Honoured,
 		Doc: "Object store for old segments of topics with remote.storage.enable: s3://bucket/prefix?region=…, also with endpoint=… for other services than Amazon's, or file:///directory."},
+	{Name: initialUsersKey, Type: Password, Rule: initialUserList{}, State: Honoured,
+		Doc: "SCRAM users with which a new cluster begins, each written as for kafka-storage format --add-scram. Set the same on every controller. " +
+			"It has no effect once the cluster has a SCRAM user or a topic."},
 	{Name: "ottla.share.partition.max.delayed.records", Type: Int, Default: to("10000"), Rule: between(0, 10000), Mode: ClusterWide, State: Honoured,
 		Doc: "Most records of a partition that a share group holds back for their header ottla-deliver-at. While so many wait, the records behind them " +
 			"wait too; with 0 the header delays nothing."},

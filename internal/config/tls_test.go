@@ -55,7 +55,7 @@ func TestSecretsOfImage(t *testing.T) {
 // TestProtectionWithoutEffect: the operator is told of a key that protects less than it seems to.
 func TestProtectionWithoutEffect(t *testing.T) {
 	for setting, want := range map[string]string{
-		"listener.name.clinets.ssl.client.auth=required":   "no listener is called clinets",
+		"listener.name.clinets.ssl.client.auth=requested":  "no listener is called clinets",
 		"listener.name.plaintext.ssl.client.auth=required": "has no TLS",
 		"ssl.client.auth=required":                         "set listener.name.clients.ssl.client.auth",
 		"listener.name.clients.ssl.client.auth=required":   "",

@@ -292,6 +292,10 @@ func (l *loop) activate(epoch int32) error {
 			return err
 		}
 	}
+	var err error
+	if l.decide(func(t *turn) { err = t.createInitialUsers() }); err != nil {
+		return err
+	}
 	l.decide(func(t *turn) {
 		t.registerSelf(l.c.registration)
 		t.dropObsoleteControllers()
