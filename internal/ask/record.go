@@ -12,8 +12,8 @@ import (
 // A Record is a record as `consume -o jsonl` prints it and `produce -i jsonl` reads it. So one
 // topic can be piped into another, with keys, headers and times.
 //
-// The fields key and value hold UTF-8 text. Other bytes are in key_base64 and value_base64. If both
-// fields are null or missing, the record has no key, or is a tombstone.
+// The fields key and value hold UTF-8 text. Other bytes are in key_base64 and value_base64. If the
+// text is null and there are no such bytes, the record has no key, or is a tombstone.
 type Record struct {
 	Topic       string         `json:"topic,omitempty"`
 	Partition   int32          `json:"partition" doc:"read by produce only with --keep-partitions"`

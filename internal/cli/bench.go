@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"ottla/internal/ask"
 	"ottla/internal/bench"
 	"ottla/internal/config"
+	"ottla/internal/textfile"
 )
 
 func (a *app) bench() *cobra.Command {
@@ -139,13 +141,21 @@ func (b *benchFlags) parse() (err error) {
 }
 
 func (b *benchFlags) readPayload() error {
-	file, err := os.ReadFile(b.payloadFile)
+	file, err := os.Open(b.payloadFile)
 	if err != nil {
 		return usagef("--payload-file: %s", err)
 	}
-	for line := range strings.Lines(string(file)) {
-		if line = strings.TrimRight(line, "\r\n"); line != "" {
-			b.payload = append(b.payload, []byte(line))
+	defer file.Close() // it was only read
+	for lines := textfile.NewLines(b.payloadFile, file); ; {
+		line, err := lines.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return usagef("--payload-file: %s", err)
+		}
+		if line = bytes.TrimRight(line, textfile.Blanks); len(line) > 0 {
+			b.payload = append(b.payload, line)
 		}
 	}
 	if len(b.payload) == 0 {

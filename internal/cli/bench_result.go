@@ -2,11 +2,11 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"strings"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla/internal/bench"
+	"ottla/internal/textfile"
 )
 
 // writeBench prints a run for people.
@@ -145,8 +146,8 @@ func (t targets) missed(r bench.Result) error {
 
 // readRun loads a saved run.
 func readRun(path string) (bench.Result, error) {
-	file, err := os.ReadFile(path)
-	if err != nil {
+	var file json.RawMessage
+	if err := textfile.ReadJSON(path, &file); err != nil {
 		return bench.Result{}, err
 	}
 	r, err := bench.Parse(file)

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -21,6 +20,7 @@ import (
 
 	"ottla/internal/ask"
 	"ottla/internal/bench"
+	"ottla/internal/recordfile"
 	"ottla/internal/registry"
 )
 
@@ -74,7 +74,7 @@ func TestJSONRecordsRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	source := newJSONSource(&out)
+	source := recordfile.NewJSON(&out, recordfile.Options{})
 	for i, want := range records {
 		got, err := source.ReadRecord()
 		if err != nil {
@@ -122,65 +122,6 @@ func TestUnacknowledged(t *testing.T) {
 
 // same tells null from empty.
 func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
-
-// TestBadJSON: a line that is no record is refused by its number, since its content would be lost.
-func TestBadJSON(t *testing.T) {
-	for in, want := range map[string]string{
-		"{\"value\":\"a\"}\nnonsense": "record 2 of the input: ",
-		`{"user":1,"event":"login"}`:  `record 1 of the input: json: unknown field "user" (lines that are values themselves need no -i jsonl`,
-	} {
-		var err error
-		for source := newJSONSource(strings.NewReader(in)); err == nil; {
-			_, err = source.ReadRecord()
-		}
-		if !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("%q: %v, want %s", in, err, want)
-		}
-	}
-}
-
-// TestFormatLines: where a format describes a line, no record takes part of the next one.
-func TestFormatLines(t *testing.T) {
-	for _, test := range []struct{ format, in, want string }{
-		{`%k %v\n`, "k1 v 1\nk2 v2", "k1=v 1, k2=v2, EOF"},
-		{`%k %v\n`, "k1 v1\nnokey\nk2 v2\n", `k1=v1, line 2 does not fit -f '%k %v\n'`},
-		{"%k\t%v\n", "k\tv\nnokey\n", "k=v, line 2 does not fit -f '%k\t%v\\n'"},
-		{`%V{ascii} %v\n`, "3 a\nb\n", "=a\nb, EOF"}, // a value with a size may have line feeds
-	} {
-		p := produceFlags{input: "lines", format: test.format}
-		source, err := p.source(strings.NewReader(test.in))
-		if err != nil {
-			t.Fatal(err)
-		}
-		var got []string
-		for {
-			r, err := source.ReadRecord()
-			if err != nil {
-				got = append(got, err.Error())
-				break
-			}
-			got = append(got, string(r.Key)+"="+string(r.Value))
-		}
-		if s := strings.Join(got, ", "); s != test.want {
-			t.Errorf("%s: %q, want %q", test.format, s, test.want)
-		}
-	}
-}
-
-func TestLines(t *testing.T) {
-	source := lineSource{bufio.NewReader(strings.NewReader("a\r\n\nb"))}
-	var got []string
-	for {
-		r, err := source.ReadRecord()
-		if err == io.EOF {
-			break
-		}
-		got = append(got, string(r.Value))
-	}
-	if diff := cmp.Diff([]string{"a\r", "", "b"}, got); diff != "" {
-		t.Error(diff)
-	}
-}
 
 func TestStartRules(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,45 +91,6 @@ func (s *seekFlags) goal(now time.Time, stdin io.Reader) (ask.SeekGoal, error) {
 	}
 	file, err := readSeekFile(s.fromFile, stdin)
 	return ask.SeekGoal{From: ask.SeekFile, File: file}, err
-}
-
-// readSeekFile reads offsets in the CSV format that kafka-consumer-groups has for a single group.
-func readSeekFile(name string, stdin io.Reader) (kadm.Offsets, error) {
-	in := stdin
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, fmt.Errorf("--from-file: %w", err)
-		}
-		defer f.Close() // it was only read
-		in = f
-	}
-	rows := csv.NewReader(in)
-	rows.FieldsPerRecord, rows.TrimLeadingSpace = 3, true
-	offsets := kadm.Offsets{}
-	for {
-		row, err := rows.Read()
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return nil, fmt.Errorf("--from-file %s: %w (write topic,partition,offset on each line)", name, err)
-		}
-		line, _ := rows.FieldPos(0)
-		partition, err1 := strconv.ParseInt(row[1], 10, 32)
-		at, err2 := strconv.ParseInt(row[2], 10, 64)
-		if err1 != nil || err2 != nil || row[0] == "" || partition < 0 {
-			return nil, usagef("--from-file %s: line %d: %s is not topic,partition,offset", name, line, strings.Join(row, ","))
-		}
-		if _, again := offsets.Lookup(row[0], int32(partition)); again {
-			return nil, usagef("--from-file %s: line %d: %s-%d is there a second time", name, line, row[0], partition)
-		}
-		offsets.AddOffset(row[0], int32(partition), at, -1)
-	}
-	if len(offsets) == 0 {
-		return nil, usagef("--from-file %s: it is empty; write topic,partition,offset on each line", name)
-	}
-	return offsets, nil
 }
 
 func (a *app) groupSeek() *cobra.Command {

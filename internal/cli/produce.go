@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -20,6 +19,7 @@ import (
 
 	"ottla/internal/ask"
 	"ottla/internal/protocol"
+	"ottla/internal/recordfile"
 )
 
 // A Produced sums up what `produce` wrote.
@@ -62,25 +62,29 @@ type produceFlags struct {
 	partition                 int32
 	keep, tombstone, create   bool
 	acks, codec               string
+	csv                       recordfile.CSVOptions
 }
 
 func (a *app) produce() *cobra.Command {
 	var p produceFlags
 	return a.leaf(leaf{
-		use: "produce TOPIC", short: "Write records from stdin: lines, a format, or JSON lines.",
+		use: "produce TOPIC", short: "Write records from stdin: lines, a format, JSON Lines or CSV.",
 		example: "seq 5 | ottla produce hello\necho 'k1 v1' | ottla produce hello -f '%k %v\\n'\n" +
-			"ottla consume a -o jsonl -e | ottla produce b -i jsonl",
+			"ottla consume a -o jsonl -e | ottla produce b -i jsonl\nottla produce orders -i csv --key-column id --value-column status <orders.csv",
 		args: cobra.ArbitraryArgs, complete: a.completeTopics, result: Produced{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&p.topic, "topic", "", "another way to name the topic")
 			f.StringVarP(&p.format, "format", "f", "", "how records stand in the input: %k key, %v value, …; rpk's formats")
-			f.StringVarP(&p.input, "input", "i", "lines", "form of the input: lines or jsonl")
+			f.StringVarP(&p.input, "input", "i", "lines", "form of the input: lines, jsonl, csv, or raw for lines whose bytes stay unchanged")
+			f.StringVar(&p.csv.KeyColumn, "key-column", "", "with -i csv: `name` of the column of keys (default key)")
+			f.StringVar(&p.csv.ValueColumn, "value-column", "", "with -i csv: `name` of the column of values (default value); other columns are then ignored")
+			f.BoolVar(&p.csv.NoHeader, "no-header", false, "with -i csv: the first row is a record, and the columns are key and value")
 			f.StringVarP(&p.key, "key", "k", "", "key of every record")
 			f.StringArrayVarP(&p.headers, "header", "H", nil, "header `name=value` of every record; may be repeated")
 			f.Int32VarP(&p.partition, "partition", "p", -1, "write to this partition only")
-			f.BoolVar(&p.keep, "keep-partitions", false, "with -i jsonl: write each record to the partition that it names")
-			f.BoolVar(&p.tombstone, "tombstone", false, "an empty value is a null")
-			f.BoolVar(&p.create, "create", false, "make a topic that does not exist, with the broker's defaults")
+			f.BoolVar(&p.keep, "keep-partitions", false, "with -i jsonl or csv: write each record to the partition that it names")
+			f.BoolVar(&p.tombstone, "tombstone", false, "an empty or missing value is a null")
+			f.BoolVar(&p.create, "create", false, "make a topic that does not exist, with the broker's defaults; with --keep-partitions, with enough partitions")
 			f.StringVar(&p.acks, "acks", "all", "acknowledgements to wait for: all, 1 or 0")
 			f.StringVarP(&p.codec, "compression", "z", "", "none, gzip, snappy, lz4 or zstd")
 		},
@@ -94,29 +98,6 @@ func (a *app) produce() *cobra.Command {
 			return a.runProduce(ctx, p)
 		},
 	})
-}
-
-func (p *produceFlags) source(in io.Reader) (recordSource, error) {
-	if err := oneOf("-i", p.input, []string{"lines", "jsonl"}); err != nil {
-		return nil, err
-	}
-	buffered := bufio.NewReaderSize(in, 64<<10)
-	switch {
-	case p.input == "jsonl" && p.format != "":
-		return nil, usagef("produce: -f and -i jsonl exclude each other")
-	case p.input == "jsonl":
-		return newJSONSource(buffered), nil
-	case p.format != "":
-		r, err := kgo.NewRecordReader(buffered, p.format)
-		if err != nil {
-			return nil, usagef("-f %s: %s", p.format, err)
-		}
-		if oneLine.MatchString(p.format) {
-			return &formatSource{in: buffered, format: p.format, parser: r}, nil
-		}
-		return r, nil
-	}
-	return lineSource{buffered}, nil
 }
 
 func (p *produceFlags) options() ([]kgo.Opt, error) {
@@ -143,9 +124,6 @@ func (p *produceFlags) choosesPartition() bool { return p.keep || p.partition >=
 
 // complete sets the topic, key, partition and headers that the flags give to every record.
 func (p *produceFlags) complete(r *kgo.Record) error {
-	if p.keep && p.input != "jsonl" {
-		return usagef("--keep-partitions needs -i jsonl")
-	}
 	if p.topic != "" {
 		r.Topic = p.topic
 	}
@@ -177,10 +155,7 @@ func (p *produceFlags) complete(r *kgo.Record) error {
 }
 
 func (a *app) runProduce(ctx context.Context, p produceFlags) error {
-	if p.topic == "" && p.input != "jsonl" {
-		return usagef("produce: name a topic, as in: ottla produce hello")
-	}
-	source, err := p.source(a.In)
+	source, err := p.reader(a.In, a.note)
 	if err != nil {
 		return err
 	}
@@ -193,7 +168,7 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 		return err
 	}
 	delivery := a.newDelivery(props)
-	topics := &targetTopics{app: a, create: p.create, partitions: map[string]int32{}}
+	topics := &targetTopics{app: a, create: p.create, keep: p.keep, known: map[string]*targetTopic{}}
 	if props["batch.size"] == "" {
 		opts = append(opts, kgo.ProducerBatchMaxBytesFn(topics.batchLimit))
 	}
@@ -202,8 +177,9 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 		return err
 	}
 	defer client.Close()
-	topics.adm = kadm.NewClient(client)
-	if p.topic != "" {
+	topics.client, topics.adm = client, kadm.NewClient(client)
+	sizedByInput := p.create && p.keep // the first record says how many partitions a new topic needs
+	if p.topic != "" && !sizedByInput {
 		if err := topics.ensure(ctx, p.topic, p.partition); err != nil { // before somebody has typed the first record
 			return err
 		}
@@ -218,6 +194,10 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 	producing, stop := delivery.watch(finishing, client)
 	defer stop()
 	readErr := send(producing, client, source, &p, topics, &tally)
+	if readErr == nil && p.topic != "" && len(topics.known) == 0 { // sizedByInput, and the input is empty
+		readErr = topics.ensure(producing, p.topic, -1)
+	}
+	topics.noteGrown()
 	flushErr := client.Flush(context.WithoutCancel(ctx)) // every record is acknowledged or has failed
 	err = errors.Join(tally.failure(), readErr, flushErr)
 	if ctx.Err() != nil { // readErr only says that the read was interrupted
@@ -233,73 +213,12 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 	return errors.Join(err, a.showOne(sum, sum.Topic, func(w io.Writer) { fmt.Fprintln(w, sum.line()) }))
 }
 
-// targetTopics are the topics that records go to. Each is looked up before its first record, so
-// that a mistyped name creates no topic.
-type targetTopics struct {
-	*app
-	adm         *kadm.Client
-	create      bool             // --create: create missing topics without asking
-	partitions  map[string]int32 // how many each topic has that was looked up
-	batchLimits sync.Map         // max.message.bytes by topic; the client reads it in its own goroutine
-}
-
-// ensure returns nil if the topic exists, or if the user had it created. If partition is not
-// negative, the topic has to have it.
-func (t *targetTopics) ensure(ctx context.Context, topic string, partition int32) error {
-	if n, known := t.partitions[topic]; known && partition < n {
-		return nil
-	}
-	if isGlob(topic) {
-		return usagef("produce: %s is no name of a topic", topic)
-	}
-	found, missing := t.matchTopics(ctx, t.adm, []string{topic}, false, true)
-	switch {
-	case missing == nil:
-		return t.add(ctx, topic, int32(len(found[0].Partitions)), partition)
-	case !errors.Is(missing, kerr.UnknownTopicOrPartition):
-		return missing
-	case !t.create && !t.Terminal:
-		return fmt.Errorf("%w; --create makes it", missing)
-	case !t.create:
-		if agreed, err := t.confirm(missing.Error() + "; create it"); err != nil || !agreed {
-			return cmp.Or(err, missing)
-		}
-	}
-	made, err := t.adm.CreateTopic(ctx, -1, -1, nil, topic)
-	if err != nil {
-		return ask.Failed("create topic "+topic, err, made.ErrMessage, "")
-	}
-	t.note("created %s: %s", topic, plenty(made.NumPartitions, "partition"))
-	return t.add(ctx, topic, made.NumPartitions, partition)
-}
-
-// add notes a topic that exists, and how large its batches may be.
-func (t *targetTopics) add(ctx context.Context, topic string, partitions, wanted int32) error {
-	t.partitions[topic] = partitions
-	if wanted >= partitions {
-		return ask.Failed(fmt.Sprintf("produce to %s-%d", topic, wanted), kerr.UnknownTopicOrPartition, "",
-			fmt.Sprintf("%s has %s, counted from 0", topic, plenty(partitions, "partition")))
-	}
-	if n, known := ask.Numbers(ctx, t.adm, "max.message.bytes", topic)[topic]; known {
-		t.batchLimits.Store(topic, int32(min(max(n, 512), 1<<30))) // kgo's bounds
-	}
-	return nil
-}
-
-// batchLimit returns how large a batch for the topic may be.
-func (t *targetTopics) batchLimit(topic string) int32 {
-	if n, known := t.batchLimits.Load(topic); known {
-		return n.(int32)
-	}
-	return 1_000_012 // kgo's default
-}
-
 // send produces all records of the source. It stops early if one fails or ctx ends; the tally then
 // has the error.
-func send(ctx context.Context, client *kgo.Client, source recordSource, p *produceFlags, topics *targetTopics, tally *produceTally) error {
+func send(ctx context.Context, client *kgo.Client, source recordfile.Reader, p *produceFlags, topics *targetTopics, tally *produceTally) error {
 	for ctx.Err() == nil && !tally.failed() {
 		r, err := source.ReadRecord()
-		if err == io.EOF || err == io.ErrUnexpectedEOF && r == nil {
+		if err == io.EOF {
 			return nil
 		}
 		if err != nil {
@@ -318,6 +237,7 @@ func send(ctx context.Context, client *kgo.Client, source recordSource, p *produ
 		if err := topics.ensure(ctx, r.Topic, chosen); err != nil {
 			return err
 		}
+		topics.warnIfExpired(r)
 		client.Produce(ctx, r, tally.add)
 	}
 	return nil

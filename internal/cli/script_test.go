@@ -63,8 +63,18 @@ func TestScript(t *testing.T) {
 			env.Setenv("REGISTRY", schemas.URL)
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "joins": joins, "leaves": leaves, "opens": opens, "hangs": hangs, "streams": streams},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "joins": joins, "leaves": leaves, "opens": opens, "hangs": hangs, "streams": streams, "saved": saved},
 	})
+}
+
+// saved FILE TEXT writes a file whose text has the escapes of a Go string, such as \r and \ufeff.
+func saved(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: saved FILE TEXT")
+	}
+	text, err := strconv.Unquote(`"` + args[1] + `"`)
+	ts.Check(err)
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(text), 0o600))
 }
 
 // joins PROTOCOL GROUP TOPIC starts a member, with the client id "reader", and waits until it has

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/ask"
+	"ottla/internal/textfile"
 )
 
 func (a *app) users() *cobra.Command {
@@ -112,13 +112,12 @@ func (a *app) newPassword(given bool) (string, error) {
 	if !given {
 		return rand.Text(), nil
 	}
-	line, err := bufio.NewReader(a.In).ReadString('\n')
-	if err != nil && err != io.EOF {
-		return "", fmt.Errorf("read the password: %w", err)
+	password, err := textfile.NewLines("stdin", a.In).NextText()
+	if err == io.EOF {
+		return "", usagef("--password-stdin: the input is empty")
 	}
-	password := strings.TrimRight(line, "\r\n")
-	if password == "" {
-		return "", usagef("--password-stdin: the first line of the input is empty")
+	if err != nil {
+		return "", fmt.Errorf("read the password: %w", err)
 	}
 	return password, nil
 }

@@ -3,9 +3,7 @@ package oidc
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 
 	"ottla/internal/certs"
 	"ottla/internal/config"
+	"ottla/internal/textfile"
 )
 
 const (
@@ -43,11 +42,7 @@ func signAssertion(s config.Scope) (string, error) {
 		Payload map[string]any
 	}
 	if path := s.String(templateFile); path != "" {
-		text, err := os.ReadFile(path)
-		if err == nil {
-			err = json.Unmarshal(text, &template)
-		}
-		if err != nil {
+		if err := textfile.ReadJSON(path, &template); err != nil {
 			return "", fmt.Errorf("%s: %w", templateFile, err)
 		}
 	}
@@ -72,11 +67,11 @@ func signAssertion(s config.Scope) (string, error) {
 }
 
 func newSigner(s config.Scope, header map[jose.HeaderKey]any) (jose.Signer, error) {
-	text, err := os.ReadFile(s.String(keyFile))
+	text, err := textfile.ReadFile(s.String(keyFile))
 	if err != nil {
 		return nil, err
 	}
-	key, err := certs.PrivateKey(text, s.String(passphrase), passphrase)
+	key, err := certs.PrivateKey([]byte(text), s.String(passphrase), passphrase)
 	if err != nil {
 		return nil, err
 	}

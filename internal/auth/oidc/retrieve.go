@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 
 	"golang.org/x/oauth2"
@@ -15,6 +14,7 @@ import (
 
 	"ottla/internal/certs"
 	"ottla/internal/config"
+	"ottla/internal/textfile"
 )
 
 // A retriever gets a JSON Web Token anew at each call. Source: Kafka's JwtRetriever.
@@ -74,8 +74,8 @@ func (b byHost) RoundTrip(req *http.Request) (*http.Response, error) {
 // fromFile reads a token that somebody else keeps fresh, as Kubernetes does for a service account.
 func fromFile(path string) retriever {
 	return func(context.Context) (string, error) {
-		b, err := os.ReadFile(path)
-		token := strings.TrimSpace(string(b))
+		text, err := textfile.ReadValue(path)
+		token := strings.TrimSpace(text)
 		if err == nil && token == "" {
 			err = fmt.Errorf("%s is empty", path)
 		}

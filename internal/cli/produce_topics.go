@@ -1,0 +1,172 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/ask"
+	"ottla/internal/sleep"
+)
+
+// targetTopics are the topics that records go to. Each is looked up before its first record, so
+// that a mistyped name creates no topic.
+type targetTopics struct {
+	*app
+	client      *kgo.Client
+	adm         *kadm.Client
+	create      bool // --create: create missing topics without asking
+	keep        bool // --keep-partitions: the input chooses the partitions
+	known       map[string]*targetTopic
+	batchLimits sync.Map // max.message.bytes by topic; the client reads it in its own goroutine
+}
+
+// A targetTopic is a topic that was looked up or created.
+type targetTopic struct {
+	partitions int32
+	// grows is set if the topic was created for an input that chooses its partitions. A stream does
+	// not say how many there are, so they are added as records name them.
+	grows bool
+	// retention is the age at which a record is deleted. It is 0 if records do not expire by their
+	// own timestamps, and after the warning about that.
+	retention time.Duration
+}
+
+// ensure returns nil if the topic exists, or if the user had it created. If partition is not
+// negative, the topic has to have it.
+func (t *targetTopics) ensure(ctx context.Context, topic string, partition int32) error {
+	target := t.known[topic]
+	if target == nil {
+		var err error
+		if target, err = t.findOrCreate(ctx, topic, partition); err != nil {
+			return err
+		}
+		t.known[topic] = target
+		t.readSettings(ctx, topic, target)
+	}
+	if partition < target.partitions {
+		return nil
+	}
+	if target.grows {
+		return t.grow(ctx, topic, partition)
+	}
+	hint := fmt.Sprintf("%s has %s, counted from 0", topic, plenty(target.partitions, "partition"))
+	if t.keep {
+		hint += "; see: ottla topic add-partitions --help, or leave --keep-partitions out"
+	}
+	return ask.Failed(fmt.Sprintf("produce to %s-%d", topic, partition), kerr.UnknownTopicOrPartition, "", hint)
+}
+
+func (t *targetTopics) findOrCreate(ctx context.Context, topic string, partition int32) (*targetTopic, error) {
+	if isGlob(topic) {
+		return nil, usagef("produce: %s is no name of a topic", topic)
+	}
+	found, missing := t.matchTopics(ctx, t.adm, []string{topic}, false, true)
+	switch {
+	case missing == nil:
+		return &targetTopic{partitions: int32(len(found[0].Partitions))}, nil
+	case !errors.Is(missing, kerr.UnknownTopicOrPartition):
+		return nil, missing
+	case !t.create && !t.Terminal:
+		return nil, fmt.Errorf("%w; --create makes it", missing)
+	case !t.create:
+		if agreed, err := t.confirm(missing.Error() + "; create it"); err != nil || !agreed {
+			return nil, cmp.Or(err, missing)
+		}
+	}
+	grows, partitions := t.keep && partition >= 0, int32(-1) // -1 is the broker's default
+	if grows {
+		// An error here comes again from the creation itself.
+		if plan, _ := t.adm.ValidateCreateTopics(ctx, -1, -1, nil, topic); plan[topic].NumPartitions <= partition {
+			partitions = partition + 1
+		}
+	}
+	made, err := t.adm.CreateTopic(ctx, partitions, -1, nil, topic)
+	if err != nil {
+		return nil, ask.Failed("create topic "+topic, err, made.ErrMessage, "")
+	}
+	if !grows {
+		t.note("created %s: %s", topic, plenty(made.NumPartitions, "partition"))
+	}
+	return &targetTopic{partitions: made.NumPartitions, grows: grows}, nil
+}
+
+// grow adds partitions up to the given one, and waits until the producer knows them. Otherwise the
+// producer would fail a record for that partition at once.
+func (t *targetTopics) grow(ctx context.Context, topic string, partition int32) error {
+	what := fmt.Sprintf("add partition %d to topic %s", partition, topic)
+	added, err := t.adm.UpdatePartitions(ctx, int(partition)+1, topic)
+	if err = cmp.Or(err, added[topic].Err); err != nil {
+		return ask.Failed(what, err, added[topic].ErrMessage, "")
+	}
+	t.known[topic].partitions = partition + 1
+	ctx, cancel := context.WithTimeout(ctx, t.patience())
+	defer cancel()
+	for {
+		if leader, _, _ := t.client.PartitionLeader(topic, partition); leader >= 0 {
+			return nil
+		}
+		t.client.ForceMetadataRefresh()
+		if err := sleep.For(ctx, 20*time.Millisecond); err != nil {
+			return ask.Failed(what, err, "", "it has no leader yet; see: ottla topic describe "+topic)
+		}
+	}
+}
+
+// noteGrown reports the final size of the topics that grew with the input.
+func (t *targetTopics) noteGrown() {
+	for _, name := range slices.Sorted(maps.Keys(t.known)) {
+		if target := t.known[name]; target.grows {
+			t.note("created %s: %s, enough for those that the input names", name, plenty(target.partitions, "partition"))
+		}
+	}
+}
+
+// readSettings notes the batch limit and the retention of a topic. A producer need not have the
+// right to describe them, so an error leaves both unknown.
+func (t *targetTopics) readSettings(ctx context.Context, topic string, target *targetTopic) {
+	described, _ := t.adm.DescribeTopicConfigs(ctx, topic)
+	settings := map[string]string{}
+	for _, resource := range described {
+		for _, s := range resource.Configs {
+			settings[s.Key] = s.MaybeValue()
+		}
+	}
+	if n, err := strconv.Atoi(settings["max.message.bytes"]); err == nil {
+		t.batchLimits.Store(topic, int32(min(max(n, 512), 1<<30))) // kgo's bounds
+	}
+	expires := strings.Contains(settings["cleanup.policy"], "delete") && settings["message.timestamp.type"] != "LogAppendTime"
+	if retention, err := time.ParseDuration(settings["retention.ms"] + "ms"); err == nil && expires { // an overflow is as good as never
+		target.retention = max(retention, 0)
+	}
+}
+
+// warnIfExpired warns of the first record of a topic that is older than the topic's retention.
+func (t *targetTopics) warnIfExpired(r *kgo.Record) {
+	target := t.known[r.Topic]
+	if target.retention == 0 || r.Timestamp.IsZero() || time.Since(r.Timestamp) <= target.retention {
+		return
+	}
+	t.note("warning: a record of %s is older than the retention of %s (%s), so the broker may delete it within minutes; "+
+		"to keep such records: ottla config set topic %[2]s retention.ms=-1", r.Timestamp.UTC().Format(time.RFC3339), r.Topic, span(target.retention))
+	target.retention = 0
+}
+
+// batchLimit returns how large a batch for the topic may be.
+func (t *targetTopics) batchLimit(topic string) int32 {
+	if n, known := t.batchLimits.Load(topic); known {
+		return n.(int32)
+	}
+	return 1_000_012 // kgo's default
+}
