@@ -66,6 +66,9 @@ func jvmOptions(variable, text string) []string {
 	return words
 }
 
+// Get returns the value of a property, or an empty string if it is not set.
+func (p SystemProperties) Get(name string) string { return p[name].text }
+
 // LoginFile returns the path of the JAAS file, or an empty string if no property names one. The
 // error is about a reference in the path.
 func (p SystemProperties) LoginFile() (string, error) {

@@ -67,3 +67,16 @@ func TestManyLateGroups(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+// TestSuggestedCommandQuotesTheGroup: a client chooses the name, and an operator pastes the command.
+func TestSuggestedCommandQuotesTheGroup(t *testing.T) {
+	for name, want := range map[string]string{
+		"$(reboot)": "`ottla group describe '$(reboot)'`",
+		"-bhost:1":  "`ottla group describe -- -bhost:1`",
+		"a*":        "`ottla group describe 'a\\*'`",
+	} {
+		if p := (&LateGroup{Name: name}).problem(GroupBehind); !strings.Contains(p.Means, want) {
+			t.Errorf("%s lacks %s", p.Means, want)
+		}
+	}
+}
