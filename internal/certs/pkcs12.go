@@ -144,8 +144,8 @@ func (b bag) certificate() (*x509.Certificate, error) {
 // pkcs12Bags has the keys and certificates of a store, in the order of the file.
 type pkcs12Bags struct{ keys, certificates []bag }
 
-// certificateOf returns the index of a key's own certificate, or -1. The two have the same local key
-// id. If the only key has no id, its certificate is the first one.
+// certificateOf returns the index of a key's own certificate, or -1. The two have the same local
+// key id. If the only key has no id, its certificate is the first one.
 func (s pkcs12Bags) certificateOf(key bag) int {
 	id := key.attribute(oidLocalKeyID)
 	if id == nil && len(s.keys) == 1 && len(s.certificates) > 0 {

@@ -6,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// rc2 is the expanded key of the block cipher RC2 (RFC 2268). It only decrypts. Java 8 and OpenSSL 1
-// encrypt the certificates of a PKCS12 store with it, and Go has no public implementation.
+// rc2 is the expanded key of the block cipher RC2 (RFC 2268). It only decrypts. Java 8 and
+// OpenSSL 1 encrypt the certificates of a PKCS12 store with it, and Go does not export it.
 type rc2 [64]uint16
 
 // newRC2 expands a key of 1 to 128 bytes, all of whose bits are effective. See RFC 2268, section 2.

@@ -67,7 +67,9 @@ func withoutSHA1(chain, trusted []*x509.Certificate) (standIns []*x509.Certifica
 	issuers := slices.Concat(trusted, chain)
 	for _, c := range chain {
 		s := standIn(c)
-		i := slices.IndexFunc(issuers, func(issuer *x509.Certificate) bool { return bytes.Equal(c.RawIssuer, issuer.RawSubject) && signedBy(c, issuer) })
+		i := slices.IndexFunc(issuers, func(issuer *x509.Certificate) bool {
+			return bytes.Equal(c.RawIssuer, issuer.RawSubject) && signedBy(c, issuer)
+		})
 		if i >= 0 {
 			s.Signature = ed25519.Sign(standInKey(issuers[i]), c.RawTBSCertificate)
 		}

@@ -60,7 +60,7 @@ type protobufFile struct {
 }
 
 // parseProtobufFile parses either form in which a registry stores a file: the text of a .proto
-// file, or a FileDescriptorProto in base64. The text is never valid base64, since it has ";" or "{".
+// file, or a FileDescriptorProto in base64. Text has ";" or "{", so it is never valid base64.
 func parseProtobufFile(name, text string) (protobufFile, error) {
 	if b, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil && len(b) > 0 {
 		descriptor := new(descriptorpb.FileDescriptorProto)

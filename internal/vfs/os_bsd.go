@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sync uses F_FULLFSYNC on macOS, as os.File.Sync does: fsync(2) leaves the drive's cache unflushed.
+// Sync uses F_FULLFSYNC on macOS, as os.File.Sync does: fsync(2) does not flush the drive.
 func (o *osFile) Sync() error { return o.f.Sync() }
 
 // SyncAll implements [FS].
