@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/config"
+	"ottla/internal/errno"
 	"ottla/internal/protocol"
 	"ottla/internal/transport"
 )
@@ -58,12 +59,12 @@ func (s *start) bind(ctx context.Context, l *listener) (err error) {
 			break
 		}
 		switch {
-		case errors.Is(err, syscall.EADDRNOTAVAIL):
+		case errno.Is(err, syscall.EADDRNOTAVAIL):
 			return fmt.Errorf("listen at %s: this machine has no address %s; if clients reach it by that, listen at %s://:%d and put %s into advertised.listeners: %w",
 				l.Endpoint, l.Host, l.Name, l.Port, l.Host, err)
-		case errors.Is(err, syscall.EACCES) && l.Port < 1024:
+		case errno.Is(err, syscall.EACCES) && l.Port < 1024:
 			return fmt.Errorf("listen at %s: ports below 1024 are for root; choose another: %w", l.Endpoint, err)
-		case !errors.Is(err, syscall.EADDRINUSE):
+		case !errno.Is(err, syscall.EADDRINUSE):
 			return fmt.Errorf("listen at %s: %w", l.Endpoint, err)
 		}
 		if !l.defaulted || try == defaultPortTries {

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/errno"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 	"ottla/internal/sleep"
@@ -131,7 +131,7 @@ func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 		client, err := l.nodes.Connect(ctx, link.address, forRaft)
 		if err != nil {
 			l.logger.Debug("another controller cannot be reached", "nodeId", link.node.Load(), "address", link.address, "error", err)
-			if errors.Is(err, syscall.ECONNREFUSED) {
+			if errno.Is(err, syscall.ECONNREFUSED) {
 				// A message that was on its way may have made the voter follow it once more.
 				l.voter.Disconnected(link.node.Load())
 			}

@@ -2,13 +2,13 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"net"
 	"strconv"
 	"sync"
 	"syscall"
 	"time"
 
+	"ottla/internal/errno"
 	"ottla/internal/metadata"
 	"ottla/internal/sleep"
 	"ottla/internal/transport"
@@ -104,7 +104,7 @@ func (n *Node) watchBroker(ctx context.Context, br *metadata.Broker, nodes *tran
 			if time.Since(began) > redialMax {
 				wait = redial
 			}
-		case errors.Is(err, syscall.ECONNREFUSED) && reached:
+		case errno.Is(err, syscall.ECONNREFUSED) && reached:
 			longest = redialDead
 			if refusals++; refusals >= refusalsOfDead {
 				n.controller.Ended(br.ID, br.Epoch)

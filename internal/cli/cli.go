@@ -28,6 +28,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"ottla/internal/errno"
 	"ottla/internal/quote"
 )
 
@@ -59,10 +60,10 @@ func Run(ctx context.Context, world IO) int {
 	root := a.root()
 	root.SetArgs(world.Args)
 	err := root.ExecuteContext(ctx)
-	if flushed := a.out.Flush(); err == nil && flushed != nil && !errors.Is(flushed, syscall.EPIPE) {
+	if flushed := a.out.Flush(); err == nil && flushed != nil && !errno.Is(flushed, syscall.EPIPE) {
 		err = fmt.Errorf("write to stdout: %w", flushed)
 	}
-	if err == nil || errors.Is(err, syscall.EPIPE) { // the reader is gone, such as `| head`
+	if err == nil || errno.Is(err, syscall.EPIPE) { // the reader is gone, such as `| head`
 		return ExitDone
 	}
 	if ended := new(commandEnded); errors.As(err, &ended) {

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/config"
+	"ottla/internal/errno"
 	"ottla/internal/sleep"
 	"ottla/internal/vfs"
 )
@@ -201,7 +202,7 @@ func freePorts(from, count int) (ports []int, err error) {
 	}()
 	for port := from; len(ports) < count; port++ {
 		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if errno.Is(err, syscall.EADDRINUSE) {
 			continue
 		}
 		if err != nil {

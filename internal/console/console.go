@@ -43,6 +43,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"ottla/internal/console/pages"
+	"ottla/internal/errno"
 	"ottla/internal/health"
 	"ottla/internal/machine"
 )
@@ -127,10 +128,10 @@ func Listen(address string, isDefault bool, logger *slog.Logger) (net.Listener, 
 	switch {
 	case err == nil:
 		return l, nil
-	case isDefault && errors.Is(err, syscall.EADDRINUSE):
+	case isDefault && errno.Is(err, syscall.EADDRINUSE):
 		logger.Warn("no metrics, health and console: the default port is in use; set ottla.console.listener", "address", address)
 		return nil, nil
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errno.Is(err, syscall.EADDRINUSE):
 		return nil, fmt.Errorf("ottla.console.listener %s: the port is in use (by another node?); choose another, or an empty value to do without metrics, health and console: %w", address, err)
 	default:
 		return nil, fmt.Errorf("listen on ottla.console.listener %s: %w", address, err)

@@ -34,9 +34,10 @@ var mayImport = map[string][]string{
 	"internal/release":            {"", "deploy/helm", "internal/archive"},
 	"deploy/helm":                 {"internal/archive"},
 	"internal/uuid":               {},
+	"internal/errno":              {},
 	"internal/sleep":              {},
 	"internal/quote":              {},
-	"internal/vfs":                {},
+	"internal/vfs":                {"internal/errno"},
 	"internal/protocol":           {"internal/uuid"},
 	"internal/protocol/records":   {"internal/uuid"},
 	"internal/record":             {},
@@ -44,13 +45,13 @@ var mayImport = map[string][]string{
 	"internal/textfile":           {},
 	"internal/config":             {"internal/textfile"},
 	"internal/auth":               {},
-	"internal/auth/oidc":          {"internal/auth/sasl", "internal/certs", "internal/config", "internal/textfile"},
-	"internal/auth/sasl":          {},
+	"internal/auth/oidc":          {"internal/vfs", "internal/auth/sasl", "internal/certs", "internal/config", "internal/textfile"},
+	"internal/auth/sasl":          {"internal/vfs"},
 	"internal/objects":            {"internal/vfs"},
 	"internal/queue":              {"internal/sleep", "internal/uuid", "internal/protocol", "internal/config", "internal/record", "internal/storage", "internal/coordinator/share", "internal/queue/state", "internal/auth"},
 	"internal/queue/state":        {},
 	"internal/tiered":             {"internal/sleep", "internal/uuid", "internal/vfs", "internal/objects", "internal/segment", "internal/storage", "internal/storage/compaction", "internal/record", "internal/protocol/records"},
-	"internal/segment":            {"internal/vfs", "internal/record"},
+	"internal/segment":            {"internal/errno", "internal/vfs", "internal/record"},
 	"internal/storage":            {"internal/sleep", "internal/uuid", "internal/vfs", "internal/segment", "internal/record", "internal/storage/compaction", "internal/storage/journal"},
 	"internal/storage/journal":    {"internal/vfs"},
 	"internal/storage/compaction": {"internal/segment", "internal/record"},
@@ -58,7 +59,7 @@ var mayImport = map[string][]string{
 	"internal/metadata/replay":    {"internal/metadata", "internal/quorum", "internal/config"},
 	"internal/quorum":             {"internal/sleep", "internal/uuid", "internal/vfs", "internal/storage", "internal/protocol/records", "internal/record"},
 	"internal/controller":         {"internal/uuid", "internal/quorum", "internal/metadata", "internal/metadata/replay", "internal/protocol", "internal/protocol/records", "internal/config", "internal/auth", "internal/auth/sasl", "internal/auth/acl"},
-	"internal/transport":          {"internal/sleep", "internal/protocol", "internal/auth", "internal/auth/sasl", "internal/latency"},
+	"internal/transport":          {"internal/errno", "internal/sleep", "internal/protocol", "internal/auth", "internal/auth/sasl", "internal/latency"},
 	"internal/transport/memnet":   {},
 	"internal/telemetry":          {"internal/config", "internal/record", "internal/uuid"},
 	"internal/quota":              {"internal/metadata"},
@@ -77,7 +78,7 @@ var mayImport = map[string][]string{
 	"internal/coordinator/runner":        {"internal/sleep", "internal/uuid", "internal/record", "internal/protocol/records", "internal/metadata", "internal/config"},
 	"internal/coordinator/pattern":       {},
 	"internal/coordinator/runner/memlog": {"internal/record", "internal/coordinator/runner"},
-	"internal/broker":                    {"internal/sleep", "internal/uuid", "internal/vfs", "internal/protocol", "internal/protocol/records", "internal/record", "internal/config", "internal/auth", "internal/auth/sasl", "internal/auth/oidc", "internal/segment", "internal/storage", "internal/metadata", "internal/metadata/replay", "internal/quorum", "internal/controller", "internal/transport", "internal/replica", "internal/replica/state", "internal/coordinator", "internal/coordinator/runner", "internal/coordinator/share", "internal/health", "internal/objects", "internal/tiered", "internal/balancer", "internal/machine", "internal/queue", "internal/queue/state", "internal/quota", "internal/telemetry", "internal/latency", "internal/certs", "internal/auth/acl"},
+	"internal/broker":                    {"internal/errno", "internal/sleep", "internal/uuid", "internal/vfs", "internal/protocol", "internal/protocol/records", "internal/record", "internal/config", "internal/auth", "internal/auth/sasl", "internal/auth/oidc", "internal/segment", "internal/storage", "internal/metadata", "internal/metadata/replay", "internal/quorum", "internal/controller", "internal/transport", "internal/replica", "internal/replica/state", "internal/coordinator", "internal/coordinator/runner", "internal/coordinator/share", "internal/health", "internal/objects", "internal/tiered", "internal/balancer", "internal/machine", "internal/queue", "internal/queue/state", "internal/quota", "internal/telemetry", "internal/latency", "internal/certs", "internal/auth/acl"},
 	"internal/ask":                       {"internal/uuid", "internal/health", "internal/protocol", "internal/protocol/records", "internal/registry", "internal/sleep", "internal/config", "internal/auth", "internal/auth/acl", "internal/auth/sasl", "internal/quote"},
 	"internal/balance":                   {},
 	"internal/balancer":                  {"internal/sleep", "internal/uuid", "internal/protocol", "internal/metadata", "internal/balance"},
@@ -86,10 +87,10 @@ var mayImport = map[string][]string{
 	"internal/machine":                   {},
 	"internal/registry":                  {},
 	"internal/monitor":                   {"internal/health"},
-	"internal/console":                   {"internal/console/pages", "internal/health", "internal/machine", "internal/sleep", "internal/latency"},
+	"internal/console":                   {"internal/errno", "internal/console/pages", "internal/health", "internal/machine", "internal/sleep", "internal/latency"},
 	"internal/console/pages":             {"internal/ask", "internal/health", "internal/record", "internal/sleep", "internal/registry", "internal/bench", "internal/machine", "internal/quote"},
 	"internal/demo":                      {"", "internal/ask", "internal/health", "internal/sleep", "internal/vfs"},
-	"internal/cli":                       {"", "internal/recordfile", "internal/textfile", "internal/broker", "internal/demo", "internal/beside", "internal/monitor", "internal/sleep", "internal/objects", "internal/tiered", "internal/ask", "internal/auth/sasl", "internal/auth/oidc", "internal/uuid", "internal/config", "internal/storage", "internal/record", "internal/vfs", "internal/protocol", "internal/protocol/records", "deploy/helm", "internal/bundle", "internal/registry", "internal/bench", "internal/certs", "internal/health", "docs", "internal/auth", "internal/auth/acl", "internal/quote"},
+	"internal/cli":                       {"internal/errno", "", "internal/recordfile", "internal/textfile", "internal/broker", "internal/demo", "internal/beside", "internal/monitor", "internal/sleep", "internal/objects", "internal/tiered", "internal/ask", "internal/auth/sasl", "internal/auth/oidc", "internal/uuid", "internal/config", "internal/storage", "internal/record", "internal/vfs", "internal/protocol", "internal/protocol/records", "deploy/helm", "internal/bundle", "internal/registry", "internal/bench", "internal/certs", "internal/health", "docs", "internal/auth", "internal/auth/acl", "internal/quote"},
 	"":                                   {"internal/vfs", "internal/broker", "internal/config", "internal/console"},
 	"cmd/ottla":                          {"internal/cli"},
 	// What measures and tests the product from outside imports none of it, nor do the generators.
@@ -163,7 +164,7 @@ func TestArchitecture(t *testing.T) {
 			if ours == "" {
 				ours = module
 			}
-			if !slices.Contains([]string{"internal/uuid", "internal/vfs", "internal/protocol", "internal/sleep", "internal/textfile"}, ours) && !strings.HasPrefix(ours, pkg+"/") {
+			if !slices.Contains([]string{"internal/uuid", "internal/vfs", "internal/protocol", "internal/sleep", "internal/textfile", "internal/errno"}, ours) && !strings.HasPrefix(ours, pkg+"/") {
 				want = append(want, strings.TrimPrefix(strings.TrimPrefix(ours, "internal/"), "protocol/"))
 			}
 		}

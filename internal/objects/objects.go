@@ -13,7 +13,6 @@ import (
 	"io"
 	"iter"
 	"net/url"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -69,7 +68,7 @@ func Open(address string) (Store, error) {
 		if u.Host != "" || !strings.HasPrefix(u.Path, "/") {
 			return nil, fmt.Errorf("%q: a directory is given with three slashes, as file:///var/lib/cold", address)
 		}
-		return NewDirectory(vfs.OS, filepath.FromSlash(u.Path)), nil
+		return NewDirectory(vfs.OS, vfs.PathOfURL(u)), nil
 	}
 	return nil, fmt.Errorf("%q names no object store: it begins with s3:// or file:///", address)
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"ottla/internal/errno"
 	"ottla/internal/vfs"
 )
 
@@ -69,7 +70,7 @@ func Exhausted(err error) bool {
 }
 
 func outOfDescriptors(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
+	return errno.Is(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
 }
 
 // open opens the files of a segment. They have two references, the segment's and the caller's.

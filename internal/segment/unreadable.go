@@ -1,9 +1,9 @@
 package segment
 
 import (
-	"errors"
 	"syscall"
 
+	"ottla/internal/errno"
 	"ottla/internal/vfs"
 )
 
@@ -12,7 +12,7 @@ import (
 // can be read.
 
 // Unreadable reports whether err says that the disk could not read something.
-func Unreadable(err error) bool { return errors.Is(err, syscall.EIO) }
+func Unreadable(err error) bool { return errno.Is(err, syscall.EIO) }
 
 // NoteRead takes the error of who read the file. If the disk could not, the next readers are given
 // only what was seen to be readable: an answer that has begun cannot say what is wrong any more.

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/errno"
 	"ottla/internal/latency"
 	"ottla/internal/protocol"
 )
@@ -203,7 +204,7 @@ func reasonOf(why error) string {
 		return "shutdown"
 	case errors.Is(why, errIdle):
 		return "idle"
-	case errors.Is(why, io.EOF), errors.Is(why, io.ErrUnexpectedEOF), errors.Is(why, syscall.ECONNRESET), errors.Is(why, syscall.EPIPE):
+	case errors.Is(why, io.EOF), errors.Is(why, io.ErrUnexpectedEOF), errno.Is(why, syscall.ECONNRESET, syscall.EPIPE):
 		return "peer"
 	default:
 		return "error"

@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"ottla/internal/errno"
 )
 
 // shakeHands does the handshake of a connection with TLS, and takes the client's principal from its
@@ -40,7 +42,7 @@ func refuseHandshake(err error, limit time.Duration) error {
 		return refuse("plaintext", "this is plain text on a listener with TLS; set security.protocol=SSL in the client or use a PLAINTEXT listener")
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return refuse("slow_handshake", "no TLS handshake within %s", limit)
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, net.ErrClosed), errors.Is(err, io.ErrClosedPipe):
+	case errors.Is(err, io.EOF), errno.Is(err, syscall.ECONNRESET), errors.Is(err, net.ErrClosed), errors.Is(err, io.ErrClosedPipe):
 		return err // a probe of the port, or the end of the server
 	case errors.As(err, &op) && op.Op == "remote error":
 		return refuse("tls_refused", "the client ends the TLS handshake (%w); if it is about a certificate, its ssl.truststore.location lacks who signed that of this node, or it is for another host", op.Err)

@@ -1,13 +1,14 @@
 package vfs
 
 import (
-	"errors"
 	"io/fs"
 	"syscall"
+
+	"ottla/internal/errno"
 )
 
 // Full reports whether err says that a disk, or somebody's share of it, is full.
-func Full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+func Full(err error) bool { return errno.Is(err, syscall.ENOSPC, syscall.EDQUOT) }
 
 // Patient returns fsys for those who cannot do without a write: what finds the disk full is tried
 // again as often as wait returns true. wait is called with the error by whoever writes, and decides

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/certs"
 	"ottla/internal/config"
 	"ottla/internal/textfile"
+	"ottla/internal/vfs"
 )
 
 // A retriever gets a JSON Web Token anew at each call. Source: Kafka's JwtRetriever.
@@ -28,7 +29,7 @@ func newRetriever(s config.Scope, options map[string]string) (retriever, error) 
 		return nil, errors.New("sasl.oauthbearer.token.endpoint.url must say where to get a token: https://… or file:///…")
 	}
 	if endpoint.Scheme == "file" {
-		return fromFile(endpoint.Path), nil
+		return fromFile(vfs.PathOfURL(endpoint)), nil
 	}
 	g := grant{
 		request: clientcredentials.Config{

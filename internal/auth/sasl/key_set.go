@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"ottla/internal/vfs"
 )
 
 // A KeySet has the public keys of those who issue tokens, as a JSON Web Key Set from an address.
@@ -107,7 +109,7 @@ func (k *KeySet) fetch(ctx context.Context, before *fetchedKeys) *fetchedKeys {
 
 func (k *KeySet) read(ctx context.Context) ([]byte, error) {
 	if u, err := url.Parse(k.url); err == nil && u.Scheme == "file" {
-		return os.ReadFile(u.Path)
+		return os.ReadFile(vfs.PathOfURL(u))
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, k.url, nil)
 	if err != nil {
