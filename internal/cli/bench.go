@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +19,7 @@ import (
 	"ottla/internal/ask"
 	"ottla/internal/bench"
 	"ottla/internal/config"
+	"ottla/internal/quote"
 	"ottla/internal/textfile"
 )
 
@@ -73,7 +74,7 @@ func (a *app) benchKind(kind, short, example string) *cobra.Command {
 				f.StringVar(&b.records, "records", "1M", "records to measure, such as 200000 or 5M (also --num-records)")
 			}
 			f.DurationVar(&b.warmup, "warmup", 2*time.Second, "time at the beginning that is not counted")
-			f.StringArrayVar(&b.properties, "command-property", nil, "Java client property, `key=value`, as -X")
+			f.StringArrayVar(&b.properties, "command-property", nil, "a client property, `key=value`, as -X")
 			f.Int32VarP(&b.partitions, "partitions", "p", 6, "partitions of a topic that is made")
 			f.Int16Var(&b.replicas, "replication-factor", -1, "replicas of a topic that is made")
 			f.StringVar(&b.save, "save", "", "keep the run in `DIR`/bench-N.json and .hgrm; makes DIR if it is missing")
@@ -176,6 +177,15 @@ func (b *benchFlags) load() *bench.Load {
 	return l
 }
 
+// largestBatchOfOne returns an upper bound for the size of a batch with one record, in bytes.
+func (b *benchFlags) largestBatchOfOne() int32 {
+	largest := b.bytes
+	for _, value := range b.payload {
+		largest = max(largest, len(value))
+	}
+	return int32(batchOverhead + largest)
+}
+
 func (a *app) runBench(ctx context.Context, b *benchFlags) error {
 	if b.save != "" {
 		if err := os.MkdirAll(b.save, 0o755); err != nil { // before the run, which would be lost
@@ -183,19 +193,22 @@ func (a *app) runBench(ctx context.Context, b *benchFlags) error {
 		}
 	}
 	a.properties = append(a.properties, b.properties...)
-	props, err := a.clientProperties()
+	c, settings, err := a.producerConfig(b.kind == "consume")
 	if err != nil {
 		return err
 	}
-	b.delivery = a.newDelivery(props)
+	b.delivery = a.newDelivery(c, settings)
 	opts := b.delivery.options()
 	if b.transactionalID != "" {
 		opts = []kgo.Opt{kgo.TransactionalID(b.transactionalID)}
 	}
-	if _, set := props["linger.ms"]; !set {
-		opts = append(opts, kgo.ProducerLinger(5*time.Millisecond))
+	if settings.Partitioner != nil {
+		opts = append(opts, kgo.RecordPartitioner(settings.Partitioner))
 	}
-	if _, set := props["compression.type"]; !set { // franz-go's default is snappy, Java's none
+	if settings.BatchSize > 0 { // a larger record gets a batch of its own
+		opts = append(opts, kgo.ProducerBatchMaxBytes(max(settings.BatchSize, b.largestBatchOfOne())))
+	}
+	if !c.Has("compression.type") { // franz-go's default is snappy, Java's none
 		opts = append(opts, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	}
 	partitions, err := a.benchTopic(ctx, b)
@@ -212,7 +225,7 @@ func (a *app) runBench(ctx context.Context, b *benchFlags) error {
 		return err
 	}
 	r := m.Result()
-	r.Kind, r.Topic, r.Partitions, r.Settings = b.kind, b.topic, partitions, b.settings(props)
+	r.Kind, r.Topic, r.Partitions, r.Settings = b.kind, b.topic, partitions, b.settings(c.Public())
 	if b.save != "" {
 		if saveErr := bench.Save(b.save, &r, m); saveErr != nil {
 			r.Saved = nil
@@ -230,11 +243,7 @@ func (b *benchFlags) settings(props map[string]string) map[string]string {
 	if b.kind != "consume" {
 		out["size"], out["throughput"] = b.size, b.throughput
 	}
-	for key, value := range props {
-		if !strings.Contains(key, "jaas") && !strings.Contains(key, "password") && !strings.HasPrefix(key, "ssl.") {
-			out[key] = value
-		}
-	}
+	maps.Copy(out, props)
 	return out
 }
 
@@ -263,7 +272,7 @@ func (a *app) benchTopic(ctx context.Context, b *benchFlags) (int, error) {
 		return len(t.Partitions), nil
 	}
 	if !errors.Is(t.Err, kerr.UnknownTopicOrPartition) || b.kind == "consume" {
-		return 0, ask.Failed("topic "+b.topic, t.Err, "", "fill one: ottla bench produce --topic "+b.topic)
+		return 0, ask.Failed("topic "+b.topic, t.Err, "", "fill one: ottla bench produce --topic "+quote.Words(b.topic))
 	}
 	resp, err := adm.CreateTopic(ctx, b.partitions, b.replicas, nil, b.topic)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -62,7 +61,7 @@ func (a *app) beside() *cobra.Command {
 				code = exitNotStarted
 			}
 			if err != nil {
-				fmt.Fprintln(a.err, "ottla: "+err.Error())
+				printError(a.err, err)
 			}
 			if code != 0 {
 				return &commandEnded{code}

@@ -21,6 +21,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -28,6 +29,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"ottla/internal/clientconfig"
 	"ottla/internal/errno"
 	"ottla/internal/quote"
 )
@@ -72,9 +74,7 @@ func Run(ctx context.Context, world IO) int {
 	if ctx.Err() != nil && !errors.As(err, new(*conditionError)) && !errors.As(err, new(*stopError)) {
 		return ExitInterrupted
 	}
-	for _, line := range errorLines(err) {
-		fmt.Fprintln(a.err, "ottla: "+line)
-	}
+	printError(a.err, err)
 	return exitCode(err)
 }
 
@@ -84,7 +84,11 @@ type app struct {
 	out *bufio.Writer // over IO.Out; flushed at the end, and by followers after each burst
 	err io.Writer
 
+	client   *clientconfig.Config // nil until clientConfig has loaded it
+	warnOnce sync.Once            // for the warnings about client
+
 	// flags of all commands
+	flags         *pflag.FlagSet
 	bootstrap     string
 	commandConfig string
 	properties    []string
@@ -116,7 +120,7 @@ func (a *app) env(name string) string {
 	return value
 }
 
-const defaultBootstrap = "127.0.0.1:9092"
+const defaultBootstrap = clientconfig.DefaultAddress
 
 // shortHelp is what `ottla` prints without arguments. It starts no server: that would leave a data
 // directory where somebody only wanted to look.
@@ -156,9 +160,10 @@ func (a *app) root() *cobra.Command {
 	}
 	root.SetFlagErrorFunc(flagError)
 	f := root.PersistentFlags()
+	a.flags = f
 	f.StringVarP(&a.bootstrap, "bootstrap-server", "b", "", "brokers to ask, `host:port,…` (default $OTTLA_BOOTSTRAP_SERVER or "+defaultBootstrap+")")
-	f.StringVar(&a.commandConfig, "command-config", a.env("OTTLA_COMMAND_CONFIG"), "`file` with Java client properties")
-	f.StringArrayVarP(&a.properties, "property", "X", nil, "a Java client property, `key=value`; may be repeated")
+	f.StringVar(&a.commandConfig, "command-config", "", "`file` with client properties of Java or librdkafka (default $OTTLA_COMMAND_CONFIG)")
+	f.StringArrayVarP(&a.properties, "property", "X", nil, "a client property, `key=value`; may be repeated")
 	f.DurationVar(&a.timeout, "timeout", 10*time.Second, "longest wait for an answer; if it is not given, produce and consume wait 30s for a partition that has no leader")
 	a.timeoutFlag = f.Lookup("timeout")
 	f.BoolVarP(&a.verbose, "verbose", "v", false, "log the requests to stderr; with serve, all that the broker does")

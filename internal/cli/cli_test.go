@@ -159,19 +159,6 @@ func TestMatchNames(t *testing.T) {
 	}
 }
 
-func TestJAAS(t *testing.T) {
-	line := `org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="a \"secret\"";`
-	for _, name := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
-		m, err := mechanism(map[string]string{"sasl.mechanism": name, "sasl.jaas.config": line})
-		if err != nil || m.Name() != name {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	if _, err := mechanism(map[string]string{"sasl.mechanism": "GSSAPI", "sasl.jaas.config": line}); err == nil {
-		t.Error("GSSAPI passes")
-	}
-}
-
 // TestKafkaLines holds the perf lines against those that Apache's tools print, letter by letter.
 func TestKafkaLines(t *testing.T) {
 	started := time.Date(2026, 3, 4, 5, 6, 7, 89e6, time.Local)

@@ -72,10 +72,11 @@ func (a *app) configCheck() *cobra.Command {
 			if report.Costs != "" {
 				a.note("%s", report.Costs)
 			}
-			if len(report.Errors) > 0 {
-				return errors.New(strings.Join(report.Errors, "\n"))
+			var errs []error
+			for _, text := range report.Errors {
+				errs = append(errs, errors.New(text))
 			}
-			return nil
+			return errors.Join(errs...)
 		},
 	})
 }

@@ -3,8 +3,6 @@ package cli
 import (
 	"net/http"
 	"net/netip"
-
-	"ottla/internal/config"
 )
 
 // A consoleDoor asks consoles, and never by a proxy. If they want a login, it logs in as the client
@@ -16,16 +14,15 @@ type consoleDoor struct {
 
 // consoles returns what asks consoles as the user whom the client properties name, if any.
 func (a *app) consoles() (*consoleDoor, error) {
-	door := &consoleDoor{Transport: new(http.Transport)}
-	props, err := a.clientProperties()
-	if line := props["sasl.jaas.config"]; err == nil && line != "" {
-		var module config.LoginModule
-		if module, err = config.ParseLoginModule(line); err != nil {
-			return nil, usagef("client property sasl.jaas.config: %s", err)
-		}
-		door.user, door.password = module.Options["username"], module.Options["password"]
+	c, err := a.clientConfig()
+	if err != nil {
+		return nil, err
 	}
-	return door, err
+	user, password, err := c.Credentials()
+	if err != nil {
+		return nil, usagef("%w", err)
+	}
+	return &consoleDoor{new(http.Transport), user, password}, nil
 }
 
 // RoundTrip implements http.RoundTripper.

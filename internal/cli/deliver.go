@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/clientconfig"
+	"ottla/internal/quote"
 	"ottla/internal/sleep"
 )
 
@@ -31,18 +33,22 @@ func (a *app) patience() time.Duration {
 // itself kgo tries for ever, or gives up without a reason.
 type delivery struct {
 	within   time.Duration
-	props    map[string]string
+	retries  bool       // the user has set the property retries
 	log      kgo.Logger // for -v
 	answered atomic.Int64
 	reason   atomic.Pointer[error]
 }
 
-func (a *app) newDelivery(props map[string]string) *delivery {
+func (a *app) newDelivery(c *clientconfig.Config, p clientconfig.Producer) *delivery {
 	level := kgo.LogLevelNone
 	if a.verbose {
 		level = kgo.LogLevelDebug
 	}
-	return &delivery{within: a.patience(), props: props, log: kgo.BasicLogger(a.err, level, nil)}
+	d := &delivery{within: a.patience(), retries: c.Has("retries"), log: kgo.BasicLogger(quote.Lines(a.err), level, nil)}
+	if p.DeliveryTimeout > 0 && !a.timeoutFlag.Changed {
+		d.within = p.DeliveryTimeout
+	}
+	return d
 }
 
 // retryPause is the pause between two attempts to write a batch. With the question for metadata
@@ -57,7 +63,7 @@ func (d *delivery) options() []kgo.Opt {
 		// be there twice.
 		kgo.AllowIdempotentProduceCancellation(),
 	}
-	if d.props["retries"] == "" {
+	if !d.retries {
 		// A record that has used up its attempts fails with the broker's last answer. So the
 		// attempts should end before watch gives up, which has no such reason.
 		opts = append(opts, kgo.RecordRetries(max(int(d.within/retryPause/2), 1)))
@@ -67,7 +73,7 @@ func (d *delivery) options() []kgo.Opt {
 
 // watch returns a context for producing. It ends once records have been waiting for --timeout and
 // none was acknowledged in that time. The caller must call stop.
-func (d *delivery) watch(ctx context.Context, client *kgo.Client) (producing context.Context, stop func()) {
+func (d *delivery) watch(ctx context.Context, client interface{ BufferedProduceRecords() int64 }) (producing context.Context, stop func()) {
 	producing, cancel := context.WithCancelCause(ctx)
 	ended := make(chan struct{})
 	d.answered.Store(time.Now().UnixNano())

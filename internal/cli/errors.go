@@ -32,11 +32,11 @@ const (
 )
 
 // usageError reports a mistake in the command line.
-type usageError struct{ message string }
+type usageError struct{ err error }
 
-func (e *usageError) Error() string { return e.message }
+func (e *usageError) Error() string { return e.err.Error() }
 
-func usagef(format string, args ...any) error { return &usageError{fmt.Sprintf(format, args...)} }
+func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
 
 // conditionError reports that a condition does not hold which the user asked to check.
 type conditionError struct{ message string }
@@ -107,9 +107,6 @@ func exitCode(err error) int {
 	}
 	return ExitFailed
 }
-
-// errorLines splits joined errors into lines.
-func errorLines(err error) []string { return strings.Split(strings.TrimSpace(err.Error()), "\n") }
 
 // flagError makes one line of an error of pflag, with the flag that was probably meant.
 func flagError(cmd *cobra.Command, err error) error {

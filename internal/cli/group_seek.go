@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 )
 
 var seekListing = listing[ask.Seek]{
@@ -123,7 +124,7 @@ func (a *app) groupSeek() *cobra.Command {
 			case goal.From == ask.SeekFile && (all || len(topics) > 0):
 				return usagef("group seek: --from-file names the partitions; leave topics and --all-topics out")
 			case goal.From != ask.SeekFile && all == (len(topics) > 0):
-				return usagef("group seek: name topics, as in: ottla group seek %s hello --to-earliest, or say --all-topics", args[0])
+				return usagef("group seek: name topics, as in: %s, or say --all-topics", quote.Command("ottla group seek", "--to-earliest", args[0], "hello"))
 			}
 			set, err := parsePartitions(topics)
 			if err != nil {

@@ -103,13 +103,13 @@ func (a *app) showOne(value any, name string, human func(w io.Writer)) error {
 }
 
 // lines prints a list of results in the form that -o asks for. text returns the name of a result,
-// and the line or lines that people see.
+// and the one line that people see.
 func lines[T any](a *app, values []T, text func(T) (name, line string)) error {
 	name := func(v T) string { name, _ := text(v); return name }
 	return printList(a, values, name, func() {
 		for _, v := range values {
 			_, line := text(v)
-			fmt.Fprintln(a.out, line)
+			fmt.Fprintln(a.text(), line)
 		}
 	})
 }

@@ -19,6 +19,7 @@ import (
 
 	"ottla/internal/ask"
 	"ottla/internal/protocol"
+	"ottla/internal/quote"
 	"ottla/internal/recordfile"
 )
 
@@ -62,6 +63,7 @@ type produceFlags struct {
 	partition                 int32
 	keep, tombstone, create   bool
 	acks, codec               string
+	acksFlag                  *pflag.Flag // tells whether --acks was given
 	csv                       recordfile.CSVOptions
 }
 
@@ -86,11 +88,12 @@ func (a *app) produce() *cobra.Command {
 			f.BoolVar(&p.tombstone, "tombstone", false, "an empty or missing value is a null")
 			f.BoolVar(&p.create, "create", false, "make a topic that does not exist, with the broker's defaults; with --keep-partitions, with enough partitions")
 			f.StringVar(&p.acks, "acks", "all", "acknowledgements to wait for: all, 1 or 0")
+			p.acksFlag = f.Lookup("acks")
 			f.StringVarP(&p.codec, "compression", "z", "", "none, gzip, snappy, lz4 or zstd")
 		},
 		run: func(ctx context.Context, args []string) error {
 			if len(args) > 1 {
-				return usagef("produce: records come from stdin, as in: echo '%s' | ottla produce %s", strings.Join(args[1:], " "), args[0])
+				return usagef("produce: records come from stdin, as in: echo %s | %s", quote.Words(strings.Join(args[1:], " ")), quote.Command("ottla produce", "", args[0]))
 			}
 			if len(args) > 0 {
 				p.topic = args[0]
@@ -101,11 +104,10 @@ func (a *app) produce() *cobra.Command {
 }
 
 func (p *produceFlags) options() ([]kgo.Opt, error) {
-	opts, err := ask.Acks(p.acks)
-	if err != nil {
+	if _, err := ask.Acks(p.acks); err != nil {
 		return nil, usagef("--acks %s: %s", p.acks, err)
 	}
-	opts = append(opts, kgo.DefaultProduceTopic(p.topic), kgo.ProducerLinger(5*time.Millisecond))
+	opts := []kgo.Opt{kgo.DefaultProduceTopic(p.topic)}
 	if p.codec != "" {
 		codec, err := ask.Compression(p.codec)
 		if err != nil {
@@ -163,21 +165,24 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 	if err != nil {
 		return err
 	}
-	props, err := a.clientProperties()
+	if p.acksFlag.Changed { // as a property, since idempotence depends on it
+		a.properties = append(a.properties, "acks="+p.acks)
+	}
+	c, settings, err := a.producerConfig(p.choosesPartition())
 	if err != nil {
 		return err
 	}
-	delivery := a.newDelivery(props)
+	if settings.Partitioner != nil {
+		opts = append(opts, kgo.RecordPartitioner(settings.Partitioner))
+	}
+	delivery := a.newDelivery(c, settings)
 	topics := &targetTopics{app: a, create: p.create, keep: p.keep, known: map[string]*targetTopic{}}
-	if props["batch.size"] == "" {
-		opts = append(opts, kgo.ProducerBatchMaxBytesFn(topics.batchLimit))
-	}
-	client, err := a.dial(ctx, append(opts, delivery.options()...)...)
+	out, err := a.dialProducer(ctx, settings.BatchSize, topics.batchLimit, append(opts, delivery.options()...))
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	topics.client, topics.adm = client, kadm.NewClient(client)
+	defer out.close()
+	topics.client, topics.adm = out.unsized, kadm.NewClient(out.unsized)
 	sizedByInput := p.create && p.keep // the first record says how many partitions a new topic needs
 	if p.topic != "" && !sizedByInput {
 		if err := topics.ensure(ctx, p.topic, p.partition); err != nil { // before somebody has typed the first record
@@ -191,14 +196,14 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 	tally := produceTally{partitions: map[topicPartition]*ProducedPartition{}, delivery: delivery}
 	finishing, stopFinishing := outlast(ctx, finishTime)
 	defer stopFinishing()
-	producing, stop := delivery.watch(finishing, client)
+	producing, stop := delivery.watch(finishing, out)
 	defer stop()
-	readErr := send(producing, client, source, &p, topics, &tally)
+	readErr := send(producing, out, source, &p, topics, &tally)
 	if readErr == nil && p.topic != "" && len(topics.known) == 0 { // sizedByInput, and the input is empty
 		readErr = topics.ensure(producing, p.topic, -1)
 	}
 	topics.noteGrown()
-	flushErr := client.Flush(context.WithoutCancel(ctx)) // every record is acknowledged or has failed
+	flushErr := out.current.Flush(context.WithoutCancel(ctx)) // every record is acknowledged or has failed
 	err = errors.Join(tally.failure(), readErr, flushErr)
 	if ctx.Err() != nil { // readErr only says that the read was interrupted
 		err = ctx.Err()
@@ -215,7 +220,7 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 
 // send produces all records of the source. It stops early if one fails or ctx ends; the tally then
 // has the error.
-func send(ctx context.Context, client *kgo.Client, source recordfile.Reader, p *produceFlags, topics *targetTopics, tally *produceTally) error {
+func send(ctx context.Context, out *producer, source recordfile.Reader, p *produceFlags, topics *targetTopics, tally *produceTally) error {
 	for ctx.Err() == nil && !tally.failed() {
 		r, err := source.ReadRecord()
 		if err == io.EOF {
@@ -224,11 +229,12 @@ func send(ctx context.Context, client *kgo.Client, source recordfile.Reader, p *
 		if err != nil {
 			return fmt.Errorf("read the input: %w", err)
 		}
-		if tally.failed() { // while the input was waited for: a later record must not take the place of lost ones
-			return nil
-		}
 		if err := p.complete(r); err != nil {
 			return err
+		}
+		out.makeRoom(ctx, r)
+		if tally.failed() { // while the input was waited for: a later record must not take the place of lost ones
+			return nil
 		}
 		chosen := int32(-1)
 		if p.choosesPartition() {
@@ -238,7 +244,7 @@ func send(ctx context.Context, client *kgo.Client, source recordfile.Reader, p *
 			return err
 		}
 		topics.warnIfExpired(r)
-		client.Produce(ctx, r, tally.add)
+		out.current.Produce(ctx, r, tally.add)
 	}
 	return nil
 }
@@ -311,11 +317,11 @@ func (t *produceTally) add(r *kgo.Record, err error) {
 func produceHint(err error, r *kgo.Record) string {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return "make it: ottla topic create " + r.Topic
+		return "make it: " + quote.Command("ottla topic create", "", r.Topic)
 	case errors.Is(err, kerr.MessageTooLarge):
-		return "see max.message.bytes: ottla config get topic " + r.Topic + " max.message.bytes"
+		return "see max.message.bytes: " + quote.Command("ottla config get topic", "", r.Topic, "max.message.bytes")
 	case errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.LeaderNotAvailable):
-		return "see: ottla topic describe " + r.Topic
+		return "see: " + quote.Command("ottla topic describe", "", r.Topic)
 	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
 		return "a topic with cleanup.policy=compact takes no record without a key: add -k KEY, or -f '%k %v\\n'"
 	}

@@ -193,7 +193,7 @@ func TestUsageErrors(t *testing.T) {
 		{"consume a --offset soon", "--offset soon: write start, end, 42, -10, +10, @2h or @2026-12-24"},
 		{"consume a -f %q", "-f %q: unknown escape sequence %q"},
 		{"produce a some text", "produce: records come from stdin, as in: echo 'some text' | ottla produce a"},
-		{"produce a -i xml", "-i xml: choose one of lines, jsonl"},
+		{"produce a -i xml", "-i xml: choose one of lines, jsonl, csv, raw"},
 		{"produce a --acks 2", "--acks 2: choose all, 1 or 0"},
 		{"config get plant a", "plant has no settings; name topic NAME, broker ID, broker-loggers ID, cluster, group NAME or client-metrics NAME"},
 		{"config set user alice producer_byte_rate=1000", "user has no settings; for quotas see: ottla quota --help"},
@@ -211,7 +211,7 @@ func TestUsageErrors(t *testing.T) {
 		{"bench produce --records x", "--records x: write a number, such as 200000 or 5M"},
 		{"topic list -X acks", "-X acks: write key=value"},
 		{"topic list -X acks=2", "client property acks=2: choose all, 1 or 0"},
-		{"topic list -X security.protocol=SASL_PLAINTEXT", `client property sasl.jaas.config has no username="…"`},
+		{"topic list -X security.protocol=SASL_PLAINTEXT", `client property sasl.jaas.config has no username="…", and sasl.username is not set`},
 	} {
 		code, stdout, stderr := run(t, "", strings.Fields(test.line)...)
 		if code != ExitUsage || stdout != "" || stderr != "ottla: "+test.want+"\n" {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 	"ottla/internal/textfile"
 )
 
@@ -48,7 +49,7 @@ func (a *app) userList() *cobra.Command {
 func (a *app) userCreate() *cobra.Command {
 	return a.setPassword("create", "Create a user. Without --password-stdin the command makes up a password, and prints it.", func(name string, known bool) error {
 		if known {
-			return ask.Failed("create user "+name, kerr.DuplicateResource, "", "ottla user password "+name+" gives the user a new password")
+			return ask.Failed("create user "+name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", name)+" gives the user a new password")
 		}
 		return nil
 	})
@@ -96,12 +97,11 @@ func (a *app) setPassword(verb, short string, check func(name string, known bool
 			if u.Mechanisms, err = a.ask(client).SetPassword(ctx, u.Name, password); err != nil {
 				return err
 			}
-			return lines(a, []ask.User{u}, func(u ask.User) (string, string) {
-				text := fmt.Sprintf("%s can log in by %s", u.Name, strings.Join(u.Mechanisms, " and "))
+			return blocks(a, []ask.User{u}, func(u ask.User) string { return u.Name }, func(w io.Writer, u ask.User) {
+				fmt.Fprintf(w, "%s can log in by %s\n", u.Name, strings.Join(u.Mechanisms, " and "))
 				if u.Password != "" {
-					text += "\npassword " + u.Password
+					fmt.Fprintf(w, "password %s\n", u.Password)
 				}
-				return u.Name, text
 			})
 		},
 	})

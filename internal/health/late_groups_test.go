@@ -68,7 +68,7 @@ func TestManyLateGroups(t *testing.T) {
 	}
 }
 
-// TestSuggestedCommandQuotesTheGroup: a client chooses the name, and an operator pastes the command.
+// TestSuggestedCommandQuotesTheGroup: a client chooses the name, and an operator pastes it.
 func TestSuggestedCommandQuotesTheGroup(t *testing.T) {
 	for name, want := range map[string]string{
 		"$(reboot)": "`ottla group describe '$(reboot)'`",
