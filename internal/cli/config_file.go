@@ -233,7 +233,7 @@ func (a *app) configShow() *cobra.Command {
 			}
 			if (a.format == "table" || a.format == "wide") && !origin && len(rows) > 0 {
 				for _, l := range rows {
-					fmt.Fprintf(a.out, "%s=%s\n", l.Key, l.Value)
+					fmt.Fprintf(a.text(), "%s=%s\n", l.Key, l.Value)
 				}
 				return nil
 			}

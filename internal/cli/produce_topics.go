@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/ask"
+	"ottla/internal/quote"
 	"ottla/internal/sleep"
 )
 
@@ -119,7 +120,7 @@ func (t *targetTopics) grow(ctx context.Context, topic string, partition int32) 
 		}
 		t.client.ForceMetadataRefresh()
 		if err := sleep.For(ctx, 20*time.Millisecond); err != nil {
-			return ask.Failed(what, err, "", "it has no leader yet; see: ottla topic describe "+topic)
+			return ask.Failed(what, err, "", "it has no leader yet; see: "+quote.Command("ottla topic describe", "", topic))
 		}
 	}
 }
