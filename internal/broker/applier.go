@@ -142,7 +142,7 @@ func (n *Node) applyConfigs(delta *metadata.Delta, img *metadata.Image) {
 func (n *Node) reconfigure(own, defaults map[string]string) {
 	c := n.static.WithDynamic(own, defaults)
 	n.effective.Store(c)
-	n.server.SetLimits(connectionLimits(c))
+	n.server.SetLimits(connectionLimits(c, n.lookUpOverride))
 	n.setCertificates()
 	if n.replicas != nil {
 		n.replicas.SetLagTimeMax(c.Duration("replica.lag.time.max.ms"))

@@ -60,8 +60,9 @@ func (n *Node) compaction() func() storage.CompactionConfig {
 	return func() storage.CompactionConfig {
 		c := n.config()
 		return storage.CompactionConfig{
-			Backoff: c.Duration("log.cleaner.backoff.ms"), Memory: c.Long("log.cleaner.dedupe.buffer.size") / int64(len(n.paths())),
-			Rate: c.Double("log.cleaner.io.max.bytes.per.second") / float64(len(n.paths())),
+			Backoff: max(c.Duration("log.cleaner.backoff.ms"), 10*time.Millisecond), // 0 would keep a processor busy
+			Memory:  c.Long("log.cleaner.dedupe.buffer.size") / int64(len(n.paths())),
+			Rate:    c.Double("log.cleaner.io.max.bytes.per.second") / float64(len(n.paths())),
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -40,7 +41,8 @@ func newScramCluster(t *testing.T, size int) *scramCluster {
 	return c
 }
 
-func (c *scramCluster) start(initialUsers string) {
+// start starts all nodes. settings are further keys, each followed by its value.
+func (c *scramCluster) start(initialUsers string, settings ...string) {
 	const login = `org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="n";`
 	voters := "1@n1:9093"
 	for i := 2; i <= len(c.disks); i++ {
@@ -51,13 +53,17 @@ func (c *scramCluster) start(initialUsers string) {
 	var starting sync.WaitGroup
 	for i, disk := range c.disks {
 		host := fmt.Sprint("n", i+1)
-		o := options(c.t, disk, map[string]string{
+		all := map[string]string{
 			"node.id": fmt.Sprint(i + 1), "controller.quorum.voters": voters, "listeners": "A://" + host + ":9092,CONTROLLER://" + host + ":9093",
 			"listener.security.protocol.map": "A:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "inter.broker.listener.name": "A",
 			"sasl.enabled.mechanisms": "SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512", "sasl.mechanism.controller.protocol": "SCRAM-SHA-512",
 			"listener.name.a.scram-sha-512.sasl.jaas.config": login, "listener.name.controller.scram-sha-512.sasl.jaas.config": login,
 			"ottla.scram.initial.users": initialUsers,
-		})
+		}
+		for pair := range slices.Chunk(settings, 2) {
+			all[pair[0]] = pair[1]
+		}
+		o := options(c.t, disk, all)
 		o.Listen = func(_ context.Context, _, address string) (net.Listener, error) { return c.network.Listen(address) }
 		o.Dial = c.network.Dialer(host)
 		starting.Go(func() {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,10 +18,14 @@ import (
 func (n *Node) fetchOptions(c *config.Config) replica.FetchOptions {
 	return replica.FetchOptions{
 		Call:     n.askBroker,
-		Fetchers: c.Int("num.replica.fetchers"), MaxBytes: int32(c.Int("replica.fetch.max.bytes")),
-		ResponseMaxBytes: int32(c.Int("replica.fetch.response.max.bytes")), MinBytes: int32(c.Int("replica.fetch.min.bytes")),
-		MaxWait: c.Duration("replica.fetch.wait.max.ms"), Backoff: c.Duration("replica.fetch.backoff.ms"),
-		BehindCopied: func() bool { return n.config().Bool("follower.fetch.last.tiered.offset.enable") },
+		Fetchers: c.Int("num.replica.fetchers"),
+		// In Kafka 0 is as little as possible. In FetchOptions it would be the default.
+		MaxBytes:         int32(max(c.Int("replica.fetch.max.bytes"), 1)),
+		ResponseMaxBytes: int32(max(c.Int("replica.fetch.response.max.bytes"), 1)),
+		MinBytes:         int32(max(c.Int("replica.fetch.min.bytes"), 1)),
+		MaxWait:          max(c.Duration("replica.fetch.wait.max.ms"), time.Millisecond),
+		Backoff:          max(c.Duration("replica.fetch.backoff.ms"), time.Millisecond),
+		BehindCopied:     func() bool { return n.config().Bool("follower.fetch.last.tiered.offset.enable") },
 	}
 }
 

@@ -104,7 +104,7 @@ func (n *Node) newServer() *transport.Server {
 	c := n.static
 	return transport.NewServer(transport.Options{
 		Handler: apis{n}, Budget: transport.NewBudget(c.Long("queued.max.request.bytes"), memoryLimit(c.Bytes("ottla.memory.limit"))),
-		Logger: n.loggers.named("transport"), Registerer: n.registerer, Limits: connectionLimits(c), HostRate: func(host string) float64 { return n.quotas.Rules().Connections(host) },
+		Logger: n.loggers.named("transport"), Registerer: n.registerer, Limits: connectionLimits(c, n.lookUpOverride), HostRate: func(host string) float64 { return n.quotas.Rules().Connections(host) },
 		MaxRequestBytes: c.Int("socket.request.max.bytes"), MaxIdle: c.Duration("connections.max.idle.ms"),
 		SendBufferBytes: c.Int("socket.send.buffer.bytes"), ReceiveBufferBytes: c.Int("socket.receive.buffer.bytes"),
 		Progress: c.Duration("ottla.frame.timeout.ms"),
@@ -151,21 +151,6 @@ func (s *start) serveControllers() {
 // isInterBroker reports whether a listener is only for other brokers.
 func (s *start) isInterBroker(name string) bool {
 	return name == s.static.InterBrokerListenerName() && len(s.static.BrokerListeners()) > 1
-}
-
-func connectionLimits(c *config.Config) transport.Limits {
-	limits := transport.Limits{
-		MaxConnections: c.Int("max.connections"), MaxConnectionsPerIP: c.Int("max.connections.per.ip"),
-		PerIPOverrides: c.ConnectionsPerIPOverrides(), CreationRate: c.Int("max.connection.creation.rate"),
-		Listeners: map[string]transport.ListenerLimits{},
-	}
-	for _, l := range c.Listeners() {
-		var own transport.ListenerLimits
-		own.MaxConnections, _ = c.ListenerInt(l.Name, "max.connections")
-		own.CreationRate, _ = c.ListenerInt(l.Name, "max.connection.creation.rate")
-		limits.Listeners[l.Name] = own
-	}
-	return limits
 }
 
 // advertised returns the addresses at which clients and other nodes reach this node, with the

@@ -22,8 +22,12 @@ func (n *Node) logins(l config.Endpoint) *transport.Logins {
 		return nil
 	}
 	offer := &offer{node: n, listener: l.Name}
+	maxBytes := n.static.Listener(l.Name).Int("sasl.server.max.receive.size")
+	if maxBytes < 0 { // no limit of its own. Source: NetworkReceive.UNLIMITED
+		maxBytes = n.static.Int("socket.request.max.bytes")
+	}
 	return &transport.Logins{
-		Mechanisms: offer.mechanisms, MaxBytes: n.static.Listener(l.Name).Int("sasl.server.max.receive.size"),
+		Mechanisms: offer.mechanisms, MaxBytes: maxBytes,
 		Delay: n.static.Duration("connection.failed.authentication.delay.ms"),
 		Lifetime: func(mechanism string) time.Duration {
 			return n.config().Listener(l.Name).Mechanism(mechanism).Duration("connections.max.reauth.ms")

@@ -55,7 +55,7 @@ func (s *start) openRemoteStorage() error {
 	reader, err := tiered.NewReader(tiered.ReaderOptions{
 		Store: store, Catalog: ledger.Catalog, FS: s.fs, Dir: filepath.Join(c.LogDirs()[0], storage.RemoteCacheDir), Segments: s.segments,
 		Size:    func() int64 { return s.config().Long("remote.log.index.file.cache.total.size.bytes") },
-		AtATime: c.Int("remote.log.reader.threads"),
+		AtATime: func() int { return s.config().Int("remote.log.reader.threads") },
 		Rate:    func() int64 { return s.config().Long("remote.log.manager.fetch.max.bytes.per.second") },
 		Arrived: func(p tiered.Partition) { s.replicas.RemoteArrived(p.TopicID, p.ID) }, Logger: logger,
 	})
@@ -67,7 +67,8 @@ func (s *start) openRemoteStorage() error {
 		Reader: reader, Store: store, Ledger: ledger, Replicas: s.remoteReplicas, Barrier: s.confirmer.Barrier, Claim: s.claimOptions(ledger),
 		MarksWithdrawn: func() bool { return s.image().Supports(protocol.OttlaVersion1) },
 		Deleted:        s.topicWasDeleted, LedgerLed: s.ledgerLed,
-		Interval: c.Duration("remote.log.manager.task.interval.ms"), AtATime: c.Int("remote.log.manager.copier.thread.pool.size"), Logger: logger,
+		Interval: c.Duration("remote.log.manager.task.interval.ms"), Logger: logger,
+		AtATime:          func() int { return s.config().Int("remote.log.manager.copier.thread.pool.size") },
 		Settings:         s.settingsToKeep,
 		CompactionMemory: func() int64 { return s.config().Long("log.cleaner.dedupe.buffer.size") },
 		Rate:             func() int64 { return s.config().Long("remote.log.manager.copy.max.bytes.per.second") },

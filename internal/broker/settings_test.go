@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -130,11 +131,11 @@ func TestMetadataLogSettings(t *testing.T) {
 
 func TestConnectionLimits(t *testing.T) {
 	got := connectionLimits(parse(t, map[string]string{
-		"max.connections": "100", "max.connections.per.ip": "10", "max.connections.per.ip.overrides": "10.0.0.1:20", "max.connection.creation.rate": "50",
+		"max.connections": "100", "max.connections.per.ip": "10", "max.connections.per.ip.overrides": "10.0.0.1:20,[0:0::1]:30,app:40", "max.connection.creation.rate": "50",
 		"listener.name.plaintext.max.connections": "7", "listener.name.controller.max.connection.creation.rate": "3",
-	}))
+	}), func(string) []netip.Addr { return []netip.Addr{netip.MustParseAddr("10.0.0.2")} })
 	want := transport.Limits{
-		MaxConnections: 100, MaxConnectionsPerIP: 10, PerIPOverrides: map[string]int{"10.0.0.1": 20}, CreationRate: 50,
+		MaxConnections: 100, MaxConnectionsPerIP: 10, PerIPOverrides: map[string]int{"10.0.0.1": 20, "::1": 30, "10.0.0.2": 40}, CreationRate: 50,
 		Listeners: map[string]transport.ListenerLimits{"PLAINTEXT": {MaxConnections: 7}, "CONTROLLER": {CreationRate: 3}},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

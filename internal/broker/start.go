@@ -108,12 +108,23 @@ func (s *start) openVoter(files vfs.FS, dir *storage.Dir, onFailure func(error))
 	s.voter, err = quorum.OpenVoter(quorum.VoterOptions{
 		FS: files, Dir: dir.Path(), ClusterID: s.clusterID, NodeID: s.nodeID, DirectoryID: dir.ID(), Endpoints: s.controllerEndpoints(), Voters: voters,
 		Belongs: belongs, Join: s.static.Bool("controller.quorum.auto.join.enable"),
-		Send: s.raft.send, ElectionTimeout: s.static.Duration("controller.quorum.election.timeout.ms"), Log: metadataLog(s.static),
+		Send: s.raft.send, ElectionTimeout: electionTimeout(s.static), Log: metadataLog(s.static),
 		RollCallTimeout: s.static.Duration("ottla.leader.recovery.timeout.ms"),
 		Logger:          s.loggers.named("quorum"), Registerer: s.registerer, OnFailure: onFailure,
 	})
 	s.raft.voter = s.voter
 	return err
+}
+
+// electionTimeout returns how long voters wait for a silent leader. Kafka has one key for that, and
+// one for an election without a winner. Raft has a single timeout, so it takes the longer of those
+// that are set.
+func electionTimeout(c *config.Config) time.Duration {
+	const election, fetch = "controller.quorum.election.timeout.ms", "controller.quorum.fetch.timeout.ms"
+	if c.IsSet(fetch) && (!c.IsSet(election) || c.Duration(fetch) > c.Duration(election)) {
+		return c.Duration(fetch)
+	}
+	return c.Duration(election)
 }
 
 // metadataLog says how a node keeps the metadata log.

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math"
 	"slices"
 
 	"ottla/internal/config"
@@ -68,6 +69,9 @@ func logConfig(topic string, c *config.Config, t *config.Topic) storage.LogConfi
 	setRemote(&l, t) // a replica may still have something there, whatever the settings say
 	if !t.IsNull("internal.segment.bytes") {
 		l.SegmentBytes = t.Bytes("internal.segment.bytes")
+	}
+	if l.FlushInterval < 0 { // the broker's keys allow it, and Kafka then never flushes by time
+		l.FlushInterval = math.MaxInt64
 	}
 	if l.CleanupCompact { // the segment that is written is not compacted
 		l.SegmentAge = min(l.SegmentAge, l.MaxCompactionLag)

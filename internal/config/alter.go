@@ -236,7 +236,7 @@ var listenerSecurity = []string{
 // listener that is open, it changes no more than ottla does.
 func (k *Key) atStart() bool {
 	switch {
-	case k.Name == "listener.security.protocol.map", k.Name == "listeners":
+	case k.Name == "listener.security.protocol.map", k.Name == "listeners", k.Name == "sasl.mechanism.inter.broker.protocol":
 		return true
 	case k.State != Honoured && k.State != Different:
 		return false

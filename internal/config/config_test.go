@@ -354,7 +354,7 @@ func TestDescribeNamesAndDocumentation(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	r, err := Check(Sources{Set: []string{
-		"num.partitions=3", "num.io.threads=9", "log.cleaner.threads=2", "queued.max.requests=7", "num.partitons=3",
+		"num.partitions=3", "num.io.threads=9", "queued.max.request.bytes=-1", "queued.max.requests=7", "num.partitons=3",
 		"zookeeper.session.timeout.ms=1", "authorizer.class.name=x", "ssl.key.password=geheim", "log.segment.bytes=1", "retention.ms=5",
 	}})
 	if err != nil {
@@ -371,7 +371,7 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	want := map[string]string{
-		"num.partitions": "used", "num.io.threads": "ignored", "log.cleaner.threads": "used differently", "queued.max.requests": "used differently",
+		"num.partitions": "used", "num.io.threads": "ignored", "queued.max.request.bytes": "used differently", "queued.max.requests": "ignored",
 		"num.partitons": "unknown", "zookeeper.session.timeout.ms": "ignored", "authorizer.class.name": "refused",
 		"ssl.key.password": "used", "log.segment.bytes": "invalid", "retention.ms": "unknown",
 	}

@@ -64,7 +64,7 @@ func (c *Config) checkLogins(need demand) {
 		mechanisms := c.Listener(l.Name).List(key)
 		need(len(mechanisms) > 0, key, "No SASL mechanisms are enabled")
 		for _, m := range mechanisms {
-			if err := CheckMechanism(m); err != nil {
+			if err := checkMechanism(m); err != nil {
 				need(false, key, "listener "+l.Name+": "+err.Error(), "set "+own+" to "+supportedMechanisms)
 				continue
 			}
@@ -78,8 +78,8 @@ func (c *Config) checkLogins(need demand) {
 
 const supportedMechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
 
-// CheckMechanism returns an error that names a SASL mechanism, unless ottla supports it.
-func CheckMechanism(name string) error {
+// checkMechanism returns an error that names a SASL mechanism, unless ottla supports it.
+func checkMechanism(name string) error {
 	switch {
 	case loginClasses[name] != "":
 		return nil
@@ -107,7 +107,7 @@ func (c *Config) nodeLogins() (all []nodeLogin) {
 // CheckLogin returns what a start would find wrong with a SASL mechanism at a listener, or nil. It
 // is for mechanisms that are switched on while the node runs.
 func (c *Config) CheckLogin(listener, mechanism string) (err error) {
-	if err := CheckMechanism(mechanism); err != nil {
+	if err := checkMechanism(mechanism); err != nil {
 		return err
 	}
 	c.checkLogin(func(ok bool, _, sentence string, advice ...string) {
@@ -145,7 +145,7 @@ func (c *Config) checkLogin(need demand, listener, mechanism string) {
 // checkNodeLogin checks how this node logs in to others.
 func (c *Config) checkNodeLogin(need demand, listener, key string) {
 	mechanism := c.String(key)
-	if err := CheckMechanism(mechanism); err != nil {
+	if err := checkMechanism(mechanism); err != nil {
 		need(false, key, err.Error(), "nodes log in to each other by "+supportedMechanisms)
 		return
 	}

@@ -57,7 +57,7 @@ func (k *Key) row(of kmsg.ConfigResourceType) string {
 	if k.Why != "" {
 		state += ": " + k.Why
 	}
-	if of == kmsg.ConfigResourceTypeBroker && k.Mode != ReadOnly {
+	if of == kmsg.ConfigResourceTypeBroker && k.Mode != ReadOnly && k.isLive() {
 		state += "; live"
 	}
 	doc := k.Doc
@@ -65,6 +65,12 @@ func (k *Key) row(of kmsg.ConfigResourceType) string {
 		doc += " The default differs from Apache's: " + k.DefaultWhy + "."
 	}
 	return "| " + strings.Join([]string{name, escape(doc), value, escape(values), escape(state)}, " | ") + " |\n"
+}
+
+// isLive reports whether a dynamic change of a key that Kafka lets change has an effect.
+func (k *Key) isLive() bool {
+	atStartOnly := k.atStart() || k.Name == "config.providers" || k.Name == "num.recovery.threads.per.data.dir"
+	return !atStartOnly && (k.State == Honoured || k.State == Different)
 }
 
 // escape keeps a text from being taken for Markdown.

@@ -134,7 +134,7 @@ var securityKeys = []Key{
 		Takes: "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
 		Doc:   "Java class that checks credentials on the server side of SASL."},
 	{Name: "sasl.server.max.receive.size", Type: Int, Default: to("524288"), State: Honoured,
-		Doc: "Largest SASL message before a client is authenticated, in bytes."},
+		Doc: "Largest SASL message before a client is authenticated, in bytes; -1 is socket.request.max.bytes."},
 	{Name: "security.inter.broker.protocol", Type: String, Default: to("PLAINTEXT"), Rule: oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"), State: Honoured,
 		Doc: "Security protocol between brokers when inter.broker.listener.name is unset."},
 	{Name: "security.providers", Type: String, State: Ignored, Why: noPlugins,

@@ -52,7 +52,7 @@ func TestKeysInUseAreSaidToBe(t *testing.T) {
 
 // readHere has the keys that this package itself reads.
 var readHere = []string{
-	"advertised.listeners", "broker.id", "controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
+	"advertised.listeners", "broker.id", "config.providers", "controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
 	"inter.broker.listener.name", "internal.segment.bytes", "listener.security.protocol.map", "listeners", "log.dir", "log.dirs",
 	"max.connections.per.ip.overrides", "metadata.log.dir", "node.id", "ottla.remote.url", initialUsersKey, "process.roles",
 	"remote.log.storage.manager.impl.prefix", "sasl.jaas.config", "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
@@ -74,7 +74,7 @@ func TestHonouredKeysAreRead(t *testing.T) {
 	for _, tab := range []*table{topicTable, groupTable, clientMetricsTable} {
 		for i := range tab.keys {
 			k := &tab.keys[i]
-			if k.State == Honoured && !read(k.Name) {
+			if (k.State == Honoured || k.State == Different) && !read(k.Name) {
 				t.Errorf("the table calls %s used, but nobody reads it", k.Name)
 			}
 			for _, s := range k.Synonyms {
@@ -83,7 +83,7 @@ func TestHonouredKeysAreRead(t *testing.T) {
 		}
 	}
 	for i := range brokerTable.keys {
-		if k := &brokerTable.keys[i]; k.State == Honoured && !read(k.Name) && !inherited[k.Name] {
+		if k := &brokerTable.keys[i]; (k.State == Honoured || k.State == Different) && !read(k.Name) && !inherited[k.Name] {
 			t.Errorf("the table calls %s used, but nobody reads it", k.Name)
 		}
 	}
@@ -98,4 +98,26 @@ func named(text, key string) bool {
 		}
 	}
 	return strings.Contains(text, `"`+key+`"`)
+}
+
+// staticGetter matches a read of the configuration with which a node has started.
+var staticGetter = regexp.MustCompile(`static` + getter.String())
+
+// TestLiveKeysAreNotReadOnce finds keys that the reference calls live, but that the program reads
+// from the static configuration.
+func TestLiveKeysAreNotReadOnce(t *testing.T) {
+	for path, text := range sources(t) {
+		// Functions of the start give it a short name.
+		for function := range strings.SplitSeq(text, "\nfunc ") {
+			reads := staticGetter
+			if strings.Contains(function, "c := s.static") {
+				reads = regexp.MustCompile(`\bc` + getter.String())
+			}
+			for _, m := range reads.FindAllStringSubmatch(function, -1) {
+				if k := brokerTable.find(m[1]); k != nil && k.Mode != ReadOnly && k.isLive() {
+					t.Errorf("%s reads %s only as it was at the start", path, k.Name)
+				}
+			}
+		}
+	}
 }

@@ -46,7 +46,7 @@ type VoterOptions struct {
 	// voter that knows of no other never calls it.
 	Send func(node int32, at Endpoint, message []byte)
 	// ElectionTimeout is how long followers wait for a silent leader before they elect another
-	// (controller.quorum.election.timeout.ms). Default 1 s.
+	// (controller.quorum.election.timeout.ms, or fetch.timeout.ms). Default 1 s.
 	ElectionTimeout time.Duration
 	// RollCallTimeout is how long a voter that starts waits for the others before it trusts its own
 	// disk; see rollcall.go. With 0 it does not wait.

@@ -153,7 +153,7 @@ func TestReadWhatThePluginStored(t *testing.T) {
 		}
 		unbounded := func() int64 { return math.MaxInt64 }
 		r, err := NewReader(ReaderOptions{
-			Store: store, Catalog: c, FS: vfs.NewMem(), Dir: "/cache", Segments: segment.NewCache(10, slog.New(slog.DiscardHandler)), Size: unbounded, AtATime: 2,
+			Store: store, Catalog: c, FS: vfs.NewMem(), Dir: "/cache", Segments: segment.NewCache(10, slog.New(slog.DiscardHandler)), Size: unbounded, AtATime: func() int { return 2 },
 			Rate: unbounded, Arrived: func(Partition) {}, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {

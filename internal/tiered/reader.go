@@ -39,7 +39,7 @@ type ReaderOptions struct {
 	Dir      string         // whatever is in there is removed first
 	Segments *segment.Cache // of the node
 	Size     func() int64   // most bytes that Dir may have
-	AtATime  int            // extents that are fetched at the same time
+	AtATime  func() int     // extents that are fetched at the same time
 	Rate     func() int64   // most bytes a second that are fetched; math.MaxInt64: as many as can be
 	// Arrived is called when there may be more to read of a partition than before. It must not
 	// block.

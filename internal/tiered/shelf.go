@@ -11,9 +11,9 @@ import (
 type shelf[K comparable, V any] struct {
 	ctx     context.Context // ends the loading
 	loading sync.WaitGroup
-	slots   chan struct{} // one for each thing that may be loaded at the same time
-	size    func() int64  // how much there may be together, in the unit of get
-	drop    func(V)       // takes back what is on the shelf no more
+	slots   slots        // one for each thing that is being loaded
+	size    func() int64 // how much there may be together, in the unit of get
+	drop    func(V)      // takes back what is on the shelf no more
 	mu      struct {
 		sync.Mutex
 		items map[K]*item[V]
@@ -39,8 +39,8 @@ const (
 	retryAfter = time.Second
 )
 
-func newShelf[K comparable, V any](ctx context.Context, atATime int, size func() int64, drop func(V)) *shelf[K, V] {
-	s := &shelf[K, V]{ctx: ctx, slots: make(chan struct{}, atATime), size: size, drop: drop}
+func newShelf[K comparable, V any](ctx context.Context, atATime func() int, size func() int64, drop func(V)) *shelf[K, V] {
+	s := &shelf[K, V]{ctx: ctx, slots: slots{limit: atATime}, size: size, drop: drop}
 	s.mu.items, s.mu.freed = map[K]*item[V]{}, make(chan struct{})
 	return s
 }
@@ -107,12 +107,9 @@ func (s *shelf[K, V]) loaded() (all []V) {
 func (s *shelf[K, V]) load(key K, it *item[V], load func(context.Context) (V, error)) {
 	defer close(it.done)
 	if it.err = s.makeRoom(it.size); it.err == nil {
-		select {
-		case s.slots <- struct{}{}:
+		if it.err = s.slots.acquire(s.ctx); it.err == nil {
 			it.value, it.err = load(s.ctx)
-			<-s.slots
-		case <-s.ctx.Done():
-			it.err = s.ctx.Err()
+			s.slots.release()
 		}
 		if it.err != nil {
 			s.mu.Lock()

@@ -16,7 +16,7 @@ func TestShelf(t *testing.T) {
 		loads, dropped := map[string]int{}, []string{}
 		failing := errors.New("not today")
 		ctx, cancel := context.WithCancel(t.Context())
-		s := newShelf[string](ctx, 2, func() int64 { return 2 }, func(v string) { dropped = append(dropped, v) })
+		s := newShelf[string](ctx, func() int { return 2 }, func() int64 { return 2 }, func(v string) { dropped = append(dropped, v) })
 		ask := func(key string, fails error) *item[string] {
 			return s.get(key, 1, func(context.Context) (string, error) {
 				mu.Lock()

@@ -57,8 +57,8 @@ type Options struct {
 	LedgerLed func() []int32
 	Claim     ClaimOptions
 	Interval  time.Duration // between two looks at all replicas
-	// AtATime is how many partitions are worked on at the same time.
-	AtATime int
+	// AtATime returns how many partitions are worked on at the same time.
+	AtATime func() int
 	Rate    func() int64 // most bytes a second that are copied; math.MaxInt64: as many as can be
 	// Settings returns those of a topic, without partitions if there is no such topic.
 	Settings func(topicID uuid.UUID) TopicSettings
@@ -139,7 +139,7 @@ func (t *Tier) Past(ctx context.Context, log *storage.Log, last int64, epoch int
 func (t *Tier) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	slots := make(chan struct{}, t.o.AtATime)
+	workers := &slots{limit: t.o.AtATime}
 	var sweeping atomic.Bool // that takes long after a large topic was deleted
 	for ; ctx.Err() == nil; t.wait(ctx) {
 		claimed, err := t.claim.acquire(ctx, t.hasReplicas())
@@ -159,13 +159,11 @@ func (t *Tier) Run(ctx context.Context) error {
 			if !t.begin(p) {
 				continue
 			}
-			select {
-			case slots <- struct{}{}:
-			case <-ctx.Done():
+			if workers.acquire(ctx) != nil {
 				return nil
 			}
 			pass.add()
-			running.Go(func() { t.work(ctx, r, pass, slots) })
+			running.Go(func() { t.work(ctx, r, pass, workers) })
 		}
 		pass.done()
 		t.troubles.keep(here)
@@ -182,15 +180,14 @@ func (t *Tier) hasReplicas() bool {
 
 // work is the part of one replica in a pass. The caller has begun the partition and taken a slot.
 // The slot is free during the barrier, so that the other replicas of the pass can choose.
-func (t *Tier) work(ctx context.Context, r Replica, pass *pass, slots chan struct{}) {
+func (t *Tier) work(ctx context.Context, r Replica, pass *pass, workers *slots) {
 	p, name := partitionOf(r.Log), r.Log.TopicPartition().String()
 	var d deletion
 	err := t.tend(ctx, r, pass.claimed, &d)
-	<-slots
-	if pass.confirm(ctx, !d.empty()) {
-		slots <- struct{}{}
+	workers.release()
+	if pass.confirm(ctx, !d.empty()) && workers.acquire(ctx) == nil {
 		err = errors.Join(err, t.carryOut(ctx, r, &d))
-		<-slots
+		workers.release()
 	}
 	t.troubles.note(ctx, p, name+" and remote storage are not in step", err)
 	t.end(p)

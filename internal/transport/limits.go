@@ -11,6 +11,9 @@ import (
 	"ottla/internal/sleep"
 )
 
+// NoConnections is the limit on the number of connections that admits none.
+const NoConnections = -1
+
 // Limits bound the connections of a server. Zero means no limit.
 type Limits struct {
 	MaxConnections      int            // max.connections
@@ -137,14 +140,14 @@ func (m *limiter) tryEnter(l *listener, host string) (room <-chan struct{}, err 
 	defer m.mu.Unlock()
 	limit, limited := m.limits.PerIPOverrides[host]
 	if !limited {
-		limit, limited = m.limits.MaxConnectionsPerIP, m.limits.MaxConnectionsPerIP > 0
+		limit, limited = m.limits.MaxConnectionsPerIP, m.limits.MaxConnectionsPerIP != 0
 	}
-	full := m.limits.MaxConnections > 0 && m.total >= m.limits.MaxConnections
+	full := m.limits.MaxConnections != 0 && m.total >= m.limits.MaxConnections
 	own := m.limits.Listeners[l.Name].MaxConnections
 	switch {
 	case limited && m.perIP[host] >= limit:
 		return nil, refuse("max_connections_per_ip", "max.connections.per.ip is reached")
-	case own > 0 && l.count >= own, full && !l.Internal:
+	case own != 0 && l.count >= own, full && !l.Internal:
 		return m.room, nil
 	}
 	m.total++
@@ -157,7 +160,7 @@ func (m *limiter) tryEnter(l *listener, host string) (room <-chan struct{}, err 
 func (m *limiter) exceeded() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.limits.MaxConnections > 0 && m.total > m.limits.MaxConnections
+	return m.limits.MaxConnections != 0 && m.total > max(m.limits.MaxConnections, 0)
 }
 
 func (m *limiter) leave(l *listener, host string) {

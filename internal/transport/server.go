@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -34,7 +35,7 @@ type Options struct {
 	HostRate func(host string) float64
 
 	MaxRequestBytes int           // socket.request.max.bytes; 0 is Kafka's 100 MiB
-	MaxIdle         time.Duration // connections.max.idle.ms; 0 is Kafka's 10 min
+	MaxIdle         time.Duration // connections.max.idle.ms; 0 is Kafka's 10 min, negative is never
 	// SendBufferBytes and ReceiveBufferBytes are socket.send.buffer.bytes and
 	// socket.receive.buffer.bytes; 0 or less leaves the choice to the system.
 	SendBufferBytes, ReceiveBufferBytes int
@@ -53,6 +54,9 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	o.MaxRequestBytes = cmp.Or(o.MaxRequestBytes, 100<<20)
 	o.MaxIdle = cmp.Or(o.MaxIdle, 10*time.Minute)
+	if o.MaxIdle < 0 {
+		o.MaxIdle = math.MaxInt64
+	}
 	o.Progress = cmp.Or(o.Progress, 10*time.Second)
 	o.Stall = cmp.Or(o.Stall, 30*time.Second)
 	if o.Registerer == nil {
