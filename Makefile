@@ -25,13 +25,14 @@ lint: cross ## vet also sees the tests that are run by hand, or nobody would not
 	go tool staticcheck ./...
 
 # Nobody runs these binaries, so they are compiled without optimization, which is faster. vet has
-# the same flags, and so compiles only the tests.
+# the same flags, and reuses that work. It skips packages whose files are the same as on Linux.
 UNOPTIMIZED = -gcflags='all=-N -l'
-cross: ## builds and vets the product, with its packages' tests, for macOS and Windows
+BY_SYSTEM = $(sort $(dir $(wildcard $(foreach system,bsd darwin other unix windows,./internal/*/*_$(system).go))))
+cross: ## builds the product for macOS and Windows, and vets the packages that differ there
 	set -e; export CGO_ENABLED=0; for target in darwin/arm64 windows/amd64; do \
 		export GOOS=$${target%/*} GOARCH=$${target#*/}; \
 		go build $(UNOPTIMIZED) -o /dev/null ./cmd/ottla; \
-		go vet $(UNOPTIMIZED) $$(go list -deps -f '{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}' ./cmd/ottla); \
+		go vet $(UNOPTIMIZED) $(BY_SYSTEM); \
 	done
 
 upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
