@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 
@@ -15,13 +17,17 @@ var pathKey = regexp.MustCompile(`\.(dirs?|location|file|path|login\.config)$`)
 // It does not expand variables.
 //
 // A value in UTF-8 without a byte order mark keeps the ISO 8859-1 reading of Java, so that names
-// and passwords match those of Java clients. Such a setting still has its AsUTF8. Paths are the
-// exception: see choosePaths.
+// and passwords match those of Java clients. Such a setting still has its AsUTF8. The exceptions
+// are paths (see choosePaths), and the credentials of librdkafka, which reads UTF-8.
 func ReadSettings(path string) ([]textfile.Property, error) {
 	all, err := textfile.ReadProperties(path)
 	for i, p := range all {
-		if p.AsUTF8 != "" && pathKey.MatchString(p.Key) {
+		switch {
+		case p.AsUTF8 == "":
+		case pathKey.MatchString(p.Key):
 			all[i].Value, all[i].AsUTF8 = choosePaths(p.Value, p.AsUTF8), ""
+		case p.Key == "sasl.username", p.Key == "sasl.password":
+			all[i].Value, all[i].AsUTF8 = p.AsUTF8, ""
 		}
 	}
 	return all, err
@@ -36,6 +42,23 @@ func ReadProperties(path string) (map[string]string, error) {
 	values := make(map[string]string, len(all))
 	for _, p := range all {
 		values[p.Key] = p.Value
+	}
+	return values, nil
+}
+
+// readProviderFile reads the file of a ${file:…} reference. Unlike server.properties, it is UTF-8
+// in Kafka. Source: FileConfigProvider.
+func readProviderFile(path string) (map[string]string, error) {
+	all, err := textfile.ReadProperties(path)
+	if err != nil {
+		return nil, err
+	}
+	values := make(map[string]string, len(all))
+	for _, p := range all {
+		values[p.Key] = cmp.Or(p.AsUTF8, p.Value)
+		if filepath.IsAbs(p.AsUTF8) { // earlier releases read ISO 8859-1 here, and may have put data there
+			values[p.Key] = choosePaths(p.Value, p.AsUTF8)
+		}
 	}
 	return values, nil
 }

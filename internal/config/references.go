@@ -158,7 +158,7 @@ func (p providers) property(path, key string) (string, error) {
 	file, ok := p.files[path]
 	if !ok {
 		var err error
-		if file, err = ReadProperties(path); err != nil {
+		if file, err = readProviderFile(path); err != nil {
 			return "", err
 		}
 		p.files[path] = file

@@ -81,6 +81,9 @@ func (in *input) addFile(path string) error {
 		if earlier, twice := lines[p.Key]; twice {
 			in.warn(p.Key, fmt.Sprintf("is set twice, on lines %d and %d; the later one counts", earlier, p.Line), path)
 		}
+		if p.AsUTF8 != "" {
+			in.warn(p.Key, fmt.Sprintf(`has UTF-8 on line %d, which is read as ISO 8859-1, as in Kafka; write escapes such as \u00fc for ü`, p.Line), path)
+		}
 		lines[p.Key] = p.Line
 		in.put(p.Key, p.Value, path)
 	}
