@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"ottla/internal/textfile"
 )
 
 // pemStore reads PEM. A value in server.properties mostly has it in a single line, with blanks
@@ -23,10 +25,19 @@ type block struct {
 
 var blockForm = regexp.MustCompile(`(?s)-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END `)
 
-func isPEM(data []byte) bool { return bytes.Contains(data, []byte("-----BEGIN ")) }
+// asText decodes a file that an editor may have saved as UTF-16. Binary data stays as it is.
+func asText(data []byte) []byte {
+	text, err := textfile.Decode("", data)
+	if err != nil {
+		return data
+	}
+	return []byte(text)
+}
+
+func isPEM(data []byte) bool { return bytes.Contains(asText(data), []byte("-----BEGIN ")) }
 
 func blocks(data []byte) (out []block) {
-	for _, m := range blockForm.FindAllSubmatch(data, -1) {
+	for _, m := range blockForm.FindAllSubmatch(asText(data), -1) {
 		out = append(out, block{string(m[1]), string(m[2])})
 	}
 	return out

@@ -25,7 +25,7 @@ const module = "ottla"
 var mayImport = map[string][]string{
 	"internal/auth/acl":           {"internal/auth"},
 	"docs":                        {},
-	"internal/certs":              {},
+	"internal/certs":              {"internal/textfile"},
 	"internal/certs/authority":    {},
 	"internal/latency":            {},
 	"internal/bench":              {"internal/sleep"},
@@ -46,7 +46,7 @@ var mayImport = map[string][]string{
 	"internal/config":             {"internal/textfile"},
 	"internal/auth":               {},
 	"internal/auth/oidc":          {"internal/vfs", "internal/auth/sasl", "internal/certs", "internal/config", "internal/textfile"},
-	"internal/auth/sasl":          {"internal/vfs"},
+	"internal/auth/sasl":          {"internal/textfile", "internal/vfs"},
 	"internal/objects":            {"internal/vfs"},
 	"internal/queue":              {"internal/sleep", "internal/uuid", "internal/protocol", "internal/config", "internal/record", "internal/storage", "internal/coordinator/share", "internal/queue/state", "internal/auth"},
 	"internal/queue/state":        {},

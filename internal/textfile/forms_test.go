@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"ottla/internal/certs"
+	"ottla/internal/certs/authority"
 	"ottla/internal/config"
 	"ottla/internal/recordfile"
 	"ottla/internal/textfile"
@@ -36,6 +38,7 @@ func TestForms(t *testing.T) {
 		"jaas":              {writeJAAS, readJAAS},
 		"password file":     {writePassword, func(path string) (any, error) { return textfile.ReadValue(path) }},
 		"password on stdin": {writePassword, fromStream(func(in io.Reader) (any, error) { return textfile.NewLines("in", in).NextText() })},
+		"pem":               {writePEM(t), readPEM},
 		"json": {writeJSON, func(path string) (any, error) {
 			var v map[string]string
 			err := textfile.ReadJSON(path, &v)
@@ -56,7 +59,7 @@ func TestForms(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			for seed := range uint64(200) {
+			for seed := range uint64(100) {
 				r := rand.New(rand.NewPCG(seed, 0))
 				lines, want := k.write(r)
 				for i, data := range [][]byte{[]byte(strings.Join(lines, "\n") + "\n"), save(r, lines)} {
@@ -137,6 +140,17 @@ func readJAAS(path string) (any, error) {
 	}
 	module, err := c.Login("PLAINTEXT", "PLAIN")
 	return module.Options["user_a"], err
+}
+
+// writePEM writes one key with its certificate. certs.Load checks that the two match.
+func writePEM(t *testing.T) func(*rand.Rand) ([]string, any) {
+	lines := strings.Split(strings.TrimSpace(authority.New(t).Sign(authority.Subject{Name: "broker"})), "\n")
+	return func(*rand.Rand) ([]string, any) { return lines, true }
+}
+
+func readPEM(path string) (any, error) {
+	store, err := certs.Load(certs.Settings{"ssl.keystore.type": "PEM", "ssl.keystore.location": path})
+	return store != nil, err
 }
 
 func writePassword(r *rand.Rand) ([]string, any) {

@@ -7,12 +7,12 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"ottla/internal/textfile"
 	"ottla/internal/vfs"
 )
 
@@ -109,7 +109,8 @@ func (k *KeySet) fetch(ctx context.Context, before *fetchedKeys) *fetchedKeys {
 
 func (k *KeySet) read(ctx context.Context) ([]byte, error) {
 	if u, err := url.Parse(k.url); err == nil && u.Scheme == "file" {
-		return os.ReadFile(vfs.PathOfURL(u))
+		text, err := textfile.ReadValue(vfs.PathOfURL(u))
+		return []byte(text), err
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, k.url, nil)
 	if err != nil {
