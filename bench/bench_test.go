@@ -226,14 +226,14 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// A single ottla is measured on Apache's terms: its answers wait for no disk.
+// ottla is measured with its defaults. A run without durable acknowledgements has a name of its own.
 func TestParties(t *testing.T) {
 	for _, c := range []struct {
 		w    workload
 		want string
 	}{
-		{workload{}, "apache [], ottla [ottla.acks.durable=false]"},
-		{workload{own: true}, "ottla [ottla.acks.durable=false]"},
+		{workload{}, "apache [], ottla []"},
+		{workload{own: true}, "ottla []"},
 		{workload{nodes: 3}, "apache [], ottla []"},
 		{workload{nodes: 3, cached: true}, "apache [], ottla [], ottla-cached [ottla.acks.durable=false]"},
 		{workload{alone: func(*session) {}}, ""},

@@ -29,7 +29,9 @@ type party struct {
 	// settings are key=value.
 	command  func(ctx context.Context, m peer.Member, settings []string) (*exec.Cmd, error)
 	settings []string // besides those of the workload
-	tracesGC bool     // the Go runtime writes a line for each collection to its output
+	// admit, if set, is called with the id of each process once it is started.
+	admit    func(pid int) error
+	tracesGC bool // the Go runtime writes a line for each collection to its output
 }
 
 // apache is Apache Kafka.
@@ -111,6 +113,12 @@ func start(ctx context.Context, p party, m peer.Member, settings []string) (*nod
 		n.process.Wait() // how it ended is in its log
 		close(n.exited)
 	}()
+	if p.admit != nil {
+		if err := p.admit(n.process.Process.Pid); err != nil {
+			cluster{n}.stop(true)
+			return nil, fmt.Errorf("start %s: %w", p.name, err)
+		}
+	}
 	return n, nil
 }
 

@@ -24,6 +24,7 @@ type workload struct {
 	minutes  float64        // a round with both brokers, at the default sizes, on 2 quiet cores
 	nodes    int            // of the broker; 0: one
 	settings []string       // of the broker, key=value
+	disk     diskKind       // that has its data
 	tls      bool           // clients talk TLS
 	own      bool           // only ottla is measured, and its console is on
 	cached   bool           // ottla is measured a second time with ottla.acks.durable=false
@@ -40,14 +41,15 @@ type scale struct {
 	conns       int
 	strikes     int     // of each fault, in all rounds
 	seconds     int     // of a measurement at a fixed rate
+	checkpoints int     // seconds of one that has to hold several checkpoints of the journal
 	fraction    float64 // of amounts that BYTES does not decide
 	partitions  []int
 	connections []int
 }
 
 var (
-	full  = scale{topics: 100, conns: 5000, strikes: 20, seconds: 15, fraction: 1, partitions: []int{10, 100, 1000, 10000}, connections: []int{10, 100, 1000, 5000}}
-	quick = scale{topics: 5, conns: 100, strikes: 1, seconds: 2, fraction: 1. / 64, partitions: []int{10, 100}, connections: []int{10, 100}}
+	full  = scale{topics: 100, conns: 5000, strikes: 20, seconds: 15, checkpoints: 40, fraction: 1, partitions: []int{10, 100, 1000, 10000}, connections: []int{10, 100, 1000, 5000}}
+	quick = scale{topics: 5, conns: 100, strikes: 1, seconds: 2, checkpoints: 2, fraction: 1. / 64, partitions: []int{10, 100}, connections: []int{10, 100}}
 )
 
 var plan = []workload{
@@ -78,6 +80,14 @@ var plan = []workload{
 		s.warm()
 		s.measure("", "produce", append(s.steady(s.seconds), "-topic", "t", "-partitions", "4", "-conns", "2")...)
 	}},
+	{name: "keyed", about: "5 MB/s of keyed records over 1 to 10,000 partitions, on a cloud disk", minutes: 9, disk: diskKind{cloud: true}, run: keyedSteady(1, 10, 100, 1000, 10000)},
+	{name: "keyed-xfs", about: "the same over 1,000 partitions, on XFS", minutes: 2.3, disk: diskKind{"xfs", true}, run: keyedSteady(1000)},
+	{name: "keyed-ext4", about: "the same on ext4 with its journal", minutes: 2.3, disk: diskKind{"ext4", true}, run: keyedSteady(1000)},
+	{name: "keyed-flat-out", about: "as many keyed records as go, over 100 and 1,000 partitions, on a cloud disk", minutes: 2, disk: diskKind{cloud: true}, run: (*session).keyedFlatOut},
+	{name: "keyed-unlimited", about: "5 MB/s of keyed records on the disk as it is", minutes: 5, cached: true, run: keyedSteady(100, 1000)},
+	{name: "keyed-replicated", about: "the same on three nodes, with three replicas", minutes: 7.5, nodes: 3, cached: true, run: keyedSteady(3, 100, 1000)},
+	{name: "coordinators", about: "4,000 offset commits a second, and 100 transactional producers, on a cloud disk", minutes: 3, disk: diskKind{cloud: true}, settings: noDelay, run: (*session).coordinators},
+	{name: "power", about: "the start after a power failure under keyed records, on a cloud disk", minutes: 1.5, disk: diskKind{"ext4", true}, cached: true, run: (*session).powerFailure},
 	{name: "e2e-1k", about: "1,000 × 100 B/s to a tailing consumer", minutes: 1.8, run: func(s *session) {
 		s.warm()
 		s.measure("", "e2e", "-topic", "t", "-rate", "1000", "-record-size", "100", "-time", s.duration(s.seconds))
@@ -161,6 +171,7 @@ var noDelay = []string{"group.initial.rebalance.delay.ms=0"}
 var sets = map[string][]string{
 	"throughput": {"bulk", "bulk16", "idempotent", "lz4", "small"},
 	"latency":    {"steady", "rolling", "e2e-1k", "e2e-10k", "tail"},
+	"durable":    {"keyed", "keyed-xfs", "keyed-ext4", "keyed-flat-out", "keyed-unlimited", "keyed-replicated", "coordinators", "power"},
 	"fsync":      {"fsync-64k", "fsync-1k"},
 	"lifecycle":  {"meta", "conns", "crash"},
 	"curves":     {"partitions", "connections"},
@@ -209,7 +220,7 @@ func list(out io.Writer) error {
 		fmt.Fprintf(t, "%s\t%.1f\t%s\n", w.name, w.minutes, w.about)
 	}
 	fmt.Fprintln(t, "\nSET\t\t")
-	for _, name := range []string{"throughput", "latency", "fsync", "lifecycle", "curves", "cluster", "groups", "all"} {
+	for _, name := range []string{"throughput", "latency", "durable", "fsync", "lifecycle", "curves", "cluster", "groups", "all"} {
 		sum := 0.0
 		for _, m := range sets[name] {
 			sum += of[m]

@@ -51,6 +51,7 @@ type session struct {
 	w       workload
 	round   int
 	cluster cluster // empty while nothing runs
+	disk    *disk   // of the cluster
 	console string  // host:port of ottla's console, if the workload has one
 	name    string
 	lines   report.Results
@@ -93,25 +94,16 @@ func (r *runner) workload(ctx context.Context, w workload, brokers []party) (lin
 	return lines, nil
 }
 
-// parties returns the brokers as the workload measures them. Apache's answers wait for no disk. A
-// single ottla is measured on the same terms; a cluster on its own terms, and if w.cached on both.
+// parties returns the brokers as the workload measures them: with their defaults, and if w.cached
+// ottla once more without durable acknowledgements.
 func (w *workload) parties(brokers []party) (all []party) {
 	for _, p := range brokers {
-		if w.alone != nil {
-			break
+		if w.alone != nil || w.own && p.name != report.Ottla {
+			continue
 		}
-		cached := p
-		cached.settings = []string{"ottla.acks.durable=false"}
-		switch {
-		case p.name != report.Ottla && w.own:
-		case p.name != report.Ottla:
-			all = append(all, p)
-		case w.nodes <= 1:
-			all = append(all, cached)
-		case w.cached:
-			cached.name = report.Cached
-			all = append(all, p, cached)
-		default:
+		all = append(all, p)
+		if w.cached && p.name == report.Ottla {
+			p.name, p.settings = report.Cached, []string{report.NotDurable}
 			all = append(all, p)
 		}
 	}
@@ -131,8 +123,12 @@ func (s *session) broker(p party) error {
 		p.settings = append(p.settings, "ottla.console.listener="+s.console)
 	}
 	var err error
-	if s.cluster, err = found(s.ctx, p, s.nodes(), folder, s.settings()); err != nil {
+	if s.disk, err = s.w.disk.open(s.ctx, folder); err != nil {
 		return err
+	}
+	p.admit = s.disk.admit
+	if s.cluster, err = found(s.ctx, p, s.nodes(), folder, s.settings()); err != nil {
+		return errors.Join(err, s.disk.close())
 	}
 	serves := true
 	if s.client() {
@@ -150,10 +146,11 @@ func (s *session) broker(p party) error {
 	}
 	s.cluster.stop(s.ctx.Err() != nil || s.nodes() > 1) // without a majority of controllers no node ends in peace
 	for i, n := range s.cluster {
-		err = errors.Join(err, os.Rename(n.logPath, filepath.Join(s.dir, fmt.Sprintf("%s-%d.log", p.name, i+1))))
+		log, readErr := os.ReadFile(n.logPath) // it may be on another file system
+		err = errors.Join(err, readErr, os.WriteFile(filepath.Join(s.dir, fmt.Sprintf("%s-%d.log", p.name, i+1)), log, 0o644))
 	}
-	s.cluster = nil
-	err = errors.Join(err, s.shelf.put(folder))
+	err = errors.Join(err, s.disk.close(), s.shelf.put(folder))
+	s.cluster, s.disk = nil, nil
 	s.sync() // the next one is not to pay for it
 	return err
 }
@@ -219,8 +216,10 @@ func (s *session) ready(workload string, flags ...string) (serves bool) {
 func (s *session) measure(suffix, command string, flags ...string) bool {
 	from := s.cluster.logEnds()
 	defer s.hold()()
+	addWrites := s.countWrites()
 	results, err := s.results(command, flags...)
 	for _, values := range results {
+		err = errors.Join(err, addWrites(values))
 		if cpu, ok := values["broker_cpu_s"].(float64); ok && cpu > 0 && len(s.cluster) > 0 && s.cluster[0].tracesGC {
 			gc, gcErr := s.cluster.gcSeconds(from)
 			err = errors.Join(err, gcErr)

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
 
 	"ottla/internal/peer"
 )
@@ -208,21 +207,10 @@ func image(dir string) string { return dir + ".ext4" }
 
 func mount(dir string) error { return run("mount -o loop %s %s", image(dir), dir) }
 
-// shutDown has every operation of a mounted disk fail from now on, and loses what was written
-// without an fsync.
-func shutDown(disk string) error {
-	dir, err := os.Open(disk)
-	if err != nil {
-		return err
-	}
-	const shutdown, withoutLog = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
-	return errors.Join(unix.IoctlSetPointerInt(int(dir.Fd()), shutdown, withoutLog), dir.Close())
-}
-
 // cutPower ends the process and loses what it wrote without an fsync.
 func (n *node) cutPower() error {
 	n.told.Store(true) // Apache Kafka ends at once when its disk fails
-	err := shutDown(n.dir)
+	err := peer.CutPower(n.dir)
 	n.kill()
 	return errors.Join(err, run("umount %s", n.dir))
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
+
+	"ottla/internal/peer"
 )
 
 // fillDisk leaves no byte free on the node's disk until the fault is over.
@@ -107,7 +109,7 @@ func TestDisks(t *testing.T) {
 		t.Errorf("with the disk writable again: %v", err)
 	}
 
-	if err := shutDown(n.second); err != nil {
+	if err := peer.CutPower(n.second); err != nil {
 		t.Fatal(err)
 	}
 	if err := small.write(1, 3*time.Second); err == nil {

@@ -101,6 +101,18 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
+// TestKeyed sends the records that are due, and the command checks that all are stored.
+func TestKeyed(t *testing.T) {
+	addr := startBroker(t)
+	r := lines(t, "keyed", "-addr", addr, "-partitions", "5", "-rate", "1000", "-warm", "100ms", "-time", "300ms")
+	holds(t, r[0], map[string]any{"cmd": "keyed", "partitions": 5.})
+	if r[0]["p50_ms"].(float64) <= 0 {
+		t.Errorf("no latency in %v", r[0])
+	}
+	const first, due = 2 * 5, 400
+	holds(t, lines(t, "fetch", "-addr", addr, "-partitions", "5", "-check")[0], map[string]any{"records": float64(first + due)})
+}
+
 // TestProduces writes to a topic in each way there is, and reads all of it back.
 func TestProduces(t *testing.T) {
 	addr := startBroker(t)

@@ -7,6 +7,7 @@
 // when they start; for the others one broker must lead all partitions and coordinate all groups.
 //
 //	load produce    produce requests: as many as go, or at a fixed rate
+//	load keyed      producers of a client library whose records go to all partitions
 //	load fetch      consumers that catch up or follow
 //	load e2e        how soon a consumer has what is produced
 //	load create     many partitions: how soon they can be used, and what they cost
@@ -63,7 +64,7 @@ import (
 
 var commands = map[string]func(ctx context.Context, args []string, out io.Writer) error{
 	"produce": produces, "fetch": fetches, "e2e": endToEnd, "create": createsTopics, "conns": opens, "ready": readies, "transactions": transacts, "commit": commits, "rebalance": rebalances,
-	"queue": queues, "settle": settles, "null": nulls, "limits": limits, "sendfile": sendfiles, "send": sends,
+	"keyed": keyed, "queue": queues, "settle": settles, "null": nulls, "limits": limits, "sendfile": sendfiles, "send": sends,
 }
 
 func main() {

@@ -25,13 +25,14 @@ func Render(rs Results, notes string) Document {
 		"ottla beside Apache Kafka 4.4.0, measured by a neutral load generator (`bench/load`) that encodes its requests beforehand and never looks\n" +
 		"into a record. A round starts each broker on a fresh directory, warms it until a JVM has compiled its code, measures, stops it, and goes on to\n" +
 		"the other; one broker is alive at a time. While something is measured, all memory that is free is taken away, and what is written replaces old files in the page cache, so that no\n" +
-		"figure tells what a virtual machine's host takes to find memory. Both have their default settings, Apache with a heap of 1 GB and G1; but a single\n" +
-		"ottla has `ottla.acks.durable=false`, as Apache's acknowledgements wait for no disk either. A figure is the\n" +
+		"figure tells what a virtual machine's host takes to find memory. Both have their default settings, Apache with a heap of 1 GB and G1. So ottla's\n" +
+		"acknowledgements wait for the disk, and Apache's do not. **A figure marked † is of `ottla.acks.durable=false`**, and so is its ratio. A figure is the\n" +
 		"median of its rounds, with the lowest and the highest in parentheses; a ratio is ottla's median through Apache's.\n\n" +
 		"CPU is user and system time of the broker's process, memory its resident set. A GB is 10⁹ bytes of record batches as they are on the wire.\n\n")
 	d.summary()
 	d.runs()
 	d.failures()
+	d.durable()
 	d.goals()
 	d.replicated()
 	d.groups()
@@ -52,7 +53,8 @@ func Render(rs Results, notes string) Document {
 	d.printf("## Measuring again\n\n" +
 		"`make bench` runs everything, `make bench WORKLOADS=\"bulk small\"` some of it; `go run ./bench -list` names the workloads and says how long each takes.\n" +
 		"What a run measured replaces what the results file had for the same workloads, and leaves the others. `ROUNDS` (3), `BYTES` (2GiB, to each throughput\n" +
-		"measurement) and `WARM` (5GiB, before it) change its size; `QUICK=1` tries the whole thing out in a scratch folder with figures that mean nothing.\n")
+		"measurement) and `WARM` (5GiB, before it) change its size; `QUICK=1` tries the whole thing out in a scratch folder with figures that mean nothing.\n" +
+		"The workloads on a cloud disk or a loop device take root.\n")
 	return Document{Markdown: d.Bytes(), Pictures: d.pictures}
 }
 
@@ -188,7 +190,7 @@ func (d *writer) replicated() {
 	d.printf("### What three replicas cost\n\nBy default ottla acknowledges `acks=all` once the records are on the disks of all in-sync replicas, Apache Kafka once they are in their memory. What\n" +
 		"followers still have to copy is a part of the time and the CPU of `acks=1`. CPU is that of all three nodes.\n\n")
 	var rows [][]string
-	for _, b := range []struct{ broker, name string }{{Apache, "Apache Kafka"}, {Ottla, "ottla"}, {Cached, "ottla, `ottla.acks.durable=false`"}} {
+	for _, b := range parties {
 		row := []string{b.name}
 		for _, f := range [][2]string{{"acks-1", "mb_s"}, {"acks-1", "broker_cpu_s_per_gb"}, {"acks-all", "mb_s"}, {"acks-all", "broker_cpu_s_per_gb"},
 			{"steady", "p50_ms"}, {"steady", "p99_ms"}, {"steady", "broker_cpu_s_per_gb"}} {

@@ -24,6 +24,10 @@ const (
 	Client  = "null"         // the client alone, against a broker that stores nothing
 )
 
+// NotDurable is the setting of [Cached]. A line of [Ottla] that has it in its field "settings" is
+// not of ottla's defaults either, and its figures are marked.
+const NotDurable = "ottla.acks.durable=false"
+
 // A Line is one measurement: a JSON object as bench/load prints it, with labels that say what it
 // belongs to.
 type Line struct {
@@ -126,21 +130,23 @@ func (rs Results) Merge(later Results) Results {
 type Stat struct {
 	Median, Min, Max float64
 	N                int
+	NotDurable       bool // it was measured with the setting NotDurable
 }
 
 // Stat sums up a metric of a workload over its rounds.
 func (rs Results) Stat(broker, workload, metric string) Stat {
 	var v []float64
+	notDurable := false
 	for _, l := range rs {
 		if x, ok := l.Values[metric]; ok && l.Broker == broker && l.Workload == workload {
-			v = append(v, x)
+			v, notDurable = append(v, x), notDurable || l.Text["settings"] == NotDurable
 		}
 	}
 	if len(v) == 0 {
 		return Stat{}
 	}
 	slices.Sort(v)
-	return Stat{Median: (v[(len(v)-1)/2] + v[len(v)/2]) / 2, Min: v[0], Max: v[len(v)-1], N: len(v)}
+	return Stat{Median: (v[(len(v)-1)/2] + v[len(v)/2]) / 2, Min: v[0], Max: v[len(v)-1], N: len(v), NotDurable: notDurable}
 }
 
 // highest returns the largest of a metric's medians over workloads: a peak.
@@ -158,9 +164,12 @@ func (s Stat) times(factor float64) Stat {
 	return s
 }
 
-// String prints the median and, of more than one round, the span.
+// String prints the median and, of more than one round, the span. A dagger marks NotDurable.
 func (s Stat) String() string {
 	switch {
+	case s.NotDurable:
+		s.NotDurable = false
+		return s.String() + " †"
 	case s.N == 0:
 		return "not measured"
 	case s.N == 1 || s.Min == s.Max:

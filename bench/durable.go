@@ -1,0 +1,108 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+)
+
+// The workloads of this file show what durable acknowledgements cost where they are hardest: small
+// batches for many partitions, and a disk with few requests a second.
+
+// warmKeyed lets a JVM compile the code for small batches. The usual warm-up would fill a limited
+// disk for a minute.
+func (s *session) warmKeyed() {
+	s.quiet("keyed", "-topic", "warm", "-replicas", strconv.Itoa(s.nodes()), "-rate", "15000", "-warm", "0s", "-time", s.duration(s.seconds*2/3))
+	s.sync()
+}
+
+// keyed measures keyed records at a rate, in records of 1 kB a second, on a topic with so many
+// partitions. All of them are in use before.
+func (s *session) keyed(suffix string, partitions, rate, seconds int) {
+	topic := fmt.Sprint("p", partitions)
+	if s.nodes() == 1 && partitions > 5000 {
+		s.createTopic(topic, partitions, nil)
+	}
+	flags := []string{"-topic", topic, "-partitions", strconv.Itoa(partitions), "-replicas", strconv.Itoa(s.nodes()), "-rate", strconv.Itoa(rate)}
+	s.quiet("keyed", append(flags, "-warm", "0s", "-time", "100ms")...)
+	s.sync()
+	s.measure(fmt.Sprint(suffix, "/", partitions), "keyed", append(flags, "-time", s.duration(seconds))...)
+}
+
+// keyedSteady returns a workload of 5 MB/s over each number of partitions. A quick run leaves out
+// the large ones.
+func keyedSteady(partitions ...int) func(*session) {
+	return func(s *session) {
+		s.warmKeyed()
+		for _, n := range partitions {
+			if !s.quick || n <= 100 {
+				s.keyed("", n, 5000, s.checkpoints)
+			}
+		}
+	}
+}
+
+// keyedFlatOut measures as many keyed records as go.
+func (s *session) keyedFlatOut() {
+	s.warmKeyed()
+	for _, n := range []int{100, 1000} {
+		s.keyed("", n, 0, s.seconds)
+	}
+}
+
+// coordinators measures the writes of coordinators: offset commits, and transactions.
+func (s *session) coordinators() {
+	s.measure("/commit", "commit", "-topic", "t", "-groups", strconv.Itoa(s.conns/5), "-warm", s.duration(s.seconds*2/3), "-time", s.duration(s.checkpoints))
+	s.measure("/transactions", "transactions", "-topic", "x", "-partitions", "100", "-conns", "100", "-records", "10",
+		"-warm", s.duration(s.seconds*2/3), "-time", s.duration(s.seconds))
+}
+
+// powerFailure measures the start after a power failure under a load that keeps the journal full.
+func (s *session) powerFailure() {
+	topic := []string{"-topic", "p-0", "-partitions", "1000"}
+	s.quiet("keyed", append(topic, "-rate", "0", "-warm", "0s", "-time", s.duration(s.seconds*2/3))...)
+	journal := s.journalBytes()
+	if err := s.disk.powerCycle(func() { s.cluster.stop(true) }); err != nil {
+		s.fail("/restart", "ready", err)
+		return
+	}
+	if err := s.revive(0); err != nil {
+		s.fail("/restart", "ready", err)
+		return
+	}
+	s.ready("power/restart", "-topic", "p", "-topics", "1", "-partitions", "1000")
+	s.add("/journal", map[string]any{"cmd": "journal", "journal_mb": journal / 1e6})
+}
+
+// journalBytes returns the size of the first node's journal; 0 if it has none.
+func (s *session) journalBytes() float64 {
+	info, err := os.Stat(filepath.Join(s.cluster[0].Data, "ottla-journal"))
+	if err != nil {
+		return 0
+	}
+	return float64(info.Size())
+}
+
+// countWrites begins to count the writes of a limited disk. The function that it returns adds them
+// to a result, with those of a final sync, as rates over the time in between.
+func (s *session) countWrites() func(values map[string]any) error {
+	if s.disk == nil || s.disk.device == "" {
+		return func(map[string]any) error { return nil }
+	}
+	requests, bytes, err := s.disk.writes()
+	began := time.Now()
+	return func(values map[string]any) error {
+		seconds := time.Since(began).Seconds()
+		nowRequests, nowBytes, nowErr := s.disk.writes()
+		if err := errors.Join(err, nowErr); err != nil {
+			return err
+		}
+		values["disk_writes_s"], values["disk_mb_s"] = (nowRequests-requests)/seconds, (nowBytes-bytes)/1e6/seconds
+		return nil
+	}
+}
