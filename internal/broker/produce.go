@@ -81,6 +81,7 @@ type producing struct {
 	// deadline is when the request times out. Until then only now, resp and waits are used.
 	deadline time.Time
 
+	group      replica.AppendGroup
 	waits      []produceWait
 	firstError error
 
@@ -94,7 +95,7 @@ var produces = sync.Pool{New: func() any { return new(producing) }}
 // recycle makes p ready for another request. None of its batches may be waiting.
 func (p *producing) recycle() {
 	clear(p.waits)
-	*p = producing{waits: p.waits[:0]}
+	*p = producing{group: p.group, waits: p.waits[:0]}
 	produces.Put(p)
 }
 
@@ -137,6 +138,7 @@ func (p *producing) append() (waiting bool) {
 			waiting = true
 		}
 	}
+	p.group.Release()
 	return waiting
 }
 
@@ -224,9 +226,10 @@ func (p *producing) appendPartition(topic *metadata.Topic, in *kmsg.ProduceReque
 			return true, err
 		}
 	}
-	options := replica.AppendOptions{LeaderEpoch: -1, Acks: p.req.Acks, Now: rules.Now, Joined: p.joined[part].joining}
+	options := replica.AppendOptions{LeaderEpoch: -1, Acks: p.req.Acks, Now: rules.Now, Group: &p.group, Joined: p.joined[part].joining}
 	a, err := part.Append(v.Batch, v.Header, options)
 	if errors.Is(err, replica.ErrHandingOver) || errors.Is(err, replica.ErrOpening) { // led by another broker soon, or open in another directory
+		p.group.Release()
 		p.awaitReady(part)
 		a, err = part.Append(v.Batch, v.Header, options) // its error names the new leader
 	}

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
+	"ottla/internal/uuid"
 	"ottla/internal/vfs"
 )
 
@@ -198,7 +199,66 @@ func TestAcksAllWaitsForAllDisks(t *testing.T) {
 	})
 }
 
-// TestFollowerSyncsWhenAsked: it syncs at once, fetches on meanwhile, and tells as soon as it is
+// A follower whose disk is quick reports it for all partitions in its next fetch, and needs no
+// request to end a fetch.
+func TestFollowerReportsItsDiskOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &scriptedLeader{asked: make(chan kmsg.Request), answers: make(chan kmsg.Response), ended: make(chan struct{}, 10)}
+		disk := vfs.NewMem()
+		f := newFixture(t, disk, func(o *Options) { o.Fetch.Call = l.call }, "/d")
+		defer f.close(false)
+		topicB := uuid.UUID{0: 8, 15: 1}
+		f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{1, 2}), topic(topicB, "b"), partition(topicB, 2, 0, []int32{1, 2}, []int32{1, 2}))
+		synctest.Wait()
+		if first := (<-l.asked).(*kmsg.FetchRequest); len(first.Topics) == 1 { // the other partition came meanwhile
+			l.answer(5)
+			<-l.asked
+		}
+		for len(l.ended) > 0 {
+			<-l.ended
+		}
+		disk.Inject(func(op vfs.Op) error {
+			if syncsRecords(op) {
+				time.Sleep(syncPatience / 4)
+			}
+			return nil
+		})
+		l.syncTo = []int64{2, 2}
+		l.answer(5, sends(0, "x", "y"), func(p *kmsg.FetchResponseTopicPartition) uuid.UUID { sends(0, "x", "y")(p); return topicB })
+		req := (<-l.asked).(*kmsg.FetchRequest)
+		if synced := protocol.Synced(req); len(req.Topics) != 2 || synced.At(0, -1) != 2 || synced.At(1, -1) != 2 {
+			t.Errorf("the next fetch has %d topics, synced up to %d and %d; want both up to 2", len(req.Topics), synced.At(0, -1), synced.At(1, -1))
+		}
+	})
+}
+
+// The appends of a group start no sync and wake no fetch before its release.
+func TestAppendGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newDurableFixture(t, vfs.NewMem(), nil)
+		defer f.close(false)
+		p := f.lead([]int32{1, 2}, []int32{1, 2})
+		var s Subscription
+		wakes := 0
+		p.Subscribe(&s, LogEnd, func() { wakes++ })
+		defer s.Close()
+		var group AppendGroup
+		b, h := batch(1, "x")
+		_, err := p.Append(b, h, AppendOptions{LeaderEpoch: -1, Acks: -1, Group: &group})
+		f.ok(err)
+		expect := func(when string, want int) {
+			synctest.Wait()
+			if durable := p.view.Load().log.DurableOffset(); durable != int64(want) || wakes != want {
+				t.Errorf("%s: durable up to %d and %d wakes, want %d", when, durable, wakes, want)
+			}
+		}
+		expect("before the release", 0)
+		group.Release()
+		expect("after it", 1)
+	})
+}
+
+// TestFollowerSyncsWhenAsked: it syncs at once, fetches on if that takes long, and tells as soon as it is
 // done, although its fetch waits for records.
 func TestFollowerSyncsWhenAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -215,7 +275,7 @@ func TestFollowerSyncsWhenAsked(t *testing.T) {
 			}
 		}
 		expect(0, 0)
-		l.syncTo = 2
+		l.syncTo = []int64{2}
 		l.answer(5, sends(0, "x", "y"))
 		expect(2, 0)
 		began := time.Now()

@@ -32,7 +32,8 @@ type fetcher struct {
 		fetching chan struct{}        // closed once the fetch under way is answered; nil if there is none
 		ending   bool                 // a goroutine runs endFetches
 	}
-	session session // of the goroutine that runs
+	session session       // of the goroutine that runs
+	syncing []awaitedSync // likewise: what the last response has asked for
 	// followed is how many partitions it fetches, and paused how many of them wait after an error.
 	followed, paused atomic.Int32
 }
@@ -244,26 +245,61 @@ func (f *fetcher) fetch(ctx context.Context, next time.Time) error {
 
 // handleAll does what follows from a leader's answer.
 func (f *fetcher) handleAll(ctx context.Context, resp *kmsg.FetchResponse) {
-	syncTo, n := protocol.SyncTo(resp), 0
+	syncTo, n, bytes := protocol.SyncTo(resp), 0, 0
 	var flushing []*following
+	f.syncing = f.syncing[:0]
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			rp := &t.Partitions[j]
 			if g := f.session.partitions[partitionKey{t.TopicID, rp.Partition}]; g != nil {
-				f.handle(ctx, g, rp, syncTo.At(n, 0))
-				if len(rp.RecordBatches) > 0 && g.p.config.Load().disks() == state.EveryoneWaits {
+				to := syncTo.At(n, 0)
+				f.handle(ctx, g, rp, to)
+				bytes += len(rp.RecordBatches)
+				if to == 0 && len(rp.RecordBatches) > 0 && g.p.config.Load().disks() == state.EveryoneWaits {
 					flushing = append(flushing, g)
 				}
 			}
 			n++
 		}
 	}
-	// With flush.messages=1 the next fetch confirms what is on the disk. All these logs are being
-	// synced already, at the same time.
+	for _, s := range f.syncing { // only now, so that one commit of the journal takes them all
+		s.log.SyncTo(s.offset)
+	}
+	if bytes < awaitedBytes {
+		f.awaitSyncs(ctx)
+	}
+	// With flush.messages=1, a leader that asks for no sync may be Apache Kafka, which takes the next
+	// fetch as the confirmation. All these logs are being synced already, at the same time.
 	for _, g := range flushing {
 		if err := g.p.flush(g.epoch); err != nil {
 			f.after(g, err)
+		}
+	}
+}
+
+// A follower puts off its next fetch for up to syncPatience while its disk syncs what the leader
+// has asked for. That fetch then reports the disk for all partitions. A later report costs a round
+// trip more, see endFetches. After a response of awaitedBytes, fetching on matters more.
+const syncPatience, awaitedBytes = 2 * time.Millisecond, 1 << 20
+
+// awaitSyncs returns when the logs of f.syncing are durable, or after syncPatience.
+func (f *fetcher) awaitSyncs(ctx context.Context) {
+	if len(f.syncing) == 0 {
+		return
+	}
+	defer clear(f.syncing)
+	timer := time.NewTimer(syncPatience)
+	defer timer.Stop()
+	for _, s := range f.syncing {
+		for s.log.DurableOffset() < min(s.offset, s.log.End().Offset) {
+			select {
+			case <-f.news: // run takes the changes before it waits again
+			case <-timer.C:
+				return
+			case <-ctx.Done():
+				return
+			}
 		}
 	}
 }
@@ -279,7 +315,7 @@ func (f *fetcher) handle(ctx context.Context, g *following, rp *kmsg.FetchRespon
 	case state.Append:
 		err = g.p.appendFetched(g, rp)
 		if err == nil && syncTo > 0 {
-			g.p.syncTo(syncTo)
+			f.syncing = append(f.syncing, g.p.want(syncTo))
 		}
 		if t := g.p.throttleAt(rp.HighWatermark); err == nil && len(rp.RecordBatches) > 0 && t != nil {
 			now := time.Now()

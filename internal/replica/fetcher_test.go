@@ -24,7 +24,7 @@ type scriptedLeader struct {
 	asked   chan kmsg.Request
 	answers chan kmsg.Response
 	ended   chan struct{} // if set, has a token for each request that ends a fetch
-	syncTo  int64         // what the next answer asks for
+	syncTo  []int64       // what the next answer asks for, by partition
 }
 
 func (l *scriptedLeader) call(ctx context.Context, broker int32, _ string, req kmsg.Request) (kmsg.Response, error) {
@@ -89,9 +89,10 @@ func (l *scriptedLeader) answer(session int32, partitions ...func(*kmsg.FetchRes
 		t.Partitions = append(t.Partitions, p)
 		resp.Topics = append(resp.Topics, t)
 	}
-	if l.syncTo > 0 {
-		resp.UnknownTags.Set(10_002, binary.BigEndian.AppendUint64(nil, uint64(l.syncTo)))
-		l.syncTo = 0
+	if l.syncTo != nil {
+		tag, _ := binary.Append(nil, binary.BigEndian, l.syncTo) // it takes any slice of integers
+		resp.UnknownTags.Set(10_002, tag)
+		l.syncTo = nil
 	}
 	l.answers <- resp
 }

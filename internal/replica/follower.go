@@ -94,14 +94,13 @@ func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, lead
 	return nil
 }
 
-// syncTo has a follower's log synced up to offset at once, since somebody waits for that at its
-// leader. The leader hears of it; see synced.
-func (p *Partition) syncTo(offset int64) {
+// want takes in that the leader waits until a follower's log is durable up to offset. The caller
+// starts the sync. The leader hears of it; see synced.
+func (p *Partition) want(offset int64) awaitedSync {
 	p.mu.Lock()
-	log := p.mu.log
+	defer p.mu.Unlock()
 	p.mu.state.Want(offset)
-	p.mu.Unlock()
-	log.SyncTo(offset)
+	return awaitedSync{p.mu.log, offset}
 }
 
 // flush waits until all of a follower's log is on the disk.

@@ -54,9 +54,12 @@ type flusher struct {
 	awaited  awaitedSyncs
 	mu       struct {
 		sync.Mutex
-		awaited    []*Log // an acknowledgement waits for them; the first is next
-		queue      flushQueue
-		syncing    int  // goroutines that sync awaited logs
+		awaited []*Log // an acknowledgement waits for them; the first is next
+		queue   flushQueue
+		syncing int // goroutines that sync awaited logs
+		// wakeAt is when run looks at the queue next, at the latest; see at. A log that is due later
+		// needs no wake. Most logs leave the queue long before, when an acknowledgement waits.
+		wakeAt     int64
 		background bool // logs are being synced in the background
 	}
 }
@@ -110,7 +113,11 @@ func (f *flusher) scheduleLocked(l *Log, by int64) (first bool) {
 	} else {
 		heap.Fix(&f.mu.queue, l.queued.index)
 	}
-	return f.mu.queue[0] == l
+	if by-int64(syncTime) >= f.mu.wakeAt {
+		return false
+	}
+	f.mu.wakeAt = by - int64(syncTime)
+	return true
 }
 
 // bypass has the files of a due log synced at once, without the journal.
@@ -237,7 +244,12 @@ func (f *flusher) take(now time.Time) (awaited *Log, background []*Log, wait tim
 		break
 	}
 	f.mu.background = f.mu.background || len(background) > 0
-	return nil, background, cmp.Or(wait, time.Hour)
+	wait = cmp.Or(wait, time.Hour)
+	if promised := time.Duration(f.mu.wakeAt - f.at(now)); promised > 0 {
+		wait = min(wait, promised)
+	}
+	f.mu.wakeAt = f.at(now) + int64(wait)
+	return nil, background, wait
 }
 
 // nextAwaitedLocked takes out the log whose acknowledgement has waited longest; nil if none waits.
