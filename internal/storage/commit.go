@@ -188,6 +188,9 @@ func (l *Log) unjournaled() (e journal.Entry, end *Position, ok bool) {
 	from, end := l.durable.Load(), &l.end.Load().Position
 	e = journal.Entry{Log: l.name, Token: l.binding.token.Load(), Segment: end.SegmentBase, Pos: from.Pos, Bytes: end.Pos - from.Pos, NextOffset: end.Offset}
 	ok = e.Token != 0 && from.Pos >= 0 && from.SegmentBase == end.SegmentBase && 0 < e.Bytes && e.Bytes < bypassBytes
+	if a := l.active(); a != nil && a.HasUnsyncedAnchors() { // of a gap; after a roll, unsealed tells
+		ok = false
+	}
 	// Leader epochs may wait: above the recovery point, recovery takes them from the batches.
 	return e, end, ok && l.unsynced.Load()&^unsyncedEpochs == 0 && !l.unsealed() && l.usable() == nil
 }
@@ -199,9 +202,6 @@ func (l *Log) copyTo(b *journal.Batch, e journal.Entry) error {
 	i := segmentAt(segments, e.Segment) // the log may have rolled since
 	if i < 0 || segments[i].Base != e.Segment {
 		return fmt.Errorf("segment %d of %s is gone", e.Segment, l.tp)
-	}
-	if a := segments[i].Active(); a != nil && a.HasUnsyncedAnchors() {
-		return fmt.Errorf("segment %d of %s has a gap, whose anchors the journal cannot hold", e.Segment, l.tp)
 	}
 	p, err := segments[i].Pin()
 	if err != nil {
