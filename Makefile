@@ -36,7 +36,7 @@ cross: ## builds the product for macOS and Windows, and vets the packages that d
 	done
 
 upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
-	go test -count=1 -tags upgrade -timeout 12m -v -run TestRollingUpgrade ./internal/acceptance
+	go test -count=1 -tags upgrade -timeout 12m -v -run 'TestRollingUpgrade|TestJournalAfterDowngrade' ./internal/acceptance
 
 browser: ## the console in Chromium: axe-core inspects every page and form, narrow and wide, light and dark; the keyboard alone changes things; a broker stops; 10,000 records a second. PICTURES=folder keeps what it looks like
 	go test -count=1 -tags browser -timeout 30m -v -run TestBrowser ./internal/console $(if $(PICTURES),-screenshots $(abspath $(PICTURES)))
@@ -82,6 +82,7 @@ scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made
 hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the script that it prints, with the fix. FOR=2h is the time of the whole-system test
 	RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 	git grep -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's|(.*)/[^/]*:func (.*)|go test -run ^$$ -fuzz ^\2$$ -fuzztime $(or $(INPUTS),100000x) -fuzzminimizetime 100x ./\1|' | sh -ex
+	go test -count=1 -timeout 1h -run TestJournalPowerCuts ./internal/storage -replay-cuts 1
 	go test -count=1 -timeout 1h -run TestModel ./internal/controller -seed $$(date +%s) -seeds 200000
 	go test -count=1 -timeout 1h ./internal/sim -seed $$(date +%s) -seeds 40 -crashes 0
 	go test -count=1 -timeout 0 -v -run TestSystem ./internal/sim/system -for $(or $(FOR),20m)

@@ -46,6 +46,25 @@ func TestKill(t *testing.T) {
 	checkAcked(t, b.read(t, topic), acked, "at the end")
 }
 
+// TestJournalAfterApache kills ottla while its journal has records, and lets Apache Kafka use the
+// directory. The journal may be wrong for the segments then, so ottla must not replay it.
+func TestJournalAfterApache(t *testing.T) {
+	const topic = "journaled"
+	dir, acked := t.TempDir(), map[string]string{}
+	b := startBroker(t, dir)
+	b.create(t, topic, partitions)
+	b.killUnderLoad(t, topic, "ottla", 100, acked)
+	b = startApacheProcess(t, freePort(t), dir)
+	b.lead(t, topic, partitions)
+	b.killUnderLoad(t, topic, "apache", 100, acked)
+	b = startBroker(t, dir)
+	b.lead(t, topic, partitions)
+	checkAcked(t, b.read(t, topic), acked, "at the end")
+	if kept, _ := filepath.Glob(filepath.Join(dir, "ottla-journal.*")); len(kept) != 1 {
+		t.Errorf("quarantined journals: %v, want one", kept)
+	}
+}
+
 // ownFiles returns a topic's journal bindings and segment lists. They would be wrong once another
 // broker has changed the segments, so ottla relies on Apache Kafka to remove them.
 func ownFiles(t *testing.T, dir, topic string) []string {

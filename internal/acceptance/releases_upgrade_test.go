@@ -85,6 +85,27 @@ func TestRollingUpgrade(t *testing.T) {
 	c.checkReplicas(t)
 }
 
+// TestJournalAfterDowngrade kills a node while its journal has records, and lets the release use
+// the directory. The journal may be wrong for the segments then, so it must not be replayed.
+func TestJournalAfterDowngrade(t *testing.T) {
+	_, released := buildCommit(t, readRelease(t, upgradeFrom).Commit)
+	root := t.TempDir()
+	for i, build := range []program{released, ottlaCommand, released} {
+		n := startDataNode(t, build, root, nil)
+		if i == 0 {
+			n.create(t, "t")
+		}
+		for _, key := range []string{"a", "b"} {
+			must(t, clientOf(t, n.address).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: fmt.Append(nil, key, i)}).FirstErr())
+		}
+		n.kill()
+	}
+	n := startDataNode(t, ottlaCommand, root, nil)
+	equal(t, "the records", n.readAll(t, "t", 5), "0:a0 1:b0 2:a1 3:b1 4:a2 5:b2")
+	kept, _ := filepath.Glob(filepath.Join(root, "data", "ottla-journal.*"))
+	equal(t, "quarantined journals", words(len(kept)), "1")
+}
+
 // A rollingCluster has three nodes in processes of their own, each broker and controller.
 type rollingCluster struct {
 	members   []peer.Member

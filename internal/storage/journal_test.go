@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -310,8 +311,10 @@ func cutBeforeChanges(fsys *vfs.Mem, seed uint64, mu *sync.Mutex, cut func(vfs.O
 	})
 }
 
-// TestJournalPowerCuts cuts the power at every change to the disk that a script makes. For every
-// twentieth of these it cuts again at every change that the start makes.
+var replayCuts = flag.Int("replay-cuts", 20, "TestJournalPowerCuts interrupts the start after every `n`th power cut")
+
+// TestJournalPowerCuts cuts the power at every change to the disk that a script makes. After some of
+// these it cuts again at every change that the start makes; `make hunt` does after all.
 func TestJournalPowerCuts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -325,7 +328,7 @@ func TestJournalPowerCuts(t *testing.T) {
 				continue
 			}
 			var interrupted []*vfs.Mem
-			if i%20 == 0 {
+			if i%*replayCuts == 0 {
 				cutBeforeChanges(c.disk, uint64(i), new(sync.Mutex), func(_ vfs.Op, disk *vfs.Mem) { interrupted = append(interrupted, disk) })
 			}
 			c.check(t, c.disk)
