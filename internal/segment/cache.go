@@ -28,13 +28,13 @@ type Cache struct {
 	}
 }
 
-// NewCache returns a Cache of at most max open segments. 0 takes half of the descriptors and memory
-// maps that the process may have; the other half is left to connections, metadata, and files that
-// are open for a moment.
+// NewCache returns a Cache of at most max open segments. 0 takes two thirds of the descriptors and
+// half of the memory maps that the process may have. The rest is left to connections, metadata, and
+// files that are open for a moment.
 func NewCache(max int, logger *slog.Logger) *Cache {
 	if max == 0 {
 		files, maps := vfs.Limits()
-		max = min(files, maps) / 2
+		max = min(files/3*2, maps/2)
 	}
 	return &Cache{max: max, logger: logger}
 }
