@@ -35,12 +35,12 @@ func (s *session) keyed(suffix string, partitions, rate, seconds int) {
 }
 
 // keyedSteady returns a workload of 5 MB/s over each number of partitions. A quick run leaves out
-// the large ones.
+// the largest.
 func keyedSteady(partitions ...int) func(*session) {
 	return func(s *session) {
 		s.warmKeyed()
 		for _, n := range partitions {
-			if !s.quick || n <= 100 {
+			if !s.quick || n <= 1000 {
 				s.keyed("", n, 5000, s.checkpoints)
 			}
 		}

@@ -64,7 +64,7 @@ func (m *meter) result(bytes, records int64) (result, error) {
 	}
 	wall := r["wall_s"].(float64)
 	r["mb_s"], r["records_s"] = float64(bytes)/1e6/wall, float64(records)/wall
-	if cpu, ok := r["broker_cpu_s"].(float64); ok {
+	if cpu, ok := r["broker_cpu_s"].(float64); ok && records > 0 {
 		r["broker_cpu_s_per_gb"], r["broker_cpu_us_per_record"] = cpu/float64(bytes)*1e9, cpu/float64(records)*1e6
 	}
 	return r, nil
