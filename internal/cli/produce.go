@@ -182,7 +182,7 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 		return err
 	}
 	defer out.close()
-	topics.client, topics.adm = out.unsized, kadm.NewClient(out.unsized)
+	topics.adm = kadm.NewClient(out.unsized)
 	sizedByInput := p.create && p.keep // the first record says how many partitions a new topic needs
 	if p.topic != "" && !sizedByInput {
 		if err := topics.ensure(ctx, p.topic, p.partition); err != nil { // before somebody has typed the first record
@@ -244,6 +244,7 @@ func send(ctx context.Context, out *producer, source recordfile.Reader, p *produ
 			return err
 		}
 		topics.warnIfExpired(r)
+		topics.known[r.Topic].client = out.current
 		out.current.Produce(ctx, r, tally.add)
 	}
 	return nil

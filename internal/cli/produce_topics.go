@@ -25,7 +25,6 @@ import (
 // that a mistyped name creates no topic.
 type targetTopics struct {
 	*app
-	client      *kgo.Client
 	adm         *kadm.Client
 	create      bool // --create: create missing topics without asking
 	keep        bool // --keep-partitions: the input chooses the partitions
@@ -39,6 +38,8 @@ type targetTopic struct {
 	// grows is set if the topic was created for an input that chooses its partitions. A stream does
 	// not say how many there are, so they are added as records name them.
 	grows bool
+	// client took the topic's last record. A client that has taken none does not follow the topic.
+	client *kgo.Client
 	// retention is the age at which a record is deleted. It is 0 if records do not expire by their
 	// own timestamps, and after the warning about that.
 	retention time.Duration
@@ -111,14 +112,15 @@ func (t *targetTopics) grow(ctx context.Context, topic string, partition int32) 
 	if err = cmp.Or(err, added[topic].Err); err != nil {
 		return ask.Failed(what, err, added[topic].ErrMessage, "")
 	}
-	t.known[topic].partitions = partition + 1
+	target := t.known[topic]
+	target.partitions = partition + 1
 	ctx, cancel := context.WithTimeout(ctx, t.patience())
 	defer cancel()
 	for {
-		if leader, _, _ := t.client.PartitionLeader(topic, partition); leader >= 0 {
+		if leader, _, _ := target.client.PartitionLeader(topic, partition); leader >= 0 {
 			return nil
 		}
-		t.client.ForceMetadataRefresh()
+		target.client.ForceMetadataRefresh()
 		if err := sleep.For(ctx, 20*time.Millisecond); err != nil {
 			return ask.Failed(what, err, "", "it has no leader yet; see: "+quote.Command("ottla topic describe", "", topic))
 		}
