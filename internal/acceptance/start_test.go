@@ -227,11 +227,11 @@ func TestRefusedConfiguration(t *testing.T) {
 func TestUnknownKeyStarts(t *testing.T) {
 	log := new(logText)
 	b := start(t, ottla.Config{
-		Properties: map[string]string{"log.retention.huors": "5", "my.own.plugin": "on"},
+		Properties: map[string]string{"num.partitons": "5", "my.own.plugin": "on"},
 		Logger:     slog.New(slog.NewTextHandler(log, nil)),
 	})
-	log.await(t, "log.retention.huors")
-	log.await(t, "log.retention.hours") // the suggestion
+	log.await(t, "num.partitons")
+	log.await(t, "num.partitions") // the suggestion
 	dial(t, b.Addr()).createTopics(newTopic("t"))
 }
 
