@@ -46,6 +46,7 @@ alerts: ## Prometheus evaluates what `ottla generate` prints for it: each alert 
 
 manifests: ## the Helm chart: rendered, compared with deploy/kubernetes.yaml, and held against the schemas of Kubernetes
 	go test -count=1 -tags kubernetes -run 'TestManifest|TestPackage|TestSchemas|TestSettings' ./deploy $(UPDATE)
+	go -C deploy/tools test ./image
 
 kubernetes: manifests ## the chart on a real control plane, under load: updated, a node drained, a broker hung, one added and taken away as the load wants. As root on Linux; the first time builds Kubernetes, 10 minutes or more
 	go test -count=1 -tags kubernetes -run TestCluster -timeout 2h -v ./deploy

@@ -4,9 +4,6 @@ package main
 import (
 	"os"
 
-	// Mozilla's root certificates, for a system that has none, such as the container image.
-	_ "golang.org/x/crypto/x509roots/fallback"
-
 	"ottla/internal/cli"
 )
 

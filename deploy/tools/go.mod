@@ -7,7 +7,10 @@ tool (
 	helm.sh/helm/v4/cmd/helm
 )
 
-require github.com/google/go-containerregistry v0.22.1
+require (
+	github.com/google/go-containerregistry v0.22.1
+	golang.org/x/crypto/x509roots/fallback v0.0.0-20261202032733-168022f7de66
+)
 
 require (
 	dario.cat/mergo v1.0.1 // indirect

@@ -113,8 +113,8 @@ func settings(program string) (map[string]string, error) {
 	return built, nil
 }
 
-// root returns the image's files as a tar: the program, its working directory and /tmp. The same
-// program gives the same bytes.
+// root returns the image's files as a tar: the program, its working directory, /tmp, and root
+// certificates. The same program gives the same bytes.
 func root(program string) ([]byte, error) {
 	data, err := os.ReadFile(program)
 	if err != nil {
@@ -122,18 +122,25 @@ func root(program string) ([]byte, error) {
 	}
 	var files bytes.Buffer
 	w := tar.NewWriter(&files)
-	for _, h := range []tar.Header{
-		{Name: "tmp/", Typeflag: tar.TypeDir, Mode: 0o1777},
-		{Name: "data/", Typeflag: tar.TypeDir, Mode: 0o755, Uid: user, Gid: user},
-		{Name: filepath.Base(program), Typeflag: tar.TypeReg, Mode: 0o755, Size: int64(len(data))},
+	for _, f := range []struct {
+		tar.Header
+		content []byte
+	}{
+		{Header: tar.Header{Name: "tmp/", Typeflag: tar.TypeDir, Mode: 0o1777}},
+		{Header: tar.Header{Name: "data/", Typeflag: tar.TypeDir, Mode: 0o755, Uid: user, Gid: user}},
+		{Header: tar.Header{Name: "etc/", Typeflag: tar.TypeDir, Mode: 0o755}},
+		{Header: tar.Header{Name: "etc/ssl/", Typeflag: tar.TypeDir, Mode: 0o755}},
+		{Header: tar.Header{Name: "etc/ssl/certs/", Typeflag: tar.TypeDir, Mode: 0o755}},
+		{tar.Header{Name: rootsFile, Typeflag: tar.TypeReg, Mode: 0o644}, rootCertificates()},
+		{tar.Header{Name: filepath.Base(program), Typeflag: tar.TypeReg, Mode: 0o755}, data},
 	} {
-		h.ModTime = epoch
-		if err := w.WriteHeader(&h); err != nil {
+		f.ModTime, f.Size = epoch, int64(len(f.content))
+		if err := w.WriteHeader(&f.Header); err != nil {
 			return nil, err
 		}
-	}
-	if _, err := w.Write(data); err != nil {
-		return nil, err
+		if _, err := w.Write(f.content); err != nil {
+			return nil, err
+		}
 	}
 	if err := w.Close(); err != nil { // which ends the tar
 		return nil, err
