@@ -402,6 +402,9 @@ func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConf
 	if d.Log(tp) != nil {
 		return nil, fmt.Errorf("log directory %s already holds %s", d.o.Path, tp)
 	}
+	if err := d.checkLetterCase(tp); err != nil {
+		return nil, err
+	}
 	d.mu.Lock()
 	missing, ok := d.mu.missing[tp]
 	delete(d.mu.missing, tp)

@@ -57,8 +57,9 @@ type flusher struct {
 		awaited []*Log // an acknowledgement waits for them; the first is next
 		queue   flushQueue
 		syncing int // goroutines that sync awaited logs
-		// wakeAt is when run looks at the queue next, at the latest; see at. A log that is due later
-		// needs no wake. Most logs leave the queue long before, when an acknowledgement waits.
+		// wakeAt is when run looks at the queue next, at the latest; see at. A log that is due
+		// later needs no wake. Most logs leave the queue long before, when an acknowledgement
+		// waits.
 		wakeAt     int64
 		background bool // logs are being synced in the background
 	}

@@ -313,8 +313,8 @@ func cutBeforeChanges(fsys *vfs.Mem, seed uint64, mu *sync.Mutex, cut func(vfs.O
 
 var replayCuts = flag.Int("replay-cuts", 20, "TestJournalPowerCuts interrupts the start after every `n`th power cut")
 
-// TestJournalPowerCuts cuts the power at every change to the disk that a script makes. After some of
-// these it cuts again at every change that the start makes; `make hunt` does after all.
+// TestJournalPowerCuts cuts the power at every change to the disk that a script makes. After some
+// of these it cuts again at every change that the start makes; `make hunt` does after all.
 func TestJournalPowerCuts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
