@@ -59,6 +59,7 @@ func (c *Cluster) CreateTopics(ctx context.Context, req *kmsg.CreateTopicsReques
 		wanted[req.Topics[i].Topic] = &req.Topics[i]
 	}
 	created := []TopicCreated{}
+	var names []string // of the new topics
 	var errs []error
 	for _, t := range resp.Topics {
 		err := kerr.ErrorForCode(t.ErrorCode)
@@ -76,7 +77,10 @@ func (c *Cluster) CreateTopics(ctx context.Context, req *kmsg.CreateTopicsReques
 				is.Configs[s.Name] = *s.Value
 			}
 		}
-		created = append(created, is)
+		created, names = append(created, is), append(names, t.Topic)
+	}
+	if len(names) > 0 && !req.ValidateOnly {
+		c.awaitTopics(ctx, names)
 	}
 	return created, errors.Join(errs...)
 }
