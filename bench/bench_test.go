@@ -226,7 +226,8 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// ottla is measured with its defaults. A run without durable acknowledgements has a name of its own.
+// ottla is measured with its defaults. A run without durable acknowledgements has a name of its
+// own.
 func TestParties(t *testing.T) {
 	for _, c := range []struct {
 		w    workload

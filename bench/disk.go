@@ -24,7 +24,8 @@ import (
 type diskKind struct {
 	// filesystem is made on a loop device: xfs, or ext4 with its journal. "": the scratch folder's.
 	filesystem string
-	// cloud holds the broker's writes to those of a cloud's standard volume, see report.CloudWrites.
+	// cloud holds the broker's writes to those of a cloud's standard volume, see
+	// report.CloudWrites.
 	cloud bool
 }
 

@@ -6,8 +6,8 @@
 //
 // plan.go says which workloads there are, session.go how one is carried out, failover.go what
 // happens when a node fails, node.go how brokers live and die, disk.go what they store on, and
-// shelf.go in which state the machine's memory is. The package report beside it owns the file with the results and the
-// document.
+// shelf.go in which state the machine's memory is. The package report beside it owns the file with
+// the results and the document.
 //
 //	go run ./bench [flags]     measure
 //	go run ./bench -list       say which workloads there are

@@ -145,6 +145,11 @@ func TestLocalCluster(t *testing.T) {
 	write()
 
 	var restarted []cli.RestartedNode
+	other := launch(t, ottlaCommand, new(logText), t.TempDir())
+	other.awaitReady(t)
+	if notes, err := command(&restarted, "restart", "--yes", "-b", other.address); err == nil || !strings.Contains(notes, "is not one of those in") {
+		t.Errorf("a restart with the address of another cluster: %v\n%s", err, notes)
+	}
 	if notes, err := command(&restarted, "restart", "--yes"); err != nil || len(restarted) != 3 {
 		t.Errorf("restart: %v, %+v\n%s", err, restarted, notes)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os/exec"
 	"slices"
 	"strings"
@@ -32,6 +33,13 @@ type RestartedNode struct {
 	port   int32
 	broker bool       // else it is only a controller
 	local  *localNode // nil: a command restarts it
+}
+
+func (n RestartedNode) address() string { return net.JoinHostPort(n.host, number(n.port)) }
+
+// is reports whether a node of a local cluster is this one. Another cluster has the same ids.
+func (n RestartedNode) is(local *localNode) bool {
+	return local.id == n.ID && local.address == n.address()
 }
 
 func (n RestartedNode) line() (name, line string) {
@@ -80,7 +88,9 @@ func (a *app) clusterRestart() *cobra.Command {
 				if len(running) == 0 {
 					return usagef("no node of a cluster runs in %s; say how the nodes of another one are restarted: --command 'ssh $OTTLA_HOST …'", dir)
 				}
-				a.bootstrap = local.bootstrap()
+				if !a.given("bootstrap-server") {
+					a.bootstrap = local.bootstrap()
+				}
 			}
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -98,9 +108,10 @@ func (a *app) clusterRestart() *cobra.Command {
 			a.noteSingleReplicas(m.Topics)
 			if local != nil {
 				for i := range nodes {
-					at := slices.IndexFunc(local.nodes, func(n *localNode) bool { return n.id == nodes[i].ID })
+					at := slices.IndexFunc(local.nodes, nodes[i].is)
 					if at < 0 {
-						return fmt.Errorf("node %d is not one of those in %s", nodes[i].ID, dir)
+						return usagef("node %d at %s is not one of those in %s; say how the nodes of another cluster are restarted: --command 'ssh $OTTLA_HOST …'",
+							nodes[i].ID, nodes[i].address(), dir)
 					}
 					nodes[i].local = local.nodes[at]
 				}

@@ -258,8 +258,8 @@ func TestAppendGroup(t *testing.T) {
 	})
 }
 
-// TestFollowerSyncsWhenAsked: it syncs at once, fetches on if that takes long, and tells as soon as it is
-// done, although its fetch waits for records.
+// TestFollowerSyncsWhenAsked: it syncs at once, fetches on if that takes long, and tells as soon as
+// it is done, although its fetch waits for records.
 func TestFollowerSyncsWhenAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &scriptedLeader{asked: make(chan kmsg.Request), answers: make(chan kmsg.Response), ended: make(chan struct{}, 10)}

@@ -269,8 +269,8 @@ func (f *fetcher) handleAll(ctx context.Context, resp *kmsg.FetchResponse) {
 	if bytes < awaitedBytes {
 		f.awaitSyncs(ctx)
 	}
-	// With flush.messages=1, a leader that asks for no sync may be Apache Kafka, which takes the next
-	// fetch as the confirmation. All these logs are being synced already, at the same time.
+	// With flush.messages=1, a leader that asks for no sync may be Apache Kafka, which takes the
+	// next fetch as the confirmation. All these logs are being synced already, at the same time.
 	for _, g := range flushing {
 		if err := g.p.flush(g.epoch); err != nil {
 			f.after(g, err)
