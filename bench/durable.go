@@ -30,8 +30,25 @@ func (s *session) keyed(suffix string, partitions, rate, seconds int) {
 	}
 	flags := []string{"-topic", topic, "-partitions", strconv.Itoa(partitions), "-replicas", strconv.Itoa(s.nodes()), "-rate", strconv.Itoa(rate)}
 	s.quiet("keyed", append(flags, "-warm", "0s", "-time", "100ms")...)
-	s.sync()
+	if partitions > 5000 {
+		s.awaitLeaderEpochs(topic, partitions)
+	}
+	if s.sync(); rate == 0 {
+		flags = append(flags, "-warm", s.duration(s.seconds*2/3))
+	}
 	s.measure(fmt.Sprint(suffix, "/", partitions), "keyed", append(flags, "-time", s.duration(seconds))...)
+}
+
+// awaitLeaderEpochs waits until all partitions of a topic have a leader-epoch checkpoint. A broker
+// writes that once for each leadership. For thousands of partitions it keeps a limited disk busy
+// for longer than a measurement takes.
+func (s *session) awaitLeaderEpochs(topic string, partitions int) {
+	for began := time.Now(); time.Since(began) < 5*time.Minute && s.ctx.Err() == nil; time.Sleep(time.Second) {
+		files, _ := filepath.Glob(filepath.Join(s.cluster[0].Data, topic+"-*", "leader-epoch-checkpoint")) // the pattern is valid
+		if len(files) == partitions {
+			return
+		}
+	}
 }
 
 // keyedSteady returns a workload of 5 MB/s over each number of partitions. A quick run leaves out
