@@ -17,9 +17,10 @@ import (
 const journalFile = "ottla-journal"
 
 // bypassBytes is how many bytes of a log, at least, are synced in their segment and not copied to
-// the journal. That takes three requests to the disk. A cloud volume of 3,000 requests and 125 MB a
-// second writes about so many bytes in the same time.
-const bypassBytes = 128 << 10
+// the journal. That takes three requests to the disk, while the journal writes each byte twice. At
+// this size both come to some 62 MB a second on a cloud volume of 3,000 requests and 125 MB a
+// second.
+const bypassBytes = 64 << 10
 
 // A committer makes the appends to the logs of a Dir durable through its journal: a group commit.
 // It takes all logs that have become due during the last commit, and has no timer.

@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// A sweep takes sweepTime, or less if the commits meanwhile take sweepShare of the journal. The
-	// journal holds the commits of two sweeps at most. Linux writes dirty pages back after 30 s, so
-	// a longer sweep would save few writes.
+	// A sweep takes sweepTime, or less if the commits meanwhile take sweepShare of the room that
+	// the journal had at its start. The journal holds the commits of two sweeps at most, so under a
+	// steady load each takes a third of it, and the last third is left for a sweep that is late.
+	// Linux writes dirty pages back after 30 s, so a longer sweep would save few writes.
 	sweepTime  = 30 * time.Second
-	sweepShare = 0.4
+	sweepShare = 0.5
 	// sweepStep is how often a sweep syncs the logs that have become due.
 	sweepStep = 50 * time.Millisecond
 	// logsPerThread is how many due logs a step syncs one after the other, before it takes a second
@@ -37,7 +38,9 @@ type sweeper struct {
 	d    *Dir
 	wake chan struct{} // one slot: dirty has logs
 	full atomic.Bool   // a commit has found no room since the last release
-	mu   struct {
+	// released is the mark of the last sweep. Only run uses it.
+	released journal.Mark
+	mu       struct {
 		sync.Mutex
 		dirty map[*Log]struct{} // have had entries since the last sweep began
 	}
@@ -81,6 +84,7 @@ func (s *sweeper) run(ctx context.Context) {
 // flight holds the flush slots of its logs, so the sweep syncs its bytes too.
 func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 	mark, began := j.Mark(), time.Now()
+	budget := sweepShare * (1 - j.UsedSince(s.released))
 	s.mu.Lock()
 	left := slices.Collect(maps.Keys(s.mu.dirty))
 	clear(s.mu.dirty)
@@ -89,8 +93,8 @@ func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 		if err := sleep.For(ctx, sweepStep); err != nil {
 			return err
 		}
-		progress := max(float64(time.Since(began))/float64(sweepTime), j.UsedSince(mark)/sweepShare)
-		if s.full.Load() || s.d.cache.Load() > cacheFull && s.pending(len(left)) >= s.d.cache.Share()/4 {
+		progress := max(float64(time.Since(began))/float64(sweepTime), j.UsedSince(mark)/budget)
+		if budget <= 0 || s.full.Load() || s.d.cache.Load() > cacheFull && s.pending(len(left)) >= s.d.cache.Share()/4 {
 			progress = 1
 		}
 		due := max(0, len(left)-int(math.Ceil(float64(all)*max(0, 1-progress))))
@@ -103,6 +107,7 @@ func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 		nudge(s.wake) // also if no log is dirty: the commit that was in flight is not released yet
 	}
 	s.full.Store(false)
+	s.released = mark
 	if err := j.Release(mark); err != nil && !errors.Is(err, journal.ErrFull) { // then a later sweep does it
 		return s.d.health.fail(err)
 	}
