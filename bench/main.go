@@ -167,10 +167,16 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 
 	r := &runner{options: o, size: size, warmth: warmth, load: load, binary: binary, work: work, raw: fresh,
 		id: time.Now().UTC().Format("2006-01-02T15:04:05Z"), log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
-	if r.scale = full; o.quick {
-		r.scale = quick
-	} else if r.shelf, err = newShelf(filepath.Join(work, "shelf")); err != nil {
-		return err
+	if r.scale = quick; !o.quick {
+		r.scale = full
+		release, err := holdSurplus()
+		if err != nil {
+			return err
+		}
+		defer release()
+		if r.shelf, err = newShelf(filepath.Join(work, "shelf")); err != nil {
+			return err
+		}
 	}
 	minutes := 0.0
 	for _, w := range chosen {

@@ -43,7 +43,7 @@ func newShelf(folder string) (shelf, error) {
 	if err := unix.Sysinfo(&info); err != nil {
 		return shelf{}, fmt.Errorf("ask for the machine's memory: %w", err)
 	}
-	s := shelf{folder: folder, memory: int64(info.Totalram) * int64(info.Unit), room: 20 << 30}
+	s := shelf{folder: folder, memory: min(int64(info.Totalram)*int64(info.Unit), usable), room: 20 << 30}
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		return shelf{}, err
 	}
@@ -129,27 +129,52 @@ func (s *shelf) drop() error {
 // spare.
 const needed = 3 << 30
 
+// usable is how much of the machine's memory a run uses, in bytes. It holds the rest from its start
+// to its end. To take and release 20 GB for each measurement would last longer than that does.
+const usable = 6 << 30
+
+// holdSurplus takes the memory beyond usable until the caller releases it.
+func holdSurplus() (release func(), err error) {
+	info, err := meminfo()
+	if err != nil {
+		return func() {}, err
+	}
+	return take(int(*info.MemAvailableBytes) - usable)
+}
+
+func meminfo() (procfs.Meminfo, error) {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return procfs.Meminfo{}, err
+	}
+	info, err := proc.Meminfo()
+	if err != nil {
+		return info, fmt.Errorf("ask for the machine's memory: %w", err)
+	}
+	return info, nil
+}
+
 // hold takes all free memory until the caller releases it. A page that is new to a broker is then
 // one that the kernel takes from an old file. Without that, a broker at a low rate gets pages that
 // the host has taken back, and its figures tell what the host needs to find a page, which differs
 // from minute to minute. If there are few old files in memory, some of it is left free. In a
 // container that may use less memory than the machine has, the kernel would kill this process.
 func hold() (release func(), err error) {
-	proc, err := procfs.NewDefaultFS()
+	info, err := meminfo()
 	if err != nil {
 		return func() {}, err
 	}
-	info, err := proc.Meminfo()
-	if err != nil {
-		return func() {}, fmt.Errorf("ask for the machine's memory: %w", err)
-	}
-	free := int(*info.MemFreeBytes) - max(0, needed-int(*info.CachedBytes))
-	if free <= 0 {
+	return take(int(*info.MemFreeBytes) - max(0, needed-int(*info.CachedBytes)))
+}
+
+// take occupies so many bytes of memory until the caller releases them.
+func take(bytes int) (release func(), err error) {
+	if bytes <= 0 {
 		return func() {}, nil
 	}
-	b, err := unix.Mmap(-1, 0, free, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_POPULATE)
+	b, err := unix.Mmap(-1, 0, bytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_POPULATE)
 	if err != nil {
-		return func() {}, fmt.Errorf("take %d bytes of memory: %w", free, err)
+		return func() {}, fmt.Errorf("take %d bytes of memory: %w", bytes, err)
 	}
 	return func() { _ = unix.Munmap(b) }, nil // what was mapped can be unmapped
 }
