@@ -255,6 +255,23 @@ func TestAppendGroup(t *testing.T) {
 		expect("before the release", 0)
 		group.Release()
 		expect("after it", 1)
+
+		s.Arm()
+		_, err = p.Append(b, h, AppendOptions{LeaderEpoch: -1, Acks: -1, Group: &group})
+		f.ok(err)
+		f.append(p, "y") // a request that is stuck must not hold back that of another producer
+		if wakes != 2 {
+			t.Errorf("%d wakes after an append outside the group, want 2", wakes)
+		}
+		group.Release()
+
+		s.Arm()
+		_, err = p.Append(b, h, AppendOptions{LeaderEpoch: -1, Acks: -1, Group: &group})
+		f.ok(err)
+		group.enter(new(directory))
+		if synctest.Wait(); wakes != 3 || p.view.Load().log.DurableOffset() != 4 {
+			t.Errorf("before an append to another disk: %d wakes, durable up to %d; want 3 and 4", wakes, p.view.Load().log.DurableOffset())
+		}
 	})
 }
 

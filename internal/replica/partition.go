@@ -218,7 +218,7 @@ type AppendOptions struct {
 	// Coordinator marks a batch of the coordinator that leads this partition. Nothing of its
 	// producer is checked.
 	Coordinator bool
-	// Group, if set, holds back the sync and the wakes until its Release.
+	// Group, if set, holds back the sync and the wakes of followers until its Release.
 	Group *AppendGroup
 	// The rest is about transactions, see [storage.LeaderAppend].
 	Joined     *storage.Joining
@@ -257,6 +257,9 @@ func (p *Partition) Append(batch []byte, h record.Header, o AppendOptions) (Appe
 	if o.Coordinator {
 		check = v.check
 	}
+	if o.Group != nil {
+		o.Group.enter(p.dir.Load())
+	}
 	a, err := v.log.AppendAsLeader(batch, h, storage.LeaderAppend{
 		LeaderEpoch: v.leaderEpoch, Check: check, Now: o.Now, Coordinator: o.Coordinator, Awaited: awaited && o.Group == nil,
 		Joined: o.Joined, Unverified: o.Unverified, TxnVersion: o.TxnVersion,
@@ -278,23 +281,20 @@ func (p *Partition) Append(batch []byte, h record.Header, o AppendOptions) (Appe
 		p.metrics.received(len(batch), int(h.Count))
 		p.received.Add(int64(len(batch)))
 	}
-	var own wakes
-	w := &own
-	if o.Group != nil {
-		if w = &o.Group.wakes; awaited {
-			o.Group.syncs = append(o.Group.syncs, awaitedSync{v.log, a.End.Offset})
-		}
+	if o.Group != nil && awaited {
+		o.Group.syncs = append(o.Group.syncs, awaitedSync{v.log, a.End.Offset})
 	}
-	if err := p.appended(v.leaderEpoch, a.End, awaited, w); err != nil {
+	if err := p.appended(v.leaderEpoch, a.End, awaited, o.Group); err != nil {
 		return Appended{}, err
 	}
-	own.run()
 	return Appended{a, v.leaderEpoch}, nil
 }
 
 // appended moves the high watermark after an append. epoch is its leader epoch, and end the end
 // of the log after it. If awaited is set, somebody waits until all in-sync replicas have synced it.
-func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, w *wakes) error {
+// Followers are woken at once, or by the group if there is one.
+func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, group *AppendGroup) error {
+	var w wakes
 	p.mu.Lock()
 	if p.mu.state == nil || p.mu.state.Role() != state.Leader || epoch < p.mu.since || p.mu.gone != nil {
 		p.mu.Unlock()
@@ -310,10 +310,15 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, w 
 	}
 	p.mu.ages.Append(end.Offset, at.Sub(p.set.started))
 	if p.mu.state.Appended(p.mu.log.End().Offset, &env) {
-		p.movedLocked(w)
+		p.movedLocked(&w)
 	}
-	p.mu.subs.fire(w, LogEnd)
+	if group == nil {
+		p.mu.subs.fire(&w, LogEnd)
+	} else {
+		group.appended = append(group.appended, p)
+	}
 	p.mu.Unlock()
+	w.run()
 	return nil
 }
 
