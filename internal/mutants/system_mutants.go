@@ -65,8 +65,8 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "the journal's space is reused before its logs are synced", file: "internal/storage/sweep.go",
-		old: "	for all := len(left); len(left) > 0; {",
-		new: "	for all := len(left); len(left) > 0 && all < 0; {",
+		old: "		s.putBack(s.flush(due))",
+		new: "		s.putBack(s.flush(due[:0]))",
 	},
 	{
 		name: "a truncation leaves the journal's entries in force", file: "internal/storage/binding.go",

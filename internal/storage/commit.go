@@ -156,9 +156,10 @@ func (c *committer) commit(g *group) {
 	if len(g.logs) == 0 {
 		return
 	}
-	c.sweeper.add(g.logs) // before the commit: see sweeper.sweep
+	j := c.journal.Load()
+	c.sweeper.add(g.logs, j.Mark()) // before the commit: see sweeper.needed
 	begun, bytes := time.Now(), g.batch.Bytes()
-	err := c.journal.Load().Commit(g.batch)
+	err := j.Commit(g.batch)
 	switch {
 	case err == nil:
 		c.d.metrics.committed(begun, bytes)

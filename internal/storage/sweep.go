@@ -3,8 +3,6 @@ package storage
 import (
 	"context"
 	"errors"
-	"maps"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,12 +13,14 @@ import (
 )
 
 const (
-	// A sweep takes sweepTime, or less if the commits meanwhile take sweepShare of the room that
-	// the journal had at its start. The journal holds the commits of two sweeps at most, so under a
-	// steady load each takes a third of it, and the last third is left for a sweep that is late.
-	// Linux writes dirty pages back after 30 s, so a longer sweep would save few writes.
+	// A log is synced within sweepTime of its first entry in the journal, and before later commits
+	// take sweepShare of the journal. Linux writes dirty pages back after 30 s, so a longer time
+	// would save few writes. The rest of the journal is left for a sweep that is late.
 	sweepTime  = 30 * time.Second
-	sweepShare = 0.5
+	sweepShare = 0.7
+	// releaseShare is how much of the journal a release frees, at least, unless it frees all. It
+	// takes two fsyncs, during which commits wait.
+	releaseShare = 1.0 / 16
 	// sweepStep is how often a sweep syncs the logs that have become due.
 	sweepStep = 50 * time.Millisecond
 	// logsPerThread is how many due logs a step syncs one after the other, before it takes a second
@@ -31,31 +31,43 @@ const (
 	cacheFull = 0.9
 )
 
-// A sweeper checkpoints the journal. It syncs the segment files of all logs that have entries in
-// it, and then releases these. One sweep follows the other. Each spreads its syncs evenly over its
-// time, so that they do not delay commits.
+// A sweeper checkpoints the journal. It syncs the segment files of the logs that have entries in
+// it, the one with the oldest entry first, and releases the commits that no log needs any more. It
+// syncs at the slowest even pace that meets every log's deadline, so that it does not delay
+// commits.
 type sweeper struct {
 	d    *Dir
-	wake chan struct{} // one slot: dirty has logs
+	wake chan struct{} // one slot: the queue has logs
 	full atomic.Bool   // a commit has found no room since the last release
-	// released is the mark of the last sweep. Only run uses it.
-	released journal.Mark
-	mu       struct {
+	mu   struct {
 		sync.Mutex
-		dirty map[*Log]struct{} // have had entries since the last sweep began
+		queue  []journaledLog    // oldest first
+		queued map[*Log]struct{} // the logs that need no further place in the queue
 	}
 }
 
-func (s *sweeper) init(d *Dir) {
-	s.d, s.wake, s.mu.dirty = d, make(chan struct{}, 1), map[*Log]struct{}{}
+// A journaledLog is a log whose segment file may lack what the journal has.
+type journaledLog struct {
+	*Log
+	mark  journal.Mark // before its first such entry
+	since time.Time
 }
 
-// add has logs synced by the next sweep. The caller holds their flush slots.
-func (s *sweeper) add(logs []*Log) {
+func (s *sweeper) init(d *Dir) {
+	s.d, s.wake, s.mu.queued = d, make(chan struct{}, 1), map[*Log]struct{}{}
+}
+
+// add queues the logs of the commit that follows mark. The caller holds their flush slots until
+// that commit is over.
+func (s *sweeper) add(logs []*Log, mark journal.Mark) {
+	now := time.Now()
 	s.mu.Lock()
-	first := len(s.mu.dirty) == 0
+	first := len(s.mu.queue) == 0
 	for _, l := range logs {
-		s.mu.dirty[l] = struct{}{}
+		if _, ok := s.mu.queued[l]; !ok {
+			s.mu.queued[l] = struct{}{}
+			s.mu.queue = append(s.mu.queue, journaledLog{l, mark, now})
+		}
 	}
 	s.mu.Unlock()
 	if first {
@@ -77,52 +89,92 @@ func (s *sweeper) run(ctx context.Context) {
 	}
 }
 
-// sweep releases what has been committed so far.
-//
-// The mark is taken before the logs, and a log is added before its commit. So the logs of all
-// commits before the mark are among those of this sweep or an earlier one. A commit that is in
-// flight holds the flush slots of its logs, so the sweep syncs its bytes too.
+// sweep syncs logs and releases commits until the queue is empty.
 func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
-	mark, began := j.Mark(), time.Now()
-	budget := sweepShare * (1 - j.UsedSince(s.released))
-	s.mu.Lock()
-	left := slices.Collect(maps.Keys(s.mu.dirty))
-	clear(s.mu.dirty)
-	s.mu.Unlock()
-	for all := len(left); len(left) > 0; {
+	released, _ := s.needed(j)
+	for owed := 0.0; ; { // logs, with the fraction that earlier steps have left
+		mark, began := j.Mark(), time.Now()
 		if err := sleep.For(ctx, sweepStep); err != nil {
 			return err
 		}
-		progress := max(float64(time.Since(began))/float64(sweepTime), j.UsedSince(mark)/budget)
-		if budget <= 0 || s.full.Load() || s.d.cache.Load() > cacheFull && s.pending(len(left)) >= s.d.cache.Share()/4 {
-			progress = 1
-		}
-		due := max(0, len(left)-int(math.Ceil(float64(all)*max(0, 1-progress))))
-		left = append(left[due:], s.flush(left[:due])...)
+		var due []journaledLog
+		due, owed = s.takeDue(j, owed, progress(j, mark, began))
+		s.putBack(s.flush(due))
 		if err := s.d.health.err(); err != nil {
 			return err
 		}
+		from, done := s.needed(j)
+		if done || j.UsedSince(released)-j.UsedSince(from) >= releaseShare || s.full.Load() {
+			s.full.Store(false)
+			if err := j.Release(from); err == nil {
+				released = from
+			} else if !errors.Is(err, journal.ErrFull) { // else a later step or sweep does it
+				return s.d.health.fail(err)
+			}
+		}
+		if done {
+			return nil
+		}
 	}
-	if j.Mark() != mark {
-		nudge(s.wake) // also if no log is dirty: the commit that was in flight is not released yet
-	}
-	s.full.Store(false)
-	s.released = mark
-	if err := j.Release(mark); err != nil && !errors.Is(err, journal.ErrFull) { // then a later sweep does it
-		return s.d.health.fail(err)
-	}
-	return nil
 }
 
-// pending returns how many logs wait for a sweep, given those of the present one.
-func (s *sweeper) pending(present int) int {
+// progress returns which part of its time is over for a log that was queued at mark and since.
+func progress(j *journal.Journal, mark journal.Mark, since time.Time) float64 {
+	return max(float64(time.Since(since))/float64(sweepTime), j.UsedSince(mark)/sweepShare)
+}
+
+// takeDue takes the logs out of the queue that are to be synced after a step of the given progress.
+// owed is the fraction of a log that was due before, and rest the one that is now.
+func (s *sweeper) takeDue(j *journal.Journal, owed, step float64) (due []journaledLog, rest float64) {
+	crowded := s.d.cache.Load() > cacheFull
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return present + len(s.mu.dirty)
+	more := 0.0
+	for i, l := range s.mu.queue {
+		if i+1 < len(s.mu.queue) && s.mu.queue[i+1].mark == l.mark {
+			continue // the last log of a commit stands for all
+		}
+		// This log and those before it have to be synced in the time that it has left.
+		left := max(0, 1-progress(j, l.mark, l.since))
+		more = max(more, (float64(i+1)-owed)*step/(step+left))
+	}
+	n := min(int(owed+more+1e-9), len(s.mu.queue))
+	rest = max(0, owed+more-float64(n))
+	if s.full.Load() || crowded && len(s.mu.queue) >= s.d.cache.Share()/4 {
+		n, rest = len(s.mu.queue), 0
+	}
+	due, s.mu.queue = slices.Clone(s.mu.queue[:n]), slices.Delete(s.mu.queue, 0, n)
+	for _, l := range due {
+		delete(s.mu.queued, l.Log)
+	}
+	return due, rest
 }
 
-// flush syncs logs, and returns those that have to be tried again.
-func (s *sweeper) flush(logs []*Log) (again []*Log) {
+// putBack returns logs to the front of the queue that could not be synced.
+func (s *sweeper) putBack(logs []journaledLog) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.queue = slices.Insert(s.mu.queue, 0, logs...)
+}
+
+// needed returns the mark before which no commit is needed any more. done says that the queue is
+// empty.
+//
+// A log is queued before its commit, and leaves the queue before its sync. That sync waits for the
+// log's flush slot, and so covers a commit in flight. The journal's mark is taken before the queue
+// is read. So each log of an earlier commit is either synced or in the queue.
+func (s *sweeper) needed(j *journal.Journal) (from journal.Mark, done bool) {
+	from = j.Mark()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.mu.queue) == 0 {
+		return from, true
+	}
+	return s.mu.queue[0].mark, false
+}
+
+// flush syncs logs, and returns those that have to be tried again, in their order.
+func (s *sweeper) flush(logs []journaledLog) (again []journaledLog) {
 	synced := make([]bool, len(logs))
 	concurrently(min(s.d.o.FlushThreads, 1+len(logs)/logsPerThread), len(logs), func(i int) {
 		// The holder of the slot may be waiting until other logs are synced and can be closed.
