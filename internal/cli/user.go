@@ -18,7 +18,7 @@ import (
 )
 
 func (a *app) users() *cobra.Command {
-	return plural(group("user", "Users who log in by SCRAM: list, create, new password, delete.", a.userList(), a.userCreate(), a.userPassword(), a.userDelete()))
+	return plural(group("user", "Users who authenticate with SCRAM: list, create, new password, delete.", a.userList(), a.userCreate(), a.userPassword(), a.userDelete()))
 }
 
 var userListing = listing[ask.User]{
@@ -47,7 +47,7 @@ func (a *app) userList() *cobra.Command {
 }
 
 func (a *app) userCreate() *cobra.Command {
-	return a.setPassword("create", "Create a user. Without --password-stdin the command makes up a password, and prints it.", func(name string, known bool) error {
+	return a.setPassword("create", "Create a user. Without --password-stdin the command makes up a password, and prints the user's client properties.", func(name string, known bool) error {
 		if known {
 			return ask.Failed("create user "+name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", name)+" gives the user a new password")
 		}
@@ -56,7 +56,7 @@ func (a *app) userCreate() *cobra.Command {
 }
 
 func (a *app) userPassword() *cobra.Command {
-	return a.setPassword("password", "Give a user a new password. Who is logged in stays so.", func(name string, known bool) error {
+	return a.setPassword("password", "Give a user a new password. Open connections stay authenticated.", func(name string, known bool) error {
 		if !known {
 			return ask.Failed("look up user "+name, kerr.ResourceNotFound, "", "ottla user list shows who there is")
 		}
@@ -97,13 +97,27 @@ func (a *app) setPassword(verb, short string, check func(name string, known bool
 			if u.Mechanisms, err = a.ask(client).SetPassword(ctx, u.Name, password); err != nil {
 				return err
 			}
-			return blocks(a, []ask.User{u}, func(u ask.User) string { return u.Name }, func(w io.Writer, u ask.User) {
-				fmt.Fprintf(w, "%s can log in by %s\n", u.Name, strings.Join(u.Mechanisms, " and "))
-				if u.Password != "" {
-					fmt.Fprintf(w, "password %s\n", u.Password)
-				}
-			})
+			return a.showUser(u)
 		},
+	})
+}
+
+// showUser prints a user as a file of client properties. Without a password that the command has
+// made up, that is only a comment.
+func (a *app) showUser(u ask.User) error {
+	c, err := a.clientConfig()
+	var properties string
+	if err == nil && u.Password != "" {
+		properties, err = c.ForScramUser(u.Name, u.Password)
+	}
+	if err != nil {
+		return err
+	}
+	return blocks(a, []ask.User{u}, func(u ask.User) string { return u.Name }, func(w io.Writer, u ask.User) {
+		fmt.Fprintf(w, "# %s can authenticate with %s\n", u.Name, strings.Join(u.Mechanisms, " and "))
+		for line := range strings.Lines(properties) {
+			fmt.Fprintf(w, "%s\n", strings.TrimSuffix(line, "\n"))
+		}
 	})
 }
 
@@ -125,7 +139,7 @@ func (a *app) newPassword(given bool) (string, error) {
 func (a *app) userDelete() *cobra.Command {
 	var d deletion
 	return a.leaf(leaf{
-		use: "delete NAME…", short: "Delete users. Who is logged in stays so until the connection ends.",
+		use: "delete NAME…", short: "Delete users. Their open connections stay authenticated.",
 		example: "ottla user delete alice", args: cobra.MinimumNArgs(1), result: []ask.Deleted{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVar(&d.ifExists, "if-exists", false, "a user that does not exist is no error")

@@ -1,0 +1,61 @@
+package clientconfig
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"unicode/utf16"
+)
+
+// ForScramUser returns the client properties, in Java's syntax, with which another user reaches the
+// same brokers by SCRAM-SHA-512. They have c's addresses and trust store, and none of its secrets.
+func (c *Config) ForScramUser(name, password string) (string, error) {
+	seeds, err := c.Seeds()
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	add := func(key, value string) {
+		if value != "" {
+			fmt.Fprintf(&text, "%s=%s\n", key, escapeValue(value))
+		}
+	}
+	add(addressKey, strings.Join(seeds, ","))
+	protocol := strings.ToUpper(c.values["security.protocol"])
+	if !strings.HasPrefix(protocol, "SASL_") {
+		text.WriteString("# this command did not use SASL: check that the address is that of a SASL listener\n")
+	}
+	if strings.HasSuffix(protocol, "SSL") {
+		add("security.protocol", "SASL_SSL")
+		add("ssl.truststore.type", c.values["ssl.truststore.type"])
+		if path, err := filepath.Abs(c.values[trustStoreKey]); err == nil && c.Has(trustStoreKey) {
+			add(trustStoreKey, path)
+		}
+		if c.Has("ssl.truststore.password") {
+			text.WriteString("# add ssl.truststore.password\n")
+		}
+	} else {
+		add("security.protocol", "SASL_PLAINTEXT")
+	}
+	add("sasl.mechanism", "SCRAM-SHA-512")
+	inQuotes := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace
+	add("sasl.jaas.config", fmt.Sprintf(`org.apache.kafka.common.security.scram.ScramLoginModule required username="%s" password="%s";`,
+		inQuotes(name), inQuotes(password)))
+	return text.String(), nil
+}
+
+// escapeValue writes a value in ASCII, as java.util.Properties reads it.
+func escapeValue(value string) string {
+	var text strings.Builder
+	for _, unit := range utf16.Encode([]rune(value)) {
+		switch {
+		case unit == '\\':
+			text.WriteString(`\\`)
+		case unit < ' ' || unit > '~':
+			fmt.Fprintf(&text, `\u%04x`, unit)
+		default:
+			text.WriteByte(byte(unit))
+		}
+	}
+	return text.String()
+}
