@@ -1,5 +1,9 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
-.PHONY: build image release test race lint cross upgrade browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate bench performance
+.DEFAULT_GOAL := build
+.PHONY: help build image release test race lint cross upgrade browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate bench performance
+
+help: ## lists the targets
+	@sed -nE 's/^([a-z]+):.*## /\1\t/p' Makefile | expand -t 13
 
 build: ## the one static binary, ./ottla
 	CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o ottla ./cmd/ottla
@@ -14,10 +18,10 @@ release: ## dist/: binaries, an image and the chart, of the commit that is check
 	go run ./internal/release dist
 	$(if $(TWICE),go test -count=1 -tags release -timeout 1h ./internal/release -released $(CURDIR)/dist)
 
-test:
+test: ## everything that needs only Go
 	go test ./...
 
-race:
+race: ## the same with the race detector
 	go test -race -timeout 1h ./...
 
 lint: cross ## vet also sees the tests that are run by hand, or nobody would notice that they no longer compile
@@ -91,7 +95,7 @@ hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that n
 	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./chaos -for 20m -cuts 50 -seed $$(date +%s)
 	go test -count=1 -timeout 1h -tags conformance -parallel 4 -v ./conformance -retries 0
 
-generate:
+generate: ## the files that are made from Kafka's schemas
 	go generate ./...
 
 bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, BYTES, WARM, QUICK=1: bench/plan.go
