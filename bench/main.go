@@ -11,6 +11,7 @@
 //
 //	go run ./bench [flags]     measure
 //	go run ./bench -list       say which workloads there are
+//	go run ./bench -details    write the goals and all figures, for developers
 //	go run ./bench -render     write the document from the results again
 package main
 
@@ -70,6 +71,7 @@ type options struct {
 	docs      string // the folder of performance.md
 	list      bool
 	render    bool
+	details   bool
 }
 
 func run(ctx context.Context, args []string) error {
@@ -87,11 +89,15 @@ func run(ctx context.Context, args []string) error {
 	f.StringVar(&o.docs, "docs", published, "`folder` of performance.md and performance/results.jsonl")
 	f.BoolVar(&o.list, "list", false, "list the workloads and how long they take")
 	f.BoolVar(&o.render, "render", false, "write the document from the results file again, measure nothing")
+	f.BoolVar(&o.details, "details", false, "write the goals and all figures of the results file into the scratch folder, measure nothing")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if o.list {
 		return list(os.Stdout)
+	}
+	if o.details {
+		return details(o)
 	}
 	if o.render {
 		return render(o.docs)
@@ -245,35 +251,35 @@ func readResults(docs string) (report.Results, error) {
 	return rs, nil
 }
 
-// render writes the document and its pictures from the results file, and removes pictures that it
-// no longer has.
+// render writes the document from the results file.
 func render(docs string) error {
 	rs, err := readResults(docs)
 	if err != nil {
 		return err
 	}
-	folder := filepath.Join(docs, "performance")
-	notes, err := os.ReadFile(filepath.Join(folder, "notes.md"))
+	notes, err := os.ReadFile(filepath.Join(docs, "performance", "notes.md"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	d := report.Render(rs, string(notes))
-	old, err := filepath.Glob(filepath.Join(folder, "*.svg"))
+	if err = nil; docs == published {
+		err = page.Write("README.md", "figures", report.InShort(rs))
+	}
+	return errors.Join(err, os.WriteFile(filepath.Join(docs, "performance.md"), report.Render(rs, string(notes)), 0o644))
+}
+
+// details writes the report for developers and its pictures into the scratch folder.
+func details(o options) error {
+	rs, err := readResults(o.docs)
 	if err != nil {
 		return err
 	}
-	for _, path := range old {
-		if _, ok := d.Pictures[filepath.Base(path)]; !ok {
-			err = errors.Join(err, os.Remove(path))
-		}
-	}
+	d, path := report.Details(rs), filepath.Join(o.dir, "details.md")
+	err = errors.Join(os.MkdirAll(o.dir, 0o755), os.WriteFile(path, d.Markdown, 0o644))
 	for name, svg := range d.Pictures {
-		err = errors.Join(err, os.WriteFile(filepath.Join(folder, name), svg, 0o644))
+		err = errors.Join(err, os.WriteFile(filepath.Join(o.dir, name), svg, 0o644))
 	}
-	if docs == published {
-		err = errors.Join(err, page.Write("README.md", "figures", report.InShort(rs)))
-	}
-	return errors.Join(err, os.WriteFile(filepath.Join(docs, "performance.md"), d.Markdown, 0o644))
+	fmt.Println(path)
+	return err
 }
 
 // parseSize reads a count of bytes, such as 2GiB or 500MB.

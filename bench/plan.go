@@ -19,20 +19,21 @@ import (
 
 // A workload is what WORKLOADS names: a series of measurements on one fresh broker, each round.
 type workload struct {
-	name     string
-	about    string
-	minutes  float64        // a round with both brokers, at the default sizes, on 2 quiet cores
-	nodes    int            // of the broker; 0: one
-	settings []string       // of the broker, key=value
-	disk     diskKind       // that has its data
-	tls      bool           // clients talk TLS
-	own      bool           // only ottla is measured, and its console is on
-	cached   bool           // ottla is measured a second time with ottla.acks.durable=false
-	client   bool           // a broker that stores nothing is measured, too: what the client alone takes
-	limits   bool           // the machine's limits are measured, too
-	sendfile int            // sendfile without a broker over so many connections is measured, too; 0: not
-	alone    func(*session) // measures without a broker; the rest is then empty
-	run      func(*session)
+	name      string
+	about     string
+	minutes   float64        // a round with both brokers, at the default sizes, on 2 quiet cores
+	nodes     int            // of the broker; 0: one
+	settings  []string       // of the broker, key=value
+	disk      diskKind       // that has its data
+	tls       bool           // clients talk TLS
+	ottlaOnly bool           // Apache Kafka is not measured
+	own       bool           // only ottla is measured, and its console is on
+	cached    bool           // ottla is measured a second time with ottla.acks.durable=false
+	client    bool           // a broker that stores nothing is measured, too: what the client alone takes
+	limits    bool           // the machine's limits are measured, too
+	sendfile  int            // sendfile without a broker over so many connections is measured, too; 0: not
+	alone     func(*session) // measures without a broker; the rest is then empty
+	run       func(*session)
 }
 
 // A scale is what a run's size decides beside rounds and bytes.
@@ -80,12 +81,12 @@ var plan = []workload{
 		s.warm()
 		s.measure("", "produce", append(s.steady(s.seconds), "-topic", "t", "-partitions", "4", "-conns", "2")...)
 	}},
-	{name: "keyed", about: "5 MB/s of keyed records over 1 to 10,000 partitions, on a cloud disk", minutes: 9, disk: diskKind{cloud: true}, run: keyedSteady(1, 10, 100, 1000, 10000)},
+	{name: "keyed", about: "5 MB/s of keyed records over 1 to 10,000 partitions, on a cloud disk", minutes: 12, disk: diskKind{cloud: true}, run: keyedSteady(1, 10, 100, 1000, 10000)},
 	{name: "keyed-xfs", about: "the same over 1,000 partitions, on XFS", minutes: 2.3, disk: diskKind{"xfs", true}, run: keyedSteady(1000)},
 	{name: "keyed-ext4", about: "the same on ext4 with its journal", minutes: 2.3, disk: diskKind{"ext4", true}, run: keyedSteady(1000)},
 	{name: "keyed-flat-out", about: "as many keyed records as go, over 100 and 1,000 partitions, on a cloud disk", minutes: 2, disk: diskKind{cloud: true}, run: (*session).keyedFlatOut},
-	{name: "keyed-unlimited", about: "5 MB/s of keyed records on the disk as it is", minutes: 5, cached: true, run: keyedSteady(100, 1000)},
-	{name: "keyed-replicated", about: "the same on three nodes, with three replicas", minutes: 7.5, nodes: 3, cached: true, run: keyedSteady(3, 100, 1000)},
+	{name: "keyed-unlimited", about: "5 MB/s of keyed records on the disk as it is", minutes: 3.3, ottlaOnly: true, cached: true, run: keyedSteady(100, 1000)},
+	{name: "keyed-replicated", about: "the same on three nodes, with three replicas", minutes: 5, nodes: 3, ottlaOnly: true, cached: true, run: keyedSteady(3, 100, 1000)},
 	{name: "coordinators", about: "4,000 offset commits a second, and 100 transactional producers, on a cloud disk", minutes: 3, disk: diskKind{cloud: true}, settings: noDelay, run: (*session).coordinators},
 	{name: "power", about: "the start after a power failure under keyed records, on a cloud disk", minutes: 1.5, disk: diskKind{"ext4", true}, cached: true, run: (*session).powerFailure},
 	{name: "e2e-1k", about: "1,000 × 100 B/s to a tailing consumer", minutes: 1.8, run: func(s *session) {

@@ -98,7 +98,7 @@ func (r *runner) workload(ctx context.Context, w workload, brokers []party) (lin
 // ottla once more without durable acknowledgements.
 func (w *workload) parties(brokers []party) (all []party) {
 	for _, p := range brokers {
-		if w.alone != nil || w.own && p.name != report.Ottla {
+		if w.alone != nil || (w.own || w.ottlaOnly) && p.name != report.Ottla {
 			continue
 		}
 		all = append(all, p)

@@ -36,7 +36,7 @@ func testResults(t *testing.T) Results {
 
 // files is a document as it lies on the disk.
 func files(d Document) map[string]string {
-	all := map[string]string{"performance.md": string(d.Markdown)}
+	all := map[string]string{"details.md": string(d.Markdown)}
 	for name, svg := range d.Pictures {
 		all[name] = string(svg)
 	}
@@ -64,7 +64,8 @@ func read(t *testing.T, fsys fs.FS, patterns ...string) map[string]string {
 }
 
 func TestRender(t *testing.T) {
-	got := files(Render(testResults(t), "## Tried, and did not help\n\n- The kitchen sink: 3 % slower.\n"))
+	got := files(Details(testResults(t)))
+	got["performance.md"] = string(Render(testResults(t), "## Measured by hand\n\n- The kitchen sink: 3 % slower.\n"))
 	const golden = "testdata/golden"
 	if *update {
 		if err := os.RemoveAll(golden); err != nil {
@@ -100,7 +101,7 @@ func TestPublished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(files(Render(rs, string(notes))), read(t, docs, "performance.md", "performance/*.svg")); diff != "" {
+	if diff := cmp.Diff(string(Render(rs, string(notes))), read(t, docs, "performance.md")["performance.md"]); diff != "" {
 		t.Errorf("docs/explain/performance.md is not what the results give; run make performance (-want +got):\n%s", diff)
 	}
 	page.Check(t, "../../README.md", "figures", InShort(rs), *update)
@@ -108,7 +109,7 @@ func TestPublished(t *testing.T) {
 
 // TestNothingMeasured shows that a figure comes from a line or not at all.
 func TestNothingMeasured(t *testing.T) {
-	d := Render(nil, "")
+	d := Details(nil)
 	if len(d.Pictures) > 0 {
 		t.Errorf("pictures of nothing: %v", slices.Collect(maps.Keys(d.Pictures)))
 	}
@@ -251,7 +252,7 @@ func TestMarks(t *testing.T) {
 
 // TestPicturesAreXML reads each picture as a browser would.
 func TestPicturesAreXML(t *testing.T) {
-	d := Render(testResults(t), "")
+	d := Details(testResults(t))
 	for name, svg := range d.Pictures {
 		for x := xml.NewDecoder(bytes.NewReader(svg)); ; {
 			if _, err := x.Token(); err == io.EOF {

@@ -18,8 +18,9 @@ func InShort(rs Results) string {
 		{"three replicas, `acks=all`", "MB/s", "mb_s", "replicated/acks-all"},
 		{"three replicas at a steady 50 MB/s: p50", "ms", "p50_ms", "replicated/steady"},
 		{"and p99", "ms", "p99_ms", "replicated/steady"},
-		{"a leader is killed: the longest time without an answer", "s", "gap_s", "failover/kill-leader"},
-		{"a leader hangs: the longest time without an answer", "s", "gap_s", "failover/hang-leader"},
+		{"a leader is killed: the longest time without an acknowledgement", "s", "gap_s", "failover/kill-leader"},
+		{"the same, if it is also the active controller", "s", "gap_s", "failover/kill-leader-and-controller"},
+		{"a leader hangs: the longest time without an acknowledgement", "s", "gap_s", "failover/hang-leader"},
 	} {
 		cell := func(broker string) string {
 			s := rs.highest(broker, []string{f.workload}, f.metric)
