@@ -12,7 +12,7 @@ import (
 )
 
 // TestIndex holds the lists of all pages, in docs/README.md and in llms.txt, to the pages. Each
-// begins with its title and with a paragraph that says for whom it is and what they can do then.
+// begins with its title and with one line that says what it covers.
 func TestIndex(t *testing.T) {
 	list := func(from string) string {
 		var b strings.Builder
@@ -44,8 +44,8 @@ func introduction(t *testing.T, path string) (title, about string) {
 	_, rest, _ := strings.Cut("\n"+string(text), "\n# ")
 	title, rest, _ = strings.Cut(rest, "\n\n")
 	about, _, _ = strings.Cut(rest, "\n\n")
-	if !strings.HasPrefix(about, "For ") || strings.Contains(about, "\n") {
-		t.Errorf("%s does not say in one line below its title for whom it is: %.80q", path, about)
+	if !strings.HasSuffix(about, ".") || strings.Contains(about, "\n") {
+		t.Errorf("%s does not say in one line below its title what it covers: %.80q", path, about)
 	}
 	return title, regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`).ReplaceAllString(about, "$1") // a link is relative to its page
 }

@@ -136,27 +136,24 @@ func TestAPIs(t *testing.T) {
 // apiTable returns a table of the APIs with their versions: those that ottla has, and those of
 // Kafka's that it lacks.
 func apiTable() string {
-	var clients, nodes, missing []string
+	var clients, nodes, missing string
 	for key := range int16(128) {
 		a, ok := protocol.Lookup(key)
 		if !ok || a.Private {
 			continue
 		}
-		name := fmt.Sprintf("%s %d–%d", a.Name, a.Min, a.Max)
+		versions := fmt.Sprintf("%d–%d", a.Min, a.Max)
 		if a.Min == a.Max {
-			name = fmt.Sprintf("%s %d", a.Name, a.Min)
+			versions = fmt.Sprint(a.Min)
 		}
 		switch {
 		case a.Built&protocol.OnBroker != 0:
-			clients = append(clients, name)
+			clients += fmt.Sprintf("| %d | %s | %s | clients |\n", key, a.Name, versions)
 		case a.Built != 0:
-			nodes = append(nodes, name)
+			nodes += fmt.Sprintf("| %d | %s | %s | nodes only |\n", key, a.Name, versions)
 		default:
-			missing = append(missing, a.Name)
+			missing += fmt.Sprintf("| %d | %s | – | not supported |\n", key, a.Name)
 		}
 	}
-	row := func(title string, names []string) string {
-		return fmt.Sprintf("| %s (%d) | %s |\n", title, len(names), strings.Join(names, ", "))
-	}
-	return "| APIs | names and versions |\n| --- | --- |\n" + row("for clients", clients) + row("between nodes only", nodes) + row("not yet", missing)
+	return "| key | API | versions | for |\n| --- | --- | --- | --- |\n" + clients + nodes + missing
 }

@@ -145,6 +145,8 @@ func (s *suite) verdict(t *testing.T, expected []expectation) {
 		}
 	}
 	out := s.run(&run{T: t, cluster: c, tests: tests})
+	// librdkafka's 0089_max_poll_interval fails about once in 660 runs with
+	// group.protocol=consumer, by a race of the client's own threads.
 	for range *retries {
 		unlucky := slices.DeleteFunc(slices.Clone(tests), func(test string) bool { return out[test] == passed })
 		if len(unlucky) == 0 {

@@ -20,15 +20,19 @@ func TestPage(t *testing.T) {
 	for _, part := range []struct {
 		title, about string
 		resource     kmsg.ConfigResourceType
+		lists        func(*Key) bool // nil: all
 	}{
-		{"Nodes", "Keys of `server.properties`. *Live* ones can also be changed while the nodes run: `ottla config set broker ID KEY=VALUE`, or `ottla config set cluster …` for all.", kmsg.ConfigResourceTypeBroker},
-		{"Topics", "`ottla topic create NAME -c KEY=VALUE`, `ottla config set topic NAME KEY=VALUE`. The default is what the node's key says that stands below it.", kmsg.ConfigResourceTypeTopic},
-		{"Groups", "`ottla config set group NAME KEY=VALUE`", kmsg.ConfigResourceTypeGroupConfig},
-		{"Client metrics", "`ottla config set client-metrics NAME KEY=VALUE`", kmsg.ConfigResourceTypeClientMetrics},
+		{"Keys of ottla's own", "Keys of `server.properties` that Apache Kafka does not have.", kmsg.ConfigResourceTypeBroker, (*Key).isOwn},
+		{"Nodes", "Keys of `server.properties`. *Live* ones can also be changed while the nodes run: `ottla config set broker ID KEY=VALUE`, or `ottla config set cluster …` for all.", kmsg.ConfigResourceTypeBroker,
+			func(k *Key) bool { return !k.isOwn() && k.State != Ignored }},
+		{"Topics", "`ottla topic create NAME -c KEY=VALUE`, `ottla config set topic NAME KEY=VALUE`. The default is what the node's key says that stands below it.", kmsg.ConfigResourceTypeTopic, nil},
+		{"Groups", "`ottla config set group NAME KEY=VALUE`", kmsg.ConfigResourceTypeGroupConfig, nil},
+		{"Client metrics", "`ottla config set client-metrics NAME KEY=VALUE`", kmsg.ConfigResourceTypeClientMetrics, nil},
+		{"Ignored keys of nodes", "These keys of `server.properties` are accepted, and have no effect.", kmsg.ConfigResourceTypeBroker, func(k *Key) bool { return !k.isOwn() && k.State == Ignored }},
 	} {
 		fmt.Fprintf(&b, "## %s\n\n%s\n\n| key | what it is | default | values | in ottla |\n| --- | --- | --- | --- | --- |\n", part.title, part.about)
 		for _, k := range Keys(part.resource) {
-			if !k.Internal {
+			if (!k.Internal || k.State == Honoured) && (part.lists == nil || part.lists(&k)) {
 				b.WriteString(k.row(part.resource))
 			}
 		}
@@ -54,6 +58,9 @@ func (k *Key) row(of kmsg.ConfigResourceType) string {
 		values += ", " + unit
 	}
 	state := k.State.String()
+	if k.Takes != "" {
+		state = "used if it is `" + k.Takes + "`; otherwise " + state
+	}
 	if k.Why != "" {
 		state += ": " + k.Why
 	}
@@ -66,6 +73,8 @@ func (k *Key) row(of kmsg.ConfigResourceType) string {
 	}
 	return "| " + strings.Join([]string{name, escape(doc), value, escape(values), escape(state)}, " | ") + " |\n"
 }
+
+func (k *Key) isOwn() bool { return strings.HasPrefix(k.Name, "ottla.") }
 
 // isLive reports whether a dynamic change of a key that Kafka lets change has an effect.
 func (k *Key) isLive() bool {

@@ -36,6 +36,7 @@ func metrics(t *testing.T) (found []metric) {
 	c, err := config.Parse(config.Sources{Properties: map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "log.dirs": filepath.Join(dir, "data"),
 		"remote.log.storage.system.enable": "true", "ottla.remote.url": "file://" + dir,
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +83,7 @@ func metrics(t *testing.T) (found []metric) {
 		}
 	}
 	slices.SortFunc(found, func(a, b metric) int { return strings.Compare(a.name, b.name) })
-	return found
+	return slices.CompactFunc(found, func(a, b metric) bool { return a.name == b.name }) // one for each value of a constant label
 }
 
 var (
@@ -157,7 +158,7 @@ func TestRunbooks(t *testing.T) {
 	for _, section := range strings.Split(string(text), "\n## ")[1:] {
 		name, body, _ := strings.Cut(section, "\n")
 		got = append(got, name)
-		for _, part := range []string{"**Cause.** ", "**Check.** ", "**Cure.** "} {
+		for _, part := range []string{"**Cause.** ", "**Check.** ", "**Fix.** "} {
 			if !strings.Contains(body, "\n"+part) {
 				t.Errorf("%s has no %s", name, part)
 			}
