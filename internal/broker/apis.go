@@ -160,6 +160,7 @@ func (n *Node) forward(ctx context.Context, req kmsg.Request) kmsg.Response {
 	if req.Key() == protocol.DescribeBalanceKey && n.lifecycle.followsApache() {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code)
 	}
+	defer n.readYourWrites(ctx)()
 	resp, err := n.controllers.forward(ctx, req)
 	if err != nil {
 		n.logger.Debug("forward to the controller", "api", protocol.NameForKey(req.Key()), "error", err)
