@@ -206,8 +206,13 @@ func (c *client) readWhole(p *partition) (reading, error) {
 		}
 		whole.to, whole.ended, whole.sightings = f.to, f.ended, append(whole.sightings, f.sightings...)
 		if whole.to >= f.lastStable {
+			// A new leader's high watermark may lag what its predecessor acknowledged. ListOffsets
+			// fails for as long as it may (KIP-207).
+			end, err := c.listOffset(p, latestOffset)
 			whole.whole = f.lastStable == f.highWatermark
-			return whole, nil
+			if err != nil || end <= f.highWatermark {
+				return whole, err
+			}
 		}
 	}
 }
