@@ -47,7 +47,7 @@ func (c *CSV) detectLayout(columns Columns) error {
 			candidates, c.ahead[i] = declared, ""
 			continue
 		}
-		if strings.Trim(line, Blanks+delimiters+`"`) == "" {
+		if strings.Trim(line, delimiters+` "`) == "" {
 			continue
 		}
 		if names, delimiter := asHeader(line, candidates, columns.Required); names != nil {
