@@ -190,7 +190,10 @@ func (p *Pages) runBench(ctx context.Context, client *kgo.Client, dir string, r 
 	}
 	// If this broker is killed, too, the records do not stay for long.
 	retention := map[string]*string{"retention.ms": kadm.StringPtr("3600000")}
-	if made, err := admin.CreateTopic(ctx, benchPartitions, -1, retention, topic); err != nil {
+	// A stop must not interrupt the creation: the topic would come after all, and not be deleted.
+	creating, created := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer created()
+	if made, err := admin.CreateTopic(creating, benchPartitions, -1, retention, topic); err != nil {
 		return ask.Failed("create topic "+topic, err, made.ErrMessage, "")
 	}
 	defer func() {
