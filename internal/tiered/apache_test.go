@@ -161,15 +161,11 @@ func TestReadWhatThePluginStored(t *testing.T) {
 		}
 		defer r.Close()
 		read := func() (storage.Slice, int64, error) { return r.Read(log, 0, 1<<20, log.End(), true) }
-		if _, _, err := read(); err != storage.ErrRemote { // the contents are fetched
-			t.Fatalf("the first read: %v", err)
-		}
-		synctest.Wait()
-		if _, _, err := read(); err != storage.ErrRemote { // the records are
-			t.Fatalf("the second read: %v", err)
-		}
-		synctest.Wait()
 		slice, next, err := read()
+		for i := 0; i < 2 && err == storage.ErrRemote; i++ { // the contents are fetched, then the records; either may be quicker than the read
+			synctest.Wait()
+			slice, next, err = read()
+		}
 		if err != nil || next != s.LastOffset+1 || int64(slice.Size()) != s.Size {
 			t.Fatalf("%d of %d bytes up to offset %d, %v", slice.Size(), s.Size, next, err)
 		}
