@@ -30,7 +30,7 @@ var ottlaKeys = []Key{
 		Doc: "Fewest brokers that an autoscaler leaves. Down to that, the cluster empties the broker with the highest id when the load does not want it, " +
 			"and then asks for one broker less; 0 is for clusters without an autoscaler: no broker is emptied."},
 	{Name: "ottla.balance.dead.after.ms", Type: Long, Default: to("1800000"), Rule: atLeast(1), Mode: ClusterWide, State: Honoured,
-		Doc: "Time after which the replicas of a broker that is away are made anew on others, in milliseconds."},
+		Doc: "Time after which the replicas of a broker that is down are recreated on others, in milliseconds."},
 	{Name: "ottla.balance.empty", Type: Boolean, Default: to("false"), Mode: PerBroker, State: Honoured,
 		Doc: "Whether everything moves away from this broker. The cluster sets it on a broker that the load does not want; see ottla.autoscale.min.brokers."},
 	{Name: "ottla.balance.enable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
@@ -67,7 +67,7 @@ var ottlaKeys = []Key{
 		Doc: "Largest size of the write-ahead journal of each log directory, in bytes. It grows only as far as the load requires, and to a sixteenth of the disk at most. " +
 			"A smaller journal makes the broker sync segment files more often."},
 	{Name: "ottla.log.scrub.bytes.per.second", Type: Long, Default: to("10485760"), Rule: atLeast(0), State: Honoured,
-		Doc: "Bytes that each log directory's sealed segments are read with a second, once in two days, to find what rots on the disk; 0 leaves them alone."},
+		Doc: "Bytes that each log directory's sealed segments are read with a second, once in two days, to find corruption; 0 leaves them alone."},
 	{Name: "ottla.max.producer.ids", Type: Long, Default: to("0"), Rule: atLeast(0), State: Honoured,
 		Doc: "Most idempotent producers that this node remembers, counted once for each partition they wrote to. Beyond it, those that have been " +
 			"idle for longest are forgotten, as after producer.id.expiration.ms; 0 is as many as fit into a sixteenth of ottla.memory.limit."},
