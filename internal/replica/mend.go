@@ -84,8 +84,10 @@ func (p *Partition) mend(ctx context.Context) {
 				continue // it was in the same segment as an earlier one
 			}
 			err := v.log.Mend(d, p.HighWatermark(), func(from, to int64) ([]byte, error) { return p.fetchAgain(ctx, v, from, to) })
-			if errors.Is(err, storage.ErrCompactedApart) {
+			if apart := errors.Is(err, storage.ErrCompactedApart); apart && p.mayWithdraw() {
 				p.withdraw(p.view.Load().leaderEpoch, "no other replica has the corrupt range as this log was compacted")
+			} else if apart {
+				err = fmt.Errorf("%w; the replica has to copy the log again, which needs `ottla cluster upgrade` and no node of Apache Kafka", err)
 			}
 			if errors.Is(err, storage.ErrBeforeFirstSegment) {
 				err = p.repairFirstSegments(ctx, v, d)
@@ -179,13 +181,31 @@ func (p *Partition) fetchAgainFrom(ctx context.Context, log *storage.Log, broker
 		if next == was {
 			return nil, fmt.Errorf("it has nothing at offset %d yet", next)
 		}
-		if source := protocol.CompactionOf(got); p.mayWithdraw() { // else there is no better copy to be had
-			if err := log.AdmitRepair(from, storage.CompactionMarks{Compacted: source.Compacted, Purged: source.Purged}, batches); err != nil {
-				return nil, err
-			}
+		if err := log.AdmitRepair(from, sourceMarks(protocol.CompactionOf(got), batches, from, next), batches); err != nil {
+			return nil, err
 		}
 	}
 	return batches, nil
+}
+
+// sourceMarks returns how far the replica that sent batches for the offsets [from, next) has
+// compacted them. Apache Kafka and release 0.9.0 do not report that. If one of the offsets has no
+// record there, it may have been a tombstone.
+func sourceMarks(reported protocol.FetchCompaction, batches []byte, from, next int64) storage.CompactionMarks {
+	if reported.Present {
+		return storage.CompactionMarks{Compacted: reported.Compacted, Purged: reported.Purged}
+	}
+	for len(batches) > 0 {
+		h, err := record.ParseHeader(batches)
+		if err != nil || h.BaseOffset > from || int64(h.Count) < h.NextOffset()-h.BaseOffset {
+			break
+		}
+		batches, from = batches[h.Size():], h.NextOffset()
+	}
+	if from < next {
+		return storage.CompactionMarks{Compacted: next, Purged: next}
+	}
+	return storage.CompactionMarks{}
 }
 
 // consumerFetchVersion is the first version of Fetch with topic ids.

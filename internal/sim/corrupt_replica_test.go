@@ -10,8 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/uuid"
 	"ottla/internal/vfs"
@@ -110,7 +113,8 @@ func (n *node) readAll(topic uuid.UUID, end int64) (values []string) {
 
 // TestRepairOfCompactedLog: the leader has compacted its log and the follower has not. A batch of
 // one of them becomes corrupt. What the other has at those offsets would bring back a deleted key
-// or an aborted record.
+// or an aborted record. While ottla.version is not in force the replica cannot copy the log again,
+// so the range stays corrupt until then.
 func TestRepairOfCompactedLog(t *testing.T) {
 	deleteKey := func(a *absence) {
 		a.put(a.plain, "doomed", "deleted")
@@ -123,7 +127,9 @@ func TestRepairOfCompactedLog(t *testing.T) {
 		write    func(a *absence)
 		retained string // delete.retention.ms
 		ofLeader bool
+		mixed    bool // a broker of Apache Kafka is registered until after the corruption
 	}{
+		"in a mixed cluster":                   {write: deleteKey, retained: "10000", mixed: true},
 		"the source has removed the tombstone": {write: deleteKey, retained: "10000"},
 		"the source still has the value":       {write: deleteKey, retained: "10000", ofLeader: true},
 		"the source still has aborted records": {
@@ -132,6 +138,9 @@ func TestRepairOfCompactedLog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withAbsence(t, []string{"cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=" + c.retained}, func(a *absence) {
+				if c.mixed {
+					a.w.registerApacheBroker(9)
+				}
 				a.follower.stop()
 				a.follower.settings = maps.Clone(a.follower.settings)
 				a.follower.settings["log.cleaner.backoff.ms"] = "86400000"
@@ -157,8 +166,35 @@ func TestRepairOfCompactedLog(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(30 * time.Second)
+				if c.mixed {
+					p := mustAsk[*kmsg.FetchResponse](victim, fetchOf(map[uuid.UUID]int64{a.topic: offset}, -1)).Topics[0].Partitions[0]
+					if p.ErrorCode != kerr.CorruptMessage.Code {
+						t.Fatalf("a fetch of the corrupt range gives %v, want CORRUPT_MESSAGE", kerr.ErrorForCode(p.ErrorCode))
+					}
+					unregister := &kmsg.UnregisterBrokerRequest{BrokerID: 9}
+					if err := kerr.ErrorForCode(mustAsk[*kmsg.UnregisterBrokerResponse](a.third, unregister).ErrorCode); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(90 * time.Second) // the next attempt at a repair, and the copy
+				}
 				a.checkAt(victim)
 			})
 		})
+	}
+}
+
+// registerApacheBroker registers a broker that has only Kafka's features, and never runs.
+func (w *world) registerApacheBroker(id int32) {
+	w.t.Helper()
+	req := kmsg.NewPtrBrokerRegistrationRequest()
+	req.SetVersion(req.MaxVersion())
+	req.BrokerID, req.IncarnationID, req.LogDirs = id, uuid.Random(), [][16]byte{uuid.Random()}
+	req.ClusterID = *mustAsk[*kmsg.MetadataResponse](w.brokers()[0], metadataOf()).ClusterID
+	req.Listeners = []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "apache", Port: 9092}}
+	for _, f := range protocol.Features() {
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+	}
+	if err := kerr.ErrorForCode(mustAsk[*kmsg.BrokerRegistrationResponse](w.controllers()[0], req).ErrorCode); err != nil {
+		w.t.Fatal(err)
 	}
 }
