@@ -15,8 +15,8 @@ image: ## ottla.tar, an image for podman load, docker load, kind load image-arch
 
 release: ## dist/: binaries, an image and the chart, of the commit that is checked out; CONTRIBUTING.md says what to do with them. TWICE=1 shows that another clone gives the same bytes
 	rm -rf dist
-	go run ./internal/release dist
-	$(if $(TWICE),go test -count=1 -tags release -timeout 1h ./internal/release -released $(CURDIR)/dist)
+	go run ./tools/release dist
+	$(if $(TWICE),go test -count=1 -tags release -timeout 1h ./tools/release -released $(CURDIR)/dist)
 
 test: ## everything that needs only Go
 	go test ./...
@@ -31,7 +31,7 @@ lint: cross ## vet also sees the tests that are run by hand, or nobody would not
 # Nobody runs these binaries, so they are compiled without optimization, which is faster. vet has
 # the same flags, and reuses that work. It skips packages whose files are the same as on Linux.
 UNOPTIMIZED = -gcflags='all=-N -l'
-BY_SYSTEM = $(sort $(dir $(wildcard $(foreach system,bsd darwin other unix windows,./internal/*/*_$(system).go))))
+BY_SYSTEM = $(sort $(dir $(wildcard $(foreach system,bsd darwin other unix windows,./internal/*/*_$(system).go ./internal/*/*/*_$(system).go))))
 cross: ## builds the product for macOS and Windows, and vets the packages that differ there
 	set -e; export CGO_ENABLED=0; for target in darwin/arm64 windows/amd64; do \
 		export GOOS=$${target%/*} GOARCH=$${target#*/}; \
@@ -40,13 +40,13 @@ cross: ## builds the product for macOS and Windows, and vets the packages that d
 	done
 
 upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
-	go test -count=1 -tags upgrade -timeout 12m -v -run 'TestRollingUpgrade|TestJournalAfterDowngrade' ./internal/acceptance
+	go test -count=1 -tags upgrade -timeout 12m -v -run 'TestRollingUpgrade|TestJournalAfterDowngrade' ./test/acceptance
 
 browser: ## the console in Chromium: axe-core inspects every page and form, narrow and wide, light and dark; the keyboard alone changes things; a broker stops; 10,000 records a second. PICTURES=folder keeps what it looks like
 	go test -count=1 -tags browser -timeout 30m -v -run TestBrowser ./internal/console $(if $(PICTURES),-screenshots $(abspath $(PICTURES)))
 
 alerts: ## Prometheus evaluates what `ottla generate` prints for it: each alert fires when it should, and none at a rolling restart
-	go test -count=1 -tags prometheus ./internal/monitor
+	go test -count=1 -tags prometheus ./internal/observe/alerts
 
 manifests: ## the Helm chart: rendered, compared with deploy/kubernetes.yaml, and held against the schemas of Kubernetes
 	go test -count=1 -tags kubernetes -run 'TestManifest|TestPackage|TestSchemas|TestSettings' ./deploy $(UPDATE)
@@ -56,50 +56,50 @@ kubernetes: manifests ## the chart on a real control plane, under load: updated,
 	go test -count=1 -tags kubernetes -run TestCluster -timeout 2h -v ./deploy
 
 interop: ## Java, Python, Node and kcat against the built binary; a directory handed to Apache and back; a cluster likewise, while clients go on
-	go test -count=1 -tags interop -timeout 30m -v ./interop
-	go test -count=1 -tags chaos -timeout 30m -v -run TestMigration ./chaos
+	go test -count=1 -tags interop -timeout 30m -v ./test/e2e/interop
+	go test -count=1 -tags chaos -timeout 30m -v -run TestMigration ./test/chaos
 
 pipelines: ## Flink, Debezium, Canal and OpenSearch, each killed on the way, as is the broker; some minutes. AGAINST=apache runs them on Apache Kafka
-	go test -count=1 -tags 'interop pipelines' -timeout 30m -run 'TestFlink|TestDebezium|TestCanal|TestSearch' -v ./interop
+	go test -count=1 -tags 'interop pipelines' -timeout 30m -run 'TestFlink|TestDebezium|TestCanal|TestSearch' -v ./test/e2e/interop
 
-conformance: ## suites that others wrote; conformance/expected.tsv says what must pass. Some 10 minutes; without the longest test, SHORT=-short, 5. Against clusters of three: NODES=3
-	go test -count=1 -tags conformance -timeout 1h -parallel 4 -v $(SHORT) ./conformance -nodes $(or $(NODES),1)
+conformance: ## suites that others wrote; test/conformance/expected.tsv says what must pass. Some 10 minutes; without the longest test, SHORT=-short, 5. Against clusters of three: NODES=3
+	go test -count=1 -tags conformance -timeout 1h -parallel 4 -v $(SHORT) ./test/conformance -nodes $(or $(NODES),1)
 
 simulation: ## whole clusters in one process: more seeds than go test runs, and a power cut at every file operation. FOR=10m runs the whole-system test that long, on new seeds
 	go test -count=1 -timeout 5m -run TestModel ./internal/controller -seeds 20000
-	go test -count=1 -timeout 5m ./internal/balance -clusters 2000
-	go test -count=1 -timeout 30m ./internal/sim -seeds 15 -crashes 0
-	go test -count=1 -timeout 0 -v -run TestSystem ./internal/sim/system $(if $(FOR),-for $(FOR),-seeds 60)
+	go test -count=1 -timeout 5m ./internal/controller/balancer/planner -clusters 2000
+	go test -count=1 -timeout 30m ./test/sim -seeds 15 -crashes 0
+	go test -count=1 -timeout 0 -v -run TestSystem ./test/sim/system $(if $(FOR),-for $(FOR),-seeds 60)
 
 mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, an hour or more. RUN=regexp picks faults by name, SYSTEM=1 those for the whole-system test
-	go run ./internal/mutants -run '$(RUN)' $(if $(SYSTEM),-system)
+	go run ./test/mutants -run '$(RUN)' $(if $(SYSTEM),-system)
 
-chaos: ## groups, and then logs, through 50 kills of a broker; then a cluster of three, killed, stopped and cut off. FOR=10m SEED=7 AGAINST=apache: chaos/chaos_test.go
-	go test -count=1 -timeout 30m -v -run SurviveKill ./internal/acceptance -kills 50
-	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./chaos -for $(or $(FOR),4m) -seed $(or $(SEED),1)
+chaos: ## groups, and then logs, through 50 kills of a broker; then a cluster of three, killed, stopped and cut off. FOR=10m SEED=7 AGAINST=apache: test/chaos/chaos_test.go
+	go test -count=1 -timeout 30m -v -run SurviveKill ./test/acceptance -kills 50
+	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./test/chaos -for $(or $(FOR),4m) -seed $(or $(SEED),1)
 
 balance: ## a fourth broker joins three under load, gets its share, and goes again; each has 0.3 of a core. Some eight minutes on a quiet machine
-	go test -count=1 -timeout 30m -tags chaos -v -run TestBrokerJoins ./chaos
+	go test -count=1 -timeout 30m -tags chaos -v -run TestBrokerJoins ./test/chaos
 
 scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made, written to, cut by retention, restarted, read; then the offsets of 10 million commits, compacted and loaded; the metadata of 100,000 partitions; a flood of 100,000 failed logins; some minutes
-	go test -count=1 ./internal/acceptance -run 'TestManyPartitions|TestOffsetsLoad|TestMetadataOfMany|TestLoginFlood' -v -timeout 1h -partitions 20000 -files 65536 -commits 10000000 -metadata.partitions 100000 -logins 50000
+	go test -count=1 ./test/acceptance -run 'TestManyPartitions|TestOffsetsLoad|TestMetadataOfMany|TestLoginFlood' -v -timeout 1h -partitions 20000 -files 65536 -commits 10000000 -metadata.partitions 100000 -logins 50000
 
 hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the script that it prints, with the fix. FOR=2h is the time of the whole-system test
 	RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 	git grep -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's|(.*)/[^/]*:func (.*)|go test -run ^$$ -fuzz ^\2$$ -fuzztime $(or $(INPUTS),100000x) -fuzzminimizetime 100x ./\1|' | sh -ex
 	go test -count=1 -timeout 1h -run TestJournalPowerCuts ./internal/storage -replay-cuts 1
 	go test -count=1 -timeout 1h -run TestModel ./internal/controller -seed $$(date +%s) -seeds 200000
-	go test -count=1 -timeout 1h ./internal/sim -seed $$(date +%s) -seeds 40 -crashes 0
-	go test -count=1 -timeout 0 -v -run TestSystem ./internal/sim/system -for $(or $(FOR),20m)
-	go test -count=1 -timeout 2h -v -run SurviveKill ./internal/acceptance -kills 200 -seed $$(date +%s)
-	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./chaos -for 20m -cuts 50 -seed $$(date +%s)
-	go test -count=1 -timeout 1h -tags conformance -parallel 4 -v ./conformance -retries 0
+	go test -count=1 -timeout 1h ./test/sim -seed $$(date +%s) -seeds 40 -crashes 0
+	go test -count=1 -timeout 0 -v -run TestSystem ./test/sim/system -for $(or $(FOR),20m)
+	go test -count=1 -timeout 2h -v -run SurviveKill ./test/acceptance -kills 200 -seed $$(date +%s)
+	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./test/chaos -for 20m -cuts 50 -seed $$(date +%s)
+	go test -count=1 -timeout 1h -tags conformance -parallel 4 -v ./test/conformance -retries 0
 
 generate: ## the files that are made from Kafka's schemas
 	go generate ./...
 
-bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, BYTES, WARM, QUICK=1: bench/plan.go
-	go run ./bench
+bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, BYTES, WARM, QUICK=1: test/bench/plan.go
+	go run ./test/bench
 
 performance: ## docs/explain/performance.md and the figures of the README again, from the lines of earlier runs
-	go run ./bench -render
+	go run ./test/bench -render

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/page"
+	"ottla/tools/docgen"
 )
 
 // TestIndex holds the lists of all pages, in docs/README.md and in llms.txt, to the pages. Each
@@ -31,8 +31,8 @@ func TestIndex(t *testing.T) {
 		}
 		return b.String()
 	}
-	page.Check(t, "docs/README.md", "pages", list("docs/"), *updateREADME)
-	page.Check(t, "llms.txt", "pages", list(""), *updateREADME)
+	docgen.Check(t, "docs/README.md", "pages", list("docs/"), *updateREADME)
+	docgen.Check(t, "llms.txt", "pages", list(""), *updateREADME)
 }
 
 // introduction returns the title of a page and the paragraph below it.

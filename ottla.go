@@ -20,10 +20,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/broker"
 	"ottla/internal/config"
 	"ottla/internal/console"
-	"ottla/internal/vfs"
 )
 
 // Version is ottla's semantic version, also of its image, chart and changelog. After a change,

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"ottla/internal/page"
 	"ottla/internal/protocol"
+	"ottla/tools/docgen"
 )
 
 var updateREADME = flag.Bool("update", false, "rewrite what the pages say that programs print, and the version wherever it stands; read the diff")
@@ -130,7 +130,7 @@ func checkExample(t *testing.T, block []string) {
 
 // TestAPIs holds the table of APIs to the one that the broker has.
 func TestAPIs(t *testing.T) {
-	page.Check(t, "docs/reference/apis.md", "apis", apiTable(), *updateREADME)
+	docgen.Check(t, "docs/reference/apis.md", "apis", apiTable(), *updateREADME)
 }
 
 // apiTable returns a table of the APIs with their versions: those that ottla has, and those of

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"ottla/internal/cli"
-	"ottla/internal/peer"
+	"ottla/test/testenv"
 )
 
 // commandVariable is an environment variable that makes this test binary run a command instead of
@@ -165,7 +165,7 @@ func (s *session) learn(shown, got string) {
 func (s *session) startCluster(command string) string {
 	if !s.cluster {
 		s.cluster = true
-		unlock, err := peer.LockPorts()
+		unlock, err := testenv.LockPorts()
 		if err != nil {
 			s.t.Fatal(err)
 		}

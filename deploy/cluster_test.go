@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"ottla"
-	"ottla/internal/peer"
+	"ottla/test/testenv"
 )
 
 // patience is how long anything may take. A rolling update of all brokers takes the longest.
@@ -94,7 +94,7 @@ func (c *cluster) buildImage() {
 
 func (c *cluster) run(cmd *exec.Cmd) {
 	c.t.Helper()
-	if err := peer.Run(cmd); err != nil {
+	if err := testenv.Run(cmd); err != nil {
 		c.t.Fatal(err)
 	}
 }

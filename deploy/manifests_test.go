@@ -20,7 +20,7 @@ import (
 	"ottla"
 	packaged "ottla/deploy/helm"
 	"ottla/internal/config"
-	"ottla/internal/peer"
+	"ottla/test/testenv"
 )
 
 const (
@@ -100,14 +100,14 @@ func TestPackage(t *testing.T) {
 
 // validatorDir returns a Python environment that has the validator.
 func validatorDir(t *testing.T) string {
-	venv, err := peer.Dir("kubernetes-validate", []byte(validator), func(dir string) error {
-		if err := peer.Debian(t.Context(), "python3-venv"); err != nil {
+	venv, err := testenv.Dir("kubernetes-validate", []byte(validator), func(dir string) error {
+		if err := testenv.Debian(t.Context(), "python3-venv"); err != nil {
 			return err
 		}
-		if err := peer.Run(exec.CommandContext(t.Context(), "python3", "-m", "venv", dir)); err != nil {
+		if err := testenv.Run(exec.CommandContext(t.Context(), "python3", "-m", "venv", dir)); err != nil {
 			return err
 		}
-		return peer.Run(exec.CommandContext(t.Context(), filepath.Join(dir, "bin", "pip"), "install", "-q", validator))
+		return testenv.Run(exec.CommandContext(t.Context(), filepath.Join(dir, "bin", "pip"), "install", "-q", validator))
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // autoscale has a HorizontalPodAutoscaler say how many brokers there are, three or four. Each gets
@@ -47,7 +47,7 @@ func (w *writers) grow() {
 		s := w.balance()
 		// There are three zones, with a replica of each partition. So two brokers share a zone, and
 		// have half of what the others have.
-		if s.State == "even" && slices.ContainsFunc(s.Brokers, func(b ask.BrokerLoad) bool { return b.ID == 3 && b.CPUShare > 0.5 }) {
+		if s.State == "even" && slices.ContainsFunc(s.Brokers, func(b admin.BrokerLoad) bool { return b.ID == 3 && b.CPUShare > 0.5 }) {
 			return nil
 		}
 		return fmt.Errorf("%+v", s)
@@ -69,7 +69,7 @@ func (w *writers) awaitBrokers(n int) {
 	}
 }
 
-func (w *writers) balance() (s ask.BalanceStatus) {
+func (w *writers) balance() (s admin.BalanceStatus) {
 	w.t.Helper()
 	if err := json.Unmarshal(w.ottla("balance", "status", "-o", "json"), &s); err != nil {
 		w.t.Fatal(err)

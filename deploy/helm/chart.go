@@ -6,20 +6,20 @@ import (
 	"io"
 	"io/fs"
 
-	"ottla/internal/archive"
+	"ottla/internal/base/targz"
 )
 
 //go:embed all:ottla
 var chart embed.FS
 
 // Files returns the chart. The names begin with ottla/, as in a package of Helm.
-func Files() (files []archive.File) {
+func Files() (files []targz.File) {
 	err := fs.WalkDir(chart, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		data, err := chart.ReadFile(name)
-		files = append(files, archive.File{Name: name, Data: data})
+		files = append(files, targz.File{Name: name, Data: data})
 		return err
 	})
 	if err != nil {
@@ -29,4 +29,4 @@ func Files() (files []archive.File) {
 }
 
 // Write writes the chart as a package, which helm install takes.
-func Write(w io.Writer) error { return archive.Write(w, Files()) }
+func Write(w io.Writer) error { return targz.Write(w, Files()) }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol"
-	"ottla/internal/vfs"
 )
 
 // The most allocations for one request, from the socket through transport, broker, replica

@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/replica"
 	"ottla/internal/replica/state"
-	"ottla/internal/uuid"
 )
 
 // Leaders ask the controller by AlterPartition to change their partition. They ask for another ISR,

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/transport"
-	"ottla/internal/uuid"
 )
 
 // A fakeProposal notes what the leader is told about it.

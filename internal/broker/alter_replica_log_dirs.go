@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
-	"ottla/internal/uuid"
 )
 
 // alterReplicaLogDirs begins to move replicas of this broker to other log directories (KIP-113). It

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // moveTo asks for a move of a partition of t, and returns the answer's error.

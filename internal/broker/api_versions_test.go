@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/observe/clientmetrics"
 	"ottla/internal/protocol"
-	"ottla/internal/telemetry"
 )
 
 // TestApiVersionsRequests: requests are checked as Apache Kafka does (ApiVersionsRequest.isValid).
@@ -34,7 +34,7 @@ func TestApiVersionsRequests(t *testing.T) {
 		{"another cluster", 5, "kgo", "1", kmsg.StringPtr("d"), 7, kerr.RebootstrapRequired.Code},
 		{"another node", 5, "kgo", "1", cluster, 8, kerr.RebootstrapRequired.Code},
 	} {
-		b := &Node{clusterID: "c", nodeID: 7, images: newImages(), telemetry: telemetry.NewReceiver(telemetry.Limits{})}
+		b := &Node{clusterID: "c", nodeID: 7, images: newImages(), telemetry: clientmetrics.NewReceiver(clientmetrics.Limits{})}
 		req := &kmsg.ApiVersionsRequest{Version: test.version, ClientSoftwareName: test.name, ClientSoftwareVersion: test.release, ClusterID: test.cluster, NodeID: test.node}
 		if got := b.apiVersions(t.Context(), req); got.ErrorCode != test.want || (got.ErrorCode == 0) != (len(got.ApiKeys) == len(slices.DeleteFunc(protocol.Advertised(protocol.OnBroker, test.name), isTelemetry))) {
 			t.Errorf("%s: code %d with %d APIs, want %d", test.what, got.ErrorCode, len(got.ApiKeys), test.want)

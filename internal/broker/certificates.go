@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/certs"
-	"ottla/internal/health"
+	"ottla/internal/auth/certs"
 	"ottla/internal/metadata"
+	"ottla/internal/observe/health"
 	"ottla/internal/transport"
 )
 

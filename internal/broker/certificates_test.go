@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/certs/authority"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/test/authority"
 )
 
 // TestCertificateEnds: a node warns of a certificate that will soon be out of date, and takes the

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/sleep"
-	"ottla/internal/uuid"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 )
 
 // findCluster finds out which cluster this node belongs to. Its log directories say so. On the

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
-	"ottla/internal/sleep"
 )
 
 // controllerRegistrationRetry is how long a controller waits for its registration to appear in the

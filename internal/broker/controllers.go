@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
-	"ottla/internal/sleep"
 	"ottla/internal/transport"
 )
 

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/protocol"
-	"ottla/internal/segment"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
+	"ottla/internal/storage/segment"
 )
 
 // openDirs takes the log directories, and checks that they belong to this node.

@@ -14,13 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
 	"ottla/internal/transport/memnet"
-	"ottla/internal/vfs"
 )
 
 // A scramCluster has nodes that accept nothing but SCRAM, at all listeners.

@@ -18,12 +18,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/tiered"
 	"ottla/internal/transport"
-	"ottla/internal/uuid"
 )
 
 // errorCodes has the codes of all errors of the packages below, by their names. Source of the

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
-	"ottla/internal/uuid"
 )
 
 // Fetch sessions (KIP-227): the broker remembers a client's partitions and fetch offsets. Requests

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
-	"ottla/internal/uuid"
 )
 
 // roomy is a memory limit under which no session is refused.

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // Kinds of coordinators (FindCoordinatorRequest.CoordinatorType).

@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/health"
+	"ottla/internal/base/vfs"
+	"ottla/internal/observe/health"
 	"ottla/internal/transport/memnet"
-	"ottla/internal/vfs"
 )
 
 // startOn starts a lone node in a bubble on the directories /a and /b, with the metadata in /a.

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
-	"ottla/internal/sleep"
-	"ottla/internal/uuid"
 )
 
 // Several new controllers agree on the id of their cluster by themselves. The one with the lowest

@@ -11,12 +11,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/transport"
-	"ottla/internal/uuid"
 )
 
 // group passes a request about groups to their coordinator, which may answer much later.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
-	"ottla/internal/vfs"
 )
 
 // TestGroupsWhileTheirPartitionMoves: the groups of a partition that moves to another log directory

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 const (

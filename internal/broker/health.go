@@ -14,13 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/sleep"
 	"ottla/internal/config"
-	"ottla/internal/health"
 	"ottla/internal/metadata"
+	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 	"ottla/internal/replica"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
 )
 

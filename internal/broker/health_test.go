@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/health"
+	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 )

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
 )
 
 // lateMarkers are the transaction markers that were written, but not replicated within

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // State is what a broker is doing. The numbers are those of Kafka's BrokerState.

@@ -12,8 +12,8 @@ import (
 	"syscall"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/errno"
 	"ottla/internal/config"
-	"ottla/internal/errno"
 	"ottla/internal/protocol"
 	"ottla/internal/transport"
 )

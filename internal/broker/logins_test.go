@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	admin "ottla/internal/ask"
+	admin "ottla/internal/admin"
 	"ottla/internal/auth/sasl"
 )
 

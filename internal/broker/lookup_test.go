@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // While a slow disk creates replicas, a Produce waits for all of them together, and a Fetch as long

@@ -3,7 +3,7 @@ package broker
 import (
 	"cmp"
 
-	"ottla/internal/machine"
+	"ottla/internal/base/sysinfo"
 )
 
 // memoryLimit returns how many bytes this process may use. If configured is 0 that is the limit of
@@ -12,7 +12,7 @@ func memoryLimit(configured int64) int64 {
 	if configured > 0 {
 		return configured
 	}
-	_, limit := machine.Memory()
+	_, limit := sysinfo.Memory()
 	return cmp.Or(limit, fallbackMemory)
 }
 

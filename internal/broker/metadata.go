@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/transport"
-	"ottla/internal/uuid"
 )
 
 // metadata returns the brokers, with their addresses on the client's listener, and the

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
 	"ottla/internal/quorum"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // An administrator's word that log directories are gone outlives the start at which it was given:

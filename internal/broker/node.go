@@ -20,23 +20,23 @@ import (
 	kafka "github.com/twmb/franz-go/pkg/sasl"
 
 	"ottla/internal/auth"
-	"ottla/internal/balancer"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/controller"
+	"ottla/internal/controller/balancer"
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
-	"ottla/internal/objects"
+	"ottla/internal/objstore"
+	"ottla/internal/observe/clientmetrics"
 	"ottla/internal/queue"
 	"ottla/internal/quorum"
 	"ottla/internal/quota"
 	"ottla/internal/replica"
-	"ottla/internal/segment"
 	"ottla/internal/storage"
-	"ottla/internal/telemetry"
+	"ottla/internal/storage/segment"
 	"ottla/internal/tiered"
 	"ottla/internal/transport"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // Options say which node to start and on what.
@@ -53,7 +53,7 @@ type Options struct {
 	Listen func(ctx context.Context, network, address string) (net.Listener, error)
 	Dial   transport.DialFunc
 	// Store is the object store for remote storage; nil for the one that ottla.remote.url names.
-	Store objects.Store
+	Store objstore.Store
 	// FormatNew are the log directories that an administrator declares to be new disks. Without
 	// that, an empty directory is formatted only when the node starts for the first time.
 	FormatNew []string
@@ -81,7 +81,7 @@ type Node struct {
 	authorizer  auth.Authorizer
 	guard       *guard // behind authorizer; nil without ACLs
 	quotas      *quota.Meters
-	telemetry   *telemetry.Receiver
+	telemetry   *clientmetrics.Receiver
 	visitors    *visitors
 	began       time.Time
 	took        time.Duration // from began to ready
@@ -178,7 +178,7 @@ func newNode(o Options) *Node {
 		authorizer: auth.AllowAll, visitors: newVisitors(), began: time.Now(), release: o.Release,
 		quotas: quota.NewMeters(quota.Windows{Number: c.Int("quota.window.num"), Size: c.Duration("quota.window.size.seconds")},
 			quota.Windows{Number: c.Int("controller.quota.window.num"), Size: c.Duration("controller.quota.window.size.seconds")}),
-		telemetry: telemetry.NewReceiver(telemetry.Limits{PushBytes: c.Int("telemetry.max.bytes"), Series: c.Int("ottla.metrics.max.series")}),
+		telemetry: clientmetrics.NewReceiver(clientmetrics.Limits{PushBytes: c.Int("telemetry.max.bytes"), Series: c.Int("ottla.metrics.max.series")}),
 		images:    newImages(),
 		added:     make(chan struct{}, 1),
 		sessions:  newSessionCache(c.Int("max.incremental.fetch.session.cache.slots"), memoryLimit(c.Bytes("ottla.memory.limit"))),

@@ -15,12 +15,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/transport/memnet"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // answerWithin is the longest wait for an answer, and for a node to start.

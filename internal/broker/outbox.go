@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 // An outbox collects items for the controller. Many goroutines add items, and one sends them. All

@@ -3,8 +3,8 @@ package broker
 import (
 	"slices"
 
-	"ottla/internal/health"
 	"ottla/internal/metadata"
+	"ottla/internal/observe/health"
 	"ottla/internal/storage"
 )
 

@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/queue"
 	"ottla/internal/queue/state"
 	"ottla/internal/replica"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
 )
 

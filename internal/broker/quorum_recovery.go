@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
@@ -15,7 +16,6 @@ import (
 	"ottla/internal/quorum"
 	"ottla/internal/storage"
 	"ottla/internal/transport"
-	"ottla/internal/vfs"
 )
 
 // A QuorumRecovery makes a stopped controller the only voter of a new quorum, when most of the old

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/errno"
+	"ottla/internal/base/errno"
+	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
-	"ottla/internal/sleep"
 	"ottla/internal/transport"
 )
 

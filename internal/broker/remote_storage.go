@@ -11,14 +11,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
-	"ottla/internal/objects"
+	"ottla/internal/objstore"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/tiered"
-	"ottla/internal/uuid"
 )
 
 // openRemoteStorage opens the object store, if the node is to use one. Nothing is asked of it yet.
@@ -33,7 +33,7 @@ func (s *start) openRemoteStorage() error {
 		if err != nil {
 			return err
 		}
-		if store, err = objects.Open(address); err != nil {
+		if store, err = objstore.Open(address); err != nil {
 			return fmt.Errorf("open the object store for remote.log.storage.system.enable=true: %w", err)
 		}
 	}

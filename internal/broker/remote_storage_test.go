@@ -20,12 +20,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
-	"ottla/internal/health"
-	"ottla/internal/objects"
+	"ottla/internal/objstore"
+	"ottla/internal/observe/health"
 	"ottla/internal/protocol/records"
 	"ottla/internal/transport/memnet"
-	"ottla/internal/vfs"
 )
 
 // A remoteNode keeps old segments of its topics in a store in memory, and looks after them each
@@ -34,7 +34,7 @@ type remoteNode struct {
 	*Node
 	t      *testing.T
 	disk   vfs.FS
-	store  objects.Store
+	store  objstore.Store
 	client []kgo.Opt
 	cl     *kgo.Client
 	dial   func() *client
@@ -72,11 +72,11 @@ func (n *remoteNode) stop() {
 // second.
 func startRemote(t *testing.T) *remoteNode {
 	t.Helper()
-	return startRemoteIn(t, objects.NewDirectory(vfs.NewMem(), "/cold"))
+	return startRemoteIn(t, objstore.NewDirectory(vfs.NewMem(), "/cold"))
 }
 
 // startRemoteIn is startRemote with another store.
-func startRemoteIn(t *testing.T, store objects.Store) *remoteNode {
+func startRemoteIn(t *testing.T, store objstore.Store) *remoteNode {
 	t.Helper()
 	n := &remoteNode{t: t, disk: newDisk(t), store: store}
 	n.start(nil)
@@ -222,7 +222,7 @@ func TestRemoteMetrics(t *testing.T) {
 
 // An awayStore answers nothing while it is away.
 type awayStore struct {
-	objects.Store
+	objstore.Store
 	away atomic.Bool
 }
 
@@ -237,7 +237,7 @@ func (s *awayStore) Put(ctx context.Context, name string, data io.ReaderAt, size
 // waits, and makes up for it afterwards.
 func TestRemoteStorageIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &awayStore{Store: objects.NewDirectory(vfs.NewMem(), "/cold")}
+		store := &awayStore{Store: objstore.NewDirectory(vfs.NewMem(), "/cold")}
 		n := startRemoteIn(t, store)
 		defer n.stop()
 		trouble := func() (found []health.Problem) {
@@ -440,7 +440,7 @@ func TestRemoteStorageWithLogins(t *testing.T) {
 // deleted. A right to write to all topics is not enough for that.
 func TestWhoWritesRemoteMetadata(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &remoteNode{t: t, disk: newDisk(t), store: objects.NewDirectory(vfs.NewMem(), "/cold")}
+		n := &remoteNode{t: t, disk: newDisk(t), store: objstore.NewDirectory(vfs.NewMem(), "/cold")}
 		n.start(map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:admin"})
 		defer n.stop()
 		if _, err := n.internalTopic(t.Context(), records.RemoteTopic); err != nil {

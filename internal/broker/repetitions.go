@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // dropRepetitions drops what a request names a second time, where the answer to a name can be far

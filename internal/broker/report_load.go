@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/balancer"
-	"ottla/internal/latency"
-	"ottla/internal/machine"
+	"ottla/internal/base/sysinfo"
+	"ottla/internal/base/uuid"
+	"ottla/internal/controller/balancer"
 	"ottla/internal/metadata"
+	"ottla/internal/observe/latency"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
-	"ottla/internal/uuid"
 )
 
 // A loadReporter tells the active controller how busy this broker is, if that one is ottla's.
@@ -90,7 +90,7 @@ func (n *Node) noteAdded(delta *metadata.Delta) {
 
 // look returns the load since the last look; nil the first time.
 func (r *loadReporter) look(now time.Time) *protocol.ReportLoadRequest {
-	cpu, cores := machine.CPU()
+	cpu, cores := sysinfo.CPU()
 	seconds, used, before := now.Sub(r.at).Seconds(), (cpu - r.cpu).Seconds(), r.seen
 	first := r.at.IsZero()
 	r.at, r.cpu, r.seen = now, cpu, map[*replica.Partition]traffic{}

@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/metadata/replay"
 	"ottla/internal/quorum"
 	"ottla/internal/transport/memnet"
-	"ottla/internal/vfs"
 )
 
 // A node without a controller writes snapshots, so that its metadata log stays short, and

@@ -10,24 +10,24 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/balancer"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/controller"
+	"ottla/internal/controller/balancer"
 	"ottla/internal/coordinator"
-	"ottla/internal/objects"
+	"ottla/internal/objstore"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // A start brings a node up, and has what is needed only until the node serves.
 type start struct {
 	*Node
 	listen      func(ctx context.Context, network, address string) (net.Listener, error)
-	store       objects.Store // see Options.Store
+	store       objstore.Store // see Options.Store
 	onOpened    func(*Node) error
 	formatNew   []string                             // see Options.FormatNew
 	controlling sync.Once                            // its listeners for controllers are served

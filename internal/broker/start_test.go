@@ -14,9 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
 	"ottla/internal/transport/memnet"
-	"ottla/internal/vfs"
 )
 
 // A start that fails, at whichever step, leaves nothing behind: no goroutine (or the bubble does

@@ -10,7 +10,7 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
-	"ottla/internal/telemetry"
+	"ottla/internal/observe/clientmetrics"
 	"ottla/internal/transport"
 )
 
@@ -24,11 +24,11 @@ func (n *Node) pushTelemetry(ctx context.Context, r *transport.Request) (transpo
 	return n.telemetry.Push(telemetryClient(ctx, r), r.Body.(*kmsg.PushTelemetryRequest)), nil
 }
 
-func telemetryClient(ctx context.Context, r *transport.Request) telemetry.Client {
+func telemetryClient(ctx context.Context, r *transport.Request) clientmetrics.Client {
 	s := auth.From(ctx)
 	name, version := r.Conn.Software()
 	_, port, _ := net.SplitHostPort(r.Conn.RemoteAddr().String()) // an address without one has ""
-	return telemetry.Client{User: s.Principal.Name, ID: s.ClientID, Address: s.Host, Port: port,
+	return clientmetrics.Client{User: s.Principal.Name, ID: s.ClientID, Address: s.Host, Port: port,
 		SoftwareName: cmp.Or(name, "unknown"), SoftwareVersion: cmp.Or(version, "unknown")}
 }
 

@@ -12,12 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/transport/memnet"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // TestProducersWaitForNoMarkers: broker 2 answers the requests of one connection in their order, as

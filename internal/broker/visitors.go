@@ -13,8 +13,8 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/sasl"
+	"ottla/internal/base/sleep"
 	"ottla/internal/config"
-	"ottla/internal/sleep"
 )
 
 // Visitors are those who open the console. They log in with the name and the password of a user of

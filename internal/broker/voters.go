@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // voters returns the controllers that this one is configured with. It decides with them if there is

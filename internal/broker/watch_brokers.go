@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"time"
 
-	"ottla/internal/errno"
+	"ottla/internal/base/errno"
+	"ottla/internal/base/sleep"
 	"ottla/internal/metadata"
-	"ottla/internal/sleep"
 	"ottla/internal/transport"
 )
 

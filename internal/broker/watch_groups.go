@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/coordinator"
-	"ottla/internal/health"
+	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
-	"ottla/internal/sleep"
 )
 
 // groupsShare is the most of the time that looks at the groups may take. With very many groups they

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 	"ottla/internal/auth"
 )
 
@@ -19,18 +19,18 @@ func (a *app) acls() *cobra.Command {
 		a.aclList(), a.aclCreate(), a.aclDelete(), a.aclCheck()))
 }
 
-func aclLine(l ask.ACL) (name, line string) { return l.String(), l.String() }
+func aclLine(l admin.ACL) (name, line string) { return l.String(), l.String() }
 
-var aclListing = listing[ask.ACL]{
-	columns: []column[ask.ACL]{
-		{title: "RESOURCE", cell: func(l ask.ACL) string { return strings.ToLower(l.Type) + " " + l.Resource }},
-		{title: "PATTERN", cell: func(l ask.ACL) string { return l.Pattern }},
-		{title: "PRINCIPAL", cell: func(l ask.ACL) string { return l.Principal }},
-		{title: "PERMISSION", cell: func(l ask.ACL) string { return l.Permission }},
-		{title: "OPERATION", cell: func(l ask.ACL) string { return l.Operation }},
-		{title: "HOST", cell: func(l ask.ACL) string { return l.Host }},
+var aclListing = listing[admin.ACL]{
+	columns: []column[admin.ACL]{
+		{title: "RESOURCE", cell: func(l admin.ACL) string { return strings.ToLower(l.Type) + " " + l.Resource }},
+		{title: "PATTERN", cell: func(l admin.ACL) string { return l.Pattern }},
+		{title: "PRINCIPAL", cell: func(l admin.ACL) string { return l.Principal }},
+		{title: "PERMISSION", cell: func(l admin.ACL) string { return l.Permission }},
+		{title: "OPERATION", cell: func(l admin.ACL) string { return l.Operation }},
+		{title: "HOST", cell: func(l admin.ACL) string { return l.Host }},
 	},
-	name:  ask.ACL.String,
+	name:  admin.ACL.String,
 	empty: "no ACLs",
 }
 
@@ -86,9 +86,9 @@ func (t *aclTarget) patternType(allowed ...string) (kmsg.ACLResourcePatternType,
 // parseOperation reads an operation in any of the forms that Kafka's tools take, such as
 // DescribeConfigs.
 func parseOperation(text string) (kmsg.ACLOperation, error) {
-	op, ok := ask.ParseOperation(text)
+	op, ok := admin.ParseOperation(text)
 	if !ok {
-		return 0, oneOf("--operation", text, ask.Operations)
+		return 0, oneOf("--operation", text, admin.Operations)
 	}
 	return op, nil
 }
@@ -99,7 +99,7 @@ func (a *app) aclList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list", short: "List ACLs, all or those of a principal or a resource.",
 		example: "ottla acl list\nottla acl list --principal alice\nottla acl list --topic orders --resource-pattern-type match   # whatever applies to it",
-		result:  []ask.ACL{},
+		result:  []admin.ACL{},
 		flags: func(f *pflag.FlagSet) {
 			t.flags(f, "any literal prefixed match")
 			f.StringVar(&who, "principal", "", "only ACLs of this `principal`, such as alice or User:alice")
@@ -124,19 +124,19 @@ func (a *app) aclList() *cobra.Command {
 }
 
 // findACLs returns the ACLs of the resources that the flags name, or all, sorted.
-func (a *app) findACLs(ctx context.Context, client *kgo.Client, t *aclTarget, pattern kmsg.ACLResourcePatternType, who string) ([]ask.ACL, error) {
+func (a *app) findACLs(ctx context.Context, client *kgo.Client, t *aclTarget, pattern kmsg.ACLResourcePatternType, who string) ([]admin.ACL, error) {
 	resources := t.resources()
 	if len(resources) == 0 {
 		resources = []aclResource{{}}
 	}
-	var out []ask.ACL
+	var out []admin.ACL
 	for _, r := range resources {
-		found, err := a.ask(client).ACLs(ctx, ask.ACLFilter{Type: r.kind, Resource: r.name, Pattern: pattern, Principal: who})
+		found, err := a.ask(client).ACLs(ctx, admin.ACLFilter{Type: r.kind, Resource: r.name, Pattern: pattern, Principal: who})
 		if err != nil {
 			return nil, err
 		}
 		out = append(out, found...)
 	}
-	slices.SortFunc(out, ask.ACL.Compare)
+	slices.SortFunc(out, admin.ACL.Compare)
 	return slices.Compact(out), nil
 }

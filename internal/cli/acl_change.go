@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
 )
@@ -29,7 +29,7 @@ func (a *app) aclCreate() *cobra.Command {
 			"ottla acl create --allow-principal alice --consumer --topic orders --group billing\n" +
 			"ottla acl create --allow-principal bob --operation read,describe --topic logs. --resource-pattern-type prefixed\n" +
 			"ottla acl create --deny-principal '*' --deny-host 10.0.0.0/8 --operation all --cluster",
-		result: []ask.ACL{},
+		result: []admin.ACL{},
 		flags: func(f *pflag.FlagSet) {
 			n.flags(f, "literal prefixed")
 			f.StringArrayVar(&n.allow, "allow-principal", nil, "`principal` that may, such as alice or User:alice; * is everybody")
@@ -69,8 +69,8 @@ func (a *app) aclCreate() *cobra.Command {
 
 // checkPrincipal refuses a misspelt user, and warns of a type that ottla gives to no client.
 func (a *app) checkPrincipal(who string) error {
-	principal := ask.Principal(who)
-	if err := ask.CheckPrincipal(principal); err != nil {
+	principal := admin.Principal(who)
+	if err := admin.CheckPrincipal(principal); err != nil {
 		return usagef("%s", err)
 	}
 	if p, _ := acl.ParsePrincipal(principal); p.Type != auth.UserType {
@@ -80,7 +80,7 @@ func (a *app) checkPrincipal(who string) error {
 }
 
 // acls returns an ACL for each combination that the flags ask for.
-func (n *newACLs) acls() ([]ask.ACL, error) {
+func (n *newACLs) acls() ([]admin.ACL, error) {
 	pattern, err := n.patternType("literal", "prefixed")
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (n *newACLs) acls() ([]ask.ACL, error) {
 	case len(grants) == 0:
 		return nil, usagef("acl create: say what: --operation, --producer or --consumer")
 	}
-	var out []ask.ACL
+	var out []admin.ACL
 	for _, side := range []struct {
 		permission        kmsg.ACLPermissionType
 		principals, hosts []string
@@ -106,7 +106,7 @@ func (n *newACLs) acls() ([]ask.ACL, error) {
 		for _, who := range side.principals {
 			for _, host := range side.hosts {
 				for _, g := range grants {
-					l := ask.ACL{Permission: side.permission.String(), Principal: ask.Principal(who), Operation: ask.OperationName(g.op),
+					l := admin.ACL{Permission: side.permission.String(), Principal: admin.Principal(who), Operation: admin.OperationName(g.op),
 						Type: g.kind.String(), Resource: g.name, Pattern: pattern.String(), Host: host}
 					if g.kind == kmsg.ACLResourceTypeCluster {
 						l.Pattern = kmsg.ACLResourcePatternTypeLiteral.String()
@@ -185,7 +185,7 @@ func (a *app) aclDelete() *cobra.Command {
 	return a.leaf(leaf{
 		use: "delete", short: "Delete the ACLs of a principal or a resource.",
 		example: "ottla acl delete --principal alice\nottla acl delete --topic orders --operation write --dry-run\nottla acl delete --topic logs. --resource-pattern-type prefixed --yes",
-		result:  []ask.ACL{},
+		result:  []admin.ACL{},
 		flags: func(f *pflag.FlagSet) {
 			t.flags(f, "any literal prefixed match")
 			f.StringVar(&who, "principal", "", "only ACLs of this `principal`, such as alice or User:alice")
@@ -209,7 +209,7 @@ func (a *app) aclDelete() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				wanted[ask.OperationName(op)] = true
+				wanted[admin.OperationName(op)] = true
 			}
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -220,7 +220,7 @@ func (a *app) aclDelete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var gone []ask.ACL
+			var gone []admin.ACL
 			for _, l := range found {
 				if len(wanted) == 0 || wanted[l.Operation] {
 					gone = append(gone, l)
@@ -240,7 +240,7 @@ func (a *app) aclDelete() *cobra.Command {
 			if err := a.ask(client).DeleteACLs(ctx, gone); err != nil {
 				return err
 			}
-			return lines(a, gone, func(l ask.ACL) (string, string) { return l.String(), "deleted " + l.String() })
+			return lines(a, gone, func(l admin.ACL) (string, string) { return l.String(), "deleted " + l.String() })
 		},
 	})
 }

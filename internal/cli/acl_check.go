@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
-	"ottla/internal/quote"
+	"ottla/internal/base/quote"
 )
 
 // A Verdict says what a principal may do with a resource, by the ACLs alone.
@@ -70,21 +70,21 @@ func (a *app) aclCheck() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			all, err := a.ask(client).ACLs(ctx, ask.ACLFilter{})
+			all, err := a.ask(client).ACLs(ctx, admin.ACLFilter{})
 			if err != nil {
 				return err
 			}
 			set, denied := setOf(all), 0
 			var verdicts []Verdict
 			for _, r := range resources {
-				v := judge(set, ask.Principal(args[0]), host, r, asked)
+				v := judge(set, admin.Principal(args[0]), host, r, asked)
 				verdicts = append(verdicts, v)
 				denied += len(v.Denied)
 			}
 			a.note("super users and allow.everyone.if.no.acl.found of the nodes are not looked at")
 			err = blocks(a, verdicts, func(v Verdict) string { return v.Resource }, func(w io.Writer, v Verdict) { v.print(w) })
 			if err == nil && len(asked) > 0 && denied > 0 {
-				return &conditionError{fmt.Sprintf("%s may not do all of that", ask.Principal(args[0]))}
+				return &conditionError{fmt.Sprintf("%s may not do all of that", admin.Principal(args[0]))}
 			}
 			return err
 		},
@@ -92,13 +92,13 @@ func (a *app) aclCheck() *cobra.Command {
 }
 
 // setOf returns the ACLs in the form in which a broker decides by them.
-func setOf(all []ask.ACL) *acl.Set {
+func setOf(all []admin.ACL) *acl.Set {
 	set := acl.Empty
 	for _, l := range all {
 		kind, _ := kmsg.ParseACLResourceType(l.Type)
 		pattern, _ := kmsg.ParseACLResourcePatternType(l.Pattern)
 		permission, _ := kmsg.ParseACLPermissionType(l.Permission)
-		op, _ := ask.ParseOperation(l.Operation)
+		op, _ := admin.ParseOperation(l.Operation)
 		who, _ := acl.ParsePrincipal(l.Principal)
 		set = set.With(acl.ACL{Resource: auth.ResourceType(kind), Pattern: acl.PatternType(pattern), Name: l.Resource, Principal: who, Host: l.Host,
 			Operation: auth.Operation(op), Permission: acl.Permission(permission)})
@@ -115,7 +115,7 @@ func judge(set *acl.Set, who, host string, r aclResource, asked []auth.Operation
 		asked = operationsOf[r.kind]
 	}
 	for _, op := range asked {
-		name := ask.OperationName(kmsg.ACLOperation(op))
+		name := admin.OperationName(kmsg.ACLOperation(op))
 		q := acl.Request{Principal: p, Host: host, Operation: op, Resource: auth.ResourceType(r.kind), Name: r.name}
 		if set.Decide(&q) == acl.Allow {
 			v.Allowed = append(v.Allowed, name)

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // These commands were released, and what they do has another name now. They stay for the scripts
@@ -24,7 +24,7 @@ func (a *app) topicAlter() *cobra.Command {
 	return a.leaf(leaf{
 		use: "alter NAME…", short: "Change settings of topics, as `ottla config set topic` and `ottla config unset topic` do.",
 		example: "ottla topic alter hello -c retention.ms=30d --delete-config segment.ms",
-		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []ask.Change{},
+		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []admin.Change{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringArrayVarP(&settings, "config", "c", nil, "setting `key=value`; may be repeated")
 			f.StringSliceVar(&drop, "delete-config", nil, "`key`s to give back to the default")

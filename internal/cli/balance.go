@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
 )
 
 func (a *app) balance() *cobra.Command {
@@ -22,19 +22,19 @@ func (a *app) balance() *cobra.Command {
 		a.balanceStatus(), a.balancePlan(), a.balanceRun(), a.balancePause(), a.balanceHistory())
 }
 
-var loadListing = listing[ask.BrokerLoad]{
-	columns: []column[ask.BrokerLoad]{
-		{title: "BROKER", right: true, cell: func(b ask.BrokerLoad) string { return number(b.ID) }},
-		{title: "IN", right: true, cell: func(b ask.BrokerLoad) string { return size(b.In) + "/s" }},
-		{title: "SHARE", right: true, cell: func(b ask.BrokerLoad) string { return share(b.InShare) }},
-		{title: "OUT", right: true, cell: func(b ask.BrokerLoad) string { return size(b.Out) + "/s" }},
-		{title: "SHARE", right: true, cell: func(b ask.BrokerLoad) string { return share(b.OutShare) }},
-		{title: "CPU", right: true, cell: func(b ask.BrokerLoad) string { return fmt.Sprintf("%.2f of %.3g", b.CPU, b.Cores) }},
-		{title: "SHARE", right: true, cell: func(b ask.BrokerLoad) string { return share(b.CPUShare) }},
-		{title: "DISK", right: true, cell: func(b ask.BrokerLoad) string { return fmt.Sprintf("%s of %s", size(b.DiskUsed), size(b.DiskSize)) }},
-		{title: "SHARE", right: true, cell: func(b ask.BrokerLoad) string { return share(b.DiskShare) }},
+var loadListing = listing[admin.BrokerLoad]{
+	columns: []column[admin.BrokerLoad]{
+		{title: "BROKER", right: true, cell: func(b admin.BrokerLoad) string { return number(b.ID) }},
+		{title: "IN", right: true, cell: func(b admin.BrokerLoad) string { return size(b.In) + "/s" }},
+		{title: "SHARE", right: true, cell: func(b admin.BrokerLoad) string { return share(b.InShare) }},
+		{title: "OUT", right: true, cell: func(b admin.BrokerLoad) string { return size(b.Out) + "/s" }},
+		{title: "SHARE", right: true, cell: func(b admin.BrokerLoad) string { return share(b.OutShare) }},
+		{title: "CPU", right: true, cell: func(b admin.BrokerLoad) string { return fmt.Sprintf("%.2f of %.3g", b.CPU, b.Cores) }},
+		{title: "SHARE", right: true, cell: func(b admin.BrokerLoad) string { return share(b.CPUShare) }},
+		{title: "DISK", right: true, cell: func(b admin.BrokerLoad) string { return fmt.Sprintf("%s of %s", size(b.DiskUsed), size(b.DiskSize)) }},
+		{title: "SHARE", right: true, cell: func(b admin.BrokerLoad) string { return share(b.DiskShare) }},
 	},
-	name: func(b ask.BrokerLoad) string { return number(b.ID) },
+	name: func(b admin.BrokerLoad) string { return number(b.ID) },
 }
 
 func share(part float64) string {
@@ -45,31 +45,31 @@ func share(part float64) string {
 }
 
 // whatMoves says in a few words what moves: a replica or only the lead.
-func whatMoves(m ask.Move) string {
+func whatMoves(m admin.Move) string {
 	if slices.Contains(m.Replicas, m.From) {
 		return "lead"
 	}
 	return "replica"
 }
 
-var moveColumns = []column[ask.Move]{
-	{title: "PARTITION", cell: func(m ask.Move) string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }},
+var moveColumns = []column[admin.Move]{
+	{title: "PARTITION", cell: func(m admin.Move) string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }},
 	{title: "MOVES", cell: whatMoves},
-	{title: "FROM", right: true, cell: func(m ask.Move) string { return number(m.From) }},
-	{title: "TO", right: true, cell: func(m ask.Move) string { return number(m.To) }},
-	{title: "COPIES", right: true, cell: func(m ask.Move) string { return size(m.Bytes) }},
-	{title: "WHY", cell: func(m ask.Move) string { return m.Why }},
+	{title: "FROM", right: true, cell: func(m admin.Move) string { return number(m.From) }},
+	{title: "TO", right: true, cell: func(m admin.Move) string { return number(m.To) }},
+	{title: "COPIES", right: true, cell: func(m admin.Move) string { return size(m.Bytes) }},
+	{title: "WHY", cell: func(m admin.Move) string { return m.Why }},
 }
 
-func nameOfMove(m ask.Move) string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }
+func nameOfMove(m admin.Move) string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }
 
-var planListing = listing[ask.Move]{columns: moveColumns, name: nameOfMove, empty: "there is nothing to move"}
+var planListing = listing[admin.Move]{columns: moveColumns, name: nameOfMove, empty: "there is nothing to move"}
 
-var historyListing = listing[ask.Move]{
-	columns: append([]column[ask.Move]{
-		{title: "ENDED", cell: func(m ask.Move) string { return moment(m.Ended) }},
-		{title: "TOOK", right: true, cell: func(m ask.Move) string { return m.Ended.Sub(*m.Began).Round(time.Second).String() }},
-		{title: "OUTCOME", cell: func(m ask.Move) string { return m.Outcome }},
+var historyListing = listing[admin.Move]{
+	columns: append([]column[admin.Move]{
+		{title: "ENDED", cell: func(m admin.Move) string { return moment(m.Ended) }},
+		{title: "TOOK", right: true, cell: func(m admin.Move) string { return m.Ended.Sub(*m.Began).Round(time.Second).String() }},
+		{title: "OUTCOME", cell: func(m admin.Move) string { return m.Outcome }},
 	}, moveColumns...),
 	name: nameOfMove, empty: "nothing has moved since the active controller was elected",
 }
@@ -79,7 +79,7 @@ func (a *app) balanceStatus() *cobra.Command {
 	return a.leaf(leaf{
 		use: "status", short: "Show how much of its share each broker bears, and what the cluster does about it.",
 		example: "ottla balance status\nottla balance status -w",
-		args:    cobra.NoArgs, result: ask.BalanceStatus{},
+		args:    cobra.NoArgs, result: admin.BalanceStatus{},
 		flags: func(f *pflag.FlagSet) { f.BoolVarP(&watch, "watch", "w", false, "go on and refresh") },
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
@@ -106,7 +106,7 @@ func (a *app) balanceStatus() *cobra.Command {
 	})
 }
 
-func (a *app) showBalance(s ask.BalanceStatus) error {
+func (a *app) showBalance(s admin.BalanceStatus) error {
 	return a.showOne(s, s.State, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: %s\n", s.State, s.Why)
 		if s.Wanted > 0 {
@@ -123,7 +123,7 @@ func (a *app) balancePlan() *cobra.Command {
 	return a.leaf(leaf{
 		use: "plan", short: "Show what would move now, also while that is paused. Nothing moves.",
 		example: "ottla balance plan",
-		args:    cobra.NoArgs, result: []ask.Move{},
+		args:    cobra.NoArgs, result: []admin.Move{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -140,7 +140,7 @@ func (a *app) balancePlan() *cobra.Command {
 }
 
 // plan asks what would move now, and tells people if nobody knows.
-func (a *app) plan(ctx context.Context, client *kgo.Client) ([]ask.Move, error) {
+func (a *app) plan(ctx context.Context, client *kgo.Client) ([]admin.Move, error) {
 	plan, unknown, err := a.ask(client).Plan(ctx)
 	if unknown != "" {
 		a.note("there is no plan now: %s", unknown)
@@ -197,7 +197,7 @@ func (a *app) balanceRun() *cobra.Command {
 				return err
 			}
 			_, err = adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, leaders)
-			return ask.Failed("have the new leaders take over", err, "", "ottla partition elect does it")
+			return admin.Failed("have the new leaders take over", err, "", "ottla partition elect does it")
 		},
 	})
 }
@@ -232,7 +232,7 @@ func (a *app) balanceHistory() *cobra.Command {
 	return a.leaf(leaf{
 		use: "history", short: "Show what has moved to even the load out, and why; the last first.",
 		example: "ottla balance history",
-		args:    cobra.NoArgs, result: []ask.Move{},
+		args:    cobra.NoArgs, result: []admin.Move{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {

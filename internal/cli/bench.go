@@ -16,11 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/bench"
+	"ottla/internal/admin"
+	"ottla/internal/admin/loadtest"
+	"ottla/internal/base/quote"
+	"ottla/internal/base/textfile"
 	"ottla/internal/config"
-	"ottla/internal/quote"
-	"ottla/internal/textfile"
 )
 
 func (a *app) bench() *cobra.Command {
@@ -64,7 +64,7 @@ type benchFlags struct {
 func (a *app) benchKind(kind, short, example string) *cobra.Command {
 	b := &benchFlags{kind: kind}
 	return a.leaf(leaf{
-		use: kind, short: short, example: example, result: bench.Result{}, formats: []string{"kafka"},
+		use: kind, short: short, example: example, result: loadtest.Result{}, formats: []string{"kafka"},
 		flags: func(f *pflag.FlagSet) {
 			f.SetNormalizeFunc(perfTestNames)
 			f.StringVar(&b.topic, "topic", "bench", "topic to use; made if it does not exist")
@@ -117,7 +117,7 @@ func (b *benchFlags) parse() (err error) {
 	if b.kind == "consume" && b.records == "" {
 		return nil
 	}
-	if b.number, err = ask.ParseCount(b.records); err != nil || b.number < 1 {
+	if b.number, err = admin.ParseCount(b.records); err != nil || b.number < 1 {
 		return usagef("--records %s: write a number, such as 200000 or 5M", b.records)
 	}
 	if b.kind == "consume" {
@@ -129,7 +129,7 @@ func (b *benchFlags) parse() (err error) {
 	}
 	b.bytes = int(n)
 	if b.rate = -1; b.throughput != "-1" {
-		count, err := ask.ParseCount(b.throughput)
+		count, err := admin.ParseCount(b.throughput)
 		if err != nil {
 			return usagef("--throughput %s: write records a second, or -1", b.throughput)
 		}
@@ -166,10 +166,10 @@ func (b *benchFlags) readPayload() error {
 }
 
 // load returns what is to be sent: letters, or lines of the payload file.
-func (b *benchFlags) load() *bench.Load {
-	l := &bench.Load{Records: b.number, Rate: b.rate, Warmup: b.warmup, WarmupRecords: b.warmupRecords}
+func (b *benchFlags) load() *loadtest.Load {
+	l := &loadtest.Load{Records: b.number, Rate: b.rate, Warmup: b.warmup, WarmupRecords: b.warmupRecords}
 	if len(b.payload) == 0 {
-		l.Value = bench.Letters(b.bytes, b.seed)
+		l.Value = loadtest.Letters(b.bytes, b.seed)
 		return l
 	}
 	random := rand.New(rand.NewPCG(b.seed, 0))
@@ -227,13 +227,13 @@ func (a *app) runBench(ctx context.Context, b *benchFlags) error {
 	r := m.Result()
 	r.Kind, r.Topic, r.Partitions, r.Settings = b.kind, b.topic, partitions, b.settings(c.Public())
 	if b.save != "" {
-		if saveErr := bench.Save(b.save, &r, m); saveErr != nil {
+		if saveErr := loadtest.Save(b.save, &r, m); saveErr != nil {
 			r.Saved = nil
 			err = errors.Join(err, fmt.Errorf("save the run: %w", saveErr))
 		}
 	}
 	if r.Errors > 0 {
-		err = errors.Join(err, ask.Failed(fmt.Sprintf("%s of %d records failed, the first", count(r.Errors), b.number), m.Err(), "", produceHint(m.Err(), &kgo.Record{Topic: b.topic})))
+		err = errors.Join(err, admin.Failed(fmt.Sprintf("%s of %d records failed, the first", count(r.Errors), b.number), m.Err(), "", produceHint(m.Err(), &kgo.Record{Topic: b.topic})))
 	}
 	return errors.Join(err, a.showBench(r), b.targets.missed(r))
 }
@@ -247,7 +247,7 @@ func (b *benchFlags) settings(props map[string]string) map[string]string {
 	return out
 }
 
-func (a *app) showBench(r bench.Result) error {
+func (a *app) showBench(r loadtest.Result) error {
 	if a.format == "kafka" {
 		kafkaLine(a.out, r)
 		return nil
@@ -265,18 +265,18 @@ func (a *app) benchTopic(ctx context.Context, b *benchFlags) (int, error) {
 	defer adm.Close()
 	topics, err := adm.ListTopics(ctx, b.topic)
 	if err != nil {
-		return 0, ask.Failed("look for topic "+b.topic, err, "", "")
+		return 0, admin.Failed("look for topic "+b.topic, err, "", "")
 	}
 	t := topics[b.topic]
 	if t.Err == nil {
 		return len(t.Partitions), nil
 	}
 	if !errors.Is(t.Err, kerr.UnknownTopicOrPartition) || b.kind == "consume" {
-		return 0, ask.Failed("topic "+b.topic, t.Err, "", "fill one: ottla bench produce --topic "+quote.Words(b.topic))
+		return 0, admin.Failed("topic "+b.topic, t.Err, "", "fill one: ottla bench produce --topic "+quote.Words(b.topic))
 	}
 	resp, err := adm.CreateTopic(ctx, b.partitions, b.replicas, nil, b.topic)
 	if err != nil {
-		return 0, ask.Failed("create topic "+b.topic, err, resp.ErrMessage, "")
+		return 0, admin.Failed("create topic "+b.topic, err, resp.ErrMessage, "")
 	}
 	a.note("topic %s created: %s", b.topic, plenty(b.partitions, "partition"))
 	return int(b.partitions), nil

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 	"ottla/internal/config"
 	"ottla/internal/protocol/records"
 )
@@ -198,11 +198,11 @@ func (a *app) usages(ctx context.Context, client *kgo.Client, patterns []string,
 	}
 	m, err := measure(ctx, adm, names, over)
 	if err != nil {
-		return nil, ask.Failed("ask for offsets and sizes", err, "", "")
+		return nil, admin.Failed("ask for offsets and sizes", err, "", "")
 	}
 	configs, err := adm.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return nil, ask.Failed("ask for the topics' settings", err, "", "")
+		return nil, admin.Failed("ask for the topics' settings", err, "", "")
 	}
 	settings := map[string]map[string]string{}
 	for _, c := range configs {

@@ -11,12 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/bench"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/admin/loadtest"
+	"ottla/internal/base/quote"
 )
 
-func (a *app) measure(ctx context.Context, client *kgo.Client, b *benchFlags) (*bench.Meter, error) {
+func (a *app) measure(ctx context.Context, client *kgo.Client, b *benchFlags) (*loadtest.Meter, error) {
 	if b.kind == "produce" && b.transactionalID != "" {
 		return a.measureTransactions(ctx, client, b)
 	}
@@ -30,7 +30,7 @@ func (a *app) measure(ctx context.Context, client *kgo.Client, b *benchFlags) (*
 }
 
 // progress draws a bar on a terminal until stop is called.
-func (a *app) progress(m func() *bench.Meter, total int64) (stop func()) {
+func (a *app) progress(m func() *loadtest.Meter, total int64) (stop func()) {
 	if !a.Terminal || a.quiet {
 		return func() {}
 	}
@@ -59,17 +59,17 @@ func (a *app) progress(m func() *bench.Meter, total int64) (stop func()) {
 
 // measureProduce times each record from the moment it was due to its acknowledgement. So a broker
 // that stalls is charged for the records that could not be sent meanwhile.
-func (a *app) measureProduce(ctx context.Context, client *kgo.Client, b *benchFlags) (*bench.Meter, error) {
-	run := bench.NewRun()
+func (a *app) measureProduce(ctx context.Context, client *kgo.Client, b *benchFlags) (*loadtest.Meter, error) {
+	run := loadtest.NewRun()
 	defer a.progress(run.Meter, b.number)()
 	producing, stop := b.delivery.watch(ctx, client)
 	defer stop()
-	b.load().Send(producing, run, func(value []byte, due time.Time, m *bench.Meter) { b.produce(producing, client, value, due, m) })
+	b.load().Send(producing, run, func(value []byte, due time.Time, m *loadtest.Meter) { b.produce(producing, client, value, due, m) })
 	return run.Meter(), client.Flush(ctx)
 }
 
 // produce sends a record, and notes in m when it was acknowledged or why it failed.
-func (b *benchFlags) produce(ctx context.Context, client *kgo.Client, value []byte, due time.Time, m *bench.Meter) {
+func (b *benchFlags) produce(ctx context.Context, client *kgo.Client, value []byte, due time.Time, m *loadtest.Meter) {
 	client.Produce(ctx, &kgo.Record{Topic: b.topic, Value: value}, func(r *kgo.Record, err error) {
 		if err = b.delivery.outcome(err); err != nil {
 			m.Fail(err)
@@ -82,18 +82,18 @@ func (b *benchFlags) produce(ctx context.Context, client *kgo.Client, value []by
 // transactionLength is that of kafka-producer-perf-test.
 const transactionLength = 3 * time.Second
 
-func (a *app) measureTransactions(ctx context.Context, client *kgo.Client, b *benchFlags) (*bench.Meter, error) {
-	run := bench.NewRun()
+func (a *app) measureTransactions(ctx context.Context, client *kgo.Client, b *benchFlags) (*loadtest.Meter, error) {
+	run := loadtest.NewRun()
 	defer a.progress(run.Meter, b.number)()
 	if err := client.BeginTransaction(); err != nil {
-		return nil, ask.Failed("begin a transaction", err, "", "")
+		return nil, admin.Failed("begin a transaction", err, "", "")
 	}
 	began := time.Now()
 	var failure error
 	end := func() error {
-		return ask.Failed("commit a transaction", errors.Join(client.Flush(ctx), client.EndTransaction(ctx, kgo.TryCommit)), "", "")
+		return admin.Failed("commit a transaction", errors.Join(client.Flush(ctx), client.EndTransaction(ctx, kgo.TryCommit)), "", "")
 	}
-	b.load().Send(ctx, run, func(value []byte, due time.Time, m *bench.Meter) {
+	b.load().Send(ctx, run, func(value []byte, due time.Time, m *loadtest.Meter) {
 		if time.Since(began) > transactionLength && failure == nil {
 			failure = errors.Join(end(), client.BeginTransaction())
 			began = time.Now()
@@ -103,24 +103,24 @@ func (a *app) measureTransactions(ctx context.Context, client *kgo.Client, b *be
 	return run.Meter(), errors.Join(failure, end())
 }
 
-func (a *app) measureConsume(ctx context.Context, client *kgo.Client, b *benchFlags) (*bench.Meter, error) {
+func (a *app) measureConsume(ctx context.Context, client *kgo.Client, b *benchFlags) (*loadtest.Meter, error) {
 	number := b.number
 	if number == 0 {
 		adm := kadm.NewClient(client)
 		starts, err1 := adm.ListStartOffsets(ctx, b.topic)
 		ends, err2 := adm.ListEndOffsets(ctx, b.topic)
 		if err := errors.Join(err1, err2, starts.Error(), ends.Error()); err != nil {
-			return nil, ask.Failed("find offsets of "+b.topic, err, "", "")
+			return nil, admin.Failed("find offsets of "+b.topic, err, "", "")
 		}
 		ends.Each(func(o kadm.ListedOffset) { number += o.Offset })
 		starts.Each(func(o kadm.ListedOffset) { number -= o.Offset })
 		if number == 0 {
-			return nil, ask.Failed("consume "+b.topic, errors.New("it is empty"), "", "ottla bench produce --topic "+quote.Words(b.topic)+" fills it")
+			return nil, admin.Failed("consume "+b.topic, errors.New("it is empty"), "", "ottla bench produce --topic "+quote.Words(b.topic)+" fills it")
 		}
 	}
 	client.AddConsumeTopics(b.topic)
-	m, got := bench.NewMeter(time.Now()), int64(0)
-	defer a.progress(func() *bench.Meter { return m }, number)()
+	m, got := loadtest.NewMeter(time.Now()), int64(0)
+	defer a.progress(func() *loadtest.Meter { return m }, number)()
 	for {
 		poll, cancel := context.WithTimeout(ctx, a.timeout)
 		fetches := client.PollFetches(poll)
@@ -132,7 +132,7 @@ func (a *app) measureConsume(ctx context.Context, client *kgo.Client, b *benchFl
 			if b.number == 0 && got > 0 && errors.Is(err, context.DeadlineExceeded) { // compaction has taken some out, or they are markers
 				return m, nil
 			}
-			return m, ask.Failed(fmt.Sprintf("consume %s after %s", b.topic, plenty(got, "record")), err, "", "fewer records there than asked for? --records N")
+			return m, admin.Failed(fmt.Sprintf("consume %s after %s", b.topic, plenty(got, "record")), err, "", "fewer records there than asked for? --records N")
 		}
 		now := time.Now()
 		bytes := 0
@@ -144,15 +144,15 @@ func (a *app) measureConsume(ctx context.Context, client *kgo.Client, b *benchFl
 	}
 }
 
-func (a *app) measureEndToEnd(ctx context.Context, client *kgo.Client, b *benchFlags) (*bench.Meter, error) {
+func (a *app) measureEndToEnd(ctx context.Context, client *kgo.Client, b *benchFlags) (*loadtest.Meter, error) {
 	ends, err := kadm.NewClient(client).ListEndOffsets(ctx, b.topic)
 	if err != nil {
-		return nil, ask.Failed("find offsets of "+b.topic, err, "", "")
+		return nil, admin.Failed("find offsets of "+b.topic, err, "", "")
 	}
 	assigned := map[int32]kgo.Offset{}
 	ends.Each(func(o kadm.ListedOffset) { assigned[o.Partition] = kgo.NewOffset().At(o.Offset) })
 	client.AddConsumePartitions(map[string]map[int32]kgo.Offset{b.topic: assigned})
-	run := bench.NewRun()
+	run := loadtest.NewRun()
 	defer a.progress(run.Meter, b.number)()
 	producing, stopWatch := b.delivery.watch(ctx, client)
 	defer stopWatch()
@@ -160,7 +160,7 @@ func (a *app) measureEndToEnd(ctx context.Context, client *kgo.Client, b *benchF
 	defer stop()
 	received := make(chan error, 1)
 	go func() { received <- receive(reading, client, run, b.number) }()
-	b.load().Send(producing, run, func(value []byte, due time.Time, m *bench.Meter) {
+	b.load().Send(producing, run, func(value []byte, due time.Time, m *loadtest.Meter) {
 		r := &kgo.Record{Topic: b.topic, Value: value, Headers: []kgo.RecordHeader{{Key: dueHeader, Value: strconv.AppendInt(nil, due.UnixNano(), 10)}}}
 		client.Produce(producing, r, func(_ *kgo.Record, err error) {
 			if err = b.delivery.outcome(err); err != nil {
@@ -176,7 +176,7 @@ func (a *app) measureEndToEnd(ctx context.Context, client *kgo.Client, b *benchF
 	case err = <-received:
 	case <-time.After(a.timeout):
 		stop()
-		err = errors.Join(ask.Failed("receive what was sent", context.DeadlineExceeded, "", ""), <-received)
+		err = errors.Join(admin.Failed("receive what was sent", context.DeadlineExceeded, "", ""), <-received)
 	}
 	return run.Meter(), err
 }
@@ -185,14 +185,14 @@ func (a *app) measureEndToEnd(ctx context.Context, client *kgo.Client, b *benchF
 const dueHeader = "ottla-due"
 
 // receive times the records that arrive, until it has seen number of those sent after the warm-up.
-func receive(ctx context.Context, client *kgo.Client, run *bench.Run, number int64) error {
+func receive(ctx context.Context, client *kgo.Client, run *loadtest.Run, number int64) error {
 	for got := int64(0); got < number; {
 		fetches := client.PollFetches(ctx)
 		if ctx.Err() != nil {
 			return nil // the sender gave up, and reports why
 		}
 		if err := fetches.Err(); err != nil {
-			return ask.Failed("receive what was sent", err, "", "")
+			return admin.Failed("receive what was sent", err, "", "")
 		}
 		now := time.Now()
 		begun := run.Begun()

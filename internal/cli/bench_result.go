@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/bench"
-	"ottla/internal/textfile"
+	"ottla/internal/admin/loadtest"
+	"ottla/internal/base/textfile"
 )
 
 // writeBench prints a run for people.
-func writeBench(w io.Writer, r bench.Result) {
+func writeBench(w io.Writer, r loadtest.Result) {
 	fmt.Fprintf(w, "%s in %.1f s: %s records/s, %s/s, %s\n", plenty(r.Records, "record"), r.Seconds,
 		count(int64(r.RecordsPerSecond)), size(r.BytesPerSecond), plenty(r.Errors, "error"))
 	if l := r.Latency; l != nil {
@@ -37,7 +37,7 @@ func writeBench(w io.Writer, r bench.Result) {
 
 // writeBars draws a histogram. A bar is the share of records up to its bound and above the one
 // before; the figure beside it is the share of all records up to the bound.
-func writeBars(w io.Writer, bars []bench.Bar) {
+func writeBars(w io.Writer, bars []loadtest.Bar) {
 	most := 0.0
 	for _, b := range bars {
 		most = max(most, b.Share)
@@ -69,7 +69,7 @@ func bar(share float64, width int) string {
 }
 
 // spark draws the bytes of each second. The last second is left out, as it is not complete.
-func spark(r bench.Result) (line string, low, high float64) {
+func spark(r loadtest.Result) (line string, low, high float64) {
 	seconds := r.PerSecond
 	if len(seconds) > 1 {
 		seconds = seconds[:len(seconds)-1]
@@ -95,11 +95,11 @@ func spark(r bench.Result) (line string, low, high float64) {
 
 // kafkaLine prints the run exactly as Apache's perf tools do, for scripts that parse those. Their
 // MB is a MiB. Source: ProducerPerformance, ConsumerPerformance, EndToEndLatency of Kafka 4.4.
-func kafkaLine(w io.Writer, r bench.Result) {
+func kafkaLine(w io.Writer, r loadtest.Result) {
 	mb := r.BytesPerSecond / (1 << 20)
 	l := r.Latency
 	if l == nil {
-		l = &bench.Latency{}
+		l = &loadtest.Latency{}
 	}
 	whole := func(ms float64) int64 { return int64(math.Round(ms)) }
 	switch r.Kind {
@@ -130,7 +130,7 @@ type targets struct {
 }
 
 // missed returns a conditionError that names what was missed, or nil.
-func (t targets) missed(r bench.Result) error {
+func (t targets) missed(r loadtest.Result) error {
 	var why []string
 	if t.maxP99 > 0 && r.Latency != nil && r.Latency.P99 > float64(t.maxP99.Microseconds())/1000 {
 		why = append(why, fmt.Sprintf("p99 is %s ms, over %s", threeDigits(r.Latency.P99), t.maxP99))
@@ -145,27 +145,27 @@ func (t targets) missed(r bench.Result) error {
 }
 
 // readRun loads a saved run.
-func readRun(path string) (bench.Result, error) {
+func readRun(path string) (loadtest.Result, error) {
 	var file json.RawMessage
 	if err := textfile.ReadJSON(path, &file); err != nil {
-		return bench.Result{}, err
+		return loadtest.Result{}, err
 	}
-	r, err := bench.Parse(file)
+	r, err := loadtest.Parse(file)
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", path, err)
 	}
 	return r, nil
 }
 
-var deltaListing = listing[bench.Delta]{
-	columns: []column[bench.Delta]{
-		{title: "FIGURE", cell: func(d bench.Delta) string { return d.Figure }},
-		{title: "BEFORE", right: true, cell: func(d bench.Delta) string { return figure(d.Before) }},
-		{title: "AFTER", right: true, cell: func(d bench.Delta) string { return figure(d.After) }},
-		{title: "CHANGE", right: true, cell: func(d bench.Delta) string { return fmt.Sprintf("%+.1f %%", d.Change*100) }},
-		{title: "BETTER", cell: func(d bench.Delta) string { return d.Better }},
+var deltaListing = listing[loadtest.Delta]{
+	columns: []column[loadtest.Delta]{
+		{title: "FIGURE", cell: func(d loadtest.Delta) string { return d.Figure }},
+		{title: "BEFORE", right: true, cell: func(d loadtest.Delta) string { return figure(d.Before) }},
+		{title: "AFTER", right: true, cell: func(d loadtest.Delta) string { return figure(d.After) }},
+		{title: "CHANGE", right: true, cell: func(d loadtest.Delta) string { return fmt.Sprintf("%+.1f %%", d.Change*100) }},
+		{title: "BETTER", cell: func(d loadtest.Delta) string { return d.Better }},
 	},
-	name: func(d bench.Delta) string { return d.Figure },
+	name: func(d loadtest.Delta) string { return d.Figure },
 }
 
 func figure(n float64) string {
@@ -180,7 +180,7 @@ func (a *app) benchCompare() *cobra.Command {
 	return a.leaf(leaf{
 		use: "compare BEFORE AFTER", short: "Compare two saved runs; exit 10 if the second misses a target.",
 		example: "ottla bench compare bench-1.json bench-2.json\nottla bench compare bench-1.json bench-2.json --max-p99 10ms --min-rate 500000",
-		args:    cobra.ExactArgs(2), result: []bench.Delta{},
+		args:    cobra.ExactArgs(2), result: []loadtest.Delta{},
 		flags: func(f *pflag.FlagSet) {
 			f.DurationVar(&t.maxP99, "max-p99", 0, "exit 10 if the 99th percentile of AFTER is longer")
 			f.Float64Var(&t.minRate, "min-rate", 0, "exit 10 if AFTER has fewer records a second")
@@ -197,7 +197,7 @@ func (a *app) benchCompare() *cobra.Command {
 			if before.Kind != after.Kind {
 				return usagef("bench compare: %s measured %s and %s %s", args[0], before.Kind, args[1], after.Kind)
 			}
-			return errors.Join(deltaListing.show(a, bench.Compare(before, after)), t.missed(after))
+			return errors.Join(deltaListing.show(a, loadtest.Compare(before, after)), t.missed(after))
 		},
 	})
 }

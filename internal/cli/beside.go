@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"ottla/internal/beside"
+	"ottla/internal/cli/colocate"
 	"ottla/internal/config"
 )
 
@@ -40,7 +40,7 @@ func (a *app) beside() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			o := beside.Options{Command: args, Stdout: a.Out, Stderr: a.err, Console: console, Door: door, Note: a.note}
+			o := colocate.Options{Command: args, Stdout: a.Out, Stderr: a.err, Console: console, Door: door, Note: a.note}
 			if a.verbose {
 				o.Explain = a.note
 			}
@@ -50,7 +50,7 @@ func (a *app) beside() *cobra.Command {
 			if f, ok := in.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
 				o.Stdin = in
 			}
-			code, err := beside.Run(ctx, o)
+			code, err := colocate.Run(ctx, o)
 			switch {
 			case err == nil:
 			case ctx.Err() != nil:

@@ -11,34 +11,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) brokers() *cobra.Command {
 	return plural(group("broker", "Brokers: list, describe, drain, remove.", a.brokerList(), a.brokerDescribe(), a.brokerDrain(), a.brokerRemove()))
 }
 
-var brokerListing = listing[ask.Broker]{
-	columns: []column[ask.Broker]{
-		{title: "ID", right: true, cell: func(b ask.Broker) string { return number(b.ID) }},
-		{title: "ADDRESS", cell: func(b ask.Broker) string { return fmt.Sprintf("%s:%d", b.Host, b.Port) }},
-		{title: "RACK", cell: func(b ask.Broker) string { return orDash(b.Rack) }},
+var brokerListing = listing[admin.Broker]{
+	columns: []column[admin.Broker]{
+		{title: "ID", right: true, cell: func(b admin.Broker) string { return number(b.ID) }},
+		{title: "ADDRESS", cell: func(b admin.Broker) string { return fmt.Sprintf("%s:%d", b.Host, b.Port) }},
+		{title: "RACK", cell: func(b admin.Broker) string { return orDash(b.Rack) }},
 		{title: "STATE", cell: shownState},
-		{title: "LEADERS", right: true, cell: func(b ask.Broker) string { return count(b.Leaders) }},
-		{title: "REPLICAS", right: true, cell: func(b ask.Broker) string { return count(b.Replicas) }},
-		{title: "OUT OF SYNC", right: true, cell: func(b ask.Broker) string { return count(b.OutOfSync) }},
-		{title: "LAG", right: true, cell: func(b ask.Broker) string { return offset(b.Lag) }},
-		{title: "SIZE", right: true, cell: func(b ask.Broker) string { return sizeOrDash(b.Bytes) }},
-		{title: "FREE", right: true, cell: func(b ask.Broker) string { return sizeOrDash(b.FreeBytes) }},
-		{title: "VERSION", cell: func(b ask.Broker) string { return orDash(b.Version) }},
+		{title: "LEADERS", right: true, cell: func(b admin.Broker) string { return count(b.Leaders) }},
+		{title: "REPLICAS", right: true, cell: func(b admin.Broker) string { return count(b.Replicas) }},
+		{title: "OUT OF SYNC", right: true, cell: func(b admin.Broker) string { return count(b.OutOfSync) }},
+		{title: "LAG", right: true, cell: func(b admin.Broker) string { return offset(b.Lag) }},
+		{title: "SIZE", right: true, cell: func(b admin.Broker) string { return sizeOrDash(b.Bytes) }},
+		{title: "FREE", right: true, cell: func(b admin.Broker) string { return sizeOrDash(b.FreeBytes) }},
+		{title: "VERSION", cell: func(b admin.Broker) string { return orDash(b.Version) }},
 		{title: "UPTIME", right: true, cell: uptime},
-		{title: "CONTROLLER", wide: true, cell: func(b ask.Broker) string { return strconv.FormatBool(b.Controller) }},
+		{title: "CONTROLLER", wide: true, cell: func(b admin.Broker) string { return strconv.FormatBool(b.Controller) }},
 	},
-	name: func(b ask.Broker) string { return number(b.ID) },
+	name: func(b admin.Broker) string { return number(b.ID) },
 }
 
 // uptime formats a broker's uptime in at most two units, without blanks: 45s, 3m20s, 2d5h.
-func uptime(b ask.Broker) string {
+func uptime(b admin.Broker) string {
 	const minute, hour, day = 60, 60 * 60, 24 * 60 * 60
 	switch s := b.UptimeSeconds; {
 	case s < 0:
@@ -55,15 +55,15 @@ func uptime(b ask.Broker) string {
 }
 
 // shownState is the state for people. To them it matters that a broker gets no new replicas.
-func shownState(b ask.Broker) string {
-	if b.State == "up" && len(b.Dirs) > 0 && !slices.ContainsFunc(b.Dirs, func(d ask.LogDir) bool { return !d.Cordoned }) {
+func shownState(b admin.Broker) string {
+	if b.State == "up" && len(b.Dirs) > 0 && !slices.ContainsFunc(b.Dirs, func(d admin.LogDir) bool { return !d.Cordoned }) {
 		return "cordoned"
 	}
 	return b.State
 }
 
 // brokerRows lists the brokers, and tells people if that may be out of date.
-func (a *app) brokerRows(ctx context.Context, client *kgo.Client) ([]ask.Broker, error) {
+func (a *app) brokerRows(ctx context.Context, client *kgo.Client) ([]admin.Broker, error) {
 	c := a.ask(client)
 	rows, err := c.Brokers(ctx)
 	a.noteAge(c)
@@ -73,7 +73,7 @@ func (a *app) brokerRows(ctx context.Context, client *kgo.Client) ([]ask.Broker,
 func (a *app) brokerList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list", short: "List brokers with their load, free space, version and uptime.",
-		example: "ottla broker list\nottla broker list -o json", result: []ask.Broker{},
+		example: "ottla broker list\nottla broker list -o json", result: []admin.Broker{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -89,13 +89,13 @@ func (a *app) brokerList() *cobra.Command {
 	})
 }
 
-var dirListing = listing[ask.LogDir]{
-	columns: []column[ask.LogDir]{
-		{title: "LOG DIRECTORY", cell: func(d ask.LogDir) string { return d.Path }},
-		{title: "PARTITIONS", right: true, cell: func(d ask.LogDir) string { return count(d.Partitions) }},
-		{title: "SIZE", right: true, cell: func(d ask.LogDir) string { return sizeOrDash(d.Bytes) }},
-		{title: "FREE", right: true, cell: func(d ask.LogDir) string { return sizeOrDash(d.FreeBytes) }},
-		{title: "STATE", cell: func(d ask.LogDir) string {
+var dirListing = listing[admin.LogDir]{
+	columns: []column[admin.LogDir]{
+		{title: "LOG DIRECTORY", cell: func(d admin.LogDir) string { return d.Path }},
+		{title: "PARTITIONS", right: true, cell: func(d admin.LogDir) string { return count(d.Partitions) }},
+		{title: "SIZE", right: true, cell: func(d admin.LogDir) string { return sizeOrDash(d.Bytes) }},
+		{title: "FREE", right: true, cell: func(d admin.LogDir) string { return sizeOrDash(d.FreeBytes) }},
+		{title: "STATE", cell: func(d admin.LogDir) string {
 			switch {
 			case d.Error != "":
 				return d.Error
@@ -135,15 +135,15 @@ func (a *app) withNode(run func(ctx context.Context, client *kgo.Client, id int3
 func (a *app) brokerDescribe() *cobra.Command {
 	return a.leaf(leaf{
 		use: "describe ID", short: "Show a broker with its log directories.",
-		example: "ottla broker describe 1\nottla broker describe 1 -o json", args: cobra.ExactArgs(1), complete: a.completeBrokers, result: ask.Broker{},
+		example: "ottla broker describe 1\nottla broker describe 1 -o json", args: cobra.ExactArgs(1), complete: a.completeBrokers, result: admin.Broker{},
 		run: a.withNode(func(ctx context.Context, client *kgo.Client, id int32) error {
 			rows, err := a.brokerRows(ctx, client)
 			if err != nil {
 				return err
 			}
-			i := slices.IndexFunc(rows, func(b ask.Broker) bool { return b.ID == id })
+			i := slices.IndexFunc(rows, func(b admin.Broker) bool { return b.ID == id })
 			if i < 0 {
-				return ask.Failed("broker "+number(id), kerr.ResourceNotFound, "", "ottla broker list shows what there is")
+				return admin.Failed("broker "+number(id), kerr.ResourceNotFound, "", "ottla broker list shows what there is")
 			}
 			b := rows[i]
 			return a.showOne(b, number(id), func(w io.Writer) {

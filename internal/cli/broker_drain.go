@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // cordoned is the setting that keeps new replicas away from a broker.
@@ -63,7 +63,7 @@ func (a *app) brokerDrain() *cobra.Command {
 func (a *app) drain(ctx context.Context, adm *kadm.Client, id int32, how moving) error {
 	m, err := adm.Metadata(ctx)
 	if err != nil {
-		return ask.Failed("ask for metadata", err, "", "")
+		return admin.Failed("ask for metadata", err, "", "")
 	}
 	moves, err := drained(id, m)
 	if err != nil {

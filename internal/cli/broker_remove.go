@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // A RemovedBroker is a broker that the cluster has forgotten.
@@ -30,7 +30,7 @@ func (a *app) brokerRemove() *cobra.Command {
 			what := fmt.Sprintf("remove broker %d", id)
 			m, err := kadm.NewClient(client).Metadata(ctx)
 			if err != nil {
-				return ask.Failed("ask for metadata", err, "", "")
+				return admin.Failed("ask for metadata", err, "", "")
 			}
 			held := 0
 			m.Topics.EachPartition(func(p kadm.PartitionDetail) {
@@ -40,9 +40,9 @@ func (a *app) brokerRemove() *cobra.Command {
 			})
 			switch {
 			case held > 0:
-				return ask.Failed(what, fmt.Errorf("it has %s", plenty(held, "replica")), "", fmt.Sprintf("ottla broker drain %d moves them to the others", id))
+				return admin.Failed(what, fmt.Errorf("it has %s", plenty(held, "replica")), "", fmt.Sprintf("ottla broker drain %d moves them to the others", id))
 			case slices.Contains(m.Brokers.NodeIDs(), id):
-				return ask.Failed(what, errors.New("it is running, and would register again"), "", "stop it first")
+				return admin.Failed(what, errors.New("it is running, and would register again"), "", "stop it first")
 			}
 			agreed, err := a.confirm(what)
 			if err != nil || !agreed {
@@ -52,10 +52,10 @@ func (a *app) brokerRemove() *cobra.Command {
 			req.BrokerID = id
 			resp, err := req.RequestWith(ctx, client)
 			if err != nil {
-				return ask.Failed(what, err, "", "")
+				return admin.Failed(what, err, "", "")
 			}
 			if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-				return ask.Failed(what, err, deref(resp.ErrorMessage), "ottla broker list shows what there is")
+				return admin.Failed(what, err, deref(resp.ErrorMessage), "ottla broker list shows what there is")
 			}
 			return lines(a, []RemovedBroker{{id}}, func(b RemovedBroker) (string, string) { return number(b.ID), fmt.Sprintf("removed broker %d", b.ID) })
 		}),

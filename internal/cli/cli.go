@@ -29,9 +29,9 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"ottla/internal/clientconfig"
-	"ottla/internal/errno"
-	"ottla/internal/quote"
+	"ottla/internal/base/errno"
+	"ottla/internal/base/quote"
+	"ottla/internal/cli/clientconfig"
 )
 
 // IO is what a command gets from the process that runs it.

@@ -18,23 +18,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/bench"
-	"ottla/internal/recordfile"
-	"ottla/internal/registry"
+	"ottla/internal/admin"
+	"ottla/internal/admin/loadtest"
+	"ottla/internal/cli/recordfile"
+	"ottla/internal/schema/serde"
 )
 
 func TestExitCodes(t *testing.T) {
 	for err, want := range map[error]int{
 		usagef("x"): ExitUsage,
-		ask.Failed("x", kerr.UnknownTopicOrPartition, "", ""):              ExitNotFound,
-		ask.Failed("x", kerr.TopicAlreadyExists, "", ""):                   ExitExists,
-		ask.Failed("x", kerr.TopicAuthorizationFailed, "", ""):             ExitForbidden,
-		ask.Failed("x", kerr.RequestTimedOut, "", ""):                      ExitNoBroker,
-		ask.Failed("x", kerr.InvalidConfig, "", ""):                        ExitFailed,
-		&noBrokerError{"a", io.EOF}:                                        ExitNoBroker,
-		&conditionError{"x"}:                                               ExitCondition,
-		errors.Join(nil, ask.Failed("x", kerr.TopicAlreadyExists, "", "")): ExitExists,
+		admin.Failed("x", kerr.UnknownTopicOrPartition, "", ""):              ExitNotFound,
+		admin.Failed("x", kerr.TopicAlreadyExists, "", ""):                   ExitExists,
+		admin.Failed("x", kerr.TopicAuthorizationFailed, "", ""):             ExitForbidden,
+		admin.Failed("x", kerr.RequestTimedOut, "", ""):                      ExitNoBroker,
+		admin.Failed("x", kerr.InvalidConfig, "", ""):                        ExitFailed,
+		&noBrokerError{"a", io.EOF}:                                          ExitNoBroker,
+		&conditionError{"x"}:                                                 ExitCondition,
+		errors.Join(nil, admin.Failed("x", kerr.TopicAlreadyExists, "", "")): ExitExists,
 		errors.New("x"): ExitFailed,
 	} {
 		if got := exitCode(err); got != want {
@@ -47,10 +47,10 @@ func TestExitCodes(t *testing.T) {
 func TestFailures(t *testing.T) {
 	refused := &net.OpError{Op: "dial", Addr: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 9092}, Err: syscall.ECONNREFUSED}
 	for err, want := range map[error]string{
-		ask.Failed("x", kerr.RequestTimedOut, "", ""):             "x: REQUEST_TIMED_OUT (see: ottla cluster health)",
-		ask.Failed("x", kerr.InvalidReplicationFactor, "why", ""): "x: INVALID_REPLICATION_FACTOR: why",
-		ask.Failed("x", refused, "", ""):                          "x: 10.0.0.2:9092: connection refused",
-		ask.Failed("x", kerr.InvalidConfig, "why", ""):            "x: INVALID_CONFIG: why",
+		admin.Failed("x", kerr.RequestTimedOut, "", ""):             "x: REQUEST_TIMED_OUT (see: ottla cluster health)",
+		admin.Failed("x", kerr.InvalidReplicationFactor, "why", ""): "x: INVALID_REPLICATION_FACTOR: why",
+		admin.Failed("x", refused, "", ""):                          "x: 10.0.0.2:9092: connection refused",
+		admin.Failed("x", kerr.InvalidConfig, "why", ""):            "x: INVALID_CONFIG: why",
 	} {
 		if err.Error() != want {
 			t.Errorf("%q, want %q", err, want)
@@ -70,7 +70,7 @@ func TestJSONRecordsRoundTrip(t *testing.T) {
 	}
 	var out bytes.Buffer
 	for _, r := range records {
-		if err := writeJSON(&out, ask.RecordOf(r, registry.Schemas{}), false); err != nil {
+		if err := writeJSON(&out, admin.RecordOf(r, serde.Schemas{}), false); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -162,8 +162,8 @@ func TestMatchNames(t *testing.T) {
 // TestKafkaLines holds the perf lines against those that Apache's tools print, letter by letter.
 func TestKafkaLines(t *testing.T) {
 	started := time.Date(2026, 3, 4, 5, 6, 7, 89e6, time.Local)
-	r := bench.Result{Kind: "produce", Started: started, Records: 200000, Bytes: 40_000_000, Seconds: 25.986, RecordsPerSecond: 7696.451936, BytesPerSecond: 1_539_290.3872,
-		Latency: &bench.Latency{Mean: 5.123, Max: 211.2, P50: 4.4, P95: 9.6, P99: 12.5, P999: 19.2}}
+	r := loadtest.Result{Kind: "produce", Started: started, Records: 200000, Bytes: 40_000_000, Seconds: 25.986, RecordsPerSecond: 7696.451936, BytesPerSecond: 1_539_290.3872,
+		Latency: &loadtest.Latency{Mean: 5.123, Max: 211.2, P50: 4.4, P95: 9.6, P99: 12.5, P999: 19.2}}
 	for kind, want := range map[string]string{
 		"produce": "200000 records sent, 7696.451936 records/sec (1.47 MB/sec), 5.12 ms avg latency, 211.20 ms max latency, 4 ms 50th, 10 ms 95th, 13 ms 99th, 19 ms 99.9th.\n",
 		"consume": "start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec\n" +
@@ -180,7 +180,7 @@ func TestKafkaLines(t *testing.T) {
 }
 
 func TestTargets(t *testing.T) {
-	r := bench.Result{RecordsPerSecond: 1000, Latency: &bench.Latency{P99: 12}}
+	r := loadtest.Result{RecordsPerSecond: 1000, Latency: &loadtest.Latency{P99: 12}}
 	for _, test := range []struct {
 		targets targets
 		miss    bool
@@ -197,7 +197,7 @@ func TestBenchCompare(t *testing.T) {
 	dir := t.TempDir()
 	save := func(name string, rate, p99 float64) string {
 		path := filepath.Join(dir, name)
-		b, err := json.Marshal(bench.Result{Kind: "produce", RecordsPerSecond: rate, BytesPerSecond: rate * 100, Latency: &bench.Latency{P50: 1, P95: 1, P99: p99, P999: 1, Max: 1}})
+		b, err := json.Marshal(loadtest.Result{Kind: "produce", RecordsPerSecond: rate, BytesPerSecond: rate * 100, Latency: &loadtest.Latency{P50: 1, P95: 1, P99: p99, P999: 1, Max: 1}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -241,14 +241,14 @@ func TestPrintedNumbers(t *testing.T) {
 }
 
 func TestTopicIDsAreKafkas(t *testing.T) {
-	if got := ask.ID(kadm.TopicID{0xfb, 0xff, 0xfe}); got != "-__-AAAAAAAAAAAAAAAAAA" {
+	if got := admin.ID(kadm.TopicID{0xfb, 0xff, 0xfe}); got != "-__-AAAAAAAAAAAAAAAAAA" {
 		t.Errorf("%s", got)
 	}
 }
 
 func TestParseCount(t *testing.T) {
 	for text, want := range map[string]int64{"5M": 5_000_000, "200000": 200_000, "1.5k": 1500, "2G": 2_000_000_000, "1,000": 1000} {
-		if got, err := ask.ParseCount(text); err != nil || got != want {
+		if got, err := admin.ParseCount(text); err != nil || got != want {
 			t.Errorf("%s: %d, %v", text, got, err)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	"ottla/internal/ask"
-	"ottla/internal/clientconfig"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/cli/clientconfig"
 )
 
 // dial returns a client that is connected to a broker and set up as the flags say. Extra options
@@ -43,9 +43,9 @@ func (a *app) dial(ctx context.Context, extra ...kgo.Opt) (*kgo.Client, error) {
 	case err == nil, errors.Is(err, context.Canceled), errors.As(err, new(*usageError)):
 		return client, err
 	case exitCode(err) == ExitForbidden:
-		return nil, ask.Failed("log in at "+servers, err, "", "see sasl.mechanism, and the name and password in sasl.jaas.config")
+		return nil, admin.Failed("log in at "+servers, err, "", "see sasl.mechanism, and the name and password in sasl.jaas.config")
 	case errors.Is(err, context.DeadlineExceeded) && slices.ContainsFunc(seeds, listens):
-		return nil, ask.Failed("ask "+servers, context.DeadlineExceeded, "", "something listens there; a broker that still starts says in its log and at /readyz what it waits for")
+		return nil, admin.Failed("ask "+servers, context.DeadlineExceeded, "", "something listens there; a broker that still starts says in its log and at /readyz what it waits for")
 	}
 	return nil, &noBrokerError{servers, err}
 }
@@ -145,5 +145,5 @@ func (a *app) baseOptions() []kgo.Opt {
 	if a.verbose {
 		opts = append(opts, kgo.WithLogger(kgo.BasicLogger(quote.Lines(a.err), kgo.LogLevelDebug, nil)))
 	}
-	return append(opts, ask.ClientOptions(ottla.Version)...)
+	return append(opts, admin.ClientOptions(ottla.Version)...)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) cluster() *cobra.Command {
@@ -22,7 +22,7 @@ func (a *app) cluster() *cobra.Command {
 func (a *app) clusterStatus() *cobra.Command {
 	return a.leaf(leaf{
 		use: "status", short: "Show the cluster in numbers.",
-		example: "ottla cluster status\nottla cluster status -o json", result: ask.ClusterStatus{},
+		example: "ottla cluster status\nottla cluster status -o json", result: admin.ClusterStatus{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -84,7 +84,7 @@ func (a *app) clusterFeatures() *cobra.Command {
 			defer client.Close()
 			rows, err := askFeatures(ctx, client, client)
 			if err != nil {
-				return ask.Failed("ask for features", err, "", "")
+				return admin.Failed("ask for features", err, "", "")
 			}
 			return featureListing.show(a, rows)
 		},
@@ -93,7 +93,7 @@ func (a *app) clusterFeatures() *cobra.Command {
 
 // askFeatures asks a broker for the features that it supports, and for their levels in the cluster.
 func askFeatures(ctx context.Context, client *kgo.Client, broker kmsg.Requestor) (rows []Feature, err error) {
-	resp, err := ask.APIVersions(ctx, client, broker)
+	resp, err := admin.APIVersions(ctx, client, broker)
 	if err != nil {
 		return nil, err
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/ask"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
 )
 
 func (a *app) clusterHealth() *cobra.Command {
 	var watch, exit bool
 	return a.leaf(leaf{
 		use: "health", short: "Say what is wrong; exit 10 if anything critical is.",
-		example: "ottla cluster health\nottla cluster health -w\nottla cluster health -e --timeout 60s   # wait until it is healthy", result: ask.ClusterHealth{},
+		example: "ottla cluster health\nottla cluster health -w\nottla cluster health -e --timeout 60s   # wait until it is healthy", result: admin.ClusterHealth{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVarP(&watch, "watch", "w", false, "go on and print each change")
 			f.BoolVarP(&exit, "exit-when-healthy", "e", false, "wait until the cluster is healthy, at most --timeout")
@@ -60,7 +60,7 @@ func (a *app) clusterHealth() *cobra.Command {
 	})
 }
 
-func (a *app) showHealth(h ask.ClusterHealth) error {
+func (a *app) showHealth(h admin.ClusterHealth) error {
 	name := map[bool]string{true: "healthy", false: "unhealthy"}[h.Healthy]
 	return a.showOne(h, name, func(w io.Writer) {
 		fmt.Fprintln(w, name)
@@ -75,7 +75,7 @@ func (a *app) showHealth(h ask.ClusterHealth) error {
 	})
 }
 
-func unhealthy(h ask.ClusterHealth) error {
+func unhealthy(h admin.ClusterHealth) error {
 	if h.Healthy {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/quote"
+	"ottla/internal/base/quote"
 )
 
 // A ClusterStarted is a cluster that runs on this machine now, for trying things out.

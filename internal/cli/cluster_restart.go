@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
 )
 
 // A RestartedNode is a node that was restarted while the others served on.
@@ -99,7 +99,7 @@ func (a *app) clusterRestart() *cobra.Command {
 			defer client.Close()
 			m, err := kadm.NewClient(client).Metadata(ctx)
 			if err != nil {
-				return ask.Failed("ask for metadata", err, "", "")
+				return admin.Failed("ask for metadata", err, "", "")
 			}
 			nodes, err := a.restartOrder(ctx, client, m.Brokers)
 			if err != nil {
@@ -235,7 +235,7 @@ func (a *app) restartLocal(ctx context.Context, n *localNode) error {
 }
 
 // checkHealth returns the cluster's worst problem, or nil if it is healthy.
-func checkHealth(ctx context.Context, c *ask.Cluster) error {
+func checkHealth(ctx context.Context, c *admin.Cluster) error {
 	h, err := c.Health(ctx)
 	if err != nil || h.Healthy {
 		return err

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 	"ottla/internal/protocol"
 )
 
@@ -90,13 +90,13 @@ func (a *app) clusterUpgrade() *cobra.Command {
 func raisable(ctx context.Context, client *kgo.Client) ([]FeatureChange, error) {
 	brokers, err := kadm.NewClient(client).ListBrokers(ctx)
 	if err != nil {
-		return nil, ask.Failed("list the brokers", err, "", "")
+		return nil, admin.Failed("list the brokers", err, "", "")
 	}
 	var common []Feature
 	for i, b := range brokers {
 		supported, err := askFeatures(ctx, client, client.Broker(int(b.NodeID)))
 		if err != nil {
-			return nil, ask.Failed(fmt.Sprintf("ask broker %d for its features", b.NodeID), err, "", "start it first: it has to support what is used")
+			return nil, admin.Failed(fmt.Sprintf("ask broker %d for its features", b.NodeID), err, "", "start it first: it has to support what is used")
 		}
 		own := map[string]int16{}
 		for _, f := range supported {
@@ -136,10 +136,10 @@ func (a *app) raise(ctx context.Context, client *kgo.Client, changes []FeatureCh
 		req.TimeoutMillis, req.FeatureUpdates = int32(a.timeout.Milliseconds()), append(req.FeatureUpdates, u)
 		resp, err := req.RequestWith(ctx, client)
 		if err != nil {
-			return ask.Failed("raise "+c.Name, err, "", "")
+			return admin.Failed("raise "+c.Name, err, "", "")
 		}
 		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-			return ask.Failed("raise "+c.Name, err, deref(resp.ErrorMessage), "ottla cluster features shows the levels")
+			return admin.Failed("raise "+c.Name, err, deref(resp.ErrorMessage), "ottla cluster features shows the levels")
 		}
 	}
 	return lines(a, changes, FeatureChange.line)

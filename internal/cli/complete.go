@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/quote"
+	"ottla/internal/base/quote"
 )
 
 // completion asks the broker for names to complete. After a second, or on an error, the shell gets

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) configs() *cobra.Command {
@@ -25,17 +25,17 @@ func (a *app) configs() *cobra.Command {
 const resourceUsage = "topic NAME, broker ID, broker-loggers ID, cluster, group NAME or client-metrics NAME"
 
 // parseResource reads the resource that the arguments begin with, and returns the others.
-func parseResource(args []string) (ask.Resource, []string, error) {
+func parseResource(args []string) (admin.Resource, []string, error) {
 	kinds := map[string]kmsg.ConfigResourceType{
 		"topic": kmsg.ConfigResourceTypeTopic, "broker": kmsg.ConfigResourceTypeBroker,
 		"broker-logger": kmsg.ConfigResourceTypeBrokerLogger,
 		"group":         kmsg.ConfigResourceTypeGroupConfig, "client-metrics": kmsg.ConfigResourceTypeClientMetrics,
 	}
 	if len(args) > 0 && args[0] == "cluster" {
-		return ask.Resource{Kind: kmsg.ConfigResourceTypeBroker}, args[1:], nil
+		return admin.Resource{Kind: kmsg.ConfigResourceTypeBroker}, args[1:], nil
 	}
 	if len(args) < 2 {
-		return ask.Resource{}, nil, usagef("name what the settings belong to: %s", resourceUsage)
+		return admin.Resource{}, nil, usagef("name what the settings belong to: %s", resourceUsage)
 	}
 	kind, ok := kinds[strings.TrimSuffix(args[0], "s")]
 	if !ok {
@@ -43,19 +43,19 @@ func parseResource(args []string) (ask.Resource, []string, error) {
 	}
 	switch {
 	case slices.Contains([]string{"user", "client", "ip"}, strings.TrimSuffix(args[0], "s")):
-		return ask.Resource{}, nil, usagef("%s has no settings; for quotas see: ottla quota --help", args[0])
+		return admin.Resource{}, nil, usagef("%s has no settings; for quotas see: ottla quota --help", args[0])
 	case !ok:
-		return ask.Resource{}, nil, usagef("%s has no settings; name %s", args[0], resourceUsage)
+		return admin.Resource{}, nil, usagef("%s has no settings; name %s", args[0], resourceUsage)
 	}
 	if kind == kmsg.ConfigResourceTypeBroker || kind == kmsg.ConfigResourceTypeBrokerLogger {
 		if _, err := strconv.ParseInt(args[1], 10, 32); err != nil {
-			return ask.Resource{}, nil, usagef("broker %s: write a node id, or cluster for all brokers", args[1])
+			return admin.Resource{}, nil, usagef("broker %s: write a node id, or cluster for all brokers", args[1])
 		}
 	}
-	return ask.Resource{Kind: kind, Name: args[1]}, args[2:], nil
+	return admin.Resource{Kind: kind, Name: args[1]}, args[2:], nil
 }
 
-func shownSetting(s ask.Setting) string {
+func shownSetting(s admin.Setting) string {
 	switch {
 	case s.Sensitive:
 		return "****"
@@ -65,15 +65,15 @@ func shownSetting(s ask.Setting) string {
 	return *s.Value
 }
 
-var settingListing = listing[ask.Setting]{
-	columns: []column[ask.Setting]{
-		{title: "KEY", cell: func(s ask.Setting) string { return s.Key }},
+var settingListing = listing[admin.Setting]{
+	columns: []column[admin.Setting]{
+		{title: "KEY", cell: func(s admin.Setting) string { return s.Key }},
 		{title: "VALUE", cell: shownSetting},
-		{title: "SOURCE", cell: func(s ask.Setting) string { return s.Source }},
-		{title: "READ-ONLY", wide: true, cell: func(s ask.Setting) string { return strconv.FormatBool(s.ReadOnly) }},
-		{title: "SYNONYMS", wide: true, cell: func(s ask.Setting) string { return strings.Join(s.Synonyms, " ") }},
+		{title: "SOURCE", cell: func(s admin.Setting) string { return s.Source }},
+		{title: "READ-ONLY", wide: true, cell: func(s admin.Setting) string { return strconv.FormatBool(s.ReadOnly) }},
+		{title: "SYNONYMS", wide: true, cell: func(s admin.Setting) string { return strings.Join(s.Synonyms, " ") }},
 	},
-	name:  func(s ask.Setting) string { return s.Key },
+	name:  func(s admin.Setting) string { return s.Key },
 	empty: "nothing but defaults (--all shows them)",
 }
 
@@ -82,7 +82,7 @@ func (a *app) configGet() *cobra.Command {
 	return a.leaf(leaf{
 		use: "get RESOURCE [KEY…]", short: "Show the settings of a topic, broker or group: " + resourceUsage + ".",
 		example: "ottla config get topic hello\nottla config get broker 1 --all\nottla config get cluster\nottla config get topic hello retention.ms -o json",
-		args:    cobra.MinimumNArgs(1), complete: a.completeResource, result: []ask.Setting{},
+		args:    cobra.MinimumNArgs(1), complete: a.completeResource, result: []admin.Setting{},
 		flags: func(f *pflag.FlagSet) { f.BoolVar(&all, "all", false, "defaults as well") },
 		run: func(ctx context.Context, args []string) error {
 			r, keys, err := parseResource(args)
@@ -99,8 +99,8 @@ func (a *app) configGet() *cobra.Command {
 				return err
 			}
 			for _, key := range keys {
-				if !slices.ContainsFunc(settings, func(s ask.Setting) bool { return s.Key == key }) {
-					near := ask.NearKey(r.Kind, key)
+				if !slices.ContainsFunc(settings, func(s admin.Setting) bool { return s.Key == key }) {
+					near := admin.NearKey(r.Kind, key)
 					if near != "" {
 						near = "; " + near
 					}
@@ -108,14 +108,14 @@ func (a *app) configGet() *cobra.Command {
 				}
 			}
 			if !all && len(keys) == 0 {
-				settings = slices.DeleteFunc(settings, func(s ask.Setting) bool { return s.Source == "default" })
+				settings = slices.DeleteFunc(settings, func(s admin.Setting) bool { return s.Source == "default" })
 			}
 			return settingListing.show(a, settings)
 		},
 	})
 }
 
-func changeLine(c ask.Change) string {
+func changeLine(c admin.Change) string {
 	verb := "set"
 	if c.DryRun {
 		verb = "would set"
@@ -136,7 +136,7 @@ func (a *app) configSet() *cobra.Command {
 		example: "ottla config set topic hello retention.ms=30d\nottla config set topic 'cdc.*' min.insync.replicas=2 --dry-run\n" +
 			"ottla config set cluster log.retention.ms=7d min.insync.replicas=2\nottla config set broker 1 log.cleaner.threads=2\n" +
 			"ottla config set broker-loggers 1 quorum=DEBUG   # until it stops; config get shows their names",
-		args: cobra.MinimumNArgs(2), complete: a.completeResource, result: []ask.Change{},
+		args: cobra.MinimumNArgs(2), complete: a.completeResource, result: []admin.Change{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and change nothing")
 		},
@@ -166,7 +166,7 @@ func parseSettings(kind kmsg.ConfigResourceType, flag string, pairs []string) (m
 		if !ok {
 			return nil, usagef("%s%s: write key=value", flag, pair)
 		}
-		value, err := ask.FromHuman(kind, name, text)
+		value, err := admin.FromHuman(kind, name, text)
 		if err != nil {
 			return nil, usagef("%s%s: %s", flag, name, err)
 		}
@@ -179,7 +179,7 @@ func (a *app) configUnset() *cobra.Command {
 	return a.leaf(leaf{
 		use: "unset RESOURCE KEY…", short: "Give settings back to their defaults: " + resourceUsage + ".",
 		example: "ottla config unset topic hello retention.ms\nottla config unset cluster log.retention.ms",
-		args:    cobra.MinimumNArgs(2), complete: a.completeResource, result: []ask.Change{},
+		args:    cobra.MinimumNArgs(2), complete: a.completeResource, result: []admin.Change{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and change nothing")
 		},
@@ -197,7 +197,7 @@ func (a *app) configUnset() *cobra.Command {
 }
 
 // alter sets values and drops keys, and prints what changed. The name of a topic may be a glob.
-func (a *app) alter(ctx context.Context, target ask.Resource, values map[string]string, drop []string) error {
+func (a *app) alter(ctx context.Context, target admin.Resource, values map[string]string, drop []string) error {
 	client, err := a.dial(ctx)
 	if err != nil {
 		return err
@@ -210,7 +210,7 @@ func (a *app) alter(ctx context.Context, target ask.Resource, values map[string]
 			return err
 		}
 		if len(topics) == 0 {
-			return ask.Failed("topic "+target.Name, kerr.UnknownTopicOrPartition, "", "ottla topic list shows what there is")
+			return admin.Failed("topic "+target.Name, kerr.UnknownTopicOrPartition, "", "ottla topic list shows what there is")
 		}
 		names = nil
 		for _, t := range topics {
@@ -222,14 +222,14 @@ func (a *app) alter(ctx context.Context, target ask.Resource, values map[string]
 
 // alterEach sets values and drops keys of the named resources, and prints what changed.
 func (a *app) alterEach(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, names []string, values map[string]string, drop []string) error {
-	var changes []ask.Change
+	var changes []admin.Change
 	var errs []error
 	for _, name := range names {
-		made, notes, err := a.ask(client).Alter(ctx, ask.Resource{Kind: kind, Name: name}, values, drop, a.dryRun)
+		made, notes, err := a.ask(client).Alter(ctx, admin.Resource{Kind: kind, Name: name}, values, drop, a.dryRun)
 		changes, errs = append(changes, made...), append(errs, err)
 		for _, note := range notes {
 			a.note("%s", note)
 		}
 	}
-	return errors.Join(append(errs, lines(a, changes, func(c ask.Change) (string, string) { return c.Key, changeLine(c) }))...)
+	return errors.Join(append(errs, lines(a, changes, func(c admin.Change) (string, string) { return c.Key, changeLine(c) }))...)
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/certs"
+	"ottla/internal/auth/certs"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
-	"ottla/internal/health"
+	"ottla/internal/observe/health"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 var verdictListing = listing[config.Finding]{

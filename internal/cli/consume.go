@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/registry"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
+	"ottla/internal/schema/serde"
 )
 
 // consumeFlags are the flags of `consume`.
@@ -39,7 +39,7 @@ func (a *app) consume() *cobra.Command {
 		use: "consume TOPIC…", short: "Read records, from the earliest and without a group unless told otherwise; goes on unless -n or -e.",
 		example: "ottla consume hello -n 5 -f '%p@%o %v\\n'\nottla consume hello --offset -10 -e -o jsonl\n" +
 			"ottla consume 'cdc.*' --offset @1h --key 4711\nottla consume hello -f '%d{go[15:04:05]} %k %v %h{%k=%v }\\n'\nottla consume hello --group readers -n 5   # the next five, which it commits\nottla consume jobs --queue workers",
-		args: cobra.ArbitraryArgs, complete: a.completeTopics, result: []ask.Record{},
+		args: cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.Record{},
 		flags: func(f *pflag.FlagSet) {
 			c.set = f
 			f.StringSliceVar(&c.topics, "topic", nil, "another way to name topics")
@@ -70,7 +70,7 @@ func (a *app) runConsume(ctx context.Context, c consumeFlags) error {
 	if err != nil {
 		return err
 	}
-	if printer.registry, err = registry.Open(c.registry); err != nil {
+	if printer.registry, err = serde.Open(c.registry); err != nil {
 		return usagef("--registry: %s", err)
 	}
 	start, err := parseStart(c.offset, time.Now())
@@ -126,7 +126,7 @@ func topicsOf(plan map[topicPartition]readRange) []string {
 }
 
 // awaitPlan is planConsume, tried again while partitions have no leader that answers.
-func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, start ask.StartRule) (map[topicPartition]readRange, error) {
+func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicPartition]readRange, error) {
 	var o outage
 	for tries := 1; ; tries++ {
 		plan, err := a.planConsume(ctx, adm, c, start)
@@ -142,7 +142,7 @@ func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, s
 	}
 }
 
-func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags, start ask.StartRule) (map[topicPartition]readRange, error) {
+func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicPartition]readRange, error) {
 	topics, err := a.matchTopics(ctx, adm, c.topics, c.regex, false)
 	if err != nil {
 		return nil, err
@@ -156,9 +156,9 @@ func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags,
 		if !c.regex && slices.ContainsFunc(c.topics, func(pattern string) bool { return strings.Contains(pattern, ".*") }) {
 			hint = "none matches as a glob; -r takes it as a regular expression"
 		}
-		return nil, ask.Failed("topic "+strings.Join(c.topics, ", "), kerr.UnknownTopicOrPartition, "", hint)
+		return nil, admin.Failed("topic "+strings.Join(c.topics, ", "), kerr.UnknownTopicOrPartition, "", hint)
 	}
-	at, err := ask.FindLandmarks(ctx, adm, names, start)
+	at, err := admin.FindLandmarks(ctx, adm, names, start)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags,
 		first, _ := at.Start.Lookup(end.Topic, end.Partition)
 		later, _ := at.After.Lookup(end.Topic, end.Partition)
 		if err := errors.Join(end.Err, first.Err); err != nil {
-			bad = ask.Failed(fmt.Sprintf("find offsets of %s-%d", end.Topic, end.Partition), err, "", "")
+			bad = admin.Failed(fmt.Sprintf("find offsets of %s-%d", end.Topic, end.Partition), err, "", "")
 			return
 		}
 		plan[topicPartition{end.Topic, end.Partition}] = readRange{start.From(first.Offset, end.Offset, later.Offset), end.Offset}
@@ -260,7 +260,7 @@ type outages map[topicPartition]*outage
 func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration) error {
 	for _, e := range fetches.Errors() {
 		if e.Topic == "" {
-			return ask.Failed("read as a member of group "+group, e.Err, "", "")
+			return admin.Failed("read as a member of group "+group, e.Err, "", "")
 		}
 		tp := topicPartition{e.Topic, e.Partition}
 		if o[tp] == nil {
@@ -269,7 +269,7 @@ func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration
 		if o[tp].mayPass(e.Err, patience) {
 			continue
 		}
-		return ask.Failed(fmt.Sprintf("fetch %s-%d", e.Topic, e.Partition), e.Err, "", "")
+		return admin.Failed(fmt.Sprintf("fetch %s-%d", e.Topic, e.Partition), e.Err, "", "")
 	}
 	return nil
 }
@@ -277,21 +277,21 @@ func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration
 // A recordPrinter prints records, as the registry made them readable. end is called once behind the
 // last, and closes a JSON array.
 type recordPrinter struct {
-	print    func(*kgo.Record, registry.Schemas) error
+	print    func(*kgo.Record, serde.Schemas) error
 	end      func() error
-	registry *registry.Registry // nil for none
+	registry *serde.Registry // nil for none
 }
 
 func (a *app) recordPrinter(layout string) (recordPrinter, error) {
 	nothing := func() error { return nil }
 	switch a.format {
 	case "jsonl":
-		return recordPrinter{print: func(r *kgo.Record, by registry.Schemas) error { return writeJSON(a.out, ask.RecordOf(r, by), false) }, end: nothing}, nil
+		return recordPrinter{print: func(r *kgo.Record, by serde.Schemas) error { return writeJSON(a.out, admin.RecordOf(r, by), false) }, end: nothing}, nil
 	case "json":
 		write, end := a.jsonArray()
-		return recordPrinter{print: func(r *kgo.Record, by registry.Schemas) error { return write(ask.RecordOf(r, by)) }, end: end}, nil
+		return recordPrinter{print: func(r *kgo.Record, by serde.Schemas) error { return write(admin.RecordOf(r, by)) }, end: end}, nil
 	case "name":
-		return recordPrinter{print: func(r *kgo.Record, _ registry.Schemas) error {
+		return recordPrinter{print: func(r *kgo.Record, _ serde.Schemas) error {
 			_, err := fmt.Fprintf(a.out, "%s-%d@%d\n", r.Topic, r.Partition, r.Offset)
 			return err
 		}, end: nothing}, nil
@@ -304,8 +304,8 @@ func (a *app) recordPrinter(layout string) (recordPrinter, error) {
 	}
 	var buf []byte
 	told := map[string]bool{}
-	return recordPrinter{print: func(r *kgo.Record, by registry.Schemas) error {
-		for _, s := range []*registry.Schema{by.Key, by.Value} {
+	return recordPrinter{print: func(r *kgo.Record, by serde.Schemas) error {
+		for _, s := range []*serde.Schema{by.Key, by.Value} {
 			if problem := s.Problem(); problem != "" && !told[s.Error] {
 				told[s.Error] = true
 				a.note("%s-%d@%d is printed as it is: %s", r.Topic, r.Partition, r.Offset, problem)

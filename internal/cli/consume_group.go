@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // A member knows which partitions its group has assigned to this `consume`. The nil member belongs
@@ -26,7 +26,7 @@ type member struct {
 
 // consumeInGroup reads from the offsets that the group committed, and commits those of the records
 // that it has printed.
-func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start ask.StartRule, opts []kgo.Opt, out recordPrinter) error {
+func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.StartRule, opts []kgo.Opt, out recordPrinter) error {
 	reset, err := c.groupStart(start)
 	if err != nil {
 		return err
@@ -60,11 +60,11 @@ func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start ask.Star
 	err = a.follow(ctx, client, newReading(c, plan, out), m)
 	committing, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.timeout) // also after Ctrl-C
 	defer cancel()
-	return errors.Join(err, a.out.Flush(), ask.Failed("commit offsets of group "+c.group, client.CommitMarkedOffsets(committing), "", ""))
+	return errors.Join(err, a.out.Flush(), admin.Failed("commit offsets of group "+c.group, client.CommitMarkedOffsets(committing), "", ""))
 }
 
 // groupStart returns where to begin in partitions for which the group has committed nothing.
-func (c *consumeFlags) groupStart(start ask.StartRule) (kgo.Offset, error) {
+func (c *consumeFlags) groupStart(start admin.StartRule) (kgo.Offset, error) {
 	if len(c.partitions) > 0 {
 		return kgo.Offset{}, usagef("consume: --group shares out partitions by itself; leave --partition out")
 	}
@@ -81,7 +81,7 @@ func (c *consumeFlags) groupStart(start ask.StartRule) (kgo.Offset, error) {
 
 // planFromGroup changes the plan to begin at the offsets that the group has committed.
 func (a *app) planFromGroup(ctx context.Context, adm *kadm.Client, group string, plan map[topicPartition]readRange) error {
-	committed, err := ask.CommittedOffsets(ctx, adm, group, false, a.timeout)
+	committed, err := admin.CommittedOffsets(ctx, adm, group, false, a.timeout)
 	if err != nil {
 		return err
 	}

@@ -8,13 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
 )
 
 // consumeQueue reads as a member of a share group (KIP-932). It accepts a record once that is
 // printed. The others go back to the queue.
-func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start ask.StartRule, out recordPrinter) error {
+func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start admin.StartRule, out recordPrinter) error {
 	if err := c.checkQueue(); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start ask.StartR
 	unsent := client.FlushAcks(flushing)
 	refusals.Lock()
 	defer refusals.Unlock()
-	return errors.Join(err, ask.Failed("accept records of queue "+c.queue, errors.Join(unsent, refused), "", "some of those that were printed will be delivered again"))
+	return errors.Join(err, admin.Failed("accept records of queue "+c.queue, errors.Join(unsent, refused), "", "some of those that were printed will be delivered again"))
 }
 
 // checkQueue refuses the flags that choose records: the queue does that.

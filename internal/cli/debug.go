@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/bundle"
+	"ottla/internal/admin/debugbundle"
 )
 
 func (a *app) debug() *cobra.Command {
@@ -21,10 +21,10 @@ func (a *app) debug() *cobra.Command {
 
 // A DebugBundle is the file that `ottla debug bundle` writes.
 type DebugBundle struct {
-	File    string          `json:"file"`
-	Bytes   int             `json:"bytes"`
-	Parts   []bundle.Part   `json:"parts"`
-	LeftOut []bundle.Absent `json:"left_out"`
+	File    string               `json:"file"`
+	Bytes   int                  `json:"bytes"`
+	Parts   []debugbundle.Part   `json:"parts"`
+	LeftOut []debugbundle.Absent `json:"left_out"`
 }
 
 func (a *app) debugBundle() *cobra.Command {
@@ -59,7 +59,7 @@ func (a *app) debugBundle() *cobra.Command {
 				return err
 			}
 			a.note("collecting; this takes some seconds, and a minute at most")
-			b := bundle.Collect(ctx, bundle.Options{Version: versionInfo().String(), Client: client, NoClient: unreached, Consoles: consoles, Door: door, Paths: paths})
+			b := debugbundle.Collect(ctx, debugbundle.Options{Version: versionInfo().String(), Client: client, NoClient: unreached, Consoles: consoles, Door: door, Paths: paths})
 			if err := ctx.Err(); err != nil {
 				return err
 			}
@@ -72,7 +72,7 @@ func (a *app) debugBundle() *cobra.Command {
 }
 
 // writeBundle writes a bundle, and says what it has.
-func (a *app) writeBundle(b *bundle.Bundle, to string) error {
+func (a *app) writeBundle(b *debugbundle.Bundle, to string) error {
 	name := "ottla-debug-" + time.Now().UTC().Format("20060102-150405")
 	var archive bytes.Buffer
 	if err := b.Write(&archive, name); err != nil {

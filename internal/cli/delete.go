@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // What `topic delete` and `group delete` have in common.
 
-func deletedLine(d ask.Deleted) (name, line string) {
+func deletedLine(d admin.Deleted) (name, line string) {
 	if d.Missing {
 		return d.Name, "missing " + d.Name
 	}
@@ -29,10 +29,10 @@ func (a *app) deletionFlags(f *pflag.FlagSet, d *deletion, what string) {
 }
 
 // missing returns those patterns that are names of nothing that was found.
-func (d deletion) missing(patterns, found []string) (out []ask.Deleted) {
+func (d deletion) missing(patterns, found []string) (out []admin.Deleted) {
 	for _, p := range patterns {
 		if !d.regex && !isGlob(p) && !slices.Contains(found, p) {
-			out = append(out, ask.Deleted{Name: p, Missing: true})
+			out = append(out, admin.Deleted{Name: p, Missing: true})
 		}
 	}
 	return out
@@ -40,7 +40,7 @@ func (d deletion) missing(patterns, found []string) (out []ask.Deleted) {
 
 // delete asks whether to delete topics or groups, has do delete them, and prints what became of
 // each. do returns an error for each name that is still there.
-func (a *app) delete(what, with string, names []string, results []ask.Deleted, do func() (map[string]error, error)) error {
+func (a *app) delete(what, with string, names []string, results []admin.Deleted, do func() (map[string]error, error)) error {
 	if len(names) == 0 {
 		if len(results) == 0 {
 			a.note("no %s matches", what)
@@ -62,7 +62,7 @@ func (a *app) delete(what, with string, names []string, results []ask.Deleted, d
 			errs = append(errs, err)
 			continue
 		}
-		results = append(results, ask.Deleted{Name: name})
+		results = append(results, admin.Deleted{Name: name})
 	}
 	return errors.Join(append(errs, lines(a, results, deletedLine))...)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/clientconfig"
-	"ottla/internal/quote"
-	"ottla/internal/sleep"
+	"ottla/internal/base/quote"
+	"ottla/internal/base/sleep"
+	"ottla/internal/cli/clientconfig"
 )
 
 // failoverTime is how long a command goes on by default while it can write or read nothing. It

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ottla/internal/demo"
+	"ottla/internal/cli/demo"
 )
 
 // A DemoStarted is the cluster of `ottla demo`.

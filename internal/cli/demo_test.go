@@ -15,9 +15,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"ottla/internal/ask"
-	"ottla/internal/demo"
-	"ottla/internal/peer"
+	"ottla/internal/admin"
+	"ottla/internal/cli/demo"
+	"ottla/test/testenv"
 )
 
 // TestDemo plays the demo as a newcomer does: records flow, one group keeps up and the other does
@@ -52,7 +52,7 @@ func TestDemo(t *testing.T) {
 		page.Body.Close()
 		http.DefaultClient.CloseIdleConnections()
 	}
-	var groups []ask.GroupDetail
+	var groups []admin.GroupDetail
 	if _, out, _ := run(t, "", "group", "describe", demo.SlowGroup, "-o", "json", "-b", started.Bootstrap); json.Unmarshal([]byte(out), &groups) != nil || groups[0].Lag <= 0 {
 		t.Errorf("the command sees no lag: %s", out)
 	}
@@ -113,7 +113,7 @@ func (s sentences) await(t *testing.T, patterns ...string) []string {
 }
 
 func demoPorts(t *testing.T) demo.Ports {
-	free, err := peer.FreePorts(3 * demo.Nodes)
+	free, err := testenv.FreePorts(3 * demo.Nodes)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"ottla/internal/quote"
+	"ottla/internal/base/quote"
 )
 
 // printError writes one line for each of the errors that are joined in err.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 	"ottla/internal/config"
 )
 
@@ -66,7 +66,7 @@ func (e *noBrokerError) Error() string {
 		errors.As(e.err, new(*tls.CertificateVerificationError)) {
 		hint = "for TLS and logins: --command-config FILE; or name another: -b host:port"
 	}
-	return fmt.Sprintf("no broker answers at %s: %s (%s)", e.address, ask.Cause(e.err), hint)
+	return fmt.Sprintf("no broker answers at %s: %s (%s)", e.address, admin.Cause(e.err), hint)
 }
 
 func (e *noBrokerError) Unwrap() error { return e.err }

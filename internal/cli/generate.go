@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ottla/internal/monitor"
+	"ottla/internal/observe/alerts"
 )
 
 func (a *app) generate() *cobra.Command {
@@ -16,11 +16,11 @@ func (a *app) generate() *cobra.Command {
 func (a *app) generateAlerts() *cobra.Command {
 	return a.leaf(leaf{
 		use: "alerts", short: "Print alerts for Prometheus, as a rules file.",
-		example: "ottla generate alerts > ottla-alerts.yml\nottla generate alerts -o json", result: []monitor.Alert{},
+		example: "ottla generate alerts > ottla-alerts.yml\nottla generate alerts -o json", result: []alerts.Alert{},
 		run: func(context.Context, []string) error {
-			alerts := monitor.Alerts()
-			name := func(alert monitor.Alert) string { return alert.Name }
-			return printList(a, alerts, name, func() { a.out.WriteString(monitor.Rules(alerts)) })
+			alerts := alerts.Alerts()
+			name := func(alert alerts.Alert) string { return alert.Name }
+			return printList(a, alerts, name, func() { a.out.WriteString(alerts.Rules(alerts)) })
 		},
 	})
 }
@@ -33,7 +33,7 @@ func (a *app) generateDashboards() *cobra.Command {
 			if a.format == "table" || a.format == "wide" {
 				a.format = "json" // Grafana takes nothing else
 			}
-			return a.showOne(monitor.Dashboard(), "ottla", nil)
+			return a.showOne(alerts.Dashboard(), "ottla", nil)
 		},
 	})
 }

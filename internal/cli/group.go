@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) groups() *cobra.Command {
@@ -20,15 +20,15 @@ func (a *app) groups() *cobra.Command {
 		a.groupList(), a.groupDescribe(), a.groupSeek(), a.groupDeleteOffsets(), a.groupDelete()))
 }
 
-var groupListing = listing[ask.Group]{
-	columns: []column[ask.Group]{
-		{title: "NAME", cell: func(g ask.Group) string { return g.Name }},
-		{title: "TYPE", cell: func(g ask.Group) string { return orDash(g.Type) }},
-		{title: "STATE", cell: func(g ask.Group) string { return orDash(g.State) }},
-		{title: "PROTOCOL TYPE", wide: true, cell: func(g ask.Group) string { return orDash(g.ProtocolType) }},
-		{title: "COORDINATOR", wide: true, right: true, cell: func(g ask.Group) string { return number(g.Coordinator) }},
+var groupListing = listing[admin.Group]{
+	columns: []column[admin.Group]{
+		{title: "NAME", cell: func(g admin.Group) string { return g.Name }},
+		{title: "TYPE", cell: func(g admin.Group) string { return orDash(g.Type) }},
+		{title: "STATE", cell: func(g admin.Group) string { return orDash(g.State) }},
+		{title: "PROTOCOL TYPE", wide: true, cell: func(g admin.Group) string { return orDash(g.ProtocolType) }},
+		{title: "COORDINATOR", wide: true, right: true, cell: func(g admin.Group) string { return number(g.Coordinator) }},
 	},
-	name:  func(g ask.Group) string { return g.Name },
+	name:  func(g admin.Group) string { return g.Name },
 	empty: "no groups",
 }
 
@@ -38,7 +38,7 @@ func (a *app) groupList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list [NAME…]", short: "List groups, all or those that match.",
 		example: "ottla group list\nottla group list 'flink-*' --state Empty\nottla group list --type consumer -o name",
-		args:    cobra.ArbitraryArgs, complete: a.completeGroups, result: []ask.Group{},
+		args:    cobra.ArbitraryArgs, complete: a.completeGroups, result: []admin.Group{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVarP(&regex, "regex", "r", false, "names are regular expressions, not globs")
 			f.StringSliceVar(&states, "state", nil, "only groups in these states, such as Stable, Empty or Dead")
@@ -54,10 +54,10 @@ func (a *app) groupList() *cobra.Command {
 			if incomplete != nil && len(groups) == 0 {
 				return incomplete
 			}
-			var rows []ask.Group
+			var rows []admin.Group
 			for _, g := range groups {
 				if among(states, g.State) && among(types, g.GroupType) {
-					rows = append(rows, ask.Group{Name: g.Group, Type: g.GroupType, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator})
+					rows = append(rows, admin.Group{Name: g.Group, Type: g.GroupType, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator})
 				}
 			}
 			return errors.Join(groupListing.show(a, rows), incomplete)
@@ -75,7 +75,7 @@ func among(some []string, word string) bool {
 // it returns all. A name without wildcards that does not exist is an error, and so is a broker that
 // does not answer, unless each group was named. The groups that were found are returned beside it.
 func matchGroups(ctx context.Context, adm *kadm.Client, patterns []string, regex bool) ([]kadm.ListedGroup, error) {
-	all, incomplete := ask.Groups(ctx, adm)
+	all, incomplete := admin.Groups(ctx, adm)
 	names, err := matchNames(all.Groups(), patterns, regex)
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func matchGroups(ctx context.Context, adm *kadm.Client, patterns []string, regex
 }
 
 func noGroup(name string, all []string) error {
-	return ask.Failed("group "+name, kerr.GroupIDNotFound, "", suggestion(name, all, "ottla group list shows what there is"))
+	return admin.Failed("group "+name, kerr.GroupIDNotFound, "", suggestion(name, all, "ottla group list shows what there is"))
 }
 
 func (a *app) groupDelete() *cobra.Command {
@@ -107,7 +107,7 @@ func (a *app) groupDelete() *cobra.Command {
 	return a.leaf(leaf{
 		use: "delete NAME…", short: "Delete groups without members, with all their offsets.",
 		example: "ottla group delete old-job\nottla group delete 'test-*' --yes\nottla group delete -r '^console-' --dry-run",
-		args:    cobra.MinimumNArgs(1), complete: a.completeGroups, result: []ask.Deleted{},
+		args:    cobra.MinimumNArgs(1), complete: a.completeGroups, result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) { a.deletionFlags(f, &how, "group") },
 		run: func(ctx context.Context, args []string) error {
 			client, err := a.dial(ctx)

@@ -14,63 +14,63 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/base/sleep"
 )
 
 // lagColumns are the first columns of a group's partitions. position is the title of its offset.
-func lagColumns(position string) []column[ask.GroupPartition] {
-	return []column[ask.GroupPartition]{
-		{title: "TOPIC", cell: func(p ask.GroupPartition) string { return p.Topic }},
-		{title: "PARTITION", right: true, cell: func(p ask.GroupPartition) string { return number(p.Partition) }},
-		{title: position, right: true, cell: func(p ask.GroupPartition) string { return offset(p.Committed) }},
-		{title: "END", right: true, cell: func(p ask.GroupPartition) string { return offset(p.End) }},
-		{title: "LAG", right: true, cell: func(p ask.GroupPartition) string { return offset(p.Lag) }},
-		{title: "BEHIND", right: true, cell: func(p ask.GroupPartition) string { return behind(p.LagSeconds, p.LagEstimated) }},
+func lagColumns(position string) []column[admin.GroupPartition] {
+	return []column[admin.GroupPartition]{
+		{title: "TOPIC", cell: func(p admin.GroupPartition) string { return p.Topic }},
+		{title: "PARTITION", right: true, cell: func(p admin.GroupPartition) string { return number(p.Partition) }},
+		{title: position, right: true, cell: func(p admin.GroupPartition) string { return offset(p.Committed) }},
+		{title: "END", right: true, cell: func(p admin.GroupPartition) string { return offset(p.End) }},
+		{title: "LAG", right: true, cell: func(p admin.GroupPartition) string { return offset(p.Lag) }},
+		{title: "BEHIND", right: true, cell: func(p admin.GroupPartition) string { return behind(p.LagSeconds, p.LagEstimated) }},
 	}
 }
 
-var groupPartitionListing = listing[ask.GroupPartition]{
-	columns: append(lagColumns("COMMITTED"), []column[ask.GroupPartition]{
-		{title: "MEMBER", cell: func(p ask.GroupPartition) string { return orDash(p.ClientID) }},
-		{title: "HOST", cell: func(p ask.GroupPartition) string { return orDash(p.Host) }},
-		{title: "MEMBER ID", wide: true, cell: func(p ask.GroupPartition) string { return orDash(p.MemberID) }},
-		{title: "METADATA", wide: true, cell: func(p ask.GroupPartition) string { return orDash(p.Metadata) }},
+var groupPartitionListing = listing[admin.GroupPartition]{
+	columns: append(lagColumns("COMMITTED"), []column[admin.GroupPartition]{
+		{title: "MEMBER", cell: func(p admin.GroupPartition) string { return orDash(p.ClientID) }},
+		{title: "HOST", cell: func(p admin.GroupPartition) string { return orDash(p.Host) }},
+		{title: "MEMBER ID", wide: true, cell: func(p admin.GroupPartition) string { return orDash(p.MemberID) }},
+		{title: "METADATA", wide: true, cell: func(p admin.GroupPartition) string { return orDash(p.Metadata) }},
 	}...),
-	name: func(p ask.GroupPartition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) },
+	name: func(p admin.GroupPartition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) },
 }
 
-var sharePartitionListing = listing[ask.GroupPartition]{
-	columns: append(lagColumns("START"), []column[ask.GroupPartition]{
-		{title: "IN FLIGHT", right: true, cell: func(p ask.GroupPartition) string { return offset(p.Queue.InFlight) }},
-		{title: "OLDEST", right: true, cell: func(p ask.GroupPartition) string { return behind(p.Queue.OldestSeconds, false) }},
-		{title: "DELAYED", right: true, cell: func(p ask.GroupPartition) string { return offset(p.Queue.Delayed) }},
-		{title: "MEMBERS", right: true, cell: func(p ask.GroupPartition) string { return count(int64(p.Queue.Members)) }},
+var sharePartitionListing = listing[admin.GroupPartition]{
+	columns: append(lagColumns("START"), []column[admin.GroupPartition]{
+		{title: "IN FLIGHT", right: true, cell: func(p admin.GroupPartition) string { return offset(p.Queue.InFlight) }},
+		{title: "OLDEST", right: true, cell: func(p admin.GroupPartition) string { return behind(p.Queue.OldestSeconds, false) }},
+		{title: "DELAYED", right: true, cell: func(p admin.GroupPartition) string { return offset(p.Queue.Delayed) }},
+		{title: "MEMBERS", right: true, cell: func(p admin.GroupPartition) string { return count(int64(p.Queue.Members)) }},
 	}...),
 }
 
-var groupMemberListing = listing[ask.GroupMember]{
-	columns: []column[ask.GroupMember]{
-		{title: "MEMBER", cell: func(m ask.GroupMember) string { return orDash(m.ClientID) }},
-		{title: "INSTANCE", cell: func(m ask.GroupMember) string { return orDash(m.InstanceID) }},
-		{title: "HOST", cell: func(m ask.GroupMember) string { return orDash(m.Host) }},
-		{title: "PARTITIONS", right: true, cell: func(m ask.GroupMember) string { return count(partitionsOf(m)) }},
-		{title: "EPOCH", wide: true, right: true, cell: func(m ask.GroupMember) string { return offset(int64(m.Epoch)) }},
-		{title: "MEMBER ID", wide: true, cell: func(m ask.GroupMember) string { return m.ID }},
+var groupMemberListing = listing[admin.GroupMember]{
+	columns: []column[admin.GroupMember]{
+		{title: "MEMBER", cell: func(m admin.GroupMember) string { return orDash(m.ClientID) }},
+		{title: "INSTANCE", cell: func(m admin.GroupMember) string { return orDash(m.InstanceID) }},
+		{title: "HOST", cell: func(m admin.GroupMember) string { return orDash(m.Host) }},
+		{title: "PARTITIONS", right: true, cell: func(m admin.GroupMember) string { return count(partitionsOf(m)) }},
+		{title: "EPOCH", wide: true, right: true, cell: func(m admin.GroupMember) string { return offset(int64(m.Epoch)) }},
+		{title: "MEMBER ID", wide: true, cell: func(m admin.GroupMember) string { return m.ID }},
 	},
 }
 
-var streamsMemberListing = listing[ask.GroupMember]{
-	columns: slices.Concat(groupMemberListing.columns, []column[ask.GroupMember]{
-		{title: "PROCESS", wide: true, cell: func(m ask.GroupMember) string { return orDash(m.Tasks.Process) }},
-		{title: "ACTIVE", cell: func(m ask.GroupMember) string { return orDash(strings.Join(m.Tasks.Active, ",")) }},
-		{title: "STANDBY", cell: func(m ask.GroupMember) string { return orDash(strings.Join(m.Tasks.Standby, ",")) }},
-		{title: "WARM-UP", cell: func(m ask.GroupMember) string { return orDash(strings.Join(m.Tasks.Warmup, ",")) }},
+var streamsMemberListing = listing[admin.GroupMember]{
+	columns: slices.Concat(groupMemberListing.columns, []column[admin.GroupMember]{
+		{title: "PROCESS", wide: true, cell: func(m admin.GroupMember) string { return orDash(m.Tasks.Process) }},
+		{title: "ACTIVE", cell: func(m admin.GroupMember) string { return orDash(strings.Join(m.Tasks.Active, ",")) }},
+		{title: "STANDBY", cell: func(m admin.GroupMember) string { return orDash(strings.Join(m.Tasks.Standby, ",")) }},
+		{title: "WARM-UP", cell: func(m admin.GroupMember) string { return orDash(strings.Join(m.Tasks.Warmup, ",")) }},
 	}),
 }
 
-func partitionsOf(m ask.GroupMember) (n int64) {
+func partitionsOf(m admin.GroupMember) (n int64) {
 	for _, list := range m.Assigned {
 		n += int64(len(list))
 	}
@@ -120,7 +120,7 @@ func (a *app) groupDescribe() *cobra.Command {
 		use: "describe [NAME…]", short: "Show groups with their members and how far behind they are, in records and in seconds.",
 		example: "ottla group describe flink-logs\nottla group describe flink-logs -w\nottla group describe 'flink-*' --members\n" +
 			"ottla group describe flink-logs --max-behind 5m   # exit 10 if it is further behind",
-		args: cobra.ArbitraryArgs, complete: a.completeGroups, result: []ask.GroupDetail{},
+		args: cobra.ArbitraryArgs, complete: a.completeGroups, result: []admin.GroupDetail{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVarP(&d.regex, "regex", "r", false, "names are regular expressions, not globs")
 			f.StringSliceVar(&names, "group", nil, "another way to name groups")
@@ -153,14 +153,14 @@ func (a *app) describeGroups(ctx context.Context, client *kgo.Client, patterns [
 		}
 		details, err := a.ask(client).DescribeGroups(ctx, listed)
 		// kgo asks one broker for a group's coordinator, and gives up if that one is down.
-		for began := time.Now(); ask.NotReached(err) && time.Since(began) < a.timeout && sleep.For(ctx, retryPause) == nil; {
+		for began := time.Now(); admin.NotReached(err) && time.Since(began) < a.timeout && sleep.For(ctx, retryPause) == nil; {
 			details, err = a.ask(client).DescribeGroups(ctx, listed)
 		}
 		if err != nil {
 			return err
 		}
 		for _, name := range exactNames(patterns, f.regex) {
-			if incomplete == nil && !slices.ContainsFunc(details, func(g ask.GroupDetail) bool { return g.Name == name }) {
+			if incomplete == nil && !slices.ContainsFunc(details, func(g admin.GroupDetail) bool { return g.Name == name }) {
 				incomplete = noGroup(name, nil)
 			}
 		}
@@ -176,13 +176,13 @@ func (a *app) describeGroups(ctx context.Context, client *kgo.Client, patterns [
 	}
 }
 
-func (a *app) showGroups(details []ask.GroupDetail, members bool) error {
-	return blocks(a, details, func(g ask.GroupDetail) string { return g.Name }, func(w io.Writer, g ask.GroupDetail) {
+func (a *app) showGroups(details []admin.GroupDetail, members bool) error {
+	return blocks(a, details, func(g admin.GroupDetail) string { return g.Name }, func(w io.Writer, g admin.GroupDetail) {
 		writeGroup(w, &g, members, a.format == "wide")
 	})
 }
 
-func writeGroup(w io.Writer, g *ask.GroupDetail, members, wide bool) {
+func writeGroup(w io.Writer, g *admin.GroupDetail, members, wide bool) {
 	fmt.Fprintf(w, "%s   %s   %s   %s\n", g.Name, g.State, plenty(len(g.Members), "member"), headline(g))
 	if len(g.MissingTopics) > 0 {
 		fmt.Fprintf(w, "missing topics: %s\n", strings.Join(g.MissingTopics, ", "))
@@ -192,7 +192,7 @@ func writeGroup(w io.Writer, g *ask.GroupDetail, members, wide bool) {
 		streamsMemberListing.table(w, g.Members, wide)
 	case members && len(g.Members) > 0:
 		groupMemberListing.table(w, g.Members, wide)
-	case !members && len(g.Partitions) > 0 && ask.IsShare(g.Type):
+	case !members && len(g.Partitions) > 0 && admin.IsShare(g.Type):
 		sharePartitionListing.table(w, g.Partitions, wide)
 	case !members && len(g.Partitions) > 0:
 		groupPartitionListing.table(w, g.Partitions, wide)
@@ -200,7 +200,7 @@ func writeGroup(w io.Writer, g *ask.GroupDetail, members, wide bool) {
 }
 
 // headline returns in a few words how far behind a group is.
-func headline(g *ask.GroupDetail) string {
+func headline(g *admin.GroupDetail) string {
 	switch {
 	case g.Lag < 0:
 		return "lag unknown"
@@ -212,7 +212,7 @@ func headline(g *ask.GroupDetail) string {
 
 // tooFarBehind returns a conditionError if a group exceeds --max-lag or --max-behind, or if its lag
 // is not known: then it may exceed them.
-func tooFarBehind(details []ask.GroupDetail, f describeFlags) error {
+func tooFarBehind(details []admin.GroupDetail, f describeFlags) error {
 	for _, g := range details {
 		if f.maxLag >= 0 && g.Lag > f.maxLag {
 			return &conditionError{fmt.Sprintf("group %s is %s behind, over %s", g.Name, plenty(g.Lag, "record"), count(f.maxLag))}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
 )
 
 // An OffsetDeleted is a committed offset that was, or with --dry-run would be, deleted.
@@ -63,13 +63,13 @@ func (a *app) groupDeleteOffsets() *cobra.Command {
 			if len(groups) != 1 {
 				return usagef("group delete-offsets: name one group, not a pattern")
 			}
-			share := ask.IsShare(groups[0].GroupType)
+			share := admin.IsShare(groups[0].GroupType)
 			for topic, partitions := range set {
 				if share && len(partitions) > 0 {
 					return usagef("group delete-offsets: a share group forgets whole topics; name %s without partitions", topic)
 				}
 			}
-			committed, err := ask.CommittedOffsets(ctx, adm, args[0], share, a.timeout)
+			committed, err := admin.CommittedOffsets(ctx, adm, args[0], share, a.timeout)
 			if err != nil {
 				return err
 			}
@@ -107,15 +107,15 @@ func (a *app) deleteOffsets(ctx context.Context, adm *kadm.Client, group string,
 	for _, r := range rows {
 		set.Add(r.Topic, r.Partition)
 	}
-	resp, err := ask.DeleteOffsets(ctx, adm, group, share, set)
+	resp, err := admin.DeleteOffsets(ctx, adm, group, share, set)
 	if err != nil {
-		return ask.Failed("delete offsets of group "+group, err, "", ask.GroupHint(err, group))
+		return admin.Failed("delete offsets of group "+group, err, "", admin.GroupHint(err, group))
 	}
 	var deleted []OffsetDeleted
 	var errs []error
 	for _, r := range rows {
 		if err, _ := resp.Lookup(r.Topic, r.Partition); err != nil {
-			errs = append(errs, ask.Failed(fmt.Sprintf("delete offset of group %s in %s-%d", group, r.Topic, r.Partition), err, "", ask.GroupHint(err, group)))
+			errs = append(errs, admin.Failed(fmt.Sprintf("delete offset of group %s in %s-%d", group, r.Topic, r.Partition), err, "", admin.GroupHint(err, group)))
 			continue
 		}
 		deleted = append(deleted, r)

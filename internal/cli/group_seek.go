@@ -14,27 +14,27 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
 )
 
-var seekListing = listing[ask.Seek]{
-	columns: []column[ask.Seek]{
-		{title: "TOPIC", cell: func(s ask.Seek) string { return s.Topic }},
-		{title: "PARTITION", right: true, cell: func(s ask.Seek) string { return number(s.Partition) }},
-		{title: "COMMITTED", right: true, cell: func(s ask.Seek) string { return offset(s.Before) }},
-		{title: "NEW", right: true, cell: func(s ask.Seek) string { return count(s.After) }},
+var seekListing = listing[admin.Seek]{
+	columns: []column[admin.Seek]{
+		{title: "TOPIC", cell: func(s admin.Seek) string { return s.Topic }},
+		{title: "PARTITION", right: true, cell: func(s admin.Seek) string { return number(s.Partition) }},
+		{title: "COMMITTED", right: true, cell: func(s admin.Seek) string { return offset(s.Before) }},
+		{title: "NEW", right: true, cell: func(s admin.Seek) string { return count(s.After) }},
 		{title: "CHANGE", right: true, cell: seekChange},
-		{title: "NEW LAG", right: true, cell: func(s ask.Seek) string { return count(s.End - s.After) }},
-		{title: "START", right: true, wide: true, cell: func(s ask.Seek) string { return count(s.Start) }},
-		{title: "END", right: true, wide: true, cell: func(s ask.Seek) string { return count(s.End) }},
+		{title: "NEW LAG", right: true, cell: func(s admin.Seek) string { return count(s.End - s.After) }},
+		{title: "START", right: true, wide: true, cell: func(s admin.Seek) string { return count(s.Start) }},
+		{title: "END", right: true, wide: true, cell: func(s admin.Seek) string { return count(s.End) }},
 	},
-	name:  func(s ask.Seek) string { return fmt.Sprintf("%s-%d", s.Topic, s.Partition) },
+	name:  func(s admin.Seek) string { return fmt.Sprintf("%s-%d", s.Topic, s.Partition) },
 	empty: "no committed offsets to move (name topics instead of --all-topics)",
 }
 
 // seekChange says by how many records an offset moves.
-func seekChange(s ask.Seek) string {
+func seekChange(s admin.Seek) string {
 	switch {
 	case s.Before < 0:
 		return "-"
@@ -67,31 +67,31 @@ func (s *seekFlags) add(f *pflag.FlagSet) {
 }
 
 // goal checks the flags and returns where to go.
-func (s *seekFlags) goal(now time.Time, stdin io.Reader) (ask.SeekGoal, error) {
+func (s *seekFlags) goal(now time.Time, stdin io.Reader) (admin.SeekGoal, error) {
 	offsets, shift := s.set.Changed("to-offset"), s.set.Changed("shift-by")
 	if choices(s.toEarliest, s.toLatest, s.toCurrent, offsets, shift, s.byDuration != "", s.toDatetime != "", s.fromFile != "") != 1 {
-		return ask.SeekGoal{}, usagef("group seek: say one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file")
+		return admin.SeekGoal{}, usagef("group seek: say one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file")
 	}
 	switch {
 	case s.toEarliest:
-		return ask.SeekGoal{Rule: ask.StartRule{Kind: "start"}}, nil
+		return admin.SeekGoal{Rule: admin.StartRule{Kind: "start"}}, nil
 	case s.toLatest:
-		return ask.SeekGoal{Rule: ask.StartRule{Kind: "end"}}, nil
+		return admin.SeekGoal{Rule: admin.StartRule{Kind: "end"}}, nil
 	case s.toCurrent:
-		return ask.SeekGoal{From: ask.SeekCurrent}, nil
+		return admin.SeekGoal{From: admin.SeekCurrent}, nil
 	case offsets:
-		return ask.SeekGoal{Rule: ask.StartRule{Kind: "at", N: s.toOffset}}, nil
+		return admin.SeekGoal{Rule: admin.StartRule{Kind: "at", N: s.toOffset}}, nil
 	case shift:
-		return ask.SeekGoal{Rule: ask.StartRule{Kind: "at", N: s.shiftBy}, From: ask.SeekShift}, nil
+		return admin.SeekGoal{Rule: admin.StartRule{Kind: "at", N: s.shiftBy}, From: admin.SeekShift}, nil
 	case s.byDuration != "":
 		ms, err := parseSpan(s.byDuration)
-		return ask.SeekGoal{Rule: ask.StartRule{Kind: "time", N: max(now.UnixMilli()-ms, 0)}}, err
+		return admin.SeekGoal{Rule: admin.StartRule{Kind: "time", N: max(now.UnixMilli()-ms, 0)}}, err
 	case s.toDatetime != "":
 		ms, err := parseTime(s.toDatetime, now.UTC())
-		return ask.SeekGoal{Rule: ask.StartRule{Kind: "time", N: ms}}, err
+		return admin.SeekGoal{Rule: admin.StartRule{Kind: "time", N: ms}}, err
 	}
 	file, err := readSeekFile(s.fromFile, stdin)
-	return ask.SeekGoal{From: ask.SeekFile, File: file}, err
+	return admin.SeekGoal{From: admin.SeekFile, File: file}, err
 }
 
 func (a *app) groupSeek() *cobra.Command {
@@ -103,7 +103,7 @@ func (a *app) groupSeek() *cobra.Command {
 		example: "ottla group seek flink-logs logs --to-earliest --dry-run\nottla group seek flink-logs logs:0,1 --shift-by -100\n" +
 			"ottla group seek flink-logs --all-topics --by-duration 2h --yes\n" +
 			"ottla group seek flink-logs --all-topics --to-current --export --dry-run >offsets.csv   # and later --from-file offsets.csv",
-		args: cobra.MinimumNArgs(1), complete: a.completeGroups, result: []ask.Seek{},
+		args: cobra.MinimumNArgs(1), complete: a.completeGroups, result: []admin.Seek{},
 		flags: func(f *pflag.FlagSet) {
 			where.add(f)
 			f.StringArrayVar(&topics, "topic", nil, "another way to name topics")
@@ -121,16 +121,16 @@ func (a *app) groupSeek() *cobra.Command {
 			goal.Share, goal.OnlyLook = queue, export && a.dryRun
 			goal.MustExist = all || goal.OnlyLook // else the output is an empty or made-up backup
 			switch {
-			case goal.From == ask.SeekFile && (all || len(topics) > 0):
+			case goal.From == admin.SeekFile && (all || len(topics) > 0):
 				return usagef("group seek: --from-file names the partitions; leave topics and --all-topics out")
-			case goal.From != ask.SeekFile && all == (len(topics) > 0):
+			case goal.From != admin.SeekFile && all == (len(topics) > 0):
 				return usagef("group seek: name topics, as in: %s, or say --all-topics", quote.Command("ottla group seek", "--to-earliest", args[0], "hello"))
 			}
 			set, err := parsePartitions(topics)
 			if err != nil {
 				return err
 			}
-			if goal.From == ask.SeekFile {
+			if goal.From == admin.SeekFile {
 				set = kadm.TopicsSet{}
 				goal.File.Each(func(o kadm.Offset) { set.Add(o.Topic, o.Partition) })
 			}
@@ -149,11 +149,11 @@ func (a *app) groupSeek() *cobra.Command {
 }
 
 // seek shows the plan, asks for confirmation, and commits the offsets.
-func (a *app) seek(ctx context.Context, c *ask.Cluster, group string, plan []ask.Seek, export bool) error {
+func (a *app) seek(ctx context.Context, c *admin.Cluster, group string, plan []admin.Seek, export bool) error {
 	for i := range plan {
 		plan[i].DryRun = a.dryRun
 	}
-	if !slices.ContainsFunc(plan, func(s ask.Seek) bool { return s.Before >= 0 }) { // or the name is mistyped
+	if !slices.ContainsFunc(plan, func(s admin.Seek) bool { return s.Before >= 0 }) { // or the name is mistyped
 		a.note("group %s has committed nothing in these partitions yet", group)
 	}
 	if len(plan) == 0 || a.dryRun {
@@ -174,7 +174,7 @@ func (a *app) seek(ctx context.Context, c *ask.Cluster, group string, plan []ask
 }
 
 // showSeeks prints the new offsets, with --export as CSV.
-func (a *app) showSeeks(rows []ask.Seek, export bool) error {
+func (a *app) showSeeks(rows []admin.Seek, export bool) error {
 	if !export {
 		return seekListing.show(a, rows)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/textfile"
+	"ottla/internal/base/textfile"
 )
 
 // seekColumns are the columns of the CSV that kafka-consumer-groups has for a single group.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func TestBehind(t *testing.T) {
@@ -26,21 +26,21 @@ func TestBehind(t *testing.T) {
 // TestTooFarBehind: what is not known has not passed.
 func TestTooFarBehind(t *testing.T) {
 	seconds := 3.0
-	known := ask.GroupPartition{Topic: "t", Lag: 5, LagSeconds: &seconds}
+	known := admin.GroupPartition{Topic: "t", Lag: 5, LagSeconds: &seconds}
 	for _, test := range []struct {
-		group ask.GroupDetail
+		group admin.GroupDetail
 		flags describeFlags
 		fails bool
 	}{
-		{ask.GroupDetail{Lag: 5, LagSeconds: &seconds, Partitions: []ask.GroupPartition{known}}, describeFlags{maxLag: 5, maxBehind: 3 * time.Second}, false},
-		{ask.GroupDetail{Lag: 5, Partitions: []ask.GroupPartition{known}}, describeFlags{maxLag: 4, maxBehind: -1}, true},
-		{ask.GroupDetail{Lag: 5, LagSeconds: &seconds, Partitions: []ask.GroupPartition{known}}, describeFlags{maxLag: -1, maxBehind: time.Second}, true},
-		{ask.GroupDetail{Lag: 5, Partitions: []ask.GroupPartition{known, {Topic: "t", Partition: 1, Lag: -1}}}, describeFlags{maxLag: 5, maxBehind: -1}, true},
-		{ask.GroupDetail{Lag: 5, Partitions: []ask.GroupPartition{{Topic: "t", Lag: 5}}}, describeFlags{maxLag: 5, maxBehind: time.Second}, true},
-		{ask.GroupDetail{Lag: -1}, describeFlags{maxLag: 0, maxBehind: -1}, true},
-		{ask.GroupDetail{Lag: -1}, describeFlags{maxLag: -1, maxBehind: -1}, false},
+		{admin.GroupDetail{Lag: 5, LagSeconds: &seconds, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: 5, maxBehind: 3 * time.Second}, false},
+		{admin.GroupDetail{Lag: 5, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: 4, maxBehind: -1}, true},
+		{admin.GroupDetail{Lag: 5, LagSeconds: &seconds, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: -1, maxBehind: time.Second}, true},
+		{admin.GroupDetail{Lag: 5, Partitions: []admin.GroupPartition{known, {Topic: "t", Partition: 1, Lag: -1}}}, describeFlags{maxLag: 5, maxBehind: -1}, true},
+		{admin.GroupDetail{Lag: 5, Partitions: []admin.GroupPartition{{Topic: "t", Lag: 5}}}, describeFlags{maxLag: 5, maxBehind: time.Second}, true},
+		{admin.GroupDetail{Lag: -1}, describeFlags{maxLag: 0, maxBehind: -1}, true},
+		{admin.GroupDetail{Lag: -1}, describeFlags{maxLag: -1, maxBehind: -1}, false},
 	} {
-		if err := tooFarBehind([]ask.GroupDetail{test.group}, test.flags); (err != nil) != test.fails {
+		if err := tooFarBehind([]admin.GroupDetail{test.group}, test.flags); (err != nil) != test.fails {
 			t.Errorf("%+v with %+v: %v", test.group, test.flags, err)
 		}
 	}

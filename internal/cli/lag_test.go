@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"ottla"
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 	"ottla/internal/cli"
 	"ottla/internal/protocol"
 )
@@ -49,9 +49,9 @@ func command(t *testing.T, address, stdin string, args ...string) string {
 }
 
 // describe returns the only group that there is.
-func describe(t *testing.T, address string) ask.GroupDetail {
+func describe(t *testing.T, address string) admin.GroupDetail {
 	t.Helper()
-	var groups []ask.GroupDetail
+	var groups []admin.GroupDetail
 	if err := json.Unmarshal([]byte(command(t, address, "", "group", "describe", "-o", "json")), &groups); err != nil {
 		t.Fatal(err)
 	}

@@ -22,10 +22,10 @@ import (
 	"github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/errno"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
-	"ottla/internal/errno"
-	"ottla/internal/sleep"
-	"ottla/internal/vfs"
 )
 
 // A cluster on this machine is a directory with a folder node-1, node-2, … for each node. In it are

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // The log commands work on files, not on brokers.

@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // dump is one run of log dump.
@@ -183,8 +183,8 @@ func (d *dump) record(r record.Record, control bool, decode func(key, value []by
 		out.Decoded = decode(r.Key, r.Value)
 	}
 	if d.data && out.Decoded == nil {
-		out.Key, out.KeyBytes = ask.TextOrBytes(r.Key)
-		out.Value, out.ValueBytes = ask.TextOrBytes(slices.Clone(r.Value))
+		out.Key, out.KeyBytes = admin.TextOrBytes(r.Key)
+		out.Value, out.ValueBytes = admin.TextOrBytes(slices.Clone(r.Value))
 	}
 	return out
 }

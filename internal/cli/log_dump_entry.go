@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // A DumpEntry is one entry of a file. Exactly one field is set besides File.
@@ -176,7 +176,7 @@ func (r *DumpRecord) line() string {
 		text  *string
 		raw   []byte
 	}{{" key: ", r.Key, r.KeyBytes}, {" payload: ", r.Value, r.ValueBytes}} {
-		if b := ask.BytesOf(part.text, part.raw); b != nil {
+		if b := admin.BytesOf(part.text, part.raw); b != nil {
 			s += part.title + shown(b)
 		}
 	}

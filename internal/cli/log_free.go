@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/quote"
+	"ottla/internal/base/quote"
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // A Freed is a file, a directory or a segment that `ottla log free` has removed.

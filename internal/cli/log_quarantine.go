@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // A QuarantineDir is a partition's directory with bytes that truncations took out of its log.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 func TestLogQuarantine(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 func (a *app) logRepair() *cobra.Command {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // A SetAsideDir is a partition's directory that a broker set aside, and what became of it.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"ottla/internal/quote"
+	"ottla/internal/base/quote"
 )
 
 // A column of a table. Wide ones appear with -o wide only.

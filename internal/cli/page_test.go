@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/page"
+	"ottla/tools/docgen"
 )
 
 // TestCommandsPage holds the reference of the commands to the tree of commands.
@@ -41,8 +41,8 @@ func TestCommandsPage(t *testing.T) {
 		}
 		b.WriteString("```\n\n")
 	}
-	page.Check(t, "../../docs/reference/commands.md", "commands", b.String(), *update)
-	page.Check(t, "../../docs/reference/commands.md", "flags", "```\n"+root.PersistentFlags().FlagUsages()+"```\n", *update)
+	docgen.Check(t, "../../docs/reference/commands.md", "commands", b.String(), *update)
+	docgen.Check(t, "../../docs/reference/commands.md", "flags", "```\n"+root.PersistentFlags().FlagUsages()+"```\n", *update)
 }
 
 // ownFlags returns what --help says about the flags that a command has for itself.
@@ -63,8 +63,8 @@ func dedent(example string) string {
 
 // TestErrorsPage holds the reference of exit codes and errors to the code.
 func TestErrorsPage(t *testing.T) {
-	page.Check(t, "../../docs/reference/errors.md", "codes", exitCodesTable(t), *update)
-	page.Check(t, "../../docs/reference/errors.md", "errors", errorsTable(t), *update)
+	docgen.Check(t, "../../docs/reference/errors.md", "codes", exitCodesTable(t), *update)
+	docgen.Check(t, "../../docs/reference/errors.md", "errors", errorsTable(t), *update)
 }
 
 // exitCodesTable has the constants of errors.go with their comments.

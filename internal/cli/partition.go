@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) partitions() *cobra.Command {
@@ -26,7 +26,7 @@ func (a *app) partitionList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list [TOPIC…]", short: "List partitions, all or those in trouble.",
 		example: "ottla partition list hello\nottla partition list --under-replicated\nottla partition list --offline -o json",
-		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []ask.Partition{},
+		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.Partition{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVarP(&regex, "regex", "r", false, "names are regular expressions, not globs")
 			f.BoolVar(&internal, "internal", false, "internal topics as well, which any condition such as --offline includes")
@@ -49,7 +49,7 @@ func (a *app) partitionList() *cobra.Command {
 				return err
 			}
 			c := a.ask(client)
-			rows := slices.DeleteFunc(c.Partitions(ctx, topics), func(p ask.Partition) bool {
+			rows := slices.DeleteFunc(c.Partitions(ctx, topics), func(p admin.Partition) bool {
 				state := p.State()
 				return under && len(p.ISR) == len(p.Replicas) || offline && state != "offline" || troubled && state == "ok" ||
 					underMinISR && state != "under-min-isr" || atMinISR && state != "at-min-isr" ||
@@ -109,7 +109,7 @@ func (a *app) partitionElect() *cobra.Command {
 			}
 			defer client.Close()
 			adm := a.adminOf(client)
-			if err := ask.WholeTopics(ctx, adm, set); err != nil {
+			if err := admin.WholeTopics(ctx, adm, set); err != nil {
 				return err
 			}
 			if unclean {
@@ -147,7 +147,7 @@ func parsePartitions(args []string) (kadm.TopicsSet, error) {
 func (a *app) elect(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, how kadm.ElectLeadersHow) error {
 	results, err := adm.ElectLeaders(ctx, how, set)
 	if err != nil {
-		return ask.Failed("elect leaders", err, "", "")
+		return admin.Failed("elect leaders", err, "", "")
 	}
 	var rows []Election
 	var errs []error
@@ -158,8 +158,8 @@ func (a *app) elect(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, h
 			case errors.Is(r.Err, kerr.ElectionNotNeeded):
 				e.Result = "not needed"
 			case r.Err != nil:
-				e.Result = ask.ErrorName(r.Err)
-				errs = append(errs, ask.Failed(fmt.Sprintf("elect a leader of %s-%d", r.Topic, r.Partition), r.Err, r.ErrMessage, ""))
+				e.Result = admin.ErrorName(r.Err)
+				errs = append(errs, admin.Failed(fmt.Sprintf("elect a leader of %s-%d", r.Topic, r.Partition), r.Err, r.ErrMessage, ""))
 			}
 			rows = append(rows, e)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // An unclean election has the first replica lead that runs. Another one may have records which that
@@ -36,7 +36,7 @@ func (a *app) electUnclean(ctx context.Context, client *kgo.Client, set kadm.Top
 		_, err = adm.AlterPartitionAssignments(ctx, best)
 	}
 	if err != nil {
-		return ask.Failed("find the replicas with the most records", err, "", "")
+		return admin.Failed("find the replicas with the most records", err, "", "")
 	}
 	err = a.elect(ctx, adm, set, kadm.ElectLiveReplica)
 	if len(now) > 0 {
@@ -71,7 +71,7 @@ func (a *app) bestFirst(ctx context.Context, client *kgo.Client, set kadm.Topics
 			held[id] = append(held[id], p)
 		}
 	})
-	ctx, cancel := context.WithTimeout(ctx, min(a.timeout, ask.Wait))
+	ctx, cancel := context.WithTimeout(ctx, min(a.timeout, admin.Wait))
 	defer cancel()
 	ends := map[int32]map[topicPartition]logEnd{}
 	var mu sync.Mutex

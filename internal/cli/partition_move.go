@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/ask"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
 )
 
 // A MovedPartition is a partition of which replicas were to go elsewhere.
@@ -74,7 +74,7 @@ func (a *app) partitionMove() *cobra.Command {
 				return err
 			}
 			defer adm.Close()
-			if err := ask.WholeTopics(ctx, adm, set); err != nil {
+			if err := admin.WholeTopics(ctx, adm, set); err != nil {
 				return err
 			}
 			if len(to) > 0 || back {
@@ -101,7 +101,7 @@ func (a *app) partitionMove() *cobra.Command {
 func onlyBroker(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) (int32, error) {
 	details, err := adm.ListTopics(ctx, set.Topics()...)
 	if err != nil {
-		return 0, ask.Failed("look up the partitions", err, "", "")
+		return 0, admin.Failed("look up the partitions", err, "", "")
 	}
 	var brokers []int32
 	for topic, partitions := range set {
@@ -126,15 +126,15 @@ func (a *app) move(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, br
 	req.Add(dir, set)
 	answers, err := adm.AlterBrokerReplicaLogDirs(ctx, broker, req)
 	if err != nil {
-		return ask.Failed(fmt.Sprintf("move partitions on broker %d", broker), err, "", "")
+		return admin.Failed(fmt.Sprintf("move partitions on broker %d", broker), err, "", "")
 	}
 	var rows []MovedPartition
 	var errs []error
 	for _, r := range answers.Sorted() {
 		m := MovedPartition{r.Topic, r.Partition, []int32{broker}, dir, isMoving}
 		if r.Err != nil {
-			m.Result = ask.ErrorName(r.Err)
-			errs = append(errs, ask.Failed(fmt.Sprintf("move %s-%d to %s", r.Topic, r.Partition, dir), r.Err, "",
+			m.Result = admin.ErrorName(r.Err)
+			errs = append(errs, admin.Failed(fmt.Sprintf("move %s-%d to %s", r.Topic, r.Partition, dir), r.Err, "",
 				fmt.Sprintf("ottla broker describe %d shows the log directories", broker)))
 		}
 		rows = append(rows, m)
@@ -153,7 +153,7 @@ func (a *app) awaitMoved(ctx context.Context, adm *kadm.Client, set kadm.TopicsS
 		left, there, all := 0, int64(0), int64(0)
 		dirs, err := adm.DescribeBrokerLogDirs(ctx, rows[0].Brokers[0], set)
 		if err != nil {
-			return ask.Failed("look how far the move is", err, "", "the broker goes on with it")
+			return admin.Failed("look how far the move is", err, "", "the broker goes on with it")
 		}
 		for i := range rows {
 			m := &rows[i]

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/base/sleep"
 )
 
 // An assignment is where a partition has its replicas, and where it is to have them. If it is to
@@ -27,7 +27,7 @@ type assignment struct {
 func (a *app) reassign(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, to []int32, how moving) error {
 	details, err := adm.ListTopics(ctx, set.Topics()...)
 	if err != nil {
-		return ask.Failed("look up the partitions", err, "", "")
+		return admin.Failed("look up the partitions", err, "", "")
 	}
 	var moves []assignment
 	fewer := 0
@@ -117,7 +117,7 @@ func beginMoves(ctx context.Context, adm *kadm.Client, rows []MovedPartition) (e
 	}
 	answers, err := adm.AlterPartitionAssignments(ctx, req)
 	if err != nil {
-		return []error{ask.Failed("move partitions", err, "", "")}
+		return []error{admin.Failed("move partitions", err, "", "")}
 	}
 	for i := range rows {
 		m := &rows[i]
@@ -131,8 +131,8 @@ func beginMoves(ctx context.Context, adm *kadm.Client, rows []MovedPartition) (e
 			if errors.Is(r.Err, kerr.UnknownTopicOrPartition) {
 				hint = "ottla partition list shows what there is"
 			}
-			m.Result = ask.ErrorName(r.Err)
-			errs = append(errs, ask.Failed(fmt.Sprintf("move %s-%d", r.Topic, r.Partition), r.Err, r.ErrMessage, hint))
+			m.Result = admin.ErrorName(r.Err)
+			errs = append(errs, admin.Failed(fmt.Sprintf("move %s-%d", r.Topic, r.Partition), r.Err, r.ErrMessage, hint))
 		case len(m.Brokers) == 0:
 			m.Result = "stays"
 		default:
@@ -149,7 +149,7 @@ func (a *app) moveInTurn(ctx context.Context, adm *kadm.Client, rows []MovedPart
 	for {
 		left, err := endMoves(ctx, adm, rows[:began])
 		if err != nil {
-			return append(errs, ask.Failed("look how far the move is", err, "", "the brokers go on with what has begun; the same command again moves the rest"))
+			return append(errs, admin.Failed("look how far the move is", err, "", "the brokers go on with what has begun; the same command again moves the rest"))
 		}
 		next := min(len(rows), began+atOnce-left)
 		if next > began {

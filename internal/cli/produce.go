@@ -17,10 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/cli/recordfile"
 	"ottla/internal/protocol"
-	"ottla/internal/quote"
-	"ottla/internal/recordfile"
 )
 
 // A Produced sums up what `produce` wrote.
@@ -104,12 +104,12 @@ func (a *app) produce() *cobra.Command {
 }
 
 func (p *produceFlags) options() ([]kgo.Opt, error) {
-	if _, err := ask.Acks(p.acks); err != nil {
+	if _, err := admin.Acks(p.acks); err != nil {
 		return nil, usagef("--acks %s: %s", p.acks, err)
 	}
 	opts := []kgo.Opt{kgo.DefaultProduceTopic(p.topic)}
 	if p.codec != "" {
-		codec, err := ask.Compression(p.codec)
+		codec, err := admin.Compression(p.codec)
 		if err != nil {
 			return nil, usagef("-z %s: %s", p.codec, err)
 		}
@@ -290,7 +290,7 @@ func (e *unanswered) Unwrap() error { return e.err }
 
 func (e *unanswered) Error() string {
 	return fmt.Sprintf("%s to %s: no acknowledgement; the broker may have written them all the same: %s (%s)",
-		plenty(e.records, "record"), e.topic, ask.WhereAndWhy(e.err), cmp.Or(e.hint, "see: ottla cluster health"))
+		plenty(e.records, "record"), e.topic, admin.WhereAndWhy(e.err), cmp.Or(e.hint, "see: ottla cluster health"))
 }
 
 func (t *produceTally) add(r *kgo.Record, err error) {
@@ -301,7 +301,7 @@ func (t *produceTally) add(r *kgo.Record, err error) {
 		case mayBeWritten(err):
 			t.unanswered = unanswered{t.unanswered.records + 1, r.Topic, err, hint}
 		case t.err == nil:
-			t.err = ask.Failed("produce to "+r.Topic, err, "", hint)
+			t.err = admin.Failed("produce to "+r.Topic, err, "", hint)
 		}
 		return
 	}

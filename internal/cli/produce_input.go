@@ -3,7 +3,7 @@ package cli
 import (
 	"io"
 
-	"ottla/internal/recordfile"
+	"ottla/internal/cli/recordfile"
 )
 
 // inputForms are the values of `produce -i`.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"ottla"
-	"ottla/internal/ask"
+	"ottla/internal/admin"
+	"ottla/internal/base/vfs"
 	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/config"
-	"ottla/internal/vfs"
 )
 
 // TestProduceAsks a person before it makes a topic.
@@ -146,7 +146,7 @@ func TestFailedDisk(t *testing.T) {
 
 func offlineTopic(t *testing.T, b *broker.Node) string {
 	t.Helper()
-	var rows []ask.Partition
+	var rows []admin.Partition
 	if err := json.Unmarshal([]byte(command(t, b.Addr(""), "", "partition", "list", "--offline", "-o", "json")), &rows); err != nil {
 		t.Fatal(err)
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/base/sleep"
 )
 
 // targetTopics are the topics that records go to. Each is looked up before its first record, so
@@ -67,7 +67,7 @@ func (t *targetTopics) ensure(ctx context.Context, topic string, partition int32
 	if t.keep {
 		hint += "; see: ottla topic add-partitions --help, or leave --keep-partitions out"
 	}
-	return ask.Failed(fmt.Sprintf("produce to %s-%d", topic, partition), kerr.UnknownTopicOrPartition, "", hint)
+	return admin.Failed(fmt.Sprintf("produce to %s-%d", topic, partition), kerr.UnknownTopicOrPartition, "", hint)
 }
 
 func (t *targetTopics) findOrCreate(ctx context.Context, topic string, partition int32) (*targetTopic, error) {
@@ -96,7 +96,7 @@ func (t *targetTopics) findOrCreate(ctx context.Context, topic string, partition
 	}
 	made, err := t.adm.CreateTopic(ctx, partitions, -1, nil, topic)
 	if err != nil {
-		return nil, ask.Failed("create topic "+topic, err, made.ErrMessage, "")
+		return nil, admin.Failed("create topic "+topic, err, made.ErrMessage, "")
 	}
 	if !grows {
 		t.note("created %s: %s", topic, plenty(made.NumPartitions, "partition"))
@@ -110,7 +110,7 @@ func (t *targetTopics) grow(ctx context.Context, topic string, partition int32) 
 	what := fmt.Sprintf("add partition %d to topic %s", partition, topic)
 	added, err := t.adm.UpdatePartitions(ctx, int(partition)+1, topic)
 	if err = cmp.Or(err, added[topic].Err); err != nil {
-		return ask.Failed(what, err, added[topic].ErrMessage, "")
+		return admin.Failed(what, err, added[topic].ErrMessage, "")
 	}
 	target := t.known[topic]
 	target.partitions = partition + 1
@@ -122,7 +122,7 @@ func (t *targetTopics) grow(ctx context.Context, topic string, partition int32) 
 		}
 		target.client.ForceMetadataRefresh()
 		if err := sleep.For(ctx, 20*time.Millisecond); err != nil {
-			return ask.Failed(what, err, "", "it has no leader yet; see: "+quote.Command("ottla topic describe", "", topic))
+			return admin.Failed(what, err, "", "it has no leader yet; see: "+quote.Command("ottla topic describe", "", topic))
 		}
 	}
 }

@@ -13,27 +13,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
-	"ottla/internal/uuid"
+	"ottla/internal/admin"
+	"ottla/internal/base/uuid"
 )
 
 func (a *app) quorum() *cobra.Command {
 	return group("quorum", "The controllers that decide about the metadata: show, add, remove, recover.", a.quorumStatus(), a.quorumAdd(), a.quorumRemove(), a.quorumRecover())
 }
 
-var quorumListing = listing[ask.QuorumReplica]{
-	columns: []column[ask.QuorumReplica]{
-		{title: "ID", right: true, cell: func(r ask.QuorumReplica) string { return number(r.ID) }},
+var quorumListing = listing[admin.QuorumReplica]{
+	columns: []column[admin.QuorumReplica]{
+		{title: "ID", right: true, cell: func(r admin.QuorumReplica) string { return number(r.ID) }},
 		{title: "ROLE", cell: quorumRole},
-		{title: "LOG END", right: true, cell: func(r ask.QuorumReplica) string { return offset(r.LogEndOffset) }},
-		{title: "LAG", right: true, cell: func(r ask.QuorumReplica) string { return count(r.Lag) }},
-		{title: "LAST FETCH", wide: true, cell: func(r ask.QuorumReplica) string { return moment(r.LastFetch) }},
-		{title: "CAUGHT UP", wide: true, cell: func(r ask.QuorumReplica) string { return moment(r.LastCaughtUp) }},
-		{title: "DIRECTORY", wide: true, cell: func(r ask.QuorumReplica) string { return r.DirectoryID }},
+		{title: "LOG END", right: true, cell: func(r admin.QuorumReplica) string { return offset(r.LogEndOffset) }},
+		{title: "LAG", right: true, cell: func(r admin.QuorumReplica) string { return count(r.Lag) }},
+		{title: "LAST FETCH", wide: true, cell: func(r admin.QuorumReplica) string { return moment(r.LastFetch) }},
+		{title: "CAUGHT UP", wide: true, cell: func(r admin.QuorumReplica) string { return moment(r.LastCaughtUp) }},
+		{title: "DIRECTORY", wide: true, cell: func(r admin.QuorumReplica) string { return r.DirectoryID }},
 	},
 }
 
-func quorumRole(r ask.QuorumReplica) string {
+func quorumRole(r admin.QuorumReplica) string {
 	if r.Replaced {
 		return r.Role + " (replaced)"
 	}
@@ -41,9 +41,9 @@ func quorumRole(r ask.QuorumReplica) string {
 }
 
 // writeQuorum prints the status. If a node is listed with two directories, the table names them.
-func writeQuorum(w io.Writer, s ask.QuorumStatus, wide bool) {
+func writeQuorum(w io.Writer, s admin.QuorumStatus, wide bool) {
 	fmt.Fprintf(w, "leader %d, epoch %d, high watermark %s\n", s.Leader, s.Epoch, count(s.HighWatermark))
-	twice := slices.ContainsFunc(s.Replicas, func(r ask.QuorumReplica) bool { return r.Replaced })
+	twice := slices.ContainsFunc(s.Replicas, func(r admin.QuorumReplica) bool { return r.Replaced })
 	quorumListing.table(w, s.Replicas, wide || twice)
 	for _, r := range s.Replicas {
 		if r.Replaced && r.Role != "observer" {
@@ -55,7 +55,7 @@ func writeQuorum(w io.Writer, s ask.QuorumStatus, wide bool) {
 func (a *app) quorumStatus() *cobra.Command {
 	return a.leaf(leaf{
 		use: "status", short: "Show the controllers that decide, and who follows the metadata log.",
-		example: "ottla quorum status\nottla quorum status -o wide", result: ask.QuorumStatus{},
+		example: "ottla quorum status\nottla quorum status -o wide", result: admin.QuorumStatus{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -108,23 +108,23 @@ func (a *app) addVoter(ctx context.Context, client *kgo.Client, id int32) error 
 		}
 		directory, err := s.Follower(id)
 		if err != nil {
-			return ask.Failed(what, err, "", "is it running, with process.roles=controller or broker,controller, and with controller.quorum.bootstrap.servers naming the others?")
+			return admin.Failed(what, err, "", "is it running, with process.roles=controller or broker,controller, and with controller.quorum.bootstrap.servers naming the others?")
 		}
 		req := kmsg.NewPtrAddRaftVoterRequest()
 		req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = id, directory, int32(min(a.timeout, addPatience)/time.Millisecond)
 		req.Listeners = []kmsg.AddRaftVoterRequestListener{}
 		resp, err := req.RequestWith(ctx, client)
 		if err != nil {
-			return ask.Failed(what, err, "", "")
+			return admin.Failed(what, err, "", "")
 		}
 		if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
 			return lines(a, []VoterChange{{id, directory.String(), true}}, VoterChange.line)
 		}
 		if errors.Is(err, kerr.InvalidRequest) { // Apache's leader does not know where a follower listens
-			return ask.Failed(what, err, deref(resp.ErrorMessage), "if the controllers are Apache Kafka's, use: kafka-metadata-quorum.sh add-controller")
+			return admin.Failed(what, err, deref(resp.ErrorMessage), "if the controllers are Apache Kafka's, use: kafka-metadata-quorum.sh add-controller")
 		}
 		if !errors.Is(err, kerr.RequestTimedOut) || ctx.Err() != nil {
-			return ask.Failed(what, err, deref(resp.ErrorMessage), "")
+			return admin.Failed(what, err, deref(resp.ErrorMessage), "")
 		}
 		if !told {
 			a.note("%s", deref(resp.ErrorMessage))
@@ -144,10 +144,10 @@ func (a *app) quorumRemove() *cobra.Command {
 				return err
 			}
 			what := fmt.Sprintf("take the vote from controller %d", id)
-			voters := slices.DeleteFunc(slices.Clone(s.Replicas), func(r ask.QuorumReplica) bool { return r.Role == "observer" })
-			i := slices.IndexFunc(voters, func(r ask.QuorumReplica) bool { return r.ID == id })
+			voters := slices.DeleteFunc(slices.Clone(s.Replicas), func(r admin.QuorumReplica) bool { return r.Role == "observer" })
+			i := slices.IndexFunc(voters, func(r admin.QuorumReplica) bool { return r.ID == id })
 			if i < 0 {
-				return ask.Failed(what, errors.New("it does not vote"), "", "see: ottla quorum status")
+				return admin.Failed(what, errors.New("it does not vote"), "", "see: ottla quorum status")
 			}
 			a.note("of %s, %s decide without controller %d", plenty(len(voters), "voter"), number(len(voters)-1), id)
 			agreed, err := a.confirm(what)
@@ -161,10 +161,10 @@ func (a *app) quorumRemove() *cobra.Command {
 			}
 			resp, err := req.RequestWith(ctx, client)
 			if err != nil {
-				return ask.Failed(what, err, "", "")
+				return admin.Failed(what, err, "", "")
 			}
 			if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-				return ask.Failed(what, err, deref(resp.ErrorMessage), "")
+				return admin.Failed(what, err, deref(resp.ErrorMessage), "")
 			}
 			return lines(a, []VoterChange{{id, voters[i].DirectoryID, false}}, VoterChange.line)
 		}),

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/broker"
 	"ottla/internal/config"
-	"ottla/internal/vfs"
 )
 
 // A RecoveredQuorum is the quorum that was founded from one controller.

@@ -11,27 +11,27 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) quotas() *cobra.Command {
 	return plural(group("quota", "How much users, clients and addresses may do: list, set, unset.", a.quotaList(), a.quotaSet(), a.quotaUnset()))
 }
 
-var quotaListing = listing[ask.Quota]{
-	columns: []column[ask.Quota]{
-		{title: "USER", cell: func(q ask.Quota) string { return orDash(q.User) }},
-		{title: "CLIENT ID", cell: func(q ask.Quota) string { return orDash(q.ClientID) }},
-		{title: "ADDRESS", cell: func(q ask.Quota) string { return orDash(q.Address) }},
-		{title: "LIMIT", cell: func(q ask.Quota) string { return q.Key }},
-		{title: "VALUE", right: true, cell: func(q ask.Quota) string { return limit(q) }},
+var quotaListing = listing[admin.Quota]{
+	columns: []column[admin.Quota]{
+		{title: "USER", cell: func(q admin.Quota) string { return orDash(q.User) }},
+		{title: "CLIENT ID", cell: func(q admin.Quota) string { return orDash(q.ClientID) }},
+		{title: "ADDRESS", cell: func(q admin.Quota) string { return orDash(q.Address) }},
+		{title: "LIMIT", cell: func(q admin.Quota) string { return q.Key }},
+		{title: "VALUE", right: true, cell: func(q admin.Quota) string { return limit(q) }},
 	},
-	name:  func(q ask.Quota) string { return cmp.Or(q.User, q.ClientID, q.Address) },
+	name:  func(q admin.Quota) string { return cmp.Or(q.User, q.ClientID, q.Address) },
 	empty: "no quotas",
 }
 
 // limit returns the value of a quota with its unit.
-func limit(q ask.Quota) string {
+func limit(q admin.Quota) string {
 	switch {
 	case strings.HasSuffix(q.Key, "_byte_rate"):
 		return size(q.Value) + "/s"
@@ -43,7 +43,7 @@ func limit(q ask.Quota) string {
 
 func (a *app) quotaList() *cobra.Command {
 	return a.leaf(leaf{
-		use: "list", short: "List all quotas.", example: "ottla quota list", args: cobra.NoArgs, result: []ask.Quota{},
+		use: "list", short: "List all quotas.", example: "ottla quota list", args: cobra.NoArgs, result: []admin.Quota{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -60,18 +60,18 @@ func (a *app) quotaList() *cobra.Command {
 }
 
 // quotaFlags say for whom a quota is.
-func quotaFlags(f *pflag.FlagSet, whose *ask.Quota) {
+func quotaFlags(f *pflag.FlagSet, whose *admin.Quota) {
 	f.StringVar(&whose.User, "user", "", "for this user; '*' is all that have no limit of their own")
 	f.StringVar(&whose.ClientID, "client-id", "", "for this client id; '*' likewise")
 	f.StringVar(&whose.Address, "ip", "", "for this address; '*' likewise")
 }
 
 func (a *app) quotaSet() *cobra.Command {
-	var whose ask.Quota
+	var whose admin.Quota
 	return a.leaf(leaf{
 		use: "set KEY=VALUE…", short: "Limit what somebody may do: producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate; for an address connection_creation_rate.",
 		example: "ottla quota set --user alice producer_byte_rate=10M\nottla quota set --client-id '*' consumer_byte_rate=50M\nottla quota set --ip 10.0.0.7 connection_creation_rate=5",
-		args:    cobra.MinimumNArgs(1), result: []ask.Quota{},
+		args:    cobra.MinimumNArgs(1), result: []admin.Quota{},
 		flags: func(f *pflag.FlagSet) {
 			quotaFlags(f, &whose)
 			f.BoolVar(&a.dryRun, "dry-run", false, "let the cluster check it, and change nothing")
@@ -80,7 +80,7 @@ func (a *app) quotaSet() *cobra.Command {
 			var ops []kadm.AlterClientQuotaOp
 			for _, pair := range args {
 				key, text, ok := strings.Cut(pair, "=")
-				value, err := ask.ParseLimit(text)
+				value, err := admin.ParseLimit(text)
 				if !ok || err != nil {
 					return usagef("%s: write KEY=NUMBER, such as producer_byte_rate=10M", pair)
 				}
@@ -92,10 +92,10 @@ func (a *app) quotaSet() *cobra.Command {
 }
 
 func (a *app) quotaUnset() *cobra.Command {
-	var whose ask.Quota
+	var whose admin.Quota
 	return a.leaf(leaf{
 		use: "unset KEY…", short: "End limits.", example: "ottla quota unset --user alice producer_byte_rate",
-		args: cobra.MinimumNArgs(1), result: []ask.Quota{},
+		args: cobra.MinimumNArgs(1), result: []admin.Quota{},
 		flags: func(f *pflag.FlagSet) {
 			quotaFlags(f, &whose)
 			f.BoolVar(&a.dryRun, "dry-run", false, "let the cluster check it, and change nothing")
@@ -111,8 +111,8 @@ func (a *app) quotaUnset() *cobra.Command {
 }
 
 // alterQuota sets and ends limits, and prints them.
-func (a *app) alterQuota(ctx context.Context, whose ask.Quota, ops []kadm.AlterClientQuotaOp) error {
-	if whose == (ask.Quota{}) {
+func (a *app) alterQuota(ctx context.Context, whose admin.Quota, ops []kadm.AlterClientQuotaOp) error {
+	if whose == (admin.Quota{}) {
 		return usagef("say for whom the quota is: --user, --client-id, both, or --ip")
 	}
 	client, err := a.dial(ctx)
@@ -123,7 +123,7 @@ func (a *app) alterQuota(ctx context.Context, whose ask.Quota, ops []kadm.AlterC
 	if err := a.ask(client).AlterQuotas(ctx, whose, ops, a.dryRun); err != nil {
 		return err
 	}
-	var rows []ask.Quota
+	var rows []admin.Quota
 	for _, op := range ops {
 		row := whose
 		row.Key, row.Value = op.Key, op.Value
@@ -132,7 +132,7 @@ func (a *app) alterQuota(ctx context.Context, whose ask.Quota, ops []kadm.AlterC
 	if a.dryRun {
 		a.note("dry run: nothing changed")
 	}
-	return lines(a, rows, func(q ask.Quota) (string, string) {
+	return lines(a, rows, func(q admin.Quota) (string, string) {
 		var whose []string
 		for _, part := range [][2]string{{"user", q.User}, {"client id", q.ClientID}, {"address", q.Address}} {
 			if part[1] != "" {

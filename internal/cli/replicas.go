@@ -5,14 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // ask returns the cluster that a client belongs to, to be asked within --timeout.
-func (a *app) ask(client *kgo.Client) *ask.Cluster { return ask.New(client, a.timeout) }
+func (a *app) ask(client *kgo.Client) *admin.Cluster { return admin.New(client, a.timeout) }
 
 // noteAge tells people if what a cluster has answered may be out of date.
-func (a *app) noteAge(c *ask.Cluster) {
+func (a *app) noteAge(c *admin.Cluster) {
 	if c.Unheard() > 0 {
 		a.note("no active controller has answered for %s: what is not known from a partition's leader is as old as that", c.Unheard().Round(time.Second))
 	}

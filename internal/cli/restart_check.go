@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/sleep"
-	"ottla/internal/uuid"
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 )
 
 // The evidence of a restart; see RestartedNode.VerifiedBy.
@@ -36,7 +36,7 @@ var errSameProcess = errors.New("the command succeeded, but the same process sti
 // it: no connection outlasts its process.
 type restartCheck struct {
 	node    *RestartedNode
-	cluster *ask.Cluster
+	cluster *admin.Cluster
 	before  uuid.UUID       // zero if the node's release reports no incarnation
 	held    *heldConnection // nil if none is needed, or if the node cannot be reached from here
 }
@@ -154,7 +154,7 @@ func (h *heldConnection) OnBrokerDisconnect(broker kgo.BrokerMetadata, _ net.Con
 func (h *heldConnection) responds(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
-	_, err := ask.APIVersions(ctx, h.client, h.client.SeedBrokers()[0])
+	_, err := admin.APIVersions(ctx, h.client, h.client.SeedBrokers()[0])
 	return err == nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 func TestRestartEvidence(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/quote"
+	"ottla/internal/base/quote"
 )
 
 func (a *app) secure() *cobra.Command {

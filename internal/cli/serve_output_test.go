@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // TestNextCommand: the greeting names a command that reaches the broker that prints it.

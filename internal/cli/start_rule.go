@@ -5,29 +5,29 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // parseStart parses --offset.
-func parseStart(text string, now time.Time) (ask.StartRule, error) {
+func parseStart(text string, now time.Time) (admin.StartRule, error) {
 	bad := usagef("--offset %s: write start, end, 42, -10, +10, @2h or @2026-12-24", text)
 	switch {
 	case text == "start" || text == "earliest":
-		return ask.StartRule{Kind: "start"}, nil
+		return admin.StartRule{Kind: "start"}, nil
 	case text == "end" || text == "latest":
-		return ask.StartRule{Kind: "end"}, nil
+		return admin.StartRule{Kind: "end"}, nil
 	case strings.HasPrefix(text, "@"):
 		ms, err := parseTime(text[1:], now)
-		return ask.StartRule{Kind: "time", N: ms}, err
+		return admin.StartRule{Kind: "time", N: ms}, err
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {
 	case err != nil:
-		return ask.StartRule{}, bad
+		return admin.StartRule{}, bad
 	case text[0] == '+':
-		return ask.StartRule{Kind: "start", N: n}, nil
+		return admin.StartRule{Kind: "start", N: n}, nil
 	case text[0] == '-':
-		return ask.StartRule{Kind: "end", N: n}, nil
+		return admin.StartRule{Kind: "end", N: n}, nil
 	}
-	return ask.StartRule{Kind: "at", N: n}, nil
+	return admin.StartRule{Kind: "at", N: n}, nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // A throttle holds replicas up that move, and leaves those alone that are in sync. Each topic names
@@ -24,7 +24,7 @@ func parseThrottle(rate string) (int64, error) {
 	if rate == "" {
 		return 0, nil
 	}
-	n, err := ask.ParseCount(rate)
+	n, err := admin.ParseCount(rate)
 	if err != nil {
 		return 0, usagef("--throttle %s: write bytes per second, such as 50M", rate)
 	}
@@ -72,7 +72,7 @@ func unthrottle(ctx context.Context, adm *kadm.Client, topics []string) error {
 func alterBrokers(ctx context.Context, adm *kadm.Client, changes ...kadm.AlterConfig) error {
 	brokers, err := adm.ListBrokers(ctx)
 	if err != nil {
-		return ask.Failed("list the brokers", err, "", "")
+		return admin.Failed("list the brokers", err, "", "")
 	}
 	return altered(adm.AlterBrokerConfigs(ctx, changes, brokers.NodeIDs()...))
 }
@@ -80,7 +80,7 @@ func alterBrokers(ctx context.Context, adm *kadm.Client, changes ...kadm.AlterCo
 func altered(answers kadm.AlterConfigsResponses, err error) error {
 	for _, r := range answers {
 		if err == nil && r.Err != nil {
-			err = ask.Failed("change settings of "+r.Name, r.Err, r.ErrMessage, "")
+			err = admin.Failed("change settings of "+r.Name, r.Err, r.ErrMessage, "")
 		}
 	}
 	return err

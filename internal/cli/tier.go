@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ottla/internal/objects"
+	"ottla/internal/base/uuid"
+	"ottla/internal/objstore"
 	"ottla/internal/tiered"
-	"ottla/internal/uuid"
 )
 
 // The tier commands speak to an object store. Only restore asks brokers, too.
@@ -51,7 +51,7 @@ func (a *app) tierCheck() *cobra.Command {
 		example: "ottla tier check 's3://logs/cold?endpoint=https://oss-eu-central-1.aliyuncs.com'\nottla tier check file:///mnt/shared/cold",
 		args:    cobra.ExactArgs(1), result: []StoreStep{},
 		run: func(ctx context.Context, args []string) error {
-			store, err := objects.Open(args[0])
+			store, err := objstore.Open(args[0])
 			if err != nil {
 				return usagef("tier check: %v (%s)", err, storeURLs)
 			}
@@ -69,7 +69,7 @@ func (a *app) tierCheck() *cobra.Command {
 }
 
 // tryStore uses a store as a broker does, with an object of its own. It leaves nothing behind.
-func tryStore(ctx context.Context, store objects.Store) (steps []StoreStep, err error) {
+func tryStore(ctx context.Context, store objstore.Store) (steps []StoreStep, err error) {
 	name := "ottla-check-" + uuid.Random().String()
 	data := make([]byte, 20<<20) // a service gets it in two parts
 	rand.Read(data)
@@ -148,7 +148,7 @@ func (a *app) tierList() *cobra.Command {
 		example: "ottla tier list 's3://logs/cold?region=eu-central-1'",
 		args:    cobra.ExactArgs(1), result: []StoredTopicRow{},
 		run: func(ctx context.Context, args []string) error {
-			store, err := objects.Open(args[0])
+			store, err := objstore.Open(args[0])
 			if err != nil {
 				return usagef("tier list: %v (%s)", err, storeURLs)
 			}

@@ -16,12 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
-	"ottla/internal/objects"
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
+	"ottla/internal/objstore"
 	"ottla/internal/protocol"
-	"ottla/internal/sleep"
 	"ottla/internal/tiered"
-	"ottla/internal/uuid"
 )
 
 // A RestoredTopic is a topic that was made anew with what an object store has of it.
@@ -64,7 +64,7 @@ type restoration struct {
 	replicas int16
 	settings map[string]string // instead of those that were kept
 	brokers  int               // of the cluster
-	store    objects.Store
+	store    objstore.Store
 	client   *kgo.Client
 }
 
@@ -86,7 +86,7 @@ func (a *app) tierRestore() *cobra.Command {
 			if r.settings, err = parseSettings(kmsg.ConfigResourceTypeTopic, "--config ", settings); err != nil {
 				return err
 			}
-			if r.store, err = objects.Open(r.url); err != nil {
+			if r.store, err = objstore.Open(r.url); err != nil {
 				return usagef("tier restore: %v (%s)", err, storeURLs)
 			}
 			if r.client, err = a.dial(ctx); err != nil {
@@ -158,7 +158,7 @@ func (r *restoration) confirmPlans(plans []restorePlan) (bool, error) {
 func (r *restoration) checkOwner(ctx context.Context) (mine bool, err error) {
 	m, err := kadm.NewClient(r.client).BrokerMetadata(ctx)
 	if err != nil {
-		return false, ask.Failed("ask for the cluster's id", err, "", "")
+		return false, admin.Failed("ask for the cluster's id", err, "", "")
 	}
 	r.brokers = len(m.Brokers)
 	owners, err := tiered.Clusters(ctx, r.store)
@@ -198,7 +198,7 @@ func (r *restoration) choose(ctx context.Context) ([]tiered.StoredTopic, error) 
 	}
 	there, err := kadm.NewClient(r.client).ListTopics(ctx)
 	if err != nil {
-		return nil, ask.Failed("list topics", err, "", "")
+		return nil, admin.Failed("list topics", err, "", "")
 	}
 	newest := map[string]tiered.StoredTopic{}
 	for _, t := range stored {
@@ -265,11 +265,11 @@ func (r *restoration) create(ctx context.Context, t kmsg.CreateTopicsRequestTopi
 	req.Topics = append(req.Topics, t)
 	resp, err := req.RequestWith(ctx, r.client)
 	if err != nil || len(resp.Topics) != 1 {
-		return made, ask.Failed("create topic "+t.Topic, err, "", "")
+		return made, admin.Failed("create topic "+t.Topic, err, "", "")
 	}
 	made = resp.Topics[0]
 	if err := kerr.ErrorForCode(made.ErrorCode); err != nil {
-		return made, ask.CreateFailed(t.Topic, err, made.ErrorMessage)
+		return made, admin.CreateFailed(t.Topic, err, made.ErrorMessage)
 	}
 	return made, nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) topics() *cobra.Command {
@@ -23,19 +23,19 @@ func (a *app) topics() *cobra.Command {
 		a.topicList(), a.topicCreate(), a.topicDescribe(), a.topicAlter(), a.topicAddPartitions(), a.topicTrim(), a.topicDelete()))
 }
 
-var topicListing = listing[ask.Topic]{
-	columns: []column[ask.Topic]{
-		{title: "NAME", cell: func(t ask.Topic) string { return t.Name }},
-		{title: "PARTITIONS", right: true, cell: func(t ask.Topic) string { return number(t.Partitions) }},
-		{title: "REPLICAS", right: true, cell: func(t ask.Topic) string { return number(t.Replicas) }},
-		{title: "UNDER-REPLICATED", right: true, cell: func(t ask.Topic) string { return number(t.UnderReplicated) }},
-		{title: "OFFLINE", right: true, cell: func(t ask.Topic) string { return number(t.Offline) }},
-		{title: "ON DISK", right: true, wide: true, cell: func(t ask.Topic) string { return sizeOrDash(t.Bytes) }},
-		{title: "REMOTE", right: true, wide: true, cell: func(t ask.Topic) string { return size(t.RemoteBytes) }},
-		{title: "INTERNAL", wide: true, cell: func(t ask.Topic) string { return strconv.FormatBool(t.Internal) }},
-		{title: "ID", wide: true, cell: func(t ask.Topic) string { return t.ID }},
+var topicListing = listing[admin.Topic]{
+	columns: []column[admin.Topic]{
+		{title: "NAME", cell: func(t admin.Topic) string { return t.Name }},
+		{title: "PARTITIONS", right: true, cell: func(t admin.Topic) string { return number(t.Partitions) }},
+		{title: "REPLICAS", right: true, cell: func(t admin.Topic) string { return number(t.Replicas) }},
+		{title: "UNDER-REPLICATED", right: true, cell: func(t admin.Topic) string { return number(t.UnderReplicated) }},
+		{title: "OFFLINE", right: true, cell: func(t admin.Topic) string { return number(t.Offline) }},
+		{title: "ON DISK", right: true, wide: true, cell: func(t admin.Topic) string { return sizeOrDash(t.Bytes) }},
+		{title: "REMOTE", right: true, wide: true, cell: func(t admin.Topic) string { return size(t.RemoteBytes) }},
+		{title: "INTERNAL", wide: true, cell: func(t admin.Topic) string { return strconv.FormatBool(t.Internal) }},
+		{title: "ID", wide: true, cell: func(t admin.Topic) string { return t.ID }},
 	},
-	name:  func(t ask.Topic) string { return t.Name },
+	name:  func(t admin.Topic) string { return t.Name },
 	empty: "no topics (next: ottla topic create hello)",
 }
 
@@ -44,7 +44,7 @@ func (a *app) topicList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list [NAME…]", short: "List topics, all or those that match.",
 		example: "ottla topic list\nottla topic list 'log-*' -o wide\nottla topic list -r '^cdc\\.' -o json",
-		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []ask.Topic{},
+		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.Topic{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVarP(&regex, "regex", "r", false, "names are regular expressions, not globs")
 			f.BoolVar(&internal, "internal", false, "internal topics as well")
@@ -68,7 +68,7 @@ func (a *app) topicList() *cobra.Command {
 			a.noteAge(c)
 			if len(args) > 0 && len(rows) == 0 {
 				a.note("no topic matches")
-				return lines(a, []ask.Topic(nil), nil)
+				return lines(a, []admin.Topic(nil), nil)
 			}
 			return topicListing.show(a, rows)
 		},
@@ -81,7 +81,7 @@ func (a *app) topicList() *cobra.Command {
 func (a *app) matchTopics(ctx context.Context, adm *kadm.Client, patterns []string, regex, internal bool) ([]kadm.TopicDetail, error) {
 	all, err := adm.ListTopicsWithInternal(ctx)
 	if err != nil {
-		return nil, ask.Failed("list topics", err, "", "")
+		return nil, admin.Failed("list topics", err, "", "")
 	}
 	names, err := matchNames(all.Names(), patterns, regex)
 	if err != nil {
@@ -93,7 +93,7 @@ func (a *app) matchTopics(ctx context.Context, adm *kadm.Client, patterns []stri
 		t, ok := all[name]
 		switch {
 		case !ok:
-			missing = append(missing, ask.Failed("topic "+name, kerr.UnknownTopicOrPartition, "", suggestion(name, all.Names(), "ottla topic list shows what there is")))
+			missing = append(missing, admin.Failed("topic "+name, kerr.UnknownTopicOrPartition, "", suggestion(name, all.Names(), "ottla topic list shows what there is")))
 		case !t.IsInternal || internal || slices.Contains(patterns, name):
 			out = append(out, t)
 		}

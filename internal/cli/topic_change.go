@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) topicAddPartitions() *cobra.Command {
@@ -18,7 +18,7 @@ func (a *app) topicAddPartitions() *cobra.Command {
 	return a.leaf(leaf{
 		use: "add-partitions NAME", short: "Give a topic more partitions.",
 		example: "ottla topic add-partitions hello --to 12\nottla topic add-partitions hello --add 3",
-		args:    cobra.ExactArgs(1), complete: a.completeTopics, result: ask.PartitionsAdded{},
+		args:    cobra.ExactArgs(1), complete: a.completeTopics, result: admin.PartitionsAdded{},
 		flags: func(f *pflag.FlagSet) {
 			f.IntVar(&to, "to", 0, "partitions that the topic shall have")
 			f.IntVar(&add, "add", 0, "partitions to add")
@@ -42,7 +42,7 @@ func (a *app) topicAddPartitions() *cobra.Command {
 			if add > 0 {
 				after = now + add
 			}
-			p := ask.PartitionsAdded{Topic: args[0], Before: now, After: after, DryRun: a.dryRun}
+			p := admin.PartitionsAdded{Topic: args[0], Before: now, After: after, DryRun: a.dryRun}
 			if err := a.ask(client).AddPartitions(ctx, p); err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ func (a *app) topicDelete() *cobra.Command {
 	return a.leaf(leaf{
 		use: "delete NAME…", short: "Delete topics with all their records.",
 		example: "ottla topic delete hello\nottla topic delete 'test-*' --yes\nottla topic delete -r '^tmp' --dry-run",
-		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []ask.Deleted{},
+		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) { a.deletionFlags(f, &how, "topic") },
 		run: func(ctx context.Context, args []string) error {
 			client, err := a.dial(ctx)

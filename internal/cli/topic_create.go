@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // createdLine says in a line what became of a topic.
-func createdLine(t ask.TopicCreated) string {
+func createdLine(t admin.TopicCreated) string {
 	switch {
 	case len(t.Differences) > 0:
 		var parts []string
@@ -58,7 +58,7 @@ func (a *app) topicCreate() *cobra.Command {
 		use: "create NAME…", short: "Create topics.",
 		example: "ottla topic create hello -p 3\nottla topic create cdc -p 12 --replication-factor 3 -c min.insync.replicas=2 -c retention.ms=30d\n" +
 			"ottla topic create a b c --if-not-exists",
-		args: cobra.ArbitraryArgs, result: []ask.TopicCreated{},
+		args: cobra.ArbitraryArgs, result: []admin.TopicCreated{},
 		flags: func(f *pflag.FlagSet) {
 			f.Int32VarP(&partitions, "partitions", "p", -1, "partitions (default: num.partitions of the broker)")
 			f.Int16Var(&replicas, "replication-factor", -1, "replicas of each partition (default: default.replication.factor of the broker)")
@@ -96,7 +96,7 @@ func createRequest(names []string, partitions int32, replicas int16, assignment 
 	if len(assigned) > 0 && (partitions >= 0 || replicas >= 0) {
 		return nil, usagef("topic create: --replica-assignment says how many partitions and replicas there are; leave --partitions and --replication-factor out")
 	}
-	req := ask.CreateRequest(names, partitions, replicas, configs)
+	req := admin.CreateRequest(names, partitions, replicas, configs)
 	for i := range req.Topics {
 		req.Topics[i].ReplicaAssignment = assigned
 	}
@@ -138,7 +138,7 @@ func (a *app) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest, i
 			a.note("topic %s may differ from the request: %s", t.Name, t.NotCompared)
 		}
 	}
-	return errors.Join(err, lines(a, created, func(c ask.TopicCreated) (string, string) { return c.Name, createdLine(c) }))
+	return errors.Join(err, lines(a, created, func(c admin.TopicCreated) (string, string) { return c.Name, createdLine(c) }))
 }
 
 func deref(s *string) string {

@@ -12,24 +12,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
-var partitionListing = listing[ask.Partition]{
-	columns: []column[ask.Partition]{
-		{title: "TOPIC", cell: func(p ask.Partition) string { return p.Topic }},
-		{title: "PARTITION", right: true, cell: func(p ask.Partition) string { return number(p.Partition) }},
-		{title: "LEADER", right: true, cell: func(p ask.Partition) string { return number(p.Leader) }},
-		{title: "EPOCH", right: true, wide: true, cell: func(p ask.Partition) string { return number(p.LeaderEpoch) }},
-		{title: "REPLICAS", cell: func(p ask.Partition) string { return ids(p.Replicas) }},
-		{title: "ISR", cell: func(p ask.Partition) string { return ids(p.ISR) }},
-		{title: "OFFLINE", wide: true, cell: func(p ask.Partition) string { return ids(p.Offline) }},
-		{title: "LAG", right: true, cell: func(p ask.Partition) string { return offset(p.Lag) }},
-		{title: "START", right: true, cell: func(p ask.Partition) string { return offset(p.Start) }},
-		{title: "END", right: true, cell: func(p ask.Partition) string { return offset(p.End) }},
-		{title: "STATE", cell: ask.Partition.State},
+var partitionListing = listing[admin.Partition]{
+	columns: []column[admin.Partition]{
+		{title: "TOPIC", cell: func(p admin.Partition) string { return p.Topic }},
+		{title: "PARTITION", right: true, cell: func(p admin.Partition) string { return number(p.Partition) }},
+		{title: "LEADER", right: true, cell: func(p admin.Partition) string { return number(p.Leader) }},
+		{title: "EPOCH", right: true, wide: true, cell: func(p admin.Partition) string { return number(p.LeaderEpoch) }},
+		{title: "REPLICAS", cell: func(p admin.Partition) string { return ids(p.Replicas) }},
+		{title: "ISR", cell: func(p admin.Partition) string { return ids(p.ISR) }},
+		{title: "OFFLINE", wide: true, cell: func(p admin.Partition) string { return ids(p.Offline) }},
+		{title: "LAG", right: true, cell: func(p admin.Partition) string { return offset(p.Lag) }},
+		{title: "START", right: true, cell: func(p admin.Partition) string { return offset(p.Start) }},
+		{title: "END", right: true, cell: func(p admin.Partition) string { return offset(p.End) }},
+		{title: "STATE", cell: admin.Partition.State},
 	},
-	name:  func(p ask.Partition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) },
+	name:  func(p admin.Partition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) },
 	empty: "no partitions",
 }
 
@@ -39,7 +39,7 @@ func (a *app) topicDescribe() *cobra.Command {
 	return a.leaf(leaf{
 		use: "describe NAME…", short: "Show partitions, replicas, offsets and settings of topics.",
 		example: "ottla topic describe hello\nottla topic describe 'cdc.*' -o json\nottla topic describe hello -o wide",
-		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []ask.TopicDetail{},
+		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.TopicDetail{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVarP(&regex, "regex", "r", false, "names are regular expressions, not globs")
 			f.StringSliceVar(&names, "topic", nil, "another way to name topics")
@@ -65,8 +65,8 @@ func (a *app) topicDescribe() *cobra.Command {
 				return err
 			}
 			for _, name := range exactNames(patterns, regex) {
-				if !slices.ContainsFunc(details, func(d ask.TopicDetail) bool { return d.Name == name }) {
-					return ask.Failed("topic "+name, kerr.UnknownTopicOrPartition, "it was deleted just now", "")
+				if !slices.ContainsFunc(details, func(d admin.TopicDetail) bool { return d.Name == name }) {
+					return admin.Failed("topic "+name, kerr.UnknownTopicOrPartition, "it was deleted just now", "")
 				}
 			}
 			for _, d := range details {
@@ -79,13 +79,13 @@ func (a *app) topicDescribe() *cobra.Command {
 	})
 }
 
-func (a *app) showTopics(details []ask.TopicDetail) error {
-	return blocks(a, details, func(d ask.TopicDetail) string { return d.Name }, func(w io.Writer, d ask.TopicDetail) {
+func (a *app) showTopics(details []admin.TopicDetail) error {
+	return blocks(a, details, func(d admin.TopicDetail) string { return d.Name }, func(w io.Writer, d admin.TopicDetail) {
 		writeTopic(w, &d, a.format == "wide")
 	})
 }
 
-func writeTopic(w io.Writer, d *ask.TopicDetail, wide bool) {
+func writeTopic(w io.Writer, d *admin.TopicDetail, wide bool) {
 	fmt.Fprintf(w, "%s  id %s  %s\n", d.Name, d.ID, plenty(len(d.Partitions), "partition"))
 	for _, key := range slices.Sorted(maps.Keys(d.Configs)) {
 		fmt.Fprintf(w, "  %s=%s\n", key, d.Configs[key])

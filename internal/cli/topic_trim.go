@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
 )
 
 // A Trimmed is a partition whose oldest records were deleted.
@@ -88,7 +88,7 @@ func choices(given ...bool) (n int) {
 func trimPlan(ctx context.Context, adm *kadm.Client, topic kadm.TopicDetail, only []int32, at int64, before string) ([]Trimmed, error) {
 	for _, p := range only {
 		if _, ok := topic.Partitions[p]; !ok {
-			return nil, ask.Failed(fmt.Sprintf("trim %s-%d", topic.Topic, p), kerr.UnknownTopicOrPartition, "", "see: "+quote.Command("ottla topic describe", "", topic.Topic))
+			return nil, admin.Failed(fmt.Sprintf("trim %s-%d", topic.Topic, p), kerr.UnknownTopicOrPartition, "", "see: "+quote.Command("ottla topic describe", "", topic.Topic))
 		}
 	}
 	var cut kadm.ListedOffsets
@@ -98,11 +98,11 @@ func trimPlan(ctx context.Context, adm *kadm.Client, topic kadm.TopicDetail, onl
 			return nil, err
 		}
 		if cut, err = adm.ListOffsetsAfterMilli(ctx, ms, topic.Topic); err != nil {
-			return nil, ask.Failed("find offsets of "+topic.Topic, err, "", "")
+			return nil, admin.Failed("find offsets of "+topic.Topic, err, "", "")
 		}
 	}
 	var plan []Trimmed
-	for _, p := range ask.Offsets(ctx, adm, []kadm.TopicDetail{topic}) {
+	for _, p := range admin.Offsets(ctx, adm, []kadm.TopicDetail{topic}) {
 		if len(only) > 0 && !slices.Contains(only, p.Partition) {
 			continue
 		}
@@ -140,13 +140,13 @@ func (a *app) trim(ctx context.Context, adm *kadm.Client, plan []Trimmed) error 
 	}
 	resp, err := adm.DeleteRecords(ctx, offsets)
 	if err != nil {
-		return ask.Failed("trim topic "+plan[0].Topic, err, "", "")
+		return admin.Failed("trim topic "+plan[0].Topic, err, "", "")
 	}
 	var errs []error
 	for i := range plan {
 		r, _ := resp.Lookup(plan[i].Topic, plan[i].Partition)
 		plan[i].After = r.LowWatermark
-		errs = append(errs, ask.Failed(fmt.Sprintf("trim %s-%d", plan[i].Topic, plan[i].Partition), r.Err, "", ""))
+		errs = append(errs, admin.Failed(fmt.Sprintf("trim %s-%d", plan[i].Topic, plan[i].Partition), r.Err, "", ""))
 	}
 	return errors.Join(append(errs, trimListing.show(a, plan))...)
 }

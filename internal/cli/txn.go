@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 func (a *app) txns() *cobra.Command {
@@ -102,7 +102,7 @@ func (a *app) txnList() *cobra.Command {
 // others know, and an error.
 func matchTxns(ctx context.Context, adm *kadm.Client, patterns []string, regex bool) ([]TxnRow, error) {
 	listed, err := adm.ListTransactions(ctx, nil, nil)
-	incomplete := ask.Failed("list transactions", err, "", "see: ottla cluster health")
+	incomplete := admin.Failed("list transactions", err, "", "see: ottla cluster health")
 	ids, err := matchNames(listed.TransactionalIDs(), patterns, regex)
 	if err != nil || len(ids) == 0 {
 		return nil, cmp.Or(err, incomplete)
@@ -122,11 +122,11 @@ func describeTxns(ctx context.Context, adm *kadm.Client, ids, named, all []strin
 			continue
 		}
 		if d.Err != nil {
-			return nil, ask.Failed("transaction "+id, d.Err, "", txnHint(id, all, d.Err))
+			return nil, admin.Failed("transaction "+id, d.Err, "", txnHint(id, all, d.Err))
 		}
 		rows = append(rows, txnRow(d))
 	}
-	return rows, ask.Failed("describe transactions", err, "", "see: ottla cluster health")
+	return rows, admin.Failed("describe transactions", err, "", "see: ottla cluster health")
 }
 
 func txnHint(id string, all []string, err error) string {
@@ -226,7 +226,7 @@ func (a *app) txnAbort() *cobra.Command {
 					err = kerr.ErrorForCode(resp.ErrorCode)
 				}
 				if err != nil {
-					errs = append(errs, ask.Failed("abort the transaction of "+id, err, "", ""))
+					errs = append(errs, admin.Failed("abort the transaction of "+id, err, "", ""))
 					continue
 				}
 				aborted = append(aborted, TxnAborted{id})

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // A HangingTxn is a transaction that is open in a partition, but not for any coordinator. Nobody
@@ -84,15 +84,15 @@ func hanging(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, older ti
 	if set == nil {
 		topics, err := adm.ListTopicsWithInternal(ctx)
 		if err != nil {
-			return nil, ask.Failed("list topics", err, "", "")
+			return nil, admin.Failed("list topics", err, "", "")
 		}
 		set = topics.TopicsSet()
-	} else if err := ask.WholeTopics(ctx, adm, set); err != nil {
+	} else if err := admin.WholeTopics(ctx, adm, set); err != nil {
 		return nil, err
 	}
 	producers, err := adm.DescribeProducers(ctx, set)
 	if err != nil {
-		return nil, ask.Failed("describe producers", err, "", "")
+		return nil, admin.Failed("describe producers", err, "", "")
 	}
 	var found []HangingTxn
 	var owners []int64
@@ -108,12 +108,12 @@ func hanging(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, older ti
 	}
 	listed, err := adm.ListTransactions(ctx, owners, nil)
 	if err != nil { // a coordinator that does not answer may know of them
-		return nil, ask.Failed("list transactions", err, "", "see: ottla cluster health")
+		return nil, admin.Failed("list transactions", err, "", "see: ottla cluster health")
 	}
 	known := kadm.DescribedTransactions{}
 	if ids := listed.TransactionalIDs(); len(ids) > 0 {
 		if known, err = adm.DescribeTransactions(ctx, ids...); err != nil {
-			return nil, ask.Failed("describe transactions", err, "", "see: ottla cluster health")
+			return nil, admin.Failed("describe transactions", err, "", "see: ottla cluster health")
 		}
 	}
 	return unclaimed(found, known)
@@ -123,7 +123,7 @@ func hanging(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, older ti
 func unclaimed(found []HangingTxn, known kadm.DescribedTransactions) (left []HangingTxn, err error) {
 	for id, d := range known {
 		if d.Err != nil && !errors.Is(d.Err, kerr.TransactionalIDNotFound) { // it may be alive
-			return nil, ask.Failed("describe transaction "+id, d.Err, "", "see: ottla cluster health")
+			return nil, admin.Failed("describe transaction "+id, d.Err, "", "see: ottla cluster health")
 		}
 	}
 	for _, t := range found {
@@ -152,7 +152,7 @@ func abortHanging(ctx context.Context, adm *kadm.Client, found []HangingTxn) err
 			err = resp[t.ProducerID].Topics[t.Topic].Partitions[t.Partition].Err
 		}
 		t.Aborted = err == nil
-		errs = append(errs, ask.Failed("abort the transaction in "+t.name(), err, "", ""))
+		errs = append(errs, admin.Failed("abort the transaction in "+t.name(), err, "", ""))
 	}
 	return errors.Join(errs...)
 }

@@ -12,28 +12,28 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
-	"ottla/internal/textfile"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/base/textfile"
 )
 
 func (a *app) users() *cobra.Command {
 	return plural(group("user", "Users who authenticate with SCRAM: list, create, new password, delete.", a.userList(), a.userCreate(), a.userPassword(), a.userDelete()))
 }
 
-var userListing = listing[ask.User]{
-	columns: []column[ask.User]{
-		{title: "NAME", cell: func(u ask.User) string { return u.Name }},
-		{title: "MECHANISMS", cell: func(u ask.User) string { return strings.Join(u.Mechanisms, ", ") }},
+var userListing = listing[admin.User]{
+	columns: []column[admin.User]{
+		{title: "NAME", cell: func(u admin.User) string { return u.Name }},
+		{title: "MECHANISMS", cell: func(u admin.User) string { return strings.Join(u.Mechanisms, ", ") }},
 	},
-	name:  func(u ask.User) string { return u.Name },
+	name:  func(u admin.User) string { return u.Name },
 	empty: "no users; those of sasl.jaas.config are in the brokers' files",
 }
 
 func (a *app) userList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list", short: "List the users whose passwords the cluster has.",
-		example: "ottla user list", args: cobra.NoArgs, result: []ask.User{},
+		example: "ottla user list", args: cobra.NoArgs, result: []admin.User{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -49,7 +49,7 @@ func (a *app) userList() *cobra.Command {
 func (a *app) userCreate() *cobra.Command {
 	return a.setPassword("create", "Create a user. Without --password-stdin the command makes up a password, and prints the user's client properties.", func(name string, known bool) error {
 		if known {
-			return ask.Failed("create user "+name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", name)+" gives the user a new password")
+			return admin.Failed("create user "+name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", name)+" gives the user a new password")
 		}
 		return nil
 	})
@@ -58,7 +58,7 @@ func (a *app) userCreate() *cobra.Command {
 func (a *app) userPassword() *cobra.Command {
 	return a.setPassword("password", "Give a user a new password. Open connections stay authenticated.", func(name string, known bool) error {
 		if !known {
-			return ask.Failed("look up user "+name, kerr.ResourceNotFound, "", "ottla user list shows who there is")
+			return admin.Failed("look up user "+name, kerr.ResourceNotFound, "", "ottla user list shows who there is")
 		}
 		return nil
 	})
@@ -69,12 +69,12 @@ func (a *app) setPassword(verb, short string, check func(name string, known bool
 	var given bool
 	return a.leaf(leaf{
 		use: verb + " NAME", short: short, example: fmt.Sprintf("ottla user %s alice\nottla user %[1]s alice --password-stdin < secret", verb),
-		args: cobra.ExactArgs(1), result: []ask.User{},
+		args: cobra.ExactArgs(1), result: []admin.User{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVar(&given, "password-stdin", false, "read the password from the first line of the input")
 		},
 		run: func(ctx context.Context, args []string) error {
-			u := ask.User{Name: args[0]}
+			u := admin.User{Name: args[0]}
 			password, err := a.newPassword(given)
 			if err != nil {
 				return err
@@ -104,7 +104,7 @@ func (a *app) setPassword(verb, short string, check func(name string, known bool
 
 // showUser prints a user as a file of client properties. Without a password that the command has
 // made up, that is only a comment.
-func (a *app) showUser(u ask.User) error {
+func (a *app) showUser(u admin.User) error {
 	c, err := a.clientConfig()
 	var properties string
 	if err == nil && u.Password != "" {
@@ -113,7 +113,7 @@ func (a *app) showUser(u ask.User) error {
 	if err != nil {
 		return err
 	}
-	return blocks(a, []ask.User{u}, func(u ask.User) string { return u.Name }, func(w io.Writer, u ask.User) {
+	return blocks(a, []admin.User{u}, func(u admin.User) string { return u.Name }, func(w io.Writer, u admin.User) {
 		fmt.Fprintf(w, "# %s can authenticate with %s\n", u.Name, strings.Join(u.Mechanisms, " and "))
 		for line := range strings.Lines(properties) {
 			fmt.Fprintf(w, "%s\n", strings.TrimSuffix(line, "\n"))
@@ -140,7 +140,7 @@ func (a *app) userDelete() *cobra.Command {
 	var d deletion
 	return a.leaf(leaf{
 		use: "delete NAME…", short: "Delete users. Their open connections stay authenticated.",
-		example: "ottla user delete alice", args: cobra.MinimumNArgs(1), result: []ask.Deleted{},
+		example: "ottla user delete alice", args: cobra.MinimumNArgs(1), result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVar(&d.ifExists, "if-exists", false, "a user that does not exist is no error")
 			a.changes(f)
@@ -161,7 +161,7 @@ func (a *app) userDelete() *cobra.Command {
 			}
 			missing := d.missing(args, names)
 			if len(missing) > 0 && !d.ifExists {
-				return ask.Failed("look up user "+missing[0].Name, kerr.ResourceNotFound, "", "ottla user list shows who there is")
+				return admin.Failed("look up user "+missing[0].Name, kerr.ResourceNotFound, "", "ottla user list shows who there is")
 			}
 			return a.delete("user", "passwords", names, missing, func() (map[string]error, error) {
 				failures := map[string]error{}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // TestVanishedAfterListing: a transactional id, group or topic that goes between the listing and
@@ -29,11 +29,11 @@ func TestVanishedAfterListing(t *testing.T) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.TransactionalID("there"))
 	must(client, err)
 	defer client.Close()
-	adm, cluster := kadm.NewClient(client), ask.New(client, time.Minute)
+	adm, cluster := kadm.NewClient(client), admin.New(client, time.Minute)
 	must(adm.CreateTopic(ctx, 1, 1, nil, "there"))
 	_, _, err = client.ProducerID(ctx)
 	must(nil, err)
-	must(ask.CommittedOffsets(ctx, adm, "there", false, time.Minute)) // waits for the coordinator
+	must(admin.CommittedOffsets(ctx, adm, "there", false, time.Minute)) // waits for the coordinator
 	must(nil, adm.CommitAllOffsets(ctx, "there", kadm.Offsets{"there": {0: {Topic: "there", LeaderEpoch: -1}}}))
 
 	ids := []string{"gone", "there"}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/textfile"
+	"ottla/internal/base/textfile"
 )
 
 // Bitnami's image has two kinds of variables. KAFKA_CFG_… set one key each; readEnv reads them.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/textfile"
+	"ottla/internal/base/textfile"
 )
 
 // FuzzParse parses random text. That must not panic, and an accepted configuration must survive

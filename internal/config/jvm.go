@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/textfile"
+	"ottla/internal/base/textfile"
 )
 
 // loginFile is the system property that names the JAAS file.

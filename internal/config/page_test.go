@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/page"
+	"ottla/tools/docgen"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/reference/configuration.md; read the diff")
@@ -38,7 +38,7 @@ func TestPage(t *testing.T) {
 		}
 		b.WriteString("\n")
 	}
-	page.Check(t, "../../docs/reference/configuration.md", "keys", b.String(), *update)
+	docgen.Check(t, "../../docs/reference/configuration.md", "keys", b.String(), *update)
 }
 
 // row returns the key's line of the table.

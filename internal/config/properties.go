@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"ottla/internal/textfile"
+	"ottla/internal/base/textfile"
 )
 
 // pathKey matches the keys whose values are paths, or lists of them.

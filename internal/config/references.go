@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/textfile"
+	"ottla/internal/base/textfile"
 )
 
 // reference matches ${…} in a value. Kafka resolves ${provider:key} and ${provider:path:key}.

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	cluster "ottla/internal/ask" // whose name the function ask has
-	"ottla/internal/certs/authority"
+	cluster "ottla/internal/admin" // whose name the function ask has
 	"ottla/internal/console/pages"
+	"ottla/test/authority"
 )
 
 // startClosed starts a broker with an authorizer. The URL of its console has the password of admin.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/bench"
+	"ottla/internal/admin/loadtest"
 	"ottla/internal/console/pages"
 )
 
@@ -48,11 +48,11 @@ func TestBench(t *testing.T) {
 	if page := ask[pages.Bench](t, url); page.Answer.Text != "No run was saved yet." || page.Dir != dir {
 		t.Errorf("%+v", page)
 	}
-	before := bench.NewMeter(time.Now().Add(-time.Hour))
+	before := loadtest.NewMeter(time.Now().Add(-time.Hour))
 	before.Add(100, before.Start, before.Start.Add(time.Millisecond))
 	result := before.Result()
 	result.Kind, result.Settings = "produce", map[string]string{"records": "1", "acks": "1"}
-	if err := bench.Save(dir, &result, before); err != nil {
+	if err := loadtest.Save(dir, &result, before); err != nil {
 		t.Fatal(err)
 	}
 

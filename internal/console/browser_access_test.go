@@ -10,7 +10,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	cluster "ottla/internal/ask" // whose name the function ask has
+	cluster "ottla/internal/admin" // whose name the function ask has
 )
 
 // TestBrowserAccess makes a user, allows her something, finds that by the topic, limits her, and

@@ -16,7 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/bench"
+	"ottla/internal/admin/loadtest"
 )
 
 // TestBrowserBench begins two runs from the page, and looks at how they are compared.
@@ -85,11 +85,11 @@ func TestBrowserTail(t *testing.T) {
 		return usage.UsedSize + usage.EmbedderHeapUsedSize
 	}
 	n, half := 0, 0.0
-	load := bench.Load{Records: records, Rate: rate, Value: func() []byte {
+	load := loadtest.Load{Records: records, Rate: rate, Value: func() []byte {
 		n++
 		return fmt.Appendf(nil, `{"id":%d,"status":"paid","note":%q}`, n, strings.Repeat("x", 100))
 	}}
-	load.Send(t.Context(), bench.NewRun(), func(value []byte, _ time.Time, _ *bench.Meter) {
+	load.Send(t.Context(), loadtest.NewRun(), func(value []byte, _ time.Time, _ *loadtest.Meter) {
 		if n == records/2 {
 			half = heap()
 		}

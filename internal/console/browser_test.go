@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	"ottla/internal/peer"
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
+	"ottla/test/testenv"
 )
 
 var screenshots = flag.String("screenshots", "", "folder that gets a picture of each page")
@@ -51,7 +51,7 @@ func startCluster(t *testing.T) []*ottla.Broker {
 // TestBrowser looks at every page in a real browser, on narrow and wide screens, light and dark.
 // Then it finds and changes things by the keyboard alone, and sees a broker stop.
 func TestBrowser(t *testing.T) {
-	if err := peer.Debian(t.Context(), "nodejs", "npm"); err != nil {
+	if err := testenv.Debian(t.Context(), "nodejs", "npm"); err != nil {
 		t.Fatal(err)
 	}
 	brokers := startCluster(t)
@@ -107,7 +107,7 @@ func TestBrowser(t *testing.T) {
 // browse opens a page in a browser that ends with the test. The test fails if a page complains.
 func browse(t *testing.T, url string) context.Context {
 	t.Helper()
-	if err := peer.Debian(t.Context(), "chromium", "fonts-inter"); err != nil {
+	if err := testenv.Debian(t.Context(), "chromium", "fonts-inter"); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.ExecPath("chromium"))...)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	cluster "ottla/internal/ask" // whose name the function ask has
+	cluster "ottla/internal/admin" // whose name the function ask has
 	"ottla/internal/console/pages"
 )
 

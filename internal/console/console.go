@@ -11,7 +11,7 @@
 //   - /livez is 503 if a restart would help. A broken disk or a lost quorum does not make it so.
 //   - /readyz is 503 if the node should get no new clients, and a rolling update should wait for
 //     it. Its body lists every problem that the node knows of, also with 200.
-//   - /api/v1/spare is what the machine can give to others, as JSON; see [machine.Spare].
+//   - /api/v1/spare is what the machine can give to others, as JSON; see [sysinfo.Spare].
 //   - /api/v1/autoscale, and the API external.metrics.k8s.io, say how many brokers there should be.
 //   - /api/v1/… is what the pages show, as JSON, with the names that the command line prints with
 //     -o json; see api.go.
@@ -42,10 +42,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"ottla/internal/base/errno"
+	"ottla/internal/base/sysinfo"
 	"ottla/internal/console/pages"
-	"ottla/internal/errno"
-	"ottla/internal/health"
-	"ottla/internal/machine"
+	"ottla/internal/observe/health"
 )
 
 // A Node is the broker or controller that the console belongs to. Each request calls its methods,
@@ -153,7 +153,7 @@ type Server struct {
 	recent    recent        // of the log
 	profiling chan struct{} // full while a profile is made
 
-	machine machine.Watch
+	machine sysinfo.Watch
 	cluster *pages.Pages    // nil before Open, and if there is none to ask
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc

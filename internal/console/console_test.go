@@ -20,8 +20,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 	"go.uber.org/goleak"
 
-	"ottla/internal/health"
-	"ottla/internal/machine"
+	"ottla/internal/base/sysinfo"
+	"ottla/internal/observe/health"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -165,7 +165,7 @@ func TestSpare(t *testing.T) {
 			t.Fatal("nothing is known after a minute")
 		}
 	}
-	var s machine.Spare
+	var s sysinfo.Spare
 	if err := json.Unmarshal([]byte(body), &s); status != 200 || err != nil || header.Get("Content-Type") != "application/json" {
 		t.Fatalf("status %d, %v: %s", status, err, body)
 	}
@@ -263,7 +263,7 @@ func (b *blocked) DesiredBrokers() int        { return 0 }
 
 func TestRegistryUsedTwice(t *testing.T) {
 	o := Options{Node: &node{}, Registry: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler)}
-	if err := register(o.Registry, o.Node, o.Info, new(machine.Watch)); err != nil {
+	if err := register(o.Registry, o.Node, o.Info, new(sysinfo.Watch)); err != nil {
 		t.Fatal(err)
 	}
 	s := serve(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/machine"
+	"ottla/internal/base/sysinfo"
 )
 
 // BenchmarkPage measures pages that somebody has left open: the time until all is there that the
@@ -47,10 +47,10 @@ func BenchmarkPage(b *testing.B) {
 
 // share returns which share of a core this process uses while f runs.
 func share(f func()) float64 {
-	before, _ := machine.CPU()
+	before, _ := sysinfo.CPU()
 	began := time.Now()
 	f()
-	after, _ := machine.CPU()
+	after, _ := sysinfo.CPU()
 	return (after - before).Seconds() / time.Since(began).Seconds()
 }
 

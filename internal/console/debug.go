@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 const (

@@ -23,7 +23,7 @@ type kafkaMetric struct {
 }
 
 // kafkaMetrics says where the metrics at /metrics/kafka come from. What dashboards ask for, and why
-// some of it is not here, is in internal/acceptance/testdata/kafka_metrics.txt. A metric has the
+// some of it is not here, is in test/acceptance/testdata/kafka_metrics.txt. A metric has the
 // label partition only if a panel or an alert needs it: 10,000 partitions make 50,000 series as it
 // is.
 var kafkaMetrics = []kafkaMetric{

@@ -10,7 +10,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
-	"ottla/internal/latency"
+	"ottla/internal/observe/latency"
 )
 
 // kafkaPhases are the times that Kafka measures of each request, by ottla's phase; the whole time

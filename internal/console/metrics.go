@@ -10,15 +10,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"ottla/internal/health"
-	"ottla/internal/machine"
+	"ottla/internal/base/sysinfo"
+	"ottla/internal/observe/health"
 )
 
 // brokerStates are the values of the label state of ottla_broker_state (Kafka's BrokerState).
 var brokerStates = []string{"not_running", "starting", "recovery", "running", "controlled_shutdown", "shutting_down"}
 
 // register registers the metrics of the process and of the node.
-func register(r prometheus.Registerer, n Node, info Info, watch *machine.Watch) error {
+func register(r prometheus.Registerer, n Node, info Info, watch *sysinfo.Watch) error {
 	return errors.Join(
 		r.Register(collectors.NewGoCollector()),
 		r.Register(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})),

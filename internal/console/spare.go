@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/machine"
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/sysinfo"
 )
 
 // lookInterval is how often the server looks at what the machine can spare.
@@ -16,15 +16,15 @@ const lookInterval = 10 * time.Second
 
 // watchMachine looks at the machine until ctx ends. The second look comes soon, because only then
 // something is known.
-func watchMachine(ctx context.Context, w *machine.Watch) {
+func watchMachine(ctx context.Context, w *sysinfo.Watch) {
 	w.Look()
 	for next := time.Second; sleep.For(ctx, next) == nil; next = lookInterval {
 		w.Look()
 	}
 }
 
-// spare answers with a machine.Spare as JSON.
-func spare(w *machine.Watch) http.Handler {
+// spare answers with a sysinfo.Spare as JSON.
+func spare(w *sysinfo.Watch) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
 		s, known := w.Spare()
 		if !known {
@@ -50,7 +50,7 @@ var (
 )
 
 // A machineCollector tells how the node gets on with others on its machine.
-type machineCollector struct{ watch *machine.Watch }
+type machineCollector struct{ watch *sysinfo.Watch }
 
 func (machineCollector) Describe(c chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{spareCores, expectedSpareCores, spareMemory, pressure, diskRead, diskWritten} {
@@ -67,11 +67,11 @@ func (m machineCollector) Collect(c chan<- prometheus.Metric) {
 		gauge(expectedSpareCores, s.ExpectedCores)
 		gauge(spareMemory, float64(s.Memory))
 	}
-	p := machine.Stalls()
+	p := sysinfo.Stalls()
 	gauge(pressure, p.CPU, "cpu")
 	gauge(pressure, p.IO, "io")
 	gauge(pressure, p.Memory, "memory")
-	read, written := machine.Disk()
+	read, written := sysinfo.Disk()
 	c <- prometheus.MustNewConstMetric(diskRead, prometheus.CounterValue, float64(read))
 	c <- prometheus.MustNewConstMetric(diskWritten, prometheus.CounterValue, float64(written))
 }

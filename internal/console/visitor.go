@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 // A VisitFunc checks the name and password of somebody at an address. allowed says whether the user

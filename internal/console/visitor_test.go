@@ -17,8 +17,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/health"
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
+	"ottla/internal/observe/health"
 )
 
 // TestProbesNameNoTopic: in a closed cluster, the paths without a login say no more than the kind

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // producerIDBlock is how many producer ids a broker gets at once. Source:

@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // stampedEpoch stands for the broker epoch in a new RegisterBrokerRecord. The epoch will be the

@@ -4,11 +4,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // controllerRegistration notes where a controller listens and what it supports (KIP-919).

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // turnWithTokens returns the first turn of a cluster that has delegation tokens.

@@ -6,10 +6,10 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // deleteACLs deletes the ACLs that each filter selects. An ACL that two filters select is in both

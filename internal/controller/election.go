@@ -3,10 +3,10 @@ package controller
 import (
 	"slices"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // An election says which replicas may become leader. Source: Kafka's

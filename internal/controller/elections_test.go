@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 func TestElectionsAreCounted(t *testing.T) {

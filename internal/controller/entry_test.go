@@ -10,11 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // TestLargeRequest: a request whose records do not fit into one batch goes out in several, and one

@@ -12,12 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/metadata/replay"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
-	"ottla/internal/uuid"
 )
 
 // A loop owns the state of a controller. All its methods but read run on its one goroutine.

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A broker of a model. Its methods do what packages broker and replica do around a state.Partition.

@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
-	"ottla/internal/uuid"
 )
 
 // producerIDGap is how many producer ids a recovery of the quorum skips: a million blocks.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/uuid"
 )
 
 // Leader recovery elects a leader for a partition whose ISR and ELR have no replica that can lead,

@@ -9,10 +9,10 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/uuid"
 )
 
 func (s *script) request(d *datadriven.TestData) kmsg.Request {

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // show prints a record or an answer: the fields that differ from their defaults.

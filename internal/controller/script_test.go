@@ -10,11 +10,11 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // TestScripts runs testdata/scripts/*.txt against the pure part: each command is one request, its

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
-	"ottla/internal/uuid"
 )
 
 // A session is what the active controller knows of a broker by its heartbeats. It is not in the

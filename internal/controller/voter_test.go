@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/quorum"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // A node is a lone controller over a real voter.

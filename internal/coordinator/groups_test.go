@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/runner/memlog"
@@ -21,7 +22,6 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
 )
 
 // A broker is a group coordinator over logs in memory.

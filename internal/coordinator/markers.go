@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/coordinator/txn"
 	"ottla/internal/protocol/records"
-	"ottla/internal/sleep"
 )
 
 // An ending is a transaction whose markers are being written. There is one at a time for each

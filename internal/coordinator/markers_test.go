@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/runner/memlog"
 	"ottla/internal/coordinator/txn"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // A txnBroker is a transaction coordinator over a log in memory. Broker 2 leads topic t, and writes

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/protocol/records"
-	"ottla/internal/sleep"
-	"ottla/internal/uuid"
 )
 
 // A shareCall is an operation on its way to a share coordinator.

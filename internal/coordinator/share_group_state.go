@@ -3,9 +3,9 @@ package coordinator
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/protocol"
-	"ottla/internal/uuid"
 )
 
 // This file translates between the five APIs of share coordinators and the operations of package

@@ -15,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/runner/memlog"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // A sharePair is the share coordinators of brokers 1 and 2, over one log. Broker 1 asks, and broker

@@ -3,8 +3,8 @@ package metadata
 import (
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // Permissions returns all ACLs in the form that decides on requests.

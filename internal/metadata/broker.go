@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // A Broker is a broker's registration. Source: Kafka's BrokerRegistration.

@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // A Delta is a set of changes to an image. Create it with the image before, call Replay with the

@@ -19,9 +19,9 @@ import (
 	"github.com/benbjohnson/immutable"
 
 	"ottla/internal/auth/acl"
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // An Image is the whole metadata at one offset of the metadata log. Many goroutines may use it.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
 )
 
 // id is the topic id with that number.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/benbjohnson/immutable"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // A Topic is a topic at one offset of the metadata log.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/benbjohnson/immutable"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // A topicDelta has the changes to one topic.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-//go:generate go run ./gen
+//go:generate go run ottla/tools/gen/protocol
 
 // A Listener is a set of listener kinds, of which a node has two. Most values hold one.
 type Listener uint8

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 func TestOwnMessages(t *testing.T) {

@@ -3,7 +3,7 @@ package protocol
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // A ReportLogEndsRequest tells the active controller what a broker's replicas hold of partitions

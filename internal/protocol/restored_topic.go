@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // restoredTag is the number of a tagged field of a topic in a CreateTopics request. It has the

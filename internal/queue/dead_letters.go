@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/queue/state"
 	"ottla/internal/record"
-	"ottla/internal/sleep"
 )
 
 // A DeadLetterTopic is the partition that takes the dead letters of a share-partition (KIP-1191).

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/config"
 	"ottla/internal/queue/state"
-	"ottla/internal/sleep"
 )
 
 // firstOffset returns where a new group begins.

@@ -25,10 +25,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/queue/state"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A TopicPartition names a partition.

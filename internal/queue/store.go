@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/queue/state"
-	"ottla/internal/sleep"
 )
 
 // storeWait is for how long a partition tries to read or write its state. That is enough for a

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // apacheNode returns a node on a disk that holds the metadata log directory of testdata/apache.

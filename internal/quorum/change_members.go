@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 // How the members of the raft group change, while it decides. Only the leader changes them, one at

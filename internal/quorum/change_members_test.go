@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 func (n *node) replica() Replica { return Replica{NodeID: n.id, DirectoryID: n.dir} }

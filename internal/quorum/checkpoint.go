@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // A checkpoint is a snapshot in a file of Kafka's format: record batches whose offsets begin at 0.

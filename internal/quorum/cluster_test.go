@@ -20,10 +20,10 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 const testCluster = "AAAAAAAAAAAAAAAAAAAAAQ"

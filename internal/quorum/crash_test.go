@@ -12,7 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // TestCrashAtEveryOperation: wherever the power fails, a voter starts again with all that was

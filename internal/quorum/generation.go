@@ -9,7 +9,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // A quorum that was recovered from one controller (see survivor.go) is of the next generation. The

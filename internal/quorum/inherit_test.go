@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // A kraftLog is the metadata log of one of several controllers of Apache Kafka.

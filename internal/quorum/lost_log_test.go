@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 const metadataDir = "/data/__cluster_metadata-0"

@@ -6,7 +6,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // A member is a controller as the raft group knows it.

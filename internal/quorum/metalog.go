@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // A metaLog is this node's metadata log with its snapshots. It says how far the log is committed,

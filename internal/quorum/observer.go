@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // ObserverOptions say who this node is and where it finds the controllers.

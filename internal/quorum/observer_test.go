@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 var errUnreachable = errors.New("connection refused")

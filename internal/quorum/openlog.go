@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"path/filepath"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // openMetaLog opens the metadata log of a node. What a crash damaged at or behind offset synced, it

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // TestProposeWhileHandingOver: raft takes no proposals while it hands the leadership over. When

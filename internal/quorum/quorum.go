@@ -33,8 +33,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // Topic is the name of the metadata topic. It has one partition, 0, and the id [uuid.Metadata].

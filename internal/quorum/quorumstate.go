@@ -8,8 +8,8 @@ import (
 	"math"
 	"path/filepath"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // quorumState is Kafka's quorum-state file (QuorumStateData.json). ottla keeps its votes elsewhere.

@@ -10,9 +10,9 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/record"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // How a voter continues after a stop or a crash. Raft's log and the state file hold what this voter

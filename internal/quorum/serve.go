@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // maxFetchBytes bounds one answer to a Fetch or FetchSnapshot, even if the request allows more. A

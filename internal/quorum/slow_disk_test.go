@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // hang has the disk of a node answer nothing until the test calls the function that it returns.

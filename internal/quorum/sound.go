@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // checkSound checks a metadata log that has no raft state, before anything is repaired in it. All

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // raftState is what a voter must not forget, apart from raft's entries. It is one file, replaced as

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // recoverQuorum makes the node, which is down, the only voter. It keeps all data records.

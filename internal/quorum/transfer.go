@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // How a follower gets a checkpoint, when its leader no longer has the entries that it needs. Raft's

@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // A laggard is a voter that lacks entries, and runs alone. The test gives it the messages of the

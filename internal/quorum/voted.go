@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // A voter that forgot its votes, or entries that it confirmed, could help to elect a leader that

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // TestStored: a voter that lost its power tells what its files hold before it has anybody to decide

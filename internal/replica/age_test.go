@@ -5,9 +5,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 func (f *fixture) hasAge(p *Partition, offset int64, want Age) {

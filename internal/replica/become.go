@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *directory, c *Config, m *topicMetrics) *Partition {

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // What rotted while the node was down is not served. A lone replica's readers go on behind it;

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A directory is a log directory and its worker, the one goroutine that makes, deletes and changes

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // Many replicas are created without an fsync. If nobody writes to them, they are made durable after

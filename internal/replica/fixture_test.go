@@ -8,13 +8,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // A fixture is broker 1 with its file systems in memory.

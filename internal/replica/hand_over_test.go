@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
-	"ottla/internal/vfs"
 )
 
 // TestHandOver: a leader that stops takes no more records from clients. It waits until the other

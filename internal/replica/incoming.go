@@ -3,8 +3,8 @@ package replica
 import (
 	"context"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // The controller learns of a replica's new log directory before the log is there, and learns late

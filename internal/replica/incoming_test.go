@@ -8,11 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // cancelMove moves the leader's replica from /d1 to /d2, and cancels that once the controller was

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"sync/atomic"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // indexParts is the number of maps in an index. A change copies one of them, and a broker may

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // send appends a batch of producer 7 through the partition.

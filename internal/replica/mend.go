@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
 )
 

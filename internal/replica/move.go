@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A replica moves to another log directory in three steps: its files are copied while it serves;

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // A replica gets another role right before its copy takes the place of the log. It moves a little

@@ -22,12 +22,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/replica/ages"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A Partition is this broker's replica of one partition. Many goroutines may use it.

@@ -12,12 +12,12 @@ import (
 	"time"
 	"unsafe"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 func (f *fixture) appendBatch(p *Partition, b []byte) Appended {

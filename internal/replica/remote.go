@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A Remote reads what logs have given up here and have in remote storage only (KIP-405). Package

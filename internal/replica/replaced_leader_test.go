@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
-	"ottla/internal/vfs"
 )
 
 // TestAnswerOfReplacedLeader: a leader is replaced while it sends a follower its records. It cuts

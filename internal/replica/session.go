@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
-	"ottla/internal/uuid"
 )
 
 // A session is the follower's side of a fetch session (KIP-227). Its first fetch names all

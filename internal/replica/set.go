@@ -13,12 +13,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A Config is what is set on a topic, as far as replicas and those who validate batches for them

@@ -7,11 +7,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 func TestAlone(t *testing.T) {

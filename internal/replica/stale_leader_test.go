@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
-	"ottla/internal/vfs"
 )
 
 // TestStaleLeaderAppendsNothing: an append waits for the one before, whose disk is slow. Meanwhile

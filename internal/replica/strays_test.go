@@ -8,9 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
 )
 
 // partitionDirs lists the directories in /d that are or were a partition's.

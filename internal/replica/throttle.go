@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // A throttle bounds the bytes per second that replicas copy which are not in sync, such as those

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 const firstSegment = "/d/a-0/00000000000000000000.log"

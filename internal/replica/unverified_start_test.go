@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
 )
 
 // withUnverifiedStart returns broker 1's replica with the offsets 0 to 10, after a crash. Its

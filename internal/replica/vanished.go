@@ -4,10 +4,10 @@ import (
 	"errors"
 	"slices"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A replica has vanished if its records had been on the disk, and its directory is gone. So it is

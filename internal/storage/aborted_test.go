@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // A transaction index has rotted. Readers hear of the aborted transactions all the same, also after

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // A LeaderAppend says how a leader appends.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // ballastFile, beside the metadata log, has no content of any meaning. It is ours, and ignored by

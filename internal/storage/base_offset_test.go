@@ -9,9 +9,9 @@ import (
 	"slices"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // lastEpoch is the newest leader epoch of a log of headerLog.

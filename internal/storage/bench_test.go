@@ -6,8 +6,8 @@ import (
 	"math"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 func benchLog(b *testing.B) *Log {

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // The files of a log directory and of a partition in it, as Kafka names them.

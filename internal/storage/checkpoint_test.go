@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // FuzzTextFiles: each text file of a log directory is read or refused, and what was read is read

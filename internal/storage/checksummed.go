@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // A checksummed file is a small file of ottla's own, big endian: uint32 CRC-32C of all that

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 func TestChecksummedFileDetectsEveryFlipAndTruncation(t *testing.T) {

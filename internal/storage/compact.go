@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/sleep"
 	"ottla/internal/storage/compaction"
+	"ottla/internal/storage/segment"
 )
 
 // CompactionConfig says how a Dir compacts logs.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // CompactionMarks say how far compaction has changed a log. It may have run on this replica, or on

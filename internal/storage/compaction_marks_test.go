@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 const marksPath = "/data/t-0/" + compactionMarksFile

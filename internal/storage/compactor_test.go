@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // compactedDir returns a directory that compacts its logs as soon as it is told of high watermarks.

@@ -19,9 +19,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/segment"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // The suffixes of partition directories that are no longer, or not yet, in use, behind a dot and 32

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // The checkpoints name partitions, not topic ids. What they say of a topic that was deleted must

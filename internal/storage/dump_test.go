@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 func TestVerifyDir(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // ErrClosed is returned by a [Log] or [Dir] that was closed or deleted.

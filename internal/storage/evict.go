@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // An evictor deletes the oldest segments of a directory whose disk is full: those that remote

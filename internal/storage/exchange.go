@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // The suffixes of a segment that takes the place of others, behind its files' own.

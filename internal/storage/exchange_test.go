@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // An exchanged is a disk with a log whose first segment, with an aborted transaction, is to be

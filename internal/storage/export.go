@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"math"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // An Export is a segment that changes no more, with all that a log elsewhere would need to go on

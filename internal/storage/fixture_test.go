@@ -6,8 +6,8 @@ import (
 	"errors"
 	"testing"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // root is the log directory of most tests.

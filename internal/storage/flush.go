@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // What may not be durable beside the records, as bits of Log.unsynced.

@@ -15,8 +15,8 @@ import (
 	"time"
 	"unsafe"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // No record waits longer for its flush than it may, and for that the disk is not asked much more

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A Freeable is something that a [Freer] can remove.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // TestOldestSegments: only sealed segments below the high watermark are offered, and none of an

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // A guarded file is a text file of Kafka's that is replaced as a whole: an offset checkpoint,

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // corruptInPlace changes a file as a disk does: no other file is touched.

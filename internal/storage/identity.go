@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // makeDir makes a directory if it is not there, and makes sure that it stays: a power cut that took

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // incomingPrefix begins the name of an empty file in a log directory; a topic id, a dot and a

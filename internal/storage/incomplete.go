@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // incompleteFile is an empty file in the directory of a log that has lost records and has not been

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A FileKind says what a file in a log directory holds.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // A joiner appends batches of the transactions of producer 7.

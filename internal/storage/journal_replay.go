@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/segment"
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage/journal"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // replayBytes is the size of the writes of a replay.

@@ -16,11 +16,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
 	"ottla/internal/storage/journal"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 var journalDirs = []string{"/data/a", "/data/b"}

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/storage/journal"
-	"ottla/internal/vfs"
 )
 
 // errNotReplayed says that a segment file lacks bytes that the journal has.

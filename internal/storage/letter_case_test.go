@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // caseless finds a name in any letter case, as the file systems of macOS and Windows do.

@@ -6,8 +6,8 @@ import (
 	"io"
 	"path/filepath"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // A LockedDir is a formatted log directory that a tool holds while its node is stopped. Close

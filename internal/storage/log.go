@@ -30,9 +30,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"ottla/internal/segment"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A Position is an offset and where in the log's files its batch starts, or would start.

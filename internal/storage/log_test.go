@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // batch builds one batch of n records, each with a value of size bytes, all at timestamp ts.

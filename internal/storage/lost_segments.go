@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // Recovery puts an empty segment in the place of each one that the disk has lost, and notes its

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A listedLog is a log in a Dir, with segments of three offsets each. Segment i begins with the

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // errNotYet says that a segment cannot be mended before more of the log is committed and on the

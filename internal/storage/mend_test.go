@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // Damage that recovery took out, and damage that a reader found, is replaced by the records of

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A Move brings a log into another log directory while it is used. The copy has the same files,

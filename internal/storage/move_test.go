@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // moving returns two log directories, of which the first has a log.

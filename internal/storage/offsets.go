@@ -5,7 +5,7 @@ import (
 	"maps"
 	"path/filepath"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // offsetFiles are the offset checkpoints of a log directory.

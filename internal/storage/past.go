@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A Past is what a log needs to know of the records before the offset at which it begins here,

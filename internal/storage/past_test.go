@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // pastOf returns the past of a log up to the end of its third segment, and that end.

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // What a truncation takes out of a log is quarantined: it stays in the partition's directory, in

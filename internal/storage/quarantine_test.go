@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // tenBatches creates a log with the offsets 0 to 10 in three segments, all on the disk. Its high

@@ -11,7 +11,7 @@ import (
 	"sort"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // readRetries bounds how often a read looks again that met a segment just being deleted or cut;

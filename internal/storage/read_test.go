@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A cut is what Read gave, and how many file operations it took.

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // The suffixes of Kafka's files beside those of package segment, behind a segment's base offset or

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // remoteFile is an empty file in the directory of a log of which remote storage may have records.

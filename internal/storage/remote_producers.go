@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // The producer state is rebuilt from a snapshot and the batches behind it. If no snapshot is intact

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // A log whose first records are in remote storage only has lost its producer snapshots. It does not

@@ -8,8 +8,8 @@ import (
 	"math"
 	"path/filepath"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // Repair does to the partitions of a log directory, or to a single one whose directory path is,

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // Repair takes rot out of sealed segments, which a start passes over, and leaves every other record

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // encodeReplaced returns the list of the segments that a swap file replaces: a base offset a line,

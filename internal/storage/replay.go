@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // producerFiles are the files in a log's directory that its producer state is rebuilt from.

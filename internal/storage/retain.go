@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // DeleteRecordsBefore raises the log start offset to offset, which must lie between the log start

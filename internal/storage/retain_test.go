@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // segmented makes a log of 20 batches of 10 records each, two to a segment, stamped 0, 10, … ms.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // Delete takes a log out of the directory; its files are removed after file.delete.delay.ms.

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // A model is what the log of a partition should hold.

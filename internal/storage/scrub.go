@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/segment"
-	"ottla/internal/sleep"
-	"ottla/internal/vfs"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // opened opens the directory, with so many bytes a second for scrubbing, calls f with the log, and

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // Retention removes a log's first segments, and compaction leaves gaps between the others. So the

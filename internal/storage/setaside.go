@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/segment"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A SetAside is a partition's directory that [Dir.MarkStray] renamed: no broker serves it, and none

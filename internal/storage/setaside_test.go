@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 )
 
 // aside makes a partition of ten records that is set aside, and stops as a clean stop does. It

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A gap between two segments may be the work of compaction, or of a disk that has lost the end of

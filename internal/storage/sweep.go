@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 	"ottla/internal/storage/journal"
 )
 

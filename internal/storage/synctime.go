@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // SlowSync is how long an fsync may take, on average, before somebody should know that acks=all

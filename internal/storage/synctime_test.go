@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // TestSyncTo: what somebody waits for is synced at once, and what is appended behind it is not.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // TruncateTo cuts the log so that offset becomes its end, if it reaches that far; a batch that

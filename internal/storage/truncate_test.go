@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/vfs"
 )
 
 // Rot before the cut does not hinder it, be it known or not, and is reported. If nothing readable

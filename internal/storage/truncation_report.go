@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // A Truncation reports that a log was truncated below its high watermark, so that committed records

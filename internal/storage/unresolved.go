@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // Recovery rebuilds the state of transactions from the batches of the log. If records are missing

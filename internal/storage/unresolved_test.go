@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // TestRepairResolvesTransactions: two batches are lost in the middle of an aborted transaction,

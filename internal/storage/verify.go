@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A Finding is something in a log directory that no correct broker left there.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // TestVerifyFindings damages one thing at a time that VerifyPath's counts do not tell apart.

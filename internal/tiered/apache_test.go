@@ -15,12 +15,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"ottla/internal/objects"
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/segment"
 	"ottla/internal/storage"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // What is in testdata was written by Apache Kafka 4.4.0 with Aiven's plugin 1.0.0, while a producer
@@ -86,7 +86,7 @@ func TestApacheRecords(t *testing.T) {
 
 // Our manifests and indexes are those of the plugin.
 func TestManifestOfPlugin(t *testing.T) {
-	store := objects.NewDirectory(vfs.OS, "testdata/objects")
+	store := objstore.NewDirectory(vfs.OS, "testdata/objects")
 	c, compared := apacheCatalog(t), 0
 	for _, p := range c.Partitions() {
 		for _, s := range c.Segments(p) {
@@ -135,7 +135,7 @@ func TestReadWhatThePluginStored(t *testing.T) {
 				s = first
 			}
 		}
-		store := objects.NewDirectory(vfs.OS, "testdata/objects")
+		store := objstore.NewDirectory(vfs.OS, "testdata/objects")
 		x, err := readIndexes(t.Context(), store, s)
 		if err != nil {
 			t.Fatal(err)

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // A Catalog knows the segments of partitions that are in the object store, by the records of

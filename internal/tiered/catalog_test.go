@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A lineage has the offsets at which the leader epochs of a log began.

@@ -14,21 +14,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/objects"
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
 	"ottla/internal/protocol/records"
-	"ottla/internal/vfs"
 )
 
 // clusters begins the names of the objects by which clusters say that a place is theirs.
 const clusters = "ottla-clusters/"
 
 // Clusters returns the ids of the clusters that use a store.
-func Clusters(ctx context.Context, store objects.Store) ([]string, error) {
+func Clusters(ctx context.Context, store objstore.Store) ([]string, error) {
 	return names(ctx, store, clusters)
 }
 
 // names returns the names of the objects that begin with a prefix, without it.
-func names(ctx context.Context, store objects.Store, prefix string) (rest []string, err error) {
+func names(ctx context.Context, store objstore.Store, prefix string) (rest []string, err error) {
 	for o, err := range store.List(ctx, prefix) {
 		if err != nil {
 			return nil, err
@@ -40,7 +40,7 @@ func names(ctx context.Context, store objects.Store, prefix string) (rest []stri
 
 // Disown notes that a cluster uses a store no more. It must be gone for good: it would delete what
 // others store there.
-func Disown(ctx context.Context, store objects.Store, cluster string) error {
+func Disown(ctx context.Context, store objstore.Store, cluster string) error {
 	return store.Delete(ctx, clusters+cluster)
 }
 
@@ -67,7 +67,7 @@ type ClaimOptions struct {
 // deleted in it without that object, since it may be a directory where nothing is mounted.
 type claim struct {
 	ClaimOptions
-	store objects.Store
+	store objstore.Store
 	held  atomic.Bool // the last look found it
 
 	// Of the goroutine that calls acquire.
@@ -227,7 +227,7 @@ func (c *claim) missing(why string) error {
 }
 
 // hasSegments reports whether a store has a whole segment.
-func hasSegments(ctx context.Context, store objects.Store) (bool, error) {
+func hasSegments(ctx context.Context, store objstore.Store) (bool, error) {
 	for o, err := range store.List(ctx, "") {
 		if _, suffix, ok := ParseSegmentName(o.Name); err != nil || ok && suffix == ManifestSuffix {
 			return err == nil, err

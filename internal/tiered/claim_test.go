@@ -9,15 +9,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/objects"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
 )
 
-func emptyStore() objects.Store { return objects.NewDirectory(vfs.NewMem(), "/cold") }
+func emptyStore() objstore.Store { return objstore.NewDirectory(vfs.NewMem(), "/cold") }
 
 // newClaim returns the claim of a broker with an empty disk, in a cluster that has copied nothing.
-func newClaim(store objects.Store, cluster string, broker int32, alone bool) *claim {
+func newClaim(store objstore.Store, cluster string, broker int32, alone bool) *claim {
 	return &claim{store: store, ClaimOptions: ClaimOptions{
 		ClusterID: cluster, Broker: broker, Alone: func() bool { return alone }, Used: func(context.Context) (bool, error) { return false, nil },
 		Address: "file:///cold", FS: vfs.NewMem(), File: "/ottla-store",
@@ -25,7 +25,7 @@ func newClaim(store objects.Store, cluster string, broker int32, alone bool) *cl
 }
 
 // restarted returns the claim of the broker's next process, which finds a store at its address.
-func (c *claim) restarted(store objects.Store) *claim {
+func (c *claim) restarted(store objstore.Store) *claim {
 	return &claim{store: store, ClaimOptions: c.ClaimOptions}
 }
 
@@ -38,14 +38,14 @@ func (c *claim) expect(t *testing.T, want bool, refusal string) {
 	}
 }
 
-func expectObjects(t *testing.T, store objects.Store, want ...string) {
+func expectObjects(t *testing.T, store objstore.Store, want ...string) {
 	t.Helper()
 	if got, err := names(t.Context(), store, ""); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("the store has %q, error %v; want %q", got, err, want)
 	}
 }
 
-func putEmpty(t *testing.T, store objects.Store, name string) {
+func putEmpty(t *testing.T, store objstore.Store, name string) {
 	t.Helper()
 	if err := store.Put(t.Context(), name, bytes.NewReader(nil), 0); err != nil {
 		t.Fatal(err)

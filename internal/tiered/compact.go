@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
 	"ottla/internal/storage"
 	"ottla/internal/storage/compaction"
+	"ottla/internal/storage/segment"
 )
 
 // Compacted topics are compacted twice: on the disk by package storage, and what is copied here.

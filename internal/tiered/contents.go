@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io"
 
-	"ottla/internal/objects"
-	"ottla/internal/segment"
+	"ottla/internal/objstore"
 	"ottla/internal/storage"
+	"ottla/internal/storage/segment"
 )
 
 // The contents of a copied segment say where in its object the records are. They are read from its
@@ -40,7 +40,7 @@ const (
 )
 
 // readSealed reads a sealed JSON object from the store.
-func readSealed(ctx context.Context, store objects.Store, name string) ([]byte, error) {
+func readSealed(ctx context.Context, store objstore.Store, name string) ([]byte, error) {
 	in := openObject(ctx, store, name, 0, maxManifest)
 	in.mayBeShort = true
 	b, err := in.readAll()
@@ -54,7 +54,7 @@ func readSealed(ctx context.Context, store objects.Store, name string) ([]byte, 
 }
 
 // readManifest reads the manifest of a segment from the store.
-func readManifest(ctx context.Context, store objects.Store, name SegmentName) (*manifest, error) {
+func readManifest(ctx context.Context, store objstore.Store, name SegmentName) (*manifest, error) {
 	b, err := readSealed(ctx, store, name.String()+ManifestSuffix)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ type storedIndexes struct {
 }
 
 // readIndexes reads the indexes of a segment from the store.
-func readIndexes(ctx context.Context, store objects.Store, s *Segment) (*storedIndexes, error) {
+func readIndexes(ctx context.Context, store objstore.Store, s *Segment) (*storedIndexes, error) {
 	m, err := readManifest(ctx, store, s.SegmentName)
 	if err != nil {
 		return nil, err

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io/fs"
 
-	"ottla/internal/segment"
 	"ottla/internal/storage"
+	"ottla/internal/storage/segment"
 )
 
 // CopiedTo returns the first offset of a log that remote storage does not have. loaded is false

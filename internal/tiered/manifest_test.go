@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ottla/internal/objects"
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
 )
 
 // TestForgedManifest: whoever can write the bucket can also compute checksums. A manifest with
@@ -31,7 +31,7 @@ func TestForgedManifest(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			store, of := objects.NewDirectory(vfs.NewMem(), "/store"), SegmentName{Topic: "t"}
+			store, of := objstore.NewDirectory(vfs.NewMem(), "/store"), SegmentName{Topic: "t"}
 			for suffix, b := range map[string][]byte{ManifestSuffix: seal(text), IndexesSuffix: nil} {
 				if err := store.Put(t.Context(), of.String()+suffix, bytes.NewReader(b), int64(len(b))); err != nil {
 					t.Fatal(err)

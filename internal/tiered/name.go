@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // The objects of a segment have its name, each with one of these at the end.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 // A pace holds up those who share it, so that they move no more than rate bytes a second together.

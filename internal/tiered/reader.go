@@ -9,12 +9,12 @@ import (
 	"math"
 	"time"
 
-	"ottla/internal/objects"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
 	"ottla/internal/record"
-	"ottla/internal/segment"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A Reader gives the records that only the object store has. It fetches them in extents, and keeps
@@ -33,7 +33,7 @@ type Reader struct {
 
 // ReaderOptions say where a Reader has the records from, and where it keeps them.
 type ReaderOptions struct {
-	Store    objects.Store
+	Store    objstore.Store
 	Catalog  *Catalog
 	FS       vfs.FS
 	Dir      string         // whatever is in there is removed first

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
 	"ottla/internal/record"
-	"ottla/internal/segment"
-	"ottla/internal/sleep"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
+	"ottla/internal/storage/segment"
 )
 
 // A recoveryKey names a partition and the leader epoch that begins with its recovery.

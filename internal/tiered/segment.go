@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A State is how far the copying or the deletion of a segment is. It only rises. Source: Kafka's

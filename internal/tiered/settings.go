@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ottla/internal/objects"
+	"ottla/internal/objstore"
 	"ottla/internal/storage"
 )
 
@@ -65,8 +65,8 @@ func (t *Tier) forgetSettings(p Partition) {
 // is above all of its records'. Each partition has settings, of which the latest count. Where none
 // were kept, as by Apache Kafka, the number of partitions is that of the last one that has a
 // segment.
-func (t *StoredTopic) Restorable(ctx context.Context, store objects.Store) (settings TopicSettings, epoch int32, err error) {
-	slices.SortFunc(t.settings, func(a, b objects.Object) int { return a.Modified.Compare(b.Modified) })
+func (t *StoredTopic) Restorable(ctx context.Context, store objstore.Store) (settings TopicSettings, epoch int32, err error) {
+	slices.SortFunc(t.settings, func(a, b objstore.Object) int { return a.Modified.Compare(b.Modified) })
 	for _, o := range t.settings {
 		b, err := readAgain(ctx, func() ([]byte, error) { return readSealed(ctx, store, o.Name) })
 		if err == nil {

@@ -6,14 +6,14 @@ import (
 	"io"
 	"time"
 
-	"ottla/internal/objects"
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
+	"ottla/internal/objstore"
 )
 
 // A stream reads a part of an object. If the store cuts it off, it goes on from there.
 type stream struct {
 	ctx      context.Context
-	store    objects.Store
+	store    objstore.Store
 	name     string
 	pos, end int64         // what is left to read
 	in       io.ReadCloser // nil: to be opened
@@ -30,7 +30,7 @@ const (
 )
 
 // openObject returns a stream of n bytes of an object, from byte pos on. It must be closed.
-func openObject(ctx context.Context, store objects.Store, name string, pos, n int64) *stream {
+func openObject(ctx context.Context, store objstore.Store, name string, pos, n int64) *stream {
 	return &stream{ctx: ctx, store: store, name: name, pos: pos, end: pos + n}
 }
 

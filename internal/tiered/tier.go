@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/objects"
+	"ottla/internal/base/uuid"
+	"ottla/internal/objstore"
 	"ottla/internal/storage"
-	"ottla/internal/uuid"
 )
 
 // A Tier keeps the object store and the logs of a broker in step. It copies the sealed segments of
@@ -42,7 +42,7 @@ type Tier struct {
 // Options say what a Tier works on.
 type Options struct {
 	Reader *Reader
-	Store  objects.Store
+	Store  objstore.Store
 	Ledger *Ledger
 	// Replicas yields the replicas of this broker that have remote storage.
 	Replicas func(yield func(Replica) bool)

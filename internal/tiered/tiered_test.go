@@ -9,9 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"ottla/internal/objects"
-	"ottla/internal/uuid"
-	"ottla/internal/vfs"
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
 )
 
 func id(t *testing.T, s string) uuid.UUID {
@@ -41,7 +41,7 @@ func TestSegmentName(t *testing.T) {
 }
 
 func TestStoredTopics(t *testing.T) {
-	store := objects.NewDirectory(vfs.NewMem(), "/cold")
+	store := objstore.NewDirectory(vfs.NewMem(), "/cold")
 	a, again, b := uuid.UUID{1}, uuid.UUID{2}, uuid.UUID{3}
 	for _, s := range []struct {
 		name     SegmentName
@@ -77,7 +77,7 @@ func TestStoredTopics(t *testing.T) {
 // TestRestorable: the settings of a topic changed while one of its partitions had no leader.
 func TestRestorable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, of := objects.NewDirectory(vfs.NewMem(), "/cold"), SegmentName{Topic: "a", TopicID: uuid.UUID{1}, ID: uuid.UUID{2}}
+		store, of := objstore.NewDirectory(vfs.NewMem(), "/cold"), SegmentName{Topic: "a", TopicID: uuid.UUID{1}, ID: uuid.UUID{2}}
 		for _, p := range []struct {
 			partition int32
 			settings  string

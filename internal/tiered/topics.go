@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/objects"
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
+	"ottla/internal/objstore"
 )
 
 // A StoredTopic is what an object store has of a topic.
@@ -21,13 +21,13 @@ type StoredTopic struct {
 	Bytes      int64 // of all objects
 	Newest     time.Time
 
-	settings []objects.Object      // of the partitions, see TopicSettings
+	settings []objstore.Object     // of the partitions, see TopicSettings
 	last     map[int32]SegmentName // the last segment of each partition
 }
 
 // StoredTopics lists the topics in a store, by name and then id. Objects that are no part of a
 // segment are left out.
-func StoredTopics(ctx context.Context, store objects.Store) (topics []StoredTopic, err error) {
+func StoredTopics(ctx context.Context, store objstore.Store) (topics []StoredTopic, err error) {
 	var last SegmentName
 	found := 0 // objects of last; a listing has them one after the other
 	end := func() {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 // NoConnections is the limit on the number of connections that admits none.

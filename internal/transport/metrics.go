@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/errno"
-	"ottla/internal/latency"
+	"ottla/internal/base/errno"
+	"ottla/internal/observe/latency"
 	"ottla/internal/protocol"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
-	"ottla/internal/sleep"
 )
 
 // Options configure a Server. Handler, Budget and Logger must be set; the zero

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"ottla/internal/errno"
+	"ottla/internal/base/errno"
 )
 
 // shakeHands does the handshake of a connection with TLS, and takes the client's principal from its

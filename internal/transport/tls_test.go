@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ottla/internal/auth"
-	"ottla/internal/certs/authority"
 	"ottla/internal/protocol"
+	"ottla/test/authority"
 )
 
 // A secureFixture is a fixture with TLS on b:9094. Its clients may show a certificate.

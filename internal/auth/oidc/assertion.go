@@ -10,9 +10,9 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"ottla/internal/certs"
+	"ottla/internal/auth/certs"
+	"ottla/internal/base/textfile"
 	"ottla/internal/config"
-	"ottla/internal/textfile"
 )
 
 const (

@@ -20,8 +20,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"ottla/internal/certs/authority"
 	"ottla/internal/config"
+	"ottla/test/authority"
 )
 
 // scope has settings, each without the sasl.oauthbearer. that it begins with.

@@ -12,10 +12,10 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"ottla/internal/certs"
+	"ottla/internal/auth/certs"
+	"ottla/internal/base/textfile"
+	"ottla/internal/base/vfs"
 	"ottla/internal/config"
-	"ottla/internal/textfile"
-	"ottla/internal/vfs"
 )
 
 // A retriever gets a JSON Web Token anew at each call. Source: Kafka's JwtRetriever.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"ottla/internal/textfile"
-	"ottla/internal/vfs"
+	"ottla/internal/base/textfile"
+	"ottla/internal/base/vfs"
 )
 
 // A KeySet has the public keys of those who issue tokens, as a JSON Web Key Set from an address.

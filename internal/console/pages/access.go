@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
+	"ottla/internal/admin"
+	"ottla/internal/observe/health"
 )
 
 // Access is the page of who may do what.
@@ -26,18 +26,18 @@ type Access struct {
 
 // A Grantee is a user, or everybody, with what the cluster knows of them.
 type Grantee struct {
-	Principal  string      `json:"principal" doc:"such as User:alice; User:* is everybody"`
-	Name       string      `json:"name"`
-	Super      bool        `json:"super" doc:"may do everything, by super.users"`
-	Mechanisms []string    `json:"mechanisms" doc:"by which the user can log in with a password that the cluster has"`
-	Rules      []Rule      `json:"rules"`
-	Quotas     []ask.Quota `json:"quotas"`
+	Principal  string        `json:"principal" doc:"such as User:alice; User:* is everybody"`
+	Name       string        `json:"name"`
+	Super      bool          `json:"super" doc:"may do everything, by super.users"`
+	Mechanisms []string      `json:"mechanisms" doc:"by which the user can log in with a password that the cluster has"`
+	Rules      []Rule        `json:"rules"`
+	Quotas     []admin.Quota `json:"quotas"`
 }
 
 // A Rule has ACLs that differ only in their operations.
 type Rule struct {
-	Text string    `json:"text" doc:"what they say, such as: may read topic orders"`
-	ACLs []ask.ACL `json:"acls"`
+	Text string      `json:"text" doc:"what they say, such as: may read topic orders"`
+	ACLs []admin.ACL `json:"acls"`
 }
 
 // An Operation is an operation of ACLs with the words for it, which a resource follows.
@@ -53,12 +53,12 @@ var operations = []Operation{
 	{"CREATE_TOKENS", "make tokens for"}, {"DESCRIBE_TOKENS", "see tokens of"},
 }
 
-func operationIndex(l ask.ACL) int {
+func operationIndex(l admin.ACL) int {
 	return slices.IndexFunc(operations, func(o Operation) bool { return o.Name == l.Operation })
 }
 
 // rulesOf groups ACLs that differ only in their operations.
-func rulesOf(acls []ask.ACL) []Rule {
+func rulesOf(acls []admin.ACL) []Rule {
 	rules := []Rule{}
 	for _, l := range acls {
 		i := slices.IndexFunc(rules, func(r Rule) bool {
@@ -73,7 +73,7 @@ func rulesOf(acls []ask.ACL) []Rule {
 	}
 	for i := range rules {
 		r := &rules[i]
-		slices.SortFunc(r.ACLs, func(a, b ask.ACL) int { return cmp.Compare(operationIndex(a), operationIndex(b)) })
+		slices.SortFunc(r.ACLs, func(a, b admin.ACL) int { return cmp.Compare(operationIndex(a), operationIndex(b)) })
 		var words []string
 		all := false
 		for _, l := range r.ACLs {
@@ -114,7 +114,7 @@ func nameOf(principal string) string {
 // Access has what each user may do, and how much.
 func (p *Pages) Access(ctx context.Context) (Access, error) {
 	return remember(ctx, &p.memory, "access", func(ctx context.Context) (page Access, err error) {
-		acls, err := p.ask().ACLs(ctx, ask.ACLFilter{})
+		acls, err := p.ask().ACLs(ctx, admin.ACLFilter{})
 		if page.Open = errors.Is(err, kerr.SecurityDisabled); err != nil && !page.Open {
 			return page, err
 		}
@@ -128,7 +128,7 @@ func (p *Pages) Access(ctx context.Context) (Access, error) {
 		}
 		brokers, err := p.admin().ListBrokers(ctx)
 		if err != nil {
-			return page, ask.Failed("list brokers", err, "", "")
+			return page, admin.Failed("list brokers", err, "", "")
 		}
 		const supers, uncovered = "super.users", "allow.everyone.if.no.acl.found"
 		settings, err := p.settingsOf(ctx, p.shown(brokers.NodeIDs()), supers, uncovered)
@@ -147,11 +147,11 @@ func (p *Pages) Access(ctx context.Context) (Access, error) {
 }
 
 // grantees puts together what is known of each user. supers is the value of super.users.
-func grantees(users []ask.User, acls []ask.ACL, quotas []ask.Quota, supers string) []Grantee {
+func grantees(users []admin.User, acls []admin.ACL, quotas []admin.Quota, supers string) []Grantee {
 	all := map[string]*Grantee{}
 	of := func(principal string) *Grantee {
 		if all[principal] == nil {
-			all[principal] = &Grantee{Principal: principal, Name: nameOf(principal), Mechanisms: []string{}, Quotas: []ask.Quota{}}
+			all[principal] = &Grantee{Principal: principal, Name: nameOf(principal), Mechanisms: []string{}, Quotas: []admin.Quota{}}
 		}
 		return all[principal]
 	}
@@ -169,7 +169,7 @@ func grantees(users []ask.User, acls []ask.ACL, quotas []ask.Quota, supers strin
 			g.Quotas = append(g.Quotas, q)
 		}
 	}
-	own := map[string][]ask.ACL{}
+	own := map[string][]admin.ACL{}
 	for _, l := range acls {
 		of(l.Principal)
 		own[l.Principal] = append(own[l.Principal], l)

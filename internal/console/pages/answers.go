@@ -3,8 +3,8 @@ package pages
 import (
 	"fmt"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
+	"ottla/internal/admin"
+	"ottla/internal/observe/health"
 )
 
 // An Answer is the sentence with which a page begins: how that is which the page is about.
@@ -23,7 +23,7 @@ func seconds(age *float64) float64 {
 	return *age
 }
 
-func summary(s ask.ClusterStatus) string {
+func summary(s admin.ClusterStatus) string {
 	there := fmt.Sprintf("%s in service, %s.", plural(s.Brokers, "broker"), plural(s.Topics, "topic"))
 	switch {
 	case s.Topics == 0:
@@ -36,7 +36,7 @@ func summary(s ask.ClusterStatus) string {
 	return there + " Each partition has a leader and all its replicas in sync."
 }
 
-func aboutTopics(topics []ask.Topic) Answer {
+func aboutTopics(topics []admin.Topic) Answer {
 	var offline, missing []string
 	for _, t := range topics {
 		switch {
@@ -57,7 +57,7 @@ func aboutTopics(topics []ask.Topic) Answer {
 	return Answer{Text: "Every partition has a leader, and all replicas are in sync."}
 }
 
-func aboutTopic(t ask.TopicDetail) Answer {
+func aboutTopic(t admin.TopicDetail) Answer {
 	var offline, refusing, missing int
 	lacking := map[int32]bool{}
 	for _, p := range t.Partitions {
@@ -123,7 +123,7 @@ func aboutGroups(groups []Group, missing bool) Answer {
 	return Answer{Text: "All groups keep up."}
 }
 
-func aboutGroup(g ask.GroupDetail, stuck []health.Stuck) Answer {
+func aboutGroup(g admin.GroupDetail, stuck []health.Stuck) Answer {
 	late, unknown := 0, 0
 	for _, p := range g.Partitions {
 		if isBehind(p.LagSeconds) {
@@ -161,7 +161,7 @@ func aboutGroup(g ask.GroupDetail, stuck []health.Stuck) Answer {
 	return Answer{Text: fmt.Sprintf("It keeps up: %s behind.", duration(*g.LagSeconds))}
 }
 
-func aboutBrokers(rows []ask.Broker) Answer {
+func aboutBrokers(rows []admin.Broker) Answer {
 	var out, missing []int32
 	for _, b := range rows {
 		switch {

@@ -12,26 +12,26 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/bench"
-	"ottla/internal/health"
+	"ottla/internal/admin/loadtest"
+	"ottla/internal/observe/health"
 )
 
 // A Bench is the page of the runs that `ottla bench --save` and the page itself have saved.
 type Bench struct {
-	Answer  Answer         `json:"answer"`
-	Dir     string         `json:"dir" doc:"directory of the node that has the runs"`
-	Runs    []BenchRun     `json:"runs" doc:"the last first"`
-	Run     *ShownRun      `json:"run" doc:"the one that is shown; null if there is none"`
-	Before  *ShownRun      `json:"before" doc:"the one that it is compared with; null if there is none"`
-	Deltas  []bench.Delta  `json:"deltas" doc:"how they differ"`
-	Running *BenchProgress `json:"running" doc:"begun from the page; null if none is"`
-	Failed  string         `json:"failed" doc:"why the last run that was begun from the page came to nothing"`
+	Answer  Answer           `json:"answer"`
+	Dir     string           `json:"dir" doc:"directory of the node that has the runs"`
+	Runs    []BenchRun       `json:"runs" doc:"the last first"`
+	Run     *ShownRun        `json:"run" doc:"the one that is shown; null if there is none"`
+	Before  *ShownRun        `json:"before" doc:"the one that it is compared with; null if there is none"`
+	Deltas  []loadtest.Delta `json:"deltas" doc:"how they differ"`
+	Running *BenchProgress   `json:"running" doc:"begun from the page; null if none is"`
+	Failed  string           `json:"failed" doc:"why the last run that was begun from the page came to nothing"`
 }
 
 // A ShownRun is a saved run with all that it has measured.
 type ShownRun struct {
 	Name string `json:"name"`
-	bench.Result
+	loadtest.Result
 }
 
 // A BenchRun is a saved run in a line.
@@ -62,7 +62,7 @@ type savedRun struct {
 // is the last one, and if before is empty, the one of its kind before that. Nothing but regular
 // files of that directory is read.
 func (p *Pages) Bench(dir, run, before string) (Bench, error) {
-	page := Bench{Dir: dir, Runs: []BenchRun{}, Deltas: []bench.Delta{}}
+	page := Bench{Dir: dir, Runs: []BenchRun{}, Deltas: []loadtest.Delta{}}
 	page.Running, page.Failed = p.bench.progress()
 	root, err := os.OpenRoot(dir)
 	switch {
@@ -84,7 +84,7 @@ func (p *Pages) Bench(dir, run, before string) (Bench, error) {
 		page.Before = readRun(root.FS(), comparedWith(page.Runs, i, before))
 	}
 	if page.Run != nil && page.Before != nil {
-		page.Deltas = bench.Compare(page.Before.Result, page.Run.Result)
+		page.Deltas = loadtest.Compare(page.Before.Result, page.Run.Result)
 	}
 	page.Answer = aboutBench(run, page.Run, page.Before)
 	return page, nil
@@ -148,7 +148,7 @@ func readRun(dir fs.FS, name string) *ShownRun {
 	if err != nil {
 		return nil
 	}
-	r, err := bench.Parse(file)
+	r, err := loadtest.Parse(file)
 	if err != nil || r.Kind == "" {
 		return nil
 	}

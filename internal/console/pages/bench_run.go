@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/bench"
-	"ottla/internal/machine"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/admin/loadtest"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/sysinfo"
 )
 
 // What a run that is begun from the page may cost at most.
@@ -67,7 +67,7 @@ type benches struct {
 // A benchRun is one that is running.
 type benchRun struct {
 	order BenchOrder
-	run   *bench.Run
+	run   *loadtest.Run
 	stop  context.CancelFunc
 }
 
@@ -105,7 +105,7 @@ func (p *Pages) BeginBench(ctx context.Context, dir string, order BenchOrder) er
 		return fmt.Errorf("make a client: %w", err)
 	}
 	running, stop := context.WithCancel(context.Background())
-	r := &benchRun{order, bench.NewRun(), stop}
+	r := &benchRun{order, loadtest.NewRun(), stop}
 	b := &p.bench
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -153,11 +153,11 @@ func (o *BenchOrder) options() ([]kgo.Opt, error) {
 	if o.Records < 1 || o.Size < 1 || o.Size > maxBenchSize || o.Records > maxBenchBytes/int64(o.Size) {
 		return nil, &RefusedError{fmt.Sprintf("a run may write up to 4 GiB, in records of 1 to %d bytes; ottla bench has no such limit", maxBenchSize)}
 	}
-	opts, err := ask.Acks(o.Acks)
+	opts, err := admin.Acks(o.Acks)
 	if err != nil {
 		return nil, &RefusedError{"acks: " + err.Error()}
 	}
-	codec, err := ask.Compression(o.Compression)
+	codec, err := admin.Compression(o.Compression)
 	if err != nil {
 		return nil, &RefusedError{"compression: " + err.Error()}
 	}
@@ -168,11 +168,11 @@ func (o *BenchOrder) options() ([]kgo.Opt, error) {
 // busy returns a [RefusedError] if this broker has too much to do for a run.
 func busy(ctx context.Context) error {
 	const look = 300 * time.Millisecond
-	before, cores := machine.CPU()
+	before, cores := sysinfo.CPU()
 	if err := sleep.For(ctx, look); err != nil {
 		return err
 	}
-	after, _ := machine.CPU()
+	after, _ := sysinfo.CPU()
 	if share := (after - before).Seconds() / look.Seconds() / cores; share > busyFrom {
 		return &RefusedError{fmt.Sprintf("this broker is busy: it uses %.0f %% of its processors, and its clients would suffer", share*100)}
 	}
@@ -194,17 +194,17 @@ func (p *Pages) runBench(ctx context.Context, client *kgo.Client, dir string, r 
 	creating, created := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer created()
 	if made, err := admin.CreateTopic(creating, benchPartitions, -1, retention, topic); err != nil {
-		return ask.Failed("create topic "+topic, err, made.ErrMessage, "")
+		return admin.Failed("create topic "+topic, err, made.ErrMessage, "")
 	}
 	defer func() {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 		defer cancel()
 		err = errors.Join(err, deleteTopic(ending, admin, topic))
 	}()
-	load := bench.Load{Records: r.order.Records, Warmup: benchWarmup, Value: bench.Letters(r.order.Size, 0)}
+	load := loadtest.Load{Records: r.order.Records, Warmup: benchWarmup, Value: loadtest.Letters(r.order.Size, 0)}
 	sending, cancel := context.WithTimeout(ctx, maxBenchTime)
 	defer cancel()
-	load.Send(sending, r.run, func(value []byte, due time.Time, m *bench.Meter) {
+	load.Send(sending, r.run, func(value []byte, due time.Time, m *loadtest.Meter) {
 		client.Produce(ctx, &kgo.Record{Topic: topic, Value: value}, func(record *kgo.Record, err error) {
 			if err != nil {
 				m.Fail(err)
@@ -224,12 +224,12 @@ func (p *Pages) runBench(ctx context.Context, client *kgo.Client, dir string, r 
 	result.Kind, result.Topic, result.Partitions = "produce", topic, benchPartitions
 	result.Settings = map[string]string{"records": strconv.FormatInt(r.order.Records, 10), "size": strconv.Itoa(r.order.Size), "throughput": "-1",
 		"warmup": benchWarmup.String(), "acks": r.order.Acks, "compression.type": r.order.Compression}
-	return bench.Save(dir, &result, m)
+	return loadtest.Save(dir, &result, m)
 }
 
 func deleteTopic(ctx context.Context, admin *kadm.Client, topic string) error {
 	if _, err := admin.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return ask.Failed("delete topic "+topic, err, "", "")
+		return admin.Failed("delete topic "+topic, err, "", "")
 	}
 	return nil
 }

@@ -3,13 +3,13 @@ package pages
 import (
 	"context"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // Brokers is the page of the brokers.
 type Brokers struct {
-	Answer  Answer       `json:"answer"`
-	Brokers []ask.Broker `json:"brokers"`
+	Answer  Answer         `json:"answer"`
+	Brokers []admin.Broker `json:"brokers"`
 }
 
 // Brokers lists the brokers.
@@ -22,8 +22,8 @@ func (p *Pages) Brokers(ctx context.Context) (Brokers, error) {
 
 // Balance says how evenly the brokers are loaded, and what was done about it.
 type Balance struct {
-	ask.BalanceStatus
-	Moved []ask.Move `json:"moved" doc:"the last first"`
+	admin.BalanceStatus
+	Moved []admin.Move `json:"moved" doc:"the last first"`
 }
 
 // Balance asks the active controller.

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/observe/health"
 )
 
 // A NewUser is a user to make. The page makes up the password, so that no answer has it.
@@ -32,15 +32,15 @@ func (p *Pages) CreateUser(ctx context.Context, _ string, u NewUser, dryRun bool
 		return c, err
 	}
 	if len(known) > 0 {
-		return c, ask.Failed("create user "+u.Name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", u.Name)+" gives the user a new password")
+		return c, admin.Failed("create user "+u.Name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", u.Name)+" gives the user a new password")
 	}
-	created := ask.User{Name: u.Name}
+	created := admin.User{Name: u.Name}
 	if !dryRun {
 		if created.Mechanisms, err = p.ask().SetPassword(ctx, u.Name, u.Password); err != nil {
 			return c, err
 		}
 	}
-	c.Result = []ask.User{created}
+	c.Result = []admin.User{created}
 	c.say("", "Creates the user "+u.Name+", and makes up a password.", "Created "+u.Name+".")
 	c.note("The password is shown once. Nobody can look it up later.")
 	return c, nil
@@ -59,7 +59,7 @@ func (p *Pages) DeleteUser(ctx context.Context, name string, typed Typed, dryRun
 	if err := typed.check(name, dryRun); err != nil {
 		return c, err
 	}
-	acls, err := p.ask().ACLs(ctx, ask.ACLFilter{Principal: userType + name})
+	acls, err := p.ask().ACLs(ctx, admin.ACLFilter{Principal: userType + name})
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 		return c, err
 	}
@@ -68,7 +68,7 @@ func (p *Pages) DeleteUser(ctx context.Context, name string, typed Typed, dryRun
 			return c, err
 		}
 	}
-	c.Result = []ask.Deleted{{Name: name}}
+	c.Result = []admin.Deleted{{Name: name}}
 	c.say(health.Warning, fmt.Sprintf("Deletes the password of %s, who cannot log in any more.", name), fmt.Sprintf("Deleted %s.", name))
 	c.note("Who is logged in stays so until the connection ends.")
 	if len(acls) > 0 {
@@ -79,7 +79,7 @@ func (p *Pages) DeleteUser(ctx context.Context, name string, typed Typed, dryRun
 
 // ACLs are those to create or delete.
 type ACLs struct {
-	ACLs []ask.ACL `json:"acls"`
+	ACLs []admin.ACL `json:"acls"`
 }
 
 func (a ACLs) check() error {
@@ -97,13 +97,13 @@ func (a ACLs) check() error {
 // CreateACLs allows or denies something.
 func (p *Pages) CreateACLs(ctx context.Context, _ string, wanted ACLs, dryRun bool) (Change, error) {
 	for i := range wanted.ACLs {
-		wanted.ACLs[i].Principal = ask.Principal(wanted.ACLs[i].Principal)
+		wanted.ACLs[i].Principal = admin.Principal(wanted.ACLs[i].Principal)
 	}
 	if err := wanted.check(); err != nil {
 		return Change{}, err
 	}
 	for _, l := range wanted.ACLs {
-		if err := ask.CheckPrincipal(l.Principal); err != nil {
+		if err := admin.CheckPrincipal(l.Principal); err != nil {
 			return Change{}, wrong("%s", err)
 		}
 	}
@@ -139,7 +139,7 @@ func (p *Pages) DeleteACLs(ctx context.Context, _ string, wanted ACLs, dryRun bo
 }
 
 // aboutACLs returns a change of ACLs, and what they say.
-func aboutACLs(dryRun bool, acls []ask.ACL, verb string) (c Change, says string) {
+func aboutACLs(dryRun bool, acls []admin.ACL, verb string) (c Change, says string) {
 	var commands, all []string
 	for _, r := range rulesOf(acls) {
 		commands = append(commands, "ottla "+quote.Words(r.command(verb)...))
@@ -207,14 +207,14 @@ func (p *Pages) LimitUser(ctx context.Context, _ string, l NewLimit, dryRun bool
 	c.say("", fmt.Sprintf("Ends the limit %s of %s.", l.Key, who), fmt.Sprintf("Ended the limit %s of %s.", l.Key, who))
 	if !op.Remove {
 		var err error
-		if op.Value, err = ask.ParseLimit(l.Value); err != nil {
+		if op.Value, err = admin.ParseLimit(l.Value); err != nil {
 			return Change{}, wrong("%s is no number; write such as 10M", l.Value)
 		}
 		c = newChange(dryRun, "ottla quota set --user "+quote.Words(l.User, l.Key+"="+l.Value))
 		says := fmt.Sprintf("%s may "+limits[l.Key]+" at each broker.", who, l.Value)
 		c.say("", "From then on "+says, "Now "+says)
 	}
-	quota := ask.Quota{User: l.User, Key: l.Key, Value: op.Value}
-	c.Result = []ask.Quota{quota}
+	quota := admin.Quota{User: l.User, Key: l.Key, Value: op.Value}
+	c.Result = []admin.Quota{quota}
 	return c, p.ask().AlterQuotas(ctx, quota, []kadm.AlterClientQuotaOp{op}, dryRun)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/observe/health"
 )
 
 // A Goal says where a group is to go on reading.
@@ -24,20 +24,20 @@ type Goal struct {
 }
 
 // rule returns the goal as the command line has it, and as its flag.
-func (g *Goal) rule() (rule ask.StartRule, flag string, err error) {
+func (g *Goal) rule() (rule admin.StartRule, flag string, err error) {
 	switch {
 	case g.Partition != nil && g.Topic == "":
 		return rule, "", wrong("partition %d of which topic? Name it", *g.Partition)
 	case g.To == "earliest":
-		return ask.StartRule{Kind: "start"}, "--to-earliest", nil
+		return admin.StartRule{Kind: "start"}, "--to-earliest", nil
 	case g.To == "latest":
-		return ask.StartRule{Kind: "end"}, "--to-latest", nil
+		return admin.StartRule{Kind: "end"}, "--to-latest", nil
 	case g.To == "offset" && g.Offset >= 0:
-		return ask.StartRule{Kind: "at", N: g.Offset}, fmt.Sprint("--to-offset=", g.Offset), nil
+		return admin.StartRule{Kind: "at", N: g.Offset}, fmt.Sprint("--to-offset=", g.Offset), nil
 	case g.To == "offset":
 		return rule, "", wrong("%d is no offset: write a number from 0 on", g.Offset)
 	case g.To == "time" && !g.Time.IsZero():
-		return ask.StartRule{Kind: "time", N: g.Time.UnixMilli()}, "--to-datetime=" + g.Time.UTC().Format(time.RFC3339Nano), nil
+		return admin.StartRule{Kind: "time", N: g.Time.UnixMilli()}, "--to-datetime=" + g.Time.UTC().Format(time.RFC3339Nano), nil
 	case g.To == "time":
 		return rule, "", wrong("to which time? Name it, as in 2026-01-02T15:04:05Z")
 	}
@@ -68,7 +68,7 @@ func (p *Pages) Seek(ctx context.Context, group string, goal Goal, dryRun bool) 
 		command = quote.Command("ottla group seek", where+" "+flag, group)
 	}
 	c := newChange(dryRun, command)
-	plan, err := p.ask().PlanSeek(ctx, group, set, ask.SeekGoal{Rule: rule})
+	plan, err := p.ask().PlanSeek(ctx, group, set, admin.SeekGoal{Rule: rule})
 	if err != nil {
 		return c, err
 	}
@@ -91,7 +91,7 @@ func (p *Pages) Seek(ctx context.Context, group string, goal Goal, dryRun bool) 
 
 // aboutSeek says what a group does not read, or reads again. Offsets are counted, of which there
 // may be a few more than records.
-func aboutSeek(plan []ask.Seek) string {
+func aboutSeek(plan []admin.Seek) string {
 	var skipped, again int64
 	fresh := 0
 	for _, s := range plan {
@@ -128,7 +128,7 @@ func (p *Pages) DeleteGroup(ctx context.Context, name string, typed Typed, dryRu
 		return c, err
 	}
 	if len(g.Members) > 0 {
-		return c, ask.Failed("delete group "+name, kerr.NonEmptyGroup, "it is "+g.State, ask.GroupHint(kerr.NonEmptyGroup, name))
+		return c, admin.Failed("delete group "+name, kerr.NonEmptyGroup, "it is "+g.State, admin.GroupHint(kerr.NonEmptyGroup, name))
 	}
 	if err := typed.check(name, dryRun); err != nil {
 		return c, err
@@ -145,10 +145,10 @@ func (p *Pages) DeleteGroup(ctx context.Context, name string, typed Typed, dryRu
 			committed++
 		}
 	}
-	c.Result = []ask.Deleted{{Name: name}}
+	c.Result = []admin.Deleted{{Name: name}}
 	c.say(health.Warning, fmt.Sprintf("Deletes the group %s, with what it has committed in %s, for good.", name, plural(committed, "partition")), fmt.Sprintf("Deleted the group %s.", name))
 	reset := "their auto.offset.reset"
-	if ask.IsShare(g.Type) {
+	if admin.IsShare(g.Type) {
 		reset = "the group's share.auto.offset.reset"
 	}
 	c.note("Members that come back begin where %s says, not where they were.", reset)

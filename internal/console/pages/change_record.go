@@ -8,17 +8,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/quote"
-	"ottla/internal/registry"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/schema/serde"
 )
 
 // A NewRecord is a record to write. Its partition is null if the key is to decide.
 type NewRecord struct {
-	Partition *int32             `json:"partition,omitempty"`
-	Key       *string            `json:"key"`
-	Value     *string            `json:"value"`
-	Headers   []ask.RecordHeader `json:"headers,omitempty"`
+	Partition *int32               `json:"partition,omitempty"`
+	Key       *string              `json:"key"`
+	Value     *string              `json:"value"`
+	Headers   []admin.RecordHeader `json:"headers,omitempty"`
 }
 
 // Produce writes a record to a topic.
@@ -54,7 +54,7 @@ func (p *Pages) Produce(ctx context.Context, topic string, r NewRecord, dryRun b
 		if err != nil {
 			return c, err
 		}
-		c.Result = ask.RecordOf(written, registry.Schemas{})
+		c.Result = admin.RecordOf(written, serde.Schemas{})
 		done = fmt.Sprintf("Wrote it to partition %d, offset %d.", written.Partition, written.Offset)
 	}
 	c.say("", fmt.Sprintf("Writes %s to %s.", what, where), done)
@@ -64,7 +64,7 @@ func (p *Pages) Produce(ctx context.Context, topic string, r NewRecord, dryRun b
 // write produces a record with a client of its own, so that none is left that remembers the topic.
 func (p *Pages) write(ctx context.Context, to Query, r NewRecord) (*kgo.Record, error) {
 	opts := append(p.client.Opts(), kgo.UnknownTopicRetries(1), kgo.RecordDeliveryTimeout(patience))
-	record := ask.Record{Topic: to.Topic, Partition: to.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers}.ToProduce()
+	record := admin.Record{Topic: to.Topic, Partition: to.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers}.ToProduce()
 	record.Timestamp = time.Now()
 	if to.Partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -75,5 +75,5 @@ func (p *Pages) write(ctx context.Context, to Query, r NewRecord) (*kgo.Record, 
 	}
 	defer client.Close()
 	err = client.ProduceSync(ctx, record).FirstErr()
-	return record, ask.Failed("write to "+to.Topic, err, "", "")
+	return record, admin.Failed("write to "+to.Topic, err, "", "")
 }

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
-	"ottla/internal/quote"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/observe/health"
 )
 
 // NewSettings has the new value of each setting; null gives it back to its default. Times and sizes
@@ -27,7 +27,7 @@ func (p *Pages) AlterTopic(ctx context.Context, name string, wanted NewSettings,
 	if _, err := p.Topic(ctx, name); err != nil {
 		return Change{}, err
 	}
-	r := ask.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}
+	r := admin.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}
 	before, err := p.ask().Settings(ctx, r, nil)
 	if err != nil {
 		return Change{}, err
@@ -43,7 +43,7 @@ type NewBrokerSettings struct {
 
 // AlterBrokers alters settings of brokers while they run.
 func (p *Pages) AlterBrokers(ctx context.Context, _ string, wanted NewBrokerSettings, dryRun bool) (Change, error) {
-	r, shown := ask.Resource{Kind: kmsg.ConfigResourceTypeBroker}, p.served.NodeID
+	r, shown := admin.Resource{Kind: kmsg.ConfigResourceTypeBroker}, p.served.NodeID
 	if wanted.Broker != nil {
 		shown = *wanted.Broker
 		r.Name = fmt.Sprint(shown)
@@ -56,7 +56,7 @@ func (p *Pages) AlterBrokers(ctx context.Context, _ string, wanted NewBrokerSett
 }
 
 // alter alters settings of a resource. before are those in effect.
-func (p *Pages) alter(ctx context.Context, r ask.Resource, before []ask.Setting, wanted NewSettings, dryRun bool) (Change, error) {
+func (p *Pages) alter(ctx context.Context, r admin.Resource, before []admin.Setting, wanted NewSettings, dryRun bool) (Change, error) {
 	if len(wanted.Configs) == 0 {
 		return Change{}, wrong("nothing to alter: name a setting")
 	}
@@ -67,7 +67,7 @@ func (p *Pages) alter(ctx context.Context, r ask.Resource, before []ask.Setting,
 			resets = append(resets, key)
 			continue
 		}
-		value, err := ask.FromHuman(r.Kind, key, *text)
+		value, err := admin.FromHuman(r.Kind, key, *text)
 		if err != nil {
 			return Change{}, wrong("%s: %s", key, err)
 		}
@@ -98,7 +98,7 @@ func (p *Pages) alter(ctx context.Context, r ask.Resource, before []ask.Setting,
 	var would, did []string
 	for _, change := range changes {
 		was, next := "", text(change.New)
-		if i := slices.IndexFunc(before, func(s ask.Setting) bool { return s.Key == change.Key }); i >= 0 && before[i].Value != nil {
+		if i := slices.IndexFunc(before, func(s admin.Setting) bool { return s.Key == change.Key }); i >= 0 && before[i].Value != nil {
 			was = "; it is " + cmp.Or(inWords(change.Key, *before[i].Value), "empty")
 			if change.New == nil {
 				next = beneath(before[i], of[0])
@@ -121,7 +121,7 @@ func (p *Pages) alter(ctx context.Context, r ask.Resource, before []ask.Setting,
 
 // beneath returns the value that holds once a setting is taken away from a layer: topic, broker or
 // cluster. It is empty if that is not known.
-func beneath(s ask.Setting, layer string) string {
+func beneath(s admin.Setting, layer string) string {
 	for _, synonym := range s.Synonyms { // the strongest first, as "file log.retention.ms=1000"
 		if where, pair, _ := strings.Cut(synonym, " "); where != layer {
 			_, value, _ := strings.Cut(pair, "=")

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
-	"ottla/internal/quote"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/quote"
+	"ottla/internal/base/sleep"
+	"ottla/internal/observe/health"
 )
 
 // A NewTopic is a topic to create. If partitions or replicas are 0, the brokers' settings
@@ -38,7 +38,7 @@ func (p *Pages) CreateTopic(ctx context.Context, _ string, t NewTopic, dryRun bo
 	}
 	configs := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
-		value, err := ask.FromHuman(kmsg.ConfigResourceTypeTopic, key, t.Configs[key])
+		value, err := admin.FromHuman(kmsg.ConfigResourceTypeTopic, key, t.Configs[key])
 		if err != nil {
 			return Change{}, wrong("%s: %s", key, err)
 		}
@@ -52,12 +52,12 @@ func (p *Pages) CreateTopic(ctx context.Context, _ string, t NewTopic, dryRun bo
 		}
 		return n
 	}
-	req := ask.CreateRequest([]string{t.Name}, orDefault(t.Partitions), int16(orDefault(int32(t.Replicas))), configs)
+	req := admin.CreateRequest([]string{t.Name}, orDefault(t.Partitions), int16(orDefault(int32(t.Replicas))), configs)
 	req.ValidateOnly = dryRun
 	created, err := p.ask().CreateTopics(ctx, req, false)
 	switch {
 	case errors.Is(err, kerr.TopicAlreadyExists):
-		return c, ask.Failed("create topic "+t.Name, err, "", "choose another name")
+		return c, admin.Failed("create topic "+t.Name, err, "", "choose another name")
 	case err != nil:
 		return c, err
 	}
@@ -126,7 +126,7 @@ func (p *Pages) AddPartitions(ctx context.Context, name string, wanted MoreParti
 	if err != nil {
 		return c, err
 	}
-	added := ask.PartitionsAdded{Topic: name, Before: len(t.Partitions), After: wanted.Partitions, DryRun: dryRun}
+	added := admin.PartitionsAdded{Topic: name, Before: len(t.Partitions), After: wanted.Partitions, DryRun: dryRun}
 	if err := p.ask().AddPartitions(ctx, added); err != nil {
 		return c, err
 	}
@@ -160,7 +160,7 @@ func (p *Pages) DeleteTopic(ctx context.Context, name string, typed Typed, dryRu
 	for _, partition := range t.Partitions {
 		offsets += max(partition.End-partition.Start, 0)
 	}
-	c.Result = []ask.Deleted{{Name: name}}
+	c.Result = []admin.Deleted{{Name: name}}
 	c.say(health.Warning, fmt.Sprintf("Deletes %s with %s in %s, for good.", name, plural(int(offsets), "record"), plural(len(t.Partitions), "partition")), "Deleted "+name+".")
 	if len(t.Groups) > 0 {
 		var readers []string

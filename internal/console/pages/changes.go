@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"ottla/internal/health"
+	"ottla/internal/observe/health"
 )
 
 // A Change is something that a page has the cluster do, or, as a preview, would have it do. Each

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
+	"ottla/internal/admin"
+	"ottla/internal/observe/health"
 )
 
 // Groups is the page of all groups.
@@ -20,7 +20,7 @@ type Groups struct {
 
 // A Group is a group in a line.
 type Group struct {
-	ask.Group
+	admin.Group
 	Topics     []string  `json:"topics" doc:"that it reads"`
 	Members    int       `json:"members"`
 	Lag        int64     `json:"lag" doc:"records behind, over all partitions whose lag is known; -1 if there is none"`
@@ -38,7 +38,7 @@ func (p *Pages) Groups(ctx context.Context) (Groups, error) {
 		}
 		page := Groups{Groups: make([]Group, 0, len(all.groups))}
 		for _, g := range all.groups {
-			row := Group{Group: ask.Group{Name: g.Name, Type: g.Type, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator},
+			row := Group{Group: admin.Group{Name: g.Name, Type: g.Type, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator},
 				Topics: []string{}, Members: len(g.Members), Lag: g.Lag, LagSeconds: g.LagSeconds, Behind: isBehind(g.LagSeconds), History: p.history.ofGroup(g.Name)}
 			for _, partition := range g.Partitions { // sorted by topic
 				if n := len(row.Topics); n == 0 || row.Topics[n-1] != partition.Topic {
@@ -55,13 +55,13 @@ func (p *Pages) Groups(ctx context.Context) (Groups, error) {
 
 // A GroupPartition is a partition as a group reads it.
 type GroupPartition struct {
-	ask.GroupPartition
+	admin.GroupPartition
 	History []float32 `json:"history" doc:"lag_seconds over the last hour, -1 where unknown; empty for what is beyond 10,000 partitions"`
 }
 
 // A GroupDetail is the page of a group.
 type GroupDetail struct {
-	ask.GroupDetail
+	admin.GroupDetail
 	Partitions  []GroupPartition `json:"partitions"`
 	Answer      Answer           `json:"answer"`
 	Stuck       []health.Stuck   `json:"stuck" doc:"partitions in which it does not get on, the longest first"`
@@ -75,7 +75,7 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 	if err != nil {
 		return GroupDetail{}, err
 	}
-	i := slices.IndexFunc(all.groups, func(g ask.GroupDetail) bool { return g.Name == name })
+	i := slices.IndexFunc(all.groups, func(g admin.GroupDetail) bool { return g.Name == name })
 	switch {
 	case i < 0 && all.missing:
 		return GroupDetail{}, fmt.Errorf("group %s is not known to the brokers that answer; others do not", name)
@@ -93,7 +93,7 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 
 // readings yields how far groups with members have read their partitions. It leaves out share
 // groups: one delayed record holds their start offset while they get on.
-func readings(groups []ask.GroupDetail) iter.Seq[health.Reading] {
+func readings(groups []admin.GroupDetail) iter.Seq[health.Reading] {
 	return func(yield func(health.Reading) bool) {
 		for _, g := range groups {
 			for _, p := range g.Partitions {
@@ -108,14 +108,14 @@ func readings(groups []ask.GroupDetail) iter.Seq[health.Reading] {
 
 // A groupList has all groups, by name.
 type groupList struct {
-	groups  []ask.GroupDetail
+	groups  []admin.GroupDetail
 	missing bool // those of brokers that do not answer
 }
 
 // details describes all groups, and adds how far they are behind to the history.
 func (p *Pages) details(ctx context.Context) (groupList, error) {
 	return remember(ctx, &p.memory, "group details", func(ctx context.Context) (groupList, error) {
-		listed, missing := ask.Groups(ctx, p.admin())
+		listed, missing := admin.Groups(ctx, p.admin())
 		if len(listed) == 0 {
 			return groupList{}, missing
 		}

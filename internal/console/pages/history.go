@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/ask"
-	"ottla/internal/sleep"
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
 )
 
 const (
@@ -76,7 +76,7 @@ func (h *history) ofGroup(name string) []float32 {
 }
 
 // ofPartitions returns the history of each partition that a group reads, in their order.
-func (h *history) ofPartitions(g *ask.GroupDetail) [][]float32 {
+func (h *history) ofPartitions(g *admin.GroupDetail) [][]float32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	out := make([][]float32, len(g.Partitions))
@@ -113,7 +113,7 @@ func (p *Pages) Watch(ctx context.Context) {
 }
 
 // addBrokers takes in what the brokers bear.
-func (h *history) addBrokers(now time.Time, brokers []ask.BrokerLoad) {
+func (h *history) addBrokers(now time.Time, brokers []admin.BrokerLoad) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.goOn(now)
@@ -131,7 +131,7 @@ func (h *history) addBrokers(now time.Time, brokers []ask.BrokerLoad) {
 
 // addGroups takes in how far groups are behind. That also counts for looks that were left out since
 // the last one.
-func (h *history) addGroups(now time.Time, groups []ask.GroupDetail) {
+func (h *history) addGroups(now time.Time, groups []admin.GroupDetail) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.goOn(now)

@@ -19,16 +19,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
-	"ottla/internal/registry"
+	"ottla/internal/admin"
+	"ottla/internal/observe/health"
+	"ottla/internal/schema/serde"
 )
 
 // Pages are those of one cluster. All methods may be called by many goroutines.
 type Pages struct {
 	client   *kgo.Client
-	address  func() string      // see Open
-	registry *registry.Registry // nil for none
+	address  func() string   // see Open
+	registry *serde.Registry // nil for none
 	served   Served
 	memory   memory
 	history  history
@@ -47,11 +47,11 @@ type Served struct {
 // records are shown as text, or empty. The pages connect when something is asked for, with dial, or
 // net.Dialer if that is nil, and log in if login is not. The caller closes them.
 func Open(address func() string, dial dialFunc, login sasl.Mechanism, schemaRegistry string, by Served) (*Pages, error) {
-	schemas, err := registry.Open(schemaRegistry)
+	schemas, err := serde.Open(schemaRegistry)
 	if err != nil {
 		return nil, fmt.Errorf("ottla.console.schema.registry.url: %w", err)
 	}
-	opts := append(ask.ClientOptions(by.Version), kgo.ClientID("ottla-console"), kgo.SeedBrokers(anyBroker), kgo.Dialer(dialer(address, dial)),
+	opts := append(admin.ClientOptions(by.Version), kgo.ClientID("ottla-console"), kgo.SeedBrokers(anyBroker), kgo.Dialer(dialer(address, dial)),
 		kgo.MetadataMinAge(metadataAge), kgo.RetryTimeout(patience), kgo.RequestTimeoutOverhead(patience))
 	if login != nil {
 		opts = append(opts, kgo.SASL(login))
@@ -99,7 +99,7 @@ const metadataAge = 100 * time.Millisecond
 // patience is how long an answer of the cluster may take.
 const patience = 5 * time.Second
 
-func (p *Pages) ask() *ask.Cluster { return ask.New(p.client, patience) }
+func (p *Pages) ask() *admin.Cluster { return admin.New(p.client, patience) }
 
 func (p *Pages) admin() *kadm.Client { return kadm.NewClient(p.client) }
 
@@ -111,8 +111,8 @@ func (e *NotFoundError) Error() string { return "there is no " + e.What + " " + 
 // An Overview is the first page.
 type Overview struct {
 	Served
-	ask.ClusterStatus
-	ask.ClusterHealth
+	admin.ClusterStatus
+	admin.ClusterHealth
 	Summary string `json:"summary"`
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/ask"
-	"ottla/internal/health"
+	"ottla/internal/admin"
+	"ottla/internal/observe/health"
 )
 
 // TestMemory: however many ask, the cluster is asked once a second, or more rarely if it has many
@@ -95,10 +95,10 @@ func TestHistory(t *testing.T) {
 	var h history
 	begin := time.Unix(1_800_000_000, 0)
 	look := func(steps int, in float64) {
-		h.addBrokers(begin.Add(time.Duration(steps)*step), []ask.BrokerLoad{{In: in, Cores: 1, P99: 2 * in}, {In: in, Cores: 1, P99: in}})
+		h.addBrokers(begin.Add(time.Duration(steps)*step), []admin.BrokerLoad{{In: in, Cores: 1, P99: 2 * in}, {In: in, Cores: 1, P99: in}})
 	}
 	groups := func(steps int, lag float64) {
-		h.addGroups(begin.Add(time.Duration(steps)*step), []ask.GroupDetail{{Name: "g", LagSeconds: &lag, Partitions: []ask.GroupPartition{{Topic: "t", Partition: 1, LagSeconds: &lag}}}})
+		h.addGroups(begin.Add(time.Duration(steps)*step), []admin.GroupDetail{{Name: "g", LagSeconds: &lag, Partitions: []admin.GroupPartition{{Topic: "t", Partition: 1, LagSeconds: &lag}}}})
 	}
 	check := func(what string, got []float32, want ...float32) {
 		t.Helper()
@@ -116,7 +116,7 @@ func TestHistory(t *testing.T) {
 	check("received", known(&h.brokers.received), -1, 2, -1, 4, 6, 8)
 	check("p99", known(&h.brokers.p99), -1, 2, -1, 4, 6, 8)
 	check("lag", h.ofGroup("g"), -1, 5, -1, 6, 7, 7)
-	check("lag of a partition", h.ofPartitions(&ask.GroupDetail{Name: "g", Partitions: []ask.GroupPartition{{Topic: "t", Partition: 1}}})[0], -1, 5, -1, 6, 7, 7)
+	check("lag of a partition", h.ofPartitions(&admin.GroupDetail{Name: "g", Partitions: []admin.GroupPartition{{Topic: "t", Partition: 1}}})[0], -1, 5, -1, 6, 7, 7)
 	look(points+4, 2)
 	if len(h.groups)+len(h.partitions) != 0 {
 		t.Errorf("%d groups and %d partitions are remembered", len(h.groups), len(h.partitions))
@@ -134,11 +134,11 @@ func TestHistoryIsBounded(t *testing.T) {
 	var h history
 	before, lag := size(), 1.0
 	for i := range 2 * maxGroups {
-		g := ask.GroupDetail{Name: fmt.Sprintf("a group with a name of some length %d", i), LagSeconds: &lag}
+		g := admin.GroupDetail{Name: fmt.Sprintf("a group with a name of some length %d", i), LagSeconds: &lag}
 		for partition := range int32(2 * maxPartitions / maxGroups) {
-			g.Partitions = append(g.Partitions, ask.GroupPartition{Topic: "a topic", Partition: partition, LagSeconds: &lag})
+			g.Partitions = append(g.Partitions, admin.GroupPartition{Topic: "a topic", Partition: partition, LagSeconds: &lag})
 		}
-		h.addGroups(time.Unix(1_800_000_000, 0), []ask.GroupDetail{g})
+		h.addGroups(time.Unix(1_800_000_000, 0), []admin.GroupDetail{g})
 	}
 	if len(h.groups) != maxGroups || len(h.partitions) != maxPartitions {
 		t.Errorf("%d groups and %d partitions have a history", len(h.groups), len(h.partitions))
@@ -153,12 +153,12 @@ func TestHistoryIsBounded(t *testing.T) {
 func TestStuck(t *testing.T) {
 	var readers health.Readers
 	begin := time.Unix(1_800_000_000, 0)
-	at := func(name string, members int) ask.GroupDetail {
-		return ask.GroupDetail{Name: name, Members: make([]ask.GroupMember, members), Partitions: []ask.GroupPartition{{Topic: "t", Partition: 3, Committed: 6, Lag: 2}}}
+	at := func(name string, members int) admin.GroupDetail {
+		return admin.GroupDetail{Name: name, Members: make([]admin.GroupMember, members), Partitions: []admin.GroupPartition{{Topic: "t", Partition: 3, Committed: 6, Lag: 2}}}
 	}
 	end := begin.Add(health.StuckAfter)
 	for _, now := range []time.Time{begin, end} {
-		readers.Look(now, readings([]ask.GroupDetail{at("works", 1), at("at rest", 0)}))
+		readers.Look(now, readings([]admin.GroupDetail{at("works", 1), at("at rest", 0)}))
 	}
 	if got := readers.Stuck(end, "works"); len(got) != 1 || got[0].Committed != 6 || !got[0].Since.Equal(begin) {
 		t.Errorf("%+v", got)
@@ -182,11 +182,11 @@ func TestBatch(t *testing.T) {
 
 func TestAnswers(t *testing.T) {
 	ago := func(seconds float64) *float64 { return &seconds }
-	partition := func(leader int32, isr ...int32) ask.Partition {
-		return ask.Partition{Leader: leader, Replicas: []int32{1, 2, 3}, ISR: isr, MinISR: 2}
+	partition := func(leader int32, isr ...int32) admin.Partition {
+		return admin.Partition{Leader: leader, Replicas: []int32{1, 2, 3}, ISR: isr, MinISR: 2}
 	}
 	topic := func(partitions ...ask.Partition) Answer {
-		return aboutTopic(ask.TopicDetail{Partitions: partitions})
+		return aboutTopic(admin.TopicDetail{Partitions: partitions})
 	}
 	for _, test := range []struct {
 		got  Answer
@@ -196,15 +196,15 @@ func TestAnswers(t *testing.T) {
 		{topic(partition(1, 1, 2), partition(2, 2, 3, 1)), "warning It can be read and written. 1 of 2 partitions lacks a replica that is in sync. Not in sync: broker 3."},
 		{topic(partition(1, 1)), "critical 1 of 1 partition refuses writes with acks=all: too few replicas are in sync. Not in sync: broker 2 and broker 3."},
 		{topic(partition(-1, 1), partition(-1, 1)), "critical 2 of 2 partitions cannot be read or written: no leader answers. Not in sync: broker 2 and broker 3."},
-		{aboutTopics([]ask.Topic{{Name: "a", Offline: 1}, {Name: "b", UnderReplicated: 1}}), "critical Parts of a cannot be read or written."},
-		{aboutGroups([]Group{{Group: ask.Group{Name: "a"}, LagSeconds: ago(900), Behind: true}, {LagSeconds: ago(1)}}, false), "warning a is 15 min behind."},
+		{aboutTopics([]admin.Topic{{Name: "a", Offline: 1}, {Name: "b", UnderReplicated: 1}}), "critical Parts of a cannot be read or written."},
+		{aboutGroups([]Group{{Group: admin.Group{Name: "a"}, LagSeconds: ago(900), Behind: true}, {LagSeconds: ago(1)}}, false), "warning a is 15 min behind."},
 		{aboutGroups(nil, true), "warning Not all groups are here: those of brokers that do not answer are missing."},
-		{aboutGroup(ask.GroupDetail{State: "NotReady", MissingTopics: []string{"a"}}, nil), "warning It cannot run: topic a is missing."},
-		{aboutGroup(ask.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []ask.GroupPartition{{LagSeconds: ago(3)}}}, nil), "It keeps up: 3.0 s behind."},
-		{aboutGroup(ask.GroupDetail{LagSeconds: ago(0), Partitions: []ask.GroupPartition{{LagSeconds: ago(0)}, {Lag: -1}}}, nil), "warning How far it is behind is not known in 1 of 2 partitions."},
-		{aboutGroup(ask.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []ask.GroupPartition{{Lag: 2, LagSeconds: ago(3)}, {Lag: -1}}}, nil), "warning How far it is behind is not known in 1 of 2 partitions."},
-		{aboutBrokers([]ask.Broker{{ID: 1, State: "up"}, {ID: 2, State: "fenced"}, {ID: 3, State: "silent"}}), "critical 1 of 3 brokers is in service. Not there: broker 2 and broker 3."},
-		{aboutSettings([]Setting{{Setting: ask.Setting{Source: "file"}}, {Setting: ask.Setting{Source: "default"}}}, nil), "1 setting is set, the others have their defaults."},
+		{aboutGroup(admin.GroupDetail{State: "NotReady", MissingTopics: []string{"a"}}, nil), "warning It cannot run: topic a is missing."},
+		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{LagSeconds: ago(3)}}}, nil), "It keeps up: 3.0 s behind."},
+		{aboutGroup(admin.GroupDetail{LagSeconds: ago(0), Partitions: []admin.GroupPartition{{LagSeconds: ago(0)}, {Lag: -1}}}, nil), "warning How far it is behind is not known in 1 of 2 partitions."},
+		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{Lag: 2, LagSeconds: ago(3)}, {Lag: -1}}}, nil), "warning How far it is behind is not known in 1 of 2 partitions."},
+		{aboutBrokers([]admin.Broker{{ID: 1, State: "up"}, {ID: 2, State: "fenced"}, {ID: 3, State: "silent"}}), "critical 1 of 3 brokers is in service. Not there: broker 2 and broker 3."},
+		{aboutSettings([]Setting{{Setting: admin.Setting{Source: "file"}}, {Setting: admin.Setting{Source: "default"}}}, nil), "1 setting is set, the others have their defaults."},
 	} {
 		got := test.got.Text
 		if test.got.Severity != "" {

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 	"ottla/internal/record"
-	"ottla/internal/registry"
+	"ottla/internal/schema/serde"
 )
 
 const (
@@ -48,14 +48,14 @@ func (q *Query) matches(r *kgo.Record) bool {
 
 // A Batch is a part of the answer to a Query.
 type Batch struct {
-	Records []ask.Record `json:"records" doc:"the newest first; at most 200"`
-	Read    int64        `json:"read" doc:"records that were read for it"`
-	Found   int64        `json:"found" doc:"records that match; those that are not here did not fit"`
-	Skipped int64        `json:"skipped" doc:"records that a tail did not read, since more come than it can read"`
-	Until   *time.Time   `json:"until,omitempty" doc:"a search has read everything since then"`
-	Left    int64        `json:"left" doc:"offsets that a search has yet to read"`
-	Silent  []int32      `json:"silent" doc:"partitions that cannot be read now"`
-	Done    bool         `json:"done" doc:"it is the last"`
+	Records []admin.Record `json:"records" doc:"the newest first; at most 200"`
+	Read    int64          `json:"read" doc:"records that were read for it"`
+	Found   int64          `json:"found" doc:"records that match; those that are not here did not fit"`
+	Skipped int64          `json:"skipped" doc:"records that a tail did not read, since more come than it can read"`
+	Until   *time.Time     `json:"until,omitempty" doc:"a search has read everything since then"`
+	Left    int64          `json:"left" doc:"offsets that a search has yet to read"`
+	Silent  []int32        `json:"silent" doc:"partitions that cannot be read now"`
+	Done    bool           `json:"done" doc:"it is the last"`
 
 	// Next is where to go on if the connection breaks behind this batch.
 	Next Position `json:"-"`
@@ -65,7 +65,7 @@ type Batch struct {
 
 // add adds a record that matches.
 func (b *Batch) add(r *kgo.Record) {
-	record := ask.RecordOf(r, registry.Schemas{})
+	record := admin.RecordOf(r, serde.Schemas{})
 	b.Found++
 	b.Records = append(b.Records, record)
 	if b.size += sizeOf(&record); len(b.Records) > 2*batchRecords || b.size > 2*batchBytes {
@@ -75,7 +75,7 @@ func (b *Batch) add(r *kgo.Record) {
 
 // trim leaves the newest records for which a batch has room, and at least one.
 func (b *Batch) trim() {
-	slices.SortFunc(b.Records, func(x, y ask.Record) int { return y.Timestamp.Compare(x.Timestamp) })
+	slices.SortFunc(b.Records, func(x, y admin.Record) int { return y.Timestamp.Compare(x.Timestamp) })
 	b.size = 0
 	for i := range b.Records {
 		size := sizeOf(&b.Records[i])
@@ -88,7 +88,7 @@ func (b *Batch) trim() {
 }
 
 // sizeOf returns what a record holds, in bytes.
-func sizeOf(r *ask.Record) int {
+func sizeOf(r *admin.Record) int {
 	n := len(text(r.Key)) + len(r.KeyBytes) + len(text(r.Value)) + len(r.ValueBytes)
 	for _, h := range r.Headers {
 		n += len(h.Name) + len(text(h.Value)) + len(h.ValueBytes)
@@ -149,7 +149,7 @@ func (p *Pages) newReader(ctx context.Context, q Query) (*reader, error) {
 func (r *reader) refresh(ctx context.Context) error {
 	m, err := r.admin().Metadata(ctx, r.query.Topic)
 	if err != nil {
-		return ask.Failed("ask for metadata", err, "", "")
+		return admin.Failed("ask for metadata", err, "", "")
 	}
 	t, ok := m.Topics[r.query.Topic]
 	if !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
@@ -180,8 +180,8 @@ func (r *reader) finish(ctx context.Context, b *Batch) {
 	for i := range b.Records {
 		shown := &b.Records[i]
 		readable, by := r.registry.Readable(ctx, shown.ToProduce())
-		shown.Key, shown.KeyBytes = ask.TextOrBytes(readable.Key)
-		shown.Value, shown.ValueBytes = ask.TextOrBytes(readable.Value)
+		shown.Key, shown.KeyBytes = admin.TextOrBytes(readable.Key)
+		shown.Value, shown.ValueBytes = admin.TextOrBytes(readable.Value)
 		shown.KeySchema, shown.ValueSchema = by.Key, by.Value
 		if b.size += sizeOf(shown); i > 0 && b.size > batchBytes {
 			b.Records = slices.Delete(b.Records, i, len(b.Records))
@@ -242,7 +242,7 @@ func (r *reader) fetchFrom(ctx context.Context, leader int32, partitions []int32
 	if leader < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
-	ctx, cancel := context.WithTimeout(ctx, ask.Wait)
+	ctx, cancel := context.WithTimeout(ctx, admin.Wait)
 	defer cancel()
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch, req.IsolationLevel, req.MaxBytes = -1, -1, 1, fetchBytes

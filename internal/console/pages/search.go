@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 const (

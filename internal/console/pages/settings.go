@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // Settings is the page of the brokers' settings.
@@ -20,7 +20,7 @@ type Settings struct {
 
 // A Setting is a setting with its default.
 type Setting struct {
-	ask.Setting
+	admin.Setting
 	Default *string          `json:"default" doc:"null if it has none or is a secret; key=value if it is another key's"`
 	Differs map[int32]string `json:"differs,omitempty" doc:"values of other brokers, by id"`
 }
@@ -30,7 +30,7 @@ func (p *Pages) Settings(ctx context.Context) (Settings, error) {
 	return remember(ctx, &p.memory, "settings", func(ctx context.Context) (page Settings, err error) {
 		brokers, err := p.admin().ListBrokers(ctx)
 		if err != nil {
-			return page, ask.Failed("list brokers", err, "", "")
+			return page, admin.Failed("list brokers", err, "", "")
 		}
 		page.Broker = p.shown(brokers.NodeIDs())
 		own, err := p.settingsOf(ctx, page.Broker)
@@ -64,14 +64,14 @@ func (p *Pages) shown(brokers []int32) int32 {
 }
 
 // settingsOf returns the settings of a broker with these keys, or all.
-func (p *Pages) settingsOf(ctx context.Context, broker int32, keys ...string) ([]ask.Setting, error) {
-	ctx, cancel := context.WithTimeout(ctx, ask.Wait)
+func (p *Pages) settingsOf(ctx context.Context, broker int32, keys ...string) ([]admin.Setting, error) {
+	ctx, cancel := context.WithTimeout(ctx, admin.Wait)
 	defer cancel()
-	return p.ask().Settings(ctx, ask.Resource{Kind: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(broker))}, keys)
+	return p.ask().Settings(ctx, admin.Resource{Kind: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(broker))}, keys)
 }
 
 // compare notes which settings another broker has otherwise. Both lists are sorted by key.
-func compare(settings []Setting, broker int32, others []ask.Setting) {
+func compare(settings []Setting, broker int32, others []admin.Setting) {
 	values := make(map[string]*string, len(others))
 	for _, s := range others {
 		values[s.Key] = s.Value
@@ -90,7 +90,7 @@ func compare(settings []Setting, broker int32, others []ask.Setting) {
 }
 
 // withDefaults adds the defaults, which are the weakest synonyms.
-func withDefaults(settings []ask.Setting) []Setting {
+func withDefaults(settings []admin.Setting) []Setting {
 	out := make([]Setting, 0, len(settings))
 	for _, s := range settings {
 		row := Setting{Setting: s}

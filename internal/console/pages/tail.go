@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/ask"
+	"ottla/internal/admin"
 )
 
 // Topics is the page of all topics.
@@ -21,7 +21,7 @@ type Topics struct {
 
 // A Topic is a topic with those who read it.
 type Topic struct {
-	ask.Topic
+	admin.Topic
 	Groups []Reader `json:"groups" doc:"the one furthest behind first; null if unknown"`
 }
 
@@ -39,7 +39,7 @@ func (p *Pages) Topics(ctx context.Context) (Topics, error) {
 	return remember(ctx, &p.memory, "topics", func(ctx context.Context) (Topics, error) {
 		topics, err := p.admin().ListTopicsWithInternal(ctx)
 		if err != nil {
-			return Topics{}, ask.Failed("list topics", err, "", "")
+			return Topics{}, admin.Failed("list topics", err, "", "")
 		}
 		rows, err := p.ask().Topics(ctx, topics.Sorted())
 		if err != nil {
@@ -59,7 +59,7 @@ func (p *Pages) Topics(ctx context.Context) (Topics, error) {
 }
 
 // readers returns the groups that read a topic, the one furthest behind first.
-func readers(topic string, groups []ask.GroupDetail) []Reader {
+func readers(topic string, groups []admin.GroupDetail) []Reader {
 	out := []Reader{}
 	for _, g := range groups {
 		r := Reader{Name: g.Name, Members: len(g.Members), Lag: -1}
@@ -86,7 +86,7 @@ func readers(topic string, groups []ask.GroupDetail) []Reader {
 
 // A TopicDetail is the page of a topic.
 type TopicDetail struct {
-	ask.TopicDetail
+	admin.TopicDetail
 	Answer      Answer    `json:"answer"`
 	Bytes       int64     `json:"bytes" doc:"of its replicas on the brokers' disks; -1 if unknown"`
 	RemoteBytes int64     `json:"remote_bytes" doc:"of its records in the object store"`
@@ -99,7 +99,7 @@ func (p *Pages) Topic(ctx context.Context, name string) (TopicDetail, error) {
 	return remember(ctx, &p.memory, "topic "+name, func(ctx context.Context) (page TopicDetail, err error) {
 		named, err := p.admin().ListTopicsWithInternal(ctx, name)
 		if err != nil {
-			return page, ask.Failed("list topics", err, "", "")
+			return page, admin.Failed("list topics", err, "", "")
 		}
 		found, ok := named[name]
 		if !ok || errors.Is(found.Err, kerr.UnknownTopicOrPartition) || errors.Is(found.Err, kerr.InvalidTopicException) {
@@ -117,7 +117,7 @@ func (p *Pages) Topic(ctx context.Context, name string) (TopicDetail, error) {
 		if err != nil {
 			return page, err
 		}
-		settings, err := p.ask().Settings(ctx, ask.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, nil)
+		settings, err := p.ask().Settings(ctx, admin.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, nil)
 		if err != nil {
 			return page, err
 		}

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // An assignment is a set of partitions by topic. Partitions are sorted and distinct, and no topic

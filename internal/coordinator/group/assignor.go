@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // The server-side assignors. Balance comes first. Then a member keeps the partitions that it has.

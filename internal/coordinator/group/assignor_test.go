@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // assignedTopic is the topic of a number.

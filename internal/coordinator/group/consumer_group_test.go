@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // TestRecordsOfOtherReleases: a coordinator before Kafka 4.1 left a record that is to be deleted.

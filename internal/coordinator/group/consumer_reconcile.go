@@ -3,7 +3,7 @@ package group
 import (
 	"maps"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // reconcile brings a member nearer to its target, as far as partitions allow that it or other

@@ -10,9 +10,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // describeForTest prints the group. All of it is durable.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // assignorName returns the assignor that most members prefer, or the default.

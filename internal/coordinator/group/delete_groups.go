@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/share"
-	"ottla/internal/uuid"
 )
 
 // deleteGroups deletes groups without members, and their offsets. If share groups are among them,

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/share"
-	"ottla/internal/uuid"
 )
 
 // deleteShareGroupOffsets has a share group without members forget how far it is in some topics. It

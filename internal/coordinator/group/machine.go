@@ -36,11 +36,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // An Op is a request about groups of this partition.

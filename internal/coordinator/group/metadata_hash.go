@@ -8,8 +8,8 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
-	"ottla/internal/uuid"
 )
 
 // A topicDigest is the digest of a topic as it was at some time.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // TestMetadataHash compares digests with those that testdata/GroupHash.java got from Apache Kafka

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
-	"ottla/internal/uuid"
 )
 
 // offsetCommit commits offsets: for a member of the current generation, or for any client if the

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // offsetFetch returns committed offsets: of the partitions that a group names, or of all if it

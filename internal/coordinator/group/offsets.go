@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // An offset is a committed offset, or one that waits for the end of its transaction.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
-	"ottla/internal/uuid"
 )
 
 // The property tests run clients against one machine. Some speak the classic protocol and join

@@ -3,9 +3,9 @@ package group
 import (
 	"encoding/hex"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 // Replay implements [runner.Machine].

@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/share"
-	"ottla/internal/uuid"
 )
 
 // A share group has its share-partitions initialised and deleted by share coordinators. It writes

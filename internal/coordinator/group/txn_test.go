@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
 )
 
 // A txnWorld is a world in which offsets are committed in transactions.

@@ -3,11 +3,11 @@ package runner
 import (
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
 )
 
 // A Machine is the state of one partition of the topic, and every rule about it. Op is what it can

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/sleep"
+	"ottla/internal/base/sleep"
 )
 
 // A partition is a led partition of the topic with its machine.

@@ -24,11 +24,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
 )
 
 // Options say what a Runner runs, and on what.

@@ -11,13 +11,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/runner/memlog"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
-	"ottla/internal/uuid"
 )
 
 // A ledger is a small transaction coordinator. A transaction that ends is prepared first, which

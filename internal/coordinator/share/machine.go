@@ -24,10 +24,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
-	"ottla/internal/uuid"
 )
 
 // A Machine is the share-partitions of one partition. It implements [runner.Machine].

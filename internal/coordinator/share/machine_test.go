@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
-	"ottla/internal/uuid"
 )
 
 var topicID = uuid.UUID{0: 't', 15: 1}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // A Key names a share-partition: a partition as one share group sees it.

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"ottla/internal/uuid"
+	"ottla/internal/base/uuid"
 )
 
 // A writer appends Kafka's primitive types to b. Source of the encodings: Kafka's protocol guide,

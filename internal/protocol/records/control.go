@@ -2,7 +2,7 @@
 
 package records
 
-import "ottla/internal/uuid"
+import "ottla/internal/base/uuid"
 
 // Values of KRaft's control records.
 

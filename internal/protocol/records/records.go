@@ -11,7 +11,7 @@
 // bytes they come from.
 package records
 
-//go:generate go run ./gen
+//go:generate go run ottla/tools/gen/records
 
 import (
 	"encoding/binary"

@@ -2,7 +2,7 @@
 
 package records
 
-import "ottla/internal/uuid"
+import "ottla/internal/base/uuid"
 
 // Records of __remote_log_metadata.
 

@@ -2,7 +2,7 @@
 
 package records
 
-import "ottla/internal/uuid"
+import "ottla/internal/base/uuid"
 
 // Keys and values of the records in __share_group_state.
 

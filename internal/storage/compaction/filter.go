@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // A Filter decides what is left of each batch of a log. They are given to it in order.

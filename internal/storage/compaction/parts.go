@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // A Part is a segment of a log that a round goes over.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ottla/internal/record"
-	"ottla/internal/segment"
+	"ottla/internal/storage/segment"
 )
 
 // Transactions tells which batches belong to aborted transactions, and which markers nobody needs

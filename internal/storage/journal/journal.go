@@ -22,7 +22,7 @@ import (
 	"slices"
 	"syscall"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // ErrFull says that a commit was not written, for want of room in the journal or on the disk. The

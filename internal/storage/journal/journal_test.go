@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 const testPath = "/journal"

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"ottla/internal/vfs"
+	"ottla/internal/base/vfs"
 )
 
 // A Stored is an entry in a journal's file.

@@ -1,0 +1,127 @@
+package admin
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/observe/health"
+	"ottla/internal/protocol"
+)
+
+// TestHealth joins what brokers say: one of them speaks for the cluster, each for itself, and for
+// Apache's the metadata do.
+func TestHealth(t *testing.T) {
+	partition := func(n, leader int32, isr ...int32) kadm.PartitionDetail {
+		return kadm.PartitionDetail{Topic: "t", Partition: n, Leader: leader, Replicas: []int32{1, 2}, ISR: isr}
+	}
+	m := kadm.Metadata{Cluster: "c", Controller: 1, Brokers: kadm.BrokerDetails{{NodeID: 1}, {NodeID: 2}}, Topics: kadm.TopicDetails{"t": {Topic: "t",
+		Partitions: kadm.PartitionDetails{0: partition(0, 1, 1, 2), 1: partition(1, 2, 2), 2: partition(2, -1)}}}}
+	ofNode := func(what string) health.Problem {
+		return health.Problem{Severity: health.Warning, What: what, OfNode: true}
+	}
+	ofCluster := health.Problem{Severity: health.Critical, What: "cluster"}
+	for _, test := range []struct {
+		name    string
+		answers []brokerAnswer
+		healthy bool
+		want    string
+	}{
+		{"all is well", []brokerAnswer{{}, {}}, true, ""},
+		{"a warning each", []brokerAnswer{{problems: []health.Problem{ofNode("1")}}, {problems: []health.Problem{ofNode("2")}}}, true, "1, 2"},
+		{"both tell of the cluster", []brokerAnswer{{problems: []health.Problem{ofNode("1"), ofCluster}}, {problems: []health.Problem{ofCluster}}}, false, "cluster, 1"},
+		{"one does not answer", []brokerAnswer{{}, {err: io.EOF}}, false, "Broker 2 does not answer"},
+		{"none of ottla's", []brokerAnswer{{err: io.EOF, foreign: true}, {err: io.EOF, foreign: true}}, false, "1 partition is offline, 1 partition is under-replicated"},
+	} {
+		h := judge(m, test.answers)
+		var got []string
+		for _, p := range h.Problems {
+			got = append(got, p.What)
+		}
+		if h.Healthy != test.healthy || strings.Join(got, ", ") != test.want {
+			t.Errorf("%s: healthy %v, problems %q", test.name, h.Healthy, got)
+		}
+	}
+	status := ClusterStatus{ClusterID: "c", Controller: 1, Brokers: 2, Topics: 1, Partitions: 3, Offline: 1, UnderReplicated: 2, NotPreferred: 1}
+	if diff := cmp.Diff(status, inTotal(m, 1)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// TestHealthOfQuorum: a controller that votes and is gone is a problem, told once. A broker tells
+// of it if it is the active controller, and the quorum's status always does.
+func TestHealthOfQuorum(t *testing.T) {
+	now := time.Now()
+	at := func(ago time.Duration) *time.Time { t := now.Add(-ago); return &t }
+	for _, test := range []struct {
+		name      string
+		lastFetch *time.Time // of controller 2
+		want      string
+	}{
+		{"it fetches", at(time.Second), ""},
+		{"it has not fetched for long", at(time.Minute), "Controller 2 has a vote and does not answer"},
+		{"it has never fetched", nil, "Controller 2 has a vote and does not answer"},
+	} {
+		quorum := QuorumStatus{Leader: 1, Replicas: []QuorumReplica{{ID: 1, Role: "leader", LastFetch: at(0)},
+			{ID: 2, Role: "follower", LastFetch: test.lastFetch}, {ID: 3, Role: "follower", LastFetch: at(0)}, {ID: 2, Role: "observer", LastFetch: at(0)}}}
+		for _, told := range []brokerAnswer{{}, {problems: quorum.problems(now)}} {
+			var got []string
+			h := judge(kadm.Metadata{}, []brokerAnswer{told})
+			h.add(quorum.problems(now))
+			for _, p := range h.Problems {
+				got = append(got, p.What)
+			}
+			if strings.Join(got, ", ") != test.want {
+				t.Errorf("%s: problems %q, want %q", test.name, got, test.want)
+			}
+		}
+	}
+}
+
+// TestLeaders: what leaders say counts for more than metadata that may be out of date.
+func TestLeaders(t *testing.T) {
+	detail := func(n, leader int32) kadm.PartitionDetail {
+		return kadm.PartitionDetail{Topic: "t", Partition: n, Leader: leader, Replicas: []int32{1, 2}, ISR: []int32{1, 2}}
+	}
+	topic := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: detail(0, 1), 1: detail(1, 2)}}
+	s := leaders{partitions: map[partition]leadership{}, silent: map[int32]bool{2: true}}
+	s.add(1, &protocol.DescribeReplicasResponse{Topics: []protocol.DescribeReplicasResponseTopic{{Topic: "t",
+		Partitions: []protocol.DescribeReplicasResponsePartition{{Followers: []protocol.DescribeReplicasResponseFollower{{BrokerID: 2}}}}}}})
+	s.correctMetadata(topic)
+	if row := inNumbers(topic); row.UnderReplicated != 1 || row.Offline != 1 {
+		t.Errorf("partition 0 lacks a replica, 1 its leader: %+v", row)
+	}
+}
+
+// TestLag: partitions that were committed half-way, past their end, and never, by a member and by
+// nobody; and one without a leader.
+func TestLag(t *testing.T) {
+	committed := kadm.OffsetResponses{}
+	for partition, at := range map[int32]int64{1: 30, 2: 120, 3: 7} {
+		committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: "t", Partition: partition, At: at, Metadata: "m"}})
+	}
+	lost := kadm.ListedOffset{Topic: "t", Partition: 3, Err: kerr.LeaderNotAvailable}
+	starts, ends := kadm.ListedOffsets{"t": {3: lost}, "other": {0: {Topic: "other"}}}, kadm.ListedOffsets{"t": {3: lost}, "other": {0: {Topic: "other", Offset: 5}}}
+	for _, partition := range []int32{0, 1, 2, 4} {
+		starts["t"][partition] = kadm.ListedOffset{Topic: "t", Partition: partition, Offset: 10}
+		ends["t"][partition] = kadm.ListedOffset{Topic: "t", Partition: partition, Offset: 100}
+	}
+	member := GroupMember{ID: "r-1", ClientID: "r", Host: "h", Assigned: map[string][]int32{"t": {1, 0}}}
+	g := GroupDetail{Lag: -1, Partitions: groupPartitions([]GroupMember{member}, committed)}
+	g.measure(starts, ends)
+	want := []GroupPartition{
+		{Topic: "t", Partition: 0, Committed: -1, End: 100, Lag: 90, unread: 10, MemberID: "r-1", ClientID: "r", Host: "h"},
+		{Topic: "t", Partition: 1, Committed: 30, End: 100, Lag: 70, unread: 30, MemberID: "r-1", ClientID: "r", Host: "h", Metadata: "m"},
+		{Topic: "t", Partition: 2, Committed: 120, End: 100, Lag: 0, unread: 120, Metadata: "m"},
+		{Topic: "t", Partition: 3, Committed: 7, End: -1, Lag: -1, Metadata: "m"},
+		{Topic: "t", Partition: 4, Committed: -1, End: 100, Lag: 90, unread: 10},
+	}
+	if diff := cmp.Diff(want, g.Partitions, cmp.AllowUnexported(GroupPartition{})); diff != "" || g.Lag != 250 {
+		t.Errorf("lag %d, want 250; %s", g.Lag, diff)
+	}
+}

@@ -1,0 +1,55 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// A ClusterStatus is a cluster in numbers.
+type ClusterStatus struct {
+	ClusterID       string `json:"cluster_id"`
+	Controller      int32  `json:"controller" doc:"the active one; -1 if none is known"`
+	Brokers         int    `json:"brokers"`
+	Topics          int    `json:"topics" doc:"internal ones not counted"`
+	Partitions      int    `json:"partitions"`
+	Offline         int    `json:"offline_partitions"`
+	UnderReplicated int    `json:"under_replicated_partitions"`
+	NotPreferred    int    `json:"not_preferred_leaders" doc:"partitions that another than their first replica leads"`
+}
+
+// Status counts what there is in the cluster.
+func (c *Cluster) Status(ctx context.Context) (ClusterStatus, error) {
+	m, err := c.admin.Metadata(ctx)
+	if err != nil {
+		return ClusterStatus{}, Failed("ask for metadata", err, "", "")
+	}
+	c.leaders(ctx, m.Brokers.NodeIDs()).correctMetadata(m.Topics.Sorted()...)
+	controller, err := c.activeController(ctx)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // which does not mean that there is none
+		return ClusterStatus{}, err
+	}
+	return inTotal(m, controller), nil
+}
+
+// inTotal counts what the metadata have.
+func inTotal(m kadm.Metadata, controller int32) ClusterStatus {
+	s := ClusterStatus{ClusterID: m.Cluster, Controller: controller, Brokers: len(m.Brokers)}
+	for _, t := range m.Topics {
+		if !t.IsInternal {
+			s.Topics++
+		}
+		row := inNumbers(t)
+		s.Partitions += row.Partitions
+		s.Offline += row.Offline
+		s.UnderReplicated += row.UnderReplicated
+		for _, p := range t.Partitions {
+			if p.Leader >= 0 && len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
+				s.NotPreferred++
+			}
+		}
+	}
+	return s
+}

@@ -1,0 +1,296 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// A Group is a group as `group list` prints it.
+type Group struct {
+	Name         string `json:"name"`
+	Type         string `json:"type" doc:"classic, consumer, share or streams; empty if the broker is too old to tell"`
+	State        string `json:"state" doc:"in Kafka's words, such as Stable or Empty"`
+	ProtocolType string `json:"protocol_type" doc:"consumer, connect or whatever the members call it; empty if no member ever joined"`
+	Coordinator  int32  `json:"coordinator" doc:"the broker that looks after it"`
+}
+
+// Groups asks every broker for the groups that it coordinates. It returns those of the brokers
+// that answer, and an error that names the others.
+func Groups(ctx context.Context, adm *kadm.Client) (kadm.ListedGroups, error) {
+	groups, err := adm.ListGroups(ctx)
+	var silent *kadm.ShardErrors
+	if !errors.As(err, &silent) {
+		return groups, Failed("list groups", err, "", "")
+	}
+	var errs []error
+	for _, e := range silent.Errs {
+		errs = append(errs, Failed(fmt.Sprintf("list groups of broker %d", e.Broker.NodeID), e.Err, "", "see: ottla cluster health"))
+	}
+	return groups, errors.Join(errs...)
+}
+
+// A GroupDetail is a group as `group describe` prints it.
+type GroupDetail struct {
+	Name         string           `json:"name"`
+	Type         string           `json:"type" doc:"classic, consumer, share or streams; empty if the broker is too old to tell"`
+	State        string           `json:"state" doc:"in Kafka's words, such as Stable or Empty"`
+	ProtocolType string           `json:"protocol_type" doc:"consumer, connect or whatever the members call it; empty if no member ever joined"`
+	Assignor     string           `json:"assignor" doc:"how partitions are shared out; empty if nobody is there"`
+	Epoch        int32            `json:"epoch" doc:"-1 for a classic group"`
+	Coordinator  int32            `json:"coordinator" doc:"the broker that looks after it"`
+	Lag          int64            `json:"lag" doc:"records behind, over all partitions whose lag is known; -1 if there is none"`
+	LagSeconds   *float64         `json:"lag_seconds" doc:"age of the oldest unread record of all partitions; 0 if all is read, null if unknown"`
+	LagEstimated bool             `json:"lag_estimated" doc:"lag_seconds comes from the records' timestamps, not from when they were appended"`
+	Members      []GroupMember    `json:"members"`
+	Partitions   []GroupPartition `json:"partitions" doc:"of all topics of which a partition is assigned or has a committed offset"`
+
+	MissingTopics []string `json:"missing_topics,omitempty" doc:"that a streams group needs before it can run"`
+
+	gone bool // the coordinator no longer has the group
+}
+
+// A GroupMember is a member of a group.
+type GroupMember struct {
+	ID         string             `json:"id"`
+	InstanceID string             `json:"instance_id,omitempty" doc:"of a static member"`
+	ClientID   string             `json:"client_id"`
+	Host       string             `json:"host"`
+	Epoch      int32              `json:"epoch" doc:"-1 for a member of a classic group"`
+	Assigned   map[string][]int32 `json:"assigned" doc:"its partitions by topic"`
+	Tasks      *Tasks             `json:"tasks,omitempty" doc:"of a member of a streams group"`
+}
+
+// A GroupPartition is a partition as a group reads it.
+type GroupPartition struct {
+	Topic        string   `json:"topic"`
+	Partition    int32    `json:"partition"`
+	Committed    int64    `json:"committed" doc:"offset of the first record that is yet to be read; -1 if none was committed"`
+	End          int64    `json:"end_offset" doc:"-1 if unknown"`
+	Lag          int64    `json:"lag" doc:"records behind: all that the partition holds if none was committed; -1 if unknown"`
+	LagSeconds   *float64 `json:"lag_seconds" doc:"age of the oldest unread record; 0 if all is read, null if unknown"`
+	LagEstimated bool     `json:"lag_estimated" doc:"lag_seconds comes from the record's timestamp, not from when it was appended"`
+	MemberID     string   `json:"member_id,omitempty" doc:"who reads it"`
+	ClientID     string   `json:"client_id,omitempty"`
+	Host         string   `json:"host,omitempty"`
+	Metadata     string   `json:"metadata,omitempty" doc:"what was committed along with the offset"`
+	Queue        *Queue   `json:"queue,omitempty" doc:"of a share group, whose committed is its start offset: the first record that is not finished"`
+
+	unread int64 // offset of the first record that is not known to be read
+}
+
+// DescribeGroups describes groups, in the order of listed, with how far they are behind in records
+// and in time. It leaves out a group that was deleted or has expired since it was listed.
+func (c *Cluster) DescribeGroups(ctx context.Context, listed []kadm.ListedGroup) ([]GroupDetail, error) {
+	details := make([]GroupDetail, len(listed))
+	byName := map[string]*GroupDetail{}
+	var classic, consumer, share, streams []string
+	for i, g := range listed {
+		details[i] = GroupDetail{Name: g.Group, Type: g.GroupType, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator,
+			Epoch: -1, Lag: -1, Members: []GroupMember{}, Partitions: []GroupPartition{}}
+		byName[g.Group] = &details[i]
+		switch strings.ToLower(g.GroupType) {
+		case "", "classic":
+			classic = append(classic, g.Group)
+		case "share":
+			share = append(share, g.Group)
+		case "streams":
+			streams = append(streams, g.Group)
+		case "consumer":
+			consumer = append(consumer, g.Group)
+		}
+	}
+	if err := c.describeClassic(ctx, classic, byName); err != nil {
+		return nil, err
+	}
+	if err := c.describeConsumer(ctx, consumer, byName); err != nil {
+		return nil, err
+	}
+	for _, name := range streams {
+		if err := c.describeStreams(ctx, byName[name]); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.addOffsets(ctx, slices.Concat(classic, consumer, streams), byName); err != nil {
+		return nil, err
+	}
+	if err := c.describeShare(ctx, share, byName); err != nil {
+		return nil, err
+	}
+	c.addLags(ctx, details)
+	c.addAges(ctx, details)
+	for _, name := range share {
+		c.addQueues(ctx, byName[name])
+	}
+	return slices.DeleteFunc(details, func(g GroupDetail) bool { return g.gone }), nil
+}
+
+// noteGone marks the group as gone if err says that it does not exist, and reports whether it is.
+func (g *GroupDetail) noteGone(err error) bool {
+	g.gone = g.gone || errors.Is(err, kerr.GroupIDNotFound)
+	return g.gone
+}
+
+func (c *Cluster) describeClassic(ctx context.Context, names []string, into map[string]*GroupDetail) error {
+	if len(names) == 0 {
+		return nil // no names would stand for all groups
+	}
+	described, err := c.admin.DescribeGroups(ctx, names...)
+	if err != nil {
+		return Failed("describe groups", err, "", "")
+	}
+	for _, d := range described {
+		if into[d.Group].noteGone(d.Err) {
+			continue
+		}
+		if d.Err != nil {
+			return Failed("describe group "+d.Group, d.Err, d.ErrMessage, "")
+		}
+		g := into[d.Group]
+		g.State, g.Assignor = d.State, d.Protocol
+		for _, m := range d.Members {
+			member := GroupMember{ID: m.MemberID, InstanceID: deref(m.InstanceID), ClientID: m.ClientID, Host: host(m.ClientHost), Epoch: -1, Assigned: map[string][]int32{}}
+			if assigned, ok := m.Assigned.AsConsumer(); ok {
+				for _, t := range assigned.Topics {
+					member.Assigned[t.Topic] = t.Partitions
+				}
+			}
+			g.Members = append(g.Members, member)
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) describeConsumer(ctx context.Context, names []string, into map[string]*GroupDetail) error {
+	if len(names) == 0 {
+		return nil // no names would stand for all groups
+	}
+	described, err := c.admin.DescribeConsumerGroups(ctx, names...)
+	if err != nil {
+		return Failed("describe groups", err, "", "")
+	}
+	for _, d := range described {
+		if into[d.Group].noteGone(d.Err) {
+			continue
+		}
+		if d.Err != nil {
+			return Failed("describe group "+d.Group, d.Err, "", "")
+		}
+		g := into[d.Group]
+		g.State, g.Assignor, g.Epoch = d.State, d.AssignorName, d.Epoch
+		for _, m := range d.Members {
+			member := GroupMember{ID: m.MemberID, InstanceID: deref(m.InstanceID), ClientID: m.ClientID, Host: host(m.ClientHost), Epoch: m.MemberEpoch, Assigned: map[string][]int32{}}
+			for _, t := range m.Assignment.Sorted() {
+				member.Assigned[t.Topic] = t.Partitions
+			}
+			g.Members = append(g.Members, member)
+		}
+	}
+	return nil
+}
+
+// host removes the slash that Java prints before an address.
+func host(s string) string { return strings.TrimPrefix(s, "/") }
+
+// addOffsets fills in the partitions of groups, with what was committed.
+func (c *Cluster) addOffsets(ctx context.Context, names []string, into map[string]*GroupDetail) error {
+	if len(names) == 0 {
+		return nil
+	}
+	fetched := c.admin.FetchManyOffsets(ctx, names...)
+	for _, name := range names {
+		if into[name].noteGone(fetched[name].Err) {
+			continue
+		}
+		if err := fetched[name].Err; err != nil {
+			return Failed("offsets of group "+name, err, "", "")
+		}
+		g := into[name]
+		g.Partitions = groupPartitions(g.Members, fetched[name].Fetched)
+	}
+	return nil
+}
+
+// addLags fills in how many records the groups are behind.
+func (c *Cluster) addLags(ctx context.Context, details []GroupDetail) {
+	topics := kadm.TopicsSet{}
+	for _, g := range details {
+		for _, p := range g.Partitions {
+			topics.Add(p.Topic)
+		}
+	}
+	if len(topics) == 0 {
+		return
+	}
+	starts, _ := c.admin.ListStartOffsets(ctx, topics.Topics()...) // a partition without a leader has neither, and so no lag
+	ends, _ := c.admin.ListEndOffsets(ctx, topics.Topics()...)
+	for i := range details {
+		details[i].measure(starts, ends)
+	}
+}
+
+// groupPartitions joins what members are assigned with what was committed, by topic and partition.
+func groupPartitions(members []GroupMember, committed kadm.OffsetResponses) []GroupPartition {
+	rows := []GroupPartition{}
+	seen := kadm.TopicsSet{}
+	for _, m := range members {
+		for topic, list := range m.Assigned {
+			for _, partition := range list {
+				row := GroupPartition{Topic: topic, Partition: partition, Committed: -1, MemberID: m.ID, ClientID: m.ClientID, Host: m.Host}
+				if o, ok := committed.Lookup(topic, partition); ok && o.Err == nil {
+					row.Committed, row.Metadata = o.At, o.Metadata
+				}
+				seen.Add(topic, partition)
+				rows = append(rows, row)
+			}
+		}
+	}
+	for _, o := range committed.Sorted() {
+		if o.Err == nil && o.At >= 0 && !seen.Lookup(o.Topic, o.Partition) {
+			rows = append(rows, GroupPartition{Topic: o.Topic, Partition: o.Partition, Committed: o.At, Metadata: o.Metadata})
+		}
+	}
+	return rows
+}
+
+// measure sets the ends and lags of the partitions. It adds partitions of the same topics that the
+// group has never committed, such as new ones. All of their records count as unread, since the
+// group may never get to them.
+func (g *GroupDetail) measure(starts, ends kadm.ListedOffsets) {
+	reads := kadm.TopicsSet{}
+	for _, p := range g.Partitions {
+		reads.Add(p.Topic, p.Partition)
+	}
+	ends.Each(func(end kadm.ListedOffset) {
+		if _, ok := reads[end.Topic]; ok && end.Partition >= 0 && !reads.Lookup(end.Topic, end.Partition) { // -1: the topic is gone
+			g.Partitions = append(g.Partitions, GroupPartition{Topic: end.Topic, Partition: end.Partition, Committed: -1})
+		}
+	})
+	slices.SortFunc(g.Partitions, func(a, b GroupPartition) int {
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	for i := range g.Partitions {
+		p := &g.Partitions[i]
+		p.End, p.Lag = -1, -1
+		start, known := starts.Lookup(p.Topic, p.Partition)
+		end, ok := ends.Lookup(p.Topic, p.Partition)
+		if !known || !ok || start.Err != nil || end.Err != nil || p.Queue != nil && p.Queue.failed {
+			continue
+		}
+		p.End, p.unread = end.Offset, start.Offset
+		if p.Committed >= 0 {
+			p.unread = p.Committed
+		}
+		p.Lag = max(p.End-p.unread, 0)
+		if p.Queue != nil && p.Queue.lag >= 0 {
+			p.Lag = p.Queue.lag
+		}
+		g.Lag = max(g.Lag, 0) + p.Lag
+	}
+}

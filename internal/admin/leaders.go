@@ -1,0 +1,206 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/protocol"
+)
+
+// A partition is a partition's topic and number.
+type partition struct {
+	topic string
+	id    int32
+}
+
+// What leaders have is what the brokers themselves say of the partitions that they lead. Metadata
+// can be out of date, while a majority of the controllers is gone. Apache's brokers say nothing.
+type leaders struct {
+	partitions map[partition]leadership
+	silent     map[int32]bool // brokers that do not answer
+}
+
+// A leadership is what a leader says of its followers.
+type leadership struct {
+	leader int32
+	protocol.DescribeReplicasResponsePartition
+}
+
+// leaders asks brokers about the partitions of some topics, or of all.
+func (c *Cluster) leaders(ctx context.Context, brokers []int32, topics ...string) *leaders {
+	ctx, cancel := context.WithTimeout(ctx, c.wait)
+	defer cancel()
+	answers := make([]*protocol.DescribeReplicasResponse, len(brokers))
+	errs := make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers {
+		asking.Go(func() {
+			answer, err := c.client.Broker(int(id)).Request(ctx, &protocol.DescribeReplicasRequest{Topics: topics})
+			if errs[i] = err; err == nil {
+				answers[i] = answer.(*protocol.DescribeReplicasResponse)
+			}
+		})
+	}
+	asking.Wait()
+	l := &leaders{partitions: map[partition]leadership{}, silent: map[int32]bool{}}
+	for i, id := range brokers {
+		if errs[i] != nil {
+			l.silent[id] = isSilent(errs[i])
+			continue
+		}
+		if kerr.ErrorForCode(answers[i].ErrorCode) == nil {
+			c.unheard = max(c.unheard, time.Duration(answers[i].UnheardMs)*time.Millisecond)
+			l.add(id, answers[i])
+		}
+	}
+	return l
+}
+
+// isSilent reports whether a broker did not answer. Else it answered that it does not know the
+// question.
+func isSilent(err error) bool {
+	return kgo.IsRetryableBrokerErr(err) || errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(*net.OpError))
+}
+
+func (s *leaders) add(broker int32, answer *protocol.DescribeReplicasResponse) {
+	for _, t := range answer.Topics {
+		for _, p := range t.Partitions {
+			tp := partition{t.Topic, p.Partition}
+			if known, ok := s.partitions[tp]; !ok || known.LeaderEpoch < p.LeaderEpoch {
+				s.partitions[tp] = leadership{broker, p}
+			}
+		}
+	}
+}
+
+// correct takes over what a partition's leader says of it.
+func (s *leaders) correct(p *Partition) {
+	l, ok := s.partitions[partition{p.Topic, p.Partition}]
+	p.Silent = !ok && s.silent[p.Leader]
+	if !ok || l.LeaderEpoch < p.LeaderEpoch {
+		if len(p.Replicas) == 1 && p.Leader >= 0 && !p.Silent {
+			p.Lag = 0
+		}
+		return
+	}
+	p.Leader, p.LeaderEpoch, p.Lag, p.In, p.Out = l.leader, l.LeaderEpoch, 0, l.In, l.Out
+	inSync := map[int32]bool{l.leader: true}
+	for _, f := range l.Followers {
+		inSync[f.BrokerID] = f.InSync
+		p.Lag = max(p.Lag, f.Lag)
+	}
+	p.ISR = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !inSync[id] })
+}
+
+// correctMetadata takes over what the partitions' leaders say of them. A partition whose leader
+// does not answer is left without one.
+func (s *leaders) correctMetadata(topics ...kadm.TopicDetail) {
+	for _, t := range topics {
+		for id, d := range t.Partitions {
+			p := Partition{Topic: d.Topic, Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Replicas: d.Replicas, ISR: d.ISR}
+			if s.correct(&p); p.Silent {
+				p.Leader = -1
+			}
+			d.Leader, d.ISR = p.Leader, p.ISR
+			t.Partitions[id] = d
+		}
+	}
+}
+
+// byTopic adds up what leaders say of the partitions of each topic: what remote storage has, and
+// what clients write and read.
+func (s *leaders) byTopic() map[string]protocol.DescribeReplicasResponsePartition {
+	sums := map[string]protocol.DescribeReplicasResponsePartition{}
+	for p, l := range s.partitions {
+		sum := sums[p.topic]
+		sum.RemoteBytes, sum.In, sum.Out = sum.RemoteBytes+l.RemoteBytes, sum.In+l.In, sum.Out+l.Out
+		sums[p.topic] = sum
+	}
+	return sums
+}
+
+// diskBytes returns by topic what its replicas take on the disks of all brokers that answer.
+func (c *Cluster) diskBytes(ctx context.Context, topics []kadm.TopicDetail) map[string]int64 {
+	ctx, cancel := context.WithTimeout(ctx, c.wait)
+	defer cancel()
+	wanted := kadm.TopicsSet{}
+	for _, t := range topics {
+		wanted.Add(t.Topic, t.Partitions.Numbers()...)
+	}
+	sizes := map[string]int64{}
+	if len(wanted) == 0 {
+		return sizes // nothing asked for is everything
+	}
+	brokers, _ := c.admin.DescribeAllLogDirs(ctx, wanted) // sizes are an extra
+	brokers.Each(func(d kadm.DescribedLogDir) {
+		d.Topics.Each(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
+	})
+	return sizes
+}
+
+// lags returns the most records that any replica on each broker lacks.
+func (s *leaders) lags() map[int32]int64 {
+	lags := map[int32]int64{}
+	for _, l := range s.partitions {
+		for _, f := range l.Followers {
+			lags[f.BrokerID] = max(lags[f.BrokerID], f.Lag)
+		}
+	}
+	return lags
+}
+
+// Partitions lists the partitions of topics, as their leaders say, sorted by topic and number.
+// min.insync.replicas is known where replicas are missing.
+func (c *Cluster) Partitions(ctx context.Context, topics []kadm.TopicDetail) []Partition {
+	rows := Offsets(ctx, c.admin, topics)
+	if len(rows) == 0 {
+		return rows
+	}
+	var brokers []int32
+	var names, missing []string
+	for _, t := range topics {
+		names = append(names, t.Topic)
+	}
+	for _, p := range rows {
+		if p.Leader >= 0 && !slices.Contains(brokers, p.Leader) {
+			brokers = append(brokers, p.Leader)
+		}
+	}
+	s := c.leaders(ctx, brokers, names...)
+	for i := range rows {
+		s.correct(&rows[i])
+		if p := &rows[i]; len(p.ISR) < len(p.Replicas) && !slices.Contains(missing, p.Topic) {
+			missing = append(missing, p.Topic)
+		}
+	}
+	if len(missing) > 0 {
+		minISR := Numbers(ctx, c.admin, "min.insync.replicas", missing...)
+		for i := range rows {
+			rows[i].MinISR = minISR[rows[i].Topic]
+		}
+	}
+	return rows
+}
+
+// Numbers returns a setting that is a number by topic, as far as it can be found out.
+func Numbers(ctx context.Context, adm *kadm.Client, key string, topics ...string) map[string]int {
+	out := map[string]int{}
+	configs, _ := adm.DescribeTopicConfigs(ctx, topics...)
+	for _, resource := range configs {
+		for _, s := range resource.Configs {
+			if n, err := strconv.Atoi(s.MaybeValue()); err == nil && s.Key == key {
+				out[resource.Name] = n
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,105 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/uuid"
+	"ottla/internal/protocol"
+)
+
+// describeNode asks a broker about its process. It returns nil and no error only if the broker
+// says that it lacks the API, as those of ottla 0.9.0 and of Apache Kafka do.
+func (c *Cluster) describeNode(ctx context.Context, id int32) (*protocol.DescribeNodeResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.wait)
+	defer cancel()
+	broker := c.client.Broker(int(id))
+	answer, err := broker.RetriableRequest(ctx, new(protocol.DescribeNodeRequest))
+	if err != nil {
+		if c.lacksAPI(ctx, broker, protocol.DescribeNodeKey) {
+			return nil, nil
+		}
+		return nil, Failed(fmt.Sprintf("describe broker %d", id), err, "", "")
+	}
+	resp := answer.(*protocol.DescribeNodeResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return nil, Failed(fmt.Sprintf("describe broker %d", id), err, "", "")
+	}
+	return resp, nil
+}
+
+// lacksAPI reports whether a broker responds, and does not advertise the API to this client.
+func (c *Cluster) lacksAPI(ctx context.Context, broker *kgo.Broker, key int16) bool {
+	resp, err := APIVersions(ctx, c.client, broker)
+	return err == nil && !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
+}
+
+// APIVersions sends ApiVersions under a client's software name. to is that client, or one of its
+// brokers.
+func APIVersions(ctx context.Context, client *kgo.Client, to kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+	software := client.OptValues(kgo.SoftwareNameAndVersion)
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = software[0].(string), software[1].(string)
+	resp, err := req.RequestWith(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// addProcesses fills in the version and the uptime of the brokers that are up and report them.
+func (c *Cluster) addProcesses(ctx context.Context, rows []Broker) {
+	var asking sync.WaitGroup
+	for i := range rows {
+		if b := &rows[i]; b.State == "up" {
+			asking.Go(func() {
+				if resp, _ := c.describeNode(ctx, b.ID); resp != nil { // else they stay unknown
+					b.Version, b.UptimeSeconds = resp.Release, resp.UptimeMs/1000
+				}
+			})
+		}
+	}
+	asking.Wait()
+}
+
+// BrokerIncarnation returns the id that a broker's process chose when it started. The id is zero if
+// the broker's release does not report it. A broker that does not respond is an error.
+func (c *Cluster) BrokerIncarnation(ctx context.Context, id int32) (uuid.UUID, error) {
+	resp, err := c.describeNode(ctx, id)
+	if resp == nil {
+		return uuid.UUID{}, err
+	}
+	return resp.Incarnation, nil
+}
+
+// ControllerIncarnation returns the incarnation with which a controller registered last. The id is
+// zero if the controller's release, or that of all brokers, does not report it.
+func (c *Cluster) ControllerIncarnation(ctx context.Context, id int32) (uuid.UUID, error) {
+	brokers, err := c.admin.ListBrokers(ctx)
+	if err != nil {
+		return uuid.UUID{}, Failed("list brokers", err, "", "")
+	}
+	var unanswered error
+	for _, broker := range brokers.NodeIDs() {
+		resp, err := c.describeNode(ctx, broker)
+		if err != nil {
+			unanswered = err
+		}
+		if resp == nil {
+			continue
+		}
+		for _, registered := range resp.Controllers {
+			if registered.NodeID == id {
+				return registered.Incarnation, nil
+			}
+		}
+		return uuid.UUID{}, nil
+	}
+	return uuid.UUID{}, unanswered
+}

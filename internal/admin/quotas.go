@@ -1,0 +1,103 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// A Quota is one limit of one entity.
+type Quota struct {
+	User     string  `json:"user,omitempty" doc:"* for all that have no limit of their own"`
+	ClientID string  `json:"client_id,omitempty" doc:"likewise"`
+	Address  string  `json:"ip,omitempty" doc:"likewise"`
+	Key      string  `json:"key" doc:"producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate or connection_creation_rate"`
+	Value    float64 `json:"value"`
+}
+
+// entity returns whom the quota is for.
+func (q *Quota) entity() (e kadm.ClientQuotaEntity) {
+	for _, c := range []kadm.ClientQuotaEntityComponent{{Type: "user", Name: &q.User}, {Type: "client-id", Name: &q.ClientID}, {Type: "ip", Name: &q.Address}} {
+		switch *c.Name {
+		case "":
+			continue
+		case "*":
+			c.Name = nil
+		}
+		e = append(e, c)
+	}
+	return e
+}
+
+// Quotas returns all quotas, sorted by whom they are for.
+func (c *Cluster) Quotas(ctx context.Context) ([]Quota, error) {
+	all, err := c.admin.DescribeClientQuotas(ctx, false, nil)
+	if err != nil {
+		return nil, Failed("list the quotas", err, "", "")
+	}
+	var rows []Quota
+	for _, d := range all {
+		for _, v := range d.Values {
+			q := Quota{Key: v.Key, Value: v.Value}
+			for _, c := range d.Entity {
+				name := "*"
+				if c.Name != nil {
+					name = *c.Name
+				}
+				*map[string]*string{"user": &q.User, "client-id": &q.ClientID, "ip": &q.Address}[c.Type] = name
+			}
+			rows = append(rows, q)
+		}
+	}
+	slices.SortFunc(rows, func(a, b Quota) int {
+		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Key, b.Key))
+	})
+	return rows, nil
+}
+
+// AlterQuotas sets and ends limits of the entity that whose names; its key and value are ignored.
+// With dryRun the cluster only checks that.
+func (c *Cluster) AlterQuotas(ctx context.Context, whose Quota, ops []kadm.AlterClientQuotaOp, dryRun bool) error {
+	alter := c.admin.AlterClientQuotas
+	if dryRun {
+		alter = c.admin.ValidateAlterClientQuotas
+	}
+	answers, err := alter(ctx, []kadm.AlterClientQuotaEntry{{Entity: whose.entity(), Ops: ops}})
+	if err != nil {
+		return Failed("change the quota", err, "", "")
+	}
+	for _, r := range answers {
+		if r.Err != nil {
+			return Failed("change the quota", r.Err, r.ErrMessage, "ottla quota set --help names the limits")
+		}
+	}
+	return nil
+}
+
+// ParseLimit reads the value of a quota: a number, or a count such as 10M.
+func ParseLimit(text string) (float64, error) {
+	if n, err := strconv.ParseFloat(text, 64); err == nil {
+		return n, nil
+	}
+	n, err := ParseCount(text)
+	return float64(n), err
+}
+
+// ParseCount reads 200000, 200k, 5M or 1.5G, powers of ten.
+func ParseCount(text string) (int64, error) {
+	factor := 1.0
+	for suffix, f := range map[string]float64{"k": 1e3, "K": 1e3, "M": 1e6, "G": 1e9} {
+		if rest, ok := strings.CutSuffix(text, suffix); ok {
+			text, factor = rest, f
+		}
+	}
+	n, err := strconv.ParseFloat(strings.ReplaceAll(text, ",", ""), 64)
+	if err != nil || n*factor > 1e15 || n < 0 {
+		return 0, strconv.ErrSyntax
+	}
+	return int64(n * factor), nil
+}

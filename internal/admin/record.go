@@ -1,0 +1,82 @@
+package admin
+
+import (
+	"time"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/schema/serde"
+)
+
+// A Record is a record as `consume -o jsonl` prints it and `produce -i jsonl` reads it. So one
+// topic can be piped into another, with keys, headers and times.
+//
+// The fields key and value hold UTF-8 text. Other bytes are in key_base64 and value_base64. If the
+// text is null and there are no such bytes, the record has no key, or is a tombstone.
+type Record struct {
+	Topic       string         `json:"topic,omitempty"`
+	Partition   int32          `json:"partition" doc:"read by produce only with --keep-partitions"`
+	Offset      int64          `json:"offset" doc:"not read by produce"`
+	Timestamp   time.Time      `json:"timestamp,omitzero"`
+	Key         *string        `json:"key"`
+	KeyBytes    []byte         `json:"key_base64,omitempty"`
+	Value       *string        `json:"value"`
+	ValueBytes  []byte         `json:"value_base64,omitempty"`
+	Headers     []RecordHeader `json:"headers,omitempty"`
+	LeaderEpoch int32          `json:"leader_epoch,omitempty" doc:"not read by produce"`
+
+	KeySchema   *serde.Schema `json:"key_schema,omitempty" doc:"by which the key became text; not read by produce"`
+	ValueSchema *serde.Schema `json:"value_schema,omitempty" doc:"by which the value became text; not read by produce"`
+}
+
+// A RecordHeader is a header of a Record; names may repeat.
+type RecordHeader struct {
+	Name       string  `json:"name"`
+	Value      *string `json:"value"`
+	ValueBytes []byte  `json:"value_base64,omitempty"`
+}
+
+// RecordOf converts a consumed record. by has the schemas by which it became text, if it did; see
+// [serde.Registry.Readable].
+func RecordOf(r *kgo.Record, by serde.Schemas) Record {
+	j := Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC(), LeaderEpoch: r.LeaderEpoch, KeySchema: by.Key, ValueSchema: by.Value}
+	j.Key, j.KeyBytes = TextOrBytes(r.Key)
+	j.Value, j.ValueBytes = TextOrBytes(r.Value)
+	for _, h := range r.Headers {
+		header := RecordHeader{Name: h.Key}
+		header.Value, header.ValueBytes = TextOrBytes(h.Value)
+		j.Headers = append(j.Headers, header)
+	}
+	return j
+}
+
+// TextOrBytes returns b as text if it is UTF-8, else as bytes. For nil it returns nil twice.
+func TextOrBytes(b []byte) (*string, []byte) {
+	switch {
+	case b == nil:
+		return nil, nil
+	case utf8.Valid(b):
+		s := string(b)
+		return &s, nil
+	}
+	return nil, b
+}
+
+// BytesOf returns what TextOrBytes was given.
+func BytesOf(text *string, raw []byte) []byte {
+	if text != nil {
+		return []byte(*text)
+	}
+	return raw
+}
+
+// ToProduce converts a Record to a record to produce.
+func (j Record) ToProduce() *kgo.Record {
+	r := &kgo.Record{Topic: j.Topic, Partition: j.Partition, Timestamp: j.Timestamp,
+		Key: BytesOf(j.Key, j.KeyBytes), Value: BytesOf(j.Value, j.ValueBytes)}
+	for _, h := range j.Headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Name, Value: BytesOf(h.Value, h.ValueBytes)})
+	}
+	return r
+}

@@ -1,0 +1,181 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/uuid"
+)
+
+// A Topic is a topic as `topic list` prints it.
+type Topic struct {
+	Name            string  `json:"name"`
+	ID              string  `json:"id"`
+	Internal        bool    `json:"internal"`
+	Partitions      int     `json:"partitions"`
+	Replicas        int     `json:"replicas" doc:"of its first partition"`
+	UnderReplicated int     `json:"under_replicated" doc:"partitions with fewer replicas in sync than replicas"`
+	Offline         int     `json:"offline" doc:"partitions without a leader that answers"`
+	Bytes           int64   `json:"bytes" doc:"of its replicas on the brokers' disks; -1 if unknown"`
+	RemoteBytes     int64   `json:"remote_bytes" doc:"of its records in the object store"`
+	In              float64 `json:"in" doc:"bytes a second that clients write, as the leaders measured last"`
+	Out             float64 `json:"out" doc:"bytes a second that clients read"`
+}
+
+// inNumbers counts what the metadata has of a topic.
+func inNumbers(t kadm.TopicDetail) Topic {
+	r := Topic{Name: t.Topic, ID: ID(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas()}
+	for _, p := range t.Partitions {
+		if p.Leader < 0 {
+			r.Offline++
+		}
+		if len(p.ISR) < len(p.Replicas) {
+			r.UnderReplicated++
+		}
+	}
+	return r
+}
+
+// ID prints an id as Kafka does; kadm has slashes in it.
+func ID(id kadm.TopicID) string { return uuid.UUID(id).String() }
+
+// A TopicDetail is a topic as `topic describe` prints it.
+type TopicDetail struct {
+	Name          string            `json:"name"`
+	ID            string            `json:"id"`
+	Internal      bool              `json:"internal"`
+	Partitions    []Partition       `json:"partitions"`
+	Configs       map[string]string `json:"configs" doc:"what the topic sets for itself"`
+	ConfigsDenied bool              `json:"configs_denied,omitempty" doc:"configs is empty because the user lacks the right DESCRIBE_CONFIGS"`
+}
+
+// A Partition is a partition as `topic describe` and `partition list` print it.
+type Partition struct {
+	Topic       string  `json:"topic"`
+	Partition   int32   `json:"partition"`
+	Leader      int32   `json:"leader" doc:"-1 if there is none"`
+	Silent      bool    `json:"leader_silent" doc:"the leader does not answer"`
+	LeaderEpoch int32   `json:"leader_epoch"`
+	Replicas    []int32 `json:"replicas"`
+	ISR         []int32 `json:"isr"`
+	Offline     []int32 `json:"offline_replicas"`
+	MinISR      int     `json:"min_isr" doc:"min.insync.replicas; 0 if unknown, or if all replicas are in sync"`
+	Lag         int64   `json:"lag" doc:"records that the replica furthest behind lacks; -1 if unknown"`
+	Start       int64   `json:"start_offset" doc:"-1 if unknown"`
+	End         int64   `json:"end_offset" doc:"-1 if unknown"`
+	In          float64 `json:"in" doc:"bytes a second that clients write, as the leader measured last"`
+	Out         float64 `json:"out" doc:"bytes a second that clients read"`
+}
+
+// State returns the state of a partition in a word. The leader of a silent one does not answer.
+func (p Partition) State() string {
+	switch inSync, wanted := len(p.ISR), min(p.MinISR, len(p.Replicas)); {
+	case p.Leader < 0:
+		return "offline"
+	case p.Silent:
+		return "silent"
+	case inSync == len(p.Replicas):
+		return "ok"
+	case inSync < wanted:
+		return "under-min-isr"
+	case inSync == wanted:
+		return "at-min-isr"
+	}
+	return "under-replicated"
+}
+
+// Offsets lists the partitions of topics with their offsets, sorted. An offset is -1 if no broker
+// answers for it.
+func Offsets(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail) []Partition {
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Topic)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	starts, _ := adm.ListStartOffsets(ctx, names...) // without a leader, a partition has no offsets
+	ends, _ := adm.ListEndOffsets(ctx, names...)
+	known := func(offsets kadm.ListedOffsets, topic string, partition int32) int64 {
+		if o, ok := offsets.Lookup(topic, partition); ok && o.Err == nil {
+			return o.Offset
+		}
+		return -1
+	}
+	var rows []Partition
+	for _, t := range topics {
+		for _, p := range t.Partitions.Sorted() {
+			rows = append(rows, Partition{
+				Topic: t.Topic, Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
+				Replicas: filled(p.Replicas), ISR: filled(p.ISR), Offline: filled(p.OfflineReplicas),
+				Lag: -1, Start: known(starts, t.Topic, p.Partition), End: known(ends, t.Topic, p.Partition),
+			})
+		}
+	}
+	return rows
+}
+
+// filled returns a list that is not nil, which JSON would print as null.
+func filled(list []int32) []int32 {
+	if list == nil {
+		return []int32{}
+	}
+	return list
+}
+
+// DescribeTopics returns topics with their partitions and settings, in the same order. It leaves
+// out a topic that was deleted since it was listed.
+func (c *Cluster) DescribeTopics(ctx context.Context, topics []kadm.TopicDetail) ([]TopicDetail, error) {
+	details := []TopicDetail{}
+	rows := c.Partitions(ctx, topics)
+	for _, t := range topics {
+		d := TopicDetail{Name: t.Topic, ID: ID(t.ID), Internal: t.IsInternal, Configs: map[string]string{}, Partitions: rows[:len(t.Partitions)]}
+		rows = rows[len(t.Partitions):]
+		configs, err := c.admin.DescribeTopicConfigs(ctx, t.Topic)
+		d.ConfigsDenied = errors.Is(err, kerr.TopicAuthorizationFailed)
+		if err != nil && !d.ConfigsDenied {
+			return nil, Failed("describe topic "+t.Topic, err, "", "")
+		}
+		if len(configs) == 1 && errors.Is(configs[0].Err, kerr.UnknownTopicOrPartition) {
+			continue
+		}
+		for _, resource := range configs {
+			if resource.Err != nil {
+				return nil, Failed("describe topic "+t.Topic, resource.Err, resource.ErrMessage, "")
+			}
+			for _, s := range resource.Configs {
+				if s.Source == kmsg.ConfigSourceDynamicTopicConfig {
+					d.Configs[s.Key] = s.MaybeValue()
+				}
+			}
+		}
+		details = append(details, d)
+	}
+	return details, nil
+}
+
+// Topics returns topics in numbers, in the same order.
+func (c *Cluster) Topics(ctx context.Context, topics []kadm.TopicDetail) ([]Topic, error) {
+	brokers, err := c.admin.ListBrokers(ctx)
+	if err != nil {
+		return nil, Failed("list brokers", err, "", "")
+	}
+	said := c.leaders(ctx, brokers.NodeIDs())
+	said.correctMetadata(topics...)
+	onDisk, others := c.diskBytes(ctx, topics), said.byTopic()
+	var rows []Topic
+	for _, t := range topics {
+		row := inNumbers(t)
+		sum := others[t.Topic]
+		row.RemoteBytes, row.In, row.Out, row.Bytes = sum.RemoteBytes, sum.In, sum.Out, -1
+		if n, known := onDisk[t.Topic]; known {
+			row.Bytes = n
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}

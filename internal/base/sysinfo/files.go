@@ -1,0 +1,183 @@
+package sysinfo
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+)
+
+// files are those of the kernel, below a root directory. Tests have their own root. A file that is
+// not there, or has no number, limits nothing: control groups of version 1 and 2 have different
+// files, and both versions can be in use at once.
+type files struct{ root string }
+
+var here = files{"/"}
+
+// cores returns the smallest CPU quota, in cores, or processors if none is smaller.
+func (f files) cores(processors int) float64 {
+	cores := float64(processors)
+	for _, group := range f.groups() {
+		var quota, period float64
+		if _, err := fmt.Sscan(read(group, "cpu.max"), &quota, &period); err != nil {
+			quota, period = number(group, "cpu.cfs_quota_us"), number(group, "cpu.cfs_period_us")
+		}
+		if quota > 0 && period > 0 {
+			cores = min(cores, quota/period)
+		}
+	}
+	return cores
+}
+
+// memory returns what is used of the smallest memory limit, and that limit, in bytes.
+func (f files) memory() (used, limit int64) {
+	if fs, err := procfs.NewFS(filepath.Join(f.root, "proc")); err == nil {
+		if m, err := fs.Meminfo(); err == nil && m.MemTotalBytes != nil && m.MemAvailableBytes != nil {
+			limit = int64(*m.MemTotalBytes)
+			used = limit - int64(*m.MemAvailableBytes)
+		}
+	}
+	for _, group := range f.groups() {
+		// Without a limit there is a word, or a number larger than any memory.
+		most := cmp.Or(number(group, "memory.max"), number(group, "memory.limit_in_bytes"))
+		if most == 0 || limit > 0 && most >= float64(limit) || most >= math.MaxInt64/2 {
+			continue
+		}
+		limit = int64(most)
+		used = int64(cmp.Or(number(group, "memory.current"), number(group, "memory.usage_in_bytes")))
+		// What the kernel drops first is not counted, as in `kubectl top`. In version 1 only the
+		// total includes the groups below.
+		stat := read(group, "memory.stat")
+		used = max(0, used-int64(cmp.Or(entry(stat, "total_inactive_file"), entry(stat, "inactive_file"))))
+	}
+	return used, limit
+}
+
+// disk returns what the disks have read and written for this process, in bytes.
+func (f files) disk() (read, written int64) {
+	fs, err := procfs.NewFS(filepath.Join(f.root, "proc"))
+	if err != nil {
+		return 0, 0
+	}
+	self, err := fs.Self()
+	if err != nil {
+		return 0, 0
+	}
+	io, err := self.IO()
+	if err != nil {
+		return 0, 0
+	}
+	return int64(io.ReadBytes), int64(io.WriteBytes)
+}
+
+// idle returns the CPU time that all processors together had to spare since the machine began: they
+// were idle, or worked at a low priority, which gives way. It is 0 if the system does not tell.
+func (f files) idle() time.Duration {
+	fs, err := procfs.NewFS(filepath.Join(f.root, "proc"))
+	if err != nil {
+		return 0
+	}
+	stat, err := fs.Stat()
+	if err != nil {
+		return 0
+	}
+	return time.Duration((stat.CPUTotal.Idle + stat.CPUTotal.Iowait + stat.CPUTotal.Nice) * float64(time.Second))
+}
+
+// pressure returns the share of time in which somebody waited for cpu, io or memory.
+func (f files) pressure(resource string) float64 {
+	places := []string{filepath.Join(f.root, "proc/pressure", resource)}
+	if groups := f.groups(); len(groups) > 0 {
+		places = append([]string{filepath.Join(groups[0], resource+".pressure")}, places...)
+	}
+	for _, file := range places {
+		var percent float64
+		if _, err := fmt.Sscanf(read(file), "some avg10=%f", &percent); err == nil {
+			return percent / 100
+		}
+	}
+	return 0
+}
+
+// groups returns the directories of the control groups that this process is in: for each hierarchy
+// the group itself and those above it, as far as they are mounted here. The one of version 2 comes
+// first.
+func (f files) groups() (dirs []string) {
+	fs, err := procfs.NewFS(filepath.Join(f.root, "proc"))
+	if err != nil {
+		return nil
+	}
+	self, err := fs.Self()
+	if err != nil {
+		return nil
+	}
+	memberships, err := self.Cgroups()
+	if err != nil {
+		return nil
+	}
+	mounts, err := self.MountInfo()
+	if err != nil {
+		return nil
+	}
+	slices.SortStableFunc(memberships, func(a, b procfs.Cgroup) int { return len(a.Controllers) - len(b.Controllers) })
+	for _, group := range memberships {
+		for _, m := range mounts {
+			if !holds(m, group) {
+				continue
+			}
+			top := filepath.Join(f.root, m.MountPoint)
+			// In a container the mount may begin at the container's own group.
+			below, err := filepath.Rel(m.Root, group.Path)
+			if err != nil || !filepath.IsLocal(below) {
+				below = "."
+			}
+			for dir := filepath.Join(top, below); ; dir = filepath.Dir(dir) {
+				dirs = append(dirs, dir)
+				if dir == top {
+					break
+				}
+			}
+			break
+		}
+	}
+	return dirs
+}
+
+// holds reports whether m is where the hierarchy of group is mounted.
+func holds(m *procfs.MountInfo, group procfs.Cgroup) bool {
+	if len(group.Controllers) == 0 {
+		return m.FSType == "cgroup2"
+	}
+	_, there := m.SuperOptions[group.Controllers[0]]
+	return m.FSType == "cgroup" && there
+}
+
+// read returns what a file contains, or "" if it cannot be read.
+func read(path ...string) string {
+	b, _ := os.ReadFile(filepath.Join(path...)) // a file that is not there limits nothing
+	return string(b)
+}
+
+// number returns the number in a file, or 0 if there is none.
+func number(path ...string) float64 {
+	n, _ := strconv.ParseFloat(strings.TrimSpace(read(path...)), 64)
+	return n
+}
+
+// entry returns the number behind a name, in a text with one name a line, or 0.
+func entry(text, name string) float64 {
+	for line := range strings.Lines(text) {
+		if value, ok := strings.CutPrefix(line, name+" "); ok {
+			n, _ := strconv.ParseFloat(strings.TrimSpace(value), 64)
+			return n
+		}
+	}
+	return 0
+}

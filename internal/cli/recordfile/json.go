@@ -1,0 +1,163 @@
+package recordfile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/textfile"
+)
+
+// recordFields maps the fields that `ottla consume -o jsonl`, `rpk topic consume` and `kcat -J`
+// print to ours. Any other field is refused: a line that is no record would become an empty one.
+var recordFields = map[string]string{
+	"topic": "topic", "partition": "partition", "headers": "headers", "timestamp": "timestamp", "ts": "timestamp",
+	"key": "key", "key_base64": "key_base64", "value": "value", "payload": "value", "value_base64": "value_base64",
+	// These say that the key or the value is not the original. See checkOriginal.
+	"key_schema": "key_schema", "key_schema_id": "key_schema", "value_schema": "value_schema", "value_schema_id": "value_schema",
+	"key_error": "key_error", "payload_error": "value_error", "value_size": "value_size",
+	// These describe where the record was, and are ignored.
+	"offset": "offset", "leader_epoch": "leader_epoch", "tstype": "tstype", "broker": "broker",
+}
+
+var headerFields = map[string]string{"name": "name", "key": "name", "value": "value", "value_base64": "value_base64"}
+
+const notARecord = "%s: a record has key, value, headers, timestamp, topic and partition (if each line is a value, leave out -i jsonl)"
+
+// NewJSON returns a reader of one record for each JSON object.
+func NewJSON(in io.Reader, o Options) Reader {
+	return &jsonReader{o, textfile.NewJSONLines(o.Name, in)}
+}
+
+type jsonReader struct {
+	o      Options
+	values *textfile.JSONLines
+}
+
+func (j *jsonReader) ReadRecord() (*kgo.Record, error) {
+	value, err := j.values.Next()
+	if err != nil {
+		return nil, err
+	}
+	if !jsonValue(value).isObject() {
+		return nil, j.values.Errorf(notARecord, "the value is not a JSON object")
+	}
+	fields, err := jsonValue(value).fields(recordFields)
+	if errors.As(err, new(*unknownFieldError)) {
+		return nil, j.values.Errorf(notARecord, err)
+	}
+	var r *kgo.Record
+	if err == nil {
+		r, err = j.record(fields)
+	}
+	if err != nil {
+		return nil, j.values.Errorf("%s", err)
+	}
+	return r, nil
+}
+
+func (j *jsonReader) record(fields map[string]jsonValue) (*kgo.Record, error) {
+	if err := checkOriginal(fields); err != nil {
+		return nil, err
+	}
+	if fields["value"] == nil && fields["value_base64"].isNull() && !j.o.Tombstone {
+		return nil, errors.New(`the record has no value; write "value":null for a tombstone and "value":"" for an empty value, or add --tombstone`)
+	}
+	text := map[string][]byte{}
+	for _, name := range []string{"key", "value", "topic", "partition", "timestamp"} {
+		var err error
+		if text[name], err = textOrBase64(fields, name); err != nil {
+			return nil, err
+		}
+	}
+	r := &kgo.Record{Key: text["key"], Value: text["value"], Topic: string(text["topic"])}
+	err := j.o.setPlace(r, string(text["partition"]), string(text["timestamp"]))
+	if err != nil {
+		return nil, err
+	}
+	if r.Headers, err = parseHeaders(fields["headers"]); err != nil {
+		return nil, fmt.Errorf("headers: %w", err)
+	}
+	return r, nil
+}
+
+// checkOriginal refuses a record whose key or value the consumer has decoded or left out. Decoded
+// Avro or Protobuf would be written as text, which the topic's consumers cannot deserialize.
+func checkOriginal(fields map[string]jsonValue) error {
+	if !fields["value_size"].isNull() {
+		return errors.New("the record has the size of its value, but not the value; consume without --meta-only")
+	}
+	for _, part := range []string{"key", "value"} {
+		if !fields[part+"_error"].isNull() {
+			return fmt.Errorf("kcat could not decode the %s, and has left it out; consume without -s", part)
+		}
+		schema := fields[part+"_schema"]
+		var failure struct{ Error string } // with an error, the bytes are as they were written
+		if schema.isNull() || json.Unmarshal(schema, &failure) == nil && failure.Error != "" {
+			continue
+		}
+		return fmt.Errorf("the %s was decoded with a schema registry, and consumers could not deserialize it as text; "+
+			"consume without --registry to copy the original bytes, or remove the schema's field to write the text", part)
+	}
+	return nil
+}
+
+// parseHeaders reads a list of objects (ottla, rpk), a list of names and values in turn (kcat), or
+// an object.
+func parseHeaders(v jsonValue) (headers []kgo.RecordHeader, err error) {
+	if v.isNull() {
+		return nil, nil
+	}
+	parts := v.parts()
+	objects := v.isArray() && len(parts) > 0 && parts[0].isObject()
+	if !v.isObject() && !v.isArray() || !objects && len(parts)%2 != 0 {
+		return nil, errHeaders
+	}
+	for len(parts) > 0 {
+		var fields map[string]jsonValue
+		switch {
+		case !objects:
+			fields, parts = map[string]jsonValue{"name": parts[0], "value": parts[1]}, parts[2:]
+		case !parts[0].isObject():
+			return nil, errHeaders
+		default:
+			if fields, err = parts[0].fields(headerFields); err != nil {
+				return nil, err
+			}
+			parts = parts[1:]
+		}
+		if headers, err = appendHeader(headers, fields, v.isObject()); err != nil {
+			return nil, err
+		}
+	}
+	return headers, nil
+}
+
+var errHeaders = errors.New(`write [{"name":"…","value":"…"}] or {"name":"value"}`)
+
+// appendHeader adds a header. If repeats is set, an array holds the values of a repeated header,
+// as kcat prints them in an object.
+func appendHeader(headers []kgo.RecordHeader, fields map[string]jsonValue, repeats bool) ([]kgo.RecordHeader, error) {
+	if fields["name"].isNull() || fields["name"][0] != '"' {
+		return nil, errHeaders
+	}
+	name, err := fields["name"].bytes()
+	if err != nil {
+		return nil, err
+	}
+	values := []jsonValue{fields["value"]}
+	if repeats && values[0].isArray() {
+		values = values[0].parts()
+	}
+	for _, fields["value"] = range values {
+		value, err := textOrBase64(fields, "value")
+		if err != nil {
+			return nil, err
+		}
+		headers = append(headers, kgo.RecordHeader{Key: string(name), Value: value})
+	}
+	return headers, nil
+}

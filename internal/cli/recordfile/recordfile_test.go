@@ -1,0 +1,223 @@
+package recordfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/textfile"
+)
+
+// describe reads all records, and returns them and the error that ends them as one text.
+func describe(r Reader) string {
+	quote := func(b []byte) string {
+		if b == nil {
+			return "null"
+		}
+		return "<" + string(b) + ">"
+	}
+	var all []string
+	for {
+		record, err := r.ReadRecord()
+		if err != nil {
+			return strings.Join(append(all, err.Error()), " | ")
+		}
+		text := quote(record.Key) + "=" + quote(record.Value)
+		for _, h := range record.Headers {
+			text += " " + h.Key + ":" + quote(h.Value)
+		}
+		if record.Topic != "" || record.Partition != 0 {
+			text += fmt.Sprintf(" %s-%d", record.Topic, record.Partition)
+		}
+		if !record.Timestamp.IsZero() {
+			text += fmt.Sprintf(" @%d", record.Timestamp.UnixMilli())
+		}
+		all = append(all, text)
+	}
+}
+
+// check compares the start of what r gives, so that a test need not repeat a whole message.
+func check(t *testing.T, in string, r Reader, want string) {
+	t.Helper()
+	if got := describe(r); !strings.HasPrefix(got, want) {
+		t.Errorf("%q\n got %q\nwant %q", in, got, want)
+	}
+}
+
+func TestLines(t *testing.T) {
+	for _, test := range []struct {
+		format, in, want string
+		raw, tombstone   bool
+	}{
+		{in: "\ufeff a \r\n\r\nb\rc", want: "null=< a> | null=<b> | null=<c> | EOF"},
+		{in: "\xff\xfeo\x00\r\x00\n\x00", want: "null=<o> | EOF"},
+		{in: "caf\xe9\n", want: "null=<caf\xe9> | EOF"},
+		{in: "a\n\x00\x01\n", want: "null=<a> | in: line 2: a NUL byte is not text; -i raw"},
+		{in: "\r\n", tombstone: true, want: "null=<> | EOF"},
+		{in: "\xff\xfe\x00 \r\n\nb", raw: true, want: "null=<\xff\xfe\x00 \r> | null=<> | null=<b> | EOF"},
+		{format: `%k %v\n`, in: "k1 v 1\nk2 v2", want: "<k1>=<v 1> | <k2>=<v2> | EOF"},
+		{format: `%k %v\n`, in: "k1   \r\n", want: "<k1>=null | EOF"},
+		{format: `%k %v\n`, in: "k1 v \r\n", raw: true, want: "<k1>=<v \r> | EOF"},
+		{format: `%k %v\n`, in: "k1 v1\nnokey\nk2 v2\n", want: `<k1>=<v1> | in: line 2: the line does not fit -f '%k %v\n'`},
+		{format: "%k\t%v\n", in: "k\tv\nnokey\n", raw: true, want: "<k>=<v> | in: line 2: the line does not fit -f '%k\t%v\\n'"},
+		{format: `%k{hex},%v\n`, in: "\ufeff61,\r\n", want: "<a>=null | EOF"},
+		{format: `%k,%v\r\n`, in: "k,v\r\n", want: "<k>=<v> | EOF"},
+		{format: `%V{ascii} %v\n`, in: "4 a\r\nb\n", want: "null=<a\r\nb> | EOF"},
+		{format: `%V{ascii} %v\n`, in: "9 a\n", want: "unexpected EOF"},
+	} {
+		open := NewLines
+		if test.raw {
+			open = NewRaw
+		}
+		r, err := open(strings.NewReader(test.in), test.format, Options{Name: "in", Tombstone: test.tombstone})
+		if err != nil {
+			t.Fatal(err)
+		}
+		check(t, test.in, r, test.want)
+	}
+}
+
+func TestAssumptionsAreNotedOnce(t *testing.T) {
+	var notes []string
+	o := Options{Note: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }}
+	lines, _ := NewLines(strings.NewReader("a\r\nb \n\n"), "", o)
+	for want, r := range map[string]Reader{
+		"first on line 2":           lines,
+		"its first row is a record": NewCSV(strings.NewReader("1,a\n2,b\n"), CSVOptions{}, o),
+		"the header is on line 2":   NewCSV(strings.NewReader("Title\nkey,value\n1,a\n"), CSVOptions{}, o),
+		"--tombstone":               NewCSV(strings.NewReader("key,value\n1,\n2,\n"), CSVOptions{}, o),
+	} {
+		notes = nil
+		if describe(r); len(notes) != 1 || !strings.Contains(notes[0], want) {
+			t.Errorf("got %q, want one note with %q", notes, want)
+		}
+	}
+}
+
+var jsonCases = map[string]string{
+	`{"key":4711,"value":{"a": [1, "x y"], "n": 12345678901234567890}}`:                      `<4711>=<{"a":[1,"x y"],"n":12345678901234567890}> | EOF`,
+	`{"Key":"","value":null} {"value":""}`:                                                   "<>=null | null=<> | EOF",
+	`{"value":"\ud83d\ude00\\ud800\ufffd"}`:                                                  "null=<😀\\ud800\ufffd> | EOF",
+	`{"key":null,"key_base64":"/w==","value_base64":""}`:                                     "<\xff>=<> | EOF",
+	"[{\"value\":1},\n{\"value\":true}\n]\n[]":                                               "null=<1> | null=<true> | EOF",
+	`{"value":"v","timestamp":"1970-01-01T01:00:01+01:00"}`:                                  "null=<v> @1000 | EOF",
+	`{"value":"v","headers":[{"name":"a","value_base64":"/w=="},{"name":"a","value":null}]}`: "null=<v> a:<\xff> a:null | EOF",
+	`{"value_base64":"AA==","value_schema":{"id":2,"error":"unknown"}}`:                      "null=<\x00> | EOF",
+
+	// rpk, and kcat -J with both forms of headers.
+	"{\n \"topic\": \"t\",\n \"value\": \"b\",\n \"headers\": [\n{\"key\": \"h\", \"value\": \"1\"}\n],\n \"timestamp\": 1700000000000,\n \"partition\": 2,\n \"offset\": 7\n}": "null=<b> h:<1> t-2 @1700000000000 | EOF",
+	`{"topic":"t","partition":1,"offset":0,"tstype":"create","ts":1700000000000,"broker":1,"headers":["h","1","n",null],"key":"a","payload":null}`:                              "<a>=null h:<1> n:null t-1 @1700000000000 | EOF",
+	`{"headers":{"h":["1","2"],"i":"3"},"payload":"b"}`: "null=<b> h:<1> h:<2> i:<3> | EOF",
+
+	"{\"value\":\"a\"}\n\nnonsense":          "null=<a> | in: line 3: invalid JSON",
+	"{\"value\":\"a\"\n{\"value\":\"b\"}":    "in: line 2: invalid JSON: invalid character '{' after object key:value pair, in the value that begins on line 1",
+	"\n{\"value\":\n":                        "in: line 2: invalid JSON: the input ends",
+	`[{"value":1}`:                           "null=<1> | in: line 1: invalid JSON: the input ends",
+	`{"value":1}]`:                           "null=<1> | in: line 1: invalid JSON",
+	"{\"value\":1}\n{\"key\":\"\xfc\"}":      "null=<1> | in: line 2: the text is not valid UTF-8",
+	"\n{\n\"key\":\"4711\"\n}":               "in: line 2: the record has no value",
+	`null`:                                   "in: line 1: the value is not a JSON object",
+	`{"user":1}`:                             `in: line 1: the field "user" is unknown`,
+	`{"key":"\ud800","value":1}`:             `in: line 1: key: a \u escape is half`,
+	`{"value":1,"payload":2}`:                "in: line 1: the field value is given twice",
+	`{"value":"a","value_base64":"YQ=="}`:    "in: line 1: value and value_base64 are both set",
+	`{"value_base64":"*"}`:                   "in: line 1: value_base64 is not a string in base64",
+	`{"value":1,"timestamp":1700000000}`:     "in: line 1: timestamp: 1700000000 seems to have another unit",
+	`{"value":1,"timestamp":"01/02/2024"}`:   `in: line 1: timestamp: "01/02/2024" is not a time`,
+	`{"value":1,"partition":1.5}`:            `in: line 1: "1.5" is not the number of a partition`,
+	`{"value":1,"headers":["a"]}`:            "in: line 1: headers: write",
+	`{"value":"{}","value_schema":{"id":1}}`: "in: line 1: the value was decoded",
+	`{"key":{},"key_schema_id":1}`:           "in: line 1: the key was decoded",
+	`{"payload":null,"payload_error":"x"}`:   "in: line 1: kcat could not decode the value",
+	`{"value_size":3}`:                       "in: line 1: the record has the size of its value",
+}
+
+func TestJSON(t *testing.T) {
+	for in, want := range jsonCases {
+		check(t, in, NewJSON(strings.NewReader(in), Options{Name: "in"}), want)
+	}
+	const bare = `{"key":"k"}`
+	check(t, bare, NewJSON(strings.NewReader(bare), Options{Tombstone: true}), "<k>=null | EOF")
+	check(t, bare, NewJSON(strings.NewReader(bare), Options{Name: "in", Tombstone: true, NeedPartition: true}), "in: line 1: the record names no partition")
+}
+
+var csvCases = []struct {
+	in      string
+	columns CSVOptions
+	want    string
+}{
+	{in: "", want: "EOF"},
+	{in: "\ufeff4711,paid\r\n4712,\r\n,,\r\n,x\r\n", want: "<4711>=<paid> | <4712>=<> | null=<x> | EOF"},
+	{in: "a;1,5\nb;2\n", want: "<a>=<1,5> | <b>=<2> | EOF"},
+	{in: "sep=;\na;1,5\n", want: "<a>=<1,5> | EOF"},
+	{in: "a\t{\"x\":1,\"y\":2}\n", want: `<a>=<{"x":1,"y":2}> | EOF`},
+	{in: "a, \" x\r\n\r\n\"\"y\"\" \" \n", want: "<a>=< x\n\n\"y\" > | EOF"},
+	{in: "Orders \"new;;\n\n;Value;KEY\n;v;k;;\n;value;key\n;w;l", want: "<k>=<v> | <l>=<w> | EOF"},
+	{in: "value\nx;y\n", want: "null=<x;y> | EOF"},
+	{in: "topic,partition,offset,timestamp,value\nt,1,9,1700000000000,v\n", want: "null=<v> t-1 @1700000000000 | EOF"},
+	{in: "Id,timestamp,State\n1,today,paid\n", columns: CSVOptions{KeyColumn: "ID", ValueColumn: "state"}, want: "<1>=<paid> | EOF"},
+	{in: "topic,value\nnews,v\n", columns: CSVOptions{KeyColumn: "topic"}, want: "<news>=<v> | EOF"},
+	{in: "key,value\n", columns: CSVOptions{NoHeader: true}, want: "<key>=<value> | EOF"},
+
+	{in: "a;1,5\n", want: "in: line 1: the delimiter may be a comma or a semicolon"},
+	{in: "\norder,status\n4711,paid\n", want: "in: line 2: the row may be a header or a record"},
+	{in: "Export 2030,\nuserId,city\nann,Rome\n", want: "in: line 1: the row may be a header or a record"},
+	{in: "a,b\nkey,value\n", want: "in: line 1: the line may be a title or a row"},
+	{in: "key,value,city\n", want: `in: line 1: the column "city" is none of`},
+	{in: "value,Value\n", want: `in: line 1: the header has two columns named "value"`},
+	{in: "key,,value\nk,x,v\n", want: "in: line 2: column 2 has no name"},
+	{in: "key,value\nk\n", want: "in: line 2: the row has 1 cell"},
+	{in: "key,value\n\"k\nl\",v\nk,a,b\n", want: "<k\nl>=<v> | in: line 4: the row has 3 cells"},
+	{in: "key,value\nk,\"v\nl,w\n", want: "in: line 2: a quote opens a cell, and no quote closes it"},
+	{in: "key,value\nk,\"v\"w\n", want: "in: line 2: text follows the closing quote"},
+	{in: "1,a\n2,\xfc\n", want: "in: line 2: the text is not valid UTF-8"},
+	{in: "1,a\n", columns: CSVOptions{ValueColumn: "state"}, want: "in: line 1: the table needs a header that names state"},
+}
+
+func TestCSV(t *testing.T) {
+	for _, test := range csvCases {
+		check(t, test.in, NewCSV(strings.NewReader(test.in), test.columns, Options{Name: "in"}), test.want)
+	}
+}
+
+// FuzzReaders checks that every reader ends with EOF or with an error that has a line, and that
+// the sizes of the reads do not change the result.
+func FuzzReaders(f *testing.F) {
+	for in := range jsonCases {
+		f.Add(in)
+	}
+	for _, test := range csvCases {
+		f.Add(test.in)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		for name, open := range map[string]func(io.Reader) Reader{
+			"jsonl":  func(in io.Reader) Reader { return NewJSON(in, Options{}) },
+			"csv":    func(in io.Reader) Reader { return NewCSV(in, CSVOptions{}, Options{}) },
+			"format": func(in io.Reader) Reader { r, _ := NewLines(in, `%k %v\n`, Options{}); return r },
+		} {
+			last := &lastError{Reader: open(strings.NewReader(text))}
+			whole := describe(last)
+			if e, ok := errors.AsType[*textfile.Error](last.err); last.err != io.EOF && (!ok || e.Line < 1) {
+				t.Errorf("%s: the error has no line: %v", name, last.err)
+			}
+			if bytewise := describe(open(iotest.OneByteReader(strings.NewReader(text)))); bytewise != whole {
+				t.Errorf("%s: %q, but byte by byte %q", name, whole, bytewise)
+			}
+		}
+	})
+}
+
+type lastError struct {
+	Reader
+	err error
+}
+
+func (l *lastError) ReadRecord() (r *kgo.Record, _ error) {
+	r, l.err = l.Reader.ReadRecord()
+	return r, l.err
+}

@@ -1,0 +1,132 @@
+// Package alerts has alerts on ottla's metrics, for Prometheus, and a dashboard of them, for
+// Grafana. `ottla generate` prints them.
+//
+// What package health finds has its alerts on the metrics ottla_problems and ottla_late_groups. So
+// no alert has a threshold that `ottla cluster health` does not know.
+package alerts
+
+import (
+	"fmt"
+	"strings"
+
+	"ottla/internal/observe/health"
+)
+
+// An Alert is a rule for Prometheus.
+type Alert struct {
+	Name     string `json:"name"`
+	Severity string `json:"severity" doc:"critical, warning, or a template that takes it from the metric"`
+	Expr     string `json:"expr" doc:"in PromQL"`
+	For      string `json:"for" doc:"how long the expression has to hold"`
+	Summary  string `json:"summary" doc:"what is wrong"`
+	Means    string `json:"means" doc:"what follows from it, and what to do"`
+}
+
+// runbook is where to read more about the alert: a section of docs/howto/alerts.md.
+func (a Alert) runbook() string { return "docs/howto/alerts.md#" + strings.ToLower(a.Name) }
+
+// bySeverity takes the severity that a problem has in `ottla cluster health`. It can change: a disk
+// that is nearly full is a warning at first.
+const bySeverity = "{{ $labels.severity }}"
+
+// problems selects problems of these kinds.
+func problems(kinds ...health.Kind) string {
+	var names []string
+	for _, kind := range kinds {
+		names = append(names, string(kind))
+	}
+	return fmt.Sprintf(`ottla_problems{problem=~"%s"}`, strings.Join(names, "|"))
+}
+
+// ofNode finds nodes that have one of the problems themselves.
+func ofNode(kinds ...health.Kind) string { return problems(kinds...) + " > 0" }
+
+// ofCluster finds problems that every node tells of, and gives one alert for all of them. It keeps
+// the labels that tell clusters apart.
+func ofCluster(kinds ...health.Kind) string {
+	return "max without (instance, pod) (" + problems(kinds...) + ") > 0"
+}
+
+// lateGroups finds the groups that `ottla cluster health` names. Another broker may look after a
+// group from one moment to the next.
+func lateGroups(kind health.Kind) string {
+	return fmt.Sprintf(`sum without (instance, pod) (ottla_late_groups{problem="%s"}) > 0`, kind)
+}
+
+// Alerts returns all alerts, the most urgent first.
+//
+// A rolling restart must not set one off. It takes each node away for less than a minute, but
+// there may be many: what nodes tell of others can last until all are through.
+func Alerts() []Alert {
+	return []Alert{
+		{"OttlaPartitionsOffline", bySeverity, ofCluster(health.Offline), "5m",
+			"Partitions are offline",
+			"Nobody can read or write them: no replica that holds all their records is in service. `ottla partition list --offline` shows them. Start the brokers that have their replicas."},
+		{"OttlaWritesRefused", bySeverity, ofCluster(health.UnderMinISR), "5m",
+			"Partitions are below min.insync.replicas",
+			"Writes with acks=all are refused. `ottla cluster health` says on which brokers the replicas are that are not in sync. Start those, or find out why they are slow."},
+		{"OttlaNoController", bySeverity, ofCluster(health.NoController), "2m",
+			"No active controller answers",
+			"Topics and settings cannot be changed, and a partition that loses its leader gets no other, until a majority of the controllers runs. What has a leader goes on. Start the controllers that are down."},
+		{"OttlaUncleanElection", "critical", `increase(ottla_controller_elections_total{kind="unclean"}[1h]) > 0`, "0s",
+			"A replica that was not in sync became leader",
+			"Acknowledged records may be lost. The log of the active controller names the partitions."},
+		{"OttlaIncompleteLeader", bySeverity, ofNode(health.IncompleteLeader), "1m",
+			"Partitions of {{ $labels.instance }} are possibly missing acknowledged records",
+			"A replica that had lost records was elected, since no better one was known, or it had lost a transaction marker. `ottla cluster health` names the partitions. Check the broker's disk."},
+		{"OttlaNodeDown", "critical", "up == 0 and on (job, instance) last_over_time(ottla_build_info[1d])", "5m",
+			"Node {{ $labels.instance }} does not answer",
+			"Prometheus cannot reach it. Others lead its partitions, if they have replicas. If another node stops, partitions may refuse writes or go offline. Look at its log, and start it."},
+		{"OttlaNodeNotInService", bySeverity, ofNode(health.NodeFailed, health.NotInService), "5m",
+			"Node {{ $labels.instance }} cannot go on, or is not in service",
+			"Clients are sent to other brokers. `ottla cluster health` and /readyz of the node say why."},
+		{"OttlaLogDirFailed", bySeverity, ofNode(health.LogDirFailed), "1m",
+			"A log directory of {{ $labels.instance }} has failed",
+			"Its partitions are out of service here until the disk is mended and the node started again. `ottla cluster health` names the directory and the error."},
+		{"OttlaCommittedRecordsTruncated", bySeverity, ofNode(health.Truncated), "5m",
+			"A replica on {{ $labels.instance }} has truncated committed records",
+			"Acknowledged records may be lost. They are quarantined for a while: `ottla cluster health` names the offsets, and says how to read them."},
+		{"OttlaNodeMissing", bySeverity, ofCluster(health.BrokerFenced, health.ControllerGone), "15m",
+			"A broker is out of service, or a controller has a vote and does not answer",
+			"The active controller does not hear from it. If another node stops, partitions may go offline, or nothing can be changed. `ottla cluster health` names it. Start it, or remove it if it is gone for good."},
+		{"OttlaUnderReplicated", bySeverity, ofCluster(health.UnderReplicated), "15m",
+			"Partitions are under-replicated",
+			"If another broker stops, they may refuse writes or go offline. `ottla cluster health` says on which brokers the replicas are."},
+		{"OttlaDiskNearlyFull", bySeverity, ofNode(health.LittleSpace), "5m",
+			"A log directory of {{ $labels.instance }} is nearly full",
+			"When it is full, it refuses records. `ottla cluster health` says how long that takes. Delete topics, lower their retention, or add brokers."},
+		{"OttlaRecordsUnreadable", "warning", `increase(ottla_log_rotten_batches_total[1h]) > 0`, "0s",
+			"Records in {{ $labels.dir }} of {{ $labels.instance }} are unreadable",
+			"The disk gives back other bytes than were written. The broker fetches them from another replica, if there is one. Check the disk, and replace it if this comes again."},
+		{"OttlaSlowDisk", "warning", "histogram_quantile(0.99, rate(ottla_log_fsync_duration_seconds_bucket[5m])) > 0.5", "15m",
+			"The disk of {{ $labels.dir }} on {{ $labels.instance }} is slow",
+			"One fsync in a hundred takes more than half a second, and writes with acks=all wait for it. Find out what else uses the disk."},
+		{"OttlaRemoteStorageStuck", bySeverity, ofNode(health.RemoteStorage), "1h",
+			"{{ $labels.instance }} cannot bring its old segments to remote storage",
+			"They stay on its disks until it can, and the disks fill. `ottla cluster health` says what the object store answers."},
+		{"OttlaCertExpiry", bySeverity, ofNode(health.CertExpiry), "15m",
+			"A certificate of {{ $labels.instance }} is soon out of date, or a new one cannot be used",
+			"When it is out of date, clients and other nodes refuse to connect. `ottla cluster health` says which one it is, and what is wrong with a new one. Replace its file: the node takes the new one by itself."},
+		{"OttlaTransactionHangs", bySeverity, ofNode(health.HangingTxn), "15m",
+			"Partitions are held back by a transaction that does not end",
+			"Consumers with read_committed get no further in them. `ottla txn hanging` shows the transactions of which no coordinator knows; with --abort it ends them."},
+		{"OttlaGroupStuck", "warning", lateGroups(health.GroupStuck), "1m",
+			"Group {{ $labels.group }} is stuck",
+			"It has stood at a record for a quarter of an hour, although there are newer ones. `ottla cluster health` names the record, which its consumers may be unable to handle."},
+		{"OttlaGroupBehind", "warning", lateGroups(health.GroupBehind), "15m",
+			"Group {{ $labels.group }} is behind",
+			"Its oldest unread record has waited for more than five minutes all that time. `ottla group describe {{ $labels.group }}` shows in which partitions, and who reads them."},
+	}
+}
+
+// Rules returns alerts as a rules file of Prometheus.
+func Rules(alerts []Alert) string {
+	var b strings.Builder
+	b.WriteString("# Made by `ottla generate alerts`. Name this file in rule_files of prometheus.yml.\ngroups:\n  - name: ottla\n    rules:\n")
+	for _, a := range alerts {
+		// YAML takes Go's quoted strings as they are, and an expression without quotes.
+		fmt.Fprintf(&b, "      - alert: %s\n        expr: %s\n        for: %s\n        labels:\n          severity: %q\n", a.Name, a.Expr, a.For, a.Severity)
+		fmt.Fprintf(&b, "        annotations:\n          summary: %q\n          description: %q\n          runbook: %s\n", a.Summary, a.Means, a.runbook())
+	}
+	return b.String()
+}

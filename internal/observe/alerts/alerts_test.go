@@ -1,0 +1,215 @@
+package alerts
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/base/vfs"
+	"ottla/internal/broker"
+	"ottla/internal/config"
+	"ottla/internal/console"
+	"ottla/internal/observe/health"
+)
+
+// A metric is one that a node has, also if it has no value yet.
+type metric struct {
+	name, help string
+	labels     []string
+	partitions bool // it is one of those at /metrics/partitions
+}
+
+// metrics returns all metrics of a node, ordered by name.
+func metrics(t *testing.T) (found []metric) {
+	t.Helper()
+	dir := t.TempDir()
+	c, err := config.Parse(config.Sources{Properties: map[string]string{
+		"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "log.dirs": filepath.Join(dir, "data"),
+		"remote.log.storage.system.enable": "true", "ottla.remote.url": "file://" + dir,
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	registry, partitions, logger := prometheus.NewRegistry(), prometheus.NewRegistry(), slog.New(slog.DiscardHandler)
+	node, err := broker.Start(t.Context(), broker.Options{Config: c, FS: vfs.OS, Logger: logger, Registerer: registry, PartitionRegisterer: partitions})
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener, err := console.Listen("127.0.0.1:0", false, logger)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := console.Start(listener, false, logger)
+	defer func() {
+		if err := errors.Join(server.Close(), node.Close()); err != nil {
+			t.Error(err)
+		}
+	}()
+	if err := server.Open(console.Options{Node: node, Registry: registry, Logger: logger}); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range []*prometheus.Registry{registry, partitions} {
+		descs := make(chan *prometheus.Desc)
+		go func() {
+			r.Describe(descs)
+			close(descs)
+		}()
+		var all []*prometheus.Desc // first: the registry is locked meanwhile
+		for desc := range descs {
+			all = append(all, desc)
+		}
+		for _, desc := range all {
+			parts := regexp.MustCompile(`^Desc\{fqName: "(\w+)", help: ("(?:[^"\\]|\\.)*"), .*constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`).FindStringSubmatch(desc.String())
+			if parts == nil {
+				t.Fatalf("this is described in an unknown form: %s", desc)
+			}
+			help, err := strconv.Unquote(parts[2])
+			if err != nil {
+				t.Fatal(err)
+			}
+			labels := regexp.MustCompile(`="[^"]*"`).ReplaceAllString(parts[3], "") + "," + parts[4]
+			found = append(found, metric{parts[1], help, strings.FieldsFunc(labels, func(r rune) bool { return r == ',' }), r == partitions})
+		}
+	}
+	slices.SortFunc(found, func(a, b metric) int { return strings.Compare(a.name, b.name) })
+	return slices.CompactFunc(found, func(a, b metric) bool { return a.name == b.name }) // one for each value of a constant label
+}
+
+var (
+	quoted   = regexp.MustCompile(`"[^"]*"`)
+	selector = regexp.MustCompile(`\b(up|(?:ottla|process|go)_\w+)(?:\{([^}]*)\})?`)
+	matcher  = regexp.MustCompile(`(\w+)\s*(?:=~|!~|!=|=)`)
+	// grouping finds labels that an expression or a text, such as a legend, names by themselves.
+	grouping = regexp.MustCompile(`\b(?:by|on) \(([^)]*)\)|\{\{(?: \$labels\.)?(\w+) ?\}\}`)
+)
+
+// checkExpr checks that the metrics of an expression exist, and have the labels that it names, and
+// the text beside it.
+func checkExpr(t *testing.T, metrics map[string][]string, name, expr, text string) {
+	t.Helper()
+	var all []string
+	found := selector.FindAllStringSubmatch(quoted.ReplaceAllString(expr, ""), -1)
+	for _, m := range found {
+		metric := m[1]
+		if _, ok := metrics[metric]; !ok {
+			metric = regexp.MustCompile(`_(bucket|count|sum)$`).ReplaceAllString(metric, "")
+		}
+		labels, ok := metrics[metric]
+		if !ok {
+			t.Errorf("%s: no metric %s", name, m[1])
+		}
+		for _, label := range matcher.FindAllStringSubmatch(m[2], -1) {
+			if !slices.Contains(labels, label[1]) {
+				t.Errorf("%s: %s has no label %s", name, m[1], label[1])
+			}
+		}
+		all = append(all, labels...)
+	}
+	for _, named := range grouping.FindAllStringSubmatch(expr+text, -1) {
+		for _, label := range strings.Split(named[1]+named[2], ", ") {
+			if !slices.Contains(all, label) {
+				t.Errorf("%s: no metric in it has the label %s", name, label)
+			}
+		}
+	}
+	if len(found) == 0 {
+		t.Errorf("%s: no metric in %s", name, expr)
+	}
+}
+
+// TestMetrics: alerts and panels ask for metrics and labels that there are.
+func TestMetrics(t *testing.T) {
+	there := map[string][]string{"up": {"job", "instance"}} // Prometheus' own
+	for _, m := range metrics(t) {
+		there[m.name] = append(m.labels, "job", "instance", "pod", "le")
+	}
+	for _, a := range Alerts() {
+		checkExpr(t, there, a.Name, a.Expr, a.Severity+a.Summary+a.Means)
+	}
+	for _, r := range rows {
+		for _, p := range r.panels {
+			checkExpr(t, there, p.title, p.expr, p.legend)
+		}
+	}
+}
+
+// TestRunbooks: docs/howto/alerts.md has a section for each alert, in the same order, and no
+// others.
+func TestRunbooks(t *testing.T) {
+	text, err := os.ReadFile("../../../docs/howto/alerts.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want, got []string
+	for _, a := range Alerts() {
+		want = append(want, a.Name)
+	}
+	for _, section := range strings.Split(string(text), "\n## ")[1:] {
+		name, body, _ := strings.Cut(section, "\n")
+		got = append(got, name)
+		for _, part := range []string{"**Cause.** ", "**Check.** ", "**Fix.** "} {
+			if !strings.Contains(body, "\n"+part) {
+				t.Errorf("%s has no %s", name, part)
+			}
+		}
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("docs/howto/alerts.md has other sections than there are alerts: %s", diff)
+	}
+}
+
+// TestHealth: each problem that a node tells of has one alert. Its summary has the last two words
+// of what `ottla cluster health` says.
+func TestHealth(t *testing.T) {
+	bad := errors.New("bad")
+	partition := func(led bool, isr, minISR int) func(func(health.Partition) bool) {
+		p := health.Partition{Topic: "a", Led: led, Replicas: 3, ISR: isr, MinISR: minISR}
+		return slices.Values([]health.Partition{p, p})
+	}
+	found := map[health.Kind]bool{health.SetAside: true, health.ProtectionsOff: true} // nobody has to hurry
+	for _, f := range []health.Facts{
+		{Failure: bad}, {State: "starting"}, {Unheard: true}, {Fenced: []health.Broker{{ID: 2, Replicas: 1}}}, {Voters: 3, Missing: []int32{2}},
+		{Dirs: []health.Dir{{Failure: bad}}}, {Dirs: []health.Dir{{Total: 100, Free: 1}}}, {Remote: bad},
+		{Certificates: []health.Certificate{{Listener: "SSL"}}}, {Certificates: []health.Certificate{{Listener: "SSL", Left: 10 * 24 * time.Hour}}},
+		{Certificates: []health.Certificate{{Listener: "SSL", Left: 1000 * time.Hour, Failure: bad}}},
+		{Partitions: partition(false, 0, 1)}, {Partitions: partition(true, 1, 2)}, {Partitions: partition(true, 2, 2)},
+		{Stalled: []health.Partition{{Topic: "a"}, {Topic: "b"}}},
+		{ElectedIncomplete: []health.Partition{{Topic: "a"}}},
+		{Dirs: []health.Dir{{Truncations: []health.Truncation{{Path: "/d/a-0", To: 1}}}}},
+		{Late: []health.LateGroup{{Name: "a"}, {Name: "b", Stuck: &health.Stuck{}}}},
+	} {
+		for _, p := range health.Problems(f) {
+			found[p.Kind] = true
+			var of []Alert
+			for _, a := range Alerts() {
+				if regexp.MustCompile(`[|"]` + string(p.Kind) + `[|"]`).MatchString(a.Expr) {
+					of = append(of, a)
+				}
+			}
+			if len(of) != 1 {
+				t.Errorf("%s has %d alerts", p.Kind, len(of))
+				continue
+			}
+			words := strings.Fields(p.What)
+			if said := strings.Join(words[len(words)-2:], " "); !strings.Contains(of[0].Summary, said) {
+				t.Errorf("%s says %q, and health %q", of[0].Name, of[0].Summary, p.What)
+			}
+		}
+	}
+	for _, kind := range health.Kinds {
+		if !found[kind] {
+			t.Errorf("this test has no %s", kind)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+//go:build prometheus
+
+package alerts
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ottla/test/testenv"
+)
+
+// promtool writes files to a folder and runs Prometheus' own tool there. It returns what that
+// prints if it fails.
+func promtool(t *testing.T, files map[string]string, args ...string) string {
+	t.Helper()
+	if err := testenv.Debian(t.Context(), "prometheus"); err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.CommandContext(t.Context(), "promtool", args...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Sprintf("%s: %v\n%s", cmd, err, out)
+	}
+	return ""
+}
+
+// TestPanels: Prometheus understands the queries of the dashboard.
+func TestPanels(t *testing.T) {
+	var queries []Alert // no alerts, but a file of rules takes them as such
+	for _, r := range rows {
+		for _, p := range r.panels {
+			queries = append(queries, Alert{Name: fmt.Sprint("Panel", len(queries)), Expr: strings.ReplaceAll(p.expr, "$__rate_interval", "5m"), For: "0s"})
+		}
+	}
+	if failed := promtool(t, map[string]string{"rules.yml": Rules(queries)}, "check", "rules", "rules.yml"); failed != "" {
+		t.Error(failed)
+	}
+}
+
+// TestAlertsFire has Prometheus evaluate the rules on what nodes tell, one value a minute. All
+// alerts that fire then have to be those that are wanted.
+func TestAlertsFire(t *testing.T) {
+	const (
+		from5  = "0+0x4 1+0x200" // a problem that begins in the fifth minute
+		briefs = "0+0x4 1+0x8 0+0x200"
+	)
+	problem := func(kind, severity string) string {
+		return fmt.Sprintf(`ottla_problems{job="ottla",instance="a",problem="%s",severity="%s"}`, kind, severity)
+	}
+	type series map[string]string // values by series, as promtool has them
+	type firing map[int]string    // alerts by minute
+	tests := []struct {
+		name   string
+		series series
+		firing firing
+	}{
+		{"all replicas of a partition are gone", series{problem("offline_partitions", "critical"): from5}, firing{9: "", 10: "OttlaPartitionsOffline"}},
+		{"too few replicas are in sync", series{problem("under_min_isr_partitions", "critical"): from5}, firing{9: "", 10: "OttlaWritesRefused"}},
+		{"the quorum is lost", series{problem("no_controller", "critical"): from5}, firing{6: "", 7: "OttlaNoController"}},
+		{"leaders are elected", series{
+			`ottla_controller_elections_total{instance="a",kind="clean"}`:   "0+1x200",
+			`ottla_controller_elections_total{instance="a",kind="unclean"}`: from5,
+		}, firing{4: "", 6: "OttlaUncleanElection", 100: ""}},
+		{"a node dies, and so does something that is not ottla", series{
+			`ottla_build_info{job="ottla",instance="a"}`: "1+0x4 stale", `up{job="ottla",instance="a"}`: "1+0x4 0+0x200",
+			`ottla_build_info{job="ottla",instance="b"}`: "1+0x200", `up{job="ottla",instance="b"}`: "1+0x200",
+			`up{job="other",instance="c"}`: "0+0x200",
+		}, firing{9: "", 10: "OttlaNodeDown"}},
+		{"a log that lost its tail is elected", series{problem("incomplete_leader", "warning"): from5}, firing{5: "", 6: "OttlaIncompleteLeader"}},
+		{"committed records are truncated", series{problem("committed_records_truncated", "warning"): from5}, firing{9: "", 10: "OttlaCommittedRecordsTruncated"}},
+		{"a node starts for long", series{problem("not_in_service", "critical"): from5}, firing{9: "", 10: "OttlaNodeNotInService"}},
+		{"a node cannot go on", series{problem("node_failed", "critical"): from5}, firing{9: "", 10: "OttlaNodeNotInService"}},
+		{"a disk fails", series{problem("log_dir_failed", "critical"): from5}, firing{5: "", 6: "OttlaLogDirFailed"}},
+		{"a broker is gone", series{problem("broker_fenced", "critical"): from5}, firing{19: "", 20: "OttlaNodeMissing"}},
+		{"a controller is gone", series{problem("controller_missing", "warning"): from5}, firing{19: "", 20: "OttlaNodeMissing"}},
+		{"a replica cannot keep up", series{problem("under_replicated_partitions", "critical"): from5}, firing{19: "", 20: "OttlaUnderReplicated"}},
+		{"a certificate ends", series{problem("cert_expiry", "warning"): from5}, firing{19: "", 20: "OttlaCertExpiry"}},
+		{"a disk fills", series{problem("little_space", "warning"): from5}, firing{9: "", 10: "OttlaDiskNearlyFull"}},
+		{"a disk rots", series{`ottla_log_rotten_batches_total{instance="a",dir="/d"}`: from5}, firing{4: "", 6: "OttlaRecordsUnreadable", 100: ""}},
+		{"a disk is slow, another is not", series{
+			`ottla_log_fsync_duration_seconds_bucket{instance="a",dir="/d",le="0.4"}`:  "0+10x200",
+			`ottla_log_fsync_duration_seconds_bucket{instance="a",dir="/d",le="1.6"}`:  "0+20x200",
+			`ottla_log_fsync_duration_seconds_bucket{instance="a",dir="/d",le="+Inf"}`: "0+20x200",
+			`ottla_log_fsync_duration_seconds_bucket{instance="b",dir="/d",le="0.4"}`:  "0+20x200",
+			`ottla_log_fsync_duration_seconds_bucket{instance="b",dir="/d",le="+Inf"}`: "0+20x200",
+		}, firing{15: "", 17: "OttlaSlowDisk"}},
+		{"the object store is away", series{problem("remote_storage", "warning"): from5}, firing{64: "", 65: "OttlaRemoteStorageStuck"}},
+		{"a transaction hangs", series{problem("hanging_transactions", "warning"): from5}, firing{19: "", 20: "OttlaTransactionHangs"}},
+		{"a group is stuck", series{`ottla_late_groups{job="ottla",instance="a",problem="group_stuck",group="g"}`: "_x5 1x200"}, firing{5: "", 6: "OttlaGroupStuck"}},
+		{"a group is behind, and gets another coordinator", series{
+			`ottla_late_groups{job="ottla",instance="a",problem="group_behind",group="g"}`: "_x5 1x10 stale", `ottla_late_groups{job="ottla",instance="b",problem="group_behind",group="g"}`: "_x16 1x200",
+		}, firing{19: "", 20: "OttlaGroupBehind"}},
+		// The nodes are away one after the other, each for a minute. The others tell of that all
+		// the time.
+		{"a rolling restart of nine nodes", series{
+			problem("broker_fenced", "critical"): briefs, problem("controller_missing", "critical"): briefs, problem("under_replicated_partitions", "critical"): briefs,
+			problem("not_in_service", "critical"): "0+0x4 1 0+0x200", problem("no_controller", "critical"): "0+0x4 1 0 1 0 1 0+0x200",
+			`ottla_build_info{job="ottla",instance="a"}`: "1+0x4 stale 1+0x200", `up{job="ottla",instance="a"}`: "1+0x4 0 1+0x200",
+		}, firing{5: "", 6: "", 7: "", 8: "", 9: "", 10: "", 11: "", 12: "", 13: "", 14: "", 30: ""}},
+		{"something that nobody has to hurry for", series{problem("set_aside", "warning"): from5}, firing{200: ""}},
+	}
+	type object = map[string]any
+	var cases []object
+	once := map[string]bool{}
+	for _, test := range tests {
+		var input, expected []object
+		for name, values := range test.series {
+			input = append(input, object{"series": name, "values": values})
+		}
+		for minute, names := range test.firing {
+			samples := []object{}
+			for _, name := range strings.Fields(names) {
+				samples, once[name] = append(samples, object{"labels": fmt.Sprintf(`{alertname="%s"}`, name), "value": 1}), true
+			}
+			expected = append(expected, object{"expr": `count by (alertname) (ALERTS{alertstate="firing"})`, "eval_time": fmt.Sprintf("%dm", minute), "exp_samples": samples})
+		}
+		cases = append(cases, object{"name": test.name, "interval": "1m", "input_series": input, "promql_expr_test": expected})
+	}
+	script, err := json.MarshalIndent(object{"rule_files": []string{"rules.yml"}, "evaluation_interval": "1m", "tests": cases}, "", " ") // JSON is YAML
+	if err != nil {
+		t.Fatal(err)
+	}
+	if failed := promtool(t, map[string]string{"rules.yml": Rules(Alerts()), "tests.yml": string(script)}, "test", "rules", "tests.yml"); failed != "" {
+		t.Error(failed)
+	}
+	for _, a := range Alerts() {
+		if !once[a.Name] {
+			t.Errorf("%s fires in no test", a.Name)
+		}
+	}
+}

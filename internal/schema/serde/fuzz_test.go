@@ -1,0 +1,111 @@
+package serde
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// decode parses a schema and reads a value.
+func decode(t testing.TB, kind sr.SchemaType, schema string, payload []byte, refersTo ...imported) ([]byte, error) {
+	d, err := parse(t.Context(), &source{kind: kind, text: schema, imported: refersTo})
+	if err != nil {
+		return nil, err
+	}
+	text, _, err := d.decode(payload)
+	return text, err
+}
+
+// TestHostile has small values that stand for very much.
+func TestHostile(t *testing.T) {
+	many := []byte{0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0} // 2^62 items or so
+	wide := strings.Repeat(`{"name":"f","type":"null"},`, 20000)
+	ones := make([]byte, 1<<20)
+	for i := range ones {
+		ones[i] = 2
+	}
+	var optional, values strings.Builder
+	for i := range 5000 {
+		fmt.Fprintf(&optional, "optional int32 f%d = %d;", i+2, i+2)
+		fmt.Fprintf(&values, "V%d = %d;", i, i)
+	}
+	last := bytes.Repeat([]byte{0x87, 0x27, 0, 0}, 1<<16) // 4999, 0 and 0
+	nested := strings.Repeat("\n\x00", 10)
+	for name, test := range map[string]struct {
+		kind    sr.SchemaType
+		schema  string
+		payload []byte
+		want    error
+	}{
+		"nulls":             {sr.TypeAvro, `{"type":"array","items":"null"}`, many, errTooLong},
+		"empty records":     {sr.TypeAvro, `{"type":"array","items":{"type":"record","name":"R","fields":[]}}`, many, errTooLong},
+		"wide records":      {sr.TypeAvro, `{"type":"array","items":{"type":"record","name":"R","fields":[` + wide + `{"name":"f","type":"int"}]}}`, append([]byte{0xfe, 0xff, 0x7f}, ones...), errTooLong},
+		"within itself":     {sr.TypeAvro, `{"type":"record","name":"R","fields":[{"name":"r","type":"R"}]}`, nil, errTooDeep},
+		"long string":       {sr.TypeAvro, `{"type":"map","values":"string"}`, []byte{2, 0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1}, errMisfit},
+		"least block":       {sr.TypeAvro, `{"type":"array","items":"int"}`, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0}, errMisfit},
+		"left over":         {sr.TypeAvro, `"int"`, []byte{2, 2}, errMisfit},
+		"no such branch":    {sr.TypeAvro, `["null"]`, []byte{2}, errMisfit},
+		"empty messages":    {sr.TypeProtobuf, `message A { repeated A a = 1; }`, []byte("\x00" + strings.Repeat("\n\x00", 1<<20)), errTooMany},
+		"many defaults":     {sr.TypeProtobuf, `syntax="proto3"; message A { repeated B b = 1; } message B { string ` + strings.Repeat("long", 10000) + ` = 1; }`, []byte("\x00" + strings.Repeat("\n\x00", 1<<10)), errTooLong},
+		"optional fields":   {sr.TypeProtobuf, `message A { repeated A a = 1; ` + optional.String() + `}`, []byte("\x00" + strings.Repeat("\n\x00", 1<<18)), errTooMany},
+		"long enum":         {sr.TypeProtobuf, `message A { repeated E e = 1 [packed = true]; } enum E { ` + values.String() + `}`, append([]byte("\x00\n\x80\x80\x10"), last...), nil},
+		"false type":        {sr.TypeProtobuf, `package google.protobuf; message Struct {}`, []byte{0}, nil},
+		"torn message":      {sr.TypeProtobuf, `message A { optional A a = 1; }`, []byte("\x00\n\x05"), errMisfit},
+		"no such message":   {sr.TypeProtobuf, `message A {}`, []byte{2, 2}, errMisfit},
+		"fits after all":    {sr.TypeProtobuf, `message A { repeated A a = 1; }`, []byte("\x00" + nested), nil},
+		"no JSON, but text": {sr.TypeJSON, `true`, []byte("text"), errMisfit},
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := decode(t, test.kind, test.schema, test.payload)
+		runtime.ReadMemStats(&after)
+		if err != test.want {
+			t.Errorf("%s: %v, not %v", name, err, test.want)
+		}
+		if used := (after.TotalAlloc - before.TotalAlloc) >> 20; used > 500 {
+			t.Errorf("%s: took %d MiB", name, used)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	recorded := load(f)
+	shared := map[sr.SchemaType][]imported{} // what the others refer to
+	for _, s := range recorded.Schemas {
+		if s.Subject == "address" || s.Subject == "common.proto" {
+			shared[s.Type] = []imported{{s.Subject, s.Schema.Schema}}
+		}
+	}
+	for _, r := range recorded.Records {
+		ref, payload, _ := split(r.Data, nil, "")
+		for _, s := range recorded.Schemas {
+			if s.ID == ref.id {
+				f.Add(int(s.Type), s.Schema.Schema, payload)
+			}
+		}
+	}
+	const withMap = `syntax = "proto3"; message A { repeated MEntry m = 1; message MEntry { option map_entry = true; int32 key = 1; A value = 2; } }`
+	for _, schema := range []string{withMap, asDescriptor(f, withMap)} {
+		f.Add(int(sr.TypeProtobuf), schema, []byte("\x00\x0a\x02\x08\x01"))
+	}
+	f.Fuzz(func(t *testing.T, kind int, schema string, payload []byte) {
+		text, err := decode(t, sr.SchemaType(kind), schema, payload, shared[sr.SchemaType(kind)]...)
+		if err != nil {
+			return
+		}
+		if len(text) > maxText+len(schema)+6*len(payload) {
+			t.Errorf("%d bytes became %d of text", len(payload), len(text))
+		}
+		if d, _ := parseAvro(&source{text: schema, imported: shared[sr.TypeAvro]}); kind == int(sr.TypeAvro) && d.(*avroType).name == "" {
+			return // a lone string or bytes are no JSON
+		}
+		if !json.Valid(text) {
+			t.Errorf("%q is no JSON", text)
+		}
+	})
+}

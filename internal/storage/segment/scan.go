@@ -1,0 +1,370 @@
+package segment
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math"
+	"math/bits"
+	"sync"
+
+	"ottla/internal/base/vfs"
+	"ottla/internal/record"
+)
+
+// A window shows a file, a piece at a time.
+type window struct {
+	f    io.ReaderAt
+	path string
+	end  int64 // bytes of the file that count
+	buf  []byte
+	at   int64 // position of buf[0] in the file
+	n    int   // bytes in buf
+}
+
+// bytes returns n bytes at pos, or fewer at the end of the file and if buf has no room for more.
+// They last until the next call.
+func (w *window) bytes(pos int64, n int) ([]byte, error) {
+	n = int(min(int64(n), int64(len(w.buf)), w.end-pos))
+	if pos < w.at || pos+int64(n) > w.at+int64(w.n) {
+		w.at, w.n = pos, int(min(int64(len(w.buf)), w.end-pos))
+		if got, err := w.f.ReadAt(w.buf[:w.n], pos); got < w.n {
+			w.n = 0
+			return nil, fmt.Errorf("read %s at %d: %w", w.path, pos, err)
+		}
+	}
+	return w.buf[pos-w.at:][:n], nil
+}
+
+// headerWindow is how much a Walker reads at once: the stretch between two index entries, and room
+// for the batch that crosses it.
+const headerWindow = 16 << 10
+
+var headerWindows = sync.Pool{New: func() any { return new([headerWindow]byte) }}
+
+// A Walker goes over the batch headers of a log file, in file order, without checking the batches.
+type Walker struct {
+	window
+	memory *[headerWindow]byte // of the window
+	pos    int64               // of the header that Next reads
+	skip   []rot               // stretches to pass over
+}
+
+// Walk begins at pos and ends at end; bytes. The Walker must be closed.
+func Walk(f vfs.File, pos, end int64) Walker {
+	memory := headerWindows.Get().(*[headerWindow]byte)
+	return Walker{window: window{f: f, path: f.Name(), end: end, buf: memory[:]}, memory: memory, pos: pos}
+}
+
+// Close lets go of the Walker's memory, not of the file.
+func (w *Walker) Close() { headerWindows.Put(w.memory) }
+
+// Next returns the next header and its position. It is io.EOF at the end, and a *CorruptError if
+// what stands there is no header or the batch does not fit before the end.
+func (w *Walker) Next() (h record.Header, pos int64, err error) {
+	for _, r := range w.skip {
+		if w.pos >= r.from && w.pos < r.to {
+			w.pos = r.to
+		}
+	}
+	pos = w.pos
+	if pos >= w.end {
+		return h, pos, io.EOF
+	}
+	if w.end-pos < record.HeaderSize {
+		return h, pos, w.corrupt(pos, fmt.Sprintf("%d bytes are no batch", w.end-pos))
+	}
+	b, err := w.bytes(pos, record.HeaderSize)
+	if err != nil {
+		return h, pos, err
+	}
+	if h, err = record.ParseHeader(b); err != nil {
+		return h, pos, w.corrupt(pos, err.Error())
+	}
+	if int64(h.Size()) > w.end-pos {
+		return h, pos, w.corrupt(pos, fmt.Sprintf("batch of %d bytes is cut off after %d", h.Size(), w.end-pos))
+	}
+	w.pos += int64(h.Size())
+	return h, pos, nil
+}
+
+func (w *Walker) corrupt(pos int64, reason string) error {
+	return &CorruptError{Path: w.path, Pos: pos, Reason: reason}
+}
+
+const (
+	// scanChunk is how much a scanner reads at once.
+	scanChunk = 1 << 20
+	// A batch begins with its base offset and the length of what follows the two. Its CRC covers
+	// what stands behind the CRC.
+	lengthEnd, magicPos, crcPos, crcStart = 12, 16, 17, 21
+	// sectorSize is what a device writes whole. A write that never reached it reads as zeros: whole
+	// sectors of them, or, where the log was synced up to the middle of a sector, from there to its
+	// end.
+	sectorSize = 512
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// A scanner reads a log file front to back and checks every batch. It uses one buffer, however long
+// a batch claims to be.
+type scanner struct {
+	window
+	headerEvidence
+	last int64 // the largest offset that may stand in the file
+}
+
+// newScanner returns a scanner of a segment's file. A base below 0 says that the file is none whose
+// offsets count from a base.
+func newScanner(f io.ReaderAt, path string, base, size int64) *scanner {
+	return scannerOf(window{f: f, path: path, end: size, buf: make([]byte, min(scanChunk, max(size, record.HeaderSize)))}, base)
+}
+
+func scannerOf(w window, base int64) *scanner {
+	last := int64(math.MaxInt64 - 1) // so that the next offset is one too
+	if base >= 0 && base < last-math.MaxInt32 {
+		last = base + math.MaxInt32 // what an index entry can hold
+	}
+	return &scanner{window: w, headerEvidence: headerEvidence{lastEpoch: -1}, last: last}
+}
+
+// next reads what begins at pos: a sound batch, which does not begin before offset due, or damage.
+// The damage reaches up to the next sound batch, at offset damage.To. If there is none it reaches
+// to the end of the file, and damage.To is -1.
+func (r *scanner) next(pos, due int64) (h record.Header, damage *rot, err error) {
+	reason, err := r.checkHeader(pos, due)
+	if err == nil && reason == "" {
+		h, reason, err = r.batch(pos, due)
+	}
+	if err != nil || reason == "" {
+		return h, nil, err
+	}
+	to, sound, err := r.resync(pos+1, due)
+	return h, &rot{pos, to, Damage{From: due, To: sound.BaseOffset, Reason: reason}}, err
+}
+
+// batch reads the header at pos and checks the whole batch, which must not begin before offset
+// due. bad says why it is none; err is an error of reading.
+func (r *scanner) batch(pos, due int64) (h record.Header, bad string, err error) {
+	b, err := r.bytes(pos, record.HeaderSize)
+	if err != nil {
+		return h, "", err
+	}
+	if h, err = record.ParseHeader(b); err != nil {
+		return h, err.Error(), nil
+	}
+	switch {
+	case int64(h.Size()) > r.end-pos:
+		return h, fmt.Sprintf("batch of %d bytes is cut off after %d", h.Size(), r.end-pos), nil
+	case h.BaseOffset < due:
+		return h, fmt.Sprintf("batch at offset %d where %d or more is due", h.BaseOffset, due), nil
+	case h.LastOffsetDelta < 0:
+		return h, fmt.Sprintf("batch has last offset delta %d", h.LastOffsetDelta), nil
+	case h.BaseOffset > r.last-int64(h.LastOffsetDelta):
+		return h, fmt.Sprintf("batch at offset %d is too far from the segment's base", h.BaseOffset), nil
+	}
+	crc, err := r.crc(pos+crcStart, pos+int64(h.Size()))
+	if err != nil {
+		return h, "", err
+	}
+	if crc != h.CRC {
+		return h, fmt.Sprintf("batch CRC is %08x but its bytes give %08x", h.CRC, crc), nil
+	}
+	return h, "", nil
+}
+
+// crc returns the CRC-32C of bytes [from, to).
+func (r *scanner) crc(from, to int64) (crc uint32, err error) {
+	for from < to {
+		b, err := r.bytes(from, int(min(to-from, scanChunk)))
+		if err != nil {
+			return 0, err
+		}
+		crc = crc32.Update(crc, castagnoli, b)
+		from += int64(len(b))
+	}
+	return crc, nil
+}
+
+// resync looks behind damage for the next position where a sound batch begins, at offset due or
+// later, and returns it with that batch's header. If there is none it returns the end of the file,
+// and offset -1.
+func (r *scanner) resync(pos, due int64) (int64, record.Header, error) {
+	for pos+record.HeaderSize <= r.end {
+		b, err := r.bytes(pos+magicPos, scanChunk)
+		if err != nil {
+			return pos, record.Header{}, err
+		}
+		i := bytes.IndexByte(b, byte(record.Magic))
+		if i < 0 {
+			pos += int64(len(b))
+			continue
+		}
+		pos += int64(i)
+		h, bad, err := r.batch(pos, due)
+		if err != nil || bad == "" {
+			return pos, h, err
+		}
+		pos++
+	}
+	return r.end, record.Header{BaseOffset: -1}, nil
+}
+
+// lostWrite reports whether damage looks like a write that never reached the disk rather than like
+// rotten bytes. Zeros show a lost write, unless one changed byte explains everything: then the
+// zeros belong to the records.
+func (r *scanner) lostWrite(damage *rot) (bool, error) {
+	zeros, err := r.lostSector(damage)
+	if !zeros || err != nil {
+		return false, err
+	}
+	rotten, err := r.oneByteOff(damage)
+	return !rotten, err
+}
+
+// lostSector reports whether damage lies in a sector of zeros, or begins with more zeros up to the
+// end of a sector than the batch that was due there.
+func (r *scanner) lostSector(damage *rot) (bool, error) {
+	natural := int64(bits.LeadingZeros64(uint64(damage.From)) / 8)
+	if damage.From == 0 {
+		natural += 3 // a batch is never so short that all four bytes of its length are zeros
+	}
+	for pos := damage.from; pos < damage.to; {
+		end := min(pos-pos%sectorSize+sectorSize, r.end)
+		if end-pos > natural {
+			if zeros, err := r.zeros(pos, end); zeros || err != nil {
+				return zeros, err
+			}
+		}
+		pos, natural = end, 0
+	}
+	return false, nil
+}
+
+// oneByteOff reports whether damage is one batch in which a single byte was changed.
+//
+// A CRC is linear: one changed byte, i bytes before the end, changes the CRC by that byte's table
+// entry, moved on by i zero bytes. So the difference is moved back a byte at a time, until it is a
+// table entry or the batch ends.
+func (r *scanner) oneByteOff(damage *rot) (bool, error) {
+	size := damage.to - damage.from
+	if size < record.HeaderSize {
+		return false, nil
+	}
+	header, err := r.bytes(damage.from, record.HeaderSize)
+	if err != nil {
+		return false, err
+	}
+	stored, wrong := binary.BigEndian.Uint32(header[crcPos:]), wrongBytes(header, damage.From, size)
+	crc, err := r.crc(damage.from+crcStart, damage.to)
+	if err != nil {
+		return false, err
+	}
+	difference := crc ^ stored
+	if difference == 0 || wrong > 0 {
+		return difference == 0 && wrong <= 1, nil
+	}
+	if bits.Len32(difference)-bits.TrailingZeros32(difference)&^7 <= 8 {
+		return true, nil // the changed byte is one of the CRC itself
+	}
+	var byTop [256]byte // the table entry with this upper byte; no two have the same
+	for i, e := range castagnoli {
+		byTop[e>>24] = byte(i)
+	}
+	for range size - crcStart {
+		i := byTop[difference>>24]
+		if difference == castagnoli[i] {
+			return true, nil
+		}
+		difference = (difference^castagnoli[i])<<8 | uint32(i)
+	}
+	return false, nil
+}
+
+// wrongBytes counts the bytes of a header that the CRC does not cover and that can not be right, in
+// a batch of size bytes at offset due or behind it. Of the leader epoch nothing is known.
+func wrongBytes(header []byte, due, size int64) (wrong int) {
+	offset := max(due, int64(binary.BigEndian.Uint64(header)))
+	right := binary.BigEndian.AppendUint64(nil, uint64(offset))
+	right = binary.BigEndian.AppendUint32(right, uint32(size-lengthEnd))
+	for i, b := range right {
+		if header[i] != b {
+			wrong++
+		}
+	}
+	if header[magicPos] != byte(record.Magic) {
+		wrong++
+	}
+	return wrong
+}
+
+// zeros reports whether [from, to) holds nothing but zeros.
+func (r *scanner) zeros(from, to int64) (bool, error) {
+	for from < to {
+		b, err := r.bytes(from, int(min(to-from, scanChunk)))
+		if err != nil {
+			return false, err
+		}
+		if len(bytes.TrimLeft(b, "\x00")) > 0 {
+			return false, nil
+		}
+		from += int64(len(b))
+	}
+	return true, nil
+}
+
+// A DumpedBatch is a batch as it stands in a segment's file, or a stretch of bytes that is none.
+type DumpedBatch struct {
+	Pos    int64 // bytes from the start of the file
+	Header record.Header
+	Bytes  []byte        // the whole batch; nil if Err is set. It lasts until the function that was given it returns.
+	Err    *CorruptError // no sound batch is here; Size says how far the damage goes
+	Size   int64         // bytes
+}
+
+// Dump calls f with each batch of the first size bytes of a file, in order, and with each stretch
+// of damage between them. It changes nothing. of names the segment's files; its Base is -1 for a
+// file that is no segment. It stops at f's first error, which it returns.
+func Dump(file vfs.File, of Files, size int64, f func(DumpedBatch) error) error {
+	sc, due := newScanner(file, file.Name(), of.Base, size), int64(math.MinInt64)
+	if of.Base >= 0 {
+		due, sc.anchors.files = of.Base, of
+	}
+	return sc.dump(due, f)
+}
+
+// Dump is [Dump] for the segment's own file, which it may read by any means. It restores corrupt
+// base offsets and leader epochs on the way.
+func (s *Segment) Dump(file vfs.File, f func(DumpedBatch) error) error {
+	return newScanner(file, file.Name(), s.Base, s.Size()).examine(s).dump(s.Base, f)
+}
+
+func (r *scanner) dump(due int64, f func(DumpedBatch) error) error {
+	var buf []byte
+	for pos := int64(0); pos < r.end; {
+		h, damage, err := r.next(pos, due)
+		if err != nil {
+			return err
+		}
+		b := DumpedBatch{Pos: pos, Header: h, Size: int64(h.Size())}
+		if damage != nil {
+			b.Size, b.Err = damage.to-pos, &CorruptError{Path: r.path, Pos: pos, Reason: damage.Reason}
+		} else {
+			due = h.NextOffset()
+			if cap(buf) < h.Size() {
+				buf = make([]byte, h.Size())
+			}
+			b.Bytes = buf[:h.Size()]
+			if _, err := r.f.ReadAt(b.Bytes, pos); err != nil {
+				return fmt.Errorf("read %s at %d: %w", r.path, pos, err)
+			}
+		}
+		if err := f(b); err != nil {
+			return err
+		}
+		pos += b.Size
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+package acceptance
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ottla/internal/observe/health"
+)
+
+// A dataContent is one kind of state in a data directory: how a release is made to write it, and
+// how today's code must serve it. Recorded directories never change, so a check must pass for good
+// on what write did at the time. A new kind of state gets a new dataContent.
+//
+// No check may depend on the date, as the directories grow older with every run.
+type dataContent struct {
+	name     string
+	needs    string   // an entry of the surface of the releases that have this state; "" for all
+	settings []string // of the node that writes or opens it; ROOT is dataNode.root
+	write    func(t *testing.T, n *dataNode)
+	check    func(t *testing.T, n *dataNode)
+}
+
+const accessContent = "users, ACLs and quotas"
+
+var dataContents = []dataContent{
+	{name: "codecs", write: writeCodecs, check: checkCodecs},
+	{name: "trimmed topic", write: writeTrimmed, check: checkTrimmed, settings: []string{"log.flush.start.offset.checkpoint.interval.ms=500"}},
+	{name: "deleted topic", write: writeRecreated, check: checkRecreated},
+	{name: "idempotent producer", write: writeIdempotent, check: checkIdempotent},
+	{name: "compacted topic", needs: "metric /metrics ottla_log_compacted_bytes_total", write: writeCompacted, check: checkCompacted,
+		settings: []string{"log.cleaner.backoff.ms=100"}},
+	{name: "tiered topic", needs: "command ottla tier", write: writeTiered, check: checkTiered, settings: []string{
+		"remote.log.storage.system.enable=true", "ottla.remote.url=file://ROOT/store", "remote.log.manager.task.interval.ms=100",
+		"rlmm.config.remote.log.metadata.topic.num.partitions=1"}},
+	{name: accessContent, needs: "command ottla acl", write: writeAccess, check: checkAccess, settings: []string{
+		"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}},
+	{name: "classic group", write: writeClassicGroup, check: checkClassicGroup},
+	{name: "consumer group", write: writeConsumerGroup, check: checkConsumerGroup,
+		settings: []string{"group.consumer.session.timeout.ms=600000", "group.consumer.max.session.timeout.ms=600000"}},
+	{name: "share group", needs: "metric /metrics ottla_share_sessions", write: writeShareGroup, check: checkShareGroup, settings: []string{
+		"share.coordinator.state.topic.num.partitions=1", "group.share.session.timeout.ms=600000", "group.share.max.session.timeout.ms=600000"}},
+	{name: "streams group", needs: "json ottla group describe $[].members[].tasks", write: writeStreamsGroup, check: checkStreamsGroup,
+		settings: []string{"group.streams.initial.rebalance.delay.ms=0", "group.streams.session.timeout.ms=600000", "group.streams.max.session.timeout.ms=600000"}},
+	{name: "transactions", needs: "command ottla txn", write: writeTransactions, check: checkTransactions,
+		settings: []string{"transaction.state.log.num.partitions=1"}},
+}
+
+// contentsFor returns the contents that a build with this surface can write.
+func contentsFor(s surface) []dataContent {
+	return slices.DeleteFunc(slices.Clone(dataContents), func(c dataContent) bool {
+		_, has := s[c.needs]
+		return c.needs != "" && !has
+	})
+}
+
+// contentsOf returns the contents of a release's data directories.
+func contentsOf(t *testing.T, r release) (contents []dataContent) {
+	t.Helper()
+	for _, name := range r.Contents {
+		i := slices.IndexFunc(dataContents, func(c dataContent) bool { return c.name == name })
+		if i < 0 {
+			t.Fatalf("release %s has stored %q, which dataContents no longer checks", r.Version, name)
+		}
+		contents = append(contents, dataContents[i])
+	}
+	return contents
+}
+
+// A dataNode is a lone node in a process of its own.
+type dataNode struct {
+	*process
+	root string // has the log directory "data" and the object store "store"
+}
+
+func startDataNode(t *testing.T, build program, root string, contents []dataContent, more ...string) *dataNode {
+	t.Helper()
+	settings := append([]string{
+		"ottla.console.listener=127.0.0.1:0", "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
+		"log.retention.ms=-1", "offsets.retention.minutes=52560000", "log.initial.task.delay.ms=0",
+		"metadata.log.max.record.bytes.between.snapshots=4096", // so that there are snapshots
+	}, more...)
+	for _, c := range contents {
+		for _, s := range c.settings {
+			settings = append(settings, strings.ReplaceAll(s, "ROOT", filepath.ToSlash(root)))
+		}
+	}
+	log := new(logText)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the node's log:\n%s", log)
+		}
+	})
+	n := &dataNode{launch(t, build, log, filepath.Join(root, "data"), settings...), root}
+	n.awaitReady(t)
+	return n
+}
+
+// writeData starts a node on new directories and writes the contents. The node is left running.
+func writeData(t *testing.T, build program, contents []dataContent) *dataNode {
+	t.Helper()
+	root := t.TempDir()
+	must(t, os.Mkdir(filepath.Join(root, "store"), 0o755))
+	n := startDataNode(t, build, root, contents, "log.retention.check.interval.ms=100")
+	for _, c := range contents {
+		c.write(t, n)
+	}
+	return n
+}
+
+// TestReleasedData: today's code opens the data directories that the binaries of all releases have
+// left, and serves all that is in them. It also does so after its own first start on them, which
+// may have changed files.
+func TestReleasedData(t *testing.T) {
+	for _, r := range recordedReleases(t) {
+		for _, left := range []string{"stopped", "killed"} {
+			t.Run(r.Version+"/"+left, func(t *testing.T) { checkData(t, r, left, false) })
+			if !testing.Short() {
+				t.Run(r.Version+"/"+left+" and restarted", func(t *testing.T) { checkData(t, r, left, true) })
+			}
+		}
+	}
+}
+
+func checkData(t *testing.T, r release, left string, restart bool) {
+	root, contents := t.TempDir(), contentsOf(t, r)
+	unpack(t, r.path(left+".tar.gz"), root)
+	// Producers and transactional ids have been idle since the release. They are expired by these
+	// settings from the first day, so that the test does not change with the date. The periodic
+	// removal of transactional ids does not run within the test.
+	aged := []string{"producer.id.expiration.ms=1", "transactional.id.expiration.ms=1", "log.retention.check.interval.ms=100"}
+	n := startDataNode(t, ottlaCommand, root, contents, aged...)
+	if restart {
+		n.kill()
+		n = startDataNode(t, ottlaCommand, root, contents, aged...)
+	}
+	if n.greeting.NewCluster {
+		t.Fatal("the node has made a new cluster")
+	}
+	for _, c := range contents {
+		if !t.Run(c.name, func(t *testing.T) { c.check(t, n) }) {
+			return // the others would mostly wait for their timeouts
+		}
+	}
+	await(t, "[]", func() string { return words(problems(t, n.address, health.Critical)) })
+	n.stop(t)
+	runHere(t, "log", "verify", filepath.Join(root, "data"))
+}
+
+// problems returns what `ottla cluster health` finds wrong. The severity "" stands for all.
+func problems(t *testing.T, address string, severity health.Severity) (found []string) {
+	var report struct{ Problems []health.Problem }
+	if err := askJSON(t, address, &report, "cluster", "health"); err != nil {
+		return []string{err.Error()}
+	}
+	for _, p := range report.Problems {
+		if severity == "" || p.Severity == severity {
+			found = append(found, p.What+". "+p.Means)
+		}
+	}
+	return found
+}

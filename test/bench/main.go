@@ -1,0 +1,300 @@
+//go:build linux
+
+// Command bench measures ottla beside Apache Kafka, on Linux, and writes
+// docs/explain/performance.md. `make bench` runs it. It builds both ottla and the load generator,
+// test/bench/load, and installs Apache Kafka.
+//
+// plan.go says which workloads there are, session.go how one is carried out, failover.go what
+// happens when a node fails, node.go how brokers live and die, disk.go what they store on, and
+// shelf.go in which state the machine's memory is. The package report beside it owns the file with
+// the results and the document.
+//
+//	go run ./test/bench [flags]     measure
+//	go run ./test/bench -list       say which workloads there are
+//	go run ./test/bench -details    write the goals and all figures, for developers
+//	go run ./test/bench -render     write the document from the results again
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"ottla/test/bench/report"
+	"ottla/test/testenv"
+	"ottla/tools/docgen"
+)
+
+// A child that is told to die with its parent dies with the thread that started it; the main one
+// stays.
+func init() { runtime.LockOSThread() }
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	exit(run(ctx, os.Args[1:]))
+}
+
+func exit(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+// Options are a run's parameters. Make hands them on in the environment.
+type options struct {
+	workloads string
+	rounds    int
+	bytes     string // to each throughput measurement
+	warm      string // before it
+	quick     bool
+	ottla     string // the binary to measure; "": the source as it is
+	only      string // the name of a broker; "": all
+	dir       string // scratch
+	docs      string // the folder of performance.md
+	list      bool
+	render    bool
+	details   bool
+}
+
+func run(ctx context.Context, args []string) error {
+	env := func(name, otherwise string) string { return cmp.Or(os.Getenv(name), otherwise) }
+	var o options
+	f := flag.NewFlagSet("bench", flag.ContinueOnError)
+	f.BoolVar(&o.quick, "quick", os.Getenv("QUICK") != "", "try everything out, small and once, and keep the outcome in the scratch `folder` (QUICK)")
+	f.StringVar(&o.workloads, "workloads", env("WORKLOADS", "all"), "names of workloads or sets of them, separated by spaces (WORKLOADS)")
+	f.StringVar(&o.bytes, "bytes", env("BYTES", ""), "bytes to each throughput measurement (BYTES; 2GiB, quick: 32MiB)")
+	f.StringVar(&o.warm, "warm", env("WARM", ""), "bytes to warm a broker with before (WARM; 5GiB, quick: 32MiB)")
+	f.IntVar(&o.rounds, "rounds", 0, "rounds of each workload (ROUNDS; 3, quick: 1)")
+	f.StringVar(&o.only, "only", "", "measure one `broker`: "+report.Apache+" or "+report.Ottla)
+	f.StringVar(&o.ottla, "ottla", "", "`binary` to measure, in place of the source as it is")
+	f.StringVar(&o.dir, "dir", env("BENCH_DIR", filepath.Join(os.TempDir(), "ottla-bench")), "scratch `folder`, on the disk to measure (BENCH_DIR)")
+	f.StringVar(&o.docs, "docs", published, "`folder` of performance.md and performance/results.jsonl")
+	f.BoolVar(&o.list, "list", false, "list the workloads and how long they take")
+	f.BoolVar(&o.render, "render", false, "write the document from the results file again, measure nothing")
+	f.BoolVar(&o.details, "details", false, "write the goals and all figures of the results file into the scratch folder, measure nothing")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	if o.list {
+		return list(os.Stdout)
+	}
+	if o.details {
+		return details(o)
+	}
+	if o.render {
+		return render(o.docs)
+	}
+	if o.rounds == 0 && os.Getenv("ROUNDS") != "" {
+		n, err := strconv.Atoi(os.Getenv("ROUNDS"))
+		if err != nil || n < 1 {
+			return fmt.Errorf("ROUNDS=%s is no number of rounds; give 1 or more", os.Getenv("ROUNDS"))
+		}
+		o.rounds = n
+	}
+	rounds, size := 3, [2]string{"2GiB", "5GiB"}
+	if o.quick {
+		rounds, size = 1, [2]string{"32MiB", "32MiB"}
+		o.docs = filepath.Join(o.dir, "docs")
+	}
+	o.rounds, o.bytes, o.warm = cmp.Or(o.rounds, rounds), cmp.Or(o.bytes, size[0]), cmp.Or(o.warm, size[1])
+
+	chosen, err := choose(o.workloads)
+	if err != nil {
+		return err
+	}
+	return measure(ctx, o, chosen)
+}
+
+// measure runs the workloads one after the other. Each is filed when its last round is over, so
+// that a run that is broken off keeps what it has.
+func measure(ctx context.Context, o options, chosen []workload) error {
+	size, err := parseSize(o.bytes)
+	if err != nil {
+		return err
+	}
+	warmth, err := parseSize(o.warm)
+	if err != nil {
+		return err
+	}
+	work := filepath.Join(o.dir, "run")
+	if err := errors.Join(os.RemoveAll(work), os.MkdirAll(work, 0o755), os.MkdirAll(filepath.Join(o.docs, "performance"), 0o755)); err != nil {
+		return err
+	}
+	defer os.RemoveAll(work)
+	scratch, err := filepath.Abs(o.dir)
+	if err != nil {
+		return err
+	}
+	load, binary := filepath.Join(scratch, "load"), o.ottla
+	if err := testenv.Run(exec.CommandContext(ctx, "go", "build", "-o", load, "ottla/test/bench/load")); err != nil {
+		return err
+	}
+	if binary == "" {
+		binary = filepath.Join(scratch, "ottla")
+		build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags=-s -w", "-o", binary, "ottla/cmd/ottla")
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if err := testenv.Run(build); err != nil {
+			return err
+		}
+	}
+	if err := testenv.Run(exec.CommandContext(ctx, binary, "secure", "init", "--host", "localhost", "--dir", filepath.Join(work, certificates))); err != nil {
+		return err
+	}
+	if _, err := testenv.KafkaJars(ctx); err != nil { // now, as it would count as a part of Apache's start
+		return err
+	}
+	brokers := []party{apache, ottla(binary)}
+	if o.only != "" {
+		brokers = slices.DeleteFunc(brokers, func(p party) bool { return p.name != o.only })
+	}
+	fresh, err := os.Create(filepath.Join(o.dir, "fresh.jsonl"))
+	if err != nil {
+		return err
+	}
+	defer fresh.Close()
+
+	r := &runner{options: o, size: size, warmth: warmth, load: load, binary: binary, work: work, raw: fresh,
+		id: time.Now().UTC().Format("2006-01-02T15:04:05Z"), log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	if r.scale = quick; !o.quick {
+		r.scale = full
+		release, err := holdSurplus()
+		if err != nil {
+			return err
+		}
+		defer release()
+		if r.shelf, err = newShelf(filepath.Join(work, "shelf")); err != nil {
+			return err
+		}
+	}
+	minutes := 0.0
+	for _, w := range chosen {
+		minutes += w.minutes * float64(o.rounds)
+	}
+	if !o.quick {
+		r.log.Info("measuring", "workloads", len(chosen), "rounds", o.rounds, "minutes at default sizes on a quiet machine", int(minutes+0.5))
+	}
+	failed := 0
+	for _, w := range chosen {
+		lines, err := r.workload(ctx, w, brokers)
+		if err != nil {
+			return err
+		}
+		for _, l := range lines {
+			if l.Error != "" {
+				failed++
+			}
+		}
+		if err := file(o.docs, append(report.Results{r.about(ctx)}, lines...)); err != nil {
+			return err
+		}
+	}
+	r.log.Info("written", "document", filepath.Join(o.docs, "performance.md"), "results", resultsPath(o.docs))
+	if failed > 0 {
+		return fmt.Errorf("%d measurements failed; the document lists them, the brokers' logs are in %s", failed, o.dir)
+	}
+	return nil
+}
+
+// published is the folder of the document in the repository. The README shows some of its figures.
+const published = "docs/explain"
+
+func resultsPath(docs string) string { return filepath.Join(docs, "performance", "results.jsonl") }
+
+// file merges lines into the results file and writes the document.
+func file(docs string, lines report.Results) error {
+	old, err := readResults(docs)
+	if err != nil {
+		return err
+	}
+	var b bytes.Buffer
+	if _, err := old.Merge(lines).WriteTo(&b); err != nil {
+		return err
+	}
+	path := resultsPath(docs)
+	if err := os.WriteFile(path+".new", b.Bytes(), 0o644); err != nil {
+		return err
+	}
+	if err := os.Rename(path+".new", path); err != nil {
+		return err
+	}
+	return render(docs)
+}
+
+// readResults reads the results file; that there is none yet is no error.
+func readResults(docs string) (report.Results, error) {
+	b, err := os.ReadFile(resultsPath(docs))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	rs, err := report.Parse(bytes.NewReader(b))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", resultsPath(docs), err)
+	}
+	return rs, nil
+}
+
+// render writes the document from the results file.
+func render(docs string) error {
+	rs, err := readResults(docs)
+	if err != nil {
+		return err
+	}
+	notes, err := os.ReadFile(filepath.Join(docs, "performance", "notes.md"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err = nil; docs == published {
+		err = docgen.Write("README.md", "figures", report.InShort(rs))
+	}
+	return errors.Join(err, os.WriteFile(filepath.Join(docs, "performance.md"), report.Render(rs, string(notes)), 0o644))
+}
+
+// details writes the report for developers and its pictures into the scratch folder.
+func details(o options) error {
+	rs, err := readResults(o.docs)
+	if err != nil {
+		return err
+	}
+	d, path := report.Details(rs), filepath.Join(o.dir, "details.md")
+	err = errors.Join(os.MkdirAll(o.dir, 0o755), os.WriteFile(path, d.Markdown, 0o644))
+	for name, svg := range d.Pictures {
+		err = errors.Join(err, os.WriteFile(filepath.Join(o.dir, name), svg, 0o644))
+	}
+	fmt.Println(path)
+	return err
+}
+
+// parseSize reads a count of bytes, such as 2GiB or 500MB.
+func parseSize(s string) (int64, error) {
+	for _, u := range []struct {
+		suffix string
+		factor float64
+	}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"B", 1}, {"", 1}} {
+		if n, ok := strings.CutSuffix(s, u.suffix); ok {
+			v, err := strconv.ParseFloat(n, 64)
+			if err != nil || v <= 0 {
+				break
+			}
+			return int64(v * u.factor), nil
+		}
+	}
+	return 0, fmt.Errorf("%q is no size; give one such as 2GiB or 500MB", s)
+}

@@ -1,0 +1,91 @@
+//go:build interop
+
+package interop
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"ottla/test/testenv"
+)
+
+// The peers, as install has found or put them.
+var (
+	ottla   string // the binary under test
+	jars    string // of Apache Kafka
+	classes string // of the folder java
+	venv    string // a Python environment
+	modules string // of Node
+)
+
+func TestMain(m *testing.M) {
+	scratch, err := os.MkdirTemp("", "ottla-interop-")
+	if err == nil {
+		err = install(context.Background(), scratch)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "interop:", err)
+		os.Exit(1)
+	}
+	code := m.Run()
+	if started {
+		jvm, _ := host() // an error has failed the tests
+		if jvm != nil {
+			jvm.Close()
+		}
+	}
+	os.RemoveAll(scratch)
+	os.Exit(code)
+}
+
+// install builds ottla into the folder scratch, and installs the clients of others.
+func install(ctx context.Context, scratch string) (err error) {
+	ottla = filepath.Join(scratch, "ottla")
+	if err := testenv.Run(exec.CommandContext(ctx, "go", "build", "-o", ottla, "ottla/cmd/ottla")); err != nil {
+		return err
+	}
+	if err := testenv.Debian(ctx, "kcat", "nodejs", "npm", "python3-venv", "strace"); err != nil {
+		return err
+	}
+	if jars, err = testenv.KafkaJars(ctx); err != nil {
+		return err
+	}
+	if classes, err = testenv.Classes(ctx, "interop-java", jars, testenv.HostSource(), os.DirFS("java")); err != nil {
+		return err
+	}
+	requirements, err := filepath.Abs("python/requirements.txt")
+	if err != nil {
+		return err
+	}
+	venv, err = from("interop-python", requirements, func(dir string) error {
+		if err := testenv.Run(exec.CommandContext(ctx, "python3", "-m", "venv", dir)); err != nil {
+			return err
+		}
+		return testenv.Run(exec.CommandContext(ctx, filepath.Join(dir, "bin", "pip"), "install", "-q", "-r", requirements))
+	})
+	if err != nil {
+		return err
+	}
+	modules, err = from("interop-node", "node/package.json", func(dir string) error {
+		if err := os.CopyFS(dir, os.DirFS("node")); err != nil {
+			return err
+		}
+		npm := exec.CommandContext(ctx, "npm", "install", "--silent", "--no-fund", "--no-audit")
+		npm.Dir = dir
+		return testenv.Run(npm)
+	})
+	return err
+}
+
+// from returns the folder name of the cache, filled once for each content of a file.
+func from(name, file string, fill func(dir string) error) (string, error) {
+	source, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	return testenv.Dir(name, source, fill)
+}

@@ -1,0 +1,257 @@
+// Package lint holds the house rules that no compiler checks: which package may import which, what
+// tests must not do, and the form of the source. The package is made of tests only.
+package lint
+
+import (
+	"bytes"
+	"go/ast"
+	"go/format"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+const module = "ottla"
+
+// mayImport is the import table: which of our packages each package imports. A package below
+// another, such as protocol/records, has a row of its own. Test files may import more.
+var mayImport = map[string][]string{
+	"internal/auth/acl":              {"internal/auth"},
+	"docs":                           {},
+	"internal/auth/certs":            {"internal/base/textfile"},
+	"test/authority":                 {},
+	"internal/observe/latency":       {},
+	"internal/admin/loadtest":        {"internal/base/sleep"},
+	"internal/admin/debugbundle":     {"internal/base/targz", "internal/admin", "internal/config"},
+	"internal/base/targz":            {},
+	"tools/release":                  {"", "deploy/helm", "internal/base/targz"},
+	"deploy/helm":                    {"internal/base/targz"},
+	"internal/base/uuid":             {},
+	"internal/base/errno":            {},
+	"internal/base/sleep":            {},
+	"internal/base/quote":            {},
+	"internal/base/vfs":              {"internal/base/errno"},
+	"internal/protocol":              {"internal/base/uuid"},
+	"internal/protocol/records":      {"internal/base/uuid"},
+	"internal/record":                {},
+	"internal/cli/recordfile":        {"internal/base/textfile"},
+	"internal/base/textfile":         {},
+	"internal/config":                {"internal/base/textfile"},
+	"internal/auth":                  {},
+	"internal/auth/oidc":             {"internal/base/vfs", "internal/auth/sasl", "internal/auth/certs", "internal/config", "internal/base/textfile"},
+	"internal/auth/sasl":             {"internal/base/textfile", "internal/base/vfs"},
+	"internal/objstore":              {"internal/base/vfs"},
+	"internal/queue":                 {"internal/base/sleep", "internal/base/uuid", "internal/protocol", "internal/config", "internal/record", "internal/storage", "internal/coordinator/share", "internal/queue/state", "internal/auth"},
+	"internal/queue/state":           {},
+	"internal/tiered":                {"internal/base/sleep", "internal/base/uuid", "internal/base/vfs", "internal/objstore", "internal/storage/segment", "internal/storage", "internal/storage/compaction", "internal/record", "internal/protocol/records"},
+	"internal/storage/segment":       {"internal/base/errno", "internal/base/vfs", "internal/record"},
+	"internal/storage":               {"internal/base/sleep", "internal/base/uuid", "internal/base/vfs", "internal/storage/segment", "internal/record", "internal/storage/compaction", "internal/storage/journal"},
+	"internal/storage/journal":       {"internal/base/vfs"},
+	"internal/storage/compaction":    {"internal/storage/segment", "internal/record"},
+	"internal/metadata":              {"internal/base/uuid", "internal/protocol", "internal/protocol/records", "internal/auth", "internal/auth/acl"},
+	"internal/metadata/replay":       {"internal/metadata", "internal/quorum", "internal/config"},
+	"internal/quorum":                {"internal/base/sleep", "internal/base/uuid", "internal/base/vfs", "internal/storage", "internal/protocol/records", "internal/record"},
+	"internal/controller":            {"internal/base/uuid", "internal/quorum", "internal/metadata", "internal/metadata/replay", "internal/protocol", "internal/protocol/records", "internal/config", "internal/auth", "internal/auth/sasl", "internal/auth/acl"},
+	"internal/transport":             {"internal/base/errno", "internal/base/sleep", "internal/protocol", "internal/auth", "internal/auth/sasl", "internal/observe/latency"},
+	"internal/transport/memnet":      {},
+	"internal/observe/clientmetrics": {"internal/config", "internal/record", "internal/base/uuid"},
+	"internal/quota":                 {"internal/metadata"},
+	"internal/replica": {"internal/base/sleep", "internal/base/uuid", "internal/storage", "internal/record", "internal/protocol", "internal/metadata", "internal/replica/state",
+		"internal/replica/ages"},
+	"internal/replica/state": {},
+	"internal/replica/ages":  {},
+	"internal/coordinator": {"internal/base/sleep", "internal/base/uuid", "internal/record", "internal/protocol", "internal/protocol/records", "internal/metadata", "internal/config",
+		"internal/auth", "internal/coordinator/group", "internal/coordinator/txn", "internal/coordinator/share", "internal/coordinator/runner", "internal/coordinator/pattern"},
+	"internal/coordinator/streams": {"internal/protocol/records", "internal/metadata"},
+	"internal/coordinator/group": {"internal/coordinator/streams", "internal/coordinator/share", "internal/base/uuid", "internal/protocol/records", "internal/record", "internal/metadata", "internal/config",
+		"internal/coordinator/runner", "internal/coordinator/pattern"},
+	"internal/coordinator/txn": {"internal/protocol", "internal/protocol/records", "internal/metadata", "internal/config",
+		"internal/coordinator/runner"},
+	"internal/coordinator/share":           {"internal/base/uuid", "internal/protocol/records", "internal/metadata", "internal/config", "internal/coordinator/runner"},
+	"internal/coordinator/runner":          {"internal/base/sleep", "internal/base/uuid", "internal/record", "internal/protocol/records", "internal/metadata", "internal/config"},
+	"internal/coordinator/pattern":         {},
+	"internal/coordinator/runner/memlog":   {"internal/record", "internal/coordinator/runner"},
+	"internal/broker":                      {"internal/base/errno", "internal/base/sleep", "internal/base/uuid", "internal/base/vfs", "internal/protocol", "internal/protocol/records", "internal/record", "internal/config", "internal/auth", "internal/auth/sasl", "internal/auth/oidc", "internal/storage/segment", "internal/storage", "internal/metadata", "internal/metadata/replay", "internal/quorum", "internal/controller", "internal/transport", "internal/replica", "internal/replica/state", "internal/coordinator", "internal/coordinator/runner", "internal/coordinator/share", "internal/observe/health", "internal/objstore", "internal/tiered", "internal/controller/balancer", "internal/base/sysinfo", "internal/queue", "internal/queue/state", "internal/quota", "internal/observe/clientmetrics", "internal/observe/latency", "internal/auth/certs", "internal/auth/acl"},
+	"internal/admin":                       {"internal/base/uuid", "internal/observe/health", "internal/protocol", "internal/protocol/records", "internal/schema/serde", "internal/base/sleep", "internal/config", "internal/auth", "internal/auth/acl", "internal/auth/sasl", "internal/base/quote"},
+	"internal/cli/clientconfig":            {"internal/admin", "internal/auth/oidc", "internal/auth/sasl", "internal/auth/certs", "internal/config"},
+	"internal/controller/balancer/planner": {},
+	"internal/controller/balancer":         {"internal/base/sleep", "internal/base/uuid", "internal/protocol", "internal/metadata", "internal/controller/balancer/planner"},
+	"internal/cli/colocate":                {"internal/base/sleep", "internal/observe/latency"},
+	"internal/observe/health":              {"internal/base/quote"},
+	"internal/base/sysinfo":                {},
+	"internal/schema/serde":                {},
+	"internal/observe/alerts":              {"internal/observe/health"},
+	"internal/console":                     {"internal/base/errno", "internal/console/pages", "internal/observe/health", "internal/base/sysinfo", "internal/base/sleep", "internal/observe/latency"},
+	"internal/console/pages":               {"internal/admin", "internal/observe/health", "internal/record", "internal/base/sleep", "internal/schema/serde", "internal/admin/loadtest", "internal/base/sysinfo", "internal/base/quote"},
+	"internal/cli/demo":                    {"", "internal/admin", "internal/observe/health", "internal/base/sleep", "internal/base/vfs"},
+	"internal/cli":                         {"internal/base/errno", "", "internal/cli/recordfile", "internal/base/textfile", "internal/broker", "internal/cli/demo", "internal/cli/colocate", "internal/observe/alerts", "internal/base/sleep", "internal/objstore", "internal/tiered", "internal/admin", "internal/base/uuid", "internal/config", "internal/storage", "internal/record", "internal/base/vfs", "internal/protocol", "internal/protocol/records", "deploy/helm", "internal/admin/debugbundle", "internal/schema/serde", "internal/admin/loadtest", "internal/auth/certs", "internal/observe/health", "docs", "internal/auth", "internal/auth/acl", "internal/base/quote", "internal/cli/clientconfig"},
+	"":                                     {"internal/base/vfs", "internal/broker", "internal/config", "internal/console"},
+	"cmd/ottla":                            {"internal/cli"},
+	// What measures and tests the product from outside imports none of it, nor do the generators.
+	"tools/docgen":                {},
+	"test/testenv":                {},
+	"test/testenv/kafka":          {"test/testenv"},
+	"test/mutants":                {},
+	"tools/gen/protocol":          {"test/testenv"},
+	"tools/gen/records":           {"test/testenv"},
+	"bench":                       {"test/bench/report", "tools/docgen", "test/testenv"},
+	"test/bench/load":             {},
+	"test/bench/nats":             {},
+	"test/bench/report":           {},
+	"test/chaos/history":          {},
+	"deploy/controlplane":         {},
+	"deploy/controlplane/kubelet": {},
+	"deploy/tools/image":          {},
+}
+
+func TestImports(t *testing.T) {
+	used := map[string][]string{}
+	for _, file := range goFiles(t) {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		pkg := filepath.ToSlash(filepath.Dir(file))
+		if pkg == "." {
+			pkg = ""
+		}
+		allowed, listed := mayImport[pkg]
+		if !listed {
+			t.Errorf("%s: package %q has no row in the import table", file, pkg)
+			continue
+		}
+		for _, path := range imports(t, file) {
+			ours, ok := strings.CutPrefix(path, module)
+			if !ok || ours != "" && ours[0] != '/' {
+				continue
+			}
+			if ours = strings.TrimPrefix(ours, "/"); !slices.Contains(allowed, ours) {
+				t.Errorf("%s imports %s, which the table does not allow for %q", file, path, pkg)
+			}
+			used[pkg] = append(used[pkg], ours)
+		}
+	}
+	for pkg, allowed := range mayImport {
+		for _, ours := range allowed {
+			if !slices.Contains(used[pkg], ours) {
+				t.Errorf("the table allows %q to import %s, which it does not do: take it out", pkg, ours)
+			}
+		}
+	}
+}
+
+// TestArchitecture holds the last column of the table in ARCHITECTURE.md against mayImport. It
+// leaves out what everybody may import, and packages below the one that the row is about.
+func TestArchitecture(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, "ARCHITECTURE.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := 0
+	for _, row := range regexp.MustCompile("(?m)^\\| `(internal/[a-z]+)` \\|.*\\| ([^|]*) \\|$").FindAllStringSubmatch(string(text), -1) {
+		pkg, column := row[1], row[2]
+		if column == "all below" || column == "everything" {
+			continue
+		}
+		rows++
+		want := []string{}
+		for _, ours := range mayImport[pkg] {
+			if ours == "" {
+				ours = module
+			}
+			if !slices.Contains([]string{"internal/base/uuid", "internal/base/vfs", "internal/protocol", "internal/base/sleep", "internal/base/textfile", "internal/base/errno"}, ours) && !strings.HasPrefix(ours, pkg+"/") {
+				want = append(want, strings.TrimPrefix(strings.TrimPrefix(ours, "internal/"), "protocol/"))
+			}
+		}
+		got := strings.FieldsFunc(column, func(r rune) bool { return strings.ContainsRune(", –", r) })
+		slices.Sort(want)
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("ARCHITECTURE.md says that %s may import %q; the table has %q", pkg, got, want)
+		}
+	}
+	if rows < 10 {
+		t.Errorf("ARCHITECTURE.md has %d rows that this test understands", rows)
+	}
+}
+
+// TestNoSleepInTests finds tests that sleep. They are slow, or fail on a busy machine. Files that
+// use testing/synctest may sleep, because that is how time passes in its bubbles.
+func TestNoSleepInTests(t *testing.T) {
+	for _, file := range goFiles(t) {
+		if !strings.HasSuffix(file, "_test.go") || slices.Contains(imports(t, file), "testing/synctest") {
+			continue
+		}
+		parsed := parse(t, file, 0)
+		ast.Inspect(parsed, func(n ast.Node) bool {
+			call, ok := n.(*ast.SelectorExpr)
+			if !ok {
+				return true
+			}
+			if pkg, ok := call.X.(*ast.Ident); ok && pkg.Name == "time" && call.Sel.Name == "Sleep" {
+				t.Errorf("%s sleeps; wait for the event instead", file)
+			}
+			return true
+		})
+	}
+}
+
+// TestFormatted checks that gofmt would change nothing.
+func TestFormatted(t *testing.T) {
+	for _, file := range goFiles(t) {
+		source, err := os.ReadFile(filepath.Join(root, file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if formatted, err := format.Source(source); err != nil || !bytes.Equal(source, formatted) {
+			t.Errorf("%s is not as gofmt has it (%v)", file, err)
+		}
+	}
+}
+
+var root = filepath.Join("..", "..")
+
+// goFiles returns every Go file of the module, as slash paths from its root.
+func goFiles(t *testing.T) []string {
+	var files []string
+	err := fs.WalkDir(os.DirFS(root), ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (d.Name() == "testdata" || path != "." && strings.HasPrefix(d.Name(), ".")):
+			return fs.SkipDir
+		case !d.IsDir() && strings.HasSuffix(path, ".go"):
+			files = append(files, path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func imports(t *testing.T, file string) []string {
+	var paths []string
+	for _, spec := range parse(t, file, parser.ImportsOnly).Imports {
+		path, err := strconv.Unquote(spec.Path.Value)
+		if err != nil {
+			t.Fatalf("%s: %v", file, err)
+		}
+		paths = append(paths, path)
+	}
+	return paths
+}
+
+func parse(t *testing.T, file string, mode parser.Mode) *ast.File {
+	parsed, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, file), nil, mode)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parsed
+}

@@ -1,0 +1,305 @@
+package main
+
+// A mutant is a known fault: one piece of source instead of another.
+type mutant struct {
+	name     string
+	file     string // a slash path from the module's root
+	old, new string // old stands in the file once
+	tests    string // the package whose tests are to find it; empty: that of the file
+}
+
+const (
+	epochFile   = "internal/replica/state/epoch.go"
+	stateFile   = "internal/replica/state/state.go"
+	verdictFile = "internal/replica/state/verdict.go"
+
+	compactionFile = "internal/storage/compaction/filter.go"
+)
+
+var mutants = []mutant{
+	{
+		name: "a follower compares logs by offset, not by leader epoch (KIP-101)", file: epochFile,
+		old: "leader.Epoch < last || leader.Offset < offset",
+		new: "leader.Offset < 0",
+	},
+	{
+		name: "a follower cuts its log to its high watermark (KIP-101)", file: "internal/replica/become.go",
+		old: "		return p.cutAtDamage(log, target)\n",
+		new: "		defer func() { p.cut(log, false) }()\n		return log.TruncateTo(p.HighWatermark())\n",
+	},
+	{
+		name: "a follower cuts its log to where the leader's epoch ends, and not where its own does (KIP-279)", file: epochFile,
+		old: "to = min(to, own.Offset)",
+		new: "to = max(to, 0)",
+	},
+	{
+		name: "the high watermark is the leader's log end", file: stateFile,
+		old: "hw, durable = min(hw, f.LogEndOffset), ",
+		new: "hw, durable = hw, ",
+	},
+	{
+		name: "acks=all does not wait for the disks of the followers", file: stateFile,
+		old: "min(durable, kept(f.LogEndOffset, f.SyncedOffset, env))",
+		new: "min(durable, f.LogEndOffset)",
+	},
+	{
+		name: "a leader that missed another's leadership goes by the log ends that its followers had before", file: stateFile,
+		old: "		p.role = None // another broker may have led",
+		new: "		// another broker may have led",
+	},
+	{
+		name: "the high watermark leaves out the members of a proposed in-sync set (KIP-497)", file: stateFile,
+		old: "return slices.Contains(p.reg.ISR, id) || p.proposed != nil && slices.Contains(p.proposed.ISR, id)",
+		new: "return slices.Contains(p.reg.ISR, id)",
+	},
+	{
+		name: "the high watermark moves while too few replicas are in sync (KIP-966)", file: stateFile,
+		old: "	if p.UnderMinISR(env.MinISR) {\n		return false\n",
+		new: "	if p.UnderMinISR(0) {\n		return false\n",
+	},
+	{
+		name: "a follower joins the in-sync set before it has all committed records", file: stateFile,
+		old: "r.LogEndOffset < p.hw || r.unchecked ||\n		kept(r.LogEndOffset, r.SyncedOffset, env) < max(p.durable, p.epochStart) ||",
+		new: "r.LogEndOffset < 0 || r.unchecked ||",
+	},
+	{
+		name: "a lost answer to AlterPartition is taken for no", file: verdictFile,
+		old: "case kerr.IneligibleReplica, ",
+		new: "case kerr.IneligibleReplica, kerr.InvalidUpdateVersion, ",
+	},
+	{
+		name: "acks=all is answered before the in-sync set has the records", file: "internal/replica/wait.go",
+		old: "case p.mu.state.DurableOffset() >= offset:",
+		new: "case p.mu.log.End().Offset >= offset:",
+	},
+	{
+		name: "a leader appends under a stale epoch", file: "internal/replica/partition.go",
+		old: "LeaderEpoch: v.leaderEpoch, Check: check,",
+		new: "LeaderEpoch: v.leaderEpoch, Check: func() error { _ = check; return nil },",
+	},
+	{
+		name: "a new leader says at once where the log ends (KIP-207)", file: "internal/replica/list_offsets.go",
+		old: "v.epochStart > p.HighWatermark()",
+		new: "v.epochStart < 0",
+	},
+	{
+		name: "a broker that may have lost records stays eligible to lead (KIP-966)", file: "internal/controller/broker_registration.go",
+		old: "if !t.elr() || old != nil && req.PreviousBrokerEpoch == old.Epoch {",
+		new: "if !t.elr() || old != nil && req.PreviousBrokerEpoch <= old.Epoch {",
+	},
+	{
+		name: "a controller that was removed from the voters still counts", file: "internal/quorum/change_members.go",
+		old: "	v.state.membership = v.state.membership.after(e.GetIndex(), kind, m, joins)\n	v.node.ApplyConfChange(change)\n",
+		new: "	if !slices.Contains(v.state.voters, m) {\n		v.node.ApplyConfChange(change)\n	}\n	v.state.membership = v.state.membership.after(e.GetIndex(), kind, m, joins)\n",
+	},
+	{
+		name: "a controller votes before it has caught up", file: "internal/quorum/change_members.go",
+		old: "if v.caughtUp(m) && ",
+		new: "if ",
+	},
+	{
+		name: "a controller that lost its votes votes again", file: "internal/quorum/voted.go",
+		old: "case last.term == 0 || state != nil && state.term >= last.term && state.changed >= last.changed:",
+		new: "case last.term >= 0:",
+	},
+	{
+		name: "an EndTxn that comes late ends the next transaction (KIP-890)", file: "internal/coordinator/txn/end_txn.go",
+		old: "	case !t.isCurrent(req.ProducerID, req.ProducerEpoch):\n		m.refuseOther(t, op, req.ProducerID)\n	case t.ending():",
+		new: "	case t.ending():",
+	},
+	{
+		name: "a marker is written whatever the epoch of its producer (KIP-1228)", file: "internal/record/fence.go", tests: "internal/storage",
+		old: "	case markerEpoch < f.ProducerEpoch, f.Open && !Ends(markerEpoch, version, f.ProducerEpoch):",
+		new: "	case false:",
+	},
+	{
+		name: "the last stable offset is one too high", file: "internal/replica/partition.go",
+		old: "	if !unstable || lso.Offset > hw.Offset {",
+		new: "	if lso.Offset++; !unstable || lso.Offset > hw.Offset {",
+	},
+	{
+		name: "a fetch is told only of the transactions that were aborted in its own segment", file: "internal/storage/read.go",
+		old: "	for _, in := range segments[max(0, segmentAt(segments, from)):] {",
+		new: "	for _, in := range segments[max(0, segmentAt(segments, from)):][:1] {",
+	},
+	{
+		name: "offsets of a transaction count before it is committed", file: "internal/coordinator/group/offsets.go",
+		old: "	m.offsets.await(k, o, txn.ProducerID)\n",
+		new: "	m.offsets.await(k, o, txn.ProducerID)\n	m.offsets.commit(k, o)\n",
+	},
+	{
+		name: "a batch opens a transaction that has ended while its coordinator was asked", file: "internal/storage/producer.go",
+		old: "record.Ends(h.ProducerEpoch, version, j.epoch) {",
+		new: "false {",
+	},
+	{
+		name: "compaction takes a tombstone before everybody had time to read it", file: compactionFile,
+		old: "case r.Tombstone && f.past(h):",
+		new: "case r.Tombstone:",
+	},
+	{
+		name: "compaction goes beyond the last stable offset", file: "internal/storage/compact.go",
+		old: "		limit = min(limit, p.Offset)\n	}\n	c, all := l.Config(), *l.segments.Load()",
+		new: "		_ = p\n	}\n	c, all := l.Config(), *l.segments.Load()",
+	},
+	{
+		name: "compaction forgets the last sequence number of a producer", file: compactionFile,
+		old: "if left == 0 && !(h.HasProducer() && f.Last(&h)) &&",
+		new: "if left == 0 &&",
+	},
+	{
+		name: "a start serves the old place of a partition that was moved", file: "internal/replica/move.go",
+		old: "		if err := d.settleMove(log); err != nil {",
+		new: "		if err := log.Stays(); err != nil {",
+	},
+	{
+		name: "a reassignment ends while a new replica lags", file: "internal/controller/election.go",
+		old: "len(isr) == 0 || !containsAll(isr, c.adding)",
+		new: "len(isr) == 0",
+	},
+	{
+		name: "a reassignment that replaces another drops the only replica in sync", file: "internal/controller/alter_partition_reassignments.go",
+		old: "	stay := slices.Concat(target, p.ISR, p.ELR, p.LastKnownELR)",
+		new: "	stay := target",
+	},
+	{
+		name: "a broker that was unregistered and replaced stays eligible to lead", file: "internal/controller/broker_registration.go",
+		old: "	} else {\n		t.succeed(old, req)",
+		new: "	} else if old != nil {\n		t.succeed(old, req)",
+	},
+	{
+		name: "a broker keeps to itself that a partition's directory has vanished", file: "internal/storage/dir.go", tests: "test/sim",
+		old: "if d.mu.missing = points; len(points) > 0 {",
+		new: "if d.mu.missing = points; false {",
+	},
+	{
+		name: "a replica whose directory has vanished leads with an empty log", file: "internal/replica/vanished.go", tests: "test/sim",
+		old: "if !p.vanished || p.mu.log != nil",
+		new: "if !p.vanished || p.vanished || p.mu.log != nil",
+	},
+	{
+		name: "an in-sync follower drops what lies behind a damaged record", file: "internal/replica/become.go",
+		old: "if slices.Contains(target.ISR, p.set.nodeID) || slices.Contains(target.ELR, p.set.nodeID) {",
+		new: "if slices.Contains(target.ISR, -1) {",
+	},
+	{
+		name: "two changes of a partition in one request, with one answer", file: "internal/broker/alter_partition.go",
+		old: "seen[key] {",
+		new: "seen[key] && c.partition < 0 {",
+	},
+	{
+		name: "names in fetch sessions take no memory", file: "internal/broker/fetch_session.go",
+		old: "return 1 + len(name)/partitionBytes",
+		new: "return 1 + 0*len(name)",
+	},
+	{
+		name: "a proposed in-sync set names no broker epochs (KIP-903)", file: stateFile, tests: "internal/controller",
+		old: "epochs[i] = f.BrokerEpoch",
+		new: "epochs[i] = -1",
+	},
+	{
+		name: "a tombstone goes while remote storage has the value that it deletes", file: "internal/storage/log.go",
+		old: "return l.settled.Load()",
+		new: "return math.MaxInt64",
+	},
+	{
+		name: "an ACL that allows wins over one that denies", file: "internal/auth/acl/set.go",
+		old: "if a == Deny || b == Deny {",
+		new: "if a == Deny && b == Deny {",
+	},
+	{
+		name: "an ACL for one host counts for all", file: "internal/auth/acl/set.go",
+		old: "!allow && !deny || !rules[i].applies(r.Host)",
+		new: "!allow && !deny",
+	},
+	{
+		name: "a login by a delegation token counts as one by a password", file: "internal/auth/sasl/scram.go",
+		old: "ByToken: true",
+		new: "ByToken: false",
+	},
+	{
+		name: "a member acknowledges records that another one holds", file: "internal/queue/state/acknowledge.go",
+		old: " || s.member != member {",
+		new: " {",
+	},
+	{
+		name: "a record is delivered once more than its limit", file: "internal/queue/state/acknowledge.go",
+		old: "s.count < p.limits.Deliveries",
+		new: "s.count <= p.limits.Deliveries",
+	},
+	{
+		name: "a segment counts as stored while it is still being copied", file: "internal/tiered/catalog.go",
+		old: "s.State != Copied || s.endIn(log) <= offset",
+		new: "s.State > Copied || s.endIn(log) <= offset",
+	},
+	{
+		name: "two clusters use one place in an object store", file: "internal/tiered/claim.go",
+		old: "if id != c.ClusterID {",
+		new: "if false {",
+	},
+	{
+		name: "a replica moves to a disk that has no room for it", file: "internal/controller/balancer/planner/cluster.go",
+		old: " || p.Size > b.room || ",
+		new: " || ",
+	},
+	{
+		name: "a move leaves a partition in fewer racks", file: "internal/controller/balancer/planner/cluster.go",
+		old: "b.rack == rack || !c.inRack(p, b.rack, from)",
+		new: "b.rack >= 0",
+	},
+	{
+		name: "a new follower takes what only the object store has for deleted", file: "internal/replica/fetcher.go", tests: "test/sim",
+		old: "start, err := f.listOffset(ctx, g, EarliestTimestamp)",
+		new: "start, err := f.listOffset(ctx, g, EarliestLocalTimestamp)",
+	},
+	{
+		name: "records count as copied to the object store before the log has them", file: "internal/storage/log.go", tests: "test/sim",
+		old: "l.copied.Store(min(offset, l.End().Offset))",
+		new: "l.copied.Store(offset)",
+	},
+	{
+		name: "a leader that was replaced deletes what its successor has copied", file: "internal/tiered/expire.go", tests: "test/sim",
+		old: "if s.newestEpoch() > r.LeaderEpoch {",
+		new: "if false {",
+	},
+	{
+		name: "the store loses values that a replica out of sync needs", file: "internal/broker/remote_storage.go", tests: "test/sim",
+		old: "AllInSync: p.AllInSync(),",
+		new: "AllInSync: true,",
+	},
+	{
+		name: "the store is compacted while no old copy may go", file: "internal/tiered/compact.go", tests: "test/sim",
+		old: "path = compactable(path, replica, time.Now())",
+		new: "_ = replica",
+	},
+	{
+		name: "the leader of a deleted share group writes into its successor", file: "internal/coordinator/share/machine.go",
+		old: "if p.LeaderEpoch == Unknown && op.State.LeaderEpoch != Unknown {",
+		new: "if false {",
+	},
+	{
+		name: "a late write takes the start offset of a queue back", file: "internal/coordinator/share/machine.go",
+		old: "if change.StartOffset != Unknown && change.StartOffset < p.StartOffset {",
+		new: "if false {",
+	},
+	{
+		name: "the right to write to all topics reaches __remote_log_metadata", file: "internal/broker/produce.go",
+		old: " && !p.mayWriteRemoteMetadata(p.ctx):",
+		new: " && false:",
+	},
+	{
+		name: "an autoscaler is asked for too few brokers while two are emptied", file: "internal/controller/balancer/scale.go",
+		old: "			if leaving != nil {\n				counted++\n			}\n",
+		new: "",
+	},
+	{
+		name: "a controller whose log begins behind the last election knows no leader", file: "internal/quorum/driver.go",
+		old: "leader.epoch < epoch && uint64(epoch) == v.state.term {",
+		new: "leader.epoch < epoch && false {",
+	},
+	{
+		name: "a read is not told of a transaction that begins in its last batch", file: "internal/storage/read.go", tests: "internal/replica",
+		old: "upTo = min(upTo, end)",
+		new: "upTo = min(upTo, end-1)",
+	},
+}

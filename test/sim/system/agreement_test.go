@@ -1,0 +1,147 @@
+package system
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
+	"ottla/internal/record"
+	"ottla/internal/storage"
+	"ottla/internal/storage/segment"
+)
+
+// A replica may have a wrong log for only a few seconds, until retention or compaction removes the
+// evidence. A reader meets that only if the replica leads just then. So the test looks at each
+// segment once: when a replica deletes it, or when the run ends. A replica deletes only committed
+// segments, since a truncation quarantines them. All replicas must agree on these:
+//
+//   - They have the same batch at an offset.
+//   - None has a transaction open across a marker that another one has.
+
+// A committedSegment is what a replica had in a segment below its high watermark.
+type committedSegment struct {
+	file    flippedFile
+	node    int32
+	seen    time.Time
+	open    []storage.ProducerState // the transactions in the snapshot at its base
+	batches []record.Header
+}
+
+// A flippedFile names a file of a node, in whichever of its log directories.
+type flippedFile struct {
+	node            int32
+	partition, name string
+}
+
+func fileOf(node int32, name string) flippedFile {
+	return flippedFile{node, path.Base(path.Dir(name)), path.Base(name)}
+}
+
+// A watchedDisk shows each segment to an observer before a node deletes it.
+type watchedDisk struct {
+	*vfs.Mem
+	machine *machine
+}
+
+func (d watchedDisk) Rename(from, to string) error {
+	if strings.HasSuffix(to, segment.LogSuffix+".deleted") {
+		d.machine.cluster.sawSegment(d.machine.id, d.Mem, from)
+	}
+	return d.Mem.Rename(from, to)
+}
+
+// sawSegment adds a committed segment to the history, if it is of one of the plan's topics. A file
+// that cannot be read counts as empty.
+func (r *run) sawSegment(node int32, disk *vfs.Mem, name string) {
+	read := func(name string) []byte {
+		data, _ := vfs.ReadFile(disk, name)
+		return data
+	}
+	dir := path.Dir(name)
+	identity := string(read(path.Join(dir, "partition.metadata")))
+	partitions := r.history.livePartitions()
+	i := slices.IndexFunc(partitions, func(p *partition) bool {
+		return path.Base(dir) == p.String() && strings.Contains(identity, uuid.UUID(p.topicID).String())
+	})
+	if i < 0 {
+		return
+	}
+	s := committedSegment{file: fileOf(node, name), node: node, seen: time.Now()}
+	s.open, _ = storage.OpenTxns(read(strings.TrimSuffix(name, segment.LogSuffix) + segment.SnapshotSuffix)) // there need not be one
+	for _, batch := range intactBatches(read(name)) {
+		h, _ := record.ParseHeader(batch) // it is intact
+		s.batches = append(s.batches, h)
+	}
+	r.history.update(func() { partitions[i].segments = append(partitions[i].segments, s) })
+}
+
+// seeRemainingSegments adds the segments on all disks to the history. Each replica is in sync.
+func (r *run) seeRemainingSegments() {
+	for _, m := range r.machines[:r.brokers] {
+		disk := m.snapshot()
+		for _, f := range filesBelow(disk, "/") {
+			if strings.HasSuffix(f.path, segment.LogSuffix) {
+				r.sawSegment(m.id, disk, f.path)
+			}
+		}
+	}
+}
+
+// checkAgreement compares the committed segments of a partition's replicas. It leaves out a file in
+// which a bit was flipped: that is repaired only once somebody reads it. No copy may have the flip.
+func (h *history) checkAgreement(p *partition) *violation {
+	if h.beyondBudget || p.unclean || p.deleted {
+		return nil
+	}
+	// Retention does not wait for fsync, so a power loss may take back what it has deleted.
+	segments := slices.DeleteFunc(slices.Clone(p.segments), func(s committedSegment) bool {
+		return !s.seen.After(h.lastPowerLoss) || slices.Contains(h.flipped, s.file)
+	})
+	type origin struct{ node, epoch int32 }
+	origins, markers := map[int64]origin{}, map[int64][]int64{} // by offset, and by producer id
+	for _, s := range segments {
+		for _, b := range s.batches {
+			other, known := origins[b.BaseOffset]
+			if known && other.epoch != b.LeaderEpoch {
+				return violationf("diverged", "at offset %d of %v, node %d has kept a batch of leader epoch %d, and node %d one of epoch %d",
+					b.BaseOffset, p, other.node, other.epoch, s.node, b.LeaderEpoch)
+			}
+			if !known && b.Attributes.Control() {
+				markers[b.ProducerID] = append(markers[b.ProducerID], b.BaseOffset)
+			}
+			origins[b.BaseOffset] = origin{s.node, b.LeaderEpoch}
+		}
+	}
+	for _, s := range segments {
+		if v := s.checkMarkers(p, markers); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// checkMarkers finds a transaction that stays open in a segment beyond its marker. markers are the
+// offsets of those that any replica had, by producer id.
+func (s committedSegment) checkMarkers(p *partition, markers map[int64][]int64) *violation {
+	open := map[int64]int64{} // the first offset, by producer id
+	for _, txn := range s.open {
+		open[txn.ProducerID] = txn.CurrentTxnStartOffset
+	}
+	for _, b := range s.batches {
+		for id, first := range open {
+			if i := slices.IndexFunc(markers[id], func(at int64) bool { return first < at && at < b.BaseOffset }); i >= 0 {
+				return violationf("marker-missed", "node %d has the transaction from offset %d of %v open at offset %d, but its marker is at offset %d",
+					s.node, first, p, b.BaseOffset, markers[id][i])
+			}
+		}
+		if _, isOpen := open[b.ProducerID]; b.Attributes.Control() {
+			delete(open, b.ProducerID)
+		} else if b.Attributes.Transactional() && !isOpen {
+			open[b.ProducerID] = b.BaseOffset
+		}
+	}
+	return nil
+}

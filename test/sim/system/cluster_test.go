@@ -1,0 +1,171 @@
+package system
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
+	"ottla/internal/transport/memnet"
+)
+
+// clientHost is where all clients are in the network.
+const clientHost = "client"
+
+// The settings that the oracle relies on, unless a plan overrides them.
+const (
+	segmentBytes    = 2000
+	tombstonesStay  = 2 * time.Second // delete.retention.ms
+	reservedBytes   = 200_000         // ottla.disk.reserve.bytes
+	localRoundTrip  = 400 * time.Microsecond
+	shareLockPeriod = 4 * time.Second
+)
+
+// nodeSettings shorten Kafka's minutes and days to seconds, so that retention, compaction, tiering
+// and failover all happen many times in a run.
+var nodeSettings = args(strings.Fields(fmt.Sprintf(`
+	ottla.cluster.id=AAAAAAAAAAAAAAAAAAAAAQ ottla.console.listener= ottla.disk.reserve.bytes=%d
+	controller.listener.names=CONTROLLER
+	listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+	broker.heartbeat.interval.ms=1000 broker.session.timeout.ms=3000 replica.lag.time.max.ms=4000
+	metadata.max.idle.interval.ms=5000 auto.create.topics.enable=false
+	log.retention.ms=-1 log.retention.check.interval.ms=1000 log.segment.delete.delay.ms=1000
+	log.cleaner.backoff.ms=1000 log.cleaner.min.cleanable.ratio=0.01 log.cleaner.delete.retention.ms=%d
+	log.flush.offset.checkpoint.interval.ms=3000 log.flush.start.offset.checkpoint.interval.ms=3000
+	remote.log.manager.task.interval.ms=1000 rlmm.config.remote.log.metadata.topic.num.partitions=1
+	offsets.topic.num.partitions=1 transaction.state.log.num.partitions=1
+	transaction.abort.timed.out.transaction.cleanup.interval.ms=2000
+	share.coordinator.state.topic.num.partitions=1 share.coordinator.snapshot.update.records.per.snapshot=20
+	group.share.min.record.lock.duration.ms=1000 group.share.record.lock.duration.ms=%d
+	group.share.min.heartbeat.interval.ms=1000 group.share.heartbeat.interval.ms=1000
+	group.initial.rebalance.delay.ms=200 group.min.session.timeout.ms=1000 group.consumer.min.session.timeout.ms=1000
+	group.consumer.session.timeout.ms=%d group.consumer.min.heartbeat.interval.ms=400 group.consumer.heartbeat.interval.ms=400`,
+	reservedBytes, tombstonesStay.Milliseconds(), shareLockPeriod.Milliseconds(), memberSession.Milliseconds()))).settings()
+
+// A layout says which nodes a cluster has. The brokers have the ids from 1 on. The controllers are
+// the first brokers if the roles are combined, and follow the brokers otherwise.
+type layout struct {
+	brokers, controllers int
+	combined             bool
+	disks                int // log directories of each broker
+}
+
+func (l layout) nodes() int { return max(l.brokers, l.firstVoter()-1+l.controllers) }
+
+func (l layout) firstVoter() int {
+	if l.combined {
+		return 1
+	}
+	return l.brokers + 1
+}
+
+// An observer is told what happens in a cluster.
+type observer interface {
+	logf(format string, a ...any)
+	fail(kind, format string, a ...any)
+	// warned passes on a warning or an error in the log of a node.
+	warned(line string)
+	// sawSegment passes on the file of a committed segment on the disk of a node.
+	sawSegment(node int32, disk *vfs.Mem, name string)
+}
+
+// A cluster is the machines of a run, their network and their object store.
+type cluster struct {
+	layout
+	minISR   int               // of all topics, the internal ones included
+	settings map[string]string // of all nodes
+	fsync    time.Duration     // that a sound disk takes
+	rtt      time.Duration     // between two nodes without a fault
+	net      *network
+	store    objstore.Store
+	machines []*machine // by id, from 1 on
+	observer
+	running sync.WaitGroup // the goroutines of the machines
+	// storageFailed is set once a disk has been full or has failed, or the object store has.
+	storageFailed atomic.Bool
+}
+
+// startCluster switches on the machines that the cluster line of a plan describes:
+//
+//	brokers, controllers, combined, disks   see layout
+//	rtt     the round trip between any two nodes
+//	fsync   how long each takes
+//	stray   some requests arrive late, twice or out of order
+func startCluster(spec args, o observer) *cluster {
+	c := &cluster{
+		layout: layout{spec.int("brokers"), spec.int("controllers"), spec.bool("combined"), max(spec.int("disks"), 1)},
+		minISR: max(spec.int("min.insync.replicas"), 1), settings: maps.Clone(nodeSettings),
+		fsync: spec.duration("fsync"), rtt: cmp.Or(spec.duration("rtt"), localRoundTrip), store: newStore(), observer: o,
+	}
+	c.net = &network{Network: memnet.New(), cuts: map[link]int{}, delays: map[link]time.Duration{}}
+	if spec.bool("stray") {
+		c.net.stray = &strayRequests{rng: spec.rand()}
+	}
+	for _, prefix := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic", "rlmm.config.remote.log.metadata.topic"} {
+		c.settings[prefix+".replication.factor"] = fmt.Sprint(min(c.brokers, 3))
+		if prefix != "offsets.topic" {
+			c.settings[prefix+".min.isr"] = fmt.Sprint(c.minISR)
+		}
+	}
+	maps.Copy(c.settings, spec.settings())
+	rng := spec.rand()
+	for id := 1; id <= c.nodes(); id++ {
+		m := newMachine(c, int32(id))
+		c.net.addDelay(clientHost, m.host, localRoundTrip/2)
+		c.net.addDelay(m.host, m.host, localRoundTrip/2)
+		for _, other := range c.machines {
+			jitter := time.Duration(rng.IntN(800)) * time.Microsecond
+			c.net.addDelay(m.host, other.host, c.rtt/2+jitter)
+		}
+		c.machines = append(c.machines, m)
+	}
+	for _, m := range c.machines {
+		c.running.Go(m.supervise)
+	}
+	return c
+}
+
+// close kills all processes, and waits for their goroutines.
+func (c *cluster) close() {
+	for _, m := range c.machines {
+		m.switchOff()
+	}
+	c.running.Wait()
+	if c.net.stray != nil {
+		c.net.stray.underway.Wait()
+	}
+}
+
+// machine returns the machine of a node. It panics if a script names one that does not exist.
+func (c *cluster) machine(id int32) *machine {
+	if id < 1 || int(id) > len(c.machines) {
+		panic(fmt.Sprintf("the cluster has no node %d", id))
+	}
+	return c.machines[id-1]
+}
+
+func (c *cluster) voters() []*machine { return c.machines[c.firstVoter()-1:][:c.controllers] }
+
+// properties returns the server.properties of a node.
+func (c *cluster) properties(m *machine) map[string]string {
+	var voters, roles, listeners []string
+	for _, v := range c.voters() {
+		voters = append(voters, fmt.Sprintf("%d@%s:9093", v.id, v.host))
+	}
+	if m.isBroker() {
+		roles, listeners = append(roles, "broker"), append(listeners, "PLAINTEXT://"+m.host+":9092")
+	}
+	if m.isVoter() {
+		roles, listeners = append(roles, "controller"), append(listeners, "CONTROLLER://"+m.host+":9093")
+	}
+	p := maps.Clone(c.settings)
+	p["node.id"], p["controller.quorum.voters"] = fmt.Sprint(m.id), strings.Join(voters, ",")
+	p["process.roles"], p["listeners"] = strings.Join(roles, ","), strings.Join(listeners, ",")
+	p["log.dirs"] = strings.Join(m.logDirs(), ",")
+	return p
+}

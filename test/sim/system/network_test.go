@@ -1,0 +1,145 @@
+package system
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/sleep"
+	"ottla/internal/transport"
+	"ottla/internal/transport/memnet"
+)
+
+// connectTimeout is Kafka's socket.connection.setup.timeout.ms, which a real dialer applies.
+const connectTimeout = 10 * time.Second
+
+// A network is a memnet.Network whose faults may overlap: a link is cut while any step cuts it, and
+// delays add up.
+type network struct {
+	*memnet.Network
+	stray *strayRequests // nil: each request arrives once
+
+	mu     sync.Mutex
+	cuts   map[link]int
+	delays map[link]time.Duration
+}
+
+// A link is one direction between two hosts.
+type link struct{ from, to string }
+
+// cut stops the traffic on some links until heal is called.
+func (n *network) cut(links []link) (heal func()) {
+	count := func(by int) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for _, l := range links {
+			if n.cuts[l] += by; n.cuts[l] > 0 {
+				n.CutOneWay(l.from, l.to)
+			} else {
+				n.HealOneWay(l.from, l.to)
+			}
+		}
+	}
+	count(1)
+	return func() { count(-1) }
+}
+
+// addDelay adds d, which may be negative, to the time that each direction between two hosts takes.
+func (n *network) addDelay(a, b string, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := link{min(a, b), max(a, b)}
+	n.delays[l] += d
+	n.Delay(a, b, n.delays[l])
+}
+
+// dialer returns the dial function of a host.
+func (n *network) dialer(host string) transport.DialFunc {
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		return n.Dialer(host)(ctx, network, address)
+	}
+	if n.stray == nil {
+		return dial
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &strayConn{conn, n.stray, dial, address}, nil
+	}
+}
+
+// strayRequests makes some requests arrive late, twice or out of order. With TCP this happens when
+// a client gives up a connection and retries on another: the first request may still be on its way.
+type strayRequests struct {
+	underway sync.WaitGroup
+
+	mu  sync.Mutex
+	rng *rand.Rand
+}
+
+// strayKeys are the APIs that write and end transactions. InitProducerId is not among them: a late
+// one is a new producer, and rightly fences the current one.
+var strayKeys = []kmsg.Key{kmsg.Produce, kmsg.AddPartitionsToTxn, kmsg.EndTxn, kmsg.WriteTxnMarkers}
+
+// draw decides the fate of a request. A copy arrives after late, unless that is 0. If broken is
+// set, only the copy arrives, and the connection breaks.
+func (s *strayRequests) draw(frame []byte) (late time.Duration, broken bool) {
+	if len(frame) < 6 || !slices.Contains(strayKeys, kmsg.Key(binary.BigEndian.Uint16(frame[4:]))) {
+		return 0, false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rng.IntN(12) > 0 {
+		return 0, false
+	}
+	most := pick(s.rng, 100*time.Millisecond, 10*time.Second)
+	return 1 + time.Duration(s.rng.Int64N(int64(most))), s.rng.IntN(3) == 0
+}
+
+// A strayConn is the client's end of a connection whose requests may go astray.
+type strayConn struct {
+	net.Conn
+	stray   *strayRequests
+	dial    transport.DialFunc
+	address string
+}
+
+// Write sends a request. All clients write each request with one call.
+func (c *strayConn) Write(frame []byte) (int, error) {
+	late, broken := c.stray.draw(frame)
+	if late > 0 {
+		frame := slices.Clone(frame)
+		c.stray.underway.Go(func() { c.sendAfter(late, frame) })
+	}
+	if broken {
+		c.Close()
+		return 0, syscall.ECONNRESET
+	}
+	return c.Conn.Write(frame)
+}
+
+// sendAfter sends a request on a connection of its own, and drops the response.
+func (c *strayConn) sendAfter(delay time.Duration, frame []byte) {
+	_ = sleep.For(context.Background(), delay) // this context does not end
+	conn, err := c.dial(context.Background(), "tcp", c.address)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(connectTimeout))
+	if _, err := conn.Write(frame); err == nil {
+		_, _ = io.ReadFull(conn, make([]byte, 4))
+	}
+}

@@ -1,0 +1,224 @@
+package system
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ottla/internal/base/sleep"
+)
+
+// patience is how long a request may keep failing after the last fault has ended.
+const patience = 90 * time.Second
+
+// A run executes one plan in a synctest bubble. It ends at the first violation.
+type run struct {
+	*cluster
+	t       *testing.T
+	ctx     context.Context // ends with the run
+	end     context.CancelFunc
+	began   time.Time
+	history *history
+	budget  damageBudget
+	topics  map[string]*topic // by name; constant once the steps start
+	overdue sync.WaitGroup    // the goroutines that wait for late responses
+
+	mu        sync.Mutex
+	faults    int           // that last now
+	lastFault time.Time     // when the last one ended
+	skew      time.Duration // of the producers' clock
+	jumpEnd   time.Time     // of the last clock jump
+	clients   int           // made so far
+}
+
+// execute runs a plan, audits the cluster, and fails t with the first violation.
+func execute(t *testing.T, p plan) {
+	r := &run{t: t, began: time.Now(), lastFault: time.Now(), history: newHistory(), topics: map[string]*topic{}}
+	r.ctx, r.end = context.WithCancel(context.Background())
+	r.cluster = startCluster(p.cluster, r)
+	defer r.cluster.close()
+	defer r.overdue.Wait()
+	defer r.end()
+
+	for _, spec := range p.topics {
+		r.topics[spec.text("name")] = newTopic(r, spec)
+	}
+	r.perform(p.steps)
+	r.audit()
+	r.checkConnectionsEnd()
+	if r.ctx.Err() != nil {
+		return
+	}
+	r.stopAll()
+	if v := r.history.judge(); v != nil {
+		r.fail(v.kind, "%s", v.detail)
+	}
+	r.logf("%s", r.history.summary())
+}
+
+// perform starts each step at its time, and waits until all have ended.
+func (r *run) perform(steps []step) {
+	var running sync.WaitGroup
+	var now time.Duration
+	for _, s := range steps {
+		r.sleep(s.at - now)
+		now = s.at
+		op, _ := operationOf(s.verb)
+		perform := func() {
+			r.logf("step %v", s)
+			if op.class == faultOp || op.class == clockOp {
+				defer r.beginFault()()
+			}
+			op.run(r, s)
+		}
+		switch {
+		case r.ctx.Err() != nil:
+		case op.class == clockOp:
+			perform()
+		default:
+			running.Go(perform)
+		}
+	}
+	running.Wait()
+}
+
+// beginFault suspends the demand for progress until end is called.
+func (r *run) beginFault() (end func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.faults++
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.faults--
+		r.lastFault = time.Now()
+	}
+}
+
+// calmFor returns for how long there has been no fault.
+func (r *run) calmFor() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.faults > 0 {
+		return 0
+	}
+	return time.Since(r.lastFault)
+}
+
+// jumpLeft returns how much of a clock jump is still to pass. Clients sleep through it.
+func (r *run) jumpLeft() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Until(r.jumpEnd)
+}
+
+// A finalError ends the attempts of run.retry.
+type finalError struct{ error }
+
+func (e finalError) Unwrap() error { return e.error }
+
+// retry calls attempt until it returns nil or a finalError, and returns that. A cluster that keeps
+// failing without a fault is a violation, unless damage has exceeded the budget. In both cases, and
+// when the run has ended, retry returns the last error.
+func (r *run) retry(what string, attempt func() error) error {
+	began := time.Now()
+	for backoff := 20 * time.Millisecond; ; backoff = min(2*backoff, 500*time.Millisecond) {
+		err := attempt()
+		if err == nil || errors.As(err, new(finalError)) {
+			return err
+		}
+		stuck := min(r.calmFor(), time.Since(began))
+		if r.history.isBeyondBudget() && stuck > patience/10 {
+			return err
+		}
+		if stuck > patience {
+			r.fail("stuck", "%s: no success in %v without a fault: %v", what, patience, err)
+		}
+		if !r.sleep(max(backoff, r.jumpLeft())) {
+			return err
+		}
+	}
+}
+
+// during calls do again and again, with a pause after each call, for as long as the step's
+// argument "for" says or until do returns false.
+func (r *run) during(s step, pause time.Duration, do func() bool) {
+	for end := time.Now().Add(s.duration("for")); time.Now().Before(end) && do() && r.sleep(pause); {
+	}
+}
+
+// sleep waits, and reports whether the run goes on.
+func (r *run) sleep(d time.Duration) bool {
+	return sleep.For(r.ctx, max(d, time.Nanosecond)) == nil
+}
+
+// producerTime returns the time by the producers' clock.
+func (r *run) producerTime() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Now().Add(r.skew)
+}
+
+// logf adds a line to the trace of the run.
+func (r *run) logf(format string, a ...any) {
+	line := strings.ReplaceAll(strings.TrimSpace(fmt.Sprintf(format, a...)), "\n", "; ")
+	fmt.Fprintf(r.t.Output(), "%8.3f %s\n", time.Since(r.began).Seconds(), line)
+}
+
+// warned keeps a node's warning: beyond the damage budget, loss has to be reported.
+func (r *run) warned(line string) {
+	r.history.update(func() { r.history.warnings = append(r.history.warnings, line) })
+}
+
+// fail reports a violation and ends the run. kind is one word, by which the shrinker tells whether
+// a smaller plan fails in the same way.
+func (r *run) fail(kind, format string, a ...any) {
+	r.mu.Lock()
+	first := r.ctx.Err() == nil
+	r.end()
+	r.mu.Unlock()
+	if first {
+		r.logf("%s%s: %s", violationPrefix, kind, fmt.Sprintf(format, a...))
+		r.t.Fail()
+	}
+}
+
+// targets returns the machines that an argument names now:
+//
+//	2               the node with this id
+//	leader:a        the leader of partition 0 of topic a, as last seen by a client
+//	follower:a      another replica of that partition
+//	controller      the active controller
+//	controllers, brokers, all
+func (r *run) targets(s step, key string) []*machine {
+	switch role, name, _ := strings.Cut(s.text(key), ":"); role {
+	case "all":
+		return r.machines
+	case "brokers":
+		return r.machines[:r.brokers]
+	case "controllers":
+		return r.voters()
+	case "controller":
+		return []*machine{r.activeController()}
+	case "leader", "follower":
+		state := r.history.lastSeen(r.topic(name).partition(0))
+		candidates := state.replicasIn(role)
+		return []*machine{r.machine(pick(s.rand(), candidates...))}
+	}
+	return []*machine{r.machine(int32(s.int(key)))}
+}
+
+// target returns the machine that the argument "node" names.
+func (r *run) target(s step) *machine { return r.targets(s, "node")[0] }
+
+// topic returns the topic of a name. It panics if the plan has none.
+func (r *run) topic(name string) *topic {
+	if r.topics[name] == nil {
+		panic(fmt.Sprintf("the plan has no line: topic name=%s", name))
+	}
+	return r.topics[name]
+}

@@ -1,0 +1,121 @@
+package system
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"math/rand/v2"
+	"sync"
+	"testing/iotest"
+	"time"
+
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
+)
+
+// The faults of the object store, as one machine sees it.
+const (
+	storeDown      = iota // every call fails
+	storeFull             // Put fails
+	storeFlaky            // calls are slow, fail before or after they act, or return bad data
+	storeUnmounted        // calls reach an empty directory under the mount point
+	storeFaults
+)
+
+var storeFaultNames = []string{storeDown: "down", storeFull: "full", storeFlaky: "flaky", storeUnmounted: "unmounted"}
+
+var errStore = errors.New("injected failure of the object store")
+
+func newStore() objstore.Store { return objstore.NewDirectory(vfs.NewMem(), "/cold") }
+
+// A mountedStore is the cluster's object store as one process sees it.
+type mountedStore struct {
+	machine    *machine
+	process    *process
+	mountPoint objstore.Store
+
+	mu  sync.Mutex
+	rng *rand.Rand
+}
+
+func newMountedStore(m *machine, p *process) *mountedStore {
+	return &mountedStore{machine: m, process: p, mountPoint: newStore(), rng: rand.New(rand.NewPCG(uint64(m.id), 0))}
+}
+
+// reach returns the store that a call gets to. The call is to misbehave if flaky is set.
+func (s *mountedStore) reach(ctx context.Context) (store objstore.Store, flaky bool, err error) {
+	faults, err := s.machine.proceed(s.process)
+	if err == nil && faults.store[storeFlaky] > 0 {
+		if sleep.For(ctx, time.Duration(1+s.intN(300))*time.Millisecond) != nil || s.intN(10) == 0 {
+			return nil, false, errStore
+		}
+		flaky = s.intN(10) == 0
+		faults, err = s.machine.proceed(s.process)
+	}
+	switch {
+	case err != nil:
+		return nil, false, err
+	case faults.store[storeDown] > 0:
+		return nil, false, errStore
+	case faults.store[storeUnmounted] > 0:
+		return s.mountPoint, flaky, nil
+	}
+	return s.machine.cluster.store, flaky, nil
+}
+
+func (s *mountedStore) intN(n int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.rng.IntN(n)
+}
+
+func (s *mountedStore) Put(ctx context.Context, name string, data io.ReaderAt, size int64) error {
+	store, flaky, err := s.reach(ctx)
+	if err != nil {
+		return err
+	}
+	if faults, err := s.machine.proceed(s.process); err != nil || faults.store[storeFull] > 0 {
+		return errStore
+	}
+	if err := store.Put(ctx, name, data, size); err != nil || !flaky {
+		return err
+	}
+	return errStore
+}
+
+func (s *mountedStore) Get(ctx context.Context, name string, off, n int64) (io.ReadCloser, error) {
+	store, flaky, err := s.reach(ctx)
+	if err != nil {
+		return nil, err
+	}
+	body, err := store.Get(ctx, name, off, n)
+	if err != nil || !flaky {
+		return body, err
+	}
+	defer body.Close()
+	data, err := io.ReadAll(body)
+	if err != nil || s.intN(4) > 0 {
+		return io.NopCloser(io.MultiReader(bytes.NewReader(data[:len(data)/2]), iotest.ErrReader(errStore))), nil
+	}
+	data[s.intN(len(data))] ^= 1 << s.intN(8)
+	return io.NopCloser(bytes.NewReader(data)), nil
+}
+
+func (s *mountedStore) List(ctx context.Context, prefix string) iter.Seq2[objstore.Object, error] {
+	store, _, err := s.reach(ctx)
+	if err != nil {
+		return func(yield func(objstore.Object, error) bool) { yield(objstore.Object{}, err) }
+	}
+	return store.List(ctx, prefix)
+}
+
+func (s *mountedStore) Delete(ctx context.Context, name string) error {
+	store, _, err := s.reach(ctx)
+	if err != nil {
+		return err
+	}
+	return store.Delete(ctx, name)
+}

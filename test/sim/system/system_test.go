@@ -1,0 +1,163 @@
+// Package system tests the whole system with one random workload. It is made of tests only.
+//
+// A seed draws a plan: a cluster, topics, and overlapping steps of clients, administrators and
+// faults. A run executes the plan on real nodes in a testing/synctest bubble, and records in a
+// history what everybody was told. The audit then reads each replica as the leader, and the oracle
+// judges the history. A plan that fails is shrunk, and printed as a script.
+//
+//	go test ./test/sim/system -for 10m          new seeds, until one fails
+//	go test ./test/sim/system -seed 7 -seeds 1  one seed
+//	go test ./test/sim/system -plan FILE -v     one script, with its trace
+//
+// A plan fixes the steps, but not which goroutine runs first, so a failure may need -count 20.
+//
+// Read plan_test.go, menu_test.go, run_test.go and oracle_test.go, in this order. README.md
+// says which check holds which invariant.
+package system
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	seedFlag   = flag.Uint64("seed", 0, "the first seed; 0 is 1, or with -for one taken from the clock")
+	seedsFlag  = flag.Uint64("seeds", 12, "how many seeds to run")
+	forFlag    = flag.Duration("for", 0, "run seeds for this long, instead of -seeds")
+	shrinkFlag = flag.Duration("shrink", time.Minute, "how long a failing plan may be shrunk")
+	allFlag    = flag.Bool("all", false, "go on after a seed has failed")
+	planFlag   = flag.String("plan", "", "run the script in this `file` instead of seeds; - is stdin")
+	logFlag    = flag.Bool("log", false, "with -plan, trace all that the nodes log, and not only warnings")
+)
+
+const (
+	violationPrefix = "VIOLATION "
+	// runLimit is the real time after which a run counts as hung. A bubble's clock stands still
+	// while a goroutine spins or waits for a mutex.
+	runLimit = 3 * time.Minute
+)
+
+// TestSystem runs the plans of some seeds, or one script.
+func TestSystem(t *testing.T) {
+	if *planFlag != "" {
+		p := readPlan(t, *planFlag)
+		synctest.Test(t, func(t *testing.T) { execute(t, p) })
+		return
+	}
+	first, began := max(*seedFlag, 1), time.Now()
+	if *seedFlag == 0 && *forFlag > 0 {
+		first = uint64(began.UnixMilli())
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var started, finished atomic.Uint64
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for ctx.Err() == nil {
+				n := started.Add(1) - 1
+				if *forFlag == 0 && n >= *seedsFlag || *forFlag > 0 && time.Since(began) > *forFlag {
+					return
+				}
+				f := runApart(ctx, drawPlan(first+n))
+				if finished.Add(1); f != nil && !*allFlag {
+					cancel()
+				}
+				if f != nil {
+					report(t, first+n, f)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	t.Logf("%d seeds from %d on in %v", finished.Load(), first, time.Since(began).Round(time.Second))
+}
+
+// TestScripts runs the plans in testdata, each of which has shown a fault.
+func TestScripts(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no scripts: %v", err)
+	}
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			if f := runApart(t.Context(), readPlan(t, file)); f != nil {
+				t.Errorf("%s: %s\n%s", f.kind, f.detail, f.trace)
+			}
+		})
+	}
+}
+
+func readPlan(t *testing.T, file string) plan {
+	script, err := os.ReadFile(file)
+	if file == "-" {
+		script, err = io.ReadAll(os.Stdin)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := parsePlan(string(script))
+	if err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	return p
+}
+
+// A failure is how a run failed.
+type failure struct {
+	violation
+	trace string
+}
+
+var (
+	violationLine = regexp.MustCompile(violationPrefix + `([\w-]+): (.*)`)
+	crashLine     = regexp.MustCompile(`(?m)^(panic: .*|fatal error: .*|WARNING: DATA RACE)`)
+)
+
+// runApart runs a plan in a process of its own, so that a panic or a hang is a failure like any
+// other, and can be shrunk. It returns nil if the run passed or ctx has ended.
+func runApart(ctx context.Context, p plan) *failure {
+	// A bubble has little to do in parallel, and one thread needs half the CPU of two.
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestSystem$", "-test.v", "-test.timeout="+runLimit.String(), "-plan=-")
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
+	cmd.Stdin = strings.NewReader(p.String())
+	out, err := cmd.CombinedOutput()
+	if err == nil || ctx.Err() != nil {
+		return nil
+	}
+	f := &failure{violation{"crash", err.Error()}, string(out)}
+	if m := violationLine.FindStringSubmatch(f.trace); m != nil {
+		f.kind, f.detail = m[1], m[2]
+	} else if line := crashLine.FindString(f.trace); line != "" {
+		f.detail = line
+	}
+	return f
+}
+
+// report shrinks the plan of a seed that failed, and fails t with the script and its trace.
+func report(t *testing.T, seed uint64, f *failure) {
+	small := shrink(drawPlan(seed), time.Now().Add(*shrinkFlag), func(p plan) bool {
+		again := runApart(t.Context(), p)
+		if again == nil || again.kind != f.kind {
+			return false
+		}
+		f = again
+		return true
+	})
+	script := fmt.Sprintf("# seed %d: %s: %s\n%v", seed, f.kind, f.detail, small)
+	t.Errorf("save this script, and run it with -plan FILE:\n%s\nIts trace:\n%s", script, f.trace)
+}
