@@ -18,9 +18,9 @@ func (a *app) generateAlerts() *cobra.Command {
 		use: "alerts", short: "Print alerts for Prometheus, as a rules file.",
 		example: "ottla generate alerts > ottla-alerts.yml\nottla generate alerts -o json", result: []alerts.Alert{},
 		run: func(context.Context, []string) error {
-			alerts := alerts.Alerts()
+			rules := alerts.Alerts()
 			name := func(alert alerts.Alert) string { return alert.Name }
-			return printList(a, alerts, name, func() { a.out.WriteString(alerts.Rules(alerts)) })
+			return printList(a, rules, name, func() { a.out.WriteString(alerts.Rules(rules)) })
 		},
 	})
 }

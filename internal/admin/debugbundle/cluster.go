@@ -20,7 +20,7 @@ const maxGroups = 1000
 
 // clusterSources are what any broker can tell about the whole cluster.
 func clusterSources(client *kgo.Client) []source {
-	admin := kadm.NewClient(client)
+	adm := kadm.NewClient(client)
 	return []source{
 		answer("cluster/status.json", client, (*admin.Cluster).Status),
 		answer("cluster/health.json", client, (*admin.Cluster).Health),
@@ -32,21 +32,21 @@ func clusterSources(client *kgo.Client) []source {
 			return shown(settings), err
 		}),
 		list("cluster/partitions.jsonl", client, func(c *admin.Cluster, ctx context.Context) ([]admin.Partition, error) {
-			m, err := admin.Metadata(ctx)
+			m, err := adm.Metadata(ctx)
 			if err != nil {
 				return nil, err
 			}
 			return c.Partitions(ctx, m.Topics.Sorted()), nil
 		}),
 		list("cluster/log-dirs.jsonl", client, func(_ *admin.Cluster, ctx context.Context) (rows []kadm.DescribedLogDirPartition, err error) {
-			brokers, err := admin.DescribeAllLogDirs(ctx, nil)
+			brokers, err := adm.DescribeAllLogDirs(ctx, nil)
 			for _, dir := range brokers.Sorted() {
 				rows = append(rows, dir.Topics.Sorted()...)
 			}
 			return rows, err
 		}),
 		list("cluster/groups.jsonl", client, func(c *admin.Cluster, ctx context.Context) ([]admin.GroupDetail, error) {
-			listed, missing := admin.Groups(ctx, admin)
+			listed, missing := admin.Groups(ctx, adm)
 			all := listed.Sorted()
 			if len(all) > maxGroups {
 				missing = errors.Join(missing, fmt.Errorf("%d of %d groups are not described", len(all)-maxGroups, len(all)))

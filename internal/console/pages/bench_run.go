@@ -184,8 +184,8 @@ func (p *Pages) runBench(ctx context.Context, client *kgo.Client, dir string, r 
 	if err := os.MkdirAll(dir, 0o755); err != nil { // before the run, which would be lost
 		return fmt.Errorf("make the directory for the run: %w", err)
 	}
-	topic, admin := fmt.Sprint("ottla-bench-", p.served.NodeID), kadm.NewClient(client)
-	if err := deleteTopic(ctx, admin, topic); err != nil { // a broker that was killed has left it
+	topic, adm := fmt.Sprint("ottla-bench-", p.served.NodeID), kadm.NewClient(client)
+	if err := deleteTopic(ctx, adm, topic); err != nil { // a broker that was killed has left it
 		return err
 	}
 	// If this broker is killed, too, the records do not stay for long.
@@ -193,13 +193,13 @@ func (p *Pages) runBench(ctx context.Context, client *kgo.Client, dir string, r 
 	// A stop must not interrupt the creation: the topic would come after all, and not be deleted.
 	creating, created := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer created()
-	if made, err := admin.CreateTopic(creating, benchPartitions, -1, retention, topic); err != nil {
+	if made, err := adm.CreateTopic(creating, benchPartitions, -1, retention, topic); err != nil {
 		return admin.Failed("create topic "+topic, err, made.ErrMessage, "")
 	}
 	defer func() {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 		defer cancel()
-		err = errors.Join(err, deleteTopic(ending, admin, topic))
+		err = errors.Join(err, deleteTopic(ending, adm, topic))
 	}()
 	load := loadtest.Load{Records: r.order.Records, Warmup: benchWarmup, Value: loadtest.Letters(r.order.Size, 0)}
 	sending, cancel := context.WithTimeout(ctx, maxBenchTime)
@@ -227,8 +227,8 @@ func (p *Pages) runBench(ctx context.Context, client *kgo.Client, dir string, r 
 	return loadtest.Save(dir, &result, m)
 }
 
-func deleteTopic(ctx context.Context, admin *kadm.Client, topic string) error {
-	if _, err := admin.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+func deleteTopic(ctx context.Context, adm *kadm.Client, topic string) error {
+	if _, err := adm.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return admin.Failed("delete topic "+topic, err, "", "")
 	}
 	return nil
