@@ -185,7 +185,7 @@ func TestAnswers(t *testing.T) {
 	partition := func(leader int32, isr ...int32) admin.Partition {
 		return admin.Partition{Leader: leader, Replicas: []int32{1, 2, 3}, ISR: isr, MinISR: 2}
 	}
-	topic := func(partitions ...ask.Partition) Answer {
+	topic := func(partitions ...admin.Partition) Answer {
 		return aboutTopic(admin.TopicDetail{Partitions: partitions})
 	}
 	for _, test := range []struct {
