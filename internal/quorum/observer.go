@@ -196,27 +196,23 @@ func (b *Observer) run() {
 
 // follow fetches until the disk fails or the observer is closed. It returns the reason.
 func (b *Observer) follow() error {
+	backoff := sleep.Backoff{Min: b.o.RetryBackoff, Max: max(b.o.RetryBackoff, observerMaxBackoff)}
 	for b.ctx.Err() == nil {
 		err := b.fetch()
 		if err == nil {
 			b.failures = 0
+			backoff.Reset()
 			continue
 		}
 		if !errors.Is(err, errAsk) {
 			return err
 		}
-		b.backOff()
+		b.failures++
+		b.sameHistory = false
+		b.ask()
+		_ = backoff.Wait(b.ctx) // the loop ends with ctx
 	}
 	return b.ctx.Err()
-}
-
-// backOff waits after an error, longer each time, and then chooses the next controller.
-func (b *Observer) backOff() {
-	wait := max(b.o.RetryBackoff, min(b.o.RetryBackoff<<min(b.failures, 10), observerMaxBackoff))
-	b.failures++
-	b.sameHistory = false
-	b.ask()
-	_ = sleep.For(b.ctx, wait)
 }
 
 // ask chooses whom to ask next. That is the leader if its address is known, and after a failure one

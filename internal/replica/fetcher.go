@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
@@ -155,7 +156,7 @@ func (f *fetcher) takeChanges() {
 
 // run fetches until ctx ends.
 func (f *fetcher) run(ctx context.Context) {
-	pause, failing := firstPause, false
+	backoff, failing := sleep.Backoff{Min: firstPause, Max: f.set.o.Fetch.Backoff}, false
 	for ctx.Err() == nil {
 		f.takeChanges()
 		f.count(failing)
@@ -171,15 +172,14 @@ func (f *fetcher) run(ctx context.Context) {
 		err := f.fetch(ctx, next)
 		failing = err != nil && !isSessionError(err)
 		if err == nil {
-			pause = firstPause
+			backoff.Reset()
 			continue
 		}
 		f.session.reset()
 		if ctx.Err() == nil && failing {
 			f.failed()
 			f.set.logger.Debug("fetching from a leader", "leader", f.leader, "error", err)
-			f.wait(ctx, time.Now().Add(pause))
-			pause = min(2*pause, f.set.o.Fetch.Backoff)
+			f.wait(ctx, time.Now().Add(backoff.Next()))
 		}
 	}
 }
@@ -345,7 +345,7 @@ func (f *fetcher) handle(ctx context.Context, g *following, rp *kmsg.FetchRespon
 func (f *fetcher) after(g *following, err error) {
 	switch {
 	case err == nil:
-		g.pause = 0
+		g.backoff.Reset()
 		f.session.touch(g)
 	case isOver(err):
 		f.session.remove(g.key())
@@ -354,7 +354,7 @@ func (f *fetcher) after(g *following, err error) {
 	default:
 		f.failed()
 		log := f.set.logger.Warn
-		if g.pause < f.set.o.Fetch.Backoff {
+		if g.backoff.Last() < f.set.o.Fetch.Backoff {
 			log = f.set.logger.Debug // the leader may not know yet that it leads
 		}
 		log("following a leader", "topic", g.p.topic, "partition", g.p.id, "leader", f.leader, "leaderEpoch", g.epoch, "error", err)

@@ -64,7 +64,8 @@ func (p *Partition) mendSoon() {
 
 // mend returns when nothing is damaged any more, or the replica is gone.
 func (p *Partition) mend(ctx context.Context) {
-	for pause := mendRetry; ; pause = min(2*pause, mendMaxRetry) {
+	backoff := sleep.Backoff{Min: mendRetry, Max: mendMaxRetry}
+	for {
 		v := p.view.Load()
 		if v.log == nil || v.err != nil && !errors.Is(v.err, ErrOpening) {
 			return
@@ -97,7 +98,7 @@ func (p *Partition) mend(ctx context.Context) {
 			}
 			p.publishStable()
 		}
-		if len(v.log.Damage()) > 0 && sleep.For(ctx, pause) != nil {
+		if len(v.log.Damage()) > 0 && backoff.Wait(ctx) != nil {
 			return
 		}
 	}

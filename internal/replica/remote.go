@@ -173,7 +173,8 @@ func (p *Partition) OthersBegin(ctx context.Context) (offset int64, wholly bool,
 func (f *fetcher) startBehind(ctx context.Context, g *following) {
 	f.session.remove(g.key())
 	f.set.start(func() {
-		for pause := firstPause; ; pause = min(2*pause, f.set.o.Fetch.Backoff) {
+		backoff := sleep.Backoff{Min: firstPause, Max: f.set.o.Fetch.Backoff}
+		for {
 			err := f.takeUp(ctx, g)
 			if err == nil {
 				// The leader epoch may have changed by now. Only the worker knows the latest.
@@ -185,7 +186,7 @@ func (f *fetcher) startBehind(ctx context.Context, g *following) {
 			}
 			f.failed()
 			f.set.logger.Warn("taking up a log behind what is in remote storage", "topic", g.p.topic, "partition", g.p.id, "leader", f.leader, "error", err)
-			if sleep.For(ctx, pause) != nil {
+			if backoff.Wait(ctx) != nil {
 				return
 			}
 		}

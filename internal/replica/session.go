@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 )
@@ -39,8 +40,8 @@ type following struct {
 	// verified says that the log is known to be a prefix of the leader's, see Partition.admit.
 	verified bool
 	// After an error nothing is fetched before until. The pause doubles with each error in a row.
-	until time.Time
-	pause time.Duration
+	until   time.Time
+	backoff sleep.Backoff
 	// heldAt is the leader's high watermark when a throttle last held the replica back.
 	heldAt int64
 }
@@ -112,8 +113,8 @@ func (s *session) touch(g *following) {
 // rest leaves a partition out for a while, at most for longest.
 func (s *session) rest(g *following, now time.Time, longest time.Duration) {
 	s.leave(g)
-	g.pause = min(max(2*g.pause, firstPause), longest)
-	g.until = now.Add(g.pause)
+	g.backoff.Min, g.backoff.Max = firstPause, longest
+	g.until = now.Add(g.backoff.Next())
 	s.resting[g] = struct{}{}
 }
 
@@ -121,7 +122,8 @@ func (s *session) rest(g *following, now time.Time, longest time.Duration) {
 // leader's high watermark.
 func (s *session) hold(g *following, until time.Time, hw int64) {
 	s.leave(g)
-	g.pause, g.until, g.heldAt = 0, until, hw
+	g.backoff.Reset()
+	g.until, g.heldAt = until, hw
 	s.resting[g] = struct{}{}
 }
 

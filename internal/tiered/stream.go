@@ -18,6 +18,7 @@ type stream struct {
 	pos, end int64         // what is left to read
 	in       io.ReadCloser // nil: to be opened
 	failures int           // since the last byte
+	backoff  sleep.Backoff
 	// mayBeShort says that nobody knows how long the object is. Then one that ends early, with
 	// io.ErrUnexpectedEOF, was not cut off.
 	mayBeShort bool
@@ -31,7 +32,7 @@ const (
 
 // openObject returns a stream of n bytes of an object, from byte pos on. It must be closed.
 func openObject(ctx context.Context, store objstore.Store, name string, pos, n int64) *stream {
-	return &stream{ctx: ctx, store: store, name: name, pos: pos, end: pos + n}
+	return &stream{ctx: ctx, store: store, name: name, pos: pos, end: pos + n, backoff: sleep.Backoff{Min: firstPause, Max: time.Second}}
 }
 
 // Read implements io.Reader.
@@ -45,6 +46,7 @@ func (s *stream) Read(b []byte) (n int, err error) {
 		}
 		if s.pos += int64(n); n > 0 {
 			s.failures = 0
+			s.backoff.Reset()
 			return n, nil
 		}
 		if err == nil {
@@ -52,7 +54,7 @@ func (s *stream) Read(b []byte) (n int, err error) {
 		}
 		s.Close()
 		s.failures++
-		if err == io.ErrUnexpectedEOF && s.mayBeShort || s.failures == patient || sleep.For(s.ctx, firstPause<<(s.failures-1)) != nil {
+		if err == io.ErrUnexpectedEOF && s.mayBeShort || s.failures == patient || s.backoff.Wait(s.ctx) != nil {
 			return 0, err
 		}
 	}

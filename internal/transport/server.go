@@ -128,24 +128,23 @@ func (s *Server) Serve(l net.Listener, as Listener) error {
 	}
 	defer s.wait.Done()
 	listener := &listener{Listener: as, connections: s.metrics.connections.WithLabelValues(as.Name)}
-	var backoff time.Duration
+	backoff := sleep.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
 	for {
 		nc, err := l.Accept()
 		if err == nil {
-			backoff = 0
+			backoff.Reset()
 			s.admit(nc, listener)
 			continue
 		}
 		if s.ctx.Err() != nil {
 			return ErrClosed
 		}
-		backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
 		s.metrics.acceptErrors.Inc()
 		if n := s.hints.due("accept"); n > 0 {
 			s.options.Logger.Warn("accepting connections fails; raise the limit of open files if it says so",
 				"listener", as.Name, "error", err, "times", n)
 		}
-		if sleep.For(s.ctx, backoff) != nil {
+		if backoff.Wait(s.ctx) != nil {
 			return ErrClosed
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
 	"ottla/internal/auth/sasl"
+	"ottla/internal/base/sleep"
 	"ottla/internal/config"
 )
 
@@ -57,7 +58,7 @@ type holding struct {
 	token        string
 	expires, due time.Time     // due is when to try next
 	err          error         // of the last try
-	backoff      time.Duration // after it; 0 if it succeeded
+	backoff      sleep.Backoff // between failed tries
 }
 
 func newKeeper(s config.Scope, retrieve retriever) *keeper {
@@ -100,8 +101,8 @@ func (k *keeper) renew(ctx context.Context, old holding) *holding {
 	s := k.settings
 	token, err := k.retrieve(ctx)
 	if err != nil {
-		old.backoff = min(max(2*old.backoff, s.Duration("sasl.login.retry.backoff.ms")), s.Duration("sasl.login.retry.backoff.max.ms"))
-		old.err, old.due = err, time.Now().Add(old.backoff)
+		old.backoff.Min, old.backoff.Max = s.Duration("sasl.login.retry.backoff.ms"), s.Duration("sasl.login.retry.backoff.max.ms")
+		old.err, old.due = err, time.Now().Add(old.backoff.Next())
 		return &old
 	}
 	expires := sasl.ExpiryOf(token) // a token that does not say is good for this login only

@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"ottla/internal/base/sleep"
 )
 
 // maxSyncs is how many fdatasyncs the kernel may be working on at once.
@@ -154,10 +156,10 @@ func (q *syncQueue) submit(asked []*iocb) int {
 
 // wait returns when all the slots are done.
 func (q *syncQueue) wait(slots []*syncSlot) {
-	look := firstSyncLook
+	backoff := sleep.Backoff{Min: firstSyncLook, Max: lastSyncLook}
 	for _, s := range slots {
-		for ; s.result.Load() == underWay; look = min(2*look, lastSyncLook) {
-			time.Sleep(look)
+		for s.result.Load() == underWay {
+			time.Sleep(backoff.Next())
 			q.look()
 		}
 	}

@@ -210,21 +210,21 @@ const (
 func (p *partition[Op]) run() {
 	impatient := time.AfterFunc(patience, p.stopWaiting)
 	defer impatient.Stop()
-	pause := firstPause
+	backoff := sleep.Backoff{Min: firstPause, Max: lastPause}
 	for p.ctx.Err() == nil {
 		began := time.Now()
 		err := p.load()
 		if err == nil {
 			p.logger.Info("loaded a coordinator's partition", "took", time.Since(began))
-			pause = firstPause
+			backoff.Reset()
 			err = p.serve()
 		}
 		if err == nil || p.ctx.Err() != nil {
 			break
 		}
+		pause := backoff.Next()
 		p.logger.Warn("dropped the state of a coordinator's partition, it will be loaded again", "error", err, "in", pause)
 		_ = sleep.For(p.ctx, pause)
-		pause = min(2*pause, lastPause)
 	}
 	p.drop(closed, ErrNotLeader)
 }

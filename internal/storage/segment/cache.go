@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/base/errno"
+	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
 )
 
@@ -217,13 +218,14 @@ func (c *Cache) closeIdle(n int, all bool) {
 // try calls f, and calls it again for a while if it fails for want of descriptors.
 func (c *Cache) try(f func() error, patience time.Duration) error {
 	begun := time.Now()
-	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
+	backoff := sleep.Backoff{Min: time.Millisecond, Max: 100 * time.Millisecond}
+	for {
 		err := f()
 		if err == nil || !outOfDescriptors(err) || time.Since(begun) > patience {
 			return err
 		}
 		c.CloseIdle()
-		time.Sleep(wait)
+		time.Sleep(backoff.Next())
 	}
 }
 
