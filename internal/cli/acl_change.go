@@ -12,6 +12,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
+	"ottla/internal/base/humanize"
 )
 
 // newACLs has the flags of `acl create`.
@@ -233,7 +234,7 @@ func (a *app) aclDelete() *cobra.Command {
 			for _, l := range gone {
 				a.note("deletes: %s", l)
 			}
-			agreed, err := a.confirm("delete " + plenty(len(gone), "ACL"))
+			agreed, err := a.confirm("delete " + humanize.Plural(len(gone), "ACL"))
 			if err != nil || !agreed {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 )
 
 func (a *app) brokers() *cobra.Command {
@@ -24,9 +25,9 @@ var brokerListing = listing[admin.Broker]{
 		{title: "ADDRESS", cell: func(b admin.Broker) string { return fmt.Sprintf("%s:%d", b.Host, b.Port) }},
 		{title: "RACK", cell: func(b admin.Broker) string { return orDash(b.Rack) }},
 		{title: "STATE", cell: shownState},
-		{title: "LEADERS", right: true, cell: func(b admin.Broker) string { return count(b.Leaders) }},
-		{title: "REPLICAS", right: true, cell: func(b admin.Broker) string { return count(b.Replicas) }},
-		{title: "OUT OF SYNC", right: true, cell: func(b admin.Broker) string { return count(b.OutOfSync) }},
+		{title: "LEADERS", right: true, cell: func(b admin.Broker) string { return humanize.Count(b.Leaders) }},
+		{title: "REPLICAS", right: true, cell: func(b admin.Broker) string { return humanize.Count(b.Replicas) }},
+		{title: "OUT OF SYNC", right: true, cell: func(b admin.Broker) string { return humanize.Count(b.OutOfSync) }},
 		{title: "LAG", right: true, cell: func(b admin.Broker) string { return offset(b.Lag) }},
 		{title: "SIZE", right: true, cell: func(b admin.Broker) string { return sizeOrDash(b.Bytes) }},
 		{title: "FREE", right: true, cell: func(b admin.Broker) string { return sizeOrDash(b.FreeBytes) }},
@@ -92,7 +93,7 @@ func (a *app) brokerList() *cobra.Command {
 var dirListing = listing[admin.LogDir]{
 	columns: []column[admin.LogDir]{
 		{title: "LOG DIRECTORY", cell: func(d admin.LogDir) string { return d.Path }},
-		{title: "PARTITIONS", right: true, cell: func(d admin.LogDir) string { return count(d.Partitions) }},
+		{title: "PARTITIONS", right: true, cell: func(d admin.LogDir) string { return humanize.Count(d.Partitions) }},
 		{title: "SIZE", right: true, cell: func(d admin.LogDir) string { return sizeOrDash(d.Bytes) }},
 		{title: "FREE", right: true, cell: func(d admin.LogDir) string { return sizeOrDash(d.FreeBytes) }},
 		{title: "STATE", cell: func(d admin.LogDir) string {

@@ -227,12 +227,9 @@ errors        0.00     0.00    +0.0 %  same
 	}
 }
 
-func TestPrintedNumbers(t *testing.T) {
+func TestBars(t *testing.T) {
 	for got, want := range map[string]string{
-		count(0): "0", count(999): "999", count(1204): "1,204", count(-1234567): "-1,234,567",
-		size(0): "0 B", size(1023): "1023 B", size(1536): "1.50 KiB", size(76.9 * (1 << 20)): "76.9 MiB",
-		span(7 * 24 * time.Hour): "7d", span(36 * time.Hour): "36h", span(1500 * time.Millisecond): "1500ms",
-		plenty(1, "record"): "1 record", plenty(2, "record"): "2 records", bar(0.5, 4): "██", bar(0.28, 4): "█▏",
+		bar(0.5, 4): "██", bar(0.28, 4): "█▏",
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla/internal/admin/debugbundle"
+	"ottla/internal/base/humanize"
 )
 
 func (a *app) debug() *cobra.Command {
@@ -90,12 +91,12 @@ func (a *app) writeBundle(b *debugbundle.Bundle, to string) error {
 	}
 	return a.showOne(DebugBundle{to, archive.Len(), b.Parts, b.LeftOut}, to, func(w io.Writer) {
 		for _, p := range b.Parts {
-			fmt.Fprintf(w, "  %10s  %s\n", size(p.Bytes), p.Name)
+			fmt.Fprintf(w, "  %10s  %s\n", humanize.Bytes(p.Bytes), p.Name)
 		}
 		fmt.Fprintln(w, "left out:")
 		for _, l := range b.LeftOut {
 			fmt.Fprintf(w, "  %s: %s\n", l.Name, l.Why)
 		}
-		fmt.Fprintf(w, "wrote %s, %s. It names topics, groups, clients and hosts: look through it before you hand it on\n", to, size(archive.Len()))
+		fmt.Fprintf(w, "wrote %s, %s. It names topics, groups, clients and hosts: look through it before you hand it on\n", to, humanize.Bytes(archive.Len()))
 	})
 }

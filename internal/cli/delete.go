@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 )
 
 // What `topic delete` and `group delete` have in common.
@@ -47,8 +48,8 @@ func (a *app) delete(what, with string, names []string, results []admin.Deleted,
 		}
 		return lines(a, results, deletedLine)
 	}
-	a.note("deletes %s with %s: %s", plenty(len(names), what), with, strings.Join(names, ", "))
-	agreed, err := a.confirm("delete " + plenty(len(names), what))
+	a.note("deletes %s with %s: %s", humanize.Plural(len(names), what), with, strings.Join(names, ", "))
+	agreed, err := a.confirm("delete " + humanize.Plural(len(names), what))
 	if err != nil || !agreed {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/sleep"
 )
@@ -46,7 +47,7 @@ var sharePartitionListing = listing[admin.GroupPartition]{
 		{title: "IN FLIGHT", right: true, cell: func(p admin.GroupPartition) string { return offset(p.Queue.InFlight) }},
 		{title: "OLDEST", right: true, cell: func(p admin.GroupPartition) string { return behind(p.Queue.OldestSeconds, false) }},
 		{title: "DELAYED", right: true, cell: func(p admin.GroupPartition) string { return offset(p.Queue.Delayed) }},
-		{title: "MEMBERS", right: true, cell: func(p admin.GroupPartition) string { return count(int64(p.Queue.Members)) }},
+		{title: "MEMBERS", right: true, cell: func(p admin.GroupPartition) string { return humanize.Count(int64(p.Queue.Members)) }},
 	}...),
 }
 
@@ -55,7 +56,7 @@ var groupMemberListing = listing[admin.GroupMember]{
 		{title: "MEMBER", cell: func(m admin.GroupMember) string { return orDash(m.ClientID) }},
 		{title: "INSTANCE", cell: func(m admin.GroupMember) string { return orDash(m.InstanceID) }},
 		{title: "HOST", cell: func(m admin.GroupMember) string { return orDash(m.Host) }},
-		{title: "PARTITIONS", right: true, cell: func(m admin.GroupMember) string { return count(partitionsOf(m)) }},
+		{title: "PARTITIONS", right: true, cell: func(m admin.GroupMember) string { return humanize.Count(partitionsOf(m)) }},
 		{title: "EPOCH", wide: true, right: true, cell: func(m admin.GroupMember) string { return offset(int64(m.Epoch)) }},
 		{title: "MEMBER ID", wide: true, cell: func(m admin.GroupMember) string { return m.ID }},
 	},
@@ -86,23 +87,7 @@ func behind(seconds *float64, estimated bool) string {
 	if estimated {
 		mark = "~"
 	}
-	switch s := *seconds; {
-	case s == 0:
-		return mark + "0 s"
-	case s < 10:
-		return fmt.Sprintf("%s%.1f s", mark, s)
-	case s < 120:
-		return fmt.Sprintf("%s%.0f s", mark, s)
-	default:
-		d := time.Duration(s) * time.Second
-		if d >= 48*time.Hour {
-			return fmt.Sprintf("%s%dd%dh", mark, d/(24*time.Hour), d/time.Hour%24)
-		}
-		if d >= 2*time.Hour {
-			return fmt.Sprintf("%s%dh%dm", mark, d/time.Hour, d/time.Minute%60)
-		}
-		return fmt.Sprintf("%s%dm%ds", mark, d/time.Minute, d/time.Second%60)
-	}
+	return mark + humanize.CompactDuration(time.Duration(*seconds*float64(time.Second)))
 }
 
 // describeFlags are the flags of `group describe`.
@@ -183,7 +168,7 @@ func (a *app) showGroups(details []admin.GroupDetail, members bool) error {
 }
 
 func writeGroup(w io.Writer, g *admin.GroupDetail, members, wide bool) {
-	fmt.Fprintf(w, "%s   %s   %s   %s\n", g.Name, g.State, plenty(len(g.Members), "member"), headline(g))
+	fmt.Fprintf(w, "%s   %s   %s   %s\n", g.Name, g.State, humanize.Plural(len(g.Members), "member"), headline(g))
 	if len(g.MissingTopics) > 0 {
 		fmt.Fprintf(w, "missing topics: %s\n", strings.Join(g.MissingTopics, ", "))
 	}
@@ -205,9 +190,9 @@ func headline(g *admin.GroupDetail) string {
 	case g.Lag < 0:
 		return "lag unknown"
 	case g.LagSeconds == nil:
-		return "lag " + plenty(g.Lag, "record")
+		return "lag " + humanize.Plural(g.Lag, "record")
 	}
-	return fmt.Sprintf("lag %s, %s", plenty(g.Lag, "record"), behind(g.LagSeconds, g.LagEstimated))
+	return fmt.Sprintf("lag %s, %s", humanize.Plural(g.Lag, "record"), behind(g.LagSeconds, g.LagEstimated))
 }
 
 // tooFarBehind returns a conditionError if a group exceeds --max-lag or --max-behind, or if its lag
@@ -215,7 +200,7 @@ func headline(g *admin.GroupDetail) string {
 func tooFarBehind(details []admin.GroupDetail, f describeFlags) error {
 	for _, g := range details {
 		if f.maxLag >= 0 && g.Lag > f.maxLag {
-			return &conditionError{fmt.Sprintf("group %s is %s behind, over %s", g.Name, plenty(g.Lag, "record"), count(f.maxLag))}
+			return &conditionError{fmt.Sprintf("group %s is %s behind, over %s", g.Name, humanize.Plural(g.Lag, "record"), humanize.Count(f.maxLag))}
 		}
 		if f.maxBehind >= 0 && g.LagSeconds != nil && *g.LagSeconds > f.maxBehind.Seconds() {
 			return &conditionError{fmt.Sprintf("group %s is %s behind, over %s", g.Name, behind(g.LagSeconds, g.LagEstimated), f.maxBehind)}

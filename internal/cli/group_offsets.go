@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 )
 
@@ -99,7 +100,7 @@ func (a *app) deleteOffsets(ctx context.Context, adm *kadm.Client, group string,
 	if len(rows) == 0 || a.dryRun {
 		return offsetDeletedListing.show(a, rows)
 	}
-	agreed, err := a.confirm(fmt.Sprintf("forget %s of group %s", plenty(len(rows), "committed offset"), group))
+	agreed, err := a.confirm(fmt.Sprintf("forget %s of group %s", humanize.Plural(len(rows), "committed offset"), group))
 	if err != nil || !agreed {
 		return err
 	}

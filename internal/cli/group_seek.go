@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 )
 
@@ -23,11 +24,11 @@ var seekListing = listing[admin.Seek]{
 		{title: "TOPIC", cell: func(s admin.Seek) string { return s.Topic }},
 		{title: "PARTITION", right: true, cell: func(s admin.Seek) string { return number(s.Partition) }},
 		{title: "COMMITTED", right: true, cell: func(s admin.Seek) string { return offset(s.Before) }},
-		{title: "NEW", right: true, cell: func(s admin.Seek) string { return count(s.After) }},
+		{title: "NEW", right: true, cell: func(s admin.Seek) string { return humanize.Count(s.After) }},
 		{title: "CHANGE", right: true, cell: seekChange},
-		{title: "NEW LAG", right: true, cell: func(s admin.Seek) string { return count(s.End - s.After) }},
-		{title: "START", right: true, wide: true, cell: func(s admin.Seek) string { return count(s.Start) }},
-		{title: "END", right: true, wide: true, cell: func(s admin.Seek) string { return count(s.End) }},
+		{title: "NEW LAG", right: true, cell: func(s admin.Seek) string { return humanize.Count(s.End - s.After) }},
+		{title: "START", right: true, wide: true, cell: func(s admin.Seek) string { return humanize.Count(s.Start) }},
+		{title: "END", right: true, wide: true, cell: func(s admin.Seek) string { return humanize.Count(s.End) }},
 	},
 	name:  func(s admin.Seek) string { return fmt.Sprintf("%s-%d", s.Topic, s.Partition) },
 	empty: "no committed offsets to move (name topics instead of --all-topics)",
@@ -39,9 +40,9 @@ func seekChange(s admin.Seek) string {
 	case s.Before < 0:
 		return "-"
 	case s.After > s.Before:
-		return "+" + count(s.After-s.Before)
+		return "+" + humanize.Count(s.After-s.Before)
 	}
-	return count(s.After - s.Before)
+	return humanize.Count(s.After - s.Before)
 }
 
 // seekFlags are the flags of `group seek` that say where to.
@@ -162,7 +163,7 @@ func (a *app) seek(ctx context.Context, c *admin.Cluster, group string, plan []a
 	if a.Terminal && !a.yes {
 		seekListing.table(a.err, plan, a.format == "wide")
 	}
-	agreed, err := a.confirm(fmt.Sprintf("move %s of group %s", plenty(len(plan), "committed offset"), group))
+	agreed, err := a.confirm(fmt.Sprintf("move %s of group %s", humanize.Plural(len(plan), "committed offset"), group))
 	if err != nil || !agreed {
 		return err
 	}

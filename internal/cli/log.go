@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
 )
@@ -83,9 +84,9 @@ func (r *VerifyReport) verdict() string {
 		}
 	}
 	if losses == 0 {
-		return plenty(len(r.Findings), "finding") + ", no records lost"
+		return humanize.Plural(len(r.Findings), "finding") + ", no records lost"
 	}
-	return fmt.Sprintf("%s, records lost in %d of them", plenty(len(r.Findings), "finding"), losses)
+	return fmt.Sprintf("%s, records lost in %d of them", humanize.Plural(len(r.Findings), "finding"), losses)
 }
 
 func (a *app) logVerify() *cobra.Command {
@@ -114,8 +115,8 @@ func (r *VerifyReport) write(w io.Writer) {
 	for _, f := range r.Findings {
 		fmt.Fprintln(w, f)
 	}
-	fmt.Fprintf(w, "%s, %s, %s, %s, %s: %s\n", plenty(r.Partitions, "partition"), plenty(r.Segments, "segment"),
-		plentyOf(r.Batches, "batch", "batches"), plenty(r.Records, "record"), size(r.Bytes), r.verdict())
+	fmt.Fprintf(w, "%s, %s, %s, %s, %s: %s\n", humanize.Plural(r.Partitions, "partition"), humanize.Plural(r.Segments, "segment"),
+		humanize.PluralOf(r.Batches, "batch", "batches"), humanize.Plural(r.Records, "record"), humanize.Bytes(r.Bytes), r.verdict())
 }
 
 // warnIfInUse prints a warning if a broker runs on a log directory: its files change meanwhile.

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
@@ -53,10 +54,10 @@ func (a *app) free(freer *storage.Freer, path string, segments int) error {
 	}
 	var bytes int64
 	for _, x := range found {
-		a.note("%s: %s", x.Path, size(x.Bytes))
+		a.note("%s: %s", x.Path, humanize.Bytes(x.Bytes))
 		bytes += x.Bytes
 	}
-	if agreed, err := a.confirm("delete " + size(bytes)); err != nil || !agreed {
+	if agreed, err := a.confirm("delete " + humanize.Bytes(bytes)); err != nil || !agreed {
 		return err
 	}
 	var freed []Freed
@@ -88,7 +89,7 @@ func (a *app) chooseToFree(freer *storage.Freer, path string, segments int) ([]s
 		return nil, err
 	}
 	if len(found) < segments {
-		a.note("%s has %s that may go: the last one stays, and so do those above the high watermark", freer.Partition, plenty(len(found), "segment"))
+		a.note("%s has %s that may go: the last one stays, and so do those above the high watermark", freer.Partition, humanize.Plural(len(found), "segment"))
 	}
 	if len(found) > 0 {
 		a.note("this replica of %s loses the records at offsets %d to %d, whatever the retention says; they stay only where other replicas or remote storage have them",

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
 )
@@ -41,7 +42,7 @@ func quarantineDir(q storage.Quarantine) QuarantineDir {
 }
 
 func (d QuarantineDir) summary() string {
-	s := fmt.Sprintf("%s: %s, %s", d.Path, plentyOf(len(d.Files), "file", "files"), size(d.Bytes))
+	s := fmt.Sprintf("%s: %s, %s", d.Path, humanize.PluralOf(len(d.Files), "file", "files"), humanize.Bytes(d.Bytes))
 	for _, c := range d.Committed {
 		s += fmt.Sprintf("; committed offsets %d to %d were truncated at %s", c.FirstOffset, c.LastOffset, c.Time.Format(time.RFC3339))
 	}
@@ -107,7 +108,7 @@ func (a *app) logQuarantineDiscard() *cobra.Command {
 			for _, q := range found {
 				a.note("%s", quarantineDir(q).summary())
 			}
-			agreed, err := a.confirm("discard the quarantined files of " + plentyOf(len(found), "partition", "partitions"))
+			agreed, err := a.confirm("discard the quarantined files of " + humanize.PluralOf(len(found), "partition", "partitions"))
 			if err != nil || !agreed {
 				return err
 			}

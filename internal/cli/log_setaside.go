@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
 )
@@ -60,13 +61,13 @@ func (a *app) setAside(verb setAsideVerb, l leaf) *cobra.Command {
 		}
 		seen := map[storage.TopicPartition]bool{}
 		for _, s := range found {
-			a.note("%s: %s, %s", s.Path, s.Partition, size(s.Bytes))
+			a.note("%s: %s, %s", s.Path, s.Partition, humanize.Bytes(s.Bytes))
 			if seen[s.Partition] && verb.oneEach {
 				return usagef("%s was set aside more than once: name the one directory to %s", s.Partition, verb.name)
 			}
 			seen[s.Partition] = true
 		}
-		agreed, err := a.confirm(fmt.Sprintf("%s %s", verb.name, plentyOf(len(found), "directory", "directories")))
+		agreed, err := a.confirm(fmt.Sprintf("%s %s", verb.name, humanize.PluralOf(len(found), "directory", "directories")))
 		if err != nil || !agreed {
 			return err
 		}

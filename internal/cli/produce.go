@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/cli/recordfile"
 	"ottla/internal/protocol"
@@ -49,7 +50,7 @@ func (p Produced) line() string {
 		}
 		parts = append(parts, fmt.Sprintf("partition %d %s", r.Partition, offsets))
 	}
-	line := fmt.Sprintf("%s to %s in %.0f ms", plenty(p.Records, "record"), p.Topic, p.Millis)
+	line := fmt.Sprintf("%s to %s in %.0f ms", humanize.Plural(p.Records, "record"), p.Topic, p.Millis)
 	if len(parts) > 0 {
 		line += ": " + few(parts)
 	}
@@ -290,7 +291,7 @@ func (e *unanswered) Unwrap() error { return e.err }
 
 func (e *unanswered) Error() string {
 	return fmt.Sprintf("%s to %s: no acknowledgement; the broker may have written them all the same: %s (%s)",
-		plenty(e.records, "record"), e.topic, admin.WhereAndWhy(e.err), cmp.Or(e.hint, "see: ottla cluster health"))
+		humanize.Plural(e.records, "record"), e.topic, admin.WhereAndWhy(e.err), cmp.Or(e.hint, "see: ottla cluster health"))
 }
 
 func (t *produceTally) add(r *kgo.Record, err error) {

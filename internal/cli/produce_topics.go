@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/sleep"
 )
@@ -63,7 +64,7 @@ func (t *targetTopics) ensure(ctx context.Context, topic string, partition int32
 	if target.grows {
 		return t.grow(ctx, topic, partition)
 	}
-	hint := fmt.Sprintf("%s has %s, counted from 0", topic, plenty(target.partitions, "partition"))
+	hint := fmt.Sprintf("%s has %s, counted from 0", topic, humanize.Plural(target.partitions, "partition"))
 	if t.keep {
 		hint += "; see: ottla topic add-partitions --help, or leave --keep-partitions out"
 	}
@@ -99,7 +100,7 @@ func (t *targetTopics) findOrCreate(ctx context.Context, topic string, partition
 		return nil, admin.Failed("create topic "+topic, err, made.ErrMessage, "")
 	}
 	if !grows {
-		t.note("created %s: %s", topic, plenty(made.NumPartitions, "partition"))
+		t.note("created %s: %s", topic, humanize.Plural(made.NumPartitions, "partition"))
 	}
 	return &targetTopic{partitions: made.NumPartitions, grows: grows}, nil
 }
@@ -131,7 +132,7 @@ func (t *targetTopics) grow(ctx context.Context, topic string, partition int32) 
 func (t *targetTopics) noteGrown() {
 	for _, name := range slices.Sorted(maps.Keys(t.known)) {
 		if target := t.known[name]; target.grows {
-			t.note("created %s: %s, enough for those that the input names", name, plenty(target.partitions, "partition"))
+			t.note("created %s: %s, enough for those that the input names", name, humanize.Plural(target.partitions, "partition"))
 		}
 	}
 }
@@ -162,7 +163,7 @@ func (t *targetTopics) warnIfExpired(r *kgo.Record) {
 		return
 	}
 	t.note("warning: a record of %s is older than the retention of %s (%s), so the broker may delete it within minutes; "+
-		"to keep such records: ottla config set topic %[2]s retention.ms=-1", r.Timestamp.UTC().Format(time.RFC3339), r.Topic, span(target.retention))
+		"to keep such records: ottla config set topic %[2]s retention.ms=-1", r.Timestamp.UTC().Format(time.RFC3339), r.Topic, humanize.ExactMillis(target.retention.Milliseconds()))
 	target.retention = 0
 }
 

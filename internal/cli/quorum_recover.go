@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/vfs"
 	"ottla/internal/broker"
 	"ottla/internal/config"
@@ -58,7 +59,7 @@ func (a *app) recoverQuorum(ctx context.Context, r *broker.QuorumRecovery, id in
 	for _, v := range r.Others {
 		q.Removed = append(q.Removed, v.NodeID)
 	}
-	a.note("controller %d of cluster %s has the metadata up to offset %s (epoch %d), written at %s", id, q.ClusterID, count(q.LastOffset), r.Image.Epoch, moment(&q.LastChange))
+	a.note("controller %d of cluster %s has the metadata up to offset %s (epoch %d), written at %s", id, q.ClusterID, humanize.Count(q.LastOffset), r.Image.Epoch, moment(&q.LastChange))
 	if len(q.Removed) > 0 {
 		a.note("it becomes the only voter; these lose their vote for good: %s", ids(q.Removed))
 	}

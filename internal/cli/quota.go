@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 )
 
 func (a *app) quotas() *cobra.Command {
@@ -34,7 +35,7 @@ var quotaListing = listing[admin.Quota]{
 func limit(q admin.Quota) string {
 	switch {
 	case strings.HasSuffix(q.Key, "_byte_rate"):
-		return size(q.Value) + "/s"
+		return humanize.Bytes(q.Value) + "/s"
 	case q.Key == "request_percentage":
 		return strconv.FormatFloat(q.Value, 'g', -1, 64) + " %"
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla"
+	"ottla/internal/base/humanize"
 )
 
 // A Greeting is what `serve` says when it is ready.
@@ -181,7 +182,7 @@ func (g Greeting) rows() [][]string {
 	if g.NewCluster {
 		state = "new cluster " + g.ClusterID
 	} else if g.Partitions > 0 {
-		state = fmt.Sprintf("%s, %s, of cluster %s", plenty(g.Partitions, "partition"), size(g.Bytes), g.ClusterID)
+		state = fmt.Sprintf("%s, %s, of cluster %s", humanize.Plural(g.Partitions, "partition"), humanize.Bytes(g.Bytes), g.ClusterID)
 	}
 	return append(rows, []string{"", "data", strings.Join(g.LogDirs, ", "), fmt.Sprintf("%s, node %d = %s", state, g.NodeID, strings.Join(g.Roles, " + "))})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/uuid"
 	"ottla/internal/objstore"
 	"ottla/internal/tiered"
@@ -39,7 +40,7 @@ var storeSteps = listing[StoreStep]{
 			if s.Bytes < 1<<20 {
 				return ""
 			}
-			return size(float64(s.Bytes)/s.Seconds) + "/s"
+			return humanize.Bytes(float64(s.Bytes)/s.Seconds) + "/s"
 		}},
 	},
 	name: func(s StoreStep) string { return s.Step },
@@ -132,10 +133,10 @@ var storedTopics = listing[StoredTopicRow]{
 	columns: []column[StoredTopicRow]{
 		{title: "TOPIC", cell: func(t StoredTopicRow) string { return t.Topic }},
 		{title: "ID", cell: func(t StoredTopicRow) string { return t.ID.String() }},
-		{title: "PARTITIONS", right: true, cell: func(t StoredTopicRow) string { return count(t.Partitions) }},
-		{title: "SEGMENTS", right: true, cell: func(t StoredTopicRow) string { return count(t.Segments) }},
-		{title: "UNFINISHED", right: true, cell: func(t StoredTopicRow) string { return count(t.Unfinished) }},
-		{title: "SIZE", right: true, cell: func(t StoredTopicRow) string { return size(t.Bytes) }},
+		{title: "PARTITIONS", right: true, cell: func(t StoredTopicRow) string { return humanize.Count(t.Partitions) }},
+		{title: "SEGMENTS", right: true, cell: func(t StoredTopicRow) string { return humanize.Count(t.Segments) }},
+		{title: "UNFINISHED", right: true, cell: func(t StoredTopicRow) string { return humanize.Count(t.Unfinished) }},
+		{title: "SIZE", right: true, cell: func(t StoredTopicRow) string { return humanize.Bytes(t.Bytes) }},
 		{title: "NEWEST", cell: func(t StoredTopicRow) string { return t.Newest.UTC().Format(time.RFC3339) }},
 	},
 	name:  func(t StoredTopicRow) string { return t.Topic },

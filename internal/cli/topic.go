@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 )
 
 func (a *app) topics() *cobra.Command {
@@ -31,7 +32,7 @@ var topicListing = listing[admin.Topic]{
 		{title: "UNDER-REPLICATED", right: true, cell: func(t admin.Topic) string { return number(t.UnderReplicated) }},
 		{title: "OFFLINE", right: true, cell: func(t admin.Topic) string { return number(t.Offline) }},
 		{title: "ON DISK", right: true, wide: true, cell: func(t admin.Topic) string { return sizeOrDash(t.Bytes) }},
-		{title: "REMOTE", right: true, wide: true, cell: func(t admin.Topic) string { return size(t.RemoteBytes) }},
+		{title: "REMOTE", right: true, wide: true, cell: func(t admin.Topic) string { return humanize.Bytes(t.RemoteBytes) }},
 		{title: "INTERNAL", wide: true, cell: func(t admin.Topic) string { return strconv.FormatBool(t.Internal) }},
 		{title: "ID", wide: true, cell: func(t admin.Topic) string { return t.ID }},
 	},

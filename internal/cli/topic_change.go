@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 )
 
 func (a *app) topicAddPartitions() *cobra.Command {
@@ -76,7 +77,7 @@ func (a *app) topicDelete() *cobra.Command {
 				names = append(names, t.Topic)
 				partitions += len(t.Partitions)
 			}
-			return a.delete("topic", plenty(partitions, "partition"), names, how.missing(args, names), func() (map[string]error, error) { return a.ask(client).DeleteTopics(ctx, names...) })
+			return a.delete("topic", humanize.Plural(partitions, "partition"), names, how.missing(args, names), func() (map[string]error, error) { return a.ask(client).DeleteTopics(ctx, names...) })
 		},
 	})
 }

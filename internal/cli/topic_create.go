@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 )
 
 // createdLine says in a line what became of a topic.
@@ -28,9 +28,9 @@ func createdLine(t admin.TopicCreated) string {
 	case t.Existed:
 		return "exists " + t.Name
 	case t.DryRun:
-		return fmt.Sprintf("would create %s: %s, %s", t.Name, plenty(t.Partitions, "partition"), plenty(t.Replicas, "replica"))
+		return fmt.Sprintf("would create %s: %s, %s", t.Name, humanize.Plural(t.Partitions, "partition"), humanize.Plural(t.Replicas, "replica"))
 	}
-	line := fmt.Sprintf("created %s: %s, %s", t.Name, plenty(t.Partitions, "partition"), plenty(t.Replicas, "replica"))
+	line := fmt.Sprintf("created %s: %s, %s", t.Name, humanize.Plural(t.Partitions, "partition"), humanize.Plural(t.Replicas, "replica"))
 	policy := t.Configs["cleanup.policy"]
 	if strings.Contains(policy, "compact") {
 		line += ", compacted"
@@ -45,7 +45,7 @@ func retention(ms int64) string {
 	if ms < 0 {
 		return "without limit"
 	}
-	return span(time.Duration(ms) * time.Millisecond)
+	return humanize.ExactMillis(ms)
 }
 
 func (a *app) topicCreate() *cobra.Command {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 )
 
 var partitionListing = listing[admin.Partition]{
@@ -86,7 +87,7 @@ func (a *app) showTopics(details []admin.TopicDetail) error {
 }
 
 func writeTopic(w io.Writer, d *admin.TopicDetail, wide bool) {
-	fmt.Fprintf(w, "%s  id %s  %s\n", d.Name, d.ID, plenty(len(d.Partitions), "partition"))
+	fmt.Fprintf(w, "%s  id %s  %s\n", d.Name, d.ID, humanize.Plural(len(d.Partitions), "partition"))
 	for _, key := range slices.Sorted(maps.Keys(d.Configs)) {
 		fmt.Fprintf(w, "  %s=%s\n", key, d.Configs[key])
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/protocol"
 )
 
@@ -180,7 +181,7 @@ func (w *FrameConn) renew() error {
 
 func (w *FrameConn) sendError(err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return refuse("stalled_reader", "the client took less than %d KiB of its answers in %s", sendStep>>10, w.stall)
+		return refuse("stalled_reader", "the client took less than %s of its answers in %s", humanize.ExactBytes(sendStep), w.stall)
 	}
 	return err
 }

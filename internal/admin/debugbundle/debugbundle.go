@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/targz"
 )
 
@@ -117,7 +118,7 @@ func (b *Bundle) read(ctx context.Context, s source) {
 	full := b.bytes >= maxBytes
 	b.mu.Unlock()
 	if full {
-		b.leaveOut(s.name, fmt.Errorf("the bundle has %d MiB already", maxBytes>>20))
+		b.leaveOut(s.name, fmt.Errorf("the bundle has %s already", humanize.ExactBytes(maxBytes)))
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, partPatience)
@@ -149,7 +150,7 @@ func (b *Bundle) read(ctx context.Context, s source) {
 func (b *Bundle) add(name string, data []byte) {
 	if !isProfile(name) {
 		if len(data) > maxPartBytes {
-			b.leaveOut(name, fmt.Errorf("the bundle has only its first %d MiB", maxPartBytes>>20))
+			b.leaveOut(name, fmt.Errorf("the bundle has only its first %s", humanize.ExactBytes(maxPartBytes)))
 			data = data[:bytes.LastIndexByte(data[:maxPartBytes], '\n')+1]
 		}
 		data = scrub(data)

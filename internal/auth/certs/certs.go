@@ -19,6 +19,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"ottla/internal/base/humanize"
 )
 
 // Settings are the ssl.* keys of one listener or one client, by their whole names. A key that is
@@ -212,7 +214,7 @@ func stampOf(path string) (stamp, error) {
 		return stamp{}, err
 	}
 	if info.IsDir() || info.Size() > maxFileBytes {
-		return stamp{}, fmt.Errorf("%s is no file of less than %d MiB", path, maxFileBytes>>20)
+		return stamp{}, fmt.Errorf("%s is no file of less than %s", path, humanize.ExactBytes(maxFileBytes))
 	}
 	return stamp{path, info.ModTime(), info.Size()}, nil
 }

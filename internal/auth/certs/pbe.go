@@ -23,6 +23,8 @@ import (
 	"unicode/utf16"
 
 	"golang.org/x/crypto/scrypt"
+
+	"ottla/internal/base/humanize"
 )
 
 // This file decrypts what PKCS8 keys and PKCS12 stores encrypt with a password. The schemes are
@@ -256,7 +258,7 @@ func scryptKey(kdf pkix.AlgorithmIdentifier, password secret, keyBytes int) ([]b
 		return nil, err
 	}
 	if min(p.N, p.R, p.P) < 1 || p.N > maxScryptBytes/128/p.R/p.P {
-		return nil, fmt.Errorf("it asks for scrypt with N=%d, r=%d, p=%d; at most %d MiB are possible", p.N, p.R, p.P, maxScryptBytes>>20)
+		return nil, fmt.Errorf("it asks for scrypt with N=%d, r=%d, p=%d; at most %s are possible", p.N, p.R, p.P, humanize.ExactBytes(maxScryptBytes))
 	}
 	return scrypt.Key([]byte(password.text), p.Salt, p.N, p.R, p.P, keyBytes)
 }

@@ -12,6 +12,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"ottla/internal/base/humanize"
 )
 
 // MaxFileBytes is the size limit of a file that is read into memory whole.
@@ -46,7 +48,7 @@ func readBytes(path string) ([]byte, error) {
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, MaxFileBytes+1))
 	if len(data) > MaxFileBytes {
-		return nil, fmt.Errorf("%s is larger than %d MiB", path, MaxFileBytes>>20)
+		return nil, fmt.Errorf("%s is larger than %s", path, humanize.ExactBytes(MaxFileBytes))
 	}
 	return data, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/observe/health"
 )
 
@@ -189,5 +190,5 @@ func aboutAccess(open, uncovered bool, users, acls int) Answer {
 	case uncovered:
 		return Answer{health.Warning, "Everybody may do everything with what no ACL names, since allow.everyone.if.no.acl.found is true."}
 	}
-	return Answer{Text: fmt.Sprintf("Nobody may do more than stands here: %s, %s with a password.", plural(acls, "ACL"), plural(users, "user"))}
+	return Answer{Text: fmt.Sprintf("Nobody may do more than stands here: %s, %s with a password.", humanize.Plural(acls, "ACL"), humanize.Plural(users, "user"))}
 }

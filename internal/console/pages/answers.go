@@ -2,8 +2,10 @@ package pages
 
 import (
 	"fmt"
+	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/observe/health"
 )
 
@@ -24,12 +26,12 @@ func seconds(age *float64) float64 {
 }
 
 func summary(s admin.ClusterStatus) string {
-	there := fmt.Sprintf("%s in service, %s.", plural(s.Brokers, "broker"), plural(s.Topics, "topic"))
+	there := fmt.Sprintf("%s in service, %s.", humanize.Plural(s.Brokers, "broker"), humanize.Plural(s.Topics, "topic"))
 	switch {
 	case s.Topics == 0:
-		return plural(s.Brokers, "broker") + " in service, and no topics yet."
+		return humanize.Plural(s.Brokers, "broker") + " in service, and no topics yet."
 	case s.Offline > 0:
-		return fmt.Sprintf("%s %d of %s cannot be read or written, for want of a leader.", there, s.Offline, plural(s.Partitions, "partition"))
+		return fmt.Sprintf("%s %d of %s cannot be read or written, for want of a leader.", there, s.Offline, humanize.Plural(s.Partitions, "partition"))
 	case s.UnderReplicated > 0:
 		return fmt.Sprintf("%s Each partition has a leader; in %d of %d, not all replicas are in sync.", there, s.UnderReplicated, s.Partitions)
 	}
@@ -73,14 +75,14 @@ func aboutTopic(t admin.TopicDetail) Answer {
 			lacking[b] = true
 		}
 	}
-	of := plural(len(t.Partitions), "partition")
+	of := humanize.Plural(len(t.Partitions), "partition")
 	switch {
 	case offline > 0:
 		return Answer{health.Critical, fmt.Sprintf("%d of %s cannot be read or written: no leader answers.%s", offline, of, brokersThat(lacking))}
 	case refusing > 0:
-		return Answer{health.Critical, fmt.Sprintf("%d of %s %s writes with acks=all: too few replicas are in sync.%s", refusing, of, verb(refusing, "refuse"), brokersThat(lacking))}
+		return Answer{health.Critical, fmt.Sprintf("%d of %s %s writes with acks=all: too few replicas are in sync.%s", refusing, of, humanize.Word(refusing, "refuses", "refuse"), brokersThat(lacking))}
 	case missing > 0:
-		return Answer{health.Warning, fmt.Sprintf("It can be read and written. %d of %s %s a replica that is in sync.%s", missing, of, verb(missing, "lack"), brokersThat(lacking))}
+		return Answer{health.Warning, fmt.Sprintf("It can be read and written. %d of %s %s a replica that is in sync.%s", missing, of, humanize.Word(missing, "lacks", "lack"), brokersThat(lacking))}
 	}
 	return Answer{Text: "Every replica is in sync."}
 }
@@ -104,7 +106,7 @@ func aboutGroups(groups []Group, missing bool) Answer {
 	unknown := 0
 	for _, g := range groups {
 		if g.Behind {
-			behind = append(behind, fmt.Sprintf("%s is %s behind", g.Name, duration(*g.LagSeconds)))
+			behind = append(behind, fmt.Sprintf("%s is %s behind", g.Name, humanize.Duration(toDuration(*g.LagSeconds, time.Second))))
 		}
 		if g.LagSeconds == nil && g.Lag != 0 && len(g.Topics) > 0 {
 			unknown++
@@ -118,7 +120,7 @@ func aboutGroups(groups []Group, missing bool) Answer {
 	case len(groups) == 0:
 		return Answer{Text: "There are no groups yet."}
 	case unknown > 0:
-		return Answer{health.Warning, fmt.Sprintf("How far %s %s behind is not known. The others keep up.", plural(unknown, "group"), are(unknown))}
+		return Answer{health.Warning, fmt.Sprintf("How far %s %s behind is not known. The others keep up.", humanize.Plural(unknown, "group"), humanize.Word(unknown, "is", "are"))}
 	}
 	return Answer{Text: "All groups keep up."}
 }
@@ -146,19 +148,19 @@ func aboutGroup(g admin.GroupDetail, stuck []health.Stuck) Answer {
 		return Answer{health.Warning, "How far it is behind is not known."}
 	case len(stuck) > 0:
 		first := stuck[0]
-		text := fmt.Sprintf("It is %s behind. In partition %d of %s it does not get past offset %d", duration(*g.LagSeconds), first.Partition, first.Topic, first.Committed)
+		text := fmt.Sprintf("It is %s behind. In partition %d of %s it does not get past offset %d", humanize.Duration(toDuration(*g.LagSeconds, time.Second)), first.Partition, first.Topic, first.Committed)
 		if more := len(stuck) - 1; more > 0 {
-			text += fmt.Sprintf(", and it is stuck in %s", plural(more, "other partition"))
+			text += fmt.Sprintf(", and it is stuck in %s", humanize.Plural(more, "other partition"))
 		}
 		return Answer{health.Warning, text + "."}
 	case late > 0 && len(g.Members) == 0:
-		return Answer{health.Warning, fmt.Sprintf("It is %s behind, and has no members.", duration(*g.LagSeconds))}
+		return Answer{health.Warning, fmt.Sprintf("It is %s behind, and has no members.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)))}
 	case late > 0:
-		return Answer{health.Warning, fmt.Sprintf("It is %s behind, in %d of %s.", duration(*g.LagSeconds), late, plural(len(g.Partitions), "partition"))}
+		return Answer{health.Warning, fmt.Sprintf("It is %s behind, in %d of %s.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)), late, humanize.Plural(len(g.Partitions), "partition"))}
 	case unknown > 0:
-		return Answer{health.Warning, fmt.Sprintf("How far it is behind is not known in %d of %s.", unknown, plural(len(g.Partitions), "partition"))}
+		return Answer{health.Warning, fmt.Sprintf("How far it is behind is not known in %d of %s.", unknown, humanize.Plural(len(g.Partitions), "partition"))}
 	}
-	return Answer{Text: fmt.Sprintf("It keeps up: %s behind.", duration(*g.LagSeconds))}
+	return Answer{Text: fmt.Sprintf("It keeps up: %s behind.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)))}
 }
 
 func aboutBrokers(rows []admin.Broker) Answer {
@@ -173,7 +175,7 @@ func aboutBrokers(rows []admin.Broker) Answer {
 	}
 	switch {
 	case len(out) > 0:
-		return Answer{health.Critical, fmt.Sprintf("%d of %s %s in service. Not there: %s.", len(rows)-len(out), plural(len(rows), "broker"), are(len(rows)-len(out)), brokers(out))}
+		return Answer{health.Critical, fmt.Sprintf("%d of %s %s in service. Not there: %s.", len(rows)-len(out), humanize.Plural(len(rows), "broker"), humanize.Word(len(rows)-len(out), "is", "are"), brokers(out))}
 	case len(missing) > 0:
 		return Answer{health.Warning, fmt.Sprintf("All brokers are in service. Replicas are not in sync on %s.", brokers(missing))}
 	case len(rows) == 1:
@@ -189,7 +191,7 @@ func aboutSettings(settings []Setting, silent []int32) Answer {
 			set++
 		}
 	}
-	a := Answer{Text: fmt.Sprintf("%s %s set, the others have their defaults.", plural(set, "setting"), are(set))}
+	a := Answer{Text: fmt.Sprintf("%s %s set, the others have their defaults.", humanize.Plural(set, "setting"), humanize.Word(set, "is", "are"))}
 	if len(silent) > 0 {
 		a.Severity = health.Warning
 		a.Text += fmt.Sprintf(" Not asked, since there is no answer: %s.", brokers(silent))

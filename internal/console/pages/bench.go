@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ottla/internal/admin/loadtest"
+	"ottla/internal/base/humanize"
 	"ottla/internal/observe/health"
 )
 
@@ -166,13 +167,13 @@ func aboutBench(run string, r, was *ShownRun) Answer {
 	case r.Records == 0:
 		return Answer{health.Critical, fmt.Sprintf("In %s no record arrived.", run)}
 	case was == nil && r.Latency == nil:
-		return Answer{Text: fmt.Sprintf("%s handled %s records a second.", run, many(r.RecordsPerSecond))}
+		return Answer{Text: fmt.Sprintf("%s handled %s records a second.", run, humanize.Decimal(r.RecordsPerSecond))}
 	case was == nil:
-		return Answer{Text: fmt.Sprintf("%s handled %s records a second, and 99 of 100 took at most %s.", run, many(r.RecordsPerSecond), milliseconds(r.Latency.P99))}
+		return Answer{Text: fmt.Sprintf("%s handled %s records a second, and 99 of 100 took at most %s.", run, humanize.Decimal(r.RecordsPerSecond), humanize.Latency(toDuration(r.Latency.P99, time.Millisecond)))}
 	}
 	text := fmt.Sprintf("%s handled %s %s", run, against(r.RecordsPerSecond, was.RecordsPerSecond), was.Name)
 	if r.Latency != nil && was.Latency != nil {
-		text += fmt.Sprintf(", and 99 of 100 took at most %s instead of %s", milliseconds(r.Latency.P99), milliseconds(was.Latency.P99))
+		text += fmt.Sprintf(", and 99 of 100 took at most %s instead of %s", humanize.Latency(toDuration(r.Latency.P99, time.Millisecond)), humanize.Latency(toDuration(was.Latency.P99, time.Millisecond)))
 	}
 	if changed := changedSettings(was.Settings, r.Settings); len(changed) > 0 {
 		text += ". What was changed: " + list(changed)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/observe/health"
 )
@@ -85,7 +86,7 @@ func (p *Pages) Seek(ctx context.Context, group string, goal Goal, dryRun bool) 
 		}
 	}
 	c.Result = plan
-	c.say("", would, fmt.Sprintf("Moved group %s in %s.", group, plural(len(plan), "partition")))
+	c.say("", would, fmt.Sprintf("Moved group %s in %s.", group, humanize.Plural(len(plan), "partition")))
 	return c, nil
 }
 
@@ -106,13 +107,13 @@ func aboutSeek(plan []admin.Seek) string {
 	}
 	var parts []string
 	if skipped > 0 {
-		parts = append(parts, "skips "+plural(int(skipped), "record"))
+		parts = append(parts, "skips "+humanize.Plural(skipped, "record"))
 	}
 	if again > 0 {
-		parts = append(parts, fmt.Sprintf("reads %s again", plural(int(again), "record")))
+		parts = append(parts, fmt.Sprintf("reads %s again", humanize.Plural(again, "record")))
 	}
 	if fresh > 0 {
-		parts = append(parts, fmt.Sprintf("begins in %s of which it has committed nothing", plural(fresh, "partition")))
+		parts = append(parts, fmt.Sprintf("begins in %s of which it has committed nothing", humanize.Plural(fresh, "partition")))
 	}
 	if len(parts) == 0 {
 		return "The group is there already: it skips nothing, and reads nothing again."
@@ -146,7 +147,7 @@ func (p *Pages) DeleteGroup(ctx context.Context, name string, typed Typed, dryRu
 		}
 	}
 	c.Result = []admin.Deleted{{Name: name}}
-	c.say(health.Warning, fmt.Sprintf("Deletes the group %s, with what it has committed in %s, for good.", name, plural(committed, "partition")), fmt.Sprintf("Deleted the group %s.", name))
+	c.say(health.Warning, fmt.Sprintf("Deletes the group %s, with what it has committed in %s, for good.", name, humanize.Plural(committed, "partition")), fmt.Sprintf("Deleted the group %s.", name))
 	reset := "their auto.offset.reset"
 	if admin.IsShare(g.Type) {
 		reset = "the group's share.auto.offset.reset"

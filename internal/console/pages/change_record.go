@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/schema/serde"
 )
@@ -44,7 +45,7 @@ func (p *Pages) Produce(ctx context.Context, topic string, r NewRecord, dryRun b
 	if reads.Partition >= 0 {
 		where = fmt.Sprintf("partition %d of %s", reads.Partition, topic)
 	}
-	what := fmt.Sprintf("a record of %s", plural(size, "byte"))
+	what := fmt.Sprintf("a record of %s", humanize.Plural(size, "byte"))
 	if r.Value == nil {
 		what = "a null, which deletes the key " + text(r.Key) + " if the topic is compacted,"
 	}

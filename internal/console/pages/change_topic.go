@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/sleep"
 	"ottla/internal/observe/health"
@@ -69,7 +70,7 @@ func (p *Pages) CreateTopic(ctx context.Context, _ string, t NewTopic, dryRun bo
 	if created[0].Partitions > 1 {
 		each = "each "
 	}
-	c.say("", fmt.Sprintf("Creates %s with %s, %son %s. %s", t.Name, plural(int(created[0].Partitions), "partition"), each, plural(int(created[0].Replicas), "broker"), aboutRetention(created[0].Configs)),
+	c.say("", fmt.Sprintf("Creates %s with %s, %son %s. %s", t.Name, humanize.Plural(created[0].Partitions, "partition"), each, humanize.Plural(created[0].Replicas, "broker"), aboutRetention(created[0].Configs)),
 		"Created "+t.Name+".")
 	if created[0].Replicas == 1 {
 		c.note("With one replica, records are gone if the disk of that broker is.")
@@ -134,7 +135,7 @@ func (p *Pages) AddPartitions(ctx context.Context, name string, wanted MoreParti
 		p.await(ctx, name, added.After)
 	}
 	c.Result = added
-	c.say(health.Warning, fmt.Sprintf("Gives %s %s instead of %d, for good: none can be taken away.", name, plural(added.After, "partition"), added.Before), fmt.Sprintf("%s has %d partitions now.", name, added.After))
+	c.say(health.Warning, fmt.Sprintf("Gives %s %s instead of %d, for good: none can be taken away.", name, humanize.Plural(added.After, "partition"), added.Before), fmt.Sprintf("%s has %d partitions now.", name, added.After))
 	c.note("Keys go to other partitions from then on, so the order of a key's records is not certain across the change.")
 	return c, nil
 }
@@ -161,7 +162,7 @@ func (p *Pages) DeleteTopic(ctx context.Context, name string, typed Typed, dryRu
 		offsets += max(partition.End-partition.Start, 0)
 	}
 	c.Result = []admin.Deleted{{Name: name}}
-	c.say(health.Warning, fmt.Sprintf("Deletes %s with %s in %s, for good.", name, plural(int(offsets), "record"), plural(len(t.Partitions), "partition")), "Deleted "+name+".")
+	c.say(health.Warning, fmt.Sprintf("Deletes %s with %s in %s, for good.", name, humanize.Plural(offsets, "record"), humanize.Plural(len(t.Partitions), "partition")), "Deleted "+name+".")
 	if len(t.Groups) > 0 {
 		var readers []string
 		for _, g := range t.Groups {

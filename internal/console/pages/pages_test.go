@@ -197,7 +197,7 @@ func TestAnswers(t *testing.T) {
 		{topic(partition(1, 1)), "critical 1 of 1 partition refuses writes with acks=all: too few replicas are in sync. Not in sync: broker 2 and broker 3."},
 		{topic(partition(-1, 1), partition(-1, 1)), "critical 2 of 2 partitions cannot be read or written: no leader answers. Not in sync: broker 2 and broker 3."},
 		{aboutTopics([]admin.Topic{{Name: "a", Offline: 1}, {Name: "b", UnderReplicated: 1}}), "critical Parts of a cannot be read or written."},
-		{aboutGroups([]Group{{Group: admin.Group{Name: "a"}, LagSeconds: ago(900), Behind: true}, {LagSeconds: ago(1)}}, false), "warning a is 15 min behind."},
+		{aboutGroups([]Group{{Group: admin.Group{Name: "a"}, LagSeconds: ago(900), Behind: true}, {LagSeconds: ago(1)}}, false), "warning a is 15 minutes behind."},
 		{aboutGroups(nil, true), "warning Not all groups are here: those of brokers that do not answer are missing."},
 		{aboutGroup(admin.GroupDetail{State: "NotReady", MissingTopics: []string{"a"}}, nil), "warning It cannot run: topic a is missing."},
 		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{LagSeconds: ago(3)}}}, nil), "It keeps up: 3.0 s behind."},

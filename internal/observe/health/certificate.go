@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"time"
+
+	"ottla/internal/base/humanize"
 )
 
 // A Certificate is that of a listener, or what a node shows there as a client.
@@ -26,9 +28,9 @@ func (c *Certificate) problem(node int32) (p Problem, ok bool) {
 	case c.Left <= 0:
 		p.Severity, p.What, p.Means = Critical, "The "+which+" is out of date", "Clients and other nodes refuse to connect there. Replace its file: the node takes the new one by itself."
 	case c.Left < certExpiryNow:
-		p.Severity, p.What = Critical, fmt.Sprintf("In %s the %s is out of date", about(c.Left), which)
+		p.Severity, p.What = Critical, fmt.Sprintf("In %s the %s is out of date", humanize.Duration(c.Left), which)
 	case c.Left < CertExpirySoon:
-		p.What = fmt.Sprintf("In %s the %s is out of date", plural(int(c.Left.Hours()/24), "day"), which)
+		p.What = fmt.Sprintf("In %s the %s is out of date", humanize.Plural(int(c.Left.Hours()/24), "day"), which)
 	case c.Failure == nil:
 		return p, false
 	default:

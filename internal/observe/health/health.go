@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ottla/internal/base/humanize"
 )
 
 // A Severity says how soon somebody should look.
@@ -245,7 +247,7 @@ func (f *Facts) ofNode() (out []Problem) {
 // when a disk is full, which is another problem.
 func (f *Facts) remoteStorage() Problem {
 	p := Problem{Kind: RemoteStorage, Severity: Warning, What: fmt.Sprintf("Broker %d cannot bring its old segments to remote storage", f.Node),
-		Means: fmt.Sprintf("%s %.1f GiB wait on its disks, and stay there until it can.", sentence(f.Remote.Error()), gib(f.Waiting))}
+		Means: fmt.Sprintf("%s %s wait on its disks, and stay there until it can.", sentence(f.Remote.Error()), humanize.Bytes(f.Waiting))}
 	soonest := time.Duration(0)
 	for _, d := range f.Dirs {
 		if d.FullIn > 0 && (soonest == 0 || d.FullIn < soonest) {
@@ -253,7 +255,7 @@ func (f *Facts) remoteStorage() Problem {
 		}
 	}
 	if soonest > 0 {
-		p.Means += fmt.Sprintf(" If they fill on as in the last hour, the first is full in %s.", about(soonest))
+		p.Means += fmt.Sprintf(" If they fill on as in the last hour, the first is full in %s.", humanize.Duration(soonest))
 	}
 	return p
 }
@@ -307,7 +309,7 @@ func (d *Dir) problems(node int32) (out []Problem) {
 		out = append(out, p)
 	}
 	if n := len(d.SetAside); n > 0 {
-		out = append(out, Problem{Kind: SetAside, Severity: Warning, What: fmt.Sprintf("%s holds %s set aside", where, plural(n, "partition")),
+		out = append(out, Problem{Kind: SetAside, Severity: Warning, What: fmt.Sprintf("%s holds %s set aside", where, humanize.Plural(n, "partition")),
 			Means: fmt.Sprintf("The cluster does not place %s there. `ottla log adopt` brings a partition back, `ottla log discard` removes them.", list(d.SetAside, n))})
 	}
 	return out
@@ -316,7 +318,7 @@ func (d *Dir) problems(node int32) (out []Problem) {
 // space returns the problem that the directory has with its room, if it has one.
 func (d *Dir) space(where string) (p Problem, ok bool) {
 	free := float64(d.Free) / float64(max(d.Total, 1))
-	p = Problem{Kind: LittleSpace, Severity: Warning, What: where + " is nearly full", Means: fmt.Sprintf("%.1f of %.1f GiB are free.", gib(d.Free), gib(d.Total))}
+	p = Problem{Kind: LittleSpace, Severity: Warning, What: where + " is nearly full", Means: fmt.Sprintf("%s of %s are free.", humanize.Bytes(d.Free), humanize.Bytes(d.Total))}
 	soon := 0 < d.FullIn && d.FullIn < 24*time.Hour
 	switch {
 	case d.Full:
@@ -330,21 +332,10 @@ func (d *Dir) space(where string) (p Problem, ok bool) {
 		p.Severity = Critical
 	}
 	if soon {
-		p.Means += fmt.Sprintf(" If it fills on as in the last hour, it is full in %s.", about(d.FullIn))
+		p.Means += fmt.Sprintf(" If it fills on as in the last hour, it is full in %s.", humanize.Duration(d.FullIn))
 	}
 	p.Means += " Then it refuses records."
 	return p, true
-}
-
-// about returns a time in words.
-func about(d time.Duration) string {
-	switch {
-	case d < 2*time.Hour:
-		return plural(max(1, int(d.Minutes())), "minute")
-	case d < 72*time.Hour:
-		return plural(int(d.Hours()), "hour")
-	}
-	return plural(int(d.Hours()/24), "day")
 }
 
 // ofCluster lists the problems that every node sees.
@@ -366,7 +357,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 			who += " in rack " + b.Rack
 		}
 		p := Problem{Kind: BrokerFenced, Severity: Critical, Path: brokersPage, subject: fmt.Sprint(b.ID), What: who + " is out of service",
-			Means: fmt.Sprintf("The controller does not hear from it, or it is still starting. It holds %s.", plural(b.Replicas, "replica"))}
+			Means: fmt.Sprintf("The controller does not hear from it, or it is still starting. It holds %s.", humanize.Plural(b.Replicas, "replica"))}
 		if b.Replicas == 0 {
 			p.Severity = Warning
 			p.Means = fmt.Sprintf("The controller does not hear from it. It holds no replicas; if it is gone for good: ottla broker remove %d.", b.ID)
@@ -416,13 +407,6 @@ func list(names []string, count int) string {
 	return strings.Join(names, ", ")
 }
 
-func plural(n int, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	return fmt.Sprintf("%d %ss", n, word)
-}
-
 // sentence ends a text with a full stop and begins it with a capital, unless it begins with a path.
 func sentence(text string) string {
 	text = strings.ReplaceAll(strings.TrimRight(text, "."), "\n", "; ") // as errors.Join has them
@@ -431,5 +415,3 @@ func sentence(text string) string {
 	}
 	return text + "."
 }
-
-func gib(bytes int64) float64 { return float64(bytes) / (1 << 30) }

@@ -48,7 +48,7 @@ func TestProblems(t *testing.T) {
 			want:  "critical log_dir_failed Log directory /bad of node 1 has failed\nwarning little_space Log directory /full of node 1 is nearly full",
 			means: "Input/output error.", unready: "/bad"},
 		{name: "hardly any space is left", facts: Facts{Node: 1, State: "running", Dirs: []Dir{{Path: "/d", Total: 200 << 30, Free: 1 << 30}}},
-			want: "critical little_space Log directory /d of node 1 is nearly full", means: "1.0 of 200.0 GiB are free."},
+			want: "critical little_space Log directory /d of node 1 is nearly full", means: "1.00 GiB of 200 GiB are free."},
 		{name: "a disk fills", facts: Facts{Node: 1, State: "running", Dirs: []Dir{{Path: "/d", Total: 200 << 30, Free: 40 << 30, FullIn: 5*time.Hour + time.Minute}}},
 			want: "warning little_space Log directory /d of node 1 is nearly full", means: "it is full in 5 hours."},
 		{name: "a disk fills slowly", facts: Facts{Node: 1, State: "running", Dirs: []Dir{{Path: "/d", Total: 200 << 30, Free: 40 << 30, FullIn: 25 * time.Hour}}}},
@@ -63,7 +63,7 @@ func TestProblems(t *testing.T) {
 		{name: "the object store is away", facts: Facts{Node: 1, State: "running", Remote: errors.New("connection refused"), Waiting: 3 << 30,
 			Dirs: []Dir{{Path: "/a", Total: 200 << 30, Free: 100 << 30}, {Path: "/b", Total: 200 << 30, Free: 100 << 30, FullIn: 50 * time.Hour}}},
 			want:  "warning remote_storage Broker 1 cannot bring its old segments to remote storage",
-			means: "Connection refused. 3.0 GiB wait on its disks, and stay there until it can. If they fill on as in the last hour, the first is full in 50 hours."},
+			means: "Connection refused. 3.00 GiB wait on its disks, and stay there until it can. If they fill on as in the last hour, the first is full in 50 hours."},
 		{name: "directories set aside", facts: Facts{Node: 1, State: "running", Dirs: []Dir{{Path: "/d", SetAside: []string{"a-0.x-stray", "b-0.y-stray"}}}},
 			want: "warning set_aside Log directory /d of node 1 holds 2 partitions set aside", means: "a-0.x-stray, b-0.y-stray"},
 		{name: "a broker lags behind", facts: Facts{Node: 1, State: "running", Partitions: partitions(

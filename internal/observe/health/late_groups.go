@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 )
 
@@ -190,6 +191,6 @@ func (g *LateGroup) problem(kind Kind) Problem {
 	}
 	p.What = fmt.Sprintf("Group %s is behind", g.Name)
 	p.Means = fmt.Sprintf("Its oldest unread record has waited for %s. `%s` shows in which partitions, and who reads them. More members help, up to the number of partitions.",
-		about(g.Age), quote.Command("ottla group describe", "", quote.Glob(g.Name)))
+		humanize.Duration(g.Age), quote.Command("ottla group describe", "", quote.Glob(g.Name)))
 	return p
 }

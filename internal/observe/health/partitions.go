@@ -6,6 +6,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
+
+	"ottla/internal/base/humanize"
 )
 
 // ofPartitions lists the problems of partitions.
@@ -95,10 +97,6 @@ func (t *tally) problems(kind Kind, whose string) []Problem {
 	if t.count == 0 {
 		return nil
 	}
-	verb := "are"
-	if t.count == 1 {
-		verb = "is"
-	}
 	path := topicsPage
 	if !t.topics {
 		path += "/" + t.topic
@@ -109,5 +107,5 @@ func (t *tally) problems(kind Kind, whose string) []Problem {
 		means += t.culprits()
 	}
 	return []Problem{{Kind: kind, Severity: Critical, Path: path,
-		What: fmt.Sprintf("%s %s%s %s", plural(t.count, "partition"), whose, verb, text.how), Means: means}}
+		What: fmt.Sprintf("%s %s%s %s", humanize.Plural(t.count, "partition"), whose, humanize.Word(t.count, "is", "are"), text.how), Means: means}}
 }

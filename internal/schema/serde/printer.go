@@ -9,6 +9,8 @@ import (
 	"math"
 	"math/big"
 	"time"
+
+	"ottla/internal/base/humanize"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 // Why a value could not be read. Each goes on behind "schema 42: ".
 var (
 	errMisfit  = errors.New("the bytes do not fit it")
-	errTooLong = fmt.Errorf("the text would be longer than %d MiB", maxText>>20)
+	errTooLong = fmt.Errorf("the text would be longer than %s", humanize.ExactBytes(maxText))
 	errTooDeep = fmt.Errorf("values are nested more than %d deep", maxDepth)
 )
 

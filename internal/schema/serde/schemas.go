@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"ottla/internal/base/humanize"
 )
 
 const (
@@ -170,7 +172,7 @@ func (r *Registry) remember(ref reference, s schema, err error) {
 var (
 	errSilent   = errors.New("the registry does not answer")
 	errMissing  = errors.New("the registry does not have it")
-	errTooLarge = fmt.Errorf("it is larger than %d MiB, with the schemas that it refers to", maxSchema>>20)
+	errTooLarge = fmt.Errorf("it is larger than %s, with the schemas that it refers to", humanize.ExactBytes(maxSchema))
 	errUnknown  = fmt.Errorf("the registry was asked for %d others that it does not have, and is left alone for a while", maxFailures)
 )
 
