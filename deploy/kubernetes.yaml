@@ -34,7 +34,7 @@ spec:
 
 ---
 # Source: ottla/templates/services.yaml
-# The name of each node. It has to be known before the node is ready, or none would get so.
+# The DNS name of each node. It must resolve before the node is ready, or no node could become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -53,7 +53,7 @@ spec:
 
 ---
 # Source: ottla/templates/services.yaml
-# Where clients begin.
+# The bootstrap address for clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -83,7 +83,7 @@ metadata:
 spec:
   serviceName: ottla-nodes
   replicas: 3
-  podManagementPolicy: Parallel # a new cluster forms when all its controllers are there
+  podManagementPolicy: Parallel # a new cluster forms only when all its controllers are running
   selector:
     matchLabels:
       app.kubernetes.io/name: ottla
@@ -100,7 +100,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # they would set OTTLA_ variables, which are settings
-      terminationGracePeriodSeconds: 120 # to hand over what the node leads
+      terminationGracePeriodSeconds: 120 # time for the controlled shutdown, which transfers leadership
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -159,7 +159,7 @@ spec:
           httpGet: {path: /livez, port: console}
           periodSeconds: 5
           timeoutSeconds: 5
-          terminationGracePeriodSeconds: 10 # what hangs hands nothing over
+          terminationGracePeriodSeconds: 10 # a hung node cannot do a controlled shutdown
         resources:
           limits:
             memory: 2Gi
@@ -190,7 +190,7 @@ metadata:
 spec:
   serviceName: ottla-nodes
   replicas: 3
-  podManagementPolicy: Parallel # a new cluster forms when all its controllers are there
+  podManagementPolicy: Parallel # a new cluster forms only when all its controllers are running
   selector:
     matchLabels:
       app.kubernetes.io/name: ottla
@@ -207,7 +207,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # they would set OTTLA_ variables, which are settings
-      terminationGracePeriodSeconds: 120 # to hand over what the node leads
+      terminationGracePeriodSeconds: 120 # time for the controlled shutdown, which transfers leadership
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -264,7 +264,7 @@ spec:
           httpGet: {path: /livez, port: console}
           periodSeconds: 5
           timeoutSeconds: 5
-          terminationGracePeriodSeconds: 10 # what hangs hands nothing over
+          terminationGracePeriodSeconds: 10 # a hung node cannot do a controlled shutdown
         resources:
           limits:
             memory: 512Mi

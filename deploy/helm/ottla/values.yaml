@@ -1,4 +1,4 @@
-# Where the image is. `make image` makes it; push it to a registry that the nodes reach.
+# The container image. `make image` builds it; push it to a registry that the nodes can reach.
 image: ottla:0.10.0
 
 controllers: # always three
@@ -8,33 +8,34 @@ controllers: # always three
     limits: {memory: 512Mi}
 
 brokers:
-  count: 3 # or more; the fewest, if autoscale.by is set. Drain the last one before you ask for fewer: docs/howto/kubernetes.md
+  count: 3 # at least 3; the minimum if autoscale.by is set. Drain the last broker before you scale down: docs/howto/kubernetes.md
   storage: 100Gi
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {memory: 2Gi}
 
-storageClass: "" # of all volumes; empty is the cluster's default
+storageClass: "" # for all volumes; empty uses the cluster's default storage class
 
-# Whether a volume that is empty, though its node had data, is a new one, which the other nodes fill.
-# Set it to false for local disks: one that is not mounted looks empty as well.
+# Whether a node that had data formats an empty volume as a replacement, and replicates its data again
+# from the other nodes. Set it to false for local disks: a disk that is not mounted also looks empty.
 formatNew: true
 
-# Settings for all nodes, under the names of server.properties, such as
+# Configuration of all nodes, with the keys of server.properties, such as
 #   log.retention.hours: 24
 config: {}
 
 # Fields for the spec of all pods: imagePullSecrets, nodeSelector, tolerations, priorityClassName, …
 pod: {}
 
-# Has as many brokers as the load wants. The cluster drains the last one before that is taken away.
+# Autoscaling: the number of brokers follows the load. The cluster drains the last broker before its
+# pod is removed.
 autoscale:
-  # hpa: a HorizontalPodAutoscaler, which asks the brokers. They then answer external.metrics.k8s.io
-  #      for the whole Kubernetes cluster, so nobody else may do so: no KEDA, no adapter.
+  # hpa: a HorizontalPodAutoscaler, which queries the brokers. They then serve external.metrics.k8s.io
+  #      for the whole Kubernetes cluster, so this conflicts with KEDA and other metrics adapters.
   # keda: a ScaledObject, for clusters that have KEDA.
   by: ""
-  max: 12 # the most brokers
+  max: 12 # maximum number of brokers
 
-# The address on which a pod listens; empty is all that it has. Where pods share one network, it is
+# The address on which a pod listens; empty means all interfaces. If pods share one network, set it to
 # $(POD_IP).
 listen: ""

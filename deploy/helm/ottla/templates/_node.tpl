@@ -24,7 +24,7 @@ metadata:
 spec:
   serviceName: {{ $release }}-nodes
   replicas: {{ .replicas }}
-  podManagementPolicy: Parallel # a new cluster forms when all its controllers are there
+  podManagementPolicy: Parallel # a new cluster forms only when all its controllers are running
   selector:
     matchLabels:
       {{- include "ottla.labels" .root | nindent 6 }}
@@ -39,7 +39,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # they would set OTTLA_ variables, which are settings
-      terminationGracePeriodSeconds: 120 # to hand over what the node leads
+      terminationGracePeriodSeconds: 120 # time for the controlled shutdown, which transfers leadership
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -97,7 +97,7 @@ spec:
           httpGet: {path: /livez, port: console}
           periodSeconds: 5
           timeoutSeconds: 5
-          terminationGracePeriodSeconds: 10 # what hangs hands nothing over
+          terminationGracePeriodSeconds: 10 # a hung node cannot do a controlled shutdown
         resources:
           {{- toYaml .resources | nindent 10 }}
         securityContext:

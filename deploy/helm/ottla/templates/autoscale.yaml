@@ -31,7 +31,7 @@ spec:
   version: v1beta1
   groupPriorityMinimum: 100
   versionPriority: 100
-  insecureSkipTLSVerify: true # each broker makes a certificate of its own
+  insecureSkipTLSVerify: true # each broker generates its own certificate
   service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, port: 9645}
 {{- else if eq .Values.autoscale.by "keda" }}
 apiVersion: keda.sh/v1alpha1

@@ -1,4 +1,4 @@
-# The name of each node. It has to be known before the node is ready, or none would get so.
+# The DNS name of each node. It must resolve before the node is ready, or no node could become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,7 @@ spec:
   ports:
   - {name: console, port: 9644}
 ---
-# Where clients begin.
+# The bootstrap address for clients.
 apiVersion: v1
 kind: Service
 metadata:
