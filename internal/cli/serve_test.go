@@ -81,11 +81,11 @@ func TestServeRefuses(t *testing.T) {
 	for set, want := range map[string]string{
 		"num.partitions=0": "ottla: Invalid value 0 for configuration num.partitions: Value must be at least 1, from --set\n",
 		"listeners=PLAINTEXT://0.0.0.0:20010": "ottla: advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address. " +
-			"(say how clients reach this machine: --set advertised.listeners=PLAINTEXT://HOST:20010)\n",
+			"(set the address at which clients reach this machine: --set advertised.listeners=PLAINTEXT://HOST:20010)\n",
 		"listeners=PLAINTEXT://:0,SASL_SSL://:1": "ottla: listeners: No security protocol defined for listener CONTROLLER (add CONTROLLER:PLAINTEXT to listener.security.protocol.map), from --set\n",
 		"listeners=PLAINTEXT://192.0.2.1:20011,CONTROLLER://127.0.0.1:0": "ottla: listen at PLAINTEXT://192.0.2.1:20011: this machine has no address 192.0.2.1; " +
 			"if clients reach it by that, listen at PLAINTEXT://:20011 and put 192.0.2.1 into advertised.listeners: ",
-		"authorizer.class.name=x": "ottla: authorizer.class.name=x refuses the start: ottla has only org.apache.kafka.metadata.authorizer.StandardAuthorizer, and without the rules of this class the door would be open; take the key out to run without it, from --set\n",
+		"authorizer.class.name=x": "ottla: authorizer.class.name=x prevents startup: ottla has only org.apache.kafka.metadata.authorizer.StandardAuthorizer, and without this class its authorization rules would not be enforced; remove the key to run without it, from --set\n",
 	} {
 		var log strings.Builder
 		code := cli.Run(t.Context(), cli.IO{Args: []string{"serve", "--set", set, "--set", "ottla.console.listener=", "--set", "log.dirs=" + t.TempDir()}, In: strings.NewReader(""), Out: io.Discard, Err: &log})

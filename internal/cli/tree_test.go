@@ -183,7 +183,7 @@ func TestUsageErrors(t *testing.T) {
 		{"topic create", "topic create: name a topic, as in: ottla topic create hello"},
 		{"topic create a -p 2 --replica-assignment 1,1", "topic create: --replica-assignment says how many partitions and replicas there are; leave --partitions and --replication-factor out"},
 		{"topic create a -c retention.ms", "--config retention.ms: write key=value"},
-		{"topic create a -c retention.ms=soon", `--config retention.ms: "soon" is no time (write 250ms, 90s, 1h30m, 7d)`},
+		{"topic create a -c retention.ms=soon", `--config retention.ms: "soon" is not a duration (write 250ms, 90s, 1h30m, 7d)`},
 		{"topic list -o jsn", "-o jsn: did you mean json?"},
 		{"topic list -o xml", "-o xml: choose one of table, wide, json, jsonl, name"},
 		{"topic add-partitions", "ottla topic add-partitions: accepts 1 arg(s), received 0 (usage: ottla topic add-partitions NAME [flags])"},
@@ -204,7 +204,7 @@ func TestUsageErrors(t *testing.T) {
 		{"group seek g a", "group seek: say one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file"},
 		{"group seek g a --to-earliest --to-offset 0", "group seek: say one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file"},
 		{"group seek g --to-earliest", "group seek: name topics, as in: ottla group seek g hello --to-earliest, or say --all-topics"},
-		{"group seek g a --by-duration soon", `--by-duration: "soon" is no time (write 250ms, 90s, 1h30m, 7d)`},
+		{"group seek g a --by-duration soon", `--by-duration: "soon" is not a duration (write 250ms, 90s, 1h30m, 7d)`},
 		{"group seek g a:-1 --to-earliest", "a:-1: write TOPIC or TOPIC:PARTITION"},
 		{"group delete-offsets g", "group delete-offsets: name topics, as in: ottla group delete-offsets g hello"},
 		{"group describe g -w --max-lag 1", "group describe: -w goes on for ever; leave --max-lag and --max-behind out"},
@@ -260,7 +260,7 @@ func TestConfigCommands(t *testing.T) {
 	want := `KEY               VALUE  VERDICT  WHY
 num.io.threads    9      ignored  requests run on their connection's goroutine
 num.partitions    3      used
-num.partitons     4      unknown  is no known key; did you mean num.partitions?
+num.partitons     4      unknown  is not a known key; did you mean num.partitions?
 ssl.key.password  ****   used
 `
 	if diff := cmp.Diff(want, stdout); code != 0 || diff != "" {

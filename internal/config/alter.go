@@ -96,8 +96,8 @@ func (c *Config) ValidateRemoteEnd(was, next map[string]string) error {
 		return nil
 	}
 	if !slices.Contains(c.Topic(next).List("cleanup.policy"), "delete") {
-		return alterError(kerr.InvalidConfig, "It is invalid to disable remote storage for a topic that is only compacted: the last values of keys that were not written lately are there and nowhere else. "+
-			"Copy the topic to one without remote storage, or add `delete` to cleanup.policy if these values may go.")
+		return alterError(kerr.InvalidConfig, "It is invalid to disable remote storage for a topic that is only compacted: the latest values of keys that were not written recently "+
+			"exist only in remote storage. Copy the topic to one without remote storage, or add `delete` to cleanup.policy if these values may be deleted.")
 	}
 	if next["remote.log.delete.on.disable"] == "true" {
 		return nil
@@ -268,7 +268,7 @@ func (c *Config) validateDynamic(name, text string) error {
 		return alterError(kerr.InvalidRequest, "%s: %s", name, k.Why)
 	}
 	if k.atStart() && v.text != c.inForce(k, name) {
-		return alterError(kerr.InvalidRequest, "%s cannot be changed while the broker runs yet: set it in the broker's file and start it again", name)
+		return alterError(kerr.InvalidRequest, "%s cannot be changed dynamically yet: set it in the broker's file and restart the broker", name)
 	}
 	if name == "max.connections.per.ip.overrides" {
 		if _, err := parseOverrides(text); err != nil {

@@ -84,7 +84,7 @@ func (s Sources) addBitnami(in *input, vars map[string]string) error {
 		return nil
 	}
 	if file, ok := b.mounted("server.properties"); ok && s.File == "" {
-		return fmt.Errorf("%s is mounted for Bitnami's image, and would be ignored: name it, as in ottla serve %[1]s", file)
+		return fmt.Errorf("%s is mounted for Bitnami's image, and would be ignored: pass it as an argument, as in ottla serve %[1]s", file)
 	}
 	b.addDataAndQuorum()
 	protocols := b.protocols()

@@ -18,7 +18,7 @@ func (b bitnami) addSASL(protocols map[string]string) error {
 	listeners := slices.DeleteFunc(slices.Sorted(maps.Keys(protocols)), func(name string) bool { return !strings.HasPrefix(protocols[name], "SASL_") })
 	if len(listeners) == 0 {
 		if len(clients) > 0 {
-			b.warn(variable, "has no effect, and clients need no password: no listener has SASL; see listener.security.protocol.map", fromEnv+variable)
+			b.warn(variable, "has no effect, and clients need no password: no listener uses SASL; see listener.security.protocol.map", fromEnv+variable)
 		}
 		return nil
 	}
@@ -77,7 +77,7 @@ func (b bitnami) clients() (all []account, variable string, err error) {
 	}
 	names, passwords := split(variable), split(secrets)
 	if len(names) != len(passwords) {
-		return nil, "", fmt.Errorf("%s has %d entries, and %s has %d: give each user one password, without comma, semicolon or blank", variable, len(names), secrets, len(passwords))
+		return nil, "", fmt.Errorf("%s has %d entries, and %s has %d: give each user one password, without comma, semicolon or space", variable, len(names), secrets, len(passwords))
 	}
 	for i, name := range names {
 		all = append(all, account{name, passwords[i]})

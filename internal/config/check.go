@@ -86,7 +86,7 @@ func finding(name string, r rawSetting) Finding {
 		if errors.As(err, &bad) {
 			f.Verdict, f.Why = "invalid", bad.why()
 		} else if k.State == Refused && !k.refuses(name, s.text) {
-			f.Verdict, f.Why = "used", "the default, which asks for nothing"
+			f.Verdict, f.Why = "used", "this is the default value"
 			if k.Takes != "" && s.text == k.Takes {
 				f.Why = ""
 			}

@@ -63,8 +63,8 @@ func (e *RefusedError) Error() string {
 	if e.Key == "listeners" || e.Key == "controller.listener.names" { // Value is one of several
 		what = "this listener"
 	}
-	return fmt.Sprintf("%s=%s refuses the start: %s; %s, from %s",
-		e.Key, e.Value, e.Why, cmp.Or(e.Advice, "take "+what+" out to run without it"), e.Origin.From)
+	return fmt.Sprintf("%s=%s prevents startup: %s; %s, from %s",
+		e.Key, e.Value, e.Why, cmp.Or(e.Advice, "remove "+what+" to run without it"), e.Origin.From)
 }
 
 // setting is a value with its origin.
@@ -93,7 +93,7 @@ type Config struct {
 func Default() *Config {
 	c, err := Parse(Sources{})
 	if err != nil {
-		panic(fmt.Sprintf("config: the defaults do not pass: %v", err))
+		panic(fmt.Sprintf("config: the defaults are invalid: %v", err))
 	}
 	return c
 }

@@ -134,10 +134,10 @@ func TestValidateBroker(t *testing.T) {
 		{"listener.name.plaintext.ssl.keystore.location", "/x", true, ""},
 		{"listener.name.plaintext.ssl.client.auth", "none", true, ""}, // as now
 		{"listener.name.plaintext.ssl.client.auth", "required", true,
-			"listener.name.plaintext.ssl.client.auth cannot be changed while the broker runs yet: set it in the broker's file and start it again"},
+			"listener.name.plaintext.ssl.client.auth cannot be changed dynamically yet: set it in the broker's file and restart the broker"},
 		{"listeners", "PLAINTEXT://127.0.0.1:9092, CONTROLLER://127.0.0.1:9093", true, ""}, // as now
 		{"listeners", "PLAINTEXT://127.0.0.1:19092,CONTROLLER://127.0.0.1:9093", true,
-			"listeners cannot be changed while the broker runs yet: set it in the broker's file and start it again"},
+			"listeners cannot be changed dynamically yet: set it in the broker's file and restart the broker"},
 	} {
 		err := c.ValidateBroker(map[string]string{test.name: test.value}, test.perBroker)
 		var got *AlterError
@@ -234,11 +234,11 @@ func TestOrderOfSources(t *testing.T) {
 	}
 	var unknown []string
 	for _, w := range c.Warnings() {
-		if strings.Contains(w.Message, "no known key") {
+		if strings.Contains(w.Message, "not a known key") {
 			unknown = append(unknown, w.String())
 		}
 	}
-	if diff := cmp.Diff([]string{"num.partition: is no known key; did you mean num.partitions? (from " + file + ")"}, unknown); diff != "" {
+	if diff := cmp.Diff([]string{"num.partition: is not a known key; did you mean num.partitions? (from " + file + ")"}, unknown); diff != "" {
 		t.Error(diff)
 	}
 	for _, l := range c.Show() {

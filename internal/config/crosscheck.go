@@ -42,8 +42,8 @@ func (c *Config) crossCheck() []error {
 	}
 	builder := brokerTable.find("principal.builder.class")
 	need(c.String("authorizer.class.name") == "" || c.String(builder.Name) == builder.defaultValue().text, builder.Name,
-		"ottla cannot run the Java class "+c.String(builder.Name)+", and ACLs would hold for others than are meant",
-		"take the key out to have the principals of Kafka's own class")
+		"ottla cannot run the Java class "+c.String(builder.Name)+", so ACLs would apply to the wrong principals",
+		"remove the key to use Kafka's default principal builder")
 	for _, name := range c.List("early.start.listeners") {
 		known := slices.Contains(c.ControllerListenerNames(), name) || slices.ContainsFunc(c.net.listeners, func(e Endpoint) bool { return e.Name == name })
 		need(known, "early.start.listeners",
@@ -99,7 +99,7 @@ func (c *Config) checkAdvertised(need demand) {
 		names = append(names, e.Name)
 		need(e.Host != "0.0.0.0", "advertised.listeners",
 			"advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address.",
-			fmt.Sprintf("say how clients reach this machine: --set advertised.listeners=%s://HOST:%d", e.Name, e.Port))
+			fmt.Sprintf("set the address at which clients reach this machine: --set advertised.listeners=%s://HOST:%d", e.Name, e.Port))
 		need(slices.ContainsFunc(c.net.listeners, func(l Endpoint) bool { return l.Name == e.Name }), "advertised.listeners",
 			fmt.Sprintf("advertised.listeners names %s, which listeners does not have", e.Name))
 	}

@@ -34,8 +34,8 @@ func (c *Config) Overruled() (out []Warning) {
 	for _, name := range slices.Sorted(maps.Keys(c.static.settings)) {
 		was := c.static.settings[name]
 		if was.origin.Source != kmsg.ConfigSourceDefaultConfig && was.text != c.settings[name].text {
-			out = append(out, Warning{name, fmt.Sprintf("has no effect: the cluster's own settings come before it; "+
-				"`ottla config get broker %d` shows them, `ottla config set` changes them", c.NodeID()), was.origin})
+			out = append(out, Warning{name, fmt.Sprintf("has no effect: the dynamic configuration overrides it; "+
+				"`ottla config get broker %d` shows that, and `ottla config set` changes it", c.NodeID()), was.origin})
 		}
 	}
 	return out

@@ -32,7 +32,7 @@ func (k *Key) FromHuman(text string) (string, error) {
 	}
 	per := map[string]int64{"ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000}[unit]
 	if ms%per != 0 {
-		return "", fmt.Errorf("%s is no whole number of the unit of %s", text, k.Name)
+		return "", fmt.Errorf("%s is not a whole number of the unit of %s", text, k.Name)
 	}
 	return strconv.FormatInt(ms/per, 10), nil
 }
@@ -59,7 +59,7 @@ func ParseSize(text string) (int64, error) {
 	}
 	n, err := strconv.ParseFloat(digits, 64)
 	if err != nil || math.IsNaN(n) || n < 0 || n*unit >= 1<<63 {
-		return 0, fmt.Errorf("%q is no size (write 1048576, 512KiB, 1.5GiB)", text)
+		return 0, fmt.Errorf("%q is not a size (write 1048576, 512KiB, 1.5GiB)", text)
 	}
 	return int64(n * unit), nil
 }
@@ -72,7 +72,7 @@ var timeUnits = []struct {
 // ParseMilliseconds parses a time such as 7d, 1h30m, 250ms or a plain number, and
 // returns milliseconds.
 func ParseMilliseconds(text string) (int64, error) {
-	bad := fmt.Errorf("%q is no time (write 250ms, 90s, 1h30m, 7d)", text)
+	bad := fmt.Errorf("%q is not a duration (write 250ms, 90s, 1h30m, 7d)", text)
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
 		return n, nil
 	}

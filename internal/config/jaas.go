@@ -60,7 +60,7 @@ func parseModules(r *jaasReader) (all []LoginModule, closed bool, err error) {
 		switch flag := strings.ToLower(r.next()); flag {
 		case "required", "requisite", "sufficient", "optional":
 		default:
-			return nil, false, fmt.Errorf("line %d: after the class of the login module comes required", r.line())
+			return nil, false, fmt.Errorf("line %d: expected the flag required after the class of the login module", r.line())
 		}
 		for key := r.next(); key != ";"; key = r.next() {
 			if r.next() != "=" {

@@ -123,7 +123,7 @@ func (p SystemProperties) expand(text string) (string, error) {
 		name := match[len("${") : len(match)-1]
 		value, ok := p.lookUp(name)
 		if !ok {
-			errs = append(errs, fmt.Errorf("%s is no system property; add -D%s=… to KAFKA_OPTS", match, name))
+			errs = append(errs, fmt.Errorf("%s is not set as a system property; add -D%s=… to KAFKA_OPTS", match, name))
 		}
 		return value
 	})

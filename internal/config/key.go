@@ -54,14 +54,14 @@ const (
 
 // Reasons for NotYet.
 const (
-	noPreallocation = "files of segments grow as they are written so far"
+	noPreallocation = "segment files are not preallocated yet"
 )
 
 // Reasons for Ignored.
 const (
-	evenMoves  = "copies between log directories keep to an even pace, without samples"
-	evenCopies = "copies to and from remote storage keep to an even pace, without samples"
-	fewPools   = "remote.log.manager.copier.thread.pool.size and remote.log.reader.threads say how much is done at a time"
+	evenMoves  = "copies between log directories are throttled to a steady rate, without sample windows"
+	evenCopies = "copies to and from remote storage are throttled to a steady rate, without sample windows"
+	fewPools   = "remote.log.manager.copier.thread.pool.size and remote.log.reader.threads set the concurrency"
 	noPlugins  = "Java classes cannot run in ottla"
 )
 
@@ -199,9 +199,9 @@ func (k *Key) stateOf(name string) (State, string) {
 	switch {
 	case name == k.Name, k.State != Honoured && k.State != Different:
 	case !perListener(k.Name):
-		return Ignored, "it cannot be set for one listener alone; set " + k.Name
+		return Ignored, "it cannot be set per listener; set " + k.Name
 	case name != strings.ToLower(name):
-		return Ignored, "a listener's prefix is written in small letters; set " + strings.ToLower(name)
+		return Ignored, "a listener prefix must be in lower case; set " + strings.ToLower(name)
 	}
 	return k.State, k.Why
 }

@@ -132,12 +132,12 @@ func (c *Config) checkLogin(need demand, listener, mechanism string) {
 		s := c.Listener(listener).Mechanism(mechanism)
 		if s.String("sasl.oauthbearer.jwks.endpoint.url") == "" {
 			const handler = "sasl.server.callback.handler.class" // any but Kafka's validator is refused
-			need(s.String(handler) == "", handler, "listener "+listener+" is to check signed tokens, and has no keys for that", "set sasl.oauthbearer.jwks.endpoint.url")
+			need(s.String(handler) == "", handler, "listener "+listener+" is configured to validate signed tokens, but has no JWKS endpoint", "set sasl.oauthbearer.jwks.endpoint.url")
 			return
 		}
 		for what, set := range map[string]bool{"audience": len(s.List("sasl.oauthbearer.expected.audience")) > 0, "issuer": s.String("sasl.oauthbearer.expected.issuer") != ""} {
 			need(set || s.Bool("sasl.oauthbearer.allow.unverified."+what), "sasl.oauthbearer.expected."+what,
-				fmt.Sprintf("sasl.oauthbearer.expected.%s must be set beside sasl.oauthbearer.jwks.endpoint.url, or tokens for others would be taken", what))
+				fmt.Sprintf("sasl.oauthbearer.expected.%s must be set together with sasl.oauthbearer.jwks.endpoint.url, or tokens meant for other services would be accepted", what))
 		}
 	}
 }
@@ -146,12 +146,12 @@ func (c *Config) checkLogin(need demand, listener, mechanism string) {
 func (c *Config) checkNodeLogin(need demand, listener, key string) {
 	mechanism := c.String(key)
 	if err := checkMechanism(mechanism); err != nil {
-		need(false, key, err.Error(), "nodes log in to each other by "+supportedMechanisms)
+		need(false, key, err.Error(), "nodes authenticate to each other with "+supportedMechanisms)
 		return
 	}
 	if mechanism == "OAUTHBEARER" {
 		const issuer = "sasl.oauthbearer.token.endpoint.url"
-		need(c.Listener(listener).Mechanism(mechanism).String(issuer) != "", key, "this node has no issuer of the tokens by which it logs in to others", "set "+issuer)
+		need(c.Listener(listener).Mechanism(mechanism).String(issuer) != "", key, "this node has no token endpoint for authenticating to other nodes", "set "+issuer)
 		return
 	}
 	module, err := c.Login(listener, mechanism)
@@ -160,5 +160,5 @@ func (c *Config) checkNodeLogin(need demand, listener, key string) {
 	if err != nil && !offered { // else checkLogin has reported it
 		need(false, key, fmt.Sprintf("the login module for %s at listener %s: %v", mechanism, listener, err))
 	}
-	need(err != nil || module.Options["username"] != "", key, fmt.Sprintf("no login module for %s at listener %s has a username, by which this node logs in to others", mechanism, listener))
+	need(err != nil || module.Options["username"] != "", key, fmt.Sprintf("no login module for %s at listener %s has a username, which this node needs to authenticate to other nodes", mechanism, listener))
 }

@@ -52,7 +52,7 @@ func (c *Config) ineffectiveProtection() (errs []error) {
 		k, known := Lookup(name)
 		if !known {
 			if key := misspeltKey(name); key != "" {
-				refuse("it is no known key, and would be ignored", "write "+key+", or take it out")
+				refuse("the key is unknown, and would be ignored", "write "+key+", or remove it")
 			}
 			continue
 		}
@@ -63,9 +63,9 @@ func (c *Config) ineffectiveProtection() (errs []error) {
 		_, effective := c.others[strings.ToLower(name)]
 		switch {
 		case c.SecurityProtocol(strings.ToUpper(listener)) == "":
-			refuse("no listener is called "+listener, "correct the name, or take the key out")
+			refuse("no listener is called "+listener, "correct the name, or remove the key")
 		case !effective:
-			refuse("a listener's prefix is written in small letters", "write "+strings.ToLower(name))
+			refuse("a listener prefix must be in lower case", "write "+strings.ToLower(name))
 		}
 	}
 	return errs
@@ -106,7 +106,7 @@ func (in *input) warnOfPaths() {
 		paths := splitList(javaTrim(r.text))
 		anyPath := func(has func(string) bool) bool { return slices.ContainsFunc(paths, has) }
 		if anyPath(func(p string) bool { return strings.Trim(p, `"'“”`) != p }) {
-			in.warn(name, fmt.Sprintf("the quotes are part of the path %s; take them out", r.text), r.origin.From)
+			in.warn(name, fmt.Sprintf("the quotes are part of the path %s; remove them", r.text), r.origin.From)
 		}
 		if anyPath(func(p string) bool { return strings.HasPrefix(p, "~") || strings.HasPrefix(p, "$") }) {
 			in.warn(name, fmt.Sprintf("~ and $ are not expanded, so %s is below the working directory; write the absolute path", r.text), r.origin.From)
@@ -123,7 +123,7 @@ func (c *Config) idleACLKeys() (out []Warning) {
 	for i := range authorizerKeys {
 		name := authorizerKeys[i].Name
 		if c.IsSet(name) && c.String(name) != "true" && c.String(name) != "" && c.String("authorizer.class.name") == "" {
-			out = append(out, Warning{name, "is ignored: every client may do everything, because authorizer.class.name is not set", c.Origin(name)})
+			out = append(out, Warning{name, "is ignored: every client has full access, because authorizer.class.name is not set", c.Origin(name)})
 		}
 	}
 	return out

@@ -14,7 +14,7 @@ func TestMisspeltCriticalKeys(t *testing.T) {
 		"num.partitons":                   "", "node.ip": "", "retention.ms": "", "log4j.dir": "", "logs": "", "data.dir": "",
 	} {
 		if want != "" {
-			want = name + "=1 refuses the start: it is no known key, and would be ignored; write " + want + ","
+			want = name + "=1 prevents startup: the key is unknown, and would be ignored; write " + want + ","
 		}
 		_, err := Parse(Sources{Set: []string{name + "=1"}})
 		wantError(t, name, err, want)
@@ -30,7 +30,7 @@ func TestClientCertificatesTakeEffectOrRefuse(t *testing.T) {
 
 func TestCheckWarnsOfMistakes(t *testing.T) {
 	for text, want := range map[string]string{
-		"log.retention.hours=8760\n#\nlog.retention.hours=1": "log.retention.hours: is set twice, on lines 1 and 3; the later one counts",
+		"log.retention.hours=8760\n#\nlog.retention.hours=1": "log.retention.hours: is set twice, on lines 1 and 3; the last value is used",
 		`log.dirs="/data"`:                "log.dirs: the quotes are part of the path",
 		"ssl.keystore.location='/a'":      "ssl.keystore.location: the quotes are part of the path",
 		"log.dirs=/a, ~/kafka":            "log.dirs: ~ and $ are not expanded",

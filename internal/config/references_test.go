@@ -78,9 +78,9 @@ func TestSystemPropertiesInLoginFile(t *testing.T) {
 		{env: []string{"EXTRA_ARGS=" + file, `JAVA_TOOL_OPTIONS=-DPW="a b"`}, want: "a b"},
 		{env: []string{"KAFKA_OPTS=" + file + " -DPW=a", "JAVA_TOOL_OPTIONS=-DPW=b"}, want: "a"},
 		{env: []string{"KAFKA_OPTS=-DPW=a -D" + loginFile + "==file:" + dir + "/jaas.conf"}, want: "a"},
-		{env: []string{"KAFKA_OPTS=" + file, "PW=a"}, refusal: "entry KafkaServer, option password: ${PW} is no system property; add -DPW=… to KAFKA_OPTS"},
+		{env: []string{"KAFKA_OPTS=" + file, "PW=a"}, refusal: "entry KafkaServer, option password: ${PW} is not set as a system property; add -DPW=… to KAFKA_OPTS"},
 		{env: []string{"KAFKA_OPTS=" + file + " -DPW="}, refusal: "${PW} is empty"},
-		{env: []string{"KAFKA_OPTS=-D" + loginFile + "=${DIR}/jaas.conf"}, refusal: "${DIR} is no system property"},
+		{env: []string{"KAFKA_OPTS=-D" + loginFile + "=${DIR}/jaas.conf"}, refusal: "${DIR} is not set as a system property"},
 	} {
 		c, err := Parse(Sources{Env: test.env, Set: []string{"listeners=SASL_PLAINTEXT://:1,CONTROLLER://:2", "security.inter.broker.protocol=SASL_PLAINTEXT",
 			"listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN"}})

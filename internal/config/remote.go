@@ -23,7 +23,7 @@ func (c *Config) RemoteURL() (string, error) {
 	}
 	for _, key := range []string{"encryption.enabled", "compression.enabled"} {
 		if strings.EqualFold(plugin(key), "true") {
-			return "", fmt.Errorf("%s%s=true: ottla stores segments as they are, and could not read what the plugin has stored so", prefix, key)
+			return "", fmt.Errorf("%s%s=true: ottla stores segments unmodified, and cannot read segments that the plugin stored with this option", prefix, key)
 		}
 	}
 	inside := plugin("key.prefix")
@@ -50,5 +50,5 @@ func (c *Config) RemoteURL() (string, error) {
 		}
 		return store.String(), nil
 	}
-	return "", fmt.Errorf("%sstorage.backend.class=%s: ottla has no such store; set ottla.remote.url", prefix, backend)
+	return "", fmt.Errorf("%sstorage.backend.class=%s: ottla does not support this backend; set ottla.remote.url", prefix, backend)
 }

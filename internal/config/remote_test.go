@@ -24,7 +24,7 @@ func TestRemoteURL(t *testing.T) {
 			"s3://logs/?endpoint=http%3A%2F%2Fminio%3A9000&style=path"},
 		{[]string{s3, "storage.s3.bucket.name=logs", "storage.aws.access.key.id=a", "storage.aws.secret.access.key=secret"}, "", "set ottla.remote.url=s3://logs/"},
 		{[]string{s3, "encryption.enabled=true"}, "", "rsm.config.encryption.enabled=true"},
-		{[]string{"storage.backend.class=io.aiven.kafka.tieredstorage.storage.gcs.GcsStorage"}, "", "ottla has no such store"},
+		{[]string{"storage.backend.class=io.aiven.kafka.tieredstorage.storage.gcs.GcsStorage"}, "", "ottla does not support this backend"},
 	} {
 		set := []string{"ottla.remote.url=" + test.own}
 		for _, p := range test.plugin {
@@ -55,7 +55,7 @@ func TestValidateRemoteEnd(t *testing.T) {
 		{on, ""},
 		{map[string]string{}, "without deleting remote data"},
 		{map[string]string{"remote.log.delete.on.disable": "true"}, ""},
-		{map[string]string{"remote.log.delete.on.disable": "true", "cleanup.policy": "compact"}, "the last values of keys"},
+		{map[string]string{"remote.log.delete.on.disable": "true", "cleanup.policy": "compact"}, "the latest values of keys"},
 		{map[string]string{"remote.log.delete.on.disable": "true", "cleanup.policy": "compact,delete"}, ""},
 	} {
 		err := c.ValidateRemoteEnd(on, test.next)

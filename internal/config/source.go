@@ -79,7 +79,7 @@ func (in *input) addFile(path string) error {
 	lines := map[string]int{}
 	for _, p := range settings {
 		if earlier, twice := lines[p.Key]; twice {
-			in.warn(p.Key, fmt.Sprintf("is set twice, on lines %d and %d; the later one counts", earlier, p.Line), path)
+			in.warn(p.Key, fmt.Sprintf("is set twice, on lines %d and %d; the last value is used", earlier, p.Line), path)
 		}
 		if p.AsUTF8 != "" {
 			in.warn(p.Key, fmt.Sprintf(`has UTF-8 on line %d, which is read as ISO 8859-1, as in Kafka; write escapes such as \u00fc for ü`, p.Line), path)
@@ -101,7 +101,7 @@ func (in *input) addEnv(env []string) error {
 	earlier := map[string]envSetting{}
 	for _, e := range readEnv(env) {
 		if o, twice := earlier[e.key]; twice && o.text != e.text && o.name != e.name && strings.HasPrefix(e.name, bitnamiPrefix) {
-			in.warn(e.key, fmt.Sprintf("is set twice, by %s and %s; the latter counts", o.name, e.name), fromEnv+e.name)
+			in.warn(e.key, fmt.Sprintf("is set twice, by %s and %s; the latter is used", o.name, e.name), fromEnv+e.name)
 		}
 		earlier[e.key] = e
 		in.put(e.key, e.text, fromEnv+e.name)

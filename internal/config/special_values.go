@@ -19,5 +19,5 @@ func (c *Config) checkSpecialValues(need demand) {
 		need(c.Long(key) != 0, key, key+"=0 would close every connection", "-1 is no limit")
 	}
 	const dir = "metadata.log.dir"
-	need(c.IsNull(dir) || c.String(dir) != "", dir, dir+" is empty", "name a directory, or take the key out to use the first of log.dirs")
+	need(c.IsNull(dir) || c.String(dir) != "", dir, dir+" is empty", "specify a directory, or remove the key to use the first of log.dirs")
 }

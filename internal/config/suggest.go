@@ -66,14 +66,14 @@ func unknown(name string, t *table) string {
 		return ""
 	}
 	if s := Suggest(name, t.names()); s != "" {
-		return fmt.Sprintf("is no known key; did you mean %s?", s)
+		return fmt.Sprintf("is not a known key; did you mean %s?", s)
 	}
 	if t == brokerTable {
 		if k := topicTable.find(name); k != nil && len(k.Synonyms) > 0 {
-			return fmt.Sprintf("is a key of topics; the broker's default for it is %s", k.Synonyms[0].Name)
+			return fmt.Sprintf("is a topic configuration key; its broker-level default is %s", k.Synonyms[0].Name)
 		}
 	}
-	return "is no known key"
+	return "is not a known key"
 }
 
 // formerKeys has keys of earlier Kafka versions, with the reason why they have no effect. A name
@@ -86,8 +86,8 @@ var formerKeys = map[string]string{
 	"advertised.port":                           "advertised.listeners replaced it",
 	"broker.id.generation.enable":               "node ids are always set",
 	"control.plane.listener.name":               "controllers have listeners of their own, see controller.listener.names",
-	"controlled.shutdown.max.retries":           "the controller decides when leaderships are handed over",
-	"controlled.shutdown.retry.backoff.ms":      "the controller decides when leaderships are handed over",
+	"controlled.shutdown.max.retries":           "the controller decides when leadership is transferred",
+	"controlled.shutdown.retry.backoff.ms":      "the controller decides when leadership is transferred",
 	"controller.quota.callback.class":           "Java classes cannot run in ottla",
 	"delegation.token.master.key":               "delegation.token.secret.key replaced it",
 	"host.name":                                 "listeners replaced it",
@@ -97,7 +97,7 @@ var formerKeys = map[string]string{
 	"log.message.format.version":                "Kafka 4 has one message format",
 	"log.message.timestamp.difference.max.ms":   "log.message.timestamp.before.max.ms and .after.max.ms replaced it",
 	"max.incremental.fetch.session.cache.bytes": "max.incremental.fetch.session.cache.slots counts sessions",
-	"offsets.commit.required.acks":              "offset commits always wait for all replicas in sync",
+	"offsets.commit.required.acks":              "offset commits always wait for all in-sync replicas",
 	"password.encoder.":                         "secrets in the metadata log are not encoded since KRaft",
 	"port":                                      "listeners replaced it",
 	"quota.consumer.default":                    "quotas of clients and users replaced it",

@@ -79,12 +79,12 @@ func (c *Config) listenerWarnings() (out []Warning) {
 		case protocol == "":
 			out = append(out, Warning{name, "is ignored: no listener is called " + listener, c.others[name].origin})
 		case k.Name == key && !strings.HasSuffix(protocol, "SSL"):
-			out = append(out, Warning{name, "is ignored: the listener has no TLS; see listener.security.protocol.map", c.others[name].origin})
+			out = append(out, Warning{name, "is ignored: the listener does not use TLS; see listener.security.protocol.map", c.others[name].origin})
 		}
 	}
 	for _, l := range c.Listeners() {
 		if _, own := c.Listener(l.Name).Own(key); !own && l.SecurityProtocol == "SASL_SSL" && c.String(key) != "none" {
-			out = append(out, Warning{key, "does not hold for a listener with SASL; set listener.name." + strings.ToLower(l.Name) + "." + key, c.settings[key].origin})
+			out = append(out, Warning{key, "does not apply to a listener with SASL; set listener.name." + strings.ToLower(l.Name) + "." + key, c.settings[key].origin})
 		}
 	}
 	return out

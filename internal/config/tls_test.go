@@ -56,7 +56,7 @@ func TestSecretsOfImage(t *testing.T) {
 func TestProtectionWithoutEffect(t *testing.T) {
 	for setting, want := range map[string]string{
 		"listener.name.clinets.ssl.client.auth=requested":  "no listener is called clinets",
-		"listener.name.plaintext.ssl.client.auth=required": "has no TLS",
+		"listener.name.plaintext.ssl.client.auth=required": "does not use TLS",
 		"ssl.client.auth=required":                         "set listener.name.clients.ssl.client.auth",
 		"listener.name.clients.ssl.client.auth=required":   "",
 		"listener.name.elsewhere.ssl.client.auth=required": "",

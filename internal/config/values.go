@@ -81,7 +81,7 @@ func (v *values) Duration(name string) time.Duration {
 	case "h":
 		return saturate(n, time.Hour)
 	}
-	panic("config: " + name + " is no time")
+	panic("config: " + name + " is not a duration")
 }
 
 func saturate(n int64, unit time.Duration) time.Duration {

@@ -76,7 +76,7 @@ func TestChangeTopic(t *testing.T) {
 	if preview.Answer.Text != "Reset retention.ms of topic hello to its default." || preview.Command != "ottla config unset topic hello retention.ms" {
 		t.Errorf("%+v", preview)
 	}
-	refused(t, url+"topics/hello/configs", `{"configs":{"retention.ms":"soon"}}`, http.StatusBadRequest, "is no time")
+	refused(t, url+"topics/hello/configs", `{"configs":{"retention.ms":"soon"}}`, http.StatusBadRequest, "is not a duration")
 	refused(t, url+"topics/hello/configs", `{"configs":{"retention.mss":"1"}}`, http.StatusConflict, "did you mean retention.ms?")
 
 	preview, _ = made[cluster.Record](t, url+"topics/hello/records?dry_run", `{"key":"it's","value":"x","partition":3}`)
