@@ -20,13 +20,15 @@ release: ## dist/: binaries, an image and the chart, of the commit that is check
 
 test: ## everything that needs only Go
 	go test ./...
+	go -C test/e2e test ./...
 
 race: ## the same with the race detector
 	go test -race -timeout 1h ./...
+	go -C test/e2e test -race ./...
 
 lint: cross ## vet also sees the tests that are run by hand, or nobody would notice that they no longer compile
 	go vet -tags browser,chaos,conformance,interop,kubernetes,pipelines,prometheus,release,upgrade ./...
-	go tool staticcheck ./...
+	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
 # Nobody runs these binaries, so they are compiled without optimization, which is faster. vet has
 # the same flags, and reuses that work. It skips packages whose files are the same as on Linux.
@@ -43,7 +45,7 @@ upgrade: ## a cluster of the last release, built from the history of git, goes t
 	go test -count=1 -tags upgrade -timeout 12m -v -run 'TestRollingUpgrade|TestJournalAfterDowngrade' ./test/acceptance
 
 browser: ## the console in Chromium: axe-core inspects every page and form, narrow and wide, light and dark; the keyboard alone changes things; a broker stops; 10,000 records a second. PICTURES=folder keeps what it looks like
-	go test -count=1 -tags browser -timeout 30m -v -run TestBrowser ./internal/console $(if $(PICTURES),-screenshots $(abspath $(PICTURES)))
+	go -C test/e2e test -count=1 -tags browser -timeout 30m -v ./browser $(if $(PICTURES),-screenshots $(abspath $(PICTURES)))
 
 alerts: ## Prometheus evaluates what `ottla generate` prints for it: each alert fires when it should, and none at a rolling restart
 	go test -count=1 -tags prometheus ./internal/observe/alerts
@@ -56,11 +58,11 @@ kubernetes: manifests ## the chart on a real control plane, under load: updated,
 	go test -count=1 -tags kubernetes -run TestCluster -timeout 2h -v ./deploy
 
 interop: ## Java, Python, Node and kcat against the built binary; a directory handed to Apache and back; a cluster likewise, while clients go on
-	go test -count=1 -tags interop -timeout 30m -v ./test/e2e/interop
+	go -C test/e2e test -count=1 -tags interop -timeout 30m -v ./interop
 	go test -count=1 -tags chaos -timeout 30m -v -run TestMigration ./test/chaos
 
 pipelines: ## Flink, Debezium, Canal and OpenSearch, each killed on the way, as is the broker; some minutes. AGAINST=apache runs them on Apache Kafka
-	go test -count=1 -tags 'interop pipelines' -timeout 30m -run 'TestFlink|TestDebezium|TestCanal|TestSearch' -v ./test/e2e/interop
+	go -C test/e2e test -count=1 -tags 'interop pipelines' -timeout 30m -run 'TestFlink|TestDebezium|TestCanal|TestSearch' -v ./interop
 
 conformance: ## suites that others wrote; test/conformance/expected.tsv says what must pass. Some 10 minutes; without the longest test, SHORT=-short, 5. Against clusters of three: NODES=3
 	go test -count=1 -tags conformance -timeout 1h -parallel 4 -v $(SHORT) ./test/conformance -nodes $(or $(NODES),1)

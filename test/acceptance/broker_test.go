@@ -2,7 +2,7 @@
 // groups, its starts and stops, and how it takes bad input. It is made of tests only.
 //
 // Most tests speak over a bare TCP connection, a [wire], because client libraries refuse to send
-// bad requests. Others use franz-go, sarama and kafka-go.
+// bad requests. Others use franz-go. The tests with other libraries are in test/e2e.
 //
 // The tests that call underTest can also run against Apache Kafka 4.4. That shows that the tests
 // themselves are right. Start one fresh node that is broker and controller, with node.id 1,

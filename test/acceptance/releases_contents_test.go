@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"ottla/internal/queue/state"
+	"ottla/test/sample"
 )
 
 // This file has the write and check functions of dataContents.
@@ -41,7 +42,7 @@ func (n *dataNode) create(t *testing.T, topic string, settings ...string) *wire 
 }
 
 // hour returns the timestamp of the record at an offset that produceHourly wrote, in ms.
-func hour(offset int) int64 { return recordTime(0).Add(time.Duration(offset) * time.Hour).UnixMilli() }
+func hour(offset int) int64 { return sample.Time(0).Add(time.Duration(offset) * time.Hour).UnixMilli() }
 
 // produceHourly writes records, as key=value, whose timestamps are an hour apart. With a shorter
 // segment.ms each begins a segment. A key alone is a tombstone.
@@ -102,19 +103,19 @@ func offsetsAt(w *wire, topic string, timestamps ...int64) string {
 }
 
 func writeCodecs(t *testing.T, n *dataNode) {
-	for _, codec := range clients[0].codecs {
+	for _, codec := range sample.Codecs {
 		topic := newTopic(codec)
-		topic.NumPartitions = clientPartitions
+		topic.NumPartitions = sample.Partitions
 		dial(t, n.address).createTopics(topic)
-		franzProduce(t, n.address, codec, codec)
+		sample.Produce(t, n.address, codec, codec)
 	}
 }
 
 func checkCodecs(t *testing.T, n *dataNode) {
-	for _, codec := range clients[0].codecs {
-		for p := range int32(clientPartitions) {
-			if got, want := franzConsume(t, n.address, codec, p), expectedRecords(p); !slices.Equal(got, want) {
-				t.Errorf("%s, partition %d: %d records, first differing: %s", codec, p, len(got), firstDifference(got, want))
+	for _, codec := range sample.Codecs {
+		for p := range int32(sample.Partitions) {
+			if diff := sample.Diff(p, sample.Consume(t, n.address, codec, p)); diff != "" {
+				t.Errorf("%s, partition %d: %s", codec, p, diff)
 			}
 		}
 	}

@@ -97,6 +97,7 @@ var mayImport = map[string][]string{
 	"cmd/ottla":                            {"internal/cli"},
 	// What measures and tests the product from outside imports none of it, nor do the generators.
 	"tools/docgen":                {},
+	"test/sample":                 {},
 	"test/testenv":                {},
 	"test/testenv/kafka":          {"test/testenv"},
 	"test/mutants":                {},

@@ -1,6 +1,6 @@
 //go:build browser
 
-package console_test
+package browser
 
 import (
 	"strings"
@@ -10,25 +10,25 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	cluster "ottla/internal/admin" // whose name the function ask has
+	"ottla/internal/admin"
 )
 
 // TestBrowserAccess makes a user, allows her something, finds that by the topic, limits her, and
 // takes all back, without a mouse.
 func TestBrowserAccess(t *testing.T) {
-	b, withPassword := startClosed(t)
+	b, withPassword := startSecured(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	var acls []cluster.ACL
+	var acls []admin.ACL
 	for _, words := range []string{"ALLOW bob READ TOPIC orders LITERAL *", "ALLOW bob DESCRIBE TOPIC orders LITERAL *", "ALLOW bob READ GROUP billing LITERAL *", "ALLOW logger WRITE TOPIC logs. PREFIXED *",
 		"DENY * ALL TOPIC salaries LITERAL 10.0.0.0/8", "ALLOW CN=etl.example.com,OU=data,O=Example ALL TOPIC * LITERAL *"} {
 		w := strings.Fields(words)
-		acls = append(acls, cluster.ACL{Permission: w[0], Principal: "User:" + w[1], Operation: w[2], Type: w[3], Resource: w[4], Pattern: w[5], Host: w[6]})
+		acls = append(acls, admin.ACL{Permission: w[0], Principal: "User:" + w[1], Operation: w[2], Type: w[3], Resource: w[4], Pattern: w[5], Host: w[6]})
 	}
-	if _, err := cluster.New(client, cluster.Wait).CreateACLs(t.Context(), acls); err != nil {
+	if _, err := admin.New(client, admin.Wait).CreateACLs(t.Context(), acls); err != nil {
 		t.Fatal(err)
 	}
 	url := b.ConsoleURL()

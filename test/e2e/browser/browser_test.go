@@ -1,6 +1,6 @@
 //go:build browser
 
-package console_test
+package browser
 
 import (
 	"cmp"

@@ -1,55 +1,58 @@
-package acceptance
+// Package clients tests an embedded broker with the Go client libraries franz-go, sarama and
+// kafka-go. It needs only Go, and `make test` runs it. The package is made of tests only.
+package clients
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/IBM/sarama"
 	kafka "github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/compress"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-)
-
-// Three client libraries write the same records, each with each of its codecs. Each library then
-// reads what the others wrote.
-
-const (
-	clientRecords    = 200
-	clientPartitions = 2
+	"ottla/test/sample"
 )
 
 // A client is a client library under test.
 type client struct {
 	name    string
-	codecs  []string
 	produce func(t *testing.T, addr, topic, codec string)
 	consume func(t *testing.T, addr, topic string, partition int32) []string
 }
 
 var clients = []client{
-	{"franz-go", []string{"none", "gzip", "snappy", "lz4", "zstd"}, franzProduce, franzConsume},
-	{"sarama", []string{"none", "gzip", "snappy", "lz4", "zstd"}, saramaProduce, saramaConsume},
-	{"kafka-go", []string{"none", "gzip", "snappy", "lz4", "zstd"}, kafkaGoProduce, kafkaGoConsume},
+	{"franz-go", sample.Produce, sample.Consume},
+	{"sarama", saramaProduce, saramaConsume},
+	{"kafka-go", kafkaGoProduce, kafkaGoConsume},
 }
 
+// TestClients writes the same records with each library and each codec. Each library then reads
+// what the others wrote.
 func TestClients(t *testing.T) {
-	b := start(t, ottla.Config{})
+	b, err := ottla.Start(t.Context(), ottla.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := b.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	for _, writer := range clients {
-		for _, codec := range writer.codecs {
+		for _, codec := range sample.Codecs {
 			t.Run(writer.name+"/"+codec, func(t *testing.T) {
 				t.Parallel() // they mostly wait
 				topic := writer.name + "-" + codec
-				createTopic(t, b, topic, clientPartitions)
+				createTopic(t, b.Addr(), topic)
 				writer.produce(t, b.Addr(), topic, codec)
 				for _, reader := range clients {
-					for p := range int32(clientPartitions) {
-						if got, want := reader.consume(t, b.Addr(), topic, p), expectedRecords(p); !slices.Equal(got, want) {
-							t.Errorf("%s read of partition %d: %d records, first differing: %s", reader.name, p, len(got), firstDifference(got, want))
+					for p := range int32(sample.Partitions) {
+						if diff := sample.Diff(p, reader.consume(t, b.Addr(), topic, p)); diff != "" {
+							t.Errorf("%s, partition %d: %s", reader.name, p, diff)
 						}
 					}
 				}
@@ -58,73 +61,16 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// Record i goes to partition i mod clientPartitions.
-func recordKey(i int) []byte { return fmt.Appendf(nil, "key-%d", i) }
-
-func recordValue(i int) []byte { return fmt.Appendf(nil, "value-%d", i) }
-
-func recordTime(i int) time.Time {
-	return time.UnixMilli(1_700_000_000_000 + int64(i))
-}
-
-func expectedRecords(partition int32) []string {
-	var lines []string
-	for i := int(partition); i < clientRecords; i += clientPartitions {
-		lines = append(lines, recordLine(int64(len(lines)), recordTime(i), recordKey(i), recordValue(i), "h", recordKey(i)))
-	}
-	return lines
-}
-
-func recordLine(offset int64, at time.Time, key, value []byte, header string, headerValue []byte) string {
-	return fmt.Sprintf("%d %d %s %s %s=%s", offset, at.UnixMilli(), key, value, header, headerValue)
-}
-
-func firstDifference(got, want []string) string {
-	for i := range min(len(got), len(want)) {
-		if got[i] != want[i] {
-			return fmt.Sprintf("got %q, want %q", got[i], want[i])
-		}
-	}
-	return fmt.Sprintf("got %d, want %d", len(got), len(want))
-}
-
-func franzProduce(t *testing.T, addr, topic, codec string) {
-	codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
-		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codecs[codec]))
+func createTopic(t *testing.T, addr, topic string) {
+	t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	var records []*kgo.Record
-	for i := range clientRecords {
-		records = append(records, &kgo.Record{Topic: topic, Partition: int32(i % clientPartitions), Timestamp: recordTime(i),
-			Key: recordKey(i), Value: recordValue(i), Headers: []kgo.RecordHeader{{Key: "h", Value: recordKey(i)}}})
+	if r, err := kadm.NewClient(cl).CreateTopic(t.Context(), sample.Partitions, 1, nil, topic); err != nil || r.Err != nil {
+		t.Fatal(err, r.Err)
 	}
-	if err := cl.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func franzConsume(t *testing.T, addr, topic string, partition int32) []string {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	var lines []string
-	for len(lines) < clientRecords/clientPartitions {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			t.Fatalf("after %d records: %v", len(lines), err)
-		}
-		fetches.EachRecord(func(r *kgo.Record) {
-			lines = append(lines, recordLine(r.Offset, r.Timestamp, r.Key, r.Value, r.Headers[0].Key, r.Headers[0].Value))
-		})
-	}
-	return lines
 }
 
 func saramaProduce(t *testing.T, addr, topic, codec string) {
@@ -142,10 +88,10 @@ func saramaProduce(t *testing.T, addr, topic, codec string) {
 	}
 	defer producer.Close()
 	var messages []*sarama.ProducerMessage
-	for i := range clientRecords {
-		messages = append(messages, &sarama.ProducerMessage{Topic: topic, Partition: int32(i % clientPartitions), Timestamp: recordTime(i),
-			Key: sarama.ByteEncoder(recordKey(i)), Value: sarama.ByteEncoder(recordValue(i)),
-			Headers: []sarama.RecordHeader{{Key: []byte("h"), Value: recordKey(i)}}})
+	for i := range sample.Records {
+		messages = append(messages, &sarama.ProducerMessage{Topic: topic, Partition: int32(i % sample.Partitions), Timestamp: sample.Time(i),
+			Key: sarama.ByteEncoder(sample.Key(i)), Value: sarama.ByteEncoder(sample.Value(i)),
+			Headers: []sarama.RecordHeader{{Key: []byte("h"), Value: sample.Key(i)}}})
 	}
 	if err := producer.SendMessages(messages); err != nil {
 		t.Fatal(err)
@@ -167,10 +113,10 @@ func saramaConsume(t *testing.T, addr, topic string, partition int32) []string {
 	}
 	defer part.Close()
 	var lines []string
-	for len(lines) < clientRecords/clientPartitions {
+	for len(lines) < sample.Records/sample.Partitions {
 		select {
 		case m := <-part.Messages():
-			lines = append(lines, recordLine(m.Offset, m.Timestamp, m.Key, m.Value, string(m.Headers[0].Key), m.Headers[0].Value))
+			lines = append(lines, sample.Line(m.Offset, m.Timestamp, m.Key, m.Value, string(m.Headers[0].Key), m.Headers[0].Value))
 		case <-time.After(20 * time.Second):
 			t.Fatalf("waited 20 s after %d records", len(lines))
 		}
@@ -187,9 +133,9 @@ func kafkaGoProduce(t *testing.T, addr, topic, codec string) {
 		Balancer: kafka.BalancerFunc(func(m kafka.Message, partitions ...int) int { return m.WriterData.(int) })}
 	defer w.Close()
 	var messages []kafka.Message
-	for i := range clientRecords {
-		messages = append(messages, kafka.Message{Time: recordTime(i), Key: recordKey(i), Value: recordValue(i), WriterData: i % clientPartitions,
-			Headers: []kafka.Header{{Key: "h", Value: recordKey(i)}}})
+	for i := range sample.Records {
+		messages = append(messages, kafka.Message{Time: sample.Time(i), Key: sample.Key(i), Value: sample.Value(i), WriterData: i % sample.Partitions,
+			Headers: []kafka.Header{{Key: "h", Value: sample.Key(i)}}})
 	}
 	if err := w.WriteMessages(t.Context(), messages...); err != nil {
 		t.Fatal(err)
@@ -202,12 +148,12 @@ func kafkaGoConsume(t *testing.T, addr, topic string, partition int32) []string 
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	var lines []string
-	for len(lines) < clientRecords/clientPartitions {
+	for len(lines) < sample.Records/sample.Partitions {
 		m, err := r.ReadMessage(ctx)
 		if err != nil {
 			t.Fatalf("after %d records: %v", len(lines), err)
 		}
-		lines = append(lines, recordLine(m.Offset, m.Time, m.Key, m.Value, m.Headers[0].Key, m.Headers[0].Value))
+		lines = append(lines, sample.Line(m.Offset, m.Time, m.Key, m.Value, m.Headers[0].Key, m.Headers[0].Value))
 	}
 	return lines
 }

@@ -45,7 +45,9 @@ func TestMain(m *testing.M) {
 // install builds ottla into the folder scratch, and installs the clients of others.
 func install(ctx context.Context, scratch string) (err error) {
 	ottla = filepath.Join(scratch, "ottla")
-	if err := testenv.Run(exec.CommandContext(ctx, "go", "build", "-o", ottla, "ottla/cmd/ottla")); err != nil {
+	build := exec.CommandContext(ctx, "go", "build", "-o", ottla, "./cmd/ottla")
+	build.Dir = filepath.Join("..", "..", "..") // the main module, whose go.mod selects the versions
+	if err := testenv.Run(build); err != nil {
 		return err
 	}
 	if err := testenv.Debian(ctx, "kcat", "nodejs", "npm", "python3-venv", "strace"); err != nil {
