@@ -33,51 +33,52 @@ type resourceKey struct {
 // alterConfigs replaces all settings of each resource. Source:
 // ConfigurationControlManager.legacyAlterConfigs.
 func (t *turn) alterConfigs(req *kmsg.AlterConfigsRequest) answer {
-	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
-	resp.Resources = []kmsg.AlterConfigsResponseResource{}
-	dry := t.dryIf(req.ValidateOnly)
-	times := map[resourceKey]int{}
-	for i := range req.Resources {
-		times[resourceKey{req.Resources[i].ResourceType, req.Resources[i].ResourceName}]++
-	}
-	for i := range req.Resources {
-		r := &req.Resources[i]
-		key := resourceKey{r.ResourceType, r.ResourceName}
-		err := onlyOnce(times[key])
-		if err == nil {
-			err = dry.replaceConfig(key, r.Configs)
-		}
-		rr := kmsg.NewAlterConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
-		rr.ErrorCode, rr.ErrorMessage = codeOf(err)
-		resp.Resources = append(resp.Resources, rr)
-	}
+	resp, dry := req.ResponseKind().(*kmsg.AlterConfigsResponse), t.dryIf(req.ValidateOnly)
+	resp.Resources = alterEach[kmsg.AlterConfigsResponseResource](len(req.Resources),
+		func(i int) resourceKey {
+			return resourceKey{req.Resources[i].ResourceType, req.Resources[i].ResourceName}
+		},
+		func(i int, key resourceKey) error { return dry.replaceConfig(key, req.Resources[i].Configs) })
 	return reply(resp)
 }
 
 // incrementalAlterConfigs changes single keys of each resource.
 // Source: ConfigurationControlManager.incrementalAlterConfigs.
 func (t *turn) incrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsRequest) answer {
-	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
-	resp.Resources = []kmsg.IncrementalAlterConfigsResponseResource{}
-	dry := t.dryIf(req.ValidateOnly)
+	resp, dry := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse), t.dryIf(req.ValidateOnly)
+	resp.Resources = alterEach[kmsg.IncrementalAlterConfigsResponseResource](len(req.Resources),
+		func(i int) resourceKey {
+			return resourceKey{req.Resources[i].ResourceType, req.Resources[i].ResourceName}
+		},
+		func(i int, key resourceKey) error { return dry.changeConfig(key, req.Resources[i].Configs) })
+	return reply(resp)
+}
+
+// An alterResult is the result for one resource. It has the same fields in both APIs.
+type alterResult interface {
+	kmsg.AlterConfigsResponseResource | kmsg.IncrementalAlterConfigsResponseResource
+}
+
+// alterEach calls alter for each of a request's n resources, in order, and returns the results. It
+// refuses a resource that the request names more than once.
+func alterEach[R alterResult](n int, keyOf func(i int) resourceKey, alter func(i int, key resourceKey) error) []R {
 	times := map[resourceKey]int{}
-	for i := range req.Resources {
-		times[resourceKey{req.Resources[i].ResourceType, req.Resources[i].ResourceName}]++
+	for i := range n {
+		times[keyOf(i)]++
 	}
-	for i := range req.Resources {
-		r := &req.Resources[i]
-		key := resourceKey{r.ResourceType, r.ResourceName}
+	results := make([]R, n)
+	for i := range n {
+		key := keyOf(i)
 		err := onlyOnce(times[key])
 		if err == nil {
-			err = dry.changeConfig(key, r.Configs)
+			err = alter(i, key)
 		}
-		rr := kmsg.NewIncrementalAlterConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
-		rr.ErrorCode, rr.ErrorMessage = codeOf(err)
-		resp.Resources = append(resp.Resources, rr)
+		r := kmsg.NewAlterConfigsResponseResource()
+		r.ResourceType, r.ResourceName = key.kind, key.name
+		r.ErrorCode, r.ErrorMessage = codeOf(err)
+		results[i] = R(r)
 	}
-	return reply(resp)
+	return results
 }
 
 func onlyOnce(times int) error {
