@@ -55,15 +55,29 @@ func hasCode(v reflect.Value, code int16) bool {
 	return false
 }
 
-// entityErrors returns the answer if the request's answer has error codes below its top.
-// Else it returns nil.
+// entityErrors returns the response, or nil if it is kmsg's default with a top-level error code.
+// The cases here depend on the version or do not mirror the request. To add a regular API, list it
+// in regularAPIs of tools/gen/protocol.
 func entityErrors(req kmsg.Request, code int16) kmsg.Response {
-	for _, family := range []func(kmsg.Request, int16) kmsg.Response{dataErrors, adminErrors, groupErrors, shareStateErrors} {
-		if resp := family(req, code); resp != nil {
-			return resp
-		}
+	switch req := req.(type) {
+	case *kmsg.AlterReplicaLogDirsRequest:
+		return alterReplicaLogDirsErrors(req, code)
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		return alterUserErrors(req, code)
+	case *kmsg.DeleteTopicsRequest:
+		return deleteTopicsErrors(req, code)
+	case *DescribeLagRequest:
+		return describeLagErrors(req, code)
+	case *kmsg.DescribeLogDirsRequest:
+		return describeLogDirsErrors(req, code)
+	case *kmsg.FetchRequest:
+		return fetchErrors(req, code)
+	case *kmsg.MetadataRequest:
+		return metadataErrors(req, code)
+	case *kmsg.OffsetFetchRequest:
+		return offsetFetchErrors(req, code)
 	}
-	return nil
+	return regularErrors(req, code)
 }
 
 // each applies answer to each element of in. The result is not nil.
@@ -73,104 +87,6 @@ func each[T, U any](in []T, answer func(*T) U) []U {
 		out[i] = answer(&in[i])
 	}
 	return out
-}
-
-// dataErrors answers requests of producers, consumers and replicas.
-func dataErrors(req kmsg.Request, code int16) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.ProduceRequest:
-		resp := kmsg.NewPtrProduceResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.ProduceRequestTopic) kmsg.ProduceResponseTopic {
-			rt := kmsg.NewProduceResponseTopic()
-			rt.Topic, rt.TopicID = t.Topic, t.TopicID
-			rt.Partitions = each(t.Partitions, func(p *kmsg.ProduceRequestTopicPartition) kmsg.ProduceResponseTopicPartition {
-				rp := kmsg.NewProduceResponseTopicPartition()
-				rp.Partition, rp.ErrorCode, rp.BaseOffset = p.Partition, code, -1
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.FetchRequest:
-		return fetchErrors(req, code)
-	case *DescribeLagRequest:
-		return describeLagErrors(req, code)
-	case *kmsg.ListOffsetsRequest:
-		resp := kmsg.NewPtrListOffsetsResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.ListOffsetsRequestTopic) kmsg.ListOffsetsResponseTopic {
-			rt := kmsg.NewListOffsetsResponseTopic()
-			rt.Topic = t.Topic
-			rt.Partitions = each(t.Partitions, func(p *kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsResponseTopicPartition {
-				rp := kmsg.NewListOffsetsResponseTopicPartition()
-				rp.Partition, rp.ErrorCode, rp.Offset, rp.Timestamp = p.Partition, code, -1, -1
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.MetadataRequest:
-		resp := kmsg.NewPtrMetadataResponse()
-		resp.ControllerID = -1
-		resp.Brokers = []kmsg.MetadataResponseBroker{}
-		resp.Topics = each(req.Topics, func(t *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
-			rt := kmsg.NewMetadataResponseTopic()
-			rt.Topic, rt.TopicID, rt.ErrorCode = t.Topic, t.TopicID, code
-			if rt.Topic == nil && req.Version < 12 { // not nullable before
-				rt.Topic = kmsg.StringPtr("")
-			}
-			return rt
-		})
-		return resp
-	case *kmsg.OffsetForLeaderEpochRequest:
-		resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.OffsetForLeaderEpochRequestTopic) kmsg.OffsetForLeaderEpochResponseTopic {
-			rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
-			rt.Topic = t.Topic
-			rt.Partitions = each(t.Partitions, func(p *kmsg.OffsetForLeaderEpochRequestTopicPartition) kmsg.OffsetForLeaderEpochResponseTopicPartition {
-				rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-				rp.Partition, rp.ErrorCode, rp.LeaderEpoch, rp.EndOffset = p.Partition, code, -1, -1
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.InitProducerIDRequest:
-		resp := kmsg.NewPtrInitProducerIDResponse()
-		resp.ProducerID, resp.ProducerEpoch = -1, -1
-		return resp
-	case *kmsg.AddPartitionsToTxnRequest:
-		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.AddPartitionsToTxnRequestTopic) kmsg.AddPartitionsToTxnResponseTopic {
-			rt := kmsg.NewAddPartitionsToTxnResponseTopic()
-			rt.Topic = t.Topic
-			rt.Partitions = each(t.Partitions, func(p *int32) kmsg.AddPartitionsToTxnResponseTopicPartition {
-				rp := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = *p, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.WriteTxnMarkersRequest:
-		resp := kmsg.NewPtrWriteTxnMarkersResponse()
-		resp.Markers = each(req.Markers, func(m *kmsg.WriteTxnMarkersRequestMarker) kmsg.WriteTxnMarkersResponseMarker {
-			rm := kmsg.NewWriteTxnMarkersResponseMarker()
-			rm.ProducerID = m.ProducerID
-			rm.Topics = each(m.Topics, func(t *kmsg.WriteTxnMarkersRequestMarkerTopic) kmsg.WriteTxnMarkersResponseMarkerTopic {
-				rt := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
-				rt.Topic = t.Topic
-				rt.Partitions = each(t.Partitions, func(p *int32) kmsg.WriteTxnMarkersResponseMarkerTopicPartition {
-					rp := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
-					rp.Partition, rp.ErrorCode = *p, code
-					return rp
-				})
-				return rt
-			})
-			return rm
-		})
-		return resp
-	}
-	return nil
 }
 
 // fetchErrors also fills the partitions below version 13. From there on, with topic ids, clients
@@ -195,178 +111,49 @@ func fetchErrors(req *kmsg.FetchRequest, code int16) kmsg.Response {
 	return resp
 }
 
-// adminErrors answers requests of admin clients about topics, configurations,
-// ACLs, quotas and users.
-func adminErrors(req kmsg.Request, code int16) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.CreateTopicsRequest:
-		resp := kmsg.NewPtrCreateTopicsResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
-			rt := kmsg.NewCreateTopicsResponseTopic()
-			rt.Topic, rt.ErrorCode = t.Topic, code
-			// null crashes Apache's admin client
-			rt.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
-			return rt
-		})
-		return resp
-	case *kmsg.DeleteTopicsRequest:
-		return deleteTopicsErrors(req, code)
-	case *kmsg.DeleteRecordsRequest:
-		resp := kmsg.NewPtrDeleteRecordsResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.DeleteRecordsRequestTopic) kmsg.DeleteRecordsResponseTopic {
-			rt := kmsg.NewDeleteRecordsResponseTopic()
-			rt.Topic = t.Topic
-			rt.Partitions = each(t.Partitions, func(p *kmsg.DeleteRecordsRequestTopicPartition) kmsg.DeleteRecordsResponseTopicPartition {
-				rp := kmsg.NewDeleteRecordsResponseTopicPartition()
-				rp.Partition, rp.ErrorCode, rp.LowWatermark = p.Partition, code, -1
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.CreatePartitionsRequest:
-		resp := kmsg.NewPtrCreatePartitionsResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.CreatePartitionsRequestTopic) kmsg.CreatePartitionsResponseTopic {
-			rt := kmsg.NewCreatePartitionsResponseTopic()
-			rt.Topic, rt.ErrorCode = t.Topic, code
-			return rt
-		})
-		return resp
-	case *kmsg.DescribeConfigsRequest:
-		resp := kmsg.NewPtrDescribeConfigsResponse()
-		resp.Resources = each(req.Resources, func(r *kmsg.DescribeConfigsRequestResource) kmsg.DescribeConfigsResponseResource {
-			rr := kmsg.NewDescribeConfigsResponseResource()
-			rr.ResourceType, rr.ResourceName, rr.ErrorCode = r.ResourceType, r.ResourceName, code
-			return rr
-		})
-		return resp
-	case *kmsg.AlterConfigsRequest:
-		resp := kmsg.NewPtrAlterConfigsResponse()
-		resp.Resources = each(req.Resources, func(r *kmsg.AlterConfigsRequestResource) kmsg.AlterConfigsResponseResource {
-			rr := kmsg.NewAlterConfigsResponseResource()
-			rr.ResourceType, rr.ResourceName, rr.ErrorCode = r.ResourceType, r.ResourceName, code
-			return rr
-		})
-		return resp
-	case *kmsg.IncrementalAlterConfigsRequest:
-		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
-		resp.Resources = each(req.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) kmsg.IncrementalAlterConfigsResponseResource {
-			rr := kmsg.NewIncrementalAlterConfigsResponseResource()
-			rr.ResourceType, rr.ResourceName, rr.ErrorCode = r.ResourceType, r.ResourceName, code
-			return rr
-		})
-		return resp
-	case *kmsg.AlterReplicaLogDirsRequest:
-		resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-		for _, d := range req.Dirs {
-			for _, t := range d.Topics {
-				rt := kmsg.NewAlterReplicaLogDirsResponseTopic()
-				rt.Topic = t.Topic
-				rt.Partitions = each(t.Partitions, func(p *int32) kmsg.AlterReplicaLogDirsResponseTopicPartition {
-					rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-					rp.Partition, rp.ErrorCode = *p, code
-					return rp
-				})
-				resp.Topics = append(resp.Topics, rt)
-			}
+// metadataErrors has the code at each topic, and names no broker.
+func metadataErrors(req *kmsg.MetadataRequest, code int16) kmsg.Response {
+	resp := kmsg.NewPtrMetadataResponse()
+	resp.ControllerID = -1
+	resp.Brokers = []kmsg.MetadataResponseBroker{}
+	resp.Topics = each(req.Topics, func(t *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+		rt := kmsg.NewMetadataResponseTopic()
+		rt.Topic, rt.TopicID, rt.ErrorCode = t.Topic, t.TopicID, code
+		if rt.Topic == nil && req.Version < 12 { // not nullable before
+			rt.Topic = kmsg.StringPtr("")
 		}
-		return resp
-	case *kmsg.DescribeLogDirsRequest:
-		resp := kmsg.NewPtrDescribeLogDirsResponse()
-		if req.Version < 3 { // which has no code at the top
-			dir := kmsg.NewDescribeLogDirsResponseDir()
-			dir.ErrorCode = code
-			resp.Dirs = append(resp.Dirs, dir)
-		}
-		return resp
-	case *kmsg.ElectLeadersRequest:
-		resp := kmsg.NewPtrElectLeadersResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.ElectLeadersRequestTopic) kmsg.ElectLeadersResponseTopic {
-			rt := kmsg.NewElectLeadersResponseTopic()
+		return rt
+	})
+	return resp
+}
+
+// alterReplicaLogDirsErrors lists the topics of all directories in one list.
+func alterReplicaLogDirsErrors(req *kmsg.AlterReplicaLogDirsRequest, code int16) kmsg.Response {
+	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+	for _, d := range req.Dirs {
+		for _, t := range d.Topics {
+			rt := kmsg.NewAlterReplicaLogDirsResponseTopic()
 			rt.Topic = t.Topic
-			rt.Partitions = each(t.Partitions, func(p *int32) kmsg.ElectLeadersResponseTopicPartition {
-				rp := kmsg.NewElectLeadersResponseTopicPartition()
+			rt.Partitions = each(t.Partitions, func(p *int32) kmsg.AlterReplicaLogDirsResponseTopicPartition {
+				rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				rp.Partition, rp.ErrorCode = *p, code
 				return rp
 			})
-			return rt
-		})
-		return resp
-	case *kmsg.AlterPartitionAssignmentsRequest:
-		resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.AlterPartitionAssignmentsRequestTopic) kmsg.AlterPartitionAssignmentsResponseTopic {
-			rt := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-			rt.Topic = t.Topic
-			rt.Partitions = each(t.Partitions, func(p *kmsg.AlterPartitionAssignmentsRequestTopicPartition) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
-				rp := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.DescribeProducersRequest:
-		resp := kmsg.NewPtrDescribeProducersResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.DescribeProducersRequestTopic) kmsg.DescribeProducersResponseTopic {
-			rt := kmsg.NewDescribeProducersResponseTopic()
-			rt.Topic = t.Topic
-			rt.Partitions = each(t.Partitions, func(p *int32) kmsg.DescribeProducersResponseTopicPartition {
-				rp := kmsg.NewDescribeProducersResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = *p, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.DescribeTopicPartitionsRequest:
-		resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.DescribeTopicPartitionsRequestTopic) kmsg.DescribeTopicPartitionsResponseTopic {
-			rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-			rt.Topic, rt.ErrorCode = kmsg.StringPtr(t.Topic), code
-			return rt
-		})
-		return resp
-	case *kmsg.CreateACLsRequest:
-		resp := kmsg.NewPtrCreateACLsResponse()
-		resp.Results = each(req.Creations, func(*kmsg.CreateACLsRequestCreation) kmsg.CreateACLsResponseResult {
-			r := kmsg.NewCreateACLsResponseResult()
-			r.ErrorCode = code
-			return r
-		})
-		return resp
-	case *kmsg.DeleteACLsRequest:
-		resp := kmsg.NewPtrDeleteACLsResponse()
-		resp.Results = each(req.Filters, func(*kmsg.DeleteACLsRequestFilter) kmsg.DeleteACLsResponseResult {
-			r := kmsg.NewDeleteACLsResponseResult()
-			r.ErrorCode = code
-			return r
-		})
-		return resp
-	case *kmsg.AlterClientQuotasRequest:
-		resp := kmsg.NewPtrAlterClientQuotasResponse()
-		resp.Entries = each(req.Entries, func(e *kmsg.AlterClientQuotasRequestEntry) kmsg.AlterClientQuotasResponseEntry {
-			re := kmsg.NewAlterClientQuotasResponseEntry()
-			re.ErrorCode = code
-			re.Entity = each(e.Entity, func(n *kmsg.AlterClientQuotasRequestEntryEntity) kmsg.AlterClientQuotasResponseEntryEntity {
-				rn := kmsg.NewAlterClientQuotasResponseEntryEntity()
-				rn.Type, rn.Name = n.Type, n.Name
-				return rn
-			})
-			return re
-		})
-		return resp
-	case *kmsg.AlterUserSCRAMCredentialsRequest:
-		return alterUserErrors(req, code)
-	case *kmsg.DescribeTransactionsRequest:
-		resp := kmsg.NewPtrDescribeTransactionsResponse()
-		resp.TransactionStates = each(req.TransactionalIDs, func(id *string) kmsg.DescribeTransactionsResponseTransactionState {
-			s := kmsg.NewDescribeTransactionsResponseTransactionState()
-			s.TransactionalID, s.ErrorCode = *id, code
-			return s
-		})
-		return resp
+			resp.Topics = append(resp.Topics, rt)
+		}
 	}
-	return nil
+	return resp
+}
+
+// describeLogDirsErrors has the code at the top, or else at one directory without a name.
+func describeLogDirsErrors(req *kmsg.DescribeLogDirsRequest, code int16) kmsg.Response {
+	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	if req.Version < 3 { // which has no code at the top
+		dir := kmsg.NewDescribeLogDirsResponseDir()
+		dir.ErrorCode = code
+		resp.Dirs = append(resp.Dirs, dir)
+	}
+	return resp
 }
 
 // deleteTopicsErrors answers for each topic in the request: by name below version
@@ -408,98 +195,6 @@ func alterUserErrors(req *kmsg.AlterUserSCRAMCredentialsRequest, code int16) kms
 	return resp
 }
 
-// groupErrors answers requests to coordinators.
-func groupErrors(req kmsg.Request, code int16) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.FindCoordinatorRequest:
-		resp := kmsg.NewPtrFindCoordinatorResponse()
-		resp.NodeID, resp.Port = -1, -1
-		resp.Coordinators = each(req.CoordinatorKeys, func(key *string) kmsg.FindCoordinatorResponseCoordinator {
-			c := kmsg.NewFindCoordinatorResponseCoordinator()
-			c.Key, c.NodeID, c.Port, c.ErrorCode = *key, -1, -1, code
-			return c
-		})
-		return resp
-	case *kmsg.OffsetCommitRequest:
-		resp := kmsg.NewPtrOffsetCommitResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.OffsetCommitRequestTopic) kmsg.OffsetCommitResponseTopic {
-			rt := kmsg.NewOffsetCommitResponseTopic()
-			rt.Topic, rt.TopicID = t.Topic, t.TopicID
-			rt.Partitions = each(t.Partitions, func(p *kmsg.OffsetCommitRequestTopicPartition) kmsg.OffsetCommitResponseTopicPartition {
-				rp := kmsg.NewOffsetCommitResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.TxnOffsetCommitRequest:
-		resp := kmsg.NewPtrTxnOffsetCommitResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) kmsg.TxnOffsetCommitResponseTopic {
-			rt := kmsg.NewTxnOffsetCommitResponseTopic()
-			rt.Topic, rt.TopicID = t.Topic, t.TopicID
-			rt.Partitions = each(t.Partitions, func(p *kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
-				rp := kmsg.NewTxnOffsetCommitResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.OffsetFetchRequest:
-		return offsetFetchErrors(req, code)
-	case *kmsg.DescribeGroupsRequest:
-		resp := kmsg.NewPtrDescribeGroupsResponse()
-		resp.Groups = each(req.Groups, func(group *string) kmsg.DescribeGroupsResponseGroup {
-			g := kmsg.NewDescribeGroupsResponseGroup()
-			g.Group, g.ErrorCode = *group, code
-			return g
-		})
-		return resp
-	case *kmsg.DeleteGroupsRequest:
-		resp := kmsg.NewPtrDeleteGroupsResponse()
-		resp.Groups = each(req.Groups, func(group *string) kmsg.DeleteGroupsResponseGroup {
-			g := kmsg.NewDeleteGroupsResponseGroup()
-			g.Group, g.ErrorCode = *group, code
-			return g
-		})
-		return resp
-	case *kmsg.ConsumerGroupDescribeRequest:
-		resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-		resp.Groups = each(req.Groups, func(group *string) kmsg.ConsumerGroupDescribeResponseGroup {
-			g := kmsg.NewConsumerGroupDescribeResponseGroup()
-			g.Group, g.ErrorCode = *group, code
-			return g
-		})
-		return resp
-	case *kmsg.ShareGroupDescribeRequest:
-		resp := kmsg.NewPtrShareGroupDescribeResponse()
-		resp.Groups = each(req.GroupIDs, func(group *string) kmsg.ShareGroupDescribeResponseGroup {
-			g := kmsg.NewShareGroupDescribeResponseGroup()
-			g.GroupID, g.ErrorCode = *group, code
-			return g
-		})
-		return resp
-	case *kmsg.StreamsGroupDescribeRequest:
-		resp := kmsg.NewPtrStreamsGroupDescribeResponse()
-		resp.Groups = each(req.Groups, func(group *string) kmsg.StreamsGroupDescribeResponseGroup {
-			g := kmsg.NewStreamsGroupDescribeResponseGroup()
-			g.Group, g.ErrorCode = *group, code
-			return g
-		})
-		return resp
-	case *kmsg.DescribeShareGroupOffsetsRequest:
-		resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
-		resp.Groups = each(req.Groups, func(group *kmsg.DescribeShareGroupOffsetsRequestGroup) kmsg.DescribeShareGroupOffsetsResponseGroup {
-			g := kmsg.NewDescribeShareGroupOffsetsResponseGroup()
-			g.GroupID, g.ErrorCode = group.GroupID, code
-			return g
-		})
-		return resp
-	}
-	return nil
-}
-
 // offsetFetchErrors puts the code at the partitions up to version 7. Versions 2 to 7 have one at
 // the top as well. From version 8 on each group has one.
 func offsetFetchErrors(req *kmsg.OffsetFetchRequest, code int16) kmsg.Response {
@@ -523,76 +218,4 @@ func offsetFetchErrors(req *kmsg.OffsetFetchRequest, code int16) kmsg.Response {
 		return rt
 	})
 	return resp
-}
-
-// shareStateErrors answers requests to the share coordinator (KIP-932).
-func shareStateErrors(req kmsg.Request, code int16) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.InitializeShareGroupStateRequest:
-		resp := kmsg.NewPtrInitializeShareGroupStateResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.InitializeShareGroupStateRequestTopic) kmsg.InitializeShareGroupStateResponseTopic {
-			rt := kmsg.NewInitializeShareGroupStateResponseTopic()
-			rt.TopicID = t.TopicID
-			rt.Partitions = each(t.Partitions, func(p *kmsg.InitializeShareGroupStateRequestTopicPartition) kmsg.InitializeShareGroupStateResponseTopicPartition {
-				rp := kmsg.NewInitializeShareGroupStateResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.ReadShareGroupStateRequest:
-		resp := kmsg.NewPtrReadShareGroupStateResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.ReadShareGroupStateRequestTopic) kmsg.ReadShareGroupStateResponseTopic {
-			rt := kmsg.NewReadShareGroupStateResponseTopic()
-			rt.TopicID = t.TopicID
-			rt.Partitions = each(t.Partitions, func(p *kmsg.ReadShareGroupStateRequestTopicPartition) kmsg.ReadShareGroupStateResponseTopicPartition {
-				rp := kmsg.NewReadShareGroupStateResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.WriteShareGroupStateRequest:
-		resp := kmsg.NewPtrWriteShareGroupStateResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.WriteShareGroupStateRequestTopic) kmsg.WriteShareGroupStateResponseTopic {
-			rt := kmsg.NewWriteShareGroupStateResponseTopic()
-			rt.TopicID = t.TopicID
-			rt.Partitions = each(t.Partitions, func(p *kmsg.WriteShareGroupStateRequestTopicPartition) kmsg.WriteShareGroupStateResponseTopicPartition {
-				rp := kmsg.NewWriteShareGroupStateResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.DeleteShareGroupStateRequest:
-		resp := kmsg.NewPtrDeleteShareGroupStateResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.DeleteShareGroupStateRequestTopic) kmsg.DeleteShareGroupStateResponseTopic {
-			rt := kmsg.NewDeleteShareGroupStateResponseTopic()
-			rt.TopicID = t.TopicID
-			rt.Partitions = each(t.Partitions, func(p *kmsg.DeleteShareGroupStateRequestTopicPartition) kmsg.DeleteShareGroupStateResponseTopicPartition {
-				rp := kmsg.NewDeleteShareGroupStateResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	case *kmsg.ReadShareGroupStateSummaryRequest:
-		resp := kmsg.NewPtrReadShareGroupStateSummaryResponse()
-		resp.Topics = each(req.Topics, func(t *kmsg.ReadShareGroupStateSummaryRequestTopic) kmsg.ReadShareGroupStateSummaryResponseTopic {
-			rt := kmsg.NewReadShareGroupStateSummaryResponseTopic()
-			rt.TopicID = t.TopicID
-			rt.Partitions = each(t.Partitions, func(p *kmsg.ReadShareGroupStateSummaryRequestTopicPartition) kmsg.ReadShareGroupStateSummaryResponseTopicPartition {
-				rp := kmsg.NewReadShareGroupStateSummaryResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, code
-				return rp
-			})
-			return rt
-		})
-		return resp
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
-// Command gen writes schema_table.go and gate_table.go of package protocol. It takes fields, types
-// and versions from the JSON message schemas in Apache Kafka's kafka-clients jar, and the sizes of
-// structs from kmsg. Run it by go generate in internal/protocol after a new release of either.
+// Command gen writes schema_table.go, gate_table.go and error_table.go of package protocol. It
+// takes fields, types and versions from the JSON message schemas in Apache Kafka's kafka-clients
+// jar, and the Go structs from kmsg. Run it by go generate in internal/protocol after a new release
+// of either.
 package main
 
 import (
@@ -52,7 +53,10 @@ func run() error {
 	if err := writeSchemas(messages, source); err != nil {
 		return err
 	}
-	return writeGate(messages, source)
+	if err := writeGate(messages, source); err != nil {
+		return err
+	}
+	return writeErrorResponses()
 }
 
 // A message is one of Kafka's JSON files.
