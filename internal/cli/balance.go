@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/sleep"
 )
 
@@ -25,13 +25,15 @@ func (a *app) balance() *cobra.Command {
 var loadListing = listing[admin.BrokerLoad]{
 	columns: []column[admin.BrokerLoad]{
 		{title: "BROKER", right: true, cell: func(b admin.BrokerLoad) string { return number(b.ID) }},
-		{title: "IN", right: true, cell: func(b admin.BrokerLoad) string { return size(b.In) + "/s" }},
+		{title: "IN", right: true, cell: func(b admin.BrokerLoad) string { return humanize.Bytes(b.In) + "/s" }},
 		{title: "SHARE", right: true, cell: func(b admin.BrokerLoad) string { return share(b.InShare) }},
-		{title: "OUT", right: true, cell: func(b admin.BrokerLoad) string { return size(b.Out) + "/s" }},
+		{title: "OUT", right: true, cell: func(b admin.BrokerLoad) string { return humanize.Bytes(b.Out) + "/s" }},
 		{title: "SHARE", right: true, cell: func(b admin.BrokerLoad) string { return share(b.OutShare) }},
 		{title: "CPU", right: true, cell: func(b admin.BrokerLoad) string { return fmt.Sprintf("%.2f of %.3g", b.CPU, b.Cores) }},
 		{title: "SHARE", right: true, cell: func(b admin.BrokerLoad) string { return share(b.CPUShare) }},
-		{title: "DISK", right: true, cell: func(b admin.BrokerLoad) string { return fmt.Sprintf("%s of %s", size(b.DiskUsed), size(b.DiskSize)) }},
+		{title: "DISK", right: true, cell: func(b admin.BrokerLoad) string {
+			return fmt.Sprintf("%s of %s", humanize.Bytes(b.DiskUsed), humanize.Bytes(b.DiskSize))
+		}},
 		{title: "SHARE", right: true, cell: func(b admin.BrokerLoad) string { return share(b.DiskShare) }},
 	},
 	name: func(b admin.BrokerLoad) string { return number(b.ID) },
@@ -57,7 +59,7 @@ var moveColumns = []column[admin.Move]{
 	{title: "MOVES", cell: whatMoves},
 	{title: "FROM", right: true, cell: func(m admin.Move) string { return number(m.From) }},
 	{title: "TO", right: true, cell: func(m admin.Move) string { return number(m.To) }},
-	{title: "COPIES", right: true, cell: func(m admin.Move) string { return size(m.Bytes) }},
+	{title: "COPIES", right: true, cell: func(m admin.Move) string { return humanize.Bytes(m.Bytes) }},
 	{title: "WHY", cell: func(m admin.Move) string { return m.Why }},
 }
 
@@ -110,7 +112,7 @@ func (a *app) showBalance(s admin.BalanceStatus) error {
 	return a.showOne(s, s.State, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: %s\n", s.State, s.Why)
 		if s.Wanted > 0 {
-			fmt.Fprintf(w, "wanted: %s; %s\n", plenty(s.Wanted, "broker"), s.WantedWhy)
+			fmt.Fprintf(w, "wanted: %s; %s\n", humanize.Plural(s.Wanted, "broker"), s.WantedWhy)
 		}
 		loadListing.table(w, s.Brokers, false)
 		if len(s.Moving) > 0 {
@@ -149,20 +151,20 @@ func (a *app) plan(ctx context.Context, client *kgo.Client) ([]admin.Move, error
 }
 
 func (a *app) balanceRun() *cobra.Command {
-	var how moving
+	var how admin.ReassignOptions
 	var rate string
 	return a.leaf(leaf{
 		use: "run", short: "Carry out now what `balance plan` shows, also while that is paused.",
 		example: "ottla balance run\nottla balance run --throttle 50M --yes",
-		args:    cobra.NoArgs, result: []MovedPartition{},
+		args:    cobra.NoArgs, result: []admin.MovedPartition{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&rate, "throttle", "", "the most bytes per second that a broker sends and fetches for it, such as 50M")
-			f.BoolVar(&how.leave, "no-wait", false, "return at once; the brokers go on")
+			f.BoolVar(&how.NoWait, "no-wait", false, "return at once; the brokers go on")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, _ []string) error {
 			var err error
-			if how.throttle, err = parseThrottle(rate); err != nil {
+			if how.Throttle, err = parseThrottle(rate); err != nil {
 				return err
 			}
 			client, err := a.dial(ctx)
@@ -174,30 +176,11 @@ func (a *app) balanceRun() *cobra.Command {
 			if err != nil || len(plan) == 0 {
 				return errors.Join(err, movedListing.show(a, nil))
 			}
-			var moves []assignment
-			leaders := kadm.TopicsSet{}
-			for _, m := range plan {
-				moves = append(moves, assignment{topic: m.Topic, partition: m.Partition, to: m.Replicas})
-				if m.Leads {
-					leaders.Add(m.Topic, m.Partition)
-				}
-			}
-			agreed, err := a.confirm(fmt.Sprintf("move %s", plenty(len(moves), "partition")))
+			agreed, err := a.confirm(fmt.Sprintf("move %s", humanize.Plural(len(plan), "partition")))
 			if err != nil || !agreed {
 				return err
 			}
-			// The cluster may have begun its own plan while the question was open.
-			if _, unknown, err := a.ask(client).Plan(ctx); err != nil {
-				return err
-			} else if unknown != "" {
-				return fmt.Errorf("the plan does not hold any more: %s", unknown)
-			}
-			adm := kadm.NewClient(client)
-			if err := a.carryOut(ctx, adm, moves, how); err != nil || len(leaders) == 0 || how.leave {
-				return err
-			}
-			_, err = adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, leaders)
-			return admin.Failed("have the new leaders take over", err, "", "ottla partition elect does it")
+			return a.showReassigned(admin.RunBalance(ctx, a.ask(client), plan, a.withMoveNotes(how)))
 		},
 	})
 }

@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
 )
@@ -61,65 +57,6 @@ func (a *app) partitionList() *cobra.Command {
 	})
 }
 
-// An Election is the answer for one partition.
-type Election struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Result    string `json:"result" doc:"elected, not needed, or Kafka's name of what went wrong"`
-}
-
-var electionListing = listing[Election]{
-	columns: []column[Election]{
-		{title: "TOPIC", cell: func(e Election) string { return e.Topic }},
-		{title: "PARTITION", right: true, cell: func(e Election) string { return number(e.Partition) }},
-		{title: "RESULT", cell: func(e Election) string { return e.Result }},
-	},
-	name:  func(e Election) string { return fmt.Sprintf("%s-%d", e.Topic, e.Partition) },
-	empty: "no partition needed an election",
-}
-
-func (a *app) partitionElect() *cobra.Command {
-	var unclean, all bool
-	return a.leaf(leaf{
-		use: "elect [TOPIC[:PARTITION]…]", short: "Elect preferred leaders, or with --unclean any that is left.",
-		example: "ottla partition elect --all\nottla partition elect hello:0 hello:1\nottla partition elect hello:2 --unclean",
-		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []Election{},
-		flags: func(f *pflag.FlagSet) {
-			f.BoolVar(&unclean, "unclean", false, "where no replica in sync is left, elect the one whose log goes furthest; records may be lost")
-			f.BoolVar(&all, "all", false, "every partition")
-			a.changes(f)
-		},
-		run: func(ctx context.Context, args []string) error {
-			if all == (len(args) > 0) {
-				return usagef("partition elect: name partitions, or say --all")
-			}
-			set, err := parsePartitions(args)
-			if err != nil {
-				return err
-			}
-			if unclean || a.dryRun {
-				agreed, err := a.confirm("elect leaders that may lack records")
-				if err != nil || !agreed {
-					return err
-				}
-			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			adm := a.adminOf(client)
-			if err := admin.WholeTopics(ctx, adm, set); err != nil {
-				return err
-			}
-			if unclean {
-				return a.electUnclean(ctx, client, set)
-			}
-			return a.elect(ctx, adm, set, kadm.ElectPreferredReplica)
-		},
-	})
-}
-
 // parsePartitions reads arguments of the form TOPIC or TOPIC:PARTITION,…. A topic without
 // partitions stands for all of its partitions. No arguments give nil, which stands for all topics.
 func parsePartitions(args []string) (kadm.TopicsSet, error) {
@@ -142,30 +79,4 @@ func parsePartitions(args []string) (kadm.TopicsSet, error) {
 		}
 	}
 	return set, nil
-}
-
-func (a *app) elect(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, how kadm.ElectLeadersHow) error {
-	results, err := adm.ElectLeaders(ctx, how, set)
-	if err != nil {
-		return admin.Failed("elect leaders", err, "", "")
-	}
-	var rows []Election
-	var errs []error
-	for _, partitions := range results {
-		for _, r := range partitions {
-			e := Election{r.Topic, r.Partition, "elected"}
-			switch {
-			case errors.Is(r.Err, kerr.ElectionNotNeeded):
-				e.Result = "not needed"
-			case r.Err != nil:
-				e.Result = admin.ErrorName(r.Err)
-				errs = append(errs, admin.Failed(fmt.Sprintf("elect a leader of %s-%d", r.Topic, r.Partition), r.Err, r.ErrMessage, ""))
-			}
-			rows = append(rows, e)
-		}
-	}
-	slices.SortFunc(rows, func(a, b Election) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return errors.Join(append(errs, electionListing.show(a, rows))...)
 }

@@ -1,0 +1,160 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/base/humanize"
+)
+
+// cordonedLogDirs is the broker setting that keeps new replicas away (KIP-1066).
+const cordonedLogDirs = "cordoned.log.dirs"
+
+// A DrainPlan says where the replicas of a broker are to go.
+type DrainPlan struct {
+	Broker  int32
+	Moves   []Reassignment // sorted by topic and partition
+	Skipped error          // a [*DrainError] for the offline partitions that Moves lacks, or nil
+
+	running bool // only a running broker can be cordoned
+}
+
+// A DrainError reports partitions that keep a drain from finishing.
+type DrainError struct {
+	Broker       int32
+	Partitions   int      // that cannot move
+	Topics       []string // of those partitions; sorted
+	Offline      bool     // they have no leader; else all other brokers have a replica already
+	OtherBrokers int      // running brokers besides Broker; set unless Offline
+}
+
+func (e *DrainError) Error() string {
+	cause := fmt.Sprintf("without broker %d there are only %s", e.Broker, humanize.Plural(e.OtherBrokers, "broker"))
+	remedy := "start another broker first, or give them fewer replicas: ottla partition move TOPIC --to …"
+	if e.Offline {
+		cause, remedy = "there is no leader to copy from", "start their brokers, and drain again; see: ottla partition list --offline"
+	}
+	return fmt.Sprintf("drain broker %d: %s cannot move: %s; topics: %s (%s)",
+		e.Broker, humanize.Plural(e.Partitions, "partition"), cause, strings.Join(e.Topics, ", "), remedy)
+}
+
+// PlanDrain chooses another broker for each replica of broker id. It returns a [*DrainError] if
+// there are too few brokers.
+//
+// An offline partition cannot move until it has a leader again. Set includeOffline only for a drain
+// with NoWait, which leaves such moves pending in the cluster.
+func PlanDrain(ctx context.Context, c *Cluster, id int32, includeOffline bool) (DrainPlan, error) {
+	m, err := c.admin.Metadata(ctx)
+	if err != nil {
+		return DrainPlan{}, Failed("ask for metadata", err, "", "")
+	}
+	plan := DrainPlan{Broker: id, running: slices.Contains(m.Brokers.NodeIDs(), id)}
+	if plan.Moves, err = drained(id, m); err != nil {
+		return DrainPlan{}, err
+	}
+	if !includeOffline {
+		plan.Moves, plan.Skipped = withoutOffline(id, plan.Moves, m)
+	}
+	return plan, nil
+}
+
+// Drain cordons the broker, so that it gets no new replicas, and moves its replicas as [Reassign]
+// does. The error includes plan.Skipped, because the broker is not empty then.
+func Drain(ctx context.Context, c *Cluster, plan DrainPlan, opts ReassignOptions) (ReassignResult, error) {
+	if plan.running {
+		all := "*"
+		if err := altered(c.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: cordonedLogDirs, Value: &all}}, plan.Broker)); err != nil {
+			return ReassignResult{}, err
+		}
+	}
+	result, err := Reassign(ctx, c, plan.Moves, opts)
+	return result, errors.Join(err, plan.Skipped)
+}
+
+// Uncordon lets a drained broker have new replicas again. It moves no replica back.
+func Uncordon(ctx context.Context, c *Cluster, id int32) error {
+	return altered(c.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: cordonedLogDirs}}, id))
+}
+
+// drained returns where the replicas of a broker are to go. Each goes to the broker with the fewest
+// replicas of those in a rack where the partition has no other, if there is one. It keeps its place
+// among the replicas, so the leaderships are spread as well.
+func drained(id int32, m kadm.Metadata) ([]Reassignment, error) {
+	racks, replicas := map[int32]string{}, map[int32]int{}
+	for _, b := range m.Brokers {
+		if racks[b.NodeID] = fmt.Sprint(b.NodeID); b.Rack != nil {
+			racks[b.NodeID] = "rack " + *b.Rack
+		}
+	}
+	m.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		for _, b := range p.Replicas {
+			replicas[b]++
+		}
+	})
+	var moves []Reassignment
+	var stuck []Reassignment // partitions that no other broker can take
+	for _, t := range m.Topics.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			at := slices.Index(p.Replicas, id)
+			if at < 0 {
+				continue
+			}
+			used := map[string]bool{}
+			for _, b := range p.Replicas {
+				used[racks[b]] = used[racks[b]] || b != id
+			}
+			best := int32(-1)
+			for _, b := range m.Brokers.NodeIDs() {
+				if b == id || slices.Contains(p.Replicas, b) {
+					continue
+				}
+				if best < 0 || used[racks[b]] != used[racks[best]] && !used[racks[b]] || used[racks[b]] == used[racks[best]] && replicas[b] < replicas[best] {
+					best = b
+				}
+			}
+			if best < 0 {
+				stuck = append(stuck, Reassignment{Topic: p.Topic, Partition: p.Partition})
+				continue
+			}
+			replicas[best]++
+			to := slices.Clone(p.Replicas)
+			to[at] = best
+			moves = append(moves, Reassignment{p.Topic, p.Partition, p.Replicas, to})
+		}
+	}
+	if len(stuck) == 0 {
+		return moves, nil
+	}
+	others := len(slices.DeleteFunc(m.Brokers.NodeIDs(), func(b int32) bool { return b == id }))
+	return nil, &DrainError{Broker: id, Partitions: len(stuck), Topics: topicsMoved(stuck), OtherBrokers: others}
+}
+
+// withoutOffline returns the moves of partitions that have a leader, and an error that names the
+// other topics. Their new replicas would have nothing to copy from, and would hold up the rest.
+func withoutOffline(id int32, moves []Reassignment, m kadm.Metadata) ([]Reassignment, error) {
+	var online, offline []Reassignment
+	for _, move := range moves {
+		if m.Topics[move.Topic].Partitions[move.Partition].Leader < 0 {
+			offline = append(offline, move)
+		} else {
+			online = append(online, move)
+		}
+	}
+	if len(offline) == 0 {
+		return online, nil
+	}
+	return online, &DrainError{Broker: id, Partitions: len(offline), Topics: topicsMoved(offline), Offline: true}
+}
+
+// topicsMoved returns the topics of moves, which are sorted by topic.
+func topicsMoved(moves []Reassignment) (topics []string) {
+	for _, m := range moves {
+		topics = append(topics, m.Topic)
+	}
+	return slices.Compact(topics)
+}

@@ -1,0 +1,77 @@
+package admin
+
+import (
+	"context"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestBestFirst(t *testing.T) {
+	for _, test := range []struct {
+		name string
+		ends map[int32]logEnd // of the brokers that run
+		want []int32
+	}{
+		{"no replica runs", nil, nil},
+		{"the first running replica is the best", map[int32]logEnd{2: {4, 20}, 3: {4, 10}}, nil},
+		{"equal logs", map[int32]logEnd{2: {4, 10}, 3: {4, 10}}, nil},
+		{"a longer log", map[int32]logEnd{2: {4, 10}, 3: {4, 11}}, []int32{3, 1, 2}},
+		{"a newer epoch beats a longer log", map[int32]logEnd{1: {3, 99}, 2: {4, 10}}, []int32{2, 1, 3}},
+		{"an empty log", map[int32]logEnd{1: {-1, 0}, 3: {0, 1}}, []int32{3, 1, 2}},
+	} {
+		ends := map[int32]map[partition]logEnd{}
+		for id, end := range test.ends {
+			ends[id] = map[partition]logEnd{{"t", 0}: end}
+		}
+		got := bestFirst(kadm.PartitionDetail{Topic: "t", Replicas: []int32{1, 2, 3}}, ends)
+		if diff := cmp.Diff(test.want, got); diff != "" {
+			t.Errorf("%s: %s", test.name, diff)
+		}
+	}
+}
+
+// epochLogs responds to OffsetForLeaderEpoch as a follower does. It has, by partition, the end of
+// each leader epoch in the log, the oldest first.
+type epochLogs map[int32][]logEnd
+
+func (l epochLogs) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	for _, topic := range req.(*kmsg.OffsetForLeaderEpochRequest).Topics {
+		wanted := topic.Partitions[0]
+		p := kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: wanted.Partition, LeaderEpoch: -1, EndOffset: -1}
+		epochs, held := l[wanted.Partition]
+		if !held {
+			p.ErrorCode = kerr.KafkaStorageError.Code
+		}
+		if len(epochs) > 0 && wanted.LeaderEpoch <= epochs[len(epochs)-1].epoch {
+			p.LeaderEpoch, p.EndOffset = wanted.LeaderEpoch, 0
+			for _, e := range epochs {
+				if e.epoch <= wanted.LeaderEpoch {
+					p.LeaderEpoch, p.EndOffset = e.epoch, e.offset
+				}
+			}
+		}
+		resp.Topics = append(resp.Topics, kmsg.OffsetForLeaderEpochResponseTopic{
+			Topic: topic.Topic, Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{p},
+		})
+	}
+	return resp, nil
+}
+
+// TestLogEnds: the search finds the newest epoch of each log, wherever it lies, and leaves out a
+// partition with an error.
+func TestLogEnds(t *testing.T) {
+	broker := epochLogs{0: {{0, 5}}, 1: {{0, 5}, {3, 9}, {41, 12}}, 2: {{100, 7}}, 3: {}}
+	var partitions []kadm.PartitionDetail
+	for p := range int32(5) {
+		partitions = append(partitions, kadm.PartitionDetail{Topic: "t", Partition: p, LeaderEpoch: 100})
+	}
+	want := map[partition]logEnd{{"t", 0}: {0, 5}, {"t", 1}: {41, 12}, {"t", 2}: {100, 7}, {"t", 3}: {-1, 0}}
+	if diff := cmp.Diff(want, logEnds(t.Context(), broker, partitions), cmp.AllowUnexported(logEnd{})); diff != "" {
+		t.Error(diff)
+	}
+}
