@@ -1,4 +1,4 @@
-package cli
+package admin_test
 
 import (
 	"errors"
@@ -36,11 +36,11 @@ func TestVanishedAfterListing(t *testing.T) {
 	must(admin.CommittedOffsets(ctx, adm, "there", false, time.Minute)) // waits for the coordinator
 	must(nil, adm.CommitAllOffsets(ctx, "there", kadm.Offsets{"there": {0: {Topic: "there", LeaderEpoch: -1}}}))
 
-	ids := []string{"gone", "there"}
-	if rows, err := describeTxns(ctx, adm, ids, nil, ids); err != nil || len(rows) != 1 || rows[0].ID != "there" {
+	both := func([]string) ([]string, error) { return []string{"gone", "there"}, nil }
+	if rows, err := admin.Txns(ctx, cluster, admin.TxnQuery{Select: both}); err != nil || len(rows) != 1 || rows[0].ID != "there" {
 		t.Errorf("transactions: %+v, %v", rows, err)
 	}
-	if _, err := describeTxns(ctx, adm, ids, []string{"gone"}, ids); !errors.Is(err, kerr.TransactionalIDNotFound) {
+	if _, err := admin.Txns(ctx, cluster, admin.TxnQuery{Select: both, Required: []string{"gone"}}); !errors.Is(err, kerr.TransactionalIDNotFound) {
 		t.Errorf("a transactional id that was named: %v", err)
 	}
 	for _, kind := range []string{"classic", "consumer", "share", "streams"} {

@@ -1,0 +1,113 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// A HangingTxn is a transaction that is open in a partition, but unknown to every coordinator. It
+// never ends by itself, and read_committed consumers cannot read past it.
+type HangingTxn struct {
+	Topic         string    `json:"topic"`
+	Partition     int32     `json:"partition"`
+	ProducerID    int64     `json:"producer_id"`
+	ProducerEpoch int16     `json:"producer_epoch"`
+	StartOffset   int64     `json:"start_offset" doc:"its first record; consumers with read_committed get no further"`
+	LastWrite     time.Time `json:"last_write"`
+	Aborted       bool      `json:"aborted" doc:"it was aborted now"`
+
+	coordinatorEpoch int32 // of the last marker
+}
+
+// Name returns the name of the partition, such as hello-0.
+func (t HangingTxn) Name() string { return fmt.Sprintf("%s-%d", t.Topic, t.Partition) }
+
+// FindHangingTxns returns the hanging transactions in the partitions of set; nil is all partitions.
+// It adds the partitions of whole topics to set. It considers only producers that have not written
+// for the time older, which should be at least the longest transaction timeout.
+//
+// If a coordinator does not respond, no transaction is known to hang, and the result is an error.
+// Source: Apache Kafka's TransactionsCommand, find-hanging.
+func FindHangingTxns(ctx context.Context, c *Cluster, set kadm.TopicsSet, older time.Duration) ([]HangingTxn, error) {
+	adm := c.admin
+	if set == nil {
+		topics, err := adm.ListTopicsWithInternal(ctx)
+		if err != nil {
+			return nil, Failed("list topics", err, "", "")
+		}
+		set = topics.TopicsSet()
+	} else if err := WholeTopics(ctx, adm, set); err != nil {
+		return nil, err
+	}
+	producers, err := adm.DescribeProducers(ctx, set)
+	if err != nil {
+		return nil, Failed("describe producers", err, "", "")
+	}
+	var found []HangingTxn
+	var owners []int64
+	producers.EachProducer(func(p kadm.DescribedProducer) {
+		if last := time.UnixMilli(p.LastTimestamp); p.CurrentTxnStartOffset >= 0 && time.Since(last) >= older {
+			found = append(found, HangingTxn{Topic: p.Topic, Partition: p.Partition, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+				StartOffset: p.CurrentTxnStartOffset, LastWrite: last, coordinatorEpoch: p.CoordinatorEpoch})
+			owners = append(owners, p.ProducerID)
+		}
+	})
+	if len(found) == 0 {
+		return nil, nil
+	}
+	listed, err := adm.ListTransactions(ctx, owners, nil)
+	if err != nil { // a coordinator that does not respond may know of them
+		return nil, Failed("list transactions", err, "", "see: ottla cluster health")
+	}
+	known := kadm.DescribedTransactions{}
+	if ids := listed.TransactionalIDs(); len(ids) > 0 {
+		if known, err = adm.DescribeTransactions(ctx, ids...); err != nil {
+			return nil, Failed("describe transactions", err, "", "see: ottla cluster health")
+		}
+	}
+	return unclaimed(found, known)
+}
+
+// unclaimed returns the open transactions that no coordinator has.
+func unclaimed(found []HangingTxn, known kadm.DescribedTransactions) (left []HangingTxn, err error) {
+	for id, d := range known {
+		if d.Err != nil && !errors.Is(d.Err, kerr.TransactionalIDNotFound) { // it may be alive
+			return nil, Failed("describe transaction "+id, d.Err, "", "see: ottla cluster health")
+		}
+	}
+	for _, t := range found {
+		ended := true
+		known.Each(func(d kadm.DescribedTransaction) {
+			if _, ok := d.Topics[t.Topic][t.Partition]; ok && d.ProducerID == t.ProducerID {
+				ended = false
+			}
+		})
+		if ended {
+			left = append(left, t)
+		}
+	}
+	return left, nil
+}
+
+// AbortHangingTxns writes an abort marker for each transaction that [FindHangingTxns] returned. It
+// sets Aborted in found where the leader accepted the marker, and joins the errors of the others.
+func AbortHangingTxns(ctx context.Context, c *Cluster, found []HangingTxn) error {
+	var errs []error
+	for i := range found {
+		t, set := &found[i], kadm.TopicsSet{}
+		set.Add(t.Topic, t.Partition)
+		resp, err := c.admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch,
+			CoordinatorEpoch: max(t.coordinatorEpoch, 0), Topics: set})
+		if err == nil {
+			err = resp[t.ProducerID].Topics[t.Topic].Partitions[t.Partition].Err
+		}
+		t.Aborted = err == nil
+		errs = append(errs, Failed("abort the transaction in "+t.Name(), err, "", ""))
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,123 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+)
+
+// A Txn is a transactional id with its last transaction.
+type Txn struct {
+	ID            string         `json:"id" doc:"the producer's transactional.id"`
+	State         string         `json:"state" doc:"in Kafka's words: Ongoing is open, PrepareCommit and PrepareAbort are ending, the others have ended"`
+	ProducerID    int64          `json:"producer_id"`
+	ProducerEpoch int16          `json:"producer_epoch"`
+	Coordinator   int32          `json:"coordinator" doc:"the broker that looks after it"`
+	TimeoutMs     int64          `json:"timeout_ms" doc:"after which an open transaction is aborted"`
+	Started       *time.Time     `json:"started" doc:"when the open or ending transaction began; null if there is none"`
+	Partitions    []TxnPartition `json:"partitions" doc:"that take part in it"`
+}
+
+// A TxnPartition takes part in a transaction.
+type TxnPartition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+}
+
+// IsOpen reports whether the transaction has started and is not yet committing or aborting.
+func (t Txn) IsOpen() bool { return t.State == "Ongoing" }
+
+// A TxnQuery selects transactional ids.
+type TxnQuery struct {
+	// Select returns the ids to describe, given all that the brokers list.
+	Select func(all []string) ([]string, error)
+
+	// Required are selected ids that must exist. Any other id is left out if it has expired since it
+	// was listed.
+	Required []string
+}
+
+// Txns describes the selected transactional ids, in the order of the selection. If some brokers do
+// not respond, it returns the transactions of the others, and an error. An error of q.Select is
+// returned as it is.
+func Txns(ctx context.Context, c *Cluster, q TxnQuery) ([]Txn, error) {
+	listed, err := c.admin.ListTransactions(ctx, nil, nil)
+	incomplete := Failed("list transactions", err, "", "see: ottla cluster health")
+	ids, err := q.Select(listed.TransactionalIDs())
+	if err != nil || len(ids) == 0 {
+		return nil, cmp.Or(err, incomplete)
+	}
+	rows, err := describeTxns(ctx, c.admin, ids, q.Required, listed.TransactionalIDs())
+	return rows, cmp.Or(err, incomplete)
+}
+
+// describeTxns describes transactional ids. The error for a missing required id suggests one of all.
+func describeTxns(ctx context.Context, adm *kadm.Client, ids, required, all []string) ([]Txn, error) {
+	described, err := adm.DescribeTransactions(ctx, ids...)
+	var rows []Txn
+	for _, id := range ids {
+		d, ok := described[id]
+		if !ok || errors.Is(d.Err, kerr.TransactionalIDNotFound) && !slices.Contains(required, id) {
+			continue
+		}
+		if d.Err != nil {
+			return nil, Failed("transaction "+id, d.Err, "", txnHint(id, all, d.Err))
+		}
+		rows = append(rows, txnOf(d))
+	}
+	return rows, Failed("describe transactions", err, "", "see: ottla cluster health")
+}
+
+func txnHint(id string, all []string, err error) string {
+	if !errors.Is(err, kerr.TransactionalIDNotFound) {
+		return ""
+	}
+	if near := config.Suggest(id, all); near != "" {
+		return "did you mean " + near + "?"
+	}
+	return "ottla txn list shows what there is"
+}
+
+func txnOf(d kadm.DescribedTransaction) Txn {
+	t := Txn{ID: d.TxnID, State: d.State, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch, Coordinator: d.Coordinator,
+		TimeoutMs: int64(d.TimeoutMillis), Partitions: []TxnPartition{}}
+	if t.IsOpen() || strings.HasPrefix(d.State, "Prepare") {
+		began := time.UnixMilli(d.StartTimestamp)
+		t.Started = &began
+	}
+	for _, topic := range d.Topics.Sorted() {
+		for _, p := range topic.Partitions {
+			t.Partitions = append(t.Partitions, TxnPartition{topic.Topic, p})
+		}
+	}
+	return t
+}
+
+// AbortTxns aborts the open transactions of transactional ids, and fences their producers. It
+// returns the ids for which that succeeded, and the joined errors of the others.
+func AbortTxns(ctx context.Context, c *Cluster, ids []string) (aborted []string, err error) {
+	var errs []error
+	for _, id := range ids {
+		req := kmsg.NewPtrInitProducerIDRequest() // a new producer epoch aborts the open transaction
+		req.TransactionalID, req.TransactionTimeoutMillis = &id, 1000
+		resp, err := req.RequestWith(ctx, c.client)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			errs = append(errs, Failed("abort the transaction of "+id, err, "", ""))
+			continue
+		}
+		aborted = append(aborted, id)
+	}
+	return aborted, errors.Join(errs...)
+}

@@ -1,0 +1,92 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/base/quote"
+)
+
+// A Trimmed is a partition whose oldest records are to be deleted, or were.
+type Trimmed struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Before    int64  `json:"before" doc:"first offset it had"`
+	After     int64  `json:"after" doc:"first offset it has"`
+}
+
+// A TrimOffsetsError reports a partition whose offsets are unknown, so that no trim can be planned.
+type TrimOffsetsError struct {
+	Topic     string
+	Partition int32
+}
+
+func (e *TrimOffsetsError) Error() string {
+	return fmt.Sprintf("trim %s-%d: no leader tells its offsets, so nothing was deleted", e.Topic, e.Partition)
+}
+
+// PlanTrim returns the new log start offset of each partition that would lose records. keep names
+// the first record to keep. only selects partitions; empty is all. If the offsets of a selected
+// partition are unknown, it returns a [*TrimOffsetsError].
+func PlanTrim(ctx context.Context, c *Cluster, topic kadm.TopicDetail, only []int32, keep StartRule) ([]Trimmed, error) {
+	for _, p := range only {
+		if _, ok := topic.Partitions[p]; !ok {
+			return nil, Failed(fmt.Sprintf("trim %s-%d", topic.Topic, p), kerr.UnknownTopicOrPartition, "", "see: "+quote.Command("ottla topic describe", "", topic.Topic))
+		}
+	}
+	var byTime kadm.ListedOffsets
+	if keep.Kind == "time" {
+		var err error
+		if byTime, err = c.admin.ListOffsetsAfterMilli(ctx, keep.N, topic.Topic); err != nil {
+			return nil, Failed("find offsets of "+topic.Topic, err, "", "")
+		}
+	}
+	partitions := slices.DeleteFunc(Offsets(ctx, c.admin, []kadm.TopicDetail{topic}), func(p Partition) bool {
+		return len(only) > 0 && !slices.Contains(only, p.Partition)
+	})
+	return trimPoints(partitions, keep, byTime)
+}
+
+// trimPoints applies keep to each partition. byTime has the offsets for a rule with a time.
+func trimPoints(partitions []Partition, keep StartRule, byTime kadm.ListedOffsets) (plan []Trimmed, err error) {
+	for _, p := range partitions {
+		after, found := byTime.Lookup(p.Topic, p.Partition)
+		if p.Start < 0 || p.End < 0 || keep.Kind == "time" && (!found || after.Err != nil || after.Offset < 0) {
+			return nil, &TrimOffsetsError{p.Topic, p.Partition}
+		}
+		if to := keep.From(p.Start, p.End, after.Offset); to > p.Start {
+			plan = append(plan, Trimmed{p.Topic, p.Partition, p.Start, to})
+		}
+	}
+	return plan, nil
+}
+
+// Trim deletes the records of a plan permanently. It returns a copy of the plan with the log start
+// offsets that the leaders report. The copy is nil if the request failed. Otherwise the error joins
+// the errors of single partitions.
+func Trim(ctx context.Context, c *Cluster, plan []Trimmed) ([]Trimmed, error) {
+	if len(plan) == 0 {
+		return nil, nil
+	}
+	offsets := kadm.Offsets{}
+	for _, t := range plan {
+		offsets.AddOffset(t.Topic, t.Partition, t.After, -1)
+	}
+	resp, err := c.admin.DeleteRecords(ctx, offsets)
+	if err != nil {
+		return nil, Failed("trim topic "+plan[0].Topic, err, "", "")
+	}
+	trimmed := slices.Clone(plan)
+	var errs []error
+	for i, t := range trimmed {
+		r, _ := resp.Lookup(t.Topic, t.Partition)
+		trimmed[i].After = r.LowWatermark
+		errs = append(errs, Failed(fmt.Sprintf("trim %s-%d", t.Topic, t.Partition), r.Err, "", ""))
+	}
+	return trimmed, errors.Join(errs...)
+}
