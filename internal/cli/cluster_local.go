@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
+	"ottla/internal/cli/localcluster"
 )
 
 // A ClusterStarted is a cluster that runs on this machine now, for trying things out.
@@ -61,18 +60,15 @@ func (a *app) clusterStart() *cobra.Command {
 		},
 		run: func(ctx context.Context, _ []string) error {
 			began := time.Now()
-			c, err := openLocal(dir, true)
+			c, err := localcluster.Open(dir, true)
 			if err != nil {
 				return err
 			}
-			defer c.unlock()
-			if err := c.prepare(count); err != nil {
+			defer c.Close()
+			if err := a.startLocal(ctx, c, count); err != nil {
 				return err
 			}
-			if err := c.start(ctx, a); err != nil {
-				return err
-			}
-			r := ClusterStarted{Dir: c.dir, Bootstrap: c.bootstrap(), Nodes: c.describe(), Millis: time.Since(began).Milliseconds()}
+			r := ClusterStarted{Dir: c.Dir, Bootstrap: c.Bootstrap(), Nodes: describeLocal(c), Millis: time.Since(began).Milliseconds()}
 			return a.showOne(r, r.Bootstrap, func(w io.Writer) { a.greetLocal(w, r) })
 		},
 	})
@@ -114,164 +110,58 @@ func (a *app) clusterStop() *cobra.Command {
 		flags: func(f *pflag.FlagSet) { clusterDirFlag(f, &dir) },
 		run: func(ctx context.Context, _ []string) error {
 			began := time.Now()
-			c, err := openLocal(dir, false)
+			c, err := localcluster.Open(dir, false)
 			if err != nil {
 				return err
 			}
-			defer c.unlock()
-			if len(c.nodes) == 0 {
+			defer c.Close()
+			if len(c.Nodes) == 0 {
 				return fmt.Errorf("there is no cluster in %s (ottla cluster start%s makes one)", dir, dirArgument(dir))
 			}
-			running, err := c.running()
+			running, err := c.Running()
 			if err != nil {
 				return err
 			}
-			if err := stopNodes(ctx, running); err != nil {
+			if err := localcluster.Stop(ctx, running); err != nil {
 				return err
 			}
-			r := ClusterStopped{Dir: c.dir, Stopped: []int32{}, Millis: time.Since(began).Milliseconds()}
+			r := ClusterStopped{Dir: c.Dir, Stopped: []int32{}, Millis: time.Since(began).Milliseconds()}
 			for _, n := range running {
-				r.Stopped = append(r.Stopped, n.id)
+				r.Stopped = append(r.Stopped, n.ID)
 			}
 			return a.showOne(r, ids(r.Stopped), func(w io.Writer) {
 				if len(running) == 0 {
 					fmt.Fprintf(w, "no node runs in %s\n", r.Dir)
 					return
 				}
-				fmt.Fprintf(w, "stopped %s in %s; data stays in %s\n", plenty(len(running), "node"), time.Duration(r.Millis)*time.Millisecond, r.Dir)
+				fmt.Fprintf(w, "stopped %s in %s; data stays in %s\n", humanize.Plural(len(running), "node"), time.Duration(r.Millis)*time.Millisecond, r.Dir)
 			})
 		},
 	})
 }
 
-// start starts the nodes that do not run, and waits until all serve clients. If that fails, or ctx
-// ends first, it stops those that it started.
-func (c *localCluster) start(ctx context.Context, a *app) error {
-	running, err := c.running()
-	if err != nil {
+// startLocal creates the cluster if it does not exist, and starts the nodes that do not run.
+func (a *app) startLocal(ctx context.Context, c *localcluster.Cluster, nodes int) error {
+	switch err := c.Prepare(nodes); {
+	case errors.Is(err, localcluster.ErrNoNodes):
+		return usagef("--nodes %d: %s", nodes, err)
+	case errors.Is(err, localcluster.ErrCommaInPath):
+		return usagef("--dir %s: %s", c.Dir, err)
+	case errors.As(err, new(*localcluster.SizeError)):
+		return usagef("%s; leave --nodes out, or begin another one with --dir", err)
+	case err != nil:
 		return err
 	}
-	if missing := len(c.nodes) - len(running); missing > 0 {
-		a.note("starting %s in %s", plenty(missing, "node"), c.dir)
-	}
-	for {
-		err = c.startMissing(a.Env)
-		if err == nil {
-			err = c.await(ctx, a)
-		}
-		ended := new(endedError)
-		if !errors.As(err, &ended) || ended.node.started {
-			break
-		}
-		ended.node.pid = 0 // it was about to end, and is to be started as well
-	}
-	if err == nil {
-		return nil
-	}
-	started := slices.DeleteFunc(slices.Clone(c.nodes), func(n *localNode) bool { return !n.started })
-	return errors.Join(err, stopNodes(context.WithoutCancel(ctx), started))
+	return c.Start(ctx, a.Env, localcluster.StartProgress{
+		Starting: func(nodes int) { a.note("starting %s in %s", humanize.Plural(nodes, "node"), c.Dir) },
+		Ready:    func(n *localcluster.Node) { a.note("node %d serves clients", n.ID) },
+		Slow:     func(n *localcluster.Node) { a.note("waiting for node %d; its log: %s", n.ID, n.LogPath()) },
+	})
 }
 
-func (c *localCluster) startMissing(env []string) error {
-	for _, n := range c.nodes {
-		if n.pid != 0 {
-			continue
-		}
-		if err := n.start(env); err != nil {
-			return err
-		}
+func describeLocal(c *localcluster.Cluster) (nodes []NodeStarted) {
+	for _, n := range c.Nodes {
+		nodes = append(nodes, NodeStarted{ID: n.ID, Address: n.Address, Console: n.Console, Dir: n.Dir, PID: n.PID, Started: n.Started})
 	}
-	return nil
-}
-
-// slowStart is after how long a start says for which nodes it waits.
-const slowStart = 3 * time.Second
-
-// await waits until all nodes serve clients. It fails as soon as one of them has ended.
-func (c *localCluster) await(ctx context.Context, a *app) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	ready := make(chan *localNode)
-	for _, n := range c.nodes {
-		go func() {
-			if err := n.await(ctx); err != nil {
-				cancel(err) // the first one counts
-				return
-			}
-			select {
-			case ready <- n:
-			case <-ctx.Done():
-			}
-		}()
-	}
-	slow := time.NewTimer(slowStart)
-	defer slow.Stop()
-	for waiting := slices.Clone(c.nodes); len(waiting) > 0; {
-		select {
-		case n := <-ready:
-			waiting = slices.DeleteFunc(waiting, func(w *localNode) bool { return w == n })
-			if n.started && !n.ready {
-				a.note("node %d serves clients", n.id)
-			}
-			n.ready = true
-		case <-slow.C:
-			for _, n := range waiting {
-				a.note("waiting for node %d; its log: %s", n.id, n.logPath())
-			}
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return nil
-}
-
-func (c *localCluster) bootstrap() string {
-	var addresses []string
-	for _, n := range c.nodes {
-		addresses = append(addresses, n.address)
-	}
-	return strings.Join(addresses, ",")
-}
-
-func (c *localCluster) describe() []NodeStarted {
-	var out []NodeStarted
-	for _, n := range c.nodes {
-		out = append(out, NodeStarted{ID: n.id, Address: n.address, Console: n.console, Dir: n.dir, PID: n.pid, Started: n.started})
-	}
-	return out
-}
-
-// stopWait is how long a node may take to stop. It writes out what is in memory.
-const stopWait = time.Minute
-
-// stopNodes stops nodes, all at the same time, and waits until they have ended.
-func stopNodes(ctx context.Context, nodes []*localNode) error {
-	ctx, cancel := context.WithTimeout(ctx, stopWait)
-	defer cancel()
-	var errs []error
-	for _, n := range nodes {
-		if err := terminate(n.pid); err != nil {
-			errs = append(errs, fmt.Errorf("stop node %d, process %d: %w", n.id, n.pid, err))
-		}
-	}
-	for _, n := range nodes {
-		if err := n.awaitEnd(ctx); err != nil {
-			errs = append(errs, fmt.Errorf("node %d, process %d, has not ended; ottla cluster stop once more ends it at once: %w", n.id, n.pid, err))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// clusterSettings are the settings of all nodes of a new cluster.
-func clusterSettings(count int) [][2]string {
-	replicas, minISR := min(count, 3), 1
-	if replicas == 3 {
-		minISR = 2
-	}
-	r := strconv.Itoa(replicas)
-	return [][2]string{
-		{"default.replication.factor", r}, {"min.insync.replicas", strconv.Itoa(minISR)}, {"offsets.topic.replication.factor", r},
-		{"transaction.state.log.replication.factor", r}, {"transaction.state.log.min.isr", strconv.Itoa(minISR)},
-		{"share.coordinator.state.topic.replication.factor", r}, {"share.coordinator.state.topic.min.isr", strconv.Itoa(minISR)},
-	}
+	return nodes
 }

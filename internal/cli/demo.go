@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/cli/demo"
+	"ottla/internal/cli/localcluster"
 )
 
 // A DemoStarted is the cluster of `ottla demo`.
@@ -25,11 +26,11 @@ func (a *app) demo() *cobra.Command {
 		use: "demo", short: "Show a cluster at work: three nodes, a pretended shop that writes, and groups that read.",
 		example: "ottla demo", result: DemoStarted{},
 		run: func(ctx context.Context, _ []string) error {
-			clients, err := freePorts(9092, 2*demo.Nodes)
+			clients, err := localcluster.FreePorts(9092, 2*demo.Nodes)
 			if err != nil {
 				return err
 			}
-			consoles, err := freePorts(9644, demo.Nodes)
+			consoles, err := localcluster.FreePorts(9644, demo.Nodes)
 			if err != nil {
 				return err
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/internal/admin"
 	"ottla/internal/cli"
 	"ottla/test/testenv"
 )
@@ -76,8 +77,8 @@ func TestLocalCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	admin := kadm.NewClient(client)
-	if r, err := admin.CreateTopic(t.Context(), 3, -1, nil, "t"); err != nil || r.Err != nil || r.ReplicationFactor != 3 {
+	adm := kadm.NewClient(client)
+	if r, err := adm.CreateTopic(t.Context(), 3, -1, nil, "t"); err != nil || r.Err != nil || r.ReplicationFactor != 3 {
 		t.Fatalf("create a topic: %+v, %v", r, err)
 	}
 	written := 0
@@ -96,11 +97,11 @@ func TestLocalCluster(t *testing.T) {
 	for _, group := range []string{"g0", "g1", "g2"} { // each has another coordinator
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("t", 0, 0, -1)
-		if err := admin.CommitAllOffsets(t.Context(), group, offsets); err != nil {
+		if err := adm.CommitAllOffsets(t.Context(), group, offsets); err != nil {
 			t.Fatal(err)
 		}
 	}
-	groups, err := admin.ListGroups(t.Context())
+	groups, err := adm.ListGroups(t.Context())
 	if err != nil || len(groups) != 3 {
 		t.Fatalf("groups %v, %v", groups, err)
 	}
@@ -144,7 +145,7 @@ func TestLocalCluster(t *testing.T) {
 	}
 	write()
 
-	var restarted []cli.RestartedNode
+	var restarted []admin.RestartedNode
 	other := launch(t, ottlaCommand, new(logText), t.TempDir())
 	other.awaitReady(t)
 	if notes, err := command(&restarted, "restart", "--yes", "-b", other.address); err == nil || !strings.Contains(notes, "is not one of those in") {
@@ -177,7 +178,7 @@ func TestLocalCluster(t *testing.T) {
 		t.Errorf("to connect to are %s, before %s", last.Bootstrap, first.Bootstrap)
 	}
 	await(t, fmt.Sprint(written, " records"), func() string {
-		ends, err := admin.ListEndOffsets(t.Context(), "t")
+		ends, err := adm.ListEndOffsets(t.Context(), "t")
 		if err = cmp.Or(err, ends.Error()); err != nil { // its leader does not know the end yet
 			return err.Error()
 		}

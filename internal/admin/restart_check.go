@@ -1,4 +1,4 @@
-package cli
+package admin
 
 import (
 	"context"
@@ -10,16 +10,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
 )
 
 // The evidence of a restart; see RestartedNode.VerifiedBy.
 const (
-	byIncarnation = "incarnation"
-	byConnection  = "connection"
-	byNothing     = "nothing"
+	ByIncarnation = "incarnation"
+	ByConnection  = "connection"
+	ByNothing     = "nothing"
 )
 
 // stopGrace is how long the old process may go on in a healthy cluster after the command has ended.
@@ -36,20 +35,20 @@ var errSameProcess = errors.New("the command succeeded, but the same process sti
 // it: no connection outlasts its process.
 type restartCheck struct {
 	node    *RestartedNode
-	cluster *admin.Cluster
+	cluster *Cluster
 	before  uuid.UUID       // zero if the node's release reports no incarnation
 	held    *heldConnection // nil if none is needed, or if the node cannot be reached from here
 }
 
 // beginRestartCheck notes which process the node is now. The caller must close the check.
-func (a *app) beginRestartCheck(ctx context.Context, client *kgo.Client, n *RestartedNode) (*restartCheck, error) {
-	c := &restartCheck{node: n, cluster: a.ask(client)}
+func beginRestartCheck(ctx context.Context, cluster *Cluster, n *RestartedNode) (*restartCheck, error) {
+	c := &restartCheck{node: n, cluster: cluster}
 	var err error
 	if c.before, err = c.incarnation(ctx); err != nil {
 		return nil, err
 	}
-	if c.before.IsZero() || !n.broker {
-		c.held = holdConnection(ctx, client, net.JoinHostPort(n.host, number(n.port)), a.timeout)
+	if c.before.IsZero() || !n.Broker {
+		c.held = holdConnection(ctx, cluster.client, n.Address(), cluster.patience)
 	}
 	return c, nil
 }
@@ -61,16 +60,16 @@ func (c *restartCheck) close() {
 }
 
 func (c *restartCheck) incarnation(ctx context.Context) (uuid.UUID, error) {
-	if c.node.broker {
+	if c.node.Broker {
 		return c.cluster.BrokerIncarnation(ctx, c.node.ID)
 	}
 	return c.cluster.ControllerIncarnation(ctx, c.node.ID)
 }
 
 // await waits until the node has restarted and the cluster is healthy, and returns the evidence.
-// It gives up after patience, or with errSameProcess after stopGrace in a healthy cluster.
-func (c *restartCheck) await(ctx context.Context, patience time.Duration) (string, error) {
-	deadline, healthySince := time.Now().Add(patience), time.Now()
+// It fails after timeout, or with errSameProcess after stopGrace in a healthy cluster.
+func (c *restartCheck) await(ctx context.Context, timeout time.Duration) (string, error) {
+	deadline, healthySince := time.Now().Add(timeout), time.Now()
 	for {
 		now, err := c.incarnation(ctx)
 		o := observation{before: c.before, now: now, held: c.held != nil, closed: c.held != nil && c.held.closed(ctx)}
@@ -106,13 +105,13 @@ type observation struct {
 func (o observation) evidence() string {
 	switch {
 	case o.now != o.before:
-		return byIncarnation
+		return ByIncarnation
 	case o.now.IsZero() && !o.held:
-		return byNothing
+		return ByNothing
 	case o.now.IsZero() && o.closed:
-		return byConnection
+		return ByConnection
 	case o.final && o.closed: // a controller that went back to 0.9.0 leaves its last registration
-		return byConnection
+		return ByConnection
 	}
 	return ""
 }
@@ -154,7 +153,7 @@ func (h *heldConnection) OnBrokerDisconnect(broker kgo.BrokerMetadata, _ net.Con
 func (h *heldConnection) responds(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
-	_, err := admin.APIVersions(ctx, h.client, h.client.SeedBrokers()[0])
+	_, err := APIVersions(ctx, h.client, h.client.SeedBrokers()[0])
 	return err == nil
 }
 

@@ -1,0 +1,170 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/base/humanize"
+)
+
+// A RestartedNode is a node of a rolling restart.
+type RestartedNode struct {
+	ID     int32  `json:"id"`
+	Rack   string `json:"rack" doc:"empty if none"`
+	Millis int64  `json:"took_ms" doc:"until the cluster was healthy again"`
+	DryRun bool   `json:"dry_run,omitempty"`
+
+	VerifiedBy string `json:"verified_by,omitempty" doc:"incarnation: the node is a new process; connection: it reports no incarnation, and a connection to it closed; nothing: it reports none, and cannot be reached from here"`
+
+	Host   string `json:"-"` // of a broker's client listener, or else of the controller listener
+	Port   int32  `json:"-"`
+	Broker bool   `json:"-"` // else it is only a controller
+}
+
+// Address returns the node's host:port.
+func (n RestartedNode) Address() string { return net.JoinHostPort(n.Host, fmt.Sprint(n.Port)) }
+
+// A RestartPlan is the plan of a rolling restart.
+type RestartPlan struct {
+	// Nodes are in the order of their restarts: rack by rack, and the active controller last, so that
+	// the controllers elect a leader only once.
+	Nodes []RestartedNode
+
+	// Unreplicated are the partitions, such as hello-0, that are offline while their only broker
+	// restarts.
+	Unreplicated []string
+
+	// Blocked is a [*RestartError] if the cluster is not healthy, and else nil. [Restart] refuses
+	// such a plan.
+	Blocked error
+}
+
+// A RestartError reports that a rolling restart stopped for safety: the cluster was not healthy, or
+// a node was still the same process.
+type RestartError struct{ reason string }
+
+func (e *RestartError) Error() string { return e.reason }
+
+// PlanRestart lists the running brokers and the voters of a cluster, and checks its health.
+func PlanRestart(ctx context.Context, c *Cluster) (RestartPlan, error) {
+	m, err := c.admin.Metadata(ctx)
+	if err != nil {
+		return RestartPlan{}, Failed("ask for metadata", err, "", "")
+	}
+	q, err := c.Quorum(ctx)
+	if err != nil {
+		return RestartPlan{}, err
+	}
+	plan := RestartPlan{Nodes: restartOrder(m.Brokers, q), Unreplicated: unreplicated(m.Topics)}
+	if why := checkHealth(ctx, c); why != nil {
+		plan.Blocked = &RestartError{fmt.Sprintf("nothing was restarted: %s", why)}
+	}
+	return plan, nil
+}
+
+func unreplicated(topics kadm.TopicDetails) (single []string) {
+	for _, t := range topics.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			if len(p.Replicas) == 1 {
+				single = append(single, fmt.Sprintf("%s-%d", t.Topic, p.Partition))
+			}
+		}
+	}
+	return single
+}
+
+func restartOrder(brokers kadm.BrokerDetails, q QuorumStatus) []RestartedNode {
+	var nodes []RestartedNode
+	for _, b := range brokers {
+		nodes = append(nodes, RestartedNode{ID: b.NodeID, Rack: deref(b.Rack), Host: b.Host, Port: b.Port, Broker: true})
+	}
+	for _, r := range q.Replicas {
+		if l, ok := q.Listeners[r.ID]; ok && r.Role != "observer" && !slices.ContainsFunc(nodes, func(n RestartedNode) bool { return n.ID == r.ID }) {
+			nodes = append(nodes, RestartedNode{ID: r.ID, Host: l.Host, Port: int32(l.Port)})
+		}
+	}
+	last := func(n RestartedNode) int {
+		if n.ID == q.Leader {
+			return 1
+		}
+		return 0
+	}
+	slices.SortFunc(nodes, func(a, b RestartedNode) int {
+		return cmp.Or(last(a)-last(b), strings.Compare(a.Rack, b.Rack), cmp.Compare(a.ID, b.ID))
+	})
+	return nodes
+}
+
+// RestartOptions say how [Restart] restarts nodes. The functions run on the caller's goroutine.
+type RestartOptions struct {
+	// RestartNode stops a node and starts it again. It may return before the node is ready, but not
+	// before the cluster can know that the old process has ended.
+	RestartNode func(ctx context.Context, n RestartedNode) error
+
+	// Timeout is how long to wait after each node for the cluster to become healthy.
+	Timeout time.Duration
+
+	// Progress is called before each node, with its index in the plan. It may be nil.
+	Progress func(index int, n RestartedNode)
+}
+
+// Restart restarts the nodes of a plan, one at a time, and returns those that it has restarted. It
+// stops at the first error. That is a [*RestartError] if a node is still the same process after
+// opts.RestartNode, or if the cluster does not become healthy in time.
+func Restart(ctx context.Context, c *Cluster, plan RestartPlan, opts RestartOptions) ([]RestartedNode, error) {
+	if plan.Blocked != nil {
+		return nil, plan.Blocked
+	}
+	nodes := slices.Clone(plan.Nodes)
+	for i := range nodes {
+		if opts.Progress != nil {
+			opts.Progress(i, nodes[i])
+		}
+		if err := restartNode(ctx, c, &nodes[i], opts); err != nil {
+			if left := len(nodes) - i - 1; left > 0 {
+				err = fmt.Errorf("%w; %s not restarted", err, humanize.Plural(left, "node"))
+			}
+			return nodes[:i], err
+		}
+	}
+	return nodes, nil
+}
+
+// restartNode restarts one node, waits until the cluster is healthy, and fills in the result.
+func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, opts RestartOptions) error {
+	check, err := beginRestartCheck(ctx, c, n)
+	if err != nil {
+		return fmt.Errorf("before the restart of node %d: %w", n.ID, err)
+	}
+	defer check.close()
+	began := time.Now()
+	if err := opts.RestartNode(ctx, *n); err != nil {
+		return fmt.Errorf("restart node %d: %w", n.ID, err)
+	}
+	n.VerifiedBy, err = check.await(ctx, opts.Timeout)
+	n.Millis = time.Since(began).Milliseconds()
+	switch {
+	case errors.Is(err, errSameProcess):
+		return &RestartError{fmt.Sprintf("node %d did not restart: %s", n.ID, err)}
+	case err != nil:
+		return &RestartError{fmt.Sprintf("after the restart of node %d: %s", n.ID, err)}
+	}
+	return nil
+}
+
+// checkHealth returns the cluster's worst problem, or nil if it is healthy.
+func checkHealth(ctx context.Context, c *Cluster) error {
+	h, err := c.Health(ctx)
+	if err != nil || h.Healthy {
+		return err
+	}
+	return errors.New(h.Problems[0].What)
+}

@@ -1,0 +1,152 @@
+package localcluster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/magiconair/properties"
+
+	"ottla/internal/base/errno"
+	"ottla/internal/base/humanize"
+	"ottla/internal/base/vfs"
+)
+
+// ErrCommaInPath reports a cluster directory that cannot be part of log.dirs.
+var ErrCommaInPath = errors.New("log.dirs cannot have a comma in a path")
+
+// ErrNoNodes reports a negative number of nodes.
+var ErrNoNodes = errors.New("a cluster has one node at least")
+
+// A SizeError reports that the cluster exists with another number of nodes than requested.
+type SizeError struct {
+	Dir   string
+	Nodes int // that it has
+}
+
+func (e *SizeError) Error() string {
+	return fmt.Sprintf("the cluster in %s has %s", e.Dir, humanize.Plural(e.Nodes, "node"))
+}
+
+// Prepare writes the configuration of a new cluster with count nodes, unless the cluster exists.
+// A count of 0 accepts any existing cluster, and gives a new one three nodes. Bad input returns
+// [ErrNoNodes], [ErrCommaInPath] or a [*SizeError].
+func (c *Cluster) Prepare(count int) error {
+	switch {
+	case count < 0:
+		return ErrNoNodes
+	case len(c.Nodes) > 0 && count != 0 && count != len(c.Nodes):
+		return &SizeError{c.Dir, len(c.Nodes)}
+	case len(c.Nodes) > 0:
+		return nil
+	case count == 0:
+		count = 3
+	}
+	clients, err := FreePorts(9092, 2*count)
+	if err != nil {
+		return err
+	}
+	consoles, err := FreePorts(9644, count)
+	if err != nil {
+		return err
+	}
+	for i := count - 1; i >= 0; i-- {
+		if err := c.write(i, clients, consoles); err != nil {
+			return err
+		}
+	}
+	for id := int32(1); id <= int32(count); id++ {
+		n, err := c.read(id)
+		if err != nil {
+			return err
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+	return nil
+}
+
+// write writes the server.properties of node i+1. The first half of ports is for clients, the other
+// for controllers.
+func (c *Cluster) write(i int, ports, consoles []int) error {
+	count := len(consoles)
+	local := func(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+	controllers := 3 // more only make it slower, and with two none may fail
+	if count < 3 {
+		controllers = 1
+	}
+	var voters []string
+	for v := range controllers {
+		voters = append(voters, fmt.Sprintf("%d@%s", v+1, local(ports[count+v])))
+	}
+	dir, err := filepath.Abs(filepath.Join(c.Dir, "node-"+strconv.Itoa(i+1)))
+	if err != nil {
+		return err
+	}
+	if strings.Contains(dir, ",") {
+		return ErrCommaInPath
+	}
+	roles, listeners := "broker", "PLAINTEXT://"+local(ports[i])
+	if i < controllers {
+		roles, listeners = "broker,controller", listeners+",CONTROLLER://"+local(ports[count+i])
+	}
+	p := properties.NewProperties()
+	p.DisableExpansion = true
+	for _, kv := range append([][2]string{
+		{"node.ID", strconv.Itoa(i + 1)}, {"process.roles", roles}, {"listeners", listeners}, {"controller.listener.names", "CONTROLLER"},
+		{"controller.quorum.voters", strings.Join(voters, ",")}, {"log.dirs", filepath.Join(dir, "data")}, {"ottla.console.listener", local(consoles[i])},
+	}, clusterSettings(count)...) {
+		if _, _, err := p.Set(kv[0], kv[1]); err != nil {
+			return err
+		}
+	}
+	text := new(bytes.Buffer)
+	if _, err := p.Write(text, properties.ISO_8859_1); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(vfs.OS, filepath.Join(dir, "server.properties"), text.Bytes())
+}
+
+// FreePorts returns the first count unused loopback ports at or above from. It does not reserve
+// them.
+func FreePorts(from, count int) (ports []int, err error) {
+	var taken []net.Listener // until all are found
+	defer func() {
+		for _, l := range taken {
+			_ = l.Close() // nobody has connected
+		}
+	}()
+	for port := from; len(ports) < count; port++ {
+		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
+		if errno.Is(err, syscall.EADDRINUSE) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		taken, ports = append(taken, l), append(ports, port)
+	}
+	return ports, nil
+}
+
+// clusterSettings are the settings of all nodes of a new cluster.
+func clusterSettings(count int) [][2]string {
+	replicas, minISR := min(count, 3), 1
+	if replicas == 3 {
+		minISR = 2
+	}
+	r := strconv.Itoa(replicas)
+	return [][2]string{
+		{"default.replication.factor", r}, {"min.insync.replicas", strconv.Itoa(minISR)}, {"offsets.topic.replication.factor", r},
+		{"transaction.state.log.replication.factor", r}, {"transaction.state.log.min.isr", strconv.Itoa(minISR)},
+		{"share.coordinator.state.topic.replication.factor", r}, {"share.coordinator.state.topic.min.isr", strconv.Itoa(minISR)},
+	}
+}
