@@ -127,10 +127,10 @@ func topicsOf(plan map[topicPartition]readRange) []string {
 
 // awaitPlan is planConsume, tried again while partitions have no leader that answers.
 func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicPartition]readRange, error) {
-	var o outage
+	var o admin.Outage
 	for tries := 1; ; tries++ {
 		plan, err := a.planConsume(ctx, adm, c, start)
-		if err == nil || !o.mayPass(err, a.patience()) {
+		if err == nil || !o.Tolerates(err, a.patience()) {
 			return plan, err
 		}
 		if tries == 1 {
@@ -254,7 +254,7 @@ func (a *app) follow(ctx context.Context, client *kgo.Client, r *reading, m *mem
 }
 
 // outages are those of the partitions that are read.
-type outages map[topicPartition]*outage
+type outages map[topicPartition]*admin.Outage
 
 // check returns the first error of the fetches that is not worth waiting for any longer.
 func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration) error {
@@ -264,9 +264,9 @@ func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration
 		}
 		tp := topicPartition{e.Topic, e.Partition}
 		if o[tp] == nil {
-			o[tp] = new(outage)
+			o[tp] = new(admin.Outage)
 		}
-		if o[tp].mayPass(e.Err, patience) {
+		if o[tp].Tolerates(e.Err, patience) {
 			continue
 		}
 		return admin.Failed(fmt.Sprintf("fetch %s-%d", e.Topic, e.Partition), e.Err, "", "")

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 
@@ -78,9 +77,6 @@ var exitCodes = map[error]int{
 	kerr.TopicAuthorizationFailed: ExitForbidden, kerr.GroupAuthorizationFailed: ExitForbidden,
 	kerr.ClusterAuthorizationFailed: ExitForbidden, kerr.TransactionalIDAuthorizationFailed: ExitForbidden,
 	kerr.SaslAuthenticationFailed: ExitForbidden, kerr.UnsupportedSaslMechanism: ExitForbidden,
-	kerr.RequestTimedOut: ExitNoBroker, kerr.BrokerNotAvailable: ExitNoBroker, kerr.CoordinatorNotAvailable: ExitNoBroker,
-	kerr.CoordinatorLoadInProgress: ExitNoBroker,
-	kerr.LeaderNotAvailable:        ExitNoBroker, kerr.NetworkException: ExitNoBroker, kerr.NotController: ExitNoBroker,
 }
 
 func exitCode(err error) int {
@@ -89,7 +85,7 @@ func exitCode(err error) int {
 		return ExitUsage
 	case errors.As(err, new(*conditionError)):
 		return ExitCondition
-	case errors.As(err, new(*noBrokerError)), errors.As(err, new(*unanswered)):
+	case errors.As(err, new(*noBrokerError)), errors.As(err, new(*unanswered)), admin.IsUnavailable(err):
 		return ExitNoBroker
 	case errors.Is(err, context.Canceled):
 		return ExitInterrupted
@@ -99,11 +95,6 @@ func exitCode(err error) int {
 		if code, ok := exitCodes[k]; ok {
 			return code
 		}
-		return ExitFailed
-	}
-	var network *net.OpError
-	if errors.As(err, &network) && network.Op != "listen" || errors.Is(err, context.DeadlineExceeded) {
-		return ExitNoBroker
 	}
 	return ExitFailed
 }
