@@ -1,0 +1,257 @@
+// Package restore recreates the topics of a lost cluster from tiered storage. It is apart from
+// package admin because it reads the object store, and so imports the storage engine.
+//
+// A restore has three steps, and the user should confirm the last two: list the [Restorer.Owners]
+// of the store; [Restorer.TakeOver] from each; [Restorer.Plan], then [Restorer.Apply].
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
+	"ottla/internal/base/uuid"
+	"ottla/internal/objstore"
+	"ottla/internal/protocol"
+	"ottla/internal/tiered"
+)
+
+// A Restorer restores topics from one object store into one cluster. The caller owns the client and
+// the store. The cluster's ottla.remote.url must name the same store.
+type Restorer struct {
+	Client  *kgo.Client
+	Timeout time.Duration // for the controller to create a topic
+	Store   objstore.Store
+	URL     string // of Store, for messages
+
+	Topics   []string          // to restore; empty is all
+	Replicas int16             // of each partition; -1 is the broker's default.replication.factor
+	Settings map[string]string // override the stored topic settings
+
+	// Waiting is called once a minute while the leaders of a new topic read the store, with the
+	// last error of the query for its offsets. It runs on the caller's goroutine, and may be nil.
+	Waiting func(topic string, err error)
+}
+
+// A Topic is a topic that is recreated from its remote segments.
+type Topic struct {
+	Topic      string    `json:"topic"`
+	Partitions int       `json:"partitions"`
+	Replicas   int       `json:"replicas" doc:"of each partition"`
+	Records    int64     `json:"records" doc:"offsets from the start to the end of all partitions; 0 with --dry-run"`
+	Bytes      int64     `json:"bytes" doc:"of all objects"`
+	UpTo       time.Time `json:"up_to" doc:"when something was last copied; what was written later is lost"`
+}
+
+// Owners returns the ids of other clusters that use the store, and how many brokers this cluster
+// has. Only the user can know whether those clusters are lost.
+func (r *Restorer) Owners(ctx context.Context) (others []string, brokers int, err error) {
+	m, err := kadm.NewClient(r.Client).BrokerMetadata(ctx)
+	if err != nil {
+		return nil, 0, admin.Failed("ask for the cluster's id", err, "", "")
+	}
+	owners, err := tiered.Clusters(ctx, r.Store)
+	if err != nil {
+		return nil, 0, fmt.Errorf("%s: %w", r.URL, err)
+	}
+	return slices.DeleteFunc(owners, func(id string) bool { return id == m.Cluster }), len(m.Brokers), nil
+}
+
+// TakeOver removes a lost cluster's claim on the store. None of that cluster's brokers may run
+// again: two clusters would delete each other's segments.
+func (r *Restorer) TakeOver(ctx context.Context, lostCluster string) error {
+	if err := tiered.Disown(ctx, r.Store, lostCluster); err != nil {
+		return fmt.Errorf("%s: %w", r.URL, err)
+	}
+	return nil
+}
+
+// A Plan says which topics can be restored. Its lists are sorted by topic.
+type Plan struct {
+	Topics  []TopicPlan
+	Omitted []Omission
+	Refused error // joins the errors of topics that cannot be restored; the others can
+}
+
+// A TopicPlan says how a stored topic is to be recreated.
+type TopicPlan struct {
+	Result Topic // without Records
+
+	id      uuid.UUID
+	request kmsg.CreateTopicsRequestTopic
+}
+
+// An Omission is stored data that is not restored.
+type Omission struct {
+	Topic      string
+	Exists     bool // the cluster has a topic of this name, which stays as it is
+	Unfinished int  // otherwise, the number of segments that are incomplete in the store
+}
+
+// A NotStoredError reports a requested topic of which the store has no complete segment.
+type NotStoredError struct{ URL, Topic string }
+
+func (e *NotStoredError) Error() string { return fmt.Sprintf("%s has no topic %s", e.URL, e.Topic) }
+
+// Plan lists the store, and has the cluster validate the creation of each topic. It changes
+// nothing. It returns a [*NotStoredError] if the store lacks one of r.Topics.
+func (r *Restorer) Plan(ctx context.Context) (Plan, error) {
+	stored, err := tiered.StoredTopics(ctx, r.Store)
+	if err != nil {
+		return Plan{}, fmt.Errorf("%s: %w", r.URL, err)
+	}
+	existing, err := kadm.NewClient(r.Client).ListTopics(ctx)
+	if err != nil {
+		return Plan{}, admin.Failed("list topics", err, "", "")
+	}
+	chosen, omitted, err := r.choose(stored, existing)
+	if err != nil {
+		return Plan{}, err
+	}
+	plan := Plan{Omitted: omitted}
+	var errs []error
+	for i := range chosen {
+		p, err := r.planTopic(ctx, &chosen[i])
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		plan.Topics = append(plan.Topics, p)
+	}
+	plan.Refused = errors.Join(errs...)
+	return plan, nil
+}
+
+// Apply creates the topics of a plan, and waits until their leaders have read the store, or ctx
+// ends. It returns the topics that are restored, and the joined errors of the others in
+// plan.Topics. Call it only when the store has no other owner.
+func (r *Restorer) Apply(ctx context.Context, plan Plan) (restored []Topic, err error) {
+	var errs []error
+	for _, p := range plan.Topics {
+		if p.Result.Records, err = r.restore(ctx, &p); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		restored = append(restored, p.Result)
+	}
+	return restored, errors.Join(errs...)
+}
+
+// choose returns the stored topics that are requested and do not exist. Of several that had the
+// same name, it takes the one that was written last.
+func (r *Restorer) choose(stored []tiered.StoredTopic, existing kadm.TopicDetails) (chosen []tiered.StoredTopic, omitted []Omission, err error) {
+	newest := map[string]tiered.StoredTopic{}
+	for _, t := range stored {
+		if t.Segments > 0 && t.Newest.After(newest[t.Topic].Newest) {
+			newest[t.Topic] = t
+		}
+	}
+	for _, name := range r.Topics {
+		if _, found := newest[name]; !found {
+			return nil, nil, &NotStoredError{r.URL, name}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(newest)) {
+		switch {
+		case len(r.Topics) > 0 && !slices.Contains(r.Topics, name):
+		case existing.Has(name):
+			omitted = append(omitted, Omission{Topic: name, Exists: true})
+		default:
+			if n := newest[name].Unfinished; n > 0 {
+				omitted = append(omitted, Omission{Topic: name, Unfinished: n})
+			}
+			chosen = append(chosen, newest[name])
+		}
+	}
+	return chosen, omitted, nil
+}
+
+// planTopic reads the stored settings of a topic, and has the cluster validate its creation.
+func (r *Restorer) planTopic(ctx context.Context, stored *tiered.StoredTopic) (TopicPlan, error) {
+	settings, epoch, err := stored.Restorable(ctx, r.Store)
+	if err != nil {
+		return TopicPlan{}, fmt.Errorf("restore topic %s: %w", stored.Topic, err)
+	}
+	if settings.Config == nil {
+		settings.Config = map[string]string{}
+	}
+	settings.Config["remote.storage.enable"] = "true"
+	maps.Copy(settings.Config, r.Settings)
+	t := kmsg.NewCreateTopicsRequestTopic()
+	t.Topic, t.NumPartitions, t.ReplicationFactor = stored.Topic, int32(settings.Partitions), r.Replicas
+	for _, key := range slices.Sorted(maps.Keys(settings.Config)) {
+		c := kmsg.NewCreateTopicsRequestTopicConfig()
+		c.Name, c.Value = key, kmsg.StringPtr(settings.Config[key])
+		t.Configs = append(t.Configs, c)
+	}
+	protocol.SetRestored(&t, stored.TopicID, epoch)
+	would, err := r.create(ctx, t, true)
+	row := Topic{Topic: stored.Topic, Partitions: settings.Partitions, Replicas: int(would.ReplicationFactor), Bytes: stored.Bytes, UpTo: stored.Newest}
+	return TopicPlan{row, stored.TopicID, t}, err
+}
+
+// create has the cluster make a topic, or only check that it could.
+func (r *Restorer) create(ctx context.Context, t kmsg.CreateTopicsRequestTopic, checkOnly bool) (made kmsg.CreateTopicsResponseTopic, err error) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.TimeoutMillis, req.ValidateOnly = int32(r.Timeout.Milliseconds()), checkOnly
+	req.Topics = append(req.Topics, t)
+	resp, err := req.RequestWith(ctx, r.Client)
+	if err != nil || len(resp.Topics) != 1 {
+		return made, admin.Failed("create topic "+t.Topic, err, "", "")
+	}
+	made = resp.Topics[0]
+	if err := kerr.ErrorForCode(made.ErrorCode); err != nil {
+		return made, admin.CreateFailed(t.Topic, err, made.ErrorMessage)
+	}
+	return made, nil
+}
+
+// restore makes a topic with the id that it had. Its leaders do the rest.
+func (r *Restorer) restore(ctx context.Context, p *TopicPlan) (records int64, err error) {
+	made, err := r.create(ctx, p.request, false)
+	if err != nil {
+		return 0, err
+	}
+	if made.TopicID != p.id {
+		_, err := kadm.NewClient(r.Client).DeleteTopic(ctx, p.Result.Topic)
+		return 0, errors.Join(fmt.Errorf("restore topic %s: the cluster has controllers of Apache Kafka, which give it another id than the one by which it is stored", p.Result.Topic), err)
+	}
+	records, err = r.await(ctx, p.Result.Topic)
+	if err == nil && records == 0 {
+		err = fmt.Errorf("restore topic %s: the brokers found nothing of it; is their ottla.remote.url %s, too?", p.Result.Topic, r.URL)
+	}
+	return records, err
+}
+
+// await returns how many offsets the partitions of a topic have, once all of them are led.
+func (r *Restorer) await(ctx context.Context, topic string) (records int64, err error) {
+	adm := kadm.NewClient(r.Client)
+	for began := time.Now(); ; {
+		starts, err := adm.ListStartOffsets(ctx, topic)
+		ends, err2 := adm.ListEndOffsets(ctx, topic)
+		if err = errors.Join(err, err2, starts.Error(), ends.Error()); err == nil {
+			ends.Each(func(o kadm.ListedOffset) {
+				start, _ := starts.Lookup(topic, o.Partition)
+				records += o.Offset - start.Offset
+			})
+			return records, nil
+		}
+		if r.Waiting != nil && time.Since(began) > time.Minute {
+			r.Waiting(topic, err)
+			began = time.Now()
+		}
+		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
+			return 0, err
+		}
+	}
+}
