@@ -18,6 +18,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/loadtest"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/textfile"
 	"ottla/internal/config"
@@ -233,7 +234,7 @@ func (a *app) runBench(ctx context.Context, b *benchFlags) error {
 		}
 	}
 	if r.Errors > 0 {
-		err = errors.Join(err, admin.Failed(fmt.Sprintf("%s of %d records failed, the first", count(r.Errors), b.number), m.Err(), "", produceHint(m.Err(), &kgo.Record{Topic: b.topic})))
+		err = errors.Join(err, admin.Failed(fmt.Sprintf("%s of %d records failed, the first", humanize.Count(r.Errors), b.number), m.Err(), "", produceHint(m.Err(), &kgo.Record{Topic: b.topic})))
 	}
 	return errors.Join(err, a.showBench(r), b.targets.missed(r))
 }
@@ -278,6 +279,6 @@ func (a *app) benchTopic(ctx context.Context, b *benchFlags) (int, error) {
 	if err != nil {
 		return 0, admin.Failed("create topic "+b.topic, err, resp.ErrMessage, "")
 	}
-	a.note("topic %s created: %s", b.topic, plenty(b.partitions, "partition"))
+	a.note("topic %s created: %s", b.topic, humanize.Plural(b.partitions, "partition"))
 	return int(b.partitions), nil
 }

@@ -14,21 +14,22 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla/internal/admin/loadtest"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/textfile"
 )
 
 // writeBench prints a run for people.
 func writeBench(w io.Writer, r loadtest.Result) {
-	fmt.Fprintf(w, "%s in %.1f s: %s records/s, %s/s, %s\n", plenty(r.Records, "record"), r.Seconds,
-		count(int64(r.RecordsPerSecond)), size(r.BytesPerSecond), plenty(r.Errors, "error"))
+	fmt.Fprintf(w, "%s in %.1f s: %s records/s, %s/s, %s\n", humanize.Plural(r.Records, "record"), r.Seconds,
+		humanize.Count(int64(r.RecordsPerSecond)), humanize.Bytes(r.BytesPerSecond), humanize.Plural(r.Errors, "error"))
 	if l := r.Latency; l != nil {
 		fmt.Fprintf(w, "latency, intended send to %s, ms:  min %s  p50 %s  p95 %s  p99 %s  p99.9 %s  max %s\n",
 			map[bool]string{true: "receipt", false: "ack"}[r.Kind == "e2e"],
-			threeDigits(l.Min), threeDigits(l.P50), threeDigits(l.P95), threeDigits(l.P99), threeDigits(l.P999), threeDigits(l.Max))
+			humanize.Decimal(l.Min), humanize.Decimal(l.P50), humanize.Decimal(l.P95), humanize.Decimal(l.P99), humanize.Decimal(l.P999), humanize.Decimal(l.Max))
 		writeBars(w, r.Histogram)
 	}
 	if line, low, high := spark(r); line != "" {
-		fmt.Fprintf(w, "each second %s  %s–%s/s\n", line, size(low), size(high))
+		fmt.Fprintf(w, "each second %s  %s–%s/s\n", line, humanize.Bytes(low), humanize.Bytes(high))
 	}
 	if len(r.Saved) > 0 {
 		fmt.Fprintf(w, "saved %s\n", strings.Join(r.Saved, ", "))
@@ -133,10 +134,10 @@ type targets struct {
 func (t targets) missed(r loadtest.Result) error {
 	var why []string
 	if t.maxP99 > 0 && r.Latency != nil && r.Latency.P99 > float64(t.maxP99.Microseconds())/1000 {
-		why = append(why, fmt.Sprintf("p99 is %s ms, over %s", threeDigits(r.Latency.P99), t.maxP99))
+		why = append(why, fmt.Sprintf("p99 is %s ms, over %s", humanize.Decimal(r.Latency.P99), t.maxP99))
 	}
 	if t.minRate > 0 && r.RecordsPerSecond < t.minRate {
-		why = append(why, fmt.Sprintf("rate is %s records/s, under %s", count(int64(r.RecordsPerSecond)), count(int64(t.minRate))))
+		why = append(why, fmt.Sprintf("rate is %s records/s, under %s", humanize.Count(int64(r.RecordsPerSecond)), humanize.Count(int64(t.minRate))))
 	}
 	if len(why) == 0 {
 		return nil
@@ -170,9 +171,9 @@ var deltaListing = listing[loadtest.Delta]{
 
 func figure(n float64) string {
 	if n >= 1000 {
-		return count(int64(math.Round(n)))
+		return humanize.Count(int64(math.Round(n)))
 	}
-	return threeDigits(n)
+	return humanize.Decimal(n)
 }
 
 func (a *app) benchCompare() *cobra.Command {

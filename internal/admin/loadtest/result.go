@@ -1,6 +1,8 @@
-// Package loadtest measures how a cluster bears a load, for `ottla bench` and for the console's page
-// of the same name, and keeps the runs in files. Read [Load.Send], then [Meter]. The caller brings
-// the client, and says what to do with each record.
+// Package loadtest measures a cluster under load, for `ottla bench` and for the console's page of
+// the same name. The caller brings the client.
+//
+// [Bench] has the measurements. They send a [Load] and count in a [Meter]; [Save] keeps a result in
+// files. [MeasureUsage] and [Usage.Cost] estimate what the storage of a topic costs.
 package loadtest
 
 import (

@@ -1,4 +1,4 @@
-package cli
+package loadtest
 
 import (
 	"math"
@@ -11,22 +11,22 @@ import (
 // seconds.
 func TestCost(t *testing.T) {
 	const day = 24 * time.Hour
-	u := usage{rate: 1 << 20, partitions: 16, replicas: 3, kept: 90 * day, local: day, segmentBytes: 1 << 30, segmentAge: 7 * day, reads: 1}
-	amazon := prices{disk: 0.08, store: 0.023, put: 0.005, get: 0.0004}
+	u := Usage{Rate: 1 << 20, Partitions: 16, Replicas: 3, Kept: 90 * day, Local: day, SegmentBytes: 1 << 30, SegmentAge: 7 * day, Reads: 1}
+	amazon := Prices{Disk: 0.08, Store: 0.023, Put: 0.005, Get: 0.0004}
 	for _, test := range []struct {
 		what          string
-		change        func(*usage)
+		change        func(*Usage)
 		disks, tiered float64
 	}{
 		// 7,784,192 s are 7,601.75 GiB on each disk; 94,592 s are 92.375 GiB. A month fills 2531.25
 		// segments, each with 68 requests, and reads 324,000 times 8 MiB.
-		{"as it is", func(*usage) {}, 7601.75 * 3 * 0.08, 92.375*3*0.08 + 7601.75*0.023 + 2531.25*68*0.000005 + 324000*0.0000004},
-		{"kept for a shorter time than the disks have it", func(u *usage) { u.kept = day / 2 }, 50.1875 * 3 * 0.08, 50.1875*3*0.08 + 50.1875*0.023 + 2531.25*68*0.000005 + 324000*0.0000004},
-		{"nothing is written", func(u *usage) { u.rate = 0 }, 0, 16 * 30.0 / 7 * 3 * 0.000005},
+		{"as it is", func(*Usage) {}, 7601.75 * 3 * 0.08, 92.375*3*0.08 + 7601.75*0.023 + 2531.25*68*0.000005 + 324000*0.0000004},
+		{"kept for a shorter time than the disks have it", func(u *Usage) { u.Kept = day / 2 }, 50.1875 * 3 * 0.08, 50.1875*3*0.08 + 50.1875*0.023 + 2531.25*68*0.000005 + 324000*0.0000004},
+		{"nothing is written", func(u *Usage) { u.Rate = 0 }, 0, 16 * 30.0 / 7 * 3 * 0.000005},
 	} {
 		u := u
 		test.change(&u)
-		got := u.cost(amazon)
+		got := u.Cost(amazon)
 		if math.Abs(got.Disks-test.disks) > 0.001 || math.Abs(got.Tiered-test.tiered) > 0.001 {
 			t.Errorf("%s: %.3f on disks and %.3f with a store, want %.3f and %.3f", test.what, got.Disks, got.Tiered, test.disks, test.tiered)
 		}

@@ -1,0 +1,69 @@
+package loadtest
+
+import (
+	"math"
+	"time"
+)
+
+// A TopicCost is what the disks of a topic cost in a month, and what they would cost with tiered
+// storage.
+type TopicCost struct {
+	Topic     string  `json:"topic"`
+	Rate      float64 `json:"bytes_per_second" doc:"written, on average"`
+	KeptMs    int64   `json:"kept_ms" doc:"how long records are kept"`
+	LocalMs   int64   `json:"local_ms" doc:"how long they would stay on the disks"`
+	DiskBytes int64   `json:"disk_bytes" doc:"on the disks of all replicas, without an object store"`
+	HotBytes  int64   `json:"hot_bytes" doc:"on the disks of all replicas, with one"`
+	ColdBytes int64   `json:"cold_bytes" doc:"in the object store"`
+	Disks     float64 `json:"cost_disks" doc:"of a month without an object store, in the currency of the prices"`
+	Tiered    float64 `json:"cost_tiered" doc:"of a month with one: disks, store and requests"`
+}
+
+// Prices are those of a cloud provider, in any currency.
+type Prices struct {
+	Disk, Store float64 // of a GiB for a month
+	Put, Get    float64 // of 1,000 requests
+}
+
+// AmazonPrices returns the prices of gp3 and S3 Standard, in dollars.
+func AmazonPrices() Prices { return Prices{Disk: 0.08, Store: 0.023, Put: 0.005, Get: 0.0004} }
+
+// Usage has the inputs of a topic's cost.
+type Usage struct {
+	Rate         float64 // bytes per second, of all partitions
+	Partitions   int
+	Replicas     int
+	Kept, Local  time.Duration // retention in total, and on the disks with tiered storage
+	SegmentBytes int64
+	SegmentAge   time.Duration // at which a segment rolls, whatever its size
+	Reads        float64       // how often each remote record is read
+}
+
+const month = 30 * 24 * time.Hour
+
+// Cost estimates the cost of 30 days; it leaves Topic empty. A segment is deleted as a whole, and
+// copied when it is full, so on average records stay half a segment longer than their retention.
+func (u Usage) Cost(p Prices) (c TopicCost) {
+	seconds := func(d time.Duration) float64 { return max(d, 0).Seconds() }
+	fills := seconds(u.SegmentAge)
+	if u.Rate > 0 {
+		fills = min(fills, float64(u.SegmentBytes)*float64(u.Partitions)/u.Rate)
+	}
+	kept := seconds(u.Kept) + fills/2
+	hot := min(seconds(u.Local)+fills/2, kept)
+	disk, hotBytes, cold := u.Rate*kept*float64(u.Replicas), u.Rate*hot*float64(u.Replicas), u.Rate*kept
+	segments := float64(u.Partitions) * month.Seconds() / max(fills, 1)
+	size := u.Rate * fills / float64(max(u.Partitions, 1))
+	const part, extent = 16 << 20, 8 << 20 // bytes of a request that writes, and of one that reads
+	puts := 3.0
+	if size > part {
+		puts += 1 + math.Ceil(size/part)
+	}
+	gets := u.Reads * u.Rate * month.Seconds() / extent
+	const gib = 1 << 30
+	return TopicCost{
+		Rate: u.Rate, KeptMs: u.Kept.Milliseconds(), LocalMs: u.Local.Milliseconds(), DiskBytes: int64(disk), HotBytes: int64(hotBytes), ColdBytes: int64(cold),
+		Disks:  disk / gib * p.Disk,
+		Tiered: hotBytes/gib*p.Disk + cold/gib*p.Store + segments*puts/1000*p.Put + gets/1000*p.Get,
+	}
+}
