@@ -1,10 +1,19 @@
-// Package admin asks a cluster how it is, as a client by Kafka's protocol, and has the answers in one
-// form for all who show them: the command line prints them, and the console serves the same JSON.
-// So all three say the same. What both can change, they change by this package, too: see change.go,
-// alter.go and seek.go.
+// Package admin has the operations of the command line and the console on a cluster. It is a client
+// of Kafka's protocol, so it also works with Apache Kafka; what those brokers do not report is left
+// out, or marked as unknown. Its result types are the JSON that both front ends print.
 //
-// Read [New], then the file of what is asked for. Brokers of Apache Kafka answer less: what they do
-// not know is left out, or said to be unknown.
+// Read [New], then the file of the operation. Queries and single changes are methods of [Cluster].
+// A job that decides over data, or takes several steps, is a set of functions with a file of its
+// own, such as drain.go. New jobs follow the same rules:
+//
+//   - A job that needs a confirmation is two calls. The first, such as [PlanDrain], changes nothing.
+//     The second, such as [Drain], applies the plan.
+//   - A job takes a context and plain options, and reports progress through a callback. It prints
+//     nothing, and knows no flags or exit codes.
+//   - An error names the operation, the cause and a remedy: see [Failed]. It wraps Kafka's error, if
+//     there is one. A refusal that callers treat specially has a type, such as [DrainError].
+//
+// Packages below this one hold jobs with heavier imports: restore, loadtest and debugbundle.
 package admin
 
 import (
@@ -18,7 +27,7 @@ import (
 	"ottla/internal/protocol"
 )
 
-// A Cluster is asked by one goroutine.
+// A Cluster is a client of one cluster, with the timeouts of its requests. It is for one goroutine.
 type Cluster struct {
 	client         *kgo.Client
 	admin          *kadm.Client

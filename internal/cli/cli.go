@@ -1,6 +1,11 @@
-// Package cli is the command line: the tree of commands, what they print, and how they fail. Every
-// command is a thin shell. It reads its flags, asks a broker as any Kafka client would, and prints
-// a typed result. [Main] is the entrance; nothing that it starts outlives it.
+// Package cli is the command line: the tree of commands, their flags, confirmations, output and
+// exit codes. [Main] is the entry point. Nothing that it starts outlives it, except the nodes of
+// `ottla cluster start`.
+//
+// A command reads its flags, calls another package, and prints a typed result. Algorithms that
+// decide over a cluster's data belong in package admin, where the console can use them too. The
+// commands for log files call package storage, and those for a cluster on this machine call package
+// localcluster. `produce` and `consume` are Kafka clients of their own.
 //
 // Some rules hold for every command:
 //
