@@ -35,7 +35,7 @@ func TestHealth(t *testing.T) {
 		{"all is well", []brokerAnswer{{}, {}}, true, ""},
 		{"a warning each", []brokerAnswer{{problems: []health.Problem{ofNode("1")}}, {problems: []health.Problem{ofNode("2")}}}, true, "1, 2"},
 		{"both tell of the cluster", []brokerAnswer{{problems: []health.Problem{ofNode("1"), ofCluster}}, {problems: []health.Problem{ofCluster}}}, false, "cluster, 1"},
-		{"one does not answer", []brokerAnswer{{}, {err: io.EOF}}, false, "Broker 2 does not answer"},
+		{"one does not answer", []brokerAnswer{{}, {err: io.EOF}}, false, "Broker 2 does not respond"},
 		{"none of ottla's", []brokerAnswer{{err: io.EOF, foreign: true}, {err: io.EOF, foreign: true}}, false, "1 partition is offline, 1 partition is under-replicated"},
 	} {
 		h := judge(m, test.answers)
@@ -64,8 +64,8 @@ func TestHealthOfQuorum(t *testing.T) {
 		want      string
 	}{
 		{"it fetches", at(time.Second), ""},
-		{"it has not fetched for long", at(time.Minute), "Controller 2 has a vote and does not answer"},
-		{"it has never fetched", nil, "Controller 2 has a vote and does not answer"},
+		{"it has not fetched for long", at(time.Minute), "Controller 2 is a voter and does not respond"},
+		{"it has never fetched", nil, "Controller 2 is a voter and does not respond"},
 	} {
 		quorum := QuorumStatus{Leader: 1, Replicas: []QuorumReplica{{ID: 1, Role: "leader", LastFetch: at(0)},
 			{ID: 2, Role: "follower", LastFetch: test.lastFetch}, {ID: 3, Role: "follower", LastFetch: at(0)}, {ID: 2, Role: "observer", LastFetch: at(0)}}}

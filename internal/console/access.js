@@ -14,22 +14,22 @@ function access({ answer: said, open, users }) {
     .filter(u => (u.name.toLowerCase().includes(who) || u.principal === 'User:*' && u.rules.length) && (!what || u.super || u.rules.length));
   return [
     title('Access'), answer(said),
-    open && h('p.lead', 'To close a new cluster, ', command('ottla secure init'), ' makes its certificates, its first user and its settings. For one that has clients, docs/howto/security.md says how, step by step.'),
+    open && h('p.lead', 'To secure a new cluster, ', command('ottla secure init'), ' creates its certificates, its first user and its settings. For one that has clients, docs/howto/security.md says how, step by step.'),
     h('div.bar', field('who', 'Filter users', 'Filter by user'), !open && field('what', 'Filter resources', 'Filter by topic, group, …'), h('span.quiet', plural(list.length, 'user')),
-      !open && changing('allow', 'Allow or deny'), changing('createUser', 'Create a user'), changing('limit', 'Limit a user')),
-    list.length > 0 && table('access', 'Users and what they may do', [
+      !open && changing('allow', 'Add an ACL'), changing('createUser', 'Create a user'), changing('limit', 'Set a quota')),
+    list.length > 0 && table('access', 'Users, their ACLs and their quotas', [
       ['User', u => [h('strong', u.name), u.mechanisms.length > 0 && changing('deleteUser', 'Delete', { name: u.name, label: `Delete ${u.name}` }),
         h('p.doc', u.mechanisms.length ? 'has a password' : u.principal === 'User:*' ? '' : 'has no password in the cluster')]],
-      !open && ['What', u => u.super ? 'may do everything, by super.users' : u.rules.length ? h('ul.rules', u.rules.map(r => h('li', r.text,
-        changing('takeBack', 'Take back', { name: u.name, setting: JSON.stringify(r.acls), label: `Take back: ${u.name} ${r.text}` })))) : h('span.quiet', 'nothing of their own'), { wide: true }],
-      ['At most', u => u.quotas.length ? h('ul', u.quotas.map(q => h('li', limited(q)))) : h('span.quiet', 'no limit'), { wide: true }],
+      !open && ['ACLs', u => u.super ? 'may do everything, by super.users' : u.rules.length ? h('ul.rules', u.rules.map(r => h('li', r.text,
+        changing('takeBack', 'Delete', { name: u.name, setting: JSON.stringify(r.acls), label: `Delete ACL: ${u.name} ${r.text}` })))) : h('span.quiet', 'none'), { wide: true }],
+      ['Quotas', u => u.quotas.length ? h('ul', u.quotas.map(q => h('li', limited(q)))) : h('span.quiet', 'no limit'), { wide: true }],
     ].filter(Boolean), list, { key: u => u.principal, className: 'list.stack.access' }),
-    !list.length && h('p.empty', users.length ? 'No user fits.' : 'There are no users yet.'),
-    !open && h('p.note', '* is all, and … is whatever follows. What somebody may not do holds, whatever else allows it. Each broker logs what it refuses, under kafka.authorizer.logger.'),
+    !list.length && h('p.empty', users.length ? 'No user matches.' : 'There are no users yet.'),
+    !open && h('p.note', '* matches all names, and … marks a prefix. A deny ACL overrides any allow ACL. Each broker logs denied requests under kafka.authorizer.logger.'),
   ];
 }
 function limited(q) {
   const n = { producer_byte_rate: () => `writes ${speed(q.value)}`, consumer_byte_rate: () => `reads ${speed(q.value)}`, request_percentage: () => `${q.value} % of a thread’s time`,
-    controller_mutation_rate: () => `${q.value} partitions made a second` }[q.key];
+    controller_mutation_rate: () => `${q.value} partition mutations a second` }[q.key];
   return [n ? n() : `${q.key} ${q.value}`, q.client_id && ` as ${q.client_id}`];
 }

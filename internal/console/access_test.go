@@ -73,7 +73,7 @@ func TestAccess(t *testing.T) {
 	b, url := startClosed(t, password)
 	api := url + "/api/v1/"
 	body := `{"name":"alice","password":"` + password + `"}`
-	if c, _ := made[[]cluster.User](t, api+"users?dry_run", body); c.Answer.Text != "Creates the user alice, and makes up a password." || c.Command != "ottla user create alice" {
+	if c, _ := made[[]cluster.User](t, api+"users?dry_run", body); c.Answer.Text != "Creates the user alice with a generated password." || c.Command != "ottla user create alice" {
 		t.Errorf("%+v", c)
 	}
 	if _, users := made[[]cluster.User](t, api+"users", body); len(users) != 1 || len(users[0].Mechanisms) != 2 || users[0].Password != "" {
@@ -97,7 +97,7 @@ func TestAccess(t *testing.T) {
 	refused(t, api+"acls", `{"acls":[`+strings.Replace(acl("READ"), "alice", "user:alice", 1)+`]}`, http.StatusBadRequest, "matches no user")
 	_, acls := made[[]cluster.ACL](t, api+"acls", `{"acls":[`+acl("DESCRIBE")+`,`+acl("READ")+`]}`)
 
-	for operations, want := range map[string]string{"READ,WRITE": "nobody may read or write group *", "ALL": "everybody may do nothing with group *"} {
+	for operations, want := range map[string]string{"READ,WRITE": "no user may read or write group *", "ALL": "everybody may do nothing with group *"} {
 		var denied pages.ACLs
 		for operation := range strings.SplitSeq(operations, ",") {
 			denied.ACLs = append(denied.ACLs, cluster.ACL{Permission: "DENY", Principal: "User:*", Operation: operation, Type: "GROUP", Resource: "*", Pattern: "LITERAL", Host: "*"})
@@ -130,7 +130,7 @@ func TestAccess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c, _ := made[[]cluster.ACL](t, api+"acls/delete", string(gone)); c.Answer.Text != "Took back that alice may read and describe topic logs.…." {
+	if c, _ := made[[]cluster.ACL](t, api+"acls/delete", string(gone)); c.Answer.Text != "Deleted the ACLs by which alice may read and describe topic logs.…." {
 		t.Errorf("%+v", c)
 	}
 	refused(t, api+"users/alice/delete", `{"name":"alic"}`, http.StatusBadRequest, "nothing was deleted")
@@ -145,7 +145,7 @@ func TestAccess(t *testing.T) {
 // TestAccessOpen: a cluster without an authorizer says that everybody may do everything.
 func TestAccessOpen(t *testing.T) {
 	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0"})
-	if page := ask[pages.Access](t, b.ConsoleURL()+"/api/v1/access"); !page.Open || page.Answer.Severity != "warning" || !strings.HasPrefix(page.Answer.Text, "Everybody") {
+	if page := ask[pages.Access](t, b.ConsoleURL()+"/api/v1/access"); !page.Open || page.Answer.Severity != "warning" || !strings.HasPrefix(page.Answer.Text, "Authorization is off") {
 		t.Errorf("%+v", page)
 	}
 	refused(t, b.ConsoleURL()+"/api/v1/acls", `{"acls":[{"principal":"alice","permission":"ALLOW","operation":"READ","resource_type":"TOPIC","resource":"t","pattern_type":"LITERAL","host":"*"}]}`,

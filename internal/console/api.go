@@ -38,7 +38,7 @@ type asked struct {
 // unready says why nothing can be asked yet, or nil.
 func (a *asked) unready() error {
 	if a.pages == nil || !a.pages.Reachable() {
-		return fmt.Errorf("this node knows of no broker in service; itself it is %s, and what it waits for is at /readyz and in its log", a.node.State())
+		return fmt.Errorf("this node knows of no broker in service; its own state is %s, and /readyz and its log say what it waits for", a.node.State())
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ func TestAPI(t *testing.T) {
 		t.Errorf("%+v", topic)
 	}
 	group := ask[pages.GroupDetail](t, url+"groups/a%2Fb%20c")
-	if group.Name != "a/b c" || group.Lag != 2 || !strings.HasPrefix(group.Answer.Text, "It keeps up: ") {
+	if group.Name != "a/b c" || group.Lag != 2 || !strings.HasPrefix(group.Answer.Text, "The group keeps up: ") {
 		t.Errorf("%+v", group)
 	}
 	if groups := ask[pages.Groups](t, url+"groups"); len(groups.Groups) != 1 || groups.Groups[0].Lag != 2 || groups.Groups[0].Topics[0] != "hello" || groups.Answer.Text != "All groups keep up." {

@@ -40,7 +40,7 @@ func handleBench(mux *http.ServeMux, a *asked, o Options) {
 		case err != nil:
 			refuse(w, http.StatusServiceUnavailable, err)
 		default:
-			o.Logger.Info("somebody has begun a bench by the console", "records", order.Records, "size", order.Size, "user", visitor(r), "client", r.RemoteAddr)
+			o.Logger.Info("a console user started a bench", "records", order.Records, "size", order.Size, "user", visitor(r), "client", r.RemoteAddr)
 			sendNew(w, http.StatusAccepted, struct{}{})
 		}
 	}))))

@@ -20,8 +20,8 @@ function bench(b, width) {
     ], deltas, { key: d => d.figure })),
     run && section('Over time', h('span.legend', both(() => 0).map(r => [h(`i.dash${r.was ? '.was' : ''}`), r.name])), h('div.charts',
       overTime('Records a second', both(seconds(s => s.records)), count, each),
-      run.latency_ms && overTime('99 of 100 took at most', both(seconds(s => s.p99_ms)), ms, each))),
-    run?.histogram && section('How long records took', null, histogram(run, before, width)),
+      run.latency_ms && overTime('Latency, p99', both(seconds(s => s.p99_ms)), ms, each))),
+    run?.histogram && section('Latency distribution', null, histogram(run, before, width)),
     section('Measure now', 'from this broker, in a topic that is deleted afterwards', b.running ? running(b.running) : begin(b)),
     b.runs.length > 0 && section('Runs', h('code', b.dir), table('runs', 'Saved runs, the last first', [
       ['Run', r => h('a', { href: benchAddress(r.name), 'aria-current': r.name === run?.name ? 'true' : null }, r.name)], ['When', r => moment(r.started), { less: true }],
@@ -33,7 +33,7 @@ function bench(b, width) {
   function begin() {
     return [h('form.order', input('records', 'Records', '1000000', 'how many'),
       choice('size', 'Size', [100, 1000, 10000, 100000].map(n => [String(n), `${count(n)} B`]), '100'),
-      choice('acks', 'Acknowledged by', [['all', 'all in sync'], ['1', 'the leader'], ['0', 'nobody']], 'all'),
+      choice('acks', 'Acks', [['all', 'all: in-sync replicas'], ['1', '1: the leader'], ['0', '0: none']], 'all'),
       choice('compression', 'Compression', ['none', 'lz4', 'zstd', 'snappy', 'gzip'].map(c => [c, c]), 'none'), h('button.button', 'Start')),
     (refused || b.failed) && h('p.note', h('span.critical', icon('critical'), refused || `The last run failed: ${b.failed}`))];
   }
@@ -41,7 +41,7 @@ function bench(b, width) {
 const figure = n => n >= 1000 || !n ? count(n) : n.toPrecision(3);
 const asked = ({ kind, settings: s }) => [kind, s.records && count(Number(s.records) || 0).replace(/^0$/, s.records), s.size && `${s.size} B`, s.acks && `acks=${s.acks}`, s['compression.type']].filter(Boolean).join(', ');
 function running(r) {
-  return h('div.progress', h('p', h('strong', r.written ? `${count(r.written)} of ${count(r.records)} records` : 'Warming up.'), r.written > 0 && `, 99 of 100 within ${ms(r.p99_ms)}`),
+  return h('div.progress', h('p', h('strong', r.written ? `${count(r.written)} of ${count(r.records)} records` : 'Warming up.'), r.written > 0 && `, p99 latency ${ms(r.p99_ms)}`),
     h('button', { type: 'button', 'data-do': 'stopBench' }, 'Stop'), h('div.reach', { role: 'img', 'aria-label': `${percent(r.written / r.records)} written` }, h('i.written', { style: { width: `${(r.written / r.records * 100).toFixed(1)}%` } })));
 }
 
@@ -71,7 +71,7 @@ function histogram(run, before, width) {
 // ---- what people do ----
 async function order(method, body) {
   const answer = await fetch('/api/v1/bench', { method, body: body && JSON.stringify(body), headers: { 'Content-Type': 'application/json' } }).catch(() => null);
-  refused = answer?.ok ? '' : answer ? (await answer.json()).error : 'The node does not answer.';
+  refused = answer?.ok ? '' : answer ? (await answer.json()).error : 'The node does not respond.';
   refresh();
 }
 const stopBench = () => { order('DELETE'); };

@@ -60,7 +60,7 @@ func change[T any](a *asked, logger *slog.Logger, do func(p *pages.Pages, ctx co
 		}
 		dryRun := r.URL.Query().Has("dry_run")
 		if !dryRun {
-			logger.Info("somebody changes something by the console", "request", r.URL.Path, "user", visitor(r), "client", r.RemoteAddr)
+			logger.Info("a console user makes a change", "request", r.URL.Path, "user", visitor(r), "client", r.RemoteAddr)
 		}
 		a.pages.Forget() // so that the decision is not about what was a second ago
 		defer a.pages.Forget()
@@ -79,7 +79,7 @@ func decode(from io.Reader, into any) error {
 	in.DisallowUnknownFields()
 	err := in.Decode(into)
 	if err == nil && in.More() {
-		err = errors.New("there is more behind it")
+		err = errors.New("more data follows it")
 	}
 	if err != nil {
 		return fmt.Errorf("the body is not the JSON of this change: %w", err)

@@ -17,13 +17,13 @@ const { changing, change } = (() => {
   const forms = {
     createTopic: () => ({
       title: 'Create a topic', path: '/topics', act: 'Create it', then: body => go(topicPath(body.name)),
-      fields: [line('name', 'Name', { required: true }), whole('partitions', 'Partitions', { placeholder: 'as the brokers say' }),
-        whole('replicas', 'Replicas of each', { placeholder: 'as the brokers say' }), area('configs', 'Settings, one on each line', { placeholder: 'retention.ms=7d' })],
+      fields: [line('name', 'Name', { required: true }), whole('partitions', 'Partitions', { placeholder: 'broker default' }),
+        whole('replicas', 'Replication factor', { placeholder: 'broker default' }), area('configs', 'Settings, one on each line', { placeholder: 'retention.ms=7d' })],
       body: f => ({ name: f.name, partitions: digits(f.partitions), replicas: digits(f.replicas), configs: Object.fromEntries(pairs(f.configs)) }),
     }),
     addPartitions: ({ name }) => ({
       title: `Add partitions to ${name}`, path: `${topicPath(name)}/partitions`, act: 'Add them',
-      fields: [whole('partitions', 'Partitions that it is to have', { required: true, value: get(topicPath(name)).partitions.length + 1 })], body: f => ({ partitions: digits(f.partitions) }),
+      fields: [whole('partitions', 'New partition count', { required: true, value: get(topicPath(name)).partitions.length + 1 })], body: f => ({ partitions: digits(f.partitions) }),
     }),
     deleteTopic: ({ name }) => ({ title: `Delete ${name}`, path: `${topicPath(name)}/delete`, act: 'Delete it', typed: name, then: () => go('/topics') }),
     alter: ({ name, setting }) => { // a setting of a topic or, without a name, of brokers
@@ -32,20 +32,20 @@ const { changing, change } = (() => {
         title: name ? `Alter a setting of ${name}` : 'Alter a setting', path: name ? `${topicPath(name)}/configs` : '/configs', act: 'Alter it',
         fields: [line('key', 'Setting', { required: true, value: setting, list: 'keys' }), h('datalist', { id: 'keys' }, list.filter(c => !c.read_only).map(c => h('option', { value: c.key }))),
           line('value', 'Value', { value: is?.value, placeholder: 'empty for the default' }),
-          name ? null : choice('broker', 'Of', [['', 'all brokers'], ...(get('/brokers')?.brokers || []).map(b => [String(b.id), `broker ${b.id}`])], own || '')],
+          name ? null : choice('broker', 'Applies to', [['', 'all brokers'], ...(get('/brokers')?.brokers || []).map(b => [String(b.id), `broker ${b.id}`])], own || '')],
         body: f => ({ broker: digits(f.broker), configs: { [f.key.trim()]: f.value.trim() || null } }),
       };
     },
     produce: ({ name }) => ({
       title: `Write a record to ${name}`, path: `${topicPath(name)}/records`, act: 'Write it',
-      fields: [line('key', 'Key', { placeholder: 'none' }), area('value', 'Value'), whole('partition', 'Partition', { placeholder: 'as the key says' })],
+      fields: [line('key', 'Key', { placeholder: 'none' }), area('value', 'Value'), whole('partition', 'Partition', { placeholder: 'chosen by the key' })],
       body: f => ({ key: f.key || null, value: f.value, partition: digits(f.partition) }),
     }),
     seek: ({ name }) => ({
-      title: `Move ${name} to other records`, path: `${groupPath(name)}/seek`, act: 'Move it',
-      fields: [choice('to', 'To', [['earliest', 'the first record'], ['latest', 'the end'], ['time', 'a time'], ['offset', 'an offset']], 'earliest'),
-        onlyFor('time', line('time', 'Time, as the clock is here', { type: 'datetime-local', step: 1 })), onlyFor('offset', whole('offset', 'Offset')),
-        choice('topic', 'In', [['', 'all topics that it reads'], ...[...new Set(get(groupPath(name)).partitions.map(p => p.topic))].map(t => [t, t])], ''), whole('partition', 'Partition', { placeholder: 'all' })],
+      title: `Reset offsets of ${name}`, path: `${groupPath(name)}/seek`, act: 'Reset them',
+      fields: [choice('to', 'To', [['earliest', 'earliest'], ['latest', 'latest'], ['time', 'a time'], ['offset', 'an offset']], 'earliest'),
+        onlyFor('time', line('time', 'Local time', { type: 'datetime-local', step: 1 })), onlyFor('offset', whole('offset', 'Offset')),
+        choice('topic', 'Topic', [['', 'all topics that it reads'], ...[...new Set(get(groupPath(name)).partitions.map(p => p.topic))].map(t => [t, t])], ''), whole('partition', 'Partition', { placeholder: 'all' })],
       body: f => ({ to: f.to, offset: f.to === 'offset' ? digits(f.offset) ?? -1 : undefined, time: f.to === 'time' && f.time ? new Date(f.time).toISOString() : undefined,
         topic: f.topic, partition: digits(f.partition) }),
     }),
@@ -56,28 +56,28 @@ const { changing, change } = (() => {
     },
     deleteUser: ({ name }) => ({ title: `Delete ${name}`, path: `/users/${encodeURIComponent(name)}/delete`, act: 'Delete it', typed: name }),
     allow: () => ({
-      title: 'Allow or deny something', path: '/acls', act: 'Do it',
-      fields: [line('principal', 'User', { required: true, placeholder: '* is everybody' }), choice('permission', 'May or may not', [['ALLOW', 'may'], ['DENY', 'may not, whatever else allows it']], 'ALLOW'),
-        choice('operation', 'Do what', get('/access').operations.map(o => [o.name, o.words]), 'READ'),
-        choice('resource_type', 'With what', [['TOPIC', 'topic'], ['GROUP', 'group'], ['TRANSACTIONAL_ID', 'transactional id'], ['CLUSTER', 'the cluster itself']], 'TOPIC'),
-        line('resource', 'Of the name', { placeholder: '* is all' }), choice('pattern_type', 'Which is', [['LITERAL', 'the whole name'], ['PREFIXED', 'how names begin']], 'LITERAL')],
+      title: 'Add an ACL', path: '/acls', act: 'Add it',
+      fields: [line('principal', 'User', { required: true, placeholder: '* for all users' }), choice('permission', 'Permission', [['ALLOW', 'allow'], ['DENY', 'deny, which overrides allow']], 'ALLOW'),
+        choice('operation', 'Operation', get('/access').operations.map(o => [o.name, o.words]), 'READ'),
+        choice('resource_type', 'Resource type', [['TOPIC', 'topic'], ['GROUP', 'group'], ['TRANSACTIONAL_ID', 'transactional id'], ['CLUSTER', 'cluster']], 'TOPIC'),
+        line('resource', 'Resource name', { placeholder: '* for all' }), choice('pattern_type', 'Pattern type', [['LITERAL', 'literal'], ['PREFIXED', 'prefixed']], 'LITERAL')],
       body: f => ({ acls: [{ ...f, principal: f.principal.trim(), resource: f.resource.trim(), host: '*', ...f.resource_type === 'CLUSTER' && { resource: 'kafka-cluster', pattern_type: 'LITERAL' } }] }),
     }),
     takeBack: ({ name, setting }) => {
       const acls = JSON.parse(setting), words = op => get('/access').operations.find(o => o.name === op)?.words || op;
-      return { title: `Take back what ${name} ${acls[0].permission === 'DENY' ? 'may not' : 'may'}`, path: '/acls/delete', act: 'Take it back',
-        fields: acls.length > 1 && [choice('operation', 'What', [['', 'all of it'], ...acls.map(l => [l.operation, words(l.operation)])], '')],
+      return { title: `Delete ${acls[0].permission === 'DENY' ? 'deny' : 'allow'} ACLs of ${name}`, path: '/acls/delete', act: 'Delete it',
+        fields: acls.length > 1 && [choice('operation', 'Operation', [['', 'all of them'], ...acls.map(l => [l.operation, words(l.operation)])], '')],
         body: f => ({ acls: acls.filter(l => !f.operation || l.operation === f.operation) }) };
     },
     limit: ({ name }) => ({
-      title: 'Limit a user', path: '/quotas', act: 'Do it',
-      fields: [line('user', 'User', { required: true, value: name, placeholder: '* is all without a limit of their own' }),
-        choice('key', 'What', [['producer_byte_rate', 'bytes written a second'], ['consumer_byte_rate', 'bytes read a second'], ['request_percentage', '% of a thread’s time'], ['controller_mutation_rate', 'partitions created and deleted a second']], 'producer_byte_rate'),
-        line('value', 'At most', { placeholder: 'such as 10M; empty for no limit' })],
+      title: 'Set a quota', path: '/quotas', act: 'Set it',
+      fields: [line('user', 'User', { required: true, value: name, placeholder: '* for the default of all users' }),
+        choice('key', 'Quota', [['producer_byte_rate', 'bytes written a second'], ['consumer_byte_rate', 'bytes read a second'], ['request_percentage', '% of a thread’s time'], ['controller_mutation_rate', 'partitions created and deleted a second']], 'producer_byte_rate'),
+        line('value', 'Limit', { placeholder: 'such as 10M; empty for no limit' })],
       body: f => ({ user: f.user.trim(), key: f.key, value: f.value.trim() }),
     }),
-    pause: () => ({ title: 'Pause the balance', path: '/balance', act: 'Pause it', body: () => ({ paused: true }) }),
-    resume: () => ({ title: 'Resume the balance', path: '/balance', act: 'Resume it', body: () => ({ paused: false }) }),
+    pause: () => ({ title: 'Pause balancing', path: '/balance', act: 'Pause it', body: () => ({ paused: true }) }),
+    resume: () => ({ title: 'Resume balancing', path: '/balance', act: 'Resume it', body: () => ({ paused: false }) }),
   };
 
   let form = null, body = null, busy = false; // what the dialog is about, and what the preview was of
@@ -120,7 +120,7 @@ const { changing, change } = (() => {
   async function post(path, value) {
     try {
       return await (await fetch('/api/v1' + path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(value) })).json();
-    } catch { return { error: 'This node does not answer. Whether anything has changed is not known.' }; }
+    } catch { return { error: 'This node does not respond. The change may or may not have been applied.' }; }
   }
   function show(made) {
     const said = made.answer.severity ? answer(made.answer) : h('p.answer', made.answer.text);
@@ -134,10 +134,10 @@ const { changing, change } = (() => {
   function showPassword(said) {
     const text = h('p.answer', { tabindex: -1 }, `${said.text} The password is`);
     part('fields').remove();
-    tell(text, h('p', command(form.password)), h('p.note', 'Copy it now: nobody can look it up later.'), h('p.do', close()));
+    tell(text, h('p', command(form.password)), h('p.note', 'Copy it now: it cannot be retrieved later.'), h('p.do', close()));
     text.focus();
   }
-  const moves = list => table('seek', 'Where the group goes on reading', [
+  const moves = list => table('seek', 'New offsets of the group', [
     ['Partition', s => `${s.topic}-${s.partition}`], ['From', s => orDash(s.before), { num: true }], ['To', s => count(s.after), { num: true }],
     ['Records', s => { const n = s.after - Math.max(s.before, s.start_offset); return s.before < 0 || !n ? '–' : n > 0 ? `${count(n)} skipped` : `${count(-n)} again`; }, { num: true }],
   ], list, { key: s => `${s.topic}-${s.partition}` });

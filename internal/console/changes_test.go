@@ -89,7 +89,7 @@ func TestChangeTopic(t *testing.T) {
 	refused(t, url+"topics/hello/records", `{"value":"x","partition":9}`, http.StatusNotFound, "hello-9")
 
 	preview, _ = made[[]cluster.Deleted](t, url+"topics/hello/delete?dry_run", `{}`)
-	if preview.Answer.Text != "Deletes hello with 1 record in 5 partitions, for good." {
+	if preview.Answer.Text != "Permanently deletes hello with 1 record in 5 partitions." {
 		t.Errorf("%+v", preview)
 	}
 	refused(t, url+"topics/hello/delete", `{"name":"helo"}`, http.StatusBadRequest, "nothing was deleted")
@@ -109,11 +109,11 @@ func TestSeekGroup(t *testing.T) {
 		`{"to":"earliest"}`:                               "The group reads 1 record again.",
 		`{"to":"latest"}`:                                 "The group skips 2 records.",
 		`{"to":"offset","offset":2}`:                      "The group skips 1 record.",
-		`{"to":"offset","offset":1}`:                      "The group is there already: it skips nothing, and reads nothing again.",
+		`{"to":"offset","offset":1}`:                      "The offsets do not change: the group skips nothing, and reads nothing again.",
 		`{"to":"time","time":"2020-01-01T00:00:00Z"}`:     "The group reads 1 record again.",
-		`{"to":"latest","topic":"hello"}`:                 "The group skips 2 records and begins in 1 partition of which it has committed nothing.",
+		`{"to":"latest","topic":"hello"}`:                 "The group skips 2 records and begins in 1 partition without a committed offset.",
 		`{"to":"latest","topic":"hello","partition":1}`:   "The group skips 2 records.",
-		`{"to":"earliest","topic":"hello","partition":0}`: "The group begins in 1 partition of which it has committed nothing.",
+		`{"to":"earliest","topic":"hello","partition":0}`: "The group begins in 1 partition without a committed offset.",
 	} {
 		if c, _ := made[[]cluster.Seek](t, url+"/seek?dry_run", body); c.Answer.Text != want {
 			t.Errorf("%s: %s, want %s", body, c.Answer.Text, want)

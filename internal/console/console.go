@@ -183,7 +183,7 @@ func Start(l net.Listener, closed bool, logger *slog.Logger) *Server {
 func (s *Server) ServeTLS(address string) (url string, err error) {
 	certificate, err := selfSigned()
 	if err != nil {
-		return "", fmt.Errorf("make a certificate for ottla.console.tls.listener: %w", err)
+		return "", fmt.Errorf("create a certificate for ottla.console.tls.listener: %w", err)
 	}
 	current := func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		if get := s.certificates.Load(); get != nil {

@@ -47,8 +47,8 @@ func onlyAt(names []string, next http.Handler) http.Handler {
 func onlyLocal(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if from, err := netip.ParseAddrPort(r.RemoteAddr); !knownVisitor(r) && (err != nil || !from.Addr().Unmap().IsLoopback()) {
-			refuse(w, http.StatusForbidden, errors.New("records are shown only on the machine of the node, since this cluster asks nobody for a login; "+
-				"ssh -L 9644:localhost:9644 brings it to yours, and ottla consume reads them anywhere"))
+			refuse(w, http.StatusForbidden, errors.New("records are shown only on the machine of the node, since this cluster has no authentication; "+
+				"ssh -L 9644:localhost:9644 forwards the console to your machine, and ottla consume reads them anywhere"))
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -65,14 +65,14 @@ func onlyWhoMayChange(readOnly bool, next http.Handler) http.Handler {
 		name, notNumeric := netip.ParseAddr(host)
 		switch {
 		case readOnly:
-			refuse(w, http.StatusForbidden, errors.New("this console only shows things, because ottla.console.readonly is true; use the command line, or set it to false and restart the node"))
+			refuse(w, http.StatusForbidden, errors.New("this console is read-only, because ottla.console.readonly is true; use the command line, or set it to false and restart the node"))
 		case knownVisitor(r):
 			next.ServeHTTP(w, r)
 		case err != nil || !from.Addr().Unmap().IsLoopback():
-			refuse(w, http.StatusForbidden, errors.New("changes are made only on the machine of the node, since this cluster asks nobody for a login; "+
-				"ssh -L 9644:localhost:9644 brings it to yours, and the command line works anywhere"))
+			refuse(w, http.StatusForbidden, errors.New("changes are made only on the machine of the node, since this cluster has no authentication; "+
+				"ssh -L 9644:localhost:9644 forwards the console to your machine, and the command line works anywhere"))
 		case host != "localhost" && (notNumeric != nil || !name.Unmap().IsLoopback()):
-			refuse(w, http.StatusForbidden, fmt.Errorf("changes are made only where the console was opened as localhost, not as %s, since this cluster asks nobody for a login", host))
+			refuse(w, http.StatusForbidden, fmt.Errorf("changes are made only where the console was opened as localhost, not as %s, since this cluster has no authentication", host))
 		default:
 			next.ServeHTTP(w, r)
 		}

@@ -85,7 +85,7 @@ func (r *requestTimes) families(ottlas map[string]*dto.MetricFamily, now time.Ti
 	}
 	for _, name := range []string{"requests_total", "requestspersec_total"} { // by Strimzi's JMX rules, and by its Metrics Reporter
 		if len(requests) > 0 {
-			out = append(out, &dto.MetricFamily{Name: new(requestMetrics + name), Help: new("Requests that were answered."), Type: dto.MetricType_COUNTER.Enum(), Metric: requests})
+			out = append(out, &dto.MetricFamily{Name: new(requestMetrics + name), Help: new("Completed requests."), Type: dto.MetricType_COUNTER.Enum(), Metric: requests})
 		}
 	}
 	return out

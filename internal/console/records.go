@@ -91,7 +91,7 @@ func number(form url.Values, name string, bits int) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, bits)
 	if err != nil || n < 0 {
-		return -1, fmt.Errorf("%s=%s is not a number from 0 on", name, text)
+		return -1, fmt.Errorf("%s=%s is not a number of 0 or more", name, text)
 	}
 	return n, nil
 }

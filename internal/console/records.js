@@ -26,7 +26,7 @@ function listen(j) {
   j.source.onerror = async () => {
     if (j.source.readyState !== EventSource.CLOSED) return; // it connects again by itself
     const answer = await fetch('/api/v1' + j.path).catch(() => null); // an EventSource does not say why
-    j.error = answer && !answer.ok ? (await answer.json()).error : 'The node does not answer.';
+    j.error = answer && !answer.ok ? (await answer.json()).error : 'The node does not respond.';
     answer?.ok && answer.body.cancel();
     if (j === job) render();
   };
@@ -127,17 +127,17 @@ function choice(name, label, options, chosen) {
 // progress says what was read, and what was not.
 function progress(j) {
   const silent = j.silent.length > 0 && h('span.critical', icon('critical'), `${plural(j.silent.length, 'partition')} cannot be read now: ${j.silent.slice(0, 5).join(', ')}${j.silent.length > 5 ? ' …' : ''}.`);
-  const stop = !j.done && h('button', { type: 'button', 'data-do': 'stop' }, j.stopped ? 'Go on' : 'Stop');
+  const stop = !j.done && h('button', { type: 'button', 'data-do': 'stop' }, j.stopped ? 'Resume' : 'Stop');
   if (j.when === 'offset') return h('div.progress', h('p', h('strong', `Offset ${count(j.offset)} of partition ${j.partition || 0}`), '. Two records on each side are shown too. ', silent));
   const shown = j.found > j.records.length + j.waiting.length && `The newest ${count(j.records.length)} are shown. `;
   if (j.when === 'live') {
     const held = j.waiting.length > 0;
-    return h('div.progress', h('p', h('strong', j.stopped ? 'Stopped.' : j.open.size ? 'Held while a record is open.' : 'Live.'), ` ${plural(j.read, 'record')} since ${clock(j.began)}`,
-      (j.key || j.text) && `, of which ${count(j.found)} match`, '. ', shown, j.skipped > 0 && h('span.warning', icon('warning'), `${plural(j.skipped, 'more was', 'more were')} not read: too many come. A search finds each of them. `), silent),
+    return h('div.progress', h('p', h('strong', j.stopped ? 'Stopped.' : j.open.size ? 'Paused while a record is open.' : 'Live.'), ` ${plural(j.read, 'record')} since ${clock(j.began)}`,
+      (j.key || j.text) && `, of which ${count(j.found)} match`, '. ', shown, j.skipped > 0 && h('span.warning', icon('warning'), `${plural(j.skipped, 'more was', 'more were')} not read: they arrive too fast. A search finds each of them. `), silent),
       held ? h('button', { type: 'button', 'data-do': 'release' }, `Show ${count(j.waiting.length)} new`) : stop);
   }
   const homes = new Set(j.records.map(r => r.partition)), to = j.began, until = j.done ? j.from : Math.min(to, Math.max(j.from, j.until ?? to)), part = (to - until) / (to - j.from);
-  const ordered = j.key && j.done && j.records.length > 1 && (homes.size === 1 ? `, all in partition ${[...homes]}, so their order is certain` : [', ', h('span.warning', icon('warning'), `in ${homes.size} partitions, so their order is not certain`)]);
+  const ordered = j.key && j.done && j.records.length > 1 && (homes.size === 1 ? `, all in partition ${[...homes]}, so their order is guaranteed` : [', ', h('span.warning', icon('warning'), `in ${homes.size} partitions, so their order is not guaranteed`)]);
   const place = at => `${((at - j.from) / (to - j.from) * 100).toFixed(2)}%`;
   return h('div.progress.search', h('p', h('strong', `${plural(j.found, 'record')} found`), ordered,
     j.done ? `. All ${count(j.read)} records of the ${spans[j.when] || 'time'} were searched. ` : `. ${count(j.read)} searched so far, about ${count(j.left ?? 0)} are left. `, shown, silent), stop,
@@ -156,8 +156,8 @@ function record(r, j, fields) {
     h('summary', h('time', { datetime: r.timestamp, title: r.timestamp }, clock(r.at)), h('span.num.quiet', { title: `partition ${r.partition}` }, r.partition),
       h('span.num.quiet', { title: `offset ${r.offset}` }, count(r.offset)), h('span.k', r.name ?? h('span.quiet', 'none')),
       r.leaves && fields.length ? fields.map(f => h(`span.f${f.number ? '.num' : ''}${r.leaves.get(f.name) ? '' : '.none'}`, h('b', f.name, ' '), mark(r.leaves.get(f.name) ?? '')))
-        : h('span.f.all', r.shown == null ? h('span.quiet', 'deleted') : mark(r.shown.slice(0, 500)))),
-    open && h('div.whole', h('pre', { tabindex: 0, 'aria-label': 'Value' }, r.tree ? pretty(r.tree) : r.shown ?? 'null: it deletes the key'),
+        : h('span.f.all', r.shown == null ? h('span.quiet', 'tombstone') : mark(r.shown.slice(0, 500)))),
+    open && h('div.whole', h('pre', { tabindex: 0, 'aria-label': 'Value' }, r.tree ? pretty(r.tree) : r.shown ?? 'null (tombstone): it deletes the key in a compacted topic'),
       h('dl', h('dt', 'Time'), h('dd', r.timestamp), h('dt', 'Partition'), h('dd', r.partition), h('dt', 'Offset'), h('dd', count(r.offset)), h('dt', 'Key'), h('dd', r.name ?? 'none'),
         schema('Schema', r.value_schema), schema('Schema of the key', r.key_schema), (r.headers || []).map(x => [h('dt', x.name), h('dd', x.value ?? x.value_base64 ?? 'null')]),
         h('dd.do', size > 0 && h('button', { type: 'button', 'data-do': 'copy', 'data-text': r.shown }, 'Copy value'), h('button', { type: 'button', 'data-do': 'copy', 'data-text': commandLine('ottla consume', `-p ${r.partition} --offset ${r.offset} -n 1`, j.name) }, 'Copy as command'), r.key && link(search({ key: r.key, when: 3600 }), 'All with this key'),

@@ -28,7 +28,7 @@ func spare(w *sysinfo.Watch) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
 		s, known := w.Spare()
 		if !known {
-			http.Error(out, "the node has just started; ask again in a second", http.StatusServiceUnavailable)
+			http.Error(out, "the node has just started; retry in a second", http.StatusServiceUnavailable)
 			return
 		}
 		sendNew(out, http.StatusOK, s)
@@ -41,7 +41,7 @@ var (
 	expectedSpareCores = prometheus.NewDesc("ottla_expected_spare_cores",
 		"What is left of ottla_spare_cores when this node needs as much as it did on the last days at this time.", nil, nil)
 	spareMemory = prometheus.NewDesc("ottla_spare_memory_bytes",
-		"Memory that this node may use and that nobody does.", nil, nil)
+		"Unused memory that this node may use.", nil, nil)
 	pressure = prometheus.NewDesc("ottla_pressure_ratio",
 		"Share of the last 10 seconds in which a thread waited for a resource, in the control group of this node or else on the machine.", []string{"resource"}, nil)
 	diskRead = prometheus.NewDesc("ottla_disk_read_bytes_total",

@@ -44,14 +44,14 @@ func onlyVisitors(closed func() bool, visit VisitFunc, next http.Handler) http.H
 		}
 		from, err := netip.ParseAddrPort(r.RemoteAddr)
 		if err != nil || r.TLS == nil && !from.Addr().Unmap().IsLoopback() {
-			refuse(w, http.StatusForbidden, errors.New("this cluster asks for a login, and a password would travel in clear text; open the address of ottla.console.tls.listener by https"))
+			refuse(w, http.StatusForbidden, errors.New("this cluster requires authentication, and a password would travel in clear text; open the address of ottla.console.tls.listener by https"))
 			return
 		}
 		user, password, _ := r.BasicAuth()
 		check := func(ctx context.Context) (bool, error) {
 			return visit(ctx, user, password, from.Addr().Unmap().String(), !strings.HasPrefix(r.URL.Path, "/metrics"))
 		}
-		allowed, err := false, errors.New("log in with the name and password of a user of the cluster")
+		allowed, err := false, errors.New("authenticate with the name and password of a user of the cluster")
 		if user != "" {
 			allowed, err = check(r.Context())
 		}
@@ -60,7 +60,7 @@ func onlyVisitors(closed func() bool, visit VisitFunc, next http.Handler) http.H
 			w.Header().Set("WWW-Authenticate", `Basic realm="ottla", charset="UTF-8"`)
 			refuse(w, http.StatusUnauthorized, err)
 		case !allowed:
-			refuse(w, http.StatusForbidden, errors.New(user+" may not see this: metrics need the right to describe the cluster, and the pages the right to alter it"))
+			refuse(w, http.StatusForbidden, errors.New(user+" may not see this: metrics need the Describe permission on the cluster, and the pages Alter"))
 		default:
 			ctx, stop := whileAllowed(context.WithValue(r.Context(), visitorKey{}, user), check)
 			defer stop()

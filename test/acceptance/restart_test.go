@@ -53,7 +53,7 @@ func TestRestartWithoutReturn(t *testing.T) {
 		t.Errorf("a command that does nothing: %v, %s", err, out)
 	}
 	out, err = ottlaCommand(t.Context(), t, "cluster", "restart", "--yes", "--patience", "1s", "--command", "kill $(cat "+dir+"/pid$OTTLA_NODE_ID)", "-b", address).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "does not answer; 3 nodes not restarted") {
+	if err == nil || !strings.Contains(string(out), "does not respond; 3 nodes not restarted") {
 		t.Errorf("restart: %v, %s", err, out)
 	}
 	if out, err := ottlaCommand(t.Context(), t, "quorum", "status", "-b", address).CombinedOutput(); err != nil {

@@ -20,17 +20,17 @@ import (
 // Access is the page of who may do what.
 type Access struct {
 	Answer     Answer      `json:"answer"`
-	Open       bool        `json:"open" doc:"the nodes have no authorizer, so everybody may do everything"`
-	Users      []Grantee   `json:"users" doc:"everybody first, then by name"`
+	Open       bool        `json:"open" doc:"the nodes have no authorizer, so every client may do everything"`
+	Users      []Grantee   `json:"users" doc:"User:* first, then by name"`
 	Operations []Operation `json:"operations" doc:"that can be allowed"`
 }
 
 // A Grantee is a user, or everybody, with what the cluster knows of them.
 type Grantee struct {
-	Principal  string        `json:"principal" doc:"such as User:alice; User:* is everybody"`
+	Principal  string        `json:"principal" doc:"such as User:alice; User:* is all users"`
 	Name       string        `json:"name"`
 	Super      bool          `json:"super" doc:"may do everything, by super.users"`
-	Mechanisms []string      `json:"mechanisms" doc:"by which the user can log in with a password that the cluster has"`
+	Mechanisms []string      `json:"mechanisms" doc:"by which the user can authenticate with a password that the cluster has"`
 	Rules      []Rule        `json:"rules"`
 	Quotas     []admin.Quota `json:"quotas"`
 }
@@ -49,9 +49,9 @@ type Operation struct {
 
 var operations = []Operation{
 	{"READ", "read"}, {"WRITE", "write"}, {"CREATE", "create"}, {"DELETE", "delete"}, {"ALTER", "alter"}, {"DESCRIBE", "describe"},
-	{"DESCRIBE_CONFIGS", "see settings of"}, {"ALTER_CONFIGS", "alter settings of"}, {"ALL", "do everything with"},
+	{"DESCRIBE_CONFIGS", "describe settings of"}, {"ALTER_CONFIGS", "alter settings of"}, {"ALL", "do everything with"},
 	{"IDEMPOTENT_WRITE", "write idempotently to"}, {"CLUSTER_ACTION", "act as a node of"}, {"TWO_PHASE_COMMIT", "commit in two phases with"},
-	{"CREATE_TOKENS", "make tokens for"}, {"DESCRIBE_TOKENS", "see tokens of"},
+	{"CREATE_TOKENS", "create tokens for"}, {"DESCRIBE_TOKENS", "describe tokens of"},
 }
 
 func operationIndex(l admin.ACL) int {
@@ -186,9 +186,9 @@ func grantees(users []admin.User, acls []admin.ACL, quotas []admin.Quota, supers
 func aboutAccess(open, uncovered bool, users, acls int) Answer {
 	switch {
 	case open:
-		return Answer{health.Warning, "Everybody who reaches the brokers may do everything: they have no authorizer."}
+		return Answer{health.Warning, "Authorization is off: the brokers have no authorizer, so every client may do everything."}
 	case uncovered:
-		return Answer{health.Warning, "Everybody may do everything with what no ACL names, since allow.everyone.if.no.acl.found is true."}
+		return Answer{health.Warning, "Every user may do everything with resources that have no ACL, since allow.everyone.if.no.acl.found is true."}
 	}
-	return Answer{Text: fmt.Sprintf("Nobody may do more than stands here: %s, %s with a password.", humanize.Plural(acls, "ACL"), humanize.Plural(users, "user"))}
+	return Answer{Text: fmt.Sprintf("Authorization is on: %s, %s with a password.", humanize.Plural(acls, "ACL"), humanize.Plural(users, "user"))}
 }

@@ -31,7 +31,7 @@ func summary(s admin.ClusterStatus) string {
 	case s.Topics == 0:
 		return humanize.Plural(s.Brokers, "broker") + " in service, and no topics yet."
 	case s.Offline > 0:
-		return fmt.Sprintf("%s %d of %s cannot be read or written, for want of a leader.", there, s.Offline, humanize.Plural(s.Partitions, "partition"))
+		return fmt.Sprintf("%s %d of %s cannot be read or written: no leader.", there, s.Offline, humanize.Plural(s.Partitions, "partition"))
 	case s.UnderReplicated > 0:
 		return fmt.Sprintf("%s Each partition has a leader; in %d of %d, not all replicas are in sync.", there, s.UnderReplicated, s.Partitions)
 	}
@@ -78,11 +78,11 @@ func aboutTopic(t admin.TopicDetail) Answer {
 	of := humanize.Plural(len(t.Partitions), "partition")
 	switch {
 	case offline > 0:
-		return Answer{health.Critical, fmt.Sprintf("%d of %s cannot be read or written: no leader answers.%s", offline, of, brokersThat(lacking))}
+		return Answer{health.Critical, fmt.Sprintf("%d of %s cannot be read or written: no leader responds.%s", offline, of, brokersThat(lacking))}
 	case refusing > 0:
 		return Answer{health.Critical, fmt.Sprintf("%d of %s %s writes with acks=all: too few replicas are in sync.%s", refusing, of, humanize.Word(refusing, "refuses", "refuse"), brokersThat(lacking))}
 	case missing > 0:
-		return Answer{health.Warning, fmt.Sprintf("It can be read and written. %d of %s %s a replica that is in sync.%s", missing, of, humanize.Word(missing, "lacks", "lack"), brokersThat(lacking))}
+		return Answer{health.Warning, fmt.Sprintf("The topic is available. %d of %s %s an in-sync replica.%s", missing, of, humanize.Word(missing, "lacks", "lack"), brokersThat(lacking))}
 	}
 	return Answer{Text: "Every replica is in sync."}
 }
@@ -116,11 +116,11 @@ func aboutGroups(groups []Group, missing bool) Answer {
 	case len(behind) > 0:
 		return Answer{health.Warning, list(behind) + "."}
 	case missing:
-		return Answer{health.Warning, "Not all groups are here: those of brokers that do not answer are missing."}
+		return Answer{health.Warning, "Groups of brokers that do not respond are missing from this list."}
 	case len(groups) == 0:
 		return Answer{Text: "There are no groups yet."}
 	case unknown > 0:
-		return Answer{health.Warning, fmt.Sprintf("How far %s %s behind is not known. The others keep up.", humanize.Plural(unknown, "group"), humanize.Word(unknown, "is", "are"))}
+		return Answer{health.Warning, fmt.Sprintf("It is unknown how far %s %s behind. The others keep up.", humanize.Plural(unknown, "group"), humanize.Word(unknown, "is", "are"))}
 	}
 	return Answer{Text: "All groups keep up."}
 }
@@ -137,30 +137,30 @@ func aboutGroup(g admin.GroupDetail, stuck []health.Stuck) Answer {
 	}
 	switch {
 	case g.State == "NotReady" && len(g.MissingTopics) > 0:
-		return Answer{health.Warning, fmt.Sprintf("It cannot run: topic %s is missing.", g.MissingTopics[0])}
+		return Answer{health.Warning, fmt.Sprintf("The group cannot run: topic %s is missing.", g.MissingTopics[0])}
 	case g.State == "NotReady":
-		return Answer{health.Warning, "It cannot run with its topics as they are. The application's log says why."}
+		return Answer{health.Warning, "The group cannot run with its topics as they are. The application's log says why."}
 	case len(g.Partitions) == 0:
-		return Answer{Text: "It reads nothing yet."}
+		return Answer{Text: "The group reads nothing yet."}
 	case g.Lag == 0 && unknown == 0:
-		return Answer{Text: "It has read everything."}
+		return Answer{Text: "The group has no lag."}
 	case g.LagSeconds == nil:
-		return Answer{health.Warning, "How far it is behind is not known."}
+		return Answer{health.Warning, "The group's lag is unknown."}
 	case len(stuck) > 0:
 		first := stuck[0]
-		text := fmt.Sprintf("It is %s behind. In partition %d of %s it does not get past offset %d", humanize.Duration(toDuration(*g.LagSeconds, time.Second)), first.Partition, first.Topic, first.Committed)
+		text := fmt.Sprintf("The group is %s behind. In partition %d of %s it does not get past offset %d", humanize.Duration(toDuration(*g.LagSeconds, time.Second)), first.Partition, first.Topic, first.Committed)
 		if more := len(stuck) - 1; more > 0 {
 			text += fmt.Sprintf(", and it is stuck in %s", humanize.Plural(more, "other partition"))
 		}
 		return Answer{health.Warning, text + "."}
 	case late > 0 && len(g.Members) == 0:
-		return Answer{health.Warning, fmt.Sprintf("It is %s behind, and has no members.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)))}
+		return Answer{health.Warning, fmt.Sprintf("The group is %s behind, and has no members.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)))}
 	case late > 0:
-		return Answer{health.Warning, fmt.Sprintf("It is %s behind, in %d of %s.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)), late, humanize.Plural(len(g.Partitions), "partition"))}
+		return Answer{health.Warning, fmt.Sprintf("The group is %s behind, in %d of %s.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)), late, humanize.Plural(len(g.Partitions), "partition"))}
 	case unknown > 0:
-		return Answer{health.Warning, fmt.Sprintf("How far it is behind is not known in %d of %s.", unknown, humanize.Plural(len(g.Partitions), "partition"))}
+		return Answer{health.Warning, fmt.Sprintf("The group's lag is unknown in %d of %s.", unknown, humanize.Plural(len(g.Partitions), "partition"))}
 	}
-	return Answer{Text: fmt.Sprintf("It keeps up: %s behind.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)))}
+	return Answer{Text: fmt.Sprintf("The group keeps up: %s behind.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)))}
 }
 
 func aboutBrokers(rows []admin.Broker) Answer {
@@ -175,7 +175,7 @@ func aboutBrokers(rows []admin.Broker) Answer {
 	}
 	switch {
 	case len(out) > 0:
-		return Answer{health.Critical, fmt.Sprintf("%d of %s %s in service. Not there: %s.", len(rows)-len(out), humanize.Plural(len(rows), "broker"), humanize.Word(len(rows)-len(out), "is", "are"), brokers(out))}
+		return Answer{health.Critical, fmt.Sprintf("%d of %s %s in service. Out of service: %s.", len(rows)-len(out), humanize.Plural(len(rows), "broker"), humanize.Word(len(rows)-len(out), "is", "are"), brokers(out))}
 	case len(missing) > 0:
 		return Answer{health.Warning, fmt.Sprintf("All brokers are in service. Replicas are not in sync on %s.", brokers(missing))}
 	case len(rows) == 1:
@@ -194,7 +194,7 @@ func aboutSettings(settings []Setting, silent []int32) Answer {
 	a := Answer{Text: fmt.Sprintf("%s %s set, the others have their defaults.", humanize.Plural(set, "setting"), humanize.Word(set, "is", "are"))}
 	if len(silent) > 0 {
 		a.Severity = health.Warning
-		a.Text += fmt.Sprintf(" Not asked, since there is no answer: %s.", brokers(silent))
+		a.Text += fmt.Sprintf(" No response from %s.", brokers(silent))
 	}
 	return a
 }

@@ -43,7 +43,7 @@ type BenchRun struct {
 	RecordsPerSecond float64           `json:"records_per_second"`
 	BytesPerSecond   float64           `json:"bytes_per_second"`
 	P99              *float64          `json:"p99_ms" doc:"null if there was no latency to measure"`
-	Settings         map[string]string `json:"settings" doc:"what the run was asked for"`
+	Settings         map[string]string `json:"settings" doc:"the settings of the run"`
 }
 
 const (
@@ -169,11 +169,11 @@ func aboutBench(run string, r, was *ShownRun) Answer {
 	case was == nil && r.Latency == nil:
 		return Answer{Text: fmt.Sprintf("%s handled %s records a second.", run, humanize.Decimal(r.RecordsPerSecond))}
 	case was == nil:
-		return Answer{Text: fmt.Sprintf("%s handled %s records a second, and 99 of 100 took at most %s.", run, humanize.Decimal(r.RecordsPerSecond), humanize.Latency(toDuration(r.Latency.P99, time.Millisecond)))}
+		return Answer{Text: fmt.Sprintf("%s handled %s records a second, with a p99 latency of %s.", run, humanize.Decimal(r.RecordsPerSecond), humanize.Latency(toDuration(r.Latency.P99, time.Millisecond)))}
 	}
 	text := fmt.Sprintf("%s handled %s %s", run, against(r.RecordsPerSecond, was.RecordsPerSecond), was.Name)
 	if r.Latency != nil && was.Latency != nil {
-		text += fmt.Sprintf(", and 99 of 100 took at most %s instead of %s", humanize.Latency(toDuration(r.Latency.P99, time.Millisecond)), humanize.Latency(toDuration(was.Latency.P99, time.Millisecond)))
+		text += fmt.Sprintf(", with a p99 latency of %s instead of %s", humanize.Latency(toDuration(r.Latency.P99, time.Millisecond)), humanize.Latency(toDuration(was.Latency.P99, time.Millisecond)))
 	}
 	if changed := changedSettings(was.Settings, r.Settings); len(changed) > 0 {
 		text += ". What was changed: " + list(changed)

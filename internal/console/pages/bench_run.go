@@ -174,7 +174,7 @@ func busy(ctx context.Context) error {
 	}
 	after, _ := sysinfo.CPU()
 	if share := (after - before).Seconds() / look.Seconds() / cores; share > busyFrom {
-		return &RefusedError{fmt.Sprintf("this broker is busy: it uses %.0f %% of its processors, and its clients would suffer", share*100)}
+		return &RefusedError{fmt.Sprintf("this broker is busy: it uses %.0f %% of its CPUs, and its clients would suffer", share*100)}
 	}
 	return nil
 }

@@ -41,8 +41,8 @@ func (p *Pages) CreateUser(ctx context.Context, _ string, u NewUser, dryRun bool
 		}
 	}
 	c.Result = []admin.User{created}
-	c.say("", "Creates the user "+u.Name+", and makes up a password.", "Created "+u.Name+".")
-	c.note("The password is shown once. Nobody can look it up later.")
+	c.say("", "Creates the user "+u.Name+" with a generated password.", "Created "+u.Name+".")
+	c.note("The password is shown once. It cannot be retrieved later.")
 	return c, nil
 }
 
@@ -69,10 +69,10 @@ func (p *Pages) DeleteUser(ctx context.Context, name string, typed Typed, dryRun
 		}
 	}
 	c.Result = []admin.Deleted{{Name: name}}
-	c.say(health.Warning, fmt.Sprintf("Deletes the password of %s, who cannot log in any more.", name), fmt.Sprintf("Deleted %s.", name))
-	c.note("Who is logged in stays so until the connection ends.")
+	c.say(health.Warning, fmt.Sprintf("Deletes the password of %s, who can then no longer authenticate.", name), fmt.Sprintf("Deleted %s.", name))
+	c.note("Open connections stay authenticated until they close.")
 	if len(acls) > 0 {
-		c.note("What %s may do stays here, for the next user of that name.", name)
+		c.note("The ACLs of %s remain, and apply to the next user of that name.", name)
 	}
 	return c, nil
 }
@@ -116,7 +116,7 @@ func (p *Pages) CreateACLs(ctx context.Context, _ string, wanted ACLs, dryRun bo
 	c.say("", "From then on "+says+".", "Now "+says+".")
 	for _, l := range wanted.ACLs {
 		if l.Type == kmsg.ACLResourceTypeTopic.String() && l.Operation == "READ" && l.Permission == kmsg.ACLPermissionTypeAllow.String() {
-			c.note("Consumers that share their work also have to read their group: allow that, too.")
+			c.note("Consumers in a group also need Read on that group: allow that, too.")
 		}
 	}
 	return c, nil
@@ -133,8 +133,8 @@ func (p *Pages) DeleteACLs(ctx context.Context, _ string, wanted ACLs, dryRun bo
 		}
 	}
 	c, says := aboutACLs(dryRun, wanted.ACLs, "delete")
-	c.say(health.Warning, "Takes back that "+says+".", "Took back that "+says+".")
-	c.note("That holds at once, also for who is connected.")
+	c.say(health.Warning, "Deletes the ACLs by which "+says+".", "Deleted the ACLs by which "+says+".")
+	c.note("This applies at once, also to open connections.")
 	return c, nil
 }
 
@@ -143,7 +143,7 @@ func aboutACLs(dryRun bool, acls []admin.ACL, verb string) (c Change, says strin
 	var commands, all []string
 	for _, r := range rulesOf(acls) {
 		commands = append(commands, "ottla "+quote.Words(r.command(verb)...))
-		all = append(all, strings.Replace(nameOf(r.ACLs[0].Principal)+" "+r.Text, "everybody may not ", "nobody may ", 1))
+		all = append(all, strings.Replace(nameOf(r.ACLs[0].Principal)+" "+r.Text, "everybody may not ", "no user may ", 1))
 	}
 	c = newChange(dryRun, strings.Join(commands, " && "))
 	c.Result = acls
@@ -196,19 +196,19 @@ var limits = map[string]string{
 // LimitUser sets or ends a quota of a user.
 func (p *Pages) LimitUser(ctx context.Context, _ string, l NewLimit, dryRun bool) (Change, error) {
 	if l.User == "" || limits[l.Key] == "" {
-		return Change{}, wrong("name a user, and a limit that users have, such as producer_byte_rate")
+		return Change{}, wrong("name a user, and a user quota, such as producer_byte_rate")
 	}
 	op := kadm.AlterClientQuotaOp{Key: l.Key, Remove: l.Value == ""}
 	who := nameOf(userType + l.User)
 	if l.User == "*" {
-		who += " without a limit of their own"
+		who += " without a quota of their own"
 	}
 	c := newChange(dryRun, "ottla quota unset --user "+quote.Words(l.User, l.Key))
-	c.say("", fmt.Sprintf("Ends the limit %s of %s.", l.Key, who), fmt.Sprintf("Ended the limit %s of %s.", l.Key, who))
+	c.say("", fmt.Sprintf("Removes the quota %s of %s.", l.Key, who), fmt.Sprintf("Removed the quota %s of %s.", l.Key, who))
 	if !op.Remove {
 		var err error
 		if op.Value, err = admin.ParseLimit(l.Value); err != nil {
-			return Change{}, wrong("%s is no number; write such as 10M", l.Value)
+			return Change{}, wrong("%s is not a number, such as 10M", l.Value)
 		}
 		c = newChange(dryRun, "ottla quota set --user "+quote.Words(l.User, l.Key+"="+l.Value))
 		says := fmt.Sprintf("%s may "+limits[l.Key]+" at each broker.", who, l.Value)

@@ -28,7 +28,7 @@ type Goal struct {
 func (g *Goal) rule() (rule admin.StartRule, flag string, err error) {
 	switch {
 	case g.Partition != nil && g.Topic == "":
-		return rule, "", wrong("partition %d of which topic? Name it", *g.Partition)
+		return rule, "", wrong("partition %d needs a topic", *g.Partition)
 	case g.To == "earliest":
 		return admin.StartRule{Kind: "start"}, "--to-earliest", nil
 	case g.To == "latest":
@@ -36,13 +36,13 @@ func (g *Goal) rule() (rule admin.StartRule, flag string, err error) {
 	case g.To == "offset" && g.Offset >= 0:
 		return admin.StartRule{Kind: "at", N: g.Offset}, fmt.Sprint("--to-offset=", g.Offset), nil
 	case g.To == "offset":
-		return rule, "", wrong("%d is no offset: write a number from 0 on", g.Offset)
+		return rule, "", wrong("%d is not a valid offset: give 0 or more", g.Offset)
 	case g.To == "time" && !g.Time.IsZero():
 		return admin.StartRule{Kind: "time", N: g.Time.UnixMilli()}, "--to-datetime=" + g.Time.UTC().Format(time.RFC3339Nano), nil
 	case g.To == "time":
-		return rule, "", wrong("to which time? Name it, as in 2026-01-02T15:04:05Z")
+		return rule, "", wrong("a time is required, such as 2026-01-02T15:04:05Z")
 	}
-	return rule, "", wrong("a group goes to earliest, latest, offset or time, not to %q", g.To)
+	return rule, "", wrong("offsets can be reset to earliest, latest, offset or time, not to %q", g.To)
 }
 
 // partitions returns where the group is to go, and as the command line has it. A nil set stands for
@@ -86,7 +86,7 @@ func (p *Pages) Seek(ctx context.Context, group string, goal Goal, dryRun bool) 
 		}
 	}
 	c.Result = plan
-	c.say("", would, fmt.Sprintf("Moved group %s in %s.", group, humanize.Plural(len(plan), "partition")))
+	c.say("", would, fmt.Sprintf("Reset the offsets of group %s in %s.", group, humanize.Plural(len(plan), "partition")))
 	return c, nil
 }
 
@@ -113,10 +113,10 @@ func aboutSeek(plan []admin.Seek) string {
 		parts = append(parts, fmt.Sprintf("reads %s again", humanize.Plural(again, "record")))
 	}
 	if fresh > 0 {
-		parts = append(parts, fmt.Sprintf("begins in %s of which it has committed nothing", humanize.Plural(fresh, "partition")))
+		parts = append(parts, fmt.Sprintf("begins in %s without a committed offset", humanize.Plural(fresh, "partition")))
 	}
 	if len(parts) == 0 {
-		return "The group is there already: it skips nothing, and reads nothing again."
+		return "The offsets do not change: the group skips nothing, and reads nothing again."
 	}
 	return fmt.Sprintf("The group %s.", list(parts))
 }
@@ -147,11 +147,11 @@ func (p *Pages) DeleteGroup(ctx context.Context, name string, typed Typed, dryRu
 		}
 	}
 	c.Result = []admin.Deleted{{Name: name}}
-	c.say(health.Warning, fmt.Sprintf("Deletes the group %s, with what it has committed in %s, for good.", name, humanize.Plural(committed, "partition")), fmt.Sprintf("Deleted the group %s.", name))
+	c.say(health.Warning, fmt.Sprintf("Permanently deletes the group %s and its committed offsets in %s.", name, humanize.Plural(committed, "partition")), fmt.Sprintf("Deleted the group %s.", name))
 	reset := "their auto.offset.reset"
 	if admin.IsShare(g.Type) {
 		reset = "the group's share.auto.offset.reset"
 	}
-	c.note("Members that come back begin where %s says, not where they were.", reset)
+	c.note("Members that return start where %s says, not at their previous offsets.", reset)
 	return c, nil
 }

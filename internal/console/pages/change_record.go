@@ -47,7 +47,7 @@ func (p *Pages) Produce(ctx context.Context, topic string, r NewRecord, dryRun b
 	}
 	what := fmt.Sprintf("a record of %s", humanize.Plural(size, "byte"))
 	if r.Value == nil {
-		what = "a null, which deletes the key " + text(r.Key) + " if the topic is compacted,"
+		what = "a tombstone, which deletes the key " + text(r.Key) + " if the topic is compacted,"
 	}
 	done := ""
 	if !dryRun {

@@ -139,7 +139,7 @@ func loss(key, was, next string) string {
 		before, err := strconv.ParseInt(was, 10, 64)
 		after, unknown := strconv.ParseInt(next, 10, 64)
 		if err == nil && (unknown != nil || after >= 0 && (before < 0 || after < before)) {
-			return "Records beyond that are deleted within minutes, for good."
+			return "Records beyond that are permanently deleted within minutes."
 		}
 	case "cleanup.policy":
 		if strings.Contains(next, "compact") && !strings.Contains(was, "compact") {

@@ -73,7 +73,7 @@ func (p *Pages) CreateTopic(ctx context.Context, _ string, t NewTopic, dryRun bo
 	c.say("", fmt.Sprintf("Creates %s with %s, %son %s. %s", t.Name, humanize.Plural(created[0].Partitions, "partition"), each, humanize.Plural(created[0].Replicas, "broker"), aboutRetention(created[0].Configs)),
 		"Created "+t.Name+".")
 	if created[0].Replicas == 1 {
-		c.note("With one replica, records are gone if the disk of that broker is.")
+		c.note("With one replica, records are lost if that broker's disk fails.")
 	}
 	return c, nil
 }
@@ -85,7 +85,7 @@ func aboutRetention(configs map[string]string) string {
 	case policy == "compact":
 		return "It keeps the last record of each key."
 	case ms == "" || ms[0] == '-':
-		return "It keeps records for ever."
+		return "It keeps records indefinitely."
 	case strings.Contains(policy, "compact"):
 		return fmt.Sprintf("It keeps the last record of each key, for %s.", inWords("retention.ms", ms))
 	}
@@ -135,8 +135,8 @@ func (p *Pages) AddPartitions(ctx context.Context, name string, wanted MoreParti
 		p.await(ctx, name, added.After)
 	}
 	c.Result = added
-	c.say(health.Warning, fmt.Sprintf("Gives %s %s instead of %d, for good: none can be taken away.", name, humanize.Plural(added.After, "partition"), added.Before), fmt.Sprintf("%s has %d partitions now.", name, added.After))
-	c.note("Keys go to other partitions from then on, so the order of a key's records is not certain across the change.")
+	c.say(health.Warning, fmt.Sprintf("Gives %s %s instead of %d. Partitions cannot be removed later.", name, humanize.Plural(added.After, "partition"), added.Before), fmt.Sprintf("%s has %d partitions now.", name, added.After))
+	c.note("Keys go to other partitions from then on, so the order of a key's records is not guaranteed across the change.")
 	return c, nil
 }
 
@@ -162,7 +162,7 @@ func (p *Pages) DeleteTopic(ctx context.Context, name string, typed Typed, dryRu
 		offsets += max(partition.End-partition.Start, 0)
 	}
 	c.Result = []admin.Deleted{{Name: name}}
-	c.say(health.Warning, fmt.Sprintf("Deletes %s with %s in %s, for good.", name, humanize.Plural(offsets, "record"), humanize.Plural(len(t.Partitions), "partition")), "Deleted "+name+".")
+	c.say(health.Warning, fmt.Sprintf("Permanently deletes %s with %s in %s.", name, humanize.Plural(offsets, "record"), humanize.Plural(len(t.Partitions), "partition")), "Deleted "+name+".")
 	if len(t.Groups) > 0 {
 		var readers []string
 		for _, g := range t.Groups {

@@ -11,7 +11,7 @@ import (
 // function that returns one takes the name of what it changes, what is wanted, and whether that is
 // only a preview. The brokers check a preview like the change itself.
 type Change struct {
-	Answer  Answer   `json:"answer" doc:"what changes; a warning if it cannot be taken back"`
+	Answer  Answer   `json:"answer" doc:"what changes; a warning if it cannot be undone"`
 	Notes   []string `json:"notes" doc:"what else follows from it"`
 	Command string   `json:"command" doc:"that does the same in a terminal"`
 	Result  any      `json:"result" doc:"what that command prints with -o json; the record if one was written"`
@@ -67,11 +67,11 @@ func (p *Pages) PauseBalance(ctx context.Context, _ string, wanted Pausing, dryR
 	}
 	if !wanted.Paused {
 		c := newChange(dryRun, "ottla balance pause --undo")
-		c.say("", "Has the cluster even out the load by itself again.", "The cluster evens out the load by itself again.")
+		c.say("", "Resumes automatic balancing.", "Automatic balancing is resumed.")
 		return c, nil
 	}
 	c := newChange(dryRun, "ottla balance pause")
-	c.say("", "Leaves all partitions where they are, until somebody resumes the balance.", "The cluster moves nothing by itself now.")
-	c.note("What is on its way arrives. If a broker stays away, its replicas are not made anew meanwhile.")
+	c.say("", "Pauses automatic balancing until it is resumed.", "Automatic balancing is paused.")
+	c.note("Moves in progress complete. If a broker stays down, its replicas are not recreated meanwhile.")
 	return c, nil
 }

@@ -25,7 +25,7 @@ type Group struct {
 	Members    int       `json:"members"`
 	Lag        int64     `json:"lag" doc:"records behind, over all partitions whose lag is known; -1 if there is none"`
 	LagSeconds *float64  `json:"lag_seconds" doc:"age of the oldest unread record of all partitions; 0 if all is read, null if unknown"`
-	Behind     bool      `json:"behind" doc:"further than most can bear"`
+	Behind     bool      `json:"behind" doc:"lag_seconds is above the threshold for lagging groups"`
 	History    []float32 `json:"history" doc:"lag_seconds over the last hour, -1 where unknown; see history for the times"`
 }
 
@@ -78,7 +78,7 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 	i := slices.IndexFunc(all.groups, func(g admin.GroupDetail) bool { return g.Name == name })
 	switch {
 	case i < 0 && all.missing:
-		return GroupDetail{}, fmt.Errorf("group %s is not known to the brokers that answer; others do not", name)
+		return GroupDetail{}, fmt.Errorf("group %s is not known to the brokers that respond; some brokers do not respond", name)
 	case i < 0:
 		return GroupDetail{}, &NotFoundError{"group", name}
 	}

@@ -193,17 +193,17 @@ func TestAnswers(t *testing.T) {
 		want string
 	}{
 		{topic(partition(1, 1, 2, 3)), "Every replica is in sync."},
-		{topic(partition(1, 1, 2), partition(2, 2, 3, 1)), "warning It can be read and written. 1 of 2 partitions lacks a replica that is in sync. Not in sync: broker 3."},
+		{topic(partition(1, 1, 2), partition(2, 2, 3, 1)), "warning The topic is available. 1 of 2 partitions lacks an in-sync replica. Not in sync: broker 3."},
 		{topic(partition(1, 1)), "critical 1 of 1 partition refuses writes with acks=all: too few replicas are in sync. Not in sync: broker 2 and broker 3."},
-		{topic(partition(-1, 1), partition(-1, 1)), "critical 2 of 2 partitions cannot be read or written: no leader answers. Not in sync: broker 2 and broker 3."},
+		{topic(partition(-1, 1), partition(-1, 1)), "critical 2 of 2 partitions cannot be read or written: no leader responds. Not in sync: broker 2 and broker 3."},
 		{aboutTopics([]admin.Topic{{Name: "a", Offline: 1}, {Name: "b", UnderReplicated: 1}}), "critical Parts of a cannot be read or written."},
 		{aboutGroups([]Group{{Group: admin.Group{Name: "a"}, LagSeconds: ago(900), Behind: true}, {LagSeconds: ago(1)}}, false), "warning a is 15 minutes behind."},
-		{aboutGroups(nil, true), "warning Not all groups are here: those of brokers that do not answer are missing."},
-		{aboutGroup(admin.GroupDetail{State: "NotReady", MissingTopics: []string{"a"}}, nil), "warning It cannot run: topic a is missing."},
-		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{LagSeconds: ago(3)}}}, nil), "It keeps up: 3.0 s behind."},
-		{aboutGroup(admin.GroupDetail{LagSeconds: ago(0), Partitions: []admin.GroupPartition{{LagSeconds: ago(0)}, {Lag: -1}}}, nil), "warning How far it is behind is not known in 1 of 2 partitions."},
-		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{Lag: 2, LagSeconds: ago(3)}, {Lag: -1}}}, nil), "warning How far it is behind is not known in 1 of 2 partitions."},
-		{aboutBrokers([]admin.Broker{{ID: 1, State: "up"}, {ID: 2, State: "fenced"}, {ID: 3, State: "silent"}}), "critical 1 of 3 brokers is in service. Not there: broker 2 and broker 3."},
+		{aboutGroups(nil, true), "warning Groups of brokers that do not respond are missing from this list."},
+		{aboutGroup(admin.GroupDetail{State: "NotReady", MissingTopics: []string{"a"}}, nil), "warning The group cannot run: topic a is missing."},
+		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{LagSeconds: ago(3)}}}, nil), "The group keeps up: 3.0 s behind."},
+		{aboutGroup(admin.GroupDetail{LagSeconds: ago(0), Partitions: []admin.GroupPartition{{LagSeconds: ago(0)}, {Lag: -1}}}, nil), "warning The group's lag is unknown in 1 of 2 partitions."},
+		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{Lag: 2, LagSeconds: ago(3)}, {Lag: -1}}}, nil), "warning The group's lag is unknown in 1 of 2 partitions."},
+		{aboutBrokers([]admin.Broker{{ID: 1, State: "up"}, {ID: 2, State: "fenced"}, {ID: 3, State: "silent"}}), "critical 1 of 3 brokers is in service. Out of service: broker 2 and broker 3."},
 		{aboutSettings([]Setting{{Setting: admin.Setting{Source: "file"}}, {Setting: admin.Setting{Source: "default"}}}, nil), "1 setting is set, the others have their defaults."},
 	} {
 		got := test.got.Text

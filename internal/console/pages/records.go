@@ -149,7 +149,7 @@ func (p *Pages) newReader(ctx context.Context, q Query) (*reader, error) {
 func (r *reader) refresh(ctx context.Context) error {
 	m, err := r.admin().Metadata(ctx, r.query.Topic)
 	if err != nil {
-		return admin.Failed("ask for metadata", err, "", "")
+		return admin.Failed("request metadata", err, "", "")
 	}
 	t, ok := m.Topics[r.query.Topic]
 	if !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {

@@ -54,7 +54,7 @@ func (p *Pages) Around(ctx context.Context, topic string, partition int32, offse
 	starts, ends := r.offsets(ctx, r.admin().ListStartOffsets), r.offsets(ctx, r.admin().ListCommittedOffsets)
 	end, ok := ends[partition]
 	if !ok {
-		return fmt.Errorf("partition %d of %s has no leader that answers", partition, topic)
+		return fmt.Errorf("partition %d of %s has no leader that responds", partition, topic)
 	}
 	s := &search{reader: r, reached: map[int32]time.Time{}, low: Position{partition: max(offset-2, starts[partition])}, high: Position{partition: min(offset+3, end)}}
 	return s.run(ctx, send)

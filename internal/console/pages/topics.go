@@ -31,7 +31,7 @@ type Reader struct {
 	Members    int      `json:"members"`
 	Lag        int64    `json:"lag" doc:"records behind; -1 if unknown"`
 	LagSeconds *float64 `json:"lag_seconds" doc:"age of the oldest unread record; 0 if all is read, null if unknown"`
-	Behind     bool     `json:"behind" doc:"further than most can bear"`
+	Behind     bool     `json:"behind" doc:"lag_seconds is above the threshold for lagging groups"`
 }
 
 // Topics lists all topics, internal ones as well.

@@ -17,23 +17,23 @@ type panel struct {
 }
 
 var rows = []row{
-	{"Is anything wrong?", []panel{
+	{"Health", []panel{
 		{"Problems", "What `ottla cluster health` lists. The command says it in sentences.",
 			`max by (problem, severity) (ottla_problems) > 0`, "{{severity}}: {{problem}}", "short"},
-		{"Nodes that answer", "",
+		{"Nodes up", "",
 			`count by (job) (ottla_build_info)`, "{{job}}", "short"},
-		{"Under-replicated partitions, by leader", "Partitions whose replicas are not all in sync. A restart brings them for a moment.",
+		{"Under-replicated partitions, by leader", "Partitions whose replicas are not all in sync. A restart causes them briefly.",
 			`ottla_under_replicated_partitions`, "{{instance}}", "short"},
 	}},
-	{"Who is behind?", []panel{
-		{"Groups, in time", "Age of the oldest record that a group has yet to read. `ottla group describe` says at which partition.",
+	{"Lag", []panel{
+		{"Consumer lag, in time", "Age of the oldest record that a group has yet to read. `ottla group describe` says at which partition.",
 			`topk(10, max by (group, topic) (ottla_group_lag_seconds))`, "{{group}}: {{topic}}", "s"},
-		{"Groups, in records", "",
+		{"Consumer lag, in records", "",
 			`topk(10, max by (group, topic) (ottla_group_lag_records))`, "{{group}}: {{topic}}", "short"},
-		{"Replicas, in records", "Most records that a broker lacks of a partition that it follows.",
+		{"Replica lag, in records", "Most records that a broker lacks of a partition that it follows.",
 			`max by (follower) (ottla_replica_max_lag_records)`, "broker {{follower}}", "short"},
 	}},
-	{"What is the load?", []panel{
+	{"Load", []panel{
 		{"Written by producers", "The ten busiest topics.",
 			`topk(10, sum by (topic) (rate(ottla_topic_received_bytes_total[$__rate_interval])))`, "{{topic}}", "Bps"},
 		{"Read by consumers", "The ten busiest topics.",
@@ -44,23 +44,23 @@ var rows = []row{
 			`rate(process_cpu_seconds_total[$__rate_interval]) and on (job, instance) ottla_build_info`, "{{instance}}", "short"},
 		{"Connections", "",
 			`sum by (instance) (ottla_connections)`, "{{instance}}", "short"},
-		{"Share of the load", "What a broker bears of its share: 1 is just that. `ottla balance status` says what is done about it.",
+		{"Share of the load", "A broker's load divided by its fair share: 1 is balanced. `ottla balance status` says what is done about it.",
 			`max by (broker, resource) (ottla_broker_load_ratio)`, "broker {{broker}}: {{resource}}", "short"},
 	}},
-	{"Is a broker slow?", []panel{
-		{"Produce requests, 99th percentile", "With acks=all, the wait for replicas and disks is a part of it.",
+	{"Latency", []panel{
+		{"Produce latency, p99", "With acks=all, the wait for replicas and disks is a part of it.",
 			`histogram_quantile(0.99, sum by (instance, le) (rate(ottla_request_duration_seconds_bucket{api="Produce"}[$__rate_interval])))`, "{{instance}}", "s"},
-		{"Fsync, 99th percentile", "",
+		{"Fsync latency, p99", "",
 			`histogram_quantile(0.99, rate(ottla_log_fsync_duration_seconds_bucket[$__rate_interval]))`, "{{instance}} {{dir}}", "s"},
-		{"Waits for the machine", "Share of the time in which a thread waited for a CPU, a disk or memory.",
+		{"Resource pressure", "Share of the time in which a thread waited for a CPU, a disk or memory.",
 			`ottla_pressure_ratio`, "{{instance}}: {{resource}}", "percentunit"},
 	}},
-	{"Are disks filling?", []panel{
+	{"Disk usage", []panel{
 		{"Free space", "",
 			`ottla_log_dir_free_bytes`, "{{instance}} {{dir}}", "bytes"},
-		{"Largest topics", "All replicas, without what is in remote storage.",
+		{"Largest topics", "All replicas, without tiered storage.",
 			`topk(10, sum by (topic) (ottla_topic_size_bytes{tier="local"}))`, "{{topic}}", "bytes"},
-		{"Waiting for remote storage", "Full segments that the object store does not have yet.",
+		{"Waiting for tiered storage", "Full segments that the object store does not have yet.",
 			`ottla_tier_pending_bytes`, "{{instance}}", "bytes"},
 	}},
 }

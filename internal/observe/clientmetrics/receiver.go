@@ -65,7 +65,7 @@ func NewReceiver(limits Limits) *Receiver {
 	r := &Receiver{
 		limits: limits, decoding: make(chan struct{}, 1),
 		pushes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ottla_telemetry_pushes_total",
-			Help: "Pushes of clients' own metrics, by the error that they were answered with."}, []string{"error"}),
+			Help: "Pushes of clients' own metrics, by the error code of the response."}, []string{"error"}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{Name: "ottla_telemetry_dropped_series_total",
 			Help: "Series that clients pushed and that are not shown: malformed ones, and those beyond ottla.metrics.max.series."}),
 	}

@@ -22,15 +22,15 @@ const (
 )
 
 func (c *Certificate) problem(node int32) (p Problem, ok bool) {
-	p = Problem{Kind: CertExpiry, Severity: Warning, Means: "Then nobody can connect there any more. Replace its file: the node takes the new one by itself."}
+	p = Problem{Kind: CertExpiry, Severity: Warning, Means: "Clients and other nodes cannot connect to it then. Replace its file: the node reloads it automatically."}
 	which := fmt.Sprintf("certificate of listener %s of node %d", c.Listener, node)
 	switch {
 	case c.Left <= 0:
-		p.Severity, p.What, p.Means = Critical, "The "+which+" is out of date", "Clients and other nodes refuse to connect there. Replace its file: the node takes the new one by itself."
+		p.Severity, p.What, p.Means = Critical, "The "+which+" has expired", "Clients and other nodes refuse to connect there. Replace its file: the node reloads it automatically."
 	case c.Left < certExpiryNow:
-		p.Severity, p.What = Critical, fmt.Sprintf("In %s the %s is out of date", humanize.Duration(c.Left), which)
+		p.Severity, p.What = Critical, fmt.Sprintf("In %s the %s expires", humanize.Duration(c.Left), which)
 	case c.Left < CertExpirySoon:
-		p.What = fmt.Sprintf("In %s the %s is out of date", humanize.Plural(int(c.Left.Hours()/24), "day"), which)
+		p.What = fmt.Sprintf("In %s the %s expires", humanize.Plural(int(c.Left.Hours()/24), "day"), which)
 	case c.Failure == nil:
 		return p, false
 	default:

@@ -61,10 +61,10 @@ var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR,
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
-	Severity Severity  `json:"severity" doc:"critical: clients are refused something, or one more failure is enough for that; warning: nobody notices yet"`
+	Severity Severity  `json:"severity" doc:"critical: clients are refused something, or one more failure is enough for that; warning: clients are not affected yet"`
 	What     string    `json:"what" doc:"what is wrong, in a sentence"`
 	Means    string    `json:"means" doc:"what follows from it, and what to do"`
-	Since    time.Time `json:"since" doc:"when the node that tells of it noticed it"`
+	Since    time.Time `json:"since" doc:"when the reporting node noticed it"`
 	Path     string    `json:"path" doc:"the page of the console that shows more"`
 
 	Kind Kind `json:"-"`
@@ -196,7 +196,7 @@ func (f *Facts) ofNode() (out []Problem) {
 	}
 	if f.Failure != nil {
 		add(Problem{Kind: NodeFailed, Severity: Critical, Unready: true,
-			What: fmt.Sprintf("Node %d cannot go on", f.Node), Means: sentence(f.Failure.Error())})
+			What: fmt.Sprintf("Node %d has failed", f.Node), Means: sentence(f.Failure.Error())})
 	}
 	if state := f.brokerState(); state != "" {
 		add(Problem{Kind: NotInService, Severity: Critical, Unready: true,
@@ -246,7 +246,7 @@ func (f *Facts) ofNode() (out []Problem) {
 // remoteStorage returns the problem that segments do not get to remote storage. Clients notice it
 // when a disk is full, which is another problem.
 func (f *Facts) remoteStorage() Problem {
-	p := Problem{Kind: RemoteStorage, Severity: Warning, What: fmt.Sprintf("Broker %d cannot bring its old segments to remote storage", f.Node),
+	p := Problem{Kind: RemoteStorage, Severity: Warning, What: fmt.Sprintf("Broker %d cannot copy segments to tiered storage", f.Node),
 		Means: fmt.Sprintf("%s %s wait on its disks, and stay there until it can.", sentence(f.Remote.Error()), humanize.Bytes(f.Waiting))}
 	soonest := time.Duration(0)
 	for _, d := range f.Dirs {
@@ -255,7 +255,7 @@ func (f *Facts) remoteStorage() Problem {
 		}
 	}
 	if soonest > 0 {
-		p.Means += fmt.Sprintf(" If they fill on as in the last hour, the first is full in %s.", humanize.Duration(soonest))
+		p.Means += fmt.Sprintf(" At the rate of the last hour, the first disk is full in %s.", humanize.Duration(soonest))
 	}
 	return p
 }
@@ -264,21 +264,21 @@ func (f *Facts) remoteStorage() Problem {
 // disk was replaced follows the metadata log again, but the vote is still that of the old disk.
 func (f *Facts) missing(id int32) Problem {
 	there, majority := f.Voters-len(f.Missing), f.Voters/2+1
-	p := Problem{Kind: ControllerGone, Severity: Warning, subject: fmt.Sprint(id), What: fmt.Sprintf("Controller %d has a vote and does not answer", id),
-		Means: fmt.Sprintf("Of %d controllers that vote, %d are there, and %d have to be.", f.Voters, there, majority)}
+	p := Problem{Kind: ControllerGone, Severity: Warning, subject: fmt.Sprint(id), What: fmt.Sprintf("Controller %d is a voter and does not respond", id),
+		Means: fmt.Sprintf("Of %d voters, %d respond, and a majority needs %d.", f.Voters, there, majority)}
 	if there <= majority {
 		p.Severity = Critical
 		p.Means += " If another one stops, nothing can be changed, and partitions that lose their leader get no other."
 	}
-	p.Means += fmt.Sprintf(" Start it. If its disk was replaced: `ottla quorum remove %d`, then `ottla quorum add %d`. If it is gone for good, remove it.", id, id)
+	p.Means += fmt.Sprintf(" Start it. If its disk was replaced: `ottla quorum remove %d`, then `ottla quorum add %d`. If it is lost permanently, remove it.", id, id)
 	return p
 }
 
 // noVote returns the problem of a controller that runs and does not vote.
 func (f *Facts) noVote() Problem {
-	return Problem{Kind: ControllerGone, Severity: Warning, subject: "no vote", What: fmt.Sprintf("Controller %d has no vote", f.Node),
-		Means: fmt.Sprintf("It follows the metadata log, and does not help the quorum survive a failure. Let it vote: `ottla quorum add %d`. "+
-			"If it is not meant to, take controller out of its process.roles.", f.Node)}
+	return Problem{Kind: ControllerGone, Severity: Warning, subject: "no vote", What: fmt.Sprintf("Controller %d is not a voter", f.Node),
+		Means: fmt.Sprintf("It follows the metadata log, and does not help the quorum survive a failure. Add it as a voter: `ottla quorum add %d`. "+
+			"If it should not vote, remove controller from its process.roles.", f.Node)}
 }
 
 // brokerState says why the node's broker serves nobody; empty if it does, or if the node has no
@@ -291,7 +291,7 @@ func (f *Facts) brokerState() string {
 	case f.State != "running":
 		return fmt.Sprintf("It is in state %q. Clients are sent to other brokers.", f.State)
 	case slices.ContainsFunc(f.Fenced, own):
-		return "The controller has fenced it, for it did not hear from it. Clients are sent to other brokers."
+		return "The controller has fenced it, because it missed its heartbeats. Clients are sent to other brokers."
 	}
 	return ""
 }
@@ -300,7 +300,7 @@ func (d *Dir) problems(node int32) (out []Problem) {
 	where := fmt.Sprintf("Log directory %s of node %d", d.Path, node)
 	if d.Failure != nil {
 		return []Problem{{Kind: LogDirFailed, Severity: Critical, Unready: true, What: where + " has failed",
-			Means: sentence(d.Failure.Error()) + " Its partitions are out of service here until the disk is mended and the node started again."}}
+			Means: sentence(d.Failure.Error()) + " Its partitions are out of service here until the disk is repaired and the node restarted."}}
 	}
 	if p, ok := d.space(where); ok {
 		out = append(out, p)
@@ -309,7 +309,7 @@ func (d *Dir) problems(node int32) (out []Problem) {
 		out = append(out, p)
 	}
 	if n := len(d.SetAside); n > 0 {
-		out = append(out, Problem{Kind: SetAside, Severity: Warning, What: fmt.Sprintf("%s holds %s set aside", where, humanize.Plural(n, "partition")),
+		out = append(out, Problem{Kind: SetAside, Severity: Warning, What: fmt.Sprintf("%s holds %s marked as stray", where, humanize.Plural(n, "partition")),
 			Means: fmt.Sprintf("The cluster does not place %s there. `ottla log adopt` brings a partition back, `ottla log discard` removes them.", list(d.SetAside, n))})
 	}
 	return out
@@ -323,8 +323,8 @@ func (d *Dir) space(where string) (p Problem, ok bool) {
 	switch {
 	case d.Full:
 		p.Severity, p.What = Critical, where+" is full"
-		p.Means += " Records are refused until there is more room, and then taken again. Delete topics or lower their retention; " +
-			"with ottla.disk.emergency.retention=true the oldest segments go by themselves."
+		p.Means += " Records are refused until space is freed. Delete topics or lower their retention; " +
+			"with ottla.disk.emergency.retention=true the oldest segments are deleted automatically."
 		return p, true
 	case d.Total == 0 || free >= lowSpace && !(soon && free < soonFull):
 		return p, false
@@ -332,7 +332,7 @@ func (d *Dir) space(where string) (p Problem, ok bool) {
 		p.Severity = Critical
 	}
 	if soon {
-		p.Means += fmt.Sprintf(" If it fills on as in the last hour, it is full in %s.", humanize.Duration(d.FullIn))
+		p.Means += fmt.Sprintf(" At the rate of the last hour, it is full in %s.", humanize.Duration(d.FullIn))
 	}
 	p.Means += " Then it refuses records."
 	return p, true
@@ -345,8 +345,8 @@ func (f *Facts) ofCluster() (out []Problem) {
 		// leads: to take all brokers out of service would mend nothing, and cut off the clients
 		// that are still served.
 		out = append(out, Problem{Kind: NoController, Severity: Critical, Unready: f.Controller, Path: brokersPage, What: NobodyLeads,
-			Means: "Topics and settings cannot be changed, retention and compaction wait, new producers may get no id, and a partition that loses its leader gets no other, until a majority of the controllers runs; if their disks are lost: `ottla quorum recover`. What has a leader goes on. " +
-				"Of the partitions of others, each node knows only how they were before."})
+			Means: "Topics and settings cannot be changed, retention and compaction wait, new producers may get no id, and a partition that loses its leader gets no other, until a majority of the controllers runs; if their disks are lost: `ottla quorum recover`. Partitions that have a leader stay available. " +
+				"Each node knows only the last state of the partitions that other brokers lead."})
 	}
 	for _, b := range f.Fenced {
 		if b.ID == f.Node {
@@ -357,10 +357,10 @@ func (f *Facts) ofCluster() (out []Problem) {
 			who += " in rack " + b.Rack
 		}
 		p := Problem{Kind: BrokerFenced, Severity: Critical, Path: brokersPage, subject: fmt.Sprint(b.ID), What: who + " is out of service",
-			Means: fmt.Sprintf("The controller does not hear from it, or it is still starting. It holds %s.", humanize.Plural(b.Replicas, "replica"))}
+			Means: fmt.Sprintf("The controller gets no heartbeats from it, or it is still starting. It holds %s.", humanize.Plural(b.Replicas, "replica"))}
 		if b.Replicas == 0 {
 			p.Severity = Warning
-			p.Means = fmt.Sprintf("The controller does not hear from it. It holds no replicas; if it is gone for good: ottla broker remove %d.", b.ID)
+			p.Means = fmt.Sprintf("The controller gets no heartbeats from it. It holds no replicas; if it is lost permanently: ottla broker remove %d.", b.ID)
 		}
 		out = append(out, p)
 	}
@@ -376,7 +376,7 @@ const (
 
 // Unanswered is the problem of a broker that did not answer when it was asked, now, how it is.
 func Unanswered(broker int32, err error, now time.Time) Problem {
-	return Problem{Kind: NoAnswer, Severity: Critical, Since: now, Path: brokersPage, What: fmt.Sprintf("Broker %d does not answer", broker),
+	return Problem{Kind: NoAnswer, Severity: Critical, Since: now, Path: brokersPage, What: fmt.Sprintf("Broker %d does not respond", broker),
 		Means: sentence(err.Error()) + " Partitions that it leads cannot be read or written until it is back or others lead them."}
 }
 

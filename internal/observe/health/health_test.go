@@ -28,7 +28,7 @@ func TestProblems(t *testing.T) {
 		{name: "a partition of one replica, with the cluster's min.insync.replicas of 2",
 			facts: Facts{Node: 1, State: "running", Partitions: partitions(Partition{Topic: "a", Led: true, Replicas: 1, ISR: 1, MinISR: 2})}},
 		{name: "the node has failed", facts: Facts{Node: 1, State: "running", Failure: errors.New("no log directory is left")},
-			want: "critical node_failed Node 1 cannot go on", means: "No log directory is left.", unready: "No log directory is left."},
+			want: "critical node_failed Node 1 has failed", means: "No log directory is left.", unready: "No log directory is left."},
 		{name: "a broker that starts", facts: Facts{Node: 1, State: "starting"},
 			want: "critical not_in_service Broker 1 is not in service", unready: `It is in state "starting"`},
 		{name: "a broker that its controller has fenced", facts: Facts{Node: 1, State: "running", Fenced: []Broker{{ID: 1, Replicas: 4}}},
@@ -40,9 +40,9 @@ func TestProblems(t *testing.T) {
 		{name: "no quorum, on a controller", facts: Facts{Node: 1, Controller: true, Unheard: true},
 			want: "critical no_controller No active controller answers", unready: "majority"},
 		{name: "one of three controllers is gone", facts: Facts{Node: 1, Controller: true, Voters: 3, Missing: []int32{2}},
-			want: "critical controller_missing Controller 2 has a vote and does not answer", means: "Of 3 controllers that vote, 2 are there, and 2 have to be. If another one stops"},
+			want: "critical controller_missing Controller 2 is a voter and does not respond", means: "Of 3 voters, 2 respond, and a majority needs 2. If another one stops"},
 		{name: "one of five controllers is gone", facts: Facts{Node: 1, Controller: true, Voters: 5, Missing: []int32{2}},
-			want: "warning controller_missing Controller 2 has a vote and does not answer", means: "`ottla quorum remove 2`"},
+			want: "warning controller_missing Controller 2 is a voter and does not respond", means: "`ottla quorum remove 2`"},
 		{name: "a log directory failed, another fills up", facts: Facts{Node: 1, State: "running", Dirs: []Dir{
 			{Path: "/full", Total: 200 << 30, Free: 9 << 30}, {Path: "/bad", Failure: errors.New("input/output error")}, {Path: "/unknown"}}},
 			want:  "critical log_dir_failed Log directory /bad of node 1 has failed\nwarning little_space Log directory /full of node 1 is nearly full",
@@ -56,16 +56,16 @@ func TestProblems(t *testing.T) {
 			want: "critical little_space Log directory /d of node 1 is full", means: "Records are refused"},
 		{name: "certificates", facts: Facts{Node: 1, State: "running", Certificates: []Certificate{
 			{Listener: "A", Left: 31 * 24 * time.Hour}, {Listener: "B", Left: 29*24*time.Hour + time.Minute}, {Listener: "C", Left: 90 * time.Minute}, {Listener: "D", Left: -time.Second}}},
-			want: "critical cert_expiry In 90 minutes the certificate of listener C of node 1 is out of date\ncritical cert_expiry The certificate of listener D of node 1 is out of date\n" +
-				"warning cert_expiry In 29 days the certificate of listener B of node 1 is out of date", means: "Replace its file"},
+			want: "critical cert_expiry In 90 minutes the certificate of listener C of node 1 expires\ncritical cert_expiry The certificate of listener D of node 1 has expired\n" +
+				"warning cert_expiry In 29 days the certificate of listener B of node 1 expires", means: "Replace its file"},
 		{name: "a new certificate is broken", facts: Facts{Node: 1, State: "running", Certificates: []Certificate{{Listener: "A", Left: 1000 * time.Hour, Failure: errors.New("it has no private key")}}},
 			want: "warning cert_expiry The new certificate of listener A of node 1 cannot be used", means: "It has no private key. The old one stays in force."},
 		{name: "the object store is away", facts: Facts{Node: 1, State: "running", Remote: errors.New("connection refused"), Waiting: 3 << 30,
 			Dirs: []Dir{{Path: "/a", Total: 200 << 30, Free: 100 << 30}, {Path: "/b", Total: 200 << 30, Free: 100 << 30, FullIn: 50 * time.Hour}}},
-			want:  "warning remote_storage Broker 1 cannot bring its old segments to remote storage",
-			means: "Connection refused. 3.00 GiB wait on its disks, and stay there until it can. If they fill on as in the last hour, the first is full in 50 hours."},
+			want:  "warning remote_storage Broker 1 cannot copy segments to tiered storage",
+			means: "Connection refused. 3.00 GiB wait on its disks, and stay there until it can. At the rate of the last hour, the first disk is full in 50 hours."},
 		{name: "directories set aside", facts: Facts{Node: 1, State: "running", Dirs: []Dir{{Path: "/d", SetAside: []string{"a-0.x-stray", "b-0.y-stray"}}}},
-			want: "warning set_aside Log directory /d of node 1 holds 2 partitions set aside", means: "a-0.x-stray, b-0.y-stray"},
+			want: "warning set_aside Log directory /d of node 1 holds 2 partitions marked as stray", means: "a-0.x-stray, b-0.y-stray"},
 		{name: "a broker lags behind", facts: Facts{Node: 1, State: "running", Partitions: partitions(
 			Partition{Topic: "a", Led: true, Replicas: 3, ISR: 2, Lacking: []int32{3}}, Partition{Topic: "b", Led: true, Replicas: 3, ISR: 1, Lacking: []int32{2, 3}})},
 			want: "critical under_replicated_partitions 2 partitions are under-replicated", means: "Missing: 2 on broker 3, 1 on broker 2."},
@@ -73,7 +73,7 @@ func TestProblems(t *testing.T) {
 			Partition{Topic: "a", Led: true, Replicas: 3, ISR: 2, Lacking: []int32{3}})},
 			want: "critical under_replicated_partitions 1 partition is under-replicated", unready: "Missing: 1 on broker 3."},
 		{name: "a transaction hangs", facts: Facts{Node: 1, State: "running", Stalled: []Partition{{Topic: "a", ID: 3}}},
-			want: "warning hanging_transactions 1 partition is held back by a transaction that does not end", means: "a-3"},
+			want: "warning hanging_transactions 1 partition is blocked by a hanging transaction", means: "a-3"},
 		{name: "partitions, each counted for its worst", facts: Facts{Node: 1, State: "running", Partitions: partitions(
 			sound, Partition{Topic: "b", ID: 1, Replicas: 3, ISR: 1, MinISR: 2}, Partition{Topic: "b", ID: 2, Replicas: 3, ISR: 1},
 			Partition{Topic: "c", Led: true, Replicas: 3, ISR: 1, MinISR: 2}, Partition{Topic: "d", Led: true, Replicas: 3, ISR: 2, MinISR: 2})},
@@ -85,7 +85,7 @@ func TestProblems(t *testing.T) {
 			Led:        partitions(Partition{Topic: "a", Led: true, Replicas: 3, ISR: 1, MinISR: 2})},
 			want: "critical no_controller No active controller answers\n" +
 				"critical under_min_isr_partitions 1 partition led by broker 1 is below min.insync.replicas\n" +
-				"critical under_replicated_partitions 1 partition is under-replicated", means: "only how they were before"},
+				"critical under_replicated_partitions 1 partition is under-replicated", means: "only the last state"},
 	} {
 		problems := Problems(test.facts)
 		var got []string

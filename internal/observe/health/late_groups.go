@@ -190,7 +190,7 @@ func (g *LateGroup) problem(kind Kind) Problem {
 		return p
 	}
 	p.What = fmt.Sprintf("Group %s is behind", g.Name)
-	p.Means = fmt.Sprintf("Its oldest unread record has waited for %s. `%s` shows in which partitions, and who reads them. More members help, up to the number of partitions.",
+	p.Means = fmt.Sprintf("Its oldest unread record has waited for %s. `%s` shows in which partitions, and which members read them. More members help, up to the number of partitions.",
 		humanize.Duration(g.Age), quote.Command("ottla group describe", "", quote.Glob(g.Name)))
 	return p
 }

@@ -81,10 +81,10 @@ func (t *tally) culprits() string {
 
 // partitionTexts says what is wrong with partitions, and what follows from it.
 var partitionTexts = map[Kind]struct{ how, means string }{
-	Offline:     {"offline", "Nobody can read or write %s: no replica that holds all their records is in service."},
+	Offline:     {"offline", "Clients cannot read or write %s: no replica that holds all their records is in service."},
 	UnderMinISR: {"below min.insync.replicas", "Too few replicas of %s are in sync. Writes with acks=all are refused."},
-	HangingTxn: {"held back by a transaction that does not end", "Consumers with read_committed get no further in %s. " +
-		"`ottla txn hanging` shows the transactions of which no coordinator knows; with --abort it ends them. " +
+	HangingTxn: {"blocked by a hanging transaction", "Consumers with read_committed cannot advance in %s. " +
+		"`ottla txn hanging` shows the transactions that no coordinator knows; --abort aborts them. " +
 		"If it shows none, a transaction marker was lost: the leader's log names the unresolved transactions, and what to do."},
 	IncompleteLeader: {"possibly missing acknowledged records", "The replica of %s had lost records, and was elected since no better one was known. " +
 		"Or it had lost a transaction marker, and aborted that transaction. The broker's log names the offsets. Check its disk. This is reported for a day."},

@@ -16,7 +16,7 @@ type Protections struct {
 }
 
 func (p Protections) problems() []Problem {
-	const upgrade = "`ottla cluster upgrade` switches them on."
+	const upgrade = "`ottla cluster upgrade` enables them."
 	remedy := upgrade
 	if n := len(p.Unsupported); n > 0 {
 		var ids []string
@@ -30,6 +30,6 @@ func (p Protections) problems() []Problem {
 	} else if !p.NotFinalized {
 		return nil
 	}
-	return []Problem{{Kind: ProtectionsOff, Severity: Warning, Path: brokersPage, What: "Some protections of acknowledged records are not on yet",
+	return []Problem{{Kind: ProtectionsOff, Severity: Warning, Path: brokersPage, What: "Some protections of acknowledged records are not enabled yet",
 		Means: "After a crash of all replicas the last leader is elected whatever its log holds. " + remedy}}
 }
