@@ -100,15 +100,15 @@ func TestLogVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, stdout, stderr = run(t, "", "log", "verify", filepath.Join(dir, "t-0"))
-	finding := regexp.MustCompile(`(?m)^\S+/t-0/00000000000000000000\.log at byte 0, offset 0: LOSS: batch CRC is [0-9a-f]+ but its bytes give [0-9a-f]+; 90 bytes are unreadable$`)
+	finding := regexp.MustCompile(`(?m)^\S+/t-0/00000000000000000000\.log at byte 0, offset 0: LOSS: batch CRC mismatch: stored [0-9a-f]+, computed [0-9a-f]+; 90 bytes are unreadable$`)
 	if code != ExitCondition || !finding.MatchString(stdout) || stderr != "ottla: log verify: 1 finding, records lost in 1 of them\n" {
 		t.Errorf("code %d, %q, %q", code, stdout, stderr)
 	}
 	code, stdout, _ = run(t, "", "log", "dump", file)
-	if code != 0 || !strings.Contains(stdout, "  DAMAGE at byte 0, 90 bytes: batch CRC is ") || !strings.Contains(stdout, "  baseOffset: 2 ") {
+	if code != 0 || !strings.Contains(stdout, "  DAMAGE at byte 0, 90 bytes: batch CRC mismatch: ") || !strings.Contains(stdout, "  baseOffset: 2 ") {
 		t.Errorf("code %d, %q", code, stdout)
 	}
-	if code, _, stderr = run(t, "", "log", "verify", t.TempDir()); code != ExitFailed || !strings.Contains(stderr, "is no log directory") {
+	if code, _, stderr = run(t, "", "log", "verify", t.TempDir()); code != ExitFailed || !strings.Contains(stderr, "is not a log directory") {
 		t.Errorf("code %d, %q", code, stderr)
 	}
 	if code, _, stderr = run(t, "", "log", "dump", filepath.Join(dir, "meta.properties")); code != ExitUsage || !strings.Contains(stderr, "holds nothing to dump") {

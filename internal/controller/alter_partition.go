@@ -119,7 +119,7 @@ func (t *turn) checkEligible(rp *kmsg.AlterPartitionRequestTopicPartition, p *me
 	}
 	for _, id := range proposedISR(rp) {
 		if dir, _ := p.Directory(id); !t.active(id) || !t.image().Broker(id).HasLogDir(dir) {
-			return refuse(kerr.IneligibleReplica, "broker %d is fenced, stops or lost the directory", id)
+			return refuse(kerr.IneligibleReplica, "broker %d is fenced, is shutting down or has lost the directory", id)
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ func (t *turn) morePartitions(req *kmsg.CreatePartitionsRequestTopic, budget *in
 	more := int(req.Count) - have
 	switch {
 	case records.IsInternal(topic.Name): // (Apache allows it, except for its old tools.)
-		return refuse(kerr.InvalidPartitions, "The number of partitions of %s says where each group and transaction is kept. It cannot be changed.", topic.Name)
+		return refuse(kerr.InvalidPartitions, "The number of partitions of %s determines the coordinator of each group and transaction. It cannot be changed.", topic.Name)
 	case more == 0:
 		return refuse(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case more < 0:

@@ -80,7 +80,7 @@ func (t *turn) electLeader(name string, id int32, kind int8) error {
 		down := slices.IndexFunc(p.Replicas, func(broker int32) bool { return t.image().Broker(broker) != nil && !t.active(broker) })
 		if down >= 0 {
 			return refuse(kerr.EligibleLeadersNotAvailable, "No replica of %s-%d is left on the brokers that run, and broker %d, which may have one, does not run. "+
-				"If it is gone for good, unregister it.", name, id, p.Replicas[down])
+				"If it is lost permanently, unregister it.", name, id, p.Replicas[down])
 		}
 		c.mayLead = t.active // no log is left that is known of: one begins anew
 	}

@@ -444,7 +444,7 @@ func (l *loop) tick() {
 		if !ok {
 			break
 		}
-		l.logger.Info("a broker fell silent: fenced", "broker", id)
+		l.logger.Info("a broker missed its heartbeats: fenced", "broker", id)
 		l.decide(func(t *turn) { t.fence(id) })
 		if !l.leading {
 			return

@@ -34,7 +34,7 @@ func (t *turn) checkRemoteCompaction(id int32, features []metadata.FeatureRange)
 	}
 	for topic := range t.image().Topics() {
 		if t.config.CompactsRemote(t.image().Config(metadata.TopicResource(topic.Name))) {
-			return refuse(kerr.UnsupportedVersion, "broker %d is of Apache Kafka, which would lose what compacted topics have in remote storage: "+
+			return refuse(kerr.UnsupportedVersion, "broker %d runs Apache Kafka, which would lose what compacted topics have in remote storage: "+
 				"copy topic %s to one without, and delete it", id, topic.Name)
 		}
 	}

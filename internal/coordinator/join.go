@@ -101,7 +101,7 @@ func (t *Transactions) askCoordinator(ctx context.Context, broker int32, req *km
 	resp, _ := answer.(*kmsg.AddPartitionsToTxnResponse)
 	code := kerr.NetworkException.Code
 	if err != nil {
-		t.options.Logger.Debug("ask the coordinator of transactions", "broker", broker, "error", err)
+		t.options.Logger.Debug("query the transaction coordinator", "broker", broker, "error", err)
 	} else if resp.ErrorCode != 0 {
 		code = resp.ErrorCode
 	}

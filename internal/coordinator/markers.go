@@ -179,7 +179,7 @@ func (t *Transactions) writeMarkers(ctx context.Context, broker int32, markers [
 	}
 	answer, err := t.options.Call(ctx, broker, req)
 	if err != nil {
-		t.options.Logger.Debug("write the markers of transactions", "broker", broker, "markers", len(markers), "error", err)
+		t.options.Logger.Debug("write transaction markers", "broker", broker, "markers", len(markers), "error", err)
 		return nil
 	}
 	codes := make(map[marker]int16, len(markers))

@@ -67,7 +67,7 @@ func (s *Shares) Summaries(ctx context.Context, keys []share.Key) map[share.Key]
 		share.Result
 	}
 	answers := make(chan summary, len(keys)) // with room for all, so that none waits
-	results, late := make(map[share.Key]share.Result, len(keys)), unavailable("It has not answered in time.")
+	results, late := make(map[share.Key]share.Result, len(keys)), unavailable("It has not responded in time.")
 	for _, k := range keys {
 		results[k] = late
 		if ctx.Err() == nil {
@@ -191,7 +191,7 @@ func (s *Shares) askCoordinator(ctx context.Context, broker int32, kind share.Ki
 	for k, c := range calls {
 		r, ok := results[k]
 		if !ok {
-			r = unavailable("Its answer leaves out " + k.String() + ".")
+			r = unavailable("Its response leaves out " + k.String() + ".")
 		}
 		s.endTry(c, r)
 	}
@@ -208,7 +208,7 @@ func (s *Shares) retry(ctx context.Context, calls []*shareCall) {
 	stopped := sleep.For(ctx, retryPause) != nil
 	for _, c := range calls {
 		if stopped {
-			c.done(unavailable("This broker stops."))
+			c.done(unavailable("This broker is shutting down."))
 		} else {
 			s.route(c)
 		}

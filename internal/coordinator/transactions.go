@@ -132,7 +132,7 @@ func (t *Transactions) submit(id string, request any, done func(response any, er
 		t.wait.Go(func() {
 			n, err := t.options.NewProducerID(t.ctx)
 			if err != nil {
-				t.options.Logger.Warn("no producer id to give", "transactionalId", id, "error", err)
+				t.options.Logger.Warn("no producer id is available", "transactionalId", id, "error", err)
 				done(nil, fmt.Errorf("%w: no producer id: %w", runner.ErrLoading, err)) // clients retry it (KAFKA-10305)
 				return
 			}

@@ -143,7 +143,7 @@ func (d *Delta) replaySecurity(m records.Message) error {
 		*records.BeginTransactionRecord, *records.EndTransactionRecord, *records.AbortTransactionRecord:
 		// Since Kafka 4.0 the state of a migration from ZooKeeper has no meaning.
 	default:
-		return errors.New("it is no metadata record")
+		return errors.New("it is not a metadata record")
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (d *Delta) addTopic(id uuid.UUID, c *topicDelta) *topicDelta {
 
 func (d *Delta) createTopic(r *records.TopicRecord) error {
 	if d.topic(r.TopicID) != nil {
-		return errors.New("a topic with that id is there already")
+		return errors.New("a topic with that id already exists")
 	}
 	if c := d.topics[r.TopicID]; c != nil {
 		return errors.New("a topic with that id was just deleted")

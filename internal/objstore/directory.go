@@ -38,7 +38,7 @@ func NewDirectory(fsys vfs.FS, root string) *Directory {
 
 func (d *Directory) path(name string) (string, error) {
 	if !fs.ValidPath(name) || name == "." || strings.HasSuffix(name, unfinished) {
-		return "", fmt.Errorf("%q is no name for an object", name)
+		return "", fmt.Errorf("%q is not a valid object name", name)
 	}
 	return filepath.Join(d.root, filepath.FromSlash(name)), nil
 }

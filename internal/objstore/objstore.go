@@ -59,7 +59,7 @@ func Open(address string) (Store, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil {
-		return nil, fmt.Errorf("%q is no URL of an object store: %w", address, errors.Unwrap(err))
+		return nil, fmt.Errorf("%q is not a valid object store URL: %w", address, errors.Unwrap(err))
 	}
 	switch u.Scheme {
 	case "s3":

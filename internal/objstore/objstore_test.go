@@ -279,7 +279,7 @@ func TestOpenRefuses(t *testing.T) {
 		"s3://cold?endpoint=ftp://": "the endpoint is",
 		"s3://cold?style=virtual":   "host or path",
 		"s3://cold?accesskey=1":     "there is no parameter accesskey",
-		"s3://co ld":                "is no URL",
+		"s3://co ld":                "is not a valid object store URL",
 	} {
 		if _, err := objstore.Open(address); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", address, err, want)
@@ -303,7 +303,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Put(t.Context(), "a", strings.NewReader("1"), 1); err == nil || !strings.Contains(err.Error(), "there is no bucket cold: make it") {
+	if err := s.Put(t.Context(), "a", strings.NewReader("1"), 1); err == nil || !strings.Contains(err.Error(), "there is no bucket cold: create it") {
 		t.Errorf("the error is %v", err)
 	}
 }

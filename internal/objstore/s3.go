@@ -171,7 +171,7 @@ func (s *s3Store) explain(err error) error {
 	case minio.NoSuchKey:
 		return fmt.Errorf("%s: %w", cmp.Or(answer.Key, "the object"), fs.ErrNotExist)
 	case minio.NoSuchBucket:
-		return fmt.Errorf("there is no bucket %s: make it with the tools of the service, or correct its name", s.bucket)
+		return fmt.Errorf("there is no bucket %s: create it with the tools of the service, or correct its name", s.bucket)
 	case minio.AccessDenied:
 		if found, err := s.credentials.GetWithContext(s.client.CredContext()); err == nil && found.AccessKeyID == "" {
 			return fmt.Errorf("no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the machine a role (%w)", answer)

@@ -150,7 +150,7 @@ func ParseResponse(frame []byte, req kmsg.Request) (correlationID int32, resp km
 		}
 	}
 	if err := resp.ReadFrom(w.rest); err != nil {
-		return correlationID, nil, fmt.Errorf("%s answer, version %d, of %d bytes: %w", apiName(req.Key()), req.GetVersion(), len(w.rest), err)
+		return correlationID, nil, fmt.Errorf("%s response, version %d, of %d bytes: %w", apiName(req.Key()), req.GetVersion(), len(w.rest), err)
 	}
 	return correlationID, resp, nil
 }

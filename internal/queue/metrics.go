@@ -18,7 +18,7 @@ func newMetrics() metrics {
 	m := metrics{
 		records: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ottla_share_records_total",
-			Help: "Records of share groups that were delivered, accepted, released, rejected or renewed; expired if their lock ran out, exhausted after their last delivery.",
+			Help: "Records of share groups that were delivered, accepted, released, rejected or renewed; expired if their lock timed out, exhausted after their last delivery.",
 		}, []string{"event"}),
 		writes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "ottla_share_state_writes_total", Help: "Writes that this broker has sent to share coordinators. One has many acknowledgements.",

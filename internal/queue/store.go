@@ -140,7 +140,7 @@ func (p *partition) writeState(stateEpoch int32, c state.Changes) error {
 	return err
 }
 
-var errNoCoordinator = fmt.Errorf("%w: the share coordinator of the partition has not answered for %v", kerr.CoordinatorNotAvailable, storeWait)
+var errNoCoordinator = fmt.Errorf("%w: the share coordinator of the partition has not responded for %v", kerr.CoordinatorNotAvailable, storeWait)
 
 // ask repeats an operation until a coordinator has decided about it, or ctx ends. The error is what
 // members are told. Source: Kafka's SharePartition.fetchPersisterError.
@@ -159,7 +159,7 @@ func (p *partition) ask(ctx context.Context, kind share.Kind, s share.State) (sh
 				return r.State, fmt.Errorf("%w: the partition has a new leader, or the group's offsets were altered", kerr.NotLeaderForPartition)
 			case !kerr.IsRetriable(err):
 				code := kerr.TypedErrorForCode(r.Code)
-				return r.State, fmt.Errorf("the share coordinator answers %s: %s", code.Message, *cmp.Or(r.Message, &code.Description))
+				return r.State, fmt.Errorf("the share coordinator responds with %s: %s", code.Message, *cmp.Or(r.Message, &code.Description))
 			}
 		}
 		if sleep.For(ctx, storePause) != nil {

@@ -138,9 +138,9 @@ func TestTakeOverRefused(t *testing.T) {
 		damage     func(t *testing.T, fs *vfs.Mem)
 	}{
 		{"no quorum-state", "no quorum-state", 1, func(t *testing.T, fs *vfs.Mem) { remove(t, fs, dir+"/quorum-state") }},
-		{"early flip", "damaged", 1, func(t *testing.T, fs *vfs.Mem) { overwrite(t, fs, dir+"/00000000000000000000.log", 300, 0xff) }},
-		{"first batch flip", "damaged", 1, func(t *testing.T, fs *vfs.Mem) { overwrite(t, fs, dir+"/00000000000000000000.log", 70, 0xff) }},
-		{"nothing readable", "damaged", 1, func(t *testing.T, fs *vfs.Mem) { truncate(t, fs, dir+"/00000000000000000000.log", 100) }},
+		{"early flip", "corrupt", 1, func(t *testing.T, fs *vfs.Mem) { overwrite(t, fs, dir+"/00000000000000000000.log", 300, 0xff) }},
+		{"first batch flip", "corrupt", 1, func(t *testing.T, fs *vfs.Mem) { overwrite(t, fs, dir+"/00000000000000000000.log", 70, 0xff) }},
+		{"nothing readable", "corrupt", 1, func(t *testing.T, fs *vfs.Mem) { truncate(t, fs, dir+"/00000000000000000000.log", 100) }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

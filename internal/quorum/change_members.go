@@ -34,7 +34,7 @@ func (v *Voter) AddVoter(ctx context.Context, r Replica) error {
 			return true, nil
 		}
 		if old, ok := v.state.voterOn(m.nodeID); ok {
-			return false, fmt.Errorf("%w: controller %d votes with directory %s: remove that one first", kerr.DuplicateVoter, m.nodeID, old.directory)
+			return false, fmt.Errorf("%w: controller %d is a voter with directory %s: remove that voter first", kerr.DuplicateVoter, m.nodeID, old.directory)
 		}
 		if !slices.Contains(v.state.learners, m) {
 			if v.observers.knows(observerKey(m)) {
@@ -68,9 +68,9 @@ func (v *Voter) RemoveVoter(ctx context.Context, r Replica) error {
 		case !slices.Contains(v.state.voters, m) && proposed:
 			return true, nil
 		case !slices.Contains(v.state.voters, m):
-			return false, fmt.Errorf("%w: no controller %d with directory %s votes", kerr.VoterNotFound, m.nodeID, m.directory)
+			return false, fmt.Errorf("%w: controller %d with directory %s is not a voter", kerr.VoterNotFound, m.nodeID, m.directory)
 		case len(v.state.voters) == 1:
-			return false, fmt.Errorf("%w: controller %d is the only one that votes: add another first", kerr.InvalidRequest, m.nodeID)
+			return false, fmt.Errorf("%w: controller %d is the only voter: add another first", kerr.InvalidRequest, m.nodeID)
 		case m == v.self:
 			v.transferLeadership(raft.None)
 			return false, nil

@@ -202,7 +202,7 @@ func eachValue(fsys vfs.FS, path string, yield func(value []byte) error) error {
 		return err
 	}
 	if !whole {
-		return fmt.Errorf("snapshot %s is cut off: remove it if an older one or the whole log is there", path)
+		return fmt.Errorf("snapshot %s is truncated: remove it if an older one or the whole log is there", path)
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func eachCheckpointBatch(fsys vfs.FS, path string, visit func(record.Header, []b
 	defer file.Close()
 	end, reason, err := walkFile(file, visit)
 	if err == nil && reason != nil {
-		err = fmt.Errorf("snapshot %s is damaged at byte %d: %w", path, end, reason)
+		err = fmt.Errorf("snapshot %s is corrupt at byte %d: %w", path, end, reason)
 	}
 	return err
 }

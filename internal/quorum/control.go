@@ -112,7 +112,7 @@ func absorb(batches []byte, leader *leadership, voters *[]Replica) error {
 // controlVersion returns the version of a control record's value, which begins with it.
 func controlVersion(value []byte) (int16, error) {
 	if len(value) < 2 {
-		return 0, errors.New("a control record has no version: it is cut off")
+		return 0, errors.New("a control record has no version: it is truncated")
 	}
 	return int16(value[0])<<8 | int16(value[1]), nil
 }

@@ -41,13 +41,13 @@ func decodeEntry(h record.Header, batch []byte) (*pb.Entry, error) {
 		return nil, err
 	}
 	if h.Count != 1 || h.LastOffsetDelta != 0 || h.BaseOffset < 0 || h.LeaderEpoch < 0 {
-		return nil, errors.New("a batch that is no raft entry")
+		return nil, errors.New("a batch is not a raft entry")
 	}
 	index, term := uint64(h.BaseOffset), uint64(h.LeaderEpoch)
 	e := &pb.Entry{Index: &index, Term: &term}
 	err := record.Iterate(batch, func(r record.Record) error {
 		if len(r.Key) != 1 || r.Key[0] > byte(pb.EntryConfChangeV2) {
-			return errors.New("a batch that is no raft entry")
+			return errors.New("a batch is not a raft entry")
 		}
 		e.Type = pb.EntryType(r.Key[0]).Enum()
 		if r.Value != nil {

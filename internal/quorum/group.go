@@ -55,7 +55,7 @@ func (v *Voter) found() error {
 		return fmt.Errorf("controller %d has the directory id %s, which another has as well: one directory was copied to two nodes",
 			group[i].nodeID, group[i].directory)
 	}
-	return v.belongTo(membership{voters: group}, "founded the metadata quorum")
+	return v.belongTo(membership{voters: group}, "bootstrapped the metadata quorum")
 }
 
 func duplicateRaftID(group []member) int {
@@ -217,7 +217,7 @@ func (v *Voter) hello(m *message) error {
 
 // senseless logs that a message was dropped.
 func (v *Voter) senseless(m *message, err error) {
-	v.o.Logger.Warn("dropped a message of another controller that makes no sense", "node", m.from.nodeID, "kind", m.kind, "error", err)
+	v.o.Logger.Warn("dropped an invalid message from another controller", "node", m.from.nodeID, "kind", m.kind, "error", err)
 }
 
 // welcome takes the answer to a hello: who the other voter is, and what it knows of the group.

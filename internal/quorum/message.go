@@ -39,7 +39,7 @@ const (
 	messageKinds
 )
 
-var errMessageSize = errors.New("message from another controller is cut off")
+var errMessageSize = errors.New("message from another controller is truncated")
 
 func (m *message) encode() []byte {
 	b := make([]byte, 0, 2+2+len(m.clusterID)+2*memberSize+len(m.body))

@@ -185,7 +185,7 @@ type damageError struct {
 }
 
 func (e *damageError) Error() string {
-	return fmt.Sprintf("%s is damaged at offset %d: %s; restore it from another controller or a backup", e.dir, e.offset, e.reason)
+	return fmt.Sprintf("%s is corrupt at offset %d: %s; restore it from another controller or a backup", e.dir, e.offset, e.reason)
 }
 
 // check returns a *damageError if the batch is damaged or does not begin at offset.
@@ -208,7 +208,7 @@ func eachBatch(b []byte, visit func(record.Header, []byte) error) error {
 		}
 		size := h.Size()
 		if size > len(b) {
-			return fmt.Errorf("a record batch of %d bytes stands in the last %d", size, len(b))
+			return fmt.Errorf("a record batch of %d bytes does not fit in the last %d", size, len(b))
 		}
 		if err := visit(h, b[:size:size]); err != nil {
 			return err

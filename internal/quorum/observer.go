@@ -244,7 +244,7 @@ func (b *Observer) call(req kmsg.Request) (kmsg.Response, error) {
 	resp, err := b.o.Call(ctx, b.target, req)
 	if err != nil {
 		b.versions = versions{} // it may be started again with another release
-		b.o.Logger.Debug("a controller did not answer", "controller", b.target, "error", err)
+		b.o.Logger.Debug("a controller did not respond", "controller", b.target, "error", err)
 		return nil, errAsk
 	}
 	return resp, nil
@@ -272,7 +272,7 @@ func (b *Observer) learnVersions() error {
 		}
 	}
 	if versions.fetch < 12 {
-		b.o.Logger.Warn("a controller does not speak KRaft's Fetch: is this its controller listener?", "controller", b.target)
+		b.o.Logger.Warn("a controller does not support KRaft's Fetch: is this its controller listener?", "controller", b.target)
 		return errAsk
 	}
 	b.versions = versions
@@ -324,7 +324,7 @@ func (b *Observer) fetch() error {
 // controllers belong to another cluster.
 func (b *Observer) turnedDown(code int16) error {
 	if known, ok := b.refusals[b.target.String()]; !ok || known != code {
-		message := "a controller turned a fetch of the metadata log down"
+		message := "a controller rejected a fetch of the metadata log"
 		if code == kerr.InconsistentClusterID.Code {
 			message = "a controller belongs to another cluster than this node: check controller.quorum.voters, or bootstrap.servers, and log.dirs"
 		}
@@ -401,7 +401,7 @@ func (b *Observer) fetchError(code int16, moved bool) error {
 			return nil // the answer named the leader: ask that one
 		}
 	default:
-		b.o.Logger.Warn("a controller turned a fetch of the metadata log down", "controller", b.target,
+		b.o.Logger.Warn("a controller rejected a fetch of the metadata log", "controller", b.target,
 			"offset", b.log.log.End().Offset, "error", kerr.ErrorForCode(code))
 	}
 	return errAsk
@@ -426,7 +426,7 @@ func (b *Observer) truncate(epoch int32, end int64) error {
 	if err := b.checkTruncation(to); err != nil {
 		return err
 	}
-	b.o.Logger.Info("truncating the metadata log to where the leader's agrees", "from", leo, "to", to, "epoch", epoch)
+	b.o.Logger.Info("truncating the metadata log to where it diverges from the leader's", "from", leo, "to", to, "epoch", epoch)
 	return b.log.log.TruncateTo(to)
 }
 
@@ -437,7 +437,7 @@ func (b *Observer) take(batches []byte, hw int64) error {
 		if errors.As(err, &failed) || errors.Is(err, storage.ErrClosed) {
 			return fmt.Errorf("append to %s: %w", b.log.dir, err)
 		}
-		b.o.Logger.Warn("a controller sent a piece of the metadata log that is damaged or does not follow", "controller", b.target, "error", err)
+		b.o.Logger.Warn("a controller sent a part of the metadata log that is corrupt or not contiguous", "controller", b.target, "error", err)
 		return errAsk
 	}
 	v := b.log.view()
@@ -487,7 +487,7 @@ func (b *Observer) fetchSnapshot(id SnapshotID) error {
 		return errors.Join(err, ignoreNotExist(b.o.FS.Remove(path+partSuffix)))
 	}
 	if err := checkSnapshot(b.o.FS, path+partSuffix); err != nil {
-		b.o.Logger.Warn("a controller sent a damaged snapshot", "controller", b.target, "error", err)
+		b.o.Logger.Warn("a controller sent a corrupt snapshot", "controller", b.target, "error", err)
 		return errors.Join(errAsk, ignoreNotExist(b.o.FS.Remove(path+partSuffix)))
 	}
 	if err := b.o.FS.Rename(path+partSuffix, path); err != nil {
@@ -538,7 +538,7 @@ func (b *Observer) fetchChunk(id SnapshotID, position int64) (*kmsg.FetchSnapsho
 	}
 	a := &r.Topics[0].Partitions[0]
 	if a.ErrorCode != 0 || a.Position != position || len(a.Bytes) == 0 {
-		b.o.Logger.Warn("a controller turned a fetch of a snapshot down", "controller", b.target, "snapshot", id, "error", kerr.ErrorForCode(a.ErrorCode))
+		b.o.Logger.Warn("a controller rejected a fetch of a snapshot", "controller", b.target, "snapshot", id, "error", kerr.ErrorForCode(a.ErrorCode))
 		return nil, errAsk
 	}
 	return a, nil

@@ -115,7 +115,7 @@ func (m *metaLog) dropDamaged() error {
 		if err == nil || m.log.StartOffset() > before.EndOffset {
 			return err
 		}
-		m.logger.Warn("a snapshot of the metadata is damaged, going on from what was before it", "error", err)
+		m.logger.Warn("a metadata snapshot is corrupt, continuing from the state before it", "error", err)
 		if err := m.fs.Remove(path); err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (m *metaLog) cutAtDamage() error {
 	if end == m.log.End().Offset {
 		return nil
 	}
-	m.logger.Info("the metadata log lacks records, and is fetched anew from there", "dir", m.dir, "offset", end)
+	m.logger.Info("the metadata log lacks records; fetching them again from the gap on", "dir", m.dir, "offset", end)
 	return m.log.TruncateTo(end)
 }
 

@@ -30,7 +30,7 @@ func (v *Voter) accept(m *message) error {
 	case m.clusterID != v.o.ClusterID:
 		return refuse(kerr.InconsistentClusterID, "controller %d belongs to cluster %s, this one to %s", m.from.nodeID, m.clusterID, v.o.ClusterID)
 	case m.to.nodeID != v.self.nodeID && !(m.kind == helloKind && m.to.nodeID < 0):
-		return refuse(kerr.InconsistentVoterSet, "controller %d meant controller %d and reached %d", m.from.nodeID, m.to.nodeID, v.self.nodeID)
+		return refuse(kerr.InconsistentVoterSet, "controller %d sent a message for controller %d to controller %d", m.from.nodeID, m.to.nodeID, v.self.nodeID)
 	case m.kind != helloKind && m.to.directory != v.self.directory:
 		return refuse(kerr.InvalidVoterKey, "controller %d expects directory %s on node %d, whose directory is %s",
 			m.from.nodeID, m.to.directory, v.self.nodeID, v.self.directory)

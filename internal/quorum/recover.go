@@ -74,10 +74,10 @@ func (v *Voter) openLogs(dir string, state *raftState) error {
 
 func (v *Voter) checkOptions() error {
 	if v.self.raftID() == 0 || v.self.directory.IsReserved() {
-		return fmt.Errorf("directory.id %s in meta.properties of %s cannot be a voter's: format the directory anew", v.self.directory, v.o.Dir)
+		return fmt.Errorf("directory.id %s in meta.properties of %s cannot be a voter's: format the directory again", v.self.directory, v.o.Dir)
 	}
 	if len(v.o.Endpoints) == 0 {
-		return fmt.Errorf("controller %d listens nowhere: configure a listener that is one of controller.listener.names", v.self.nodeID)
+		return fmt.Errorf("controller %d has no controller listener: configure a listener that is one of controller.listener.names", v.self.nodeID)
 	}
 	return nil
 }

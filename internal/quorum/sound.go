@@ -68,7 +68,7 @@ func checkSoundFile(fsys vfs.FS, path string, first, last bool) error {
 		}
 	}
 	if behind || first && end == 0 {
-		return fmt.Errorf("%s is damaged at byte %d: %w; this is no crash's doing, and what a repair would leave is not the cluster's metadata: "+
+		return fmt.Errorf("%s is corrupt at byte %d: %w; a crash cannot cause this, and a repair would lose cluster metadata: "+
 			"restore the file from another controller or a backup", path, end, reason)
 	}
 	return nil
@@ -85,7 +85,7 @@ func walkFile(file vfs.File, visit func(record.Header, []byte) error) (end int64
 	var head [record.HeaderSize]byte
 	for end < size {
 		if size-end < record.HeaderSize {
-			return end, errors.New("a record batch is cut off"), nil
+			return end, errors.New("a record batch is truncated"), nil
 		}
 		if err := readFull(file, head[:], end); err != nil {
 			return end, nil, err
@@ -95,7 +95,7 @@ func walkFile(file vfs.File, visit func(record.Header, []byte) error) (end int64
 			return end, err, nil
 		}
 		if int64(h.Size()) > size-end {
-			return end, errors.New("a record batch is cut off"), nil
+			return end, errors.New("a record batch is truncated"), nil
 		}
 		batch := make([]byte, h.Size())
 		if err := readFull(file, batch, end); err != nil {

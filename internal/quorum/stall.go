@@ -102,7 +102,7 @@ func (v *Voter) stallCause(now time.Time) string {
 	case w.longestPause > w.timeout:
 		return fmt.Sprintf("this process did not run for %s: it lacks CPU time or memory, or was suspended", w.longestPause.Round(time.Millisecond))
 	case !slices.Contains(v.state.voters, v.self):
-		return "this controller has no vote and hears no leader: see the logs of the voters"
+		return "this controller is not a voter and has no contact with a leader: see the logs of the voters"
 	case 2*(len(v.state.voters)-len(unheard)) <= len(v.state.voters):
 		return fmt.Sprintf("controllers %v do not respond, so there is no majority of the %d voters: start them, or check the network. "+
 			"If their disks are lost: ottla quorum recover", unheard, len(v.state.voters))

@@ -83,7 +83,7 @@ func decodeRaftState(b []byte) (*raftState, error) {
 		return nil, errStateSize
 	}
 	if binary.BigEndian.Uint32(b) != stateMagic {
-		return nil, errors.New("it does not begin as such a file does")
+		return nil, errors.New("its magic number is wrong")
 	}
 	if binary.BigEndian.Uint32(b[4:]) != crc32.Checksum(b[8:], castagnoli) {
 		return nil, errors.New("its checksum is wrong")
@@ -118,12 +118,12 @@ func decodeRaftState(b []byte) (*raftState, error) {
 func (s *raftState) check() error {
 	switch {
 	case s.mark.index < s.base.index || s.mark.offset < s.base.offset || s.base.offset < 0:
-		return fmt.Errorf("its mark (%d, offset %d) lies before its base (%d, offset %d)",
+		return fmt.Errorf("its flushed position (index %d, offset %d) is before its base (index %d, offset %d)",
 			s.mark.index, s.mark.offset, s.base.index, s.base.offset)
 	case s.commit < s.mark.index:
-		return fmt.Errorf("it has committed up to %d, less than its mark %d", s.commit, s.mark.index)
+		return fmt.Errorf("its commit index %d is below its flushed index %d", s.commit, s.mark.index)
 	case s.snapshot.index > s.mark.index || s.snapshot.offset > s.mark.offset:
-		return fmt.Errorf("its snapshot (%d, offset %d) lies behind its mark (%d, offset %d)",
+		return fmt.Errorf("its snapshot (index %d, offset %d) is ahead of the flushed position (index %d, offset %d)",
 			s.snapshot.index, s.snapshot.offset, s.mark.index, s.mark.offset)
 	}
 	return nil

@@ -32,7 +32,7 @@ type transfer struct {
 func (v *Voter) beginTransfer(from member, m *pb.Message) error {
 	id, group, err := decodeSnapshotData(m.GetSnapshot().GetData())
 	if err != nil {
-		v.o.Logger.Warn("dropped a message of another controller that makes no sense", "node", from.nodeID, "error", err)
+		v.o.Logger.Warn("dropped an invalid message from another controller", "node", from.nodeID, "error", err)
 		return nil
 	}
 	if group.changed < v.state.changed { // a new leader has not applied all yet, and sends it again
@@ -90,7 +90,7 @@ func (v *Voter) serveChunk(m *message) {
 		c.bytes, c.size, err = v.readSnapshot(c.id, c.position, chunkBytes)
 	}
 	if err != nil {
-		v.o.Logger.Warn("another controller cannot be sent the snapshot that it asked for", "node", m.from.nodeID, "snapshot", c.id, "error", err)
+		v.o.Logger.Warn("cannot send the requested snapshot to another controller", "node", m.from.nodeID, "snapshot", c.id, "error", err)
 		return
 	}
 	if _, ok := v.outgoing[m.from.raftID()]; ok {
@@ -139,7 +139,7 @@ func (v *Voter) finishTransfer() error {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
 	if err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, t.id)+partSuffix); err != nil {
-		v.o.Logger.Warn("another controller sent a damaged snapshot", "node", t.from.nodeID, "error", err)
+		v.o.Logger.Warn("another controller sent a corrupt snapshot", "node", t.from.nodeID, "error", err)
 		return v.dropTransfer()
 	}
 	_ = v.node.Step(t.message) // after an error the message was too late, which is normal

@@ -82,7 +82,7 @@ func (v *Voter) checkVotes(dir string, state *raftState) error {
 		return v.forgot("the metadata log in %s is gone", dir)
 	}
 	v.leastTerm = last.term
-	v.o.Logger.Warn("raft's state is gone or an older copy: this controller, the only one, goes on from the end of its metadata log", "dir", dir)
+	v.o.Logger.Warn("raft's state is gone or an older copy: this controller, the only one, continues from the end of its metadata log", "dir", dir)
 	return nil
 }
 
@@ -114,8 +114,8 @@ func (v *Voter) forgot(format string, args ...any) error {
 
 // goOnWithout says how the cluster and this node go on without the vote of this controller.
 func (v *Voter) goOnWithout() string {
-	return fmt.Sprintf("Bring the disk back as it was when this node stopped. Meanwhile the other controllers go on, as long as more than half of all %d run; "+
-		"this node can go on as a broker, with process.roles=broker and without itself in its controller.quorum.voters. If that state of the disk is lost: "+
+	return fmt.Sprintf("Bring the disk back as it was when this node stopped. Meanwhile the other controllers continue, as long as more than half of all %d run; "+
+		"this node can continue as a broker, with process.roles=broker and without itself in its controller.quorum.voters. If that state of the disk is lost: "+
 		"%s, and give it a new vote with: ottla quorum remove %d && ottla quorum add %d. If most controllers are lost: ottla quorum recover",
 		len(v.o.Voters), v.startAsNew(), v.self.nodeID, v.self.nodeID)
 }

@@ -39,7 +39,7 @@ func Iterate(b []byte, f func(Record) error) error {
 			return err
 		}
 		if !ok {
-			return corrupt("record %d of %d bytes is cut off", i, n)
+			return corrupt("record %d of %d bytes is truncated", i, n)
 		}
 		rec, ok := parseRecord(&h, body, scratch)
 		if !ok {

@@ -200,14 +200,14 @@ func CheckCRC(b []byte) error {
 		return err
 	}
 	if len(b) < h.Size() {
-		return corrupt("batch of %d bytes is cut off after %d", h.Size(), len(b))
+		return corrupt("batch of %d bytes is truncated after %d", h.Size(), len(b))
 	}
 	return checkCRC(b[:h.Size()], h.CRC)
 }
 
 func checkCRC(batch []byte, want uint32) error {
 	if got := Checksum(batch); got != want {
-		return corrupt("batch CRC is %08x but its bytes give %08x", want, got)
+		return corrupt("batch CRC mismatch: stored %08x, computed %08x", want, got)
 	}
 	return nil
 }

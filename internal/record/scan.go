@@ -63,7 +63,7 @@ func openBatch(b []byte) (Header, *reader, error) {
 		return h, nil, err
 	}
 	if len(b) < h.Size() {
-		return h, nil, corrupt("batch of %d bytes is cut off after %d", h.Size(), len(b))
+		return h, nil, corrupt("batch of %d bytes is truncated after %d", h.Size(), len(b))
 	}
 	if !h.Attributes.Codec().known() {
 		return h, nil, &UnsupportedCodecError{Codec: h.Attributes.Codec()}

@@ -105,7 +105,7 @@ func oneBatch(records []byte) ([]byte, error) {
 		return nil, err
 	}
 	if size > int64(len(records)) {
-		return nil, corrupt("batch of %d bytes is cut off after %d", size, len(records))
+		return nil, corrupt("batch of %d bytes is truncated after %d", size, len(records))
 	}
 	rest := records[size:]
 	if len(rest) <= posMagic {
@@ -116,7 +116,7 @@ func oneBatch(records []byte) ([]byte, error) {
 		return nil, err
 	}
 	if next <= int64(len(rest)) {
-		return nil, invalid("a request carries exactly one record batch per partition, this one more")
+		return nil, invalid("a request carries exactly one record batch per partition, and this one has more")
 	}
 	return records[:size], nil
 }

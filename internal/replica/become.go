@@ -141,7 +141,7 @@ func (p *Partition) settle() {
 	}
 	p.mu.Unlock()
 	if waits {
-		p.set.logger.Error("a replica that has vanished is not made anew yet", "topic", p.topic, "partition", p.id, "error", errVanished.Error())
+		p.set.logger.Error("replica directory is missing; waiting for another leader before recreating it", "topic", p.topic, "partition", p.id, "error", errVanished.Error())
 		return
 	}
 	if done || p.set.stopped.Err() != nil { // what is not done when the set closes is left to the next start
@@ -150,7 +150,7 @@ func (p *Partition) settle() {
 	if !opened {
 		if err := p.open(); err != nil {
 			if noRoom := new(storage.ExhaustedError); errors.As(err, &noRoom) {
-				p.set.logger.Warn("no room for a replica yet, trying again", "topic", p.topic, "partition", p.id, "error", err.Error())
+				p.set.logger.Warn("no disk space or file descriptors for a replica yet, trying again", "topic", p.topic, "partition", p.id, "error", err.Error())
 				p.settleLater()
 				return
 			}
@@ -212,7 +212,7 @@ func (p *Partition) open() error {
 		}
 		if log.Config().CleanupCompact && log.Settled() < math.MaxInt64 {
 			p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
-				"or, if that is gone for good, stop it and delete the file ottla-remote in the partition's directory", "topic", p.topic, "partition", p.id)
+				"or, if that is lost permanently, stop it and delete the file ottla-remote in the partition's directory", "topic", p.topic, "partition", p.id)
 		}
 	}
 	hw := max(p.dir.Load().highWatermark(p.topicPartition()), log.StartOffset())
@@ -298,7 +298,7 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 	if to == end {
 		return nil
 	}
-	p.set.logger.Info("a follower's log lacks records, and is fetched anew from there", "topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", end)
+	p.set.logger.Info("a follower's log lacks records; fetching them again from the gap on", "topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", end)
 	if err := p.markIncomplete(log); err != nil {
 		return err
 	}

@@ -175,7 +175,7 @@ func (d *directory) open(p *Partition) (*storage.Log, error) {
 	}
 	if log != nil {
 		if err := d.dir.MarkStray(log); err != nil {
-			return nil, fmt.Errorf("set a former log aside: %v", err) // not to be tried again: its files may be in the way
+			return nil, fmt.Errorf("mark a former log as stray: %v", err) // not to be tried again: its files may be in the way
 		}
 	}
 	d.forgetHighWatermark(tp)
@@ -190,7 +190,7 @@ func (d *directory) open(p *Partition) (*storage.Log, error) {
 // report tells of what recovery found missing.
 func (d *directory) report(log *storage.Log) {
 	if lost, ok := log.LostTo(); ok {
-		d.set.logger.Warn("the end of a log is gone that was once on the disk", "topic", log.Topic(), "partition", log.Partition(),
+		d.set.logger.Warn("a log has lost records at its end that were on the disk", "topic", log.Topic(), "partition", log.Partition(),
 			"logEndOffset", log.End().Offset, "was", lost)
 	}
 	for _, damage := range log.Damage() {

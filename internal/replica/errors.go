@@ -17,10 +17,10 @@ var (
 	// ErrOffsetNotAvailable says that a new leader's high watermark has not reached the start of
 	// its epoch yet, or that it has not loaded the list of segments in remote storage. Clients see
 	// OFFSET_NOT_AVAILABLE (78).
-	ErrOffsetNotAvailable = errors.New("the leader was just elected and does not know the high watermark or the tiered segments yet; ask again")
+	ErrOffsetNotAvailable = errors.New("the leader was just elected and does not know the high watermark or the tiered segments yet; retry")
 	// ErrNotDeletable says that the topic's cleanup.policy does not allow deleting records. Clients
 	// see POLICY_VIOLATION (44).
-	ErrNotDeletable = errors.New("records can not be deleted from a topic whose cleanup.policy does not contain delete")
+	ErrNotDeletable = errors.New("records cannot be deleted from a topic whose cleanup.policy does not contain delete")
 	// ErrUnsupportedTimestamp says that a negative timestamp has no meaning. Clients see
 	// UNSUPPORTED_VERSION (35).
 	ErrUnsupportedTimestamp = errors.New("there is no such special timestamp")

@@ -123,7 +123,7 @@ func (p *Partition) realign(epoch int32, told fetchFrom, start, end int64) error
 	}
 	was := log.End().Offset
 	to, anew := state.Realigned(was, start, end)
-	p.set.logger.Warn("the leader's log does not reach to this one's end, or begins behind it", "topic", p.topic, "partition", p.id,
+	p.set.logger.Warn("the follower's log end offset is out of the leader's range", "topic", p.topic, "partition", p.id,
 		"logEndOffset", was, "leaderLogStartOffset", start, "leaderLogEndOffset", end, "newLogEndOffset", to)
 	if anew {
 		err = log.TruncateFullyAndStartAt(to)

@@ -195,7 +195,7 @@ func (p *Partition) askOffset(ctx context.Context, broker int32, purpose string,
 	}
 	resp := answer.(*kmsg.ListOffsetsResponse)
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nothingFound, fmt.Errorf("broker %d's answer to ListOffsets names %d topics instead of one partition", broker, len(resp.Topics))
+		return nothingFound, fmt.Errorf("broker %d's response to ListOffsets names %d topics instead of one partition", broker, len(resp.Topics))
 	}
 	found := resp.Topics[0].Partitions[0]
 	return FoundOffset{found.Offset, found.Timestamp, found.LeaderEpoch}, kerr.ErrorForCode(found.ErrorCode)

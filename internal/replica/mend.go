@@ -94,7 +94,7 @@ func (p *Partition) mend(ctx context.Context) {
 				err = p.repairFirstSegments(ctx, v, d)
 			}
 			if err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrClosed) {
-				p.set.logger.Warn("damaged records are not mended yet", "topic", p.topic, "partition", p.id, "from", d.From, "to", d.To, "error", err.Error())
+				p.set.logger.Warn("corrupt records are not repaired yet", "topic", p.topic, "partition", p.id, "from", d.From, "to", d.To, "error", err.Error())
 			}
 			p.publishStable()
 		}
@@ -167,7 +167,7 @@ func (p *Partition) fetchAgainFrom(ctx context.Context, log *storage.Log, broker
 			return nil, err
 		}
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return nil, errors.New("the answer is about something else")
+			return nil, errors.New("the response does not have exactly one partition")
 		}
 		got := &resp.Topics[0].Partitions[0]
 		if err := kerr.ErrorForCode(got.ErrorCode); errors.Is(err, kerr.CorruptMessage) && next == from {

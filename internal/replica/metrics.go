@@ -44,7 +44,7 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 			Help: "Record batches that producers wrote to the topic's partitions led here. Few records in each cost much CPU.",
 		}, []string{"topic"}),
 		outBytes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "ottla_topic_sent_bytes_total", Help: "Bytes of record batches read from the topic, by who reads: client or replica.",
+			Name: "ottla_topic_sent_bytes_total", Help: "Bytes of record batches read from the topic, by reader: client or replica.",
 		}, []string{"topic", "to"}),
 		shrinks: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "ottla_isr_shrinks_total", Help: "Times that replicas left the ISR of a partition led here.",

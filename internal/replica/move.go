@@ -22,7 +22,7 @@ import (
 
 // ErrUnknownDir says that a path is none of the broker's log directories. Clients see
 // LOG_DIR_NOT_FOUND (57).
-var ErrUnknownDir = errors.New("that is none of the broker's log directories")
+var ErrUnknownDir = errors.New("not one of the broker's log directories")
 
 const (
 	// moveRetry is the pause after a move failed for something that passes, such as a full disk.
@@ -187,7 +187,7 @@ func (m *move) run(ctx context.Context) {
 		}
 		log := m.p.set.logger.With("topic", m.p.topic, "partition", m.p.id, "from", m.p.dir.Load().path, "to", m.to.path, "error", err.Error())
 		if m.to.failure.Load() != nil {
-			log.Error("moving a replica to another log directory was given up")
+			log.Error("moving a replica to another log directory was aborted")
 			_ = m.p.moveTo(m.p.dir.Load(), "") // it fails only for a replica that is gone
 			return
 		}
@@ -384,7 +384,7 @@ func (d *directory) settleMove(log *storage.Log) error {
 	}
 	switch {
 	case to == nil: // it may have newer records there
-		d.set.logger.Warn("a partition was moved to a log directory that is offline; its old place is not served", "topic", tp.Topic, "partition", tp.Partition, "path", d.path)
+		d.set.logger.Warn("a partition was moved to a log directory that is offline; its old copy is not served", "topic", tp.Topic, "partition", tp.Partition, "path", d.path)
 		d.claim(tp)
 		return nil
 	case to.has(tp):

@@ -58,7 +58,7 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 		past, next, err = remote.Recover(log, target.LeaderEpoch)
 	}
 	if err != nil && err != storage.ErrRemote {
-		p.set.logger.Warn("a partition waits until remote storage tells what it has of it", "topic", p.topic, "partition", p.id, "error", err.Error())
+		p.set.logger.Warn("a partition waits for the list of its segments in remote storage", "topic", p.topic, "partition", p.id, "error", err.Error())
 		return storage.ErrRemote
 	}
 	if err != nil || next <= start {
@@ -69,7 +69,7 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 		return err
 	}
 	p.cut(log, true)
-	p.set.logger.Info("a partition has what remote storage had", "topic", p.topic, "partition", p.id, "logStartOffset", past.Start, "logEndOffset", next)
+	p.set.logger.Info("restored a partition from remote storage", "topic", p.topic, "partition", p.id, "logStartOffset", past.Start, "logEndOffset", next)
 	return nil
 }
 
@@ -185,7 +185,7 @@ func (f *fetcher) startBehind(ctx context.Context, g *following) {
 				return
 			}
 			f.failed()
-			f.set.logger.Warn("taking up a log behind what is in remote storage", "topic", g.p.topic, "partition", g.p.id, "leader", f.leader, "error", err)
+			f.set.logger.Warn("rebuilding a follower's log from remote storage", "topic", g.p.topic, "partition", g.p.id, "leader", f.leader, "error", err)
 			if backoff.Wait(ctx) != nil {
 				return
 			}
@@ -231,7 +231,7 @@ func (f *fetcher) takeUp(ctx context.Context, g *following) error {
 		return err
 	}
 	past.Start = start.Offset
-	f.set.logger.Info("taking up a log behind what is in remote storage", "topic", g.p.topic, "partition", g.p.id, "offset", next, "logStartOffset", past.Start)
+	f.set.logger.Info("rebuilding a follower's log from remote storage", "topic", g.p.topic, "partition", g.p.id, "offset", next, "logStartOffset", past.Start)
 	return g.p.startAnew(g.epoch, func(log *storage.Log) error { return log.StartBehind(past, next) })
 }
 
@@ -268,7 +268,7 @@ func (f *fetcher) epochBefore(ctx context.Context, g *following, found FoundOffs
 	}
 	resp := answer.(*kmsg.OffsetForLeaderEpochResponse)
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, fmt.Errorf("the leader's answer to OffsetForLeaderEpoch names %d topics instead of one partition", len(resp.Topics))
+		return 0, fmt.Errorf("the leader's response to OffsetForLeaderEpoch names %d topics instead of one partition", len(resp.Topics))
 	}
 	end := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(end.ErrorCode); err != nil {

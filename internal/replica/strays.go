@@ -58,12 +58,12 @@ func (d *directory) setStraysAside(img *metadata.Image) {
 	for _, log := range strays {
 		d.claim(log.TopicPartition())
 		if err := d.dir.MarkStray(log); err != nil {
-			d.set.logger.Error("setting a stray replica aside", "topic", log.Topic(), "partition", log.Partition(), "error", err.Error())
+			d.set.logger.Error("marking a replica as stray", "topic", log.Topic(), "partition", log.Partition(), "error", err.Error())
 			return
 		}
 	}
 	if len(strays) > 0 {
-		d.set.logger.Warn("partitions that the metadata does not place here were set aside (see: ottla log adopt, ottla log discard)",
+		d.set.logger.Warn("partitions that the metadata does not place here were marked as stray (see: ottla log adopt, ottla log discard)",
 			"path", d.path, "directories", len(strays))
 	}
 }

@@ -18,7 +18,7 @@ import (
 // replicas have vanished, an administrator can have one lead all the same.
 
 // errVanished says why a vanished replica does not lead.
-var errVanished = errors.New("the partition's directory is gone, or says that it is another topic's, and other replicas may have its records: waiting until one of them leads " +
+var errVanished = errors.New("the partition's directory is missing, or belongs to another topic, and other replicas may have its records: waiting until one of them leads " +
 	"(if none does although all brokers run: ottla partition elect --unclean)")
 
 // hasVanished reports whether a replica that was just placed has vanished. target says in which log

@@ -113,7 +113,7 @@ func (p *Partition) giveUp(v *view, next int64) {
 		now.ends = append(now.ends, was.ends...)
 	}
 	p.givenUp.Store(now) // an update that is lost to another is made again
-	p.set.logger.Error("no replica has an intact copy of corrupt records; readers pass over them", "topic", p.topic, "partition", p.id, "to", next)
+	p.set.logger.Error("no replica has an intact copy of corrupt records; readers skip them", "topic", p.topic, "partition", p.id, "to", next)
 	if v.role == state.Leader && next >= v.log.End().Offset {
 		p.appendEmptyBatch(v.leaderEpoch)
 	}

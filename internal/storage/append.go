@@ -182,7 +182,7 @@ func (l *Log) shouldRoll(s *segment.Active, pos, size int64, h *record.Header, n
 func (l *Log) roll(base, now int64) (*segment.Active, error) {
 	if old := l.active(); old.Base == base {
 		if old.Size() > 0 {
-			return nil, fmt.Errorf("segment %d of %s can not be rolled at its own base offset", base, l.tp)
+			return nil, fmt.Errorf("segment %d of %s cannot be rolled at its own base offset", base, l.tp)
 		}
 		return old, nil
 	}

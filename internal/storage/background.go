@@ -160,8 +160,8 @@ func (d *Dir) trimProducers() {
 		l.mu.producers.expire(cutoff, 0)
 		l.mu.Unlock()
 	}
-	d.o.Logger.Warn("there are more producers than are remembered, forgetting those that have written nothing for longest; "+
-		"more memory (ottla.memory.limit) holds more", "path", d.o.Path, "max", d.budget.max, "forgotten", count-d.budget.count.Load(), "lastWritten", cutoff)
+	d.o.Logger.Warn("too many producer ids, evicting those that have been idle longest; "+
+		"raise ottla.memory.limit to keep more", "path", d.o.Path, "max", d.budget.max, "forgotten", count-d.budget.count.Load(), "lastWritten", cutoff)
 }
 
 // producerTimes appends when each producer without an open transaction wrote last, in ms.

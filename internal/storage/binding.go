@@ -84,11 +84,11 @@ func (l *Log) voidEntries() error {
 	}
 	token := newToken()
 	if err := l.fs.Rename(filepath.Join(l.path, bindingName(l.binding.token.Load())), filepath.Join(l.path, bindingName(token))); err != nil {
-		return fmt.Errorf("void journal entries of %s: %w", l.tp, err)
+		return fmt.Errorf("invalidate journal entries of %s: %w", l.tp, err)
 	}
 	l.binding.token.Store(token)
 	if err := l.fs.SyncDir(l.path); err != nil {
-		return fmt.Errorf("void journal entries of %s: %w", l.tp, err)
+		return fmt.Errorf("invalidate journal entries of %s: %w", l.tp, err)
 	}
 	l.binding.used = false
 	return nil

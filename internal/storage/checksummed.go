@@ -32,7 +32,7 @@ func readChecksummed(fsys vfs.FS, path string) (payload []byte, err error) {
 		return nil, &CorruptError{Path: path, Reason: fmt.Sprintf("its %d bytes are fewer than a header", len(b))}
 	}
 	if want, got := binary.BigEndian.Uint32(b), crc32.Checksum(b[4:], castagnoli); want != got {
-		return nil, &CorruptError{Path: path, Reason: fmt.Sprintf("its checksum is %08x but its bytes give %08x", want, got)}
+		return nil, &CorruptError{Path: path, Reason: fmt.Sprintf("checksum mismatch: stored %08x, computed %08x", want, got)}
 	}
 	if b[4] != checksummedVersion {
 		return nil, &CorruptError{Path: path, Pos: 4, Reason: fmt.Sprintf("it has version %d, not %d", b[4], checksummedVersion)}

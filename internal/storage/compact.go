@@ -76,7 +76,7 @@ func (d *Dir) due(resting map[*Log]time.Time) (due []dirt) {
 		}
 		dirty, err := l.dirt(now, hw[l.tp])
 		if err != nil {
-			l.logger.Warn("it cannot be told whether the log is to be compacted", "error", err.Error())
+			l.logger.Warn("cannot determine whether the log needs compaction", "error", err.Error())
 		} else if dirty.basis = basis; dirty.due {
 			due = append(due, dirty)
 		}

@@ -8,7 +8,7 @@ import (
 
 // ErrCompactedApart says that another replica's records cannot fill a corrupt range, because
 // compaction has not removed the same from both logs. Only a new copy of the log repairs it.
-var ErrCompactedApart = errors.New("compaction has removed other tombstones or transactions there than here")
+var ErrCompactedApart = errors.New("compaction has removed different tombstones or transactions on the two replicas")
 
 // AdmitRepair decides whether batches, which a replica with the marks source has from offset from
 // on, may replace corrupt records. It is for the fetch of [Log.Mend], during which no compaction

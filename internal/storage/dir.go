@@ -302,7 +302,7 @@ func (d *Dir) partitions() ([]TopicPartition, error) {
 		case future:
 			interrupted[coming] = filepath.Join(d.o.Path, name)
 		case !ok:
-			d.o.Logger.Warn("ignoring a directory that is no partition's", "path", filepath.Join(d.o.Path, name))
+			d.o.Logger.Warn("ignoring a directory that is not a partition directory", "path", filepath.Join(d.o.Path, name))
 		default:
 			found = append(found, tp)
 		}
@@ -311,7 +311,7 @@ func (d *Dir) partitions() ([]TopicPartition, error) {
 	d.mu.setAside, d.mu.interrupted = strays, interrupted
 	d.mu.Unlock()
 	if len(strays) > 0 {
-		d.o.Logger.Warn("partitions that were set aside are kept and not served (see: ottla log adopt, ottla log discard)", "path", d.o.Path, "directories", len(strays))
+		d.o.Logger.Warn("stray partitions are kept and not served (see: ottla log adopt, ottla log discard)", "path", d.o.Path, "directories", len(strays))
 	}
 	slices.SortFunc(found, func(a, b TopicPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -397,7 +397,7 @@ func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConf
 		return nil, err
 	}
 	if _, ok := parsePartitionDir(tp.String()); !ok || len(tp.String()) > maxFileName || strings.ContainsAny(topic, "/\\\x00") || topic == "." || topic == ".." {
-		return nil, fmt.Errorf("%q can not be a partition's directory", tp.String())
+		return nil, fmt.Errorf("%q cannot be a partition's directory", tp.String())
 	}
 	if d.Log(tp) != nil {
 		return nil, fmt.Errorf("log directory %s already holds %s", d.o.Path, tp)
@@ -505,7 +505,7 @@ func (d *Dir) Close(ctx context.Context, brokerEpoch int64, clean bool) error {
 	select {
 	case err = <-closed:
 	case <-ctx.Done():
-		err = fmt.Errorf("close log directory %s: its disk does not answer: %w", d.o.Path, ctx.Err())
+		err = fmt.Errorf("close log directory %s: its disk does not respond: %w", d.o.Path, ctx.Err())
 	}
 	d.o.Registerer.Unregister(d.metrics.all)
 	return err

@@ -38,7 +38,7 @@ type DirFailedError struct {
 }
 
 func (e *DirFailedError) Error() string {
-	state := "is offline (mend the disk, then restart the broker)"
+	state := "is offline (repair the disk, then restart the broker)"
 	switch {
 	case errors.Is(e.Err, fs.ErrPermission):
 		state = "cannot be used (let the user that runs ottla write there, or choose another in log.dirs)"
@@ -56,7 +56,7 @@ func (e *DirFailedError) Unwrap() error { return e.Err }
 type ExhaustedError struct{ Err error }
 
 func (e *ExhaustedError) Error() string {
-	return fmt.Sprintf("no room (free disk space, or raise the limit of open files): %v", e.Err)
+	return fmt.Sprintf("out of disk space or file descriptors (free disk space, or raise the limit of open files): %v", e.Err)
 }
 
 func (e *ExhaustedError) Unwrap() error { return e.Err }

@@ -25,7 +25,7 @@ const (
 
 // errChanged says that others are at work on the log's segments. What was to be done can be done
 // later.
-var errChanged = errors.New("others are cutting or replacing the log's segments")
+var errChanged = errors.New("the log's segments are being truncated or replaced")
 
 // exchange has write fill a new segment, and puts that in the place of the old ones. It does not if
 // the log was cut since l.cuts was cuts: compaction may have left out records for later ones that
@@ -141,7 +141,7 @@ func (l *Log) beginSwap(list string, old []*segment.Segment, by *segment.Segment
 		undone = errors.Join(swap.Remove(), cleaned.Remove(), l.fs.SyncDir(l.path), l.remove(list))
 	}
 	if undone != nil {
-		return l.health.fail(fmt.Errorf("take back the compaction of %s: %w", l.tp, undone))
+		return l.health.fail(fmt.Errorf("roll back the compaction of %s: %w", l.tp, undone))
 	}
 	return err
 }
@@ -238,7 +238,7 @@ func (r *recovery) replaced(swap string, base int64, entries []fs.DirEntry) (nam
 	}
 	bases, ok := decodeReplaced(list)
 	if !ok {
-		r.l.logger.Error("the list of what a swap file replaces is corrupt, going by its records (check the disk)", "swap", swap)
+		r.l.logger.Error("the list of what a swap file replaces is corrupt, using its records instead (check the disk)", "swap", swap)
 		return r.covered(filepath.Join(r.l.path, swap), base, entries)
 	}
 	for _, base := range bases {

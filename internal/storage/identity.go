@@ -43,7 +43,7 @@ func (d *Dir) open() (err error) {
 	}
 	if err == nil {
 		if d.meta, err = parseMetaProperties(b); err != nil {
-			return fmt.Errorf("%s is damaged (restore it, or copy the cluster.id from another node): %w", path, err)
+			return fmt.Errorf("%s is corrupt (restore it, or copy the cluster.id from another node): %w", path, err)
 		}
 		if err := d.checkMeta(path); err != nil {
 			return err
@@ -87,7 +87,7 @@ func (d *Dir) Format(clusterID string, nodeID int32) error {
 	if name, err := d.Holds(); err != nil {
 		return err
 	} else if name != "" {
-		return fmt.Errorf("log directory %s holds %s but has no meta.properties, which says whose it is: "+
+		return fmt.Errorf("log directory %s holds %s but has no meta.properties, which names its cluster and node: "+
 			"restore that file, or copy another directory's without its line directory.id", d.o.Path, name)
 	}
 	d.meta = metaProperties{clusterID: clusterID, nodeID: nodeID, directory: uuid.Random()}

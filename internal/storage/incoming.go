@@ -34,7 +34,7 @@ func (d *Dir) NoteIncoming(r IncomingReplica) error {
 		return err
 	}
 	if err := vfs.WriteFileAtomic(d.fs, d.incomingPath(r), nil); err != nil {
-		return d.health.judge(fmt.Errorf("note a replica that moves here: %w", err))
+		return d.health.judge(fmt.Errorf("record an incoming replica: %w", err))
 	}
 	return nil
 }
@@ -43,7 +43,7 @@ func (d *Dir) NoteIncoming(r IncomingReplica) error {
 // does no harm, so an error is only logged.
 func (d *Dir) ForgetIncoming(r IncomingReplica) {
 	if err := d.fs.Remove(d.incomingPath(r)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.o.Logger.Warn("the note of a move between log directories could not be removed", "path", d.incomingPath(r), "error", err.Error())
+		d.o.Logger.Warn("the marker of a move between log directories could not be removed", "path", d.incomingPath(r), "error", err.Error())
 	}
 }
 

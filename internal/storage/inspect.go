@@ -86,7 +86,7 @@ func DumpSegment(fsys vfs.FS, path string, f func(DumpedBatch) error) (err error
 func ReadIndexFile(fsys vfs.FS, path string) (entries []IndexEntry, rest int64, err error) {
 	base, suffix, ok := segment.ParseName(filepath.Base(path))
 	if !ok || suffix != segment.IndexSuffix && suffix != segment.TimeIndexSuffix {
-		return nil, 0, fmt.Errorf("%s is not named as an index is", path)
+		return nil, 0, fmt.Errorf("%s is not the name of an index file", path)
 	}
 	b, err := vfs.ReadFile(fsys, path)
 	if err != nil {

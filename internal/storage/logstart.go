@@ -89,7 +89,7 @@ func (r *recovery) verifyCheckpoint(o *LogOptions) {
 	o.StartOffset = min(o.claimedStart, witness)
 	r.l.evidence.reset(witness)              // Apache's checkpoint has no entry if the log starts with its first segment
 	if r.clean && o.claimedStart > witness { // a clean shutdown writes both files
-		r.l.logger.Warn("the log start offset in the checkpoint is corrupt, going by the leader epochs", "checkpoint", o.claimedStart, "logStartOffset", witness)
+		r.l.logger.Warn("the log start offset in the checkpoint is corrupt, using the leader epochs instead", "checkpoint", o.claimedStart, "logStartOffset", witness)
 		o.claimedStart = 0
 	}
 }

@@ -14,7 +14,7 @@ import (
 // offsets as Damage. So the log keeps its start, and is repaired like one with corrupt batches.
 
 // lostSegmentReason is the Reason of that Damage.
-const lostSegmentReason = "segment is missing or cut off"
+const lostSegmentReason = "segment is missing or truncated"
 
 // loadSegmentList reads the log's segment list. One that is corrupt is removed.
 func (r *recovery) loadSegmentList() (err error) {

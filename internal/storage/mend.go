@@ -12,7 +12,7 @@ import (
 
 // errNotYet says that a segment cannot be mended before more of the log is committed and on the
 // disk.
-var errNotYet = errors.New("the records around are not committed yet")
+var errNotYet = errors.New("the surrounding records are not committed yet")
 
 // ErrBeforeFirstSegment says that the first segments of a tiered log are lost. The log lacks their
 // records until [Log.ForgetCopied] is called, or it is copied from the leader again.
@@ -217,7 +217,7 @@ func (l *Log) forgetMended(from, to int64) error {
 		return gone
 	})
 	l.mu.Unlock()
-	l.logger.Info("damaged records were replaced by those of another replica", "from", from, "to", to)
+	l.logger.Info("repaired corrupt records from another replica", "from", from, "to", to)
 	for _, path := range kept {
 		if err := l.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("remove %s: %w", path, err) // the next start sees that the records are there

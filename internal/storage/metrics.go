@@ -33,7 +33,7 @@ func newMetrics(path string) metrics {
 			Name: "ottla_journal_written_bytes_total", Help: "Bytes of journal commits, with their padding.",
 		}),
 		scrubbed: metric.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_log_scrubbed_bytes_total", Help: "Bytes of cold segments that were read to see whether they are sound.",
+			Name: "ottla_log_scrubbed_bytes_total", Help: "Bytes of cold segments that were read to check for corruption.",
 		}),
 		compacted: metric.NewCounter(prometheus.CounterOpts{
 			Name: "ottla_log_compacted_bytes_total", Help: "Bytes of segments that compaction has rewritten.",
@@ -42,7 +42,7 @@ func newMetrics(path string) metrics {
 			Name: "ottla_log_compacted_away_bytes_total", Help: "Bytes by which compaction has made logs smaller.",
 		}),
 		rotten: metric.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_log_rotten_batches_total", Help: "Stretches of batches that were found to be rotten on the disk.",
+			Name: "ottla_log_rotten_batches_total", Help: "Ranges of corrupt batches that were found on the disk.",
 		}),
 	}
 }

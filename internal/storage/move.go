@@ -69,7 +69,7 @@ func (d *Dir) BeginMove(l *Log, to *Dir, path string) (*Move, error) {
 		return nil, err
 	}
 	if place := filepath.Join(to.o.Path, l.tp.String()); to.Log(l.tp) != nil || !missing(to.fs, place) {
-		return nil, fmt.Errorf("%s is there already: move it elsewhere first, if nobody needs it", place)
+		return nil, fmt.Errorf("%s already exists: move it elsewhere first, if it is not needed", place)
 	}
 	m := &Move{l: l, from: d, to: to, path: path, copied: map[*segment.Segment]bool{}}
 	m.end.Store(l.StartOffset())
@@ -92,7 +92,7 @@ func (m *Move) Abandon() {
 		return // the next try, or the next start, does it
 	}
 	if err := m.empty(); err != nil {
-		m.l.logger.Warn("what was copied of a partition could not be removed", "path", m.path, "error", err.Error())
+		m.l.logger.Warn("the partial copy of a partition could not be removed", "path", m.path, "error", err.Error())
 	}
 }
 
@@ -266,7 +266,7 @@ func (m *Move) Finish(ctx context.Context) (*Log, error) {
 		return nil, m.to.health.fail(fmt.Errorf("move %s: %v", m.l.tp, err))
 	}
 	if err := m.from.Delete(m.l); err != nil { // the next start does it
-		m.l.logger.Warn("the old place of a partition that was moved could not be removed", "path", m.l.path, "error", err.Error())
+		m.l.logger.Warn("the old directory of a moved partition could not be removed", "path", m.l.path, "error", err.Error())
 	}
 	return moved, nil
 }

@@ -46,7 +46,7 @@ func (d *Dir) loadCheckpoint(name string) savedOffsets {
 	path := filepath.Join(d.o.Path, name)
 	s, err := readOffsets(d.o.FS, path)
 	if err != nil {
-		d.o.Logger.Warn("checkpoint is not readable, going by the logs", "error", err.Error())
+		d.o.Logger.Warn("checkpoint is not readable, using the logs instead", "error", err.Error())
 		return savedOffsets{trust: unverified, offsets: map[TopicPartition]int64{}}
 	}
 	if s.trust == repaired {

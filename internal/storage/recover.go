@@ -166,7 +166,7 @@ func (r *recovery) topicID(known uuid.UUID) error {
 	id, trust, err := readGuardedTopicID(r.l.fs, r.l.path)
 	var c *CorruptError
 	if errors.As(err, &c) {
-		r.l.logger.Warn("partition.metadata is damaged", "reason", c.Reason)
+		r.l.logger.Warn("partition.metadata is corrupt", "reason", c.Reason)
 	} else if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (r *recovery) files() error {
 					return fmt.Errorf("read where %s was moved to: %w", r.l.tp, err)
 				}
 				if r.l.movedTo, err = uuid.Parse(strings.TrimSpace(string(b))); err != nil {
-					r.l.logger.Warn("it cannot be read where the partition was moved to", "path", path, "error", err.Error())
+					r.l.logger.Warn("cannot read which log directory the partition was moved to", "path", path, "error", err.Error())
 					r.l.movedTo = uuid.Random() // to none that is here
 				}
 			}
@@ -265,7 +265,7 @@ func (r *recovery) epochs() error {
 		return nil
 	}
 	if r.savedEpochs, err = readEpochs(c.data); err != nil {
-		r.l.logger.Warn("leader-epoch-checkpoint is damaged, deriving it from the log", "reason", err.Error())
+		r.l.logger.Warn("leader-epoch-checkpoint is corrupt, deriving it from the log", "reason", err.Error())
 		r.deriveEpochs = true
 		r.l.unsynced.Or(unsyncedEpochs)
 		return nil
@@ -293,7 +293,7 @@ func (r *recovery) noteEpoch(h *record.Header) {
 // mendEpochs derives the leader epochs from the batches, as their unverified checkpoint is corrupt.
 // By wrong epochs a leader would have its followers cut their logs.
 func (r *recovery) mendEpochs() error {
-	r.l.logger.Warn("leader-epoch-checkpoint does not fit the batches, deriving it from the log")
+	r.l.logger.Warn("leader-epoch-checkpoint does not match the batches, deriving it from the log")
 	r.l.epochs = NewEpochCache()
 	for _, s := range r.segments {
 		p, err := s.Pin()
@@ -431,7 +431,7 @@ func (r *recovery) openActive(f foundSegment, next int64, missing func(from, to 
 	if a.LacksAborted {
 		// The producers are followed from the snapshot at the segment's base on: so the aborted
 		// transactions are found again.
-		r.l.logger.Warn("transaction index is damaged, building it from the log", "segment", f.Path(segment.LogSuffix))
+		r.l.logger.Warn("transaction index is corrupt, building it from the log", "segment", f.Path(segment.LogSuffix))
 		r.snapshots = slices.DeleteFunc(r.snapshots, func(offset int64) bool { return offset > f.Base })
 	}
 	r.segments = append(r.segments, a.Segment)
@@ -472,7 +472,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	}
 	if durable := max(o.RecoveryPoint, o.journaledTo); durable > end {
 		l.lost = durable
-		l.logger.Error("log lost its tail: it was durable further than it reaches", "logEndOffset", end, "recoveryPoint", durable)
+		l.logger.Error("log lost its tail: it ends before its recovery point", "logEndOffset", end, "recoveryPoint", durable)
 	}
 	r.damage, r.lost = slices.DeleteFunc(r.damage, l.isMended), slices.DeleteFunc(r.lost, l.isMended)
 	l.damaged("recovery", nil, r.damage)

@@ -61,7 +61,7 @@ func (l *Log) markRemote() error {
 		return nil
 	}
 	if err := vfs.WriteFileAtomic(l.fs, filepath.Join(l.path, remoteFile), nil); err != nil {
-		return l.health.judge(fmt.Errorf("note that %s is in remote storage: %w", l.tp, err))
+		return l.health.judge(fmt.Errorf("record that %s is in remote storage: %w", l.tp, err))
 	}
 	l.markedRemote.Store(true)
 	return nil
@@ -81,7 +81,7 @@ func (l *Log) RemoteEnded() error {
 		return nil
 	}
 	if err := l.fs.Remove(filepath.Join(l.path, remoteFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return l.health.judge(fmt.Errorf("note that %s has left remote storage: %w", l.tp, err))
+		return l.health.judge(fmt.Errorf("record that %s has left remote storage: %w", l.tp, err))
 	}
 	l.markedRemote.Store(false)
 	return nil

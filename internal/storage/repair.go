@@ -22,7 +22,7 @@ func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) 
 	if _, err := fsys.Stat(filepath.Join(dir, metaPropertiesFile)); err != nil {
 		tp, ok := parsePartitionDir(filepath.Base(dir))
 		if _, err := fsys.Stat(filepath.Join(filepath.Dir(dir), metaPropertiesFile)); err != nil || !ok {
-			return fmt.Errorf("%s is no log directory, as it has no meta.properties, nor a partition in one", path)
+			return fmt.Errorf("%s is not a log directory, as it has no meta.properties, nor a partition in one", path)
 		}
 		dir, found = filepath.Dir(dir), []TopicPartition{tp}
 	}

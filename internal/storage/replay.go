@@ -102,7 +102,7 @@ func (l *Log) loadSnapshot(snapshots []int64, limit, now, expiration int64) (sta
 				state, from, found, l.snapshotAt = s, offset, true, offset
 				continue
 			}
-			l.logger.Warn("producer snapshot is damaged, building the state from the log", "offset", offset, "reason", err.Error())
+			l.logger.Warn("producer snapshot is corrupt, building the state from the log", "offset", offset, "reason", err.Error())
 		}
 		l.unsynced.Or(unsyncedNames) // a snapshot that came back after a crash would be believed
 		if err := l.fs.Remove(l.snapshotPath(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {

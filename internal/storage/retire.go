@@ -35,7 +35,7 @@ func (d *Dir) MarkStray(l *Log) error {
 		d.mu.Lock()
 		d.mu.setAside = append(d.mu.setAside, filepath.Base(path))
 		d.mu.Unlock()
-		d.o.Logger.Info("partition does not belong here, its directory is set aside", "topic", l.tp.Topic, "partition", l.tp.Partition, "path", path)
+		d.o.Logger.Info("partition is not assigned here, marking its directory as stray", "topic", l.tp.Topic, "partition", l.tp.Partition, "path", path)
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func (c *SpaceConfig) reserve(total uint64) int64 {
 }
 
 // errReserved says that the rest of the disk is not for the records of clients.
-var errReserved = fmt.Errorf("only what ottla.disk.reserve.bytes keeps free is left: %w", syscall.ENOSPC)
+var errReserved = fmt.Errorf("free space is down to ottla.disk.reserve.bytes: %w", syscall.ENOSPC)
 
 // A space is the room on a disk.
 type space struct {
@@ -144,7 +144,7 @@ func (w *spaceWatch) look() {
 		if refused == nil {
 			refused = &ExhaustedError{errReserved}
 		}
-		w.o.Logger.Error("a log directory is full, records are refused until there is room (delete topics, or lower their retention; "+
+		w.o.Logger.Error("a log directory is full, records are refused until space is freed (delete topics, or lower their retention; "+
 			"ottla.disk.emergency.retention=true deletes the oldest segments)", "path", w.o.Path, "free", free, "error", refused.Err.Error())
 	}
 	w.janitor.removeAll()
@@ -154,6 +154,6 @@ func (w *spaceWatch) look() {
 // found notes that there is room.
 func (w *spaceWatch) found() {
 	if w.quiet++; w.quiet >= calm && w.full.Swap(false) {
-		w.o.Logger.Info("a log directory has room again", "path", w.o.Path)
+		w.o.Logger.Info("a log directory has free space again", "path", w.o.Path)
 	}
 }

@@ -72,7 +72,7 @@ func (d *Dir) scrubLog(ctx context.Context, l *Log) bool {
 		if err := l.scrub(ctx, segments, i, d.o.ScrubRate); err == nil {
 			d.metrics.scrubbed.Add(float64(s.Size()))
 		} else if ctx.Err() == nil && l.usable() == nil {
-			l.logger.Error("segment could not be read to see whether it is sound", "segment", s.Path(segment.LogSuffix), "error", err.Error())
+			l.logger.Error("segment could not be read to verify its checksums", "segment", s.Path(segment.LogSuffix), "error", err.Error())
 			l.noteUnreadable(s, err)
 		}
 	}
@@ -84,7 +84,7 @@ func (d *Dir) scrubLog(ctx context.Context, l *Log) bool {
 func (d *Dir) noteScrubbed(last map[TopicPartition]int64) {
 	maps.DeleteFunc(last, func(tp TopicPartition, _ int64) bool { return d.Log(tp) == nil })
 	if err := writeOffsets(d.o.FS, filepath.Join(d.o.Path, scrubFile), last); err != nil {
-		d.o.Logger.Warn("noting which logs were checked", "path", d.o.Path, "error", err.Error())
+		d.o.Logger.Warn("writing the scrub checkpoint", "path", d.o.Path, "error", err.Error())
 	}
 }
 

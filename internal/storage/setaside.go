@@ -71,12 +71,12 @@ func openSetAside(fsys vfs.FS, path string, tp TopicPartition) (SetAside, error)
 	}
 	entries, err := fsys.ReadDir(path)
 	if err != nil {
-		return s, fmt.Errorf("list directory that was set aside: %w", err)
+		return s, fmt.Errorf("list stray directory: %w", err)
 	}
 	for _, e := range entries {
 		info, err := e.Info()
 		if err != nil {
-			return s, fmt.Errorf("list directory that was set aside: %w", err)
+			return s, fmt.Errorf("list stray directory: %w", err)
 		}
 		if !info.IsDir() {
 			s.Bytes += info.Size()
@@ -119,7 +119,7 @@ func (s SetAside) Discard(fsys vfs.FS) error {
 // far the log had been trimmed is no longer known.
 func (s SetAside) Adopt(fsys vfs.FS) error {
 	if len(filepath.Base(s.Path)) >= maxFileName {
-		return fmt.Errorf("adopt %s: the topic's name was cut short to fit: rename the directory to TOPIC-PARTITION by hand, while the broker is stopped", s.Path)
+		return fmt.Errorf("adopt %s: the topic's name was shortened to fit: rename the directory to TOPIC-PARTITION by hand, while the broker is stopped", s.Path)
 	}
 	dir := filepath.Dir(s.Path)
 	lock, err := fsys.Lock(filepath.Join(dir, lockFile))

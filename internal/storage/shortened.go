@@ -83,7 +83,7 @@ func (r *recovery) saveMissing(path string) error {
 		err = errors.Join(file.Close(), r.l.fs.SyncDir(r.l.path))
 	}
 	if err != nil {
-		return fmt.Errorf("note that records are missing: %w", err)
+		return fmt.Errorf("record that records are missing: %w", err)
 	}
 	return nil
 }

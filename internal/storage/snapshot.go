@@ -68,13 +68,13 @@ func (p *producer) appendEntry(b []byte, id int64, batch sentBatch, txnFirst int
 // transaction keeps its producer.
 func decodeProducers(b []byte, now, expiration int64) (*producers, error) {
 	if len(b) < snapshotHeaderSize {
-		return nil, fmt.Errorf("producer snapshot of %d bytes is cut off", len(b))
+		return nil, fmt.Errorf("producer snapshot of %d bytes is truncated", len(b))
 	}
 	if v := binary.BigEndian.Uint16(b); v != snapshotVersion {
 		return nil, fmt.Errorf("producer snapshot has version %d, not %d", v, snapshotVersion)
 	}
 	if want, got := binary.BigEndian.Uint32(b[2:]), crc32.Checksum(b[6:], castagnoli); want != got {
-		return nil, fmt.Errorf("producer snapshot CRC is %08x but its bytes give %08x", want, got)
+		return nil, fmt.Errorf("producer snapshot CRC mismatch: stored %08x, computed %08x", want, got)
 	}
 	n := int(int32(binary.BigEndian.Uint32(b[6:])))
 	if b = b[snapshotHeaderSize:]; n < 0 || len(b) != n*snapshotEntrySize {

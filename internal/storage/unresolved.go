@@ -151,7 +151,7 @@ func (l *Log) saveUnresolved(list []UnresolvedTxns) error {
 			continue
 		}
 		if err := vfs.WriteFileAtomic(l.fs, path, nil); err != nil {
-			return fmt.Errorf("note unresolved transactions: %w", err)
+			return fmt.Errorf("record unresolved transactions: %w", err)
 		}
 	}
 	return nil
@@ -183,7 +183,7 @@ func (l *Log) keepUnresolved(state *producers, carried, saved []UnresolvedTxns) 
 		}
 		l.unsynced.Or(unsyncedNames)
 		if err := l.fs.Remove(filepath.Join(l.path, u.fileName())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("forget unresolved transactions: %w", err)
+			return fmt.Errorf("clear unresolved transactions: %w", err)
 		}
 	}
 	return nil

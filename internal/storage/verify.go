@@ -64,7 +64,7 @@ func VerifyPath(fsys vfs.FS, path string, report func(Finding)) (Verified, error
 	}
 	if v.Segments == 0 {
 		if _, err := fsys.Stat(filepath.Join(path, metaPropertiesFile)); err != nil {
-			return v.Verified, fmt.Errorf("%s is no log directory: it has neither meta.properties nor segments", path)
+			return v.Verified, fmt.Errorf("%s is not a log directory: it has neither meta.properties nor segments", path)
 		}
 	}
 	return v.Verified, nil
@@ -129,7 +129,7 @@ func (v *verifier) guard(path string) {
 			return
 		}
 	}
-	v.found(path, "does not match its checksum; the broker goes by the copy in %s", filepath.Base(path)+guardSuffix)
+	v.found(path, "does not match its checksum; the broker uses the copy in %s", filepath.Base(path)+guardSuffix)
 }
 
 // foreign reports whether another broker had a partition last, which leaves its leader epochs
@@ -181,10 +181,10 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 			_, err = v.segment(path, 0, true)
 		case ok && suffix == snapshotSuffix:
 			if _, err = ReadProducerFile(v.fs, path); err == nil && base > end {
-				v.found(path, "is of a time behind the log's end, %d", end)
+				v.found(path, "is beyond the log end offset, %d", end)
 			}
 		case strings.HasSuffix(e.Name(), segment.TornSuffix) || strings.HasSuffix(e.Name(), asideSuffix):
-			v.found(path, "kept by an earlier recovery: records that were not whole, or did not belong")
+			v.found(path, "kept by an earlier recovery: records that were incomplete or out of place")
 		}
 		if u, ok := parseUnresolved(e.Name()); ok {
 			v.found(path, "%s", u)
@@ -306,7 +306,7 @@ func (v *verifier) transactions(path string, end int64) error {
 	}
 	switch {
 	case rest > 0:
-		v.found(path, "%d bytes are no entries", rest)
+		v.found(path, "%d bytes are not valid entries", rest)
 	case corrupt && !v.foreign(filepath.Dir(path)):
 		v.found(path, "entry %d is missing or does not match its checksum; the broker rebuilds the index", verified+1)
 	case len(list) > 0 && list[len(list)-1].LastOffset >= end:
@@ -335,13 +335,13 @@ func (v *verifier) index(path string, mayLack bool) (*indexCheck, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if !mayLack {
-			v.found(path, "is missing; the broker builds it anew")
+			v.found(path, "is missing; the broker rebuilds it")
 		}
 		return c, nil
 	case err != nil:
 		return nil, err
 	case rest > 0:
-		v.found(path, "%d bytes behind entry %d are no entries in order", rest, len(list))
+		v.found(path, "%d bytes after entry %d are not entries in order", rest, len(list))
 	}
 	c.entries = list
 	return c, nil
@@ -362,7 +362,7 @@ func (c *indexCheck) pass(pos int64) {
 // end reports an entry that is left when all batches have been met.
 func (c *indexCheck) end() {
 	if len(c.entries) > 0 && !c.damaged {
-		c.wrong(c.entries[0], "leads behind the segment's last batch")
+		c.wrong(c.entries[0], "points past the segment's last batch")
 	}
 }
 
@@ -370,12 +370,12 @@ func (c *indexCheck) end() {
 // offset from there on.
 func (c *indexCheck) lead(h *record.Header, pos int64) {
 	if len(c.entries) > 0 && c.entries[0].Pos < pos {
-		c.wrong(c.entries[0], "leads to byte %d, where no batch begins", c.entries[0].Pos)
+		c.wrong(c.entries[0], "points to byte %d, where no batch begins", c.entries[0].Pos)
 	}
 	for len(c.entries) > 0 && c.entries[0].Pos == pos {
 		e := c.entries[0]
 		if h.BaseOffset > e.Offset {
-			c.wrong(e, "leads to byte %d, where the batch begins at offset %d", e.Pos, h.BaseOffset)
+			c.wrong(e, "points to byte %d, where the batch begins at offset %d", e.Pos, h.BaseOffset)
 			return
 		}
 		c.entries = c.entries[1:]

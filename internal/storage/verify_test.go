@@ -26,11 +26,11 @@ func TestVerifyFindings(t *testing.T) {
 		{"index of the active segment gone", func(p *patient) { p.remove(p.file(2, segment.IndexSuffix)) }, "", "", false},
 		{"bytes behind an index", func(p *patient) {
 			p.write(p.file(0, segment.IndexSuffix), append(p.read(p.file(0, segment.IndexSuffix)), 0, 0, 0, 1))
-		}, segment.IndexSuffix, "4 bytes behind entry", false},
+		}, segment.IndexSuffix, "4 bytes after entry", false},
 		{"preallocated index", func(p *patient) {
 			p.write(p.file(0, segment.IndexSuffix), append(p.read(p.file(0, segment.IndexSuffix)), make([]byte, 64)...))
 		}, "", "", false},
-		{"transaction index", func(p *patient) { p.write(p.file(0, segment.TxnIndexSuffix), []byte("x")) }, segment.TxnIndexSuffix, "1 bytes are no entries", false},
+		{"transaction index", func(p *patient) { p.write(p.file(0, segment.TxnIndexSuffix), []byte("x")) }, segment.TxnIndexSuffix, "1 bytes are not valid entries", false},
 		{"segment gone", func(p *patient) {
 			p.remove(p.file(1, segment.LogSuffix))
 			p.remove("t-0/" + segmentListFile)

@@ -213,8 +213,8 @@ func (c *claim) find(ctx context.Context) (bool, error) {
 	ids, err := Clusters(ctx, c.store)
 	for _, id := range ids {
 		if id != c.ClusterID {
-			return false, fmt.Errorf("the place belongs to cluster %s: give this one, %s, another prefix in ottla.remote.url; "+
-				"if the other cluster is gone for good, take over what it has left by: ottla tier restore URL --lost-cluster %s", id, c.ClusterID, id)
+			return false, fmt.Errorf("the store belongs to cluster %s: give this one, %s, another prefix in ottla.remote.url; "+
+				"if the other cluster is lost permanently, restore its topics with: ottla tier restore URL --lost-cluster %s", id, c.ClusterID, id)
 		}
 	}
 	return len(ids) > 0, err

@@ -128,7 +128,7 @@ func (t *Tier) compactIfDue(ctx context.Context, replica Replica) error {
 		return err
 	}
 	left := t.o.Ledger.Path(p, log.StartOffset(), log)
-	t.o.Logger.Info("compacted what remote storage has", "topic", log.Topic(), "partition", log.Partition(), "bytes", all, "left", bytesOf(left), "duration", time.Since(begun).String())
+	t.o.Logger.Info("compacted remote segments", "topic", log.Topic(), "partition", log.Partition(), "bytes", all, "left", bytesOf(left), "duration", time.Since(begun).String())
 	return nil
 }
 

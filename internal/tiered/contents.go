@@ -124,7 +124,7 @@ func newContents(s *Segment, x *storage.Indexes) (*contents, error) {
 			continue
 		}
 		if e.Pos >= s.Size {
-			return nil, fmt.Errorf("an index leads to byte %d of %d", e.Pos, s.Size)
+			return nil, fmt.Errorf("an index points to byte %d of %d", e.Pos, s.Size)
 		}
 		for len(times) > 0 && times[0].Offset < e.Offset {
 			times = times[1:]

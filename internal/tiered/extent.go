@@ -73,10 +73,10 @@ func (r *Reader) readExtent(ctx context.Context, c *contents, i int, f func(b []
 			return nil
 		}
 		if err == io.EOF {
-			err = errors.New("these are other bytes than were stored")
+			err = errors.New("checksum mismatch")
 		}
 		if err == nil && (headers[0].BaseOffset < next || headers[len(headers)-1].LastOffset() > c.LastOffset) {
-			err = errors.New("there are other offsets in it than there should be")
+			err = errors.New("the offsets are outside of the segment's range")
 		}
 		if err != nil {
 			return fmt.Errorf("%s%s, bytes %d to %d: %w", c, LogSuffix, pos, end, err)
@@ -120,7 +120,7 @@ func (r *batchReader) read() (b []byte, headers []record.Header, err error) {
 			return r.buf[:r.used], headers, err
 		}
 		if missing > r.left {
-			return nil, nil, errors.New("the last batch is not whole")
+			return nil, nil, errors.New("the last batch is incomplete")
 		}
 		r.buf = slices.Grow(r.buf, int(missing))
 	}

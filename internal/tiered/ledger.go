@@ -126,7 +126,7 @@ func (l *Ledger) awaitAll(ctx context.Context, n int32) error {
 		err = l.await(ctx, n, end.Offset)
 	}
 	if err != nil {
-		return fmt.Errorf("read what is recorded in %s-%d: %w", records.RemoteTopic, n, err)
+		return fmt.Errorf("read remote log metadata from %s-%d: %w", records.RemoteTopic, n, err)
 	}
 	return nil
 }
@@ -180,13 +180,13 @@ func (l *Ledger) read(ctx context.Context) {
 		fetches := l.client.PollFetches(ctx)
 		fetches.EachError(func(_ string, n int32, err error) {
 			if ctx.Err() == nil {
-				l.logger.Warn("what is in remote storage cannot be read, trying again", "topic", records.RemoteTopic, "partition", n, "error", err.Error())
+				l.logger.Warn("remote log metadata cannot be read, trying again", "topic", records.RemoteTopic, "partition", n, "error", err.Error())
 			}
 		})
 		fetches.EachRecord(func(r *kgo.Record) {
 			m, _, err := records.DecodeRemote(r.Value)
 			if err != nil { // of a newer release
-				l.logger.Warn("a record about remote storage is not understood", "topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "error", err.Error())
+				l.logger.Warn("a record of remote log metadata cannot be decoded", "topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "error", err.Error())
 				return
 			}
 			l.Apply(m)

@@ -120,7 +120,7 @@ func newManifest(s *Segment, x *storage.Indexes) (encoded, indexes []byte, err e
 }
 
 // errDamaged says that a store has returned, or has, other bytes than it got.
-var errDamaged = errors.New("damaged")
+var errDamaged = errors.New("corrupt")
 
 // seal appends to a JSON object its CRC-32C, on a line of its own, in hexadecimal. The plugin reads
 // the JSON only.

@@ -22,11 +22,11 @@ func newMetrics() *metrics {
 		Name: "ottla_tier_copied_bytes_total", Help: "Bytes of segments that were copied to remote storage.",
 	})
 	m.fetch = metric.NewHistogram(prometheus.HistogramOpts{
-		Name: "ottla_tier_fetch_duration_seconds", Help: "Time to fetch up to 8 MiB of old records from remote storage.",
+		Name: "ottla_tier_fetch_duration_seconds", Help: "Time to fetch up to 8 MiB of records from remote storage.",
 		Buckets: prometheus.ExponentialBuckets(0.001, 4, 9), // 1 ms to 65 s
 	})
 	m.errors = metric.NewCounterVec(prometheus.CounterOpts{
-		Name: "ottla_tier_errors_total", Help: "Errors of remote storage, by what was done: copy, delete or fetch.",
+		Name: "ottla_tier_errors_total", Help: "Errors of remote storage, by operation: copy, delete or fetch.",
 	}, []string{"op"})
 	return m
 }

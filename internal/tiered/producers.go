@@ -20,7 +20,7 @@ func (t *Tier) restoreProducers(ctx context.Context, log *storage.Log) error {
 		x, err := readIndexes(ctx, t.o.Store, s)
 		if err != nil {
 			return fmt.Errorf("restore the producer state, without which this replica refuses idempotent producers "+
-				"(if the segment is lost for good, delete the records before offset %d): %w", log.LocalStart(), &StoreError{s.SegmentName, err})
+				"(if the segment is lost permanently, delete the records before offset %d): %w", log.LocalStart(), &StoreError{s.SegmentName, err})
 		}
 		return log.RestoreProducers(x.Producers, next)
 	}

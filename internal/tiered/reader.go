@@ -65,7 +65,7 @@ func NewReader(o ReaderOptions) (*Reader, error) {
 		return nil, fmt.Errorf("empty the cache of remote records: %w", err)
 	}
 	if err := o.FS.MkdirAll(o.Dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make the cache of remote records: %w", err)
+		return nil, fmt.Errorf("create the cache of remote records: %w", err)
 	}
 	r := &Reader{o: o, pace: pace{rate: o.Rate}, metrics: newMetrics()}
 	ctx, stop := context.WithCancel(context.Background())
@@ -97,7 +97,7 @@ func (r *Reader) Close() {
 func (r *Reader) discard(p *piece) {
 	p.Drop()
 	if err := p.Remove(); err != nil {
-		r.o.Logger.Warn("removing what was fetched from remote storage", "error", err.Error())
+		r.o.Logger.Warn("removing cached remote records", "error", err.Error())
 	}
 }
 
@@ -327,7 +327,7 @@ func (r *Reader) failed(s *Segment, err error) error {
 	if err == nil {
 		return nil
 	}
-	r.o.Logger.Warn("records cannot be read from remote storage, trying again when somebody asks", "segment", s.String(), "error", err.Error())
+	r.o.Logger.Warn("records cannot be read from remote storage, trying again at the next fetch", "segment", s.String(), "error", err.Error())
 	return r.metrics.failed("fetch", &StoreError{s.SegmentName, err})
 }
 

@@ -114,7 +114,7 @@ func (t *Tier) checkRestored(ctx context.Context, log *storage.Log, epoch int32)
 		return err
 	}
 	return fmt.Errorf("the store has nothing of topic %s: mount it, or correct ottla.remote.url; "+
-		"if the records are lost for good, switch remote storage off for the topic", log.Topic())
+		"if the records are lost permanently, disable remote storage for the topic", log.Topic())
 }
 
 // bridge copies a segment without records to the store for the offsets from one on, where a path
@@ -129,7 +129,7 @@ func (t *Tier) bridge(ctx context.Context, log *storage.Log, path []*Segment, fr
 		}
 	}
 	if behind == nil {
-		return fmt.Errorf("%s: no segment in remote storage goes on at offset %d", log.TopicPartition(), from)
+		return fmt.Errorf("%s: no segment in remote storage continues at offset %d", log.TopicPartition(), from)
 	}
 	x, err := readIndexes(ctx, t.o.Store, behind)
 	if err != nil {
@@ -261,7 +261,7 @@ func (t *Tier) recordStored(ctx context.Context, log *storage.Log, but State) er
 			s, err = m.segment(name)
 		}
 		if errors.Is(err, errDamaged) {
-			t.o.Logger.Warn("a segment in remote storage is damaged, and is left out", "segment", name.String(), "error", err.Error())
+			t.o.Logger.Warn("a segment in remote storage is corrupt, and is skipped", "segment", name.String(), "error", err.Error())
 			continue
 		}
 		if err != nil {
@@ -274,13 +274,13 @@ func (t *Tier) recordStored(ctx context.Context, log *storage.Log, but State) er
 		size, there := sizes[s.String()+LogSuffix]
 		indexes, indexed := sizes[s.String()+IndexesSuffix]
 		if !there || size != s.Size || !indexed || indexes < s.indexes {
-			t.o.Logger.Warn("a segment in remote storage is not whole, and is left out", "segment", s.String(), "bytes", size, "of", s.Size,
+			t.o.Logger.Warn("a segment in remote storage is incomplete, and is skipped", "segment", s.String(), "bytes", size, "of", s.Size,
 				"indexBytes", indexes, "ofAtLeast", s.indexes)
 			continue
 		}
 		// The log goes on by the indexes of its last segment, and others may have them from there.
 		if _, err := readAgain(ctx, func() (*storedIndexes, error) { return readIndexes(ctx, t.o.Store, s.Segment) }); errors.Is(err, errDamaged) {
-			t.o.Logger.Warn("a segment in remote storage is damaged, and is left out", "segment", s.String(), "error", err.Error())
+			t.o.Logger.Warn("a segment in remote storage is corrupt, and is skipped", "segment", s.String(), "error", err.Error())
 			continue
 		} else if err != nil {
 			return &StoreError{s.SegmentName, err}

@@ -143,13 +143,13 @@ func (t *Tier) Run(ctx context.Context) error {
 	var sweeping atomic.Bool // that takes long after a large topic was deleted
 	for ; ctx.Err() == nil; t.wait(ctx) {
 		claimed, err := t.claim.acquire(ctx, t.hasReplicas())
-		t.troubles.note(ctx, theStore, "remote storage is read, and nothing is copied there", err)
+		t.troubles.note(ctx, theStore, "reading from remote storage, but cannot copy segments to it", err)
 		pass := newPass(t.o.Barrier, claimed)
 		if claimed && sweeping.CompareAndSwap(false, true) {
 			pass.add()
 			running.Go(func() {
 				defer sweeping.Store(false)
-				t.troubles.note(ctx, theStore, "what deleted topics have left in remote storage is still there", t.sweep(ctx, pass))
+				t.troubles.note(ctx, theStore, "remote segments of deleted topics are not deleted yet", t.sweep(ctx, pass))
 			})
 		}
 		here := map[Partition]bool{}
@@ -189,10 +189,10 @@ func (t *Tier) work(ctx context.Context, r Replica, pass *pass, workers *slots) 
 		err = errors.Join(err, t.carryOut(ctx, r, &d))
 		workers.release()
 	}
-	t.troubles.note(ctx, p, name+" and remote storage are not in step", err)
+	t.troubles.note(ctx, p, name+" and remote storage are out of sync", err)
 	t.end(p)
 	if r.Leads && r.Log.Config().CleanupCompact && !r.ReadOnly && pass.claimed && t.knows(p) {
-		t.troubles.note(ctx, p, "what remote storage has of "+name+" is not compacted", t.compactIfDue(ctx, r))
+		t.troubles.note(ctx, p, "the remote log of "+name+" is not compacted", t.compactIfDue(ctx, r))
 	}
 }
 
@@ -322,7 +322,7 @@ func (t *Tier) copyDue(ctx context.Context, r Replica) error {
 			return err
 		}
 		if t.spareTo(r.Log) <= from {
-			return fmt.Errorf("offset %d of %s was copied, and is no part of the log any more", from, r.Log.TopicPartition())
+			return fmt.Errorf("offset %d of %s was copied, and is no longer part of the log", from, r.Log.TopicPartition())
 		}
 	}
 }
@@ -344,7 +344,7 @@ func (t *Tier) checkStore(ctx context.Context, log *storage.Log, from int64) err
 		}
 	}
 	return t.metrics.failed("copy", fmt.Errorf("the store has none of the segments that were copied: mount it, or correct ottla.remote.url; "+
-		"if they are lost for good, delete the records before offset %d", from))
+		"if they are lost permanently, delete the records before offset %d", from))
 }
 
 // isDue reports whether a segment need not wait any longer before it is copied. Source: KIP-1241.
@@ -400,7 +400,7 @@ func (t *Tier) copy(ctx context.Context, log *storage.Log, epoch int32, e *stora
 	if err := t.o.Ledger.Record(ctx, s, Copied); err != nil || t.o.Ledger.has(&s, Copied) {
 		return err
 	}
-	return errors.Join(fmt.Errorf("copy %s: others have deleted it meanwhile", &s), t.delete(ctx, s))
+	return errors.Join(fmt.Errorf("copy %s: it was deleted meanwhile", &s), t.delete(ctx, s))
 }
 
 // copies reports whether this broker is about to copy a segment.

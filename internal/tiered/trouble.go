@@ -44,7 +44,7 @@ func (t *troubles) note(ctx context.Context, p Partition, what string, err error
 	before, lasts := t.of[m]
 	if err == nil {
 		if delete(t.of, m); lasts && len(t.of) == 0 {
-			t.logger.Info("remote storage is in step again", "after", time.Since(before.since).Round(time.Second))
+			t.logger.Info("remote storage is in sync again", "after", time.Since(before.since).Round(time.Second))
 		}
 		return
 	}

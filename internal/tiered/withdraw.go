@@ -32,7 +32,7 @@ func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica, d *deletion
 	}
 	begin, othersWholly, err := r.OthersBegin(ctx)
 	if err != nil {
-		return fmt.Errorf("ask the other replicas what they have on their disks: %w", err)
+		return fmt.Errorf("query the other replicas for their local log start offsets: %w", err)
 	}
 	if wholly && othersWholly && begin <= log.StartOffset() {
 		for _, s := range copied {

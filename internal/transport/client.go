@@ -96,7 +96,7 @@ func Dial(ctx context.Context, address string, options ClientOptions) (*Client, 
 	if options.Login != nil {
 		if err := c.logIn(ctx); err != nil {
 			c.Close()
-			return nil, &ConnectionError{address, fmt.Errorf("log in: %w", err)}
+			return nil, &ConnectionError{address, fmt.Errorf("authenticate: %w", err)}
 		}
 	}
 	return c, nil
@@ -157,7 +157,7 @@ func (f InFlight) Wait(ctx context.Context) (kmsg.Response, error) {
 		return resp, nil
 	case <-ctx.Done(): // an answer that still comes goes to nobody
 		if silence := c.silence(time.Now()); silence >= deadAfter && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			c.fail(fmt.Errorf("no answer for %s", silence.Round(time.Millisecond)))
+			c.fail(fmt.Errorf("no response for %s", silence.Round(time.Millisecond)))
 		}
 		return nil, fmt.Errorf("%s to %s: %w", protocol.NameForKey(f.req.Key()), c.address, ctx.Err())
 	}
@@ -217,7 +217,7 @@ func (c *Client) write(ctx context.Context, frame []byte) error {
 	var over atomic.Bool // set once the frame was written or given up
 	stop := context.AfterFunc(ctx, func() {
 		if over.CompareAndSwap(false, true) {
-			c.fail(fmt.Errorf("a request was not taken in time: %w", ctx.Err()))
+			c.fail(fmt.Errorf("a request could not be sent in time: %w", ctx.Err()))
 		}
 	})
 	defer stop()
@@ -276,7 +276,7 @@ func (c *Client) readFrame() ([]byte, error) {
 	}
 	size := int(int32(binary.BigEndian.Uint32(word[:])))
 	if size < 4 || size > c.options.MaxResponseBytes {
-		return nil, fmt.Errorf("an answer of %d bytes was announced; is this a Kafka port, and is it plaintext?", size)
+		return nil, fmt.Errorf("a response of %d bytes was announced; is this a Kafka port, and is it plaintext?", size)
 	}
 	var frame []byte
 	for have := 0; have < size; have = len(frame) {
@@ -313,7 +313,7 @@ func (c *Client) deliver(frame []byte) error {
 	last := c.mu.retired && len(c.mu.calls) == 0
 	c.mu.Unlock()
 	if call == nil {
-		return fmt.Errorf("an answer came with correlation id %d, which no request has", id)
+		return fmt.Errorf("a response came with correlation id %d, which no request has", id)
 	}
 	call.frame = frame
 	close(call.done)

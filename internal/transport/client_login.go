@@ -23,7 +23,7 @@ func (c *Client) logIn(ctx context.Context) error {
 		return err
 	}
 	if r := resp.(*kmsg.SASLHandshakeResponse); r.ErrorCode != 0 {
-		return fmt.Errorf("by %s: %w (there is %v)", mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), r.SupportedMechanisms)
+		return fmt.Errorf("with %s: %w (enabled mechanisms: %v)", mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), r.SupportedMechanisms)
 	}
 	session, message, err := mechanism.Authenticate(ctx, c.address)
 	for done := false; err == nil; {
@@ -75,4 +75,4 @@ func (c *Client) retire() {
 	}
 }
 
-var errRetired = errors.New("the login has come to its end")
+var errRetired = errors.New("the SASL session has expired")

@@ -304,11 +304,11 @@ func (c *Conn) decode(s *slot, body []byte) error {
 		cost = smallBody + factor*walked // smallBody for the outermost struct
 	}
 	if cost > smallClaim && !c.peer.login.complete() { // only many tagged fields, or long names
-		return refuse("decoded_too_large", "a %s of %d bytes could take %d in memory, which no login needs", s.req.API.Name, len(body), cost)
+		return refuse("decoded_too_large", "a %s of %d bytes could take %d in memory, too much before authentication", s.req.API.Name, len(body), cost)
 	}
 	p := c.pool()
 	if limit := max(p.capacity, int64(c.server.options.MaxRequestBytes)); cost > limit {
-		return refuse("decoded_too_large", "a %s of %d bytes could take %d in memory, with its answer, more than queued.max.request.bytes allows (%d)",
+		return refuse("decoded_too_large", "a %s of %d bytes could take %d in memory, with its response, more than queued.max.request.bytes allows (%d)",
 			s.req.API.Name, len(body), cost, limit)
 	}
 	err := s.frame.claim.take(c.ctx, p, cost)

@@ -101,7 +101,7 @@ func (w *FrameConn) answer(s *slot) error {
 		b.b = protocol.AppendResponse(b.b, r, s.req.Header.CorrelationID)
 		s.encoded(len(b.b) - before)
 	default:
-		panic("transport: the handler answered " + s.req.API.Name + " with neither kmsg.Response nor FrameWriter")
+		panic("transport: the handler responded to " + s.req.API.Name + " with neither kmsg.Response nor FrameWriter")
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (w *FrameConn) renew() error {
 
 func (w *FrameConn) sendError(err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return refuse("stalled_reader", "the client took less than %s of its answers in %s", humanize.ExactBytes(sendStep), w.stall)
+		return refuse("stalled_reader", "the client read less than %s of its responses in %s", humanize.ExactBytes(sendStep), w.stall)
 	}
 	return err
 }

@@ -250,7 +250,7 @@ func refuseSize(start []byte, size, maxSize int) error {
 	case size < 0:
 		return refuse("bad_size", "a frame of %d bytes was announced", size)
 	default:
-		return refuse("too_large", "a frame of %d bytes was announced, the most is %d (socket.request.max.bytes, and before a login sasl.server.max.receive.size)", size, maxSize)
+		return refuse("too_large", "a frame of %d bytes was announced, the limit is %d (socket.request.max.bytes, and before authentication sasl.server.max.receive.size)", size, maxSize)
 	}
 }
 

@@ -90,7 +90,7 @@ func (m *limiter) setLimits(limits Limits) {
 // listener it does not wait for room of the server; see Conn.notePrincipal.
 func (m *limiter) enter(ctx context.Context, l *listener, host string) error {
 	if !m.withinRate(host, time.Now()) {
-		return refuse("connection_creation_rate", "%s begins more connections a second than its quota connection_creation_rate allows", host)
+		return refuse("connection_creation_rate", "%s opens more connections a second than its quota connection_creation_rate allows", host)
 	}
 	if !sleepUntil(ctx, m.reserveStart(time.Now(), l)) {
 		return ErrClosed

@@ -64,7 +64,7 @@ func (l *login) admit(key int16, now time.Time) error {
 		return nil
 	case l.who != nil && l.exchange == nil:
 		if !l.expires.IsZero() && now.After(l.expires) && key != keySASLHandshake {
-			return refuse("login_expired", "%s has not logged in again in time", l.who.User)
+			return refuse("login_expired", "%s has not re-authenticated in time", l.who.User)
 		}
 		return nil
 	case l.exchange == nil && key == keySASLHandshake:
@@ -73,7 +73,7 @@ func (l *login) admit(key int16, now time.Time) error {
 		l.asked++
 		return nil
 	}
-	return refuse("not_logged_in", "%s came before the client had logged in; does it have security.protocol=SASL_PLAINTEXT or SASL_SSL?", kmsg.NameForKey(key))
+	return refuse("not_logged_in", "%s came before the client had authenticated; does it have security.protocol=SASL_PLAINTEXT or SASL_SSL?", kmsg.NameForKey(key))
 }
 
 // answer answers the requests by which a client logs in, and returns nil for any other.
@@ -95,7 +95,7 @@ func (l *login) answer(c *Conn, req kmsg.Request) Response {
 // refuseLateVersions has the connection end if an ApiVersions has come in the middle of a login.
 func (l *login) refuseLateVersions() {
 	if l.exchange != nil {
-		l.failed = refuse("not_logged_in", "ApiVersions came while the client was logging in; it belongs before SaslHandshake")
+		l.failed = refuse("not_logged_in", "ApiVersions came while the client was authenticating; it belongs before SaslHandshake")
 	}
 }
 
@@ -109,7 +109,7 @@ func (l *login) handshake(c *Conn, req *kmsg.SASLHandshakeRequest) Response {
 	begin, ok := offered[req.Mechanism]
 	if !ok {
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
-		l.deny(c, "unsupported", fmt.Errorf("the client wants to log in by %q; there is %v", req.Mechanism, resp.SupportedMechanisms))
+		l.deny(c, "unsupported", fmt.Errorf("the client requested SASL mechanism %q; enabled mechanisms: %v", req.Mechanism, resp.SupportedMechanisms))
 		return resp
 	}
 	if l.who != nil && req.Mechanism != l.mechanism {

@@ -60,12 +60,12 @@ func newMetrics() *metrics {
 		all:           all,
 		connections:   metric.NewGaugeVec(prometheus.GaugeOpts{Name: "ottla_connections", Help: "Open client and node connections."}, []string{"listener"}),
 		started:       counter("ottla_connections_total", "Connections by the client library they named, once they sent a request.", "listener", "software"),
-		closed:        counter("ottla_connections_closed_total", "Connections turned away or closed, by reason.", "listener", "reason"),
-		denied:        counter("ottla_auth_failures_total", "Failed logins, by SASL mechanism.", "mechanism"),
+		closed:        counter("ottla_connections_closed_total", "Connections refused or closed, by reason.", "listener", "reason"),
+		denied:        counter("ottla_auth_failures_total", "Failed authentications, by SASL mechanism.", "mechanism"),
 		acceptErrors:  metric.NewCounter(prometheus.CounterOpts{Name: "ottla_connection_accept_errors_total", Help: "Failed attempts to accept a connection, such as too many open files."}),
-		duration:      histogram("ottla_request_duration_seconds", "Time from a request's last byte read to its answer's last byte written. From tells clients and other nodes apart.", "api", "from"),
+		duration:      histogram("ottla_request_duration_seconds", "Time from a request's last byte read to its response's last byte written. The label from separates clients and other nodes.", "api", "from"),
 		phaseDuration: histogram("ottla_request_phase_duration_seconds", "Parts of a request's time: queue, local, remote, throttle, send.", "api", "from", "phase"),
-		responses:     counter("ottla_responses_total", "Answers by error code.", "api", "error"),
+		responses:     counter("ottla_responses_total", "Responses by error code.", "api", "error"),
 		software:      make(map[string]struct{}),
 	}
 }

@@ -238,7 +238,7 @@ func (s *Server) ended(c *Conn, why error) {
 // are not internal.
 func (s *Server) closeOldest() {
 	now := time.Now()
-	s.closeWorst(refuse("max_connections", "max.connections is reached and another node wants in; this was the least recently used"), func(c *Conn) float64 {
+	s.closeWorst(refuse("max_connections", "max.connections is reached and another node is connecting; this connection was the least recently used"), func(c *Conn) float64 {
 		if c.listener.Internal {
 			return 0
 		}
@@ -262,7 +262,7 @@ func (s *Server) closeStranger() {
 		return 1 + now.Sub(time.Unix(0, c.lastActive.Load())).Seconds()
 	})
 	if quietest != nil && strangers > fewStrangers {
-		quietest.fail(refuse("not_logged_in", "the process has too many open files, and this connection has not logged in"))
+		quietest.fail(refuse("not_logged_in", "the process has too many open files, and this connection has not authenticated"))
 	}
 }
 
@@ -270,7 +270,7 @@ func (s *Server) closeStranger() {
 // most memory of a pool from others for the longest time.
 func (s *Server) closeSlowest(p *pool) {
 	now := time.Now()
-	s.closeWorst(refuse(reasonSlowFrame, "memory for requests is short, and this frame, or an answer that is not read, has held the most for the longest"), func(c *Conn) float64 {
+	s.closeWorst(refuse(reasonSlowFrame, "memory for requests is short, and this frame, or an unread response, has held the most for the longest"), func(c *Conn) float64 {
 		if c.pool() != p {
 			return 0
 		}

@@ -45,7 +45,7 @@ func refuseHandshake(err error, limit time.Duration) error {
 	case errors.Is(err, io.EOF), errno.Is(err, syscall.ECONNRESET), errors.Is(err, net.ErrClosed), errors.Is(err, io.ErrClosedPipe):
 		return err // a probe of the port, or the end of the server
 	case errors.As(err, &op) && op.Op == "remote error":
-		return refuse("tls_refused", "the client ends the TLS handshake (%w); if it is about a certificate, its ssl.truststore.location lacks who signed that of this node, or it is for another host", op.Err)
+		return refuse("tls_refused", "the client ends the TLS handshake (%w); if it is about a certificate, its ssl.truststore.location lacks the CA that signed this node's certificate, or the certificate is for another host", op.Err)
 	}
 	return refuse("tls_handshake", "the TLS handshake fails: %w", err)
 }

@@ -370,7 +370,7 @@ func (c *trio) setting(t *testing.T) {
 
 // autoscaler: there are to be four brokers at least.
 func (c *trio) autoscaler(t *testing.T) {
-	agree(t, "4 there are to be 4 at least", func() (string, string, string) {
+	agree(t, "4 the minimum is 4", func() (string, string, string) {
 		said, shown := command[admin.BalanceStatus](t, c, "balance status")[0], screen[pages.Balance](t, c, "balance")
 		return words(said.Wanted, said.WantedWhy), words(shown.Wanted, shown.WantedWhy), words(c.scrape(t).sum("ottla_autoscale_desired_brokers"), said.WantedWhy)
 	})

@@ -142,9 +142,9 @@ func explain(err error) error {
 	var unknown x509.UnknownAuthorityError
 	switch {
 	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, io.EOF):
-		return fmt.Errorf("it does not answer with TLS; is that port a listener with SSL? (%w)", err)
+		return fmt.Errorf("it does not respond with TLS; is that port a listener with SSL? (%w)", err)
 	case errors.As(err, &unknown):
-		return fmt.Errorf("its certificate is not signed by an authority of ssl.truststore.location: %w", err)
+		return fmt.Errorf("its certificate is not signed by a certificate authority (CA) in ssl.truststore.location: %w", err)
 	}
 	return fmt.Errorf("TLS: %w", err)
 }
@@ -214,7 +214,7 @@ func stampOf(path string) (stamp, error) {
 		return stamp{}, err
 	}
 	if info.IsDir() || info.Size() > maxFileBytes {
-		return stamp{}, fmt.Errorf("%s is no file of less than %s", path, humanize.ExactBytes(maxFileBytes))
+		return stamp{}, fmt.Errorf("%s is not a file of less than %s", path, humanize.ExactBytes(maxFileBytes))
 	}
 	return stamp{path, info.ModTime(), info.Size()}, nil
 }

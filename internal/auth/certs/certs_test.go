@@ -114,7 +114,7 @@ func TestBadSettings(t *testing.T) {
 		want     string
 	}{
 		{Settings{"ssl.keystore.location": "testdata/missing.jks"}, "ssl.keystore.location: stat testdata/missing.jks: no such file"},
-		{Settings{"ssl.keystore.location": "testdata/keytool.jks", "ssl.keystore.password": "geheim"}, "ssl.keystore.location=testdata/keytool.jks: it is damaged, or ssl.keystore.password is wrong"},
+		{Settings{"ssl.keystore.location": "testdata/keytool.jks", "ssl.keystore.password": "geheim"}, "ssl.keystore.location=testdata/keytool.jks: it is corrupt, or ssl.keystore.password is wrong"},
 		{Settings{"ssl.keystore.location": "testdata/separate.jks", "ssl.keystore.password": password}, "is ssl.key.password right?"},
 		{Settings{"ssl.keystore.location": "testdata/keytool.p12", "ssl.keystore.password": "geheim"}, "the password is wrong: set ssl.keystore.password"},
 		{Settings{"ssl.keystore.location": "testdata/trust.p12", "ssl.keystore.password": password}, "it has 0 private keys"},
@@ -128,7 +128,7 @@ func TestBadSettings(t *testing.T) {
 		{Settings{"ssl.truststore.location": "testdata/trust-clear.p12", "ssl.truststore.password": "geheim"}, "the password is wrong: set ssl.truststore.password"},
 		{Settings{"ssl.keystore.location": "testdata/ca.pem"}, "it has no private key"},
 		{Settings{"ssl.keystore.location": "testdata/make.sh"}, "neither PEM, PKCS12 nor JKS"},
-		{Settings{"ssl.keystore.location": "testdata"}, "testdata is no file"},
+		{Settings{"ssl.keystore.location": "testdata"}, "testdata is not a file"},
 		{Settings{"ssl.keystore.key": "geheim"}, "ssl.keystore.key and ssl.keystore.certificate.chain go together"},
 		{Settings{"ssl.truststore.location": "testdata/unmarked.p12", "ssl.truststore.password": password}, "it has no trusted certificate that can be read; keytool -importcert adds one"},
 		{Settings{"ssl.truststore.location": "testdata/trust.p12"}, "the password is wrong: set ssl.truststore.password"},

@@ -85,7 +85,7 @@ func trustedEntry(store keystore.KeyStore, name string) ([]byte, error) {
 func openJKS(data []byte, password, key string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithCaseExactAliases())
 	if err := store.Load(bytes.NewReader(data), latin1(password)); err != nil {
-		return store, fmt.Errorf("it is damaged, or %s is wrong (%w)", key, err)
+		return store, fmt.Errorf("it is corrupt, or %s is wrong (%w)", key, err)
 	}
 	return store, nil
 }

@@ -90,7 +90,7 @@ func TestHandshake(t *testing.T) {
 		{"required, and not shown", load(t, server, required), load(t, trusting), "localhost:9092", "", "certificate required"},
 		{"a client that nobody knows", load(t, server, required), load(t, other.Settings(authority.Subject{Name: "mallory"}),
 			map[string]string{"ssl.truststore.location": "", "ssl.truststore.certificates": a.PEM}), "localhost:9092", "", "bad certificate"},
-		{"a server that the client does not trust", load(t, server), load(t, map[string]string{"ssl.truststore.certificates": other.PEM}), "localhost:9092", "", "authority of ssl.truststore.location"},
+		{"a server that the client does not trust", load(t, server), load(t, map[string]string{"ssl.truststore.certificates": other.PEM}), "localhost:9092", "", "certificate authority (CA) in ssl.truststore.location"},
 		{"a server for another host", load(t, server), load(t, trusting), "broker:9092", "", "not broker"},
 		{"another host, unchecked", load(t, server), load(t, trusting, map[string]string{"ssl.endpoint.identification.algorithm": ""}), "broker:9092", "", ""},
 		{"only a common name", load(t, onlyName), load(t, trusting), "broker.example.com:9092", "", ""},

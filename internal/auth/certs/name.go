@@ -31,7 +31,7 @@ var texts = []int{asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagT61String
 func DistinguishedName(der []byte) (string, error) {
 	var parts []relativeNameSET
 	if rest, err := asn1.Unmarshal(der, &parts); err != nil || len(rest) > 0 {
-		return "", fmt.Errorf("the subject of the certificate is no name of X.509: %w", err)
+		return "", fmt.Errorf("the subject of the certificate is not a valid X.509 name: %w", err)
 	}
 	slices.Reverse(parts)
 	var out []string

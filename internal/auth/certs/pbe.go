@@ -166,7 +166,7 @@ func (c pbeCipher) decrypt(key, iv, data []byte) ([]byte, error) {
 		return nil, err
 	}
 	if len(iv) != block.BlockSize() || len(data) == 0 || len(data)%block.BlockSize() != 0 {
-		return nil, errors.New("it is corrupt: the encrypted data are no whole blocks")
+		return nil, errors.New("it is corrupt: the encrypted data are not whole blocks")
 	}
 	cipher.NewCBCDecrypter(block, iv).CryptBlocks(plain, data)
 	n := plain[len(plain)-1]

@@ -46,7 +46,7 @@ func blocks(data []byte) (out []block) {
 func (b block) der() ([]byte, error) {
 	der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(b.body), ""))
 	if err != nil {
-		return nil, fmt.Errorf("its %s is no base64: %w", b.kind, err)
+		return nil, fmt.Errorf("its %s is not valid base64: %w", b.kind, err)
 	}
 	return der, nil
 }

@@ -35,10 +35,10 @@ func parseRules(text string) (rules []rule, err error) {
 			err = errors.New("it begins neither with RULE: nor with DEFAULT")
 		}
 		if rest = strings.TrimLeft(rest, " \t\r\n"); err == nil && rest != "" && rest[0] != ',' {
-			err = fmt.Errorf("%q stands behind its end", rest)
+			err = fmt.Errorf("%q follows its end", rest)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the rule %s: %w; write DEFAULT or RULE:pattern/replacement/, with L or U behind it for lower or upper case", begin, err)
+			return nil, fmt.Errorf("the rule %s: %w; write DEFAULT or RULE:pattern/replacement/, followed by L or U for lower or upper case", begin, err)
 		}
 		rules = append(rules, r)
 	}
@@ -93,7 +93,7 @@ func parseReplacement(text string, groups int) (out []piece, err error) {
 		case c != '$':
 			out = append(out, piece{text: text[i : i+1]})
 		case i+1 == len(text) || !isDigit(text[i+1]):
-			return nil, errors.New(`a dollar sign stands before the number of a group; write \$ for the sign itself`)
+			return nil, errors.New(`a dollar sign must be followed by the number of a group; write \$ for the sign itself`)
 		case int(text[i+1]-'0') <= groups:
 			i++
 			n := int(text[i] - '0')
@@ -123,7 +123,7 @@ func mapName(rules []rule, name string) (string, error) {
 			return r.apply(name), nil
 		}
 	}
-	return "", fmt.Errorf("no rule of ssl.principal.mapping.rules fits %s; DEFAULT at their end takes all others", name)
+	return "", fmt.Errorf("no rule of ssl.principal.mapping.rules matches %s; DEFAULT at their end matches all others", name)
 }
 
 func (r *rule) apply(name string) string {

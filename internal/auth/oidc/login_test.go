@@ -84,10 +84,10 @@ func TestGrants(t *testing.T) {
 		{[]string{"token.endpoint.url=file://" + file(t, "x.y.z\n")}, "Bearer x.y.z\x01"},
 		{[]string{"token.endpoint.url=file://" + file(t, "\n")}, "is empty"},
 		{[]string{"token.endpoint.url=issuer"}, "must say where to get a token"},
-		{nil, "wants to know who asks"},
+		{nil, "needs client credentials"},
 		{[]string{bearer}, "needs sasl.oauthbearer.assertion.file"},
 		{[]string{key}, "its key is not for sasl.oauthbearer.assertion.algorithm=RS256"},
-		{[]string{"client.credentials.client.secret=geheim"}, "the issuer answers 401 Unauthorized invalid_client"},
+		{[]string{"client.credentials.client.secret=geheim"}, "the issuer responds with 401 Unauthorized invalid_client"},
 	} {
 		if got := logIn(trusted, test.settings...); !strings.Contains(got, test.want) || strings.Contains(got, "geheim") {
 			t.Errorf("%v:\n got %q\nwant %q", test.settings, got, test.want)

@@ -48,7 +48,7 @@ func newRetriever(s config.Scope, options map[string]string) (retriever, error) 
 	case g.bearer:
 		return nil, errors.New("the JwtBearerJwtRetriever needs sasl.oauthbearer.assertion.file or sasl.oauthbearer.assertion.private.key.file")
 	case g.request.ClientID == "" || g.request.ClientSecret == "":
-		return nil, errors.New("the issuer of tokens wants to know who asks: set sasl.oauthbearer.client.credentials.client.id and ….client.secret")
+		return nil, errors.New("the token endpoint needs client credentials: set sasl.oauthbearer.client.credentials.client.id and ….client.secret")
 	}
 	g.client, err = HTTPClient(options)
 	return g.retrieve, err
@@ -107,7 +107,7 @@ func (g grant) retrieve(ctx context.Context) (string, error) {
 	}
 	token, err := request.Token(context.WithValue(ctx, oauth2.HTTPClient, g.client))
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its body may repeat the request
-		return "", fmt.Errorf("the issuer answers %s %s", refusal.Response.Status, refusal.ErrorCode)
+		return "", fmt.Errorf("the issuer responds with %s %s", refusal.Response.Status, refusal.ErrorCode)
 	}
 	if err != nil {
 		return "", err

@@ -18,5 +18,5 @@ func LogInAs(user, password, mechanism string) (sasl.Mechanism, error) {
 	case SCRAMSHA512:
 		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), nil
 	}
-	return nil, fmt.Errorf("there is no login by %q with a password; choose %s, %s or %s", mechanism, PLAIN, SCRAMSHA256, SCRAMSHA512)
+	return nil, fmt.Errorf("%q is not a SASL mechanism with a password; choose %s, %s or %s", mechanism, PLAIN, SCRAMSHA256, SCRAMSHA512)
 }

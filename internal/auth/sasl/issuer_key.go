@@ -26,7 +26,7 @@ func parseKeySet(text []byte) ([]issuerKey, error) {
 		return nil, err
 	}
 	if set.Keys == nil {
-		return nil, errors.New(`it is no JSON Web Key Set: it has no "keys"`)
+		return nil, errors.New(`it is not a JSON Web Key Set: it has no "keys"`)
 	}
 	keys := make([]issuerKey, len(set.Keys))
 	for i, entry := range set.Keys {
@@ -53,7 +53,7 @@ func publicKey(members map[string]any) (any, error) {
 		return nil, errors.New("its key_ops do not include verify")
 	}
 	if members["d"] != nil || members["k"] != nil {
-		return nil, errors.New("its secret is published, so anybody can sign with it")
+		return nil, errors.New("its secret is published, so any client can forge tokens with it")
 	}
 	bare := map[string]any{"kty": members["kty"], "crv": members["crv"]}
 	for _, name := range []string{"n", "e", "x", "y"} {
@@ -70,7 +70,7 @@ func publicKey(members map[string]any) (any, error) {
 		return nil, err
 	}
 	if !key.IsPublic() || !key.Valid() {
-		return nil, errors.New("it is no valid public key")
+		return nil, errors.New("it is not a valid public key")
 	}
 	return key.Key, nil
 }

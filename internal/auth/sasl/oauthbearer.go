@@ -46,7 +46,7 @@ func (e *oauthExchange) Step(ctx context.Context, message []byte) ([]byte, *Iden
 		return nil, nil, &DeniedError{Told: invalidToken, Why: e.denied.Error()}
 	}
 	if len(message) > maxOAuthBytes {
-		text := fmt.Sprintf("the OAUTHBEARER message with the token has %d bytes, the most is %d", len(message), maxOAuthBytes)
+		text := fmt.Sprintf("the OAUTHBEARER message with the token has %d bytes, the limit is %d", len(message), maxOAuthBytes)
 		return nil, nil, &DeniedError{Told: "Authentication failed: " + text, Why: text}
 	}
 	parts := oauthFirst.FindStringSubmatch(string(message))

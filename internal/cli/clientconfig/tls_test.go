@@ -35,7 +35,7 @@ func TestTLS(t *testing.T) {
 		{properties: []string{anyName, "ssl.ca.pem=" + ca.PEM}},
 		{properties: []string{anyName}, env: []string{"KAFKA_OPTS=-Djavax.net.ssl.trustStore=" + trusted}},
 		{properties: []string{"enable.ssl.certificate.verification=false"}},
-		{properties: []string{anyName, "ssl.ca.location=probe"}, refusal: "not signed by an authority"},
+		{properties: []string{anyName, "ssl.ca.location=probe"}, refusal: "not signed by a certificate authority"},
 		{properties: []string{"ssl.ca.location=" + trusted}, refusal: "127.0.0.1"},
 	} {
 		dial, err := load(t, Sources{Properties: append(test.properties, identity...), Env: test.env}).tlsDialer()

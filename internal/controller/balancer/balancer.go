@@ -139,7 +139,7 @@ func New(o Options) *Balancer {
 func newState() state {
 	return state{
 		reports: map[int32]*report{}, loads: map[partition]load{}, away: map[int32]time.Time{}, rests: map[partition]time.Time{},
-		stalled: map[int32]time.Time{}, verdict: verdict{waiting, "this controller is the active one since a moment ago"},
+		stalled: map[int32]time.Time{}, verdict: verdict{waiting, "this controller has just become active"},
 	}
 }
 

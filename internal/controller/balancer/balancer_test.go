@@ -50,14 +50,14 @@ func TestWaits(t *testing.T) {
 		w.silent[2] = false
 		w.fence(1)
 		w.pass(time.Minute)
-		w.expect(waiting, "broker 1 is away")
+		w.expect(waiting, "broker 1 is down")
 		w.back(1)
 		r := records.NewPartitionChangeRecord()
 		r.TopicID, r.PartitionID, r.AddingReplicas, r.Replicas, r.Directories = topic, 5, []int32{3}, []int32{2, 0, 3}, make([]uuid.UUID, 3)
 		w.apply(r)
 		w.full = true
 		w.pass(time.Minute)
-		w.expect(waiting, "an administrator moves t-5")
+		w.expect(waiting, "an administrator is reassigning t-5")
 		if _, replicas := w.led(); replicas[3] != 1 {
 			t.Errorf("broker 3 has %d replicas", replicas[3])
 		}
@@ -263,7 +263,7 @@ func TestRefused(t *testing.T) {
 	run(t, 4, 3, func(w *world) {
 		w.refuses = true
 		w.pass(time.Minute)
-		w.expect(waiting, "the controller did not take the last plan")
+		w.expect(waiting, "the controller did not accept the last plan")
 		w.refuses = false
 		w.pass(2 * time.Minute)
 		if _, replicas := w.led(); replicas[3] < 27 {
@@ -367,7 +367,7 @@ func TestGoneWhileOthersMove(t *testing.T) {
 		w.move(0, []int32{2, 1})
 		w.fence(1)
 		w.pass(20 * time.Minute)
-		w.expect(waiting, "an administrator moves t-0")
+		w.expect(waiting, "an administrator is reassigning t-0")
 		if _, replicas := w.led(); replicas[1] != 1 {
 			t.Errorf("broker 1 has %d replicas", replicas[1])
 		}
@@ -469,7 +469,7 @@ func TestRestsOfOthers(t *testing.T) {
 // TestOnePlan: while partitions are on their way, there is no second plan that an administrator
 // could carry out.
 func TestOnePlan(t *testing.T) {
-	for _, why := range []string{"partitions are on their way", "an administrator moves t-0"} {
+	for _, why := range []string{"partitions are being moved", "an administrator is reassigning t-0"} {
 		run(t, 5, 3, func(w *world) {
 			w.cpu, w.full = 3.5, true
 			if strings.Contains(why, "administrator") {

@@ -86,12 +86,12 @@ func (s *state) noteAway(img *metadata.Image, now time.Time) {
 // does not count: nothing is copied, and nobody can cancel its move.
 func (s *state) obstacle(img *metadata.Image) verdict {
 	if len(s.moving) > 0 {
-		return verdict{moving, fmt.Sprintf("%d partitions are on their way", len(s.moving))}
+		return verdict{moving, fmt.Sprintf("%d partitions are being moved", len(s.moving))}
 	}
 	for t := range img.Topics() {
 		for id, p := range t.Partitions() {
 			if p.Reassigning() && p.Leader != metadata.NoLeader {
-				return verdict{waiting, fmt.Sprintf("an administrator moves %s-%d (ottla partition move %[1]s:%[2]d --cancel ends that)", t.Name, id)}
+				return verdict{waiting, fmt.Sprintf("an administrator is reassigning %s-%d (ottla partition move %[1]s:%[2]d --cancel ends that)", t.Name, id)}
 			}
 		}
 	}
@@ -105,13 +105,13 @@ func (s *state) unknown(img *metadata.Image, now time.Time, deadAfter time.Durat
 		switch {
 		case s.gone(img, b.ID, now, deadAfter), img.BeingEmptied(b.ID) && b.Fenced:
 		case b.Fenced:
-			return fmt.Sprintf("broker %d is away; in %s others get its replicas", b.ID, (deadAfter - now.Sub(since)).Round(time.Second))
+			return fmt.Sprintf("broker %d is down; in %s its replicas move to other brokers", b.ID, (deadAfter - now.Sub(since)).Round(time.Second))
 		case b.InControlledShutdown:
-			return fmt.Sprintf("broker %d stops", b.ID)
+			return fmt.Sprintf("broker %d is shutting down", b.ID)
 		case r == nil || now.Sub(r.at) > stale:
 			return fmt.Sprintf("broker %d has not reported its load; those of Apache Kafka never do", b.ID)
 		case r.at.Before(s.settled):
-			return "the brokers measure what the last moves have changed"
+			return "the brokers are measuring the load after the last moves"
 		}
 	}
 	return ""

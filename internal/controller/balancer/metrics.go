@@ -12,15 +12,15 @@ import (
 
 var (
 	loadRatio = prometheus.NewDesc("ottla_broker_load_ratio",
-		"What a broker bears, as a part of its share: 1 is just that. Told by the active controller, where there is enough load to matter.", []string{"broker", "resource"}, nil)
+		"A broker's load divided by its fair share: 1 is balanced. Reported by the active controller, where there is enough load to matter.", []string{"broker", "resource"}, nil)
 	skewRatio = prometheus.NewDesc("ottla_balance_skew_ratio",
-		"How far the broker that is furthest from its share is off it, as a part of that. Told by the active controller.", nil, nil)
+		"Largest deviation of a broker's load from its fair share, as a fraction of that share. Reported by the active controller.", nil, nil)
 	moves = prometheus.NewDesc("ottla_balance_moves",
-		"Partitions that are on their way to even the load out. Told by the active controller.", nil, nil)
+		"Partitions that the balancer is moving. Reported by the active controller.", nil, nil)
 	movedBytes = prometheus.NewDesc("ottla_balance_moved_bytes_total",
-		"Bytes that were copied to even the load out, while this controller was the active one.", nil, nil)
+		"Bytes that the balancer's moves have copied, while this controller was the active one.", nil, nil)
 	desired = prometheus.NewDesc("ottla_autoscale_desired_brokers",
-		"How many brokers the load wants. Told by the active controller, once it knows.", nil, nil)
+		"Number of brokers that the load needs. Reported by the active controller, once it knows.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

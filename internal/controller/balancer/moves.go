@@ -39,11 +39,11 @@ func (b *Balancer) begin(ctx context.Context, img *metadata.Image, c *cluster, m
 		b.mu.moving = nil
 	}
 	if err != nil {
-		b.o.Logger.Warn("balance: the controller did not take a plan, trying again", "error", err)
-		return verdict{waiting, "the controller did not take the last plan: " + err.Error()}
+		b.o.Logger.Warn("balance: the controller did not accept a plan, trying again", "error", err)
+		return verdict{waiting, "the controller did not accept the last plan: " + err.Error()}
 	}
 	b.mu.moving = slices.DeleteFunc(b.mu.moving, func(m move) bool { return refused[m.partition] })
-	return verdict{moving, fmt.Sprintf("%d partitions are on their way", len(b.mu.moving))}
+	return verdict{moving, fmt.Sprintf("%d partitions are being moved", len(b.mu.moving))}
 }
 
 // reassign gives partitions their new replicas, or with none ends what moves them. With careful set
@@ -168,9 +168,9 @@ func (b *Balancer) giveUp(ctx context.Context, img *metadata.Image, s *state, no
 	if len(late) == 0 {
 		return
 	}
-	b.o.Logger.Warn("balance: partitions do not arrive, and stay where they were", "partitions", len(late), "first", late[0].String())
+	b.o.Logger.Warn("balance: moves have stalled, and are cancelled", "partitions", len(late), "first", late[0].String())
 	if _, err := b.reassign(ctx, late, false); err != nil {
-		b.o.Logger.Warn("balance: the controller did not end the moves, trying again", "error", err)
+		b.o.Logger.Warn("balance: the controller did not cancel the moves, trying again", "error", err)
 	}
 }
 

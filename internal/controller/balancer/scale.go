@@ -65,7 +65,7 @@ const (
 )
 
 func (a action) String() string {
-	return [...]string{"", "a broker is not needed, and is emptied", "a broker is needed after all", "a broker that was emptied has stopped, and is forgotten"}[a]
+	return [...]string{"", "a broker is not needed, and is emptied", "a broker is needed after all", "a broker that was emptied has stopped, and is unregistered"}[a]
 }
 
 // A decision is about the number of brokers.

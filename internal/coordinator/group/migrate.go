@@ -35,7 +35,7 @@ func (g *classicGroup) hindersUpgrade() string {
 	case !g.m.settings.MigrationPolicy.Upgrade:
 		return "group.consumer.migration.policy does not allow it"
 	case !g.usesConsumerProtocol():
-		return "its members are no consumers"
+		return "its members are not consumers"
 	case len(g.members) > g.m.settings.ConsumerMaxSize:
 		return "it has more members than group.consumer.max.size"
 	}

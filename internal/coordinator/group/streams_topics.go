@@ -81,7 +81,7 @@ func (m *Machine) readTopology(in *kmsg.StreamsGroupHeartbeatRequestTopology) (*
 }
 
 func (m *Machine) tooLarge(code *kerr.Error, what string, size int) *refusalError {
-	return refuse(code, "The %s takes %d bytes, and the broker's message.max.bytes leaves room for %d.", what, size, m.settings.MaxRecordBytes)
+	return refuse(code, "The %s takes %d bytes, and the broker's message.max.bytes allows %d.", what, size, m.settings.MaxRecordBytes)
 }
 
 func readInternalTopics(topics []kmsg.TopicInfo) (out []streams.InternalTopic) {

@@ -149,11 +149,11 @@ func (m *Machine) write(op Op, p *partition) Result {
 	// Under Apache's group coordinator the epochs of a group that was deleted and recreated begin
 	// again.
 	if p.LeaderEpoch == Unknown && op.State.LeaderEpoch != Unknown {
-		return refuse(kerr.FencedStateEpoch, "Share-partition %v was initialised anew, and no leader has read it since.", op.Key)
+		return refuse(kerr.FencedStateEpoch, "Share-partition %v was initialised again, and no leader has read it since.", op.Key)
 	}
 	if i := slices.IndexFunc(op.State.Batches, Batch.isInvalid); i >= 0 {
 		b := op.State.Batches[i]
-		return refuse(kerr.InvalidRequest, "Offsets %d to %d of share-partition %v are no range.", b.FirstOffset, b.LastOffset, op.Key)
+		return refuse(kerr.InvalidRequest, "Offsets %d to %d of share-partition %v are not a valid range.", b.FirstOffset, b.LastOffset, op.Key)
 	}
 	change := op.State
 	change.LeaderEpoch = p.LeaderEpoch

@@ -70,7 +70,7 @@ func TestInvalidTopologies(t *testing.T) {
 		"the same id":               func(f, _ *records.Subtopology) { f.SubtopologyID = "1" },
 		"reads no topic":            func(f, _ *records.Subtopology) { f.SourceTopics = nil },
 		"reads topic users as well": func(f, _ *records.Subtopology) { f.SourceTopics[0] = "users" },
-		"is no name for a topic":    func(f, _ *records.Subtopology) { f.SourceTopics[0] = "a b" },
+		"is not a valid topic name": func(f, _ *records.Subtopology) { f.SourceTopics[0] = "a b" },
 		"gets no records":           func(f, _ *records.Subtopology) { f.RepartitionSinkTopics = nil },
 		"belongs to the brokers":    func(_, s *records.Subtopology) { s.StateChangelogTopics[0].Name = records.TransactionTopic },
 		"asks for 2 partitions":     func(_, s *records.Subtopology) { s.StateChangelogTopics[0].Partitions = 2 },

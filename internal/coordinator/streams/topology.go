@@ -113,7 +113,7 @@ func (t *Topology) checkTopics(s *records.Subtopology) error {
 			return fmt.Errorf("topic %s belongs to the brokers", topic)
 		}
 		if metadata.CheckTopicName(topic) != nil {
-			return fmt.Errorf("%q is no name for a topic", topic)
+			return fmt.Errorf("%q is not a valid topic name", topic)
 		}
 	}
 	return nil

@@ -180,7 +180,7 @@ type reader struct {
 }
 
 var (
-	errShort = errors.New("it is cut off")
+	errShort = errors.New("it is truncated")
 	errNull  = errors.New("it has a null where none may be")
 )
 

@@ -139,7 +139,7 @@ func decodeFramed(b []byte, newMessage func(int16) Message) (m Message, version 
 	for i := range head {
 		v, n := binary.Uvarint(b)
 		if n <= 0 || v > 1<<15-1 {
-			return nil, 0, errors.New("metadata record has no whole frame: it is cut off or no metadata record")
+			return nil, 0, errors.New("metadata record has no whole frame: it is truncated or not a metadata record")
 		}
 		head[i], b = int16(v), b[n:]
 	}
@@ -186,7 +186,7 @@ func DecodeShare(key, value []byte) (k, v Message, err error) {
 
 func decodeRecord(key, value []byte, newKey, newValue func(int16) Message) (k, v Message, err error) {
 	if len(key) < 2 {
-		return nil, nil, errors.New("a coordinator's record has a key without kind: it is cut off or null")
+		return nil, nil, errors.New("a coordinator's record has a key without kind: it is truncated or null")
 	}
 	kind := int16(binary.BigEndian.Uint16(key))
 	if k = newKey(kind); k == nil {
@@ -200,7 +200,7 @@ func decodeRecord(key, value []byte, newKey, newValue func(int16) Message) (k, v
 	}
 	v = newValue(kind)
 	if len(value) < 2 {
-		return nil, nil, fmt.Errorf("the value that belongs to a %s has no version: it is cut off", name(k))
+		return nil, nil, fmt.Errorf("the value that belongs to a %s has no version: it is truncated", name(k))
 	}
 	if err := Decode(value[2:], v, int16(binary.BigEndian.Uint16(value))); err != nil {
 		return nil, nil, err

@@ -82,7 +82,7 @@ func (p *Partition) checkHeld(member string, ack Acknowledgement) error {
 			return fmt.Errorf("%w: offset %d is acknowledged, but was not delivered", kerr.InvalidRequest, offset)
 		}
 		if s.first > offset || s.state != Acquired || s.member != member {
-			return fmt.Errorf("%w: the member does not hold offset %d; its lock may have run out (share.record.lock.duration.ms)", kerr.InvalidRecordState, offset)
+			return fmt.Errorf("%w: the member does not hold offset %d; its lock may have expired (share.record.lock.duration.ms)", kerr.InvalidRecordState, offset)
 		}
 		offset = s.next
 	}

@@ -71,7 +71,7 @@ func (n avroNames) parse(schema any, namespace string) (*avroType, error) {
 	case map[string]any:
 		return n.parseObject(s, namespace)
 	}
-	return nil, fmt.Errorf("%v is no type", schema)
+	return nil, fmt.Errorf("%v is not a type", schema)
 }
 
 func (n avroNames) parseObject(s map[string]any, namespace string) (*avroType, error) {
@@ -125,7 +125,7 @@ func (n avroNames) parseObject(s map[string]any, namespace string) (*avroType, e
 	for _, f := range fields {
 		field, ok := f.(map[string]any)
 		if !ok {
-			return nil, fmt.Errorf("%s has a field that is none", t.name)
+			return nil, fmt.Errorf("%s has an invalid field", t.name)
 		}
 		t.names, types = append(t.names, fmt.Sprint(field["name"])), append(types, field["type"])
 	}

@@ -65,7 +65,7 @@ func parseProtobufFile(name, text string) (protobufFile, error) {
 	if b, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil && len(b) > 0 {
 		descriptor := new(descriptorpb.FileDescriptorProto)
 		if err := proto.Unmarshal(b, descriptor); err != nil {
-			return protobufFile{}, fmt.Errorf("%s is base64, but no Protobuf descriptor: %w", name, err)
+			return protobufFile{}, fmt.Errorf("%s is base64, but not a Protobuf descriptor: %w", name, err)
 		}
 		descriptor.Name = &name // importers know it by the name of the reference
 		return protobufFile{parsed: protocompile.SearchResult{Proto: descriptor}}, nil

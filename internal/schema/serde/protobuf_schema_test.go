@@ -75,7 +75,7 @@ func TestStoredForms(t *testing.T) {
 
 func TestUnusableProtobufSchemas(t *testing.T) {
 	for schema, want := range map[string]string{
-		"bm90IGEgZGVzY3JpcHRvcg==": "base64, but no Protobuf descriptor",
+		"bm90IGEgZGVzY3JpcHRvcg==": "base64, but not a Protobuf descriptor",
 		`syntax = "proto3"; message A { repeated MEntry m = 1; message MEntry { option map_entry = true; string key = 1; } }`: "invalid map",
 		`message A { option map_entry; }`: "syntax error",
 	} {

@@ -170,7 +170,7 @@ func (r *Registry) remember(ref reference, s schema, err error) {
 
 // Why there is no schema. Each goes on behind "schema 42: ".
 var (
-	errSilent   = errors.New("the registry does not answer")
+	errSilent   = errors.New("the registry does not respond")
 	errMissing  = errors.New("the registry does not have it")
 	errTooLarge = fmt.Errorf("it is larger than %s, with the schemas that it refers to", humanize.ExactBytes(maxSchema))
 	errUnknown  = fmt.Errorf("the registry was asked for %d others that it does not have, and is left alone for a while", maxFailures)
@@ -262,9 +262,9 @@ func explain(err error) error {
 		case http.StatusNotFound:
 			return errMissing
 		case http.StatusUnauthorized, http.StatusForbidden:
-			return errors.New("the registry wants another user or password in its address")
+			return errors.New("the registry rejects the user or password in its address")
 		}
-		return fmt.Errorf("the registry answers with status %d", refused.StatusCode)
+		return fmt.Errorf("the registry responds with status %d", refused.StatusCode)
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return errTooLarge
@@ -272,7 +272,7 @@ func explain(err error) error {
 	if _, ok := errors.AsType[*url.Error](err); ok || errors.Is(err, context.DeadlineExceeded) {
 		return errSilent
 	}
-	return errors.New("the registry answers with something else than a schema")
+	return errors.New("the registry's response is not a schema")
 }
 
 // shorten cuts an error that quotes much of a schema.

@@ -47,15 +47,15 @@ func TestBadAnswers(t *testing.T) {
 		want   string
 	}{
 		"missing": {func(*http.Request) (*http.Response, error) { return answer(404, `{"error_code":40403}`) }, "schema 1: the registry does not have it"},
-		"refused": {func(*http.Request) (*http.Response, error) { return answer(401, "") }, "schema 1: the registry wants another user or password in its address"},
-		"broken":  {func(*http.Request) (*http.Response, error) { return answer(500, "<html>") }, "schema 1: the registry answers with status 500"},
-		"page":    {func(*http.Request) (*http.Response, error) { return answer(200, "<html>") }, "schema 1: the registry answers with something else than a schema"},
+		"refused": {func(*http.Request) (*http.Response, error) { return answer(401, "") }, "schema 1: the registry rejects the user or password in its address"},
+		"broken":  {func(*http.Request) (*http.Response, error) { return answer(500, "<html>") }, "schema 1: the registry responds with status 500"},
+		"page":    {func(*http.Request) (*http.Response, error) { return answer(200, "<html>") }, "schema 1: the registry's response is not a schema"},
 		"endless": {func(*http.Request) (*http.Response, error) {
 			return &http.Response{StatusCode: 200, Body: io.NopCloser(endless{})}, nil
 		}, "schema 1: it is larger than 1 MiB, with the schemas that it refers to"},
 		"large":    {func(*http.Request) (*http.Response, error) { return avroSchema(strings.Repeat(" ", maxSchema+1)) }, "schema 1: it is larger than 1 MiB, with the schemas that it refers to"},
 		"not avro": {func(*http.Request) (*http.Response, error) { return avroSchema(`{"type":"Order"}`) }, "schema 1: it cannot be used: no type Order is defined"},
-		"unknown":  {func(*http.Request) (*http.Response, error) { return answer(200, `{"schemaType":"THRIFT","schema":""}`) }, "schema 1: the registry answers with something else than a schema"},
+		"unknown":  {func(*http.Request) (*http.Response, error) { return answer(200, `{"schemaType":"THRIFT","schema":""}`) }, "schema 1: the registry's response is not a schema"},
 		"circle": {func(r *http.Request) (*http.Response, error) {
 			return answer(200, `{"schema":"\"int\"","references":[{"name":"a","subject":"a","version":1}]}`)
 		}, "1"},
@@ -95,7 +95,7 @@ func TestSilentRegistry(t *testing.T) {
 		}
 		began := time.Now()
 		for id := 1; id <= 1000; id++ {
-			if got, want := read(t, r, id, 2), fmt.Sprintf("schema %d: the registry does not answer", id); got != want {
+			if got, want := read(t, r, id, 2), fmt.Sprintf("schema %d: the registry does not respond", id); got != want {
 				t.Fatalf("%q, not %q", got, want)
 			}
 		}

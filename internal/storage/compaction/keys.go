@@ -28,7 +28,7 @@ func NewKeys(bytes int64) *Keys {
 }
 
 // ErrFull says that Keys has no room for another key.
-var ErrFull = errors.New("there is no room for another key")
+var ErrFull = errors.New("the dedupe buffer is full")
 
 // Learn notes the keys of a batch from an offset on. They are behind all that are known. It returns
 // ErrFull if there is no room for all.

@@ -112,7 +112,7 @@ type CorruptError struct {
 }
 
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("%s is damaged at byte %d: %s (ottla log verify shows the extent)", e.Path, e.Pos, e.Reason)
+	return fmt.Sprintf("%s is corrupt at byte %d: %s (ottla log verify shows the extent)", e.Path, e.Pos, e.Reason)
 }
 
 // Damage is a stretch of offsets that are unreadable although they had been written; what lies

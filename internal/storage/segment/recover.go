@@ -190,9 +190,9 @@ func (a *Active) cut(pos int64) error {
 		if kept, err = a.QuarantineTail(pos); err != nil {
 			return err
 		}
-		kept = cmp.Or(kept, "not, as the disk is full")
+		kept = cmp.Or(kept, "no, the disk is full")
 	}
-	a.cache.logger.Warn("segment ends in bytes that are no whole batch, cutting them",
+	a.cache.logger.Warn("segment ends in an incomplete batch, truncating it",
 		"segment", p.log.Name(), "position", pos, "bytes", size-pos, "kept", kept)
 	return a.truncate(pos)
 }
@@ -219,7 +219,7 @@ func (f Files) truncateFile(suffix string, size int64) error {
 		err = errors.Join(file.Truncate(size), file.Sync(), file.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("cut %s: %w", path, err)
+		return fmt.Errorf("truncate %s: %w", path, err)
 	}
 	return nil
 }
@@ -272,12 +272,12 @@ func (a *Active) copyApart(log vfs.File, bad []rot, good string) (size int64, er
 func (a *Active) leaveIn(bad []rot) error {
 	for i := range bad {
 		if err := a.FS.Remove(bad[i].Kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("remove a copy of damage: %w", err)
+			return fmt.Errorf("remove a copy of corrupt batches: %w", err)
 		}
 		bad[i].Kept = ""
 	}
 	a.addRot(bad)
-	a.cache.logger.Warn("there is no room to take damaged records out of a segment; readers pass over them", "segment", a.Path(LogSuffix))
+	a.cache.logger.Warn("the disk is too full to remove corrupt records from a segment; readers skip them", "segment", a.Path(LogSuffix))
 	return nil
 }
 
@@ -286,7 +286,7 @@ func (a *Active) leaveIn(bad []rot) error {
 func KeptDamage(path string) (d Damage, ok bool) {
 	_, suffix, ok := ParseName(filepath.Base(path))
 	_, err := fmt.Sscanf(suffix, LogSuffix+".%d-%d"+TornSuffix, &d.From, &d.To)
-	d.Kept, d.Reason = path, "an earlier start took them out"
+	d.Kept, d.Reason = path, "an earlier start removed them"
 	return d, ok && err == nil
 }
 

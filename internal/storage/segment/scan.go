@@ -74,7 +74,7 @@ func (w *Walker) Next() (h record.Header, pos int64, err error) {
 		return h, pos, io.EOF
 	}
 	if w.end-pos < record.HeaderSize {
-		return h, pos, w.corrupt(pos, fmt.Sprintf("%d bytes are no batch", w.end-pos))
+		return h, pos, w.corrupt(pos, fmt.Sprintf("%d bytes are too few for a batch", w.end-pos))
 	}
 	b, err := w.bytes(pos, record.HeaderSize)
 	if err != nil {
@@ -84,7 +84,7 @@ func (w *Walker) Next() (h record.Header, pos int64, err error) {
 		return h, pos, w.corrupt(pos, err.Error())
 	}
 	if int64(h.Size()) > w.end-pos {
-		return h, pos, w.corrupt(pos, fmt.Sprintf("batch of %d bytes is cut off after %d", h.Size(), w.end-pos))
+		return h, pos, w.corrupt(pos, fmt.Sprintf("batch of %d bytes is truncated after %d", h.Size(), w.end-pos))
 	}
 	w.pos += int64(h.Size())
 	return h, pos, nil
@@ -157,9 +157,9 @@ func (r *scanner) batch(pos, due int64) (h record.Header, bad string, err error)
 	}
 	switch {
 	case int64(h.Size()) > r.end-pos:
-		return h, fmt.Sprintf("batch of %d bytes is cut off after %d", h.Size(), r.end-pos), nil
+		return h, fmt.Sprintf("batch of %d bytes is truncated after %d", h.Size(), r.end-pos), nil
 	case h.BaseOffset < due:
-		return h, fmt.Sprintf("batch at offset %d where %d or more is due", h.BaseOffset, due), nil
+		return h, fmt.Sprintf("batch at offset %d, expected %d or more", h.BaseOffset, due), nil
 	case h.LastOffsetDelta < 0:
 		return h, fmt.Sprintf("batch has last offset delta %d", h.LastOffsetDelta), nil
 	case h.BaseOffset > r.last-int64(h.LastOffsetDelta):
@@ -170,7 +170,7 @@ func (r *scanner) batch(pos, due int64) (h record.Header, bad string, err error)
 		return h, "", err
 	}
 	if crc != h.CRC {
-		return h, fmt.Sprintf("batch CRC is %08x but its bytes give %08x", h.CRC, crc), nil
+		return h, fmt.Sprintf("batch CRC mismatch: stored %08x, computed %08x", h.CRC, crc), nil
 	}
 	return h, "", nil
 }

@@ -182,7 +182,7 @@ func (p *Pin) Walk(pos, end int64) Walker {
 }
 
 // errMisled says that an index entry led to a place where no fitting batch begins.
-var errMisled = errors.New("index entry leads to no fitting batch")
+var errMisled = errors.New("index entry does not point to a matching batch")
 
 // Find returns the header and position of the batch that holds offset, or of the first behind it;
 // io.EOF if there is none before byte end. A *CorruptError says that a batch on the way has no
@@ -415,7 +415,7 @@ func (p *Pin) reindex() error {
 	if s.open.Load() != p {
 		return nil
 	}
-	s.cache.logger.Warn("index does not match its segment, building it anew", "segment", s.Path(LogSuffix))
+	s.cache.logger.Warn("index does not match its segment, rebuilding it", "segment", s.Path(LogSuffix))
 	x := newIndex(s.Base, rebuiltInterval)
 	sc := newScanner(p.log, p.log.Name(), s.Base, s.Size()).examine(s)
 	for pos, due := int64(0), s.Base; pos < s.Size(); {

@@ -71,7 +71,7 @@ func (h *history) excuses(p *partition, v *violation) bool {
 	return h.beyondBudget
 }
 
-var lossWords = regexp.MustCompile(`lost|lack|gone|missing|corrupt|damage|no whole batch`)
+var lossWords = regexp.MustCompile(`lost|lack|gone|missing|corrupt|damage|incomplete batch`)
 
 // reportsLoss reports whether a node has warned that a partition has lost records.
 func (h *history) reportsLoss(p *partition) bool {

@@ -195,7 +195,7 @@ func TestFullLeader(t *testing.T) {
 	for range 2 {
 		for _, move := range m.step(t, usual) {
 			m.partition(&move).Rests = false
-			if why := move.Why.String(); move.From == 0 && why != "broker 0 has no room for records; the next leader has" {
+			if why := move.Why.String(); move.From == 0 && why != "the disk of broker 0 is full; the next leader has free space" {
 				t.Errorf("the %v, because %s", &move, why)
 			}
 		}

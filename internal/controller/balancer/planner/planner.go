@@ -110,15 +110,15 @@ func (r Reason) String() string {
 	case IsFull:
 		return fmt.Sprintf("the disk of broker %d is too full; %.1f %% are used, and then %.1f %%", r.Broker, 100*r.Before, 100*r.After)
 	case Refuses:
-		return fmt.Sprintf("broker %d has no room for records; the next leader has", r.Broker)
+		return fmt.Sprintf("the disk of broker %d is full; the next leader has free space", r.Broker)
 	case Begun:
-		return "the controller before this one began it"
+		return "the previous controller started it"
 	case OneRack:
 		return fmt.Sprintf("broker %d is in the same rack as another replica; the partition is in %.0f of the racks, and then in %.0f", r.Broker, r.Before, r.After)
 	}
 	s := fmt.Sprintf("broker %d %s %.0f %% of its share, and then %.0f %%", r.Broker, r.Resource.phrase(), 100*r.Before, 100*r.After)
 	if r.Exchange {
-		s += ", by an exchange of two partitions"
+		s += ", by swapping two partitions"
 	}
 	return s
 }

@@ -53,7 +53,7 @@ func (s *Scaler) Step(brokers []Broker, least int, idleFor time.Duration, now ti
 	is := fmt.Sprintf("the brokers use %.0f %% of their %s", 100*load, map[Resource]string{CPU: "CPU time", Disk: "disks"}[of])
 	switch {
 	case n < least:
-		return Wish{least, fmt.Sprintf("there are to be %d at least", least)}
+		return Wish{least, fmt.Sprintf("the minimum is %d", least)}
 	case !s.busy.IsZero() && now.Sub(s.busy) >= busyFor:
 		return Wish{int(math.Ceil(load * float64(n) / goodLoad)), is}
 	case !s.idle.IsZero() && now.Sub(s.idle) >= idleFor && n > least:
