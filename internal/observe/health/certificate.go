@@ -28,9 +28,9 @@ func (c *Certificate) problem(node int32) (p Problem, ok bool) {
 	case c.Left <= 0:
 		p.Severity, p.What, p.Means = Critical, "The "+which+" has expired", "Clients and other nodes refuse to connect there. Replace its file: the node reloads it automatically."
 	case c.Left < certExpiryNow:
-		p.Severity, p.What = Critical, fmt.Sprintf("In %s the %s expires", humanize.Duration(c.Left), which)
+		p.Severity, p.What = Critical, fmt.Sprintf("In %s the %s will expire", humanize.Duration(c.Left), which)
 	case c.Left < CertExpirySoon:
-		p.What = fmt.Sprintf("In %s the %s expires", humanize.Plural(int(c.Left.Hours()/24), "day"), which)
+		p.What = fmt.Sprintf("In %s the %s will expire", humanize.Plural(int(c.Left.Hours()/24), "day"), which)
 	case c.Failure == nil:
 		return p, false
 	default:

@@ -176,7 +176,8 @@ const (
 	namesInAList = 5    // a sentence names so many partitions or directories, and counts the others
 )
 
-// NobodyLeads is what a node says is wrong if no active controller answers it.
+// NobodyLeads is the text of the problem NoController. It must not change: DescribeHealth carries
+// no kind, so the command line of any release recognises the problem by this text.
 const NobodyLeads = "No active controller answers"
 
 // Problems lists what is wrong by what a node knows, the worst first. Since is left to a [Diary].

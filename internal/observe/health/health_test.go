@@ -56,8 +56,8 @@ func TestProblems(t *testing.T) {
 			want: "critical little_space Log directory /d of node 1 is full", means: "Records are refused"},
 		{name: "certificates", facts: Facts{Node: 1, State: "running", Certificates: []Certificate{
 			{Listener: "A", Left: 31 * 24 * time.Hour}, {Listener: "B", Left: 29*24*time.Hour + time.Minute}, {Listener: "C", Left: 90 * time.Minute}, {Listener: "D", Left: -time.Second}}},
-			want: "critical cert_expiry In 90 minutes the certificate of listener C of node 1 expires\ncritical cert_expiry The certificate of listener D of node 1 has expired\n" +
-				"warning cert_expiry In 29 days the certificate of listener B of node 1 expires", means: "Replace its file"},
+			want: "critical cert_expiry In 90 minutes the certificate of listener C of node 1 will expire\ncritical cert_expiry The certificate of listener D of node 1 has expired\n" +
+				"warning cert_expiry In 29 days the certificate of listener B of node 1 will expire", means: "Replace its file"},
 		{name: "a new certificate is broken", facts: Facts{Node: 1, State: "running", Certificates: []Certificate{{Listener: "A", Left: 1000 * time.Hour, Failure: errors.New("it has no private key")}}},
 			want: "warning cert_expiry The new certificate of listener A of node 1 cannot be used", means: "It has no private key. The old one stays in force."},
 		{name: "the object store is away", facts: Facts{Node: 1, State: "running", Remote: errors.New("connection refused"), Waiting: 3 << 30,
