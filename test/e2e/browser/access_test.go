@@ -34,18 +34,18 @@ func TestBrowserAccess(t *testing.T) {
 	url := b.ConsoleURL()
 	ctx := browse(t, withPassword+"/icon.svg") // the browser keeps the password
 
-	do(t, ctx, chromedp.EmulateViewport(1280, 900), chromedp.Navigate(url+"/access"), waitFor("Nobody may do more than stands here"),
+	do(t, ctx, chromedp.EmulateViewport(1280, 900), chromedp.Navigate(url+"/access"), waitFor("Authorization is on"),
 		tabTo("Create a user"), enter, waitForIn("#change", "Name"), chromedp.KeyEvent("alice"), enter, waitFor("Creates the user alice"), tabTo("Create it"), enter, waitFor("The password is"))
 	inspect(t, ctx, "access-password")
 	do(t, ctx, chromedp.EmulateViewport(1280, 900), tabTo("Close"), enter, waitForIn("main table", "alice"))
 	if left, err := chromedp.Run(ctx, chromedp.Evaluate[int](`document.getElementById('change').childNodes.length`)); err != nil || left > 0 {
 		t.Errorf("the password is still in the page: %v", err)
 	}
-	do(t, ctx, tabTo("Allow or deny"), enter, waitForIn("#change", "Of the name"), chromedp.KeyEvent("alice"), tabTo("Of the name"), chromedp.KeyEvent("orders"), enter,
+	do(t, ctx, tabTo("Add an ACL"), enter, waitForIn("#change", "Resource name"), chromedp.KeyEvent("alice"), tabTo("Resource name"), chromedp.KeyEvent("orders"), enter,
 		waitFor("From then on alice may read topic orders."))
 	inspect(t, ctx, "access-allow")
-	do(t, ctx, chromedp.EmulateViewport(1280, 900), tabTo("Do it"), enter, waitForIn("main table", "may read topic orders"),
-		tabTo("Limit a user"), enter, waitForIn("#change", "At most"), chromedp.KeyEvent("alice"), tabTo("At most"), chromedp.KeyEvent("10M"), enter, waitFor("at most 10M bytes a second"), tabTo("Do it"), enter, waitForIn("main table", "writes 9.5 MiB/s"))
+	do(t, ctx, chromedp.EmulateViewport(1280, 900), tabTo("Add it"), enter, waitForIn("main table", "may read topic orders"),
+		tabTo("Set a quota"), enter, waitForIn("#change", "Limit"), chromedp.KeyEvent("alice"), tabTo("Limit"), chromedp.KeyEvent("10M"), enter, waitFor("at most 10M bytes a second"), tabTo("Set it"), enter, waitForIn("main table", "writes 9.5 MiB/s"))
 	look(t, ctx, url+"/access", "may read and describe topic orders", "access")
 
 	// Who may read the topic orders?
@@ -54,13 +54,13 @@ func TestBrowserAccess(t *testing.T) {
 		t.Errorf("what applies to orders: %s, %v", text, err)
 	}
 	picture(t, ctx, "access-orders")
-	do(t, ctx, tabTo("Take back: alice may read topic orders"), enter, waitFor("Takes back that alice may read topic orders."), tabTo("Take it back"), enter, waitFor("4 users"),
-		tabTo("Filter resources"), chromedp.KeyEvent(strings.Repeat(kb.Backspace, len("orders"))), tabTo("Delete alice"), enter, waitFor("cannot log in any more"),
+	do(t, ctx, tabTo("Delete ACL: alice may read topic orders"), enter, waitFor("Deletes the ACLs by which alice may read topic orders."), tabTo("Delete it"), enter, waitFor("4 users"),
+		tabTo("Filter resources"), chromedp.KeyEvent(strings.Repeat(kb.Backspace, len("orders"))), tabTo("Delete alice"), enter, waitFor("no longer authenticate"),
 		tabTo("To delete it, type alice"), chromedp.KeyEvent("alice"), enter, waitFor("Deleted alice."))
 }
 
 // TestBrowserAccessOpen looks at the page of a cluster that asks nobody who they are.
 func TestBrowserAccessOpen(t *testing.T) {
 	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0"})
-	look(t, browse(t, b.ConsoleURL()), b.ConsoleURL()+"/access", "Everybody who reaches the brokers", "access-open")
+	look(t, browse(t, b.ConsoleURL()), b.ConsoleURL()+"/access", "Authorization is off", "access-open")
 }

@@ -70,9 +70,9 @@ func inspect(t *testing.T, ctx context.Context, name string) {
 // lookAtForms opens each form with its preview, and inspects it.
 func lookAtForms(t *testing.T, ctx context.Context, url string) {
 	for form, page := range map[string]struct{ path, typed, shows string }{
-		"createTopic": {"/topics", "new", "Creates new"}, "addPartitions": {"/topics/shop.orders", "", "Gives shop.orders"}, "deleteTopic": {"/topics/shop.orders", "", "for good"},
+		"createTopic": {"/topics", "new", "Creates new"}, "addPartitions": {"/topics/shop.orders", "", "Gives shop.orders"}, "deleteTopic": {"/topics/shop.orders", "", "Permanently deletes"},
 		"alter": {"/settings", "log.retention.ms\t1d", "Sets log.retention.ms of all brokers"}, "produce": {"/topics/shop.orders/records", "", "Writes a record"},
-		"seek": {"/groups/billing", "", "The group is there already"}, "deleteGroup": {"/groups/billing", "", "for good"}, "pause": {"/brokers", "", "Leaves all partitions"},
+		"seek": {"/groups/billing", "", "The offsets do not change"}, "deleteGroup": {"/groups/billing", "", "Permanently deletes"}, "pause": {"/brokers", "", "Pauses automatic balancing"},
 	} {
 		do(t, ctx, chromedp.Navigate(url+page.path), chromedp.Click(chromedp.CSS(fmt.Sprintf("[data-change=%s]", form))), waitFor("Close"), chromedp.KeyEvent(page.typed))
 		do(t, ctx, chromedp.Evaluate[chromedp.Void](`document.querySelector('#change [data-part=fields]')?.requestSubmit()`), waitForIn("#change", page.shows))
@@ -86,18 +86,18 @@ func changeByKeyboard(t *testing.T, ctx context.Context, url string) {
 	find := func(name string) {
 		do(t, ctx, chromedp.KeyEvent("/"), chromedp.WaitVisible(chromedp.CSS("#find input")), chromedp.KeyEvent(kb.Backspace), chromedp.KeyEvent(name), waitForIn("#find", name), enter)
 	}
-	do(t, ctx, chromedp.EmulateViewport(1280, 900), chromedp.Navigate(url+"/topics"), waitFor("Create a topic"), tabTo("Create a topic"), enter, waitFor("Replicas of each"),
-		chromedp.KeyEvent("by.keyboard"), tabTo("Partitions"), chromedp.KeyEvent("3"), tabTo("Replicas of each"), chromedp.KeyEvent("3"), enter, waitFor("Creates by.keyboard with 3 partitions, each on 3 brokers."), tabTo("Create it"), enter,
+	do(t, ctx, chromedp.EmulateViewport(1280, 900), chromedp.Navigate(url+"/topics"), waitFor("Create a topic"), tabTo("Create a topic"), enter, waitFor("Replication factor"),
+		chromedp.KeyEvent("by.keyboard"), tabTo("Partitions"), chromedp.KeyEvent("3"), tabTo("Replication factor"), chromedp.KeyEvent("3"), enter, waitFor("Creates by.keyboard with 3 partitions, each on 3 brokers."), tabTo("Create it"), enter,
 		waitForIn("h1", "by.keyboard"), waitFor("Every replica is in sync."))
 	do(t, ctx, tabTo("Alter a setting"), enter, waitForIn("#change", "Value"), chromedp.KeyEvent("retention.ms"), tabTo("Value"), chromedp.KeyEvent("1h"), enter,
 		waitFor("Sets retention.ms of topic by.keyboard to 1 hour"), tabTo("Alter it"), enter, waitFor("Set retention.ms"), waitForIn("table.settings", "retention.ms"))
 	find("billing")
-	do(t, ctx, waitForIn("h1", "billing"), tabTo("Move to other records"), enter, waitForIn("#change", "an offset"), tabTo("To"), chromedp.KeyEvent(kb.ArrowDown), tabTo("Preview"), enter,
-		waitFor("The group skips 1000 records."), tabTo("Move it"), enter, waitFor("Moved group billing"), waitFor("It has read everything."))
+	do(t, ctx, waitForIn("h1", "billing"), tabTo("Reset offsets"), enter, waitForIn("#change", "an offset"), tabTo("To"), chromedp.KeyEvent(kb.ArrowDown), tabTo("Preview"), enter,
+		waitFor("The group skips 1000 records."), tabTo("Reset them"), enter, waitFor("Reset the offsets of group billing"), waitFor("The group has no lag."))
 	find("by.keyboard")
 	do(t, ctx, waitForIn("h1", "by.keyboard"), tabTo("Delete"), enter, waitFor("Deletes by.keyboard with 0 records in 3 partitions, for good."),
 		tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboar"), enter, waitFor("nothing was deleted"))
-	do(t, ctx, chromedp.KeyEvent(kb.Escape), tabTo("Delete"), enter, waitFor("for good"), tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboard"), enter, waitFor("Deleted by.keyboard."), waitForIn("h1", "Topics"), waitForIn("main table", "web.clicks"))
+	do(t, ctx, chromedp.KeyEvent(kb.Escape), tabTo("Delete"), enter, waitFor("Permanently deletes"), tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboard"), enter, waitFor("Deleted by.keyboard."), waitForIn("h1", "Topics"), waitForIn("main table", "web.clicks"))
 	if left, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`Boolean(document.querySelector('main a[href="/topics/by.keyboard"]'))`)); err != nil || left {
 		t.Errorf("the topic is still listed: %v", err)
 	}
