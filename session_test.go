@@ -230,7 +230,7 @@ func (s *session) interrupt() string {
 		s.t.Fatalf("the broker did not end well: %v, %v, %v\n%s", err, readErr, waitErr, &s.notes)
 	}
 	s.broker = nil
-	const stopping = "stopping; once more to stop at once" // on a terminal it stands alone
+	const stopping = "stopping; press Ctrl-C again to stop immediately" // on a terminal it stands alone
 	for line := range strings.Lines(s.notes.String()) {
 		switch {
 		case strings.Contains(line, stopping):

@@ -18,12 +18,12 @@ import (
 // An ACL allows or denies one operation. The words are Kafka's.
 type ACL struct {
 	Permission string `json:"permission" doc:"ALLOW or DENY; DENY wins"`
-	Principal  string `json:"principal" doc:"such as User:alice; User:* is everybody"`
+	Principal  string `json:"principal" doc:"such as User:alice; User:* means all users"`
 	Operation  string `json:"operation" doc:"such as READ; ALL is every operation"`
 	Type       string `json:"resource_type" doc:"TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID, DELEGATION_TOKEN or USER"`
-	Resource   string `json:"resource" doc:"a name or, if the pattern is PREFIXED, how names begin; * is all"`
+	Resource   string `json:"resource" doc:"a name or, if the pattern is PREFIXED, a prefix; * means all"`
 	Pattern    string `json:"pattern_type" doc:"LITERAL or PREFIXED"`
-	Host       string `json:"host" doc:"an address, or a range such as 10.0.0.0/8; * is everywhere"`
+	Host       string `json:"host" doc:"an address, or a range such as 10.0.0.0/8; * means all hosts"`
 }
 
 // String says what the ACL does, as in "allow User:alice READ on topic orders".
@@ -68,7 +68,7 @@ func CheckPrincipal(principal string) error {
 	case strings.TrimSpace(name) == "":
 		return fmt.Errorf("principal %q has no name; * stands for all users", principal)
 	case strings.EqualFold(strings.TrimSpace(kind), auth.UserType) && principal != meant:
-		return fmt.Errorf("principal %q matches no user, since case and blanks count; write %q", principal, meant)
+		return fmt.Errorf("principal %q matches no user, because case and spaces are significant; write %q", principal, meant)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (c *Cluster) ACLs(ctx context.Context, f ACLFilter) ([]ACL, error) {
 // aclHint returns the next step if err says that there are no ACLs in this cluster, else "".
 func aclHint(err error) string {
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return "everybody may do everything here: authorizer.class.name is not set on the nodes"
+		return "authorization is disabled, so every client has full access: authorizer.class.name is not set on the nodes"
 	}
 	return ""
 }

@@ -18,8 +18,8 @@ import (
 type Change struct {
 	Resource string  `json:"resource" doc:"topic hello, broker 1, cluster, group g or client-metrics m"`
 	Key      string  `json:"key"`
-	Old      *string `json:"old" doc:"what was in effect; null if nothing or a secret"`
-	New      *string `json:"new" doc:"null: the setting is taken away and the default holds; **** for a secret"`
+	Old      *string `json:"old" doc:"the previous value; null if there was none, or it is a secret"`
+	New      *string `json:"new" doc:"null if the setting is removed and the default applies; **** for a secret"`
 	DryRun   bool    `json:"dry_run,omitempty"`
 }
 
@@ -91,7 +91,7 @@ func (r Resource) withoutEffect(values map[string]string) (notes []string) {
 			if near != "" {
 				near = "; " + near
 			}
-			notes = append(notes, fmt.Sprintf("%s has no effect: it is no key of brokers%s", name, near))
+			notes = append(notes, fmt.Sprintf("%s has no effect: it is not a broker configuration key%s", name, near))
 		}
 	}
 	return notes

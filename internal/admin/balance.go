@@ -13,9 +13,9 @@ import (
 
 // A BalanceStatus says how evenly the brokers are loaded, and what happens because of that.
 type BalanceStatus struct {
-	State     string       `json:"state" doc:"even; moving: partitions are on their way; waiting: something speaks against a move now; paused"`
+	State     string       `json:"state" doc:"even; moving: reassignments are in progress; waiting: a move is blocked for now; paused"`
 	Why       string       `json:"why"`
-	Wanted    int32        `json:"wanted" doc:"brokers that the load wants; 0 if that is not known"`
+	Wanted    int32        `json:"wanted" doc:"number of brokers that the load requires; 0 if unknown"`
 	WantedWhy string       `json:"wanted_why"`
 	Brokers   []BrokerLoad `json:"brokers"`
 	Moving    []Move       `json:"moving"`
@@ -24,9 +24,9 @@ type BalanceStatus struct {
 // A BrokerLoad is what a broker bears. The shares are parts of what it should bear.
 type BrokerLoad struct {
 	ID        int32   `json:"id"`
-	In        float64 `json:"in" doc:"bytes a second that clients and leaders send it"`
-	InShare   float64 `json:"in_share" doc:"1 is just its share, 0 that there is too little of it in the cluster to matter"`
-	Out       float64 `json:"out" doc:"bytes a second that it sends to clients and followers"`
+	In        float64 `json:"in" doc:"bytes per second that the broker receives from clients and leaders"`
+	InShare   float64 `json:"in_share" doc:"load relative to the broker's fair share, which is 1; 0 if the cluster's load is negligible"`
+	Out       float64 `json:"out" doc:"bytes per second that the broker sends to clients and followers"`
 	OutShare  float64 `json:"out_share"`
 	CPU       float64 `json:"cpu" doc:"cores that it uses"`
 	Cores     float64 `json:"cores" doc:"that it may use"`
@@ -34,17 +34,17 @@ type BrokerLoad struct {
 	DiskUsed  int64   `json:"disk_used"`
 	DiskSize  int64   `json:"disk_size"`
 	DiskShare float64 `json:"disk_share"`
-	P99       float64 `json:"produce_p99_ms" doc:"milliseconds that one Produce request in a hundred exceeds; 0 if there was none lately"`
+	P99       float64 `json:"produce_p99_ms" doc:"p99 latency of Produce requests, in milliseconds; 0 if there were no recent requests"`
 }
 
 // A Move is a partition that gets another replica or leader, so that the load is even.
 type Move struct {
 	Topic     string     `json:"topic"`
 	Partition int32      `json:"partition"`
-	From      int32      `json:"from" doc:"the broker that gives"`
-	To        int32      `json:"to" doc:"the broker that takes"`
-	Leads     bool       `json:"leads" doc:"the broker that takes leads the partition then"`
-	Replicas  []int32    `json:"replicas" doc:"as they are to be, the preferred leader first"`
+	From      int32      `json:"from" doc:"the source broker"`
+	To        int32      `json:"to" doc:"the target broker"`
+	Leads     bool       `json:"leads" doc:"the target broker becomes the leader"`
+	Replicas  []int32    `json:"replicas" doc:"the target replicas, the preferred leader first"`
 	Bytes     int64      `json:"bytes" doc:"that are copied; 0 if only the leader changes"`
 	Why       string     `json:"why"`
 	Began     *time.Time `json:"began,omitempty"`
@@ -108,10 +108,10 @@ func (c *Cluster) balance(ctx context.Context, plan bool) (*protocol.DescribeBal
 		err = kerr.ErrorForCode(answer.(*protocol.DescribeBalanceResponse).ErrorCode)
 	}
 	if errors.Is(err, kerr.UnsupportedVersion) {
-		return nil, Failed("ask how the cluster is balanced", err, "", "only ottla's controllers balance a cluster, and this one has Apache Kafka's")
+		return nil, Failed("get the balance status", err, "", "automatic rebalancing needs ottla's controllers, and this cluster has Apache Kafka's")
 	}
 	if err != nil {
-		return nil, Failed("ask how the cluster is balanced", err, "", "")
+		return nil, Failed("get the balance status", err, "", "")
 	}
 	return answer.(*protocol.DescribeBalanceResponse), nil
 }

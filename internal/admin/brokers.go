@@ -14,12 +14,12 @@ type Broker struct {
 	Host       string   `json:"host"`
 	Port       int32    `json:"port"`
 	Rack       string   `json:"rack" doc:"empty if none"`
-	State      string   `json:"state" doc:"up; fenced: the controller keeps it out of service; silent: it does not answer"`
+	State      string   `json:"state" doc:"up; fenced: the controller keeps it out of service; silent: it does not respond"`
 	Controller bool     `json:"controller" doc:"it is the active controller"`
 	Leaders    int      `json:"leaders" doc:"partitions that it leads"`
 	Replicas   int      `json:"replicas"`
-	OutOfSync  int      `json:"out_of_sync" doc:"replicas of it that are not in sync"`
-	Lag        int64    `json:"lag" doc:"most records that a replica of it lacks; -1 if unknown"`
+	OutOfSync  int      `json:"out_of_sync" doc:"its replicas that are out of sync"`
+	Lag        int64    `json:"lag" doc:"largest lag of its replicas, in records; -1 if unknown"`
 	Bytes      int64    `json:"bytes" doc:"size of its logs; -1 if unknown"`
 	FreeBytes  int64    `json:"free_bytes" doc:"space left in its log directories; -1 if unknown"`
 	Dirs       []LogDir `json:"log_dirs"`
@@ -31,7 +31,7 @@ type Broker struct {
 // A LogDir is a log directory of a broker.
 type LogDir struct {
 	Path       string `json:"path"`
-	Error      string `json:"error,omitempty" doc:"Kafka's name of what is wrong with it"`
+	Error      string `json:"error,omitempty" doc:"Kafka's error name"`
 	Partitions int    `json:"partitions"`
 	Bytes      int64  `json:"bytes"`
 	TotalBytes int64  `json:"total_bytes" doc:"-1 if unknown"`
@@ -44,7 +44,7 @@ type LogDir struct {
 func (c *Cluster) Brokers(ctx context.Context) ([]Broker, error) {
 	m, err := c.admin.Metadata(ctx)
 	if err != nil {
-		return nil, Failed("ask for metadata", err, "", "")
+		return nil, Failed("fetch metadata", err, "", "")
 	}
 	said := c.leaders(ctx, m.Brokers.NodeIDs())
 	dirs, _ := c.admin.DescribeAllLogDirs(ctx, nil) // sizes are an extra

@@ -20,11 +20,11 @@ type TopicCreated struct {
 	ID         string            `json:"id,omitempty"`
 	Partitions int32             `json:"partitions"`
 	Replicas   int16             `json:"replicas"`
-	Configs    map[string]string `json:"configs,omitempty" doc:"all that is in effect"`
-	Existed    bool              `json:"existed" doc:"it was there before, and --if-not-exists was given"`
+	Configs    map[string]string `json:"configs,omitempty" doc:"the effective configuration"`
+	Existed    bool              `json:"existed" doc:"it already existed, and --if-not-exists was given"`
 	DryRun     bool              `json:"dry_run,omitempty"`
 
-	Differences []Difference `json:"differences,omitempty" doc:"in which a topic that existed is not as requested"`
+	Differences []Difference `json:"differences,omitempty" doc:"how an existing topic differs from the request"`
 	NotCompared string       `json:"not_compared,omitempty" doc:"why a topic that existed was not compared with all of the request"`
 }
 
@@ -96,9 +96,9 @@ func CreateFailed(topic string, err error, message *string) error {
 	case errors.Is(err, kerr.InvalidReplicationFactor):
 		hint = "ottla broker list shows how many brokers there are"
 	case errors.Is(err, kerr.InvalidTopicException) && strings.Contains(text, "collides"):
-		hint = "'.' and '_' count as the same"
+		hint = "'.' and '_' collide in topic names"
 	case errors.Is(err, kerr.InvalidTopicException):
-		hint = "letters, digits, '.', '_' and '-', at most 249"
+		hint = "a topic name has at most 249 letters, digits, '.', '_' and '-'"
 	}
 	return Failed("create topic "+topic, err, text, hint)
 }
@@ -113,7 +113,7 @@ type PartitionsAdded struct {
 
 // AddPartitions gives a topic as many partitions as p says, or has the broker check that.
 func (c *Cluster) AddPartitions(ctx context.Context, p PartitionsAdded) error {
-	what := fmt.Sprintf("give topic %s %d partitions", p.Topic, p.After)
+	what := fmt.Sprintf("increase topic %s to %d partitions", p.Topic, p.After)
 	update := c.admin.UpdatePartitions
 	if p.DryRun {
 		update = c.admin.ValidateUpdatePartitions
@@ -129,7 +129,7 @@ func (c *Cluster) AddPartitions(ctx context.Context, p PartitionsAdded) error {
 // A Deleted is a topic or group that was deleted.
 type Deleted struct {
 	Name    string `json:"name"`
-	Missing bool   `json:"missing" doc:"it was not there, and --if-exists was given"`
+	Missing bool   `json:"missing" doc:"it did not exist, and --if-exists was given"`
 }
 
 // DeleteTopics deletes topics with all their records. It returns an error for each that it was

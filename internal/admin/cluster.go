@@ -17,14 +17,14 @@ type ClusterStatus struct {
 	Partitions      int    `json:"partitions"`
 	Offline         int    `json:"offline_partitions"`
 	UnderReplicated int    `json:"under_replicated_partitions"`
-	NotPreferred    int    `json:"not_preferred_leaders" doc:"partitions that another than their first replica leads"`
+	NotPreferred    int    `json:"not_preferred_leaders" doc:"partitions whose leader is not the preferred replica"`
 }
 
 // Status counts what there is in the cluster.
 func (c *Cluster) Status(ctx context.Context) (ClusterStatus, error) {
 	m, err := c.admin.Metadata(ctx)
 	if err != nil {
-		return ClusterStatus{}, Failed("ask for metadata", err, "", "")
+		return ClusterStatus{}, Failed("fetch metadata", err, "", "")
 	}
 	c.leaders(ctx, m.Brokers.NodeIDs()).correctMetadata(m.Topics.Sorted()...)
 	controller, err := c.activeController(ctx)

@@ -14,10 +14,10 @@ import (
 // Cause returns the message of an error without the address and operation that package net adds.
 func Cause(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return "no answer in time"
+		return "timed out"
 	}
 	if errors.As(err, new(*kgo.ErrFirstReadEOF)) {
-		return "it closes the connection at once: is that a controller's port, or one that wants TLS or SASL?"
+		return "the server closed the connection immediately: the port may be a controller's, or require TLS or SASL"
 	}
 	var op *net.OpError
 	if errors.As(err, &op) {
@@ -57,9 +57,9 @@ func Failed(what string, err error, message, hint string) error {
 	switch {
 	case hint != "":
 	case errors.Is(err, kerr.NotController):
-		hint = "a majority of the controllers must run; see: ottla cluster health"
+		hint = "a majority of the controllers must be running; see: ottla cluster health"
 	case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, kerr.InvalidReplicationFactor) && message == "": // of a topic that is made, a broker says more
-		hint = "it needs as many brokers as offsets.topic.replication.factor says, for transactions transaction.state.log.replication.factor; see: ottla broker list"
+		hint = "the coordinator needs at least offsets.topic.replication.factor brokers, or transaction.state.log.replication.factor for transactions; see: ottla broker list"
 	case errors.Is(err, kerr.RequestTimedOut), errors.Is(err, context.DeadlineExceeded):
 		hint = "see: ottla cluster health"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed),

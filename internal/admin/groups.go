@@ -18,7 +18,7 @@ type Group struct {
 	Type         string `json:"type" doc:"classic, consumer, share or streams; empty if the broker is too old to tell"`
 	State        string `json:"state" doc:"in Kafka's words, such as Stable or Empty"`
 	ProtocolType string `json:"protocol_type" doc:"consumer, connect or whatever the members call it; empty if no member ever joined"`
-	Coordinator  int32  `json:"coordinator" doc:"the broker that looks after it"`
+	Coordinator  int32  `json:"coordinator" doc:"broker id of the group coordinator"`
 }
 
 // Groups asks every broker for the groups that it coordinates. It returns those of the brokers
@@ -42,9 +42,9 @@ type GroupDetail struct {
 	Type         string           `json:"type" doc:"classic, consumer, share or streams; empty if the broker is too old to tell"`
 	State        string           `json:"state" doc:"in Kafka's words, such as Stable or Empty"`
 	ProtocolType string           `json:"protocol_type" doc:"consumer, connect or whatever the members call it; empty if no member ever joined"`
-	Assignor     string           `json:"assignor" doc:"how partitions are shared out; empty if nobody is there"`
+	Assignor     string           `json:"assignor" doc:"the partition assignor; empty if the group has no members"`
 	Epoch        int32            `json:"epoch" doc:"-1 for a classic group"`
-	Coordinator  int32            `json:"coordinator" doc:"the broker that looks after it"`
+	Coordinator  int32            `json:"coordinator" doc:"broker id of the group coordinator"`
 	Lag          int64            `json:"lag" doc:"records behind, over all partitions whose lag is known; -1 if there is none"`
 	LagSeconds   *float64         `json:"lag_seconds" doc:"age of the oldest unread record of all partitions; 0 if all is read, null if unknown"`
 	LagEstimated bool             `json:"lag_estimated" doc:"lag_seconds comes from the records' timestamps, not from when they were appended"`
@@ -76,7 +76,7 @@ type GroupPartition struct {
 	Lag          int64    `json:"lag" doc:"records behind: all that the partition holds if none was committed; -1 if unknown"`
 	LagSeconds   *float64 `json:"lag_seconds" doc:"age of the oldest unread record; 0 if all is read, null if unknown"`
 	LagEstimated bool     `json:"lag_estimated" doc:"lag_seconds comes from the record's timestamp, not from when it was appended"`
-	MemberID     string   `json:"member_id,omitempty" doc:"who reads it"`
+	MemberID     string   `json:"member_id,omitempty" doc:"the member that the partition is assigned to"`
 	ClientID     string   `json:"client_id,omitempty"`
 	Host         string   `json:"host,omitempty"`
 	Metadata     string   `json:"metadata,omitempty" doc:"what was committed along with the offset"`

@@ -19,7 +19,7 @@ import (
 // A ClusterHealth says whether a cluster is healthy, and what is wrong.
 type ClusterHealth struct {
 	Healthy  bool             `json:"healthy" doc:"nothing critical is wrong"`
-	Headline string           `json:"headline" doc:"how the cluster is, in a sentence or two"`
+	Headline string           `json:"headline" doc:"summary of the cluster's health, in a sentence or two"`
 	Problems []health.Problem `json:"problems" doc:"worst first"`
 }
 
@@ -28,7 +28,7 @@ type ClusterHealth struct {
 func (c *Cluster) Health(ctx context.Context) (ClusterHealth, error) {
 	m, err := c.admin.Metadata(ctx)
 	if err != nil {
-		return ClusterHealth{}, Failed("ask for metadata", err, "", "")
+		return ClusterHealth{}, Failed("fetch metadata", err, "", "")
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
@@ -43,7 +43,7 @@ func (c *Cluster) Health(ctx context.Context) (ClusterHealth, error) {
 	}
 	for _, a := range answers {
 		if errors.Is(a.err, kerr.ClusterAuthorizationFailed) { // that says nothing about the broker
-			return ClusterHealth{}, Failed("ask how the cluster is", a.err, "", "")
+			return ClusterHealth{}, Failed("check the cluster's health", a.err, "", "")
 		}
 	}
 	h := judge(m, answers)

@@ -74,7 +74,7 @@ func (c *Cluster) Quorum(ctx context.Context) (QuorumStatus, error) {
 
 func quorumStatus(resp *kmsg.DescribeQuorumResponse) (QuorumStatus, error) {
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return QuorumStatus{}, errors.New("describe the quorum: the answer names no metadata log")
+		return QuorumStatus{}, errors.New("describe the quorum: the response has no metadata partition")
 	}
 	p := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
@@ -167,9 +167,9 @@ func (s *QuorumStatus) Follower(id int32) (directory uuid.UUID, err error) {
 	}
 	if directory.IsZero() {
 		if slices.ContainsFunc(s.Replicas, func(r QuorumReplica) bool { return r.ID == id && r.Role != "observer" }) {
-			return directory, errors.New("it votes already")
+			return directory, errors.New("it is already a voter")
 		}
-		return directory, errors.New("no such node follows the metadata log")
+		return directory, errors.New("no such node is an observer of the quorum")
 	}
 	return directory, nil
 }

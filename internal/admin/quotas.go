@@ -12,9 +12,9 @@ import (
 
 // A Quota is one limit of one entity.
 type Quota struct {
-	User     string  `json:"user,omitempty" doc:"* for all that have no limit of their own"`
-	ClientID string  `json:"client_id,omitempty" doc:"likewise"`
-	Address  string  `json:"ip,omitempty" doc:"likewise"`
+	User     string  `json:"user,omitempty" doc:"* is the default for all users"`
+	ClientID string  `json:"client_id,omitempty" doc:"* is the default for all"`
+	Address  string  `json:"ip,omitempty" doc:"* is the default for all"`
 	Key      string  `json:"key" doc:"producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate or connection_creation_rate"`
 	Value    float64 `json:"value"`
 }
@@ -72,7 +72,7 @@ func (c *Cluster) AlterQuotas(ctx context.Context, whose Quota, ops []kadm.Alter
 	}
 	for _, r := range answers {
 		if r.Err != nil {
-			return Failed("change the quota", r.Err, r.ErrMessage, "ottla quota set --help names the limits")
+			return Failed("change the quota", r.Err, r.ErrMessage, "ottla quota set --help lists the quota keys")
 		}
 	}
 	return nil

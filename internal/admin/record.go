@@ -26,8 +26,8 @@ type Record struct {
 	Headers     []RecordHeader `json:"headers,omitempty"`
 	LeaderEpoch int32          `json:"leader_epoch,omitempty" doc:"not read by produce"`
 
-	KeySchema   *serde.Schema `json:"key_schema,omitempty" doc:"by which the key became text; not read by produce"`
-	ValueSchema *serde.Schema `json:"value_schema,omitempty" doc:"by which the value became text; not read by produce"`
+	KeySchema   *serde.Schema `json:"key_schema,omitempty" doc:"schema used to decode the key; not read by produce"`
+	ValueSchema *serde.Schema `json:"value_schema,omitempty" doc:"schema used to decode the value; not read by produce"`
 }
 
 // A RecordHeader is a header of a Record; names may repeat.

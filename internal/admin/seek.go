@@ -70,7 +70,7 @@ func (c *Cluster) PlanSeek(ctx context.Context, group string, set kadm.TopicsSet
 		return nil, err
 	}
 	if goal.MustExist && listed.Group == "" && len(committed) == 0 {
-		return nil, Failed("group "+group, kerr.GroupIDNotFound, "", "ottla group list shows what there is")
+		return nil, Failed("group "+group, kerr.GroupIDNotFound, "", "see: ottla group list")
 	}
 	if set == nil {
 		set = committed.Partitions()
@@ -164,7 +164,7 @@ func (s *Seek) aim(l Landmarks, goal SeekGoal) error {
 	rule := goal.Rule
 	switch {
 	case goal.From == SeekShift && s.Before < 0:
-		return fmt.Errorf("%s: nothing is committed to shift from (say --to-earliest or --to-offset)", what)
+		return fmt.Errorf("%s: there is no committed offset to shift (use --to-earliest or --to-offset)", what)
 	case goal.From == SeekShift: // kept within the partition, so that a huge number does not overflow
 		rule.N = s.Before + min(max(rule.N, s.Start-s.Before), s.End-s.Before)
 	case goal.From == SeekCurrent && s.Before < 0:
@@ -217,7 +217,7 @@ func WholeTopics(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) erro
 			err = details[topic].Err
 		}
 		if err != nil {
-			hint := "ottla topic list shows what there is"
+			hint := "see: ottla topic list"
 			if m := partitionName.FindStringSubmatch(topic); m != nil {
 				hint = "did you mean " + m[1] + ":" + m[2] + "?"
 			}

@@ -45,7 +45,7 @@ func (c *Cluster) requestorFor(ctx context.Context, r Resource) (kmsg.Requestor,
 	if err == nil && !slices.Contains(brokers.NodeIDs(), int32(id)) {
 		err = kerr.ResourceNotFound
 	}
-	return c.client.Broker(id), Failed(r.String(), err, "", "ottla broker list shows which run")
+	return c.client.Broker(id), Failed(r.String(), err, "", "ottla broker list shows which brokers are running")
 }
 
 // A Setting is one key of a resource, as the broker describes it.
@@ -56,7 +56,7 @@ type Setting struct {
 	Source    string   `json:"source" doc:"topic, group, client-metrics, broker, cluster, file or default"`
 	ReadOnly  bool     `json:"read_only"`
 	Sensitive bool     `json:"sensitive"`
-	Synonyms  []string `json:"synonyms" doc:"where else it is set, strongest first: source key=value"`
+	Synonyms  []string `json:"synonyms" doc:"where else it is set, in order of precedence: source key=value"`
 	Doc       string   `json:"doc,omitempty"`
 }
 
@@ -116,7 +116,7 @@ func setting(r Resource, c kmsg.DescribeConfigsResponseResourceConfig) Setting {
 // hint returns what helps after an error about the resource; empty if nothing is known.
 func (r Resource) hint(err error) string {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return "ottla topic list shows what there is"
+		return "see: ottla topic list"
 	}
 	return ""
 }

@@ -13,9 +13,9 @@ import (
 // is partition 0 of subtopology 1.
 type Tasks struct {
 	Process string   `json:"process" doc:"id of the instance of the application; the member is one of its threads"`
-	Active  []string `json:"active" doc:"whose records it processes"`
-	Standby []string `json:"standby" doc:"of whose state it keeps a copy"`
-	Warmup  []string `json:"warmup" doc:"that it takes over once it has their state"`
+	Active  []string `json:"active" doc:"active tasks"`
+	Standby []string `json:"standby" doc:"standby tasks"`
+	Warmup  []string `json:"warmup" doc:"warm-up tasks, which it takes over once it has their state"`
 }
 
 // describeStreams fills in the members of a streams group, and the topics that it waits for.

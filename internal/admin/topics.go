@@ -18,12 +18,12 @@ type Topic struct {
 	Internal        bool    `json:"internal"`
 	Partitions      int     `json:"partitions"`
 	Replicas        int     `json:"replicas" doc:"of its first partition"`
-	UnderReplicated int     `json:"under_replicated" doc:"partitions with fewer replicas in sync than replicas"`
-	Offline         int     `json:"offline" doc:"partitions without a leader that answers"`
+	UnderReplicated int     `json:"under_replicated" doc:"partitions with fewer in-sync replicas than replicas"`
+	Offline         int     `json:"offline" doc:"partitions without a responsive leader"`
 	Bytes           int64   `json:"bytes" doc:"of its replicas on the brokers' disks; -1 if unknown"`
 	RemoteBytes     int64   `json:"remote_bytes" doc:"of its records in the object store"`
-	In              float64 `json:"in" doc:"bytes a second that clients write, as the leaders measured last"`
-	Out             float64 `json:"out" doc:"bytes a second that clients read"`
+	In              float64 `json:"in" doc:"bytes produced per second, as last measured by the leaders"`
+	Out             float64 `json:"out" doc:"bytes consumed per second"`
 }
 
 // inNumbers counts what the metadata has of a topic.
@@ -49,8 +49,8 @@ type TopicDetail struct {
 	ID            string            `json:"id"`
 	Internal      bool              `json:"internal"`
 	Partitions    []Partition       `json:"partitions"`
-	Configs       map[string]string `json:"configs" doc:"what the topic sets for itself"`
-	ConfigsDenied bool              `json:"configs_denied,omitempty" doc:"configs is empty because the user lacks the right DESCRIBE_CONFIGS"`
+	Configs       map[string]string `json:"configs" doc:"the topic's configuration overrides"`
+	ConfigsDenied bool              `json:"configs_denied,omitempty" doc:"configs is empty because the user lacks the DESCRIBE_CONFIGS permission"`
 }
 
 // A Partition is a partition as `topic describe` and `partition list` print it.
@@ -58,17 +58,17 @@ type Partition struct {
 	Topic       string  `json:"topic"`
 	Partition   int32   `json:"partition"`
 	Leader      int32   `json:"leader" doc:"-1 if there is none"`
-	Silent      bool    `json:"leader_silent" doc:"the leader does not answer"`
+	Silent      bool    `json:"leader_silent" doc:"the leader does not respond"`
 	LeaderEpoch int32   `json:"leader_epoch"`
 	Replicas    []int32 `json:"replicas"`
 	ISR         []int32 `json:"isr"`
 	Offline     []int32 `json:"offline_replicas"`
 	MinISR      int     `json:"min_isr" doc:"min.insync.replicas; 0 if unknown, or if all replicas are in sync"`
-	Lag         int64   `json:"lag" doc:"records that the replica furthest behind lacks; -1 if unknown"`
+	Lag         int64   `json:"lag" doc:"largest lag of a replica, in records; -1 if unknown"`
 	Start       int64   `json:"start_offset" doc:"-1 if unknown"`
 	End         int64   `json:"end_offset" doc:"-1 if unknown"`
-	In          float64 `json:"in" doc:"bytes a second that clients write, as the leader measured last"`
-	Out         float64 `json:"out" doc:"bytes a second that clients read"`
+	In          float64 `json:"in" doc:"bytes produced per second, as last measured by the leader"`
+	Out         float64 `json:"out" doc:"bytes consumed per second"`
 }
 
 // State returns the state of a partition in a word. The leader of a silent one does not answer.

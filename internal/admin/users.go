@@ -15,8 +15,8 @@ import (
 // A User is somebody whose password the cluster knows.
 type User struct {
 	Name       string   `json:"name"`
-	Mechanisms []string `json:"mechanisms" doc:"by which the user can log in"`
-	Password   string   `json:"password,omitempty" doc:"if the command has made it; nobody can look it up later"`
+	Mechanisms []string `json:"mechanisms" doc:"SASL mechanisms with which the user can authenticate"`
+	Password   string   `json:"password,omitempty" doc:"set if the command generated it; it cannot be retrieved later"`
 }
 
 // scrams are the mechanisms for which a user gets the password, so that any client can log in.

@@ -15,7 +15,7 @@ import (
 )
 
 func (a *app) acls() *cobra.Command {
-	return plural(group("acl", "Who may do what: list, create and delete ACLs, and check what a user may do.",
+	return plural(group("acl", "Authorization: list, create, delete and check ACLs.",
 		a.aclList(), a.aclCreate(), a.aclDelete(), a.aclCheck()))
 }
 
@@ -42,14 +42,14 @@ type aclTarget struct {
 }
 
 func (t *aclTarget) flags(f *pflag.FlagSet, patterns string) {
-	f.StringSliceVar(&t.topics, "topic", nil, "`name` of a topic; * is all")
-	f.StringSliceVar(&t.groups, "group", nil, "`name` of a group; * is all")
-	f.StringSliceVar(&t.txns, "transactional-id", nil, "a transactional `id`; * is all")
-	f.StringSliceVar(&t.tokens, "delegation-token", nil, "`id` of a delegation token; * is all")
-	f.StringSliceVar(&t.users, "user-principal", nil, "a `user` for whom others may make tokens; * is all")
-	f.BoolVar(&t.cluster, "cluster", false, "the cluster itself")
+	f.StringSliceVar(&t.topics, "topic", nil, "topic `name`; * means all topics")
+	f.StringSliceVar(&t.groups, "group", nil, "group `name`; * means all groups")
+	f.StringSliceVar(&t.txns, "transactional-id", nil, "transactional `id`; * means all")
+	f.StringSliceVar(&t.tokens, "delegation-token", nil, "delegation token `id`; * means all")
+	f.StringSliceVar(&t.users, "user-principal", nil, "`user` on whose behalf others may create delegation tokens; * means all users")
+	f.BoolVar(&t.cluster, "cluster", false, "the cluster resource")
 	if patterns != "" {
-		f.StringVar(&t.pattern, "resource-pattern-type", strings.ToLower(strings.Fields(patterns)[0]), "how names are meant: "+strings.ReplaceAll(patterns, " ", ", "))
+		f.StringVar(&t.pattern, "resource-pattern-type", strings.ToLower(strings.Fields(patterns)[0]), "resource pattern type: "+strings.ReplaceAll(patterns, " ", ", "))
 	}
 }
 
@@ -97,8 +97,8 @@ func (a *app) aclList() *cobra.Command {
 	var t aclTarget
 	var who string
 	return a.leaf(leaf{
-		use: "list", short: "List ACLs, all or those of a principal or a resource.",
-		example: "ottla acl list\nottla acl list --principal alice\nottla acl list --topic orders --resource-pattern-type match   # whatever applies to it",
+		use: "list", short: "List ACLs, optionally filtered by principal or resource.",
+		example: "ottla acl list\nottla acl list --principal alice\nottla acl list --topic orders --resource-pattern-type match   # all ACLs that apply to the topic",
 		result:  []admin.ACL{},
 		flags: func(f *pflag.FlagSet) {
 			t.flags(f, "any literal prefixed match")

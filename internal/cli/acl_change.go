@@ -25,7 +25,7 @@ type newACLs struct {
 func (a *app) aclCreate() *cobra.Command {
 	var n newACLs
 	return a.leaf(leaf{
-		use: "create", short: "Allow or deny principals operations on resources.",
+		use: "create", short: "Create ACLs that allow or deny operations on resources.",
 		example: "ottla acl create --allow-principal alice --producer --topic orders\n" +
 			"ottla acl create --allow-principal alice --consumer --topic orders --group billing\n" +
 			"ottla acl create --allow-principal bob --operation read,describe --topic logs. --resource-pattern-type prefixed\n" +
@@ -33,14 +33,14 @@ func (a *app) aclCreate() *cobra.Command {
 		result: []admin.ACL{},
 		flags: func(f *pflag.FlagSet) {
 			n.flags(f, "literal prefixed")
-			f.StringArrayVar(&n.allow, "allow-principal", nil, "`principal` that may, such as alice or User:alice; * is everybody")
-			f.StringArrayVar(&n.deny, "deny-principal", nil, "`principal` that may not, whatever else allows it")
-			f.StringSliceVar(&n.allowHosts, "allow-host", []string{acl.Any}, "`address` or range from which the allowed may")
-			f.StringSliceVar(&n.denyHosts, "deny-host", []string{acl.Any}, "`address` or range from which the denied may not")
-			f.StringSliceVar(&n.operations, "operation", nil, "`operations`, such as read,write; all is every one")
-			f.BoolVar(&n.producer, "producer", false, "what a producer needs for --topic and --transactional-id")
-			f.BoolVar(&n.consumer, "consumer", false, "what a consumer needs for --topic and --group")
-			f.BoolVar(&n.idempotent, "idempotent", false, "with --producer, the right to write idempotently to clusters before Kafka 2.8")
+			f.StringArrayVar(&n.allow, "allow-principal", nil, "`principal` to allow, such as alice or User:alice; * means all users")
+			f.StringArrayVar(&n.deny, "deny-principal", nil, "`principal` to deny; a deny ACL overrides any allow ACL")
+			f.StringSliceVar(&n.allowHosts, "allow-host", []string{acl.Any}, "IP `address` or CIDR range from which --allow-principal is allowed")
+			f.StringSliceVar(&n.denyHosts, "deny-host", []string{acl.Any}, "IP `address` or CIDR range from which --deny-principal is denied")
+			f.StringSliceVar(&n.operations, "operation", nil, "`operations`, such as read,write, or all")
+			f.BoolVar(&n.producer, "producer", false, "the ACLs that a producer needs for --topic and --transactional-id")
+			f.BoolVar(&n.consumer, "consumer", false, "the ACLs that a consumer needs for --topic and --group")
+			f.BoolVar(&n.idempotent, "idempotent", false, "with --producer, add the IdempotentWrite permission that clusters before Kafka 2.8 require")
 			f.BoolVar(&a.dryRun, "dry-run", false, "show what would be created, and create nothing")
 		},
 		run: func(ctx context.Context, _ []string) error {
@@ -75,7 +75,7 @@ func (a *app) checkPrincipal(who string) error {
 		return usagef("%s", err)
 	}
 	if p, _ := acl.ParsePrincipal(principal); p.Type != auth.UserType {
-		a.note("principal %q matches no client of ottla, which all have the type User; a user of that name is %q", principal, auth.UserType+":"+principal)
+		a.note("principal %q matches no client: in ottla, all principals have the type User; a user of that name is %q", principal, auth.UserType+":"+principal)
 	}
 	return nil
 }
@@ -91,13 +91,13 @@ func (n *newACLs) acls() ([]admin.ACL, error) {
 	case err != nil:
 		return nil, err
 	case len(n.allow)+len(n.deny) == 0:
-		return nil, usagef("acl create: say who: --allow-principal or --deny-principal")
+		return nil, usagef("acl create: specify a principal with --allow-principal or --deny-principal")
 	case len(n.deny) == 0 && !slices.Equal(n.denyHosts, []string{acl.Any}):
-		return nil, usagef("acl create: --deny-host goes with --deny-principal")
+		return nil, usagef("acl create: --deny-host requires --deny-principal")
 	case len(n.allow) == 0 && !slices.Equal(n.allowHosts, []string{acl.Any}):
-		return nil, usagef("acl create: --allow-host goes with --allow-principal")
+		return nil, usagef("acl create: --allow-host requires --allow-principal")
 	case len(grants) == 0:
-		return nil, usagef("acl create: say what: --operation, --producer or --consumer")
+		return nil, usagef("acl create: specify the operations with --operation, --producer or --consumer")
 	}
 	var out []admin.ACL
 	for _, side := range []struct {
@@ -130,17 +130,17 @@ type grant struct {
 func (n *newACLs) grants() (out []grant, err error) {
 	resources := n.resources()
 	if len(resources) == 0 {
-		return nil, usagef("acl create: say on what: --topic, --group, --cluster, --transactional-id, --delegation-token or --user-principal")
+		return nil, usagef("acl create: specify a resource with --topic, --group, --cluster, --transactional-id, --delegation-token or --user-principal")
 	}
 	switch {
 	case (n.producer || n.consumer) && len(n.operations) > 0:
-		return nil, usagef("acl create: --producer and --consumer say which operations there are; leave --operation out")
+		return nil, usagef("acl create: --operation cannot be combined with --producer or --consumer")
 	case (n.producer || n.consumer) && len(n.topics) == 0:
-		return nil, usagef("acl create: name the topics: --topic")
+		return nil, usagef("acl create: specify the topics with --topic")
 	case n.consumer && len(n.groups) == 0:
-		return nil, usagef("acl create: a consumer needs a group: --group")
+		return nil, usagef("acl create: --consumer requires --group")
 	case n.idempotent && !n.producer:
-		return nil, usagef("acl create: --idempotent goes with --producer")
+		return nil, usagef("acl create: --idempotent requires --producer")
 	}
 	for _, text := range n.operations {
 		op, err := parseOperation(text)
@@ -199,10 +199,10 @@ func (a *app) aclDelete() *cobra.Command {
 				return err
 			}
 			if who == "" && len(t.resources()) == 0 {
-				return usagef("acl delete: say whose or of what: --principal, --topic, --group, --cluster, …")
+				return usagef("acl delete: specify a principal or a resource with --principal, --topic, --group, --cluster, …")
 			}
 			if slices.ContainsFunc(t.resources(), func(r aclResource) bool { return r.name == "" }) { // it would match all
-				return usagef("acl delete: a name is empty; is there a comma too many?")
+				return usagef("acl delete: a name is empty; check for an extra comma")
 			}
 			wanted := map[string]bool{}
 			for _, text := range operations {

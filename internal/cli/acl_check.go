@@ -19,7 +19,7 @@ import (
 // A Verdict says what a principal may do with a resource, by the ACLs alone.
 type Verdict struct {
 	Principal string   `json:"principal"`
-	Host      string   `json:"host" doc:"the address that was asked about; empty for one that no ACL names"`
+	Host      string   `json:"host" doc:"the client address that was checked; empty for an address that no ACL names"`
 	Type      string   `json:"resource_type"`
 	Resource  string   `json:"resource"`
 	Allowed   []string `json:"allowed" doc:"operations"`
@@ -41,13 +41,13 @@ func (a *app) aclCheck() *cobra.Command {
 	var host string
 	var operations []string
 	return a.leaf(leaf{
-		use: "check PRINCIPAL", short: "Say what a user may do with a topic, group or the cluster; exit code 10 if not all that --operation names.",
-		example: "ottla acl check alice --topic orders\nottla acl check alice --topic orders --group billing --operation read   # may she consume?\nottla acl check User:bob --cluster --host 10.0.0.7",
+		use: "check PRINCIPAL", short: "Check a user's permissions on a topic, a group or the cluster; exit 10 if an --operation is denied.",
+		example: "ottla acl check alice --topic orders\nottla acl check alice --topic orders --group billing --operation read   # check that alice can consume\nottla acl check User:bob --cluster --host 10.0.0.7",
 		args:    cobra.ExactArgs(1), result: []Verdict{},
 		flags: func(f *pflag.FlagSet) {
 			t.flags(f, "")
 			f.StringSliceVar(&operations, "operation", nil, "only these `operations`, such as read")
-			f.StringVar(&host, "host", "", "the `address` that the user comes from")
+			f.StringVar(&host, "host", "", "the client's IP `address`")
 		},
 		run: func(ctx context.Context, args []string) error {
 			if err := a.checkPrincipal(args[0]); err != nil {
@@ -63,7 +63,7 @@ func (a *app) aclCheck() *cobra.Command {
 			}
 			resources := t.resources()
 			if len(resources) == 0 {
-				return usagef("acl check: name what it is about, as in: %s", quote.Command("ottla acl check", "--topic hello", args[0]))
+				return usagef("acl check: specify a resource, as in: %s", quote.Command("ottla acl check", "--topic hello", args[0]))
 			}
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -81,10 +81,10 @@ func (a *app) aclCheck() *cobra.Command {
 				verdicts = append(verdicts, v)
 				denied += len(v.Denied)
 			}
-			a.note("super users and allow.everyone.if.no.acl.found of the nodes are not looked at")
+			a.note("this check ignores super.users and allow.everyone.if.no.acl.found")
 			err = blocks(a, verdicts, func(v Verdict) string { return v.Resource }, func(w io.Writer, v Verdict) { v.print(w) })
 			if err == nil && len(asked) > 0 && denied > 0 {
-				return &conditionError{fmt.Sprintf("%s may not do all of that", admin.Principal(args[0]))}
+				return &conditionError{fmt.Sprintf("%s is not authorized for all of these operations", admin.Principal(args[0]))}
 			}
 			return err
 		},
@@ -131,7 +131,7 @@ func (v Verdict) print(w io.Writer) {
 	for _, l := range []struct {
 		word       string
 		operations []string
-	}{{"may", v.Allowed}, {"may not", v.Denied}} {
+	}{{"allowed", v.Allowed}, {"denied", v.Denied}} {
 		if len(l.operations) > 0 {
 			fmt.Fprintf(w, "  %-7s  %s\n", l.word, strings.Join(l.operations, ", "))
 		}

@@ -15,20 +15,20 @@ import (
 
 func (a *app) clusterQuorum() *cobra.Command {
 	cmd := a.quorumStatus()
-	cmd.Use, cmd.Short, cmd.Example = "quorum", "The same as `ottla quorum status`.", indent("ottla cluster quorum")
+	cmd.Use, cmd.Short, cmd.Example = "quorum", "Alias of `ottla quorum status`.", indent("ottla cluster quorum")
 	return cmd
 }
 
 func (a *app) topicAlter() *cobra.Command {
 	var settings, drop []string
 	return a.leaf(leaf{
-		use: "alter NAME…", short: "Change settings of topics, as `ottla config set topic` and `ottla config unset topic` do.",
+		use: "alter NAME…", short: "Alter the configuration of topics, like `ottla config set topic` and `ottla config unset topic`.",
 		example: "ottla topic alter hello -c retention.ms=30d --delete-config segment.ms",
 		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []admin.Change{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringArrayVarP(&settings, "config", "c", nil, "setting `key=value`; may be repeated")
-			f.StringSliceVar(&drop, "delete-config", nil, "`key`s to give back to the default")
-			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and change nothing")
+			f.StringSliceVar(&drop, "delete-config", nil, "`key`s to reset to their defaults")
+			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and change nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
 			values, err := parseSettings(kmsg.ConfigResourceTypeTopic, "--config ", settings)

@@ -18,7 +18,7 @@ import (
 )
 
 func (a *app) balance() *cobra.Command {
-	return group("balance", "Balance: how evenly the brokers are loaded, and what the cluster does about it.",
+	return group("balance", "Automatic partition rebalancing: status, plan, run, pause, history.",
 		a.balanceStatus(), a.balancePlan(), a.balanceRun(), a.balancePause(), a.balanceHistory())
 }
 
@@ -65,7 +65,7 @@ var moveColumns = []column[admin.Move]{
 
 func nameOfMove(m admin.Move) string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }
 
-var planListing = listing[admin.Move]{columns: moveColumns, name: nameOfMove, empty: "there is nothing to move"}
+var planListing = listing[admin.Move]{columns: moveColumns, name: nameOfMove, empty: "no partitions need to move"}
 
 var historyListing = listing[admin.Move]{
 	columns: append([]column[admin.Move]{
@@ -73,16 +73,16 @@ var historyListing = listing[admin.Move]{
 		{title: "TOOK", right: true, cell: func(m admin.Move) string { return m.Ended.Sub(*m.Began).Round(time.Second).String() }},
 		{title: "OUTCOME", cell: func(m admin.Move) string { return m.Outcome }},
 	}, moveColumns...),
-	name: nameOfMove, empty: "nothing has moved since the active controller was elected",
+	name: nameOfMove, empty: "no partitions have moved since the active controller was elected",
 }
 
 func (a *app) balanceStatus() *cobra.Command {
 	var watch bool
 	return a.leaf(leaf{
-		use: "status", short: "Show how much of its share each broker bears, and what the cluster does about it.",
+		use: "status", short: "Show each broker's load relative to its fair share, and the rebalancing in progress.",
 		example: "ottla balance status\nottla balance status -w",
 		args:    cobra.NoArgs, result: admin.BalanceStatus{},
-		flags: func(f *pflag.FlagSet) { f.BoolVarP(&watch, "watch", "w", false, "go on and refresh") },
+		flags: func(f *pflag.FlagSet) { f.BoolVarP(&watch, "watch", "w", false, "refresh continuously") },
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -123,7 +123,7 @@ func (a *app) showBalance(s admin.BalanceStatus) error {
 
 func (a *app) balancePlan() *cobra.Command {
 	return a.leaf(leaf{
-		use: "plan", short: "Show what would move now, also while that is paused. Nothing moves.",
+		use: "plan", short: "Show the planned partition reassignments without running them, even if balancing is paused.",
 		example: "ottla balance plan",
 		args:    cobra.NoArgs, result: []admin.Move{},
 		run: func(ctx context.Context, _ []string) error {
@@ -145,7 +145,7 @@ func (a *app) balancePlan() *cobra.Command {
 func (a *app) plan(ctx context.Context, client *kgo.Client) ([]admin.Move, error) {
 	plan, unknown, err := a.ask(client).Plan(ctx)
 	if unknown != "" {
-		a.note("there is no plan now: %s", unknown)
+		a.note("no plan is available: %s", unknown)
 	}
 	return plan, err
 }
@@ -154,12 +154,12 @@ func (a *app) balanceRun() *cobra.Command {
 	var how admin.ReassignOptions
 	var rate string
 	return a.leaf(leaf{
-		use: "run", short: "Carry out now what `balance plan` shows, also while that is paused.",
+		use: "run", short: "Rebalance partitions now, as `balance plan` shows, even if balancing is paused.",
 		example: "ottla balance run\nottla balance run --throttle 50M --yes",
 		args:    cobra.NoArgs, result: []admin.MovedPartition{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&rate, "throttle", "", "the most bytes per second that a broker sends and fetches for it, such as 50M")
-			f.BoolVar(&how.NoWait, "no-wait", false, "return at once; the brokers go on")
+			f.StringVar(&rate, "throttle", "", "replication throttle for the reassignment, in bytes per second and broker, such as 50M")
+			f.BoolVar(&how.NoWait, "no-wait", false, "return immediately; the reassignment continues in the background")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, _ []string) error {
@@ -188,10 +188,10 @@ func (a *app) balanceRun() *cobra.Command {
 func (a *app) balancePause() *cobra.Command {
 	var undo bool
 	return a.leaf(leaf{
-		use: "pause", short: "Leave all partitions where they are until `--undo`. What is on its way arrives.",
+		use: "pause", short: "Pause automatic rebalancing until `--undo`. Reassignments in progress finish.",
 		example: "ottla balance pause\nottla balance pause --undo",
 		args:    cobra.NoArgs,
-		flags:   func(f *pflag.FlagSet) { f.BoolVar(&undo, "undo", false, "let the cluster balance itself again") },
+		flags:   func(f *pflag.FlagSet) { f.BoolVar(&undo, "undo", false, "resume automatic rebalancing") },
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -201,9 +201,9 @@ func (a *app) balancePause() *cobra.Command {
 			if err := a.ask(client).PauseBalance(ctx, !undo, false); err != nil {
 				return err
 			}
-			told := "the cluster moves nothing by itself until: ottla balance pause --undo"
+			told := "automatic rebalancing is paused; to resume: ottla balance pause --undo"
 			if undo {
-				told = "the cluster balances itself again"
+				told = "automatic rebalancing is resumed"
 			}
 			a.note("%s", told)
 			return nil
@@ -213,7 +213,7 @@ func (a *app) balancePause() *cobra.Command {
 
 func (a *app) balanceHistory() *cobra.Command {
 	return a.leaf(leaf{
-		use: "history", short: "Show what has moved to even the load out, and why; the last first.",
+		use: "history", short: "Show past rebalancing moves and their reasons, newest first.",
 		example: "ottla balance history",
 		args:    cobra.NoArgs, result: []admin.Move{},
 		run: func(ctx context.Context, _ []string) error {

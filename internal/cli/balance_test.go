@@ -100,10 +100,10 @@ func TestBalanceRun(t *testing.T) {
 		fails, moves  bool
 	}{
 		{args: "plan", first: plan, says: "t-0 replica 2 1 2.93 KiB broker 2 is gone"},
-		{args: "plan", first: busy, says: "there is no plan now: 5 partitions are on their way"},
+		{args: "plan", first: busy, says: "no plan is available: 5 partitions are on their way"},
 		{args: "run --dry-run", first: plan, says: "nothing changed"},
 		{args: "run", first: plan, says: "needs --yes", fails: true},
-		{args: "run --yes", first: busy, says: "there is no plan now: 5 partitions are on their way"},
+		{args: "run --yes", first: busy, says: "no plan is available: 5 partitions are on their way"},
 		{args: "run --yes", first: plan, second: busy, says: "5 partitions are on their way", fails: true},
 		{args: "run --yes", first: plan, second: plan, says: "moved", moves: true},
 	} {

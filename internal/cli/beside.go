@@ -25,15 +25,15 @@ const (
 func (a *app) beside() *cobra.Command {
 	var console string
 	return a.leaf(leaf{
-		use: "beside [flags] -- COMMAND [ARGUMENT…]", short: "Run a batch job on a broker's machine, with what the broker leaves free; exit with the job's code.",
-		example: "ottla beside -- zstd -T0 --rm /backup/*.tar\nottla beside -- sh -c 'make report && mail -s report me <report.txt'\nottla beside --console 127.0.0.1:9645 -- ./train\nottla beside --command-config client.properties -- ./train   # in a cluster that asks for a login",
+		use: "beside [flags] -- COMMAND [ARGUMENT…]", short: "Run a batch job on a broker's machine, throttled to its spare capacity; exit with the job's code.",
+		example: "ottla beside -- zstd -T0 --rm /backup/*.tar\nottla beside -- sh -c 'make report && mail -s report me <report.txt'\nottla beside --console 127.0.0.1:9645 -- ./train\nottla beside --command-config client.properties -- ./train   # if the cluster requires authentication",
 		args:    cobra.MinimumNArgs(1),
 		flags: func(f *pflag.FlagSet) {
 			f.SetInterspersed(false) // the flags behind COMMAND are its own
 			for _, name := range []string{"output", "schema"} {
 				f.Lookup(name).Hidden = true // the output is the job's
 			}
-			f.StringVar(&console, "console", cmp.Or(a.env("OTTLA_CONSOLE_LISTENER"), config.DefaultConsole), "`host:port` of the broker's metrics, as ottla.console.listener has it")
+			f.StringVar(&console, "console", cmp.Or(a.env("OTTLA_CONSOLE_LISTENER"), config.DefaultConsole), "`host:port` of the broker's metrics endpoint (ottla.console.listener)")
 		},
 		run: func(ctx context.Context, args []string) error {
 			door, err := a.consoles()

@@ -17,7 +17,7 @@ func TestBeside(t *testing.T) {
 		stdout string
 		stderr string // part of it
 	}{
-		{[]string{"--", "sh", "-c", "cat; exit 7"}, 7, "input\n", "the job is not held back: no broker answers at 127.0.0.1:1: "},
+		{[]string{"--", "sh", "-c", "cat; exit 7"}, 7, "input\n", "the job is not throttled: no broker responds at 127.0.0.1:1: "},
 		{[]string{"echo", "-q", "--help"}, 0, "-q --help\n", ""},
 		{[]string{"no-such-command"}, 127, "", "\nottla: exec: \"no-such-command\": executable file not found"},
 		{[]string{"/"}, 126, "", "\nottla: "},

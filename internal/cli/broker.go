@@ -112,7 +112,7 @@ var dirListing = listing[admin.LogDir]{
 func nodeID(arg string) (int32, error) {
 	id, err := strconv.ParseInt(arg, 10, 32)
 	if err != nil || id < 0 {
-		return 0, usagef("%s is no node id: write a number, as in ottla broker list", arg)
+		return 0, usagef("%s is not a node id: write a number (see: ottla broker list)", arg)
 	}
 	return int32(id), nil
 }
@@ -135,7 +135,7 @@ func (a *app) withNode(run func(ctx context.Context, client *kgo.Client, id int3
 
 func (a *app) brokerDescribe() *cobra.Command {
 	return a.leaf(leaf{
-		use: "describe ID", short: "Show a broker with its log directories.",
+		use: "describe ID", short: "Describe a broker and its log directories.",
 		example: "ottla broker describe 1\nottla broker describe 1 -o json", args: cobra.ExactArgs(1), complete: a.completeBrokers, result: admin.Broker{},
 		run: a.withNode(func(ctx context.Context, client *kgo.Client, id int32) error {
 			rows, err := a.brokerRows(ctx, client)
@@ -144,7 +144,7 @@ func (a *app) brokerDescribe() *cobra.Command {
 			}
 			i := slices.IndexFunc(rows, func(b admin.Broker) bool { return b.ID == id })
 			if i < 0 {
-				return admin.Failed("broker "+number(id), kerr.ResourceNotFound, "", "ottla broker list shows what there is")
+				return admin.Failed("broker "+number(id), kerr.ResourceNotFound, "", "see: ottla broker list")
 			}
 			b := rows[i]
 			return a.showOne(b, number(id), func(w io.Writer) {

@@ -131,14 +131,14 @@ const defaultBootstrap = clientconfig.DefaultAddress
 // directory where somebody only wanted to look.
 const shortHelp = `ottla is an event-streaming broker that speaks Apache Kafka's protocol.
 
-  ottla demo                        see a cluster at work; leaves nothing behind
+  ottla demo                        run a temporary cluster with sample traffic
   ottla serve                       start a broker here, data in ./ottla-data
-  ottla topic create hello -p 3     make a topic
-  seq 5 | ottla produce hello       write to it
-  ottla consume hello -n 5          read it
-  ottla cluster health              is anything wrong?
+  ottla topic create hello -p 3     create a topic
+  seq 5 | ottla produce hello       produce records
+  ottla consume hello -n 5          consume them
+  ottla cluster health              check the cluster's health
 
-ottla help lists all commands, and pages about tasks, such as: ottla help upgrade
+ottla help lists all commands, and how-to guides, such as: ottla help upgrade
 `
 
 func (a *app) root() *cobra.Command {
@@ -166,14 +166,14 @@ func (a *app) root() *cobra.Command {
 	root.SetFlagErrorFunc(flagError)
 	f := root.PersistentFlags()
 	a.flags = f
-	f.StringVarP(&a.bootstrap, "bootstrap-server", "b", "", "brokers to ask, `host:port,…` (default $OTTLA_BOOTSTRAP_SERVER or "+defaultBootstrap+")")
-	f.StringVar(&a.commandConfig, "command-config", "", "`file` with client properties of Java or librdkafka (default $OTTLA_COMMAND_CONFIG)")
+	f.StringVarP(&a.bootstrap, "bootstrap-server", "b", "", "bootstrap brokers, `host:port,…` (default $OTTLA_BOOTSTRAP_SERVER or "+defaultBootstrap+")")
+	f.StringVar(&a.commandConfig, "command-config", "", "client properties `file`, in Java or librdkafka format (default $OTTLA_COMMAND_CONFIG)")
 	f.StringArrayVarP(&a.properties, "property", "X", nil, "a client property, `key=value`; may be repeated")
-	f.DurationVar(&a.timeout, "timeout", 10*time.Second, "longest wait for an answer; if it is not given, produce and consume wait 30s for a partition that has no leader")
+	f.DurationVar(&a.timeout, "timeout", 10*time.Second, "request timeout; if it is not given, produce and consume wait 30s for a partition that has no leader")
 	a.timeoutFlag = f.Lookup("timeout")
-	f.BoolVarP(&a.verbose, "verbose", "v", false, "log the requests to stderr; with serve, all that the broker does")
-	f.BoolVarP(&a.quiet, "quiet", "q", false, "print nothing but results and errors")
-	f.BoolVar(&a.noColor, "no-color", false, "no colours, as with NO_COLOR")
+	f.BoolVarP(&a.verbose, "verbose", "v", false, "log requests to stderr; with serve, enable debug logging")
+	f.BoolVarP(&a.quiet, "quiet", "q", false, "print only results and errors")
+	f.BoolVar(&a.noColor, "no-color", false, "disable colours, like NO_COLOR")
 	root.CompletionOptions.HiddenDefaultCmd = false
 	return root
 }
@@ -227,8 +227,8 @@ func (a *app) leaf(l leaf) *cobra.Command {
 	cmd := &cobra.Command{Use: l.use, Short: l.short, Example: indent(l.example), Args: usageArgs(l.args)}
 	formats := append([]string{"table", "wide", "json", "jsonl", "name"}, l.formats...)
 	f := cmd.Flags()
-	f.StringVarP(&a.format, "output", "o", "table", "form of the result: "+strings.Join(formats, ", "))
-	f.BoolVar(&a.schema, "schema", false, "print the JSON Schema of the result and do nothing else")
+	f.StringVarP(&a.format, "output", "o", "table", "output format: "+strings.Join(formats, ", "))
+	f.BoolVar(&a.schema, "schema", false, "print the JSON Schema of the output and exit")
 	if l.flags != nil {
 		l.flags(f)
 	}
@@ -270,7 +270,7 @@ func (a *app) note(format string, args ...any) {
 
 // changes adds the flags of a command that changes or destroys something.
 func (a *app) changes(f *pflag.FlagSet) {
-	f.BoolVar(&a.yes, "yes", false, "do not ask")
+	f.BoolVar(&a.yes, "yes", false, "skip the confirmation prompt")
 	f.BoolVar(&a.dryRun, "dry-run", false, "show what would change, and change nothing")
 }
 
@@ -284,12 +284,12 @@ func (a *app) confirm(question string) (bool, error) {
 	case a.yes:
 		return true, nil
 	case !a.Terminal:
-		return false, usagef("%s needs --yes when nobody can be asked (or --dry-run to look first)", question)
+		return false, usagef("%s needs --yes when there is no terminal to confirm on (or --dry-run to preview)", question)
 	}
 	fmt.Fprintf(quote.Lines(a.err), "%s? [y/N] ", question)
 	answer, err := bufio.NewReader(a.In).ReadString('\n')
 	if err != nil && err != io.EOF {
-		return false, fmt.Errorf("read the answer: %w", err)
+		return false, fmt.Errorf("read the confirmation: %w", err)
 	}
 	switch strings.ToLower(strings.TrimSpace(answer)) {
 	case "y", "yes":

@@ -100,7 +100,7 @@ func TestUnacknowledged(t *testing.T) {
 		want     string
 	}{
 		{reset, kgo.ErrRecordTimeout, ExitNoBroker, "10.0.0.7:9092: connection reset by peer (see: ottla cluster health)"},
-		{errors.New("producer id needs reloading"), kgo.ErrRecordTimeout, ExitNoBroker, "no answer in time (see: ottla cluster health)"},
+		{errors.New("producer id needs reloading"), kgo.ErrRecordTimeout, ExitNoBroker, "timed out (see: ottla cluster health)"},
 		{nil, kerr.LeaderNotAvailable, ExitNoBroker, "LEADER_NOT_AVAILABLE (see: ottla topic describe t)"},
 		{nil, kerr.TopicAuthorizationFailed, ExitForbidden, ""},
 	} {
@@ -112,7 +112,7 @@ func TestUnacknowledged(t *testing.T) {
 		want := "produce to t: TOPIC_AUTHORIZATION_FAILED " +
 			"(no ACL allows it; the node's log names the operation that was denied)"
 		if test.want != "" {
-			want = "2 records to t: no acknowledgement; the broker may have written them all the same: " + test.want
+			want = "2 records to t: no acknowledgement; the broker may have written them anyway: " + test.want
 		}
 		if err := tally.failure(); err.Error() != want || exitCode(err) != test.code {
 			t.Errorf("%v after %v: code %d, %v, want %s", test.err, test.met, exitCode(err), err, want)

@@ -43,9 +43,9 @@ func (a *app) dial(ctx context.Context, extra ...kgo.Opt) (*kgo.Client, error) {
 	case err == nil, errors.Is(err, context.Canceled), errors.As(err, new(*usageError)):
 		return client, err
 	case exitCode(err) == ExitForbidden:
-		return nil, admin.Failed("log in at "+servers, err, "", "see sasl.mechanism, and the name and password in sasl.jaas.config")
+		return nil, admin.Failed("authenticate to "+servers, err, "", "check sasl.mechanism, and the username and password in sasl.jaas.config")
 	case errors.Is(err, context.DeadlineExceeded) && slices.ContainsFunc(seeds, listens):
-		return nil, admin.Failed("ask "+servers, context.DeadlineExceeded, "", "something listens there; a broker that still starts says in its log and at /readyz what it waits for")
+		return nil, admin.Failed("connect to "+servers, context.DeadlineExceeded, "", "the port accepts connections; a broker that is still starting reports its progress in its log and at /readyz")
 	}
 	return nil, &noBrokerError{servers, err}
 }

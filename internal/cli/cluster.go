@@ -12,13 +12,13 @@ import (
 )
 
 func (a *app) cluster() *cobra.Command {
-	return group("cluster", "The whole cluster: status, health, features, restart, upgrade; start and stop one on this machine.",
+	return group("cluster", "Cluster: status, health, features, rolling restart, upgrade; start and stop a local cluster.",
 		a.clusterStatus(), a.clusterHealth(), a.clusterQuorum(), a.clusterFeatures(), a.clusterUpgrade(), a.clusterRestart(), a.clusterStart(), a.clusterStop())
 }
 
 func (a *app) clusterStatus() *cobra.Command {
 	return a.leaf(leaf{
-		use: "status", short: "Show the cluster in numbers.",
+		use: "status", short: "Show a summary of the cluster: brokers, topics, offline and under-replicated partitions.",
 		example: "ottla cluster status\nottla cluster status -o json", result: admin.ClusterStatus{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
@@ -62,7 +62,7 @@ var featureListing = listing[admin.Feature]{
 
 func (a *app) clusterFeatures() *cobra.Command {
 	return a.leaf(leaf{
-		use: "features", short: "Show the features of the cluster and their levels, such as metadata.version.",
+		use: "features", short: "Show the cluster's feature levels, such as metadata.version.",
 		example: "ottla cluster features\nottla cluster features -o json", result: []admin.Feature{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)

@@ -17,10 +17,10 @@ import (
 func (a *app) clusterHealth() *cobra.Command {
 	var watch, exit bool
 	return a.leaf(leaf{
-		use: "health", short: "Say what is wrong; exit 10 if anything critical is.",
+		use: "health", short: "Check the cluster's health; exit 10 if there is a critical problem.",
 		example: "ottla cluster health\nottla cluster health -w\nottla cluster health -e --timeout 60s   # wait until it is healthy", result: admin.ClusterHealth{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVarP(&watch, "watch", "w", false, "go on and print each change")
+			f.BoolVarP(&watch, "watch", "w", false, "keep running, and print each change")
 			f.BoolVarP(&exit, "exit-when-healthy", "e", false, "wait until the cluster is healthy, at most --timeout")
 		},
 		run: func(ctx context.Context, _ []string) error {

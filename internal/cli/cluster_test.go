@@ -22,7 +22,7 @@ func TestActiveController(t *testing.T) {
 		own["controller.listener.names"], own["controller.quorum.voters"] = "CONTROLLER", "2@"+controller
 		address = startBroker(t, ottla.Config{Properties: own}).Addr()
 	}
-	if code, _, stderr := tryCommand(t, "", "topic", "list", "-b", controller); code != cli.ExitNoBroker || !strings.Contains(stderr, "is that a controller's port") {
+	if code, _, stderr := tryCommand(t, "", "topic", "list", "-b", controller); code != cli.ExitNoBroker || !strings.Contains(stderr, "the port may be a controller's") {
 		t.Errorf("asked at the controller's port, it exits with %d and says %s", code, stderr)
 	}
 	command(t, address, "", "topic", "create", "t")

@@ -18,7 +18,7 @@ import (
 )
 
 func (a *app) configs() *cobra.Command {
-	return plural(group("config", "Settings of brokers, topics and groups; checks of a configuration file.",
+	return plural(group("config", "Configuration: get, set and unset configs of brokers, topics and groups; check a server.properties.",
 		a.configGet(), a.configSet(), a.configUnset(), a.configCheck(), a.configShow()))
 }
 
@@ -35,7 +35,7 @@ func parseResource(args []string) (admin.Resource, []string, error) {
 		return admin.Resource{Kind: kmsg.ConfigResourceTypeBroker}, args[1:], nil
 	}
 	if len(args) < 2 {
-		return admin.Resource{}, nil, usagef("name what the settings belong to: %s", resourceUsage)
+		return admin.Resource{}, nil, usagef("specify a resource: %s", resourceUsage)
 	}
 	kind, ok := kinds[strings.TrimSuffix(args[0], "s")]
 	if !ok {
@@ -45,7 +45,7 @@ func parseResource(args []string) (admin.Resource, []string, error) {
 	case slices.Contains([]string{"user", "client", "ip"}, strings.TrimSuffix(args[0], "s")):
 		return admin.Resource{}, nil, usagef("%s has no settings; for quotas see: ottla quota --help", args[0])
 	case !ok:
-		return admin.Resource{}, nil, usagef("%s has no settings; name %s", args[0], resourceUsage)
+		return admin.Resource{}, nil, usagef("%s has no settings; specify %s", args[0], resourceUsage)
 	}
 	if kind == kmsg.ConfigResourceTypeBroker || kind == kmsg.ConfigResourceTypeBrokerLogger {
 		if _, err := strconv.ParseInt(args[1], 10, 32); err != nil {
@@ -74,16 +74,16 @@ var settingListing = listing[admin.Setting]{
 		{title: "SYNONYMS", wide: true, cell: func(s admin.Setting) string { return strings.Join(s.Synonyms, " ") }},
 	},
 	name:  func(s admin.Setting) string { return s.Key },
-	empty: "nothing but defaults (--all shows them)",
+	empty: "all settings have their default values (--all shows them)",
 }
 
 func (a *app) configGet() *cobra.Command {
 	var all bool
 	return a.leaf(leaf{
-		use: "get RESOURCE [KEY…]", short: "Show the settings of a topic, broker or group: " + resourceUsage + ".",
+		use: "get RESOURCE [KEY…]", short: "Describe the configuration of a topic, broker or group: " + resourceUsage + ".",
 		example: "ottla config get topic hello\nottla config get broker 1 --all\nottla config get cluster\nottla config get topic hello retention.ms -o json",
 		args:    cobra.MinimumNArgs(1), complete: a.completeResource, result: []admin.Setting{},
-		flags: func(f *pflag.FlagSet) { f.BoolVar(&all, "all", false, "defaults as well") },
+		flags: func(f *pflag.FlagSet) { f.BoolVar(&all, "all", false, "include default values") },
 		run: func(ctx context.Context, args []string) error {
 			r, keys, err := parseResource(args)
 			if err != nil {
@@ -132,13 +132,13 @@ func changeLine(c admin.Change) string {
 
 func (a *app) configSet() *cobra.Command {
 	return a.leaf(leaf{
-		use: "set RESOURCE KEY=VALUE…", short: "Change settings while the brokers run: " + resourceUsage + ".",
+		use: "set RESOURCE KEY=VALUE…", short: "Alter the dynamic configuration, without a restart: " + resourceUsage + ".",
 		example: "ottla config set topic hello retention.ms=30d\nottla config set topic 'cdc.*' min.insync.replicas=2 --dry-run\n" +
 			"ottla config set cluster log.retention.ms=7d min.insync.replicas=2\nottla config set broker 1 log.cleaner.threads=2\n" +
-			"ottla config set broker-loggers 1 quorum=DEBUG   # until it stops; config get shows their names",
+			"ottla config set broker-loggers 1 quorum=DEBUG   # until the broker stops; config get lists the loggers",
 		args: cobra.MinimumNArgs(2), complete: a.completeResource, result: []admin.Change{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and change nothing")
+			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and change nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
 			r, pairs, err := parseResource(args)
@@ -177,11 +177,11 @@ func parseSettings(kind kmsg.ConfigResourceType, flag string, pairs []string) (m
 
 func (a *app) configUnset() *cobra.Command {
 	return a.leaf(leaf{
-		use: "unset RESOURCE KEY…", short: "Give settings back to their defaults: " + resourceUsage + ".",
+		use: "unset RESOURCE KEY…", short: "Reset dynamic configuration keys to their defaults: " + resourceUsage + ".",
 		example: "ottla config unset topic hello retention.ms\nottla config unset cluster log.retention.ms",
 		args:    cobra.MinimumNArgs(2), complete: a.completeResource, result: []admin.Change{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and change nothing")
+			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and change nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
 			r, keys, err := parseResource(args)
@@ -189,7 +189,7 @@ func (a *app) configUnset() *cobra.Command {
 				return err
 			}
 			if len(keys) == 0 {
-				return usagef("nothing to unset; name a key")
+				return usagef("nothing to unset; specify a key")
 			}
 			return a.alter(ctx, r, nil, keys)
 		},
@@ -210,7 +210,7 @@ func (a *app) alter(ctx context.Context, target admin.Resource, values map[strin
 			return err
 		}
 		if len(topics) == 0 {
-			return admin.Failed("topic "+target.Name, kerr.UnknownTopicOrPartition, "", "ottla topic list shows what there is")
+			return admin.Failed("topic "+target.Name, kerr.UnknownTopicOrPartition, "", "see: ottla topic list")
 		}
 		names = nil
 		for _, t := range topics {

@@ -36,7 +36,7 @@ var verdictListing = listing[config.Finding]{
 func (a *app) configCheck() *cobra.Command {
 	var from sources
 	return a.leaf(leaf{
-		use: "check [FILE]", short: "Say of each key of a server.properties and the environment what becomes of it; exit 1 if ottla would not start with it.",
+		use: "check [FILE]", short: "Validate a server.properties and the environment, key by key; exit 1 if ottla would not start.",
 		example: "ottla config check server.properties\nottla config check\nottla config check /etc/kafka/server.properties --no-env -o json",
 		args:    cobra.MaximumNArgs(1), result: config.Report{}, flags: from.flags,
 		run: func(_ context.Context, args []string) error {
@@ -91,7 +91,7 @@ func unaccompanied(c *config.Config) string {
 	if isFormatted(c.MetadataLogDir()) {
 		return "" // it has found them, or was formatted
 	}
-	return fmt.Sprintf("controller.quorum.bootstrap.servers names this controller only: name them all. If it is to be the only one, say so with controller.quorum.voters=%d@host:port", c.NodeID())
+	return fmt.Sprintf("controller.quorum.bootstrap.servers lists only this controller: list all controllers. For a single controller, set controller.quorum.voters=%d@host:port", c.NodeID())
 }
 
 func isFormatted(dir string) bool {
@@ -118,7 +118,7 @@ func tryDirs(c *config.Config) (errs, warnings []string) {
 		}
 		took, err := storage.SyncTime(vfs.OS, dir) // an error says that the directory is yet to be made
 		if err == nil && took >= storage.SlowSync {
-			warnings = append(warnings, fmt.Sprintf("%s: an fsync takes %s, and acks=all waits for it (docs/explain/durability.md says how to choose)", dir, took.Round(time.Millisecond)))
+			warnings = append(warnings, fmt.Sprintf("%s: an fsync takes %s, and acks=all waits for it (see docs/explain/durability.md)", dir, took.Round(time.Millisecond)))
 		}
 	}
 	if err := tryDir(metadata); err != nil {
@@ -160,7 +160,7 @@ func tryCertificates(c *config.Config) (errs, warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("listener %s: %s", l.Name, warning))
 		}
 		if expires := keeper.Store().Expires(); !expires.IsZero() && time.Until(expires) < health.CertExpirySoon {
-			warnings = append(warnings, fmt.Sprintf("listener %s: its certificate ends on %s", l.Name, expires.Format(time.DateOnly)))
+			warnings = append(warnings, fmt.Sprintf("listener %s: its certificate expires on %s", l.Name, expires.Format(time.DateOnly)))
 		}
 	}
 	return errs, warnings
@@ -180,12 +180,12 @@ func summary(r *config.Report) string {
 		}
 	}
 	if len(parts) == 0 {
-		parts = []string{"no settings; the defaults hold"}
+		parts = []string{"no settings; the defaults apply"}
 	}
 	if len(r.Errors) > 0 {
-		return strings.Join(parts, ", ") + "; ottla does not start with this"
+		return strings.Join(parts, ", ") + "; ottla does not start with this configuration"
 	}
-	return strings.Join(parts, ", ") + "; ottla starts with this"
+	return strings.Join(parts, ", ") + "; ottla starts with this configuration"
 }
 
 // sources are the flags that name a static configuration.
@@ -195,8 +195,8 @@ type sources struct {
 }
 
 func (s *sources) flags(f *pflag.FlagSet) {
-	f.StringArrayVar(&s.set, "set", nil, "a setting `key=value` over file and environment; may be repeated")
-	f.BoolVar(&s.noEnv, "no-env", false, "leave the environment out")
+	f.StringArrayVar(&s.set, "set", nil, "setting `key=value` that overrides the file and the environment; may be repeated")
+	f.BoolVar(&s.noEnv, "no-env", false, "ignore environment variables")
 }
 
 func (a *app) sources(s sources, args []string) config.Sources {
@@ -214,13 +214,13 @@ func (a *app) configShow() *cobra.Command {
 	var from sources
 	var origin, all bool
 	return a.leaf(leaf{
-		use: "show [FILE]", short: "Print the configuration that a start here would have, and who set what.",
+		use: "show [FILE]", short: "Print the effective configuration that `ottla serve` would start with, and where each value is set.",
 		example: "ottla config show\nottla config show server.properties --origin\nottla config show server.properties --set num.partitions=3 --all -o json",
 		args:    cobra.MaximumNArgs(1), result: []config.Line{},
 		flags: func(f *pflag.FlagSet) {
 			from.flags(f)
-			f.BoolVar(&origin, "origin", false, "who set each value")
-			f.BoolVar(&all, "all", false, "defaults as well")
+			f.BoolVar(&origin, "origin", false, "show where each value is set")
+			f.BoolVar(&all, "all", false, "include default values")
 		},
 		run: func(_ context.Context, args []string) error {
 			c, err := config.Parse(a.sources(from, args))
@@ -249,5 +249,5 @@ var lineListing = listing[config.Line]{
 		{title: "ORIGIN", cell: func(l config.Line) string { return l.Origin }},
 	},
 	name:  func(l config.Line) string { return l.Key },
-	empty: "nothing is set by file, environment or --set; --all shows the defaults, and ottla config get broker ID what a running broker uses",
+	empty: "nothing is set by file, environment or --set; --all shows the defaults, and ottla config get broker ID shows a running broker's configuration",
 }

@@ -36,29 +36,29 @@ type consumeFlags struct {
 func (a *app) consume() *cobra.Command {
 	var c consumeFlags
 	return a.leaf(leaf{
-		use: "consume TOPIC…", short: "Read records, from the earliest and without a group unless told otherwise; goes on unless -n or -e.",
+		use: "consume TOPIC…", short: "Consume records, by default from the earliest offset and without a group; runs until Ctrl-C, -n or -e.",
 		example: "ottla consume hello -n 5 -f '%p@%o %v\\n'\nottla consume hello --offset -10 -e -o jsonl\n" +
-			"ottla consume 'cdc.*' --offset @1h --key 4711\nottla consume hello -f '%d{go[15:04:05]} %k %v %h{%k=%v }\\n'\nottla consume hello --group readers -n 5   # the next five, which it commits\nottla consume jobs --queue workers",
+			"ottla consume 'cdc.*' --offset @1h --key 4711\nottla consume hello -f '%d{go[15:04:05]} %k %v %h{%k=%v }\\n'\nottla consume hello --group readers -n 5   # consume the next five, and commit their offsets\nottla consume jobs --queue workers",
 		args: cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.Record{},
 		flags: func(f *pflag.FlagSet) {
 			c.set = f
-			f.StringSliceVar(&c.topics, "topic", nil, "another way to name topics")
-			f.BoolVarP(&c.regex, "regex", "r", false, "names are regular expressions, not globs")
-			f.Int64VarP(&c.number, "number", "n", 0, "stop after so many records")
-			f.BoolVarP(&c.toEnd, "end", "e", false, "stop at the end that each partition has now")
-			f.StringVarP(&c.format, "format", "f", "%v\\n", "how to print: %t topic, %p partition, %o offset, %k key, %v value, %d time, %h{%k=%v } headers, …; rpk's formats")
-			f.StringVar(&c.offset, "offset", "start", "where to begin: start, end, `N`, -N (before the end), +N (after the start), @TIME")
+			f.StringSliceVar(&c.topics, "topic", nil, "topics, as an alternative to the arguments")
+			f.BoolVarP(&c.regex, "regex", "r", false, "treat names as regular expressions instead of globs")
+			f.Int64VarP(&c.number, "number", "n", 0, "stop after this many records")
+			f.BoolVarP(&c.toEnd, "end", "e", false, "stop at each partition's current end offset")
+			f.StringVarP(&c.format, "format", "f", "%v\\n", "output format: %t topic, %p partition, %o offset, %k key, %v value, %d time, %h{%k=%v } headers, …; as in rpk")
+			f.StringVar(&c.offset, "offset", "start", "start offset: start, end, `N`, -N (before the end), +N (after the start), @TIME")
 			f.Int32SliceVarP(&c.partitions, "partition", "p", nil, "only these partitions")
 			f.StringVar(&c.key, "key", "", "only records with this key")
-			f.StringVarP(&c.group, "group", "g", "", "read as a member of this `group`: from where it is, and commit what was printed; --offset says where a new one begins")
-			f.StringVar(&c.queue, "queue", "", "read as a member of this share `group`: each record goes to one member, and is accepted once it is printed")
-			f.StringVar(&c.registry, "registry", "", "`URL` of a schema registry: print what was written with its Avro, Protobuf or JSON serialisers as text")
-			f.BoolVar(&c.committed, "read-committed", false, "leave records of open and aborted transactions out")
+			f.StringVarP(&c.group, "group", "g", "", "consume as a member of this consumer `group`: resume at its committed offsets, and commit what was printed; --offset applies to a new group")
+			f.StringVar(&c.queue, "queue", "", "consume as a member of this share `group`: each record goes to one member, and is accepted once it is printed")
+			f.StringVar(&c.registry, "registry", "", "`URL` of a schema registry, to decode Avro, Protobuf and JSON Schema records")
+			f.BoolVar(&c.committed, "read-committed", false, "skip records of open and aborted transactions")
 		},
 		run: func(ctx context.Context, args []string) error {
 			c.topics = append(args, c.topics...)
 			if len(c.topics) == 0 {
-				return usagef("consume: name a topic, as in: ottla consume hello")
+				return usagef("consume: specify a topic, as in: ottla consume hello")
 			}
 			return a.runConsume(ctx, c)
 		},
@@ -134,7 +134,7 @@ func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, s
 			return plan, err
 		}
 		if tries == 1 {
-			a.note("%s; trying again for %s", err, a.patience())
+			a.note("%s; retrying for %s", err, a.patience())
 		}
 		if sleep.For(ctx, retryPause) != nil {
 			return plan, err
@@ -152,9 +152,9 @@ func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags,
 		names = append(names, t.Topic)
 	}
 	if len(names) == 0 {
-		hint := "none matches; ottla topic list shows what there is"
+		hint := "no topic matches; see: ottla topic list"
 		if !c.regex && slices.ContainsFunc(c.topics, func(pattern string) bool { return strings.Contains(pattern, ".*") }) {
-			hint = "none matches as a glob; -r takes it as a regular expression"
+			hint = "no topic matches the glob; -r treats it as a regular expression"
 		}
 		return nil, admin.Failed("topic "+strings.Join(c.topics, ", "), kerr.UnknownTopicOrPartition, "", hint)
 	}
@@ -225,7 +225,7 @@ func (r *reading) take(ctx context.Context, record *kgo.Record) (enough bool, er
 // is the member, else nil.
 func (a *app) follow(ctx context.Context, client *kgo.Client, r *reading, m *member) error {
 	if a.Terminal && !r.toEnd && len(r.open) == 0 {
-		a.note("no records to read yet; waits for new ones, Ctrl-C ends")
+		a.note("no records yet; waiting for new ones (Ctrl-C stops)")
 	}
 	outages := outages{}
 	for !r.toEnd || !m.done(r.open) {
@@ -260,7 +260,7 @@ type outages map[topicPartition]*admin.Outage
 func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration) error {
 	for _, e := range fetches.Errors() {
 		if e.Topic == "" {
-			return admin.Failed("read as a member of group "+group, e.Err, "", "")
+			return admin.Failed("consume as a member of group "+group, e.Err, "", "")
 		}
 		tp := topicPartition{e.Topic, e.Partition}
 		if o[tp] == nil {
@@ -308,7 +308,7 @@ func (a *app) recordPrinter(layout string) (recordPrinter, error) {
 		for _, s := range []*serde.Schema{by.Key, by.Value} {
 			if problem := s.Problem(); problem != "" && !told[s.Error] {
 				told[s.Error] = true
-				a.note("%s-%d@%d is printed as it is: %s", r.Topic, r.Partition, r.Offset, problem)
+				a.note("%s-%d@%d is printed without decoding: %s", r.Topic, r.Partition, r.Offset, problem)
 			}
 		}
 		buf = f.AppendRecord(buf[:0], r)

@@ -66,7 +66,7 @@ func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.St
 // groupStart returns where to begin in partitions for which the group has committed nothing.
 func (c *consumeFlags) groupStart(start admin.StartRule) (kgo.Offset, error) {
 	if len(c.partitions) > 0 {
-		return kgo.Offset{}, usagef("consume: --group shares out partitions by itself; leave --partition out")
+		return kgo.Offset{}, usagef("consume: --partition cannot be combined with --group, because the group assigns the partitions")
 	}
 	switch {
 	case start.Kind == "start" && start.N == 0:
@@ -76,7 +76,7 @@ func (c *consumeFlags) groupStart(start admin.StartRule) (kgo.Offset, error) {
 	case start.Kind == "time":
 		return kgo.NewOffset().AfterMilli(start.N), nil
 	}
-	return kgo.Offset{}, usagef("consume: with --group, --offset is start, end or @TIME (to move a group: ottla group seek)")
+	return kgo.Offset{}, usagef("consume: with --group, --offset is start, end or @TIME (to reset a group's offsets: ottla group seek)")
 }
 
 // planFromGroup changes the plan to begin at the offsets that the group has committed.

@@ -31,10 +31,10 @@ func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start admin.Star
 	// listed, it says why when it joins.
 	others, _ := adm.ListGroupsByType(ctx, []string{"classic", "consumer", "streams"})
 	if _, taken := others[c.queue]; taken {
-		return fmt.Errorf("group %s is no share group (choose another name for --queue, or read with --group)", c.queue)
+		return fmt.Errorf("group %s is not a share group (choose another name for --queue, or read with --group)", c.queue)
 	}
 	if a.Terminal {
-		a.note("a new queue begins with the records that come next; for older ones, stop it and run: %s", quote.Command("ottla group seek", "--to-earliest", c.queue, "TOPIC"))
+		a.note("a new share group starts at the latest offset; to consume older records, stop it and run: %s", quote.Command("ottla group seek", "--to-earliest", c.queue, "TOPIC"))
 	}
 	var refusals sync.Mutex
 	var refused error
@@ -61,22 +61,22 @@ func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start admin.Star
 	unsent := client.FlushAcks(flushing)
 	refusals.Lock()
 	defer refusals.Unlock()
-	return errors.Join(err, admin.Failed("accept records of queue "+c.queue, errors.Join(unsent, refused), "", "some of those that were printed will be delivered again"))
+	return errors.Join(err, admin.Failed("acknowledge records of share group "+c.queue, errors.Join(unsent, refused), "", "some of the printed records will be redelivered"))
 }
 
 // checkQueue refuses the flags that choose records: the queue does that.
 func (c *consumeFlags) checkQueue() error {
 	switch {
 	case c.group != "":
-		return usagef("consume: --queue names the group; leave --group out")
+		return usagef("consume: --queue and --group cannot be combined")
 	case len(c.partitions) > 0 || c.key != "":
-		return usagef("consume: a queue hands out any of its records; leave --partition and --key out")
+		return usagef("consume: --partition and --key cannot be combined with --queue, because a share group delivers any of its records")
 	case c.toEnd:
-		return usagef("consume: a queue has no end, since records may come back to it; stop with -n or Ctrl-C")
+		return usagef("consume: a share group has no end offset, because records may be redelivered; stop with -n or Ctrl-C")
 	case c.set.Changed("offset"):
-		return usagef("consume: a queue knows where it is; leave --offset out (to move it: %s)", quote.Command("ottla group seek", "--queue --to-earliest", c.queue, "TOPIC"))
+		return usagef("consume: --offset cannot be combined with --queue (to reset the share group's offsets: %s)", quote.Command("ottla group seek", "--queue --to-earliest", c.queue, "TOPIC"))
 	case c.committed:
-		return usagef("consume: all members of a queue read alike: %s", quote.Command("ottla config set group", "", c.queue, "share.isolation.level=read_committed"))
+		return usagef("consume: the isolation level of a share group is a group setting: %s", quote.Command("ottla config set group", "", c.queue, "share.isolation.level=read_committed"))
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 )
 
 func (a *app) debug() *cobra.Command {
-	return group("debug", "What a maintainer needs to help.", a.debugBundle())
+	return group("debug", "Diagnostics: collect a support bundle.", a.debugBundle())
 }
 
 // A DebugBundle is the file that `ottla debug bundle` writes.
@@ -32,22 +32,22 @@ func (a *app) debugBundle() *cobra.Command {
 	var to string
 	var consoles []string
 	return a.leaf(leaf{
-		use: "bundle [FILE|DIR…]", short: "Write one archive with what a maintainer needs to help: no records, and no passwords.",
+		use: "bundle [FILE|DIR…]", short: "Collect diagnostics into a support bundle, without records or passwords.",
 		example: "ottla debug bundle\nottla debug bundle --console controller-0:9644 --console controller-1:9644\n" +
-			"ottla debug bundle /etc/ottla/server.properties   # with what lies in its log directories\nkubectl exec ottla-broker-0 -- ottla debug bundle --to - > ottla-debug.tar.gz",
+			"ottla debug bundle /etc/ottla/server.properties   # also list the files of its log directories\nkubectl exec ottla-broker-0 -- ottla debug bundle --to - > ottla-debug.tar.gz",
 		args: cobra.ArbitraryArgs, result: DebugBundle{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&to, "to", "", "`file` to write, or - for stdout (default ottla-debug-TIME.tar.gz)")
-			f.StringArrayVar(&consoles, "console", nil, "`host:port` of the console of a node that is no broker, or is down; may be repeated")
+			f.StringArrayVar(&consoles, "console", nil, "`host:port` of the console of a node that is not a broker, or is down; may be repeated")
 		},
 		run: func(ctx context.Context, paths []string) error {
 			for _, path := range paths {
 				if _, err := os.Stat(path); err != nil {
-					return usagef("name server.properties, or a log directory: %s", err)
+					return usagef("specify a server.properties or a log directory: %s", err)
 				}
 			}
 			if to == "-" && a.Terminal {
-				return usagef("an archive is nothing to read: name a file after --to")
+				return usagef("cannot write an archive to a terminal: specify a file with --to")
 			}
 			client, unreached := a.dial(ctx)
 			if unreached == nil {
@@ -59,7 +59,7 @@ func (a *app) debugBundle() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a.note("collecting; this takes some seconds, and a minute at most")
+			a.note("collecting diagnostics; this takes a few seconds, at most a minute")
 			b := debugbundle.Collect(ctx, debugbundle.Options{Version: versionInfo().String(), Client: client, NoClient: unreached, Consoles: consoles, Door: door, Paths: paths})
 			if err := ctx.Err(); err != nil {
 				return err
@@ -93,10 +93,10 @@ func (a *app) writeBundle(b *debugbundle.Bundle, to string) error {
 		for _, p := range b.Parts {
 			fmt.Fprintf(w, "  %10s  %s\n", humanize.Bytes(p.Bytes), p.Name)
 		}
-		fmt.Fprintln(w, "left out:")
+		fmt.Fprintln(w, "not included:")
 		for _, l := range b.LeftOut {
 			fmt.Fprintf(w, "  %s: %s\n", l.Name, l.Why)
 		}
-		fmt.Fprintf(w, "wrote %s, %s. It names topics, groups, clients and hosts: look through it before you hand it on\n", to, humanize.Bytes(archive.Len()))
+		fmt.Fprintf(w, "wrote %s, %s. It contains the names of topics, groups, clients and hosts: review it before you share it\n", to, humanize.Bytes(archive.Len()))
 	})
 }

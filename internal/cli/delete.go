@@ -24,8 +24,8 @@ func deletedLine(d admin.Deleted) (name, line string) {
 type deletion struct{ regex, ifExists bool }
 
 func (a *app) deletionFlags(f *pflag.FlagSet, d *deletion, what string) {
-	f.BoolVarP(&d.regex, "regex", "r", false, "names are regular expressions, not globs")
-	f.BoolVar(&d.ifExists, "if-exists", false, "a "+what+" that does not exist is no error")
+	f.BoolVarP(&d.regex, "regex", "r", false, "treat names as regular expressions instead of globs")
+	f.BoolVar(&d.ifExists, "if-exists", false, "a "+what+" that does not exist is not an error")
 	a.changes(f)
 }
 

@@ -23,7 +23,7 @@ type DemoStarted struct {
 
 func (a *app) demo() *cobra.Command {
 	return a.leaf(leaf{
-		use: "demo", short: "Show a cluster at work: three nodes, a pretended shop that writes, and groups that read.",
+		use: "demo", short: "Run a demo cluster: three nodes, a simulated shop that produces, and consumer groups.",
 		example: "ottla demo", result: DemoStarted{},
 		run: func(ctx context.Context, _ []string) error {
 			clients, err := localcluster.FreePorts(9092, 2*demo.Nodes)
@@ -59,7 +59,7 @@ func (a *app) runDemo(ctx context.Context, ports demo.Ports) error {
 	if err := errors.Join(err, d.Close()); err != nil {
 		return err
 	}
-	a.note("stopped; nothing is left of it")
+	a.note("stopped; the demo's data is deleted")
 	return nil
 }
 
@@ -74,8 +74,8 @@ func (a *app) greetDemo(d *demo.Demo, took time.Duration) error {
 	}
 	return a.showOne(r, r.Bootstrap, func(io.Writer) {
 		server := " -b " + d.Addr(1)
-		fmt.Fprintf(a.out, `Three nodes run in this process. A web shop writes its log and the changes of its
-MySQL table to them, and two groups read that. The shop is pretended, the rest is real.
+		fmt.Fprintf(a.out, `Three nodes run in this process. A simulated web shop produces its access log and the
+changes of its MySQL table, and two consumer groups read them. The cluster is real.
 
   console   %s   open it in a browser
 

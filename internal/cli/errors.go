@@ -51,7 +51,7 @@ func (e *stopError) Unwrap() error { return e.error }
 // commandEnded has the exit code of a command that ottla ran, which becomes its own.
 type commandEnded struct{ code int }
 
-func (e *commandEnded) Error() string { return "the command ended with code " + strconv.Itoa(e.code) }
+func (e *commandEnded) Error() string { return "the command exited with code " + strconv.Itoa(e.code) }
 
 // noBrokerError reports that no broker could be reached.
 type noBrokerError struct {
@@ -60,12 +60,12 @@ type noBrokerError struct {
 }
 
 func (e *noBrokerError) Error() string {
-	hint := "start one: ottla serve; or name another: -b host:port"
+	hint := "start one: ottla serve; or specify another: -b host:port"
 	if errors.As(e.err, new(*kgo.ErrFirstReadEOF)) ||
 		errors.As(e.err, new(*tls.CertificateVerificationError)) {
-		hint = "for TLS and logins: --command-config FILE; or name another: -b host:port"
+		hint = "for TLS and authentication: --command-config FILE; or specify another broker: -b host:port"
 	}
-	return fmt.Sprintf("no broker answers at %s: %s (%s)", e.address, admin.Cause(e.err), hint)
+	return fmt.Sprintf("no broker responds at %s: %s (%s)", e.address, admin.Cause(e.err), hint)
 }
 
 func (e *noBrokerError) Unwrap() error { return e.err }

@@ -9,13 +9,13 @@ import (
 )
 
 func (a *app) generate() *cobra.Command {
-	return group("generate", "Files for the software around ottla: alerts, dashboards, systemd, Helm.",
+	return group("generate", "Generate Prometheus alerts, a Grafana dashboard, a systemd unit or the Helm chart.",
 		a.generateAlerts(), a.generateDashboards(), a.generateSystemd(), a.generateHelm())
 }
 
 func (a *app) generateAlerts() *cobra.Command {
 	return a.leaf(leaf{
-		use: "alerts", short: "Print alerts for Prometheus, as a rules file.",
+		use: "alerts", short: "Print Prometheus alerting rules.",
 		example: "ottla generate alerts > ottla-alerts.yml\nottla generate alerts -o json", result: []alerts.Alert{},
 		run: func(context.Context, []string) error {
 			rules := alerts.Alerts()
@@ -27,7 +27,7 @@ func (a *app) generateAlerts() *cobra.Command {
 
 func (a *app) generateDashboards() *cobra.Command {
 	return a.leaf(leaf{
-		use: "dashboards", short: "Print a dashboard for Grafana, to import there.",
+		use: "dashboards", short: "Print a Grafana dashboard for monitoring, as JSON to import.",
 		example: "ottla generate dashboards > ottla.json", result: map[string]any{},
 		run: func(context.Context, []string) error {
 			if a.format == "table" || a.format == "wide" {

@@ -10,17 +10,17 @@ import (
 
 // A ChartFile is a file of the Helm chart.
 type ChartFile struct {
-	Name string `json:"name" doc:"below the folder that the chart stands in"`
+	Name string `json:"name" doc:"path, relative to the chart's parent directory"`
 	Text string `json:"text"`
 }
 
 func (a *app) generateHelm() *cobra.Command {
 	return a.leaf(leaf{
-		use: "helm", short: "Print the Helm chart of this release, as a package.",
+		use: "helm", short: "Print the Helm chart for Kubernetes, as a .tgz package.",
 		example: "ottla generate helm > ottla.tgz && helm install ottla ottla.tgz\nottla generate helm | tar xz   # to read or change it", result: []ChartFile{},
 		run: func(context.Context, []string) error {
 			if a.Terminal && (a.format == "table" || a.format == "wide") {
-				return usagef("a package is nothing to read: ottla generate helm > ottla.tgz, or ottla generate helm | tar xz")
+				return usagef("cannot write an archive to a terminal; use ottla generate helm > ottla.tgz, or ottla generate helm | tar xz")
 			}
 			var files []ChartFile
 			for _, f := range helm.Files() {

@@ -34,11 +34,11 @@ User=ottla
 ExecStart=%s serve %s
 Restart=on-failure
 RestartSec=5
-# A node that stops first hands its partitions over.
+# Leaves time for the controlled shutdown, which transfers partition leadership.
 TimeoutStopSec=120
 LimitNOFILE=1048576
 
-# It can write to its data and nothing else.
+# The service can write only to its data directories.
 ProtectSystem=strict
 ReadWritePaths=%s
 NoNewPrivileges=yes
@@ -54,7 +54,7 @@ WantedBy=multi-user.target
 
 func (a *app) generateSystemd() *cobra.Command {
 	return a.leaf(leaf{
-		use: "systemd FILE", short: "Print a systemd unit that serves with this server.properties.",
+		use: "systemd FILE", short: "Print a systemd service unit for this server.properties.",
 		example: "ottla generate systemd /etc/ottla/server.properties | sudo tee /etc/systemd/system/ottla.service",
 		args:    cobra.ExactArgs(1), result: Unit{},
 		run: func(_ context.Context, args []string) error {
@@ -95,12 +95,12 @@ func unitOf(file string) (string, error) {
 	}
 	for _, dir := range dirs {
 		if !filepath.IsAbs(dir) {
-			return "", fmt.Errorf("%s: the directory %s depends on where ottla is started: set log.dirs to whole paths, such as /var/lib/ottla", file, dir)
+			return "", fmt.Errorf("%s: the directory %s depends on where ottla is started: set log.dirs to absolute paths, such as /var/lib/ottla", file, dir)
 		}
 	}
 	for _, path := range append([]string{binary, file}, dirs...) {
 		if strings.ContainsAny(path, " \t%$\"'\\") {
-			return "", fmt.Errorf("systemd reads %q in another way: choose a path without blanks and special characters", path)
+			return "", fmt.Errorf("systemd would misinterpret %q: choose a path without spaces and special characters", path)
 		}
 	}
 	return fmt.Sprintf(unit, binary, file, "-"+strings.Join(dirs, " -")), nil

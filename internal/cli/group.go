@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) groups() *cobra.Command {
-	return plural(group("group", "Groups of all types: list, describe, seek, delete offsets, delete.",
+	return plural(group("group", "Consumer, share and streams groups: list, describe (lag), seek (reset offsets), delete offsets, delete.",
 		a.groupList(), a.groupDescribe(), a.groupSeek(), a.groupDeleteOffsets(), a.groupDelete()))
 }
 
@@ -36,11 +36,11 @@ func (a *app) groupList() *cobra.Command {
 	var regex bool
 	var states, types []string
 	return a.leaf(leaf{
-		use: "list [NAME…]", short: "List groups, all or those that match.",
+		use: "list [NAME…]", short: "List consumer, share and streams groups, optionally filtered by name, state or type.",
 		example: "ottla group list\nottla group list 'flink-*' --state Empty\nottla group list --type consumer -o name",
 		args:    cobra.ArbitraryArgs, complete: a.completeGroups, result: []admin.Group{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVarP(&regex, "regex", "r", false, "names are regular expressions, not globs")
+			f.BoolVarP(&regex, "regex", "r", false, "treat names as regular expressions instead of globs")
 			f.StringSliceVar(&states, "state", nil, "only groups in these states, such as Stable, Empty or Dead")
 			f.StringSliceVar(&types, "type", nil, "only groups of these types: classic, consumer, share, streams")
 		},
@@ -99,13 +99,13 @@ func matchGroups(ctx context.Context, adm *kadm.Client, patterns []string, regex
 }
 
 func noGroup(name string, all []string) error {
-	return admin.Failed("group "+name, kerr.GroupIDNotFound, "", suggestion(name, all, "ottla group list shows what there is"))
+	return admin.Failed("group "+name, kerr.GroupIDNotFound, "", suggestion(name, all, "see: ottla group list"))
 }
 
 func (a *app) groupDelete() *cobra.Command {
 	var how deletion
 	return a.leaf(leaf{
-		use: "delete NAME…", short: "Delete groups without members, with all their offsets.",
+		use: "delete NAME…", short: "Delete consumer groups that have no members, with their committed offsets.",
 		example: "ottla group delete old-job\nottla group delete 'test-*' --yes\nottla group delete -r '^console-' --dry-run",
 		args:    cobra.MinimumNArgs(1), complete: a.completeGroups, result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) { a.deletionFlags(f, &how, "group") },

@@ -102,22 +102,22 @@ func (a *app) groupDescribe() *cobra.Command {
 	var d describeFlags
 	var names []string
 	return a.leaf(leaf{
-		use: "describe [NAME…]", short: "Show groups with their members and how far behind they are, in records and in seconds.",
+		use: "describe [NAME…]", short: "Describe consumer groups: members, offsets, and consumer lag in records and in seconds.",
 		example: "ottla group describe flink-logs\nottla group describe flink-logs -w\nottla group describe 'flink-*' --members\n" +
-			"ottla group describe flink-logs --max-behind 5m   # exit 10 if it is further behind",
+			"ottla group describe flink-logs --max-behind 5m   # exit 10 if the lag exceeds 5 minutes",
 		args: cobra.ArbitraryArgs, complete: a.completeGroups, result: []admin.GroupDetail{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVarP(&d.regex, "regex", "r", false, "names are regular expressions, not globs")
-			f.StringSliceVar(&names, "group", nil, "another way to name groups")
+			f.BoolVarP(&d.regex, "regex", "r", false, "treat names as regular expressions instead of globs")
+			f.StringSliceVar(&names, "group", nil, "groups, as an alternative to the arguments")
 			f.BoolVar(&d.members, "members", false, "show members instead of partitions")
-			f.BoolVarP(&d.watch, "watch", "w", false, "go on and refresh")
-			f.DurationVar(&d.interval, "interval", 2*time.Second, "time between two refreshes")
-			f.Int64Var(&d.maxLag, "max-lag", -1, "exit with code 10 if a group is more `records` behind")
-			f.DurationVar(&d.maxBehind, "max-behind", -1, "exit with code 10 if a group is further behind in time")
+			f.BoolVarP(&d.watch, "watch", "w", false, "refresh continuously")
+			f.DurationVar(&d.interval, "interval", 2*time.Second, "refresh interval")
+			f.Int64Var(&d.maxLag, "max-lag", -1, "exit with code 10 if a group's lag exceeds this many `records`")
+			f.DurationVar(&d.maxBehind, "max-behind", -1, "exit with code 10 if a group's lag exceeds this duration")
 		},
 		run: func(ctx context.Context, args []string) error {
 			if d.watch && (d.maxLag >= 0 || d.maxBehind >= 0) {
-				return usagef("group describe: -w goes on for ever; leave --max-lag and --max-behind out")
+				return usagef("group describe: -w cannot be combined with --max-lag or --max-behind, because it never exits")
 			}
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -209,11 +209,11 @@ func tooFarBehind(details []admin.GroupDetail, f describeFlags) error {
 			continue
 		}
 		if len(g.Partitions) == 0 {
-			return &conditionError{fmt.Sprintf("how far group %s is behind is not known: it has no partitions and committed nothing", g.Name)}
+			return &conditionError{fmt.Sprintf("the lag of group %s is unknown: it has no assigned partitions and no committed offsets", g.Name)}
 		}
 		for _, p := range g.Partitions {
 			if p.Lag < 0 || f.maxBehind >= 0 && p.LagSeconds == nil {
-				return &conditionError{fmt.Sprintf("how far group %s is behind in %s-%d is not known (see: %s)", g.Name, p.Topic, p.Partition,
+				return &conditionError{fmt.Sprintf("the lag of group %s in %s-%d is unknown (see: %s)", g.Name, p.Topic, p.Partition,
 					quote.Command("ottla partition list", "", p.Topic))}
 			}
 		}

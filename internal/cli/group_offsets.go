@@ -19,7 +19,7 @@ type OffsetDeleted struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed" doc:"the offset that is forgotten"`
+	Committed int64  `json:"committed" doc:"the offset that is deleted"`
 	DryRun    bool   `json:"dry_run,omitempty"`
 }
 
@@ -30,23 +30,23 @@ var offsetDeletedListing = listing[OffsetDeleted]{
 		{title: "COMMITTED", right: true, cell: func(o OffsetDeleted) string { return offset(o.Committed) }},
 	},
 	name:  func(o OffsetDeleted) string { return fmt.Sprintf("%s-%d", o.Topic, o.Partition) },
-	empty: "no committed offsets there",
+	empty: "no committed offsets in these partitions",
 }
 
 func (a *app) groupDeleteOffsets() *cobra.Command {
 	var topics []string
 	return a.leaf(leaf{
-		use: "delete-offsets GROUP TOPIC[:PARTITION,…]…", short: "Forget what a group committed for topics that it no longer reads.",
+		use: "delete-offsets GROUP TOPIC[:PARTITION,…]…", short: "Delete a group's committed offsets for topics that it no longer consumes.",
 		example: "ottla group delete-offsets flink-logs old-topic\nottla group delete-offsets flink-logs logs:3,4 --dry-run",
 		args:    cobra.MinimumNArgs(1), complete: a.completeGroups, result: []OffsetDeleted{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringArrayVar(&topics, "topic", nil, "another way to name topics")
+			f.StringArrayVar(&topics, "topic", nil, "topics, as an alternative to the arguments")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
 			topics = append(args[1:], topics...)
 			if len(topics) == 0 {
-				return usagef("group delete-offsets: name topics, as in: %s", quote.Command("ottla group delete-offsets", "", args[0], "hello"))
+				return usagef("group delete-offsets: specify topics, as in: %s", quote.Command("ottla group delete-offsets", "", args[0], "hello"))
 			}
 			set, err := parsePartitions(topics)
 			if err != nil {
@@ -62,12 +62,12 @@ func (a *app) groupDeleteOffsets() *cobra.Command {
 				return err
 			}
 			if len(groups) != 1 {
-				return usagef("group delete-offsets: name one group, not a pattern")
+				return usagef("group delete-offsets: specify one group, not a pattern")
 			}
 			share := admin.IsShare(groups[0].GroupType)
 			for topic, partitions := range set {
 				if share && len(partitions) > 0 {
-					return usagef("group delete-offsets: a share group forgets whole topics; name %s without partitions", topic)
+					return usagef("group delete-offsets: a share group's offsets are deleted by topic; specify %s without partitions", topic)
 				}
 			}
 			committed, err := admin.CommittedOffsets(ctx, adm, args[0], share, a.timeout)
@@ -100,7 +100,7 @@ func (a *app) deleteOffsets(ctx context.Context, adm *kadm.Client, group string,
 	if len(rows) == 0 || a.dryRun {
 		return offsetDeletedListing.show(a, rows)
 	}
-	agreed, err := a.confirm(fmt.Sprintf("forget %s of group %s", humanize.Plural(len(rows), "committed offset"), group))
+	agreed, err := a.confirm(fmt.Sprintf("delete %s of group %s", humanize.Plural(len(rows), "committed offset"), group))
 	if err != nil || !agreed {
 		return err
 	}

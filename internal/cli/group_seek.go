@@ -31,7 +31,7 @@ var seekListing = listing[admin.Seek]{
 		{title: "END", right: true, wide: true, cell: func(s admin.Seek) string { return humanize.Count(s.End) }},
 	},
 	name:  func(s admin.Seek) string { return fmt.Sprintf("%s-%d", s.Topic, s.Partition) },
-	empty: "no committed offsets to move (name topics instead of --all-topics)",
+	empty: "no committed offsets to reset (specify topics instead of --all-topics)",
 }
 
 // seekChange says by how many records an offset moves.
@@ -57,21 +57,21 @@ type seekFlags struct {
 
 func (s *seekFlags) add(f *pflag.FlagSet) {
 	s.set = f
-	f.BoolVar(&s.toEarliest, "to-earliest", false, "to the first record that there is")
-	f.BoolVar(&s.toLatest, "to-latest", false, "to the end, past all records")
-	f.BoolVar(&s.toCurrent, "to-current", false, "to what is committed, or the end where nothing is")
-	f.Int64Var(&s.toOffset, "to-offset", 0, "to this offset, in every partition")
-	f.Int64Var(&s.shiftBy, "shift-by", 0, "by so many `records` from what is committed, forth or, if negative, back")
-	f.StringVar(&s.byDuration, "by-duration", "", "to the first record of the last `time`: 2h, 7d, or PT2H as Kafka has it")
-	f.StringVar(&s.toDatetime, "to-datetime", "", "to the first record at or after a `moment` such as 2026-01-02T15:04:05.000, UTC unless it names a zone")
-	f.StringVar(&s.fromFile, "from-file", "", "as a CSV `file` says, or standard input if it is -: topic,partition,offset a line, as --export prints it")
+	f.BoolVar(&s.toEarliest, "to-earliest", false, "reset to the earliest offset")
+	f.BoolVar(&s.toLatest, "to-latest", false, "reset to the latest offset, after all records")
+	f.BoolVar(&s.toCurrent, "to-current", false, "reset to the committed offset, or to the latest if there is none")
+	f.Int64Var(&s.toOffset, "to-offset", 0, "reset to this offset, in every partition")
+	f.Int64Var(&s.shiftBy, "shift-by", 0, "shift the committed offset by this many `records`; a negative number rewinds")
+	f.StringVar(&s.byDuration, "by-duration", "", "reset to this `duration` before now: 2h, 7d, or PT2H as in Kafka")
+	f.StringVar(&s.toDatetime, "to-datetime", "", "reset to the first record at or after this `timestamp`, such as 2026-01-02T15:04:05.000; UTC unless it has a time zone")
+	f.StringVar(&s.fromFile, "from-file", "", "reset to the offsets in a CSV `file` (- for stdin): topic,partition,offset on each line, as --export prints them")
 }
 
 // goal checks the flags and returns where to go.
 func (s *seekFlags) goal(now time.Time, stdin io.Reader) (admin.SeekGoal, error) {
 	offsets, shift := s.set.Changed("to-offset"), s.set.Changed("shift-by")
 	if choices(s.toEarliest, s.toLatest, s.toCurrent, offsets, shift, s.byDuration != "", s.toDatetime != "", s.fromFile != "") != 1 {
-		return admin.SeekGoal{}, usagef("group seek: say one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file")
+		return admin.SeekGoal{}, usagef("group seek: specify one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file")
 	}
 	switch {
 	case s.toEarliest:
@@ -100,17 +100,17 @@ func (a *app) groupSeek() *cobra.Command {
 	var topics []string
 	var all, export, queue bool
 	return a.leaf(leaf{
-		use: "seek GROUP [TOPIC[:PARTITION,…]…]", short: "Move the committed offsets of a group that has no members.",
+		use: "seek GROUP [TOPIC[:PARTITION,…]…]", short: "Reset a consumer group's offsets. The group must have no members.",
 		example: "ottla group seek flink-logs logs --to-earliest --dry-run\nottla group seek flink-logs logs:0,1 --shift-by -100\n" +
 			"ottla group seek flink-logs --all-topics --by-duration 2h --yes\n" +
 			"ottla group seek flink-logs --all-topics --to-current --export --dry-run >offsets.csv   # and later --from-file offsets.csv",
 		args: cobra.MinimumNArgs(1), complete: a.completeGroups, result: []admin.Seek{},
 		flags: func(f *pflag.FlagSet) {
 			where.add(f)
-			f.StringArrayVar(&topics, "topic", nil, "another way to name topics")
-			f.BoolVar(&all, "all-topics", false, "every partition that the group has committed an offset of")
+			f.StringArrayVar(&topics, "topic", nil, "topics, as an alternative to the arguments")
+			f.BoolVar(&all, "all-topics", false, "all partitions in which the group has a committed offset")
 			f.BoolVar(&export, "export", false, "print the new offsets as CSV, for --from-file")
-			f.BoolVar(&queue, "queue", false, "if the group does not exist, make it a share group")
+			f.BoolVar(&queue, "queue", false, "if the group does not exist, create it as a share group")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
@@ -123,9 +123,9 @@ func (a *app) groupSeek() *cobra.Command {
 			goal.MustExist = all || goal.OnlyLook // else the output is an empty or made-up backup
 			switch {
 			case goal.From == admin.SeekFile && (all || len(topics) > 0):
-				return usagef("group seek: --from-file names the partitions; leave topics and --all-topics out")
+				return usagef("group seek: --from-file cannot be combined with topics or --all-topics")
 			case goal.From != admin.SeekFile && all == (len(topics) > 0):
-				return usagef("group seek: name topics, as in: %s, or say --all-topics", quote.Command("ottla group seek", "--to-earliest", args[0], "hello"))
+				return usagef("group seek: specify topics, as in: %s, or --all-topics", quote.Command("ottla group seek", "--to-earliest", args[0], "hello"))
 			}
 			set, err := parsePartitions(topics)
 			if err != nil {
@@ -155,7 +155,7 @@ func (a *app) seek(ctx context.Context, c *admin.Cluster, group string, plan []a
 		plan[i].DryRun = a.dryRun
 	}
 	if !slices.ContainsFunc(plan, func(s admin.Seek) bool { return s.Before >= 0 }) { // or the name is mistyped
-		a.note("group %s has committed nothing in these partitions yet", group)
+		a.note("group %s has no committed offsets in these partitions yet", group)
 	}
 	if len(plan) == 0 || a.dryRun {
 		return a.showSeeks(plan, export)
@@ -163,7 +163,7 @@ func (a *app) seek(ctx context.Context, c *admin.Cluster, group string, plan []a
 	if a.Terminal && !a.yes {
 		seekListing.table(a.err, plan, a.format == "wide")
 	}
-	agreed, err := a.confirm(fmt.Sprintf("move %s of group %s", humanize.Plural(len(plan), "committed offset"), group))
+	agreed, err := a.confirm(fmt.Sprintf("reset %s of group %s", humanize.Plural(len(plan), "committed offset"), group))
 	if err != nil || !agreed {
 		return err
 	}

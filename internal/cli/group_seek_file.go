@@ -31,7 +31,7 @@ func readSeekFile(path string, stdin io.Reader) (kadm.Offsets, error) {
 	}
 	offsets, err := readSeekRows(table)
 	if err == nil && len(offsets) == 0 {
-		return nil, usagef("--from-file %s: it is empty; write topic,partition,offset on each line", path)
+		return nil, usagef("--from-file %s: the file is empty; write topic,partition,offset on each line", path)
 	}
 	return offsets, err
 }
@@ -56,7 +56,7 @@ func readSeekRows(table *textfile.CSV) (kadm.Offsets, error) {
 		case len(offsets) > 0 && row["group"] != group:
 			return nil, usagef("%s", table.Errorf("the file has offsets of a second group, %q; keep the rows of one", row["group"]))
 		case again:
-			return nil, usagef("%s", table.Errorf("%s-%d is there a second time", topic, partition))
+			return nil, usagef("%s", table.Errorf("%s-%d is listed twice", topic, partition))
 		}
 		group = row["group"]
 		offsets.AddOffset(topic, int32(partition), at, -1)

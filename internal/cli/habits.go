@@ -28,12 +28,12 @@ var kafkaTools = map[string]string{
 // work.
 var needless = map[string]string{
 	"storage": formatted, "format": formatted, "random-uuid": formatted,
-	"delegation-tokens": "Kafka's own tool makes and renews them, also here",
-	"from-beginning":    "records are read from the beginning unless --offset says otherwise",
-	"files":             "files and directories are named without it",
+	"delegation-tokens": "use kafka-delegation-tokens.sh, which works with ottla",
+	"from-beginning":    "records are consumed from the beginning unless --offset is given",
+	"files":             "pass files and directories as arguments",
 }
 
-const formatted = "`ottla serve` formats new log directories, and makes up the id of a new cluster"
+const formatted = "`ottla serve` formats new log directories, and generates the id of a new cluster"
 
 // otherActions are flags of Kafka's tools that say what to do, and names that other tools have for
 // it, where the command here has another name. The key may have the group of commands first.
@@ -130,7 +130,7 @@ func invalidValue(e *pflag.InvalidValueError) error {
 	case errors.Is(e, strconv.ErrRange):
 		why = "the number is out of range"
 	case kind == "duration":
-		why = "write a time, such as 10s"
+		why = "write a duration, such as 10s"
 	case kind == "bool":
 		why = "write true or false"
 	case kind == "float64":

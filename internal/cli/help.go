@@ -36,7 +36,7 @@ var link = regexp.MustCompile(`!?\[([^\]]*)\]\([^)]*\)`)
 // help prints the help of a command, or a page of the documentation.
 func (a *app) help() *cobra.Command {
 	return &cobra.Command{
-		Use: "help [COMMAND… | PAGE]", Short: "Help about a command, and pages about tasks, such as `ottla help upgrade`.",
+		Use: "help [COMMAND… | PAGE]", Short: "Show help for a command, or a how-to guide, such as `ottla help upgrade`.",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (names []cobra.Completion, _ cobra.ShellCompDirective) {
 			about, _, err := cmd.Root().Find(args)
 			if err != nil {
@@ -64,13 +64,13 @@ func (a *app) help() *cobra.Command {
 			}
 			about, rest, err := cmd.Root().Find(args)
 			if err != nil || len(rest) > 0 {
-				return usagef("there is no command and no page %s (ottla help lists both)", strings.Join(args, " "))
+				return usagef("there is no command or guide %s (ottla help lists both)", strings.Join(args, " "))
 			}
 			about.InitDefaultHelpFlag() // as --help does
 			if err := about.Help(); err != nil || about.HasParent() {
 				return err
 			}
-			fmt.Fprintln(a.out, "\nPages about tasks, such as `ottla help upgrade`:")
+			fmt.Fprintln(a.out, "\nHow-to guides, such as `ottla help upgrade`:")
 			for _, p := range pages {
 				fmt.Fprintf(a.out, "  %-15s %s\n", p.name, p.title)
 			}

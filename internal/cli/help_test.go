@@ -28,7 +28,7 @@ func TestHelpPages(t *testing.T) {
 	if _, stdout, _ := run(t, "", "help", "topic", "create"); !strings.HasPrefix(stdout, "Create topics.") {
 		t.Errorf("ottla help topic create prints %q", stdout)
 	}
-	if code, _, stderr := run(t, "", "help", "frobnicate"); code != ExitUsage || !strings.Contains(stderr, "no command and no page frobnicate") {
+	if code, _, stderr := run(t, "", "help", "frobnicate"); code != ExitUsage || !strings.Contains(stderr, "no command or guide frobnicate") {
 		t.Errorf("code %d, stderr %q", code, stderr)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // The log commands work on files, not on brokers.
 
 func (a *app) logs() *cobra.Command {
-	return group("log", "Files of a log directory, offline: dump, verify, repair, adopt, discard, free, quarantine.",
+	return group("log", "Offline tools for log directories: dump, verify, repair, adopt, discard, free, quarantine.",
 		a.logDump(), a.logVerify(), a.logRepair(), a.logAdopt(), a.logDiscard(), a.logFree(), a.logQuarantine())
 }
 
@@ -35,9 +35,9 @@ type VerifyReport struct {
 type VerifyFinding struct {
 	Path     string `json:"path"`
 	Position *int64 `json:"position,omitempty" doc:"bytes from the start of the file"`
-	Offset   *int64 `json:"offset,omitempty" doc:"the offset that was due there"`
+	Offset   *int64 `json:"offset,omitempty" doc:"the offset that was expected there"`
 	Reason   string `json:"reason"`
-	Loss     bool   `json:"loss" doc:"records are unreadable or missing; the rest a broker puts right when it starts"`
+	Loss     bool   `json:"loss" doc:"records are unreadable or missing; a broker repairs other findings at startup"`
 }
 
 func (f VerifyFinding) String() string {
@@ -73,9 +73,17 @@ func (r *VerifyReport) count(v storage.Verified) {
 	r.Bytes += v.Bytes
 }
 
-func (r *VerifyReport) verdict() string {
+// name returns what -o name prints. Scripts compare it with "sound".
+func (r *VerifyReport) name() string {
 	if len(r.Findings) == 0 {
 		return "sound"
+	}
+	return r.verdict()
+}
+
+func (r *VerifyReport) verdict() string {
+	if len(r.Findings) == 0 {
+		return "no corruption found"
 	}
 	losses := 0
 	for _, f := range r.Findings {
@@ -91,7 +99,7 @@ func (r *VerifyReport) verdict() string {
 
 func (a *app) logVerify() *cobra.Command {
 	return a.leaf(leaf{
-		use: "verify DIR…", short: "Check every batch, index, snapshot and checkpoint of log directories; exit 10 if anything is wrong.",
+		use: "verify DIR…", short: "Check log directories for corruption in batches, indexes, snapshots and checkpoints; exit 10 if there is any.",
 		example: "ottla log verify ottla-data\nottla log verify /var/lib/kafka/hello-0 -o json\nottla log verify ottla-data/hello-0/00000000000000000000.log",
 		args:    cobra.MinimumNArgs(1), result: VerifyReport{},
 		run: func(ctx context.Context, args []string) error {
@@ -102,7 +110,7 @@ func (a *app) logVerify() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = a.showOne(r, r.verdict(), r.write)
+			err = a.showOne(r, r.name(), r.write)
 			if err == nil && len(r.Findings) > 0 {
 				err = &conditionError{"log verify: " + r.verdict()}
 			}
@@ -127,7 +135,7 @@ func (a *app) warnIfInUse(dir string) {
 	}
 	lock, err := vfs.OS.Lock(file)
 	if errors.Is(err, vfs.ErrLocked) {
-		a.note("a broker is at work in %s: what it is just writing may look wrong", dir)
+		a.note("a broker is running on %s: files that it is writing may be reported as corrupt", dir)
 	}
 	if err == nil {
 		_ = lock.Close() // nothing was written

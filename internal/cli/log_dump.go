@@ -29,13 +29,13 @@ type dump struct {
 func (a *app) logDump() *cobra.Command {
 	var d dump
 	return a.leaf(leaf{
-		use: "dump FILE|DIR…", short: "Print the batches, records, index entries, producers and epochs in files of a log directory.",
+		use: "dump FILE|DIR…", short: "Dump log segments and other files of a log directory: batches, records, indexes, producer state, leader epochs.",
 		example: "ottla log dump ottla-data/hello-0/00000000000000000000.log\nottla log dump ottla-data/hello-0 --print-data-log -o jsonl\n" +
 			"ottla log dump ottla-data/__cluster_metadata-0 --deep",
 		args: cobra.MinimumNArgs(1), result: []DumpEntry{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVarP(&d.deep, "deep", "d", false, "each record as well, that of the cluster metadata decoded; --deep-iteration is the same")
-			f.BoolVar(&d.data, "print-data-log", false, "with key and value")
+			f.BoolVarP(&d.deep, "deep", "d", false, "print each record, and decode cluster metadata records; alias --deep-iteration")
+			f.BoolVar(&d.data, "print-data-log", false, "print keys and values")
 			f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 				if name == "deep-iteration" {
 					name = "deep"
@@ -95,7 +95,7 @@ func (d *dump) path(ctx context.Context, path string) error {
 	}
 	if !info.IsDir() {
 		if _, ok := storage.KindOf(path); !ok {
-			return usagef("%s holds nothing to dump: name .log, .checkpoint, .quarantine, .torn, .index, .timeindex, .txnindex, .snapshot or checkpoint files", path)
+			return usagef("%s has no files to dump: specify .log, .checkpoint, .quarantine, .torn, .index, .timeindex, .txnindex, .snapshot or checkpoint files", path)
 		}
 		return d.file(path)
 	}
@@ -247,7 +247,7 @@ func (d *dump) rest(path string, bytes int64) error {
 	if bytes == 0 {
 		return nil
 	}
-	return d.print(DumpEntry{File: path, Damage: &DumpDamage{Position: -1, Size: bytes, Reason: "these bytes at the end are no entries in order"}})
+	return d.print(DumpEntry{File: path, Damage: &DumpDamage{Position: -1, Size: bytes, Reason: "the trailing bytes are not valid entries in ascending order"}})
 }
 
 func (d *dump) index(path string) error {

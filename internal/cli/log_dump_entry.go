@@ -200,7 +200,7 @@ func (m *DumpMessage) line() string {
 }
 
 func (d *DumpDamage) line() string {
-	s := "DAMAGE"
+	s := "CORRUPT"
 	if d.Position >= 0 {
 		s += fmt.Sprintf(" at byte %d", d.Position)
 	}

@@ -26,11 +26,11 @@ type Freed struct {
 func (a *app) logFree() *cobra.Command {
 	var segments int
 	return a.leaf(leaf{
-		use: "free DIR", short: "Free disk space while the broker is stopped: remove what is deleted already, or a partition's oldest segments.",
+		use: "free DIR", short: "Free disk space while the broker is stopped: remove files pending deletion, or a partition's oldest segments.",
 		example: "ottla log free ottla-data --dry-run\nottla log free ottla-data\nottla log free ottla-data/hello-0 --segments 2",
 		args:    cobra.ExactArgs(1), result: []Freed{},
 		flags: func(f *pflag.FlagSet) {
-			f.IntVar(&segments, "segments", 0, "how many of the oldest segments to delete, with their records; DIR is a partition's directory then")
+			f.IntVar(&segments, "segments", 0, "number of oldest segments to delete, with their records; DIR must be a partition's directory")
 			a.changes(f)
 		},
 		run: func(_ context.Context, args []string) error {
@@ -76,11 +76,11 @@ func (a *app) chooseToFree(freer *storage.Freer, path string, segments int) ([]s
 	case freer.Partition == nil && segments != 0:
 		return nil, usagef("--segments needs the directory of one partition, such as %s/TOPIC-0", path)
 	case freer.Partition != nil && segments <= 0:
-		return nil, usagef("%s is a partition: say with --segments how many of its oldest segments to delete, 1 or more", path)
+		return nil, usagef("%s is a partition: specify with --segments how many of its oldest segments to delete, 1 or more", path)
 	case freer.Partition == nil:
 		found, err := freer.Leftovers()
 		if len(found) == 0 && err == nil {
-			a.note("nothing that is deleted already takes space there; to delete records: %s", quote.Command("ottla log free", "--segments 1", path+"/TOPIC-0"))
+			a.note("no files are pending deletion; to delete records: %s", quote.Command("ottla log free", "--segments 1", path+"/TOPIC-0"))
 		}
 		return found, err
 	}
@@ -89,10 +89,10 @@ func (a *app) chooseToFree(freer *storage.Freer, path string, segments int) ([]s
 		return nil, err
 	}
 	if len(found) < segments {
-		a.note("%s has %s that may go: the last one stays, and so do those above the high watermark", freer.Partition, humanize.Plural(len(found), "segment"))
+		a.note("%s has %s that can be deleted: the active segment and segments above the high watermark are kept", freer.Partition, humanize.Plural(len(found), "segment"))
 	}
 	if len(found) > 0 {
-		a.note("this replica of %s loses the records at offsets %d to %d, whatever the retention says; they stay only where other replicas or remote storage have them",
+		a.note("this replica of %s loses the records at offsets %d to %d, regardless of retention; they survive only on other replicas or in remote storage",
 			freer.Partition, found[0].From, found[len(found)-1].To-1)
 	}
 	return found, nil

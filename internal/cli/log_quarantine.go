@@ -50,7 +50,7 @@ func (d QuarantineDir) summary() string {
 }
 
 func (a *app) logQuarantine() *cobra.Command {
-	return group("quarantine", "Records that truncations took out of logs: list, discard.", a.logQuarantineList(), a.logQuarantineDiscard())
+	return group("quarantine", "Quarantined records that log truncation removed: list, discard.", a.logQuarantineList(), a.logQuarantineDiscard())
 }
 
 // findQuarantine lists what is in quarantine in log directories, or in directories of partitions.
@@ -63,7 +63,7 @@ func (a *app) findQuarantine(paths []string) (found []storage.Quarantine, err er
 		found = append(found, some...)
 	}
 	if len(found) == 0 {
-		a.note("nothing is in quarantine there")
+		a.note("no quarantined files found")
 	}
 	return found, nil
 }

@@ -39,7 +39,7 @@ func TestLogQuarantine(t *testing.T) {
 		{args: []string{"quarantine", "discard", dir, "--dry-run"}, want: "nothing changed"},
 		{args: []string{"quarantine", "list", partition, "-o", "json"}, want: filepath.Base(files[0])},
 		{args: []string{"quarantine", "discard", dir, "--yes"}, want: "discarded"},
-		{args: []string{"quarantine", "list", dir}, want: "nothing is in quarantine"},
+		{args: []string{"quarantine", "list", dir}, want: "no quarantined files found"},
 	} {
 		code, stdout, stderr := run(t, "", append([]string{"log"}, step.args...)...)
 		if out := stdout + stderr; code != step.code || !strings.Contains(out, step.want) || step.lacks != "" && strings.Contains(out, step.lacks) {

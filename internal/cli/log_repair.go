@@ -14,7 +14,7 @@ import (
 
 func (a *app) logRepair() *cobra.Command {
 	return a.leaf(leaf{
-		use: "repair DIR…", short: "Put right what is wrong in log directories while their broker is stopped: show it first, then ask.",
+		use: "repair DIR…", short: "Repair corrupt log directories while the broker is stopped. Shows the repairs and asks for confirmation.",
 		example: "ottla log repair ottla-data --dry-run\nottla log repair ottla-data\nottla log repair /var/lib/kafka/hello-0 --yes",
 		args:    cobra.MinimumNArgs(1), result: VerifyReport{}, flags: a.changes,
 		run: func(ctx context.Context, args []string) error {
@@ -23,13 +23,13 @@ func (a *app) logRepair() *cobra.Command {
 				return err
 			}
 			if len(before.Findings) == 0 {
-				return a.showOne(before, before.verdict(), before.write)
+				return a.showOne(before, before.name(), before.write)
 			}
 			for _, f := range before.Findings {
 				a.note("%s", f)
 				a.note("  → %s", f.remedy())
 			}
-			agreed, err := a.confirm("do that")
+			agreed, err := a.confirm("apply these repairs")
 			if err != nil || !agreed {
 				return err
 			}
@@ -40,7 +40,7 @@ func (a *app) logRepair() *cobra.Command {
 				}
 			}
 			after, err := verifyAll(ctx, args)
-			return errors.Join(err, a.showOne(after, after.verdict(), after.write))
+			return errors.Join(err, a.showOne(after, after.name(), after.write))
 		},
 	})
 }
@@ -48,9 +48,9 @@ func (a *app) logRepair() *cobra.Command {
 // remedy says what a repair does about a finding.
 func (f *VerifyFinding) remedy() string {
 	if f.Loss {
-		return "what is unreadable is taken out and kept in a file beside it (.torn or .quarantine); all other records stay"
+		return "the corrupt bytes are moved to a .torn or .quarantine file in the same directory; all other records are kept"
 	}
-	return "it is made anew from the records, or cut off where it was never whole"
+	return "the file is rebuilt from the records, or truncated where a write was incomplete"
 }
 
 // verifyAll verifies log directories.

@@ -29,7 +29,7 @@ type setAsideVerb struct {
 
 func (a *app) logAdopt() *cobra.Command {
 	return a.setAside(setAsideVerb{"adopt", "adopted", storage.SetAside.Adopt, true}, leaf{
-		use: "adopt DIR…", short: "Give partitions that were set aside (-stray) their place again, while the broker is stopped.",
+		use: "adopt DIR…", short: "Restore stray partitions (-stray directories), while the broker is stopped.",
 		example: "ottla log adopt ottla-data --dry-run\nottla log adopt ottla-data\n" +
 			"ottla log adopt ottla-data/hello-0.5f0c2b9a7d3e4c16a8b97f2e1d0c3b4a-stray",
 	})
@@ -37,7 +37,7 @@ func (a *app) logAdopt() *cobra.Command {
 
 func (a *app) logDiscard() *cobra.Command {
 	return a.setAside(setAsideVerb{"discard", "discarded", storage.SetAside.Discard, false}, leaf{
-		use: "discard DIR…", short: "Delete partitions that were set aside (-stray), with all their records.",
+		use: "discard DIR…", short: "Delete stray partitions (-stray directories), with all their records.",
 		example: "ottla log discard ottla-data --dry-run\nottla log discard ottla-data --yes",
 	})
 }
@@ -56,14 +56,14 @@ func (a *app) setAside(verb setAsideVerb, l leaf) *cobra.Command {
 			found = append(found, some...)
 		}
 		if len(found) == 0 {
-			a.note("nothing was set aside there")
+			a.note("no stray partitions found")
 			return lines(a, []SetAsideDir(nil), nil)
 		}
 		seen := map[storage.TopicPartition]bool{}
 		for _, s := range found {
 			a.note("%s: %s, %s", s.Path, s.Partition, humanize.Bytes(s.Bytes))
 			if seen[s.Partition] && verb.oneEach {
-				return usagef("%s was set aside more than once: name the one directory to %s", s.Partition, verb.name)
+				return usagef("%s has more than one stray directory: specify the one to %s", s.Partition, verb.name)
 			}
 			seen[s.Partition] = true
 		}

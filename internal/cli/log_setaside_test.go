@@ -28,7 +28,7 @@ func TestLogAdopt(t *testing.T) {
 	if err := os.Mkdir(twin, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, stderr = run(t, "", "log", "adopt", dir, "--yes"); code != ExitUsage || !strings.Contains(stderr, "more than once") {
+	if code, _, stderr = run(t, "", "log", "adopt", dir, "--yes"); code != ExitUsage || !strings.Contains(stderr, "more than one stray directory") {
 		t.Errorf("with two of one partition it ended with %d and printed %q", code, stderr)
 	}
 	if err := os.Remove(twin); err != nil {
@@ -42,7 +42,7 @@ func TestLogAdopt(t *testing.T) {
 	if code != 0 || !strings.Contains(stdout, "3 records") {
 		t.Errorf("afterwards verify ended with %d and printed %q, %q", code, stdout, stderr)
 	}
-	if code, _, stderr = run(t, "", "log", "adopt", dir); code != 0 || !strings.Contains(stderr, "nothing was set aside") {
+	if code, _, stderr = run(t, "", "log", "adopt", dir); code != 0 || !strings.Contains(stderr, "no stray partitions found") {
 		t.Errorf("once more, it ended with %d and printed %q", code, stderr)
 	}
 }

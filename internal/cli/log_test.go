@@ -87,8 +87,11 @@ data/t-0/leader-epoch-checkpoint
 func TestLogVerify(t *testing.T) {
 	dir := logDir(t)
 	code, stdout, stderr := run(t, "", "log", "verify", dir)
-	if code != 0 || !strings.HasSuffix(stdout, ": sound\n") || stderr != "" {
+	if code != 0 || !strings.HasSuffix(stdout, ": no corruption found\n") || stderr != "" {
 		t.Errorf("code %d, %q, %q", code, stdout, stderr)
+	}
+	if _, stdout, _ := run(t, "", "log", "verify", dir, "-o", "name"); stdout != "sound\n" {
+		t.Errorf("-o name prints %q, want the released word sound", stdout)
 	}
 	file := filepath.Join(dir, "t-0", "00000000000000000000.log")
 	b, err := os.ReadFile(file)
@@ -105,13 +108,13 @@ func TestLogVerify(t *testing.T) {
 		t.Errorf("code %d, %q, %q", code, stdout, stderr)
 	}
 	code, stdout, _ = run(t, "", "log", "dump", file)
-	if code != 0 || !strings.Contains(stdout, "  DAMAGE at byte 0, 90 bytes: batch CRC mismatch: ") || !strings.Contains(stdout, "  baseOffset: 2 ") {
+	if code != 0 || !strings.Contains(stdout, "  CORRUPT at byte 0, 90 bytes: batch CRC mismatch: ") || !strings.Contains(stdout, "  baseOffset: 2 ") {
 		t.Errorf("code %d, %q", code, stdout)
 	}
 	if code, _, stderr = run(t, "", "log", "verify", t.TempDir()); code != ExitFailed || !strings.Contains(stderr, "is not a log directory") {
 		t.Errorf("code %d, %q", code, stderr)
 	}
-	if code, _, stderr = run(t, "", "log", "dump", filepath.Join(dir, "meta.properties")); code != ExitUsage || !strings.Contains(stderr, "holds nothing to dump") {
+	if code, _, stderr = run(t, "", "log", "dump", filepath.Join(dir, "meta.properties")); code != ExitUsage || !strings.Contains(stderr, "has no files to dump") {
 		t.Errorf("code %d, %q", code, stderr)
 	}
 }
@@ -127,7 +130,7 @@ func TestLogRepair(t *testing.T) {
 	if err := os.WriteFile(log, b, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, stderr := run(t, "", "log", "repair", dir, "--dry-run"); code != 0 || !strings.Contains(stderr, "taken out") || !strings.Contains(stderr, "nothing changed") {
+	if code, _, stderr := run(t, "", "log", "repair", dir, "--dry-run"); code != 0 || !strings.Contains(stderr, "moved to a .torn or .quarantine file") || !strings.Contains(stderr, "nothing changed") {
 		t.Errorf("dry run: code %d, %s", code, stderr)
 	}
 	if now, err := os.ReadFile(log); err != nil || string(now) != string(b) {

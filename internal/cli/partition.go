@@ -14,24 +14,24 @@ import (
 )
 
 func (a *app) partitions() *cobra.Command {
-	return plural(group("partition", "Partitions: list, elect leaders, move.", a.partitionList(), a.partitionElect(), a.partitionMove()))
+	return plural(group("partition", "Partitions: list, elect leaders, move (reassign replicas).", a.partitionList(), a.partitionElect(), a.partitionMove()))
 }
 
 func (a *app) partitionList() *cobra.Command {
 	var regex, internal, under, underMinISR, atMinISR, offline, troubled, notPreferred bool
 	return a.leaf(leaf{
-		use: "list [TOPIC…]", short: "List partitions, all or those in trouble.",
+		use: "list [TOPIC…]", short: "List partitions, or only those that are under-replicated, offline or under min ISR.",
 		example: "ottla partition list hello\nottla partition list --under-replicated\nottla partition list --offline -o json",
 		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.Partition{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVarP(&regex, "regex", "r", false, "names are regular expressions, not globs")
-			f.BoolVar(&internal, "internal", false, "internal topics as well, which any condition such as --offline includes")
-			f.BoolVar(&under, "under-replicated", false, "only those with fewer replicas in sync than replicas")
-			f.BoolVar(&underMinISR, "under-min-isr", false, "only those with fewer than min.insync.replicas in sync")
-			f.BoolVar(&atMinISR, "at-min-isr", false, "only under-replicated ones with just min.insync.replicas in sync")
-			f.BoolVar(&offline, "offline", false, "only those without a leader")
-			f.BoolVar(&troubled, "troubled", false, "only those of any of these kinds")
-			f.BoolVar(&notPreferred, "not-preferred", false, "only those led by another than their first replica")
+			f.BoolVarP(&regex, "regex", "r", false, "treat names as regular expressions instead of globs")
+			f.BoolVar(&internal, "internal", false, "include internal topics; any filter such as --offline implies this")
+			f.BoolVar(&under, "under-replicated", false, "only partitions with fewer in-sync replicas than replicas")
+			f.BoolVar(&underMinISR, "under-min-isr", false, "only partitions with fewer in-sync replicas than min.insync.replicas")
+			f.BoolVar(&atMinISR, "at-min-isr", false, "only under-replicated partitions with exactly min.insync.replicas in-sync replicas")
+			f.BoolVar(&offline, "offline", false, "only partitions without a leader")
+			f.BoolVar(&troubled, "troubled", false, "only partitions that match any of these filters")
+			f.BoolVar(&notPreferred, "not-preferred", false, "only partitions whose leader is not the preferred replica")
 		},
 		run: func(ctx context.Context, args []string) error {
 			client, err := a.dial(ctx)

@@ -71,26 +71,26 @@ type produceFlags struct {
 func (a *app) produce() *cobra.Command {
 	var p produceFlags
 	return a.leaf(leaf{
-		use: "produce TOPIC", short: "Write records from stdin: lines, a format, JSON Lines or CSV.",
+		use: "produce TOPIC", short: "Produce records from stdin: lines, a custom format, JSON Lines or CSV.",
 		example: "seq 5 | ottla produce hello\necho 'k1 v1' | ottla produce hello -f '%k %v\\n'\n" +
 			"ottla consume a -o jsonl -e | ottla produce b -i jsonl\nottla produce orders -i csv --key-column id --value-column status <orders.csv",
 		args: cobra.ArbitraryArgs, complete: a.completeTopics, result: Produced{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&p.topic, "topic", "", "another way to name the topic")
-			f.StringVarP(&p.format, "format", "f", "", "how records stand in the input: %k key, %v value, …; rpk's formats")
-			f.StringVarP(&p.input, "input", "i", "lines", "form of the input: lines, jsonl, csv, or raw for lines whose bytes stay unchanged")
-			f.StringVar(&p.csv.KeyColumn, "key-column", "", "with -i csv: `name` of the column of keys (default key)")
-			f.StringVar(&p.csv.ValueColumn, "value-column", "", "with -i csv: `name` of the column of values (default value); other columns are then ignored")
+			f.StringVar(&p.topic, "topic", "", "the topic, as an alternative to the argument")
+			f.StringVarP(&p.format, "format", "f", "", "input format: %k key, %v value, …; as in rpk")
+			f.StringVarP(&p.input, "input", "i", "lines", "input type: lines, jsonl, csv, or raw for lines whose bytes stay unchanged")
+			f.StringVar(&p.csv.KeyColumn, "key-column", "", "with -i csv: `name` of the key column (default key)")
+			f.StringVar(&p.csv.ValueColumn, "value-column", "", "with -i csv: `name` of the value column (default value); other columns are then ignored")
 			f.BoolVar(&p.csv.NoHeader, "no-header", false, "with -i csv: the first row is a record, and the columns are key and value")
 			f.StringVarP(&p.key, "key", "k", "", "key of every record")
 			f.StringArrayVarP(&p.headers, "header", "H", nil, "header `name=value` of every record; may be repeated")
-			f.Int32VarP(&p.partition, "partition", "p", -1, "write to this partition only")
-			f.BoolVar(&p.keep, "keep-partitions", false, "with -i jsonl or csv: write each record to the partition that it names")
-			f.BoolVar(&p.tombstone, "tombstone", false, "an empty or missing value is a null")
-			f.BoolVar(&p.create, "create", false, "make a topic that does not exist, with the broker's defaults; with --keep-partitions, with enough partitions")
+			f.Int32VarP(&p.partition, "partition", "p", -1, "produce to this partition only")
+			f.BoolVar(&p.keep, "keep-partitions", false, "with -i jsonl or csv: produce each record to the partition given in the input")
+			f.BoolVar(&p.tombstone, "tombstone", false, "produce an empty or missing value as null (a tombstone)")
+			f.BoolVar(&p.create, "create", false, "create the topic if it does not exist, with the broker's defaults; with --keep-partitions, with enough partitions")
 			f.StringVar(&p.acks, "acks", "all", "acknowledgements to wait for: all, 1 or 0")
 			p.acksFlag = f.Lookup("acks")
-			f.StringVarP(&p.codec, "compression", "z", "", "none, gzip, snappy, lz4 or zstd")
+			f.StringVarP(&p.codec, "compression", "z", "", "compression codec: none, gzip, snappy, lz4 or zstd")
 		},
 		run: func(ctx context.Context, args []string) error {
 			if len(args) > 1 {
@@ -131,7 +131,7 @@ func (p *produceFlags) complete(r *kgo.Record) error {
 		r.Topic = p.topic
 	}
 	if r.Topic == "" {
-		return usagef("produce: name a topic, as in: ottla produce hello")
+		return usagef("produce: specify a topic, as in: ottla produce hello")
 	}
 	if p.key != "" {
 		r.Key = []byte(p.key)
@@ -191,7 +191,7 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 		}
 	}
 	if a.Terminal && p.format == "" {
-		a.note("one record a line; Ctrl-D ends")
+		a.note("one record per line; Ctrl-D ends the input")
 	}
 	start := time.Now()
 	tally := produceTally{partitions: map[topicPartition]*ProducedPartition{}, delivery: delivery}
@@ -290,7 +290,7 @@ type unanswered struct {
 func (e *unanswered) Unwrap() error { return e.err }
 
 func (e *unanswered) Error() string {
-	return fmt.Sprintf("%s to %s: no acknowledgement; the broker may have written them all the same: %s (%s)",
+	return fmt.Sprintf("%s to %s: no acknowledgement; the broker may have written them anyway: %s (%s)",
 		humanize.Plural(e.records, "record"), e.topic, admin.WhereAndWhy(e.err), cmp.Or(e.hint, "see: ottla cluster health"))
 }
 
@@ -319,13 +319,13 @@ func (t *produceTally) add(r *kgo.Record, err error) {
 func produceHint(err error, r *kgo.Record) string {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return "make it: " + quote.Command("ottla topic create", "", r.Topic)
+		return "create it: " + quote.Command("ottla topic create", "", r.Topic)
 	case errors.Is(err, kerr.MessageTooLarge):
 		return "see max.message.bytes: " + quote.Command("ottla config get topic", "", r.Topic, "max.message.bytes")
 	case errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.LeaderNotAvailable):
 		return "see: " + quote.Command("ottla topic describe", "", r.Topic)
 	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
-		return "a topic with cleanup.policy=compact takes no record without a key: add -k KEY, or -f '%k %v\\n'"
+		return "a topic with cleanup.policy=compact rejects records without a key: add -k KEY, or -f '%k %v\\n'"
 	}
 	return ""
 }

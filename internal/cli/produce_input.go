@@ -20,15 +20,15 @@ func (p *produceFlags) reader(in io.Reader, note func(string, ...any)) (recordfi
 	named := p.csv.KeyColumn != "" || p.csv.ValueColumn != ""
 	switch {
 	case p.topic == "" && !p.hasFields():
-		return nil, usagef("produce: name a topic, as in: ottla produce hello")
+		return nil, usagef("produce: specify a topic, as in: ottla produce hello")
 	case p.keep && !p.hasFields():
 		return nil, usagef("--keep-partitions needs -i jsonl or -i csv")
 	case p.format != "" && p.hasFields():
-		return nil, usagef("produce: -f and -i %s exclude each other", p.input)
+		return nil, usagef("produce: -f and -i %s cannot be combined", p.input)
 	case (named || p.csv.NoHeader) && p.input != "csv":
 		return nil, usagef("produce: --key-column, --value-column and --no-header need -i csv")
 	case named && p.csv.NoHeader:
-		return nil, usagef("produce: --key-column and --value-column need a header; leave --no-header out")
+		return nil, usagef("produce: --key-column and --value-column need a header; remove --no-header")
 	}
 	o := recordfile.Options{Name: "stdin", Tombstone: p.tombstone, NeedPartition: p.keep && p.partition < 0, Note: note}
 	open := recordfile.NewLines

@@ -45,7 +45,7 @@ func TestProduceAsks(t *testing.T) {
 func TestWaitingIsSaid(t *testing.T) {
 	b := startBroker(t, ottla.Config{})
 	command(t, b.Addr(), "", "topic", "create", "hello")
-	for line, want := range map[string]string{"produce hello": "one record a line; Ctrl-D ends\n", "consume hello": "no records to read yet; waits for new ones, Ctrl-C ends\n"} {
+	for line, want := range map[string]string{"produce hello": "one record per line; Ctrl-D ends the input\n", "consume hello": "no records yet; waiting for new ones (Ctrl-C stops)\n"} {
 		ctx, interrupt := context.WithCancel(t.Context())
 		said := writer(func(text string) {
 			if text != want {

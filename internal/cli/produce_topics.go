@@ -64,16 +64,16 @@ func (t *targetTopics) ensure(ctx context.Context, topic string, partition int32
 	if target.grows {
 		return t.grow(ctx, topic, partition)
 	}
-	hint := fmt.Sprintf("%s has %s, counted from 0", topic, humanize.Plural(target.partitions, "partition"))
+	hint := fmt.Sprintf("%s has %s, numbered from 0", topic, humanize.Plural(target.partitions, "partition"))
 	if t.keep {
-		hint += "; see: ottla topic add-partitions --help, or leave --keep-partitions out"
+		hint += "; see: ottla topic add-partitions --help, or remove --keep-partitions"
 	}
 	return admin.Failed(fmt.Sprintf("produce to %s-%d", topic, partition), kerr.UnknownTopicOrPartition, "", hint)
 }
 
 func (t *targetTopics) findOrCreate(ctx context.Context, topic string, partition int32) (*targetTopic, error) {
 	if isGlob(topic) {
-		return nil, usagef("produce: %s is no name of a topic", topic)
+		return nil, usagef("produce: %s is not a valid topic name", topic)
 	}
 	found, missing := t.matchTopics(ctx, t.adm, []string{topic}, false, true)
 	switch {
@@ -82,7 +82,7 @@ func (t *targetTopics) findOrCreate(ctx context.Context, topic string, partition
 	case !errors.Is(missing, kerr.UnknownTopicOrPartition):
 		return nil, missing
 	case !t.create && !t.Terminal:
-		return nil, fmt.Errorf("%w; --create makes it", missing)
+		return nil, fmt.Errorf("%w; --create creates it", missing)
 	case !t.create:
 		if agreed, err := t.confirm(missing.Error() + "; create it"); err != nil || !agreed {
 			return nil, cmp.Or(err, missing)
@@ -132,7 +132,7 @@ func (t *targetTopics) grow(ctx context.Context, topic string, partition int32) 
 func (t *targetTopics) noteGrown() {
 	for _, name := range slices.Sorted(maps.Keys(t.known)) {
 		if target := t.known[name]; target.grows {
-			t.note("created %s: %s, enough for those that the input names", name, humanize.Plural(target.partitions, "partition"))
+			t.note("created %s: %s, enough for the partitions in the input", name, humanize.Plural(target.partitions, "partition"))
 		}
 	}
 }

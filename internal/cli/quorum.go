@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) quorum() *cobra.Command {
-	return group("quorum", "The controllers that decide about the metadata: show, add, remove, recover.", a.quorumStatus(), a.quorumAdd(), a.quorumRemove(), a.quorumRecover())
+	return group("quorum", "The controller quorum (KRaft metadata quorum): status, add, remove, recover.", a.quorumStatus(), a.quorumAdd(), a.quorumRemove(), a.quorumRecover())
 }
 
 var quorumListing = listing[admin.QuorumReplica]{
@@ -43,14 +43,14 @@ func writeQuorum(w io.Writer, s admin.QuorumStatus, wide bool) {
 	quorumListing.table(w, s.Replicas, wide || twice)
 	for _, r := range s.Replicas {
 		if r.Replaced && r.Role != "observer" {
-			fmt.Fprintf(w, "controller %[1]d has a new directory, and its vote is still that of the old one (next: ottla quorum remove %[1]d, then ottla quorum add %[1]d)\n", r.ID)
+			fmt.Fprintf(w, "controller %[1]d has a new directory, but the voter set still has its old one (next: ottla quorum remove %[1]d, then ottla quorum add %[1]d)\n", r.ID)
 		}
 	}
 }
 
 func (a *app) quorumStatus() *cobra.Command {
 	return a.leaf(leaf{
-		use: "status", short: "Show the controllers that decide, and who follows the metadata log.",
+		use: "status", short: "Describe the metadata quorum: leader, voters, observers and their lag.",
 		example: "ottla quorum status\nottla quorum status -o wide", result: admin.QuorumStatus{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
@@ -69,14 +69,14 @@ func (a *app) quorumStatus() *cobra.Command {
 
 func voterLine(c admin.VoterChange) (name, line string) {
 	if c.Votes {
-		return number(c.ID), fmt.Sprintf("controller %d votes", c.ID)
+		return number(c.ID), fmt.Sprintf("controller %d is now a voter", c.ID)
 	}
-	return number(c.ID), fmt.Sprintf("controller %d no longer votes", c.ID)
+	return number(c.ID), fmt.Sprintf("controller %d is no longer a voter", c.ID)
 }
 
 func (a *app) quorumAdd() *cobra.Command {
 	return a.leaf(leaf{
-		use: "add ID", short: "Let a controller vote that follows the metadata log. Start it first.",
+		use: "add ID", short: "Add a controller to the quorum as a voter. Start the controller first.",
 		example: "ottla quorum add 4",
 		args:    cobra.ExactArgs(1), result: []admin.VoterChange{},
 		run: a.withNode(a.addVoter),
@@ -93,7 +93,7 @@ func (a *app) addVoter(ctx context.Context, client *kgo.Client, id int32) error 
 
 func (a *app) quorumRemove() *cobra.Command {
 	return a.leaf(leaf{
-		use: "remove ID", short: "Take the vote from a controller: it is gone, its disk was replaced, or it is to go.",
+		use: "remove ID", short: "Remove a controller from the quorum: after it was lost, after a disk replacement, or to decommission it.",
 		example: "ottla quorum remove 4",
 		args:    cobra.ExactArgs(1), result: []admin.VoterChange{},
 		flags: a.changes,
@@ -103,8 +103,8 @@ func (a *app) quorumRemove() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a.note("of %s, %s decide without controller %d", humanize.Plural(plan.Voters, "voter"), number(plan.Voters-1), id)
-			agreed, err := a.confirm(fmt.Sprintf("take the vote from controller %d", id))
+			a.note("the quorum has %s, and will have %s without controller %d", humanize.Plural(plan.Voters, "voter"), number(plan.Voters-1), id)
+			agreed, err := a.confirm(fmt.Sprintf("remove controller %d from the quorum", id))
 			if err != nil || !agreed {
 				return err
 			}

@@ -58,12 +58,12 @@ func TestQuorumRecover(t *testing.T) {
 	}
 	recovers(false, "stop the node", "--yes")
 	stop(0)
-	recovers(false, "other voters still run (1)", "--yes")
+	recovers(false, "other voters are still running (1)", "--yes")
 	stop(1)
 	recovers(false, "not a formatted log directory", "--yes", "--set", "metadata.log.dir="+t.TempDir())
 	recovers(false, "needs --yes")
 	recovers(true, "nothing changed", "--dry-run")
-	recovers(true, "these lose their vote for good: 1", "--yes")
+	recovers(true, "these voters are removed permanently: 1", "--yes")
 
 	address := startBroker(t, configs[0]).Addr()
 	command(t, address, "", "topic", "create", "after", "--replication-factor", "1")

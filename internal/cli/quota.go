@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) quotas() *cobra.Command {
-	return plural(group("quota", "How much users, clients and addresses may do: list, set, unset.", a.quotaList(), a.quotaSet(), a.quotaUnset()))
+	return plural(group("quota", "Client quotas (rate limits) for users, client ids and IP addresses: list, set, unset.", a.quotaList(), a.quotaSet(), a.quotaUnset()))
 }
 
 var quotaListing = listing[admin.Quota]{
@@ -62,20 +62,20 @@ func (a *app) quotaList() *cobra.Command {
 
 // quotaFlags say for whom a quota is.
 func quotaFlags(f *pflag.FlagSet, whose *admin.Quota) {
-	f.StringVar(&whose.User, "user", "", "for this user; '*' is all that have no limit of their own")
-	f.StringVar(&whose.ClientID, "client-id", "", "for this client id; '*' likewise")
-	f.StringVar(&whose.Address, "ip", "", "for this address; '*' likewise")
+	f.StringVar(&whose.User, "user", "", "the quota's user; '*' sets the default for all users")
+	f.StringVar(&whose.ClientID, "client-id", "", "the quota's client id; '*' sets the default for all client ids")
+	f.StringVar(&whose.Address, "ip", "", "the quota's IP address; '*' sets the default for all addresses")
 }
 
 func (a *app) quotaSet() *cobra.Command {
 	var whose admin.Quota
 	return a.leaf(leaf{
-		use: "set KEY=VALUE…", short: "Limit what somebody may do: producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate; for an address connection_creation_rate.",
+		use: "set KEY=VALUE…", short: "Set client quotas: producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate; for an IP address, connection_creation_rate.",
 		example: "ottla quota set --user alice producer_byte_rate=10M\nottla quota set --client-id '*' consumer_byte_rate=50M\nottla quota set --ip 10.0.0.7 connection_creation_rate=5",
 		args:    cobra.MinimumNArgs(1), result: []admin.Quota{},
 		flags: func(f *pflag.FlagSet) {
 			quotaFlags(f, &whose)
-			f.BoolVar(&a.dryRun, "dry-run", false, "let the cluster check it, and change nothing")
+			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the cluster, and change nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
 			var ops []kadm.AlterClientQuotaOp
@@ -95,11 +95,11 @@ func (a *app) quotaSet() *cobra.Command {
 func (a *app) quotaUnset() *cobra.Command {
 	var whose admin.Quota
 	return a.leaf(leaf{
-		use: "unset KEY…", short: "End limits.", example: "ottla quota unset --user alice producer_byte_rate",
+		use: "unset KEY…", short: "Remove client quotas.", example: "ottla quota unset --user alice producer_byte_rate",
 		args: cobra.MinimumNArgs(1), result: []admin.Quota{},
 		flags: func(f *pflag.FlagSet) {
 			quotaFlags(f, &whose)
-			f.BoolVar(&a.dryRun, "dry-run", false, "let the cluster check it, and change nothing")
+			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the cluster, and change nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
 			var ops []kadm.AlterClientQuotaOp
@@ -114,7 +114,7 @@ func (a *app) quotaUnset() *cobra.Command {
 // alterQuota sets and ends limits, and prints them.
 func (a *app) alterQuota(ctx context.Context, whose admin.Quota, ops []kadm.AlterClientQuotaOp) error {
 	if whose == (admin.Quota{}) {
-		return usagef("say for whom the quota is: --user, --client-id, both, or --ip")
+		return usagef("specify the quota's entity: --user, --client-id, both, or --ip")
 	}
 	client, err := a.dial(ctx)
 	if err != nil {

@@ -26,14 +26,14 @@ import (
 )
 
 func (a *app) secure() *cobra.Command {
-	return group("secure", "Close a cluster: certificates, an admin, and settings for brokers and clients.", a.secureInit())
+	return group("secure", "Secure a cluster with TLS, SASL authentication and ACLs.", a.secureInit())
 }
 
 // A Secured is what `secure init` has made.
 type Secured struct {
 	Dir   string   `json:"dir"`
-	Hosts []string `json:"hosts" doc:"for which the certificate is"`
-	Admin string   `json:"admin" doc:"the user who may do everything; the password is in client.properties"`
+	Hosts []string `json:"hosts" doc:"host names and addresses in the certificate"`
+	Admin string   `json:"admin" doc:"the super user; its password is in client.properties"`
 }
 
 // validity is how long the certificates of `secure init` hold. The broker warns 30 days before.
@@ -43,23 +43,23 @@ func (a *app) secureInit() *cobra.Command {
 	var dir string
 	var hosts []string
 	return a.leaf(leaf{
-		use: "init", short: "Make an authority, a certificate for the nodes and an admin, with settings for brokers and clients.",
+		use: "init", short: "Create a certificate authority (CA), a TLS certificate, an admin user, and configuration for brokers and clients.",
 		example: "ottla secure init && ottla serve ottla-security/server.properties\nottla secure init --host kafka-1.example,kafka-2.example,kafka-3.example",
 		args:    cobra.NoArgs, result: Secured{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&dir, "dir", "ottla-security", "the folder to make")
-			f.StringSliceVar(&hosts, "host", nil, "the names or addresses of all nodes; localhost is always among them (default: this machine's name)")
+			f.StringVar(&dir, "dir", "ottla-security", "the directory to create")
+			f.StringSliceVar(&hosts, "host", nil, "host names or IP addresses of all nodes; localhost is always included (default: this machine's host name)")
 		},
 		run: func(context.Context, []string) error {
 			if len(hosts) == 0 {
 				name, err := os.Hostname()
 				if err != nil {
-					return usagef("secure init: name this machine with --host, since it does not know its name: %s", err)
+					return usagef("secure init: cannot determine this machine's host name, so specify it with --host: %s", err)
 				}
 				hosts = []string{name}
 			}
 			if err := os.Mkdir(dir, 0o700); errors.Is(err, os.ErrExist) {
-				return fmt.Errorf("%s is there already; who has its certificates would be locked out (choose another --dir, or move it away)", dir)
+				return fmt.Errorf("%s already exists; replacing its certificates would lock out the clients and nodes that use them (choose another --dir, or move it away)", dir)
 			} else if err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ func (a *app) secureInit() *cobra.Command {
 				}
 			}
 			return a.showOne(Secured{Dir: path, Hosts: s.hosts, Admin: adminName}, path, func(w io.Writer) {
-				fmt.Fprintf(w, "made %s: an authority, a certificate for %s, and the user %s\n", dir, strings.Join(s.hosts, ", "), adminName)
+				fmt.Fprintf(w, "created %s: a certificate authority (CA), a certificate for %s, and the user %s\n", dir, strings.Join(s.hosts, ", "), adminName)
 				fmt.Fprintf(w, "next: ottla serve %s\n", quote.Words(filepath.Join(dir, "server.properties")))
 				fmt.Fprintf(w, "then: export OTTLA_COMMAND_CONFIG=%s; ottla user create alice\n", quote.Words(filepath.Join(path, "client.properties")))
 			})
@@ -163,8 +163,8 @@ func (s *secrets) files(dir string) map[string]string {
 	}
 	return map[string]string{
 		"authority.pem": s.authority, "authority.key": s.authorityKey, "node.pem": s.node,
-		"server.properties": fmt.Sprintf(`# Clients and brokers log in over TLS, and may do what ACLs allow. Controllers know each other by
-# their certificates. Other nodes get the same folder, and an address of their own.
+		"server.properties": fmt.Sprintf(`# Clients and brokers authenticate with SASL over TLS, and ACLs authorize them. Controllers use
+# mutual TLS. Copy this directory to the other nodes, and give each its own address.
 listeners=CLIENTS://:9092,CONTROLLER://127.0.0.1:9093
 advertised.listeners=CLIENTS://%s:9092
 controller.listener.names=CONTROLLER
@@ -177,7 +177,7 @@ ssl.truststore.type=PEM
 ssl.truststore.location=%s
 listener.name.controller.ssl.client.auth=required
 
-# The admin is in this file, and logs in by PLAIN. ottla user create makes others, for SCRAM.
+# The admin user is defined here, and authenticates with PLAIN. ottla user create adds SCRAM users.
 sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
 sasl.mechanism.inter.broker.protocol=PLAIN
 listener.name.clients.plain.sasl.jaas.config=%s user_%s="%s";
@@ -193,9 +193,9 @@ ssl.truststore.location=%s
 sasl.mechanism=PLAIN
 sasl.jaas.config=%s;
 `, s.hosts[0], at("authority.pem"), login("plain.PlainLoginModule")),
-		"clients.txt": fmt.Sprintf(`The same for clients that take no such file. Users of ottla user create have SCRAM-SHA-512 instead of PLAIN.
+		"clients.txt": fmt.Sprintf(`Settings for clients that cannot read client.properties. Users from ottla user create use SCRAM-SHA-512 instead of PLAIN.
 
-librdkafka, and what is made with it (Python, Node, .NET, PHP):
+librdkafka, and clients based on it (Python, Node, .NET, PHP):
   bootstrap.servers=%s:9092
   security.protocol=SASL_SSL
   ssl.ca.location=%s

@@ -37,7 +37,7 @@ func TestSecureInit(t *testing.T) {
 		}
 	}
 	// Who asks the console for figures logs in there, too.
-	if code, _, said := tryCommand(t, "", "beside", "--command-config", admin, "--console", strings.TrimPrefix(b.ConsoleURL(), "http://"), "--", "true"); code != 0 || strings.Contains(said, "not held back") {
+	if code, _, said := tryCommand(t, "", "beside", "--command-config", admin, "--console", strings.TrimPrefix(b.ConsoleURL(), "http://"), "--", "true"); code != 0 || strings.Contains(said, "not throttled") {
 		t.Errorf("beside: code %d, %s", code, said)
 	}
 	text, err := os.ReadFile(admin)
@@ -65,7 +65,7 @@ func TestSecureInit(t *testing.T) {
 	for _, test := range []struct{ args, says string }{
 		{"topic list", "\nt "},
 		{"topic describe t", "1 partition\nTOPIC"},
-		{"topic describe t", "the settings of t are not shown: that takes the right DESCRIBE_CONFIGS"},
+		{"topic describe t", "the settings of t are not shown: that requires the DESCRIBE_CONFIGS permission"},
 		{"topic describe t -o json", `"configs_denied": true`},
 		{"consume t -n 1", "geheim"},
 		{"consume t -n 1 -g g", "geheim"},
@@ -84,7 +84,7 @@ func TestSecureInit(t *testing.T) {
 	}{
 		{"cluster health", cli.ExitForbidden, "CLUSTER_AUTHORIZATION_FAILED (no ACL allows it"},
 		{"cluster status", cli.ExitForbidden, "CLUSTER_AUTHORIZATION_FAILED"},
-		{"topic list -X sasl.mechanism=PLAIN", cli.ExitForbidden, "SASL_AUTHENTICATION_FAILED (see"},
+		{"topic list -X sasl.mechanism=PLAIN", cli.ExitForbidden, "SASL_AUTHENTICATION_FAILED (check sasl.mechanism"},
 		{"topic list -X security.protocol=PLAINTEXT", cli.ExitNoBroker, "--command-config"},
 		{"topic list -X ssl.truststore.location=", cli.ExitNoBroker, "--command-config"},
 	} {

@@ -24,7 +24,7 @@ type Greeting struct {
 	Kafka      string   `json:"kafka" doc:"Apache Kafka release it is compatible with"`
 	Metadata   string   `json:"metadata_version"`
 	ClusterID  string   `json:"cluster_id"`
-	NewCluster bool     `json:"new_cluster" doc:"this start made it"`
+	NewCluster bool     `json:"new_cluster" doc:"this start created the cluster"`
 	NodeID     int32    `json:"node_id"`
 	Roles      []string `json:"roles"`
 	Listeners  []string `json:"listeners" doc:"of clients, as advertised: NAME://host:port"`
@@ -38,13 +38,13 @@ type Greeting struct {
 func (a *app) serve() *cobra.Command {
 	var set, formatNew []string
 	return a.leaf(leaf{
-		use: "serve [server.properties]", short: "Start a broker, with data in ./ottla-data unless told otherwise.",
+		use: "serve [server.properties]", short: "Start a broker. Its data is in ./ottla-data by default.",
 		example: "ottla serve\nottla serve server.properties --set log.dirs=/data\nottla serve --set listeners=PLAINTEXT://0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://host:9092",
 		args:    cobra.MaximumNArgs(1), result: Greeting{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringArrayVar(&set, "set", nil, "a setting `key=value` over file and environment; may be repeated")
+			f.StringArrayVar(&set, "set", nil, "setting `key=value` that overrides the file and the environment; may be repeated")
 			f.StringArrayVar(&formatNew, "format-new", nil, "a log `directory` whose disk was replaced by an empty one; may be repeated")
-			f.StringArrayVar(&set, "override", nil, "the same, as kafka-server-start has it")
+			f.StringArrayVar(&set, "override", nil, "alias of --set, as in kafka-server-start.sh")
 		},
 		run: func(ctx context.Context, args []string) error {
 			sources := ottla.Sources{Env: a.Env, Set: set}
@@ -107,7 +107,7 @@ func asText(_ []string, a slog.Attr) slog.Attr {
 func (a *app) awaitEnd(ctx context.Context, b *ottla.Broker, log *slog.Logger) error {
 	select {
 	case <-ctx.Done():
-		const stopping = "stopping; once more to stop at once"
+		const stopping = "stopping; press Ctrl-C again to stop immediately"
 		if a.Terminal {
 			a.note(stopping)
 		} else {

@@ -51,7 +51,7 @@ func TestStartingBroker(t *testing.T) {
 	defer starting.Close()
 	var stderr bytes.Buffer
 	code := Run(t.Context(), IO{Args: []string{"cluster", "health", "--timeout", "200ms", "-b", starting.Addr().String()}, Out: io.Discard, Err: &stderr})
-	if code != ExitNoBroker || !strings.Contains(stderr.String(), "no answer in time (something listens there; ") {
+	if code != ExitNoBroker || !strings.Contains(stderr.String(), "timed out (the port accepts connections; ") {
 		t.Errorf("code %d, %s", code, &stderr)
 	}
 }

@@ -20,7 +20,7 @@ import (
 // The tier commands speak to an object store. Only restore asks brokers, too.
 
 func (a *app) tier() *cobra.Command {
-	return group("tier", "Object stores for old segments: whether one works, what it has, and that back.", offline(a.tierCheck()), offline(a.tierList()), a.tierRestore())
+	return group("tier", "Tiered storage: check an object store, list its contents, restore topics from it.", offline(a.tierCheck()), offline(a.tierList()), a.tierRestore())
 }
 
 const storeURLs = "s3://BUCKET/PREFIX?endpoint=HTTPS://… or file:///DIR"
@@ -48,7 +48,7 @@ var storeSteps = listing[StoreStep]{
 
 func (a *app) tierCheck() *cobra.Command {
 	return a.leaf(leaf{
-		use: "check URL", short: "Write, read, find and delete an object, to see whether a store works.",
+		use: "check URL", short: "Test an object store for tiered storage: write, read, list and delete an object.",
 		example: "ottla tier check 's3://logs/cold?endpoint=https://oss-eu-central-1.aliyuncs.com'\nottla tier check file:///mnt/shared/cold",
 		args:    cobra.ExactArgs(1), result: []StoreStep{},
 		run: func(ctx context.Context, args []string) error {
@@ -87,7 +87,7 @@ func tryStore(ctx context.Context, store objstore.Store) (steps []StoreStep, err
 		defer r.Close()
 		got, err := io.ReadAll(r)
 		if err == nil && !bytes.Equal(got, data[off:off+n]) {
-			err = errors.New("it returns other bytes than were written")
+			err = errors.New("the store returned different bytes than were written")
 		}
 		return err
 	}
@@ -105,7 +105,7 @@ func tryStore(ctx context.Context, store objstore.Store) (steps []StoreStep, err
 					return err
 				}
 			}
-			return errors.New("it does not list what was written")
+			return errors.New("the store does not list the object that was written")
 		}},
 		{"delete", 0, func() error { return store.Delete(ctx, name) }},
 	} {
@@ -121,12 +121,12 @@ func tryStore(ctx context.Context, store objstore.Store) (steps []StoreStep, err
 // A StoredTopicRow is what an object store has of a topic.
 type StoredTopicRow struct {
 	Topic      string    `json:"topic"`
-	ID         uuid.UUID `json:"id" doc:"a topic that was made again has another"`
-	Partitions int       `json:"partitions" doc:"of which there is any segment"`
-	Segments   int       `json:"segments" doc:"that are whole"`
-	Unfinished int       `json:"unfinished" doc:"segments that are being copied or deleted, or of which that was cut off"`
+	ID         uuid.UUID `json:"id" doc:"topic id; a recreated topic has a new one"`
+	Partitions int       `json:"partitions" doc:"partitions with at least one segment"`
+	Segments   int       `json:"segments" doc:"complete segments"`
+	Unfinished int       `json:"unfinished" doc:"segments whose copy or deletion is in progress, or was interrupted"`
 	Bytes      int64     `json:"bytes"`
-	Newest     time.Time `json:"newest" doc:"when something was last written"`
+	Newest     time.Time `json:"newest" doc:"time of the last write"`
 }
 
 var storedTopics = listing[StoredTopicRow]{
@@ -140,12 +140,12 @@ var storedTopics = listing[StoredTopicRow]{
 		{title: "NEWEST", cell: func(t StoredTopicRow) string { return t.Newest.UTC().Format(time.RFC3339) }},
 	},
 	name:  func(t StoredTopicRow) string { return t.Topic },
-	empty: "no segments of topics are there",
+	empty: "the store has no remote segments",
 }
 
 func (a *app) tierList() *cobra.Command {
 	return a.leaf(leaf{
-		use: "list URL", short: "Show what an object store has of topics, also if Apache Kafka with Aiven's plugin wrote it.",
+		use: "list URL", short: "List the topics in a tiered storage object store, including those written by Apache Kafka with Aiven's plugin.",
 		example: "ottla tier list 's3://logs/cold?region=eu-central-1'",
 		args:    cobra.ExactArgs(1), result: []StoredTopicRow{},
 		run: func(ctx context.Context, args []string) error {

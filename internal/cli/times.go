@@ -23,7 +23,7 @@ func parseTime(text string, now time.Time) (int64, error) {
 	}
 	ms, err := config.ParseMilliseconds(strings.TrimPrefix(text, "-"))
 	if err != nil || lacksUnit(text) {
-		return 0, usagef("%q is no time (write 2006-01-02T15:04:05Z, 7d for seven days ago, or milliseconds since 1970)", text)
+		return 0, usagef("%q is not a time (write 2006-01-02T15:04:05Z, 7d for seven days ago, or milliseconds since 1970)", text)
 	}
 	return max(now.UnixMilli()-ms, 0), nil
 }
@@ -52,7 +52,7 @@ func parseSpan(text string) (int64, error) {
 	for i, unit := range []int64{86_400_000, 3_600_000, 60_000, 1000} {
 		n, err := strconv.ParseInt("0"+parts[i+1], 10, 32)
 		if err != nil {
-			return 0, usagef("--by-duration: %q is longer than time", text)
+			return 0, usagef("--by-duration: %q is too long", text)
 		}
 		ms += n * unit
 	}

@@ -43,12 +43,12 @@ var topicListing = listing[admin.Topic]{
 func (a *app) topicList() *cobra.Command {
 	var regex, internal bool
 	return a.leaf(leaf{
-		use: "list [NAME…]", short: "List topics, all or those that match.",
+		use: "list [NAME…]", short: "List topics, optionally filtered by name.",
 		example: "ottla topic list\nottla topic list 'log-*' -o wide\nottla topic list -r '^cdc\\.' -o json",
 		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.Topic{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVarP(&regex, "regex", "r", false, "names are regular expressions, not globs")
-			f.BoolVar(&internal, "internal", false, "internal topics as well")
+			f.BoolVarP(&regex, "regex", "r", false, "treat names as regular expressions instead of globs")
+			f.BoolVar(&internal, "internal", false, "include internal topics")
 		},
 		run: func(ctx context.Context, args []string) error {
 			client, err := a.dial(ctx)
@@ -94,7 +94,7 @@ func (a *app) matchTopics(ctx context.Context, adm *kadm.Client, patterns []stri
 		t, ok := all[name]
 		switch {
 		case !ok:
-			missing = append(missing, admin.Failed("topic "+name, kerr.UnknownTopicOrPartition, "", suggestion(name, all.Names(), "ottla topic list shows what there is")))
+			missing = append(missing, admin.Failed("topic "+name, kerr.UnknownTopicOrPartition, "", suggestion(name, all.Names(), "see: ottla topic list")))
 		case !t.IsInternal || internal || slices.Contains(patterns, name):
 			out = append(out, t)
 		}
@@ -105,7 +105,7 @@ func (a *app) matchTopics(ctx context.Context, adm *kadm.Client, patterns []stri
 // oneTopic returns the topic of a name, which must not be a pattern.
 func (a *app) oneTopic(ctx context.Context, adm *kadm.Client, name string) (kadm.TopicDetail, error) {
 	if isGlob(name) {
-		return kadm.TopicDetail{}, usagef("%s: name one topic, not a pattern", name)
+		return kadm.TopicDetail{}, usagef("%s: specify one topic, not a pattern", name)
 	}
 	topics, err := a.matchTopics(ctx, adm, []string{name}, false, true)
 	if err != nil {

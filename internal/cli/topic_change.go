@@ -17,17 +17,17 @@ import (
 func (a *app) topicAddPartitions() *cobra.Command {
 	var to, add int
 	return a.leaf(leaf{
-		use: "add-partitions NAME", short: "Give a topic more partitions.",
+		use: "add-partitions NAME", short: "Increase a topic's partition count.",
 		example: "ottla topic add-partitions hello --to 12\nottla topic add-partitions hello --add 3",
 		args:    cobra.ExactArgs(1), complete: a.completeTopics, result: admin.PartitionsAdded{},
 		flags: func(f *pflag.FlagSet) {
-			f.IntVar(&to, "to", 0, "partitions that the topic shall have")
-			f.IntVar(&add, "add", 0, "partitions to add")
-			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and change nothing")
+			f.IntVar(&to, "to", 0, "new total number of partitions")
+			f.IntVar(&add, "add", 0, "number of partitions to add")
+			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and change nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
 			if (to == 0) == (add == 0) {
-				return usagef("topic add-partitions: say --to N or --add N")
+				return usagef("topic add-partitions: specify --to N or --add N")
 			}
 			client, err := a.dial(ctx)
 			if err != nil {

@@ -43,7 +43,7 @@ func createdLine(t admin.TopicCreated) string {
 
 func retention(ms int64) string {
 	if ms < 0 {
-		return "without limit"
+		return "unlimited"
 	}
 	return humanize.ExactMillis(ms)
 }
@@ -60,18 +60,18 @@ func (a *app) topicCreate() *cobra.Command {
 			"ottla topic create a b c --if-not-exists",
 		args: cobra.ArbitraryArgs, result: []admin.TopicCreated{},
 		flags: func(f *pflag.FlagSet) {
-			f.Int32VarP(&partitions, "partitions", "p", -1, "partitions (default: num.partitions of the broker)")
-			f.Int16Var(&replicas, "replication-factor", -1, "replicas of each partition (default: default.replication.factor of the broker)")
-			f.StringVar(&assignment, "replica-assignment", "", "replicas by hand: `1:2,2:3` is partition 0 on 1 and 2, partition 1 on 2 and 3")
+			f.Int32VarP(&partitions, "partitions", "p", -1, "number of partitions (default: num.partitions of the broker)")
+			f.Int16Var(&replicas, "replication-factor", -1, "replication factor (default: default.replication.factor of the broker)")
+			f.StringVar(&assignment, "replica-assignment", "", "manual replica assignment: `1:2,2:3` puts partition 0 on brokers 1 and 2, and partition 1 on 2 and 3")
 			f.StringArrayVarP(&settings, "config", "c", nil, "topic setting `key=value`; may be repeated")
-			f.StringSliceVar(&names, "topic", nil, "another way to name topics")
-			f.BoolVar(&ifNot, "if-not-exists", false, "a topic that exists is no error; say how it differs from the other flags")
-			f.BoolVar(&a.dryRun, "dry-run", false, "let the broker check it, and create nothing")
+			f.StringSliceVar(&names, "topic", nil, "topics, as an alternative to the arguments")
+			f.BoolVar(&ifNot, "if-not-exists", false, "an existing topic is not an error; report how it differs from the other flags")
+			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and create nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
 			args = append(args, names...)
 			if len(args) == 0 {
-				return usagef("topic create: name a topic, as in: ottla topic create hello")
+				return usagef("topic create: specify a topic, as in: ottla topic create hello")
 			}
 			req, err := createRequest(args, partitions, replicas, assignment, settings)
 			if err != nil {
@@ -94,7 +94,7 @@ func createRequest(names []string, partitions int32, replicas int16, assignment 
 		return nil, err
 	}
 	if len(assigned) > 0 && (partitions >= 0 || replicas >= 0) {
-		return nil, usagef("topic create: --replica-assignment says how many partitions and replicas there are; leave --partitions and --replication-factor out")
+		return nil, usagef("topic create: --replica-assignment cannot be combined with --partitions or --replication-factor")
 	}
 	req := admin.CreateRequest(names, partitions, replicas, configs)
 	for i := range req.Topics {
@@ -114,7 +114,7 @@ func parseAssignment(text string) ([]kmsg.CreateTopicsRequestTopicReplicaAssignm
 		for _, id := range strings.Split(part, ":") {
 			n, err := strconv.ParseInt(id, 10, 32)
 			if err != nil {
-				return nil, usagef("--replica-assignment %s: %q is no node id", text, id)
+				return nil, usagef("--replica-assignment %s: %q is not a node id", text, id)
 			}
 			r.Replicas = append(r.Replicas, int32(n))
 		}

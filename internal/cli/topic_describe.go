@@ -38,12 +38,12 @@ func (a *app) topicDescribe() *cobra.Command {
 	var regex bool
 	var names []string
 	return a.leaf(leaf{
-		use: "describe NAME…", short: "Show partitions, replicas, offsets and settings of topics.",
+		use: "describe NAME…", short: "Describe topics: partitions, leaders, replicas, ISR, offsets and configuration.",
 		example: "ottla topic describe hello\nottla topic describe 'cdc.*' -o json\nottla topic describe hello -o wide",
 		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.TopicDetail{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVarP(&regex, "regex", "r", false, "names are regular expressions, not globs")
-			f.StringSliceVar(&names, "topic", nil, "another way to name topics")
+			f.BoolVarP(&regex, "regex", "r", false, "treat names as regular expressions instead of globs")
+			f.StringSliceVar(&names, "topic", nil, "topics, as an alternative to the arguments")
 		},
 		run: func(ctx context.Context, args []string) error {
 			client, err := a.dial(ctx)
@@ -72,7 +72,7 @@ func (a *app) topicDescribe() *cobra.Command {
 			}
 			for _, d := range details {
 				if d.ConfigsDenied {
-					a.note("the settings of %s are not shown: that takes the right DESCRIBE_CONFIGS on the topic", d.Name)
+					a.note("the settings of %s are not shown: that requires the DESCRIBE_CONFIGS permission on the topic", d.Name)
 				}
 			}
 			return a.showTopics(details)

@@ -142,23 +142,23 @@ func TestUsageErrors(t *testing.T) {
 		{"status", "ottla has no command status; did you mean: ottla balance status, or ottla cluster status, or ottla quorum status?"},
 		{"kafka-consumer-groups.sh --list", "ottla has no command kafka-consumer-groups.sh; did you mean: ottla group?"},
 		{"console-consumer", "ottla has no command console-consumer; did you mean: ottla consume?"},
-		{"kafka-storage.sh format -t x -c server.properties", "ottla has no command kafka-storage.sh: `ottla serve` formats new log directories, and makes up the id of a new cluster"},
+		{"kafka-storage.sh format -t x -c server.properties", "ottla has no command kafka-storage.sh: `ottla serve` formats new log directories, and generates the id of a new cluster"},
 		{"kafka-acls.sh --list", "ottla has no command kafka-acls.sh; did you mean: ottla acl?"},
 		{"acls --add --allow-principal User:a", "ottla acl has no flag --add; did you mean: ottla acl create?"},
-		{"acl create --operation read --topic a", "acl create: say who: --allow-principal or --deny-principal"},
-		{"acl create --allow-principal a --deny-host 10.0.0.1 --producer --topic a", "acl create: --deny-host goes with --deny-principal"},
-		{"acl create --deny-principal a --allow-host 10.0.0.1 --producer --topic a", "acl create: --allow-host goes with --allow-principal"},
-		{"acl create --allow-principal a --topic a", "acl create: say what: --operation, --producer or --consumer"},
-		{"acl create --allow-principal a --consumer --topic a", "acl create: a consumer needs a group: --group"},
+		{"acl create --operation read --topic a", "acl create: specify a principal with --allow-principal or --deny-principal"},
+		{"acl create --allow-principal a --deny-host 10.0.0.1 --producer --topic a", "acl create: --deny-host requires --deny-principal"},
+		{"acl create --deny-principal a --allow-host 10.0.0.1 --producer --topic a", "acl create: --allow-host requires --allow-principal"},
+		{"acl create --allow-principal a --topic a", "acl create: specify the operations with --operation, --producer or --consumer"},
+		{"acl create --allow-principal a --consumer --topic a", "acl create: --consumer requires --group"},
 		{"acl create --allow-principal a --operation raed --topic a", "--operation raed: did you mean read?"},
-		{"acl delete", "acl delete: say whose or of what: --principal, --topic, --group, --cluster, …"},
-		{"acl check alice", "acl check: name what it is about, as in: ottla acl check alice --topic hello"},
-		{"log dump --files a.log", "ottla log dump has no flag --files: files and directories are named without it"},
+		{"acl delete", "acl delete: specify a principal or a resource with --principal, --topic, --group, --cluster, …"},
+		{"acl check alice", "acl check: specify a resource, as in: ottla acl check alice --topic hello"},
+		{"log dump --files a.log", "ottla log dump has no flag --files: pass files and directories as arguments"},
 		{"log dump --cluster-metadata-decoder a.log", "ottla log dump has no flag --cluster-metadata-decoder; did you mean --deep?"},
 		{"topic create a --partitons 3", "ottla topic create has no flag --partitons; did you mean --partitions?"},
 		{"topic create a --partitions=abc", "--partitions abc: write a whole number"},
 		{"topic create a --partitions 3000000000", "--partitions 3000000000: the number is out of range"},
-		{"topic list --timeout soon", "--timeout soon: write a time, such as 10s"},
+		{"topic list --timeout soon", "--timeout soon: write a duration, such as 10s"},
 		{"topic --create --topic foo", "ottla topic has no flag --create; did you mean: ottla topic create?"},
 		{"topic --bootstrap-server h:9092 --describe --topic foo", "ottla topic has no flag --describe; did you mean: ottla topic describe?"},
 		{"topic list --describe", "ottla topic list has no flag --describe; did you mean: ottla topic describe?"},
@@ -177,37 +177,37 @@ func TestUsageErrors(t *testing.T) {
 		{"group seek g a --to-earliest --execute", "ottla group seek has no flag --execute; did you mean --yes?"},
 		{"serve --port 9192", "ottla serve has no flag --port; did you mean --set listeners=PLAINTEXT://:PORT?"},
 		{"serve --node.id=2", "ottla serve has no flag --node.id; did you mean --set node.id=…?"},
-		{"consume a --from-beginning", "ottla consume has no flag --from-beginning: records are read from the beginning unless --offset says otherwise"},
+		{"consume a --from-beginning", "ottla consume has no flag --from-beginning: records are consumed from the beginning unless --offset is given"},
 		{"produce a --broker-list h:9092", "ottla produce has no flag --broker-list; did you mean --bootstrap-server?"},
 		{"topic create a -Q", "ottla topic create has no flag -Q (see: ottla topic create --help)"},
-		{"topic create", "topic create: name a topic, as in: ottla topic create hello"},
-		{"topic create a -p 2 --replica-assignment 1,1", "topic create: --replica-assignment says how many partitions and replicas there are; leave --partitions and --replication-factor out"},
+		{"topic create", "topic create: specify a topic, as in: ottla topic create hello"},
+		{"topic create a -p 2 --replica-assignment 1,1", "topic create: --replica-assignment cannot be combined with --partitions or --replication-factor"},
 		{"topic create a -c retention.ms", "--config retention.ms: write key=value"},
 		{"topic create a -c retention.ms=soon", `--config retention.ms: "soon" is not a duration (write 250ms, 90s, 1h30m, 7d)`},
 		{"topic list -o jsn", "-o jsn: did you mean json?"},
 		{"topic list -o xml", "-o xml: choose one of table, wide, json, jsonl, name"},
 		{"topic add-partitions", "ottla topic add-partitions: accepts 1 arg(s), received 0 (usage: ottla topic add-partitions NAME [flags])"},
-		{"topic add-partitions a", "topic add-partitions: say --to N or --add N"},
+		{"topic add-partitions a", "topic add-partitions: specify --to N or --add N"},
 		{"topic trim a", "topic trim: say one of --offset, --before and --all"},
-		{"consume", "consume: name a topic, as in: ottla consume hello"},
+		{"consume", "consume: specify a topic, as in: ottla consume hello"},
 		{"consume a --offset soon", "--offset soon: write start, end, 42, -10, +10, @2h or @2026-12-24"},
 		{"consume a -f %q", "-f %q: unknown escape sequence %q"},
 		{"produce a some text", "produce: records come from stdin, as in: echo 'some text' | ottla produce a"},
 		{"produce a -i xml", "-i xml: choose one of lines, jsonl, csv, raw"},
 		{"produce a --acks 2", "--acks 2: choose all, 1 or 0"},
-		{"config get plant a", "plant has no settings; name topic NAME, broker ID, broker-loggers ID, cluster, group NAME or client-metrics NAME"},
+		{"config get plant a", "plant has no settings; specify topic NAME, broker ID, broker-loggers ID, cluster, group NAME or client-metrics NAME"},
 		{"config set user alice producer_byte_rate=1000", "user has no settings; for quotas see: ottla quota --help"},
 		{"config get broker x", "broker x: write a node id, or cluster for all brokers"},
 		{"config set topic a b", "b: write key=value"},
 		{"partition elect", "partition elect: name partitions, or say --all"},
 		{"partition elect a:b", "a:b: write TOPIC or TOPIC:PARTITION"},
-		{"group seek g a", "group seek: say one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file"},
-		{"group seek g a --to-earliest --to-offset 0", "group seek: say one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file"},
-		{"group seek g --to-earliest", "group seek: name topics, as in: ottla group seek g hello --to-earliest, or say --all-topics"},
+		{"group seek g a", "group seek: specify one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file"},
+		{"group seek g a --to-earliest --to-offset 0", "group seek: specify one of --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, --by-duration, --to-datetime and --from-file"},
+		{"group seek g --to-earliest", "group seek: specify topics, as in: ottla group seek g hello --to-earliest, or --all-topics"},
 		{"group seek g a --by-duration soon", `--by-duration: "soon" is not a duration (write 250ms, 90s, 1h30m, 7d)`},
 		{"group seek g a:-1 --to-earliest", "a:-1: write TOPIC or TOPIC:PARTITION"},
-		{"group delete-offsets g", "group delete-offsets: name topics, as in: ottla group delete-offsets g hello"},
-		{"group describe g -w --max-lag 1", "group describe: -w goes on for ever; leave --max-lag and --max-behind out"},
+		{"group delete-offsets g", "group delete-offsets: specify topics, as in: ottla group delete-offsets g hello"},
+		{"group describe g -w --max-lag 1", "group describe: -w cannot be combined with --max-lag or --max-behind, because it never exits"},
 		{"bench produce --records x", "--records x: write a number, such as 200000 or 5M"},
 		{"topic list -X acks", "-X acks: write key=value"},
 		{"topic list -X acks=2", "client property acks=2: choose all, 1 or 0"},
@@ -234,7 +234,7 @@ func TestFlagsInHelp(t *testing.T) {
 
 func TestNoBroker(t *testing.T) {
 	code, _, stderr := run(t, "", "topic", "list", "-b", "127.0.0.1:1")
-	want := "ottla: no broker answers at 127.0.0.1:1: connect: connection refused (start one: ottla serve; or name another: -b host:port)\n"
+	want := "ottla: no broker responds at 127.0.0.1:1: connect: connection refused (start one: ottla serve; or specify another: -b host:port)\n"
 	if code != ExitNoBroker || stderr != want {
 		t.Errorf("code %d, stderr %q", code, stderr)
 	}
@@ -266,7 +266,7 @@ ssl.key.password  ****   used
 	if diff := cmp.Diff(want, stdout); code != 0 || diff != "" {
 		t.Errorf("code %d, %s", code, diff)
 	}
-	if want := "2 used, 1 ignored, 1 unknown; ottla starts with this\na topic that gets 1 MB/s costs 45.10 dollars a month"; !strings.HasPrefix(stderr, want) {
+	if want := "2 used, 1 ignored, 1 unknown; ottla starts with this configuration\na topic that gets 1 MB/s costs 45.10 dollars a month"; !strings.HasPrefix(stderr, want) {
 		t.Errorf("stderr %q", stderr)
 	}
 	code, stdout, _ = run(t, "", "config", "show", file, "--no-env", "--set", "num.partitions=5")
@@ -281,7 +281,7 @@ ssl.key.password  ****   used
 	}
 	write("num.partitions=0\nauthorizer.class.name=x\n")
 	code, _, stderr = run(t, "", "config", "check", file, "--no-env")
-	if code != ExitFailed || stderr != "1 refused, 1 invalid; ottla does not start with this\nottla: Invalid value 0 for configuration num.partitions: Value must be at least 1, from "+file+"\n" {
+	if code != ExitFailed || stderr != "1 refused, 1 invalid; ottla does not start with this configuration\nottla: Invalid value 0 for configuration num.partitions: Value must be at least 1, from "+file+"\n" {
 		t.Errorf("code %d, stderr %q", code, stderr)
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 func (a *app) users() *cobra.Command {
-	return plural(group("user", "Users who authenticate with SCRAM: list, create, new password, delete.", a.userList(), a.userCreate(), a.userPassword(), a.userDelete()))
+	return plural(group("user", "SCRAM users for SASL authentication: list, create, change password, delete.", a.userList(), a.userCreate(), a.userPassword(), a.userDelete()))
 }
 
 var userListing = listing[admin.User]{
@@ -27,12 +27,12 @@ var userListing = listing[admin.User]{
 		{title: "MECHANISMS", cell: func(u admin.User) string { return strings.Join(u.Mechanisms, ", ") }},
 	},
 	name:  func(u admin.User) string { return u.Name },
-	empty: "no users; those of sasl.jaas.config are in the brokers' files",
+	empty: "no SCRAM users; users defined in sasl.jaas.config are not listed",
 }
 
 func (a *app) userList() *cobra.Command {
 	return a.leaf(leaf{
-		use: "list", short: "List the users whose passwords the cluster has.",
+		use: "list", short: "List the SCRAM users.",
 		example: "ottla user list", args: cobra.NoArgs, result: []admin.User{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
@@ -47,7 +47,7 @@ func (a *app) userList() *cobra.Command {
 }
 
 func (a *app) userCreate() *cobra.Command {
-	return a.setPassword("create", "Create a user. Without --password-stdin the command makes up a password, and prints the user's client properties.", func(name string, known bool) error {
+	return a.setPassword("create", "Create a SCRAM user and print its client properties. The password is generated unless --password-stdin is given.", func(name string, known bool) error {
 		if known {
 			return admin.Failed("create user "+name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", name)+" gives the user a new password")
 		}
@@ -56,9 +56,9 @@ func (a *app) userCreate() *cobra.Command {
 }
 
 func (a *app) userPassword() *cobra.Command {
-	return a.setPassword("password", "Give a user a new password. Open connections stay authenticated.", func(name string, known bool) error {
+	return a.setPassword("password", "Change a SCRAM user's password. Open connections stay authenticated.", func(name string, known bool) error {
 		if !known {
-			return admin.Failed("look up user "+name, kerr.ResourceNotFound, "", "ottla user list shows who there is")
+			return admin.Failed("look up user "+name, kerr.ResourceNotFound, "", "see: ottla user list")
 		}
 		return nil
 	})
@@ -139,10 +139,10 @@ func (a *app) newPassword(given bool) (string, error) {
 func (a *app) userDelete() *cobra.Command {
 	var d deletion
 	return a.leaf(leaf{
-		use: "delete NAME…", short: "Delete users. Their open connections stay authenticated.",
+		use: "delete NAME…", short: "Delete SCRAM users. Their open connections stay authenticated.",
 		example: "ottla user delete alice", args: cobra.MinimumNArgs(1), result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVar(&d.ifExists, "if-exists", false, "a user that does not exist is no error")
+			f.BoolVar(&d.ifExists, "if-exists", false, "a user that does not exist is not an error")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
@@ -161,7 +161,7 @@ func (a *app) userDelete() *cobra.Command {
 			}
 			missing := d.missing(args, names)
 			if len(missing) > 0 && !d.ifExists {
-				return admin.Failed("look up user "+missing[0].Name, kerr.ResourceNotFound, "", "ottla user list shows who there is")
+				return admin.Failed("look up user "+missing[0].Name, kerr.ResourceNotFound, "", "see: ottla user list")
 			}
 			return a.delete("user", "passwords", names, missing, func() (map[string]error, error) {
 				failures := map[string]error{}

@@ -149,7 +149,7 @@ func TestAccessOpen(t *testing.T) {
 		t.Errorf("%+v", page)
 	}
 	refused(t, b.ConsoleURL()+"/api/v1/acls", `{"acls":[{"principal":"alice","permission":"ALLOW","operation":"READ","resource_type":"TOPIC","resource":"t","pattern_type":"LITERAL","host":"*"}]}`,
-		http.StatusConflict, "everybody may do everything here")
+		http.StatusConflict, "authorization is disabled")
 }
 
 // TestClosedByMetadata: the console asks for a login if a listener asks for certificates, also if

@@ -82,7 +82,7 @@ func TestConsumeWaitsForLeader(t *testing.T) {
 	if err := consume.Start(); err != nil {
 		t.Fatal(err)
 	}
-	notes.await(t, "trying again")
+	notes.await(t, "retrying for")
 	c.start(0)
 	c.start(1)
 	if err := consume.Wait(); err != nil || out.String() != "x\n" {

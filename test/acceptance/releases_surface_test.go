@@ -134,7 +134,7 @@ func readIfThere(t *testing.T, path string) (text string, ok bool) {
 var (
 	helpCommand = regexp.MustCompile(`(?m)^  (\S+)`)
 	helpFlag    = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w.-]+)( \S)?`)
-	helpFormats = regexp.MustCompile(`form of the result: ([\w, -]+?) \(default`)
+	helpFormats = regexp.MustCompile(`(?:output format|form of the result): ([\w, -]+?) \(default`)
 )
 
 // helpSection returns the lines below a heading of a command's help.

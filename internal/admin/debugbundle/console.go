@@ -43,12 +43,12 @@ func (b *Bundle) nodeSources(ctx context.Context, o Options) (sources []source) 
 		for i, broker := range brokers {
 			folder := folderOf(broker.ID)
 			if broker.State == "fenced" {
-				b.leaveOut(folder+", as a broker", errors.New("it is down, or the controllers keep it out of service"))
+				b.leaveOut(folder+", as a broker", errors.New("it is down or fenced"))
 			} else {
 				sources = append(sources, brokerSources(o.Client, broker.ID)...)
 			}
 			if err := consoles[i].err; err != nil {
-				b.leaveOut(folder+", what its console says", err)
+				b.leaveOut(folder+", from its console", err)
 				continue
 			}
 			seen[folder] = true
@@ -92,7 +92,7 @@ func (b *Bundle) findConsoles(ctx context.Context, client *kgo.Client, brokers [
 			// Another node on that machine may have been given the port.
 			found, err := b.nodeAt(ctx, c.address)
 			if c.err = err; err == nil && found != folderOf(broker.ID) {
-				c.err = fmt.Errorf("at %s is that of %s; --console HOST:PORT names another", c.address, found)
+				c.err = fmt.Errorf("the console at %s belongs to %s; specify another with --console HOST:PORT", c.address, found)
 			}
 			return nil
 		})
@@ -114,7 +114,7 @@ func consoleOf(ctx context.Context, client *kgo.Client, broker admin.Broker) (st
 		return net.JoinHostPort(broker.Host, config.ConsolePort), nil
 	}
 	if len(settings) == 0 || settings[0].Value == nil || *settings[0].Value == "" {
-		return "", fmt.Errorf("it has none: %s is empty", key)
+		return "", fmt.Errorf("the console is disabled: %s is empty", key)
 	}
 	host, port, err := net.SplitHostPort(*settings[0].Value)
 	if err != nil {
@@ -125,7 +125,7 @@ func consoleOf(ctx context.Context, client *kgo.Client, broker admin.Broker) (st
 	case host == "" || ip.IsUnspecified():
 		host = broker.Host
 	case (host == "localhost" || ip.IsLoopback()) && !here:
-		return "", errors.New("it answers only on its own machine: run ottla debug bundle there as well")
+		return "", errors.New("the console listens only on loopback: run ottla debug bundle on that machine as well")
 	}
 	return net.JoinHostPort(host, port), nil
 }
@@ -193,11 +193,11 @@ func (b *Bundle) get(ctx context.Context, console, path string) ([]byte, error) 
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
-		return nil, errors.New("the console wants a login: run ottla debug bundle on that machine, with the --command-config of a user who may alter the cluster")
+		return nil, errors.New("the console requires authentication: run ottla debug bundle on that machine, with the --command-config of a user who has the ALTER permission on the cluster")
 	}
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxPartBytes+1))
 	if err == nil && resp.StatusCode != http.StatusOK && path != "/readyz" && path != "/livez" {
-		err = fmt.Errorf("the console answers %s", resp.Status)
+		err = fmt.Errorf("the console responded with %s", resp.Status)
 	}
 	return text, err
 }

@@ -87,8 +87,8 @@ func Collect(ctx context.Context, o Options) *Bundle {
 	defer cancel()
 	b := &Bundle{Parts: []Part{}, LeftOut: []Absent{}, web: http.Client{Transport: cmp.Or[http.RoundTripper](o.Door, new(http.Transport))}}
 	defer b.web.CloseIdleConnections()
-	b.leaveOut("the nodes' logs", errors.New("nodes write them to stderr; /debug/log has the last warnings. If a service runs ottla, add what journalctl -u ottla prints"))
-	b.leaveOut("records", errors.New("they are yours"))
+	b.leaveOut("the nodes' logs", errors.New("nodes write them to stderr; /debug/log has the last warnings. Under systemd, add the output of journalctl -u ottla"))
+	b.leaveOut("records", errors.New("user data is never collected"))
 	sources := []source{{"version.txt", func(context.Context) ([]byte, error) { return []byte(o.Version + "\n"), nil }}}
 	if o.Client != nil {
 		sources = append(sources, clusterSources(o.Client)...)
@@ -118,7 +118,7 @@ func (b *Bundle) read(ctx context.Context, s source) {
 	full := b.bytes >= maxBytes
 	b.mu.Unlock()
 	if full {
-		b.leaveOut(s.name, fmt.Errorf("the bundle has %s already", humanize.ExactBytes(maxBytes)))
+		b.leaveOut(s.name, fmt.Errorf("the bundle has reached its limit of %s", humanize.ExactBytes(maxBytes)))
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, partPatience)
@@ -143,14 +143,14 @@ func (b *Bundle) read(ctx context.Context, s source) {
 			b.add(s.name, a.text)
 		}
 	case <-ctx.Done():
-		b.leaveOut(s.name, fmt.Errorf("no answer in time: %w", ctx.Err()))
+		b.leaveOut(s.name, fmt.Errorf("timed out: %w", ctx.Err()))
 	}
 }
 
 func (b *Bundle) add(name string, data []byte) {
 	if !isProfile(name) {
 		if len(data) > maxPartBytes {
-			b.leaveOut(name, fmt.Errorf("the bundle has only its first %s", humanize.ExactBytes(maxPartBytes)))
+			b.leaveOut(name, fmt.Errorf("truncated to its first %s", humanize.ExactBytes(maxPartBytes)))
 			data = data[:bytes.LastIndexByte(data[:maxPartBytes], '\n')+1]
 		}
 		data = scrub(data)
@@ -180,12 +180,12 @@ func (b *Bundle) Write(w io.Writer, folder string) error {
 
 func (b *Bundle) readme() []byte {
 	var text bytes.Buffer
-	text.WriteString("Made by `ottla debug bundle`, for whoever helps with this cluster. It has no records and no passwords,\n" +
-		"but the names of topics, groups, clients and hosts. Look through it before you hand it on.\n\nIt has:\n\n")
+	text.WriteString("Support bundle, created by `ottla debug bundle`. It contains no records and no passwords, but it does\n" +
+		"contain the names of topics, groups, clients and hosts. Review it before you share it.\n\nIncluded:\n\n")
 	for _, p := range b.Parts {
 		fmt.Fprintf(&text, "  %s (%d bytes)\n", p.Name, p.Bytes)
 	}
-	text.WriteString("\nIt lacks:\n\n")
+	text.WriteString("\nNot included:\n\n")
 	for _, a := range b.LeftOut {
 		fmt.Fprintf(&text, "  %s: %s\n", a.Name, a.Why)
 	}

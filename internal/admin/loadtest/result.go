@@ -25,7 +25,7 @@ type Result struct {
 	Latency          *Latency          `json:"latency_ms" doc:"from the intended send; null if there was none to measure"`
 	Histogram        []Bar             `json:"histogram,omitempty"`
 	PerSecond        []Second          `json:"per_second"`
-	Settings         map[string]string `json:"settings" doc:"what the run was asked for"`
+	Settings         map[string]string `json:"settings" doc:"the parameters of the run"`
 	Saved            []string          `json:"saved,omitempty" doc:"files that hold the run"`
 }
 

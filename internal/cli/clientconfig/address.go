@@ -47,7 +47,7 @@ func (a *address) suspect(why string) {
 func (c *Config) Seeds() ([]string, error) {
 	if c.address.from == "" {
 		if why := c.whyNotDefault(); why != "" {
-			return nil, fmt.Errorf("no broker address is set, and the default is not used: %s (name one: -b host:port)", why)
+			return nil, fmt.Errorf("no broker address is set, and the default is not used: %s (specify one: -b host:port)", why)
 		}
 		return []string{DefaultAddress}, nil
 	}
@@ -72,7 +72,7 @@ func (c *Config) whyNotDefault() string {
 		likeliest := max(slices.IndexFunc(c.unknown, func(k unknownKey) bool { return k.meant() == addressKey }), 0)
 		return strings.TrimSuffix(c.unknown[likeliest].String(), " and ignored")
 	case c.Has("bootstrap.controllers"):
-		return "bootstrap.controllers names controllers, and commands connect to brokers"
+		return "bootstrap.controllers is not supported: commands connect to brokers"
 	}
 	for _, entry := range c.env {
 		name, _, _ := strings.Cut(entry, "=")

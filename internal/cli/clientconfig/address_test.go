@@ -42,7 +42,7 @@ func TestFailedAttemptToNameAnAddressIsRefused(t *testing.T) {
 		{x("a=b", "bootstrap_servers=a:1"), "did you mean bootstrap.servers?"},
 		{x("=a:1"), "is unknown"},
 		{x("zookeeper.connect=a:2181"), "zookeeper.connect is unknown"},
-		{x("bootstrap.controllers=a:1"), "bootstrap.controllers names controllers"},
+		{x("bootstrap.controllers=a:1"), "bootstrap.controllers is not supported"},
 		{x("bootstrap.servers="), "client property bootstrap.servers: the address is empty"},
 		{x("client.id=me,bootstrap.servers=a:1"), "part of the value of client.id"},
 		{Sources{Properties: []string{"brokers=a:1"}, Env: []string{"OTTLA_BOOTSTRAP_SERVER=b:2"}}, "did you mean bootstrap.servers?"},

@@ -127,7 +127,7 @@ func TestRefusals(t *testing.T) {
 		"enable.idempotence=no":                            "choose true or false",
 		"linger.ms=-5":                                     "linger.ms=-5: write a time",
 		"security.protocl=SSL":                             "did you mean security.protocol?",
-		"security.protocol=SASL_SSL sasl.mechanism=GSSAPI": "sasl.mechanism=GSSAPI: ottla does not have this mechanism",
+		"security.protocol=SASL_SSL sasl.mechanism=GSSAPI": "sasl.mechanism=GSSAPI: ottla does not support this mechanism",
 		"security.protocol=SASL_SSL sasl.username=ada":     "sasl.mechanism is not set",
 		"security.protocol=SSL ssl.crl.location=crl.pem":   "cannot check revocation lists",
 		"sasl.password=${PASSWORD}":                        "sasl.password: ${PASSWORD}",

@@ -82,7 +82,7 @@ func (c *Config) moduleOfLoginFile() (config.LoginModule, error) {
 func (c *Config) mechanism() (kafka.Mechanism, error) {
 	name := strings.ToUpper(c.values["sasl.mechanism"])
 	if name != "" && !slices.Contains([]string{sasl.PLAIN, sasl.SCRAMSHA256, sasl.SCRAMSHA512, sasl.OAUTHBEARER}, name) {
-		return nil, c.invalid("sasl.mechanism", errors.New("ottla does not have this mechanism; "+chooseMechanism))
+		return nil, c.invalid("sasl.mechanism", errors.New("ottla does not support this mechanism; "+chooseMechanism))
 	}
 	options, err := c.loginOptions()
 	if err != nil {
@@ -96,7 +96,7 @@ func (c *Config) mechanism() (kafka.Mechanism, error) {
 	case user == "":
 		return nil, errors.New(`client property sasl.jaas.config has no username="…", and sasl.username is not set`)
 	case name == "":
-		return nil, errors.New("client property sasl.mechanism is not set, and ottla does not have the default, GSSAPI; " + chooseMechanism)
+		return nil, errors.New("client property sasl.mechanism is not set, and ottla does not support the default, GSSAPI; " + chooseMechanism)
 	case token.IsToken && name == sasl.SCRAMSHA256:
 		return token.AsSha256Mechanism(), nil
 	case token.IsToken && name == sasl.SCRAMSHA512:

@@ -51,7 +51,7 @@ func (c *Config) tlsDialer() (func(ctx context.Context, network, address string)
 // tlsSettings returns the ssl.* properties in Java's form.
 func (c *Config) tlsSettings() (certs.Settings, error) {
 	if c.Has("ssl.crl.location") {
-		return nil, c.invalid("ssl.crl.location", errors.New("ottla cannot check revocation lists; add -X ssl.crl.location= to connect without"))
+		return nil, c.invalid("ssl.crl.location", errors.New("ottla cannot check revocation lists; add -X ssl.crl.location= to connect without the check"))
 	}
 	s := certs.Settings{}
 	for key, value := range c.values {

@@ -62,9 +62,9 @@ func (v *view) learn(look view) {
 // String describes v in a few words.
 func (v view) String() string {
 	if v.silent {
-		return "no answer"
+		return "no response"
 	}
-	text := fmt.Sprintf("%.0f %% of the time somebody waits for memory", 100*v.memory)
+	text := fmt.Sprintf("memory pressure %.0f %% of the time", 100*v.memory)
 	for i, api := range []string{"Produce", "Fetch"} {
 		if l := v.latencies[i]; known(l) {
 			text += fmt.Sprintf(", %s takes %.1f ms, p99 %.1f ms", api, 1000*l.Mean(), 1000*l.Quantile(0.99))

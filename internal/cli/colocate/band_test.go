@@ -130,7 +130,7 @@ func TestNoBroker(t *testing.T) {
 		ctx, cancel = context.WithTimeout(t.Context(), 4*time.Minute)
 		defer cancel()
 		w.hold(ctx, d)
-		if len(notes) != 2 || !strings.Contains(notes[0], "not held back") || !strings.Contains(notes[1], "answers now") {
+		if len(notes) != 2 || !strings.Contains(notes[0], "not throttled") || !strings.Contains(notes[1], "responds now") {
 			t.Errorf("notes %q", notes)
 		}
 	})

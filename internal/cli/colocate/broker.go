@@ -57,14 +57,14 @@ func (b *broker) ask(ctx context.Context) (c counts, err error) {
 		if op := new(net.OpError); errors.As(err, &op) {
 			err = op.Err // without the address, and the whole query
 		}
-		return c, fmt.Errorf("no broker answers at %s: %w", b.address, err)
+		return c, fmt.Errorf("no broker responds at %s: %w", b.address, err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
-		return c, fmt.Errorf("the broker at %s wants a login; --command-config names a user, whose password goes to 127.0.0.1 only", b.address)
+		return c, fmt.Errorf("the broker at %s requires authentication; set a user with --command-config (the password is sent only to 127.0.0.1)", b.address)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return c, fmt.Errorf("the broker at %s answers %s", b.address, resp.Status)
+		return c, fmt.Errorf("the broker at %s responded with %s", b.address, resp.Status)
 	}
 	for decoder := expfmt.NewDecoder(resp.Body, expfmt.ResponseFormat(resp.Header)); ; {
 		var family dto.MetricFamily

@@ -79,7 +79,7 @@ func Run(ctx context.Context, o Options) (code int, err error) {
 		case code := <-ended:
 			letGo()
 			if held := w.held.Round(time.Second); held > 0 {
-				o.Note("the job was held back for %s, so that the broker could keep up", held)
+				o.Note("the job was throttled for %s, so that the broker could keep up", held)
 			}
 			return code, nil
 		case s := <-signals:
@@ -144,7 +144,7 @@ func (w *watch) look(ctx context.Context) *view {
 		return nil
 	case err == nil:
 		if w.absent {
-			w.note("the broker answers now: the job keeps out of its way")
+			w.note("the broker responds now: the job is throttled when needed")
 		}
 		w.found, w.absent = true, false
 		return &seen
@@ -152,7 +152,7 @@ func (w *watch) look(ctx context.Context) *view {
 		return &view{silent: true}
 	case !w.absent:
 		w.absent = true
-		w.note("the job is not held back: %v (--console names the address of a broker's metrics)", err)
+		w.note("the job is not throttled: %v (--console sets the address of the broker's metrics)", err)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (w *watch) hold(ctx context.Context, j freezer) {
 			pace.speed = 1
 		}
 		if pace.speed != last && w.explain != nil {
-			w.explain("the job runs for %.0f %% of the time; with it: %v; without it: %v", 100*pace.speed, w.with, w.without)
+			w.explain("the job runs for %.0f %% of the time; broker with the job: %v; without the job: %v", 100*pace.speed, w.with, w.without)
 		}
 		if pace.speed < last {
 			w.with = view{} // it has had its effect

@@ -51,7 +51,7 @@ func start(o Options, group string) (_ *job, err error) {
 	}
 	if err != nil {
 		_, _ = os.Remove(group), os.Remove(oldGroup) // if there are any
-		return nil, fmt.Errorf("start the shell that looks after the job if ottla is killed: %w", err)
+		return nil, fmt.Errorf("start the shell that stops the job if ottla is killed: %w", err)
 	}
 	go func() { _ = keeper.Wait() }() // takes note of its end, which close brings about
 
@@ -148,7 +148,7 @@ func startLowest(cmd *exec.Cmd, oldGroup string) error {
 			err = errors.Join(err, errno)
 		}
 		if err != nil {
-			started <- fmt.Errorf("take the lowest priority: %w", err)
+			started <- fmt.Errorf("set the lowest priority: %w", err)
 			return
 		}
 		started <- cmd.Start()

@@ -34,7 +34,7 @@ func newFolder() (f folder, err error) {
 		err = os.WriteFile(filepath.Join(f.path, lockedFile), nil, 0o600)
 	}
 	if err != nil {
-		return folder{}, errors.Join(fmt.Errorf("make a temporary data directory: %w", err), f.remove())
+		return folder{}, errors.Join(fmt.Errorf("create a temporary data directory: %w", err), f.remove())
 	}
 	return f, nil
 }
@@ -67,6 +67,6 @@ func removeDead(log *slog.Logger) {
 			continue
 		}
 		err = folder{path, lock}.remove()
-		log.Info("removed what a killed demo had left", "directory", path, "error", err)
+		log.Info("removed the data of an earlier demo that was killed", "directory", path, "error", err)
 	}
 }

@@ -60,7 +60,7 @@ func (d *Demo) steer(ctx context.Context, typed <-chan string, tell func(string)
 		case <-ticks.C:
 			for id, b := range d.nodes {
 				if b != nil && b.Err() != nil {
-					return fmt.Errorf("node %d cannot go on: %w", id+1, b.Err())
+					return fmt.Errorf("node %d failed: %w", id+1, b.Err())
 				}
 			}
 		}
@@ -72,7 +72,7 @@ func (d *Demo) steer(ctx context.Context, typed <-chan string, tell func(string)
 func (d *Demo) toggle(ctx context.Context, line string, tell func(string)) error {
 	id, err := strconv.Atoi(line)
 	if err != nil || id < 1 || id > Nodes {
-		tell(fmt.Sprintf("type the number of a node, 1 to %d, and Enter: that stops it, or starts it again", Nodes))
+		tell(fmt.Sprintf("type a node's number, 1 to %d, and Enter to stop or restart that node", Nodes))
 		return nil
 	}
 	b := d.nodes[id-1]
@@ -82,17 +82,17 @@ func (d *Demo) toggle(ctx context.Context, line string, tell func(string)) error
 		if err := d.start(ctx, id-1); err != nil {
 			return err
 		}
-		tell(fmt.Sprintf("node %d serves clients again, and fetches what it has missed", id))
+		tell(fmt.Sprintf("node %d serves clients again, and its replicas are catching up", id))
 	case d.running() == 1:
-		tell(fmt.Sprintf("node %d is the only one that runs; start another one first", id))
+		tell(fmt.Sprintf("node %d is the only running node; start another one first", id))
 	default:
-		tell(fmt.Sprintf("node %d stops, and hands over what it leads", id))
+		tell(fmt.Sprintf("node %d stops, and transfers its partition leadership", id))
 		d.nodes[id-1] = nil
 		if err := b.Close(); err != nil {
 			return fmt.Errorf("stop node %d: %w", id, err)
 		}
 		other := 1 + slices.IndexFunc(d.nodes[:], func(b *ottla.Broker) bool { return b != nil })
-		tell(fmt.Sprintf("node %d is stopped, and its console with it; node %d has one at %s", id, other, d.ConsoleURL(other)))
+		tell(fmt.Sprintf("node %d is stopped, and so is its console; the console of node %d is at %s", id, other, d.ConsoleURL(other)))
 	}
 	return nil
 }

@@ -96,11 +96,11 @@ func (c *csvReader) open() (err error) {
 	for _, name := range layout.Names {
 		if name != "" && name != c.keyColumn() && c.columns.ValueColumn == "" && !slices.Contains(csvColumns, name) {
 			return &textfile.Error{Name: c.o.Name, Line: layout.HeaderLine, Cause: fmt.Sprintf(
-				"the column %.40q is none of %s; choose columns with --key-column and --value-column, or add --no-header", name, strings.Join(csvColumns, ", "))}
+				"the column %.40q is not one of %s; choose columns with --key-column and --value-column, or add --no-header", name, strings.Join(csvColumns, ", "))}
 		}
 	}
 	if layout.TitleLines > 0 {
-		c.o.note("the header is on line %d; the text above it is left out", layout.HeaderLine)
+		c.o.note("the header is on line %d; the text above it is skipped", layout.HeaderLine)
 	}
 	return nil
 }

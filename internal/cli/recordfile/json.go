@@ -25,7 +25,7 @@ var recordFields = map[string]string{
 
 var headerFields = map[string]string{"name": "name", "key": "name", "value": "value", "value_base64": "value_base64"}
 
-const notARecord = "%s: a record has key, value, headers, timestamp, topic and partition (if each line is a value, leave out -i jsonl)"
+const notARecord = "%s: a record has key, value, headers, timestamp, topic and partition (if each line is a value, remove -i jsonl)"
 
 // NewJSON returns a reader of one record for each JSON object.
 func NewJSON(in io.Reader, o Options) Reader {
@@ -92,7 +92,7 @@ func checkOriginal(fields map[string]jsonValue) error {
 	}
 	for _, part := range []string{"key", "value"} {
 		if !fields[part+"_error"].isNull() {
-			return fmt.Errorf("kcat could not decode the %s, and has left it out; consume without -s", part)
+			return fmt.Errorf("kcat could not decode the %s, and omitted it; consume without -s", part)
 		}
 		schema := fields[part+"_schema"]
 		var failure struct{ Error string } // with an error, the bytes are as they were written

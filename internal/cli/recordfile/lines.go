@@ -74,7 +74,7 @@ func (t *textLines) ReadRecord() (*kgo.Record, error) {
 func (t *textLines) noteDropped() {
 	if !t.noted {
 		t.noted = true
-		t.o.note("empty lines and trailing blanks are left out, first on line %d; -i raw keeps them", t.lines.Number())
+		t.o.note("empty lines and trailing spaces are skipped, first on line %d; -i raw keeps them", t.lines.Number())
 	}
 }
 
@@ -122,5 +122,5 @@ func (p lineParser) parse(line []byte) (*kgo.Record, bool) {
 }
 
 func (p lineParser) mismatch() string {
-	return "the line does not fit -f '" + strings.ReplaceAll(p.format, "\n", `\n`) + "'"
+	return "the line does not match -f '" + strings.ReplaceAll(p.format, "\n", `\n`) + "'"
 }

@@ -33,12 +33,12 @@ func (o Options) note(format string, args ...any) {
 	}
 }
 
-var errNoPartition = errors.New("the record names no partition, which --keep-partitions needs")
+var errNoPartition = errors.New("the record has no partition, which --keep-partitions requires")
 
 func parsePartition(text string) (int32, error) {
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("%.40q is not the number of a partition", text)
+		return 0, fmt.Errorf("%.40q is not a partition number", text)
 	}
 	return int32(n), nil
 }

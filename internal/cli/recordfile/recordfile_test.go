@@ -63,8 +63,8 @@ func TestLines(t *testing.T) {
 		{format: `%k %v\n`, in: "k1 v 1\nk2 v2", want: "<k1>=<v 1> | <k2>=<v2> | EOF"},
 		{format: `%k %v\n`, in: "k1   \r\n", want: "<k1>=null | EOF"},
 		{format: `%k %v\n`, in: "k1 v \r\n", raw: true, want: "<k1>=<v \r> | EOF"},
-		{format: `%k %v\n`, in: "k1 v1\nnokey\nk2 v2\n", want: `<k1>=<v1> | in: line 2: the line does not fit -f '%k %v\n'`},
-		{format: "%k\t%v\n", in: "k\tv\nnokey\n", raw: true, want: "<k>=<v> | in: line 2: the line does not fit -f '%k\t%v\\n'"},
+		{format: `%k %v\n`, in: "k1 v1\nnokey\nk2 v2\n", want: `<k1>=<v1> | in: line 2: the line does not match -f '%k %v\n'`},
+		{format: "%k\t%v\n", in: "k\tv\nnokey\n", raw: true, want: "<k>=<v> | in: line 2: the line does not match -f '%k\t%v\\n'"},
 		{format: `%k{hex},%v\n`, in: "\ufeff61,\r\n", want: "<a>=null | EOF"},
 		{format: `%k,%v\r\n`, in: "k,v\r\n", want: "<k>=<v> | EOF"},
 		{format: `%V{ascii} %v\n`, in: "4 a\r\nb\n", want: "null=<a\r\nb> | EOF"},
@@ -129,7 +129,7 @@ var jsonCases = map[string]string{
 	`{"value_base64":"*"}`:                   "in: line 1: value_base64 is not a string in base64",
 	`{"value":1,"timestamp":1700000000}`:     "in: line 1: timestamp: 1700000000 seems to have another unit",
 	`{"value":1,"timestamp":"01/02/2024"}`:   `in: line 1: timestamp: "01/02/2024" is not a time`,
-	`{"value":1,"partition":1.5}`:            `in: line 1: "1.5" is not the number of a partition`,
+	`{"value":1,"partition":1.5}`:            `in: line 1: "1.5" is not a partition number`,
 	`{"value":1,"headers":["a"]}`:            "in: line 1: headers: write",
 	`{"value":"{}","value_schema":{"id":1}}`: "in: line 1: the value was decoded",
 	`{"key":{},"key_schema_id":1}`:           "in: line 1: the key was decoded",
@@ -143,7 +143,7 @@ func TestJSON(t *testing.T) {
 	}
 	const bare = `{"key":"k"}`
 	check(t, bare, NewJSON(strings.NewReader(bare), Options{Tombstone: true}), "<k>=null | EOF")
-	check(t, bare, NewJSON(strings.NewReader(bare), Options{Name: "in", Tombstone: true, NeedPartition: true}), "in: line 1: the record names no partition")
+	check(t, bare, NewJSON(strings.NewReader(bare), Options{Name: "in", Tombstone: true, NeedPartition: true}), "in: line 1: the record has no partition")
 }
 
 var csvCases = []struct {
@@ -168,7 +168,7 @@ var csvCases = []struct {
 	{in: "\norder,status\n4711,paid\n", want: "in: line 2: the row may be a header or a record"},
 	{in: "Export 2030,\nuserId,city\nann,Rome\n", want: "in: line 1: the row may be a header or a record"},
 	{in: "a,b\nkey,value\n", want: "in: line 1: the line may be a title or a row"},
-	{in: "key,value,city\n", want: `in: line 1: the column "city" is none of`},
+	{in: "key,value,city\n", want: `in: line 1: the column "city" is not one of`},
 	{in: "value,Value\n", want: `in: line 1: the header has two columns named "value"`},
 	{in: "key,,value\nk,x,v\n", want: "in: line 2: column 2 has no name"},
 	{in: "key,value\nk\n", want: "in: line 2: the row has 1 cell"},
