@@ -13,6 +13,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -424,7 +425,7 @@ func (s *session) tryCreateTopic(name string, partitions int, settings map[strin
 // innerParts are the packages whose benchmarks are run, and which of them.
 var innerParts = []struct{ pkg, benchmarks string }{
 	{"record", "Validate"}, {"storage", "AppendAsLeader|Read|Find"}, {"replica", "Append|Read"}, {"protocol", "FetchFrame"},
-	{"transport", "Request|LargeProduce"}, {"broker", "Produce|Fetch"}, {"metadata", "PartitionChange"}, {"vfs", "SendTo"},
+	{"transport", "Request|LargeProduce"}, {"broker", "Produce|Fetch"}, {"metadata", "PartitionChange"}, {"base/vfs", "SendTo"},
 }
 
 // paths are the folders of absolute paths, which have no place in a committed file.
@@ -455,7 +456,7 @@ func (s *session) inner() {
 				if b.Measured&parse.MBPerS != 0 {
 					values["part_mb_s"] = b.MBPerS
 				}
-				s.add("/"+p.pkg+"."+processors.ReplaceAllString(strings.TrimPrefix(name, "Benchmark"), ""), values)
+				s.add("/"+path.Base(p.pkg)+"."+processors.ReplaceAllString(strings.TrimPrefix(name, "Benchmark"), ""), values)
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-// Package testenv installs the software of others that ottla is tried with, and starts Apache Kafka.
+// Package testenv installs the third-party software that tests need, and starts Apache Kafka.
 //
 // Everything comes from package registries through their ordinary clients, at versions that this
 // repository names. It is kept in the folder ottla of the user's cache, so only a first run waits

@@ -28,8 +28,8 @@ const (
 // not of ottla's defaults either, and its figures are marked.
 const NotDurable = "ottla.acks.durable=false"
 
-// A Line is one measurement: a JSON object as test/bench/load prints it, with labels that say what it
-// belongs to.
+// A Line is one measurement: a JSON object as test/bench/load prints it, with labels that say what
+// it belongs to.
 type Line struct {
 	Broker   string // who was measured
 	Workload string // what was done, such as bulk/fetch
