@@ -200,7 +200,7 @@ func TestCompaction(t *testing.T) {
 // TestCompactionAsApache compacts a log with tombstones and transactions, and compares what is left
 // with what Apache Kafka 4.4 left of it. Both were written by
 //
-//	go test -tags interop ./test/e2e/interop -run TestCompaction -keep-compacted
+//	go -C test/e2e test -tags interop ./interop -run TestCompaction -keep-compacted
 func TestCompactionAsApache(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("testdata/compaction/written")); err != nil {
