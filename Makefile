@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race lint cross upgrade browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate bench performance
+.PHONY: help build image release test race fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate generated bench performance
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z]+):.*## /\1\t/p' Makefile | expand -t 13
@@ -18,7 +18,7 @@ release: ## dist/: binaries, an image and the chart, of the commit that is check
 	go run ./tools/release dist
 	$(if $(TWICE),go test -count=1 -tags release -timeout 1h ./tools/release -released $(CURDIR)/dist)
 
-test: ## everything that needs only Go
+test: ## the tests that need only Go, of the main module and of test/e2e
 	go test ./...
 	go -C test/e2e test ./...
 
@@ -26,9 +26,15 @@ race: ## the same with the race detector
 	go test -race -timeout 1h ./...
 	go -C test/e2e test -race ./...
 
-lint: cross ## vet also sees the tests that are run by hand, or nobody would notice that they no longer compile
-	go vet -tags browser,chaos,conformance,interop,kubernetes,pipelines,prometheus,release,upgrade ./...
-	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
+fmt: ## formats all Go files, and wraps long comments
+	gofmt -w $$(git ls-files --cached --others --exclude-standard '*.go' ':!*/testdata/*')
+	go test -count=1 -run TestLength ./test/lint -wrap
+
+tidy: ## go mod tidy in every module
+	set -e; for file in $$(git ls-files go.mod '*/go.mod'); do go -C $$(dirname $$file) mod tidy; done
+
+lint: cross ## golangci-lint, tagged tests included, and a check of go mod tidy, in every module. It needs the git history
+	tools/lint.sh
 
 # Nobody runs these binaries, so they are compiled without optimization, which is faster. vet has
 # the same flags, and reuses that work. It skips packages whose files are the same as on Linux.
@@ -43,6 +49,9 @@ cross: ## builds the product for macOS and Windows, and vets the packages that d
 
 upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
 	go test -count=1 -tags upgrade -timeout 12m -v -run 'TestRollingUpgrade|TestJournalAfterDowngrade' ./test/acceptance
+
+installation: ## tests the documented commands that install ottla and import it from a git URL, on a clone of the last commit
+	go test -count=1 -tags install -timeout 20m ./test/install
 
 browser: ## the console in Chromium: axe-core inspects every page and form, narrow and wide, light and dark; the keyboard alone changes things; a broker stops; 10,000 records a second. PICTURES=folder keeps what it looks like
 	go -C test/e2e test -count=1 -tags browser -timeout 30m -v ./browser $(if $(PICTURES),-screenshots $(abspath $(PICTURES)))
@@ -99,6 +108,12 @@ hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that n
 
 generate: ## the files that are made from Kafka's schemas
 	go generate ./...
+
+CHECKSUMS = git ls-files -z --cached --others --exclude-standard '*.go' | xargs -0 cksum
+generated: ## runs go generate, and fails if that changes a file
+	set -e; before=$$(mktemp); trap 'rm $$before' EXIT; $(CHECKSUMS) >$$before; \
+	go generate ./...; \
+	$(CHECKSUMS) | diff $$before - || { echo 'generated files were out of date; commit the new ones'; exit 1; }
 
 bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, BYTES, WARM, QUICK=1: test/bench/plan.go
 	go run ./test/bench

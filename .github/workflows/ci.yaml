@@ -9,7 +9,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the upgrade test builds the last release from the history
+          fetch-depth: 0 # lint and the upgrade test need the history
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod

@@ -94,7 +94,7 @@ func joins(ts *testscript.TestScript, neg bool, args []string) {
 		}),
 	}
 	if protocol == "consumer" {
-		//lint:ignore SA1029 the client looks for this very string
+		//nolint:staticcheck // SA1029: the client looks for this very string
 		opts = append(opts, kgo.WithContext(context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)))
 	}
 	member, err := kgo.NewClient(opts...)

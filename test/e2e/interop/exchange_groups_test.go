@@ -165,7 +165,7 @@ func (x *exchangeGroups) changeGroups(t *testing.T, b *broker, partitions int, b
 
 // nextGeneration makes a client use the consumer protocol.
 func nextGeneration() context.Context {
-	//lint:ignore SA1029 the client looks for this very string
+	//nolint:staticcheck // SA1029: the client looks for this very string
 	return context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
 }
 

@@ -1,0 +1,71 @@
+#!/usr/bin/env bash
+# Checks that go.mod is tidy and runs golangci-lint, in all modules or in the named ones:
+#
+#	tools/lint.sh
+#	tools/lint.sh test/e2e
+#	PACKAGES=./internal/storage/... tools/lint.sh .
+#
+# The linters in $everywhere check all code. The others report only lines that were written after
+# the commit $baseline, so the script needs the git history.
+set -euo pipefail
+version=2.12.2
+baseline=8107e4bf
+everywhere=govet,staticcheck,unused
+
+cd "$(dirname "$0")/.."
+root=$PWD
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+# A published build is installed in seconds. Without micromamba, Go compiles one in minutes.
+prefix=${XDG_CACHE_HOME:-$HOME/.cache}/ottla/golangci-lint-$version
+if [ ! -x "$prefix/bin/golangci-lint" ]; then
+	echo "installing golangci-lint $version in $prefix" >&2
+	if ! { command -v micromamba >/dev/null && micromamba create -q -y -p "$prefix" -c conda-forge "golangci-lint=$version"; }; then
+		GOBIN=$prefix/bin go install "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$version"
+	fi
+fi
+
+if ! git cat-file -e "$baseline^{commit}" 2>/dev/null; then
+	echo "lint: commit $baseline is not in the history (a shallow clone needs: git fetch --unshallow)" >&2
+	exit 1
+fi
+
+# golangci-lint's own diff would miss renames across the boundary of a module, and files that were
+# split. This one covers the whole repository. A temporary index makes untracked files part of it.
+cp "$(git rev-parse --git-path index)" "$scratch/index"
+GIT_INDEX_FILE=$scratch/index git add --intent-to-add -- '*.go'
+GIT_INDEX_FILE=$scratch/index git diff --no-color --no-ext-diff --src-prefix=a/ --dst-prefix=b/ \
+	--find-copies=30% -l0 "$baseline" -- '*.go' >"$scratch/all.patch"
+
+lint() { "$prefix/bin/golangci-lint" run --config "$root/.golangci.yaml" "$@" ${PACKAGES:-./...}; }
+
+modules=("$@")
+if [ $# -eq 0 ]; then
+	for file in $(git ls-files go.mod '*/go.mod'); do
+		module=$(dirname "$file")
+		# This module would download and compile Kubernetes, so it is checked only once it changes.
+		if [ "$module" = deploy/controlplane ] && git diff --quiet "$baseline" -- "$module"; then
+			echo "lint $module: skipped, because it has not changed since $baseline"
+		else
+			modules+=("$module")
+		fi
+	done
+fi
+
+status=0
+for module in "${modules[@]}"; do
+	cd "$root/$module"
+	go mod tidy -diff || { echo "lint $module: go.mod or go.sum is not tidy; run make tidy"; status=1; }
+	# golangci-lint expects the paths in a patch to be relative to its working directory.
+	if [ "$module" = . ]; then
+		cp "$scratch/all.patch" "$scratch/module.patch"
+	else
+		sed -e "s|^+++ b/$module/|+++ b/|" -e t -e 's|^+++ b/|+++ b/other-module/|' "$scratch/all.patch" >"$scratch/module.patch"
+	fi
+	echo "lint $module: all code"
+	lint --enable-only $everywhere || status=1
+	echo "lint $module: new lines"
+	lint --disable $everywhere --new-from-patch "$scratch/module.patch" || status=1
+done
+exit $status
