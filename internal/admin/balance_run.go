@@ -14,7 +14,7 @@ func RunBalance(ctx context.Context, c *Cluster, plan []Move, opts ReassignOptio
 	if _, unknown, err := c.Plan(ctx); err != nil {
 		return ReassignResult{}, err
 	} else if unknown != "" {
-		return ReassignResult{}, fmt.Errorf("the plan does not hold any more: %s", unknown)
+		return ReassignResult{}, fmt.Errorf("the balance plan is outdated: %s", unknown)
 	}
 	var moves []Reassignment
 	leaders := kadm.TopicsSet{}
@@ -29,5 +29,5 @@ func RunBalance(ctx context.Context, c *Cluster, plan []Move, opts ReassignOptio
 		return result, err
 	}
 	_, err = c.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, leaders)
-	return result, Failed("have the new leaders take over", err, "", "ottla partition elect does it")
+	return result, Failed("elect the new leaders", err, "", "retry with: ottla partition elect --all")
 }

@@ -21,7 +21,7 @@ type BrokerRemoval struct{ id int32 }
 func PlanBrokerRemoval(ctx context.Context, c *Cluster, id int32) (BrokerRemoval, error) {
 	m, err := c.admin.Metadata(ctx)
 	if err != nil {
-		return BrokerRemoval{}, Failed("ask for metadata", err, "", "")
+		return BrokerRemoval{}, Failed("fetch metadata", err, "", "")
 	}
 	held := 0
 	m.Topics.EachPartition(func(p kadm.PartitionDetail) {
@@ -48,5 +48,5 @@ func RemoveBroker(ctx context.Context, c *Cluster, plan BrokerRemoval) error {
 	if err != nil {
 		return Failed(what, err, "", "")
 	}
-	return Failed(what, kerr.ErrorForCode(resp.ErrorCode), deref(resp.ErrorMessage), "ottla broker list shows what there is")
+	return Failed(what, kerr.ErrorForCode(resp.ErrorCode), deref(resp.ErrorMessage), "see: ottla broker list")
 }

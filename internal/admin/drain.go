@@ -35,7 +35,7 @@ type DrainError struct {
 
 func (e *DrainError) Error() string {
 	cause := fmt.Sprintf("without broker %d there are only %s", e.Broker, humanize.Plural(e.OtherBrokers, "broker"))
-	remedy := "start another broker first, or give them fewer replicas: ottla partition move TOPIC --to …"
+	remedy := "start another broker first, or lower the replication factor: ottla partition move TOPIC --to …"
 	if e.Offline {
 		cause, remedy = "there is no leader to copy from", "start their brokers, and drain again; see: ottla partition list --offline"
 	}
@@ -51,7 +51,7 @@ func (e *DrainError) Error() string {
 func PlanDrain(ctx context.Context, c *Cluster, id int32, includeOffline bool) (DrainPlan, error) {
 	m, err := c.admin.Metadata(ctx)
 	if err != nil {
-		return DrainPlan{}, Failed("ask for metadata", err, "", "")
+		return DrainPlan{}, Failed("fetch metadata", err, "", "")
 	}
 	plan := DrainPlan{Broker: id, running: slices.Contains(m.Brokers.NodeIDs(), id)}
 	if plan.Moves, err = drained(id, m); err != nil {

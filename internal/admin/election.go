@@ -15,7 +15,7 @@ import (
 type Election struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Result    string `json:"result" doc:"elected, not needed, or Kafka's name of what went wrong"`
+	Result    string `json:"result" doc:"elected, not needed, or the name of Kafka's error"`
 }
 
 // ElectPreferred makes the first replica the leader of each partition in set; nil is all

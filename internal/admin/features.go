@@ -17,8 +17,8 @@ import (
 type Feature struct {
 	Name      string `json:"name"`
 	Finalized int16  `json:"finalized" doc:"the level in effect; 0 is off"`
-	Min       int16  `json:"min" doc:"lowest level that the asked broker supports"`
-	Max       int16  `json:"max" doc:"highest level that the asked broker supports"`
+	Min       int16  `json:"min" doc:"lowest level that the queried broker supports"`
+	Max       int16  `json:"max" doc:"highest level that the queried broker supports"`
 	Epoch     int64  `json:"epoch" doc:"of the finalized levels"`
 }
 
@@ -26,7 +26,7 @@ type Feature struct {
 // by name.
 func Features(ctx context.Context, c *Cluster) ([]Feature, error) {
 	features, err := brokerFeatures(ctx, c.client, c.client)
-	return features, Failed("ask for features", err, "", "")
+	return features, Failed("describe features", err, "", "")
 }
 
 func brokerFeatures(ctx context.Context, client *kgo.Client, broker kmsg.Requestor) (rows []Feature, err error) {
@@ -80,7 +80,7 @@ func raisable(ctx context.Context, c *Cluster) ([]FeatureChange, error) {
 	for i, b := range brokers {
 		supported, err := brokerFeatures(ctx, c.client, c.client.Broker(int(b.NodeID)))
 		if err != nil {
-			return nil, Failed(fmt.Sprintf("ask broker %d for its features", b.NodeID), err, "", "start it first: it has to support what is used")
+			return nil, Failed(fmt.Sprintf("describe the features of broker %d", b.NodeID), err, "", "start the broker first: it must support the new levels")
 		}
 		own := map[string]int16{}
 		for _, f := range supported {

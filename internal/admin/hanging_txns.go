@@ -17,9 +17,9 @@ type HangingTxn struct {
 	Partition     int32     `json:"partition"`
 	ProducerID    int64     `json:"producer_id"`
 	ProducerEpoch int16     `json:"producer_epoch"`
-	StartOffset   int64     `json:"start_offset" doc:"its first record; consumers with read_committed get no further"`
+	StartOffset   int64     `json:"start_offset" doc:"offset of its first record; read_committed consumers cannot read past it"`
 	LastWrite     time.Time `json:"last_write"`
-	Aborted       bool      `json:"aborted" doc:"it was aborted now"`
+	Aborted       bool      `json:"aborted" doc:"this command aborted it"`
 
 	coordinatorEpoch int32 // of the last marker
 }

@@ -87,7 +87,7 @@ func (move LogDirMove) await(ctx context.Context, c *Cluster, rows []MovedPartit
 	for {
 		dirs, err := c.admin.DescribeBrokerLogDirs(ctx, move.Broker, move.Partitions)
 		if err != nil {
-			return Failed("look how far the move is", err, "", "the broker goes on with it")
+			return Failed("check the progress of the move", err, "", "the broker continues the move")
 		}
 		left := endLogDirMoves(dirs, rows)
 		if left.Partitions == 0 {

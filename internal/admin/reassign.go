@@ -44,9 +44,9 @@ func PlanReassignments(ctx context.Context, c *Cluster, set kadm.TopicsSet, to [
 type MovedPartition struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	Brokers   []int32 `json:"brokers" doc:"that are to have it; with dir, the one whose replica moves"`
-	Dir       string  `json:"dir,omitempty" doc:"the log directory that it is to go to"`
-	Result    string  `json:"result" doc:"moved, moving, waiting if it has not begun, stays, or Kafka's name of what went wrong"`
+	Brokers   []int32 `json:"brokers" doc:"the target replicas; with dir, the broker whose replica moves"`
+	Dir       string  `json:"dir,omitempty" doc:"the target log directory"`
+	Result    string  `json:"result" doc:"moved, moving, waiting (not started), stays (cancelled), or the name of Kafka's error"`
 }
 
 // The values of MovedPartition.Result, other than the names of errors.
@@ -141,7 +141,7 @@ func beginMoves(ctx context.Context, adm *kadm.Client, rows []MovedPartition) (e
 				hint = "ottla partition list shows where the replicas are"
 			}
 			if errors.Is(r.Err, kerr.UnknownTopicOrPartition) {
-				hint = "ottla partition list shows what there is"
+				hint = "see: ottla partition list"
 			}
 			m.Result = ErrorName(r.Err)
 			errs = append(errs, Failed(fmt.Sprintf("move %s-%d", r.Topic, r.Partition), r.Err, r.ErrMessage, hint))
@@ -160,7 +160,7 @@ func moveInTurn(ctx context.Context, adm *kadm.Client, rows []MovedPartition, pr
 	for {
 		left, err := endMoves(ctx, adm, rows[:began])
 		if err != nil {
-			return append(errs, Failed("look how far the move is", err, "", "the brokers go on with what has begun; the same command again moves the rest"))
+			return append(errs, Failed("check the progress of the move", err, "", "the brokers finish the moves that have started; repeat the command to move the rest"))
 		}
 		next := min(len(rows), began+maxConcurrentMoves-left)
 		if next > began {

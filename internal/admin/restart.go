@@ -57,7 +57,7 @@ func (e *RestartError) Error() string { return e.reason }
 func PlanRestart(ctx context.Context, c *Cluster) (RestartPlan, error) {
 	m, err := c.admin.Metadata(ctx)
 	if err != nil {
-		return RestartPlan{}, Failed("ask for metadata", err, "", "")
+		return RestartPlan{}, Failed("fetch metadata", err, "", "")
 	}
 	q, err := c.Quorum(ctx)
 	if err != nil {

@@ -68,7 +68,7 @@ func alterBrokers(ctx context.Context, c *Cluster, changes ...kadm.AlterConfig) 
 func altered(responses kadm.AlterConfigsResponses, err error) error {
 	for _, r := range responses {
 		if err == nil && r.Err != nil {
-			err = Failed("change settings of "+r.Name, r.Err, r.ErrMessage, "")
+			err = Failed("alter the configuration of "+r.Name, r.Err, r.ErrMessage, "")
 		}
 	}
 	return err

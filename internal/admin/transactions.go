@@ -18,13 +18,13 @@ import (
 // A Txn is a transactional id with its last transaction.
 type Txn struct {
 	ID            string         `json:"id" doc:"the producer's transactional.id"`
-	State         string         `json:"state" doc:"in Kafka's words: Ongoing is open, PrepareCommit and PrepareAbort are ending, the others have ended"`
+	State         string         `json:"state" doc:"Kafka's name of the state: Ongoing is open, PrepareCommit and PrepareAbort are ending, the others have ended"`
 	ProducerID    int64          `json:"producer_id"`
 	ProducerEpoch int16          `json:"producer_epoch"`
-	Coordinator   int32          `json:"coordinator" doc:"the broker that looks after it"`
+	Coordinator   int32          `json:"coordinator" doc:"broker id of its transaction coordinator"`
 	TimeoutMs     int64          `json:"timeout_ms" doc:"after which an open transaction is aborted"`
 	Started       *time.Time     `json:"started" doc:"when the open or ending transaction began; null if there is none"`
-	Partitions    []TxnPartition `json:"partitions" doc:"that take part in it"`
+	Partitions    []TxnPartition `json:"partitions" doc:"in the transaction"`
 }
 
 // A TxnPartition takes part in a transaction.
@@ -84,7 +84,7 @@ func txnHint(id string, all []string, err error) string {
 	if near := config.Suggest(id, all); near != "" {
 		return "did you mean " + near + "?"
 	}
-	return "ottla txn list shows what there is"
+	return "see: ottla txn list"
 }
 
 func txnOf(d kadm.DescribedTransaction) Txn {

@@ -16,8 +16,8 @@ import (
 type Trimmed struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Before    int64  `json:"before" doc:"first offset it had"`
-	After     int64  `json:"after" doc:"first offset it has"`
+	Before    int64  `json:"before" doc:"log start offset before the trim"`
+	After     int64  `json:"after" doc:"log start offset after the trim"`
 }
 
 // A TrimOffsetsError reports a partition whose offsets are unknown, so that no trim can be planned.
@@ -27,7 +27,7 @@ type TrimOffsetsError struct {
 }
 
 func (e *TrimOffsetsError) Error() string {
-	return fmt.Sprintf("trim %s-%d: no leader tells its offsets, so nothing was deleted", e.Topic, e.Partition)
+	return fmt.Sprintf("trim %s-%d: no leader reports its offsets, so nothing was deleted", e.Topic, e.Partition)
 }
 
 // PlanTrim returns the new log start offset of each partition that would lose records. keep names

@@ -16,7 +16,7 @@ import (
 // A VoterChange says whether a controller votes now.
 type VoterChange struct {
 	ID          int32  `json:"id"`
-	DirectoryID string `json:"directory_id" doc:"the directory with which it follows the metadata log"`
+	DirectoryID string `json:"directory_id" doc:"id of its metadata log directory"`
 	Votes       bool   `json:"votes"`
 }
 
@@ -28,7 +28,7 @@ const addVoterTimeout = 2 * time.Second
 // the controller has caught up, or ctx ends. If that takes more than one request, it calls waiting
 // once with the leader's explanation; waiting may be nil.
 func AddVoter(ctx context.Context, c *Cluster, id int32, waiting func(reason string)) (VoterChange, error) {
-	what := fmt.Sprintf("let controller %d vote", id)
+	what := fmt.Sprintf("add controller %d as a voter", id)
 	for first := true; ; first = false {
 		s, err := c.Quorum(ctx)
 		if err != nil {
@@ -76,12 +76,12 @@ func PlanVoterRemoval(ctx context.Context, c *Cluster, id int32) (VoterRemoval, 
 	voters := slices.DeleteFunc(s.Replicas, func(r QuorumReplica) bool { return r.Role == "observer" })
 	i := slices.IndexFunc(voters, func(r QuorumReplica) bool { return r.ID == id })
 	if i < 0 {
-		return VoterRemoval{}, Failed(removingVoter(id), errors.New("it does not vote"), "", "see: ottla quorum status")
+		return VoterRemoval{}, Failed(removingVoter(id), errors.New("it is not a voter"), "", "see: ottla quorum status")
 	}
 	return VoterRemoval{ID: id, DirectoryID: voters[i].DirectoryID, Voters: len(voters)}, nil
 }
 
-func removingVoter(id int32) string { return fmt.Sprintf("take the vote from controller %d", id) }
+func removingVoter(id int32) string { return fmt.Sprintf("remove controller %d from the voters", id) }
 
 // RemoveVoter removes a controller from the voters. The leader's refusal is returned as an error.
 func RemoveVoter(ctx context.Context, c *Cluster, plan VoterRemoval) (VoterChange, error) {

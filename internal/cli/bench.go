@@ -25,7 +25,7 @@ import (
 )
 
 func (a *app) bench() *cobra.Command {
-	return group("bench", "Measure: produce, consume, end to end; compare runs; work out costs.",
+	return group("bench", "Benchmarks: produce, consume, end-to-end latency; compare runs; estimate costs.",
 		a.benchKind("produce", "Write records and measure the time from the intended send to the acknowledgement.",
 			"ottla bench produce --records 5M --size 100\nottla bench produce --throughput 50000 --records 1M --max-p99 10ms\n"+
 				"ottla bench produce --topic t --num-records 200000 --record-size 200 --throughput -1 --output kafka"),
@@ -68,24 +68,24 @@ func (a *app) benchKind(kind, short, example string) *cobra.Command {
 		use: kind, short: short, example: example, result: loadtest.Result{}, formats: []string{"kafka"},
 		flags: func(f *pflag.FlagSet) {
 			f.SetNormalizeFunc(perfTestNames)
-			f.StringVar(&b.topic, "topic", "bench", "topic to use; made if it does not exist")
+			f.StringVar(&b.topic, "topic", "bench", "topic to use; created if it does not exist")
 			if kind == "consume" {
-				f.StringVar(&b.records, "records", "", "records to read, such as 200000 or 5M; those that are there if it is not given (also --num-records)")
+				f.StringVar(&b.records, "records", "", "records to read, such as 200000 or 5M; by default all that the topic has (also --num-records)")
 			} else {
 				f.StringVar(&b.records, "records", "1M", "records to measure, such as 200000 or 5M (also --num-records)")
 			}
 			f.DurationVar(&b.warmup, "warmup", 2*time.Second, "time at the beginning that is not counted")
 			f.StringArrayVar(&b.properties, "command-property", nil, "a client property, `key=value`, as -X")
-			f.Int32VarP(&b.partitions, "partitions", "p", 6, "partitions of a topic that is made")
-			f.Int16Var(&b.replicas, "replication-factor", -1, "replicas of a topic that is made")
-			f.StringVar(&b.save, "save", "", "keep the run in `DIR`/bench-N.json and .hgrm; makes DIR if it is missing")
-			f.Float64Var(&b.targets.minRate, "min-rate", 0, "exit 10 if fewer records a second")
+			f.Int32VarP(&b.partitions, "partitions", "p", 6, "partitions, if the topic is created")
+			f.Int16Var(&b.replicas, "replication-factor", -1, "replication factor, if the topic is created")
+			f.StringVar(&b.save, "save", "", "save the run as `DIR`/bench-N.json and .hgrm; creates DIR if it is missing")
+			f.Float64Var(&b.targets.minRate, "min-rate", 0, "exit 10 if the throughput is lower, in records per second")
 			if kind == "consume" {
 				return
 			}
-			f.DurationVar(&b.targets.maxP99, "max-p99", 0, "exit 10 if the 99th percentile is longer")
+			f.DurationVar(&b.targets.maxP99, "max-p99", 0, "exit 10 if the p99 latency is higher")
 			f.StringVar(&b.size, "size", "100", "bytes of a value, such as 100 or 1KiB (also --record-size)")
-			f.StringVar(&b.throughput, "throughput", "-1", "records a second, evenly spaced; -1 is as fast as possible")
+			f.StringVar(&b.throughput, "throughput", "-1", "records per second, evenly spaced; -1 is as fast as possible")
 			f.StringVar(&b.payloadFile, "payload-file", "", "`file` with values, one a line, picked at random")
 			f.Int64Var(&b.warmupRecords, "warmup-records", 0, "records at the beginning that are not counted, instead of --warmup")
 			f.StringVar(&b.transactionalID, "transactional-id", "", "write in transactions of 3 s under this id")
@@ -132,7 +132,7 @@ func (b *benchFlags) parse() (err error) {
 	if b.rate = -1; b.throughput != "-1" {
 		count, err := admin.ParseCount(b.throughput)
 		if err != nil {
-			return usagef("--throughput %s: write records a second, or -1", b.throughput)
+			return usagef("--throughput %s: write records per second, or -1", b.throughput)
 		}
 		b.rate = float64(count)
 	}

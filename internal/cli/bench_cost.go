@@ -27,7 +27,7 @@ func costOf(c *config.Config) string {
 	if u.Kept <= u.Local || t.Long("retention.bytes") >= 0 {
 		return ""
 	}
-	saving := "would cost %s with remote storage"
+	saving := "would cost %s with tiered storage"
 	if c.Bool("remote.log.storage.system.enable") {
 		saving = "costs %s if it has remote.storage.enable=true"
 		if local := t.Duration("local.retention.ms"); local >= 0 {
@@ -37,7 +37,7 @@ func costOf(c *config.Config) string {
 		}
 	}
 	cost := u.Cost(loadtest.AmazonPrices())
-	return fmt.Sprintf("a topic that gets 1 MB/s costs %s dollars a month (%s on the disks of %s), and "+saving+" and %s on the disks; ottla bench cost reckons with your topics and prices",
+	return fmt.Sprintf("a topic that gets 1 MB/s costs %s dollars a month (%s on the disks of %s), and "+saving+" and %s on the disks; ottla bench cost estimates this for your topics and prices",
 		money(cost.Disks), humanize.ExactMillis(u.Kept.Milliseconds()), humanize.Plural(u.Replicas, "broker"), money(cost.Tiered), humanize.ExactMillis(u.Local.Milliseconds()))
 }
 
@@ -53,7 +53,7 @@ var costListing = listing[loadtest.TopicCost]{
 		{title: "A MONTH", right: true, cell: func(c loadtest.TopicCost) string { return money(c.Tiered) }},
 	},
 	name:  func(c loadtest.TopicCost) string { return c.Topic },
-	empty: "no topic has records that are kept for a time",
+	empty: "no topic has time-based retention",
 }
 
 func money(n float64) string { return strconv.FormatFloat(n, 'f', 2, 64) }
@@ -64,25 +64,25 @@ func (a *app) benchCost() *cobra.Command {
 	var keep, local, over string
 	var reads float64
 	return a.leaf(leaf{
-		use: "cost [TOPIC…]", short: "Work out what topics cost in a month, with and without an object store for old segments.",
+		use: "cost [TOPIC…]", short: "Estimate the monthly storage cost of topics, with and without tiered storage.",
 		example: "ottla bench cost\nottla bench cost logs --keep 90d --local 1d\nottla bench cost 'cdc-*' --disk 0.096 --store 0.0245 -o json",
 		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []loadtest.TopicCost{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&keep, "keep", "", "how long records are kept; the topic's retention.ms if it is not given")
-			f.StringVar(&local, "local", "1d", "how long they stay on the disks")
+			f.StringVar(&keep, "keep", "", "retention time (default: the topic's retention.ms)")
+			f.StringVar(&local, "local", "1d", "local retention time with tiered storage")
 			f.StringVar(&over, "over", "7d", "time over which the rate is measured, up to now")
-			f.Float64Var(&reads, "reads", 1, "how often old records are read")
+			f.Float64Var(&reads, "reads", 1, "how many times each remote record is read")
 			f.Float64Var(&p.Disk, "disk", amazon.Disk, "price of a GiB of disk for a month")
 			f.Float64Var(&p.Store, "store", amazon.Store, "price of a GiB in the object store for a month")
-			f.Float64Var(&p.Put, "put", amazon.Put, "price of 1,000 requests that write")
-			f.Float64Var(&p.Get, "get", amazon.Get, "price of 1,000 requests that read")
+			f.Float64Var(&p.Put, "put", amazon.Put, "price of 1,000 PUT requests")
+			f.Float64Var(&p.Get, "get", amazon.Get, "price of 1,000 GET requests")
 		},
 		run: func(ctx context.Context, args []string) error {
 			spans := map[string]time.Duration{}
 			for flag, text := range map[string]string{"keep": keep, "local": local, "over": over} {
 				ms, err := config.ParseMilliseconds(cmp.Or(text, "0"))
 				if err != nil || ms < 0 || text != "" && ms == 0 {
-					return usagef("--%s %s: write a time, such as 12h or 7d", flag, text)
+					return usagef("--%s %s: write a duration, such as 12h or 7d", flag, text)
 				}
 				spans[flag] = time.Duration(ms) * time.Millisecond
 			}
@@ -101,14 +101,14 @@ func (a *app) benchCost() *cobra.Command {
 				return err
 			}
 			for _, topic := range compacted {
-				a.note("%s keeps the last value of each key, whatever its age", topic)
+				a.note("%s is skipped: it is compacted, and has no time-based retention", topic)
 			}
 			var rows []loadtest.TopicCost
 			for _, topic := range uses {
 				u := topic.Usage
 				u.Kept, u.Local, u.Reads = cmp.Or(spans["keep"], u.Kept), spans["local"], reads
 				if u.Kept < 0 {
-					a.note("%s is kept without limit: --keep says for how long to reckon", topic.Topic)
+					a.note("%s has unlimited retention: set a retention time for the estimate with --keep", topic.Topic)
 					continue
 				}
 				row := u.Cost(p)

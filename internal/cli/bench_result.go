@@ -183,8 +183,8 @@ func (a *app) benchCompare() *cobra.Command {
 		example: "ottla bench compare bench-1.json bench-2.json\nottla bench compare bench-1.json bench-2.json --max-p99 10ms --min-rate 500000",
 		args:    cobra.ExactArgs(2), result: []loadtest.Delta{},
 		flags: func(f *pflag.FlagSet) {
-			f.DurationVar(&t.maxP99, "max-p99", 0, "exit 10 if the 99th percentile of AFTER is longer")
-			f.Float64Var(&t.minRate, "min-rate", 0, "exit 10 if AFTER has fewer records a second")
+			f.DurationVar(&t.maxP99, "max-p99", 0, "exit 10 if the p99 latency of AFTER is higher")
+			f.Float64Var(&t.minRate, "min-rate", 0, "exit 10 if the throughput of AFTER is lower, in records per second")
 		},
 		run: func(_ context.Context, args []string) error {
 			before, err := readRun(args[0])

@@ -17,13 +17,13 @@ func (a *app) brokerDrain() *cobra.Command {
 	var rate string
 	var undo bool
 	return a.leaf(leaf{
-		use: "drain ID", short: "Move all replicas of a broker to the others, so that it can go. It gets no new ones.",
+		use: "drain ID", short: "Decommission a broker: cordon it, and reassign all its replicas to other brokers.",
 		example: "ottla broker drain 4 --dry-run\nottla broker drain 4 --throttle 50M\nottla broker drain 4 --undo",
 		args:    cobra.ExactArgs(1), complete: a.completeBrokers, result: []admin.MovedPartition{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&rate, "throttle", "", "the most bytes per second that a broker sends and fetches for it, such as 50M")
-			f.BoolVar(&how.NoWait, "no-wait", false, "return at once; the brokers go on")
-			f.BoolVar(&undo, "undo", false, "let the broker have new replicas again; those that have moved stay where they are")
+			f.StringVar(&rate, "throttle", "", "replication throttle of each broker in bytes per second, such as 50M")
+			f.BoolVar(&how.NoWait, "no-wait", false, "return at once; the moves continue in the background")
+			f.BoolVar(&undo, "undo", false, "uncordon the broker, so that it gets new replicas again; moved replicas do not return")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
@@ -46,7 +46,7 @@ func (a *app) brokerDrain() *cobra.Command {
 			if undo {
 				err := admin.Uncordon(ctx, a.ask(client), id)
 				if err == nil {
-					a.note("broker %d gets new replicas again; those that have moved stay where they are", id)
+					a.note("broker %d gets new replicas again; moved replicas do not return", id)
 				}
 				return err
 			}

@@ -17,7 +17,7 @@ type RemovedBroker struct {
 
 func (a *app) brokerRemove() *cobra.Command {
 	return a.leaf(leaf{
-		use: "remove ID", short: "Have the cluster forget a broker that was drained and stopped.",
+		use: "remove ID", short: "Unregister a broker that is drained and stopped.",
 		example: "ottla broker remove 4",
 		args:    cobra.ExactArgs(1), result: []RemovedBroker{},
 		flags: a.changes,

@@ -19,7 +19,7 @@ import (
 // A ClusterStarted is a cluster that runs on this machine now, for trying things out.
 type ClusterStarted struct {
 	Dir       string        `json:"dir"`
-	Bootstrap string        `json:"bootstrap_servers" doc:"what clients connect to: host:port,…"`
+	Bootstrap string        `json:"bootstrap_servers" doc:"bootstrap servers for clients: host:port,…"`
 	Nodes     []NodeStarted `json:"nodes"`
 	Millis    int64         `json:"ready_ms"`
 }
@@ -31,7 +31,7 @@ type NodeStarted struct {
 	Console string `json:"console" doc:"host:port of metrics and health"`
 	Dir     string `json:"dir" doc:"has its server.properties, its data and its log"`
 	PID     int    `json:"pid"`
-	Started bool   `json:"started" doc:"by this command; else it ran already"`
+	Started bool   `json:"started" doc:"by this command; else it was already running"`
 }
 
 // A ClusterStopped says which nodes of such a cluster were stopped.
@@ -51,7 +51,7 @@ func (a *app) clusterStart() *cobra.Command {
 	var dir string
 	var count int
 	return a.leaf(leaf{
-		use: "start", short: "Start a cluster on this machine, for trying things out, or those of its nodes that do not run.",
+		use: "start", short: "Start a local cluster for development, or start its stopped nodes.",
 		example: "ottla cluster start --nodes 3\nottla cluster start --dir /tmp/c\nexport OTTLA_BOOTSTRAP_SERVER=$(ottla cluster start -q -o name)",
 		result:  ClusterStarted{},
 		flags: func(f *pflag.FlagSet) {
@@ -116,7 +116,7 @@ func (a *app) clusterStop() *cobra.Command {
 			}
 			defer c.Close()
 			if len(c.Nodes) == 0 {
-				return fmt.Errorf("there is no cluster in %s (ottla cluster start%s makes one)", dir, dirArgument(dir))
+				return fmt.Errorf("there is no cluster in %s (ottla cluster start%s creates one)", dir, dirArgument(dir))
 			}
 			running, err := c.Running()
 			if err != nil {
@@ -148,7 +148,7 @@ func (a *app) startLocal(ctx context.Context, c *localcluster.Cluster, nodes int
 	case errors.Is(err, localcluster.ErrCommaInPath):
 		return usagef("--dir %s: %s", c.Dir, err)
 	case errors.As(err, new(*localcluster.SizeError)):
-		return usagef("%s; leave --nodes out, or begin another one with --dir", err)
+		return usagef("%s; omit --nodes, or create another cluster with --dir", err)
 	case err != nil:
 		return err
 	}

@@ -39,12 +39,12 @@ func (a *app) clusterRestart() *cobra.Command {
 	var dir, command string
 	var patience time.Duration
 	return a.leaf(leaf{
-		use: "restart", short: "Restart all nodes, one at a time and rack by rack, as long as the cluster gets healthy again.",
+		use: "restart", short: "Rolling restart: one node at a time, rack by rack; stops if the cluster does not become healthy again.",
 		example: "ottla cluster restart   # one that `ottla cluster start` started\nottla cluster restart -b host1:9092 --command 'ssh $OTTLA_HOST sudo systemctl restart ottla'",
 		args:    cobra.NoArgs, result: []admin.RestartedNode{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&command, "command", "", "the shell `command` that restarts the node $OTTLA_NODE_ID on $OTTLA_HOST, and waits for its end")
-			f.DurationVar(&patience, "patience", restartPatience, "how long to wait after each node until the cluster is healthy")
+			f.StringVar(&command, "command", "", "the shell `command` that restarts the node $OTTLA_NODE_ID on $OTTLA_HOST, and waits until the old process has exited")
+			f.DurationVar(&patience, "patience", restartPatience, "timeout for the cluster to become healthy after each node")
 			clusterDirFlag(f, &dir)
 			a.changes(f)
 		},

@@ -26,7 +26,7 @@ func featureChangeLine(c admin.FeatureChange) (name, line string) {
 func (a *app) clusterUpgrade() *cobra.Command {
 	var metadata string
 	return a.leaf(leaf{
-		use: "upgrade", short: "Use what all brokers support now, after each got a new release. From then on the old release does not start any more.",
+		use: "upgrade", short: "Finalize an upgrade: raise metadata.version and other features to what all brokers support. The old release cannot start afterwards.",
 		example: "ottla cluster upgrade --dry-run\nottla cluster upgrade\nottla cluster upgrade --metadata 4.3",
 		args:    cobra.NoArgs, result: []admin.FeatureChange{},
 		flags: func(f *pflag.FlagSet) {
@@ -43,7 +43,7 @@ func (a *app) clusterUpgrade() *cobra.Command {
 			if metadata != "" {
 				var ok bool
 				if level, ok = protocol.ParseMetadataVersion(metadata); !ok {
-					return usagef("--metadata %s: there is no such release; write one like 4.4", metadata)
+					return usagef("--metadata %s: unknown release; write one such as 4.4", metadata)
 				}
 			}
 			changes, err := admin.PlanUpgrade(ctx, a.ask(client), level)
@@ -51,14 +51,14 @@ func (a *app) clusterUpgrade() *cobra.Command {
 				return err
 			}
 			if len(changes) == 0 {
-				a.note("the cluster uses all that its brokers support")
+				a.note("all features are at the highest level that the brokers support")
 				return lines(a, changes, featureChangeLine)
 			}
 			for _, c := range changes {
 				_, line := featureChangeLine(c)
 				a.note("%s", line)
 			}
-			agreed, err := a.confirm("raise them, for good")
+			agreed, err := a.confirm("raise these feature levels permanently")
 			if err != nil || !agreed {
 				return err
 			}

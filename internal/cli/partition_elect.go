@@ -24,17 +24,17 @@ var electionListing = listing[admin.Election]{
 func (a *app) partitionElect() *cobra.Command {
 	var unclean, all bool
 	return a.leaf(leaf{
-		use: "elect [TOPIC[:PARTITION]…]", short: "Elect preferred leaders, or with --unclean any that is left.",
+		use: "elect [TOPIC[:PARTITION]…]", short: "Run a preferred leader election, or with --unclean an unclean one.",
 		example: "ottla partition elect --all\nottla partition elect hello:0 hello:1\nottla partition elect hello:2 --unclean",
 		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.Election{},
 		flags: func(f *pflag.FlagSet) {
-			f.BoolVar(&unclean, "unclean", false, "where no replica in sync is left, elect the one whose log goes furthest; records may be lost")
+			f.BoolVar(&unclean, "unclean", false, "if no in-sync replica is available, elect the replica with the most recent log; records may be lost")
 			f.BoolVar(&all, "all", false, "every partition")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
 			if all == (len(args) > 0) {
-				return usagef("partition elect: name partitions, or say --all")
+				return usagef("partition elect: name partitions, or use --all")
 			}
 			set, err := parsePartitions(args)
 			if err != nil {
@@ -73,7 +73,7 @@ func (a *app) electUnclean(ctx context.Context, c *admin.Cluster, set kadm.Topic
 	result, err := admin.ElectUnclean(ctx, c, plan)
 	err = electionListing.showPartial(a, result.Partitions, err)
 	if result.RestoreErr != nil {
-		a.note("the preferred leaders are other ones than before: %s", result.RestoreErr)
+		a.note("the replica order was not restored, so the preferred leaders have changed: %s", result.RestoreErr)
 	}
 	return err
 }

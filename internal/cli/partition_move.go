@@ -33,16 +33,16 @@ func (a *app) partitionMove() *cobra.Command {
 	var how admin.ReassignOptions
 	var rate string
 	return a.leaf(leaf{
-		use: "move TOPIC[:PARTITION]…", short: "Move partitions to other brokers, or to another log directory, while they serve.",
+		use: "move TOPIC[:PARTITION]…", short: "Reassign partitions to other brokers, or move them to another log directory, without downtime.",
 		example: "ottla partition move hello:0 --to 2,3\nottla partition move hello:0 --to 2,3 --throttle 50M\nottla partition move hello --cancel\nottla partition move hello:0 hello:1 --dir /disk2/ottla",
 		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []admin.MovedPartition{},
 		flags: func(f *pflag.FlagSet) {
-			f.Int32SliceVar(&to, "to", nil, "the brokers that are to have the replicas, the preferred leader first")
-			f.BoolVar(&back, "cancel", false, "end what --to began, if it has not ended: the replicas stay where they were")
+			f.Int32SliceVar(&to, "to", nil, "the target brokers of the replicas, the preferred leader first")
+			f.BoolVar(&back, "cancel", false, "cancel a reassignment in progress; the replicas stay where they were")
 			f.StringVar(&dir, "dir", "", "the log directory to move to, one of the broker's log.dirs")
 			f.Int32Var(&broker, "broker", -1, "with --dir, the broker whose replicas move; needed if the partitions have several")
-			f.StringVar(&rate, "throttle", "", "with --to, the most bytes per second that a broker sends and fetches for it, such as 50M; alone, 0 ends a throttle that was left")
-			f.BoolVar(&how.NoWait, "no-wait", false, "return at once; the brokers go on")
+			f.StringVar(&rate, "throttle", "", "with --to, replication throttle of each broker in bytes per second, such as 50M; --throttle 0 alone removes a remaining throttle")
+			f.BoolVar(&how.NoWait, "no-wait", false, "return at once; the moves continue in the background")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
@@ -52,7 +52,7 @@ func (a *app) partitionMove() *cobra.Command {
 			}
 			free := rate != "" && how.Throttle == 0
 			if choices(dir != "", len(to) > 0, back, free) != 1 {
-				return usagef("partition move: say where to: --to BROKER,… or --dir /…; or --cancel")
+				return usagef("partition move: use one of --to BROKER,…, --dir /… and --cancel")
 			}
 			set, err := parsePartitions(args)
 			if err != nil {
@@ -89,13 +89,13 @@ func (a *app) moveToLogDir(ctx context.Context, c *admin.Cluster, move admin.Log
 		move.Broker, err = admin.OnlyBroker(ctx, c, move.Partitions)
 	}
 	if errors.As(err, new(*admin.AmbiguousBrokerError)) {
-		return usagef("partition move: %s; say whose are to move: --broker ID", err)
+		return usagef("partition move: %s; choose one with --broker ID", err)
 	}
 	if err != nil {
 		return err
 	}
 	move.Progress = atMostEvery(moveNoteInterval, func(p admin.LogDirProgress) {
-		a.note("%s of %s copied; partitions on their way: %d", humanize.Bytes(p.CopiedBytes), humanize.Bytes(p.TotalBytes), p.Partitions)
+		a.note("%s of %s copied; partitions in progress: %d", humanize.Bytes(p.CopiedBytes), humanize.Bytes(p.TotalBytes), p.Partitions)
 	})
 	rows, err := admin.MoveToLogDir(ctx, c, move)
 	return movedListing.showPartial(a, rows, err)

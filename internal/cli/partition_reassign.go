@@ -28,7 +28,7 @@ func (a *app) reassign(ctx context.Context, c *admin.Cluster, set kadm.TopicsSet
 		}
 	}
 	if fewer > 0 || a.dryRun {
-		agreed, err := a.confirm(fmt.Sprintf("leave %s with fewer replicas than now", humanize.Plural(fewer, "partition")))
+		agreed, err := a.confirm(fmt.Sprintf("lower the replication factor of %s", humanize.Plural(fewer, "partition")))
 		if err != nil || !agreed {
 			return err
 		}
@@ -62,7 +62,7 @@ func (a *app) withMoveNotes(how admin.ReassignOptions) admin.ReassignOptions {
 // showReassigned prints the outcome of reassignments, and returns their error.
 func (a *app) showReassigned(result admin.ReassignResult, err error) error {
 	if result.Throttled {
-		a.note("the throttle stays until you end it: %s", quote.Command("ottla partition move", "--throttle 0", result.Partitions[0].Topic))
+		a.note("the throttle stays until you remove it: %s", quote.Command("ottla partition move", "--throttle 0", result.Partitions[0].Topic))
 	}
 	return movedListing.showPartial(a, result.Partitions, err)
 }

@@ -14,6 +14,6 @@ func (a *app) ask(client *kgo.Client) *admin.Cluster { return admin.New(client, 
 // noteAge tells people if what a cluster has answered may be out of date.
 func (a *app) noteAge(c *admin.Cluster) {
 	if c.Unheard() > 0 {
-		a.note("no active controller has answered for %s: what is not known from a partition's leader is as old as that", c.Unheard().Round(time.Second))
+		a.note("no active controller has responded for %s: metadata that does not come from a partition's leader may be that old", c.Unheard().Round(time.Second))
 	}
 }

@@ -42,13 +42,13 @@ func (a *app) tierRestore() *cobra.Command {
 	var lost string
 	var settings []string
 	return a.leaf(leaf{
-		use: "restore URL [TOPIC…]", short: "Bring the topics of a lost cluster back, with all that the store has of them.",
+		use: "restore URL [TOPIC…]", short: "Restore the topics of a lost cluster from tiered storage (disaster recovery).",
 		example: "ottla tier restore 's3://logs/cold?region=eu-central-1' --dry-run\nottla tier restore 's3://logs/cold?region=eu-central-1' --lost-cluster 4L6g3nShT-eMCtK--X86sw",
 		args:    cobra.MinimumNArgs(1), result: []restore.Topic{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&lost, "lost-cluster", "", "`id` of the cluster that had the store; none of its brokers may run any more")
+			f.StringVar(&lost, "lost-cluster", "", "`id` of the cluster that owned the store; all its brokers must be stopped permanently")
 			f.Int16Var(&r.Replicas, "replication-factor", -1, "replicas of each partition (default: default.replication.factor of the broker)")
-			f.StringArrayVarP(&settings, "config", "c", nil, "topic setting `key=value` instead of the one that was kept, such as retention.ms=-1; may be repeated")
+			f.StringArrayVarP(&settings, "config", "c", nil, "topic setting `key=value` that overrides the stored one, such as retention.ms=-1; may be repeated")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) (err error) {
@@ -107,16 +107,16 @@ func (a *app) takeOverStore(ctx context.Context, r *restore.Restorer, owners []s
 func (a *app) restoreTopics(ctx context.Context, r *restore.Restorer, brokers int) error {
 	plan, err := r.Plan(ctx)
 	if errors.As(err, new(*restore.NotStoredError)) {
-		return usagef("%s: ottla tier list shows what is there", err)
+		return usagef("%s (see: ottla tier list)", err)
 	}
 	if err != nil {
 		return err
 	}
 	for _, o := range plan.Omitted {
 		if o.Exists {
-			a.note("topic %s is there already, and left as it is", o.Topic)
+			a.note("topic %s already exists, and is skipped", o.Topic)
 		} else {
-			a.note("topic %s: %s not whole in the store, and left out", o.Topic, humanize.PluralOf(o.Unfinished, "segment is", "segments are"))
+			a.note("topic %s: %s incomplete in the store, and skipped", o.Topic, humanize.PluralOf(o.Unfinished, "segment is", "segments are"))
 		}
 	}
 	if len(plan.Topics) == 0 {
@@ -137,7 +137,7 @@ func (a *app) restoreTopics(ctx context.Context, r *restore.Restorer, brokers in
 		return err
 	}
 	if len(rows) > 0 && !a.dryRun {
-		a.note("missing is what was not copied yet when the cluster was lost, and the positions of consumer groups (ottla group seek sets them)")
+		a.note("not restored: records that were not yet uploaded when the cluster was lost, and the committed offsets of consumer groups (ottla group seek resets them)")
 	}
 	return errors.Join(plan.Refused, err)
 }

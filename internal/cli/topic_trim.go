@@ -37,14 +37,14 @@ func (a *app) topicTrim() *cobra.Command {
 		args:    cobra.ExactArgs(1), complete: a.completeTopics, result: []admin.Trimmed{},
 		flags: func(f *pflag.FlagSet) {
 			f.Int64Var(&at, "offset", -1, "first offset to keep")
-			f.StringVar(&before, "before", "", "delete what is older: a `time` such as 7d (ago) or 2006-01-02T15:04:05Z")
+			f.StringVar(&before, "before", "", "delete records older than a `time` such as 7d (ago) or 2006-01-02T15:04:05Z")
 			f.BoolVar(&all, "all", false, "delete every record")
 			f.Int32SliceVarP(&partitions, "partition", "p", nil, "only these partitions")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
 			if choices(at >= 0, before != "", all) != 1 {
-				return usagef("topic trim: say one of --offset, --before and --all")
+				return usagef("topic trim: use one of --offset, --before and --all")
 			}
 			client, err := a.dial(ctx)
 			if err != nil {

@@ -121,7 +121,7 @@ type TxnAborted struct {
 
 func (a *app) txnAbort() *cobra.Command {
 	return a.leaf(leaf{
-		use: "abort ID…", short: "Abort open transactions. Their producers are fenced: they have to begin anew.",
+		use: "abort ID…", short: "Abort open transactions. Their producers are fenced, and must be restarted.",
 		example: "ottla txn abort orders-writer-0\nottla txn abort 'old-job-*' --yes",
 		args:    cobra.MinimumNArgs(1), complete: a.completeTxns, result: []TxnAborted{},
 		flags: a.changes,

@@ -22,18 +22,18 @@ var hangingListing = listing[admin.HangingTxn]{
 		{title: "PRODUCER", right: true, cell: func(t admin.HangingTxn) string { return fmt.Sprintf("%d/%d", t.ProducerID, t.ProducerEpoch) }},
 	},
 	name:  admin.HangingTxn.Name,
-	empty: "no transaction hangs",
+	empty: "no hanging transactions",
 }
 
 func (a *app) txnHanging() *cobra.Command {
 	var older time.Duration
 	var abort bool
 	return a.leaf(leaf{
-		use: "hanging [TOPIC[:PARTITION,…]…]", short: "Find transactions that no coordinator will end, and end them with --abort.",
+		use: "hanging [TOPIC[:PARTITION,…]…]", short: "Find hanging transactions, which no coordinator will complete; --abort aborts them.",
 		example: "ottla txn hanging\nottla txn hanging orders:3 --abort",
 		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.HangingTxn{},
 		flags: func(f *pflag.FlagSet) {
-			f.DurationVar(&older, "older-than", 15*time.Minute, "only those whose producer has not written for so long; at least the longest transaction timeout there is")
+			f.DurationVar(&older, "older-than", 15*time.Minute, "only transactions whose producer has been idle for this long; use at least the longest transaction timeout")
 			f.BoolVar(&abort, "abort", false, "abort them")
 			a.changes(f)
 		},

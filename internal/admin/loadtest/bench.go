@@ -116,7 +116,7 @@ func (b *Bench) Consume(ctx context.Context) (*Meter, error) {
 			if b.Load.Records == 0 && got > 0 && errors.Is(err, context.DeadlineExceeded) { // compaction has taken some out, or they are markers
 				return m, nil
 			}
-			return m, admin.Failed(fmt.Sprintf("consume %s after %s", b.Topic, humanize.Plural(got, "record")), err, "", "fewer records there than asked for? --records N")
+			return m, admin.Failed(fmt.Sprintf("consume %s after %s", b.Topic, humanize.Plural(got, "record")), err, "", "the topic may have fewer records than requested")
 		}
 		now := time.Now()
 		bytes := 0
@@ -162,7 +162,7 @@ func (b *Bench) EndToEnd(ctx context.Context) (*Meter, error) {
 	case err = <-received:
 	case <-time.After(b.Timeout):
 		stop()
-		err = errors.Join(admin.Failed("receive what was sent", context.DeadlineExceeded, "", ""), <-received)
+		err = errors.Join(admin.Failed("consume the produced records", context.DeadlineExceeded, "", ""), <-received)
 	}
 	return run.Meter(), err
 }
@@ -178,7 +178,7 @@ func receive(ctx context.Context, client *kgo.Client, run *Run, number int64) er
 			return nil // the sender gave up, and reports why
 		}
 		if err := fetches.Err(); err != nil {
-			return admin.Failed("receive what was sent", err, "", "")
+			return admin.Failed("consume the produced records", err, "", "")
 		}
 		now := time.Now()
 		begun := run.Begun()

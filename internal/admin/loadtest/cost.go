@@ -9,14 +9,14 @@ import (
 // storage.
 type TopicCost struct {
 	Topic     string  `json:"topic"`
-	Rate      float64 `json:"bytes_per_second" doc:"written, on average"`
-	KeptMs    int64   `json:"kept_ms" doc:"how long records are kept"`
-	LocalMs   int64   `json:"local_ms" doc:"how long they would stay on the disks"`
-	DiskBytes int64   `json:"disk_bytes" doc:"on the disks of all replicas, without an object store"`
-	HotBytes  int64   `json:"hot_bytes" doc:"on the disks of all replicas, with one"`
+	Rate      float64 `json:"bytes_per_second" doc:"average write rate"`
+	KeptMs    int64   `json:"kept_ms" doc:"retention"`
+	LocalMs   int64   `json:"local_ms" doc:"local retention with tiered storage"`
+	DiskBytes int64   `json:"disk_bytes" doc:"on the disks of all replicas, without tiered storage"`
+	HotBytes  int64   `json:"hot_bytes" doc:"on the disks of all replicas, with tiered storage"`
 	ColdBytes int64   `json:"cold_bytes" doc:"in the object store"`
-	Disks     float64 `json:"cost_disks" doc:"of a month without an object store, in the currency of the prices"`
-	Tiered    float64 `json:"cost_tiered" doc:"of a month with one: disks, store and requests"`
+	Disks     float64 `json:"cost_disks" doc:"per month without tiered storage, in the currency of the prices"`
+	Tiered    float64 `json:"cost_tiered" doc:"per month with tiered storage: disks, store and requests"`
 }
 
 // Prices are those of a cloud provider, in any currency.

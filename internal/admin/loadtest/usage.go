@@ -34,11 +34,11 @@ func MeasureUsage(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDeta
 	}
 	m, err := measure(ctx, adm, names, over)
 	if err != nil {
-		return nil, nil, admin.Failed("ask for offsets and sizes", err, "", "")
+		return nil, nil, admin.Failed("fetch offsets and log sizes", err, "", "")
 	}
 	configs, err := adm.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return nil, nil, admin.Failed("ask for the topics' settings", err, "", "")
+		return nil, nil, admin.Failed("describe the topic configurations", err, "", "")
 	}
 	settings := map[string]map[string]string{}
 	for _, c := range configs {

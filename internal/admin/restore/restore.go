@@ -50,7 +50,7 @@ type Topic struct {
 	Replicas   int       `json:"replicas" doc:"of each partition"`
 	Records    int64     `json:"records" doc:"offsets from the start to the end of all partitions; 0 with --dry-run"`
 	Bytes      int64     `json:"bytes" doc:"of all objects"`
-	UpTo       time.Time `json:"up_to" doc:"when something was last copied; what was written later is lost"`
+	UpTo       time.Time `json:"up_to" doc:"time of the last upload; records written later are lost"`
 }
 
 // Owners returns the ids of other clusters that use the store, and how many brokers this cluster
@@ -58,7 +58,7 @@ type Topic struct {
 func (r *Restorer) Owners(ctx context.Context) (others []string, brokers int, err error) {
 	m, err := kadm.NewClient(r.Client).BrokerMetadata(ctx)
 	if err != nil {
-		return nil, 0, admin.Failed("ask for the cluster's id", err, "", "")
+		return nil, 0, admin.Failed("fetch the cluster id", err, "", "")
 	}
 	owners, err := tiered.Clusters(ctx, r.Store)
 	if err != nil {
@@ -224,11 +224,11 @@ func (r *Restorer) restore(ctx context.Context, p *TopicPlan) (records int64, er
 	}
 	if made.TopicID != p.id {
 		_, err := kadm.NewClient(r.Client).DeleteTopic(ctx, p.Result.Topic)
-		return 0, errors.Join(fmt.Errorf("restore topic %s: the cluster has controllers of Apache Kafka, which give it another id than the one by which it is stored", p.Result.Topic), err)
+		return 0, errors.Join(fmt.Errorf("restore topic %s: the cluster's controllers are Apache Kafka's, which cannot create a topic with its stored id", p.Result.Topic), err)
 	}
 	records, err = r.await(ctx, p.Result.Topic)
 	if err == nil && records == 0 {
-		err = fmt.Errorf("restore topic %s: the brokers found nothing of it; is their ottla.remote.url %s, too?", p.Result.Topic, r.URL)
+		err = fmt.Errorf("restore topic %s: the brokers found no remote segments; check that their ottla.remote.url is %s", p.Result.Topic, r.URL)
 	}
 	return records, err
 }

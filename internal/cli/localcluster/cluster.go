@@ -65,7 +65,7 @@ func Open(dir string, create bool) (*Cluster, error) {
 
 func (c *Cluster) takeLock() (err error) {
 	if c.lock, err = vfs.OS.Lock(filepath.Join(c.Dir, "lock")); errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("another ottla cluster start or stop is at work in %s; end it, or wait for it", c.Dir)
+		return fmt.Errorf("another ottla cluster start or stop is running in %s; stop it, or wait for it", c.Dir)
 	}
 	return err
 }

@@ -125,7 +125,7 @@ type endedError struct {
 }
 
 func (e *endedError) Error() string {
-	return fmt.Sprintf("node %d has ended: %s (log: %s)", e.node.ID, e.why, e.node.LogPath())
+	return fmt.Sprintf("node %d has exited: %s (log: %s)", e.node.ID, e.why, e.node.LogPath())
 }
 
 // failure returns why the node's process has ended, as it said itself.

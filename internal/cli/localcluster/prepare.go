@@ -22,7 +22,7 @@ import (
 var ErrCommaInPath = errors.New("log.dirs cannot have a comma in a path")
 
 // ErrNoNodes reports a negative number of nodes.
-var ErrNoNodes = errors.New("a cluster has one node at least")
+var ErrNoNodes = errors.New("a cluster needs at least one node")
 
 // A SizeError reports that the cluster exists with another number of nodes than requested.
 type SizeError struct {

@@ -59,7 +59,7 @@ func holder(pidFile string) (pid int, err error) {
 		return 0, err
 	}
 	if pid, err = strconv.Atoi(strings.TrimSpace(string(b))); err != nil {
-		return 0, fmt.Errorf("it runs, but %s does not say as which process; end it by hand", pidFile)
+		return 0, fmt.Errorf("the node is running, but %s has no process id; stop the process manually", pidFile)
 	}
 	return pid, nil
 }

@@ -5,7 +5,7 @@ import (
 	"os/exec"
 )
 
-var errNoSignals = errors.New("on Windows a process cannot be asked to stop: start each node with ottla serve instead")
+var errNoSignals = errors.New("Windows has no signal for a controlled shutdown: start each node with ottla serve instead")
 
 func startHolding(*exec.Cmd, string) (pid int, err error) { return 0, errNoSignals }
 func holder(string) (pid int, err error)                  { return 0, nil }

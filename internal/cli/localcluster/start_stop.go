@@ -114,7 +114,7 @@ func Stop(ctx context.Context, nodes []*Node) error {
 	}
 	for _, n := range nodes {
 		if err := n.awaitEnd(ctx); err != nil {
-			errs = append(errs, fmt.Errorf("node %d, process %d, has not ended; ottla cluster stop once more ends it at once: %w", n.ID, n.PID, err))
+			errs = append(errs, fmt.Errorf("node %d, process %d, has not exited; repeat ottla cluster stop to force it: %w", n.ID, n.PID, err))
 		}
 	}
 	return errors.Join(errs...)
