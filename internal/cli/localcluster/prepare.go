@@ -98,7 +98,7 @@ func (c *Cluster) write(i int, ports, consoles []int) error {
 	p := properties.NewProperties()
 	p.DisableExpansion = true
 	for _, kv := range append([][2]string{
-		{"node.ID", strconv.Itoa(i + 1)}, {"process.roles", roles}, {"listeners", listeners}, {"controller.listener.names", "CONTROLLER"},
+		{"node.id", strconv.Itoa(i + 1)}, {"process.roles", roles}, {"listeners", listeners}, {"controller.listener.names", "CONTROLLER"},
 		{"controller.quorum.voters", strings.Join(voters, ",")}, {"log.dirs", filepath.Join(dir, "data")}, {"ottla.console.listener", local(consoles[i])},
 	}, clusterSettings(count)...) {
 		if _, _, err := p.Set(kv[0], kv[1]); err != nil {
