@@ -112,7 +112,7 @@ func Reassign(ctx context.Context, c *Cluster, moves []Reassignment, opts Reassi
 	}
 	result := ReassignResult{Partitions: rows}
 	switch {
-	case opts.Throttle == 0:
+	case opts.Throttle <= 0:
 	case opts.NoWait || ctx.Err() != nil:
 		result.Throttled = true
 	default:

@@ -34,8 +34,8 @@ func (n RestartedNode) Address() string { return net.JoinHostPort(n.Host, fmt.Sp
 
 // A RestartPlan is the plan of a rolling restart.
 type RestartPlan struct {
-	// Nodes are in the order of their restarts: rack by rack, and the active controller last, so that
-	// the controllers elect a leader only once.
+	// Nodes are in the order of their restarts: rack by rack, and the active controller last, so
+	// that the controllers elect a leader only once.
 	Nodes []RestartedNode
 
 	// Unreplicated are the partitions, such as hello-0, that are offline while their only broker

@@ -41,8 +41,8 @@ type TxnQuery struct {
 	// Select returns the ids to describe, given all that the brokers list.
 	Select func(all []string) ([]string, error)
 
-	// Required are selected ids that must exist. Any other id is left out if it has expired since it
-	// was listed.
+	// Required are selected ids that must exist. Any other id is left out if it has expired since
+	// it was listed.
 	Required []string
 }
 
@@ -60,7 +60,7 @@ func Txns(ctx context.Context, c *Cluster, q TxnQuery) ([]Txn, error) {
 	return rows, cmp.Or(err, incomplete)
 }
 
-// describeTxns describes transactional ids. The error for a missing required id suggests one of all.
+// describeTxns describes transactional ids. For a missing required id, it suggests one of all.
 func describeTxns(ctx context.Context, adm *kadm.Client, ids, required, all []string) ([]Txn, error) {
 	described, err := adm.DescribeTransactions(ctx, ids...)
 	var rows []Txn

@@ -28,7 +28,7 @@ const addVoterTimeout = 2 * time.Second
 // the controller has caught up, or ctx ends. If that takes more than one request, it calls waiting
 // once with the leader's explanation; waiting may be nil.
 func AddVoter(ctx context.Context, c *Cluster, id int32, waiting func(reason string)) (VoterChange, error) {
-	what := fmt.Sprintf("add controller %d as a voter", id)
+	what := fmt.Sprintf("add controller %d to the quorum", id)
 	for first := true; ; first = false {
 		s, err := c.Quorum(ctx)
 		if err != nil {
@@ -81,7 +81,7 @@ func PlanVoterRemoval(ctx context.Context, c *Cluster, id int32) (VoterRemoval, 
 	return VoterRemoval{ID: id, DirectoryID: voters[i].DirectoryID, Voters: len(voters)}, nil
 }
 
-func removingVoter(id int32) string { return fmt.Sprintf("remove controller %d from the voters", id) }
+func removingVoter(id int32) string { return fmt.Sprintf("remove controller %d from the quorum", id) }
 
 // RemoveVoter removes a controller from the voters. The leader's refusal is returned as an error.
 func RemoveVoter(ctx context.Context, c *Cluster, plan VoterRemoval) (VoterChange, error) {

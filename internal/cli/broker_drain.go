@@ -21,8 +21,8 @@ func (a *app) brokerDrain() *cobra.Command {
 		example: "ottla broker drain 4 --dry-run\nottla broker drain 4 --throttle 50M\nottla broker drain 4 --undo",
 		args:    cobra.ExactArgs(1), complete: a.completeBrokers, result: []admin.MovedPartition{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&rate, "throttle", "", "replication throttle of each broker in bytes per second, such as 50M")
-			f.BoolVar(&how.NoWait, "no-wait", false, "return at once; the moves continue in the background")
+			f.StringVar(&rate, "throttle", "", "replication throttle for the reassignment, in bytes per second and broker, such as 50M")
+			f.BoolVar(&how.NoWait, "no-wait", false, "return immediately; the reassignment continues in the background")
 			f.BoolVar(&undo, "undo", false, "uncordon the broker, so that it gets new replicas again; moved replicas do not return")
 			a.changes(f)
 		},

@@ -41,8 +41,8 @@ func (a *app) partitionMove() *cobra.Command {
 			f.BoolVar(&back, "cancel", false, "cancel a reassignment in progress; the replicas stay where they were")
 			f.StringVar(&dir, "dir", "", "the log directory to move to, one of the broker's log.dirs")
 			f.Int32Var(&broker, "broker", -1, "with --dir, the broker whose replicas move; needed if the partitions have several")
-			f.StringVar(&rate, "throttle", "", "with --to, replication throttle of each broker in bytes per second, such as 50M; --throttle 0 alone removes a remaining throttle")
-			f.BoolVar(&how.NoWait, "no-wait", false, "return at once; the moves continue in the background")
+			f.StringVar(&rate, "throttle", "", "with --to, replication throttle in bytes per second and broker, such as 50M; --throttle 0 alone removes a remaining throttle")
+			f.BoolVar(&how.NoWait, "no-wait", false, "return immediately; the reassignment continues in the background")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {

@@ -121,7 +121,7 @@ func (c *cluster) ottla(args ...string) (result []byte) {
 		cmd.Stderr = &said
 		var err error
 		result, err = cmd.Output()
-		again := strings.Contains(said.String(), "is already a voter") || strings.Contains(said.String(), "does not vote") // the try before took effect
+		again := strings.Contains(said.String(), "is already a voter") || strings.Contains(said.String(), "is not a voter") // the try before took effect
 		if err != nil && !again {
 			return fmt.Errorf("%w: %s", err, said.String())
 		}

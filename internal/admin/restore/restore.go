@@ -68,7 +68,7 @@ func (r *Restorer) Owners(ctx context.Context) (others []string, brokers int, er
 }
 
 // TakeOver removes a lost cluster's claim on the store. None of that cluster's brokers may run
-// again: two clusters would delete each other's segments.
+// again: they would delete the segments that this cluster stores.
 func (r *Restorer) TakeOver(ctx context.Context, lostCluster string) error {
 	if err := tiered.Disown(ctx, r.Store, lostCluster); err != nil {
 		return fmt.Errorf("%s: %w", r.URL, err)
