@@ -319,8 +319,8 @@ func (f *fetcher) handle(ctx context.Context, g *following, rp *kmsg.FetchRespon
 		}
 		if t := g.p.throttleAt(rp.HighWatermark); err == nil && len(rp.RecordBatches) > 0 && t != nil {
 			now := time.Now()
-			if t.copied(len(rp.RecordBatches), now); t.wait(now) > 0 {
-				f.session.hold(g, now.Add(t.wait(now)), rp.HighWatermark)
+			if t.Add(len(rp.RecordBatches), now); holdFor(t, now) > 0 {
+				f.session.hold(g, now.Add(holdFor(t, now)), rp.HighWatermark)
 				return
 			}
 		}

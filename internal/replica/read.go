@@ -184,7 +184,7 @@ func (p *Partition) CountSent(bytes int, follower int32) {
 		p.sent.Add(int64(bytes))
 	}
 	if follower >= 0 && p.throttledTo(follower) {
-		p.set.sending.copied(bytes, time.Now())
+		p.set.sending.Add(bytes, time.Now())
 	}
 }
 
@@ -217,7 +217,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 	}
 	var held time.Duration
 	if p.throttledTo(f.Replica) {
-		if held = p.set.sending.wait(time.Now()); held > 0 {
+		if held = holdFor(p.set.sending, time.Now()); held > 0 {
 			o.MaxBytes, o.MinOne = 0, false
 		}
 	}

@@ -133,7 +133,7 @@ func (s *session) wake(now time.Time) (next time.Time) {
 	for g := range s.resting {
 		if g.heldAt > 0 && !g.until.After(now) {
 			if t := g.p.throttleAt(g.heldAt); t != nil {
-				g.until = now.Add(t.wait(now))
+				g.until = now.Add(holdFor(t, now))
 			}
 		}
 		if g.until.After(now) {

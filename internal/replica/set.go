@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
@@ -107,9 +107,9 @@ type Set struct {
 	leaving atomic.Bool   // the broker stops; see HandOver
 	moving  chan struct{} // a slot for each replica that may move to another log directory at the same time
 	// sending and fetching hold throttled replicas up.
-	sending, fetching throttle
+	sending, fetching *ratelimit.Limiter
 	// copying holds up what the last call of ThrottleCopies named.
-	copying throttle
+	copying *ratelimit.Limiter
 	copies  atomic.Pointer[copies]
 
 	stop    context.CancelFunc
@@ -139,20 +139,14 @@ func NewSet(o Options) *Set {
 	s.metrics = newMetrics(s, o.Registerer)
 	s.mu.preferred = map[storage.TopicPartition]*directory{}
 	s.moving = make(chan struct{}, cmp.Or(o.Moves, len(o.Dirs), 1))
-	unbounded := func() int64 { return math.MaxInt64 }
 	if o.MoveRate == nil {
-		s.o.MoveRate = unbounded
+		s.o.MoveRate = func() int64 { return ratelimit.Unlimited }
 	}
 	if o.Cordoned == nil {
 		s.o.Cordoned = func(string) bool { return false }
 	}
-	if s.sending.rate = o.LeaderRate; s.sending.rate == nil {
-		s.sending.rate = unbounded
-	}
-	s.copying.rate = func() int64 { return s.copies.Load().rate }
-	if s.fetching.rate = o.FollowerRate; s.fetching.rate == nil {
-		s.fetching.rate = unbounded
-	}
+	s.sending, s.fetching = ratelimit.New(o.LeaderRate), ratelimit.New(o.FollowerRate)
+	s.copying = ratelimit.New(func() int64 { return s.copies.Load().rate })
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	for _, d := range o.Dirs {
 		s.dirs = append(s.dirs, newDirectory(s, d))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 )
@@ -15,16 +16,16 @@ import (
 // TestThrottle: whoever copies whenever it may keeps to the rate, also if that changes.
 func TestThrottle(t *testing.T) {
 	rate := int64(1 << 20)
-	th := &throttle{rate: func() int64 { return rate }}
+	th := ratelimit.New(func() int64 { return rate })
 	now := time.Unix(1, 0)
 	for _, want := range []int64{1 << 20, 10 << 20, 100} {
 		rate = want
-		now = now.Add(th.wait(now)) // the old debt
+		now = now.Add(holdFor(th, now)) // the old debt
 		began, copied := now, int64(0)
 		for now.Sub(began) < 100*time.Second {
-			th.copied(int(want/5), now)
+			th.Add(int(want/5), now)
 			copied += want / 5
-			for wait := th.wait(now); wait > 0; wait = th.wait(now) {
+			for wait := holdFor(th, now); wait > 0; wait = holdFor(th, now) {
 				now = now.Add(wait + time.Microsecond)
 			}
 		}

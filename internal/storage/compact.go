@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/sleep"
 	"ottla/internal/record"
 	"ottla/internal/storage/compaction"
@@ -247,7 +248,7 @@ func (r *round) each(s *segment.Segment, f func(h *record.Header, batch []byte) 
 	defer p.Release()
 	file := p.File()
 	if r.rate > 0 && r.rate < math.MaxInt64 {
-		file = &pacedFile{file, r.ctx, int64(max(r.rate, 1))}
+		file = &pacedFile{file, r.ctx, ratelimit.Fixed(int64(r.rate))}
 	}
 	return s.Dump(file, func(b segment.DumpedBatch) error {
 		if b.Err != nil {

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -206,7 +207,7 @@ func (m *Move) copyFile(ctx context.Context, rate int64, name string) (err error
 	}
 	var from io.ReaderAt = in
 	if rate > 0 && rate < math.MaxInt64 {
-		from = &pacedFile{in, ctx, rate}
+		from = &pacedFile{in, ctx, ratelimit.Fixed(rate)}
 	}
 	out, err := m.to.fs.Create(filepath.Join(m.path, name))
 	if err != nil {

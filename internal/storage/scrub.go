@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -98,7 +99,7 @@ func (l *Log) scrub(ctx context.Context, segments []*segment.Segment, i int, rat
 		return err
 	}
 	defer p.Release()
-	err = l.check(p, &pacedFile{p.File(), ctx, rate}, segments, i, 0, segments[i].Size())
+	err = l.check(p, &pacedFile{p.File(), ctx, ratelimit.Fixed(rate)}, segments, i, 0, segments[i].Size())
 	return errors.Join(err, p.File().Forget())
 }
 
@@ -110,11 +111,11 @@ func (l *Log) check(p *segment.Pin, f io.ReaderAt, segments []*segment.Segment, 
 	return err
 }
 
-// A pacedFile reads no more than rate bytes a second, and no more at all once ctx has ended.
+// A pacedFile reads no faster than its limiter allows, and not at all once ctx has ended.
 type pacedFile struct {
 	vfs.File
-	ctx  context.Context
-	rate int64
+	ctx     context.Context
+	limiter *ratelimit.Limiter
 }
 
 func (f *pacedFile) ReadAt(b []byte, off int64) (int, error) {
@@ -122,7 +123,8 @@ func (f *pacedFile) ReadAt(b []byte, off int64) (int, error) {
 	if n == 0 {
 		return n, err
 	}
-	if ended := sleep.For(f.ctx, time.Duration(n)*time.Second/time.Duration(f.rate)); ended != nil {
+	f.limiter.Add(n, time.Now()) // each read waits for its own bytes, as the next file has a new limiter
+	if ended := f.limiter.Wait(f.ctx, 0); ended != nil {
 		return 0, fmt.Errorf("read %s: %w", f.Name(), ended)
 	}
 	return n, err

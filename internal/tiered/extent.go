@@ -67,7 +67,7 @@ func (r *Reader) readExtent(ctx context.Context, c *contents, i int, f func(b []
 	in := openObject(ctx, r.o.Store, c.String()+LogSuffix, pos, end-pos)
 	defer in.Close()
 	sum, next := crc32.New(castagnoli), c.BaseOffset
-	for batches := newBatchReader(io.TeeReader(pacedReader{in, ctx, &r.pace}, sum), end-pos, c.sums == nil); ; {
+	for batches := newBatchReader(io.TeeReader(pacedReader{in, ctx, r.limiter}, sum), end-pos, c.sums == nil); ; {
 		b, headers, err := batches.read()
 		if err == io.EOF && (c.sums == nil || sum.Sum32() == c.sums[i]) {
 			return nil

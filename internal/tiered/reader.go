@@ -9,6 +9,7 @@ import (
 	"math"
 	"time"
 
+	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
@@ -22,7 +23,7 @@ import (
 // It may be used by many goroutines.
 type Reader struct {
 	o        ReaderOptions
-	pace     pace
+	limiter  *ratelimit.Limiter // of o.Rate
 	metrics  *metrics
 	stop     context.CancelFunc
 	contents *shelf[uuid.UUID, *contents]
@@ -67,7 +68,7 @@ func NewReader(o ReaderOptions) (*Reader, error) {
 	if err := o.FS.MkdirAll(o.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create the cache of remote records: %w", err)
 	}
-	r := &Reader{o: o, pace: pace{rate: o.Rate}, metrics: newMetrics()}
+	r := &Reader{o: o, limiter: ratelimit.New(o.Rate), metrics: newMetrics()}
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
 	r.contents = newShelf[uuid.UUID](ctx, o.AtATime, func() int64 { return maxContents }, func(*contents) {})

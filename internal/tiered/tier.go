@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/uuid"
 	"ottla/internal/objstore"
 	"ottla/internal/storage"
@@ -23,7 +24,7 @@ type Tier struct {
 	*Reader
 	o        Options
 	claim    *claim
-	pace     pace
+	limiter  *ratelimit.Limiter // of o.Rate
 	troubles troubles
 	hurry    chan struct{} // one slot: somebody waits for what the next turn does
 	// compacting is held by whoever compacts what a partition has in the store. Each round takes
@@ -85,7 +86,7 @@ type Replica struct {
 
 // NewTier returns a Tier that reads, and does no more until Run is called.
 func NewTier(o Options) *Tier {
-	t := &Tier{Reader: o.Reader, o: o, claim: &claim{ClaimOptions: o.Claim, store: o.Store}, pace: pace{rate: o.Rate}, hurry: make(chan struct{}, 1),
+	t := &Tier{Reader: o.Reader, o: o, claim: &claim{ClaimOptions: o.Claim, store: o.Store}, limiter: ratelimit.New(o.Rate), hurry: make(chan struct{}, 1),
 		troubles: troubles{logger: o.Logger, of: map[matter]trouble{}}}
 	t.mu.busy, t.mu.known = map[Partition]bool{}, map[Partition]int32{}
 	t.mu.knownBy = map[Partition]*storage.LogConfig{}
@@ -422,7 +423,7 @@ func (t *Tier) put(ctx context.Context, s *Segment, e *storage.Export) error {
 	if err != nil {
 		return err
 	}
-	if err := t.o.Store.Put(ctx, s.String()+LogSuffix, pacedReaderAt{e, ctx, &t.pace}, e.Size()); err != nil {
+	if err := t.o.Store.Put(ctx, s.String()+LogSuffix, pacedReaderAt{e, ctx, t.limiter}, e.Size()); err != nil {
 		return err
 	}
 	if err := t.o.Store.Put(ctx, s.String()+IndexesSuffix, bytes.NewReader(indexes), int64(len(indexes))); err != nil {
