@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -16,11 +17,7 @@ func (t *turn) alterPartitionReassignments(req *kmsg.AlterPartitionAssignmentsRe
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.Topics = []kmsg.AlterPartitionAssignmentsResponseTopic{}
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
-	type partition struct {
-		topic string
-		id    int32
-	}
-	named := map[partition]bool{}
+	named := map[topicpartition.ByName]bool{}
 	for _, topic := range req.Topics {
 		rt := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		rt.Topic = topic.Topic
@@ -28,7 +25,7 @@ func (t *turn) alterPartitionReassignments(req *kmsg.AlterPartitionAssignmentsRe
 			rp := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			rp.Partition = p.Partition
 			err := refuse(kerr.InvalidRequest, "The partition is named twice.")
-			if one := (partition{topic.Topic, p.Partition}); !named[one] { // or a request could bring any number of records
+			if one := (topicpartition.ByName{Topic: topic.Topic, Partition: p.Partition}); !named[one] { // or a request could bring any number of records
 				named[one] = true
 				if err = t.unlessMoving(req, topic.Topic, p.Partition); err == nil {
 					err = t.reassign(topic.Topic, p.Partition, p.Replicas, req.AllowReplicationFactorChange)

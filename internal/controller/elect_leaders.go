@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
 )
 
@@ -101,21 +102,17 @@ const maxBalanced = 1000
 // balance returns partitions to their preferred leaders after those were away
 // (auto.leader.rebalance.enable).
 func (t *turn) balance() {
-	type candidate struct {
-		topic string
-		id    int32
-	}
-	var found []candidate
+	var found []topicpartition.ByName
 	for topic := range t.image().Topics() {
 		for id, p := range topic.Partitions() {
 			preferred := p.PreferredLeader()
 			if p.Leader != preferred && slices.Contains(p.ISR, preferred) && t.active(preferred) && len(found) < maxBalanced {
-				found = append(found, candidate{topic.Name, id})
+				found = append(found, topicpartition.ByName{Topic: topic.Name, Partition: id})
 			}
 		}
 	}
 	for _, c := range found {
 		// A partition whose leader cannot be changed stays as it is.
-		_ = t.electLeader(c.topic, c.id, preferredElection)
+		_ = t.electLeader(c.Topic, c.Partition, preferredElection)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
 )
 
@@ -31,7 +32,7 @@ func (e *elected) count(d *metadata.Delta, recoveries recoveries, logger *slog.L
 				continue
 			}
 			switch leader := p.New.Leader; {
-			case recoveries.electedIntact(partitionID{topic.ID(), p.ID}, p.Old.LeaderEpoch):
+			case recoveries.electedIntact(topicpartition.ByID{TopicID: topic.ID(), Partition: p.ID}, p.Old.LeaderEpoch):
 				e.clean.Add(1)
 				logger.Info("leader recovery: elected the best log", "topic", topic.Name(), "partition", p.ID, "leader", leader)
 			case len(p.Old.Replicas) == 1 && slices.Contains(p.Old.LastKnownELR, leader):

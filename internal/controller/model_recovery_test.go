@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 )
@@ -48,7 +49,7 @@ func (m *model) takeReport(req *protocol.ReportLogEndsRequest) {
 	if was.Leader >= 0 || m.partition().Leader < 0 {
 		return
 	}
-	reports := m.world.recoveries[partitionID{topic: req.Logs[0].TopicID}].reports
+	reports := m.world.recoveries[topicpartition.ByID{TopicID: req.Logs[0].TopicID}].reports
 	absent, deceived := false, false
 	for _, id := range slices.Concat(was.ELR, was.LastKnownELR) {
 		r, reported := reports[id]

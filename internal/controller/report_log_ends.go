@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/base/uuid"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -17,12 +17,6 @@ import (
 // broker that sees such a partition reports the end of its log, and repeats that until there is a
 // leader. So a new controller needs nothing from the old one, and no timer: each report has the
 // [ballot] counted again.
-
-// A partitionID names a partition.
-type partitionID struct {
-	topic     uuid.UUID
-	partition int32
-}
 
 // A recovery has the reports about one partition in one leader epoch.
 type recovery struct {
@@ -34,18 +28,18 @@ type recovery struct {
 
 // recoveries are those under way, and those whose election is not committed yet. They are not in
 // the metadata: after a change of the controller they start again.
-type recoveries map[partitionID]*recovery
+type recoveries map[topicpartition.ByID]*recovery
 
 // prune drops the recoveries that a committed image has ended.
 func (rs recoveries) prune(committed *metadata.Image) {
-	maps.DeleteFunc(rs, func(id partitionID, r *recovery) bool {
-		p := committed.Partition(id.topic, id.partition)
+	maps.DeleteFunc(rs, func(id topicpartition.ByID, r *recovery) bool {
+		p := committed.Partition(id.TopicID, id.Partition)
 		return p == nil || p.LeaderEpoch > r.leaderEpoch
 	})
 }
 
 // electedIntact reports whether a recovery has ended a leader epoch by electing an intact replica.
-func (rs recoveries) electedIntact(id partitionID, leaderEpoch int32) bool {
+func (rs recoveries) electedIntact(id topicpartition.ByID, leaderEpoch int32) bool {
 	r := rs[id]
 	return r != nil && r.leaderEpoch == leaderEpoch && r.intact
 }
@@ -76,7 +70,7 @@ func (t *turn) reportLogEnds(req *protocol.ReportLogEndsRequest) answer {
 		if p == nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != log.LeaderEpoch || !slices.Contains(p.Replicas, req.BrokerID) {
 			continue
 		}
-		id := partitionID{topic.ID, log.Partition}
+		id := topicpartition.ByID{TopicID: topic.ID, Partition: log.Partition}
 		r := t.recoveries[id]
 		if r == nil || r.leaderEpoch != p.LeaderEpoch {
 			r = &recovery{leaderEpoch: p.LeaderEpoch, began: t.now, reports: map[int32]report{}}

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/group"
 	"ottla/internal/coordinator/txn"
 	"ottla/internal/protocol"
@@ -68,7 +69,7 @@ func (r *request) txnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, done func(km
 func (g *Groups) join(partition int32, t group.JoinTxn) {
 	g.transactions.Join(Join{
 		AddPartitions: txn.AddPartitions{TransactionalID: t.TransactionalID, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch,
-			Partitions: []TopicPartition{{Topic: records.GroupTopic, Partition: partition}}, VerifyOnly: t.VerifyOnly},
+			Partitions: []topicpartition.ByName{{Topic: records.GroupTopic, Partition: partition}}, VerifyOnly: t.VerifyOnly},
 		Abortable: t.Abortable, Retry: kerr.CoordinatorLoadInProgress.Code,
 		Done: func(codes []int16) {
 			// Without an answer the commit is refused, as the state is dropped then.

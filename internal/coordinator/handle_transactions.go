@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/pattern"
 	"ottla/internal/coordinator/txn"
 	"ottla/internal/metadata"
@@ -116,7 +117,7 @@ func (r *txnRequest) addOffsets(req *kmsg.AddOffsetsToTxnRequest, done func(kmsg
 		partition = PartitionFor(req.Group, int32(r.config.Load().Int("offsets.topic.num.partitions")))
 	}
 	add := txn.AddPartitions{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
-		Partitions: []txn.TopicPartition{{Topic: records.GroupTopic, Partition: partition}}}
+		Partitions: []topicpartition.ByName{{Topic: records.GroupTopic, Partition: partition}}}
 	r.add(&add, func(codes []int16) {
 		resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 		resp.ErrorCode = fenced(codes[0], req.Version < 2)
@@ -216,16 +217,16 @@ func (r *txnRequest) addForBrokers(req *kmsg.AddPartitionsToTxnRequest, resp *km
 	})
 }
 
-func appendPartitions(to []txn.TopicPartition, topic string, partitions []int32) []txn.TopicPartition {
+func appendPartitions(to []topicpartition.ByName, topic string, partitions []int32) []topicpartition.ByName {
 	for _, p := range partitions {
-		to = append(to, txn.TopicPartition{Topic: topic, Partition: p})
+		to = append(to, topicpartition.ByName{Topic: topic, Partition: p})
 	}
 	return to
 }
 
 // check refuses partitions that do not exist, and those that a client may not write to. If one is
 // refused, none is added.
-func (r *txnRequest) check(partitions []txn.TopicPartition, ofClient bool) (codes []int16, ok bool) {
+func (r *txnRequest) check(partitions []topicpartition.ByName, ofClient bool) (codes []int16, ok bool) {
 	codes, ok = make([]int16, len(partitions)), true
 	for i, tp := range partitions {
 		codes[i] = kerr.OperationNotAttempted.Code

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/txn"
 	"ottla/internal/protocol/records"
 )
@@ -22,9 +23,6 @@ type Join struct {
 	// is to see it. It must not block.
 	Done func(codes []int16)
 }
-
-// A TopicPartition is a partition that takes part in a transaction.
-type TopicPartition = txn.TopicPartition
 
 // refuse answers all partitions with the same code.
 func (j *Join) refuse(code int16) {
@@ -120,10 +118,10 @@ func (t *Transactions) askCoordinator(ctx context.Context, broker int32, req *km
 
 // codes returns the codes of an answer in the order of the partitions.
 func (j *Join) codes(r *kmsg.AddPartitionsToTxnResponseTransaction) []int16 {
-	byPartition := make(map[TopicPartition]int16, len(j.Partitions))
+	byPartition := make(map[topicpartition.ByName]int16, len(j.Partitions))
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			byPartition[TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode
+			byPartition[topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode
 		}
 	}
 	codes := make([]int16, len(j.Partitions))
@@ -136,3 +134,6 @@ func (j *Join) codes(r *kmsg.AddPartitionsToTxnResponseTransaction) []int16 {
 	}
 	return codes
 }
+
+// TopicPartition remains until package broker uses [topicpartition.ByName].
+type TopicPartition = topicpartition.ByName

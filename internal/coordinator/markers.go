@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/txn"
 	"ottla/internal/protocol/records"
 )
@@ -27,7 +28,7 @@ type ending struct {
 // A marker is to be written to one partition of an ending transaction.
 type marker struct {
 	of *ending
-	to txn.TopicPartition
+	to topicpartition.ByName
 }
 
 // perform has the markers of a transaction written. It does not block.
@@ -186,7 +187,7 @@ func (t *Transactions) writeMarkers(ctx context.Context, broker int32, markers [
 	for _, r := range answer.(*kmsg.WriteTxnMarkersResponse).Markers {
 		for _, topic := range r.Topics {
 			for _, p := range topic.Partitions {
-				codes[marker{of[r.ProducerID], txn.TopicPartition{Topic: topic.Topic, Partition: p.Partition}}] = p.ErrorCode
+				codes[marker{of[r.ProducerID], topicpartition.ByName{Topic: topic.Topic, Partition: p.Partition}}] = p.ErrorCode
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/runner/memlog"
@@ -160,7 +161,7 @@ func TestMarkersAreWrittenBeforeTheNextTransaction(t *testing.T) {
 func TestMarkersOfAPartitionThatIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newTxnBroker(t) // its __transaction_state has partition 0 only
-		b.txns.perform(1, 0, &txn.WriteMarkers{ProducerID: 7, Cause: txn.Committed, Partitions: []TopicPartition{{Topic: "t"}}})
+		b.txns.perform(1, 0, &txn.WriteMarkers{ProducerID: 7, Cause: txn.Committed, Partitions: []topicpartition.ByName{{Topic: "t"}}})
 		select {
 		case m := <-b.markers:
 			t.Errorf("a marker of no coordinator: %+v", m)
@@ -187,7 +188,7 @@ func TestInternalTopicsInTransactions(t *testing.T) {
 	r := &txnRequest{Transactions: new(Transactions), ctx: t.Context(), image: metadata.Empty}
 	r.options.Authorize = auth.AllowAll
 	for _, topic := range []string{records.GroupTopic, records.TransactionTopic, records.ShareTopic} {
-		codes, _ := r.check([]txn.TopicPartition{{Topic: topic}}, true)
+		codes, _ := r.check([]topicpartition.ByName{{Topic: topic}}, true)
 		want(t, topic, codes[0], kerr.TopicAuthorizationFailed.Code)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 )
 
 // The offset requests name topics: by name, or since version 10 by id. A topic that does not
@@ -85,12 +86,12 @@ func (r *request) commitOffsets(req *kmsg.OffsetCommitRequest, operation func(pa
 // dropOverwritten drops the offsets of partitions for which a later one follows. A request may name
 // a partition a million times. To write each offset would keep other groups waiting for seconds.
 func dropOverwritten(topics []kmsg.OffsetCommitRequestTopic) {
-	follows := map[TopicPartition]bool{}
+	follows := map[topicpartition.ByName]bool{}
 	for i := len(topics) - 1; i >= 0; i-- {
 		t := &topics[i]
 		slices.Reverse(t.Partitions)
 		t.Partitions = slices.DeleteFunc(t.Partitions, func(p kmsg.OffsetCommitRequestTopicPartition) bool {
-			tp := TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			tp := topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}
 			again := follows[tp]
 			follows[tp] = true
 			return again

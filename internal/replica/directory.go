@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
 )
@@ -23,7 +24,7 @@ type directory struct {
 	count   atomic.Int32          // replicas placed here
 	// interrupted are the moves to here that the last process did not end, as of the start.
 	interrupted map[storage.TopicPartition]string
-	incoming    map[storage.IncomingReplica]bool // as of the start, see incoming.go
+	incoming    map[topicpartition.ByID]bool // as of the start, see incoming.go
 
 	wake chan struct{} // one slot
 	mu   struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
@@ -139,12 +140,12 @@ func (f *fetcher) takeChanges() {
 	f.mu.changed, f.mu.synced = map[*Partition]int32{}, nil
 	f.mu.Unlock()
 	for _, p := range synced {
-		if g := f.session.partitions[partitionKey{p.topicID, p.id}]; g != nil && g.p == p {
+		if g := f.session.partitions[topicpartition.ByID{TopicID: p.topicID, Partition: p.id}]; g != nil && g.p == p {
 			f.session.touch(g)
 		}
 	}
 	for p, epoch := range changed {
-		if key := (partitionKey{p.topicID, p.id}); epoch == noEpoch {
+		if key := (topicpartition.ByID{TopicID: p.topicID, Partition: p.id}); epoch == noEpoch {
 			if g := f.session.partitions[key]; g != nil && g.p == p { // else it came back as another
 				f.session.remove(key)
 			}
@@ -252,7 +253,7 @@ func (f *fetcher) handleAll(ctx context.Context, resp *kmsg.FetchResponse) {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			rp := &t.Partitions[j]
-			if g := f.session.partitions[partitionKey{t.TopicID, rp.Partition}]; g != nil {
+			if g := f.session.partitions[topicpartition.ByID{TopicID: t.TopicID, Partition: rp.Partition}]; g != nil {
 				to := syncTo.At(n, 0)
 				f.handle(ctx, g, rp, to)
 				bytes += len(rp.RecordBatches)

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
 )
@@ -13,8 +14,8 @@ import (
 // before the controller is told. The note goes when the log has arrived, or at a start whose
 // metadata names another directory: no request of the earlier process can change that any more.
 
-func (p *Partition) incoming() storage.IncomingReplica {
-	return storage.IncomingReplica{TopicID: p.topicID, Partition: p.id}
+func (p *Partition) incoming() topicpartition.ByID {
+	return topicpartition.ByID{TopicID: p.topicID, Partition: p.id}
 }
 
 // noteIncoming writes the note in the directory's worker, and so after forgetIncoming has run.
@@ -33,7 +34,7 @@ func (d *directory) noteIncoming(ctx context.Context, p *Partition) error {
 // another directory although the metadata names this one. Releases without the note left only the
 // directory of the copy.
 func (d *directory) awaited(tp storage.TopicPartition, topicID uuid.UUID) bool {
-	return d.incoming[storage.IncomingReplica{TopicID: topicID, Partition: tp.Partition}] || d.interrupted[tp] != ""
+	return d.incoming[topicpartition.ByID{TopicID: topicID, Partition: tp.Partition}] || d.interrupted[tp] != ""
 }
 
 // forgetIncoming removes the notes of the earlier process that are no longer needed. The first

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 )
@@ -17,17 +18,11 @@ import (
 type session struct {
 	id, epoch   int32 // epoch 0 begins a session
 	brokerEpoch int64 // that the leader was told
-	partitions  map[partitionKey]*following
-	touched     []*following   // whose leader may have to be told something new
-	forgotten   []partitionKey // which the leader's side still has, and should not
+	partitions  map[topicpartition.ByID]*following
+	touched     []*following          // whose leader may have to be told something new
+	forgotten   []topicpartition.ByID // which the leader's side still has, and should not
 	resting     map[*following]struct{}
 	members     int
-}
-
-// A partitionKey names a partition as requests do.
-type partitionKey struct {
-	topicID   uuid.UUID
-	partition int32
 }
 
 // A following is a replica that a fetcher follows for, in one leader epoch.
@@ -57,10 +52,12 @@ type fetchFrom struct {
 const firstPause = 10 * time.Millisecond
 
 func newSession() session {
-	return session{partitions: map[partitionKey]*following{}, resting: map[*following]struct{}{}}
+	return session{partitions: map[topicpartition.ByID]*following{}, resting: map[*following]struct{}{}}
 }
 
-func (g *following) key() partitionKey { return partitionKey{g.p.topicID, g.p.id} }
+func (g *following) key() topicpartition.ByID {
+	return topicpartition.ByID{TopicID: g.p.topicID, Partition: g.p.id}
+}
 
 // idle reports whether there is nothing to fetch.
 func (s *session) idle() bool { return s.members == 0 && len(s.touched) == 0 }
@@ -85,7 +82,7 @@ func (s *session) add(p *Partition, epoch int32) {
 }
 
 // remove follows for a replica no more.
-func (s *session) remove(key partitionKey) {
+func (s *session) remove(key topicpartition.ByID) {
 	if g := s.partitions[key]; g != nil {
 		s.leave(g)
 		delete(s.partitions, key)
@@ -189,7 +186,7 @@ func (s *session) fillSynced(req *kmsg.FetchRequest) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for j := range t.Partitions {
-			synced = append(synced, s.partitions[partitionKey{t.TopicID, t.Partitions[j].Partition}].told.synced)
+			synced = append(synced, s.partitions[topicpartition.ByID{TopicID: t.TopicID, Partition: t.Partitions[j].Partition}].told.synced)
 		}
 	}
 	protocol.SetSynced(req, synced)
@@ -201,15 +198,15 @@ func (s *session) fillForgotten(req *kmsg.FetchRequest) {
 		if g := s.partitions[key]; g != nil && g.member {
 			continue // it left and came back: the leader would forget it for good
 		}
-		i, ok := topics[key.topicID]
+		i, ok := topics[key.TopicID]
 		if !ok {
 			i = len(req.ForgottenTopics)
-			topics[key.topicID] = i
+			topics[key.TopicID] = i
 			topic := kmsg.NewFetchRequestForgottenTopic()
-			topic.TopicID = key.topicID
+			topic.TopicID = key.TopicID
 			req.ForgottenTopics = append(req.ForgottenTopics, topic)
 		}
-		req.ForgottenTopics[i].Partitions = append(req.ForgottenTopics[i].Partitions, key.partition)
+		req.ForgottenTopics[i].Partitions = append(req.ForgottenTopics[i].Partitions, key.Partition)
 	}
 	s.forgotten = s.forgotten[:0]
 }

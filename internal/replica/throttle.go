@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ottla/internal/base/ratelimit"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 )
 
@@ -43,7 +44,7 @@ func (p *Partition) throttleAt(hw int64) *ratelimit.Limiter {
 	if named := p.config.Load().FollowerThrottled; named != nil && named(p.id, p.set.nodeID) {
 		return p.set.fetching
 	}
-	if c := p.set.copies.Load(); c != nil && c.partitions[partitionKey{p.topicID, p.id}] && time.Now().Before(c.until) {
+	if c := p.set.copies.Load(); c != nil && c.partitions[topicpartition.ByID{TopicID: p.topicID, Partition: p.id}] && time.Now().Before(c.until) {
 		return p.set.copying
 	}
 	return nil
@@ -52,7 +53,7 @@ func (p *Partition) throttleAt(hw int64) *ratelimit.Limiter {
 // copies are the replicas that the cluster's balance brings here, and how fast they may come.
 type copies struct {
 	rate       int64 // bytes a second, for all together
-	partitions map[partitionKey]bool
+	partitions map[topicpartition.ByID]bool
 	until      time.Time
 }
 
@@ -60,10 +61,10 @@ type copies struct {
 // id, as long as they are not up to date. It replaces what the last call said, and holds for a
 // while only: who asks for it may vanish.
 func (s *Set) ThrottleCopies(rate int64, partitions map[uuid.UUID][]int32, during time.Duration) {
-	c := &copies{rate: rate, partitions: map[partitionKey]bool{}, until: time.Now().Add(during)}
+	c := &copies{rate: rate, partitions: map[topicpartition.ByID]bool{}, until: time.Now().Add(during)}
 	for topic, ids := range partitions {
 		for _, id := range ids {
-			c.partitions[partitionKey{topic, id}] = true
+			c.partitions[topicpartition.ByID{TopicID: topic, Partition: id}] = true
 		}
 	}
 	s.copies.Store(c)

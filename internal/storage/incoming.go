@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 )
@@ -17,19 +18,13 @@ import (
 // whose log is still in another one. It is ours; Apache ignores files in a log directory.
 const incomingPrefix = "ottla-incoming."
 
-// An IncomingReplica is a replica that was to move to a log directory, and is not known to have
-// arrived.
-type IncomingReplica struct {
-	TopicID   uuid.UUID
-	Partition int32
-}
-
-func (d *Dir) incomingPath(r IncomingReplica) string {
+func (d *Dir) incomingPath(r topicpartition.ByID) string {
 	return filepath.Join(d.o.Path, fmt.Sprintf("%s%s.%d", incomingPrefix, r.TopicID, r.Partition))
 }
 
-// NoteIncoming durably notes a replica, before the controller is told that it is in this directory.
-func (d *Dir) NoteIncoming(r IncomingReplica) error {
+// NoteIncoming durably notes a replica that is to move to this directory and is not known to have
+// arrived. Call it before the controller is told that the replica is in this directory.
+func (d *Dir) NoteIncoming(r topicpartition.ByID) error {
 	if err := d.health.err(); err != nil {
 		return err
 	}
@@ -41,19 +36,19 @@ func (d *Dir) NoteIncoming(r IncomingReplica) error {
 
 // ForgetIncoming removes what NoteIncoming wrote. A note that stays, or comes back after a crash,
 // does no harm, so an error is only logged.
-func (d *Dir) ForgetIncoming(r IncomingReplica) {
+func (d *Dir) ForgetIncoming(r topicpartition.ByID) {
 	if err := d.fs.Remove(d.incomingPath(r)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.o.Logger.Warn("the marker of a move between log directories could not be removed", "path", d.incomingPath(r), "error", err.Error())
 	}
 }
 
 // Incoming returns the replicas that were noted and not forgotten. It lists the directory.
-func (d *Dir) Incoming() (map[IncomingReplica]bool, error) {
+func (d *Dir) Incoming() (map[topicpartition.ByID]bool, error) {
 	entries, err := d.fs.ReadDir(d.o.Path)
 	if err != nil {
 		return nil, d.health.judge(fmt.Errorf("list log directory: %w", err))
 	}
-	found := map[IncomingReplica]bool{}
+	found := map[topicpartition.ByID]bool{}
 	for _, e := range entries {
 		name, ok := strings.CutPrefix(e.Name(), incomingPrefix)
 		if !ok {
@@ -63,7 +58,7 @@ func (d *Dir) Incoming() (map[IncomingReplica]bool, error) {
 		id, idErr := uuid.Parse(topic)
 		partition, err := strconv.ParseInt(number, 10, 32)
 		if idErr == nil && err == nil {
-			found[IncomingReplica{id, int32(partition)}] = true
+			found[topicpartition.ByID{TopicID: id, Partition: int32(partition)}] = true
 		}
 	}
 	return found, nil

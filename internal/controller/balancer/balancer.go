@@ -26,6 +26,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/controller/balancer/planner"
 	"ottla/internal/metadata"
@@ -73,10 +74,10 @@ type Balancer struct {
 // state is what a Balancer knows since its controller is the active one. Only rests is older.
 type state struct {
 	reports map[int32]*report
-	loads   map[partition]load
+	loads   map[topicpartition.ByID]load
 	away    map[int32]time.Time // since when a broker has been seen to be fenced
 	stalled map[int32]time.Time // when a move to a broker was last given up
-	rests   map[partition]time.Time
+	rests   map[topicpartition.ByID]time.Time
 	moving  []move
 	ended   []move
 	settled time.Time // before that, reports do not count
@@ -85,11 +86,6 @@ type state struct {
 	verdict verdict
 	scaler  planner.Scaler
 	wish    planner.Wish // for as many brokers; none if 0
-}
-
-type partition struct {
-	topic uuid.UUID
-	id    int32
 }
 
 // A report is what a broker said last of itself.
@@ -109,7 +105,7 @@ type load struct {
 // A move is one that has begun.
 type move struct {
 	planner.Move
-	partition
+	key          topicpartition.ByID
 	began, ended time.Time
 	givenUp      bool
 	outcome      string
@@ -138,7 +134,7 @@ func New(o Options) *Balancer {
 
 func newState() state {
 	return state{
-		reports: map[int32]*report{}, loads: map[partition]load{}, away: map[int32]time.Time{}, rests: map[partition]time.Time{},
+		reports: map[int32]*report{}, loads: map[topicpartition.ByID]load{}, away: map[int32]time.Time{}, rests: map[topicpartition.ByID]time.Time{},
 		stalled: map[int32]time.Time{}, verdict: verdict{waiting, "this controller has just become active"},
 	}
 }
@@ -179,14 +175,14 @@ func (b *Balancer) Run(ctx context.Context) error {
 // restMoved has the partitions rest whose replicas differ between two images. Another controller
 // has moved them.
 func (b *Balancer) restMoved(was, img *metadata.Image, now time.Time) {
-	moved := map[partition]time.Time{}
+	moved := map[topicpartition.ByID]time.Time{}
 	for t := range img.Topics() {
 		if was.Topic(t.ID) == t {
 			continue
 		}
 		for id, p := range t.Partitions() {
 			if old := was.Partition(t.ID, id); old != nil && !slices.Equal(old.Replicas, p.Replicas) {
-				moved[partition{t.ID, id}] = now.Add(resting)
+				moved[topicpartition.ByID{TopicID: t.ID, Partition: id}] = now.Add(resting)
 			}
 		}
 	}
@@ -198,7 +194,7 @@ func (b *Balancer) restMoved(was, img *metadata.Image, now time.Time) {
 
 // endRests forgets the rests that are over.
 func (s *state) endRests(now time.Time) {
-	maps.DeleteFunc(s.rests, func(_ partition, until time.Time) bool { return now.After(until) })
+	maps.DeleteFunc(s.rests, func(_ topicpartition.ByID, until time.Time) bool { return now.After(until) })
 }
 
 // smoothed is how much the last report of a load counts beside those before.
@@ -222,7 +218,7 @@ func (b *Balancer) Report(r *protocol.ReportLoadRequest) *protocol.ReportLoadRes
 	b.mu.reports[r.BrokerID] = own
 	for i := range r.Topics {
 		for _, p := range r.Topics[i].Partitions {
-			key := partition{r.Topics[i].TopicID, p.Partition}
+			key := topicpartition.ByID{TopicID: r.Topics[i].TopicID, Partition: p.Partition}
 			if was, known := b.mu.loads[key]; known {
 				b.mu.loads[key] = load{smooth(was.in, p.In), smooth(was.out, p.Out), p.Size}
 			} else {
@@ -247,7 +243,7 @@ func (s *state) inherit(img *metadata.Image, r *protocol.ReportLoadRequest, now 
 				Replicas: without(p.Replicas, p.Removing), Why: planner.Reason{Must: planner.Begun},
 			}
 			m.Leads = m.Replicas[0] == m.To
-			s.moving = append(s.moving, move{Move: m, partition: partition{t.TopicID, id}, began: now})
+			s.moving = append(s.moving, move{Move: m, key: topicpartition.ByID{TopicID: t.TopicID, Partition: id}, began: now})
 			s.rate = max(s.rate, r.CopyRate)
 		}
 	}
@@ -286,14 +282,14 @@ func (s *state) answer(broker int32) *protocol.ReportLoadResponse {
 		if m.To != broker || m.OnlyLeads() {
 			continue
 		}
-		j, known := at[m.topic]
+		j, known := at[m.key.TopicID]
 		if !known {
-			j, at[m.topic] = len(resp.Copied), len(resp.Copied)
-			resp.Copied = append(resp.Copied, protocol.ReportLoadResponseTopic{TopicID: m.topic})
+			j, at[m.key.TopicID] = len(resp.Copied), len(resp.Copied)
+			resp.Copied = append(resp.Copied, protocol.ReportLoadResponseTopic{TopicID: m.key.TopicID})
 		}
-		resp.Copied[j].Partitions = append(resp.Copied[j].Partitions, m.id)
+		resp.Copied[j].Partitions = append(resp.Copied[j].Partitions, m.key.Partition)
 		if s.rate > 0 {
-			resp.CopyRate += int64(s.loads[m.partition].in) // what is written meanwhile comes on top, or the copy would never catch up
+			resp.CopyRate += int64(s.loads[m.key].in) // what is written meanwhile comes on top, or the copy would never catch up
 		}
 	}
 	return resp

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/controller/balancer/planner"
 	"ottla/internal/metadata"
 )
@@ -56,7 +57,7 @@ func (b *Balancer) look(ctx context.Context, now time.Time) {
 // forgetDeleted drops the loads of the partitions that a snapshot has and the image lacks.
 func (b *Balancer) forgetDeleted(img *metadata.Image, s *state) {
 	for p := range s.loads {
-		if img.Partition(p.topic, p.id) == nil {
+		if img.Partition(p.TopicID, p.Partition) == nil {
 			b.mu.Lock()
 			delete(b.mu.loads, p)
 			b.mu.Unlock()
@@ -143,7 +144,7 @@ func (s *state) cluster(img *metadata.Image, now time.Time, deadAfter time.Durat
 				}
 			}
 			x := planner.Partition{Topic: t.Name, ID: id, Replicas: p.Replicas, Leader: p.Leader, Moving: p.Reassigning()}
-			key := partition{t.ID, id}
+			key := topicpartition.ByID{TopicID: t.ID, Partition: id}
 			l := s.loads[key]
 			x.In, x.Out, x.Size = l.in, l.out, l.size
 			_, x.Rests = s.rests[key]

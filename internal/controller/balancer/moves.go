@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/controller/balancer/planner"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -23,7 +24,7 @@ func (b *Balancer) begin(ctx context.Context, img *metadata.Image, c *cluster, m
 	}
 	begun := make([]move, n)
 	for i, m := range moves[:n] {
-		begun[i] = move{Move: m, partition: partition{img.TopicByName(m.Topic).ID, m.Partition}, began: now}
+		begun[i] = move{Move: m, key: topicpartition.ByID{TopicID: img.TopicByName(m.Topic).ID, Partition: m.Partition}, began: now}
 	}
 	b.mu.Lock()
 	b.mu.moving, b.mu.rate = slices.Clone(begun), rate // before the brokers begin to copy
@@ -42,14 +43,14 @@ func (b *Balancer) begin(ctx context.Context, img *metadata.Image, c *cluster, m
 		b.o.Logger.Warn("balance: the controller did not accept a plan, trying again", "error", err)
 		return verdict{waiting, "the controller did not accept the last plan: " + err.Error()}
 	}
-	b.mu.moving = slices.DeleteFunc(b.mu.moving, func(m move) bool { return refused[m.partition] })
+	b.mu.moving = slices.DeleteFunc(b.mu.moving, func(m move) bool { return refused[m.key] })
 	return verdict{moving, fmt.Sprintf("%d partitions are being moved", len(b.mu.moving))}
 }
 
 // reassign gives partitions their new replicas, or with none ends what moves them. With careful set
 // it leaves those alone that move already: an administrator may have been quicker. It returns those
 // that the controller refused.
-func (b *Balancer) reassign(ctx context.Context, moves []move, careful bool) (refused map[partition]bool, err error) {
+func (b *Balancer) reassign(ctx context.Context, moves []move, careful bool) (refused map[topicpartition.ByID]bool, err error) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.SetVersion(req.MaxVersion())
 	req.AllowReplicationFactorChange = false // an administrator may have changed it since the plan was made
@@ -58,7 +59,7 @@ func (b *Balancer) reassign(ctx context.Context, moves []move, careful bool) (re
 	}
 	for i := range moves {
 		t, p := kmsg.NewAlterPartitionAssignmentsRequestTopic(), kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		p.Partition, p.Replicas = moves[i].id, moves[i].Replicas
+		p.Partition, p.Replicas = moves[i].key.Partition, moves[i].Replicas
 		t.Topic, t.Partitions = moves[i].Topic, append(t.Partitions, p)
 		req.Topics = append(req.Topics, t)
 	}
@@ -70,10 +71,10 @@ func (b *Balancer) reassign(ctx context.Context, moves []move, careful bool) (re
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
 	}
-	refused = map[partition]bool{}
+	refused = map[topicpartition.ByID]bool{}
 	for i := range resp.Topics { // in the order of the request
 		if p := &resp.Topics[i].Partitions[0]; p.ErrorCode != 0 {
-			refused[moves[i].partition] = true
+			refused[moves[i].key] = true
 			b.o.Logger.Info("balance: refused", "move", moves[i].String(), "error", kerr.ErrorForCode(p.ErrorCode))
 		}
 	}
@@ -89,7 +90,7 @@ func (b *Balancer) elect(ctx context.Context, moves []move) error {
 	for i := range moves {
 		if moves[i].OnlyLeads() {
 			t := kmsg.NewElectLeadersRequestTopic()
-			t.Topic, t.Partitions = moves[i].Topic, []int32{moves[i].id}
+			t.Topic, t.Partitions = moves[i].Topic, []int32{moves[i].key.Partition}
 			req.Topics = append(req.Topics, t)
 		}
 	}
@@ -109,9 +110,9 @@ func (b *Balancer) endMoves(img *metadata.Image, now time.Time) {
 	left := s.moving[:0]
 	for _, m := range s.moving {
 		if m.Why.Must == planner.Begun { // its leader may have reported only now
-			m.Bytes = s.loads[m.partition].size
+			m.Bytes = s.loads[m.key].size
 		}
-		p := img.Partition(m.topic, m.id)
+		p := img.Partition(m.key.TopicID, m.key.Partition)
 		switch {
 		case p == nil:
 			m.outcome = "the topic was deleted"
@@ -129,7 +130,7 @@ func (b *Balancer) endMoves(img *metadata.Image, now time.Time) {
 			m.outcome = "somebody else has moved it"
 		}
 		m.ended = now
-		s.settled, s.rests[m.partition] = now.Add(settles), now.Add(resting)
+		s.settled, s.rests[m.key] = now.Add(settles), now.Add(resting)
 		s.ended = append(s.ended, m)
 		b.o.Logger.Info("balance: "+m.outcome, "move", m.String(), "why", m.Why.String(), "bytes", m.Bytes, "took", now.Sub(m.began).Round(time.Second))
 	}
@@ -184,7 +185,7 @@ func (s *state) orphans(img *metadata.Image, now time.Time, deadAfter time.Durat
 				awaited = without(p.Replicas, p.Removing)
 			}
 			if i := slices.IndexFunc(awaited, func(to int32) bool { return s.gone(img, to, now, deadAfter) }); i >= 0 && mayCancel(p) {
-				all = append(all, move{Move: planner.Move{Topic: t.Name, Partition: id, From: p.Leader, To: awaited[i]}, partition: partition{t.ID, id}})
+				all = append(all, move{Move: planner.Move{Topic: t.Name, Partition: id, From: p.Leader, To: awaited[i]}, key: topicpartition.ByID{TopicID: t.ID, Partition: id}})
 			}
 		}
 	}

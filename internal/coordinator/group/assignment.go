@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
 )
@@ -26,10 +27,10 @@ func (a assignment) has(topic uuid.UUID, partition int32) bool {
 func (a assignment) topics() []uuid.UUID { return sortedTopics(a) }
 
 // list returns the partitions in order.
-func (a assignment) list() (out []topicPartition) {
+func (a assignment) list() (out []topicpartition.ByID) {
 	for _, t := range a.topics() {
 		for _, p := range a[t] {
-			out = append(out, topicPartition{t, p})
+			out = append(out, topicpartition.ByID{TopicID: t, Partition: p})
 		}
 	}
 	return out
@@ -60,15 +61,9 @@ func recordsOf[T ~recordedTopic](a assignment) (out []T) {
 	return out
 }
 
-// A topicPartition is one partition.
-type topicPartition struct {
-	topic     uuid.UUID
-	partition int32
-}
-
 // An owned set holds the partitions of a member, each with the member epoch in which it got the
 // partition (KIP-1251). It never changes once it is made.
-type owned map[topicPartition]int32
+type owned map[topicpartition.ByID]int32
 
 func (o owned) equal(p owned) bool { return maps.Equal(o, p) }
 
@@ -98,7 +93,7 @@ func (o owned) as(epoch int32) owned {
 func (o owned) assignment() assignment {
 	a := assignment{}
 	for tp := range o {
-		a[tp.topic] = append(a[tp.topic], tp.partition)
+		a[tp.TopicID] = append(a[tp.TopicID], tp.Partition)
 	}
 	for _, p := range a {
 		slices.Sort(p)
@@ -113,7 +108,7 @@ func (o owned) records() []records.ConsumerGroupCurrentMemberAssignmentTopicPart
 	for _, t := range a.topics() {
 		r := records.ConsumerGroupCurrentMemberAssignmentTopicPartitions{TopicID: t, Partitions: a[t], AssignmentEpochs: []int32{}}
 		for _, p := range a[t] {
-			r.AssignmentEpochs = append(r.AssignmentEpochs, o[topicPartition{t, p}])
+			r.AssignmentEpochs = append(r.AssignmentEpochs, o[topicpartition.ByID{TopicID: t, Partition: p}])
 		}
 		out = append(out, r)
 	}
@@ -130,7 +125,7 @@ func ownedOf(topics []records.ConsumerGroupCurrentMemberAssignmentTopicPartition
 			if i < len(t.AssignmentEpochs) {
 				epoch = t.AssignmentEpochs[i]
 			}
-			out[topicPartition{t.TopicID, p}] = epoch
+			out[topicpartition.ByID{TopicID: t.TopicID, Partition: p}] = epoch
 		}
 	}
 	return out

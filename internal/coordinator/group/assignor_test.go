@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 )
 
@@ -26,16 +27,18 @@ func drawAssignorInput(t *rapid.T, homogeneous bool, owners int) *assignorInput 
 		all = append(all, id)
 	}
 	racks := rapid.IntRange(0, 3).Draw(t, "racks")
-	where := map[topicPartition][]string{}
+	where := map[topicpartition.ByID][]string{}
 	if racks > 0 {
 		for id, n := range in.topics {
 			for p := range n {
 				for range rapid.IntRange(0, 2).Draw(t, "replicas") {
-					where[topicPartition{id, p}] = append(where[topicPartition{id, p}], fmt.Sprint("r", rapid.IntRange(1, racks).Draw(t, "rack")))
+					where[topicpartition.ByID{TopicID: id, Partition: p}] = append(where[topicpartition.ByID{TopicID: id, Partition: p}], fmt.Sprint("r", rapid.IntRange(1, racks).Draw(t, "rack")))
 				}
 			}
 		}
-		in.racks = func(topic uuid.UUID, p int32) []string { return slices.Clone(where[topicPartition{topic, p}]) }
+		in.racks = func(topic uuid.UUID, p int32) []string {
+			return slices.Clone(where[topicpartition.ByID{TopicID: topic, Partition: p}])
+		}
 	}
 	for i := range rapid.IntRange(1, 6).Draw(t, "members") {
 		one := assignee{id: fmt.Sprint("m", i), topics: all}
@@ -67,11 +70,11 @@ func drawAssignorInput(t *rapid.T, homogeneous bool, owners int) *assignorInput 
 // checkComplete: each partition of a topic with subscribers has one owner, which subscribes to the
 // topic. No other partition has one.
 func checkComplete(t *rapid.T, in *assignorInput, out []assignment) {
-	want, got := map[topicPartition]bool{}, map[topicPartition]bool{}
+	want, got := map[topicpartition.ByID]bool{}, map[topicpartition.ByID]bool{}
 	for i := range in.members {
 		for _, id := range in.members[i].topics {
 			for p := range in.topics[id] {
-				want[topicPartition{id, p}] = true
+				want[topicpartition.ByID{TopicID: id, Partition: p}] = true
 			}
 		}
 		for id, partitions := range out[i] {
@@ -79,10 +82,10 @@ func checkComplete(t *rapid.T, in *assignorInput, out []assignment) {
 				t.Fatalf("member %d gets %v of %x", i, partitions, id)
 			}
 			for _, p := range partitions {
-				if got[topicPartition{id, p}] {
+				if got[topicpartition.ByID{TopicID: id, Partition: p}] {
 					t.Fatalf("%x-%d is given twice", id, p)
 				}
-				got[topicPartition{id, p}] = true
+				got[topicpartition.ByID{TopicID: id, Partition: p}] = true
 			}
 		}
 	}
@@ -124,12 +127,12 @@ func checkKept(t *rapid.T, in *assignorInput, out []assignment) {
 	if odd > 0 {
 		high++
 	}
-	had := map[topicPartition]int{}
+	had := map[topicpartition.ByID]int{}
 	for i := range in.members {
 		for id, partitions := range in.members[i].previous {
 			for _, p := range partitions {
 				if p < in.topics[id] {
-					had[topicPartition{id, p}] = i
+					had[topicpartition.ByID{TopicID: id, Partition: p}] = i
 				}
 			}
 		}
@@ -146,13 +149,13 @@ func checkKept(t *rapid.T, in *assignorInput, out []assignment) {
 		t.Fatalf("%d members have an odd partition, want %d", full, odd)
 	}
 	for tp, i := range had {
-		if out[i].has(tp.topic, tp.partition) {
+		if out[i].has(tp.TopicID, tp.Partition) {
 			continue
 		}
 		for id, partitions := range out[i] {
 			for _, p := range partitions {
-				if owner, ok := had[topicPartition{id, p}]; !ok || owner != i {
-					t.Fatalf("member %d gives up %x-%d and gets %x-%d", i, tp.topic, tp.partition, id, p)
+				if owner, ok := had[topicpartition.ByID{TopicID: id, Partition: p}]; !ok || owner != i {
+					t.Fatalf("member %d gives up %x-%d and gets %x-%d", i, tp.TopicID, tp.Partition, id, p)
 				}
 			}
 		}

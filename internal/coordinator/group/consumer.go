@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
 )
 
@@ -20,7 +21,7 @@ type consumerGroup struct {
 	target  map[string]assignment  // what each member is to have
 	regexes map[string]*regexMatch // by regular expression
 	// owner is the member that has a partition or has not given it back yet. No other may get it.
-	owner map[topicPartition]string
+	owner map[topicpartition.ByID]string
 
 	matching *MatchTopics // the task to match regexes that is under way, or nil
 	later    Matched      // see resolveRegexes
@@ -82,7 +83,7 @@ func (m *Machine) makeConsumer(id string) *consumerGroup {
 	m.forget(id)
 	g := &consumerGroup{
 		modern: m.newModern(id, consumerTiming), members: map[string]*consumerMember{}, tally: newTally(),
-		static: map[string]string{}, target: map[string]assignment{}, regexes: map[string]*regexMatch{}, owner: map[topicPartition]string{},
+		static: map[string]string{}, target: map[string]assignment{}, regexes: map[string]*regexMatch{}, owner: map[topicpartition.ByID]string{},
 	}
 	m.groups[id] = g
 	return g

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
 )
 
@@ -198,7 +199,7 @@ func (g *consumerGroup) heartbeat(req *kmsg.HeartbeatRequest) *kerr.Error {
 func (g *consumerGroup) waitsForOthers(mem *consumerMember) bool {
 	for t, partitions := range g.target[mem.id] {
 		for _, p := range partitions {
-			if holder, ok := g.owner[topicPartition{t, p}]; ok && holder != mem.id {
+			if holder, ok := g.owner[topicpartition.ByID{TopicID: t, Partition: p}]; ok && holder != mem.id {
 				return true
 			}
 		}

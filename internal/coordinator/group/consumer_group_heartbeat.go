@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/pattern"
 	"ottla/internal/protocol/records"
 )
@@ -282,7 +283,7 @@ func (mem *consumerMember) checkEpoch(req *kmsg.ConsumerGroupHeartbeatRequest) *
 func (mem *consumerMember) ownsAll(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) bool {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			if _, ok := mem.assigned[topicPartition{t.TopicID, p}]; !ok {
+			if _, ok := mem.assigned[topicpartition.ByID{TopicID: t.TopicID, Partition: p}]; !ok {
 				return false
 			}
 		}

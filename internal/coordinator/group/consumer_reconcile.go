@@ -3,6 +3,7 @@ package group
 import (
 	"maps"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 )
 
@@ -46,7 +47,7 @@ func mayOwn(owns *assignment, set owned) bool {
 		return len(set) > 0
 	}
 	for tp := range set {
-		if owns.has(tp.topic, tp.partition) {
+		if owns.has(tp.TopicID, tp.Partition) {
 			return true
 		}
 	}
@@ -63,7 +64,7 @@ func (g *consumerGroup) unsubscribe(mem *consumerMember, owns *assignment) *cons
 		next.revoking = owned{}
 	}
 	for tp, epoch := range mem.assigned {
-		if wanted[tp.topic] {
+		if wanted[tp.TopicID] {
 			next.assigned[tp] = epoch
 		} else {
 			next.revoking[tp] = epoch
@@ -88,7 +89,7 @@ func (g *consumerGroup) advance(mem *consumerMember, owns *assignment) *consumer
 	next := *mem
 	next.assigned, next.revoking = owned{}, owned{}
 	for tp, since := range mem.assigned {
-		if wanted[tp.topic] && target.has(tp.topic, tp.partition) {
+		if wanted[tp.TopicID] && target.has(tp.TopicID, tp.Partition) {
 			next.assigned[tp] = since
 		} else {
 			next.revoking[tp] = since
@@ -106,7 +107,7 @@ func (g *consumerGroup) advance(mem *consumerMember, owns *assignment) *consumer
 			continue
 		}
 		for _, p := range partitions {
-			tp := topicPartition{t, p}
+			tp := topicpartition.ByID{TopicID: t, Partition: p}
 			if _, has := next.assigned[tp]; has {
 				continue
 			}

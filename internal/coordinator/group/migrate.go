@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
 )
 
@@ -133,7 +134,7 @@ func (c *classicGroup) upgraded(old *classicMember, taken owned) *consumerMember
 			continue
 		}
 		for _, p := range at.Partitions {
-			tp := topicPartition{t.ID, p}
+			tp := topicpartition.ByID{TopicID: t.ID, Partition: p}
 			if _, ok := taken[tp]; !ok && t.Partition(p) != nil {
 				taken[tp], mem.assigned[tp] = 0, c.generation
 			}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 )
@@ -102,8 +103,8 @@ func (g *consumerGroup) checkOffsetCommit(req *kmsg.OffsetCommitRequest) *kerr.E
 			continue // checkPartition refuses it
 		}
 		for j := range req.Topics[i].Partitions {
-			tp := topicPartition{t.ID, req.Topics[i].Partitions[j].Partition}
-			if t.Partition(tp.partition) == nil {
+			tp := topicpartition.ByID{TopicID: t.ID, Partition: req.Topics[i].Partitions[j].Partition}
+			if t.Partition(tp.Partition) == nil {
 				continue // likewise
 			}
 			since, ok := mem.assigned[tp]

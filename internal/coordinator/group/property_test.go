@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 )
@@ -41,7 +42,7 @@ type client struct {
 
 	id         string
 	epoch      int32 // member epoch or generation; 0: it has to join
-	owns       map[topicPartition]bool
+	owns       map[topicpartition.ByID]bool
 	joining    runner.Ticket // of a parked JoinGroup
 	syncing    runner.Ticket
 	mustRejoin bool
@@ -83,8 +84,8 @@ func (m *model) join(c *client) {
 	meta.Version, meta.Topics, meta.Generation = 1, c.topics, -1
 	owns := map[string][]int32{}
 	for tp := range c.owns {
-		if t := m.image.Topic(tp.topic); t != nil {
-			owns[t.Name] = append(owns[t.Name], tp.partition)
+		if t := m.image.Topic(tp.TopicID); t != nil {
+			owns[t.Name] = append(owns[t.Name], tp.Partition)
 		}
 	}
 	for _, t := range slices.Sorted(maps.Keys(owns)) {
@@ -236,14 +237,14 @@ func (m *model) synced(c *client, r *kmsg.SyncGroupResponse) {
 		m.t.Fatal(err)
 	}
 	had := c.owns
-	c.owns = map[topicPartition]bool{}
+	c.owns = map[topicpartition.ByID]bool{}
 	for _, t := range a.Topics {
 		topic := m.image.TopicByName(t.Topic)
 		if topic == nil {
 			continue
 		}
 		for _, p := range t.Partitions {
-			c.owns[topicPartition{topic.ID, p}] = true
+			c.owns[topicpartition.ByID{TopicID: topic.ID, Partition: p}] = true
 		}
 	}
 	m.checkGeneration(c)
@@ -264,7 +265,7 @@ func (m *model) beat(c *client) {
 	}
 	r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	for tp := range c.owns {
-		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: tp.topic, Partitions: []int32{tp.partition}})
+		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: tp.TopicID, Partitions: []int32{tp.Partition}})
 	}
 	if c.epoch == 0 {
 		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
@@ -279,10 +280,10 @@ func (m *model) beat(c *client) {
 		if resp.Assignment == nil {
 			return
 		}
-		c.owns = map[topicPartition]bool{}
+		c.owns = map[topicpartition.ByID]bool{}
 		for _, t := range resp.Assignment.Topics {
 			for _, p := range t.Partitions {
-				c.owns[topicPartition{t.TopicID, p}] = true
+				c.owns[topicpartition.ByID{TopicID: t.TopicID, Partition: p}] = true
 			}
 		}
 	default:
@@ -332,7 +333,7 @@ func (m *model) checkGeneration(c *client) {
 	}
 	m.generation = c.epoch
 	for tp := range c.owns {
-		key := fmt.Sprintf("%d %x-%d", c.epoch, tp.topic, tp.partition)
+		key := fmt.Sprintf("%d %x-%d", c.epoch, tp.TopicID, tp.Partition)
 		if other, ok := m.owners[key]; ok && other != c.name {
 			m.t.Fatalf("%s is both %s's and %s's", key, other, c.name)
 		}
@@ -343,14 +344,14 @@ func (m *model) checkGeneration(c *client) {
 // check looks for partitions with two owners, by the coordinator's state and by what clients were
 // told. It also looks for offsets that are not the last committed ones.
 func (m *model) check() {
-	told := map[topicPartition]string{}
+	told := map[topicpartition.ByID]string{}
 	for _, c := range m.clients {
 		if !m.isMember(c.id) || c.epoch == 0 {
 			continue
 		}
 		for tp := range c.owns {
 			if other, ok := told[tp]; ok {
-				m.t.Fatalf("%x-%d: both %s and %s were told that they own it", tp.topic, tp.partition, other, c.id)
+				m.t.Fatalf("%x-%d: both %s and %s were told that they own it", tp.TopicID, tp.Partition, other, c.id)
 			}
 			told[tp] = c.id
 		}
@@ -367,13 +368,13 @@ func (m *model) check() {
 	if g == nil {
 		return
 	}
-	owner := map[topicPartition]string{}
+	owner := map[topicpartition.ByID]string{}
 	for _, id := range g.sorted() {
 		mem := g.members[id]
 		for _, o := range []owned{mem.assigned, mem.revoking} {
 			for tp := range o {
 				if other, ok := owner[tp]; ok {
-					m.t.Fatalf("%x-%d is %s's and %s's", tp.topic, tp.partition, other, id)
+					m.t.Fatalf("%x-%d is %s's and %s's", tp.TopicID, tp.Partition, other, id)
 				}
 				owner[tp] = id
 			}
@@ -438,7 +439,7 @@ func (m *model) settle() {
 
 // checkSettled: every partition that a live client subscribes to has exactly one owner.
 func (m *model) checkSettled() {
-	owners := map[topicPartition][]string{}
+	owners := map[topicpartition.ByID][]string{}
 	wanted := map[string]bool{}
 	for _, c := range m.clients {
 		if c.silent {
@@ -453,7 +454,7 @@ func (m *model) checkSettled() {
 	}
 	for topic := range m.topics {
 		for p := range m.topics[topic] {
-			tp := topicPartition{m.ofTopic[topic], p}
+			tp := topicpartition.ByID{TopicID: m.ofTopic[topic], Partition: p}
 			want := 0
 			if wanted[topic] {
 				want = 1
@@ -469,8 +470,8 @@ func (m *model) checkSettled() {
 		}
 	}
 	for tp := range owners {
-		if m.image.Topic(uuid.UUID(tp.topic)) != nil {
-			m.t.Fatalf("somebody owns %x-%d, which nobody subscribes to", tp.topic, tp.partition)
+		if m.image.Topic(uuid.UUID(tp.TopicID)) != nil {
+			m.t.Fatalf("somebody owns %x-%d, which nobody subscribes to", tp.TopicID, tp.Partition)
 		}
 	}
 }

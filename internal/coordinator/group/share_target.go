@@ -3,6 +3,8 @@ package group
 import (
 	"fmt"
 	"slices"
+
+	"ottla/internal/base/topicpartition"
 )
 
 // simpleAssignor is the name of the only assignor of share groups.
@@ -22,13 +24,13 @@ func (g *shareGroup) ready() assignment {
 
 // hasUnassigned reports whether the target lacks a partition that is ready.
 func (g *shareGroup) hasUnassigned() bool {
-	assigned := map[topicPartition]bool{}
+	assigned := map[topicpartition.ByID]bool{}
 	for _, a := range g.target {
 		for _, tp := range a.list() {
 			assigned[tp] = true
 		}
 	}
-	return slices.ContainsFunc(g.ready().list(), func(tp topicPartition) bool { return !assigned[tp] })
+	return slices.ContainsFunc(g.ready().list(), func(tp topicpartition.ByID) bool { return !assigned[tp] })
 }
 
 // computeTarget assigns the partitions anew if that is due. Topics with the same subscribers are
@@ -83,7 +85,7 @@ func (g *shareGroup) pools(ids []string) map[string]pool {
 // members, or the members to the partitions if they are more. Either way few of them move.
 func (p pool) divide(before, target []assignment) {
 	partitions := p.topics.list()
-	index := make(map[topicPartition]int, len(partitions))
+	index := make(map[topicpartition.ByID]int, len(partitions))
 	for i, tp := range partitions {
 		index[tp] = i
 	}
@@ -97,7 +99,7 @@ func (p pool) divide(before, target []assignment) {
 	}
 	give := func(m, i int) {
 		a, tp := target[p.members[m]], partitions[i]
-		a[tp.topic] = append(a[tp.topic], tp.partition)
+		a[tp.TopicID] = append(a[tp.TopicID], tp.Partition)
 	}
 	if len(partitions) >= len(p.members) {
 		redeal(len(partitions), partitionsOf, give)

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/base/topicpartition"
 )
 
 // AddPartitions asks that partitions take part in a transaction. AddPartitionsToTxn and
@@ -13,7 +15,7 @@ type AddPartitions struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
-	Partitions      []TopicPartition
+	Partitions      []topicpartition.ByName
 	// VerifyOnly: nothing is added. A broker asks this before it appends records of a client that
 	// has added the partition itself, or should have.
 	VerifyOnly bool
@@ -45,7 +47,7 @@ func (m *Machine) addPartitions(op Op, req *AddPartitions) {
 }
 
 // verify returns an error code for each partition that does not take part in the transaction.
-func (t *transaction) verify(partitions []TopicPartition) []int16 {
+func (t *transaction) verify(partitions []topicpartition.ByName) []int16 {
 	codes := make([]int16, len(partitions))
 	for i, tp := range partitions {
 		if _, ok := t.partitions[tp]; !ok {
@@ -58,7 +60,7 @@ func (t *transaction) verify(partitions []TopicPartition) []int16 {
 func (m *Machine) add(t *transaction, req *AddPartitions) {
 	all := t.sorted()
 	for _, tp := range req.Partitions {
-		if i, there := slices.BinarySearchFunc(all, tp, compare); !there {
+		if i, there := slices.BinarySearchFunc(all, tp, topicpartition.ByName.Compare); !there {
 			all = slices.Insert(all, i, tp)
 		}
 	}

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/protocol/records"
 )
@@ -27,7 +28,7 @@ type WriteMarkers struct {
 	ProducerEpoch   int16 // of the markers
 	Commit          bool
 	Version         int8 // 2: the epoch of the markers is higher than that of the records
-	Partitions      []TopicPartition
+	Partitions      []topicpartition.ByName
 	Cause           Cause
 }
 

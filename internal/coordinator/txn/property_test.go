@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
 )
 
@@ -17,7 +18,7 @@ import (
 // clock jumps, and the coordinator moves to another broker. See model for what must hold.
 func TestProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &model{world: newWorld(t, 2), added: map[producer][]TopicPartition{}, ended: map[producer]decision{}}
+		m := &model{world: newWorld(t, 2), added: map[producer][]topicpartition.ByName{}, ended: map[producer]decision{}}
 		m.appended, m.answered = m.check, m.hear
 		m.send(m.initRequest(anybody))
 		if rapid.Bool().Draw(t, "worn") { // few epochs are left
@@ -35,7 +36,7 @@ func TestProperties(t *testing.T) {
 			"add": func(t *rapid.T) {
 				p := m.draw(t)
 				m.send(&AddPartitions{TransactionalID: "a", ProducerID: p.id, ProducerEpoch: p.epoch, Version: 2,
-					Partitions: []TopicPartition{{Topic: "t", Partition: rapid.Int32Range(0, 3).Draw(t, "partition")}}})
+					Partitions: []topicpartition.ByName{{Topic: "t", Partition: rapid.Int32Range(0, 3).Draw(t, "partition")}}})
 			},
 			"end":  func(t *rapid.T) { m.send(m.endRequest(m.draw(t), rapid.Bool().Draw(t, "commit"))) },
 			"late": func(t *rapid.T) { m.do(m.sent[len(m.sent)-1-rapid.IntRange(0, len(m.sent)-1).Draw(t, "back")]) },
@@ -67,7 +68,7 @@ var anybody = producer{-1, noEpoch}
 // A decision says how a transaction ended.
 type decision struct {
 	commit     bool
-	partitions []TopicPartition
+	partitions []topicpartition.ByName
 }
 
 // A model is a machine with what its clients were told. What must hold:
@@ -82,7 +83,7 @@ type model struct {
 	told  []producer // what clients were told that they are
 	sent  []any
 	last  *records.TransactionLogValue
-	added map[producer][]TopicPartition // as clients were told
+	added map[producer][]topicpartition.ByName // as clients were told
 	ended map[producer]decision
 }
 
@@ -202,7 +203,7 @@ func (m *model) finish() {
 	m.do(m.initRequest(anybody))
 	settle()
 	p := m.told[len(m.told)-1]
-	m.do(&AddPartitions{TransactionalID: "a", ProducerID: p.id, ProducerEpoch: p.epoch, Version: 2, Partitions: []TopicPartition{{Topic: "t"}}})
+	m.do(&AddPartitions{TransactionalID: "a", ProducerID: p.id, ProducerEpoch: p.epoch, Version: 2, Partitions: []topicpartition.ByName{{Topic: "t"}}})
 	m.do(m.endRequest(p, true))
 	settle()
 	if !m.ended[p].commit {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/config"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
@@ -235,7 +236,7 @@ func (w *world) command(d *datadriven.TestData) string {
 		}
 		for _, a := range d.CmdArgs {
 			if topic, n, ok := strings.Cut(a.Key, "-"); ok {
-				tp := TopicPartition{Topic: topic}
+				tp := topicpartition.ByName{Topic: topic}
 				fmt.Sscan(n, &tp.Partition)
 				req.Partitions = append(req.Partitions, tp)
 			}
@@ -311,7 +312,7 @@ func TestTimeoutWhenTheClockIsSet(t *testing.T) {
 	w.restart()
 	id := "x"
 	w.do(&kmsg.InitProducerIDRequest{Version: 5, TransactionalID: &id, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1})
-	w.do(&AddPartitions{TransactionalID: id, ProducerID: w.lastID, Partitions: []TopicPartition{{Topic: "t"}}, Version: 2})
+	w.do(&AddPartitions{TransactionalID: id, ProducerID: w.lastID, Partitions: []topicpartition.ByName{{Topic: "t"}}, Version: 2})
 	due, _ := w.machine.Due()
 	for _, x := range []struct {
 		after   time.Duration

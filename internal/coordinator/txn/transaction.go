@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/protocol/records"
 )
@@ -36,23 +36,13 @@ const noEpoch int16 = -1
 // maxEpoch is the last epoch that a client gets. One more is left to fence it.
 const maxEpoch = math.MaxInt16 - 1
 
-// A TopicPartition is a partition that takes part in a transaction.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
-func compare(a, b TopicPartition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}
-
 // A transaction is a transactional id with its producer and its last transaction.
 type transaction struct {
 	id string
 	// last is the newest record: the durable state. It is replaced, never changed. While the
 	// transaction is ending it has the epoch of the markers already.
 	last       *records.TransactionLogValue
-	partitions map[TopicPartition]struct{} // of last
+	partitions map[topicpartition.ByName]struct{} // of last
 	// lastEpoch is the epoch that the client had before the current one, or noEpoch if the current
 	// one belongs to a new client. It tells a repeated InitProducerId from one of a fenced
 	// producer. It is durable, see lastEpochHeader.
@@ -72,10 +62,10 @@ type waiting struct {
 }
 
 func (t *transaction) set(v *records.TransactionLogValue) {
-	t.last, t.partitions = v, make(map[TopicPartition]struct{}, len(t.partitions))
+	t.last, t.partitions = v, make(map[topicpartition.ByName]struct{}, len(t.partitions))
 	for i := range v.TransactionPartitions {
 		for _, p := range v.TransactionPartitions[i].PartitionIDs {
-			t.partitions[TopicPartition{v.TransactionPartitions[i].Topic, p}] = struct{}{}
+			t.partitions[topicpartition.ByName{Topic: v.TransactionPartitions[i].Topic, Partition: p}] = struct{}{}
 		}
 	}
 }
@@ -105,17 +95,17 @@ func (t *transaction) next(s state) *records.TransactionLogValue {
 }
 
 // sorted returns the partitions of the transaction, in order.
-func (t *transaction) sorted() []TopicPartition {
-	all := make([]TopicPartition, 0, len(t.partitions))
+func (t *transaction) sorted() []topicpartition.ByName {
+	all := make([]topicpartition.ByName, 0, len(t.partitions))
 	for tp := range t.partitions {
 		all = append(all, tp)
 	}
-	slices.SortFunc(all, compare)
+	slices.SortFunc(all, topicpartition.ByName.Compare)
 	return all
 }
 
 // byTopic groups sorted partitions as the log does.
-func byTopic(all []TopicPartition) []records.PartitionsSchema {
+func byTopic(all []topicpartition.ByName) []records.PartitionsSchema {
 	out := []records.PartitionsSchema{}
 	for _, tp := range all {
 		if n := len(out); n == 0 || out[n-1].Topic != tp.Topic {
