@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 )
@@ -89,7 +90,7 @@ func TestLeaders(t *testing.T) {
 		return kadm.PartitionDetail{Topic: "t", Partition: n, Leader: leader, Replicas: []int32{1, 2}, ISR: []int32{1, 2}}
 	}
 	topic := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: detail(0, 1), 1: detail(1, 2)}}
-	s := leaders{partitions: map[partition]leadership{}, silent: map[int32]bool{2: true}}
+	s := leaders{partitions: map[topicpartition.ByName]leadership{}, silent: map[int32]bool{2: true}}
 	s.add(1, &protocol.DescribeReplicasResponse{Topics: []protocol.DescribeReplicasResponseTopic{{Topic: "t",
 		Partitions: []protocol.DescribeReplicasResponsePartition{{Followers: []protocol.DescribeReplicasResponseFollower{{BrokerID: 2}}}}}}})
 	s.correctMetadata(topic)

@@ -13,19 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
 )
-
-// A partition is a partition's topic and number.
-type partition struct {
-	topic string
-	id    int32
-}
 
 // What leaders have is what the brokers themselves say of the partitions that they lead. Metadata
 // can be out of date, while a majority of the controllers is gone. Apache's brokers say nothing.
 type leaders struct {
-	partitions map[partition]leadership
+	partitions map[topicpartition.ByName]leadership
 	silent     map[int32]bool // brokers that do not answer
 }
 
@@ -51,7 +46,7 @@ func (c *Cluster) leaders(ctx context.Context, brokers []int32, topics ...string
 		})
 	}
 	asking.Wait()
-	l := &leaders{partitions: map[partition]leadership{}, silent: map[int32]bool{}}
+	l := &leaders{partitions: map[topicpartition.ByName]leadership{}, silent: map[int32]bool{}}
 	for i, id := range brokers {
 		if errs[i] != nil {
 			l.silent[id] = isSilent(errs[i])
@@ -74,7 +69,7 @@ func isSilent(err error) bool {
 func (s *leaders) add(broker int32, answer *protocol.DescribeReplicasResponse) {
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {
-			tp := partition{t.Topic, p.Partition}
+			tp := topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}
 			if known, ok := s.partitions[tp]; !ok || known.LeaderEpoch < p.LeaderEpoch {
 				s.partitions[tp] = leadership{broker, p}
 			}
@@ -84,7 +79,7 @@ func (s *leaders) add(broker int32, answer *protocol.DescribeReplicasResponse) {
 
 // correct takes over what a partition's leader says of it.
 func (s *leaders) correct(p *Partition) {
-	l, ok := s.partitions[partition{p.Topic, p.Partition}]
+	l, ok := s.partitions[topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}]
 	p.Silent = !ok && s.silent[p.Leader]
 	if !ok || l.LeaderEpoch < p.LeaderEpoch {
 		if len(p.Replicas) == 1 && p.Leader >= 0 && !p.Silent {
@@ -121,9 +116,9 @@ func (s *leaders) correctMetadata(topics ...kadm.TopicDetail) {
 func (s *leaders) byTopic() map[string]protocol.DescribeReplicasResponsePartition {
 	sums := map[string]protocol.DescribeReplicasResponsePartition{}
 	for p, l := range s.partitions {
-		sum := sums[p.topic]
+		sum := sums[p.Topic]
 		sum.RemoteBytes, sum.In, sum.Out = sum.RemoteBytes+l.RemoteBytes, sum.In+l.In, sum.Out+l.Out
-		sums[p.topic] = sum
+		sums[p.Topic] = sum
 	}
 	return sums
 }

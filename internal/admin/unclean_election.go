@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/topicpartition"
 )
 
 // An UncleanElectionPlan says which replicas an unclean election is to choose.
@@ -97,8 +99,8 @@ func (e logEnd) compare(o logEnd) int {
 
 // bestFirst returns the replicas of p with the best log first. ends has the log ends by broker. It
 // returns nil if no replica runs, or if the first one that runs has the best log already.
-func bestFirst(p kadm.PartitionDetail, ends map[int32]map[partition]logEnd) []int32 {
-	tp := partition{p.Topic, p.Partition}
+func bestFirst(p kadm.PartitionDetail, ends map[int32]map[topicpartition.ByName]logEnd) []int32 {
+	tp := topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}
 	running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { _, known := ends[id][tp]; return !known })
 	if len(running) == 0 {
 		return nil
@@ -112,7 +114,7 @@ func bestFirst(p kadm.PartitionDetail, ends map[int32]map[partition]logEnd) []in
 }
 
 // replicaLogEnds queries all replicas of the partitions, and returns their log ends by broker.
-func replicaLogEnds(ctx context.Context, c *Cluster, partitions []kadm.PartitionDetail) map[int32]map[partition]logEnd {
+func replicaLogEnds(ctx context.Context, c *Cluster, partitions []kadm.PartitionDetail) map[int32]map[topicpartition.ByName]logEnd {
 	byBroker := map[int32][]kadm.PartitionDetail{}
 	for _, p := range partitions {
 		for _, id := range p.Replicas {
@@ -121,7 +123,7 @@ func replicaLogEnds(ctx context.Context, c *Cluster, partitions []kadm.Partition
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
-	ends := map[int32]map[partition]logEnd{}
+	ends := map[int32]map[topicpartition.ByName]logEnd{}
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	for id, held := range byBroker {
@@ -144,11 +146,11 @@ const anyReplica = -2
 //
 // A broker reports where a leader epoch ends, unless the epoch is newer than all in the log. So a
 // binary search finds the newest epoch.
-func logEnds(ctx context.Context, broker kmsg.Requestor, of []kadm.PartitionDetail) map[partition]logEnd {
+func logEnds(ctx context.Context, broker kmsg.Requestor, of []kadm.PartitionDetail) map[topicpartition.ByName]logEnd {
 	type span struct{ from, to int32 } // what is left to search for a newer epoch than the one found
-	ends, left := map[partition]logEnd{}, map[partition]span{}
+	ends, left := map[topicpartition.ByName]logEnd{}, map[topicpartition.ByName]span{}
 	for _, p := range of {
-		tp := partition{p.Topic, p.Partition}
+		tp := topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}
 		ends[tp], left[tp] = logEnd{epoch: -1}, span{0, p.LeaderEpoch}
 	}
 	for len(left) > 0 {
@@ -156,8 +158,8 @@ func logEnds(ctx context.Context, broker kmsg.Requestor, of []kadm.PartitionDeta
 		req.ReplicaID = anyReplica
 		for tp, s := range left {
 			topic, p := kmsg.NewOffsetForLeaderEpochRequestTopic(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-			p.Partition, p.LeaderEpoch = tp.id, (s.from+s.to)/2
-			topic.Topic, topic.Partitions = tp.topic, append(topic.Partitions, p)
+			p.Partition, p.LeaderEpoch = tp.Partition, (s.from+s.to)/2
+			topic.Topic, topic.Partitions = tp.Topic, append(topic.Partitions, p)
 			req.Topics = append(req.Topics, topic)
 		}
 		resp, err := req.RequestWith(ctx, broker)
@@ -166,7 +168,7 @@ func logEnds(ctx context.Context, broker kmsg.Requestor, of []kadm.PartitionDeta
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				tp := partition{t.Topic, p.Partition}
+				tp := topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}
 				s := left[tp]
 				asked := (s.from + s.to) / 2
 				switch {

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/topicpartition"
 )
 
 func TestBestFirst(t *testing.T) {
@@ -23,9 +25,9 @@ func TestBestFirst(t *testing.T) {
 		{"a newer epoch beats a longer log", map[int32]logEnd{1: {3, 99}, 2: {4, 10}}, []int32{2, 1, 3}},
 		{"an empty log", map[int32]logEnd{1: {-1, 0}, 3: {0, 1}}, []int32{3, 1, 2}},
 	} {
-		ends := map[int32]map[partition]logEnd{}
+		ends := map[int32]map[topicpartition.ByName]logEnd{}
 		for id, end := range test.ends {
-			ends[id] = map[partition]logEnd{{"t", 0}: end}
+			ends[id] = map[topicpartition.ByName]logEnd{{Topic: "t", Partition: 0}: end}
 		}
 		got := bestFirst(kadm.PartitionDetail{Topic: "t", Replicas: []int32{1, 2, 3}}, ends)
 		if diff := cmp.Diff(test.want, got); diff != "" {
@@ -70,7 +72,7 @@ func TestLogEnds(t *testing.T) {
 	for p := range int32(5) {
 		partitions = append(partitions, kadm.PartitionDetail{Topic: "t", Partition: p, LeaderEpoch: 100})
 	}
-	want := map[partition]logEnd{{"t", 0}: {0, 5}, {"t", 1}: {41, 12}, {"t", 2}: {100, 7}, {"t", 3}: {-1, 0}}
+	want := map[topicpartition.ByName]logEnd{{Topic: "t", Partition: 0}: {0, 5}, {Topic: "t", Partition: 1}: {41, 12}, {Topic: "t", Partition: 2}: {100, 7}, {Topic: "t", Partition: 3}: {-1, 0}}
 	if diff := cmp.Diff(want, logEnds(t.Context(), broker, partitions), cmp.AllowUnexported(logEnd{})); diff != "" {
 		t.Error(diff)
 	}

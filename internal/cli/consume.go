@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/schema/serde"
 )
 
@@ -101,10 +102,10 @@ func (a *app) runConsume(ctx context.Context, c consumeFlags) error {
 		if c.toEnd && r.from >= r.to {
 			continue
 		}
-		if assigned[tp.topic] == nil {
-			assigned[tp.topic] = map[int32]kgo.Offset{}
+		if assigned[tp.Topic] == nil {
+			assigned[tp.Topic] = map[int32]kgo.Offset{}
 		}
-		assigned[tp.topic][tp.partition] = kgo.NewOffset().At(r.from)
+		assigned[tp.Topic][tp.Partition] = kgo.NewOffset().At(r.from)
 	}
 	if len(assigned) > 0 {
 		client.AddConsumePartitions(assigned)
@@ -117,16 +118,16 @@ func (a *app) runConsume(ctx context.Context, c consumeFlags) error {
 // end that the partition had when the command began.
 type readRange struct{ from, to int64 }
 
-func topicsOf(plan map[topicPartition]readRange) []string {
+func topicsOf(plan map[topicpartition.ByName]readRange) []string {
 	topics := kadm.TopicsSet{}
 	for tp := range plan {
-		topics.Add(tp.topic, tp.partition)
+		topics.Add(tp.Topic, tp.Partition)
 	}
 	return topics.Topics()
 }
 
 // awaitPlan is planConsume, tried again while partitions have no leader that answers.
-func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicPartition]readRange, error) {
+func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicpartition.ByName]readRange, error) {
 	var o admin.Outage
 	for tries := 1; ; tries++ {
 		plan, err := a.planConsume(ctx, adm, c, start)
@@ -142,7 +143,7 @@ func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, s
 	}
 }
 
-func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicPartition]readRange, error) {
+func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicpartition.ByName]readRange, error) {
 	topics, err := a.matchTopics(ctx, adm, c.topics, c.regex, false)
 	if err != nil {
 		return nil, err
@@ -162,7 +163,7 @@ func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags,
 	if err != nil {
 		return nil, err
 	}
-	plan := map[topicPartition]readRange{}
+	plan := map[topicpartition.ByName]readRange{}
 	var bad error
 	at.End.Each(func(end kadm.ListedOffset) {
 		if len(c.partitions) > 0 && !slices.Contains(c.partitions, end.Partition) {
@@ -174,7 +175,7 @@ func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags,
 			bad = admin.Failed(fmt.Sprintf("find offsets of %s-%d", end.Topic, end.Partition), err, "", "")
 			return
 		}
-		plan[topicPartition{end.Topic, end.Partition}] = readRange{start.From(first.Offset, end.Offset, later.Offset), end.Offset}
+		plan[topicpartition.ByName{Topic: end.Topic, Partition: end.Partition}] = readRange{start.From(first.Offset, end.Offset, later.Offset), end.Offset}
 	})
 	if bad == nil && len(plan) == 0 {
 		bad = usagef("consume: %s has no such partition", strings.Join(names, ", "))
@@ -185,14 +186,14 @@ func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags,
 // A reading is how far `consume` has come.
 type reading struct {
 	consumeFlags
-	plan    map[topicPartition]readRange
-	open    map[topicPartition]bool // partitions with records left to read before --end
+	plan    map[topicpartition.ByName]readRange
+	open    map[topicpartition.ByName]bool // partitions with records left to read before --end
 	out     recordPrinter
 	printed int64
 }
 
-func newReading(c consumeFlags, plan map[topicPartition]readRange, out recordPrinter) *reading {
-	r := &reading{consumeFlags: c, plan: plan, open: map[topicPartition]bool{}, out: out}
+func newReading(c consumeFlags, plan map[topicpartition.ByName]readRange, out recordPrinter) *reading {
+	r := &reading{consumeFlags: c, plan: plan, open: map[topicpartition.ByName]bool{}, out: out}
 	for tp, rng := range plan {
 		if rng.from < rng.to {
 			r.open[tp] = true
@@ -203,7 +204,7 @@ func newReading(c consumeFlags, plan map[topicPartition]readRange, out recordPri
 
 // take prints a record if it matches the flags. It reports whether --number is reached.
 func (r *reading) take(ctx context.Context, record *kgo.Record) (enough bool, err error) {
-	tp := topicPartition{record.Topic, record.Partition}
+	tp := topicpartition.ByName{Topic: record.Topic, Partition: record.Partition}
 	if record.Offset >= r.plan[tp].to-1 {
 		delete(r.open, tp)
 	}
@@ -254,7 +255,7 @@ func (a *app) follow(ctx context.Context, client *kgo.Client, r *reading, m *mem
 }
 
 // outages are those of the partitions that are read.
-type outages map[topicPartition]*admin.Outage
+type outages map[topicpartition.ByName]*admin.Outage
 
 // check returns the first error of the fetches that is not worth waiting for any longer.
 func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration) error {
@@ -262,7 +263,7 @@ func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration
 		if e.Topic == "" {
 			return admin.Failed("consume as a member of group "+group, e.Err, "", "")
 		}
-		tp := topicPartition{e.Topic, e.Partition}
+		tp := topicpartition.ByName{Topic: e.Topic, Partition: e.Partition}
 		if o[tp] == nil {
 			o[tp] = new(admin.Outage)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/topicpartition"
 )
 
 // A member knows which partitions its group has assigned to this `consume`. The nil member belongs
@@ -20,7 +21,7 @@ type member struct {
 	mu struct {
 		sync.Mutex
 		joined   bool
-		assigned map[topicPartition]bool
+		assigned map[topicpartition.ByName]bool
 	}
 }
 
@@ -50,7 +51,7 @@ func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.St
 		return err
 	}
 	m := new(member)
-	m.mu.assigned = map[topicPartition]bool{}
+	m.mu.assigned = map[topicpartition.ByName]bool{}
 	client, err := a.dial(ctx, append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(topicsOf(plan)...), kgo.ConsumeResetOffset(reset),
 		kgo.AutoCommitMarks(), kgo.OnPartitionsAssigned(m.given), kgo.OnPartitionsRevoked(m.taken), kgo.OnPartitionsLost(m.lost))...)
 	if err != nil {
@@ -80,13 +81,13 @@ func (c *consumeFlags) groupStart(start admin.StartRule) (kgo.Offset, error) {
 }
 
 // planFromGroup changes the plan to begin at the offsets that the group has committed.
-func (a *app) planFromGroup(ctx context.Context, adm *kadm.Client, group string, plan map[topicPartition]readRange) error {
+func (a *app) planFromGroup(ctx context.Context, adm *kadm.Client, group string, plan map[topicpartition.ByName]readRange) error {
 	committed, err := admin.CommittedOffsets(ctx, adm, group, false, a.timeout)
 	if err != nil {
 		return err
 	}
 	committed.Each(func(o kadm.OffsetResponse) {
-		tp := topicPartition{o.Topic, o.Partition}
+		tp := topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}
 		if r, ok := plan[tp]; ok && o.At >= 0 {
 			r.from = o.At
 			plan[tp] = r
@@ -115,13 +116,13 @@ func (m *member) change(partitions map[string][]int32, assigned bool) {
 	m.mu.joined = true
 	for topic, list := range partitions {
 		for _, partition := range list {
-			m.mu.assigned[topicPartition{topic, partition}] = assigned
+			m.mu.assigned[topicpartition.ByName{Topic: topic, Partition: partition}] = assigned
 		}
 	}
 }
 
 // done reports whether none of the open partitions is assigned to this member.
-func (m *member) done(open map[topicPartition]bool) bool {
+func (m *member) done(open map[topicpartition.ByName]bool) bool {
 	if m == nil {
 		return len(open) == 0
 	}

@@ -20,6 +20,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/cli/recordfile"
 	"ottla/internal/protocol"
 )
@@ -194,7 +195,7 @@ func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 		a.note("one record per line; Ctrl-D ends the input")
 	}
 	start := time.Now()
-	tally := produceTally{partitions: map[topicPartition]*ProducedPartition{}, delivery: delivery}
+	tally := produceTally{partitions: map[topicpartition.ByName]*ProducedPartition{}, delivery: delivery}
 	finishing, stopFinishing := outlast(ctx, finishTime)
 	defer stopFinishing()
 	producing, stop := delivery.watch(finishing, out)
@@ -251,15 +252,10 @@ func send(ctx context.Context, out *producer, source recordfile.Reader, p *produ
 	return nil
 }
 
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
 // produceTally counts what was acknowledged. The client calls add from its own goroutines.
 type produceTally struct {
 	mu         sync.Mutex
-	partitions map[topicPartition]*ProducedPartition
+	partitions map[topicpartition.ByName]*ProducedPartition
 	delivery   *delivery
 	err        error // the first refusal
 	unanswered unanswered
@@ -306,7 +302,7 @@ func (t *produceTally) add(r *kgo.Record, err error) {
 		}
 		return
 	}
-	key := topicPartition{r.Topic, r.Partition}
+	key := topicpartition.ByName{Topic: r.Topic, Partition: r.Partition}
 	p := t.partitions[key]
 	if p == nil {
 		p = &ProducedPartition{Topic: r.Topic, Partition: r.Partition, First: r.Offset, Last: r.Offset}
