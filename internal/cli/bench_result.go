@@ -161,19 +161,12 @@ func readRun(path string) (loadtest.Result, error) {
 var deltaListing = listing[loadtest.Delta]{
 	columns: []column[loadtest.Delta]{
 		{title: "FIGURE", cell: func(d loadtest.Delta) string { return d.Figure }},
-		{title: "BEFORE", right: true, cell: func(d loadtest.Delta) string { return figure(d.Before) }},
-		{title: "AFTER", right: true, cell: func(d loadtest.Delta) string { return figure(d.After) }},
+		{title: "BEFORE", right: true, cell: func(d loadtest.Delta) string { return humanize.Decimal(d.Before) }},
+		{title: "AFTER", right: true, cell: func(d loadtest.Delta) string { return humanize.Decimal(d.After) }},
 		{title: "CHANGE", right: true, cell: func(d loadtest.Delta) string { return fmt.Sprintf("%+.1f %%", d.Change*100) }},
 		{title: "BETTER", cell: func(d loadtest.Delta) string { return d.Better }},
 	},
 	name: func(d loadtest.Delta) string { return d.Figure },
-}
-
-func figure(n float64) string {
-	if n >= 1000 {
-		return humanize.Count(int64(math.Round(n)))
-	}
-	return humanize.Decimal(n)
 }
 
 func (a *app) benchCompare() *cobra.Command {
