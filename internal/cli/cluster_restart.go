@@ -61,7 +61,7 @@ func (a *app) clusterRestart() *cobra.Command {
 					return err
 				}
 				if len(running) == 0 {
-					return usagef("no node of a cluster runs in %s; say how the nodes of another one are restarted: --command 'ssh $OTTLA_HOST …'", dir)
+					return usagef("no node of a cluster runs in %s; for another cluster, specify how to restart a node: --command 'ssh $OTTLA_HOST …'", dir)
 				}
 				if !a.given("bootstrap-server") {
 					a.bootstrap = local.Bootstrap()
@@ -138,7 +138,7 @@ func (a *app) restartLocally(local *localcluster.Cluster, dir string, nodes []ad
 	}
 	for _, n := range nodes {
 		if l := processes[n.ID]; l == nil || l.Address != n.Address() {
-			return nil, usagef("node %d at %s is not one of those in %s; say how the nodes of another cluster are restarted: --command 'ssh $OTTLA_HOST …'",
+			return nil, usagef("node %d at %s is not one of those in %s; for another cluster, specify how to restart a node: --command 'ssh $OTTLA_HOST …'",
 				n.ID, n.Address(), dir)
 		}
 	}

@@ -22,10 +22,10 @@ const (
 	ExitDone        = 0
 	ExitFailed      = 1   // it failed, and the message says why
 	ExitUsage       = 2   // the command line is wrong
-	ExitNoBroker    = 3   // no broker, or no answer in time: a retry may help
+	ExitNoBroker    = 3   // no broker, or a timeout: a retry may help
 	ExitNotFound    = 4   // topic, group, … does not exist
 	ExitExists      = 5   // it exists already
-	ExitForbidden   = 6   // not authorised or not authenticated
+	ExitForbidden   = 6   // authentication or authorization failed
 	ExitCondition   = 10  // a condition that was to be checked does not hold: unhealthy, target missed
 	ExitInterrupted = 130 // Ctrl-C
 )
