@@ -21,9 +21,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/base/vfs"
-	"ottla/internal/broker"
 	"ottla/internal/config"
 	"ottla/internal/console"
+	"ottla/internal/node"
+	"ottla/internal/node/security"
 )
 
 // Version is ottla's semantic version, also of its image, chart and changelog. After a change,
@@ -62,7 +63,7 @@ type Sources struct {
 
 // A Broker is a running node.
 type Broker struct {
-	node      *broker.Node
+	node      *node.Node
 	console   *console.Server // nil if it is off
 	config    *config.Config
 	temporary string // a directory that Close removes, or empty
@@ -136,10 +137,10 @@ func (b *Broker) start(ctx context.Context, c Config) (err error) {
 		logger = b.console.Remember(logger)
 	}
 	registry, partitions := prometheus.NewRegistry(), prometheus.NewRegistry()
-	b.node, err = broker.Start(ctx, broker.Options{
+	b.node, err = node.Start(ctx, node.Options{
 		Config: b.config, FS: vfs.OS, Logger: logger, Registerer: registry, PartitionRegisterer: partitions, FormatNew: c.FormatNew,
 		Release:  Version,
-		OnOpened: func(node *broker.Node) error { return b.openConsole(node, registry, partitions) },
+		OnOpened: func(n *node.Node) error { return b.openConsole(n, registry, partitions) },
 	})
 	if err != nil && b.console != nil {
 		err = errors.Join(err, b.console.Close())
@@ -149,23 +150,23 @@ func (b *Broker) start(ctx context.Context, c Config) (err error) {
 
 // openConsole has the console answer for the node. The node may still take long to start, while it
 // recovers logs or waits for a controller. The console shows that it does not hang.
-func (b *Broker) openConsole(node *broker.Node, registry, partitions *prometheus.Registry) error {
+func (b *Broker) openConsole(n *node.Node, registry, partitions *prometheus.Registry) error {
 	if b.console == nil {
 		return nil
 	}
-	info := node.Info()
+	info := n.Info()
 	host, _, _ := net.SplitHostPort(b.config.String("ottla.console.listener")) // that was checked
 	hosts := []string{host}
 	for _, e := range info.Endpoints {
 		hosts = append(hosts, e.Host)
 	}
-	login, err := node.LogIn()
+	login, err := n.Peers().LogIn()
 	if err != nil {
 		return err
 	}
 	return b.console.Open(console.Options{
-		Closed: node.AsksForLogin, Visit: node.Visit, Login: login, Certificates: node.Certificates,
-		Node: node, Registry: registry, Partitions: partitions, Logger: node.Logger("console"), Cluster: node.ClusterAddress, Dial: node.Dial, Hosts: hosts,
+		Closed: n.ConsoleUsers().Required, Visit: n.ConsoleUsers().Check, Login: login, Certificates: n.Certificates().All,
+		Node: n, Registry: registry, Partitions: partitions, Logger: n.Logger("console"), Cluster: n.ClusterAddress, Dial: n.Peers().Dial, Hosts: hosts,
 		ReadOnly: b.config.Bool("ottla.console.readonly"), SchemaRegistry: b.config.String("ottla.console.schema.registry.url"), Info: console.Info{
 			Version: Version, Revision: BuiltFrom().Revision, NodeID: info.NodeID,
 			Rack: b.config.String("broker.rack"), Roles: b.config.List("process.roles"),
@@ -195,7 +196,7 @@ func (b *Broker) startConsole(logger *slog.Logger) error {
 	if listener == nil {
 		return err
 	}
-	b.console = console.Start(listener, broker.Closed(b.config), logger)
+	b.console = console.Start(listener, security.ConsoleIsSecured(b.config), logger)
 	if secure == "" {
 		return nil
 	}
@@ -252,7 +253,7 @@ func (b *Broker) ConsoleURL() string {
 func (b *Broker) NodeID() int32 { return b.config.NodeID() }
 
 // Info describes the node, for a greeting.
-func (b *Broker) Info() broker.Info { return b.node.Info() }
+func (b *Broker) Info() node.Info { return b.node.Info() }
 
 // Done is closed when the node ends by itself, because all its log directories failed or its
 // metadata is lost. [Broker.Err] then returns the reason.

@@ -6,172 +6,109 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/auth"
+	"ottla/internal/node/localapi"
 	"ottla/internal/protocol"
 	"ottla/internal/transport"
 )
 
 // A handler answers one API on the broker listeners. It returns what transport.Handler returns.
-type handler func(n *Node, ctx context.Context, r *transport.Request) (transport.Response, transport.Pending)
+type handler func(b *Broker, ctx context.Context, r *transport.Request) (transport.Response, transport.Pending)
 
 // handlers has the APIs that this broker answers itself. The active controller answers those that
 // the table in package protocol calls Forwarded. Each handler is in the file with the API's name;
 // those of groups and transactions only pass the request on to package coordinator.
 var handlers = map[int16]handler{
-	int16(kmsg.Produce):                      (*Node).produce,
-	int16(kmsg.Fetch):                        (*Node).fetch,
-	int16(kmsg.ShareFetch):                   (*Node).shareFetch,
-	int16(kmsg.ShareAcknowledge):             (*Node).shareAcknowledge,
-	int16(kmsg.DeleteRecords):                (*Node).deleteRecords,
-	int16(kmsg.ApiVersions):                  answer((*Node).apiVersions),
-	int16(kmsg.Metadata):                     (*Node).metadata,
-	int16(kmsg.ListOffsets):                  answer((*Node).listOffsets),
-	int16(kmsg.OffsetForLeaderEpoch):         answer((*Node).offsetForLeaderEpoch),
-	int16(kmsg.InitProducerID):               (*Node).initProducerID,
-	int16(kmsg.AddPartitionsToTxn):           (*Node).transaction,
-	int16(kmsg.AddOffsetsToTxn):              (*Node).transaction,
-	int16(kmsg.EndTxn):                       (*Node).transaction,
-	int16(kmsg.DescribeTransactions):         (*Node).transaction,
-	int16(kmsg.ListTransactions):             (*Node).transaction,
-	int16(kmsg.WriteTxnMarkers):              (*Node).writeTxnMarkers,
-	int16(kmsg.InitializeShareGroupState):    (*Node).shareGroupState,
-	int16(kmsg.ReadShareGroupState):          (*Node).shareGroupState,
-	int16(kmsg.WriteShareGroupState):         (*Node).shareGroupState,
-	int16(kmsg.DeleteShareGroupState):        (*Node).shareGroupState,
-	int16(kmsg.ReadShareGroupStateSummary):   (*Node).shareGroupState,
-	int16(kmsg.ShareGroupHeartbeat):          (*Node).group,
-	int16(kmsg.ShareGroupDescribe):           (*Node).group,
-	int16(kmsg.AlterShareGroupOffsets):       (*Node).group,
-	int16(kmsg.DeleteShareGroupOffsets):      (*Node).group,
-	int16(kmsg.DescribeShareGroupOffsets):    answer((*Node).describeShareGroupOffsets),
-	int16(kmsg.FindCoordinator):              answer((*Node).findCoordinator),
-	int16(kmsg.JoinGroup):                    (*Node).group,
-	int16(kmsg.SyncGroup):                    (*Node).group,
-	int16(kmsg.Heartbeat):                    (*Node).group,
-	int16(kmsg.LeaveGroup):                   (*Node).group,
-	int16(kmsg.OffsetCommit):                 (*Node).group,
-	int16(kmsg.TxnOffsetCommit):              (*Node).group,
-	int16(kmsg.OffsetFetch):                  (*Node).group,
-	int16(kmsg.OffsetDelete):                 (*Node).group,
-	int16(kmsg.ListGroups):                   (*Node).group,
-	int16(kmsg.DescribeGroups):               (*Node).group,
-	int16(kmsg.DeleteGroups):                 (*Node).group,
-	int16(kmsg.ConsumerGroupHeartbeat):       (*Node).group,
-	int16(kmsg.ConsumerGroupDescribe):        (*Node).group,
-	int16(kmsg.DescribeACLs):                 answer((*Node).describeACLs),
-	int16(kmsg.DescribeConfigs):              answer((*Node).describeConfigs),
-	int16(kmsg.DescribeCluster):              answer((*Node).describeCluster),
-	int16(kmsg.AlterReplicaLogDirs):          answer((*Node).alterReplicaLogDirs),
-	int16(kmsg.DescribeLogDirs):              answer((*Node).describeLogDirs),
-	int16(kmsg.DescribeProducers):            answer((*Node).describeProducers),
-	int16(kmsg.DescribeTopicPartitions):      answer((*Node).describeTopicPartitions),
-	int16(kmsg.DescribeClientQuotas):         answer((*Node).describeClientQuotas),
-	int16(kmsg.ListConfigResources):          answer((*Node).listConfigResources),
-	int16(kmsg.DescribeUserSCRAMCredentials): answer((*Node).describeUserScramCredentials),
-	int16(kmsg.CreateDelegationToken):        (*Node).changeDelegationToken,
-	int16(kmsg.RenewDelegationToken):         (*Node).changeDelegationToken,
-	int16(kmsg.ExpireDelegationToken):        (*Node).changeDelegationToken,
-	int16(kmsg.DescribeDelegationToken):      answer((*Node).describeDelegationToken),
-	int16(kmsg.GetTelemetrySubscriptions):    (*Node).getTelemetrySubscriptions,
-	int16(kmsg.PushTelemetry):                (*Node).pushTelemetry,
-	int16(kmsg.CreateTopics):                 answer((*Node).createTopics),
-	int16(kmsg.AlterConfigs):                 answer((*Node).alterConfigs),
-	int16(kmsg.IncrementalAlterConfigs):      answer((*Node).incrementalAlterConfigs),
-	protocol.DescribeLagKey:                  answer((*Node).describeLag),
-	protocol.DescribeQueuesKey:               answer((*Node).describeQueues),
-	protocol.DescribeHealthKey:               answer((*Node).describeHealth),
-	protocol.DescribeNodeKey:                 answer((*Node).describeNode),
-	protocol.DescribeReplicasKey:             answer((*Node).describeReplicas),
+	int16(kmsg.Produce):                      (*Broker).produce,
+	int16(kmsg.Fetch):                        (*Broker).fetch,
+	int16(kmsg.ShareFetch):                   (*Broker).shareFetch,
+	int16(kmsg.ShareAcknowledge):             (*Broker).shareAcknowledge,
+	int16(kmsg.DeleteRecords):                (*Broker).deleteRecords,
+	int16(kmsg.ApiVersions):                  answer((*Broker).apiVersions),
+	int16(kmsg.Metadata):                     (*Broker).metadata,
+	int16(kmsg.ListOffsets):                  answer((*Broker).listOffsets),
+	int16(kmsg.OffsetForLeaderEpoch):         answer((*Broker).offsetForLeaderEpoch),
+	int16(kmsg.InitProducerID):               (*Broker).initProducerID,
+	int16(kmsg.AddPartitionsToTxn):           (*Broker).transaction,
+	int16(kmsg.AddOffsetsToTxn):              (*Broker).transaction,
+	int16(kmsg.EndTxn):                       (*Broker).transaction,
+	int16(kmsg.DescribeTransactions):         (*Broker).transaction,
+	int16(kmsg.ListTransactions):             (*Broker).transaction,
+	int16(kmsg.WriteTxnMarkers):              (*Broker).writeTxnMarkers,
+	int16(kmsg.InitializeShareGroupState):    (*Broker).shareGroupState,
+	int16(kmsg.ReadShareGroupState):          (*Broker).shareGroupState,
+	int16(kmsg.WriteShareGroupState):         (*Broker).shareGroupState,
+	int16(kmsg.DeleteShareGroupState):        (*Broker).shareGroupState,
+	int16(kmsg.ReadShareGroupStateSummary):   (*Broker).shareGroupState,
+	int16(kmsg.ShareGroupHeartbeat):          (*Broker).group,
+	int16(kmsg.ShareGroupDescribe):           (*Broker).group,
+	int16(kmsg.AlterShareGroupOffsets):       (*Broker).group,
+	int16(kmsg.DeleteShareGroupOffsets):      (*Broker).group,
+	int16(kmsg.DescribeShareGroupOffsets):    answer((*Broker).describeShareGroupOffsets),
+	int16(kmsg.FindCoordinator):              answer((*Broker).findCoordinator),
+	int16(kmsg.JoinGroup):                    (*Broker).group,
+	int16(kmsg.SyncGroup):                    (*Broker).group,
+	int16(kmsg.Heartbeat):                    (*Broker).group,
+	int16(kmsg.LeaveGroup):                   (*Broker).group,
+	int16(kmsg.OffsetCommit):                 (*Broker).group,
+	int16(kmsg.TxnOffsetCommit):              (*Broker).group,
+	int16(kmsg.OffsetFetch):                  (*Broker).group,
+	int16(kmsg.OffsetDelete):                 (*Broker).group,
+	int16(kmsg.ListGroups):                   (*Broker).group,
+	int16(kmsg.DescribeGroups):               (*Broker).group,
+	int16(kmsg.DeleteGroups):                 (*Broker).group,
+	int16(kmsg.ConsumerGroupHeartbeat):       (*Broker).group,
+	int16(kmsg.ConsumerGroupDescribe):        (*Broker).group,
+	int16(kmsg.DescribeACLs):                 answer((*Broker).describeACLs),
+	int16(kmsg.DescribeConfigs):              answer((*Broker).describeConfigs),
+	int16(kmsg.DescribeCluster):              answer((*Broker).describeCluster),
+	int16(kmsg.AlterReplicaLogDirs):          answer((*Broker).alterReplicaLogDirs),
+	int16(kmsg.DescribeLogDirs):              answer((*Broker).describeLogDirs),
+	int16(kmsg.DescribeProducers):            answer((*Broker).describeProducers),
+	int16(kmsg.DescribeTopicPartitions):      answer((*Broker).describeTopicPartitions),
+	int16(kmsg.DescribeClientQuotas):         answer((*Broker).describeClientQuotas),
+	int16(kmsg.ListConfigResources):          answer((*Broker).listConfigResources),
+	int16(kmsg.DescribeUserSCRAMCredentials): answer((*Broker).describeUserScramCredentials),
+	int16(kmsg.CreateDelegationToken):        (*Broker).changeDelegationToken,
+	int16(kmsg.RenewDelegationToken):         (*Broker).changeDelegationToken,
+	int16(kmsg.ExpireDelegationToken):        (*Broker).changeDelegationToken,
+	int16(kmsg.DescribeDelegationToken):      answer((*Broker).describeDelegationToken),
+	int16(kmsg.GetTelemetrySubscriptions):    (*Broker).getTelemetrySubscriptions,
+	int16(kmsg.PushTelemetry):                (*Broker).pushTelemetry,
+	int16(kmsg.CreateTopics):                 answer((*Broker).createTopics),
+	int16(kmsg.AlterConfigs):                 answer((*Broker).alterConfigs),
+	int16(kmsg.IncrementalAlterConfigs):      answer((*Broker).incrementalAlterConfigs),
+	protocol.DescribeLagKey:                  answer((*Broker).describeLag),
+	protocol.DescribeQueuesKey:               answer((*Broker).describeQueues),
+	protocol.DescribeHealthKey:               answer((*Broker).describeHealth),
+	protocol.DescribeNodeKey:                 answer((*Broker).describeNode),
+	protocol.DescribeReplicasKey:             answer((*Broker).describeReplicas),
 
-	int16(kmsg.StreamsGroupHeartbeat):                 (*Node).group,
-	int16(kmsg.StreamsGroupDescribe):                  (*Node).group,
-	int16(kmsg.StreamsGroupTopologyDescriptionUpdate): (*Node).group,
+	int16(kmsg.StreamsGroupHeartbeat):                 (*Broker).group,
+	int16(kmsg.StreamsGroupDescribe):                  (*Broker).group,
+	int16(kmsg.StreamsGroupTopologyDescriptionUpdate): (*Broker).group,
 }
 
-// answer makes a handler from a function that returns the answer.
-func answer[Req kmsg.Request, Resp kmsg.Response](f func(n *Node, ctx context.Context, req Req) Resp) handler {
-	return func(n *Node, ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
-		return throttled(r, f(n, ctx, r.Body.(Req))), nil
-	}
-}
-
-// apis is the transport.Handler of all listeners.
-type apis struct{ *Node }
-
-// Handle answers r as the broker or as the controller, depending on the listener.
-func (a apis) Handle(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
-	dropRepetitions(r.Body)
-	if r.Conn.Listener().Kind == protocol.OnController {
-		return a.answerAsController(ctx, r), nil
-	}
-	if a.quotas.Rules() != nil {
-		defer a.chargeTime(ctx, r, time.Now())
+// Handle responds to a request on a broker listener. It returns what transport.Handler does.
+func (b *Broker) Handle(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+	if b.quotas.Rules() != nil {
+		defer b.chargeTime(ctx, r, time.Now())
 	}
 	if h, ok := handlers[r.Header.Key]; ok {
-		return h(a.Node, ctx, r)
+		return h(b, ctx, r)
 	}
 	if r.API.Forwarded {
-		return throttled(r, a.forward(ctx, r.Body)), nil
+		return localapi.Throttled(r, b.forwarder.Forward(ctx, r.Body)), nil
 	}
 	return transport.Close("the broker has no handler for " + r.API.Name), nil
 }
 
-// answerAsController may wait until a record is committed or, for a Fetch, as long as the request
-// allows. Only this connection has to wait.
-func (n *Node) answerAsController(ctx context.Context, r *transport.Request) transport.Response {
-	resp, err := n.answerAllowed(ctx, r.Body, n.askedAsController)
-	if err != nil {
-		return transport.Close(err.Error())
+// answer makes a handler from a function that returns the answer.
+func answer[Req kmsg.Request, Resp kmsg.Response](f func(b *Broker, ctx context.Context, req Req) Resp) handler {
+	return func(b *Broker, ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+		return localapi.Throttled(r, f(b, ctx, r.Body.(Req))), nil
 	}
-	return throttled(r, resp)
-}
-
-// askedAsController answers a request that is authorised. An error closes the connection.
-func (n *Node) askedAsController(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if req, ok := req.(*protocol.DescribeFormationRequest); ok {
-		return n.describeFormation(req), nil
-	}
-	if !n.decides.Load() {
-		if req.Key() == protocol.RaftMessageKey { // another controller has started a moment earlier, and sends it again
-			return protocol.ErrorAnswer(req, kerr.NotController.Code), nil
-		}
-		return nil, errors.New("the controller has not started yet")
-	}
-	// A client's quota holds here as in an Envelope. Brokers make their internal topics for free.
-	if _, counts := strictSince[kmsg.Key(req.Key())]; counts && !n.authorizeCluster(auth.Quietly(ctx), auth.ClusterAction) {
-		return n.decide(ctx, req)
-	}
-	resp, err := n.askController(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	if r, ok := req.(*kmsg.BrokerHeartbeatRequest); ok && resp.(*kmsg.BrokerHeartbeatResponse).ErrorCode == 0 {
-		n.noteHeartbeat(ctx, r.BrokerID)
-	}
-	return resp, nil
-}
-
-// forward returns the active controller's answer to a client's request.
-func (n *Node) forward(ctx context.Context, req kmsg.Request) kmsg.Response {
-	// Apache Kafka's controller logs an error with a stack trace for an API that it does not know.
-	if req.Key() == protocol.DescribeBalanceKey && n.lifecycle.followsApache() {
-		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code)
-	}
-	defer n.readYourWrites(ctx)()
-	resp, err := n.controllers.forward(ctx, req)
-	if err != nil {
-		n.logger.Debug("forward to the controller", "api", protocol.NameForKey(req.Key()), "error", err)
-		return protocol.ErrorAnswer(req, code(err))
-	}
-	return resp
-}
-
-// failed returns an answer with the error's code wherever a client looks for it.
-func failed[Resp kmsg.Response](req kmsg.Request, err error) Resp {
-	return protocol.ErrorAnswer(req, code(err)).(Resp)
 }
 
 // unexpected logs an error that no client can have caused.
@@ -190,3 +127,6 @@ func each[T, U any](in []T, f func(T) U) []U {
 	}
 	return out
 }
+
+// operationsNotAsked is sent if the client did not ask for its authorized operations.
+const operationsNotAsked int32 = -1 << 31

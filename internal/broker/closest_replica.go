@@ -27,7 +27,7 @@ func isRackAware(c *config.Config) bool {
 // broker is, or if the client is to read here.
 func (f *fetching) nearer() func(broker int32) bool {
 	rack := f.req.Rack
-	if !f.rackAware || f.replica != consumerID || rack == "" || isIn(rack, f.img.Broker(f.nodeID)) {
+	if !f.broker.rackAware || f.replica != consumerID || rack == "" || isIn(rack, f.img.Broker(f.broker.view.NodeID)) {
 		return nil
 	}
 	img, listener := f.img, auth.From(f.ctx).Listener

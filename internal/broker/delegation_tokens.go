@@ -2,120 +2,21 @@ package broker
 
 import (
 	"context"
-	"encoding/base64"
-	"slices"
-	"strings"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/auth"
-	"ottla/internal/auth/sasl"
-	"ottla/internal/protocol"
-	"ottla/internal/protocol/records"
 	"ottla/internal/transport"
 )
 
-// The broker's part in delegation tokens (KIP-48): who may ask for them, and who they let in. The
-// controller makes them.
-
-const tokenSecret = "delegation.token.secret.key"
-
-// mayUseTokens reports whether the session may ask about tokens: it is known who its client is, and
-// not by a token. Source: KafkaApis.allowTokenRequests.
-func (n *Node) mayUseTokens(ctx context.Context) bool {
-	s := auth.From(ctx)
-	return n.static.SecurityProtocol(s.Listener) != "PLAINTEXT" && s.Principal != auth.Anonymous && !s.ByToken
-}
-
-// refuseToken returns the answer to a request to make, renew or end a token, if the sender may not
-// ask for that; else nil. A token for another user needs the right to make tokens for that one.
-func (n *Node) refuseToken(ctx context.Context, req kmsg.Request) kmsg.Response {
-	if !n.mayUseTokens(ctx) {
-		return protocol.ErrorAnswer(req, kerr.DelegationTokenRequestNotAllowed.Code)
-	}
-	create, ok := req.(*kmsg.CreateDelegationTokenRequest)
-	if !ok || create.OwnerPrincipalName == nil || *create.OwnerPrincipalName == "" || create.OwnerPrincipalType == nil {
-		return nil
-	}
-	owner := auth.Principal{Type: *create.OwnerPrincipalType, Name: *create.OwnerPrincipalName}
-	if owner != auth.From(ctx).Principal && !n.authorize(ctx, auth.CreateTokens, auth.User, owner.String()) {
-		return protocol.ErrorAnswer(req, kerr.DelegationTokenAuthorizationFailed.Code)
-	}
-	return nil
-}
-
 // changeDelegationToken has the controller make, renew or end a token.
-func (n *Node) changeDelegationToken(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
-	if refused := n.refuseToken(ctx, r.Body); refused != nil {
+func (b *Broker) changeDelegationToken(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+	if refused := b.authorizer.RefuseTokenRequest(ctx, r.Body); refused != nil {
 		return refused, nil
 	}
-	return n.forward(ctx, r.Body), nil
+	return b.forwarder.Forward(ctx, r.Body), nil
 }
 
-// describeDelegationToken lists the tokens of some owners, or of all, that the client may see: its
-// own, those that it may renew, and those that it has the right to describe.
-func (n *Node) describeDelegationToken(ctx context.Context, req *kmsg.DescribeDelegationTokenRequest) *kmsg.DescribeDelegationTokenResponse {
-	resp := req.ResponseKind().(*kmsg.DescribeDelegationTokenResponse)
-	resp.TokenDetails = []kmsg.DescribeDelegationTokenResponseTokenDetail{}
-	secret := n.config().String(tokenSecret)
-	switch {
-	case !n.mayUseTokens(ctx):
-		resp.ErrorCode = kerr.DelegationTokenRequestNotAllowed.Code
-		return resp
-	case secret == "":
-		resp.ErrorCode = kerr.DelegationTokenAuthDisabled.Code
-		return resp
-	}
-	asker := auth.From(ctx).Principal.String()
-	owners := map[string]bool{}
-	for _, o := range req.Owners {
-		owners[o.PrincipalType+":"+o.PrincipalName] = true
-	}
-	for t := range n.image().DelegationTokens() {
-		wanted := req.Owners == nil || owners[t.Owner]
-		if wanted && (t.Owner == asker || t.Requester == asker || slices.Contains(t.Renewers, asker) ||
-			n.authorize(ctx, auth.Describe, auth.DelegationToken, t.TokenID) || n.authorize(ctx, auth.DescribeTokens, auth.User, t.Owner)) {
-			resp.TokenDetails = append(resp.TokenDetails, tokenDetail(t, secret))
-		}
-	}
-	return resp
-}
-
-func tokenDetail(t *records.DelegationTokenRecord, secret string) kmsg.DescribeDelegationTokenResponseTokenDetail {
-	d := kmsg.NewDescribeDelegationTokenResponseTokenDetail()
-	d.PrincipalType, d.PrincipalName, _ = strings.Cut(t.Owner, ":")
-	d.TokenRequesterPrincipalType, d.TokenRequesterPrincipalName, _ = strings.Cut(t.Requester, ":")
-	d.IssueTimestamp, d.ExpiryTimestamp, d.MaxTimestamp = t.IssueTimestamp, t.ExpirationTimestamp, t.MaxTimestamp
-	d.TokenID, d.HMAC = t.TokenID, sasl.TokenHMAC(secret, t.TokenID)
-	for _, renewer := range t.Renewers {
-		r := kmsg.NewDescribeDelegationTokenResponseTokenDetailRenewer()
-		r.PrincipalType, r.PrincipalName, _ = strings.Cut(renewer, ":")
-		d.Renewers = append(d.Renewers, r)
-	}
-	return d
-}
-
-// tokenCredential returns a function that looks up whom a token lets in. Its signature is the
-// password.
-func (n *Node) tokenCredential(mechanism string) func(id string) (sasl.Token, bool) {
-	return func(id string) (sasl.Token, bool) {
-		secret, t := n.config().String(tokenSecret), n.image().DelegationToken(id)
-		if secret == "" || t == nil {
-			return sasl.Token{}, false
-		}
-		// The ACLs about User:admin did not decide who may have a token for Other:admin.
-		owner, isUser := strings.CutPrefix(t.Owner, auth.UserType+":")
-		expires := time.UnixMilli(min(t.ExpirationTimestamp, t.MaxTimestamp))
-		if !isUser || !time.Now().Before(expires) {
-			return sasl.Token{}, false
-		}
-		c, err := sasl.Hash(mechanism, base64.StdEncoding.EncodeToString(sasl.TokenHMAC(secret, id)))
-		if err != nil {
-			n.logger.Error("a delegation token lets nobody in: there is no random salt", "error", err)
-			return sasl.Token{}, false
-		}
-		return sasl.Token{ScramCredential: c, Owner: owner, Expires: expires}, true
-	}
+// describeDelegationToken lists the tokens that the client may see.
+func (b *Broker) describeDelegationToken(ctx context.Context, req *kmsg.DescribeDelegationTokenRequest) *kmsg.DescribeDelegationTokenResponse {
+	return b.authorizer.DescribeTokens(ctx, req)
 }

@@ -9,16 +9,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/replica"
 	"ottla/internal/transport"
 )
 
 // deleteRecords raises log start offsets. It answers when all live replicas have followed, or when
 // the request has timed out (KIP-107).
-func (n *Node) deleteRecords(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+func (b *Broker) deleteRecords(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
 	req := r.Body.(*kmsg.DeleteRecordsRequest)
 	d := &deletingRecords{resp: req.ResponseKind().(*kmsg.DeleteRecordsResponse), deadline: time.Now().Add(time.Duration(req.TimeoutMillis) * time.Millisecond)}
-	l := n.lookup(ctx, time.Now())
+	l := b.lookup(ctx, time.Now())
 	partitions := 0
 	for i := range req.Topics {
 		partitions += len(req.Topics[i].Partitions)
@@ -37,8 +38,8 @@ func (n *Node) deleteRecords(ctx context.Context, r *transport.Request) (transpo
 			if err == nil {
 				err = d.delete(part, t.Partitions[j].Offset, rp, r.Wake)
 			}
-			if rp.ErrorCode = code(err); err == nil {
-				saves = append(saves, func() { rp.ErrorCode = code(part.SaveLogStart()) })
+			if rp.ErrorCode = errcode.Of(err); err == nil {
+				saves = append(saves, func() { rp.ErrorCode = errcode.Of(part.SaveLogStart()) })
 			}
 		}
 	}
@@ -52,7 +53,7 @@ func (n *Node) deleteRecords(ctx context.Context, r *transport.Request) (transpo
 }
 
 func (l *lookup) deletable(topic string, partition int32) (*replica.Partition, error) {
-	if !l.authorizeTopic(l.ctx, auth.Delete, topic) {
+	if !l.broker.authorizer.AllowsTopic(l.ctx, auth.Delete, topic) {
 		return nil, kerr.TopicAuthorizationFailed
 	}
 	t := l.img.TopicByName(topic)
@@ -118,7 +119,7 @@ func (d *deletingRecords) Poll(now time.Time) (transport.Response, bool) {
 			}
 			err = kerr.RequestTimedOut
 		}
-		w.out.LowWatermark, w.out.ErrorCode, w.over = low, code(err), true
+		w.out.LowWatermark, w.out.ErrorCode, w.over = low, errcode.Of(err), true
 		w.Close()
 	}
 	if waiting {

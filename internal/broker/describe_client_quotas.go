@@ -15,9 +15,9 @@ import (
 
 // describeClientQuotas lists the quotas whose entities match all components of a filter. Source:
 // Kafka's ClientQuotasImage.describe.
-func (n *Node) describeClientQuotas(ctx context.Context, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
+func (b *Broker) describeClientQuotas(ctx context.Context, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
-	if !n.authorizeCluster(ctx, auth.DescribeConfigs) {
+	if !b.authorizer.AllowsCluster(ctx, auth.DescribeConfigs) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp
 	}
@@ -26,7 +26,7 @@ func (n *Node) describeClientQuotas(ctx context.Context, req *kmsg.DescribeClien
 		return resp
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
-	for q := range n.image().ClientQuotas() {
+	for q := range b.view.Image().ClientQuotas() {
 		if !quotaMatches(q.Entity, req) {
 			continue
 		}

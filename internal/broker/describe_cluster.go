@@ -17,7 +17,7 @@ const (
 
 // describeCluster returns the cluster's id and its brokers, with their addresses on
 // the client's listener.
-func (n *Node) describeCluster(ctx context.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+func (b *Broker) describeCluster(ctx context.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	if req.EndpointType != brokerEndpoints {
 		resp.ErrorCode = kerr.UnsupportedEndpointType.Code
@@ -26,8 +26,8 @@ func (n *Node) describeCluster(ctx context.Context, req *kmsg.DescribeClusterReq
 		}
 		return resp
 	}
-	v := listenerView{n, n.image(), auth.From(ctx).Listener}
-	resp.EndpointType, resp.ClusterID, resp.ControllerID = brokerEndpoints, n.clusterID, n.nodeID
+	v := listenerView{b, b.view.Image(), auth.From(ctx).Listener}
+	resp.EndpointType, resp.ClusterID, resp.ControllerID = brokerEndpoints, b.view.ClusterID, b.view.NodeID
 	resp.Brokers = []kmsg.DescribeClusterResponseBroker{}
 	for br := range v.img.Brokers() {
 		e, ok := br.Endpoint(v.listener)
@@ -40,7 +40,7 @@ func (n *Node) describeCluster(ctx context.Context, req *kmsg.DescribeClusterReq
 	}
 	resp.ClusterAuthorizedOperations = operationsNotAsked
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = n.authorizedClusterOperations(ctx)
+		resp.ClusterAuthorizedOperations = b.authorizer.ClusterOperations(ctx)
 	}
 	return resp
 }

@@ -4,14 +4,15 @@ import (
 	"context"
 	"time"
 
+	"ottla/internal/broker/errcode"
 	"ottla/internal/protocol"
 )
 
 // describeLag returns the age of a consumer's oldest unread records. Only ottla's
 // own client asks for it.
-func (n *Node) describeLag(ctx context.Context, req *protocol.DescribeLagRequest) *protocol.DescribeLagResponse {
+func (b *Broker) describeLag(ctx context.Context, req *protocol.DescribeLagRequest) *protocol.DescribeLagResponse {
 	resp := &protocol.DescribeLagResponse{Topics: make([]protocol.DescribeLagResponseTopic, len(req.Topics))}
-	l := n.lookup(ctx, time.Now())
+	l := b.lookup(ctx, time.Now())
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		out := protocol.DescribeLagResponseTopic{Topic: t.Topic, Partitions: make([]protocol.DescribeLagResponsePartition, len(t.Partitions))}
@@ -27,12 +28,12 @@ func (l *lookup) lag(topic string, p protocol.DescribeLagRequestPartition) proto
 	out := protocol.DescribeLagResponsePartition{Partition: p.Partition, AgeMs: -1}
 	part, err := l.describable(topic, p.Partition)
 	if err != nil {
-		out.ErrorCode = code(err)
+		out.ErrorCode = errcode.Of(err)
 		return out
 	}
 	age, err := part.Age(p.Offset, false)
 	if err != nil {
-		out.ErrorCode = code(err)
+		out.ErrorCode = errcode.Of(err)
 		return out
 	}
 	if age.Known {

@@ -14,20 +14,18 @@ import (
 
 // describeLogDirs returns the contents of this broker's log directories, and the free space in
 // each (KIP-113, KIP-827).
-func (n *Node) describeLogDirs(ctx context.Context, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
+func (b *Broker) describeLogDirs(ctx context.Context, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	resp.Dirs = []kmsg.DescribeLogDirsResponseDir{}
-	if !n.authorizeCluster(ctx, auth.Describe) {
+	if !b.authorizer.AllowsCluster(ctx, auth.Describe) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp
 	}
-	for _, info := range n.replicas.DescribeDirs(wantedLogs(req)) {
+	for _, info := range b.Replicas.DescribeDirs(wantedLogs(req)) {
 		d := describeDir(&info)
-		d.IsCordoned = n.cordoned(info.Path)
-		for dir, state := range n.wellness.dirs { // the same figures as for metrics and health, which wait for no disk
-			if total := state.total.Load(); dir.ID() == info.ID && total > 0 && info.Err == nil {
-				d.TotalBytes, d.UsableBytes = total, state.free.Load()
-			}
+		d.IsCordoned = b.dirs.IsCordoned(info.Path)
+		if total, free := b.status.Space(info.ID); total > 0 && info.Err == nil {
+			d.TotalBytes, d.UsableBytes = total, free
 		}
 		resp.Dirs = append(resp.Dirs, d)
 	}

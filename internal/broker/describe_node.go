@@ -8,18 +8,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
 // describeNode tells ottla's own client the release, uptime and incarnation of this process, and
 // the incarnations of the controllers.
-func (n *Node) describeNode(ctx context.Context, req *protocol.DescribeNodeRequest) *protocol.DescribeNodeResponse {
-	if !n.authorizeCluster(ctx, auth.Describe) {
-		return failed[*protocol.DescribeNodeResponse](req, kerr.ClusterAuthorizationFailed)
+func (b *Broker) describeNode(ctx context.Context, req *protocol.DescribeNodeRequest) *protocol.DescribeNodeResponse {
+	if !b.authorizer.AllowsCluster(ctx, auth.Describe) {
+		return errcode.Response[*protocol.DescribeNodeResponse](req, kerr.ClusterAuthorizationFailed)
 	}
-	resp := &protocol.DescribeNodeResponse{Release: n.release, UptimeMs: time.Since(n.began).Milliseconds(), Incarnation: n.incarnation}
-	for c := range n.image().Controllers() {
+	resp := &protocol.DescribeNodeResponse{Release: b.view.Release, UptimeMs: time.Since(b.view.Began).Milliseconds(), Incarnation: b.view.Incarnation}
+	for c := range b.view.Image().Controllers() {
 		// A controller of 0.9.0 lacks the feature. It registers only when it becomes active, so its
 		// registration may be that of an earlier process.
 		if slices.ContainsFunc(c.Features, func(f metadata.FeatureRange) bool { return f.Name == protocol.FeatureOttla }) {

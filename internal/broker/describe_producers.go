@@ -8,14 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
 )
 
 // describeProducers returns the idempotent producers that wrote to partitions of which this broker
 // has a replica (KIP-664).
-func (n *Node) describeProducers(ctx context.Context, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
+func (b *Broker) describeProducers(ctx context.Context, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
-	l := n.lookup(ctx, time.Now())
+	l := b.lookup(ctx, time.Now())
 	resp.Topics = make([]kmsg.DescribeProducersResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -26,7 +27,7 @@ func (n *Node) describeProducers(ctx context.Context, req *kmsg.DescribeProducer
 			rp.Partition = partition
 			rp.ActiveProducers = []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 			if err := l.producers(t.Topic, &rp); err != nil {
-				rp.ErrorCode, rp.ErrorMessage = codeAndText(err)
+				rp.ErrorCode, rp.ErrorMessage = errcode.WithMessage(err)
 			}
 			resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, rp)
 		}
@@ -35,7 +36,7 @@ func (n *Node) describeProducers(ctx context.Context, req *kmsg.DescribeProducer
 }
 
 func (l *lookup) producers(topic string, out *kmsg.DescribeProducersResponseTopicPartition) error {
-	if !l.authorizeTopic(l.ctx, auth.Read, topic) {
+	if !l.broker.authorizer.AllowsTopic(l.ctx, auth.Read, topic) {
 		return kerr.TopicAuthorizationFailed
 	}
 	if metadata.CheckTopicName(topic) != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 )
@@ -15,15 +16,15 @@ import (
 // describeTopicPartitions returns one page of a list of partitions (KIP-966). The page begins at
 // the request's cursor and is ordered by topic name. If it reaches the limit, the answer has a
 // cursor for the next page.
-func (n *Node) describeTopicPartitions(ctx context.Context, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
+func (b *Broker) describeTopicPartitions(ctx context.Context, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	resp.Topics = []kmsg.DescribeTopicPartitionsResponseTopic{}
-	v := listenerView{n, n.image(), auth.From(ctx).Listener}
-	left := int(max(1, min(req.ResponsePartitionLimit, int32(n.config().Int("max.request.partition.size.limit")))))
+	v := listenerView{b, b.view.Image(), auth.From(ctx).Listener}
+	left := int(max(1, min(req.ResponsePartitionLimit, int32(b.view.Config().Int("max.request.partition.size.limit")))))
 	from, first := "", int32(0)
 	if req.Cursor != nil {
 		if !possible(req) {
-			return failed[*kmsg.DescribeTopicPartitionsResponse](req, kerr.InvalidRequest)
+			return errcode.Response[*kmsg.DescribeTopicPartitionsResponse](req, kerr.InvalidRequest)
 		}
 		from, first = req.Cursor.Topic, req.Cursor.Partition
 	}
@@ -64,7 +65,7 @@ func (v listenerView) topicsFrom(ctx context.Context, req *kmsg.DescribeTopicPar
 	return func(yield func(string, *metadata.Topic) bool) {
 		if len(req.Topics) == 0 {
 			for t := range v.img.TopicsFrom(from) {
-				if v.authorizeTopic(ctx, auth.Describe, t.Name) && !yield(t.Name, t) {
+				if v.broker.authorizer.AllowsTopic(ctx, auth.Describe, t.Name) && !yield(t.Name, t) {
 					return
 				}
 			}
@@ -80,7 +81,7 @@ func (v listenerView) topicsFrom(ctx context.Context, req *kmsg.DescribeTopicPar
 				continue
 			}
 			t := v.img.TopicByName(name)
-			if !v.authorizeTopic(ctx, auth.Describe, name) {
+			if !v.broker.authorizer.AllowsTopic(ctx, auth.Describe, name) {
 				t = nil
 			}
 			if !yield(name, t) {
@@ -97,7 +98,7 @@ func (v listenerView) undescribed(ctx context.Context, name string) kmsg.Describ
 	t.Topic, t.AuthorizedOperations = &name, operationsNotAsked
 	t.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	switch {
-	case !v.authorizeTopic(ctx, auth.Describe, name):
+	case !v.broker.authorizer.AllowsTopic(ctx, auth.Describe, name):
 		t.ErrorCode = kerr.TopicAuthorizationFailed.Code
 	case metadata.CheckTopicName(name) != nil:
 		t.ErrorCode = kerr.InvalidTopicException.Code
@@ -112,7 +113,7 @@ func (v listenerView) undescribed(ctx context.Context, name string) kmsg.Describ
 func (v listenerView) page(ctx context.Context, t *metadata.Topic, start int32, limit int) (out kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	out = kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, records.IsInternal(t.Name)
-	out.AuthorizedOperations = v.authorizedOperations(ctx, auth.Topic, t.Name, topicOperations...)
+	out.AuthorizedOperations = v.broker.authorizer.TopicOperations(ctx, t.Name)
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	for id, p := range t.PartitionsFrom(start) {
 		if len(out.Partitions) == limit {

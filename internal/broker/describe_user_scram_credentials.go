@@ -11,10 +11,10 @@ import (
 
 // describeUserScramCredentials says by which mechanisms users can log in. It tells nobody what
 // their passwords are. Source: Kafka's ScramImage.describe.
-func (n *Node) describeUserScramCredentials(ctx context.Context, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
+func (b *Broker) describeUserScramCredentials(ctx context.Context, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	resp.Results = []kmsg.DescribeUserSCRAMCredentialsResponseResult{}
-	if !n.authorizeCluster(ctx, auth.Describe) {
+	if !b.authorizer.AllowsCluster(ctx, auth.Describe) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp
 	}
@@ -26,7 +26,7 @@ func (n *Node) describeUserScramCredentials(ctx context.Context, req *kmsg.Descr
 		}
 	}
 	known := map[string][]kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{}
-	for c := range n.image().ScramCredentials() {
+	for c := range b.view.Image().ScramCredentials() {
 		if len(req.Users) == 0 && known[c.Name] == nil {
 			users = append(users, c.Name)
 		}

@@ -13,7 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
+	"ottla/internal/broker/hosting"
 	"ottla/internal/metadata"
+	"ottla/internal/node/localapi"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
 	"ottla/internal/replica"
@@ -39,10 +42,10 @@ func fetchReplica(req *kmsg.FetchRequest) int32 {
 
 // fetch answers with the records of the session's dirty partitions, or waits until there are
 // enough. The answer pins ranges of segments and sends them from the file to the socket.
-func (n *Node) fetch(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+func (b *Broker) fetch(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
 	req := r.Body.(*kmsg.FetchRequest)
 	f := fetches.Get().(*fetching)
-	f.Node, f.ctx, f.r, f.req, f.replica, f.now = n, ctx, r, *req, fetchReplica(req), time.Now()
+	f.broker, f.ctx, f.r, f.req, f.replica, f.now = b, ctx, r, *req, fetchReplica(req), time.Now()
 	f.waiter.wake = r.Wake
 	f.fetchWork = fetchWorks.Get().(*fetchWork)
 	if err := f.check(); err != nil {
@@ -52,8 +55,8 @@ func (n *Node) fetch(ctx context.Context, r *transport.Request) (transport.Respo
 		req.SessionEpoch = finalEpoch
 	}
 	var err error
-	if f.session, err = n.sessions.resolve(auth.From(ctx).Principal, req, f.now); err != nil {
-		f.errorCode, r.ErrorCode = code(err), code(err)
+	if f.session, err = b.sessions.resolve(auth.From(ctx).Principal, req, f.now); err != nil {
+		f.errorCode, r.ErrorCode = errcode.Of(err), errcode.Of(err)
 		return f.answer(), nil
 	}
 	f.req.Topics, f.req.ForgottenTopics = nil, nil // the session knows them
@@ -70,7 +73,7 @@ func (n *Node) fetch(ctx context.Context, r *transport.Request) (transport.Respo
 // A fetching is a Fetch that is being handled. It is a transport.Pending while it waits, and a
 // transport.FrameWriter once it has an answer. After that it is reused.
 type fetching struct {
-	*Node
+	broker  *Broker
 	ctx     context.Context
 	r       *transport.Request
 	req     kmsg.FetchRequest // without topics once session is set
@@ -122,7 +125,7 @@ func (f *fetching) check() error {
 	switch {
 	case f.req.MaxBytes < 0, f.req.IsolationLevel != 0 && f.req.IsolationLevel != 1:
 		return kerr.InvalidRequest
-	case f.replica >= 0 && !f.authorizeCluster(f.ctx, auth.ClusterAction):
+	case f.replica >= 0 && !f.broker.authorizer.AllowsCluster(f.ctx, auth.ClusterAction):
 		f.stranger = true
 	case f.replica >= 0:
 		f.r.Conn.MarkNode()
@@ -134,7 +137,7 @@ func (f *fetching) check() error {
 // error too. Versions before 7 have no other place for it, and a client would take the answer for
 // an empty one. Source: FetchRequest.getErrorResponse.
 func (f *fetching) refuse(err error) transport.Response {
-	f.errorCode, f.r.ErrorCode = code(err), code(err)
+	f.errorCode, f.r.ErrorCode = errcode.Of(err), errcode.Of(err)
 	f.answer()
 	if f.req.Version > 12 {
 		return f
@@ -169,10 +172,10 @@ func (f *fetching) Poll(now time.Time) (transport.Response, bool) {
 	if f.fetchWork == nil { // it has waited
 		f.fetchWork = fetchWorks.Get().(*fetchWork)
 	}
-	f.now, f.img = now, f.image()
+	f.now, f.img = now, f.broker.view.Image()
 	f.near = f.nearer()
-	f.left, f.ranges = int(min(f.req.MaxBytes, int32(f.config().Int("fetch.max.bytes")))), 0
-	if f.replica < 0 && f.quotas.Rules() != nil {
+	f.left, f.ranges = int(min(f.req.MaxBytes, int32(f.broker.view.Config().Int("fetch.max.bytes")))), 0
+	if f.replica < 0 && f.broker.quotas.Rules() != nil {
 		f.heedQuota()
 	}
 	f.candidates = f.session.take(f.candidates[:0], &f.waiter)
@@ -194,13 +197,13 @@ func (f *fetching) Poll(now time.Time) (transport.Response, bool) {
 // heedQuota bounds the answer by the consumer's quota. A delay alone would not do: it holds for one
 // connection only, and after a large answer it would last for minutes.
 func (f *fetching) heedQuota() {
-	client := chargedClient(f.ctx)
-	most, limited := f.quotas.Burst(quota.Fetch, client)
+	client := localapi.ChargedClient(f.ctx)
+	most, limited := f.broker.quotas.Burst(quota.Fetch, client)
 	if !limited {
 		return
 	}
 	f.left = int(min(float64(f.left), most))
-	if d := f.quotas.Charge(quota.Fetch, client, 0, time.Now()); d > 0 {
+	if d := f.broker.quotas.Charge(quota.Fetch, client, 0, time.Now()); d > 0 {
 		f.r.Throttle(d)
 		f.left, f.urgent, f.overQuota = 0, true, true
 	}
@@ -233,7 +236,7 @@ func (f *fetching) endWork() {
 		w.results[i].read.Slice.Release()
 	}
 	if f.replica < 0 && f.ranges > 1 {
-		f.moreRanges.Add(int64(1 - f.ranges))
+		f.broker.moreRanges.Add(int64(1 - f.ranges))
 	}
 	f.ranges = 0
 	clear(w.results)
@@ -286,7 +289,7 @@ func (f *fetching) look(c candidate) {
 		r.PreferredReadReplica = *id
 		f.urgent = true
 	}
-	if f.rackAware && f.replica >= 0 && r.HighWatermark != r.sentHighWatermark {
+	if f.broker.rackAware && f.replica >= 0 && r.HighWatermark != r.sentHighWatermark {
 		f.deadline = earlier(f.deadline, f.now.Add(highWatermarkDelay))
 	}
 	if r.read.Held > 0 { // then the follower is answered without records, and asks again
@@ -315,12 +318,12 @@ const consumersShare = 4
 func (f *fetching) addRange() (full bool) {
 	f.ranges++
 	if f.replica >= 0 {
-		return f.ranges >= f.maxRanges
+		return f.ranges >= f.broker.maxRanges
 	}
 	if f.ranges > 1 {
-		f.moreRanges.Add(1)
+		f.broker.moreRanges.Add(1)
 	}
-	return f.ranges >= f.maxRanges || f.moreRanges.Load() >= int64(consumersShare*f.maxRanges)
+	return f.ranges >= f.broker.maxRanges || f.broker.moreRanges.Load() >= int64(consumersShare*f.broker.maxRanges)
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -339,14 +342,14 @@ func (f *fetching) find(r *fetchResult) (*replica.Partition, error) {
 		return nil, kerr.TopicAuthorizationFailed
 	case topic == nil && byID:
 		return nil, kerr.UnknownTopicID
-	case topic == nil && f.replica < 0 && !f.authorizeTopic(f.ctx, auth.Read, r.want.topic):
+	case topic == nil && f.replica < 0 && !f.broker.authorizer.AllowsTopic(f.ctx, auth.Read, r.want.topic):
 		return nil, kerr.TopicAuthorizationFailed
 	case topic == nil:
 		return nil, kerr.UnknownTopicOrPartition
-	case f.replica < 0 && !f.authorizeTopic(f.ctx, auth.Read, topic.Name):
+	case f.replica < 0 && !f.broker.authorizer.AllowsTopic(f.ctx, auth.Read, topic.Name):
 		return nil, kerr.TopicAuthorizationFailed
 	}
-	return f.located(topic, r.want.partition)
+	return hosting.Locate(f.broker.Replicas, topic, r.want.partition)
 }
 
 func (f *fetching) read(r *fetchResult) (replica.ReadResult, error) {
@@ -373,11 +376,11 @@ func (f *fetching) read(r *fetchResult) (replica.ReadResult, error) {
 // replica that is being opened the request waits, so that the client need not look for a
 // leader that is here, and for remote storage that fails, or clients would ask again and again.
 func (f *fetching) failed(r *fetchResult, err error) {
-	if beyond := new(storage.OffsetOutOfRangeError); errors.As(err, &beyond) && beyond.Offset > beyond.End && f.lifecycle.mayBeReplaced() {
+	if beyond := new(storage.OffsetOutOfRangeError); errors.As(err, &beyond) && beyond.Offset > beyond.End && f.broker.contact.MayBeReplaced() {
 		// A new leader may have the offset. Many consumers would begin the partition anew.
 		err = &replica.NotLeaderError{Leader: -1, LeaderEpoch: -1}
 	}
-	r.err, r.ErrorCode = err, codeFor(kmsg.Fetch, f.req.Version, err)
+	r.err, r.ErrorCode = err, errcode.ForVersion(kmsg.Fetch, f.req.Version, err)
 	// A consumer of a follower goes back to the leader if the follower's log begins too late.
 	if missing := new(storage.OffsetOutOfRangeError); errors.As(err, &missing) {
 		r.LogStartOffset = missing.Start
@@ -385,12 +388,12 @@ func (f *fetching) failed(r *fetchResult, err error) {
 	if errors.Is(err, storage.ErrRemote) {
 		r.HighWatermark, r.LogStartOffset = r.from.HighWatermark(), r.from.LogStartOffset()
 	}
-	f.urgent = f.urgent || !errors.Is(err, replica.ErrOpening) && !is[*tiered.StoreError](err)
-	if leader, epoch, ok := leaderOf(err); ok {
+	f.urgent = f.urgent || !errors.Is(err, replica.ErrOpening) && !errcode.Is[*tiered.StoreError](err)
+	if leader, epoch, ok := errcode.Leader(err); ok {
 		r.CurrentLeader = protocol.LeaderAndEpoch{LeaderID: leader, LeaderEpoch: epoch}
 	}
-	if r.ErrorCode == kerr.UnknownServerError.Code || is[*fs.PathError](err) {
-		unexpected(f.logger, "fetch", err)
+	if r.ErrorCode == kerr.UnknownServerError.Code || errcode.Is[*fs.PathError](err) {
+		unexpected(f.broker.logger, "fetch", err)
 	}
 }
 
@@ -429,7 +432,7 @@ func (f *fetching) answer() transport.Response {
 	clear(f.results[len(named):])
 	f.results = named
 	if f.replica < 0 {
-		f.charge(f.ctx, f.r, quota.Fetch, f.bytes)
+		f.broker.charge(f.ctx, f.r, quota.Fetch, f.bytes)
 	}
 	if !f.session.kept {
 		f.session.close()

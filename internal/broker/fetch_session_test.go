@@ -3,7 +3,6 @@ package broker
 import (
 	"fmt"
 	"math"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +13,6 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
-	"ottla/internal/config"
 )
 
 // roomy is a memory limit under which no session is refused.
@@ -22,6 +20,23 @@ const roomy = math.MaxInt64
 
 // began is the time at which the tests start.
 var began = time.Unix(1_700_000_000, 0)
+
+// from returns a partition with its fetch offset.
+func from(topic uuid.UUID, partition int32, offset int64) fetchWant {
+	return fetchWant{fetchKey: fetchKey{topicID: topic, partition: partition}, offset: offset}
+}
+
+// fetchRequest returns a Fetch of a session.
+func fetchRequest(session, epoch int32, parts ...fetchWant) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.SessionID, req.SessionEpoch = 16, session, epoch
+	for _, w := range parts {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = w.partition, w.offset, 1<<20
+		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: w.topicID, Partitions: []kmsg.FetchRequestTopicPartition{p}})
+	}
+	return req
+}
 
 // full returns a first fetch of n partitions. It is a follower's if privileged is set.
 func full(n int, privileged bool) *kmsg.FetchRequest {
@@ -221,37 +236,5 @@ func TestSessionMarks(t *testing.T) {
 	s.mark(part(2))
 	if woken != 6 {
 		t.Errorf("woken %d times, want once more", woken)
-	}
-}
-
-// TestSessionOfFalseFollower: who only says that it is a follower takes no consumer's session.
-func TestSessionOfFalseFollower(t *testing.T) {
-	c := dial(t, startNode(t, newDisk(t), map[string]string{
-		"authorizer.class.name": config.StandardAuthorizer, "max.incremental.fetch.session.cache.slots": "1",
-	}))
-	consumer, stranger := ask[*kmsg.FetchResponse](c, full(1, false)), ask[*kmsg.FetchResponse](c, full(1, true))
-	if consumer.SessionID == 0 || stranger.SessionID != 0 {
-		t.Errorf("the consumer got session %d, and then the stranger %d", consumer.SessionID, stranger.SessionID)
-	}
-}
-
-// TestSessionOfAnotherUser: a user who guesses the id of a session can neither use nor end it.
-func TestSessionOfAnotherUser(t *testing.T) {
-	b := startNode(t, newDisk(t), withLogin("PLAIN"))
-	conn, err := net.Dial("tcp", b.Addr("LOGIN"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	owner, eve := dial(t, b), &client{t: t, conn: conn}
-	ask[*kmsg.SASLHandshakeResponse](eve, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
-	ask[*kmsg.SASLAuthenticateResponse](eve, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00eve\x00secret")})
-	id := ask[*kmsg.FetchResponse](owner, fetchRequest(0, initialEpoch, from(owner.createTopic("t", 1), 0, 0))).SessionID
-	if code := ask[*kmsg.FetchResponse](eve, fetchRequest(id, 1)).ErrorCode; code != kerr.FetchSessionIDNotFound.Code {
-		t.Errorf("another user goes on with the session: error %d", code)
-	}
-	ask[*kmsg.FetchResponse](eve, fetchRequest(id, finalEpoch))
-	if code := ask[*kmsg.FetchResponse](owner, fetchRequest(id, 1)).ErrorCode; code != 0 {
-		t.Errorf("another user has ended the session: error %d", code)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/coordinator"
 	"ottla/internal/protocol/records"
 )
@@ -24,7 +25,7 @@ const (
 // findCoordinator returns the broker that coordinates a group, a transactional id or a
 // share-partition: the leader of its partition of an internal topic. The first request creates that
 // topic. Up to version 3 a request has a single key.
-func (n *Node) findCoordinator(ctx context.Context, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
+func (b *Broker) findCoordinator(ctx context.Context, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	keys := req.CoordinatorKeys
 	if req.Version < 4 {
@@ -33,9 +34,9 @@ func (n *Node) findCoordinator(ctx context.Context, req *kmsg.FindCoordinatorReq
 	resp.Coordinators = each(keys, func(key string) kmsg.FindCoordinatorResponseCoordinator {
 		c := kmsg.NewFindCoordinatorResponseCoordinator()
 		c.Key, c.NodeID, c.Port = key, -1, -1
-		e, err := n.coordinatorOf(ctx, req, key)
+		e, err := b.coordinatorOf(ctx, req, key)
 		if err != nil {
-			c.ErrorCode, c.ErrorMessage = codeAndText(err)
+			c.ErrorCode, c.ErrorMessage = errcode.WithMessage(err)
 			return c
 		}
 		c.NodeID, c.Host, c.Port = e.ID, e.Host, int32(e.Port)
@@ -48,15 +49,15 @@ func (n *Node) findCoordinator(ctx context.Context, req *kmsg.FindCoordinatorReq
 	return resp
 }
 
-func (n *Node) coordinatorOf(ctx context.Context, req *kmsg.FindCoordinatorRequest, key string) (brokerEndpoint, error) {
+func (b *Broker) coordinatorOf(ctx context.Context, req *kmsg.FindCoordinatorRequest, key string) (brokerEndpoint, error) {
 	name := records.GroupTopic
 	switch req.CoordinatorType {
 	case groupCoordinator:
-		if !n.authorize(ctx, auth.Describe, auth.Group, key) {
+		if !b.authorizer.Allows(ctx, auth.Describe, auth.Group, key) {
 			return brokerEndpoint{}, kerr.GroupAuthorizationFailed
 		}
 	case transactionCoordinator:
-		if !n.authorize(ctx, auth.Describe, auth.TransactionalID, key) {
+		if !b.authorizer.Allows(ctx, auth.Describe, auth.TransactionalID, key) {
 			return brokerEndpoint{}, kerr.TransactionalIDAuthorizationFailed
 		}
 		name = records.TransactionTopic
@@ -64,7 +65,7 @@ func (n *Node) coordinatorOf(ctx context.Context, req *kmsg.FindCoordinatorReque
 		switch {
 		case req.Version < 6:
 			return brokerEndpoint{}, kerr.InvalidRequest
-		case !n.authorize(ctx, auth.ClusterAction, auth.Cluster, auth.ClusterName):
+		case !b.authorizer.Allows(ctx, auth.ClusterAction, auth.Cluster, auth.ClusterName):
 			return brokerEndpoint{}, kerr.ClusterAuthorizationFailed
 		case !isShareKey(key):
 			return brokerEndpoint{}, kerr.InvalidRequest
@@ -73,12 +74,12 @@ func (n *Node) coordinatorOf(ctx context.Context, req *kmsg.FindCoordinatorReque
 	default:
 		return brokerEndpoint{}, kerr.InvalidRequest
 	}
-	t, err := n.internalTopic(ctx, name)
+	t, err := b.Topics.InternalTopic(ctx, name)
 	if err != nil {
 		return brokerEndpoint{}, err
 	}
 	p := t.Partition(coordinator.PartitionFor(key, int32(t.PartitionCount())))
-	v := listenerView{n, n.image(), auth.From(ctx).Listener}
+	v := listenerView{b, b.view.Image(), auth.From(ctx).Listener}
 	for _, e := range v.brokers() {
 		if e.ID == p.Leader {
 			return e, nil

@@ -2,8 +2,43 @@ package broker
 
 import (
 	"context"
+	"log/slog"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/broker/errcode"
+	"ottla/internal/controller/client"
+	"ottla/internal/metadata"
+	"ottla/internal/node/view"
+	"ottla/internal/protocol"
+	"ottla/internal/quorum"
 )
+
+// A Forwarder passes the requests of a broker's clients to the active controller.
+type Forwarder struct {
+	View          *view.View
+	Controllers   *client.Client
+	FollowsApache func() bool   // reports whether the active controller is Apache Kafka's
+	Voter         *quorum.Voter // of this node's own controller; nil if it has none
+	Logger        *slog.Logger
+}
+
+// Forward returns the active controller's answer to a client's request.
+func (f *Forwarder) Forward(ctx context.Context, req kmsg.Request) kmsg.Response {
+	// Apache Kafka's controller logs an error with a stack trace for an API that it does not know.
+	if req.Key() == protocol.DescribeBalanceKey && f.FollowsApache() {
+		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code)
+	}
+	defer f.readYourWrites(ctx)()
+	resp, err := f.Controllers.Forward(ctx, req)
+	if err != nil {
+		f.Logger.Debug("forward to the controller", "api", protocol.NameForKey(req.Key()), "error", err)
+		return protocol.ErrorAnswer(req, errcode.Of(err))
+	}
+	return resp
+}
 
 // applyTimeout bounds the wait of readYourWrites. The change is committed either way.
 const applyTimeout = time.Second
@@ -12,27 +47,16 @@ const applyTimeout = time.Second
 // waits until this broker has applied what the node's own controller has committed meanwhile. So a
 // client of a single node, as in a test, sees its change in its next request. In a cluster that
 // holds only on the active controller's node, and Kafka promises it nowhere.
-func (n *Node) readYourWrites(ctx context.Context) (await func()) {
-	if n.voter == nil {
+func (f *Forwarder) readYourWrites(ctx context.Context) (await func()) {
+	if f.Voter == nil {
 		return func() {}
 	}
-	before := n.voter.HighWatermark()
+	before := f.Voter.HighWatermark()
 	return func() {
-		if end := n.voter.HighWatermark(); end != before {
+		if end := f.Voter.HighWatermark(); end != before {
 			ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 			defer cancel()
-			n.images.await(ctx, end-1)
-		}
-	}
-}
-
-// await returns when the newest image includes the record at offset, or ctx has ended.
-func (i *images) await(ctx context.Context, offset int64) {
-	for img, changed := i.current(); img.Offset < offset; img, changed = i.current() {
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
+			_ = f.View.Await(ctx, func(img *metadata.Image) bool { return img.Offset >= end-1 })
 		}
 	}
 }

@@ -9,18 +9,19 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/metadata"
+	"ottla/internal/node/localapi"
 )
 
 // listConfigResources lists the resources that have or can have a configuration (KIP-1142). Version
 // 0 has only client metrics.
-func (n *Node) listConfigResources(ctx context.Context, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
+func (b *Broker) listConfigResources(ctx context.Context, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
 	resp.ConfigResources = []kmsg.ListConfigResourcesResponseConfigResource{}
-	if !n.authorizeCluster(ctx, auth.DescribeConfigs) {
+	if !b.authorizer.AllowsCluster(ctx, auth.DescribeConfigs) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp
 	}
-	all := []metadata.ResourceType{metadata.TopicConfig, metadata.BrokerConfig, brokerLoggerConfig, metadata.ClientMetricsConfig, metadata.GroupConfig}
+	all := []metadata.ResourceType{metadata.TopicConfig, metadata.BrokerConfig, localapi.BrokerLoggerConfig, metadata.ClientMetricsConfig, metadata.GroupConfig}
 	wanted := all
 	if req.Version == 0 {
 		wanted = []metadata.ResourceType{metadata.ClientMetricsConfig}
@@ -34,7 +35,7 @@ func (n *Node) listConfigResources(ctx context.Context, req *kmsg.ListConfigReso
 			wanted = append(wanted, metadata.ResourceType(t))
 		}
 	}
-	img := n.image()
+	img := b.view.Image()
 	for _, t := range wanted {
 		for _, name := range resourceNames(img, t) {
 			r := kmsg.NewListConfigResourcesResponseConfigResource()
@@ -53,7 +54,7 @@ func resourceNames(img *metadata.Image, t metadata.ResourceType) (names []string
 		for topic := range img.Topics() {
 			names = append(names, topic.Name)
 		}
-	case metadata.BrokerConfig, brokerLoggerConfig:
+	case metadata.BrokerConfig, localapi.BrokerLoggerConfig:
 		for br := range img.Brokers() {
 			names = append(names, metadata.BrokerResource(br.ID).Name)
 		}

@@ -8,16 +8,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/replica"
 )
 
 // listOffsets finds offsets by timestamp. Some negative timestamps have a special meaning.
-func (n *Node) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
+func (b *Broker) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	if req.IsolationLevel != 0 && req.IsolationLevel != 1 {
-		return failed[*kmsg.ListOffsetsResponse](req, kerr.InvalidRequest)
+		return errcode.Response[*kmsg.ListOffsetsResponse](req, kerr.InvalidRequest)
 	}
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	l := n.lookup(ctx, time.Now())
+	l := b.lookup(ctx, time.Now())
 	asked := map[partitionName]int{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -38,7 +39,7 @@ func (n *Node) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) *k
 				found, err = l.listOffset(req, t.Topic, &t.Partitions[j])
 			}
 			if err != nil {
-				rp.ErrorCode = codeFor(kmsg.ListOffsets, req.Version, err)
+				rp.ErrorCode = errcode.ForVersion(kmsg.ListOffsets, req.Version, err)
 			} else {
 				rp.Offset, rp.Timestamp, rp.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
 			}
@@ -75,14 +76,14 @@ func (l *lookup) listOffset(req *kmsg.ListOffsetsRequest, topic string, p *kmsg.
 	if req.ReplicaID >= 0 {
 		o.Isolation = replica.ReadReplica
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, l.config().Duration("remote.list.offsets.request.timeout.ms")) // only remote storage may take long
+	ctx, cancel := context.WithTimeout(l.ctx, l.broker.view.Config().Duration("remote.list.offsets.request.timeout.ms")) // only remote storage may take long
 	defer cancel()
 	return part.ListOffsets(ctx, o)
 }
 
 // describable returns the replica of a partition, if the client may describe the topic.
 func (l *lookup) describable(topic string, partition int32) (*replica.Partition, error) {
-	if !l.follower && !l.authorizeTopic(l.ctx, auth.Describe, topic) {
+	if !l.follower && !l.broker.authorizer.AllowsTopic(l.ctx, auth.Describe, topic) {
 		return nil, kerr.TopicAuthorizationFailed
 	}
 	t := l.img.TopicByName(topic)

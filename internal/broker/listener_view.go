@@ -8,7 +8,7 @@ import (
 
 // A listenerView is the metadata as clients of one listener see it.
 type listenerView struct {
-	*Node
+	broker   *Broker
 	img      *metadata.Image
 	listener string
 }

@@ -17,7 +17,7 @@ import (
 
 // metadata returns the brokers, with their addresses on the client's listener, and the
 // partitions with their leaders.
-func (n *Node) metadata(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+func (b *Broker) metadata(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
 	req := r.Body.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	for i := range req.Topics {
@@ -25,13 +25,13 @@ func (n *Node) metadata(ctx context.Context, r *transport.Request) (transport.Re
 			t.Topic = nil // Java clients that ask by id have an empty name beside it
 		}
 	}
-	if n.wantsCreation(req) {
-		n.createMissing(ctx, req)
+	if b.wantsCreation(req) {
+		b.createMissing(ctx, req)
 	}
-	img := n.image()
-	v := listenerView{n, img, auth.From(ctx).Listener}
-	resp.ClusterID = &n.clusterID
-	resp.ControllerID = n.nodeID // every broker forwards to the active controller (KIP-590)
+	img := b.view.Image()
+	v := listenerView{b, img, auth.From(ctx).Listener}
+	resp.ClusterID = &b.view.ClusterID
+	resp.ControllerID = b.view.NodeID // every broker forwards to the active controller (KIP-590)
 	resp.Brokers = each(v.brokers(), func(e brokerEndpoint) kmsg.MetadataResponseBroker {
 		rb := kmsg.NewMetadataResponseBroker()
 		rb.NodeID, rb.Host, rb.Port, rb.Rack = e.ID, e.Host, int32(e.Port), e.Rack
@@ -39,7 +39,7 @@ func (n *Node) metadata(ctx context.Context, r *transport.Request) (transport.Re
 	})
 	resp.AuthorizedOperations = operationsNotAsked
 	if req.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = n.authorizedClusterOperations(ctx)
+		resp.AuthorizedOperations = b.authorizer.ClusterOperations(ctx)
 	}
 	if wantsAllTopics(req) {
 		ctx = auth.Quietly(ctx)
@@ -68,7 +68,7 @@ var topicLists = sync.Pool{New: func() any { return new(topicList) }}
 func (l *topicList) fill(ctx context.Context, v listenerView, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 	l.topics, l.partitions = slices.Grow(l.topics, v.img.TopicCount()), slices.Grow(l.partitions, v.img.PartitionCount())
 	for t := range v.img.Topics() {
-		if !v.authorizeTopic(ctx, auth.Describe, t.Name) {
+		if !v.broker.authorizer.AllowsTopic(ctx, auth.Describe, t.Name) {
 			continue
 		}
 		from, to := len(l.partitions), len(l.partitions)+t.PartitionCount()
@@ -107,11 +107,11 @@ func (v listenerView) named(ctx context.Context, req *kmsg.MetadataRequest, rt *
 	switch {
 	case t == nil && rt.Topic == nil:
 		err = kerr.UnknownTopicID
-	case !v.authorizeTopic(ctx, auth.Describe, name):
+	case !v.broker.authorizer.AllowsTopic(ctx, auth.Describe, name):
 		err = kerr.TopicAuthorizationFailed
 	case t != nil:
 		return v.topic(ctx, req, t, nil)
-	case v.createsTopics(req) && !v.mayCreate(ctx, name):
+	case v.broker.createsTopics(req) && !v.broker.mayCreate(ctx, name):
 		err = kerr.TopicAuthorizationFailed
 	case metadata.CheckTopicName(name) != nil:
 		err = kerr.InvalidTopicException
@@ -132,7 +132,7 @@ func (v listenerView) topic(ctx context.Context, req *kmsg.MetadataRequest, t *m
 	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, records.IsInternal(t.Name)
 	out.AuthorizedOperations = operationsNotAsked
 	if req.IncludeTopicAuthorizedOperations {
-		out.AuthorizedOperations = v.authorizedOperations(ctx, auth.Topic, t.Name, topicOperations...)
+		out.AuthorizedOperations = v.broker.authorizer.TopicOperations(ctx, t.Name)
 	}
 	out.Partitions = slices.Grow(room, t.PartitionCount())
 	for id, p := range t.Partitions() {

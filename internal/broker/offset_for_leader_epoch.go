@@ -7,15 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/replica"
 )
 
 // offsetForLeaderEpoch returns where leader epochs end. Consumers and followers detect with it that
 // the log was truncated.
-func (n *Node) offsetForLeaderEpoch(ctx context.Context, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+func (b *Broker) offsetForLeaderEpoch(ctx context.Context, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
-	l := n.lookup(ctx, time.Now())
-	l.follower = n.authorizeCluster(auth.Quietly(ctx), auth.ClusterAction)
+	l := b.lookup(ctx, time.Now())
+	l.follower = b.authorizer.AllowsCluster(auth.Quietly(ctx), auth.ClusterAction)
 	resp.Topics = make([]kmsg.OffsetForLeaderEpochResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -25,7 +26,7 @@ func (n *Node) offsetForLeaderEpoch(ctx context.Context, req *kmsg.OffsetForLead
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			rp.Partition = t.Partitions[j].Partition
 			end, err := l.epochEnd(req.ReplicaID, t.Topic, &t.Partitions[j])
-			rp.ErrorCode, rp.LeaderEpoch, rp.EndOffset = code(err), end.Epoch, end.Offset
+			rp.ErrorCode, rp.LeaderEpoch, rp.EndOffset = errcode.Of(err), end.Epoch, end.Offset
 			out.Partitions = append(out.Partitions, rp)
 		}
 		resp.Topics[i] = out

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quota"
@@ -34,22 +35,22 @@ const adminClientID = "__admin_client"
 // produce appends the batches of all partitions. It answers at once or, with acks=all, when the
 // durable offset has passed the batches or the request has timed out. Each batch is checked before
 // it is written. An invalid one does not affect other partitions.
-func (n *Node) produce(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+func (b *Broker) produce(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
 	req := r.Body.(*kmsg.ProduceRequest)
 	now := time.Now()
-	if n.quotas.Rules() != nil {
-		n.charge(ctx, r, quota.Produce, recordBytes(req))
+	if b.quotas.Rules() != nil {
+		b.charge(ctx, r, quota.Produce, recordBytes(req))
 	}
 	p := produces.Get().(*producing)
-	p.lookup, p.r, p.req, p.now = n.lookup(ctx, now), r, req, now
+	p.lookup, p.r, p.req, p.now = b.lookup(ctx, now), r, req, now
 	p.deadline = now.Add(time.Duration(req.TimeoutMillis) * time.Millisecond)
 	if err := p.checkRequest(); err != nil {
 		p.recycle()
-		r.ErrorCode = code(err)
+		r.ErrorCode = errcode.Of(err)
 		if req.Acks == acksNone {
 			return transport.Close("produce with acks=0: " + err.Error()), nil
 		}
-		return failed[*kmsg.ProduceResponse](req, err), nil
+		return errcode.Response[*kmsg.ProduceResponse](req, err), nil
 	}
 	if req.TransactionID != nil {
 		p.joinTransaction()
@@ -111,7 +112,7 @@ func (p *producing) checkRequest() error {
 	switch {
 	case p.req.Acks != acksAll && p.req.Acks != acksLeader && p.req.Acks != acksNone:
 		return kerr.InvalidRequiredAcks
-	case p.req.TransactionID != nil && !p.authorize(p.ctx, auth.Write, auth.TransactionalID, *p.req.TransactionID):
+	case p.req.TransactionID != nil && !p.broker.authorizer.Allows(p.ctx, auth.Write, auth.TransactionalID, *p.req.TransactionID):
 		return kerr.TransactionalIDAuthorizationFailed
 	}
 	return nil
@@ -194,16 +195,16 @@ func (p *producing) topic(t *kmsg.ProduceRequestTopic) (*metadata.Topic, error) 
 	switch {
 	case topic == nil && byID:
 		return nil, kerr.UnknownTopicID
-	case topic == nil && !p.authorizeTopic(p.ctx, auth.Write, t.Topic):
+	case topic == nil && !p.broker.authorizer.AllowsTopic(p.ctx, auth.Write, t.Topic):
 		return nil, kerr.TopicAuthorizationFailed
 	case topic == nil:
 		return nil, kerr.UnknownTopicOrPartition
-	case !p.authorizeTopic(p.ctx, auth.Write, topic.Name):
+	case !p.broker.authorizer.AllowsTopic(p.ctx, auth.Write, topic.Name):
 		return nil, kerr.TopicAuthorizationFailed
-	case topic.Name == records.RemoteTopic && !p.mayWriteRemoteMetadata(p.ctx):
+	case topic.Name == records.RemoteTopic && !p.broker.authorizer.MayWriteRemoteMetadata(p.ctx):
 		return nil, kerr.TopicAuthorizationFailed
 	case records.IsInternal(topic.Name) && auth.From(p.ctx).ClientID != adminClientID:
-		return nil, refusal(kerr.InvalidTopicException, "Cannot append to internal topic %s", topic.Name)
+		return nil, errcode.New(kerr.InvalidTopicException, "Cannot append to internal topic %s", topic.Name)
 	}
 	return topic, nil
 }
@@ -258,14 +259,14 @@ func (p *producing) refuse(out *kmsg.ProduceResponseTopicPartition, err error) {
 		p.firstError = err
 	}
 	out.BaseOffset, out.LogAppendTime, out.LogStartOffset = -1, -1, -1
-	_, out.ErrorMessage = codeAndText(err)
-	out.ErrorCode = codeFor(kmsg.Produce, p.resp.Version, err) // the request may be gone
-	for _, e := range recordErrors(err) {
+	_, out.ErrorMessage = errcode.WithMessage(err)
+	out.ErrorCode = errcode.ForVersion(kmsg.Produce, p.resp.Version, err) // the request may be gone
+	for _, e := range errcode.RecordErrors(err) {
 		re := kmsg.NewProduceResponseTopicPartitionErrorRecord()
 		re.RelativeOffset, re.ErrorMessage = e.Index, &e.Message
 		out.ErrorRecords = append(out.ErrorRecords, re)
 	}
-	if leader, epoch, ok := leaderOf(err); ok {
+	if leader, epoch, ok := errcode.Leader(err); ok {
 		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = leader, epoch
 		p.nameNode(leader)
 	}
@@ -273,7 +274,7 @@ func (p *producing) refuse(out *kmsg.ProduceResponseTopicPartition, err error) {
 		p.r.ErrorCode = out.ErrorCode
 	}
 	if errors.Is(err, kerr.UnknownServerError) || out.ErrorCode == kerr.UnknownServerError.Code {
-		unexpected(p.logger, "append", err)
+		unexpected(p.broker.logger, "append", err)
 	}
 }
 

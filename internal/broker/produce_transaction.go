@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/broker/errcode"
 	"ottla/internal/coordinator"
 	"ottla/internal/record"
 	"ottla/internal/replica"
@@ -42,7 +43,7 @@ func (p *producing) joinTransaction() {
 				continue
 			}
 			if producer != record.NoProducerID && h.ProducerID != producer {
-				p.txnErr = refusal(kerr.InvalidProducerIDMapping, "The records of transaction %s are of more than one producer.", *p.req.TransactionID)
+				p.txnErr = errcode.New(kerr.InvalidProducerIDMapping, "The records of transaction %s are of more than one producer.", *p.req.TransactionID)
 				return
 			}
 			producer, epoch = h.ProducerID, h.ProducerEpoch
@@ -83,7 +84,7 @@ func (p *producing) joinTransaction() {
 func (p *producing) askCoordinator(join coordinator.Join) []int16 {
 	answer := make(chan []int16, 1)
 	join.Done = func(codes []int16) { answer <- codes }
-	p.transactions.Join(join)
+	p.broker.Transactions.Join(join)
 	timeout := time.NewTimer(time.Until(p.deadline))
 	defer timeout.Stop()
 	select {
@@ -100,9 +101,9 @@ func (p *producing) txnRefusal(code int16) error {
 	case 0:
 		return nil
 	case kerr.InvalidTxnState.Code, kerr.TransactionAbortable.Code:
-		return refusal(kerr.TypedErrorForCode(code), "The partition was not added to transaction %s.", *p.req.TransactionID)
+		return errcode.New(kerr.TypedErrorForCode(code), "The partition was not added to transaction %s.", *p.req.TransactionID)
 	case kerr.NotEnoughReplicas.Code:
-		return refusal(kerr.NotEnoughReplicas, "The coordinator of transaction %s cannot be asked yet whether the partition takes part.", *p.req.TransactionID)
+		return errcode.New(kerr.NotEnoughReplicas, "The coordinator of transaction %s cannot be asked yet whether the partition takes part.", *p.req.TransactionID)
 	}
 	return kerr.TypedErrorForCode(code)
 }

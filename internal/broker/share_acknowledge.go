@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/protocol"
 	"ottla/internal/queue"
 	"ottla/internal/queue/state"
@@ -18,19 +19,19 @@ import (
 
 // shareAcknowledge applies what a member of a share group says about its records. It answers when
 // the share coordinator has stored that.
-func (n *Node) shareAcknowledge(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+func (b *Broker) shareAcknowledge(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
 	req := r.Body.(*kmsg.ShareAcknowledgeRequest)
-	a := &acknowledging{Node: n, ctx: ctx, r: r, renews: req.IsRenewAck}
-	member, err := n.shareMember(ctx, req.GroupID, req.MemberID)
+	a := &acknowledging{broker: b, ctx: ctx, r: r, renews: req.IsRenewAck}
+	member, err := b.shareMember(ctx, req.GroupID, req.MemberID)
 	if err == nil && req.ShareSessionEpoch == queue.InitialEpoch {
-		err = refusal(kerr.InvalidShareSessionEpoch, "Only a ShareFetch can open a share session.")
+		err = errcode.New(kerr.InvalidShareSessionEpoch, "Only a ShareFetch can open a share session.")
 	}
 	if err == nil {
-		a.session, err = n.queues.Session(ctx, member, req.ShareSessionEpoch, nil, nil)
+		a.session, err = b.Queues.Session(ctx, member, req.ShareSessionEpoch, nil, nil)
 	}
 	if err != nil {
 		resp := kmsg.NewPtrShareAcknowledgeResponse()
-		resp.ErrorCode, resp.ErrorMessage = codeAndText(err)
+		resp.ErrorCode, resp.ErrorMessage = errcode.WithMessage(err)
 		return resp, nil
 	}
 	for _, t := range req.Topics {
@@ -54,16 +55,16 @@ func (n *Node) shareAcknowledge(ctx context.Context, r *transport.Request) (tran
 const maxMemberID = 36
 
 // shareMember returns who sends a ShareFetch or ShareAcknowledge, or why it is refused as a whole.
-func (n *Node) shareMember(ctx context.Context, group, member *string) (queue.Member, error) {
+func (b *Broker) shareMember(ctx context.Context, group, member *string) (queue.Member, error) {
 	switch {
-	case n.image().FeatureLevel(protocol.FeatureShare) < 1:
-		return queue.Member{}, refusal(kerr.UnsupportedVersion, "Share groups are switched off: raise the feature share.version.")
+	case b.view.Image().FeatureLevel(protocol.FeatureShare) < 1:
+		return queue.Member{}, errcode.New(kerr.UnsupportedVersion, "Share groups are switched off: raise the feature share.version.")
 	case group == nil:
-		return queue.Member{}, refusal(kerr.InvalidRequest, "The request names no group.")
-	case !n.authorize(ctx, auth.Read, auth.Group, *group):
+		return queue.Member{}, errcode.New(kerr.InvalidRequest, "The request names no group.")
+	case !b.authorizer.Allows(ctx, auth.Read, auth.Group, *group):
 		return queue.Member{}, kerr.GroupAuthorizationFailed
 	case member == nil || *member == "" || len(*member) > maxMemberID:
-		return queue.Member{}, refusal(kerr.InvalidRequest, "A member id has 1 to %d bytes.", maxMemberID)
+		return queue.Member{}, errcode.New(kerr.InvalidRequest, "A member id has 1 to %d bytes.", maxMemberID)
 	}
 	return queue.Member{Group: *group, ID: *member}, nil
 }
@@ -71,7 +72,7 @@ func (n *Node) shareMember(ctx context.Context, group, member *string) (queue.Me
 // An acknowledging has the acknowledgements of a ShareAcknowledge or a ShareFetch. For the first it
 // is the transport.Pending.
 type acknowledging struct {
-	*Node
+	broker  *Broker
 	ctx     context.Context
 	r       *transport.Request
 	session *queue.Session
@@ -89,11 +90,11 @@ type acknowledged struct {
 
 // mayRead returns an error unless the partition's topic exists and the client may read it.
 func (a *acknowledging) mayRead(tp queue.TopicPartition) error {
-	topic := a.image().Topic(tp.TopicID)
+	topic := a.broker.view.Image().Topic(tp.TopicID)
 	switch {
 	case topic == nil:
 		return kerr.UnknownTopicID
-	case !a.authorizeTopic(a.ctx, auth.Read, topic.Name):
+	case !a.broker.authorizer.AllowsTopic(a.ctx, auth.Read, topic.Name):
 		return kerr.TopicAuthorizationFailed
 	}
 	return nil
@@ -104,7 +105,7 @@ func (a *acknowledging) acknowledge(tp queue.TopicPartition, acks []state.Acknow
 	switch {
 	case out.err != nil || len(acks) == 0:
 	case !a.renews && slices.ContainsFunc(acks, func(ack state.Acknowledgement) bool { return slices.Contains(ack.Types, state.Renew) }):
-		out.err = refusal(kerr.InvalidRequest, "A request that renews locks has to set IsRenewAck.")
+		out.err = errcode.New(kerr.InvalidRequest, "A request that renews locks has to set IsRenewAck.")
 	default:
 		out.receipt, out.err = a.session.Acknowledge(tp, acks, a.r.Wake)
 	}
@@ -137,17 +138,17 @@ func (a *acknowledging) explain(err error, leader *shareLeader) (int16, *string)
 		return 0, nil
 	}
 	if a.r.ErrorCode == 0 {
-		a.r.ErrorCode = code(err)
+		a.r.ErrorCode = errcode.Of(err)
 	}
-	if id, epoch, ok := leaderOf(err); ok {
+	if id, epoch, ok := errcode.Leader(err); ok {
 		leader.LeaderID, leader.LeaderEpoch = id, epoch
 		a.nameNode(id)
 	}
-	return codeAndText(err)
+	return errcode.WithMessage(err)
 }
 
 func (a *acknowledging) nameNode(id int32) {
-	br := a.image().Broker(id)
+	br := a.broker.view.Image().Broker(id)
 	if br == nil || slices.ContainsFunc(a.leaders, func(e kmsg.ShareFetchResponseNodeEndpoint) bool { return e.NodeID == id }) {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/broker/errcode"
 	"ottla/internal/queue"
 	"ottla/internal/queue/state"
 	"ottla/internal/quota"
@@ -27,11 +28,11 @@ const (
 // shareFetch applies the acknowledgements of a member of a share group, and acquires records for
 // it, or waits for some. It acquires nothing until the acknowledgements are stored: meanwhile other
 // members can have the records at once.
-func (n *Node) shareFetch(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+func (b *Broker) shareFetch(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
 	req, now := r.Body.(*kmsg.ShareFetchRequest), time.Now()
-	f := &shareFetching{acknowledging: acknowledging{Node: n, ctx: ctx, r: r, renews: req.IsRenewAck}, epoch: req.ShareSessionEpoch}
+	f := &shareFetching{acknowledging: acknowledging{broker: b, ctx: ctx, r: r, renews: req.IsRenewAck}, epoch: req.ShareSessionEpoch}
 	f.options = queue.FetchOptions{
-		MinBytes: int(req.MinBytes), MaxBytes: min(int(req.MaxBytes), n.config().Int("fetch.max.bytes")),
+		MinBytes: int(req.MinBytes), MaxBytes: min(int(req.MaxBytes), b.view.Config().Int("fetch.max.bytes")),
 		MaxRecords: int64(req.MaxRecords), BatchSize: int64(req.BatchSize), Strict: req.ShareAcquireMode == recordLimit,
 		Deadline: now.Add(time.Duration(req.MaxWaitMillis) * time.Millisecond), Check: f.mayRead,
 	}
@@ -56,20 +57,20 @@ type shareFetching struct {
 }
 
 func (f *shareFetching) findSession(req *kmsg.ShareFetchRequest) (err error) {
-	f.member, err = f.shareMember(f.ctx, req.GroupID, req.MemberID)
+	f.member, err = f.broker.shareMember(f.ctx, req.GroupID, req.MemberID)
 	switch {
 	case err != nil:
 		return err
 	case req.ShareAcquireMode != batchOptimized && req.ShareAcquireMode != recordLimit:
-		return refusal(kerr.InvalidRequest, "There is no ShareAcquireMode %d.", req.ShareAcquireMode)
+		return errcode.New(kerr.InvalidRequest, "There is no ShareAcquireMode %d.", req.ShareAcquireMode)
 	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
-		return refusal(kerr.InvalidRequest, "With IsRenewAck, each of MaxBytes, MinBytes, MaxRecords and MaxWaitMs has to be 0.")
+		return errcode.New(kerr.InvalidRequest, "With IsRenewAck, each of MaxBytes, MinBytes, MaxRecords and MaxWaitMs has to be 0.")
 	}
 	var forget []queue.TopicPartition
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			if f.epoch == queue.InitialEpoch && len(p.AcknowledgementBatches) > 0 {
-				return refusal(kerr.InvalidRequest, "The request that opens a share session cannot acknowledge records.")
+				return errcode.New(kerr.InvalidRequest, "The request that opens a share session cannot acknowledge records.")
 			}
 			f.added = append(f.added, queue.TopicPartition{TopicID: t.TopicID, Partition: p.Partition})
 		}
@@ -79,7 +80,7 @@ func (f *shareFetching) findSession(req *kmsg.ShareFetchRequest) (err error) {
 			forget = append(forget, queue.TopicPartition{TopicID: t.TopicID, Partition: p})
 		}
 	}
-	f.session, err = f.queues.Session(f.ctx, f.member, f.epoch, f.added, forget)
+	f.session, err = f.broker.Queues.Session(f.ctx, f.member, f.epoch, f.added, forget)
 	return err
 }
 
@@ -107,12 +108,12 @@ func (f *shareFetching) Poll(now time.Time) (transport.Response, bool) {
 		if now.Before(f.options.Deadline) {
 			return nil, false
 		}
-		f.session, f.refused = f.queues.Session(f.ctx, f.member, f.epoch, f.added, nil)
+		f.session, f.refused = f.broker.Queues.Session(f.ctx, f.member, f.epoch, f.added, nil)
 	}
 	switch {
 	case f.refused != nil:
 		resp := kmsg.NewPtrShareFetchResponse()
-		resp.ErrorCode, resp.ErrorMessage = codeAndText(f.refused)
+		resp.ErrorCode, resp.ErrorMessage = errcode.WithMessage(f.refused)
 		return resp, true
 	case !f.stored():
 		return nil, false
@@ -182,7 +183,7 @@ func (f *shareFetching) answer(fetched []queue.Fetched) *kmsg.ShareFetchResponse
 		size += len(r.Records)
 	}
 	resp.AcquisitionLockTimeoutMillis, resp.NodeEndpoints = int32(f.session.LockDuration().Milliseconds()), f.leaders
-	f.charge(f.ctx, f.r, quota.Fetch, size)
+	f.broker.charge(f.ctx, f.r, quota.Fetch, size)
 	return resp
 }
 
@@ -197,7 +198,7 @@ func (f *shareFetching) fill(p *kmsg.ShareFetchResponseTopicPartition, r *shareR
 		p.AcquiredRecords = each(r.Acquired, func(a state.Range) kmsg.ShareFetchResponseTopicPartitionAcquiredRecord {
 			return kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{FirstOffset: a.First, LastOffset: a.Next - 1, DeliveryCount: a.DeliveryCount}
 		})
-		if part, err := f.replicas.Get(r.TopicID, r.Partition); err == nil {
+		if part, err := f.broker.Replicas.Get(r.TopicID, r.Partition); err == nil {
 			part.CountSent(len(r.Records), consumerID)
 		}
 	}

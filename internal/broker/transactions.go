@@ -11,8 +11,8 @@ import (
 )
 
 // transaction passes a request about transactions to their coordinator, which may answer later.
-func (n *Node) transaction(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
-	return answerLater(r, func(req kmsg.Request, done func(kmsg.Response)) { n.transactions.Handle(ctx, req, done) })
+func (b *Broker) transaction(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+	return answerLater(r, func(req kmsg.Request, done func(kmsg.Response)) { b.Transactions.Handle(ctx, req, done) })
 }
 
 // The purposes of the connections between coordinators and partitions. Producers do not wait for
@@ -22,24 +22,24 @@ const (
 	forMarkers      = "transaction markers"
 )
 
-// callForTransactions sends a request of the transaction coordinator to a broker, which may be this
+// CallForTransactions sends a request of the transaction coordinator to a broker, which may be this
 // one.
-func (n *Node) callForTransactions(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-	if broker != n.nodeID {
+func (b *Broker) CallForTransactions(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	if broker != b.view.NodeID {
 		purpose := forTransactions
 		if _, ok := req.(*kmsg.WriteTxnMarkersRequest); ok {
 			purpose = forMarkers
 		}
-		return n.askBroker(ctx, broker, purpose, req)
+		return b.peers.CallBroker(ctx, broker, purpose, req)
 	}
 	ctx = auth.AsNode(ctx)
 	answer := make(chan kmsg.Response, 1)
 	done := func(resp kmsg.Response) { answer <- resp }
 	switch req := req.(type) {
 	case *kmsg.AddPartitionsToTxnRequest:
-		n.transactions.Handle(ctx, req, done)
+		b.Transactions.Handle(ctx, req, done)
 	case *kmsg.WriteTxnMarkersRequest:
-		n.writeMarkers(ctx, req, done)
+		b.writeMarkers(ctx, req, done)
 	default:
 		panic(fmt.Sprintf("broker: the transaction coordinator sent a %T", req))
 	}

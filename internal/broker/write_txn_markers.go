@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
@@ -19,12 +20,12 @@ import (
 )
 
 // writeTxnMarkers ends transactions in partitions that this broker leads, for their coordinator.
-func (n *Node) writeTxnMarkers(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
-	if !n.authorizeCluster(auth.Quietly(ctx), auth.Alter) && !n.authorizeCluster(ctx, auth.ClusterAction) {
+func (b *Broker) writeTxnMarkers(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+	if !b.authorizer.AllowsCluster(auth.Quietly(ctx), auth.Alter) && !b.authorizer.AllowsCluster(ctx, auth.ClusterAction) {
 		return protocol.ErrorAnswer(r.Body, kerr.ClusterAuthorizationFailed.Code), nil
 	}
 	return answerLater(r, func(req kmsg.Request, done func(kmsg.Response)) {
-		n.writeMarkers(ctx, req.(*kmsg.WriteTxnMarkersRequest), done)
+		b.writeMarkers(ctx, req.(*kmsg.WriteTxnMarkersRequest), done)
 	})
 }
 
@@ -39,10 +40,10 @@ const markerReplication = time.Second
 // Markers that get their turn only after that time, because the disk of another one hung, are not
 // written. The coordinator may have given this request up and sent them again. A late copy could
 // then end the next transaction, which has the same epoch if its client speaks the old protocol.
-func (n *Node) writeMarkers(ctx context.Context, req *kmsg.WriteTxnMarkersRequest, done func(kmsg.Response)) {
+func (b *Broker) writeMarkers(ctx context.Context, req *kmsg.WriteTxnMarkersRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
-	w := &markerWrites{late: &n.lateMarkers, done: func() { done(resp) }}
-	l := n.lookup(ctx, time.Now())
+	w := &markerWrites{late: &b.lateMarkers, done: func() { done(resp) }}
+	l := b.lookup(ctx, time.Now())
 	newest, began := newestCoordinatorEpoch(l.img), time.Now()
 	for i := range req.Markers {
 		m := &req.Markers[i]
@@ -92,13 +93,13 @@ func (l *lookup) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string,
 	}
 	part, err := l.hosted(t, partition)
 	if err != nil {
-		w.settle(code(err))
+		w.settle(errcode.Of(err))
 		return
 	}
 	_, leaderEpoch, _ := part.Leadership()
 	w.key = markerKey{t.ID, partition, leaderEpoch, m.ProducerID, m.ProducerEpoch, marker}
 	if topic == records.GroupTopic { // its coordinator has to hear of it
-		l.groups.EndTxn(partition, m.ProducerID, m.ProducerEpoch, marker, m.TransactionVersion, w.finish)
+		l.broker.Groups.EndTxn(partition, m.ProducerID, m.ProducerEpoch, marker, m.TransactionVersion, w.finish)
 	} else {
 		w.append(part, m.TransactionVersion)
 	}
@@ -116,7 +117,7 @@ func (m *markerWrite) append(part *replica.Partition, txnVersion int8) {
 	}
 	a, err := part.Append(batch, h, replica.AppendOptions{LeaderEpoch: -1, Acks: acksAll, TxnVersion: txnVersion})
 	if err != nil {
-		m.settle(code(err))
+		m.settle(errcode.Of(err))
 		return
 	}
 	if part.Await(&m.Waiter, a.LeaderEpoch, a.LastOffset+1, m.replicated) {
@@ -184,7 +185,7 @@ func (w *markerWrites) expire() {
 // replicated is called when the wait for the marker is over.
 func (m *markerWrite) replicated() {
 	if over, err := m.Done(); over {
-		m.finish(code(err))
+		m.finish(errcode.Of(err))
 	}
 }
 

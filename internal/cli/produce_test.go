@@ -16,9 +16,9 @@ import (
 	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/base/vfs"
-	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/config"
+	"ottla/internal/node"
 )
 
 // TestProduceAsks a person before it makes a topic.
@@ -83,7 +83,7 @@ func TestBatchesFitTheTopic(t *testing.T) {
 
 // startOnDisk starts a broker with the log directories /a and /b on a disk in memory, and the
 // metadata beside them.
-func startOnDisk(t *testing.T) (*broker.Node, *vfs.Mem) {
+func startOnDisk(t *testing.T) (*node.Node, *vfs.Mem) {
 	t.Helper()
 	disk := vfs.NewMem()
 	for _, dir := range []string{"/a", "/b", "/metadata"} {
@@ -96,7 +96,7 @@ func startOnDisk(t *testing.T) (*broker.Node, *vfs.Mem) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := broker.Start(t.Context(), broker.Options{Config: c, FS: disk, Logger: slog.New(slog.DiscardHandler)})
+	b, err := node.Start(t.Context(), node.Options{Config: c, FS: disk, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +144,7 @@ func TestFailedDisk(t *testing.T) {
 	}
 }
 
-func offlineTopic(t *testing.T, b *broker.Node) string {
+func offlineTopic(t *testing.T, b *node.Node) string {
 	t.Helper()
 	var rows []admin.Partition
 	if err := json.Unmarshal([]byte(command(t, b.Addr(""), "", "partition", "list", "--offline", "-o", "json")), &rows); err != nil {

@@ -14,8 +14,8 @@ import (
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/vfs"
-	"ottla/internal/broker"
 	"ottla/internal/config"
+	"ottla/internal/node/bootstrap"
 )
 
 // A RecoveredQuorum is the quorum that was founded from one controller.
@@ -45,7 +45,7 @@ func (a *app) quorumRecover() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r, err := broker.OpenQuorumRecovery(vfs.OS, c, slog.New(slog.DiscardHandler))
+			r, err := bootstrap.OpenQuorumRecovery(vfs.OS, c, slog.New(slog.DiscardHandler))
 			if err != nil {
 				return err
 			}
@@ -54,7 +54,7 @@ func (a *app) quorumRecover() *cobra.Command {
 	})
 }
 
-func (a *app) recoverQuorum(ctx context.Context, r *broker.QuorumRecovery, id int32, force bool) error {
+func (a *app) recoverQuorum(ctx context.Context, r *bootstrap.QuorumRecovery, id int32, force bool) error {
 	q := RecoveredQuorum{ClusterID: r.ClusterID, ID: id, Removed: []int32{}, LastOffset: r.Image.Offset, LastChange: time.UnixMilli(r.Image.Timestamp).UTC()}
 	for _, v := range r.Others {
 		q.Removed = append(q.Removed, v.NodeID)

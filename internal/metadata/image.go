@@ -12,6 +12,7 @@ package metadata
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"iter"
 	"strconv"
 	"strings"
@@ -339,4 +340,16 @@ func values[K, V any](m *immutable.SortedMap[K, V]) iter.Seq[V] {
 			}
 		}
 	}
+}
+
+// AsDelta returns the delta that leads from [Empty] to img.
+func (img *Image) AsDelta() *Delta {
+	d := NewDelta(Empty)
+	img.Snapshot(func(m records.Message) {
+		if err := d.Replay(m); err != nil {
+			panic(fmt.Sprintf("metadata: an image's own records do not make an image: %v", err))
+		}
+	})
+	d.Apply(img.Offset, img.Epoch)
+	return d
 }

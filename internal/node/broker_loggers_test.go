@@ -1,4 +1,4 @@
-package broker
+package node_test
 
 import (
 	"bytes"
@@ -10,10 +10,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/node"
 	"ottla/internal/protocol"
+	"ottla/test/testnode"
 )
 
 // A logText is a log that can be read while it is written.
@@ -36,64 +37,13 @@ func (l *logText) take() string {
 	return l.b.String()
 }
 
-func TestLoggers(t *testing.T) {
-	var text logText
-	l := newLoggers(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-		if a.Key == slog.TimeKey {
-			return slog.Attr{}
-		}
-		return a
-	}}))
-	storage, quorum := l.named("storage").With("topic", "t"), l.named("quorum").WithGroup("g")
-	log := func() string {
-		for _, logger := range []*slog.Logger{storage, quorum} {
-			for _, v := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
-				logger.Log(t.Context(), v, "m", "k", "v")
-			}
-		}
-		return strings.ReplaceAll(text.take(), "msg=m ", "")
-	}
-	lines := func(levels string, attributes string) string {
-		var b strings.Builder
-		for _, level := range strings.Fields(levels) {
-			fmt.Fprintf(&b, "level=%s %s\n", level, attributes)
-		}
-		return b.String()
-	}
-	debug, info, fatal := slog.LevelDebug, slog.LevelInfo, logLevels[5].level
-	for _, step := range []struct {
-		logger          string
-		level           *slog.Level
-		storage, quorum string // levels that are written
-		says            string // levels of storage, quorum and root
-	}{
-		{"storage", nil, "WARN ERROR", "WARN ERROR", "WARN WARN WARN"}, // the handler's own
-		{"storage", &debug, "DEBUG INFO WARN ERROR", "WARN ERROR", "DEBUG WARN WARN"},
-		{rootLogger, &info, "DEBUG INFO WARN ERROR", "INFO WARN ERROR", "DEBUG INFO INFO"},
-		{"quorum", &fatal, "DEBUG INFO WARN ERROR", "", "DEBUG FATAL INFO"},
-		{"storage", nil, "INFO WARN ERROR", "", "INFO FATAL INFO"},
-	} {
-		l.set(step.logger, step.level)
-		want := lines(step.storage, "logger=storage topic=t k=v") + lines(step.quorum, "logger=quorum g.k=v")
-		if d := cmp.Diff(want, log()); d != "" {
-			t.Errorf("after %s: (-want +got):\n%s", step.logger, d)
-		}
-		if says := strings.Join([]string{l.level("storage"), l.level("quorum"), l.level(rootLogger)}, " "); says != step.says {
-			t.Errorf("after %s the levels are %s, want %s", step.logger, says, step.says)
-		}
-	}
-	if level := newLoggers(slog.DiscardHandler).level("storage"); level != "FATAL" {
-		t.Errorf("a log that is thrown away has level %s, want FATAL", level)
-	}
-}
-
 // TestBrokerLoggers alters and describes log levels. The answers are those of Apache Kafka 4.4 to
 // the same requests, but with ottla's loggers. The controller listener has the same APIs (KIP-919).
 func TestBrokerLoggers(t *testing.T) {
 	var text logText
-	o := options(t, newDisk(t), nil)
+	o := testnode.Options(t, testnode.NewDisk(t), nil)
 	o.Logger = slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	b, err := Start(t.Context(), o)
+	b, err := node.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,22 +77,22 @@ func TestBrokerLoggers(t *testing.T) {
 		}
 		return fmt.Sprint(code, " ", *message)
 	}
-	alter := func(c *client, validateOnly bool, resources ...kmsg.IncrementalAlterConfigsRequestResource) string {
+	alter := func(c *testnode.Client, validateOnly bool, resources ...kmsg.IncrementalAlterConfigsRequestResource) string {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Version, req.ValidateOnly, req.Resources = 1, validateOnly, resources
 		var all []string
-		for _, r := range ask[*kmsg.IncrementalAlterConfigsResponse](c, req).Resources {
+		for _, r := range testnode.Ask[*kmsg.IncrementalAlterConfigsResponse](c, req).Resources {
 			all = append(all, answer(r.ErrorCode, r.ErrorMessage))
 		}
 		return strings.Join(all, "; ")
 	}
-	describe := func(c *client, name string, names ...string) string {
+	describe := func(c *testnode.Client, name string, names ...string) string {
 		r := kmsg.NewDescribeConfigsRequestResource()
 		r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeBrokerLogger, name, names
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Version, req.IncludeDocumentation, req.IncludeSynonyms = 4, true, true
 		req.Resources = []kmsg.DescribeConfigsRequestResource{r}
-		out := ask[*kmsg.DescribeConfigsResponse](c, req).Resources[0]
+		out := testnode.Ask[*kmsg.DescribeConfigsResponse](c, req).Resources[0]
 		if out.ErrorCode != 0 {
 			return answer(out.ErrorCode, out.ErrorMessage)
 		}
@@ -157,12 +107,12 @@ func TestBrokerLoggers(t *testing.T) {
 		return strings.Join(levels, " ")
 	}
 
-	onController, err := net.Dial("tcp", b.advertised(protocol.OnController)[0].HostPort())
+	onController, err := net.Dial("tcp", b.Listeners().Advertised(protocol.OnController)[0].HostPort())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer onController.Close()
-	for listener, c := range map[string]*client{"clients": dial(t, b), "controllers": {t: t, conn: onController}} {
+	for listener, c := range map[string]*testnode.Client{"clients": testnode.Dial(t, b), "controllers": {T: t, Conn: onController}} {
 		t.Run(listener, func(t *testing.T) {
 			expect := func(what, got, want string) {
 				t.Helper()
@@ -243,14 +193,14 @@ func TestBrokerLoggers(t *testing.T) {
 		})
 	}
 
-	c := dial(t, b)
+	c := testnode.Dial(t, b)
 	value := "INFO"
 	legacy := kmsg.NewAlterConfigsRequestResource()
 	legacy.ResourceType, legacy.ResourceName = kmsg.ConfigResourceTypeBrokerLogger, "1"
 	legacy.Configs = []kmsg.AlterConfigsRequestResourceConfig{{Name: "storage", Value: &value}}
 	req := kmsg.NewPtrAlterConfigsRequest()
 	req.Version, req.Resources = 2, []kmsg.AlterConfigsRequestResource{legacy}
-	if r := ask[*kmsg.AlterConfigsResponse](c, req).Resources[0]; answer(r.ErrorCode, r.ErrorMessage) != "42 Unknown resource type 8" {
+	if r := testnode.Ask[*kmsg.AlterConfigsResponse](c, req).Resources[0]; answer(r.ErrorCode, r.ErrorMessage) != "42 Unknown resource type 8" {
 		t.Errorf("AlterConfigs: %s", answer(r.ErrorCode, r.ErrorMessage))
 	}
 

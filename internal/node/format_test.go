@@ -1,9 +1,9 @@
-package broker
+package node_test
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,51 +14,36 @@ import (
 	"time"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/metadata"
+	"ottla/internal/node"
 	"ottla/internal/observe/health"
-	"ottla/internal/transport/memnet"
+	"ottla/test/testnode"
 )
-
-// startOn starts a lone node in a bubble on the directories /a and /b, with the metadata in /a.
-func startOn(t *testing.T, disk *vfs.Mem, settings map[string]string, formatNew ...string) (*Node, func() *client, error) {
-	t.Helper()
-	all := map[string]string{"listeners": "PLAINTEXT://node:9092,CONTROLLER://node:9093", "log.dirs": "/a,/b"}
-	maps.Copy(all, settings)
-	o := options(t, disk, all)
-	o.FormatNew = formatNew
-	return startIn(t, memnet.New(), o)
-}
-
-func mustClose(t *testing.T, b *Node) {
-	t.Helper()
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // twoDirs is a disk where a node has run on /a and /b and left a topic with a record in each of its
 // partitions, of which both directories have some.
 func twoDirs(t *testing.T) *vfs.Mem {
 	t.Helper()
-	disk := newDisk(t)
-	b, connect, err := startOn(t, disk, nil)
+	disk := testnode.NewDisk(t)
+	b, connect, err := testnode.StartOnTwoDirs(t, disk, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := connect()
-	topic := c.createTopic("t", 4)
+	topic := c.CreateTopic("t", 4)
 	for id := range int32(4) {
-		c.produce(topic, id, batch(10))
+		c.Produce(topic, id, testnode.Batch(10))
 	}
-	mustClose(t, b)
+	testnode.MustClose(t, b)
 	return disk
 }
 
 // ends are the log end offsets of the partitions of t, -1 for one that is offline.
-func ends(t *testing.T, b *Node) (ends [4]int64) {
+func ends(t *testing.T, b *node.Node) (ends [4]int64) {
 	t.Helper()
 	synctest.Wait() // until they are open
 	for id := range int32(4) {
-		p, err := b.replicas.GetByName("t", id)
+		p, err := b.Broker().Replicas.GetByName("t", id)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +62,7 @@ func TestDirectoryOfMissingDisk(t *testing.T) {
 				if err := disk.Rename(missing, "/elsewhere"); err != nil {
 					t.Fatal(err)
 				}
-				b, _, err := startOn(t, disk, nil)
+				b, _, err := testnode.StartOnTwoDirs(t, disk, nil)
 				if (err == nil) != (declared == "") {
 					t.Fatalf("the start ended with %v", err)
 				}
@@ -87,10 +72,10 @@ func TestDirectoryOfMissingDisk(t *testing.T) {
 					}
 					time.Sleep(time.Second)
 					err = health.Ready(b.Problems())
-					if offline := b.illPartitions(b.image()); len(offline) != 2 {
+					if offline := leaderless(b); len(offline) != 2 {
 						t.Errorf("offline are %+v", offline)
 					}
-					mustClose(t, b)
+					testnode.MustClose(t, b)
 				}
 				if err == nil || !strings.Contains(err.Error(), "--format-new "+missing) {
 					t.Errorf("error %q does not say what to do", err)
@@ -108,7 +93,7 @@ func TestDirectoryOfMissingDisk(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				b, _, err = startOn(t, disk, nil, relative)
+				b, _, err = testnode.StartOnTwoDirs(t, disk, nil, relative)
 				if declared != "" {
 					if err == nil || !strings.Contains(err.Error(), declared) {
 						t.Errorf("error %v, want one that says %q", err, declared)
@@ -116,22 +101,22 @@ func TestDirectoryOfMissingDisk(t *testing.T) {
 				} else if err != nil {
 					t.Fatal(err)
 				} else {
-					mustClose(t, b) // at once: the metadata still names the old one
-					if b, _, err = startOn(t, disk, nil); err != nil {
+					testnode.MustClose(t, b) // at once: the metadata still names the old one
+					if b, _, err = testnode.StartOnTwoDirs(t, disk, nil); err != nil {
 						t.Fatalf("what the administrator said is forgotten: %v", err)
 					}
 					if got := ends(t, b); got[0]+got[1]+got[2]+got[3] != 2 {
 						t.Errorf("the partitions end at %v, two of them at 1", got)
 					}
 					time.Sleep(time.Second) // until the controller knows where the partitions are now
-					mustClose(t, b)
+					testnode.MustClose(t, b)
 				}
 
 				// The disk is mounted again.
 				if err := errors.Join(disk.RemoveAll(missing), disk.Rename("/elsewhere", missing)); err != nil {
 					t.Fatal(err)
 				}
-				b, _, err = startOn(t, disk, nil)
+				b, _, err = testnode.StartOnTwoDirs(t, disk, nil)
 				if declared == "" { // the new one has the partitions now
 					if err == nil || !strings.Contains(err.Error(), "which is none of log.dirs") {
 						t.Errorf("with the old disk instead of the new one: %v", err)
@@ -141,7 +126,7 @@ func TestDirectoryOfMissingDisk(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				defer mustClose(t, b)
+				defer testnode.MustClose(t, b)
 				if got := ends(t, b); got != [4]int64{1, 1, 1, 1} {
 					t.Errorf("the partitions end at %v", got)
 				}
@@ -157,13 +142,13 @@ func TestPartitionsOfReplacedDisk(t *testing.T) {
 		if err := disk.RemoveAll("/b"); err != nil {
 			t.Fatal(err)
 		}
-		b, _, err := startOn(t, disk, nil, "/b")
+		b, _, err := testnode.StartOnTwoDirs(t, disk, nil, "/b")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer mustClose(t, b)
+		defer testnode.MustClose(t, b)
 		time.Sleep(time.Second) // until the controller knows where the partitions are now
-		if offline := b.illPartitions(b.image()); len(offline) > 0 {
+		if offline := leaderless(b); len(offline) > 0 {
 			t.Errorf("offline are %+v", offline)
 		}
 	})
@@ -190,9 +175,9 @@ func TestMetadataLogIsElsewhere(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				b, _, err := startOn(t, disk, test.settings)
+				b, _, err := testnode.StartOnTwoDirs(t, disk, test.settings)
 				if err == nil {
-					mustClose(t, b)
+					testnode.MustClose(t, b)
 				}
 				if err == nil || !strings.Contains(err.Error(), "metadata.log.dir") {
 					t.Errorf("error %v does not say what to do", err)
@@ -202,13 +187,13 @@ func TestMetadataLogIsElsewhere(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				if b, _, err = startOn(t, disk, nil); err != nil {
+				if b, _, err = testnode.StartOnTwoDirs(t, disk, nil); err != nil {
 					t.Fatal(err)
 				}
 				if got := ends(t, b); got != [4]int64{1, 1, 1, 1} {
 					t.Errorf("afterwards the partitions end at %v", got)
 				}
-				mustClose(t, b)
+				testnode.MustClose(t, b)
 			})
 		})
 	}
@@ -221,9 +206,9 @@ func TestDirectoryWithoutMetaProperties(t *testing.T) {
 			if err := disk.Remove(dir + "/meta.properties"); err != nil {
 				t.Fatal(err)
 			}
-			b, _, err := startOn(t, disk, nil, "/a", "/b")
+			b, _, err := testnode.StartOnTwoDirs(t, disk, nil, "/a", "/b")
 			if err == nil {
-				mustClose(t, b)
+				testnode.MustClose(t, b)
 				t.Fatal("it started")
 			}
 			if !strings.Contains(err.Error(), "no meta.properties") && !strings.Contains(err.Error(), "only copy") {
@@ -235,9 +220,9 @@ func TestDirectoryWithoutMetaProperties(t *testing.T) {
 
 func TestFormatNewNamesNoDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, _, err := startOn(t, newDisk(t), nil, "/c")
+		b, _, err := testnode.StartOnTwoDirs(t, testnode.NewDisk(t), nil, "/c")
 		if err == nil {
-			mustClose(t, b)
+			testnode.MustClose(t, b)
 		}
 		if err == nil || !strings.Contains(err.Error(), "none of this node's log directories") {
 			t.Errorf("error %v", err)
@@ -250,7 +235,7 @@ func TestFirstStartInterrupted(t *testing.T) {
 	errPower := errors.New("the power was cut")
 	for stop, ended := 1, false; !ended; stop++ {
 		synctest.Test(t, func(t *testing.T) {
-			disk := newDisk(t)
+			disk := testnode.NewDisk(t)
 			if err := disk.SyncDir("/"); err != nil {
 				t.Fatal(err)
 			}
@@ -272,7 +257,7 @@ func TestFirstStartInterrupted(t *testing.T) {
 				}
 				return nil
 			})
-			b, _, err := startOn(t, disk, nil)
+			b, _, err := testnode.StartOnTwoDirs(t, disk, nil)
 			if err == nil {
 				_ = b.Close() // the power is out, or it was never cut
 			}
@@ -280,11 +265,11 @@ func TestFirstStartInterrupted(t *testing.T) {
 				ended = true
 				return
 			}
-			b, _, err = startOn(t, after, nil)
+			b, _, err = testnode.StartOnTwoDirs(t, after, nil)
 			if err != nil {
 				t.Fatalf("after a cut at operation %d: %v", stop, err)
 			}
-			mustClose(t, b)
+			testnode.MustClose(t, b)
 			if _, err := after.Stat("/a/.ottla-first-start"); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the mark of the first start is left (%v)", err)
 			}
@@ -296,32 +281,32 @@ func TestFirstStartInterrupted(t *testing.T) {
 // mount point shows.
 func TestUnderTheMount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := newDisk(t)
-		b, _, err := startOn(t, disk, nil)
+		disk := testnode.NewDisk(t)
+		b, _, err := testnode.StartOnTwoDirs(t, disk, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustClose(t, b)
+		testnode.MustClose(t, b)
 		if err := disk.Rename("/b", "/under"); err != nil { // mount
 			t.Fatal(err)
 		}
-		b, connect, err := startOn(t, disk, nil, "/b")
+		b, connect, err := testnode.StartOnTwoDirs(t, disk, nil, "/b")
 		if err != nil {
 			t.Fatal(err)
 		}
 		c := connect()
-		topic := c.createTopic("t", 4)
+		topic := c.CreateTopic("t", 4)
 		for id := range int32(4) {
-			c.produce(topic, id, batch(10))
+			c.Produce(topic, id, testnode.Batch(10))
 		}
 		time.Sleep(time.Second) // until the controller knows where the partitions are
-		mustClose(t, b)
+		testnode.MustClose(t, b)
 		if err := errors.Join(disk.Rename("/b", "/disk"), disk.Rename("/under", "/b")); err != nil { // unmounted
 			t.Fatal(err)
 		}
-		b, _, err = startOn(t, disk, nil)
+		b, _, err = testnode.StartOnTwoDirs(t, disk, nil)
 		if err == nil {
-			defer mustClose(t, b)
+			defer testnode.MustClose(t, b)
 			t.Errorf("it started, and the partitions end at %v", ends(t, b))
 		} else if !strings.Contains(err.Error(), "which is none of log.dirs") {
 			t.Error(err)
@@ -356,7 +341,7 @@ func TestDirectoryFailsAtStart(t *testing.T) {
 					}
 					return nil
 				})
-				b, connect, err := startOn(t, disk, nil)
+				b, connect, err := testnode.StartOnTwoDirs(t, disk, nil)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -364,15 +349,15 @@ func TestDirectoryFailsAtStart(t *testing.T) {
 					t.Errorf("the partitions end at %v, two of them at 1", got)
 				}
 				c := connect()
-				topic := c.createTopic("new", 2)
-				c.produce(topic, 0, batch(10))
-				c.produce(topic, 1, batch(10))
+				topic := c.CreateTopic("new", 2)
+				c.Produce(topic, 0, testnode.Batch(10))
+				c.Produce(topic, 1, testnode.Batch(10))
 				_ = b.Close() // which may report the disk
 				disk.Inject(nil)
-				if b, _, err = startOn(t, disk, nil); err != nil {
+				if b, _, err = testnode.StartOnTwoDirs(t, disk, nil); err != nil {
 					t.Fatal(err)
 				}
-				defer mustClose(t, b)
+				defer testnode.MustClose(t, b)
 				if got := ends(t, b); got != [4]int64{1, 1, 1, 1} {
 					t.Errorf("with the disk mended, the partitions end at %v", got)
 				}
@@ -392,10 +377,10 @@ func TestNoDirectoryTells(t *testing.T) {
 		if err := disk.Rename("/a", "/elsewhere"); err != nil {
 			t.Fatal(err)
 		}
-		breakDisk(disk, "/b")
-		b, _, err := startOn(t, disk, nil)
+		testnode.BreakDisk(disk, "/b")
+		b, _, err := testnode.StartOnTwoDirs(t, disk, nil)
 		if err == nil {
-			mustClose(t, b)
+			testnode.MustClose(t, b)
 		}
 		if err == nil || !strings.Contains(err.Error(), "which cluster this is") {
 			t.Errorf("the start ended with %v", err)
@@ -404,4 +389,16 @@ func TestNoDirectoryTells(t *testing.T) {
 			t.Errorf("the directory was formatted (%v)", err)
 		}
 	})
+}
+
+// leaderless returns the partitions of a lone node that have no leader, and so no in-sync replica.
+func leaderless(b *node.Node) (names []string) {
+	for topic := range b.View().Image().Topics() {
+		for id, p := range topic.Partitions() {
+			if p.Leader == metadata.NoLeader || len(p.ISR) < len(p.Replicas) {
+				names = append(names, fmt.Sprintf("%s-%d", topic.Name, id))
+			}
+		}
+	}
+	return names
 }

@@ -1,10 +1,13 @@
-package broker
+package node
 
 import (
 	"context"
 	"time"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/broker/lifecycle"
+	"ottla/internal/controller/client"
+	"ottla/internal/quorum"
 )
 
 const (
@@ -32,19 +35,19 @@ func (n *Node) handOver() {
 		n.awaitAlone(ctx)
 		cancel()
 	}()
-	if n.replicas != nil && n.lifecycle.State() == StateRunning {
+	if n.broker != nil && n.broker.lifecycle.State() == lifecycle.StateRunning {
 		waits, done := context.WithTimeout(ctx, replicationWait)
-		n.replicas.HandOver(waits)
+		n.broker.Replicas.HandOver(waits)
 		done()
 	}
-	if n.lifecycle != nil {
+	if n.broker != nil {
 		waits, done := context.WithTimeout(ctx, controlledShutdownWait)
-		n.lifecycle.shutDown(waits)
+		n.broker.lifecycle.ShutDown(waits)
 		done()
 	}
-	if n.voter != nil {
+	if voter := n.voter(); voter != nil {
 		waits, done := context.WithTimeout(ctx, resignWait)
-		n.voter.Resign(waits)
+		voter.Resign(waits)
 		done()
 	}
 	cancel()
@@ -66,8 +69,16 @@ func (n *Node) awaitAlone(ctx context.Context) {
 // alone reports whether there can be no active controller, as far as this node sees: most other
 // controllers are gone, or the active one is, if this node is no controller.
 func (n *Node) alone() bool {
-	if n.voter != nil {
-		return !n.raft.majority(n.voter.Voters(), n.nodeID)
+	if n.voter() != nil {
+		return !n.controller.ReachesMajority()
 	}
-	return n.lifecycle == nil || worthAskingAgain(n.lifecycle.lastError())
+	return n.contact == nil || client.IsUnavailable(n.contact.LastError())
+}
+
+// voter returns this node's member of the metadata quorum; nil if it has none, or not yet.
+func (n *Node) voter() *quorum.Voter {
+	if n.controller == nil {
+		return nil
+	}
+	return n.controller.Voter()
 }

@@ -1,4 +1,4 @@
-package broker
+package node_test
 
 import (
 	"strings"
@@ -11,35 +11,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/node"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
+	"ottla/test/testnode"
 )
 
 // TestHealthOfFailedDirectory: a broker whose disk fails is out of service, but need not be
 // restarted. The disk's partitions are offline. Metrics and ottla's own client report that.
 func TestHealthOfFailedDirectory(t *testing.T) {
-	disk := newDisk(t)
+	disk := testnode.NewDisk(t)
 	for _, dir := range []string{"/a", "/b"} {
 		if err := disk.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	o := options(t, disk, map[string]string{"log.dirs": "/a,/b", "metadata.log.dir": "/data"})
+	o := testnode.Options(t, disk, map[string]string{"log.dirs": "/a,/b", "metadata.log.dir": "/data"})
 	registry := prometheus.NewRegistry()
 	o.Registerer = registry
-	b, err := Start(t.Context(), o)
+	b, err := node.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close() // it returns the disk's error
-	c := dial(t, b)
-	c.createTopic("t", 2) // one partition in each directory
+	c := testnode.Dial(t, b)
+	c.CreateTopic("t", 2) // one partition in each directory
 	if problems := b.Problems(); len(problems) > 0 {
 		t.Fatalf("at first: %+v", problems)
 	}
-	breakDisk(disk, "/b")
-	c.createTopic("u", 2) // the broker notices the failure
+	testnode.BreakDisk(disk, "/b")
+	c.CreateTopic("u", 2) // the broker notices the failure
 	wrong := func() (kinds string) {
 		for _, p := range b.Problems() {
 			kinds += string(p.Kind) + " "
@@ -47,7 +49,7 @@ func TestHealthOfFailedDirectory(t *testing.T) {
 		return kinds
 	}
 	defer func() { t.Log(wrong()) }()
-	await(t, "the failed directory and its partitions to be told of", func() bool { return wrong() == "log_dir_failed offline_partitions " })
+	testnode.Await(t, "the failed directory and its partitions to be told of", func() bool { return wrong() == "log_dir_failed offline_partitions " })
 	problems := b.Problems()
 	if !strings.Contains(problems[0].What, "/b") || !strings.Contains(problems[0].Means, syscall.EIO.Error()) || problems[0].Since.IsZero() {
 		t.Errorf("the directory's problem is %+v", problems[0])
@@ -55,7 +57,7 @@ func TestHealthOfFailedDirectory(t *testing.T) {
 	if health.Ready(problems) == nil || b.Live() != nil {
 		t.Errorf("ready %v, live %v; want only live", health.Ready(problems), b.Live())
 	}
-	resp := ask[*protocol.DescribeHealthResponse](c, new(protocol.DescribeHealthRequest))
+	resp := testnode.Ask[*protocol.DescribeHealthResponse](c, new(protocol.DescribeHealthRequest))
 	if len(resp.Problems) != 2 || resp.Problems[0].What != problems[0].What || resp.Problems[0].Severity != "critical" || !resp.Problems[0].OfNode || resp.Problems[1].OfNode {
 		t.Errorf("a client is told %+v", resp.Problems)
 	}
@@ -78,11 +80,11 @@ func TestHealthOfFailedDirectory(t *testing.T) {
 func TestHealthNamesSetAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stray = "/data/gone-0.0123456789abcdef0123456789abcdef-stray"
-		disk := newDisk(t)
+		disk := testnode.NewDisk(t)
 		if err := disk.MkdirAll(stray, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		b, _ := startInBubble(t, disk, nil)
+		b, _ := testnode.StartInBubble(t, disk, nil)
 		defer b.Close()
 		time.Sleep(2 * time.Second)
 		problems := b.Problems()
@@ -92,7 +94,7 @@ func TestHealthNamesSetAside(t *testing.T) {
 		if err := disk.RemoveAll(stray); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(lookInterval)
+		time.Sleep(10 * time.Second)
 		if problems := b.Problems(); len(problems) > 0 {
 			t.Errorf("afterwards, problems are %+v", problems)
 		}
@@ -103,16 +105,16 @@ func TestHealthNamesSetAside(t *testing.T) {
 // readers up for longer than any transaction may.
 func TestHealthNamesHangingTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, connect := startInBubble(t, newDisk(t), map[string]string{"transaction.partition.verification.enable": "false", "transaction.max.timeout.ms": "60000"})
+		b, connect := testnode.StartInBubble(t, testnode.NewDisk(t), map[string]string{"transaction.partition.verification.enable": "false", "transaction.max.timeout.ms": "60000"})
 		defer b.Close()
 		c := connect()
-		defer c.conn.Close()
-		topic := c.createTopic("t", 1)
+		defer c.Conn.Close()
+		topic := c.CreateTopic("t", 1)
 		records := record.NewBuilder(nil, record.BatchOptions{Flags: record.FlagTransactional, Producer: &record.ProducerState{ID: 7}})
 		records.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte("ghost")})
-		req := produceRequest(topic, 0, records.Bytes())
+		req := testnode.ProduceRequest(topic, 0, records.Bytes())
 		req.Version, req.Topics[0].Topic, req.TransactionID = 11, "t", kmsg.StringPtr("ghost")
-		if code := ask[*kmsg.ProduceResponse](c, req).Topics[0].Partitions[0].ErrorCode; code != 0 {
+		if code := testnode.Ask[*kmsg.ProduceResponse](c, req).Topics[0].Partitions[0].ErrorCode; code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
 		time.Sleep(time.Minute)

@@ -1,12 +1,15 @@
-package broker
+package node
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
+	"ottla/internal/node/logdirs"
+	"ottla/internal/node/view"
 	"ottla/internal/storage"
 )
 
@@ -17,18 +20,26 @@ const (
 	ballastInterval = 10 * time.Second
 )
 
-// metadataFS returns the file system for the metadata log. A node could not do without what it
-// writes there. So a write that finds the disk full takes space from the [storage.Ballast]. If that
-// is used up, it waits until there is space, or the node stops. Until opened is called it also ends
-// with ctx, since nothing stops a node whose start has not returned.
-func (s *start) metadataFS(ctx context.Context) (files vfs.FS, opened func()) {
-	dir := s.static.MetadataLogDir()
-	ballast := storage.NewBallast(s.fs, dir)
-	waiting, abort := context.WithCancel(s.running)
-	detach := context.AfterFunc(ctx, abort)
+// A metadataSpace keeps the metadata log writable on a full disk. A node could not do without what
+// it writes there.
+type metadataSpace struct {
+	view    *view.View
+	dirs    *logdirs.Set
+	logger  *slog.Logger
+	ballast *storage.Ballast
+}
+
+func newMetadataSpace(v *view.View, dirs *logdirs.Set, logger *slog.Logger) *metadataSpace {
+	return &metadataSpace{view: v, dirs: dirs, logger: logger, ballast: storage.NewBallast(dirs.FS, v.Static.MetadataLogDir())}
+}
+
+// files returns the file system for the metadata log. A write that finds the disk full takes space
+// from the [storage.Ballast]. If that is used up, it waits until there is space, or waiting ends.
+func (s *metadataSpace) files(waiting context.Context) vfs.FS {
+	dir := s.view.Static.MetadataLogDir()
 	var warned, told atomic.Int64
-	files = vfs.Patient(s.fs, func(err error) bool {
-		if ballast.Release() {
+	return vfs.Patient(s.dirs.FS, func(err error) bool {
+		if s.ballast.Release() {
 			if s.onceAMinute(&warned) {
 				s.logger.Warn("the disk of the metadata log is full: the metadata uses the little space that was held for it "+
 					"(remove what is not ottla's, delete topics, or lower their retention)", "dir", dir)
@@ -41,24 +52,20 @@ func (s *start) metadataFS(ctx context.Context) (files vfs.FS, opened func()) {
 		}
 		return sleep.For(waiting, roomInterval) == nil
 	})
-	return files, func() {
-		detach()
-		s.goes("hold space for the metadata", func(ctx context.Context) error { return s.keepBallast(ctx, ballast) })
-	}
 }
 
 // onceAMinute reports whether a line is to be logged. last is when it was, in ns since the node
 // began; 0 for never.
-func (n *Node) onceAMinute(last *atomic.Int64) bool {
-	now, before := max(1, int64(time.Since(n.began))), last.Load()
+func (s *metadataSpace) onceAMinute(last *atomic.Int64) bool {
+	now, before := max(1, int64(time.Since(s.view.Began))), last.Load()
 	return (before == 0 || now-before > int64(time.Minute)) && last.CompareAndSwap(before, now)
 }
 
 // keepBallast keeps the ballast filled until ctx ends.
-func (n *Node) keepBallast(ctx context.Context, ballast *storage.Ballast) error {
+func (s *metadataSpace) keepBallast(ctx context.Context) error {
 	for {
-		if err := ballast.Fill(ctx, n.spaceConfig()); err != nil { // a disk that fails also fails the metadata log
-			n.logger.Debug("no space is held for the metadata, trying again", "error", err)
+		if err := s.ballast.Fill(ctx, s.dirs.SpaceConfig()); err != nil { // a disk that fails also fails the metadata log
+			s.logger.Debug("no space is held for the metadata, trying again", "error", err)
 		}
 		if err := sleep.For(ctx, ballastInterval); err != nil {
 			return err

@@ -1,4 +1,4 @@
-package broker
+package node_test
 
 import (
 	"context"
@@ -12,8 +12,10 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/metadata/replay"
+	"ottla/internal/node"
 	"ottla/internal/quorum"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testnode"
 )
 
 // A node without a controller writes snapshots, so that its metadata log stays short, and
@@ -21,26 +23,26 @@ import (
 func TestBrokerWritesSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
-		start := func(disk vfs.FS, host string, settings map[string]string) *Node {
+		start := func(disk vfs.FS, host string, settings map[string]string) *node.Node {
 			t.Helper()
 			all := map[string]string{
 				"controller.quorum.voters": "1@controller:9093", "controller.listener.names": "CONTROLLER", "ottla.cluster.id": "AAAAAAAAAAAAAAAAAAAAAQ",
 				"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
 			}
 			maps.Copy(all, settings)
-			o := options(t, disk, all)
+			o := testnode.Options(t, disk, all)
 			o.Listen = func(_ context.Context, _, address string) (net.Listener, error) { return network.Listen(address) }
 			o.Dial = network.Dialer(host)
-			b, err := Start(t.Context(), o)
+			b, err := node.Start(t.Context(), o)
 			if err != nil {
 				t.Fatal(err)
 			}
 			return b
 		}
-		defer start(newDisk(t), "controller", map[string]string{
+		defer start(testnode.NewDisk(t), "controller", map[string]string{
 			"node.id": "1", "process.roles": "controller", "listeners": "CONTROLLER://controller:9093",
 		}).Close()
-		disk, settings := newDisk(t), map[string]string{
+		disk, settings := testnode.NewDisk(t), map[string]string{
 			"node.id": "2", "process.roles": "broker", "listeners": "PLAINTEXT://broker:9092",
 			"metadata.log.max.record.bytes.between.snapshots": "300", "metadata.max.retention.bytes": "1", "internal.metadata.log.segment.bytes": "300",
 		}
@@ -49,10 +51,10 @@ func TestBrokerWritesSnapshots(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &client{t: t, conn: conn}
+		c := &testnode.Client{T: t, Conn: conn}
 		const topics = 10
 		for i := range topics {
-			c.createTopic(fmt.Sprint("t", i), 1)
+			c.CreateTopic(fmt.Sprint("t", i), 1)
 			time.Sleep(10 * time.Millisecond) // a snapshot is written meanwhile
 		}
 		if err := b.Close(); err != nil {
@@ -79,7 +81,7 @@ func TestBrokerWritesSnapshots(t *testing.T) {
 		b = start(disk, "broker", settings)
 		defer b.Close()
 		for i := range topics {
-			if b.image().TopicByName(fmt.Sprint("t", i)) == nil {
+			if b.View().Image().TopicByName(fmt.Sprint("t", i)) == nil {
 				t.Errorf("topic t%d is not known after a restart", i)
 			}
 		}
@@ -90,7 +92,7 @@ func TestBrokerWritesSnapshots(t *testing.T) {
 // then goes on with that.
 func TestSnapshotGoneWhileLoading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, connect := startInBubble(t, newDisk(t), map[string]string{
+		b, connect := testnode.StartInBubble(t, testnode.NewDisk(t), map[string]string{
 			"metadata.log.max.record.bytes.between.snapshots": "1", "metadata.max.retention.bytes": "1",
 		})
 		defer b.Close()
@@ -101,9 +103,9 @@ func TestSnapshotGoneWhileLoading(t *testing.T) {
 			time.Sleep(time.Second)
 			synctest.Wait()
 		}
-		c.createTopic("a", 1)
+		c.CreateTopic("a", 1)
 		rest()
-		cursor, log := b.quorum.Cursor(), replay.New(b.static, b.logger)
+		cursor, log := b.Quorum().Cursor(), replay.New(b.View().Static, b.Logger("broker"))
 		for i, topic := range []string{"", "b"} {
 			event, err := cursor.Next(t.Context())
 			for _, change := event.(quorum.LeaderChange); change && err == nil; _, change = event.(quorum.LeaderChange) {
@@ -113,7 +115,7 @@ func TestSnapshotGoneWhileLoading(t *testing.T) {
 				t.Fatalf("event %d is a %T, not a snapshot (%v)", i, event, err)
 			}
 			if i == 0 {
-				c.createTopic("b", 1)
+				c.CreateTopic("b", 1)
 				rest() // a newer one takes its place
 			}
 			if _, err := log.Apply(event); err != nil {

@@ -1,8 +1,7 @@
-package broker
+package node_test
 
 import (
 	"errors"
-	"math"
 	"net"
 	"os"
 	"strings"
@@ -13,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/node"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testnode"
 )
 
 // stopsService has the special values with which a node rightly does not serve.
@@ -44,17 +45,17 @@ func TestEverySpecialValue(t *testing.T) {
 			}
 			t.Run(setting, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					b, dial := startInBubble(t, newDisk(t), map[string]string{k.Name: value})
+					b, dial := testnode.StartInBubble(t, testnode.NewDisk(t), map[string]string{k.Name: value})
 					defer b.Close()
 					c := dial()
-					topic := c.createTopic("t", 1)
-					c.produce(topic, 0, batch(10))
-					if got := fetched(ask[*kmsg.FetchResponse](c, fetchRequest(0, -1, from(topic, 0, 0)))); got[0] < len(batch(10)) {
+					topic := c.CreateTopic("t", 1)
+					c.Produce(topic, 0, testnode.Batch(10))
+					if got := testnode.Fetched(testnode.Ask[*kmsg.FetchResponse](c, testnode.FetchRequest(0, -1, testnode.From(topic, 0, 0)))); got[0] < len(testnode.Batch(10)) {
 						t.Errorf("a fetch returns %v", got)
 					}
-					c.commitOffset("g", 1)
+					c.CommitOffset("g", 1)
 					time.Sleep(12 * time.Second) // longer than a broker's session
-					if offset := c.produce(topic, 0, batch(10)); offset != 1 {
+					if offset := c.Produce(topic, 0, testnode.Batch(10)); offset != 1 {
 						t.Errorf("the second record has offset %d", offset)
 					}
 				})
@@ -73,24 +74,15 @@ func isOpen(conn net.Conn) bool {
 func TestIdleConnections(t *testing.T) {
 	for value, want := range map[string]bool{"600000": false, "-1": true} {
 		synctest.Test(t, func(t *testing.T) {
-			b, dial := startInBubble(t, newDisk(t), map[string]string{"connections.max.idle.ms": value})
+			b, dial := testnode.StartInBubble(t, testnode.NewDisk(t), map[string]string{"connections.max.idle.ms": value})
 			defer b.Close()
 			c := dial()
-			c.createTopic("t", 1)
-			if time.Sleep(11 * time.Minute); isOpen(c.conn) != want {
+			c.CreateTopic("t", 1)
+			if time.Sleep(11 * time.Minute); isOpen(c.Conn) != want {
 				t.Errorf("connections.max.idle.ms=%s: the connection is open: %t", value, !want)
 			}
 		})
 	}
-}
-
-func TestUnlimitedSASLMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newScramCluster(t, 1)
-		defer c.stop()
-		c.start(scramUsers, "sasl.server.max.receive.size", "-1")
-		c.wantLogin("alice", "a", true)
-	})
 }
 
 // TestZeroConnections: a limit of 0 admits nobody. With overrides that makes an allowlist.
@@ -111,7 +103,7 @@ func TestZeroConnections(t *testing.T) {
 				settings[key] = value
 			}
 			network := memnet.New()
-			b, _, err := startIn(t, network, options(t, newDisk(t), settings))
+			b, _, err := testnode.StartIn(t, network, testnode.Options(t, testnode.NewDisk(t), settings))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,8 +113,8 @@ func TestZeroConnections(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			if synctest.Wait(); (b.server.Connections() == 1) != test.served {
-				t.Errorf("%s: the node serves %d connections", test.settings, b.server.Connections())
+			if synctest.Wait(); (b.Listeners().Server.Connections() == 1) != test.served {
+				t.Errorf("%s: the node serves %d connections", test.settings, b.Listeners().Server.Connections())
 			}
 		})
 	}
@@ -131,29 +123,10 @@ func TestZeroConnections(t *testing.T) {
 // TestZeroIsNotTheDefault: in the options of other packages 0 stands for a default, in Kafka for as
 // little as possible.
 func TestZeroIsNotTheDefault(t *testing.T) {
-	c := parse(t, map[string]string{
+	c := testnode.Config(t, map[string]string{
 		"replica.fetch.wait.max.ms": "0", "replica.fetch.backoff.ms": "0", "replica.fetch.max.bytes": "0", "replica.fetch.response.max.bytes": "0",
-		"max.connection.creation.rate": "0", "log.flush.interval.ms": "-1",
 	})
-	if o := new(Node).fetchOptions(c); o.MaxWait != time.Millisecond || o.Backoff != time.Millisecond || o.MaxBytes != 1 || o.ResponseMaxBytes != 1 {
+	if o := node.FetchOptions(c); o.MaxWait != time.Millisecond || o.Backoff != time.Millisecond || o.MaxBytes != 1 || o.ResponseMaxBytes != 1 {
 		t.Errorf("followers fetch with %+v", o)
-	}
-	if got := logConfig("t", c, c.Topic(nil)).FlushInterval; got != math.MaxInt64 {
-		t.Errorf("logs are flushed after %s", got)
-	}
-	if got := connectionLimits(c, nil).CreationRate; got != 1 {
-		t.Errorf("%d connections may begin in a second", got)
-	}
-}
-
-func TestElectionTimeout(t *testing.T) {
-	const election, fetch = "controller.quorum.election.timeout.ms", "controller.quorum.fetch.timeout.ms"
-	for want, settings := range map[time.Duration]map[string]string{
-		time.Second: nil, 3 * time.Second: {election: "3000"}, 10 * time.Second: {fetch: "10000"},
-		500 * time.Millisecond: {fetch: "500"}, 5 * time.Second: {election: "5000", fetch: "2000"},
-	} {
-		if got := electionTimeout(parse(t, settings)); got != want {
-			t.Errorf("%v: %s, want %s", settings, got, want)
-		}
 	}
 }

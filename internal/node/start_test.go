@@ -1,4 +1,4 @@
-package broker
+package node_test
 
 import (
 	"bytes"
@@ -15,8 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/node"
+	"ottla/internal/node/logdirs"
 	"ottla/internal/storage"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testnode"
 )
 
 // A start that fails, at whichever step, leaves nothing behind: no goroutine (or the bubble does
@@ -54,7 +57,7 @@ func TestStartFails(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk, network, registry := newDisk(t), memnet.New(), prometheus.NewRegistry()
+				disk, network, registry := testnode.NewDisk(t), memnet.New(), prometheus.NewRegistry()
 				epoch := leaveCleanly(t, disk)
 				disk.Inject(func(op vfs.Op) error {
 					if test.fails != "" && strings.Contains(op.Path, test.fails) {
@@ -66,16 +69,16 @@ func TestStartFails(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				o := options(t, disk, with(test.settings, "ottla.console.listener", ""))
+				o := testnode.Options(t, disk, with(test.settings, "ottla.console.listener", ""))
 				if test.settings["listeners"] == "" {
-					o.Config = parse(t, with(test.settings, "listeners", "PLAINTEXT://node:9092,CONTROLLER://node:9093"))
+					o.Config = testnode.Config(t, with(test.settings, "listeners", "PLAINTEXT://node:9092,CONTROLLER://node:9093"))
 				}
 				o.Registerer = registry
 				o.Listen = func(_ context.Context, _, address string) (net.Listener, error) { return network.Listen(address) }
 				o.Dial = network.Dialer("node")
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 				defer cancel()
-				b, err := Start(ctx, o)
+				b, err := node.Start(ctx, o)
 				if b != nil {
 					t.Fatal("the node started")
 				}
@@ -118,20 +121,20 @@ func TestStartFails(t *testing.T) {
 // returns its broker epoch.
 func leaveCleanly(t *testing.T, disk *vfs.Mem) int64 {
 	t.Helper()
-	b, connect := startInBubble(t, disk, nil)
+	b, connect := testnode.StartInBubble(t, disk, nil)
 	c := connect()
-	topic := c.createTopic("t", 1)
+	topic := c.CreateTopic("t", 1)
 	for range 3 {
-		c.produce(topic, 0, batch(10))
+		c.Produce(topic, 0, testnode.Batch(10))
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.SetVersion(2)
 	req.TimeoutMillis = 1000
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 0, Offset: 1}}}}
-	if p := ask[*kmsg.DeleteRecordsResponse](c, req).Topics[0].Partitions[0]; p.ErrorCode != 0 || p.LowWatermark != 1 {
+	if p := testnode.Ask[*kmsg.DeleteRecordsResponse](c, req).Topics[0].Partitions[0]; p.ErrorCode != 0 || p.LowWatermark != 1 {
 		t.Fatalf("deleting records was answered with error code %d and low watermark %d", p.ErrorCode, p.LowWatermark)
 	}
-	epoch := b.lifecycle.epoch.Load()
+	epoch := b.BrokerEpoch()
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -141,10 +144,10 @@ func leaveCleanly(t *testing.T, disk *vfs.Mem) int64 {
 // checkTopic checks that the topic of leaveCleanly is still what it was.
 func checkTopic(t *testing.T, disk *vfs.Mem) {
 	t.Helper()
-	b, _ := startInBubble(t, disk, nil)
+	b, _ := testnode.StartInBubble(t, disk, nil)
 	defer b.Close()
 	synctest.Wait() // until the partition is open, which a start does not wait for
-	p, err := b.replicas.GetByName("t", 0)
+	p, err := b.Broker().Replicas.GetByName("t", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,19 +167,19 @@ func TestRecoveryBySettingsOfTopic(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := newDisk(t)
-				b, connect := startInBubble(t, disk, settings)
+				disk := testnode.NewDisk(t)
+				b, connect := testnode.StartInBubble(t, disk, settings)
 				c := connect()
-				topic := c.createTopic("t", 1, "index.interval.bytes", "40000", "segment.index.bytes", "80")
+				topic := c.CreateTopic("t", 1, "index.interval.bytes", "40000", "segment.index.bytes", "80")
 				for range 300 {
-					c.produce(topic, 0, batch(1000))
+					c.Produce(topic, 0, testnode.Batch(1000))
 				}
 				time.Sleep(time.Second) // what is to be written in the background is
 				killed := disk.Crash(1, nil)
 				if err := b.Close(); err != nil {
 					t.Fatal(err)
 				}
-				if b, _ = startInBubble(t, killed, nil); b.Close() != nil {
+				if b, _ = testnode.StartInBubble(t, killed, nil); b.Close() != nil {
 					t.Fatal("the node that was killed does not close")
 				}
 				want, err := vfs.ReadFile(disk, index)
@@ -206,29 +209,29 @@ func TestRecoveryBySettingsOfTopic(t *testing.T) {
 
 // A node without a log directory that works ends by itself.
 func TestLastDirectoryFails(t *testing.T) {
-	disk := newDisk(t)
+	disk := testnode.NewDisk(t)
 	for _, dir := range []string{"/a", "/b"} {
 		if err := disk.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), answerWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), testnode.Timeout)
 	defer cancel()
-	b, err := Start(ctx, options(t, disk, map[string]string{"log.dirs": "/a,/b", "metadata.log.dir": "/data"}))
+	b, err := node.Start(ctx, testnode.Options(t, disk, map[string]string{"log.dirs": "/a,/b", "metadata.log.dir": "/data"}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close() // which reports the broken disks
-	c := dial(t, b)
+	c := testnode.Dial(t, b)
 	for _, dir := range []string{"/a", "/b"} {
 		if err := b.Err(); err != nil {
 			t.Fatalf("the node ended before %s failed: %v", dir, err)
 		}
 		name := "in" + dir[1:]
-		breakDisk(disk, dir)
-		c.createTopic(name, 2) // in both directories, or in the one that is left
-		await(t, dir+" to be found broken", func() bool {
-			for _, d := range b.dataDirs() {
+		testnode.BreakDisk(disk, dir)
+		c.CreateTopic(name, 2) // in both directories, or in the one that is left
+		testnode.Await(t, dir+" to be found broken", func() bool {
+			for _, d := range b.Dirs().Data() {
 				if d.Path() == dir {
 					return d.Err() != nil
 				}
@@ -238,7 +241,7 @@ func TestLastDirectoryFails(t *testing.T) {
 	}
 	select {
 	case <-b.Done():
-	case <-time.After(answerWithin):
+	case <-time.After(testnode.Timeout):
 		t.Fatal("the node goes on without a log directory")
 	}
 	if !errors.Is(b.Err(), syscall.EIO) {
@@ -255,15 +258,15 @@ func TestCloseWithHungDisk(t *testing.T) {
 		want     error
 	}{
 		"of partitions": {map[string]string{"log.dirs": "/disk", "metadata.log.dir": "/data"}, "/disk", context.DeadlineExceeded},
-		"of everything": {nil, "/data", errHangs},
+		"of everything": {nil, "/data", logdirs.ErrHangs},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := newDisk(t)
-				b, connect := startInBubble(t, disk, test.settings)
+				disk := testnode.NewDisk(t)
+				b, connect := testnode.StartInBubble(t, disk, test.settings)
 				c := connect()
-				topicID := c.createTopic("written", 1)
-				c.produce(topicID, 0, batch(10))
+				topicID := c.CreateTopic("written", 1)
+				c.Produce(topicID, 0, testnode.Batch(10))
 				thaw := make(chan struct{})
 				defer close(thaw)
 				disk.Inject(func(op vfs.Op) error {
@@ -274,16 +277,16 @@ func TestCloseWithHungDisk(t *testing.T) {
 				})
 				time.Sleep(2 * time.Second) // until the flusher waits for the disk
 				req := kmsg.NewPtrCreateTopicsRequest()
-				req.SetVersion(createTopicsVersion)
+				req.SetVersion(7)
 				topic := kmsg.NewCreateTopicsRequestTopic()
 				topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "made", 1, 1
 				req.Topics = append(req.Topics, topic)
-				c.send(req)
-				connect().send(produceRequest(topicID, 0, batch(10)))
+				c.Send(req)
+				connect().Send(testnode.ProduceRequest(topicID, 0, testnode.Batch(10)))
 				synctest.Wait()
 				began := time.Now()
 				err := b.Close()
-				if took := time.Since(began); took > controlledShutdownWait+5*closeWait+dirCloseWait+time.Second {
+				if took := time.Since(began); took > node.ControlledShutdownWait+5*node.CloseWait+logdirs.CloseTimeout+time.Second {
 					t.Errorf("closing took %v", took)
 				}
 				if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.hangs) {

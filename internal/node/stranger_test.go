@@ -1,4 +1,4 @@
-package broker
+package node_test
 
 import (
 	"testing"
@@ -9,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/node"
 	"ottla/internal/quorum"
+	"ottla/test/testnode"
 )
 
 // TestHeartbeatOfAStranger: a heartbeat in the broker's name with another epoch changes nothing.
@@ -18,46 +20,48 @@ import (
 func TestHeartbeatOfAStranger(t *testing.T) {
 	for _, test := range []struct {
 		name    string
-		forge   func(*Node, *kmsg.BrokerHeartbeatRequest)
+		forge   func(*node.Node, *kmsg.BrokerHeartbeatRequest)
 		refused bool
 	}{
-		{"wrong epoch", func(b *Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerEpoch++; r.WantShutdown = true }, true},
-		{"unset epoch", func(b *Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerEpoch = -1; r.WantShutdown = true }, true},
-		{"unknown broker", func(b *Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerID++ }, true},
-		{"wants to be fenced", func(b *Node, r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true }, false},
-		{"wants to stop", func(b *Node, r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true }, false},
-		{"says that a directory failed", func(b *Node, r *kmsg.BrokerHeartbeatRequest) { r.OfflineLogDirs = [][16]byte{b.dirs[0].ID()} }, false},
+		{"wrong epoch", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerEpoch++; r.WantShutdown = true }, true},
+		{"unset epoch", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerEpoch = -1; r.WantShutdown = true }, true},
+		{"unknown broker", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerID++ }, true},
+		{"wants to be fenced", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true }, false},
+		{"wants to stop", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true }, false},
+		{"says that a directory failed", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) {
+			r.OfflineLogDirs = [][16]byte{b.Dirs().All()[0].ID()}
+		}, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := newDisk(t)
+				disk := testnode.NewDisk(t)
 				if err := disk.MkdirAll("/more", 0o755); err != nil {
 					t.Fatal(err)
 				}
-				b, connect := startInBubble(t, disk, map[string]string{"log.dirs": "/data,/more"})
+				b, connect := testnode.StartInBubble(t, disk, map[string]string{"log.dirs": "/data,/more"})
 				defer b.Close()
 				c := connect()
-				defer c.conn.Close()
+				defer c.Conn.Close()
 				const partitions = 4 // in both directories
-				topic := c.createTopic("t", partitions)
+				topic := c.CreateTopic("t", partitions)
 				produce := func() (failed int) {
 					for id := range int32(partitions) {
-						if ask[*kmsg.ProduceResponse](c, produceRequest(topic, id, batch(10))).Topics[0].Partitions[0].ErrorCode != 0 {
+						if testnode.Ask[*kmsg.ProduceResponse](c, testnode.ProduceRequest(topic, id, testnode.Batch(10))).Topics[0].Partitions[0].ErrorCode != 0 {
 							failed++
 						}
 					}
 					return failed
 				}
-				time.Sleep(2 * heartbeatInterval) // the broker tells which directories are cordoned
-				registered := *b.image().Broker(b.nodeID)
+				time.Sleep(2 * b.View().Static.Duration("broker.heartbeat.interval.ms")) // the broker tells which directories are cordoned
+				registered := *b.View().Image().Broker(b.View().NodeID)
 
-				stranger, err := b.quorumNodes.Connect(t.Context(), "node:9093", "stranger")
+				stranger, err := b.Peers().Controllers.Connect(t.Context(), "node:9093", "stranger")
 				if err != nil {
 					t.Fatal(err)
 				}
 				req := kmsg.NewPtrBrokerHeartbeatRequest()
 				req.SetVersion(1)
-				req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = b.nodeID, b.lifecycle.epoch.Load(), b.image().Offset
+				req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = b.View().NodeID, b.BrokerEpoch(), b.View().Image().Offset
 				test.forge(b, req)
 				resp, err := stranger.Call(t.Context(), req)
 				if err != nil {
@@ -70,11 +74,11 @@ func TestHeartbeatOfAStranger(t *testing.T) {
 				if failed := produce(); test.refused && failed > 0 {
 					t.Errorf("%d partitions do not take records any more", failed)
 				}
-				time.Sleep(2 * heartbeatInterval)
+				time.Sleep(2 * b.View().Static.Duration("broker.heartbeat.interval.ms"))
 				if failed := produce(); failed > 0 {
 					t.Errorf("after two heartbeats %d partitions do not take records", failed)
 				}
-				if d := cmp.Diff(registered, *b.image().Broker(b.nodeID)); d != "" {
+				if d := cmp.Diff(registered, *b.View().Image().Broker(b.View().NodeID)); d != "" {
 					t.Errorf("after two heartbeats the metadata has another registration (-before +after):\n%s", d)
 				}
 			})
@@ -85,9 +89,9 @@ func TestHeartbeatOfAStranger(t *testing.T) {
 // TestForeignCandidate: a controller of Apache Kafka that wants to lead is refused.
 func TestForeignCandidate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, _ := startInBubble(t, newDisk(t), nil)
+		b, _ := testnode.StartInBubble(t, testnode.NewDisk(t), nil)
 		defer b.Close()
-		candidate, err := b.quorumNodes.Connect(t.Context(), "node:9093", "candidate")
+		candidate, err := b.Peers().Controllers.Connect(t.Context(), "node:9093", "candidate")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +108,7 @@ func TestForeignCandidate(t *testing.T) {
 		if code := resp.(*kmsg.VoteResponse).ErrorCode; code != kerr.InconsistentVoterSet.Code {
 			t.Errorf("answered with error code %d", code)
 		}
-		if id, epoch := b.voter.Leader(); id != b.nodeID || epoch >= 100 {
+		if id, epoch := b.Controller().Voter().Leader(); id != b.View().NodeID || epoch >= 100 {
 			t.Errorf("node %d leads in epoch %d", id, epoch)
 		}
 	})

@@ -1,4 +1,4 @@
-package broker
+package node_test
 
 import (
 	"context"
@@ -6,7 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/node"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testnode"
 )
 
 // TestWatchNeedsNoLogin: the file of a controller that is no broker says only how to log in to
@@ -14,8 +16,8 @@ import (
 func TestWatchNeedsNoLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
-		start := func(settings map[string]string) *Node {
-			n, _, err := startIn(t, network, options(t, newDisk(t), settings))
+		start := func(settings map[string]string) *node.Node {
+			n, _, err := testnode.StartIn(t, network, testnode.Options(t, testnode.NewDisk(t), settings))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -35,11 +37,17 @@ func TestWatchNeedsNoLogin(t *testing.T) {
 			"listener.name.controller.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="c" password="p" user_c="p";`,
 		})
 		defer c.Close()
-		nodes, address, _ := c.watchedAddress(b.image().Broker(b.nodeID))
+		nodes, address, _ := c.Peers().WatchedAddress(b.View().Image().Broker(b.View().NodeID))
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // after 10 s it connects again
 		defer cancel()
-		if err := holdConnection(ctx, nodes, address); err != nil || ctx.Err() == nil {
-			t.Errorf("the connection to %s did not last: %v", address, err)
+		connection, err := nodes.Connect(ctx, address, "watch")
+		if err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-connection.Done():
+			t.Errorf("the connection to %s did not last", address)
+		case <-ctx.Done():
 		}
 	})
 }

@@ -1,9 +1,11 @@
-package broker
+package node_test
 
 import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ottla/test/testnode"
 )
 
 // TestHealthNamesLateGroups: a group is behind if its records wait for too long, and stuck if it
@@ -11,15 +13,15 @@ import (
 // it commits no more.
 func TestHealthNamesLateGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, connect := startInBubble(t, newDisk(t), nil)
+		b, connect := testnode.StartInBubble(t, testnode.NewDisk(t), nil)
 		defer b.Close()
 		c := connect()
-		defer c.conn.Close()
-		topic := c.createTopic("t", 1)
+		defer c.Conn.Close()
+		topic := c.CreateTopic("t", 1)
 		for range 3 {
-			c.produce(topic, 0, batch(1))
+			c.Produce(topic, 0, testnode.Batch(1))
 		}
-		commit := func(offset int64) { c.commitOffset("flink", offset) }
+		commit := func(offset int64) { c.CommitOffset("flink", offset) }
 		wants := func(after time.Duration, want string) {
 			time.Sleep(after)
 			got := ""

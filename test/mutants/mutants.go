@@ -183,7 +183,7 @@ var mutants = []mutant{
 		new: "if slices.Contains(target.ISR, -1) {",
 	},
 	{
-		name: "two changes of a partition in one request, with one answer", file: "internal/broker/alter_partition.go",
+		name: "two changes of a partition in one request, with one answer", file: "internal/broker/report/isr.go",
 		old: "seen[key] {",
 		new: "seen[key] && c.partition < 0 {",
 	},
@@ -263,7 +263,7 @@ var mutants = []mutant{
 		new: "if false {",
 	},
 	{
-		name: "the store loses values that a replica out of sync needs", file: "internal/broker/remote_storage.go", tests: "test/sim",
+		name: "the store loses values that a replica out of sync needs", file: "internal/broker/remote/remote.go", tests: "test/sim",
 		old: "AllInSync: p.AllInSync(),",
 		new: "AllInSync: true,",
 	},
@@ -284,7 +284,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "the right to write to all topics reaches __remote_log_metadata", file: "internal/broker/produce.go",
-		old: " && !p.mayWriteRemoteMetadata(p.ctx):",
+		old: " && !p.broker.authorizer.MayWriteRemoteMetadata(p.ctx):",
 		new: " && false:",
 	},
 	{

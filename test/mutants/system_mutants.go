@@ -19,9 +19,9 @@ var systemMutants = []mutant{
 		new: "return guardedContent{verified, data, data}, nil",
 	},
 	{
-		name: "a broker deletes by settings that the quorum has not confirmed", file: "internal/broker/barrier.go",
-		old: "return &storage.Confirmer{Barrier: b.await,",
-		new: "_ = b\n	return &storage.Confirmer{Barrier: func(context.Context) error { return nil },",
+		name: "a broker deletes by settings that the quorum has not confirmed", file: "internal/node/broker_role.go",
+		old: "= lifecycle.NewBarrier(b.lifecycle).Await,",
+		new: "= func(context.Context) error { return nil },",
 	},
 	{
 		name: "copies go to a store that is not mounted", file: "internal/tiered/claim.go",
@@ -84,7 +84,7 @@ var systemMutants = []mutant{
 		new: "	token := uint64(1)\n	for _, c := range l.name {\n		token = 257*token + 2*uint64(c)\n	}\n	f, err :=",
 	},
 	{
-		name: "raft messages are sent one for each round trip", file: "internal/broker/raft_links.go",
+		name: "raft messages are sent one for each round trip", file: "internal/controller/server/raft_links.go",
 		old: "			select {\n			case window <- sent:",
 		new: "			_, _ = sent.Wait(ctx)\n			select {\n			case window <- sent:",
 	},
@@ -99,7 +99,7 @@ var systemMutants = []mutant{
 		new: "m.offsets.end(txn.ProducerID, true)",
 	},
 	{
-		name: "a killed broker is noticed only when its session ends", file: "internal/broker/watch_brokers.go",
+		name: "a killed broker is noticed only when its session ends", file: "internal/controller/server/watch_brokers.go",
 		old: "func holdConnection(ctx context.Context, nodes *transport.Nodes, address string) error {",
 		new: "func holdConnection(ctx context.Context, nodes *transport.Nodes, address string) error {\n	<-ctx.Done()",
 	},

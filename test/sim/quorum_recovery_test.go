@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/vfs"
-	"ottla/internal/broker"
 	"ottla/internal/config"
+	"ottla/internal/node/bootstrap"
 )
 
 // recoverQuorum does what `ottla quorum recover` does on a node that is down.
@@ -27,7 +27,7 @@ func (n *node) recoverQuorum() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := broker.OpenQuorumRecovery(n.fs, c, slog.New(slog.DiscardHandler))
+	r, err := bootstrap.OpenQuorumRecovery(n.fs, c, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,8 +36,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/vfs"
-	"ottla/internal/broker"
 	"ottla/internal/config"
+	ottlanode "ottla/internal/node"
 	"ottla/internal/objstore"
 	"ottla/internal/record"
 	"ottla/internal/transport"
@@ -116,15 +116,15 @@ type node struct {
 	controller bool
 	combined   bool              // it is controller and broker
 	settings   map[string]string // beside those that every node has
-	formatNew  []string          // see broker.Options
+	formatNew  []string          // see Options in package node
 	fs         *vfs.Mem
-	process    *broker.Node  // nil while it is down
-	killed     *atomic.Bool  // the process cannot reach anybody any more
-	refused    atomic.Bool   // a firewall refuses its connections to brokers
-	ops        atomic.Int64  // file operations since the node was made
-	dark       atomic.Bool   // the power is off: the disk fails
-	lost       chan struct{} // closed when cutPowerAt cuts the power
-	cut        chan struct{} // closed once the network is cut as well
+	process    *ottlanode.Node // nil while it is down
+	killed     *atomic.Bool    // the process cannot reach anybody any more
+	refused    atomic.Bool     // a firewall refuses its connections to brokers
+	ops        atomic.Int64    // file operations since the node was made
+	dark       atomic.Bool     // the power is off: the disk fails
+	lost       chan struct{}   // closed when cutPowerAt cuts the power
+	cut        chan struct{}   // closed once the network is cut as well
 }
 
 const clusterID = "AAAAAAAAAAAAAAAAAAAAAQ"
@@ -207,7 +207,7 @@ func (n *node) start(ctx context.Context) error {
 	if store != nil {
 		store = reachable{store, func() bool { return !killed.Load() && !n.dark.Load() }}
 	}
-	process, err := broker.Start(ctx, broker.Options{
+	process, err := ottlanode.Start(ctx, ottlanode.Options{
 		Config: c, FS: n.fs, Store: store, FormatNew: n.formatNew, Logger: logger, Registerer: prometheus.NewRegistry(),
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) { return n.w.net.Listen(address) },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {

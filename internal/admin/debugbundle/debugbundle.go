@@ -1,6 +1,6 @@
-// Package debugbundle collects what a maintainer needs to help with a cluster, for `ottla debug bundle`:
-// what the cluster says to a client, what the console of each node says, and what the files of a
-// node are called. It works with whatever answers, and says what did not.
+// Package debugbundle collects what a maintainer needs to help with a cluster, for `ottla debug
+// bundle`: what the cluster says to a client, what the console of each node says, and what the
+// files of a node are called. It works with whatever answers, and says what did not.
 //
 // No records are read, and nothing secret leaves a node; see scrub.go. Read [Collect].
 package debugbundle

@@ -1,89 +1,95 @@
-package broker
+// Package autocreate creates topics through the active controller, and waits until this broker
+// knows them: for clients, and for the coordinators, whose internal topics it has the settings of.
+package autocreate
 
 import (
 	"context"
+	"errors"
+	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/uuid"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
+	"ottla/internal/node/view"
 	"ottla/internal/protocol/records"
 )
 
-// A broker creates topics by itself: those that a Metadata request names, and those that the
-// coordinators need.
-
-// wantsCreation reports whether the request may create a topic that does not exist.
-func (n *Node) wantsCreation(req *kmsg.MetadataRequest) bool {
-	if !n.createsTopics(req) {
-		return false
-	}
-	img := n.image()
-	for i := range req.Topics {
-		if name := req.Topics[i].Topic; name != nil && img.TopicByName(*name) == nil {
-			return true
-		}
-	}
-	return false
+// A Creator creates topics for one broker. Many goroutines use it.
+type Creator struct {
+	view        *view.View
+	forward     func(context.Context, kmsg.Request) kmsg.Response
+	logger      *slog.Logger
+	uncreatable sync.Map // internal topic → why it could not be created, as was logged last
 }
 
-// createsTopics reports whether the request asks for topics to be created, and this broker does so.
-func (n *Node) createsTopics(req *kmsg.MetadataRequest) bool {
-	return (req.Version < 4 || req.AllowAutoTopicCreation) && n.config().Bool("auto.create.topics.enable")
+// New returns a creator whose requests forward passes to the active controller.
+func New(v *view.View, forward func(context.Context, kmsg.Request) kmsg.Response, logger *slog.Logger) *Creator {
+	return &Creator{view: v, forward: forward, logger: logger}
+}
+
+// createTopicsVersion is the version of the broker's own CreateTopics requests.
+const createTopicsVersion = 7
+
+// CreateTopics forwards the request to the controller. It answers when this broker knows the topics
+// too, or after creationWait. So a client that creates a topic and then asks the same broker for it
+// finds it. Apache does not wait, and its clients have to try again.
+func (a *Creator) CreateTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
+	resp := a.forward(ctx, req).(*kmsg.CreateTopicsResponse)
+	if req.ValidateOnly {
+		return resp
+	}
+	ctx, cancel := context.WithTimeout(ctx, creationWait)
+	defer cancel()
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			continue
+		}
+		known := func(img *metadata.Image) bool { // a deleted topic of the same name does not count
+			own := img.TopicByName(t.Topic)
+			return own != nil && (uuid.UUID(t.TopicID).IsZero() || own.ID == t.TopicID)
+		}
+		if a.view.Await(ctx, known) != nil {
+			break
+		}
+	}
+	return resp
 }
 
 // creationWait is how long a client waits for topics that its request creates. After that it gets
 // an error and tries again.
 const creationWait = 2 * time.Second
 
-// createMissing creates the request's missing topics with the default settings, and waits until
-// this broker knows them. Some clients cannot cope with an error in their first answer.
-func (n *Node) createMissing(ctx context.Context, req *kmsg.MetadataRequest) {
-	var topics []kmsg.CreateTopicsRequestTopic
-	img := n.image()
-	for i := range req.Topics {
-		name := req.Topics[i].Topic
-		if name == nil || img.TopicByName(*name) != nil || metadata.CheckTopicName(*name) != nil ||
-			!n.authorizeTopic(auth.Quietly(ctx), auth.Describe, *name) || !n.mayCreate(auth.Quietly(ctx), *name) {
-			continue
-		}
-		topics = append(topics, n.newTopic(*name))
-	}
-	if len(topics) > 0 {
-		n.autoCreate(ctx, topics)
-	}
-}
-
-// autoCreate creates topics with the rights of the session in ctx, and waits for up to creationWait
+// Create creates topics with the rights of the session in ctx, and waits for up to creationWait
 // until this broker knows them.
-func (n *Node) autoCreate(ctx context.Context, topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsResponseTopic {
+func (a *Creator) Create(ctx context.Context, topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsResponseTopic {
 	ctx, cancel := context.WithTimeout(ctx, creationWait)
 	defer cancel()
-	return n.createTopics(ctx, &kmsg.CreateTopicsRequest{Version: createTopicsVersion, Topics: topics, TimeoutMillis: int32(creationWait.Milliseconds())}).Topics
+	return a.CreateTopics(ctx, &kmsg.CreateTopicsRequest{Version: createTopicsVersion, Topics: topics, TimeoutMillis: int32(creationWait.Milliseconds())}).Topics
 }
 
-func (n *Node) mayCreate(ctx context.Context, topic string) bool {
-	return n.authorizeCluster(auth.Quietly(ctx), auth.Create) || n.authorizeTopic(ctx, auth.Create, topic)
-}
-
-// internalTopic returns an internal topic, and creates it if it does not exist. The client that
+// InternalTopic returns an internal topic, and creates it if it does not exist. The client that
 // needs it does not have to have the right to create topics.
-func (n *Node) internalTopic(ctx context.Context, name string) (*metadata.Topic, error) {
-	if t := n.image().TopicByName(name); t != nil {
+func (a *Creator) InternalTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	if t := a.view.Image().TopicByName(name); t != nil {
 		return t, nil
 	}
-	created := n.createAsNode(ctx, n.newTopic(name))
-	if t := n.image().TopicByName(name); t != nil {
+	created := a.CreateAsNode(ctx, a.NewTopic(name))
+	if t := a.view.Image().TopicByName(name); t != nil {
 		return t, nil
 	}
-	return nil, n.notCreated(&created)
+	return nil, a.notCreated(&created)
 }
 
-// createAsNode creates a topic with the rights of this node.
-func (n *Node) createAsNode(ctx context.Context, t kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
-	return n.autoCreate(auth.AsNode(ctx), []kmsg.CreateTopicsRequestTopic{t})[0]
+// CreateAsNode creates a topic with the rights of this node.
+func (a *Creator) CreateAsNode(ctx context.Context, t kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
+	return a.Create(auth.AsNode(ctx), []kmsg.CreateTopicsRequestTopic{t})[0]
 }
 
 // othersJoin is how long after its start a broker expects others to join the cluster.
@@ -93,7 +99,7 @@ const othersJoin = time.Minute
 // coordinator is not available. So transactional producers are told another error if too few
 // brokers are there for all replicas, and no more are expected. Apache does not do that. Consumers
 // are not told: one that chooses its own partitions reads without a coordinator.
-func (n *Node) notCreated(t *kmsg.CreateTopicsResponseTopic) error {
+func (a *Creator) notCreated(t *kmsg.CreateTopicsResponseTopic) error {
 	why := kerr.TypedErrorForCode(t.ErrorCode)
 	if why == nil { // it is on its way
 		return kerr.CoordinatorNotAvailable
@@ -103,24 +109,24 @@ func (n *Node) notCreated(t *kmsg.CreateTopicsResponseTopic) error {
 		text = *t.ErrorMessage
 	}
 	answer := kerr.CoordinatorNotAvailable
-	if why == kerr.InvalidReplicationFactor && time.Since(n.began) > othersJoin {
+	if why == kerr.InvalidReplicationFactor && time.Since(a.view.Began) > othersJoin {
 		if t.Topic == records.TransactionTopic {
 			answer = why
 		}
-		if last, _ := n.uncreatable.Swap(t.Topic, text); last != text { // once, and not for each client that asks
-			n.logger.Warn("clients get no coordinator, as its topic cannot be created", "topic", t.Topic, "error", text)
+		if last, _ := a.uncreatable.Swap(t.Topic, text); last != text { // once, and not for each client that asks
+			a.logger.Warn("clients get no coordinator, as its topic cannot be created", "topic", t.Topic, "error", text)
 		}
 	}
-	return refusal(answer, "Topic %s, which the coordinator needs, cannot be created: %s", t.Topic, text)
+	return errcode.New(answer, "Topic %s, which the coordinator needs, cannot be created: %s", t.Topic, text)
 }
 
-// newTopic returns the request for a topic that is created automatically. Internal topics get the
+// NewTopic returns the request for a topic that is created automatically. Internal topics get the
 // settings of their coordinator, because these cannot be changed later. Others get the defaults.
 // Source: AutoTopicCreationManager.creatableTopic.
-func (n *Node) newTopic(name string) kmsg.CreateTopicsRequestTopic {
+func (a *Creator) NewTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
-	c := n.config()
+	c := a.view.Config()
 	var settings [][2]string
 	switch name {
 	case records.GroupTopic:

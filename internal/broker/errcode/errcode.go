@@ -1,4 +1,6 @@
-package broker
+// Package errcode turns the errors of ottla's packages into Kafka's error codes. No other package
+// does that.
+package errcode
 
 import (
 	"context"
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 	"ottla/internal/record"
 	"ottla/internal/replica"
@@ -17,8 +20,6 @@ import (
 	"ottla/internal/tiered"
 	"ottla/internal/transport"
 )
-
-// Only this file turns errors of the packages below into error codes.
 
 // A refusedError is an error code with its own text for the client.
 type refusedError struct {
@@ -29,13 +30,13 @@ type refusedError struct {
 func (e *refusedError) Error() string { return e.text }
 func (e *refusedError) Unwrap() error { return e.code }
 
-// refusal returns an error that a client sees as code, with a text that explains it.
-func refusal(code *kerr.Error, format string, args ...any) error {
+// New returns an error that a client sees as code, with a text that explains it.
+func New(code *kerr.Error, format string, args ...any) error {
 	return &refusedError{code, fmt.Sprintf(format, args...)}
 }
 
-// code returns the error code that a client sees for err; 0 for nil.
-func code(err error) int16 {
+// Of returns the error code that a client sees for err; 0 for nil.
+func Of(err error) int16 {
 	if err == nil {
 		return 0
 	}
@@ -55,9 +56,9 @@ var laterErrors = []struct {
 	{kmsg.ListOffsets, 4, kerr.OffsetNotAvailable, kerr.LeaderNotAvailable},
 }
 
-// codeFor does what code does, for a client that uses a version of an API.
-func codeFor(api kmsg.Key, version int16, err error) int16 {
-	c := code(err)
+// ForVersion does what [Of] does, for a client that uses a version of an API.
+func ForVersion(api kmsg.Key, version int16, err error) int16 {
+	c := Of(err)
 	for _, e := range laterErrors {
 		if e.api == api && version <= e.until && c == e.code.Code {
 			return e.instead.Code
@@ -66,9 +67,9 @@ func codeFor(api kmsg.Key, version int16, err error) int16 {
 	return c
 }
 
-// codeAndText returns the error code and, for APIs that have a field for it, a
+// WithMessage returns the error code and, for APIs that have a field for it, a
 // text that explains it. The text does not repeat what the code means.
-func codeAndText(err error) (int16, *string) {
+func WithMessage(err error) (int16, *string) {
 	e := kafkaError(err)
 	text := strings.TrimPrefix(err.Error(), e.Error()+": ")
 	if err == error(e) {
@@ -93,7 +94,7 @@ func kafkaError(err error) *kerr.Error {
 			return e
 		}
 	}
-	if is[*transport.ConnectionError](err) {
+	if Is[*transport.ConnectionError](err) {
 		return kerr.NotController // handlers connect only to controllers
 	}
 	return kerr.UnknownServerError
@@ -116,7 +117,6 @@ var sentinels = []struct {
 	{storage.ErrClosed, kerr.NotLeaderForPartition},
 	{storage.ErrProducersLoading, kerr.NotLeaderForPartition},
 	{storage.ErrRemote, kerr.OffsetMovedToTieredStorage},
-	{errNoController, kerr.NotController},
 	{context.DeadlineExceeded, kerr.RequestTimedOut},
 	{context.Canceled, kerr.RequestTimedOut},
 }
@@ -138,9 +138,9 @@ func replicaError(err error) *kerr.Error {
 		return kerr.UnknownLeaderEpoch
 	}
 	switch {
-	case is[*replica.NotLeaderError](err), is[*replica.NotReplicaError](err), is[*replica.StaleBrokerError](err):
+	case Is[*replica.NotLeaderError](err), Is[*replica.NotReplicaError](err), Is[*replica.StaleBrokerError](err):
 		return kerr.NotLeaderForPartition
-	case is[*replica.OfflineError](err), is[*tiered.StoreError](err), is[*tiered.MissingError](err):
+	case Is[*replica.OfflineError](err), Is[*tiered.StoreError](err), Is[*tiered.MissingError](err):
 		return kerr.KafkaStorageError
 	}
 	return nil
@@ -154,19 +154,19 @@ func storageError(err error) *kerr.Error {
 		return kerr.InvalidTxnState
 	}
 	switch {
-	case is[*storage.OffsetOutOfRangeError](err):
+	case Is[*storage.OffsetOutOfRangeError](err):
 		return kerr.OffsetOutOfRange
-	case is[*storage.CorruptError](err):
+	case Is[*storage.CorruptError](err):
 		return kerr.CorruptMessage
-	case is[*storage.DirFailedError](err), is[*storage.ExhaustedError](err), is[*fs.PathError](err): // the last: a read failed
+	case Is[*storage.DirFailedError](err), Is[*storage.ExhaustedError](err), Is[*fs.PathError](err): // the last: a read failed
 		return kerr.KafkaStorageError
-	case is[*storage.OutOfOrderSequenceError](err):
+	case Is[*storage.OutOfOrderSequenceError](err):
 		return kerr.OutOfOrderSequenceNumber
-	case is[*storage.InvalidProducerEpochError](err):
+	case Is[*storage.InvalidProducerEpochError](err):
 		return kerr.InvalidProducerEpoch
-	case is[*storage.CoordinatorFencedError](err):
+	case Is[*storage.CoordinatorFencedError](err):
 		return kerr.TransactionCoordinatorFenced
-	case is[*storage.TooLargeError](err):
+	case Is[*storage.TooLargeError](err):
 		return kerr.RecordListTooLarge
 	}
 	return nil
@@ -174,28 +174,28 @@ func storageError(err error) *kerr.Error {
 
 func recordError(err error) *kerr.Error {
 	switch {
-	case is[*record.CorruptError](err):
+	case Is[*record.CorruptError](err):
 		return kerr.CorruptMessage
-	case is[*record.InvalidRecordError](err):
+	case Is[*record.InvalidRecordError](err):
 		return kerr.InvalidRecord
-	case is[*record.InvalidTimestampError](err):
+	case Is[*record.InvalidTimestampError](err):
 		return kerr.InvalidTimestamp
-	case is[*record.TooLargeError](err):
+	case Is[*record.TooLargeError](err):
 		return kerr.MessageTooLarge
-	case is[*record.UnsupportedCodecError](err):
+	case Is[*record.UnsupportedCodecError](err):
 		return kerr.UnsupportedCompressionType
 	}
 	return nil
 }
 
-// is reports whether err is or wraps an error of type T.
-func is[T error](err error) bool {
+// Is reports whether err is or wraps an error of type T.
+func Is[T error](err error) bool {
 	var e T
 	return errors.As(err, &e)
 }
 
-// recordErrors returns the bad records that err names.
-func recordErrors(err error) []record.RecordError {
+// RecordErrors returns the bad records that err names.
+func RecordErrors(err error) []record.RecordError {
 	if e := new(record.InvalidRecordError); errors.As(err, &e) {
 		return e.Records
 	}
@@ -205,8 +205,8 @@ func recordErrors(err error) []record.RecordError {
 	return nil
 }
 
-// leaderOf returns the leader that err names, if there is one.
-func leaderOf(err error) (leader, epoch int32, ok bool) {
+// Leader returns the leader that err names, if there is one.
+func Leader(err error) (leader, epoch int32, ok bool) {
 	if e := new(replica.NotLeaderError); errors.As(err, &e) {
 		return e.Leader, e.LeaderEpoch, e.Leader >= 0
 	}
@@ -214,4 +214,17 @@ func leaderOf(err error) (leader, epoch int32, ok bool) {
 		return e.Leader, e.Known, e.Leader >= 0
 	}
 	return 0, 0, false
+}
+
+// Message returns the text of an error that [New] has made, or nil for any other error.
+func Message(err error) *string {
+	if e := new(refusedError); errors.As(err, &e) {
+		return &e.text
+	}
+	return nil
+}
+
+// Response returns a response to req that has the code of err wherever a client looks for it.
+func Response[Resp kmsg.Response](req kmsg.Request, err error) Resp {
+	return protocol.ErrorAnswer(req, Of(err)).(Resp)
 }

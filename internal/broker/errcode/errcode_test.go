@@ -1,4 +1,4 @@
-package broker
+package errcode
 
 import (
 	"context"
@@ -13,12 +13,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/base/uuid"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
@@ -80,12 +77,11 @@ var errorCodes = []struct {
 
 	{"a read that failed", &fs.PathError{Op: "read", Path: "x.log", Err: syscall.EIO}, kerr.KafkaStorageError},
 	{"a broken connection", &transport.ConnectionError{Err: net.ErrClosed}, kerr.NotController},
-	{"no controller", errNoController, kerr.NotController},
 	{"time over", context.DeadlineExceeded, kerr.RequestTimedOut},
 	{"connection gone", context.Canceled, kerr.RequestTimedOut},
 	{"time over, of one that is not active", fmt.Errorf("%w (last: %w)", context.DeadlineExceeded, kerr.NotController), kerr.NotController},
 	{"Kafka's own", kerr.PolicyViolation, kerr.PolicyViolation},
-	{"refusal", refusal(kerr.InvalidRequest, "no"), kerr.InvalidRequest},
+	{"refusal", New(kerr.InvalidRequest, "no"), kerr.InvalidRequest},
 	{"anything else", errors.New("a bug"), kerr.UnknownServerError},
 }
 
@@ -97,7 +93,7 @@ func TestErrorCodes(t *testing.T) {
 			}
 		}
 	}
-	if got := code(nil); got != 0 {
+	if got := Of(nil); got != 0 {
 		t.Errorf("no error is code %d, want 0", got)
 	}
 }
@@ -109,10 +105,10 @@ func TestErrorText(t *testing.T) {
 		want string
 	}{
 		{fmt.Errorf("%w: controller 2 votes", kerr.DuplicateVoter), "controller 2 votes"},
-		{refusal(kerr.InvalidRequest, "no"), "no"},
+		{New(kerr.InvalidRequest, "no"), "no"},
 		{kerr.InvalidRequest, kerr.InvalidRequest.Description},
 	} {
-		if _, text := codeAndText(test.err); *text != test.want {
+		if _, text := WithMessage(test.err); *text != test.want {
 			t.Errorf("%v is explained as %q, want %q", test.err, *text, test.want)
 		}
 	}
@@ -125,7 +121,7 @@ func TestErrorCodesAreComplete(t *testing.T) {
 		known[test.name] = true
 	}
 	for _, pkg := range []string{"replica", "storage", "record", "tiered"} {
-		for _, name := range exportedErrors(t, filepath.Join("..", pkg)) {
+		for _, name := range exportedErrors(t, filepath.Join("..", "..", pkg)) {
 			if !known[pkg+"."+name] {
 				t.Errorf("%s.%s has no error code", pkg, name)
 			}
@@ -168,39 +164,4 @@ func exportedErrors(t *testing.T, dir string) (names []string) {
 		})
 	}
 	return names
-}
-
-// TestErrorsThatOldClientsDoNotKnow: one of two disks fails. Clients of old versions do not know
-// the error for that. They are told one after which they look for another leader.
-func TestErrorsThatOldClientsDoNotKnow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		disk := newDisk(t)
-		b, connect, err := startOn(t, disk, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer b.Close()
-		c := connect()
-		c.createTopic("t", 2)
-		partition := int32(0)
-		if _, err := disk.Stat("/b/t-0"); err != nil {
-			partition = 1
-		}
-		breakDisk(disk, "/b/")
-		for version, want := range map[int16]*kerr.Error{3: kerr.NotLeaderForPartition, 4: kerr.KafkaStorageError} {
-			req := produceRequest(uuid.Zero, partition, batch(1))
-			req.Version, req.Topics[0].Topic = version, "t"
-			if code := ask[*kmsg.ProduceResponse](c, req).Topics[0].Partitions[0].ErrorCode; code != want.Code {
-				t.Errorf("Produce %d is answered with %v, want %v", version, kerr.ErrorForCode(code), want)
-			}
-		}
-		synctest.Wait() // the partition is offline
-		for version, want := range map[int16]*kerr.Error{5: kerr.NotLeaderForPartition, 6: kerr.KafkaStorageError} {
-			req := fetchRequest(0, -1, from(uuid.Zero, partition, 0))
-			req.Version, req.ReplicaID, req.Topics[0].Topic = version, -1, "t"
-			if code := ask[*kmsg.FetchResponse](c, req).Topics[0].Partitions[0].ErrorCode; code != want.Code {
-				t.Errorf("Fetch %d is answered with %v, want %v", version, kerr.ErrorForCode(code), want)
-			}
-		}
-	})
 }

@@ -1,4 +1,4 @@
-package broker
+package hosting
 
 import (
 	"context"
@@ -9,7 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/broker/autocreate"
 	"ottla/internal/metadata"
+	"ottla/internal/node/network"
+	"ottla/internal/node/view"
 	"ottla/internal/queue"
 	"ottla/internal/replica"
 )
@@ -17,27 +20,35 @@ import (
 // forDeadLetters is the purpose of the connections that carry dead letters.
 const forDeadLetters = "dead letters"
 
-// deadLetterTopic implements queue.Options.DeadLetterTopic. The broker writes with its own rights.
+// DeadLetters writes the records that share groups give up on to their dead-letter topics.
+type DeadLetters struct {
+	View     *view.View
+	Replicas *replica.Set
+	Topics   *autocreate.Creator
+	Peers    *network.Peers
+}
+
+// Topic implements queue.Options.DeadLetterTopic. The broker writes with its own rights.
 // So the topic has to agree to it, or who may configure a group could write anywhere (KIP-1191).
-func (n *Node) deadLetterTopic(ctx context.Context, name string, from int32) (queue.DeadLetterTopic, error) {
-	c := n.config()
+func (d *DeadLetters) Topic(ctx context.Context, name string, from int32) (queue.DeadLetterTopic, error) {
+	c := d.View.Config()
 	if prefix := c.String("errors.deadletterqueue.topic.name.prefix"); !strings.HasPrefix(name, prefix) {
 		return queue.DeadLetterTopic{}, fmt.Errorf("the name of dead-letter topic %s does not begin with %q (errors.deadletterqueue.topic.name.prefix)", name, prefix)
 	}
-	if n.image().TopicByName(name) == nil && c.Bool("errors.deadletterqueue.auto.create.topics.enable") {
-		if err := n.createDeadLetterTopic(ctx, name); err != nil {
+	if d.View.Image().TopicByName(name) == nil && c.Bool("errors.deadletterqueue.auto.create.topics.enable") {
+		if err := d.createDeadLetterTopic(ctx, name); err != nil {
 			return queue.DeadLetterTopic{}, fmt.Errorf("create dead-letter topic %s: %w", name, err)
 		}
 	}
-	img := n.image()
+	img := d.View.Image()
 	topic, settings := img.TopicByName(name), c.Topic(img.Config(metadata.TopicResource(name)))
 	if topic == nil || !settings.Bool("errors.deadletterqueue.group.enable") {
 		return queue.DeadLetterTopic{}, fmt.Errorf("there is no topic %s with errors.deadletterqueue.group.enable=true: create it, or set that", name)
 	}
 	partition := from % int32(topic.PartitionCount())
-	produce := n.produceAtLeader
-	if topic.Partition(partition).Leader == n.nodeID {
-		produce = n.produceHere
+	produce := d.produceAtLeader
+	if topic.Partition(partition).Leader == d.View.NodeID {
+		produce = d.produceHere
 	}
 	return queue.DeadLetterTopic{MaxBytes: settings.Int("max.message.bytes"), Produce: func(ctx context.Context, batch []byte) error {
 		if err := produce(ctx, topic, partition, batch); err != nil {
@@ -47,25 +58,27 @@ func (n *Node) deadLetterTopic(ctx context.Context, name string, from int32) (qu
 	}}, nil
 }
 
-func (n *Node) createDeadLetterTopic(ctx context.Context, name string) error {
-	t := n.newTopic(name)
+func (d *DeadLetters) createDeadLetterTopic(ctx context.Context, name string) error {
+	t := d.Topics.NewTopic(name)
 	t.Configs = []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: "errors.deadletterqueue.group.enable", Value: kmsg.StringPtr("true")},
 		{Name: "message.timestamp.type", Value: kmsg.StringPtr("CreateTime")},
 	}
-	if err := kerr.ErrorForCode(n.createAsNode(ctx, t).ErrorCode); err != kerr.TopicAlreadyExists {
+	if err := kerr.ErrorForCode(d.Topics.CreateAsNode(ctx, t).ErrorCode); err != kerr.TopicAlreadyExists {
 		return err
 	}
 	return nil
 }
 
 // produceHere appends a batch of this broker's own to a partition that it leads, with acks=all.
-func (n *Node) produceHere(ctx context.Context, topic *metadata.Topic, partition int32, batch []byte) error {
+func (d *DeadLetters) produceHere(ctx context.Context, topic *metadata.Topic, partition int32, batch []byte) error {
 	now := time.Now()
-	l := n.lookup(ctx, now)
-	part, err := l.hosted(topic, partition)
+	part, err := Locate(d.Replicas, topic, partition)
 	if err != nil {
 		return err
+	}
+	if !part.IsLeader() {
+		AwaitReady(ctx, part, now.Add(ReadyWait))
 	}
 	rules := part.Config().Produce
 	rules.Now = now.UnixMilli()
@@ -81,9 +94,9 @@ func (n *Node) produceHere(ctx context.Context, topic *metadata.Topic, partition
 }
 
 // produceAtLeader does what produceHere does, for a partition that another broker leads.
-func (n *Node) produceAtLeader(ctx context.Context, topic *metadata.Topic, partition int32, batch []byte) error {
+func (d *DeadLetters) produceAtLeader(ctx context.Context, topic *metadata.Topic, partition int32, batch []byte) error {
 	const version, timeoutMs = 13, 10_000
-	answer, err := n.askBroker(ctx, topic.Partition(partition).Leader, forDeadLetters, &kmsg.ProduceRequest{
+	answer, err := d.Peers.CallBroker(ctx, topic.Partition(partition).Leader, forDeadLetters, &kmsg.ProduceRequest{
 		Version: version, Acks: acksAll, TimeoutMillis: timeoutMs, Topics: []kmsg.ProduceRequestTopic{{
 			Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 		}},

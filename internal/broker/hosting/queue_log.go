@@ -1,4 +1,4 @@
-package broker
+package hosting
 
 import (
 	"context"
@@ -8,50 +8,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/queue"
 	"ottla/internal/queue/state"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 )
 
-// startQueues makes the set that serves share groups from the partitions led here.
-func (s *start) startQueues() error {
-	s.queues = queue.NewSet(queue.Options{
-		Log: s.queueLog, Ask: s.shares.Ask, DeadLetterTopic: s.deadLetterTopic, Settings: s.queueSettings(metadata.Empty),
-		MaxSessions: s.static.Int("group.share.max.share.sessions"), Memory: memoryLimit(s.static.Bytes("ottla.memory.limit")) / 16,
-		Barrier: s.confirmer.Barrier, Logger: s.loggers.named("coordinator"),
-	})
-	s.undo = append(s.undo, func() error { return within("stop the queues", s.queues.Close) })
-	return s.registerMetrics(s.registerer, s.queues, queueMetrics{s.Node})
-}
-
-func (n *Node) queueSettings(img *metadata.Image) func(group string) queue.Settings {
-	c := n.config()
-	return func(group string) queue.Settings {
-		return queue.SettingsOf(c, img.Config(metadata.Resource{Type: metadata.GroupConfig, Name: group}), img.FeatureLevel(protocol.FeatureShare))
-	}
-}
-
-// configureQueues passes the settings of share groups on, if a delta may have changed them.
-func (n *Node) configureQueues(delta *metadata.Delta, img *metadata.Image) {
-	changed := delta.Prev().FeatureLevel(protocol.FeatureShare) != img.FeatureLevel(protocol.FeatureShare)
-	for c := range delta.Configs() {
-		changed = changed || c.Key.Type == metadata.GroupConfig || c.Key.Type == metadata.BrokerConfig
-	}
-	if changed {
-		n.queues.Configure(n.queueSettings(img))
-	}
-}
-
-// queueLog implements queue.Options.Log.
-func (n *Node) queueLog(tp queue.TopicPartition) (queue.Log, error) {
-	topic := n.image().Topic(tp.TopicID)
+// QueueLog returns a partition that this broker leads, for queue.Options.Log.
+func QueueLog(img *metadata.Image, replicas *replica.Set, tp queue.TopicPartition) (queue.Log, error) {
+	topic := img.Topic(tp.TopicID)
 	if topic == nil {
 		return nil, kerr.UnknownTopicID
 	}
-	part, err := n.located(topic, tp.Partition)
+	part, err := Locate(replicas, topic, tp.Partition)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +64,7 @@ func (l queueLog) pin(offset int64, maxBytes int, committed bool) (replica.ReadR
 // Read implements queue.Log.
 func (l queueLog) Read(offset int64, maxBytes int, committed bool) ([]byte, []storage.AbortedTxn, error) {
 	r, err := l.pin(offset, maxBytes, committed)
-	if errors.Is(err, replica.ErrOpening) || is[*storage.OffsetOutOfRangeError](err) { // it moves, or its start has moved
+	if errors.Is(err, replica.ErrOpening) || errcode.Is[*storage.OffsetOutOfRangeError](err) { // it moves, or its start has moved
 		return nil, nil, nil
 	}
 	if err != nil {
@@ -141,25 +112,9 @@ func (l queueLog) OffsetAt(ctx context.Context, timestamp int64) (int64, error) 
 // Sync implements queue.Log. An administrator may have set a group's offset behind the log's end.
 func (l queueLog) Sync(ctx context.Context, offset int64) error {
 	err := awaitDurable(ctx, l.Partition, l.epoch, min(offset, l.HighWatermark()))
-	if is[*replica.NotEnoughReplicasError](err) { // there were enough when the records were committed
+	if errcode.Is[*replica.NotEnoughReplicasError](err) { // there were enough when the records were committed
 		return nil
 	}
-	return err
-}
-
-// awaitDurable does what [replica.Partition.Await] does, and waits for the result.
-func awaitDurable(ctx context.Context, part *replica.Partition, epoch int32, offset int64) error {
-	var w replica.Waiter
-	woken := make(chan struct{})
-	if !part.Await(&w, epoch, offset, func() { close(woken) }) {
-		select {
-		case <-woken:
-		case <-ctx.Done():
-			w.Cancel()
-			return ctx.Err()
-		}
-	}
-	_, err := w.Done()
 	return err
 }
 

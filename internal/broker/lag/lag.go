@@ -1,4 +1,6 @@
-package broker
+// Package lag measures how far groups lag behind the partitions that they read, in records and in
+// time. It asks the leaders of the partitions that have no replica on this broker.
+package lag
 
 import (
 	"context"
@@ -10,18 +12,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/coordinator"
+	"ottla/internal/node/network"
+	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 )
 
-// A partitionLag says how far a group has read a partition.
-type partitionLag struct {
-	partition int32
-	committed int64         // -1 if nothing was committed: then all records count as unread
+// A Meter measures lags from one broker. Many goroutines use it.
+type Meter struct {
+	view     *view.View
+	replicas *replica.Set
+	peers    *network.Peers
+}
+
+// NewMeter returns the meter of a broker.
+func NewMeter(v *view.View, replicas *replica.Set, peers *network.Peers) *Meter {
+	return &Meter{view: v, replicas: replicas, peers: peers}
+}
+
+// A Partition says how far a group has read a partition.
+type Partition struct {
+	ID        int32
+	Committed int64         // -1 if nothing was committed: then all records count as unread
 	unread    int64         // offset of the first record that is yet to be read
 	finished  int64         // records behind unread that a share group is done with
-	records   int64         // that are yet to be read; -1 if unknown
-	age       time.Duration // of the first of them, 0 if there is none; -1 if unknown
+	Records   int64         // that are yet to be read; -1 if unknown
+	Age       time.Duration // of the first of them, 0 if there is none; -1 if unknown
 }
 
 const (
@@ -32,35 +48,35 @@ const (
 	maxAgesAsked = 10_000
 )
 
-// groupLags returns how far groups have read their topics: by group, in the order of groups, and by
+// Groups returns how far groups have read their topics: by group, in the order of groups, and by
 // topic. A topic that is gone is left out. What this broker has a replica of, it knows by itself.
 // It asks the leaders of the other partitions, for all groups together. What they have not answered
 // when ctx ends is unknown.
-func (n *Node) groupLags(ctx context.Context, groups []coordinator.GroupStatus) []map[string][]partitionLag {
-	img, elsewhere := n.image(), map[int32]*leaderLags{}
-	out := make([]map[string][]partitionLag, len(groups))
+func (m *Meter) Groups(ctx context.Context, groups []coordinator.GroupStatus) []map[string][]Partition {
+	img, elsewhere := m.view.Image(), map[int32]*leaderLags{}
+	out := make([]map[string][]Partition, len(groups))
 	for i, g := range groups {
-		out[i] = make(map[string][]partitionLag, len(g.Offsets))
+		out[i] = make(map[string][]Partition, len(g.Offsets))
 		for _, name := range slices.Sorted(maps.Keys(g.Offsets)) {
 			topic := img.TopicByName(name)
 			if topic == nil {
 				continue
 			}
-			lags := make([]partitionLag, 0, topic.PartitionCount()) // never grows: others point into it
+			lags := make([]Partition, 0, topic.PartitionCount()) // never grows: others point into it
 			for id, p := range topic.Partitions() {
-				l := partitionLag{partition: id, committed: -1, records: -1, age: -1}
+				l := Partition{ID: id, Committed: -1, Records: -1, Age: -1}
 				if offset, committed := g.Offsets[name][id]; committed {
-					l.committed, l.unread, l.finished = offset, offset, g.Finished[name][id]
+					l.Committed, l.unread, l.finished = offset, offset, g.Finished[name][id]
 				}
 				lags = append(lags, l)
-				if part, err := n.replicas.Get(topic.ID, id); err == nil && lags[len(lags)-1].measure(part) {
+				if part, err := m.replicas.Get(topic.ID, id); err == nil && lags[len(lags)-1].measure(part) {
 					continue
 				}
-				if p.Leader == n.nodeID || p.Leader < 0 {
+				if p.Leader == m.view.NodeID || p.Leader < 0 {
 					continue
 				}
 				if elsewhere[p.Leader] == nil {
-					elsewhere[p.Leader] = &leaderLags{Node: n, leader: p.Leader}
+					elsewhere[p.Leader] = &leaderLags{peers: m.peers, leader: p.Leader}
 				}
 				elsewhere[p.Leader].lags = append(elsewhere[p.Leader].lags, remoteLag{name, &lags[len(lags)-1]})
 			}
@@ -76,33 +92,33 @@ func (n *Node) groupLags(ctx context.Context, groups []coordinator.GroupStatus) 
 }
 
 // measure compares the group's offset with a replica, and returns false if that cannot be read.
-func (l *partitionLag) measure(part *replica.Partition) bool {
-	if l.committed < 0 {
+func (l *Partition) measure(part *replica.Partition) bool {
+	if l.Committed < 0 {
 		l.unread = part.LogStartOffset()
 	}
 	age, err := part.Age(l.unread, true)
 	if err != nil {
 		return false
 	}
-	l.records = max(part.HighWatermark()-l.unread-l.finished, 0)
-	if l.records == 0 && l.finished > 0 { // a leader of Apache stores the start offset late
-		l.age = 0
+	l.Records = max(part.HighWatermark()-l.unread-l.finished, 0)
+	if l.Records == 0 && l.finished > 0 { // a leader of Apache stores the start offset late
+		l.Age = 0
 	} else if age.Known {
-		l.age = age.Duration
+		l.Age = age.Duration
 	}
 	return true
 }
 
 // leaderLags are those that another broker can tell of.
 type leaderLags struct {
-	*Node
+	peers  *network.Peers
 	leader int32
 	lags   []remoteLag
 }
 
 type remoteLag struct {
 	topic string
-	*partitionLag
+	*Partition
 }
 
 // ask fills in the lags. Records are counted by the offsets that any broker tells. Only one of
@@ -110,27 +126,27 @@ type remoteLag struct {
 func (l *leaderLags) ask(ctx context.Context) {
 	all, uncommitted := map[partitionName]bool{}, map[partitionName]bool{}
 	for _, lag := range l.lags {
-		all[partitionName{lag.topic, lag.partition}] = true
-		if lag.committed < 0 {
-			uncommitted[partitionName{lag.topic, lag.partition}] = true
+		all[partitionName{lag.topic, lag.ID}] = true
+		if lag.Committed < 0 {
+			uncommitted[partitionName{lag.topic, lag.ID}] = true
 		}
 	}
 	ends, starts := l.offsets(ctx, replica.LatestTimestamp, all), l.offsets(ctx, replica.EarliestTimestamp, uncommitted)
 	var waiting []remoteLag // those with unread records
 	for _, lag := range l.lags {
-		at := partitionName{lag.topic, lag.partition}
+		at := partitionName{lag.topic, lag.ID}
 		end, known := ends[at]
-		if lag.committed < 0 {
+		if lag.Committed < 0 {
 			start, ok := starts[at]
 			lag.unread, known = start, known && ok
 		}
 		if !known {
 			continue
 		}
-		if lag.records = max(end-lag.unread-lag.finished, 0); lag.records > 0 {
+		if lag.Records = max(end-lag.unread-lag.finished, 0); lag.Records > 0 {
 			waiting = append(waiting, lag)
 		} else {
-			lag.age = 0
+			lag.Age = 0
 		}
 	}
 	if len(waiting) > 0 && l.isOttla(ctx) {
@@ -145,8 +161,8 @@ func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[partit
 		return nil
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 9, consumerID
-	at := map[string]int{} // indexes in req.Topics
+	req.Version, req.ReplicaID = 9, -1 // a consumer
+	at := map[string]int{}             // indexes in req.Topics
 	for p := range of {
 		i, known := at[p.topic]
 		if !known {
@@ -157,7 +173,7 @@ func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[partit
 		partition.Partition, partition.Timestamp = p.partition, timestamp
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, partition)
 	}
-	answer, err := l.askBroker(ctx, l.leader, forLags, req)
+	answer, err := l.peers.CallBroker(ctx, l.leader, forLags, req)
 	if err != nil {
 		return nil
 	}
@@ -177,7 +193,7 @@ func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[partit
 func (l *leaderLags) isOttla(ctx context.Context) bool {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, protocol.OwnSoftware, "0"
-	answer, err := l.askBroker(ctx, l.leader, forLags, req)
+	answer, err := l.peers.CallBroker(ctx, l.leader, forLags, req)
 	return err == nil && slices.ContainsFunc(answer.(*kmsg.ApiVersionsResponse).ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == protocol.DescribeLagKey
 	})
@@ -190,18 +206,37 @@ func (l *leaderLags) askAges(ctx context.Context, lags []remoteLag) {
 			req.Topics = append(req.Topics, protocol.DescribeLagRequestTopic{Topic: lag.topic})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, protocol.DescribeLagRequestPartition{Partition: lag.partition, Offset: lag.unread})
+		t.Partitions = append(t.Partitions, protocol.DescribeLagRequestPartition{Partition: lag.ID, Offset: lag.unread})
 	}
-	answer, err := l.askBroker(ctx, l.leader, forLags, req)
+	answer, err := l.peers.CallBroker(ctx, l.leader, forLags, req)
 	if err != nil {
 		return
 	}
 	for _, t := range answer.(*protocol.DescribeLagResponse).Topics { // in the order of the request
 		for _, p := range t.Partitions {
 			if len(lags) > 0 && p.ErrorCode == 0 && p.AgeMs >= 0 {
-				lags[0].age = time.Duration(p.AgeMs) * time.Millisecond
+				lags[0].Age = time.Duration(p.AgeMs) * time.Millisecond
 			}
 			lags = lags[min(1, len(lags)):]
 		}
 	}
+}
+
+// A partitionName identifies a partition by its topic's name.
+type partitionName struct {
+	topic     string
+	partition int32
+}
+
+// Delayed returns the partitions in which a share group has delayed records, of those that another
+// broker leads. A broker that does not respond, or one of Apache Kafka, has none.
+func (m *Meter) Delayed(ctx context.Context, leader int32, group string) []protocol.DescribeQueuesResponsePartition {
+	if l := (leaderLags{peers: m.peers, leader: leader}); !l.isOttla(ctx) {
+		return nil
+	}
+	resp, err := m.peers.CallBroker(ctx, leader, forLags, &protocol.DescribeQueuesRequest{Group: group})
+	if err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(resp.(*protocol.DescribeQueuesResponse).Partitions, func(p protocol.DescribeQueuesResponsePartition) bool { return p.Delayed <= 0 })
 }

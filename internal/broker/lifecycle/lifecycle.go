@@ -1,4 +1,7 @@
-package broker
+// Package lifecycle keeps a broker registered with the active controller: it registers, sends
+// heartbeats, and requests the controlled shutdown. It also has what only a registered broker may
+// request: blocks of producer ids, and the [Barrier] that confirms deletions.
+package lifecycle
 
 import (
 	"cmp"
@@ -16,6 +19,10 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
+	"ottla/internal/config"
+	"ottla/internal/controller/client"
+	"ottla/internal/metadata"
+	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/storage"
 )
@@ -23,6 +30,7 @@ import (
 // State is what a broker is doing. The numbers are those of Kafka's BrokerState.
 type State int32
 
+// The states, in the order in which a broker passes them.
 const (
 	StateStarting           State = 1 // reading its directories, catching up with the metadata
 	StateRecovery           State = 2 // registered, fenced until caught up
@@ -47,22 +55,37 @@ func (s State) String() string {
 	return "not running"
 }
 
-// call sends a request to whoever answers it, directly or over TCP, and returns the answer.
-type call func(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+// Dirs are the log directories of a broker.
+type Dirs interface {
+	// Data returns those that hold partitions.
+	Data() []*storage.Dir
+	// FailedIDs returns those that are out of service.
+	FailedIDs() []uuid.UUID
+	// CordonedIDs returns those that are to get no new replicas.
+	CordonedIDs() []uuid.UUID
+}
 
-// A lifecycle registers the broker with the active controller, and then sends heartbeats (Kafka's
-// BrokerLifecycleManager). One goroutine, run, owns it.
+// Options say which broker to register, and where.
+type Options struct {
+	View        *view.View
+	Dirs        Dirs
+	Controllers *client.Client
+	Contact     *client.Contact
+	Logger      *slog.Logger
+}
+
+// A Lifecycle registers the broker with the active controller, and then sends heartbeats (Kafka's
+// BrokerLifecycleManager). One goroutine, Run, owns it.
 //
 // When the broker has caught up with the metadata, or wants to stop, it does not wait for the next
-// heartbeat: kick sends one at once. So a lone node is unfenced as soon as it has caught up.
-type lifecycle struct {
-	registration      *kmsg.BrokerRegistrationRequest // sent until accepted; set before run
-	controller        call
-	caughtUpTo        func() int64 // offset of the last metadata record that this broker has applied
-	misregistered     func() bool  // see [Node.misregistered]
-	heartbeatInterval time.Duration
-	registerWithin    time.Duration // initial.broker.registration.timeout.ms: for the first registration
-	logger            *slog.Logger
+// heartbeat: Kick sends one at once. So a lone node is unfenced as soon as it has caught up.
+type Lifecycle struct {
+	view         *view.View
+	dirs         Dirs
+	controllers  *client.Client
+	contact      *client.Contact
+	logger       *slog.Logger
+	registration *kmsg.BrokerRegistrationRequest // sent until accepted
 
 	state    atomic.Int32
 	epoch    atomic.Int64 // broker epoch, -1 until registered
@@ -73,41 +96,43 @@ type lifecycle struct {
 	stopping atomic.Bool
 	// wantsLoad says that the active controller takes reports of the broker's load.
 	wantsLoad atomic.Bool
-	offline   func() []uuid.UUID    // log directories that failed
-	cordoned  func() []uuid.UUID    // log directories that are to get no new replicas
-	last      atomic.Pointer[error] // error of the last call
-	began     time.Time             // what the next two count from, as the system's clock may be set
-	heard     atomic.Int64          // when a call last went well, or the broker began; ns
-	resumed   atomic.Int64          // when a call went well after a silence; ns, 0 for never
 }
 
-// newLifecycle prepares the registration of this node's broker.
-func (n *Node) newLifecycle() *lifecycle {
-	l := &lifecycle{
-		controller: n.controllers.active(forHeartbeats), caughtUpTo: func() int64 { return n.image().Offset }, misregistered: n.misregistered,
-		heartbeatInterval: n.static.Duration("broker.heartbeat.interval.ms"), registerWithin: n.static.Duration("initial.broker.registration.timeout.ms"),
-		logger: n.logger, offline: n.failedDirs, cordoned: n.cordonedDirs,
-		kicks: make(chan struct{}, 1), unfenced: make(chan struct{}), mayStop: make(chan struct{}), began: time.Now(),
+// New returns the life cycle of a broker that is starting.
+func New(o Options) *Lifecycle {
+	l := &Lifecycle{
+		view: o.View, dirs: o.Dirs, controllers: o.Controllers, contact: o.Contact, logger: o.Logger,
+		kicks: make(chan struct{}, 1), unfenced: make(chan struct{}), mayStop: make(chan struct{}),
 	}
 	l.epoch.Store(-1)
 	l.state.Store(int32(StateStarting))
 	return l
 }
 
-// registration returns the request that registers this broker: where it listens, what it supports,
+// Epoch returns the broker epoch, or -1 before the registration.
+func (l *Lifecycle) Epoch() int64 { return l.epoch.Load() }
+
+// Unfenced is closed when the controller has unfenced the broker for the first time.
+func (l *Lifecycle) Unfenced() <-chan struct{} { return l.unfenced }
+
+// WantsLoad reports whether the active controller takes reports of the broker's load.
+func (l *Lifecycle) WantsLoad() bool { return l.wantsLoad.Load() }
+
+// Registration returns the request that registers this broker: where it listens, what it supports,
 // its log directories. It also names the last broker epoch if that ended cleanly and no log has
 // lost anything since. By that the controller knows that the replicas here are whole (KIP-966).
-func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
+// So the logs must have been opened.
+func (l *Lifecycle) Registration(endpoints []config.Endpoint) *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version = req.MaxVersion()
-	req.BrokerID, req.ClusterID, req.IncarnationID = n.nodeID, n.clusterID, n.incarnation
-	if rack := n.static.String("broker.rack"); rack != "" {
+	req.BrokerID, req.ClusterID, req.IncarnationID = l.view.NodeID, l.view.ClusterID, l.view.Incarnation
+	if rack := l.view.Static.String("broker.rack"); rack != "" {
 		req.Rack = &rack
 	}
-	for _, e := range n.advertised(protocol.OnBroker) {
-		l := kmsg.NewBrokerRegistrationRequestListener()
-		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, uint16(e.Port), e.ProtocolCode()
-		req.Listeners = append(req.Listeners, l)
+	for _, e := range endpoints {
+		at := kmsg.NewBrokerRegistrationRequestListener()
+		at.Name, at.Host, at.Port, at.SecurityProtocol = e.Name, e.Host, uint16(e.Port), e.ProtocolCode()
+		req.Listeners = append(req.Listeners, at)
 	}
 	for _, f := range protocol.NodeFeatures() {
 		rf := kmsg.NewBrokerRegistrationRequestFeature()
@@ -115,7 +140,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		req.Features = append(req.Features, rf)
 	}
 	req.PreviousBrokerEpoch = -1
-	for _, d := range n.dataDirs() {
+	for _, d := range l.dirs.Data() {
 		if d.Err() != nil {
 			continue // its replicas are offline
 		}
@@ -130,66 +155,35 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 // misregistered reports whether the metadata wrongly says that this process wants to stop, or lacks
 // one of its log directories. Somebody else's heartbeat in its name can do that, or an older
 // metadata.version, which knew of no log directories. Only a new registration corrects it.
-func (n *Node) misregistered() bool {
-	img := n.image()
-	br := img.Broker(n.nodeID)
-	if br == nil || br.Incarnation != n.incarnation {
+func (l *Lifecycle) misregistered() bool {
+	img := l.view.Image()
+	br := img.Broker(l.view.NodeID)
+	if br == nil || br.Incarnation != l.view.Incarnation {
 		return false
 	}
 	missing := func(d *storage.Dir) bool {
 		return d.Err() == nil && img.MetadataVersion() >= protocol.DirectoriesSince && !slices.Contains(br.LogDirs, d.ID())
 	}
-	return br.InControlledShutdown || slices.ContainsFunc(n.dataDirs(), missing)
+	return br.InControlledShutdown || slices.ContainsFunc(l.dirs.Data(), missing)
 }
 
-// note keeps the outcome of a call, for lastError and the health report.
-func (l *lifecycle) note(err error) {
-	if err != nil {
-		l.logger.Debug("the controller turned a registration or heartbeat down", "error", err)
+// Applied sends a heartbeat at once if the controller is waiting to hear how far this broker has
+// Applied the metadata. It waits for that before it unfences a broker, and before it lets one stop:
+// this one, or another one as delta says.
+func (l *Lifecycle) Applied(delta *metadata.Delta) {
+	if s := l.State(); s == StateRecovery || s == StateControlledShutdown || beginsStop(delta) {
+		l.Kick()
 	}
-	l.last.Store(&err)
-	if err == nil {
-		now := time.Now()
-		if l.unheardAt(now) > 0 {
-			l.resumed.Store(int64(now.Sub(l.began)))
+}
+
+// beginsStop reports whether a broker has begun its controlled shutdown.
+func beginsStop(delta *metadata.Delta) bool {
+	for c := range delta.Brokers() {
+		if c.New != nil && c.New.InControlledShutdown && !c.New.Fenced {
+			return true
 		}
-		l.heard.Store(int64(now.Sub(l.began)))
 	}
-}
-
-// unheard returns for how long the active controller has not answered; 0 if that is less than two
-// heartbeats. An election takes less.
-func (l *lifecycle) unheard() time.Duration { return l.unheardAt(time.Now()) }
-
-func (l *lifecycle) unheardAt(now time.Time) time.Duration {
-	if silence := now.Sub(l.began) - time.Duration(l.heard.Load()); silence > 2*l.heartbeatInterval {
-		return silence
-	}
-	return 0
-}
-
-// mayBeReplaced reports whether others may lead this broker's partitions without its knowing: while
-// the controller is silent, and then until the metadata has surely arrived.
-func (l *lifecycle) mayBeReplaced() bool {
-	resumed := time.Duration(l.resumed.Load())
-	return l.unheard() > 0 || resumed > 0 && time.Since(l.began)-resumed < 2*l.heartbeatInterval
-}
-
-// lastError is the outcome of the last call; nil if it went well or there was none.
-func (l *lifecycle) lastError() error {
-	if p := l.last.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
-
-// applied sends a heartbeat at once if the controller is waiting to hear how far this broker has
-// applied the metadata. It waits for that before it unfences a broker, and before it lets one stop:
-// this one, or another one as the last delta said.
-func (l *lifecycle) applied(otherStops bool) {
-	if s := l.State(); s == StateRecovery || s == StateControlledShutdown || otherStops {
-		l.kick()
-	}
+	return false
 }
 
 const (
@@ -199,21 +193,23 @@ const (
 	stoppingInterval     = 20 * time.Millisecond // between heartbeats that ask whether to stop now
 )
 
-func (l *lifecycle) State() State { return State(l.state.Load()) }
+// State returns what the broker is doing.
+func (l *Lifecycle) State() State { return State(l.state.Load()) }
 
-// followsApache reports whether a controller of Apache Kafka answered the last heartbeat.
-func (l *lifecycle) followsApache() bool { return l.State() == StateRunning && !l.wantsLoad.Load() }
+// FollowsApache reports whether a controller of Apache Kafka answered the last heartbeat.
+func (l *Lifecycle) FollowsApache() bool { return l.State() == StateRunning && !l.wantsLoad.Load() }
 
-// kick sends a heartbeat soon.
-func (l *lifecycle) kick() {
+// Kick sends a heartbeat soon.
+func (l *Lifecycle) Kick() {
 	select {
 	case l.kicks <- struct{}{}:
 	default:
 	}
 }
 
-// run registers and heartbeats until ctx ends.
-func (l *lifecycle) run(ctx context.Context) error {
+// Run registers and heartbeats until ctx ends.
+func (l *Lifecycle) Run(ctx context.Context, registration *kmsg.BrokerRegistrationRequest) error {
+	l.registration = registration
 	if err := l.registerFirst(ctx); err != nil {
 		return err
 	}
@@ -228,7 +224,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 		next, err := l.heartbeat(ctx)
 		if errors.Is(err, errReregister) {
 			l.logger.Warn("the controller no longer knows this process as the broker: registering again; if this repeats, another process has the same node.id",
-				"nodeId", l.registration.BrokerID, "error", l.lastError())
+				"nodeId", l.registration.BrokerID, "error", l.contact.LastError())
 			if err := l.register(ctx); err != nil {
 				return err
 			}
@@ -243,18 +239,19 @@ func (l *lifecycle) run(ctx context.Context) error {
 	}
 }
 
-// registerFirst registers the broker for the first time, and gives up after registerWithin. So an
+// registerFirst registers the broker for the first time, and gives up after a timeout. So an
 // administrator sees that nobody lets it in. Later registrations are tried for ever.
-func (l *lifecycle) registerFirst(ctx context.Context) error {
-	within, cancel := context.WithTimeout(ctx, l.registerWithin)
+func (l *Lifecycle) registerFirst(ctx context.Context) error {
+	timeout := l.view.Static.Duration("initial.broker.registration.timeout.ms")
+	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := l.register(within)
 	if err == nil || ctx.Err() != nil || within.Err() == nil {
 		return err
 	}
-	last := cmp.Or(l.lastError(), err)
+	last := cmp.Or(l.contact.LastError(), err)
 	return fmt.Errorf("broker %d was not registered within initial.broker.registration.timeout.ms (%s): %s (the last answer: %w)",
-		l.registration.BrokerID, l.registerWithin, advice(last), last)
+		l.registration.BrokerID, timeout, advice(last), last)
 }
 
 // advice says what an administrator can do when the controller does not register a broker.
@@ -273,10 +270,10 @@ func advice(err error) string {
 }
 
 // register repeats the registration until the controller accepts it or refuses it for good.
-func (l *lifecycle) register(ctx context.Context) error {
+func (l *Lifecycle) register(ctx context.Context) error {
 	warned := false
 	for delay := registrationRetry; ; delay = min(2*delay, registrationRetryMax) {
-		resp, err := l.call(ctx, l.registration)
+		resp, err := l.contact.Call(ctx, l.registration)
 		if err == nil {
 			r := resp.(*kmsg.BrokerRegistrationResponse)
 			if err = kerr.ErrorForCode(r.ErrorCode); err == nil {
@@ -293,19 +290,11 @@ func (l *lifecycle) register(ctx context.Context) error {
 					"nodeId", l.registration.BrokerID, "error", err)
 			}
 		}
-		l.note(err)
+		l.contact.Note(err)
 		if sleep.For(ctx, delay) != nil {
 			return ctx.Err()
 		}
 	}
-}
-
-// call asks the active controller, and waits up to a heartbeat's interval. If that controller has
-// vanished, the next call may reach a new one.
-func (l *lifecycle) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.heartbeatInterval)
-	defer cancel()
-	return l.controller(ctx, req)
 }
 
 // refusedForGood reports whether it is useless to try again. DUPLICATE_BROKER_REGISTRATION is not
@@ -318,27 +307,27 @@ func refusedForGood(err error) bool {
 var errReregister = errors.New("broker must register again")
 
 // heartbeat sends one heartbeat, and returns when the next is due.
-func (l *lifecycle) heartbeat(ctx context.Context) (next time.Duration, err error) {
+func (l *Lifecycle) heartbeat(ctx context.Context) (next time.Duration, err error) {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version = req.MaxVersion()
 	req.BrokerID = l.registration.BrokerID
 	req.BrokerEpoch = l.epoch.Load()
-	req.CurrentMetadataOffset = l.caughtUpTo()
+	req.CurrentMetadataOffset = l.view.Image().Offset
 	req.WantShutdown = l.stopping.Load()
-	for _, dir := range l.offline() {
+	for _, dir := range l.dirs.FailedIDs() {
 		req.OfflineLogDirs = append(req.OfflineLogDirs, dir)
 	}
 	if l.State() >= StateRunning { // until then the broker may not know its dynamic settings
 		req.CordonedLogDirs = [][16]byte{}
-		for _, dir := range l.cordoned() {
+		for _, dir := range l.dirs.CordonedIDs() {
 			req.CordonedLogDirs = append(req.CordonedLogDirs, dir)
 		}
 	}
-	answer, err := l.call(ctx, req)
+	answer, err := l.contact.Call(ctx, req)
 	if err == nil {
 		err = kerr.ErrorForCode(answer.(*kmsg.BrokerHeartbeatResponse).ErrorCode)
 	}
-	l.note(err)
+	l.contact.Note(err)
 	switch {
 	case errors.Is(err, kerr.StaleBrokerEpoch), errors.Is(err, kerr.BrokerIDNotRegistered):
 		return 0, errReregister
@@ -349,11 +338,11 @@ func (l *lifecycle) heartbeat(ctx context.Context) (next time.Duration, err erro
 	if l.State() == StateControlledShutdown {
 		return stoppingInterval, nil
 	}
-	return l.heartbeatInterval, nil
+	return l.contact.Interval, nil
 }
 
 // advance changes the state according to the controller's answer.
-func (l *lifecycle) advance(resp *kmsg.BrokerHeartbeatResponse) {
+func (l *Lifecycle) advance(resp *kmsg.BrokerHeartbeatResponse) {
 	l.wantsLoad.Store(protocol.WantsLoad(resp))
 	switch l.State() {
 	case StateRecovery:
@@ -369,14 +358,14 @@ func (l *lifecycle) advance(resp *kmsg.BrokerHeartbeatResponse) {
 	}
 }
 
-// shutDown asks the controller to move this broker's leaderships away (controlled shutdown). It
+// ShutDown asks the controller to move this broker's leaderships away (controlled shutdown). It
 // waits until that is done or ctx ends. If the broker was never registered, it does nothing.
-func (l *lifecycle) shutDown(ctx context.Context) {
+func (l *Lifecycle) ShutDown(ctx context.Context) {
 	if l.epoch.Load() < 0 || !l.state.CompareAndSwap(int32(StateRunning), int32(StateControlledShutdown)) {
 		return
 	}
 	l.stopping.Store(true)
-	l.kick()
+	l.Kick()
 	select {
 	case <-l.mayStop:
 	case <-ctx.Done():

@@ -1,4 +1,4 @@
-package broker
+package lifecycle
 
 import (
 	"context"
@@ -10,13 +10,18 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-	"unsafe"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/config"
+	"ottla/internal/controller/client"
+	"ottla/internal/metadata"
+	"ottla/internal/node/view"
+	"ottla/internal/protocol"
+	"ottla/internal/storage"
 )
 
 const heartbeatInterval = 2 * time.Second // broker.heartbeat.interval.ms
@@ -79,9 +84,8 @@ func (c *fakeController) note(what string) {
 
 // A lifecycleTest is a lifecycle with a fake broker and a fake controller.
 type lifecycleTest struct {
-	*lifecycle
+	*Lifecycle
 	controller *fakeController
-	offset     atomic.Int64 // what the broker has applied
 	offline    []uuid.UUID
 	ended      chan error
 	stop       context.CancelFunc
@@ -90,17 +94,26 @@ type lifecycleTest struct {
 func runLifecycle(t *testing.T, controller *fakeController) *lifecycleTest {
 	controller.began = time.Now()
 	l := &lifecycleTest{controller: controller, ended: make(chan error, 1)}
-	l.lifecycle = &lifecycle{
-		registration: &kmsg.BrokerRegistrationRequest{BrokerID: 1}, controller: controller.call, caughtUpTo: l.offset.Load, misregistered: func() bool { return false },
-		heartbeatInterval: heartbeatInterval, registerWithin: time.Minute, logger: slog.New(slog.DiscardHandler), offline: func() []uuid.UUID { return l.offline }, cordoned: func() []uuid.UUID { return nil },
-		kicks: make(chan struct{}, 1), unfenced: make(chan struct{}), mayStop: make(chan struct{}),
+	c, err := config.Parse(config.Sources{})
+	if err != nil {
+		t.Fatal(err)
 	}
-	l.epoch.Store(-1)
-	l.state.Store(int32(StateStarting))
+	logger := slog.New(slog.DiscardHandler)
+	l.Lifecycle = New(Options{View: view.New(c, ""), Dirs: l, Contact: client.NewContact(controller.call, heartbeatInterval, logger), Logger: logger})
+	l.applyUpTo(0)
 	ctx, cancel := context.WithCancel(t.Context())
 	l.stop = cancel
-	go func() { l.ended <- l.run(ctx) }()
+	go func() { l.ended <- l.Run(ctx, &kmsg.BrokerRegistrationRequest{BrokerID: 1}) }()
 	return l
+}
+
+func (l *lifecycleTest) Data() []*storage.Dir     { return nil }
+func (l *lifecycleTest) FailedIDs() []uuid.UUID   { return l.offline }
+func (l *lifecycleTest) CordonedIDs() []uuid.UUID { return nil }
+
+// applyUpTo publishes metadata that ends at offset.
+func (l *lifecycleTest) applyUpTo(offset int64) {
+	l.view.Publish(metadata.NewDelta(metadata.Empty).Apply(offset, 1))
 }
 
 // after lets time pass and waits until nothing moves.
@@ -148,19 +161,19 @@ func TestLifecycle(t *testing.T) {
 		if state := l.State(); state != StateRecovery || l.isUnfenced() {
 			t.Errorf("state %q, unfenced %v before it has caught up", state, l.isUnfenced())
 		}
-		l.offset.Store(5)
-		l.applied(false)
+		l.applyUpTo(5)
+		l.Applied(metadata.NewDelta(metadata.Empty))
 		after(0)
 		if state := l.State(); state != StateRunning || !l.isUnfenced() {
 			t.Errorf("state %q, unfenced %v after it has caught up", state, l.isUnfenced())
 		}
-		l.offset.Store(6)
-		l.applied(false) // nobody waits for this
+		l.applyUpTo(6)
+		l.Applied(metadata.NewDelta(metadata.Empty)) // nobody waits for this
 		after(heartbeatInterval)
 		l.offline = []uuid.UUID{uuid.Random()}
-		l.kick()
+		l.Kick()
 		after(0)
-		l.shutDown(t.Context())
+		l.ShutDown(t.Context())
 		if state := l.State(); state != StateShuttingDown {
 			t.Errorf("state %q after a controlled shutdown", state)
 		}
@@ -181,8 +194,8 @@ func TestLifecycleRegistersUntilAccepted(t *testing.T) {
 			return 7, nil
 		}})
 		after(3*time.Second + 500*time.Millisecond)
-		if l.lastError() != nil || l.State() != StateRunning {
-			t.Errorf("state %q, last error %v", l.State(), l.lastError())
+		if l.contact.LastError() != nil || l.State() != StateRunning {
+			t.Errorf("state %q, last error %v", l.State(), l.contact.LastError())
 		}
 		l.end(t,
 			"0s register", "1ms register", "3ms register", "7ms register", "15ms register", "31ms register", "63ms register",
@@ -278,17 +291,17 @@ func TestLifecycleShutDown(t *testing.T) {
 			return req.CurrentMetadataOffset == 0, false, nil // has never moved all leaderships away
 		}})
 		after(time.Millisecond)
-		l.shutDown(t.Context())
+		l.ShutDown(t.Context())
 		if state := l.State(); state != StateRecovery {
 			t.Errorf("state %q, want that of a broker that was not let in", state)
 		}
-		l.offset.Store(1)
-		l.applied(false)
+		l.applyUpTo(1)
+		l.Applied(metadata.NewDelta(metadata.Empty))
 		after(time.Millisecond)
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 		defer cancel()
 		began := time.Now()
-		l.shutDown(ctx)
+		l.ShutDown(ctx)
 		if took := time.Since(began); took != 30*time.Millisecond {
 			t.Errorf("waited for %s, want 30ms", took)
 		}
@@ -298,15 +311,16 @@ func TestLifecycleShutDown(t *testing.T) {
 	})
 }
 
-// TestUnheardWhenTheClockIsSetBack: for how long the controller has been silent does not depend on
-// the system's clock. A leader that was replaced would tell consumers that their offset is out of
-// range, and they would begin the partition anew.
-func TestUnheardWhenTheClockIsSetBack(t *testing.T) {
-	l := &lifecycle{began: time.Now(), heartbeatInterval: heartbeatInterval}
-	l.note(nil)
-	later := time.Now().Add(time.Minute)
-	(*struct{ wall uint64 })(unsafe.Pointer(&later)).wall -= 3600 << 30 // the seconds of the wall clock
-	if got := l.unheardAt(later); got < time.Minute {
-		t.Errorf("after a minute the controller counts as silent for %v", got)
+// A controller of Apache Kafka is known by not asking for the broker's load.
+func TestFollowsApache(t *testing.T) {
+	for _, apache := range []bool{false, true} {
+		l, heartbeat := New(Options{}), kmsg.NewPtrBrokerHeartbeatResponse()
+		if !apache {
+			protocol.SetWantsLoad(heartbeat)
+		}
+		l.state.Store(int32(StateRunning))
+		if l.advance(heartbeat); l.FollowsApache() != apache {
+			t.Errorf("controller of Apache Kafka: %v; FollowsApache says %v", apache, l.FollowsApache())
+		}
 	}
 }

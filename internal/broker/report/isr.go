@@ -1,4 +1,4 @@
-package broker
+package report
 
 import (
 	"context"
@@ -13,9 +13,22 @@ import (
 	"ottla/internal/replica/state"
 )
 
-// Leaders ask the controller by AlterPartition to change their partition. They ask for another ISR,
-// or say that the log of a leader is in order again after an unclean election. One outbox sends all
-// of it.
+// ISRChanges sends the AlterPartition requests of all leaders on this broker. They propose another
+// ISR, or say that the log of a leader is in order again after an unclean election.
+type ISRChanges struct {
+	o       Options
+	changes *outbox[partitionChange]
+}
+
+// NewISRChanges returns a queue that is sent once Run is called.
+func NewISRChanges(o Options) *ISRChanges {
+	r := &ISRChanges{o: o}
+	r.changes = newOutbox(r.sendChanges)
+	return r
+}
+
+// Run sends the changes until ctx ends.
+func (r *ISRChanges) Run(ctx context.Context) error { return r.changes.run(ctx) }
 
 // A partitionChange is one partition of an AlterPartition request.
 type partitionChange struct {
@@ -33,49 +46,49 @@ type proposal interface {
 	Refused()
 }
 
-// alterISR queues an ISR that a leader proposes.
-func (n *Node) alterISR(c replica.ISRChange) {
-	n.changes.add(partitionChange{
+// Propose queues an ISR that a leader proposes.
+func (r *ISRChanges) Propose(c replica.ISRChange) {
+	r.changes.add(partitionChange{
 		topicID: c.Partition.TopicID(), partition: c.Partition.ID(), leaderEpoch: c.LeaderEpoch, partitionEpoch: c.PartitionEpoch,
 		isr: c.ISR, change: c,
 	})
 }
 
-// endRecoveries queues the end of the recovery for each partition that this broker leads after an
+// EndRecoveries queues the end of the recovery for each partition that this broker leads after an
 // unclean election, or that is restored from remote storage. A replica repairs its log before it
 // leads. Where that takes longer, the replica tells when it is done.
-func (n *Node) endRecoveries(delta *metadata.Delta) {
+func (r *ISRChanges) EndRecoveries(delta *metadata.Delta, replicas *replica.Set) {
 	for topic := range delta.Topics() {
 		for p := range topic.Partitions() {
-			if p.New == nil || p.New.Leader != n.nodeID || p.New.LeaderRecoveryState != metadata.Recovering {
+			if p.New == nil || p.New.Leader != r.o.View.NodeID || p.New.LeaderRecoveryState != metadata.Recovering {
 				continue
 			}
-			if r, err := n.replicas.Get(topic.ID(), p.ID); err == nil && r.IsLeader() {
-				n.endRecovery(topic.ID(), p.ID, p.New)
+			if own, err := replicas.Get(topic.ID(), p.ID); err == nil && own.IsLeader() {
+				r.EndRecovery(topic.ID(), p.ID, p.New)
 			}
 		}
 	}
 }
 
-// endRecovery queues the end of the recovery of a partition that this broker leads.
-func (n *Node) endRecovery(topicID uuid.UUID, partition int32, m *metadata.Partition) {
-	n.changes.add(partitionChange{topicID: topicID, partition: partition, leaderEpoch: m.LeaderEpoch, partitionEpoch: m.PartitionEpoch, isr: m.ISR})
+// EndRecovery queues the end of the recovery of a partition that this broker leads.
+func (r *ISRChanges) EndRecovery(topicID uuid.UUID, partition int32, m *metadata.Partition) {
+	r.changes.add(partitionChange{topicID: topicID, partition: partition, leaderEpoch: m.LeaderEpoch, partitionEpoch: m.PartitionEpoch, isr: m.ISR})
 }
 
 // sendChanges sends changes, one of each partition, and returns those that are to be sent again.
-func (n *Node) sendChanges(ctx context.Context, queued []partitionChange) []partitionChange {
+func (r *ISRChanges) sendChanges(ctx context.Context, queued []partitionChange) []partitionChange {
 	changes, later := onePerPartition(withoutSuperseded(queued))
-	n.changes.add(later...)
-	answer, err := n.controllers.attempt(ctx, forPartitions, n.alterPartitionRequest(changes))
+	r.changes.add(later...)
+	answer, err := r.o.Controllers.Attempt(ctx, forPartitions, r.alterPartitionRequest(changes))
 	if err == nil {
 		err = kerr.ErrorForCode(answer.(*kmsg.AlterPartitionResponse).ErrorCode)
 	}
 	again := changes
 	if err == nil {
-		again = n.tellLeaders(changes, answer.(*kmsg.AlterPartitionResponse))
+		again = r.tellLeaders(changes, answer.(*kmsg.AlterPartitionResponse))
 	}
 	if len(again) > 0 {
-		n.logger.Debug("partition changes will be sent again", "count", len(again), "error", err)
+		r.o.Logger.Debug("partition changes will be sent again", "count", len(again), "error", err)
 	}
 	return again
 }
@@ -115,10 +128,10 @@ func onePerPartition(changes []partitionChange) (now, later []partitionChange) {
 	return now, later
 }
 
-func (n *Node) alterPartitionRequest(changes []partitionChange) *kmsg.AlterPartitionRequest {
+func (r *ISRChanges) alterPartitionRequest(changes []partitionChange) *kmsg.AlterPartitionRequest {
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.SetVersion(req.MaxVersion())
-	req.BrokerID, req.BrokerEpoch = n.nodeID, n.lifecycle.epoch.Load()
+	req.BrokerID, req.BrokerEpoch = r.o.View.NodeID, r.o.Lifecycle.Epoch()
 	at := map[uuid.UUID]int{}
 	for i := range changes {
 		c := &changes[i]
@@ -133,7 +146,7 @@ func (n *Node) alterPartitionRequest(changes []partitionChange) *kmsg.AlterParti
 		p.Partition, p.LeaderEpoch, p.PartitionEpoch = c.partition, c.leaderEpoch, c.partitionEpoch
 		for _, id := range c.isr {
 			m := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
-			m.BrokerID, m.BrokerEpoch = id, n.epochOf(c, id)
+			m.BrokerID, m.BrokerEpoch = id, r.epochOf(c, id)
 			p.NewEpochISR = append(p.NewEpochISR, m)
 		}
 		req.Topics[j].Partitions = append(req.Topics[j].Partitions, p)
@@ -142,10 +155,10 @@ func (n *Node) alterPartitionRequest(changes []partitionChange) *kmsg.AlterParti
 }
 
 // epochOf returns the broker epoch of a member of the ISR. The controller does not check -1.
-func (n *Node) epochOf(c *partitionChange, broker int32) int64 {
+func (r *ISRChanges) epochOf(c *partitionChange, broker int32) int64 {
 	switch {
-	case broker == n.nodeID:
-		return n.lifecycle.epoch.Load()
+	case broker == r.o.View.NodeID:
+		return r.o.Lifecycle.Epoch()
 	case c.change == nil:
 		return -1
 	}
@@ -153,7 +166,7 @@ func (n *Node) epochOf(c *partitionChange, broker int32) int64 {
 }
 
 // tellLeaders tells the leaders what the controller decided, and returns the changes to send again.
-func (n *Node) tellLeaders(changes []partitionChange, resp *kmsg.AlterPartitionResponse) (again []partitionChange) {
+func (r *ISRChanges) tellLeaders(changes []partitionChange, resp *kmsg.AlterPartitionResponse) (again []partitionChange) {
 	answers := map[changeKey]*kmsg.AlterPartitionResponseTopicPartition{}
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
@@ -170,7 +183,7 @@ func (n *Node) tellLeaders(changes []partitionChange, resp *kmsg.AlterPartitionR
 		}
 		switch state.VerdictOf(kerr.ErrorForCode(answer.ErrorCode)) {
 		case state.Accepted:
-			n.commitChange(c, answer)
+			r.commitChange(c, answer)
 		case state.Declined:
 			if c.change != nil {
 				c.change.Refused()
@@ -183,8 +196,8 @@ func (n *Node) tellLeaders(changes []partitionChange, resp *kmsg.AlterPartitionR
 }
 
 // commitChange gives a leader the partition's new state from the controller's answer.
-func (n *Node) commitChange(c *partitionChange, answer *kmsg.AlterPartitionResponseTopicPartition) {
-	known := n.image().Partition(c.topicID, c.partition)
+func (r *ISRChanges) commitChange(c *partitionChange, answer *kmsg.AlterPartitionResponseTopicPartition) {
+	known := r.o.View.Image().Partition(c.topicID, c.partition)
 	if c.change == nil || known == nil {
 		return // the metadata log brings the new state too
 	}

@@ -1,7 +1,8 @@
-package broker
+package report
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -14,8 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/broker/errcode"
+	"ottla/internal/broker/lifecycle"
+	"ottla/internal/config"
+	"ottla/internal/controller/client"
 	"ottla/internal/metadata"
+	"ottla/internal/node/view"
 	"ottla/internal/protocol/records"
+	"ottla/internal/quorum"
 	"ottla/internal/transport"
 )
 
@@ -121,12 +128,15 @@ func TestSupersededProposalsAreNotSent(t *testing.T) {
 
 // propose has broker 1 send changes to a controller, for a minute.
 func propose(t *testing.T, topic uuid.UUID, controller func(context.Context, kmsg.Request) (kmsg.Response, error), changes ...partitionChange) {
-	b := &Node{
-		nodeID: 1, logger: slog.New(slog.DiscardHandler), images: newImages(), lifecycle: &lifecycle{},
-		controllers: &controllers{nodeID: 1, quorum: &fakeQuorum{leader: 1, epoch: 1}, local: controller},
+	c, err := config.Parse(config.Sources{})
+	if err != nil {
+		t.Fatal(err)
 	}
-	b.changes = newOutbox(b.sendChanges)
-	b.images.publish(imageWithTopic(t, topic))
+	b := NewISRChanges(Options{
+		View: view.New(c, ""), Lifecycle: lifecycle.New(lifecycle.Options{}), Logger: slog.New(slog.DiscardHandler),
+		Controllers: &client.Client{NodeID: 1, Quorum: ledQuorum{}, Local: controller},
+	})
+	b.o.View.Publish(imageWithTopic(t, topic))
 	b.changes.add(changes...)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -141,7 +151,7 @@ func answerProposal(req *kmsg.AlterPartitionRequest, err error) *kmsg.AlterParti
 		return resp
 	}
 	p := kmsg.NewAlterPartitionResponseTopicPartition()
-	p.ErrorCode = code(err)
+	p.ErrorCode = errcode.Of(err)
 	for _, r := range req.Topics[0].Partitions[0].NewEpochISR {
 		p.ISR = append(p.ISR, r.BrokerID)
 	}
@@ -166,3 +176,10 @@ func imageWithTopic(t *testing.T, id uuid.UUID) *metadata.Image {
 	}
 	return d.Apply(1, 1)
 }
+
+var errNotAnswered = errors.New("the response lacks the partition")
+
+// A ledQuorum only knows that node 1 leads.
+type ledQuorum struct{ quorum.Quorum }
+
+func (ledQuorum) Leader() (id, epoch int32) { return 1, 1 }

@@ -1,8 +1,9 @@
-package broker
+package report
 
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,26 +16,52 @@ import (
 	"ottla/internal/observe/latency"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
+	"ottla/internal/transport"
 )
 
-// A loadReporter tells the active controller how busy this broker is, if that one is ottla's.
-type loadReporter struct {
-	*Node
-	at   time.Time // of the last look
-	cpu  time.Duration
-	seen map[*replica.Partition]traffic // what the partitions led here had handled by then
-	took [3]latency.Histogram           // Produce requests until the last looks, the oldest first
-	told protocol.ReportLoadResponse    // the last answer
+// Load tells the active controller how busy this broker is, if that one is ottla's.
+type Load struct {
+	o      Options
+	server *transport.Server
+	added  chan struct{}                                // holds one if a partition has begun to move here
+	wanted atomic.Int32                                 // how many brokers, as the active controller said last
+	speeds atomic.Pointer[map[*replica.Partition]Speed] // of the partitions led here; nil in the first seconds
+
+	// Only Run uses the rest.
+	replicas *replica.Set
+	at       time.Time // of the last look
+	cpu      time.Duration
+	seen     map[*replica.Partition]traffic // what the partitions led here had handled by then
+	took     [3]latency.Histogram           // Produce requests until the last looks, the oldest first
+	told     protocol.ReportLoadResponse    // the last answer
 }
 
 // traffic is what clients wrote to a partition and read from it, in bytes.
 type traffic struct{ in, out int64 }
 
-// speed is the same in bytes a second.
-type speed struct{ in, out float64 }
+// Speed is what clients write to a partition and read from it, in bytes a second.
+type Speed struct{ In, Out float64 }
 
-// run reports until ctx ends.
-func (r *loadReporter) run(ctx context.Context) error {
+// NewLoad returns the load of a broker. server knows how long its requests take.
+func NewLoad(o Options, server *transport.Server) *Load {
+	return &Load{o: o, server: server, added: make(chan struct{}, 1)}
+}
+
+// Speeds returns those of the partitions led here, as of the last report. The caller must not
+// change the map.
+func (r *Load) Speeds() map[*replica.Partition]Speed {
+	if known := r.speeds.Load(); known != nil {
+		return *known
+	}
+	return nil
+}
+
+// DesiredBrokers returns how many brokers the active controller last wanted; 0 if that is unknown.
+func (r *Load) DesiredBrokers() int { return int(r.wanted.Load()) }
+
+// Run reports until ctx ends.
+func (r *Load) Run(ctx context.Context, replicas *replica.Set) error {
+	r.replicas = replicas
 	var req *protocol.ReportLoadRequest
 	for due := time.After(balancer.Interval); ; {
 		select {
@@ -52,18 +79,18 @@ func (r *loadReporter) run(ctx context.Context) error {
 
 // report sends a report, if there is one, and heeds the answer. It takes the partitions out of req,
 // so that their loads count once if it is sent again.
-func (r *loadReporter) report(ctx context.Context, req *protocol.ReportLoadRequest) {
-	if req == nil || !r.lifecycle.wantsLoad.Load() {
+func (r *Load) report(ctx context.Context, req *protocol.ReportLoadRequest) {
+	if req == nil || !r.o.Lifecycle.WantsLoad() {
 		return
 	}
 	sent := *req
 	sent.Copied, sent.CopyRate, req.Topics = r.told.Copied, r.told.CopyRate, nil
-	answer, err := r.controllers.attempt(ctx, forLoads, &sent)
+	answer, err := r.o.Controllers.Attempt(ctx, forLoads, &sent)
 	if err == nil {
 		err = kerr.ErrorForCode(answer.(*protocol.ReportLoadResponse).ErrorCode)
 	}
 	if err != nil {
-		r.logger.Debug("the controller did not take the load", "error", err)
+		r.o.Logger.Debug("the controller did not take the load", "error", err)
 		r.wanted.Store(0) // by an old number an autoscaler would stop brokers that have come since
 		return
 	}
@@ -72,14 +99,14 @@ func (r *loadReporter) report(ctx context.Context, req *protocol.ReportLoadReque
 	r.wanted.Store(r.told.Wanted)
 }
 
-// noteAdded has the load reported at once if a partition begins to move to this broker.
-func (n *Node) noteAdded(delta *metadata.Delta) {
-	adds := func(p *metadata.Partition) bool { return p != nil && slices.Contains(p.Adding, n.nodeID) }
+// NoteAdded has the load reported at once if a partition begins to move to this broker.
+func (r *Load) NoteAdded(delta *metadata.Delta) {
+	adds := func(p *metadata.Partition) bool { return p != nil && slices.Contains(p.Adding, r.o.View.NodeID) }
 	for topic := range delta.Topics() {
 		for p := range topic.Partitions() {
 			if adds(p.New) && !adds(p.Old) {
 				select {
-				case n.added <- struct{}{}:
+				case r.added <- struct{}{}:
 				default:
 				}
 				return
@@ -89,13 +116,13 @@ func (n *Node) noteAdded(delta *metadata.Delta) {
 }
 
 // look returns the load since the last look; nil the first time.
-func (r *loadReporter) look(now time.Time) *protocol.ReportLoadRequest {
+func (r *Load) look(now time.Time) *protocol.ReportLoadRequest {
 	cpu, cores := sysinfo.CPU()
 	seconds, used, before := now.Sub(r.at).Seconds(), (cpu - r.cpu).Seconds(), r.seen
 	first := r.at.IsZero()
 	r.at, r.cpu, r.seen = now, cpu, map[*replica.Partition]traffic{}
-	req := &protocol.ReportLoadRequest{BrokerID: r.nodeID, BrokerEpoch: r.lifecycle.epoch.Load(), CPU: used / seconds, Cores: cores}
-	for _, d := range r.dataDirs() {
+	req := &protocol.ReportLoadRequest{BrokerID: r.o.View.NodeID, BrokerEpoch: r.o.Lifecycle.Epoch(), CPU: used / seconds, Cores: cores}
+	for _, d := range r.o.Dirs.Data() {
 		if total, free, err := d.Space(); err == nil {
 			req.DiskSize, req.DiskUsed = req.DiskSize+int64(total), req.DiskUsed+int64(total-free)
 		}
@@ -104,7 +131,7 @@ func (r *loadReporter) look(now time.Time) *protocol.ReportLoadRequest {
 	req.ProduceP99 = took.Since(r.took[0]).Quantile(0.99)
 	r.took = [3]latency.Histogram{r.took[1], r.took[2], took}
 	at := map[uuid.UUID]int{} // indexes in req.Topics
-	speeds := map[*replica.Partition]speed{}
+	speeds := map[*replica.Partition]Speed{}
 	for p := range r.replicas.Partitions {
 		log, _, leads := p.Leadership()
 		if !leads {
@@ -117,7 +144,7 @@ func (r *loadReporter) look(now time.Time) *protocol.ReportLoadRequest {
 		if !known {
 			continue // nobody knows how long it has been led here
 		}
-		v := speed{float64(t.in-was.in) / seconds, float64(t.out-was.out) / seconds}
+		v := Speed{float64(t.in-was.in) / seconds, float64(t.out-was.out) / seconds}
 		speeds[p] = v
 		i, known := at[p.TopicID()]
 		if !known {
@@ -125,7 +152,7 @@ func (r *loadReporter) look(now time.Time) *protocol.ReportLoadRequest {
 			req.Topics = append(req.Topics, protocol.ReportLoadRequestTopic{TopicID: p.TopicID()})
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, protocol.ReportLoadRequestPartition{
-			Partition: p.ID(), In: v.in, Out: v.out, Size: log.Size(),
+			Partition: p.ID(), In: v.In, Out: v.Out, Size: log.Size(),
 		})
 	}
 	if first {
@@ -137,7 +164,7 @@ func (r *loadReporter) look(now time.Time) *protocol.ReportLoadRequest {
 
 // throttle has the replicas that are brought here to balance the cluster copied as fast as the
 // controller says, until it says something else or vanishes.
-func (r *loadReporter) throttle(resp *protocol.ReportLoadResponse) {
+func (r *Load) throttle(resp *protocol.ReportLoadResponse) {
 	partitions := map[uuid.UUID][]int32{}
 	for _, t := range resp.Copied {
 		if resp.CopyRate > 0 {

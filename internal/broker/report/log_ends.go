@@ -1,4 +1,4 @@
-package broker
+package report
 
 import (
 	"context"
@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/broker/lifecycle"
 	"ottla/internal/protocol"
+	"ottla/internal/replica"
 )
 
 const (
@@ -21,21 +23,21 @@ const (
 	maxLogEnds = 1000
 )
 
-// reportLogEnds takes part in leader recovery until ctx ends: it tells the active controller what
+// LogEnds takes part in leader recovery until ctx ends: it tells the active controller what
 // this broker holds of partitions that have no clean candidate for leader.
-func (n *Node) reportLogEnds(ctx context.Context) error {
+func LogEnds(ctx context.Context, o Options, replicas *replica.Set) error {
 	var again <-chan time.Time
 	for {
 		select {
-		case <-n.replicas.RecoveryBegan():
+		case <-replicas.RecoveryBegan():
 		case <-again:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		ends, opening := n.replicas.LogEnds()
-		running := n.lifecycle.State() == StateRunning
-		if running && n.image().Supports(protocol.OttlaVersion1) {
-			n.sendLogEnds(ctx, ends)
+		ends, opening := replicas.LogEnds()
+		running := o.Lifecycle.State() == lifecycle.StateRunning
+		if running && o.View.Image().Supports(protocol.OttlaVersion1) {
+			sendLogEnds(ctx, o, ends)
 		}
 		switch {
 		case opening || len(ends) > 0 && !running:
@@ -48,15 +50,15 @@ func (n *Node) reportLogEnds(ctx context.Context) error {
 	}
 }
 
-func (n *Node) sendLogEnds(ctx context.Context, ends []protocol.LogEnd) {
+func sendLogEnds(ctx context.Context, o Options, ends []protocol.LogEnd) {
 	for logs := range slices.Chunk(ends, maxLogEnds) {
-		req := &protocol.ReportLogEndsRequest{BrokerID: n.nodeID, BrokerEpoch: n.lifecycle.epoch.Load(), Logs: logs}
-		resp, err := n.controllers.attempt(ctx, forPartitions, req)
+		req := &protocol.ReportLogEndsRequest{BrokerID: o.View.NodeID, BrokerEpoch: o.Lifecycle.Epoch(), Logs: logs}
+		resp, err := o.Controllers.Attempt(ctx, forPartitions, req)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.(*protocol.ReportLogEndsResponse).ErrorCode)
 		}
 		if err != nil {
-			n.logger.Debug("the controller did not accept the ends of logs", "error", err)
+			o.Logger.Debug("the controller did not accept the ends of logs", "error", err)
 			return
 		}
 	}

@@ -1,4 +1,6 @@
-package broker
+// Package topicconfig turns the settings of a topic into the options of packages replica, storage
+// and record.
+package topicconfig
 
 import (
 	"math"
@@ -6,17 +8,14 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
-	"ottla/internal/metadata/replay"
 	"ottla/internal/protocol/records"
-	"ottla/internal/quorum"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 )
 
-// replicaConfig returns the configuration of a topic for package replica and its logs.
-func (n *Node) replicaConfig(topic string, img *metadata.Image) replica.Config {
-	c := n.config()
+// Replica returns the configuration of a topic's replicas and logs on a broker whose own is c.
+func Replica(c *config.Config, topic string, img *metadata.Image) replica.Config {
 	t := c.Topic(img.Config(metadata.TopicResource(topic)))
 	return replica.Config{
 		RemoteReadOnly: t.Bool("remote.log.copy.disable"), Log: logConfig(topic, c, t), MinInSyncReplicas: t.Int("min.insync.replicas"), DurableAcks: c.Bool("ottla.acks.durable"), Produce: produceRules(c, t),
@@ -24,28 +23,10 @@ func (n *Node) replicaConfig(topic string, img *metadata.Image) replica.Config {
 	}
 }
 
-// storedImage returns the metadata in this node's own files, of which the end may not be committed.
-// If the files cannot be read to the end, it returns the metadata up to there: the error shows up
-// again when the node follows the metadata.
-func (n *Node) storedImage() *metadata.Image {
-	log := replay.New(n.static, n.logger)
-	err := n.quorum.Stored(func(event quorum.Event) error {
-		_, err := log.Apply(event)
-		return err
-	})
-	img := log.Image()
-	if err != nil {
-		n.logger.Warn("the metadata in this node's files cannot be read to its end; the start goes by the settings and users up to there",
-			"offset", img.Offset, "error", err)
-	}
-	return img
-}
-
-// storedLogConfig returns the settings of topics' logs as this node's own metadata files have them.
+// Stored returns the settings of topics' logs by img, the metadata in this node's own files.
 // Recovery needs them to rebuild indexes, before the controllers can say what is committed.
-func (n *Node) storedLogConfig() func(topic string) storage.LogConfig {
-	img := n.storedImage()
-	c := n.static.WithDynamic(img.Config(metadata.BrokerResource(n.nodeID)), img.Config(metadata.ClusterDefaults))
+func Stored(static *config.Config, img *metadata.Image) func(topic string) storage.LogConfig {
+	c := static.WithDynamic(img.Config(metadata.BrokerResource(static.NodeID())), img.Config(metadata.ClusterDefaults))
 	return func(topic string) storage.LogConfig {
 		return logConfig(topic, c, c.Topic(img.Config(metadata.TopicResource(topic))))
 	}

@@ -1,10 +1,11 @@
-package broker
+// Package client is how a node sends requests to the active controller. [Client] finds it and
+// forwards the requests of clients, and [Contact] knows whether it still responds.
+package client
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,73 +13,66 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/sleep"
-	"ottla/internal/protocol"
-	"ottla/internal/protocol/records"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/quorum"
 	"ottla/internal/transport"
 )
 
-// controllers sends requests to the controllers. The active one may be in this process: then it is
-// a function call, else it goes over TCP. Callers do not see the difference.
-type controllers struct {
-	quorum  quorum.Quorum
-	nodeID  int32
-	local   call // this node's own controller; nil if it has none
-	nodes   *transport.Nodes
-	timeout time.Duration // controller.socket.timeout.ms: how long forward goes on asking
+// A Call sends a request, directly or over TCP, and returns the response.
+type Call func(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+
+// A Client sends requests to the active controller. That may be in this process: then it is a
+// function call, else it goes over TCP. Callers do not see the difference.
+//
+// Callers name a purpose. Each purpose has a connection of its own, so that a slow request holds up
+// no others.
+type Client struct {
+	Quorum  quorum.Quorum
+	NodeID  int32
+	Local   Call // this node's own controller; nil if it has none
+	Nodes   *transport.Nodes
+	Timeout time.Duration // controller.socket.timeout.ms: how long Forward keeps trying
 }
 
-// What this node asks other nodes for. Each purpose has a connection of its own.
+// Purposes of connections.
 const (
-	forMetadata    = "metadata"     // the observer's fetches, which wait for news
-	forHeartbeats  = "heartbeats"   // and registrations
-	forClients     = "forward"      // requests that clients sent to this broker
-	forPartitions  = "partitions"   // changes of ISRs and log directories
-	forProducerIDs = "producer-ids" // blocks of them
-	forRaft        = "raft"         // between controllers
-	forFormation   = "formation"    // likewise, while a new cluster forms
-	forLoads       = "loads"        // reports of this broker's load
-	forWatching    = "watch"        // nothing: a controller notices when it ends
+	ForHeartbeats = "heartbeats" // and registrations
+	forClients    = "forward"    // requests that clients sent to this broker
 )
 
-// attemptTimeout bounds one attempt to get an answer from the active controller. If that one has
+// AttemptTimeout bounds one attempt to get an answer from the active controller. If that one has
 // vanished, another may have been elected by then.
-const attemptTimeout = 5 * time.Second
+const AttemptTimeout = 5 * time.Second
 
-// controllerPause is how long forward waits before it asks again, while there is no active
+// controllerPause is how long Forward waits before it asks again, while there is no active
 // controller.
 const controllerPause = 20 * time.Millisecond
 
 // errNoController says that this node knows of no active controller.
-var errNoController = errors.New("the active controller is not known: the metadata quorum has no leader, or it cannot be reached")
+var errNoController = errcode.New(kerr.NotController, "the active controller is not known: the metadata quorum has no leader, or it cannot be reached")
 
-// active returns a function that sends a request to the active controller, once, on the connection
+// Active returns a function that sends a request to the active controller, once, on the connection
 // for that purpose.
-func (c *controllers) active(purpose string) call {
+func (c *Client) Active(purpose string) Call {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		leader, _ := c.quorum.Leader()
-		if leader == c.nodeID && c.local != nil {
-			return c.local(ctx, req)
+		leader, _ := c.Quorum.Leader()
+		if leader == c.NodeID && c.Local != nil {
+			return c.Local(ctx, req)
 		}
-		endpoint, ok := c.quorum.LeaderEndpoint()
+		endpoint, ok := c.Quorum.LeaderEndpoint()
 		if !ok {
 			return nil, errNoController
 		}
-		return c.nodes.Call(ctx, endpoint.String(), purpose, req)
+		return c.Nodes.Call(ctx, endpoint.String(), purpose, req)
 	}
 }
 
-// askControllerAt asks the controller at an endpoint for metadata, whether it leads or not.
-func (n *Node) askControllerAt(ctx context.Context, endpoint quorum.Endpoint, req kmsg.Request) (kmsg.Response, error) {
-	return n.quorumNodes.Call(ctx, endpoint.String(), forMetadata, req)
-}
-
-// forward has the active controller answer a request. A client's request travels in an Envelope,
+// Forward has the active controller answer a request. A client's request travels in an Envelope,
 // with the client's principal and address (KIP-590). One of this node itself goes as it is. While
-// there is no active controller, forward asks again until the timeout, or until that of the request
+// there is no active controller, Forward asks again until the timeout, or until that of the request
 // if it has a shorter one.
-func (c *controllers) forward(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	sent, timeout := req, c.timeout
+func (c *Client) Forward(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	sent, timeout := req, c.Timeout
 	if !auth.IsNode(ctx) {
 		sent = seal(ctx, req)
 	}
@@ -88,16 +82,16 @@ func (c *controllers) forward(ctx context.Context, req kmsg.Request) (kmsg.Respo
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		asked, epoch := c.quorum.Leader()
-		resp, err := c.attempt(ctx, forClients, sent)
+		asked, epoch := c.Quorum.Leader()
+		resp, err := c.Attempt(ctx, forClients, sent)
 		if err == nil {
 			if resp, err = unseal(resp, req); err == nil {
 				return resp, nil
 			}
 		}
-		now, nowEpoch := c.quorum.Leader()
+		now, nowEpoch := c.Quorum.Leader()
 		vanished := errors.Is(err, context.DeadlineExceeded) && (now != asked || nowEpoch != epoch)
-		if !vanished && !worthAskingAgain(err) {
+		if !vanished && !IsUnavailable(err) {
 			return nil, err
 		}
 		if sleep.For(ctx, controllerPause) != nil {
@@ -106,46 +100,15 @@ func (c *controllers) forward(ctx context.Context, req kmsg.Request) (kmsg.Respo
 	}
 }
 
-// attempt sends a request to the active controller, once, and waits up to attemptTimeout.
-func (c *controllers) attempt(ctx context.Context, purpose string, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+// Attempt sends a request to the active controller, once, and waits up to AttemptTimeout.
+func (c *Client) Attempt(ctx context.Context, purpose string, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
 	defer cancel()
-	return c.active(purpose)(ctx, req)
+	return c.Active(purpose)(ctx, req)
 }
 
-// worthAskingAgain reports whether an error says that there is no active controller just now.
-func worthAskingAgain(err error) bool {
+// IsUnavailable reports whether an error says that there is no active controller just now.
+func IsUnavailable(err error) bool {
 	var broken *transport.ConnectionError
-	return errors.As(err, &broken) || errors.Is(err, errNoController) || errors.Is(err, kerr.NotController)
-}
-
-// seal returns the Envelope for a client's request.
-func seal(ctx context.Context, req kmsg.Request) *kmsg.EnvelopeRequest {
-	session := auth.From(ctx)
-	e := kmsg.NewPtrEnvelopeRequest()
-	e.RequestData = req.AppendTo(protocol.AppendRequestHeader(nil, req, 0, &session.ClientID))
-	e.RequestPrincipal = records.AppendValue(nil, &records.DefaultPrincipalData{Type: session.Principal.Type, Name: session.Principal.Name, TokenAuthenticated: session.ByToken}, 0)
-	if ip, err := netip.ParseAddr(session.Host); err == nil { // it may have a zone
-		e.ClientHostAddress = ip.Unmap().AsSlice()
-	}
-	return e
-}
-
-// unseal returns the answer to req. That may be in the answer to its Envelope. The error is
-// NOT_CONTROLLER if another controller must be asked.
-func unseal(answer kmsg.Response, req kmsg.Request) (kmsg.Response, error) {
-	e, sealed := answer.(*kmsg.EnvelopeResponse)
-	switch {
-	case !sealed && protocol.HasCode(answer, kerr.NotController.Code):
-		return nil, kerr.NotController
-	case !sealed:
-		return answer, nil
-	case e.ErrorCode != 0:
-		return nil, kerr.ErrorForCode(e.ErrorCode)
-	}
-	_, resp, err := protocol.ParseResponse(e.ResponseData, req)
-	if err != nil {
-		return nil, fmt.Errorf("answer of the controller: %w", err)
-	}
-	return resp, nil
+	return errors.As(err, &broken) || errors.Is(err, kerr.NotController)
 }

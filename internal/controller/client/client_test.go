@@ -1,17 +1,14 @@
-package broker
+package client
 
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -88,14 +85,14 @@ func TestForward(t *testing.T) {
 			q.elect(1, 4)
 		}, attempts: []attempt{{resp: answered}}, took: time.Second},
 		{name: "vanished, another is elected", attempts: []attempt{{hang: true, then: func(q *fakeQuorum) { q.elect(1, 4) }}, {resp: answered}},
-			took: attemptTimeout + controllerPause},
-		{name: "vanished, no other", attempts: []attempt{{hang: true}}, want: context.DeadlineExceeded, took: attemptTimeout},
+			took: AttemptTimeout + controllerPause},
+		{name: "vanished, no other", attempts: []attempt{{hang: true}}, want: context.DeadlineExceeded, took: AttemptTimeout},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := &fakeQuorum{leader: 1, epoch: 2}
 				asked := 0
-				c := &controllers{quorum: q, nodeID: 1, timeout: forwardTimeout, local: func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+				c := &Client{Quorum: q, NodeID: 1, Timeout: forwardTimeout, Local: func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 					a := test.attempts[min(asked, len(test.attempts)-1)]
 					asked++
 					if a.then != nil {
@@ -112,7 +109,7 @@ func TestForward(t *testing.T) {
 					synctest.Wait()
 				}
 				began := time.Now()
-				resp, err := c.forward(auth.With(t.Context(), &auth.Session{}), req)
+				resp, err := c.Forward(auth.With(t.Context(), &auth.Session{}), req)
 				if took := time.Since(began); took < test.took || took > test.took+controllerPause {
 					t.Errorf("it took %s, want %s", took, test.took)
 				}
@@ -132,87 +129,14 @@ func TestForward(t *testing.T) {
 func TestForwardGivesUp(t *testing.T) {
 	for _, test := range []struct{ timeout, clientStays time.Duration }{{2 * time.Second, time.Hour}, {time.Minute, time.Second}} {
 		synctest.Test(t, func(t *testing.T) {
-			c := &controllers{quorum: &fakeQuorum{leader: -1}, nodeID: 1, timeout: forwardTimeout}
+			c := &Client{Quorum: &fakeQuorum{leader: -1}, NodeID: 1, Timeout: forwardTimeout}
 			ctx, cancel := context.WithTimeout(auth.With(t.Context(), &auth.Session{}), test.clientStays)
 			defer cancel()
 			began := time.Now()
-			_, err := c.forward(ctx, &kmsg.ElectLeadersRequest{TimeoutMillis: int32(test.timeout.Milliseconds())})
+			_, err := c.Forward(ctx, &kmsg.ElectLeadersRequest{TimeoutMillis: int32(test.timeout.Milliseconds())})
 			if took, want := time.Since(began), min(test.timeout, test.clientStays); took != want || !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("it ended after %s with %v, want the deadline after %s", took, err, want)
 			}
 		})
-	}
-}
-
-// Apache's controllers answer for resources in any order. A missing answer is an error and must not
-// get another's answer.
-func TestAlterConfigsAnswers(t *testing.T) {
-	const topicType, brokerType = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
-	b := &Node{nodeID: 1, logger: slog.New(slog.DiscardHandler)}
-	b.controllers = &controllers{quorum: &fakeQuorum{leader: 1}, nodeID: 1, timeout: forwardTimeout,
-		local: func(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
-			_, inner, _, err := open(req.(*kmsg.EnvelopeRequest))
-			if err != nil {
-				return nil, err
-			}
-			resp := inner.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
-			for _, r := range slices.Backward(inner.(*kmsg.IncrementalAlterConfigsRequest).Resources) {
-				if r.ResourceName == "unanswered" {
-					continue
-				}
-				out := kmsg.NewIncrementalAlterConfigsResponseResource()
-				out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
-				if r.ResourceName == "missing" {
-					out.ErrorCode = kerr.UnknownTopicOrPartition.Code
-				}
-				resp.Resources = append(resp.Resources, out)
-			}
-			return sealed(resp), nil
-		}}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.SetVersion(1)
-	for _, r := range []struct {
-		kind kmsg.ConfigResourceType
-		name string
-	}{{topicType, "missing"}, {brokerType, "2"}, {topicType, "unanswered"}, {brokerType, "1"}, {topicType, "there"}} {
-		resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-		resource.ResourceType, resource.ResourceName = r.kind, r.name
-		req.Resources = append(req.Resources, resource)
-	}
-	var got []string
-	for _, r := range b.incrementalAlterConfigs(auth.With(t.Context(), &auth.Session{}), req).Resources {
-		name := "NONE"
-		if err := kerr.TypedErrorForCode(r.ErrorCode); err != nil {
-			name = err.Message
-		}
-		got = append(got, r.ResourceName+" "+name)
-	}
-	want := []string{"missing UNKNOWN_TOPIC_OR_PARTITION", "2 INVALID_REQUEST", "unanswered UNKNOWN_SERVER_ERROR", "1 NONE", "there NONE"}
-	if d := cmp.Diff(want, got); d != "" {
-		t.Errorf("answers (-want +got):\n%s", d)
-	}
-}
-
-// TestOwnRequestStaysFromApache: the console asks for the balance twice a minute. Apache Kafka's
-// controller would log an error with a stack trace each time, so it is not asked.
-func TestOwnRequestStaysFromApache(t *testing.T) {
-	for _, apache := range []bool{false, true} {
-		asked := false
-		n := &Node{logger: slog.New(slog.DiscardHandler), lifecycle: new(lifecycle)}
-		n.controllers = &controllers{quorum: &fakeQuorum{leader: 1}, nodeID: 1, timeout: forwardTimeout,
-			local: func(context.Context, kmsg.Request) (kmsg.Response, error) {
-				asked = true
-				return sealed(new(protocol.DescribeBalanceResponse)), nil
-			}}
-		heartbeat := kmsg.NewPtrBrokerHeartbeatResponse()
-		if !apache {
-			protocol.SetWantsLoad(heartbeat)
-		}
-		n.lifecycle.state.Store(int32(StateRunning))
-		n.lifecycle.advance(heartbeat)
-		resp := n.forward(auth.With(t.Context(), new(auth.Session)), new(protocol.DescribeBalanceRequest))
-		if refused := protocol.HasCode(resp, kerr.UnsupportedVersion.Code); asked == apache || refused != apache {
-			t.Errorf("controller of Apache Kafka: %v; it was asked: %v; the answer is %+v", apache, asked, resp)
-		}
 	}
 }

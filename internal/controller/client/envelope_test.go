@@ -1,4 +1,4 @@
-package broker
+package client
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ import (
 func TestHostInEnvelope(t *testing.T) {
 	for host, want := range map[string]string{"10.0.0.1": "10.0.0.1", "2001:db8::1": "2001:db8::1", "fe80::1%eth0": "fe80::1"} {
 		ctx := auth.With(t.Context(), &auth.Session{Principal: auth.Anonymous, Host: host})
-		_, _, session, err := open(seal(ctx, &kmsg.DeleteTopicsRequest{Version: 5}))
+		_, _, session, err := OpenEnvelope(seal(ctx, &kmsg.DeleteTopicsRequest{Version: 5}))
 		if err != nil || session.Host != want {
 			t.Errorf("a client at %s is %+v to the controller, %v", host, session, err)
 		}

@@ -1,4 +1,4 @@
-package broker
+package server
 
 import (
 	"context"
@@ -7,39 +7,46 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/controller/client"
 	"ottla/internal/metadata"
+	"ottla/internal/node/security"
+	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 )
 
-// An answerer answers a request to the controller. An error closes the connection.
-type answerer func(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+// A permissions passes on the requests to the controller, or the parts of them, that their senders
+// may make.
+type permissions struct {
+	view       *view.View
+	authorizer *security.Authorizer
+}
 
 // answerAllowed answers a request to the controller as far as its sender may make it. It takes out
 // the topics and other resources that are refused, passes the rest to answer, and adds the refusals
 // to its answer. Source: Kafka's ControllerApis.
-func (n *Node) answerAllowed(ctx context.Context, req kmsg.Request, answer answerer) (kmsg.Response, error) {
+func (p *permissions) answerAllowed(ctx context.Context, req kmsg.Request, answer client.Call) (kmsg.Response, error) {
 	switch req := req.(type) {
 	case *kmsg.CreateTopicsRequest:
-		return n.createAllowed(ctx, req, answer)
+		return p.createAllowed(ctx, req, answer)
 	case *kmsg.DeleteTopicsRequest:
-		return n.deleteAllowed(ctx, req, answer)
+		return p.deleteAllowed(ctx, req, answer)
 	case *kmsg.CreatePartitionsRequest:
-		return n.enlargeAllowed(ctx, req, answer)
+		return p.enlargeAllowed(ctx, req, answer)
 	case *kmsg.AlterConfigsRequest:
-		return n.replaceAllowed(ctx, req, answer)
+		return p.replaceAllowed(ctx, req, answer)
 	case *kmsg.IncrementalAlterConfigsRequest:
-		return n.alterAllowed(ctx, req, answer)
+		return p.alterAllowed(ctx, req, answer)
 	case *kmsg.DescribeConfigsRequest, *kmsg.DescribeACLsRequest: // their handlers authorise them
 		return answer(ctx, req)
 	case *kmsg.CreateDelegationTokenRequest, *kmsg.RenewDelegationTokenRequest, *kmsg.ExpireDelegationTokenRequest:
-		if refused := n.refuseToken(ctx, req); refused != nil {
+		if refused := p.authorizer.RefuseTokenRequest(ctx, req); refused != nil {
 			return refused, nil
 		}
 	}
-	if op := clusterOperation(req); op != auth.UnknownOperation && !n.authorizeCluster(ctx, op) {
+	if op := clusterOperation(req); op != auth.UnknownOperation && !p.authorizer.AllowsCluster(ctx, op) {
 		refusal := kerr.ClusterAuthorizationFailed
-		if n.guard != nil && !n.guard.loaded.Load() {
+		if p.authorizer.Loading() {
 			refusal = kerr.UnknownServerError // as in Apache: the sender is to ask again
 		}
 		return protocol.ErrorAnswer(req, refusal.Code), nil
@@ -73,8 +80,8 @@ func part[T any](all []T, may func(*T) bool) (allowed, refused []T) {
 	return allowed, refused
 }
 
-func (n *Node) createAllowed(ctx context.Context, req *kmsg.CreateTopicsRequest, answer answerer) (kmsg.Response, error) {
-	all := n.authorizeCluster(auth.Quietly(ctx), auth.Create)
+func (p *permissions) createAllowed(ctx context.Context, req *kmsg.CreateTopicsRequest, answer client.Call) (kmsg.Response, error) {
+	all := p.authorizer.AllowsCluster(auth.Quietly(ctx), auth.Create)
 	times := map[string]int{}
 	for i := range req.Topics {
 		times[req.Topics[i].Topic]++
@@ -84,10 +91,10 @@ func (n *Node) createAllowed(ctx context.Context, req *kmsg.CreateTopicsRequest,
 	rest.Topics, refused = part(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) bool {
 		impossible := times[t.Topic] > 1 || t.Topic == quorum.Topic // the controller says so
 		// The id opens what remote storage has of another topic, which no ACL on this name covers.
-		if _, _, restored := protocol.Restored(t); restored && !impossible && !n.authorizeCluster(ctx, auth.Alter) {
+		if _, _, restored := protocol.Restored(t); restored && !impossible && !p.authorizer.AllowsCluster(ctx, auth.Alter) {
 			return false
 		}
-		return all || impossible || n.authorizeTopic(ctx, auth.Create, t.Topic)
+		return all || impossible || p.authorizer.AllowsTopic(ctx, auth.Create, t.Topic)
 	})
 	resp, err := answer(ctx, &rest)
 	if err != nil {
@@ -95,7 +102,7 @@ func (n *Node) createAllowed(ctx context.Context, req *kmsg.CreateTopicsRequest,
 	}
 	out := resp.(*kmsg.CreateTopicsResponse)
 	for i := range out.Topics {
-		if t := &out.Topics[i]; t.ErrorCode == 0 && !n.authorizeTopic(auth.Quietly(ctx), auth.DescribeConfigs, t.Topic) {
+		if t := &out.Topics[i]; t.ErrorCode == 0 && !p.authorizer.AllowsTopic(auth.Quietly(ctx), auth.DescribeConfigs, t.Topic) {
 			t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor = kerr.TopicAuthorizationFailed.Code, -1, -1
 			t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		}
@@ -110,11 +117,11 @@ func (n *Node) createAllowed(ctx context.Context, req *kmsg.CreateTopicsRequest,
 
 // deleteAllowed tells nobody of a topic whether it exists, or what it is called, who may not
 // describe it.
-func (n *Node) deleteAllowed(ctx context.Context, req *kmsg.DeleteTopicsRequest, answer answerer) (kmsg.Response, error) {
-	if n.authorizeCluster(auth.Quietly(ctx), auth.Delete) {
+func (p *permissions) deleteAllowed(ctx context.Context, req *kmsg.DeleteTopicsRequest, answer client.Call) (kmsg.Response, error) {
+	if p.authorizer.AllowsCluster(auth.Quietly(ctx), auth.Delete) {
 		return answer(ctx, req)
 	}
-	img := n.image()
+	img := p.view.Image()
 	rest := *req
 	rest.Topics, rest.TopicNames = nil, nil
 	var refused []kmsg.DeleteTopicsResponseTopic
@@ -126,11 +133,11 @@ func (n *Node) deleteAllowed(ctx context.Context, req *kmsg.DeleteTopicsRequest,
 	// mayDelete refuses a topic that the client gave by name.
 	mayDelete := func(name string) bool {
 		switch {
-		case !n.authorizeTopic(ctx, auth.Describe, name):
+		case !p.authorizer.AllowsTopic(ctx, auth.Describe, name):
 			refuse(&name, [16]byte{}, kerr.TopicAuthorizationFailed)
 		case img.TopicByName(name) == nil:
 			refuse(&name, [16]byte{}, kerr.UnknownTopicOrPartition)
-		case !n.authorizeTopic(ctx, auth.Delete, name):
+		case !p.authorizer.AllowsTopic(ctx, auth.Delete, name):
 			refuse(&name, [16]byte{}, kerr.TopicAuthorizationFailed)
 		default:
 			return true
@@ -152,9 +159,9 @@ func (n *Node) deleteAllowed(ctx context.Context, req *kmsg.DeleteTopicsRequest,
 		case known == nil && t.TopicID != [16]byte{}:
 			refuse(nil, t.TopicID, kerr.UnknownTopicID)
 			continue
-		case known != nil && !n.authorizeTopic(ctx, auth.Delete, known.Name):
+		case known != nil && !p.authorizer.AllowsTopic(ctx, auth.Delete, known.Name):
 			name := &known.Name
-			if !n.authorizeTopic(auth.Quietly(ctx), auth.Describe, known.Name) {
+			if !p.authorizer.AllowsTopic(auth.Quietly(ctx), auth.Describe, known.Name) {
 				name = nil
 			}
 			refuse(name, t.TopicID, kerr.TopicAuthorizationFailed)
@@ -171,10 +178,12 @@ func (n *Node) deleteAllowed(ctx context.Context, req *kmsg.DeleteTopicsRequest,
 	return out, nil
 }
 
-func (n *Node) enlargeAllowed(ctx context.Context, req *kmsg.CreatePartitionsRequest, answer answerer) (kmsg.Response, error) {
+func (p *permissions) enlargeAllowed(ctx context.Context, req *kmsg.CreatePartitionsRequest, answer client.Call) (kmsg.Response, error) {
 	rest := *req
 	var refused []kmsg.CreatePartitionsRequestTopic
-	rest.Topics, refused = part(req.Topics, func(t *kmsg.CreatePartitionsRequestTopic) bool { return n.authorizeTopic(ctx, auth.Alter, t.Topic) })
+	rest.Topics, refused = part(req.Topics, func(t *kmsg.CreatePartitionsRequestTopic) bool {
+		return p.authorizer.AllowsTopic(ctx, auth.Alter, t.Topic)
+	})
 	resp, err := answer(ctx, &rest)
 	if err != nil {
 		return nil, err
@@ -188,11 +197,11 @@ func (n *Node) enlargeAllowed(ctx context.Context, req *kmsg.CreatePartitionsReq
 	return out, nil
 }
 
-func (n *Node) replaceAllowed(ctx context.Context, req *kmsg.AlterConfigsRequest, answer answerer) (kmsg.Response, error) {
+func (p *permissions) replaceAllowed(ctx context.Context, req *kmsg.AlterConfigsRequest, answer client.Call) (kmsg.Response, error) {
 	rest := *req
 	var refused []kmsg.AlterConfigsRequestResource
 	rest.Resources, refused = part(req.Resources, func(r *kmsg.AlterConfigsRequestResource) bool {
-		return n.refuseAlter(ctx, r.ResourceType, r.ResourceName) == nil
+		return p.refuseAlter(ctx, r.ResourceType, r.ResourceName) == nil
 	})
 	resp, err := answer(ctx, &rest)
 	if err != nil {
@@ -202,17 +211,17 @@ func (n *Node) replaceAllowed(ctx context.Context, req *kmsg.AlterConfigsRequest
 	for _, r := range refused {
 		rr := kmsg.NewAlterConfigsResponseResource()
 		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
-		rr.ErrorCode = n.refuseAlter(auth.Quietly(ctx), r.ResourceType, r.ResourceName).Code
+		rr.ErrorCode = p.refuseAlter(auth.Quietly(ctx), r.ResourceType, r.ResourceName).Code
 		out.Resources = append(out.Resources, rr)
 	}
 	return out, nil
 }
 
-func (n *Node) alterAllowed(ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest, answer answerer) (kmsg.Response, error) {
+func (p *permissions) alterAllowed(ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest, answer client.Call) (kmsg.Response, error) {
 	rest := *req
 	var refused []kmsg.IncrementalAlterConfigsRequestResource
 	rest.Resources, refused = part(req.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
-		return n.refuseAlter(ctx, r.ResourceType, r.ResourceName) == nil
+		return p.refuseAlter(ctx, r.ResourceType, r.ResourceName) == nil
 	})
 	resp, err := answer(ctx, &rest)
 	if err != nil {
@@ -222,7 +231,7 @@ func (n *Node) alterAllowed(ctx context.Context, req *kmsg.IncrementalAlterConfi
 	for _, r := range refused {
 		rr := kmsg.NewIncrementalAlterConfigsResponseResource()
 		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
-		rr.ErrorCode = n.refuseAlter(auth.Quietly(ctx), r.ResourceType, r.ResourceName).Code
+		rr.ErrorCode = p.refuseAlter(auth.Quietly(ctx), r.ResourceType, r.ResourceName).Code
 		out.Resources = append(out.Resources, rr)
 	}
 	return out, nil
@@ -230,18 +239,18 @@ func (n *Node) alterAllowed(ctx context.Context, req *kmsg.IncrementalAlterConfi
 
 // refuseAlter returns why the session in ctx may not change a configuration, or nil. Brokers and
 // client metrics belong to the cluster.
-func (n *Node) refuseAlter(ctx context.Context, kind kmsg.ConfigResourceType, name string) *kerr.Error {
+func (p *permissions) refuseAlter(ctx context.Context, kind kmsg.ConfigResourceType, name string) *kerr.Error {
 	switch metadata.ResourceType(kind) {
 	case metadata.TopicConfig:
-		if !n.authorizeTopic(ctx, auth.AlterConfigs, name) {
+		if !p.authorizer.AllowsTopic(ctx, auth.AlterConfigs, name) {
 			return kerr.TopicAuthorizationFailed
 		}
 	case metadata.GroupConfig:
-		if !n.authorize(ctx, auth.AlterConfigs, auth.Group, name) {
+		if !p.authorizer.Allows(ctx, auth.AlterConfigs, auth.Group, name) {
 			return kerr.GroupAuthorizationFailed
 		}
 	default:
-		if !n.authorizeCluster(ctx, auth.AlterConfigs) {
+		if !p.authorizer.AllowsCluster(ctx, auth.AlterConfigs) {
 			return kerr.ClusterAuthorizationFailed
 		}
 	}

@@ -1,4 +1,4 @@
-package broker
+package server
 
 import (
 	"time"
@@ -10,47 +10,45 @@ import (
 	"ottla/internal/protocol"
 )
 
-// DesiredBrokers returns how many brokers the load wants, as an autoscaler should know; 0 if that
-// is not known yet. It never is on a controller that is not the active one and has no broker.
-func (n *Node) DesiredBrokers() int {
-	if n.balancer != nil {
-		if _, active := n.controller.Active(); active {
-			return n.balancer.Wanted()
-		}
+// DesiredBrokers returns how many brokers the load needs, for an autoscaler; 0 if that is not known
+// yet. Only the active controller knows.
+func (s *Server) DesiredBrokers() (brokers int, active bool) {
+	if _, active = s.controller.Active(); !active {
+		return 0, false
 	}
-	return int(n.wanted.Load())
+	return s.balancer.Wanted(), true
 }
 
 // reportLoad takes in what a broker says of itself. Only the active controller wants to know.
-func (n *Node) reportLoad(req *protocol.ReportLoadRequest) kmsg.Response {
-	if _, active := n.controller.Active(); !active {
+func (s *Server) reportLoad(req *protocol.ReportLoadRequest) kmsg.Response {
+	if _, active := s.controller.Active(); !active {
 		return protocol.ErrorAnswer(req, kerr.NotController.Code)
 	}
-	if b := n.image().Broker(req.BrokerID); b == nil || b.Epoch != req.BrokerEpoch {
+	if b := s.view.Image().Broker(req.BrokerID); b == nil || b.Epoch != req.BrokerEpoch {
 		return protocol.ErrorAnswer(req, kerr.StaleBrokerEpoch.Code)
 	}
-	return n.balancer.Report(req)
+	return s.balancer.Report(req)
 }
 
 // describeBalance tells what the balancer does. Only the active controller knows.
-func (n *Node) describeBalance(req *protocol.DescribeBalanceRequest) kmsg.Response {
-	if _, active := n.controller.Active(); !active {
+func (s *Server) describeBalance(req *protocol.DescribeBalanceRequest) kmsg.Response {
+	if _, active := s.controller.Active(); !active {
 		return protocol.ErrorAnswer(req, kerr.NotController.Code)
 	}
-	return n.balancer.Describe(req)
+	return s.balancer.Describe(req)
 }
 
 // newBalancer returns what balances the cluster while this node's controller is the active one.
-func (n *Node) newBalancer() *balancer.Balancer {
+func (s *Server) newBalancer() *balancer.Balancer {
 	return balancer.New(balancer.Options{
-		Image: n.image, Ask: n.controller.Handle, Logger: n.loggers.named("balancer"),
+		Image: s.view.Image, Ask: s.controller.Handle, Logger: s.o.Loggers.Named("balancer"),
 		Active: func() bool {
-			_, active := n.controller.Active()
+			_, active := s.controller.Active()
 			return active
 		},
-		Enabled:   func() bool { return n.config().Bool("ottla.balance.enable") },
-		Least:     func() int { return n.config().Int("ottla.autoscale.min.brokers") },
-		IdleFor:   func() time.Duration { return n.config().Duration("ottla.autoscale.idle.ms") },
-		DeadAfter: func() time.Duration { return n.config().Duration("ottla.balance.dead.after.ms") },
+		Enabled:   func() bool { return s.view.Config().Bool("ottla.balance.enable") },
+		Least:     func() int { return s.view.Config().Int("ottla.autoscale.min.brokers") },
+		IdleFor:   func() time.Duration { return s.view.Config().Duration("ottla.autoscale.idle.ms") },
+		DeadAfter: func() time.Duration { return s.view.Config().Duration("ottla.balance.dead.after.ms") },
 	})
 }

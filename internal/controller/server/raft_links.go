@@ -1,4 +1,4 @@
-package broker
+package server
 
 import (
 	"context"
@@ -44,6 +44,7 @@ type raftLink struct {
 }
 
 const (
+	forRaft    = "raft"                 // the purpose of their connections
 	raftQueue  = 256                    // messages of a link that may wait
 	raftNew    = 64                     // links that may wait for their goroutine
 	raftWindow = 1024                   // messages of a link that may be in flight

@@ -1,29 +1,29 @@
-package broker
+package server
 
 import (
 	"context"
 	"time"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/controller/client"
 	"ottla/internal/protocol"
-	"ottla/internal/quorum"
 )
 
 // controllerRegistrationRetry is how long a controller waits for its registration to appear in the
 // metadata before it sends it again.
 const controllerRegistrationRetry = time.Second
 
-// registerController registers this node's controller with the active one (KIP-919), and ends when
+// Register registers this node's controller with the active one (KIP-919), and ends when
 // the metadata has the registration. By it the cluster knows which release the controller runs.
-func (n *Node) registerController(ctx context.Context) error {
-	req := n.controller.Registration()
+func (s *Server) Register(ctx context.Context, controllers *client.Client) error {
+	req := s.controller.Registration()
 	for len(req.Listeners) > 0 {
-		img, changed := n.images.current()
-		if c := img.Controller(n.nodeID); c != nil && c.Incarnation == req.IncarnationID {
+		img, changed := s.view.Watch()
+		if c := img.Controller(s.view.NodeID); c != nil && c.Incarnation == req.IncarnationID {
 			break
 		}
-		leader, _ := n.quorum.Leader()
-		if img.MetadataVersion() < protocol.ControllerRegistrationSince || leader < 0 || leader == n.nodeID { // the active one registers itself
+		leader, _ := s.voter.Leader()
+		if img.MetadataVersion() < protocol.ControllerRegistrationSince || leader < 0 || leader == s.view.NodeID { // the active one registers itself
 			select {
 			case <-changed:
 				continue
@@ -31,8 +31,8 @@ func (n *Node) registerController(ctx context.Context) error {
 				return ctx.Err()
 			}
 		}
-		if _, err := n.controllers.attempt(ctx, forHeartbeats, req); err != nil {
-			n.logger.Debug("the controller's registration failed", "error", err)
+		if _, err := controllers.Attempt(ctx, client.ForHeartbeats, req); err != nil {
+			s.logger.Debug("the controller's registration failed", "error", err)
 		}
 		if err := sleep.For(ctx, controllerRegistrationRetry); err != nil {
 			return err
@@ -42,6 +42,9 @@ func (n *Node) registerController(ctx context.Context) error {
 }
 
 // voterIDs returns the node ids of the controllers that vote.
-func (n *Node) voterIDs() []int32 {
-	return each(n.voter.Voters(), func(r quorum.Replica) int32 { return r.NodeID })
+func (s *Server) voterIDs() (ids []int32) {
+	for _, r := range s.voter.Voters() {
+		ids = append(ids, r.NodeID)
+	}
+	return ids
 }

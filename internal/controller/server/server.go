@@ -1,156 +1,127 @@
-package broker
+// Package server runs a controller in a node. It authorizes and routes the requests on the
+// controller listeners, carries raft's messages, watches the brokers' processes, and runs the
+// balancer. The decisions themselves are those of package controller.
+//
+// Read [Server], then handle.go.
+package server
 
 import (
 	"context"
-	"fmt"
-	"net"
+	"log/slog"
+	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
 
-	"ottla/internal/auth"
+	"ottla/internal/config"
 	"ottla/internal/controller"
+	"ottla/internal/controller/balancer"
+	"ottla/internal/node/localapi"
+	"ottla/internal/node/logging"
+	"ottla/internal/node/network"
+	"ottla/internal/node/security"
+	"ottla/internal/node/view"
 	"ottla/internal/protocol"
-	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
+	"ottla/internal/quota"
 )
 
-// askController answers a request to this node's controller. It came over a controller listener or
-// from this node's own broker. An error closes the connection.
-func (n *Node) askController(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	switch req := req.(type) {
-	case *kmsg.ApiVersionsRequest:
-		return apiVersions(req, protocol.OnController, n.image()), nil
-	case *kmsg.FetchRequest:
-		return n.voter.ServeFetch(ctx, auth.From(ctx).Listener, req), nil
-	case *kmsg.FetchSnapshotRequest:
-		return n.voter.ServeFetchSnapshot(auth.From(ctx).Listener, req), nil
-	case *kmsg.VoteRequest:
-		return n.vote(req), nil
-	case *kmsg.DescribeQuorumRequest, *kmsg.AddRaftVoterRequest, *kmsg.RemoveRaftVoterRequest:
-		return n.askQuorum(ctx, req), nil
-	case *kmsg.DescribeACLsRequest:
-		return n.describeACLs(ctx, req), nil
-	case *kmsg.DescribeConfigsRequest:
-		return n.describeConfigs(ctx, req), nil
-	case *kmsg.IncrementalAlterConfigsRequest:
-		return n.alterLocally(ctx, req, func(kmsg.ConfigResourceType, string) error { return nil }, n.controller.Handle)
-	case *protocol.RaftMessageRequest:
-		return n.raftMessage(req)
-	case *protocol.ReportLoadRequest:
-		return n.reportLoad(req), nil
-	case *protocol.DescribeBalanceRequest:
-		return n.describeBalance(req), nil
-	case *kmsg.EnvelopeRequest:
-		return n.envelope(ctx, req), nil
-	}
-	return n.controller.Handle(ctx, req)
+// Options say on which node a controller runs.
+type Options struct {
+	View       *view.View
+	Authorizer *security.Authorizer
+	Local      *localapi.Handlers
+	Quotas     *quota.Meters
+	Peers      *network.Peers
+	Loggers    *logging.Loggers
+	// DescribeFormation responds to new controllers. voter is nil until Start has been called.
+	DescribeFormation func(req *protocol.DescribeFormationRequest, voter *quorum.Voter) *protocol.DescribeFormationResponse
+	// OnFailure is called when the controller cannot continue.
+	OnFailure func(error)
 }
 
-// askQuorum answers a request about the metadata quorum itself.
-func (n *Node) askQuorum(ctx context.Context, req kmsg.Request) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.AddRaftVoterRequest:
-		return n.addRaftVoter(ctx, req)
-	case *kmsg.RemoveRaftVoterRequest:
-		return n.removeRaftVoter(ctx, req)
-	}
-	return n.voter.Describe(req.(*kmsg.DescribeQuorumRequest))
+// A Server is the controller of a node, with all that connects it to other nodes. The node calls
+// OpenVoter, Start, Run and Close, in that order. Before Start it responds only about the formation
+// of the cluster.
+type Server struct {
+	o           Options
+	view        *view.View
+	authorizer  *security.Authorizer
+	local       *localapi.Handlers
+	logger      *slog.Logger
+	permissions permissions
+	mutations   mutationQuota
+	raft        *raftLinks // to other controllers
+	brokers     *brokerWatcher
+
+	voter      *quorum.Voter
+	controller *controller.Controller
+	balancer   *balancer.Balancer
+	decides    atomic.Bool  // the three above are set
+	refused    atomic.Int32 // one more than the id of the last node that may not lead the controllers
 }
 
-// raftMessage passes another voter's message to this node's voter. If it is not for this one, the
-// other learns why, and logs it.
-func (n *Node) raftMessage(req *protocol.RaftMessageRequest) (kmsg.Response, error) {
-	err := n.voter.Step(req.Payload)
-	if err != nil && !is[*quorum.StrangerError](err) {
-		return nil, err
+// New returns a server that has no voter yet.
+func New(o Options) *Server {
+	logger := o.Loggers.Named("broker")
+	return &Server{
+		o: o, view: o.View, authorizer: o.Authorizer, local: o.Local, logger: logger,
+		permissions: permissions{view: o.View, authorizer: o.Authorizer},
+		mutations:   mutationQuota{view: o.View, quotas: o.Quotas},
+		raft:        newRaftLinks(o.Peers.Controllers, logger),
+		brokers:     &brokerWatcher{view: o.View, peers: o.Peers},
 	}
-	if err != nil {
-		n.logger.Debug("refused a message of another controller", "error", err)
-	}
-	resp := req.ResponseKind().(*protocol.RaftMessageResponse)
-	resp.ErrorCode = code(err)
-	return resp, nil
 }
 
-// envelope answers a client's request that a broker forwarded. Whether that is a broker was checked
-// already, if it is another node.
-func (n *Node) envelope(ctx context.Context, e *kmsg.EnvelopeRequest) *kmsg.EnvelopeResponse {
-	resp := e.ResponseKind().(*kmsg.EnvelopeResponse)
-	h, req, session, err := open(e)
-	if err != nil {
-		n.logger.Warn("an envelope cannot be read", "error", err)
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return resp
-	}
-	answer, err := n.answerForwarded(auth.With(ctx, session), req)
-	// The broker must ask another controller; its client must not see this error.
-	if err != nil || protocol.HasCode(answer, kerr.NotController.Code) {
-		resp.ErrorCode = kerr.NotController.Code
-		return resp
-	}
-	answer.SetVersion(req.GetVersion())
-	protocol.Gate(answer)
-	resp.ResponseData = answer.AppendTo(protocol.AppendResponseHeader(nil, h.Key, answer.IsFlexible(), h.CorrelationID))
-	return resp
+// OpenVoter opens the metadata log, and connects it to the other controllers: it sets o.Send. The
+// caller closes the voter, after the server.
+func (s *Server) OpenVoter(o quorum.VoterOptions) (*quorum.Voter, error) {
+	o.Send = s.raft.send
+	voter, err := quorum.OpenVoter(o)
+	s.voter, s.raft.voter = voter, voter
+	return voter, err
 }
 
-// answerForwarded answers a request from an envelope. It accepts only APIs that the table calls
-// Forwarded, so an envelope cannot contain another one.
-func (n *Node) answerForwarded(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	api, ok := protocol.Lookup(req.Key())
-	if !ok || !api.Forwarded {
-		return protocol.ErrorAnswer(req, kerr.InvalidRequest.Code), nil
-	}
-	return n.answerAllowed(ctx, req, n.decide)
+// Start starts the controller's event loop. Other nodes reach it at listeners.
+func (s *Server) Start(listeners []config.Endpoint) {
+	s.controller = controller.New(controller.Options{
+		NodeID: s.view.NodeID, ClusterID: s.view.ClusterID, Config: s.view.Static, Listeners: listeners,
+		Quorum: s.voter, Events: s.voter.Cursor(), Logger: s.o.Loggers.Named("controller"),
+		Connected: s.brokers.isConnected, Voters: s.voterIDs, OnFailure: s.o.OnFailure,
+	})
+	s.brokers.ended = s.controller.Ended
+	s.balancer = s.newBalancer()
+	s.decides.Store(true)
 }
 
-// decide answers a client's request that is authorised.
-func (n *Node) decide(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	switch req := req.(type) {
-	case *kmsg.DescribeQuorumRequest, *kmsg.AddRaftVoterRequest, *kmsg.RemoveRaftVoterRequest:
-		return n.askQuorum(ctx, req), nil
-	case *protocol.DescribeBalanceRequest:
-		return n.describeBalance(req), nil
+// Run carries raft's messages, watches the brokers and balances them, until ctx ends.
+func (s *Server) Run(ctx context.Context) error {
+	tasks, ctx := errgroup.WithContext(ctx)
+	for _, task := range []func(context.Context) error{s.brokers.run, s.balancer.Run, s.raft.run} {
+		tasks.Go(func() error { return task(ctx) })
 	}
-	if !controller.Handles(req.Key()) {
-		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code), nil
-	}
-	return n.mutate(ctx, req, func() (kmsg.Response, error) { return n.controller.Handle(ctx, req) })
+	return tasks.Wait()
 }
 
-// open returns the client's request and session from an envelope.
-func open(e *kmsg.EnvelopeRequest) (h protocol.RequestHeader, req kmsg.Request, session *auth.Session, err error) {
-	h, body, err := protocol.ParseRequestHeader(e.RequestData, nil)
-	if err != nil {
-		return h, nil, nil, err
+// Close stops the controller's event loop.
+func (s *Server) Close() { s.controller.Close() }
+
+// Controller returns the event loop; nil before Start.
+func (s *Server) Controller() *controller.Controller { return s.controller }
+
+// Voter returns this node's member of the metadata quorum; nil before OpenVoter has succeeded.
+func (s *Server) Voter() *quorum.Voter { return s.voter }
+
+// decidingVoter returns the voter, or nil before Start. Any goroutine may call it.
+func (s *Server) decidingVoter() *quorum.Voter {
+	if !s.decides.Load() {
+		return nil
 	}
-	if req, err = protocol.Decode(h, body); err != nil {
-		return h, nil, nil, err
-	}
-	principal, err := openPrincipal(e.RequestPrincipal)
-	if err != nil {
-		return h, nil, nil, err
-	}
-	session = &auth.Session{
-		Principal: principal,
-		Host:      net.IP(e.ClientHostAddress).String(),
-	}
-	if h.ClientID != nil {
-		session.ClientID = *h.ClientID
-	}
-	return h, req, session, nil
+	return s.voter
 }
 
-// openPrincipal decodes a principal as DefaultKafkaPrincipalBuilder encodes it:
-// version 0, then the struct.
-func openPrincipal(b []byte) (auth.Principal, error) {
-	if len(b) < 2 || b[0] != 0 || b[1] != 0 {
-		return auth.Principal{}, fmt.Errorf("principal of %d bytes is not of version 0", len(b))
-	}
-	var p records.DefaultPrincipalData
-	if err := records.Decode(b[2:], &p, 0); err != nil {
-		return auth.Principal{}, fmt.Errorf("principal: %w", err)
-	}
-	return auth.Principal{Type: p.Type, Name: p.Name}, nil
-}
+// ReachesMajority reports whether this node is connected to enough voters to decide with them.
+func (s *Server) ReachesMajority() bool { return s.raft.majority(s.voter.Voters(), s.view.NodeID) }
+
+// Metrics returns the collector of the balancer's metrics. Start must have been called.
+func (s *Server) Metrics() prometheus.Collector { return balancer.Metrics{Balancer: s.balancer} }

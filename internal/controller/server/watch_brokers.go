@@ -1,9 +1,7 @@
-package broker
+package server
 
 import (
 	"context"
-	"net"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -11,6 +9,8 @@ import (
 	"ottla/internal/base/errno"
 	"ottla/internal/base/sleep"
 	"ottla/internal/metadata"
+	"ottla/internal/node/network"
+	"ottla/internal/node/view"
 	"ottla/internal/transport"
 )
 
@@ -34,64 +34,59 @@ const (
 	refusalsOfDead = 2
 )
 
+// forWatching is the purpose of connections that carry nothing: the controller notices their end.
+const forWatching = "watch"
+
+// A brokerWatcher watches the processes of all other brokers.
+type brokerWatcher struct {
+	view       *view.View
+	peers      *network.Peers
+	ended      func(broker int32, epoch int64) // tells the controller; set before run
+	heartbeats sync.Map                        // broker id → context.Context of the connection, see isConnected
+}
+
 // A brokerWatch watches one incarnation of a broker.
 type brokerWatch struct {
 	epoch int64 // of the broker
 	end   context.CancelFunc
 }
 
-// watchBrokers watches all other brokers that are not fenced, until ctx ends.
-func (n *Node) watchBrokers(ctx context.Context) error {
+// run watches all other brokers that are not fenced, until ctx ends.
+func (w *brokerWatcher) run(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watches := map[int32]brokerWatch{}
 	for {
-		img, changed := n.images.current()
-		for id, w := range watches {
-			if br := img.Broker(id); br == nil || br.Fenced || br.Epoch != w.epoch {
-				w.end()
+		img, changed := w.view.Watch()
+		for id, watch := range watches {
+			if br := img.Broker(id); br == nil || br.Fenced || br.Epoch != watch.epoch {
+				watch.end()
 				delete(watches, id)
 			}
 		}
 		for br := range img.UnfencedBrokers() {
-			nodes, address, ok := n.watchedAddress(br)
-			if _, watched := watches[br.ID]; watched || br.ID == n.nodeID || !ok {
+			nodes, address, ok := w.peers.WatchedAddress(br)
+			if _, known := watches[br.ID]; known || br.ID == w.view.NodeID || !ok {
 				continue
 			}
-			w, end := context.WithCancel(ctx)
+			watched, end := context.WithCancel(ctx)
 			watches[br.ID] = brokerWatch{br.Epoch, end}
-			watching.Go(func() { n.watchBroker(w, br, nodes, address) })
+			watching.Go(func() { w.watchBroker(watched, br, nodes, address) })
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			for _, w := range watches {
-				w.end()
+			for _, watch := range watches {
+				watch.end()
 			}
 			return ctx.Err()
 		}
 	}
 }
 
-// watchedAddress returns where to watch a broker, and by which connections; false if it listens
-// nowhere, or if it had not the listener between brokers yet when it registered. A controller that
-// is no broker need not be configured with the name of that listener. Then any will do, and with
-// TLS the node is there who it is to other controllers. It does not log in: the broker may want
-// another login than the controllers, and a watch needs none.
-func (n *Node) watchedAddress(br *metadata.Broker) (*transport.Nodes, string, bool) {
-	if address, ok := n.interBrokerAddress(br); ok || len(br.Endpoints) == 0 || n.static.IsBroker() {
-		return n.nodes, address, ok
-	}
-	e, nodes := br.Endpoints[0], n.nodes
-	if e.SecurityProtocol != 0 {
-		nodes = n.watchNodes
-	}
-	return nodes, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), true
-}
-
 // watchBroker tells this node's controller when the broker's process has ended, again and again
 // until ctx ends: the controller may become the active one later.
-func (n *Node) watchBroker(ctx context.Context, br *metadata.Broker, nodes *transport.Nodes, address string) {
+func (w *brokerWatcher) watchBroker(ctx context.Context, br *metadata.Broker, nodes *transport.Nodes, address string) {
 	reached := false // an address that never answered proves nothing
 	refusals := 0
 	for wait := redial; ctx.Err() == nil; {
@@ -107,7 +102,7 @@ func (n *Node) watchBroker(ctx context.Context, br *metadata.Broker, nodes *tran
 		case errno.Is(err, syscall.ECONNREFUSED) && reached:
 			longest = redialDead
 			if refusals++; refusals >= refusalsOfDead {
-				n.controller.Ended(br.ID, br.Epoch)
+				w.ended(br.ID, br.Epoch)
 			}
 		default:
 			refusals = 0
@@ -134,11 +129,13 @@ func holdConnection(ctx context.Context, nodes *transport.Nodes, address string)
 }
 
 // noteHeartbeat notes that a broker has sent a valid heartbeat. ctx ends with its connection.
-func (n *Node) noteHeartbeat(ctx context.Context, broker int32) { n.heartbeats.Store(broker, ctx) }
+func (w *brokerWatcher) noteHeartbeat(ctx context.Context, broker int32) {
+	w.heartbeats.Store(broker, ctx)
+}
 
 // isConnected reports whether the connection stands by which a broker sent its last heartbeat to
 // this controller. The broker of this node needs none.
-func (n *Node) isConnected(broker int32) bool {
-	connection, ok := n.heartbeats.Load(broker)
-	return broker == n.nodeID || ok && connection.(context.Context).Err() == nil
+func (w *brokerWatcher) isConnected(broker int32) bool {
+	connection, ok := w.heartbeats.Load(broker)
+	return broker == w.view.NodeID || ok && connection.(context.Context).Err() == nil
 }

@@ -1,4 +1,4 @@
-package broker
+package bootstrap
 
 import (
 	"cmp"
@@ -10,42 +10,43 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
+	"ottla/internal/controller/client"
 )
 
-// findCluster finds out which cluster this node belongs to. Its log directories say so. On the
-// node's first start they do not, and it is decided now.
-func (s *start) findCluster(ctx context.Context) error {
-	if err := s.clusterOfDirs(); err != nil || s.known != nil {
+// FindCluster finds out which cluster this node belongs to. Its log directories say so. On the
+// node's first start they do not, and it is decided now. It sets the view's ClusterID.
+func (b *Bootstrap) FindCluster(ctx context.Context) error {
+	if err := b.clusterOfDirs(); err != nil || b.known != nil {
 		return err
 	}
-	for _, d := range s.dirs {
+	for _, d := range b.dirs.All() {
 		if d.Err() != nil { // it may know of a cluster
 			return fmt.Errorf("no log directory says which cluster this is, and one cannot be read: %w", d.Err())
 		}
 	}
-	s.warnOfMissingUsers()
-	id, err := s.newClusterID(ctx)
+	b.o.OnFirstStart()
+	id, err := b.newClusterID(ctx)
 	if err != nil {
 		return err
 	}
-	s.clusterID, s.founded = id, s.static.LoneVoter() // with others, it may be theirs
-	return s.noteCluster(id)
+	b.view.ClusterID, b.founded = id, b.view.Static.LoneVoter() // with others, it may be theirs
+	return b.noteCluster(id)
 }
 
 // clusterOfDirs takes the cluster that the formatted directories belong to, if there are any.
-func (s *start) clusterOfDirs() error {
-	for _, d := range s.dirs {
+func (b *Bootstrap) clusterOfDirs() error {
+	for _, d := range b.dirs.All() {
 		switch id := d.ClusterID(); {
 		case id == "":
-		case s.known == nil:
-			s.known, s.clusterID = d, id
-		case id != s.clusterID:
-			return fmt.Errorf("%s belongs to cluster %s, but %s to cluster %s: log.dirs must all be of one cluster", s.known.Path(), s.clusterID, d.Path(), id)
+		case b.known == nil:
+			b.known, b.view.ClusterID = d, id
+		case id != b.view.ClusterID:
+			return fmt.Errorf("%s belongs to cluster %s, but %s to cluster %s: log.dirs must all be of one cluster", b.known.Path(), b.view.ClusterID, d.Path(), id)
 		}
 	}
-	configured := s.static.String("ottla.cluster.id")
-	if s.known != nil && configured != "" && configured != s.clusterID {
-		return fmt.Errorf("%s belongs to cluster %s, but ottla.cluster.id is %s: point log.dirs at another directory, or take the key out", s.known.Path(), s.clusterID, configured)
+	configured := b.view.Static.String("ottla.cluster.id")
+	if b.known != nil && configured != "" && configured != b.view.ClusterID {
+		return fmt.Errorf("%s belongs to cluster %s, but ottla.cluster.id is %s: point log.dirs at another directory, or take the key out", b.known.Path(), b.view.ClusterID, configured)
 	}
 	return nil
 }
@@ -54,14 +55,14 @@ func (s *start) clusterOfDirs() error {
 // configured, or a new one if this node is the only controller. Several new controllers agree on
 // one; so they do if the configured id is all that they know of each other. A node that is no
 // controller asks them.
-func (s *start) newClusterID(ctx context.Context) (string, error) {
-	configured := s.static.String("ottla.cluster.id")
+func (b *Bootstrap) newClusterID(ctx context.Context) (string, error) {
+	configured := b.view.Static.String("ottla.cluster.id")
 	newID := func() string { return cmp.Or(configured, uuid.Random().String()) }
 	switch {
-	case s.static.LoneVoter():
-		return newID(), s.checkAlone(ctx)
-	case s.static.IsController() && (configured == "" || len(s.static.Voters()) == 0):
-		id, err := s.formCluster(ctx, newID)
+	case b.view.Static.LoneVoter():
+		return newID(), b.checkAlone(ctx)
+	case b.view.Static.IsController() && (configured == "" || len(b.view.Static.Voters()) == 0):
+		id, err := b.formCluster(ctx, newID)
 		if err == nil && configured != "" && id != configured {
 			err = fmt.Errorf("the other controllers have agreed on cluster %s, and ottla.cluster.id is %s: set the same on all nodes", id, configured)
 		}
@@ -69,23 +70,23 @@ func (s *start) newClusterID(ctx context.Context) (string, error) {
 	case configured != "":
 		return configured, nil
 	}
-	return s.askClusterID(ctx)
+	return b.askClusterID(ctx)
 }
 
 // checkAlone returns an error if this node, whose disks are empty, is to decide alone, and a
 // cluster is where it was also told to look for one. It may have grown from this node, before the
 // disks were lost.
-func (s *start) checkAlone(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+func (b *Bootstrap) checkAlone(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, client.AttemptTimeout)
 	defer cancel()
 	const advice = "To have it join that cluster, take controller.quorum.voters out of its configuration, and name its disks as new: --format-new"
-	for i, at := range bootstrapControllers(s.static) {
-		if s.static.IsOwn(s.static.BootstrapServers()[i]) {
+	for i, at := range bootstrapControllers(b.view.Static) {
+		if b.view.Static.IsOwn(b.view.Static.BootstrapServers()[i]) {
 			continue
 		}
-		o, err := s.askFounder(ctx, at)
+		o, err := b.askFounder(ctx, at)
 		switch {
-		case err != nil && s.declaredNew(s.metadataDir()):
+		case err != nil && b.declaredNew(b.dirs.Metadata()):
 			return fmt.Errorf("the disks of this node are new, and controller.quorum.voters has it decide alone, but the controller at %s, which may know its cluster, does not answer: %w. %s", at, err, advice)
 		case err == nil && o.belongs():
 			return fmt.Errorf("the log directories are empty, and controller.quorum.voters has this node decide alone, but the controller at %s belongs to cluster %s. %s", at, o.clusterID, advice)
@@ -95,15 +96,15 @@ func (s *start) checkAlone(ctx context.Context) error {
 }
 
 // askClusterID asks the controllers which cluster they are, until one says so.
-func (s *start) askClusterID(ctx context.Context) (string, error) {
+func (b *Bootstrap) askClusterID(ctx context.Context) (string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.SetVersion(1)
-	req.EndpointType = controllerEndpoints
+	req.EndpointType = 2 // controllers (KIP-919)
 	for asked := false; ; asked = true {
 		var errs []error
-		for _, known := range s.knownControllers() {
+		for _, known := range ConfiguredControllers(b.view.Static) {
 			for _, e := range known.Endpoints {
-				answer, err := s.askControllerAt(ctx, e, req)
+				answer, err := b.o.Controllers.Call(ctx, e.String(), ForMetadata, req)
 				if err != nil {
 					errs = append(errs, err)
 					continue
@@ -114,7 +115,7 @@ func (s *start) askClusterID(ctx context.Context) (string, error) {
 			}
 		}
 		if !asked {
-			s.logger.Warn("waiting for a controller that says which cluster this is", "error", errors.Join(errs...))
+			b.logger.Warn("waiting for a controller that says which cluster this is", "error", errors.Join(errs...))
 		}
 		if sleep.For(ctx, formationPause) != nil {
 			return "", fmt.Errorf("the log directories are empty and no controller says which cluster this is: %w", errors.Join(errs...))

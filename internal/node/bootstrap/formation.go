@@ -1,4 +1,4 @@
-package broker
+package bootstrap
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
+	"ottla/internal/controller/client"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 )
@@ -92,29 +93,32 @@ func votes(voters string, id int32) bool {
 	return slices.Contains(strings.Split(voters, ", "), strconv.Itoa(int(id)))
 }
 
+// forFormation is the purpose of the connections between new controllers.
+const forFormation = "formation"
+
 // formationPause is how long a new controller waits before it asks the others again.
 const formationPause = 100 * time.Millisecond
 
 // formCluster agrees with the other controllers, which must be new as well, on the cluster's id.
 // newID returns the one that this node would propose.
-func (s *start) formCluster(ctx context.Context, newID func() string) (string, error) {
-	self := s.tellOthers(founder{propose: s.metadataDir().FirstStartCluster(), isNew: s.declaredNew(s.metadataDir())})
-	s.serveControllers()
+func (b *Bootstrap) formCluster(ctx context.Context, newID func() string) (string, error) {
+	self := b.tellOthers(founder{propose: b.dirs.Metadata().FirstStartCluster(), isNew: b.declaredNew(b.dirs.Metadata())})
+	b.o.ServeControllers()
 	var awaited string
 	for {
-		others, missing := s.askFounders(ctx)
+		others, missing := b.askFounders(ctx)
 		exists := slices.ContainsFunc(others, founder.belongs)
 		if now := strings.Join(missing, ", "); now != awaited && now != "" && !exists {
 			awaited = now
-			s.logger.Warn("a new cluster forms when all its controllers are there", "waitingFor", now)
+			b.logger.Warn("a new cluster forms when all its controllers are there", "waitingFor", now)
 		}
 		if len(missing) == 0 || exists {
-			next, cluster, err := s.formStep(self, others, newID)
+			next, cluster, err := b.formStep(self, others, newID)
 			if err != nil || cluster != "" {
 				return cluster, err
 			}
 			if next != self {
-				self = s.tellOthers(next)
+				self = b.tellOthers(next)
 				continue
 			}
 		}
@@ -125,14 +129,14 @@ func (s *start) formCluster(ctx context.Context, newID func() string) (string, e
 }
 
 // tellOthers lets the other controllers know how far this one is.
-func (s *start) tellOthers(self founder) founder {
-	self.nodeID, self.process = s.nodeID, s.incarnation
-	s.founder.Store(&self)
+func (b *Bootstrap) tellOthers(self founder) founder {
+	self.nodeID, self.process = b.view.NodeID, b.view.Incarnation
+	b.founder.Store(&self)
 	return self
 }
 
 // formStep does what is next, and returns what the others may know from now on.
-func (s *start) formStep(self founder, others []founder, newID func() string) (next founder, cluster string, err error) {
+func (b *Bootstrap) formStep(self founder, others []founder, newID func() string) (next founder, cluster string, err error) {
 	if next = self; next.voters == "" && !slices.ContainsFunc(others, founder.belongs) {
 		next.voters, err = votersWith(self, others)
 		return next, "", err
@@ -142,7 +146,7 @@ func (s *start) formStep(self founder, others []founder, newID func() string) (n
 		return next, cluster, err
 	}
 	next.propose = propose
-	return next, "", errors.Join(s.noteVoters(others), s.noteCluster(propose))
+	return next, "", errors.Join(b.noteVoters(others), b.noteCluster(propose))
 }
 
 // votersWith returns the ids of the controllers that are to decide together. Each of them must have
@@ -163,20 +167,20 @@ func votersWith(self founder, others []founder) (string, error) {
 }
 
 // noteVoters notes who the other controllers are, unless the configuration says so.
-func (s *start) noteVoters(others []founder) error {
-	if len(s.static.Voters()) > 0 {
+func (b *Bootstrap) noteVoters(others []founder) error {
+	if len(b.view.Static.Voters()) > 0 {
 		return nil
 	}
-	voters := []quorum.Replica{{NodeID: s.nodeID}}
+	voters := []quorum.Replica{{NodeID: b.view.NodeID}}
 	for _, o := range others {
 		voters = append(voters, quorum.Replica{NodeID: o.nodeID, Endpoints: []quorum.Endpoint{o.endpoint}})
 	}
-	return quorum.Format(s.fs, s.metadataDir().Path(), voters, nil)
+	return quorum.Format(b.dirs.FS, b.dirs.Metadata().Path(), voters, nil)
 }
 
 // noteCluster notes the id of the cluster on all disks, before anybody acts on it.
-func (s *start) noteCluster(id string) error {
-	for _, d := range s.dirs {
+func (b *Bootstrap) noteCluster(id string) error {
+	for _, d := range b.dirs.All() {
 		if err := d.BeginFirstStart(id); err != nil {
 			return err
 		}
@@ -186,19 +190,19 @@ func (s *start) noteCluster(id string) error {
 
 // askFounders asks all other controllers how far they are, and returns the addresses of those that
 // do not answer. This node must be among the controllers, too.
-func (s *start) askFounders(ctx context.Context) (others []founder, missing []string) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout) // with TLS and SASL, six round trips
+func (b *Bootstrap) askFounders(ctx context.Context) (others []founder, missing []string) {
+	ctx, cancel := context.WithTimeout(ctx, client.AttemptTimeout) // with TLS and SASL, six round trips
 	defer cancel()
-	all := s.knownControllers()
-	found := slices.ContainsFunc(all, func(r quorum.Replica) bool { return r.NodeID == s.nodeID })
+	all := ConfiguredControllers(b.view.Static)
+	found := slices.ContainsFunc(all, func(r quorum.Replica) bool { return r.NodeID == b.view.NodeID })
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, known := range all {
-		if known.NodeID == s.nodeID {
+		if known.NodeID == b.view.NodeID {
 			continue
 		}
 		asking.Go(func() {
-			o, err := s.askFounder(ctx, known.Endpoints[0])
+			o, err := b.askFounder(ctx, known.Endpoints[0])
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -210,7 +214,7 @@ func (s *start) askFounders(ctx context.Context) (others []founder, missing []st
 				missing = append(missing, fmt.Sprintf("%d@%s", known.NodeID, known.Endpoints[0]))
 			case known.NodeID >= 0 && known.NodeID != o.nodeID:
 				missing = append(missing, fmt.Sprintf("%d@%s (node %d answers there)", known.NodeID, known.Endpoints[0], o.nodeID))
-			case o.process == s.incarnation && !found:
+			case o.process == b.view.Incarnation && !found:
 				found = true
 			default:
 				others = append(others, o)
@@ -219,7 +223,7 @@ func (s *start) askFounders(ctx context.Context) (others []founder, missing []st
 	}
 	asking.Wait()
 	if !found && len(missing) == 0 {
-		missing = append(missing, fmt.Sprintf("this node, %d, at one of the configured addresses", s.nodeID))
+		missing = append(missing, fmt.Sprintf("this node, %d, at one of the configured addresses", b.view.NodeID))
 	}
 	slices.Sort(missing)
 	return others, missing
@@ -228,8 +232,8 @@ func (s *start) askFounders(ctx context.Context) (others []founder, missing []st
 // errNodeRefused is the answer of a controller that does not take this node for one of the cluster.
 var errNodeRefused = errors.New("it refuses this node, whose principal must be in its super.users")
 
-func (s *start) askFounder(ctx context.Context, at quorum.Endpoint) (founder, error) {
-	answer, err := s.quorumNodes.Call(ctx, at.String(), forFormation, &protocol.DescribeFormationRequest{})
+func (b *Bootstrap) askFounder(ctx context.Context, at quorum.Endpoint) (founder, error) {
+	answer, err := b.o.Controllers.Call(ctx, at.String(), forFormation, &protocol.DescribeFormationRequest{})
 	if err != nil {
 		return founder{}, err
 	}
@@ -241,10 +245,10 @@ func (s *start) askFounder(ctx context.Context, at quorum.Endpoint) (founder, er
 }
 
 // decidingControllers returns the ids of those that vote in the quorum, or will once it is founded.
-func (n *Node) decidingControllers() (ids []int32) {
-	voters := n.voter.Voters()
+func (b *Bootstrap) decidingControllers(voter *quorum.Voter) (ids []int32) {
+	voters := voter.Voters()
 	if len(voters) == 0 {
-		voters, _ = n.voters(n.metadataDir()) // it could be read when the voter was opened
+		voters, _ = b.Voters() // it could be read when the voter was opened
 	}
 	for _, r := range voters {
 		if r.NodeID >= 0 {
@@ -254,12 +258,13 @@ func (n *Node) decidingControllers() (ids []int32) {
 	return ids
 }
 
-// describeFormation tells another controller how far this one is.
-func (n *Node) describeFormation(req *protocol.DescribeFormationRequest) *protocol.DescribeFormationResponse {
+// DescribeFormation tells another controller how far this one is. voter is nil until this
+// controller has started.
+func (b *Bootstrap) DescribeFormation(req *protocol.DescribeFormationRequest, voter *quorum.Voter) *protocol.DescribeFormationResponse {
 	resp := req.ResponseKind().(*protocol.DescribeFormationResponse)
-	f := *n.founder.Load()
-	if n.decides.Load() {
-		f.voters = idList(n.decidingControllers())
+	f := *b.founder.Load()
+	if voter != nil {
+		f.voters = idList(b.decidingControllers(voter))
 	}
 	resp.NodeID, resp.Incarnation, resp.ClusterID, resp.Proposed, resp.Voters = f.nodeID, f.process, f.clusterID, f.propose, f.voters
 	return resp

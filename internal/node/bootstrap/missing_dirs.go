@@ -1,4 +1,4 @@
-package broker
+package bootstrap
 
 import (
 	"errors"
@@ -19,37 +19,37 @@ import (
 // a line, or anyReplaced until they are known.
 const anyReplaced = "any"
 
-func (s *start) replacedPath() string {
-	return filepath.Join(s.metadataDir().Path(), "ottla-replaced")
+func (b *Bootstrap) replacedPath() string {
+	return filepath.Join(b.dirs.Metadata().Path(), "ottla-replaced")
 }
 
-func (s *start) readReplaced() error {
-	text, err := vfs.ReadFile(s.fs, s.replacedPath())
+func (b *Bootstrap) readReplaced() error {
+	text, err := vfs.ReadFile(b.dirs.FS, b.replacedPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	s.replaced = strings.Fields(string(text))
+	b.replaced = strings.Fields(string(text))
 	return nil
 }
 
-func (s *start) noteReplaced(ids []string) error {
-	s.replaced = ids
-	return vfs.WriteFileAtomic(s.fs, s.replacedPath(), []byte(strings.Join(ids, "\n")+"\n"))
+func (b *Bootstrap) noteReplaced(ids []string) error {
+	b.replaced = ids
+	return vfs.WriteFileAtomic(b.dirs.FS, b.replacedPath(), []byte(strings.Join(ids, "\n")+"\n"))
 }
 
-// checkPlacements refuses to go on if the metadata says that this node keeps a partition in a log
+// CheckPlacements refuses to go on if the metadata says that this node keeps a partition in a log
 // directory that it does not have: a disk that is not mounted would seem to be an empty partition.
 // It is asked at every start, as there may be an old directory under a mount point.
-func (s *start) checkPlacements(img *metadata.Image) error {
-	if slices.ContainsFunc(s.dirs, func(d *storage.Dir) bool { return d.Err() != nil && d.ID().IsZero() }) {
+func (b *Bootstrap) CheckPlacements(img *metadata.Image) error {
+	if slices.ContainsFunc(b.dirs.All(), func(d *storage.Dir) bool { return d.Err() != nil && d.ID().IsZero() }) {
 		return nil // it may be there, and then stays offline
 	}
-	replaced := slices.DeleteFunc(slices.Clone(s.replaced), func(id string) bool { return id == anyReplaced })
-	declared := len(s.formatNew) > 0 || len(replaced) < len(s.replaced)
+	replaced := slices.DeleteFunc(slices.Clone(b.replaced), func(id string) bool { return id == anyReplaced })
+	declared := len(b.o.FormatNew) > 0 || len(replaced) < len(b.replaced)
 	for topic := range img.Topics() {
 		for id, p := range topic.Partitions() {
-			assigned, ok := p.Directory(s.nodeID)
-			if !ok || assigned.IsReserved() || slices.ContainsFunc(s.dirs, func(d *storage.Dir) bool { return d.ID() == assigned }) ||
+			assigned, ok := p.Directory(b.view.NodeID)
+			if !ok || assigned.IsReserved() || slices.ContainsFunc(b.dirs.All(), func(d *storage.Dir) bool { return d.ID() == assigned }) ||
 				slices.Contains(replaced, assigned.String()) {
 				continue
 			}
@@ -58,27 +58,27 @@ func (s *start) checkPlacements(img *metadata.Image) error {
 				continue
 			}
 			return fmt.Errorf("node %d keeps %s-%d in log directory %s, which is none of log.dirs. If a disk is not mounted, mount it. "+
-				"If it is gone for good, name the directory that replaces it: --format-new %s", s.nodeID, topic.Name, id, assigned, s.static.LogDirs()[0])
+				"If it is gone for good, name the directory that replaces it: --format-new %s", b.view.NodeID, topic.Name, id, assigned, b.view.Static.LogDirs()[0])
 		}
 	}
-	if slices.Equal(replaced, s.replaced) {
+	if slices.Equal(replaced, b.replaced) {
 		return nil
 	}
-	return s.noteReplaced(replaced)
+	return b.noteReplaced(replaced)
 }
 
-// checkMetadataLog refuses to begin without the metadata log where this node seems to have one, in
+// CheckMetadataLog refuses to begin without the metadata log where this node seems to have one, in
 // another directory: then log.dirs has another order than before, or two disks were swapped. To a
 // new metadata log all partitions would be strays. For a lone controller any partition is a sign.
-func (s *start) checkMetadataLog() error {
-	dir, name := s.metadataDir(), quorum.Topic+"-0"
-	if s.declaredNew(dir) {
+func (b *Bootstrap) CheckMetadataLog() error {
+	dir, name := b.dirs.Metadata(), quorum.Topic+"-0"
+	if b.declaredNew(dir) {
 		return nil
 	}
-	if _, err := s.fs.Stat(filepath.Join(dir.Path(), name)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := b.dirs.FS.Stat(filepath.Join(dir.Path(), name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, d := range s.dirs {
+	for _, d := range b.dirs.All() {
 		if d.Err() != nil {
 			continue
 		}
@@ -86,9 +86,9 @@ func (s *start) checkMetadataLog() error {
 		if err != nil {
 			return err
 		}
-		if _, err := s.fs.Stat(filepath.Join(d.Path(), name)); err == nil {
+		if _, err := b.dirs.FS.Stat(filepath.Join(d.Path(), name)); err == nil {
 			found = name
-		} else if !s.static.LoneVoter() {
+		} else if !b.view.Static.LoneVoter() {
 			continue
 		}
 		if found != "" {
@@ -99,13 +99,13 @@ func (s *start) checkMetadataLog() error {
 	return nil
 }
 
-// hasPartitions reports whether this node has partitions, and so has been in a cluster. For a lone
-// controller checkMetadataLog has looked at that.
-func (s *start) hasPartitions() (bool, error) {
-	if s.static.LoneVoter() {
+// HasPartitions reports whether this node has partitions, and so has been in a cluster. For a lone
+// controller CheckMetadataLog has looked at that.
+func (b *Bootstrap) HasPartitions() (bool, error) {
+	if b.view.Static.LoneVoter() {
 		return false, nil
 	}
-	for _, d := range s.dataDirs() {
+	for _, d := range b.dirs.Data() {
 		if d.Err() != nil {
 			continue
 		}

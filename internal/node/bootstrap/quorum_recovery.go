@@ -1,4 +1,4 @@
-package broker
+package bootstrap
 
 import (
 	"context"
@@ -45,7 +45,7 @@ func OpenQuorumRecovery(fsys vfs.FS, c *config.Config, logger *slog.Logger) (*Qu
 	r := &QuorumRecovery{ClusterID: dir.ClusterID, nodeID: c.NodeID(), dir: dir}
 	o := quorum.VoterOptions{
 		FS: fsys, Dir: c.MetadataLogDir(), ClusterID: dir.ClusterID, NodeID: r.nodeID, DirectoryID: dir.ID,
-		Voters: configuredControllers(c), Log: metadataLog(c), Logger: logger,
+		Voters: ConfiguredControllers(c), Log: LogOptions(c), Logger: logger,
 	}
 	for _, e := range c.AdvertisedControllerListeners() { // the first start corrects what is not known before it listens
 		o.Endpoints = append(o.Endpoints, quorum.Endpoint{Name: e.Name, Host: e.Host, Port: uint16(e.Port)})
@@ -109,14 +109,3 @@ func (r *QuorumRecovery) Recover() (quorum.SnapshotID, error) {
 
 // Close closes the files and releases the lock.
 func (r *QuorumRecovery) Close() error { return errors.Join(r.survivor.Close(), r.dir.Close()) }
-
-// checkGeneration returns an error if a running broker is about to apply the metadata of a
-// recovered quorum. That may lack topics which this broker has, and would read as their deletion.
-// After a start such partitions are marked as stray instead, and kept.
-func (a *applier) checkGeneration(event quorum.Event, img *metadata.Image) error {
-	s, ok := event.(quorum.Snapshot)
-	if !ok || !a.caughtUp || quorum.Generation(s.ID.EndOffset) == quorum.Generation(img.Offset) {
-		return nil
-	}
-	return errors.New("the metadata quorum was recovered (ottla quorum recover) while this broker ran: start the broker again")
-}

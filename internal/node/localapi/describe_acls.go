@@ -1,4 +1,4 @@
-package broker
+package localapi
 
 import (
 	"context"
@@ -8,13 +8,14 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
 )
 
-// describeACLs returns the ACLs that the request's filter selects, grouped by their patterns.
-func (n *Node) describeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
-	if !n.authorizeCluster(ctx, auth.Describe) {
-		return failed[*kmsg.DescribeACLsResponse](req, kerr.ClusterAuthorizationFailed)
+// DescribeACLs returns the ACLs that the request's filter selects, grouped by their patterns.
+func (h *Handlers) DescribeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
+	if !h.authorizer.AllowsCluster(ctx, auth.Describe) {
+		return errcode.Response[*kmsg.DescribeACLsResponse](req, kerr.ClusterAuthorizationFailed)
 	}
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	resp.Resources = []kmsg.DescribeACLsResponseResource{}
@@ -23,7 +24,7 @@ func (n *Node) describeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) 
 		Principal: req.Principal, Host: req.Host, Operation: auth.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
 	switch why := filter.Unknown(); {
-	case n.guard == nil:
+	case !h.authorizer.Enabled():
 		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, kmsg.StringPtr("No Authorizer is configured on the broker")
 		return resp
 	case why != "":
@@ -35,7 +36,7 @@ func (n *Node) describeACLs(ctx context.Context, req *kmsg.DescribeACLsRequest) 
 		name           string
 	}
 	at := map[pattern]int{}
-	for a := range n.image().ACLs() {
+	for a := range h.view.Image().ACLs() {
 		if !filter.Matches(metadata.ACLOf(a)) {
 			continue
 		}

@@ -1,32 +1,32 @@
-package broker
+package localapi
 
 import (
 	"context"
-	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 )
 
-// describeConfigs returns the effective configuration of topics, brokers, groups and client
+// DescribeConfigs returns the effective configuration of topics, brokers, groups and client
 // metrics subscriptions, with the source of each value (ConfigHelper). It also returns the log
 // levels of this node.
-func (n *Node) describeConfigs(ctx context.Context, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (h *Handlers) DescribeConfigs(ctx context.Context, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	resp.Resources = []kmsg.DescribeConfigsResponseResource{}
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName, out.ErrorMessage = r.ResourceType, r.ResourceName, new(string)
-		entries, err := n.describeConfig(ctx, r, config.Describe{Names: r.ConfigNames, Synonyms: req.IncludeSynonyms, Documentation: req.IncludeDocumentation})
+		entries, err := h.describeConfig(ctx, r, config.Describe{Names: r.ConfigNames, Synonyms: req.IncludeSynonyms, Documentation: req.IncludeDocumentation})
 		if err != nil {
-			out.ErrorCode = code(err)
-			if e := new(refusedError); errors.As(err, &e) {
-				out.ErrorMessage = &e.text // Apache has no text if the code says everything
+			out.ErrorCode = errcode.Of(err)
+			if text := errcode.Message(err); text != nil {
+				out.ErrorMessage = text // Apache has no text if the code says everything
 			}
 		}
 		out.Configs = entries
@@ -38,11 +38,11 @@ func (n *Node) describeConfigs(ctx context.Context, req *kmsg.DescribeConfigsReq
 	return resp
 }
 
-func (n *Node) describeConfig(ctx context.Context, r *kmsg.DescribeConfigsRequestResource, d config.Describe) ([]config.Entry, error) {
-	img := n.image()
+func (h *Handlers) describeConfig(ctx context.Context, r *kmsg.DescribeConfigsRequestResource, d config.Describe) ([]config.Entry, error) {
+	img := h.view.Image()
 	switch resource := (metadata.Resource{Type: metadata.ResourceType(r.ResourceType), Name: r.ResourceName}); resource.Type {
 	case metadata.TopicConfig:
-		if !n.authorizeTopic(ctx, auth.DescribeConfigs, resource.Name) {
+		if !h.authorizer.AllowsTopic(ctx, auth.DescribeConfigs, resource.Name) {
 			return nil, kerr.TopicAuthorizationFailed
 		}
 		if metadata.CheckTopicName(resource.Name) != nil {
@@ -51,42 +51,42 @@ func (n *Node) describeConfig(ctx context.Context, r *kmsg.DescribeConfigsReques
 		if img.TopicByName(resource.Name) == nil {
 			return nil, kerr.UnknownTopicOrPartition
 		}
-		return n.config().DescribeTopic(img.Config(resource), d), nil
+		return h.view.Config().DescribeTopic(img.Config(resource), d), nil
 	case metadata.BrokerConfig:
-		if !n.authorizeCluster(ctx, auth.DescribeConfigs) {
+		if !h.authorizer.AllowsCluster(ctx, auth.DescribeConfigs) {
 			return nil, kerr.ClusterAuthorizationFailed
 		}
-		return n.describeBrokerConfig(resource.Name, d)
+		return h.describeBrokerConfig(resource.Name, d)
 	case metadata.GroupConfig:
-		if !n.authorize(ctx, auth.DescribeConfigs, auth.Group, resource.Name) {
+		if !h.authorizer.Allows(ctx, auth.DescribeConfigs, auth.Group, resource.Name) {
 			return nil, kerr.GroupAuthorizationFailed
 		}
 		if resource.Name == "" {
-			return nil, refusal(kerr.InvalidRequest, "Group name must not be empty")
+			return nil, errcode.New(kerr.InvalidRequest, "Group name must not be empty")
 		}
-		return n.config().DescribeGroup(img.Config(resource), d), nil
+		return h.view.Config().DescribeGroup(img.Config(resource), d), nil
 	case metadata.ClientMetricsConfig:
-		if !n.authorizeCluster(ctx, auth.DescribeConfigs) {
+		if !h.authorizer.AllowsCluster(ctx, auth.DescribeConfigs) {
 			return nil, kerr.ClusterAuthorizationFailed
 		}
 		if resource.Name == "" {
-			return nil, refusal(kerr.InvalidRequest, "Client metrics subscription name must not be empty")
+			return nil, errcode.New(kerr.InvalidRequest, "Client metrics subscription name must not be empty")
 		}
 		return config.DescribeClientMetrics(img.Config(resource), d), nil
-	case brokerLoggerConfig:
-		return n.describeLoggers(ctx, resource.Name, d)
+	case BrokerLoggerConfig:
+		return h.describeLoggers(ctx, resource.Name, d)
 	}
-	return nil, refusal(kerr.InvalidRequest, "Resource type %d has no configuration that can be described.", r.ResourceType)
+	return nil, errcode.New(kerr.InvalidRequest, "Resource type %d has no configuration that can be described.", r.ResourceType)
 }
 
 // describeBrokerConfig describes this broker, or the defaults of all brokers if name is empty. Each
 // broker answers only for itself, because only it knows its file.
-func (n *Node) describeBrokerConfig(name string, d config.Describe) ([]config.Entry, error) {
+func (h *Handlers) describeBrokerConfig(name string, d config.Describe) ([]config.Entry, error) {
 	if name == "" {
-		return n.config().DescribeClusterDefault(d), nil
+		return h.view.Config().DescribeClusterDefault(d), nil
 	}
-	if err := n.checkBrokerName("Broker", name); err != nil {
+	if err := h.checkBrokerName("Broker", name); err != nil {
 		return nil, err
 	}
-	return n.config().DescribeBroker(d), nil
+	return h.view.Config().DescribeBroker(d), nil
 }

@@ -1,4 +1,4 @@
-package broker
+package localapi
 
 import (
 	"slices"
@@ -8,10 +8,10 @@ import (
 	"ottla/internal/base/uuid"
 )
 
-// dropRepetitions drops what a request names a second time, where the answer to a name can be far
+// DropRepetitions drops what a request names a second time, where the answer to a name can be far
 // larger than the name. Otherwise a request of some kilobytes could have an answer of gigabytes. No
 // client of Apache Kafka repeats a name here.
-func dropRepetitions(req kmsg.Request) {
+func DropRepetitions(req kmsg.Request) {
 	switch req := req.(type) {
 	case *kmsg.MetadataRequest:
 		req.Topics = distinct(req.Topics, func(t *kmsg.MetadataRequestTopic) topicPartition {

@@ -1,9 +1,11 @@
-package broker
+package logdirs
 
 import (
 	"testing"
+	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/node/view"
 )
 
 // TestMaxProducers: ottla.max.producer.ids overrides the share of ottla.memory.limit, and the log
@@ -14,8 +16,26 @@ func TestMaxProducers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := maxProducers(c, 2); got != want {
+		if got := maxProducers(view.New(c, ""), 2); got != want {
 			t.Errorf("ottla.max.producer.ids=%s: %d producers for each of two directories, want %d", setting, got, want)
 		}
 	}
+}
+
+// The background flush can be turned off.
+func TestFlushInterval(t *testing.T) {
+	for setting, want := range map[string]time.Duration{"0": -1, "1000": time.Second, "250": 250 * time.Millisecond} {
+		if got := flushInterval(parse(t, map[string]string{"ottla.log.flush.background.ms": setting})); got != want {
+			t.Errorf("with %s ms: %v, want %v", setting, got, want)
+		}
+	}
+}
+
+func parse(t *testing.T, settings map[string]string) *config.Config {
+	t.Helper()
+	c, err := config.Parse(config.Sources{Properties: settings})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
 }

@@ -1,4 +1,5 @@
-package broker
+// Package logging has the named loggers of a node, whose levels clients can change at run time.
+package logging
 
 import (
 	"context"
@@ -7,15 +8,15 @@ import (
 	"sync/atomic"
 )
 
-// rootLogger sets the level of all loggers without a level of their own.
-const rootLogger = "root"
+// Root sets the level of all loggers without a level of their own.
+const Root = "root"
 
-// auditLogger has a line for each refusal. Its name is that in Apache Kafka.
-const auditLogger = "kafka.authorizer.logger"
+// Audit has a line for each refusal. Its name is that in Apache Kafka.
+const Audit = "kafka.authorizer.logger"
 
-// loggerNames has all the loggers of a node in order: one for each package that logs, the audit log
+// Names has all the loggers of a node in order: one for each package that logs, the audit log
 // and root.
-var loggerNames = []string{"balancer", "broker", "console", "controller", "coordinator", auditLogger, "quorum", "replica", rootLogger, "storage", "tiered", "transport"}
+var Names = []string{"balancer", "broker", "console", "controller", "coordinator", Audit, "quorum", "replica", Root, "storage", "tiered", "transport"}
 
 // A logLevel is a level with its name in Kafka (LogLevelConfig).
 type logLevel struct {
@@ -30,10 +31,10 @@ var logLevels = []logLevel{
 	{"ERROR", slog.LevelError}, {"FATAL", slog.LevelError + 4},
 }
 
-// loggers has the loggers of a node and their levels. Clients may change the levels; they last
+// Loggers has the loggers of a node and their levels. Clients may change the levels; they last
 // until the node stops (KIP-412, Kafka's RuntimeLoggerManager). A level that is set overrides that
 // of the handler to which all loggers write.
-type loggers struct {
+type Loggers struct {
 	to     slog.Handler
 	levels map[string]*setLevel // by name; the map never changes
 }
@@ -41,33 +42,34 @@ type loggers struct {
 // A setLevel is the level that was set for a logger, or nil.
 type setLevel struct{ atomic.Pointer[slog.Level] }
 
-func newLoggers(to slog.Handler) *loggers {
-	l := &loggers{to: to, levels: make(map[string]*setLevel, len(loggerNames))}
-	for _, name := range loggerNames {
+// New returns loggers that write to a handler.
+func New(to slog.Handler) *Loggers {
+	l := &Loggers{to: to, levels: make(map[string]*setLevel, len(Names))}
+	for _, name := range Names {
 		l.levels[name] = &setLevel{}
 	}
 	return l
 }
 
-// named returns the logger of that name, which must be in loggerNames. Its lines have the
+// Named returns the logger of that name, which must be in Names. Its lines have the
 // name as an attribute.
-func (l *loggers) named(name string) *slog.Logger {
+func (l *Loggers) Named(name string) *slog.Logger {
 	own, ok := l.levels[name]
 	if !ok {
-		panic("broker: there is no logger named " + name)
+		panic("logging: there is no logger named " + name)
 	}
-	return slog.New(leveledHandler{l.to, own, l.levels[rootLogger]}).With("logger", name)
+	return slog.New(leveledHandler{l.to, own, l.levels[Root]}).With("logger", name)
 }
 
-// has reports whether there is a logger of that name.
-func (l *loggers) has(name string) bool { return l.levels[name] != nil }
+// Has reports whether there is a logger of that name.
+func (l *Loggers) Has(name string) bool { return l.levels[name] != nil }
 
-// set sets the level of a logger; nil removes it.
-func (l *loggers) set(name string, level *slog.Level) { l.levels[name].Store(level) }
+// Set sets the level of a logger; nil removes it. The logger must exist.
+func (l *Loggers) Set(name string, level *slog.Level) { l.levels[name].Store(level) }
 
-// level returns the name of a logger's effective level.
-func (l *loggers) level(name string) string {
-	h := leveledHandler{l.to, l.levels[name], l.levels[rootLogger]}
+// Level returns the name of a logger's effective level.
+func (l *Loggers) Level(name string) string {
+	h := leveledHandler{l.to, l.levels[name], l.levels[Root]}
 	i := slices.IndexFunc(logLevels, func(v logLevel) bool { return h.Enabled(context.Background(), v.level) })
 	if i < 0 {
 		i = len(logLevels) - 1
@@ -101,5 +103,11 @@ func (h leveledHandler) WithGroup(name string) slog.Handler {
 	return leveledHandler{h.Handler.WithGroup(name), h.own, h.root}
 }
 
-// Logger returns a logger for a part of the node that the broker does not start, such as "console".
-func (n *Node) Logger(name string) *slog.Logger { return n.loggers.named(name) }
+// ParseLevel returns the level that Kafka calls name, such as WARN; false if there is none.
+func ParseLevel(name string) (slog.Level, bool) {
+	i := slices.IndexFunc(logLevels, func(l logLevel) bool { return l.name == name })
+	if i < 0 {
+		return 0, false
+	}
+	return logLevels[i].level, true
+}

@@ -1,4 +1,4 @@
-package broker
+package network
 
 import (
 	"cmp"
@@ -54,12 +54,12 @@ const lookUpTimeout = time.Second
 
 // lookUpOverride returns the addresses of a host in max.connections.per.ip.overrides. It logs a
 // failure, and then returns none.
-func (n *Node) lookUpOverride(host string) []netip.Addr {
+func (s *Listeners) lookUpOverride(host string) []netip.Addr {
 	ctx, cancel := context.WithTimeout(context.Background(), lookUpTimeout)
 	defer cancel()
 	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		n.logger.Warn("a host in max.connections.per.ip.overrides has no address, so max.connections.per.ip applies to it", "host", host, "error", err)
+		s.logger.Warn("a host in max.connections.per.ip.overrides has no address, so max.connections.per.ip applies to it", "host", host, "error", err)
 	}
 	return addresses
 }

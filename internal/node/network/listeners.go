@@ -1,22 +1,83 @@
-package broker
+// Package network has a node's connections: [Listeners] accept those of clients and other nodes,
+// and [Peers] makes those to other nodes. Both apply the TLS and SASL settings of their listeners.
+package network
 
 import (
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"slices"
 	"strconv"
 	"syscall"
 
-	"ottla/internal/auth"
+	"github.com/prometheus/client_golang/prometheus"
+
 	"ottla/internal/base/errno"
 	"ottla/internal/config"
+	"ottla/internal/node/logging"
+	"ottla/internal/node/security"
+	"ottla/internal/node/view"
 	"ottla/internal/protocol"
+	"ottla/internal/quota"
 	"ottla/internal/transport"
 )
+
+// Options say how a node listens and dials.
+type Options struct {
+	View          *view.View
+	Certificates  *security.Certificates
+	Authenticator *security.Authenticator
+	// Listen and Dial are the network; nil for the machine's own.
+	Listen func(ctx context.Context, network, address string) (net.Listener, error)
+	Dial   transport.DialFunc
+}
+
+// ListenerOptions say what a node does with the connections that it accepts.
+type ListenerOptions struct {
+	Options
+	Handler    transport.Handler
+	Authorizer *security.Authorizer
+	Quotas     *quota.Meters
+	Registerer prometheus.Registerer // may be nil
+	Loggers    *logging.Loggers
+}
+
+// Listeners are the addresses at which a node accepts connections, and the server of them all.
+type Listeners struct {
+	Server *transport.Server
+
+	o       ListenerOptions
+	view    *view.View
+	logger  *slog.Logger
+	bound   []listener        // never changes after Bind
+	serving protocol.Listener // the kinds that Serve was called for
+}
+
+// NewListeners returns the listeners of a node. They have no sockets yet.
+func NewListeners(o ListenerOptions) *Listeners {
+	if o.Listen == nil {
+		o.Listen = new(net.ListenConfig).Listen
+	}
+	s, c := &Listeners{o: o, view: o.View, logger: o.Loggers.Named("broker")}, o.View.Static
+	s.Server = transport.NewServer(transport.Options{
+		Handler: o.Handler, Budget: transport.NewBudget(c.Long("queued.max.request.bytes"), o.View.MemoryLimit()),
+		Logger: o.Loggers.Named("transport"), Registerer: o.Registerer, Limits: connectionLimits(c, s.lookUpOverride),
+		HostRate:        func(host string) float64 { return o.Quotas.Rules().Connections(host) },
+		MaxRequestBytes: c.Int("socket.request.max.bytes"), MaxIdle: c.Duration("connections.max.idle.ms"),
+		SendBufferBytes: c.Int("socket.send.buffer.bytes"), ReceiveBufferBytes: c.Int("socket.receive.buffer.bytes"),
+		Progress: c.Duration("ottla.frame.timeout.ms"),
+	})
+	return s
+}
+
+// Configure applies the connection limits of a new configuration.
+func (s *Listeners) Configure(c *config.Config) {
+	s.Server.SetLimits(connectionLimits(c, s.lookUpOverride))
+}
 
 // A listener is an address at which this node accepts connections.
 type listener struct {
@@ -26,21 +87,20 @@ type listener struct {
 	defaulted       bool // the address is ottla's default, so another port is fine too
 }
 
-// openListeners binds every address. That must come before the node registers, so that the actual
-// ports are known. It accepts no connections: serveListeners does.
-func (s *start) openListeners(ctx context.Context) error {
+// Bind binds every address. That must come before the node registers, so that the actual
+// ports are known. It accepts no connections: Serve does. Close must follow, also after an error.
+func (s *Listeners) Bind(ctx context.Context) error {
 	for _, kind := range []protocol.Listener{protocol.OnController, protocol.OnBroker} {
-		endpoints := s.static.BrokerListeners()
+		endpoints := s.view.Static.BrokerListeners()
 		if kind == protocol.OnController {
-			endpoints = s.static.ControllerListeners()
+			endpoints = s.view.Static.ControllerListeners()
 		}
 		for _, e := range endpoints {
-			l := listener{Endpoint: e, kind: kind, defaulted: s.static.MayMove(e)}
+			l := listener{Endpoint: e, kind: kind, defaulted: s.view.Static.MayMove(e)}
 			if err := s.bind(ctx, &l); err != nil {
 				return err
 			}
-			s.listeners = append(s.listeners, l)
-			s.undo = append(s.undo, func() error { return closeListener(l.net) })
+			s.bound = append(s.bound, l)
 		}
 	}
 	return nil
@@ -51,10 +111,10 @@ const defaultPortTries = 20
 
 // bind opens the socket of l. If a default port is in use it takes another one and logs a warning.
 // A configured port in use is an error.
-func (s *start) bind(ctx context.Context, l *listener) (err error) {
+func (s *Listeners) bind(ctx context.Context, l *listener) (err error) {
 	e := l.Endpoint
 	for try := 0; ; try++ {
-		l.net, err = s.listen(ctx, "tcp", e.HostPort())
+		l.net, err = s.o.Listen(ctx, "tcp", e.HostPort())
 		if err == nil {
 			break
 		}
@@ -79,12 +139,15 @@ func (s *start) bind(ctx context.Context, l *listener) (err error) {
 	return nil
 }
 
-// closeListener closes a listener, unless the server has closed it.
-func closeListener(l net.Listener) error {
-	if err := l.Close(); !errors.Is(err, net.ErrClosed) {
-		return err
+// Close closes the sockets that the server has not closed.
+func (s *Listeners) Close() error {
+	var errs []error
+	for _, l := range s.bound {
+		if err := l.net.Close(); !errors.Is(err, net.ErrClosed) {
+			errs = append(errs, err)
+		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 func portOf(a net.Addr, otherwise int) int {
@@ -99,35 +162,28 @@ func portOf(a net.Addr, otherwise int) int {
 	return port
 }
 
-// newServer returns the server for all listeners of the node. It accepts no connections yet.
-func (n *Node) newServer() *transport.Server {
-	c := n.static
-	return transport.NewServer(transport.Options{
-		Handler: apis{n}, Budget: transport.NewBudget(c.Long("queued.max.request.bytes"), memoryLimit(c.Bytes("ottla.memory.limit"))),
-		Logger: n.loggers.named("transport"), Registerer: n.registerer, Limits: connectionLimits(c, n.lookUpOverride), HostRate: func(host string) float64 { return n.quotas.Rules().Connections(host) },
-		MaxRequestBytes: c.Int("socket.request.max.bytes"), MaxIdle: c.Duration("connections.max.idle.ms"),
-		SendBufferBytes: c.Int("socket.send.buffer.bytes"), ReceiveBufferBytes: c.Int("socket.receive.buffer.bytes"),
-		Progress: c.Duration("ottla.frame.timeout.ms"),
-	})
-}
-
-// serveListeners starts to accept connections on the listeners of one kind.
-func (s *start) serveListeners(kind protocol.Listener) {
-	for _, l := range s.listeners {
+// Serve starts to accept connections on the listeners of one kind. It passes a task for each to
+// start; they end when the server is closed. A second call for a kind does nothing.
+func (s *Listeners) Serve(kind protocol.Listener, start func(what string, task func(context.Context) error)) {
+	if s.serving&kind != 0 {
+		return
+	}
+	s.serving |= kind
+	for _, l := range s.bound {
 		if l.kind != kind {
 			continue
 		}
-		as := transport.Listener{Name: l.Name, Kind: kind, Internal: kind == protocol.OnController || s.isInterBroker(l.Name), Logins: s.logins(l.Endpoint)}
-		as.IsNode = s.isNode
+		as := transport.Listener{Name: l.Name, Kind: kind, Internal: kind == protocol.OnController || s.isInterBroker(l.Name), Logins: s.o.Authenticator.Logins(l.Endpoint)}
+		as.IsNode = s.o.Authorizer.IsNode
 		accept := l.net
-		if keeper := s.certs[l.Name]; keeper != nil {
+		if keeper := s.o.Certificates.Keeper(l.Name); keeper != nil {
 			accept = keeper.Listen(accept)
 			if l.SecurityProtocol == "SSL" { // else SASL says who a client is
 				as.User = func(client tls.ConnectionState) (string, error) { return keeper.Store().User(client) }
 			}
 		}
-		s.goes("accept connections at "+l.Endpoint.String(), func(context.Context) error {
-			if err := s.server.Serve(accept, as); !errors.Is(err, transport.ErrClosed) {
+		start("accept connections at "+l.Endpoint.String(), func(context.Context) error {
+			if err := s.Server.Serve(accept, as); !errors.Is(err, transport.ErrClosed) {
 				return err
 			}
 			return nil
@@ -135,35 +191,22 @@ func (s *start) serveListeners(kind protocol.Listener) {
 	}
 }
 
-// isNode implements transport.Listener.IsNode. Until the ACLs are loaded everybody passes, or a
-// node that connects early would count as a client for as long as its connection lasts.
-func (n *Node) isNode(who *auth.Session) bool {
-	ctx := auth.Quietly(auth.With(context.Background(), who))
-	return n.guard == nil || !n.guard.loaded.Load() || n.authorizeCluster(ctx, auth.ClusterAction)
-}
-
-// serveControllers starts to accept connections of other controllers and brokers, unless that was
-// done while the cluster formed.
-func (s *start) serveControllers() {
-	s.controlling.Do(func() { s.serveListeners(protocol.OnController) })
-}
-
 // isInterBroker reports whether a listener is only for other brokers.
-func (s *start) isInterBroker(name string) bool {
-	return name == s.static.InterBrokerListenerName() && len(s.static.BrokerListeners()) > 1
+func (s *Listeners) isInterBroker(name string) bool {
+	return name == s.view.Static.InterBrokerListenerName() && len(s.view.Static.BrokerListeners()) > 1
 }
 
-// advertised returns the addresses at which clients and other nodes reach this node, with the
+// Advertised returns the addresses at which clients and other nodes reach this node, with the
 // actual ports. An empty host becomes the machine's name.
-func (n *Node) advertised(kind protocol.Listener) (out []config.Endpoint) {
-	from := n.static.AdvertisedListeners()
+func (s *Listeners) Advertised(kind protocol.Listener) (out []config.Endpoint) {
+	from := s.view.Static.AdvertisedListeners()
 	if kind == protocol.OnController {
-		from = n.static.AdvertisedControllerListeners()
+		from = s.view.Static.AdvertisedControllerListeners()
 	}
 	for _, e := range from {
 		// If no other address is advertised, it is the listener's, with the actual port.
-		if e.Port == 0 || slices.Contains(n.static.Listeners(), e) {
-			e.Port = n.boundPort(e.Name)
+		if e.Port == 0 || slices.Contains(s.view.Static.Listeners(), e) {
+			e.Port = s.boundPort(e.Name)
 		}
 		if e.Host == "" || e.Host == "0.0.0.0" || e.Host == "::" {
 			e.Host = hostName()
@@ -173,8 +216,8 @@ func (n *Node) advertised(kind protocol.Listener) (out []config.Endpoint) {
 	return out
 }
 
-func (n *Node) boundPort(listener string) int {
-	for _, l := range n.listeners {
+func (s *Listeners) boundPort(listener string) int {
+	for _, l := range s.bound {
 		if l.Name == listener {
 			return l.Port
 		}
@@ -192,8 +235,8 @@ func hostName() string {
 
 // Addr returns host:port of the client listener of that name. An empty name means the first one. It
 // is empty if there is none.
-func (n *Node) Addr(name string) string {
-	for _, e := range n.advertised(protocol.OnBroker) {
+func (s *Listeners) Addr(name string) string {
+	for _, e := range s.Advertised(protocol.OnBroker) {
 		if e.Name == name || name == "" {
 			return e.HostPort()
 		}

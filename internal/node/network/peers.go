@@ -1,54 +1,136 @@
-package broker
+package network
 
 import (
 	"context"
 	"fmt"
 	"net"
 	"strconv"
-	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	kafka "github.com/twmb/franz-go/pkg/sasl"
 
-	"ottla/internal/config"
 	"ottla/internal/metadata"
-	"ottla/internal/replica"
+	"ottla/internal/node/view"
+	"ottla/internal/transport"
 )
 
-// fetchOptions say how the replicas here follow leaders on other brokers.
-func (n *Node) fetchOptions(c *config.Config) replica.FetchOptions {
-	return replica.FetchOptions{
-		Call:     n.askBroker,
-		Fetchers: c.Int("num.replica.fetchers"),
-		// In Kafka 0 is as little as possible. In FetchOptions it would be the default.
-		MaxBytes:         int32(max(c.Int("replica.fetch.max.bytes"), 1)),
-		ResponseMaxBytes: int32(max(c.Int("replica.fetch.response.max.bytes"), 1)),
-		MinBytes:         int32(max(c.Int("replica.fetch.min.bytes"), 1)),
-		MaxWait:          max(c.Duration("replica.fetch.wait.max.ms"), time.Millisecond),
-		Backoff:          max(c.Duration("replica.fetch.backoff.ms"), time.Millisecond),
-		BehindCopied:     func() bool { return n.config().Bool("follower.fetch.last.tiered.offset.enable") },
-	}
+// Peers is the one way in which a node reaches other nodes of its cluster. Many goroutines use it.
+type Peers struct {
+	// Controllers has the connections to controller listeners.
+	Controllers *transport.Nodes
+
+	o         Options
+	view      *view.View
+	brokers   *transport.Nodes
+	anonymous *transport.Nodes // connections that do not authenticate; see WatchedAddress
 }
 
-// askBroker sends a request to another broker, on the connection for a purpose, and returns its
+// interBrokerMechanism is the key that names the SASL mechanism between brokers.
+const interBrokerMechanism = "sasl.mechanism.inter.broker.protocol"
+
+// NewPeers returns the peers of a node. It connects to one when that is first needed.
+func NewPeers(o Options) *Peers {
+	c := o.View.Static
+	if o.Dial == nil {
+		o.Dial = (&net.Dialer{Timeout: c.Duration("socket.connection.setup.timeout.ms")}).DialContext
+	}
+	p := &Peers{o: o, view: o.View}
+	connect := func(listener string, login func() (kafka.Mechanism, error)) *transport.Nodes {
+		return transport.NewNodes(transport.ClientOptions{Dial: p.dialTo(listener), Login: login, ClientID: fmt.Sprintf("ottla-%d", o.View.NodeID)})
+	}
+	toBrokers, toControllers := c.InterBrokerListenerName(), c.ControllerListener()
+	p.brokers = connect(toBrokers, o.Authenticator.LoginAt(toBrokers, interBrokerMechanism))
+	p.Controllers = connect(toControllers, o.Authenticator.LoginAt(toControllers, "sasl.mechanism.controller.protocol"))
+	p.anonymous = connect(toControllers, nil)
+	return p
+}
+
+// Close closes all connections.
+func (p *Peers) Close() {
+	p.anonymous.Close()
+	p.Controllers.Close()
+	p.brokers.Close()
+}
+
+// CallBroker sends a request to another broker, on the connection for a purpose, and returns its
 // answer. It gives up after replica.socket.timeout.ms.
-func (n *Node) askBroker(ctx context.Context, broker int32, purpose string, req kmsg.Request) (kmsg.Response, error) {
-	other := n.image().Broker(broker)
+func (p *Peers) CallBroker(ctx context.Context, broker int32, purpose string, req kmsg.Request) (kmsg.Response, error) {
+	other := p.view.Image().Broker(broker)
 	if other == nil {
 		return nil, fmt.Errorf("broker %d is not registered", broker)
 	}
-	address, ok := n.interBrokerAddress(other)
+	address, ok := p.interBrokerAddress(other)
 	if !ok {
 		return nil, fmt.Errorf("broker %d has no listener %s (inter.broker.listener.name): name a listener that all brokers have",
-			broker, n.static.InterBrokerListenerName())
+			broker, p.view.Static.InterBrokerListenerName())
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.static.Duration("replica.socket.timeout.ms"))
+	ctx, cancel := context.WithTimeout(ctx, p.view.Static.Duration("replica.socket.timeout.ms"))
 	defer cancel()
-	return n.nodes.Call(ctx, address, purpose, req)
+	return p.brokers.Call(ctx, address, purpose, req)
 }
 
 // interBrokerAddress returns host:port where other nodes reach a broker; false if it does not have
 // the listener for that.
-func (n *Node) interBrokerAddress(other *metadata.Broker) (string, bool) {
-	e, ok := other.Endpoint(n.static.InterBrokerListenerName())
+func (p *Peers) interBrokerAddress(other *metadata.Broker) (string, bool) {
+	e, ok := other.Endpoint(p.view.Static.InterBrokerListenerName())
 	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), ok
+}
+
+// WatchedAddress returns where to watch a broker, and by which connections; false if it listens
+// nowhere, or if it had not the listener between brokers yet when it registered. A controller that
+// is no broker need not be configured with the name of that listener. Then any will do, and with
+// TLS the node is there who it is to other controllers. It does not log in: the broker may want
+// another login than the controllers, and a watch needs none.
+func (p *Peers) WatchedAddress(br *metadata.Broker) (*transport.Nodes, string, bool) {
+	if address, ok := p.interBrokerAddress(br); ok || len(br.Endpoints) == 0 || p.view.Static.IsBroker() {
+		return p.brokers, address, ok
+	}
+	e, nodes := br.Endpoints[0], p.brokers
+	if e.SecurityProtocol != 0 {
+		nodes = p.anonymous
+	}
+	return nodes, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), true
+}
+
+// dialTo returns the function that connects to a listener of other nodes. Its connections are ready
+// for requests.
+func (p *Peers) dialTo(listener string) transport.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		keeper := p.o.Certificates.Keeper(listener)
+		if keeper == nil {
+			return p.o.Dial(ctx, network, address)
+		}
+		ctx, cancel := context.WithTimeout(ctx, p.view.Static.Duration("socket.connection.setup.timeout.ms"))
+		defer cancel()
+		conn, err := p.o.Dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return keeper.Store().Connect(ctx, conn, address)
+	}
+}
+
+// Dial connects to a broker as brokers connect to one another.
+func (p *Peers) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return p.dialTo(p.view.Static.InterBrokerListenerName())(ctx, network, address)
+}
+
+// LogIn returns how this node authenticates to brokers, or nil if they require no SASL.
+func (p *Peers) LogIn() (kafka.Mechanism, error) {
+	login := p.o.Authenticator.LoginAt(p.view.Static.InterBrokerListenerName(), interBrokerMechanism)
+	if login == nil {
+		return nil, nil
+	}
+	return login()
+}
+
+// ClientOptions returns the options by which a franz-go client connects to a listener of the
+// brokers, and authenticates there, as this node does.
+func (p *Peers) ClientOptions(listener string) []kgo.Opt {
+	opts := []kgo.Opt{kgo.Dialer(p.dialTo(listener))}
+	if m := p.o.Authenticator.ClientMechanism(listener, interBrokerMechanism); m != nil {
+		opts = append(opts, kgo.SASL(m))
+	}
+	return opts
 }

@@ -1,10 +1,11 @@
-package broker
+package security
 
 import (
 	"log/slog"
 	"testing"
 
 	"ottla/internal/config"
+	"ottla/internal/node/view"
 )
 
 // TestMechanismSwitchedOnLater: a mechanism that a start would refuse is not offered later either.
@@ -14,12 +15,12 @@ func TestMechanismSwitchedOnLater(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{logger: slog.New(slog.DiscardHandler)}
-	n.effective.Store(c.WithDynamic(map[string]string{
+	a := NewAuthenticator(view.New(c, ""), slog.New(slog.DiscardHandler))
+	a.view.SetConfig(c.WithDynamic(map[string]string{
 		"listener.name.clients.sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
 		"listener.name.clients.plain.sasl.jaas.config":  `a.PlainLoginModule required user_a="a";`,
 	}, nil))
-	if offered := (&offer{node: n, listener: "CLIENTS"}).mechanisms(); len(offered) != 1 || offered["PLAIN"] == nil {
+	if offered := (&offer{authenticator: a, listener: "CLIENTS"}).mechanisms(); len(offered) != 1 || offered["PLAIN"] == nil {
 		t.Errorf("the listener offers %v, want PLAIN alone", offered)
 	}
 }

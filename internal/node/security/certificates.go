@@ -1,11 +1,11 @@
-package broker
+package security
 
 import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"log/slog"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -15,117 +15,120 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/certs"
+	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
+	"ottla/internal/node/view"
 	"ottla/internal/observe/health"
-	"ottla/internal/transport"
 )
 
-// certificates are those of the listeners with TLS, by the listener's name: of this node's own, and
-// of those at which it connects to other nodes. There they are what it shows as a client.
-type certificates map[string]*certs.Keeper // the map never changes after openCertificates
+// Certificates are those of the listeners with TLS: of this node's own, and of those at which it
+// connects to other nodes. There it presents them as a client.
+type Certificates struct {
+	view        *view.View
+	logger      *slog.Logger
+	keepers     map[string]*certs.Keeper // by the listener's name; the map never changes after Load
+	newSettings chan struct{}            // see Configure
+}
 
-// openCertificates loads the certificates that the node cannot start without.
-func (s *start) openCertificates(context.Context) error {
-	for _, l := range s.static.TLSListeners() {
-		keeper, err := certs.Keep(s.static.TLS(l.Name), l.Own, l.AmongNodes)
+// checkInterval is how often the files of the certificates are checked for changes.
+const checkInterval = 10 * time.Second
+
+// NewCertificates returns the certificates of a node. It reads no file: Load does.
+func NewCertificates(v *view.View, logger *slog.Logger) *Certificates {
+	return &Certificates{view: v, logger: logger, keepers: map[string]*certs.Keeper{}, newSettings: make(chan struct{}, 1)}
+}
+
+// Keeper returns the certificates of a listener, or nil if it has no TLS.
+func (s *Certificates) Keeper(listener string) *certs.Keeper { return s.keepers[listener] }
+
+// Expiries yields each listener that has certificates, and when the first of them expires.
+func (s *Certificates) Expiries(yield func(listener string, expires time.Time) bool) {
+	for name, keeper := range s.keepers {
+		if expires := keeper.Store().Expires(); !expires.IsZero() && !yield(name, expires) {
+			return
+		}
+	}
+}
+
+// Load loads the certificates that the node cannot start without.
+func (s *Certificates) Load() error {
+	for _, l := range s.view.Static.TLSListeners() {
+		keeper, err := certs.Keep(s.view.Static.TLS(l.Name), l.Own, l.AmongNodes)
 		if err != nil {
 			return fmt.Errorf("TLS of listener %s: %w", l.Name, err)
 		}
 		for _, warning := range keeper.Store().Warnings() {
 			s.logger.Warn("TLS", "listener", l.Name, "warning", warning)
 		}
-		s.certs[l.Name] = keeper
-	}
-	if len(s.certs) > 0 {
-		s.goes("look after the certificates", s.watchCertificates)
+		s.keepers[l.Name] = keeper
 	}
 	return nil
 }
 
-// dialTo returns the function that connects to a listener of other nodes. Its connections are ready
-// for requests.
-func (n *Node) dialTo(listener string) transport.DialFunc {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		keeper := n.certs[listener]
-		if keeper == nil {
-			return n.dial(ctx, network, address)
-		}
-		ctx, cancel := context.WithTimeout(ctx, n.static.Duration("socket.connection.setup.timeout.ms"))
-		defer cancel()
-		conn, err := n.dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		return keeper.Store().Connect(ctx, conn, address)
-	}
-}
-
-// Dial connects to a broker as brokers connect to one another.
-func (n *Node) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return n.dialTo(n.static.InterBrokerListenerName())(ctx, network, address)
-}
-
-// Certificates returns those in force at this node's listeners, in their order, for the console.
-func (n *Node) Certificates() (all []tls.Certificate) {
-	for _, l := range n.static.Listeners() {
-		if keeper := n.certs[l.Name]; keeper != nil {
+// All returns those in force at this node's listeners, in their order, for the console.
+func (s *Certificates) All() (all []tls.Certificate) {
+	for _, l := range s.view.Static.Listeners() {
+		if keeper := s.keepers[l.Name]; keeper != nil {
 			all = append(all, keeper.Store().Certificates()...)
 		}
 	}
 	return all
 }
 
-// watchCertificates replaces certificates whose files or settings have changed, and says when one
+// Watch replaces certificates whose files or settings have changed, and says when one
 // will soon be out of date, until ctx ends.
-func (n *Node) watchCertificates(ctx context.Context) error {
+func (s *Certificates) Watch(ctx context.Context) error {
+	if len(s.keepers) == 0 {
+		return nil
+	}
 	failed, warned := map[string]string{}, map[string]time.Time{}
-	tick := time.NewTicker(lookInterval)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
-		for _, name := range slices.Sorted(maps.Keys(n.certs)) {
-			keeper := n.certs[name]
+		for _, name := range slices.Sorted(maps.Keys(s.keepers)) {
+			keeper := s.keepers[name]
 			replaced, err := keeper.Look()
 			expires := keeper.Store().Expires()
 			switch {
 			case err != nil && err.Error() != failed[name]:
 				failed[name] = err.Error()
-				n.logger.Error("the new certificates of a listener cannot be used; the old ones stay in force", "listener", name, "error", err, "expires", expires)
+				s.logger.Error("the new certificates of a listener cannot be used; the old ones stay in force", "listener", name, "error", err, "expires", expires)
 			case err == nil:
 				delete(failed, name)
 			}
 			if replaced {
 				delete(warned, name)
-				n.logger.Info("new certificates are in force", "listener", name, "expires", expires)
+				s.logger.Info("new certificates are in force", "listener", name, "expires", expires)
 			}
 			if left := time.Until(expires); !expires.IsZero() && left < health.CertExpirySoon && time.Since(warned[name]) > 24*time.Hour {
 				warned[name] = time.Now()
-				n.logger.Warn("a certificate is soon out of date: replace the file, ottla takes the new one by itself", "listener", name, "expires", expires)
+				s.logger.Warn("a certificate is soon out of date: replace the file, ottla takes the new one by itself", "listener", name, "expires", expires)
 			}
 		}
 		select {
 		case <-tick.C:
-		case <-n.newSettings:
+		case <-s.newSettings:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// setCertificates has the certificates follow dynamic settings. It reads no file itself.
-func (n *Node) setCertificates() {
-	for name, keeper := range n.certs {
-		keeper.Want(n.config().TLS(name))
+// Configure has the certificates follow dynamic settings. It reads no file itself.
+func (s *Certificates) Configure() {
+	for name, keeper := range s.keepers {
+		keeper.Want(s.view.Config().TLS(name))
 	}
 	select {
-	case n.newSettings <- struct{}{}:
+	case s.newSettings <- struct{}{}:
 	default: // they will be looked at in any case
 	}
 }
 
-// certificateHealth returns how long the certificates are still good for.
-func (n *Node) certificateHealth(now time.Time) (out []health.Certificate) {
-	for _, name := range slices.Sorted(maps.Keys(n.certs)) {
-		keeper := n.certs[name]
+// Health returns how long the certificates are still good for.
+func (s *Certificates) Health(now time.Time) (out []health.Certificate) {
+	for _, name := range slices.Sorted(maps.Keys(s.keepers)) {
+		keeper := s.keepers[name]
 		if expires := keeper.Store().Expires(); !expires.IsZero() {
 			out = append(out, health.Certificate{Listener: name, Left: expires.Sub(now), Failure: keeper.Failure()})
 		}
@@ -133,18 +136,18 @@ func (n *Node) certificateHealth(now time.Time) (out []health.Certificate) {
 	return out
 }
 
-// checkCertificates returns an error if a change of this node's own settings brings certificates
+// CheckChange returns an error if a change of this node's own settings brings certificates
 // that cannot be used. Only the node itself can read their files. It reads none for a client that
 // may not change settings: the controller refuses that one.
-func (n *Node) checkCertificates(ctx context.Context, r *kmsg.IncrementalAlterConfigsRequestResource) error {
-	resource := metadata.BrokerResource(n.nodeID)
-	if metadata.ResourceType(r.ResourceType) != resource.Type || r.ResourceName != resource.Name || len(n.certs) == 0 {
+func (s *Certificates) CheckChange(ctx context.Context, a *Authorizer, r *kmsg.IncrementalAlterConfigsRequestResource) error {
+	resource := metadata.BrokerResource(s.view.NodeID)
+	if metadata.ResourceType(r.ResourceType) != resource.Type || r.ResourceName != resource.Name || len(s.keepers) == 0 {
 		return nil
 	}
-	if !n.authorizeCluster(ctx, auth.AlterConfigs) {
+	if !a.AllowsCluster(ctx, auth.AlterConfigs) {
 		return nil
 	}
-	img, own := n.image(), map[string]string{}
+	img, own := s.view.Image(), map[string]string{}
 	maps.Copy(own, img.Config(resource))
 	for _, c := range r.Configs {
 		if c.Op == kmsg.IncrementalAlterConfigOpSet && c.Value != nil {
@@ -153,8 +156,8 @@ func (n *Node) checkCertificates(ctx context.Context, r *kmsg.IncrementalAlterCo
 			delete(own, c.Name)
 		}
 	}
-	next := n.static.WithDynamic(own, img.Config(metadata.ClusterDefaults))
-	for name, keeper := range n.certs {
+	next := s.view.Static.WithDynamic(own, img.Config(metadata.ClusterDefaults))
+	for name, keeper := range s.keepers {
 		ofListener := func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
 			return strings.HasPrefix(c.Name, "listener.name."+strings.ToLower(name)+".ssl.")
 		}
@@ -162,7 +165,7 @@ func (n *Node) checkCertificates(ctx context.Context, r *kmsg.IncrementalAlterCo
 			continue
 		}
 		if _, err := keeper.Try(next.TLS(name)); err != nil {
-			return refusal(kerr.InvalidRequest, "listener %s: %s", name, err)
+			return errcode.New(kerr.InvalidRequest, "listener %s: %s", name, err)
 		}
 	}
 	return nil

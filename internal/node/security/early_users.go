@@ -1,7 +1,6 @@
-package broker
+package security
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,26 +48,27 @@ func acceptsScramFromNodes(c *config.Config) bool {
 	})
 }
 
-// admitInitialUsers lets the users of ottla.scram.initial.users authenticate at the controller
+// AdmitInitialUsers lets the users of ottla.scram.initial.users authenticate at the controller
 // listeners while the cluster is new.
-func (s *start) admitInitialUsers(context.Context) error {
-	if !acceptsScramFromNodes(s.static) {
+func (a *Authenticator) AdmitInitialUsers() error {
+	if !acceptsScramFromNodes(a.view.Static) {
 		return nil
 	}
-	initial, err := controller.InitialCredentials(s.static)
-	s.images.early.initial.Store(&initial)
+	initial, err := controller.InitialCredentials(a.view.Static)
+	a.early.initial.Store(&initial)
 	return err
 }
 
-// admitStoredUsers lets the users in this controller's files authenticate at its listeners: those
-// of its metadata, or else those of `kafka-storage format --add-scram`.
-func (s *start) admitStoredUsers() error {
-	if !acceptsScramFromNodes(s.static) {
+// AdmitStoredUsers lets the users in this controller's files authenticate at its listeners: those
+// of its metadata, or else those of `kafka-storage format --add-scram`. stored reads the first, and
+// bootstrap the records of the second.
+func (a *Authenticator) AdmitStoredUsers(stored func() *metadata.Image, bootstrap func() ([][]byte, error)) error {
+	if !acceptsScramFromNodes(a.view.Static) {
 		return nil
 	}
-	img := s.storedImage()
+	img := stored()
 	if img.MetadataVersion() == 0 {
-		values, err := s.voter.Bootstrap()
+		values, err := bootstrap()
 		if err != nil {
 			return err
 		}
@@ -84,13 +84,13 @@ func (s *start) admitStoredUsers() error {
 		}
 		img = delta.Apply(img.Offset, img.Epoch)
 	}
-	s.images.early.stored.Store(img)
+	a.early.stored.Store(img)
 	return nil
 }
 
-// warnOfMissingUsers logs the SCRAM logins that cannot succeed in a cluster without users.
-func (s *start) warnOfMissingUsers() {
-	for _, problem := range s.static.MissingInitialUsers() {
-		s.logger.Warn("SCRAM has no first user", "warning", problem)
+// WarnOfMissingUsers logs the SCRAM logins that cannot succeed in a cluster without users.
+func (a *Authenticator) WarnOfMissingUsers() {
+	for _, problem := range a.view.Static.MissingInitialUsers() {
+		a.logger.Warn("SCRAM has no first user", "warning", problem)
 	}
 }

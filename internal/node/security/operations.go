@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"context"
@@ -8,58 +8,56 @@ import (
 	"ottla/internal/protocol/records"
 )
 
-// Every handler calls authorize before it acts. Without ACLs everything is allowed.
-
-// authorize reports whether the session in ctx may do op to a resource.
-func (n *Node) authorize(ctx context.Context, op auth.Operation, resource auth.ResourceType, name string) bool {
-	return n.authorizer(ctx, op, resource, name)
+// Allows reports whether the session in ctx may do op to a resource.
+func (a *Authorizer) Allows(ctx context.Context, op auth.Operation, resource auth.ResourceType, name string) bool {
+	return a.Decide(ctx, op, resource, name)
 }
 
-// authorizeTopic does what authorize does, for a topic.
-func (n *Node) authorizeTopic(ctx context.Context, op auth.Operation, topic string) bool {
-	return n.authorize(ctx, op, auth.Topic, topic)
+// AllowsTopic does what Allows does, for a topic.
+func (a *Authorizer) AllowsTopic(ctx context.Context, op auth.Operation, topic string) bool {
+	return a.Allows(ctx, op, auth.Topic, topic)
 }
 
-// authorizeCluster does what authorize does, for the cluster.
-func (n *Node) authorizeCluster(ctx context.Context, op auth.Operation) bool {
-	return n.authorize(ctx, op, auth.Cluster, auth.ClusterName)
+// AllowsCluster does what Allows does, for the cluster.
+func (a *Authorizer) AllowsCluster(ctx context.Context, op auth.Operation) bool {
+	return a.Allows(ctx, op, auth.Cluster, auth.ClusterName)
 }
 
-// mayWriteRemoteMetadata reports whether the session in ctx, which has the right to write to
+// MayWriteRemoteMetadata reports whether the session in ctx, which has the right to write to
 // __remote_log_metadata, is meant to. The records there decide which segments of any topic are read
 // and deleted. So it has to be a node, or an ACL has to name the topic. Apache takes a wildcard.
-func (n *Node) mayWriteRemoteMetadata(ctx context.Context) bool {
+func (a *Authorizer) MayWriteRemoteMetadata(ctx context.Context) bool {
 	s := auth.From(ctx)
 	q := acl.Request{Principal: s.Principal, Host: s.Host, Operation: auth.Write, Resource: auth.Topic, Name: records.RemoteTopic}
-	return n.image().Permissions().AllowsByName(&q) || n.authorizeCluster(ctx, auth.ClusterAction)
+	return a.view.Image().Permissions().AllowsByName(&q) || a.AllowsCluster(ctx, auth.ClusterAction)
 }
 
-// authorizeAny reports whether the session in ctx may do op to any resource of a type.
-func (n *Node) authorizeAny(ctx context.Context, op auth.Operation, resource auth.ResourceType) bool {
-	return n.guard == nil || n.guard.authorizeAny(ctx, op, resource)
-}
-
-// authorizedOperations returns the operations that the session in ctx may do to a resource. The
+// Operations returns the operations that the session in ctx may do to a resource. The
 // codes of the operations are the numbers of the bits.
-func (n *Node) authorizedOperations(ctx context.Context, resource auth.ResourceType, name string, all ...auth.Operation) (bits int32) {
-	if n.guard != nil {
+func (a *Authorizer) Operations(ctx context.Context, resource auth.ResourceType, name string, all ...auth.Operation) (bits int32) {
+	if a.Enabled() {
 		ctx = auth.Quietly(ctx)
 	}
 	for _, op := range all {
-		if n.authorize(ctx, op, resource, name) {
+		if a.Allows(ctx, op, resource, name) {
 			bits |= 1 << op
 		}
 	}
 	return bits
 }
 
-// authorizedClusterOperations does the same for the cluster. It returns 0 if the session may not
+// ClusterOperations does the same for the cluster. It returns 0 if the session may not
 // describe the cluster.
-func (n *Node) authorizedClusterOperations(ctx context.Context) int32 {
-	if !n.authorizeCluster(ctx, auth.Describe) {
+func (a *Authorizer) ClusterOperations(ctx context.Context) int32 {
+	if !a.AllowsCluster(ctx, auth.Describe) {
 		return 0
 	}
-	return n.authorizedOperations(ctx, auth.Cluster, auth.ClusterName, clusterOperations...)
+	return a.Operations(ctx, auth.Cluster, auth.ClusterName, clusterOperations...)
+}
+
+// TopicOperations does the same for a topic.
+func (a *Authorizer) TopicOperations(ctx context.Context, topic string) int32 {
+	return a.Operations(ctx, auth.Topic, topic, topicOperations...)
 }
 
 // All operations on a topic and on the cluster (AclEntry.supportedOperations).
@@ -70,5 +68,9 @@ var (
 		auth.IdempotentWrite, auth.Alter, auth.Describe}
 )
 
-// operationsNotAsked is sent if the client did not ask for its authorized operations.
-const operationsNotAsked int32 = -1 << 31
+// IsNode implements transport.Listener.IsNode. Until the ACLs are loaded every session passes, or a
+// node that connects early would count as a client for as long as its connection lasts.
+func (a *Authorizer) IsNode(who *auth.Session) bool {
+	ctx := auth.Quietly(auth.With(context.Background(), who))
+	return !a.Enabled() || a.Loading() || a.AllowsCluster(ctx, auth.ClusterAction)
+}

@@ -1,4 +1,4 @@
-package broker
+package status
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/broker/lag"
 	"ottla/internal/coordinator"
 	"ottla/internal/coordinator/share"
 )
@@ -33,7 +34,7 @@ const groupsWait = time.Second
 
 // groupMetrics computes the metrics of groups when Prometheus asks for them. It has the groups that
 // this broker coordinates.
-type groupMetrics struct{ *Node }
+type groupMetrics struct{ source }
 
 // Describe implements prometheus.Collector.
 func (groupMetrics) Describe(descs chan<- *prometheus.Desc) {
@@ -48,7 +49,7 @@ func (m groupMetrics) Collect(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWait)
 	defer cancel()
 	groups, named := m.survey(ctx)
-	lags := m.groupLags(ctx, groups)
+	lags := m.Lags.Groups(ctx, groups)
 	for i, g := range groups[:named] {
 		collectGroup(metrics, g, lags[i])
 	}
@@ -61,10 +62,10 @@ func (m groupMetrics) Collect(metrics chan<- prometheus.Metric) {
 // get series of their own: in the order of their names, as far as ottla.metrics.max.series allows.
 // The others are the rest, and those whose names are no text, which no label can have.
 func (m groupMetrics) survey(ctx context.Context) (groups []coordinator.GroupStatus, named int) {
-	all := m.groups.Survey(ctx)
+	all := m.Groups.Survey(ctx)
 	m.addShareOffsets(ctx, all)
 	slices.SortFunc(all, func(a, b coordinator.GroupStatus) int { return cmp.Compare(a.Group, b.Group) })
-	room := m.config().Int("ottla.metrics.max.series")
+	room := m.view.Config().Int("ottla.metrics.max.series")
 	var others []coordinator.GroupStatus
 	for _, g := range all {
 		if room >= 0 && utf8.ValidString(g.Group) {
@@ -87,10 +88,10 @@ func (m groupMetrics) addShareOffsets(ctx context.Context, groups []coordinator.
 	for i := range groups {
 		keys = append(keys, groups[i].SharePartitions...)
 	}
-	summaries := m.shares.Summaries(ctx, keys)
+	summaries := m.Shares.Summaries(ctx, keys)
 	for i := range groups {
 		if g := &groups[i]; len(g.SharePartitions) > 0 {
-			g.SetShareOffsets(m.image(), summaries)
+			g.SetShareOffsets(m.view.Image(), summaries)
 		}
 	}
 }
@@ -101,20 +102,20 @@ const (
 	topicSeries = 2
 )
 
-func collectGroup(metrics chan<- prometheus.Metric, g coordinator.GroupStatus, lags map[string][]partitionLag) {
+func collectGroup(metrics chan<- prometheus.Metric, g coordinator.GroupStatus, lags map[string][]lag.Partition) {
 	metrics <- prometheus.MustNewConstMetric(groupMembers, prometheus.GaugeValue, float64(g.Members), g.Group)
 	metrics <- prometheus.MustNewConstMetric(groupState, prometheus.GaugeValue, 1, g.Group, g.State)
 	metrics <- prometheus.MustNewConstMetric(groupRebalances, prometheus.CounterValue, float64(g.Rebalances), g.Group)
 	for topic, partitions := range lags {
-		if lag, ok := sum(partitions); ok {
-			lag.collect(metrics, g.Group, topic)
+		if total, ok := sum(partitions); ok {
+			total.collect(metrics, g.Group, topic)
 		}
 	}
 }
 
 // collectOthers reports several groups as one. It leaves out rebalances, because their sum would
 // decrease when a group is deleted.
-func collectOthers(metrics chan<- prometheus.Metric, groups []coordinator.GroupStatus, lags []map[string][]partitionLag) {
+func collectOthers(metrics chan<- prometheus.Metric, groups []coordinator.GroupStatus, lags []map[string][]lag.Partition) {
 	members, states := 0, map[string]int{}
 	var all groupLag
 	known := false
@@ -122,8 +123,8 @@ func collectOthers(metrics chan<- prometheus.Metric, groups []coordinator.GroupS
 		members += g.Members
 		states[g.State]++
 		for _, partitions := range lags[i] {
-			if lag, ok := sum(partitions); ok {
-				all.add(lag)
+			if total, ok := sum(partitions); ok {
+				all.add(total)
 				known = true
 			}
 		}
@@ -162,12 +163,12 @@ func (l groupLag) collect(metrics chan<- prometheus.Metric, group, topic string)
 
 // sum adds up the partitions of a topic. ok is false if one is unknown, because a partial sum would
 // mislead.
-func sum(partitions []partitionLag) (lag groupLag, ok bool) {
+func sum(partitions []lag.Partition) (total groupLag, ok bool) {
 	for _, p := range partitions {
-		if p.records < 0 {
-			return lag, false
+		if p.Records < 0 {
+			return total, false
 		}
-		lag.add(groupLag{p.records, max(p.age, 0), p.age >= 0})
+		total.add(groupLag{p.Records, max(p.Age, 0), p.Age >= 0})
 	}
-	return lag, true
+	return total, true
 }

@@ -1,22 +1,27 @@
-package broker
+// Package status gathers what a node knows about itself and its cluster, for the health report and
+// for Prometheus. It changes nothing, and a reader never waits for a disk. Package health decides
+// which of the facts are problems.
+package status
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/auth"
-	"ottla/internal/base/sleep"
+	"ottla/internal/broker"
+	"ottla/internal/broker/lifecycle"
 	"ottla/internal/config"
+	"ottla/internal/controller/client"
+	"ottla/internal/controller/server"
 	"ottla/internal/metadata"
+	"ottla/internal/node/logdirs"
+	"ottla/internal/node/security"
+	"ottla/internal/node/view"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
@@ -28,10 +33,36 @@ import (
 // when a problem exists.
 const lookInterval = 10 * time.Second
 
-// wellness has what a node needs to report its health without waiting for a disk.
-type wellness struct {
+// Options say which node to report on.
+type Options struct {
+	View         *view.View
+	Dirs         *logdirs.Set
+	Quorum       quorum.Quorum
+	Contact      *client.Contact
+	Certificates *security.Certificates
+	// Controller is nil on a node that is no controller.
+	Controller *server.Server
+	// Lifecycle and Services are nil on a node that is no broker. The services need not have
+	// started.
+	Lifecycle *lifecycle.Lifecycle
+	Services  *broker.Services
+	// Failure returns why the node cannot continue, or nil.
+	Failure func() error
+}
+
+// A source is what the reporter and the collectors read.
+type source struct {
+	*broker.Services
+	view *view.View
+	dirs *logdirs.Set
+}
+
+// A Reporter reports the health of a node. Many goroutines use it.
+type Reporter struct {
+	source
+	o     Options
 	diary health.Diary
-	dirs  map[*storage.Dir]*dirState // the map never changes
+	disks map[*storage.Dir]*dirState // the map never changes
 	ill   atomic.Pointer[illPartitions]
 	late  atomic.Pointer[[]health.LateGroup] // nil before the first look at the groups
 	// caughtUp: since the start, there was a moment at which all replicas of this broker were in
@@ -42,19 +73,30 @@ type wellness struct {
 	unstable map[*replica.Partition]unstable
 }
 
+// NewReporter returns the reporter of a node, after a first check of its disks.
+func NewReporter(o Options) *Reporter {
+	r := &Reporter{source: source{o.Services, o.View, o.Dirs}, o: o, disks: map[*storage.Dir]*dirState{}}
+	for _, d := range o.Dirs.All() {
+		r.disks[d] = new(dirState)
+		r.disks[d].look(d)
+	}
+	return r
+}
+
+// Metrics returns the collector of the metrics that every node has.
+func (r *Reporter) Metrics() prometheus.Collector { return nodeMetrics{r} }
+
+// BrokerMetrics returns the collectors of a broker whose services have started. That of the
+// partitions has many series, and is registered apart.
+func (r *Reporter) BrokerMetrics() (summaries []prometheus.Collector, partitions prometheus.Collector) {
+	s := r.source
+	return []prometheus.Collector{queueMetrics{s}, topicMetrics{s}, groupMetrics{s}, transactionMetrics{s}}, partitionMetrics{s}
+}
+
 // An unstable is a last stable offset below the high watermark, and since when it has been seen.
 type unstable struct {
 	offset int64
 	since  time.Time
-}
-
-// A dirState is the result of the last check of a log directory.
-type dirState struct {
-	total, free atomic.Int64                        // bytes of its file system; total is 0 before the first check
-	fullIn      atomic.Int64                        // ns; see health.Dir.FullIn
-	setAside    atomic.Pointer[[]string]            // see storage.Dir.SetAside
-	truncations atomic.Pointer[[]health.Truncation] // nil before the first check
-	trend       health.Trend                        // of who looks
 }
 
 // illPartitions has the partitions with a problem in an image. They are kept, because one image is
@@ -67,62 +109,48 @@ type illPartitions struct {
 
 // Problems returns everything that is wrong in the cluster and with this node, the worst
 // first. It never waits.
-func (n *Node) Problems() []health.Problem {
-	problems := health.Problems(n.facts())
-	n.wellness.diary.Date(problems, time.Now())
+func (r *Reporter) Problems() []health.Problem {
+	problems := health.Problems(r.facts())
+	r.diary.Date(problems, time.Now())
 	return problems
 }
 
-// Live returns why the node should be restarted, or nil. No restart mends a broken disk or a lost
-// quorum, so these are no reasons.
-func (n *Node) Live() error { return n.Err() }
-
-// describeHealth reports the problems to ottla's own client.
-func (n *Node) describeHealth(ctx context.Context, req *protocol.DescribeHealthRequest) *protocol.DescribeHealthResponse {
-	if !n.authorizeCluster(ctx, auth.Describe) {
-		return failed[*protocol.DescribeHealthResponse](req, kerr.ClusterAuthorizationFailed)
-	}
-	return &protocol.DescribeHealthResponse{Problems: each(n.Problems(), func(p health.Problem) protocol.DescribeHealthResponseProblem {
-		return protocol.DescribeHealthResponseProblem{Severity: string(p.Severity), What: p.What, Means: p.Means,
-			SinceMs: p.Since.UnixMilli(), Path: p.Path, OfNode: p.OfNode}
-	})}
-}
-
 // facts returns what this node knows about itself and, from the metadata, about the cluster.
-func (n *Node) facts() health.Facts {
-	img := n.image()
+func (r *Reporter) facts() health.Facts {
+	img := r.view.Image()
 	f := health.Facts{
-		Node: n.nodeID, Failure: n.Err(), Controller: n.static.IsController(), Unheard: n.lifecycle.unheard() > 0,
-		Fenced: fencedBrokers(img), Certificates: n.certificateHealth(time.Now()), Partitions: slices.Values(n.illPartitions(img)),
+		Node: r.view.NodeID, Failure: r.o.Failure(), Controller: r.view.Static.IsController(), Unheard: r.o.Contact.Unheard() > 0,
+		Fenced: fencedBrokers(img), Certificates: r.o.Certificates.Health(time.Now()), Partitions: slices.Values(r.illPartitions(img)),
 		Protections: protections(img),
 	}
-	if n.static.IsBroker() {
-		f.State = n.State()
+	if r.o.Lifecycle != nil {
+		f.State = r.o.Lifecycle.State().String()
 	}
-	if n.voter != nil {
-		f.Voters, f.Missing = len(n.voter.Voters()), n.voter.Missing()
-		f.NoVote = f.Voters > 0 && !slices.ContainsFunc(n.voter.Voters(), func(r quorum.Replica) bool { return r.NodeID == n.nodeID })
+	if r.o.Controller != nil {
+		voter := r.o.Controller.Voter()
+		f.Voters, f.Missing = len(voter.Voters()), voter.Missing()
+		f.NoVote = f.Voters > 0 && !slices.ContainsFunc(voter.Voters(), func(v quorum.Replica) bool { return v.NodeID == r.view.NodeID })
 	}
-	if f.State == StateRunning.String() { // before, there may be no replicas
-		f.Behind = n.behind(img)
-		f.Stalled = n.stalled(time.Now())
-		f.ElectedIncomplete = each(n.replicas.ElectedIncomplete(), func(p *replica.Partition) health.Partition {
-			return health.Partition{Topic: p.Topic(), ID: p.ID()}
-		})
-		if late := n.wellness.late.Load(); late != nil {
+	if f.State == lifecycle.StateRunning.String() { // before, there may be no replicas
+		f.Behind = r.behind(img)
+		f.Stalled = r.stalled(time.Now())
+		for _, p := range r.Replicas.ElectedIncomplete() {
+			f.ElectedIncomplete = append(f.ElectedIncomplete, health.Partition{Topic: p.Topic(), ID: p.ID()})
+		}
+		if late := r.late.Load(); late != nil {
 			f.Late = *late
 		}
 		if f.Unheard {
-			f.Led = n.worseThan(img)
+			f.Led = r.worseThan(img)
 		}
-		if n.tier != nil {
-			if since, err := n.tier.Trouble(); err != nil && time.Since(since) > remotePatience {
-				f.Remote, f.Waiting = err, n.tier.Pending()
+		if r.Remote != nil {
+			if since, err := r.Remote.Tier.Trouble(); err != nil && time.Since(since) > remotePatience {
+				f.Remote, f.Waiting = err, r.Remote.Tier.Pending()
 			}
 		}
 	}
-	for _, d := range n.dirs {
-		s := n.wellness.dirs[d]
+	for _, d := range r.dirs.All() {
+		s := r.disks[d]
 		f.Dirs = append(f.Dirs, health.Dir{Path: d.Path(), Failure: d.Err(), Total: s.total.Load(), Free: s.free.Load(), Full: d.Full(),
 			FullIn: time.Duration(s.fullIn.Load()), SetAside: *s.setAside.Load()})
 		if t := s.truncations.Load(); t != nil {
@@ -135,32 +163,31 @@ func (n *Node) facts() health.Facts {
 // behind reports whether replicas of this broker have yet to get in sync for the first time since
 // it started. A rolling update that went on before would take out of service what is still in sync.
 // Once they were, it is no matter of this broker's start if they fall behind.
-func (n *Node) behind(img *metadata.Image) bool {
-	if n.wellness.caughtUp.Load() {
+func (r *Reporter) behind(img *metadata.Image) bool {
+	if r.caughtUp.Load() {
 		return false
 	}
-	self := img.Broker(n.nodeID)
-	behind := self == nil || self.Fenced || slices.ContainsFunc(n.illPartitions(img), func(p health.Partition) bool {
-		return p.Led && slices.Contains(p.Lacking, n.nodeID)
+	self := img.Broker(r.view.NodeID)
+	behind := self == nil || self.Fenced || slices.ContainsFunc(r.illPartitions(img), func(p health.Partition) bool {
+		return p.Led && slices.Contains(p.Lacking, r.view.NodeID)
 	})
-	n.wellness.caughtUp.Store(!behind)
+	r.caughtUp.Store(!behind)
 	return behind
 }
 
 // stalled returns the partitions led here whose last stable offset has stood still below the high
 // watermark for longer than any transaction may take. It goes by what it saw before, not by the
 // timestamps of records: those are the clients'.
-func (n *Node) stalled(now time.Time) (out []health.Partition) {
-	w := &n.wellness
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	longest, seen := n.config().Duration("transaction.max.timeout.ms")+stallSlack, map[*replica.Partition]unstable{}
-	for p := range n.replicas.Partitions {
+func (r *Reporter) stalled(now time.Time) (out []health.Partition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	longest, seen := r.view.Config().Duration("transaction.max.timeout.ms")+stallSlack, map[*replica.Partition]unstable{}
+	for p := range r.Replicas.Partitions {
 		offset := p.LastStableOffset()
 		if !p.IsLeader() || offset >= p.HighWatermark() {
 			continue
 		}
-		u, ok := w.unstable[p]
+		u, ok := r.unstable[p]
 		if !ok || u.offset != offset {
 			u = unstable{offset, now}
 		}
@@ -169,7 +196,7 @@ func (n *Node) stalled(now time.Time) (out []health.Partition) {
 			out = append(out, health.Partition{Topic: p.Topic(), ID: p.ID()})
 		}
 	}
-	w.unstable = seen
+	r.unstable = seen
 	slices.SortFunc(out, func(x, y health.Partition) int { return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.ID, y.ID)) })
 	return out
 }
@@ -182,9 +209,9 @@ const remotePatience = 2 * time.Minute
 const stallSlack = 30 * time.Second
 
 // worseThan yields the partitions led here that have fewer replicas in sync than an image says.
-func (n *Node) worseThan(img *metadata.Image) iter.Seq[health.Partition] {
+func (r *Reporter) worseThan(img *metadata.Image) iter.Seq[health.Partition] {
 	return func(yield func(health.Partition) bool) {
-		for s := range n.replicas.Standings {
+		for s := range r.Replicas.Standings {
 			topic := img.Topic(s.TopicID())
 			if topic == nil || topic.Partition(s.ID()) == nil || s.InSync() >= len(topic.Partition(s.ID()).ISR) {
 				continue
@@ -232,9 +259,9 @@ func fencedBrokers(img *metadata.Image) (out []health.Broker) {
 }
 
 // illPartitions returns the partitions that lack a leader or replicas.
-func (n *Node) illPartitions(img *metadata.Image) []health.Partition {
-	c := n.config()
-	if known := n.wellness.ill.Load(); known != nil && known.img == img && known.config == c {
+func (r *Reporter) illPartitions(img *metadata.Image) []health.Partition {
+	c := r.view.Config()
+	if known := r.ill.Load(); known != nil && known.img == img && known.config == c {
 		return known.list
 	}
 	var list []health.Partition
@@ -251,60 +278,6 @@ func (n *Node) illPartitions(img *metadata.Image) []health.Partition {
 				Replicas: len(p.Replicas), ISR: len(p.ISR), MinISR: minISR, Lacking: health.Lacking(p.Replicas, p.ISR)})
 		}
 	}
-	n.wellness.ill.Store(&illPartitions{img, c, list})
+	r.ill.Store(&illPartitions{img, c, list})
 	return list
-}
-
-// watchHealth starts the goroutines that check this node.
-func (n *Node) watchHealth() {
-	n.wellness.dirs = map[*storage.Dir]*dirState{}
-	for _, d := range n.dirs {
-		s := new(dirState)
-		s.look(d)
-		n.wellness.dirs[d] = s
-	}
-	for d, s := range n.wellness.dirs { // one goroutine each, because a disk may hang
-		n.goes("look after a log directory", func(ctx context.Context) error {
-			for next := time.Second; sleep.For(ctx, next) == nil; next = lookInterval { // soon after the start there is more to find
-				s.look(d)
-				s.truncations.Store(new(truncations(d, n.image(), n.nodeID)))
-				n.Problems()
-			}
-			return ctx.Err()
-		})
-	}
-	if !n.static.IsBroker() {
-		n.goes("ask for the active controller", n.askForController)
-	}
-}
-
-// look checks the disk of d. If that fails, the last known free space stays.
-func (s *dirState) look(d *storage.Dir) {
-	aside := d.SetAside()
-	s.setAside.Store(&aside)
-	if total, free, err := d.Space(); err == nil {
-		s.total.Store(int64(total))
-		s.free.Store(int64(free))
-		s.fullIn.Store(int64(s.trend.Add(time.Now(), int64(free))))
-	}
-}
-
-// askForController finds out whether there is an active controller. Only a node without a broker
-// needs it, because it sends no heartbeats.
-func (n *Node) askForController(ctx context.Context) error {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	t := kmsg.NewDescribeQuorumRequestTopic()
-	t.Topic, t.Partitions = quorum.Topic, []kmsg.DescribeQuorumRequestTopicPartition{{}}
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{t}
-	req.SetVersion(req.MaxVersion())
-	for {
-		resp, err := n.lifecycle.call(ctx, req)
-		if err == nil && protocol.HasCode(resp, kerr.NotLeaderForPartition.Code) {
-			err = errors.New("that controller is not the active one")
-		}
-		n.lifecycle.note(err)
-		if sleep.For(ctx, n.lifecycle.heartbeatInterval) != nil {
-			return ctx.Err()
-		}
-	}
 }

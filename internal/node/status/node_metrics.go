@@ -1,4 +1,4 @@
-package broker
+package status
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,7 +27,7 @@ var (
 
 // nodeMetrics computes the metrics of the log directories and the controller when
 // Prometheus asks for them.
-type nodeMetrics struct{ *Node }
+type nodeMetrics struct{ r *Reporter }
 
 // Describe implements prometheus.Collector.
 func (nodeMetrics) Describe(descs chan<- *prometheus.Desc) {
@@ -42,9 +42,9 @@ func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	failed := 0
-	for _, d := range m.dirs {
+	for _, d := range m.r.dirs.All() {
 		gauge(dirBytes, float64(d.Size()), d.Path())
-		if s := m.wellness.dirs[d]; s.total.Load() > 0 {
+		if s := m.r.disks[d]; s.total.Load() > 0 {
 			gauge(dirFree, float64(s.free.Load()), d.Path())
 		}
 		if d.Err() != nil {
@@ -52,16 +52,14 @@ func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
 		}
 	}
 	gauge(dirsOffline, float64(failed))
-	leader, _ := m.quorum.Leader()
+	leader, _ := m.r.o.Quorum.Leader()
 	gauge(raftLeader, float64(leader))
-	for name, keeper := range m.certs {
-		if expires := keeper.Store().Expires(); !expires.IsZero() {
-			gauge(expiry, float64(expires.Unix()), name)
-		}
+	for listener, expires := range m.r.o.Certificates.Expiries {
+		gauge(expiry, float64(expires.Unix()), listener)
 	}
-	gauge(metadataEnd, float64(m.image().Offset+1))
-	if m.controller != nil {
-		e := m.controller.Elections()
+	gauge(metadataEnd, float64(m.r.view.Image().Offset+1))
+	if m.r.o.Controller != nil {
+		e := m.r.o.Controller.Controller().Elections()
 		for kind, n := range map[string]int64{"clean": e.Clean, "preferred": e.Preferred, "unclean": e.Unclean} {
 			metrics <- prometheus.MustNewConstMetric(elections, prometheus.CounterValue, float64(n), kind)
 		}
@@ -69,10 +67,10 @@ func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
 	brokers := map[string]int{"active": 0, "fenced": 0, "shutdown": 0, "cordoned": 0}
 	leads, leaderless := 0, 0
 	// Without a majority a controller goes on to take itself for the active one.
-	if m.static.IsController() && leader == m.nodeID && m.lifecycle.unheard() == 0 {
+	if m.r.view.Static.IsController() && leader == m.r.view.NodeID && m.r.o.Contact.Unheard() == 0 {
 		leads = 1
-		img := m.image()
-		for _, p := range m.illPartitions(img) {
+		img := m.r.view.Image()
+		for _, p := range m.r.illPartitions(img) {
 			if !p.Led {
 				leaderless++
 			}

@@ -1,4 +1,4 @@
-package broker
+package status
 
 import (
 	"context"
@@ -42,7 +42,7 @@ func partitionDesc(name, help string) *prometheus.Desc {
 // partitionMetrics computes the metrics of each partition when Prometheus asks for them. They are
 // many, so they are registered apart from the others. Where a sum for each topic is enough, there
 // is only that.
-type partitionMetrics struct{ *Node }
+type partitionMetrics struct{ source }
 
 // Describe implements prometheus.Collector.
 func (partitionMetrics) Describe(descs chan<- *prometheus.Desc) {
@@ -57,7 +57,7 @@ func (partitionMetrics) Describe(descs chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m partitionMetrics) Collect(metrics chan<- prometheus.Metric) {
 	sizes := map[storage.TopicPartition]int64{} // a partition that moves to another directory has two logs
-	for _, d := range m.dataDirs() {
+	for _, d := range m.dirs.Data() {
 		for _, l := range d.Logs() {
 			sizes[storage.TopicPartition{Topic: l.Topic(), Partition: l.Partition()}] += l.Size()
 		}
@@ -65,8 +65,8 @@ func (m partitionMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for tp, size := range sizes {
 		metrics <- prometheus.MustNewConstMetric(partitionSize, prometheus.GaugeValue, float64(size), tp.Topic, strconv.Itoa(int(tp.Partition)))
 	}
-	img, led := m.image(), map[*metadata.Topic]*ledPartitions{}
-	for s := range m.replicas.Standings {
+	img, led := m.view.Image(), map[*metadata.Topic]*ledPartitions{}
+	for s := range m.Replicas.Standings {
 		topic := img.Topic(s.TopicID())
 		if topic == nil || topic.Partition(s.ID()) == nil {
 			continue // its deletion is under way
@@ -129,7 +129,7 @@ func (m partitionMetrics) collectLed(metrics chan<- prometheus.Metric, s *replic
 	}
 	gauge(partitionStart, float64(s.LogStartOffset()))
 	gauge(partitionEnd, float64(s.HighWatermark()))
-	gauge(partitionPreferred, flag(topic.Partition(s.ID()).Replicas[0] == m.nodeID))
+	gauge(partitionPreferred, flag(topic.Partition(s.ID()).Replicas[0] == m.view.NodeID))
 	gauge(partitionUnderReplicated, flag(s.InSync() < s.Replicas()))
 }
 
@@ -139,16 +139,16 @@ func (m partitionMetrics) collectGroups(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWait)
 	defer cancel()
 	groups, named := groupMetrics(m).survey(ctx)
-	for i, topics := range m.groupLags(ctx, groups[:named]) {
+	for i, topics := range m.Lags.Groups(ctx, groups[:named]) {
 		for topic, partitions := range topics {
 			_, known := sum(partitions)
 			for _, p := range partitions {
-				labels := []string{groups[i].Group, topic, strconv.Itoa(int(p.partition))}
-				if p.committed >= 0 {
-					metrics <- prometheus.MustNewConstMetric(groupOffset, prometheus.GaugeValue, float64(p.committed), labels...)
+				labels := []string{groups[i].Group, topic, strconv.Itoa(int(p.ID))}
+				if p.Committed >= 0 {
+					metrics <- prometheus.MustNewConstMetric(groupOffset, prometheus.GaugeValue, float64(p.Committed), labels...)
 				}
 				if known {
-					metrics <- prometheus.MustNewConstMetric(groupPartitionLag, prometheus.GaugeValue, float64(p.records), labels...)
+					metrics <- prometheus.MustNewConstMetric(groupPartitionLag, prometheus.GaugeValue, float64(p.Records), labels...)
 				}
 			}
 		}

@@ -1,4 +1,4 @@
-package broker
+package status
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ var (
 const queueSeries = 5
 
 // queueMetrics computes what share groups have in flight when Prometheus asks for it.
-type queueMetrics struct{ *Node }
+type queueMetrics struct{ source }
 
 // Describe implements prometheus.Collector.
 func (queueMetrics) Describe(descs chan<- *prometheus.Desc) {
@@ -34,11 +34,11 @@ func (queueMetrics) Describe(descs chan<- *prometheus.Desc) {
 // one group.
 func (m queueMetrics) Collect(metrics chan<- prometheus.Metric) {
 	type labels struct{ group, topic string }
-	all, sums := m.queues.Standings(), map[labels]queue.Standing{}
+	all, sums := m.Queues.Standings(), map[labels]queue.Standing{}
 	slices.SortFunc(all, func(a, b queue.Standing) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic))
 	})
-	room := m.config().Int("ottla.metrics.max.series") / queueSeries
+	room := m.view.Config().Int("ottla.metrics.max.series") / queueSeries
 	for _, s := range all {
 		l := labels{s.Group, s.Topic}
 		if _, named := sums[l]; !named && (len(sums) >= room || !utf8.ValidString(s.Group)) {

@@ -1,15 +1,13 @@
-package broker
+package status
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
-)
+import "github.com/prometheus/client_golang/prometheus"
 
 var topicSize = prometheus.NewDesc("ottla_topic_size_bytes",
 	"Bytes of a topic's record batches, by where they are: local is what replicas have in this node's log directories, remote what remote storage has of partitions led here.",
 	[]string{"topic", "tier"}, nil)
 
 // topicMetrics computes the sizes of topics when Prometheus asks for them.
-type topicMetrics struct{ *Node }
+type topicMetrics struct{ source }
 
 // Describe implements prometheus.Collector.
 func (topicMetrics) Describe(descs chan<- *prometheus.Desc) { descs <- topicSize }
@@ -17,7 +15,7 @@ func (topicMetrics) Describe(descs chan<- *prometheus.Desc) { descs <- topicSize
 // Collect implements prometheus.Collector.
 func (m topicMetrics) Collect(metrics chan<- prometheus.Metric) {
 	sizes := map[string]int64{}
-	for _, d := range m.dataDirs() {
+	for _, d := range m.dirs.Data() {
 		for _, l := range d.Logs() {
 			sizes[l.Topic()] += l.Size()
 		}
@@ -25,13 +23,13 @@ func (m topicMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for topic, size := range sizes {
 		metrics <- prometheus.MustNewConstMetric(topicSize, prometheus.GaugeValue, float64(size), topic, "local")
 	}
-	if m.tier == nil {
+	if m.Remote == nil {
 		return
 	}
 	clear(sizes)
-	for r := range m.remoteReplicas {
+	for r := range m.Remote.Replicas {
 		if r.Leads {
-			sizes[r.Log.Topic()] += m.remoteBytes(r.Log.TopicID(), r.Log.Partition())
+			sizes[r.Log.Topic()] += m.Remote.Bytes(r.Log.TopicID(), r.Log.Partition())
 		}
 	}
 	for topic, size := range sizes {

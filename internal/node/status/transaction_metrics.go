@@ -1,4 +1,4 @@
-package broker
+package status
 
 import (
 	"context"
@@ -19,7 +19,7 @@ var (
 )
 
 // transactionMetrics computes the metrics of transactions when Prometheus asks for them.
-type transactionMetrics struct{ *Node }
+type transactionMetrics struct{ source }
 
 // Describe implements prometheus.Collector.
 func (transactionMetrics) Describe(descs chan<- *prometheus.Desc) {
@@ -32,14 +32,14 @@ func (transactionMetrics) Describe(descs chan<- *prometheus.Desc) {
 func (m transactionMetrics) Collect(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWait)
 	defer cancel()
-	s, oldest := m.transactions.Survey(ctx), 0.0
+	s, oldest := m.Transactions.Survey(ctx), 0.0
 	if s.OldestMs > 0 {
 		oldest = max(time.Since(time.UnixMilli(s.OldestMs)).Seconds(), 0)
 	}
 	metrics <- prometheus.MustNewConstMetric(txnOpen, prometheus.GaugeValue, float64(s.Open))
 	metrics <- prometheus.MustNewConstMetric(txnEnding, prometheus.GaugeValue, float64(s.Ending))
 	metrics <- prometheus.MustNewConstMetric(txnOldest, prometheus.GaugeValue, oldest)
-	for by, n := range m.transactions.Ended() {
+	for by, n := range m.Transactions.Ended() {
 		metrics <- prometheus.MustNewConstMetric(txnEnded, prometheus.CounterValue, float64(n), by)
 	}
 }

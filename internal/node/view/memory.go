@@ -1,4 +1,4 @@
-package broker
+package view
 
 import (
 	"cmp"
@@ -6,10 +6,10 @@ import (
 	"ottla/internal/base/sysinfo"
 )
 
-// memoryLimit returns how many bytes this process may use. If configured is 0 that is the limit of
+// MemoryLimit returns how many bytes this process may use: ottla.memory.limit, or else the limit of
 // the container, or else the memory of the machine.
-func memoryLimit(configured int64) int64 {
-	if configured > 0 {
+func (v *View) MemoryLimit() int64 {
+	if configured := v.Static.Bytes("ottla.memory.limit"); configured > 0 {
 		return configured
 	}
 	_, limit := sysinfo.Memory()

@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/base/vfs"
-	"ottla/internal/broker"
 	"ottla/internal/config"
 	"ottla/internal/console"
+	"ottla/internal/node"
 	"ottla/internal/observe/health"
 )
 
@@ -42,7 +42,7 @@ func metrics(t *testing.T) (found []metric) {
 		t.Fatal(err)
 	}
 	registry, partitions, logger := prometheus.NewRegistry(), prometheus.NewRegistry(), slog.New(slog.DiscardHandler)
-	node, err := broker.Start(t.Context(), broker.Options{Config: c, FS: vfs.OS, Logger: logger, Registerer: registry, PartitionRegisterer: partitions})
+	n, err := node.Start(t.Context(), node.Options{Config: c, FS: vfs.OS, Logger: logger, Registerer: registry, PartitionRegisterer: partitions})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,11 +52,11 @@ func metrics(t *testing.T) (found []metric) {
 	}
 	server := console.Start(listener, false, logger)
 	defer func() {
-		if err := errors.Join(server.Close(), node.Close()); err != nil {
+		if err := errors.Join(server.Close(), n.Close()); err != nil {
 			t.Error(err)
 		}
 	}()
-	if err := server.Open(console.Options{Node: node, Registry: registry, Logger: logger}); err != nil {
+	if err := server.Open(console.Options{Node: n, Registry: registry, Logger: logger}); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range []*prometheus.Registry{registry, partitions} {

@@ -1,5 +1,5 @@
-// Package clientmetrics takes the metrics that clients push to a broker (KIP-714), and shows the last
-// push of each client to Prometheus. Apache Kafka leaves that to a plug-in.
+// Package clientmetrics takes the metrics that clients push to a broker (KIP-714), and shows the
+// last push of each client to Prometheus. Apache Kafka leaves that to a plug-in.
 //
 // The broker tells a [Receiver] the cluster's subscriptions, and hands it GetTelemetrySubscriptions
 // and PushTelemetry. Any client may send these, so all that it can make the broker keep is bounded:

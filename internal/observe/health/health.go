@@ -1,6 +1,6 @@
 // Package health finds what is wrong and says it in sentences. [Problems] makes the only list of
 // problems there is: `ottla cluster health`, /readyz, the metric ottla_problems and the console
-// show the same one. It is a pure function of what one node knows, its [Facts]; package broker
+// show the same one. It is a pure function of what one node knows, its [Facts]; package status
 // collects them.
 package health
 

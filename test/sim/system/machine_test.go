@@ -17,8 +17,8 @@ import (
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
-	"ottla/internal/broker"
 	"ottla/internal/config"
+	ottlanode "ottla/internal/node"
 	"ottla/internal/observe/health"
 )
 
@@ -69,7 +69,7 @@ type process struct {
 	ctx  context.Context // ends when the process is to stop
 	stop context.CancelFunc
 	// Guarded by machine.mu.
-	node   *broker.Node // nil until the start has succeeded
+	node   *ottlanode.Node // nil until the start has succeeded
 	killed bool
 }
 
@@ -135,13 +135,13 @@ func (m *machine) supervise() {
 	}
 }
 
-func (m *machine) optionsLocked(p *process) broker.Options {
+func (m *machine) optionsLocked(p *process) ottlanode.Options {
 	settings, err := config.Parse(config.Sources{Properties: m.cluster.properties(m)})
 	must(err)
 	disk := m.disk
 	disk.Inject(func(op vfs.Op) error { return m.beforeDiskOp(p, disk, op) })
 	dial := m.cluster.net.dialer(m.host)
-	return broker.Options{
+	return ottlanode.Options{
 		Config: settings, FS: watchedDisk{disk, m}, FormatNew: m.newDisks, Store: newMountedStore(m, p), Logger: m.logger(p),
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
 			m.mu.Lock()
@@ -165,9 +165,9 @@ func (m *machine) optionsLocked(p *process) broker.Options {
 }
 
 // live runs a process until it is stopped, is killed or fails.
-func (m *machine) live(p *process, options broker.Options, disk *vfs.Mem) {
+func (m *machine) live(p *process, options ottlanode.Options, disk *vfs.Mem) {
 	defer p.stop()
-	node, err := broker.Start(p.ctx, options)
+	node, err := ottlanode.Start(p.ctx, options)
 	if err == nil {
 		m.update(func() {
 			if p.node = node; !p.killed {
@@ -247,7 +247,7 @@ func (m *machine) isServing(p *process) bool {
 }
 
 // node returns the running node, or nil if it is down or still starting.
-func (m *machine) node() *broker.Node {
+func (m *machine) node() *ottlanode.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.process == nil {

@@ -1,0 +1,108 @@
+// Package broker has the handlers of Kafka's APIs on the broker listeners. A handler authorizes its
+// request, calls on the broker's [Services], and turns their errors into codes by package errcode.
+// It holds no partition's state and no metadata of its own.
+//
+// Read apis.go, the table of handlers, and then the file of an API: each has the name of its API.
+package broker
+
+import (
+	"log/slog"
+	"sync/atomic"
+
+	"ottla/internal/base/uuid"
+	"ottla/internal/broker/autocreate"
+	"ottla/internal/broker/lag"
+	"ottla/internal/broker/lifecycle"
+	"ottla/internal/broker/remote"
+	"ottla/internal/broker/report"
+	"ottla/internal/controller/client"
+	"ottla/internal/coordinator"
+	"ottla/internal/node/localapi"
+	"ottla/internal/node/logdirs"
+	"ottla/internal/node/network"
+	"ottla/internal/node/security"
+	"ottla/internal/node/view"
+	"ottla/internal/observe/clientmetrics"
+	"ottla/internal/observe/health"
+	"ottla/internal/queue"
+	"ottla/internal/quota"
+	"ottla/internal/replica"
+)
+
+// Services are the subsystems of a broker, on which the handlers call. The node starts them, and
+// has filled in all fields before the broker gets its first request.
+type Services struct {
+	Replicas     *replica.Set
+	Remote       *remote.Storage // nil without tiered storage
+	Groups       *coordinator.Groups
+	Shares       *coordinator.Shares       // also the share-partitions that others coordinate
+	Transactions *coordinator.Transactions // also those that others coordinate
+	Queues       *queue.Set
+	ProducerIDs  *lifecycle.ProducerIDs
+	Topics       *autocreate.Creator
+	Lags         *lag.Meter
+	Load         *report.Load
+	Telemetry    *clientmetrics.Receiver
+}
+
+// A Status knows the health of the node. It never waits for a disk.
+type Status interface {
+	// Problems returns what is wrong, the worst first.
+	Problems() []health.Problem
+	// Space returns the bytes of a log directory's file system; 0 if they are unknown.
+	Space(dir uuid.UUID) (total, free int64)
+}
+
+// Options say on which node a broker runs.
+type Options struct {
+	View       *view.View
+	Services   *Services
+	Authorizer *security.Authorizer
+	Quotas     *quota.Meters
+	Local      *localapi.Handlers
+	Forwarder  *Forwarder
+	Peers      *network.Peers
+	Dirs       *logdirs.Set
+	Lifecycle  *lifecycle.Lifecycle
+	Contact    *client.Contact
+	Status     Status
+	Logger     *slog.Logger
+}
+
+// A Broker handles the requests on a node's broker listeners. It starts no goroutine that outlives
+// a request.
+type Broker struct {
+	*Services
+	view       *view.View
+	authorizer *security.Authorizer
+	quotas     *quota.Meters
+	local      *localapi.Handlers
+	forwarder  *Forwarder
+	peers      *network.Peers
+	dirs       *logdirs.Set
+	lifecycle  *lifecycle.Lifecycle
+	contact    *client.Contact
+	status     Status
+	logger     *slog.Logger
+
+	// The state of the handlers themselves.
+	sessions    *sessionCache
+	maxRanges   int          // of records that a Fetch response may have; each keeps a segment open
+	moreRanges  atomic.Int64 // of the responses to consumers, beyond the first range of each
+	rackAware   bool         // see isRackAware
+	lateMarkers lateMarkers
+}
+
+// New returns the broker of a node.
+func New(o Options) *Broker {
+	c := o.View.Static
+	return &Broker{
+		Services: o.Services, view: o.View, authorizer: o.Authorizer, quotas: o.Quotas, local: o.Local, forwarder: o.Forwarder,
+		peers: o.Peers, dirs: o.Dirs, lifecycle: o.Lifecycle, contact: o.Contact, status: o.Status, logger: o.Logger,
+		sessions:  newSessionCache(c.Int("max.incremental.fetch.session.cache.slots"), o.View.MemoryLimit()),
+		maxRanges: o.Dirs.Segments.Share(), rackAware: isRackAware(c),
+	}
+}
+
+// Forwarder returns what passes the requests of clients to the active controller.
+func (b *Broker) Forwarder() *Forwarder { return b.forwarder }

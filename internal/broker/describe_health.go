@@ -1,0 +1,23 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
+	"ottla/internal/observe/health"
+	"ottla/internal/protocol"
+)
+
+// describeHealth reports the problems to ottla's own client.
+func (b *Broker) describeHealth(ctx context.Context, req *protocol.DescribeHealthRequest) *protocol.DescribeHealthResponse {
+	if !b.authorizer.AllowsCluster(ctx, auth.Describe) {
+		return errcode.Response[*protocol.DescribeHealthResponse](req, kerr.ClusterAuthorizationFailed)
+	}
+	return &protocol.DescribeHealthResponse{Problems: each(b.status.Problems(), func(p health.Problem) protocol.DescribeHealthResponseProblem {
+		return protocol.DescribeHealthResponseProblem{Severity: string(p.Severity), What: p.What, Means: p.Means,
+			SinceMs: p.Since.UnixMilli(), Path: p.Path, OfNode: p.OfNode}
+	})}
+}

@@ -1,0 +1,87 @@
+package hosting
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ottla/internal/base/uuid"
+	"ottla/internal/broker/errcode"
+	"ottla/internal/coordinator/runner"
+	"ottla/internal/record"
+	"ottla/internal/replica"
+	"ottla/internal/storage"
+)
+
+// InternalLog returns the replica of an internal topic's partition, for its coordinator.
+func InternalLog(replicas *replica.Set, topicID uuid.UUID, partition int32) (runner.Log, error) {
+	p, err := replicas.Get(topicID, partition)
+	if err != nil {
+		return nil, err
+	}
+	return internalLog{p}, nil
+}
+
+// An internalLog is a partition of an internal topic that this broker leads, as its
+// coordinator uses it.
+type internalLog struct{ *replica.Partition }
+
+// Append implements runner.Log.
+func (l internalLog) Append(batch []byte, leaderEpoch int32) (end int64, err error) {
+	h, err := record.ParseHeader(batch)
+	if err != nil {
+		return 0, err
+	}
+	options := replica.AppendOptions{LeaderEpoch: leaderEpoch, Acks: acksAll, Coordinator: true}
+	a, err := l.Partition.Append(batch, h, options)
+	if errors.Is(err, replica.ErrOpening) { // it moves to another directory, or begins a new epoch
+		AwaitReady(context.Background(), l.Partition, time.Now().Add(ReadyWait))
+		a, err = l.Partition.Append(batch, h, options)
+	}
+	switch {
+	case errcode.Is[*replica.NotLeaderError](err), errcode.Is[*replica.LeaderEpochError](err), errors.Is(err, replica.ErrUnknownPartition), errors.Is(err, replica.ErrClosed),
+		errors.Is(err, storage.ErrClosed):
+		return 0, fmt.Errorf("%w: %w", runner.ErrNotLeader, err)
+	case err != nil:
+		return 0, err
+	}
+	return a.LastOffset + 1, nil
+}
+
+// Writable implements runner.Log.
+func (l internalLog) Writable() bool { return !l.UnderMinISR() }
+
+// Acknowledged implements runner.Log.
+func (l internalLog) Acknowledged() int64 { return l.DurableOffset() }
+
+// Bounds implements runner.Log.
+func (l internalLog) Bounds() (start, end int64) { return l.LogStartOffset(), l.LogEndOffset() }
+
+// Read implements runner.Log.
+func (l internalLog) Read(offset int64, maxBytes int, buf []byte) ([]byte, error) {
+	r, err := l.Partition.Read(replica.ReadOptions{
+		Offset: offset, MaxBytes: maxBytes, MinOne: true, LeaderEpoch: -1, LastFetchedEpoch: -1, Isolation: replica.ReadReplica,
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer r.Slice.Release()
+	buf = slices.Grow(buf[:0], r.Slice.Size())[:r.Slice.Size()]
+	n, err := r.Slice.ReadInto(buf)
+	return buf[:n], err
+}
+
+// DeleteBefore implements runner.Log. If a crash brings the records back, they do no harm.
+func (l internalLog) DeleteBefore(offset int64) error {
+	_, _, err := l.DeleteRecords(offset)
+	return err
+}
+
+// Subscribe implements runner.Log.
+func (l internalLog) Subscribe(news func()) runner.Subscription {
+	s := new(replica.Subscription)
+	l.Partition.Subscribe(s, replica.Durable, news)
+	return s
+}

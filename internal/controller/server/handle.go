@@ -1,0 +1,157 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/auth"
+	"ottla/internal/broker/errcode"
+	"ottla/internal/controller"
+	"ottla/internal/controller/client"
+	"ottla/internal/node/localapi"
+	"ottla/internal/protocol"
+	"ottla/internal/quorum"
+	"ottla/internal/transport"
+)
+
+// Handle responds to a request on a controller listener. It may wait until a record is committed
+// or, for a Fetch, as long as the request allows. Only this connection has to wait.
+func (s *Server) Handle(ctx context.Context, r *transport.Request) transport.Response {
+	resp, err := s.permissions.answerAllowed(ctx, r.Body, s.askedAsController)
+	if err != nil {
+		return transport.Close(err.Error())
+	}
+	return localapi.Throttled(r, resp)
+}
+
+// askedAsController answers a request that is authorised. An error closes the connection.
+func (s *Server) askedAsController(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if req, ok := req.(*protocol.DescribeFormationRequest); ok {
+		return s.o.DescribeFormation(req, s.decidingVoter()), nil
+	}
+	if !s.decides.Load() {
+		if req.Key() == protocol.RaftMessageKey { // another controller has started a moment earlier, and sends it again
+			return protocol.ErrorAnswer(req, kerr.NotController.Code), nil
+		}
+		return nil, errors.New("the controller has not started yet")
+	}
+	// A client's quota holds here as in an Envelope. Brokers make their internal topics for free.
+	if _, counts := strictSince[kmsg.Key(req.Key())]; counts && !s.authorizer.AllowsCluster(auth.Quietly(ctx), auth.ClusterAction) {
+		return s.decide(ctx, req)
+	}
+	resp, err := s.Call(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	if r, ok := req.(*kmsg.BrokerHeartbeatRequest); ok && resp.(*kmsg.BrokerHeartbeatResponse).ErrorCode == 0 {
+		s.brokers.noteHeartbeat(ctx, r.BrokerID)
+	}
+	return resp, nil
+}
+
+// Call answers a request to this node's controller. It came over a controller listener or
+// from this node's own broker. An error closes the connection.
+func (s *Server) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	switch req := req.(type) {
+	case *kmsg.ApiVersionsRequest:
+		return localapi.APIVersions(req, protocol.OnController, s.view.Image()), nil
+	case *kmsg.FetchRequest:
+		return s.voter.ServeFetch(ctx, auth.From(ctx).Listener, req), nil
+	case *kmsg.FetchSnapshotRequest:
+		return s.voter.ServeFetchSnapshot(auth.From(ctx).Listener, req), nil
+	case *kmsg.VoteRequest:
+		return s.vote(req), nil
+	case *kmsg.DescribeQuorumRequest, *kmsg.AddRaftVoterRequest, *kmsg.RemoveRaftVoterRequest:
+		return s.askQuorum(ctx, req), nil
+	case *kmsg.DescribeACLsRequest:
+		return s.local.DescribeACLs(ctx, req), nil
+	case *kmsg.DescribeConfigsRequest:
+		return s.local.DescribeConfigs(ctx, req), nil
+	case *kmsg.IncrementalAlterConfigsRequest:
+		return s.local.IncrementalAlterConfigs(ctx, req, func(kmsg.ConfigResourceType, string) error { return nil }, s.controller.Handle)
+	case *protocol.RaftMessageRequest:
+		return s.raftMessage(req)
+	case *protocol.ReportLoadRequest:
+		return s.reportLoad(req), nil
+	case *protocol.DescribeBalanceRequest:
+		return s.describeBalance(req), nil
+	case *kmsg.EnvelopeRequest:
+		return s.envelope(ctx, req), nil
+	}
+	return s.controller.Handle(ctx, req)
+}
+
+// askQuorum answers a request about the metadata quorum itself.
+func (s *Server) askQuorum(ctx context.Context, req kmsg.Request) kmsg.Response {
+	switch req := req.(type) {
+	case *kmsg.AddRaftVoterRequest:
+		return s.addRaftVoter(ctx, req)
+	case *kmsg.RemoveRaftVoterRequest:
+		return s.removeRaftVoter(ctx, req)
+	}
+	return s.voter.Describe(req.(*kmsg.DescribeQuorumRequest))
+}
+
+// raftMessage passes another voter's message to this node's voter. If it is not for this one, the
+// other learns why, and logs it.
+func (s *Server) raftMessage(req *protocol.RaftMessageRequest) (kmsg.Response, error) {
+	err := s.voter.Step(req.Payload)
+	if err != nil && !errcode.Is[*quorum.StrangerError](err) {
+		return nil, err
+	}
+	if err != nil {
+		s.logger.Debug("refused a message of another controller", "error", err)
+	}
+	resp := req.ResponseKind().(*protocol.RaftMessageResponse)
+	resp.ErrorCode = errcode.Of(err)
+	return resp, nil
+}
+
+// envelope answers a client's request that a broker forwarded. Whether that is a broker was checked
+// already, if it is another node.
+func (s *Server) envelope(ctx context.Context, e *kmsg.EnvelopeRequest) *kmsg.EnvelopeResponse {
+	resp := e.ResponseKind().(*kmsg.EnvelopeResponse)
+	h, req, session, err := client.OpenEnvelope(e)
+	if err != nil {
+		s.logger.Warn("an envelope cannot be read", "error", err)
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		return resp
+	}
+	answer, err := s.answerForwarded(auth.With(ctx, session), req)
+	// The broker must ask another controller; its client must not see this error.
+	if err != nil || protocol.HasCode(answer, kerr.NotController.Code) {
+		resp.ErrorCode = kerr.NotController.Code
+		return resp
+	}
+	answer.SetVersion(req.GetVersion())
+	protocol.Gate(answer)
+	resp.ResponseData = answer.AppendTo(protocol.AppendResponseHeader(nil, h.Key, answer.IsFlexible(), h.CorrelationID))
+	return resp
+}
+
+// answerForwarded answers a request from an envelope. It accepts only APIs that the table calls
+// Forwarded, so an envelope cannot contain another one.
+func (s *Server) answerForwarded(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	api, ok := protocol.Lookup(req.Key())
+	if !ok || !api.Forwarded {
+		return protocol.ErrorAnswer(req, kerr.InvalidRequest.Code), nil
+	}
+	return s.permissions.answerAllowed(ctx, req, s.decide)
+}
+
+// decide answers a client's request that is authorised.
+func (s *Server) decide(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	switch req := req.(type) {
+	case *kmsg.DescribeQuorumRequest, *kmsg.AddRaftVoterRequest, *kmsg.RemoveRaftVoterRequest:
+		return s.askQuorum(ctx, req), nil
+	case *protocol.DescribeBalanceRequest:
+		return s.describeBalance(req), nil
+	}
+	if !controller.Handles(req.Key()) {
+		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code), nil
+	}
+	return s.mutations.mutate(ctx, req, func() (kmsg.Response, error) { return s.controller.Handle(ctx, req) })
+}

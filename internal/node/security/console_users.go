@@ -1,0 +1,159 @@
+package security
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/internal/auth"
+	"ottla/internal/auth/sasl"
+	"ottla/internal/base/sleep"
+	"ottla/internal/config"
+	"ottla/internal/node/view"
+)
+
+// ConsoleUsers are those who open the console. They log in with the name and the password of a user
+// of the cluster as soon as anything there asks for a login.
+type ConsoleUsers struct {
+	view          *view.View
+	authenticator *Authenticator
+	authorizer    *Authorizer
+
+	checking chan struct{} // has room for the one password that is checked at a time: that costs a processor milliseconds
+	mu       sync.Mutex
+	known    map[[sha256.Size]byte]time.Time // until when a name with its password is known to be right
+}
+
+const (
+	// rememberVisitors is for how long a password is not checked again. A page asks every two
+	// seconds.
+	rememberVisitors = time.Minute
+	// mostVisitors is how many are remembered.
+	mostVisitors = 1000
+)
+
+// NewConsoleUsers returns what checks the users of a node's console.
+func NewConsoleUsers(v *view.View, authenticator *Authenticator, authorizer *Authorizer) *ConsoleUsers {
+	return &ConsoleUsers{
+		view: v, authenticator: authenticator, authorizer: authorizer,
+		checking: make(chan struct{}, 1), known: map[[sha256.Size]byte]time.Time{},
+	}
+}
+
+// ConsoleIsSecured reports whether the console must ask who is there, because a listener or an
+// authorizer does.
+func ConsoleIsSecured(c *config.Config) bool {
+	if c.String("authorizer.class.name") != "" {
+		return true
+	}
+	for _, l := range c.Listeners() {
+		if l.UsesSASL() || l.SecurityProtocol == "SSL" && c.Listener(l.Name).String("ssl.client.auth") == "required" {
+			return true
+		}
+	}
+	return false
+}
+
+// Required reports whether the file or the dynamic settings close the console. The listeners
+// follow a dynamic ssl.client.auth.
+func (u *ConsoleUsers) Required() bool {
+	return ConsoleIsSecured(u.view.Static) || ConsoleIsSecured(u.view.Config())
+}
+
+// ErrNotKnown says that there is no user with this name and password.
+var ErrNotKnown = errors.New("there is no user with this name and password")
+
+// Check checks the name and password of somebody who opens the console from host. It returns
+// ErrNotKnown for a wrong password, late. Else allowed says whether the user may describe the
+// cluster or, if all is set, alter it.
+func (u *ConsoleUsers) Check(ctx context.Context, user, password, host string, all bool) (allowed bool, err error) {
+	began := time.Now()
+	if key := u.visitorKey(user, password); !u.remembers(key) {
+		select {
+		case u.checking <- struct{}{}:
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+		checked := time.Now()
+		right := u.isPassword(user, password)
+		if !right {
+			// Strangers who try passwords get a fifth of a processor, also if they do not wait for
+			// the answer.
+			_ = sleep.For(context.WithoutCancel(ctx), 4*time.Since(checked)) // it cannot be cancelled
+		}
+		<-u.checking
+		if !right {
+			// All failures take the same time: it must not tell which users there are.
+			if err := sleep.For(ctx, time.Until(began.Add(u.view.Static.Duration("connection.failed.authentication.delay.ms")))); err != nil {
+				return false, err
+			}
+			return false, ErrNotKnown
+		}
+		u.remember(key)
+	}
+	session := &auth.Session{Principal: auth.Principal{Type: auth.UserType, Name: user}, Host: host, Listener: "console"}
+	op := auth.Describe
+	if all {
+		op = auth.Alter
+	}
+	return u.authorizer.AllowsCluster(auth.With(ctx, session), op), nil
+}
+
+// isPassword reports whether a user of the cluster, or of this node's file, has the password.
+func (u *ConsoleUsers) isPassword(user, password string) bool {
+	for _, want := range plainPasswords(u.view.Config(), user) {
+		if sasl.SamePassword(want, password) {
+			return true
+		}
+	}
+	for _, mechanism := range []string{sasl.SCRAMSHA256, sasl.SCRAMSHA512} {
+		credential, ok := u.authenticator.scramCredential(mechanism)(user)
+		if !ok { // it is to take as long as for a user who exists
+			credential.Iterations = u.authenticator.usualIterations(mechanism)
+		}
+		if credential.Fits(mechanism, password) && ok {
+			return true
+		}
+	}
+	return false
+}
+
+// plainPasswords returns the passwords with which a user can log in by PLAIN at some listener.
+func plainPasswords(c *config.Config, user string) (passwords []string) {
+	for _, l := range c.Listeners() {
+		if !l.UsesSASL() || !slices.Contains(c.Listener(l.Name).List("sasl.enabled.mechanisms"), sasl.PLAIN) {
+			continue
+		}
+		if module, err := c.Login(l.Name, sasl.PLAIN); err == nil && module.Options["user_"+user] != "" {
+			passwords = append(passwords, module.Options["user_"+user])
+		}
+	}
+	return passwords
+}
+
+// visitorKey hashes a login with all that it is checked against. So a login is checked again as
+// soon as the user's password is changed or deleted.
+func (u *ConsoleUsers) visitorKey(user, password string) [sha256.Size]byte {
+	short, _ := u.authenticator.scramCredential(sasl.SCRAMSHA256)(user)
+	long, _ := u.authenticator.scramCredential(sasl.SCRAMSHA512)(user)
+	return sha256.Sum256(fmt.Appendf(nil, "%q %q %q %x %x", user, password, plainPasswords(u.view.Config(), user), short.StoredKey, long.StoredKey))
+}
+
+func (u *ConsoleUsers) remembers(key [sha256.Size]byte) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return time.Now().Before(u.known[key])
+}
+
+func (u *ConsoleUsers) remember(key [sha256.Size]byte) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.known) >= mostVisitors {
+		clear(u.known)
+	}
+	u.known[key] = time.Now().Add(rememberVisitors)
+}
