@@ -26,7 +26,7 @@ func (b *Broker) initProducerID(ctx context.Context, r *transport.Request) (tran
 	}
 	id, err := b.ProducerIDs.Next(ctx)
 	if err != nil {
-		b.logger.Warn("no producer id to give", "error", err)
+		b.logger.Warn("no producer id is available", "error", err)
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code // clients retry it (KAFKA-10305)
 		return resp, nil
 	}

@@ -103,7 +103,7 @@ func (p *producing) txnRefusal(code int16) error {
 	case kerr.InvalidTxnState.Code, kerr.TransactionAbortable.Code:
 		return errcode.New(kerr.TypedErrorForCode(code), "The partition was not added to transaction %s.", *p.req.TransactionID)
 	case kerr.NotEnoughReplicas.Code:
-		return errcode.New(kerr.NotEnoughReplicas, "The coordinator of transaction %s cannot be asked yet whether the partition takes part.", *p.req.TransactionID)
+		return errcode.New(kerr.NotEnoughReplicas, "The coordinator of transaction %s is not available yet to verify the partition.", *p.req.TransactionID)
 	}
 	return kerr.TypedErrorForCode(code)
 }

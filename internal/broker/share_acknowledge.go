@@ -58,7 +58,7 @@ const maxMemberID = 36
 func (b *Broker) shareMember(ctx context.Context, group, member *string) (queue.Member, error) {
 	switch {
 	case b.view.Image().FeatureLevel(protocol.FeatureShare) < 1:
-		return queue.Member{}, errcode.New(kerr.UnsupportedVersion, "Share groups are switched off: raise the feature share.version.")
+		return queue.Member{}, errcode.New(kerr.UnsupportedVersion, "Share groups are disabled: raise the feature share.version.")
 	case group == nil:
 		return queue.Member{}, errcode.New(kerr.InvalidRequest, "The request names no group.")
 	case !b.authorizer.Allows(ctx, auth.Read, auth.Group, *group):

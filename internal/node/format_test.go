@@ -382,7 +382,7 @@ func TestNoDirectoryTells(t *testing.T) {
 		if err == nil {
 			testnode.MustClose(t, b)
 		}
-		if err == nil || !strings.Contains(err.Error(), "which cluster this is") {
+		if err == nil || !strings.Contains(err.Error(), "no log directory has a cluster id") {
 			t.Errorf("the start ended with %v", err)
 		}
 		if _, err := disk.Stat("/a/meta.properties"); !errors.Is(err, fs.ErrNotExist) {

@@ -41,13 +41,13 @@ func (s *metadataSpace) files(waiting context.Context) vfs.FS {
 	return vfs.Patient(s.dirs.FS, func(err error) bool {
 		if s.ballast.Release() {
 			if s.onceAMinute(&warned) {
-				s.logger.Warn("the disk of the metadata log is full: the metadata uses the little space that was held for it "+
+				s.logger.Warn("the disk of the metadata log is full: the metadata now uses the small reserve that was held for it "+
 					"(remove what is not ottla's, delete topics, or lower their retention)", "dir", dir)
 			}
 			return true
 		}
 		if s.onceAMinute(&told) {
-			s.logger.Error("the disk of the metadata log is full, even of what ottla.disk.reserve.bytes keeps free: this node waits for room, and deletes nothing "+
+			s.logger.Error("the disk of the metadata log is full, including the reserve of ottla.disk.reserve.bytes: this node waits for free space, and deletes nothing "+
 				"(remove what is not ottla's, or stop the node and run `ottla log free`)", "dir", dir, "error", err)
 		}
 		return sleep.For(waiting, roomInterval) == nil

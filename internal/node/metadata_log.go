@@ -126,7 +126,7 @@ func (n *Node) storedImage() *metadata.Image {
 	})
 	img := log.Image()
 	if err != nil {
-		n.logger.Warn("the metadata in this node's files cannot be read to its end; the start goes by the settings and users up to there",
+		n.logger.Warn("the metadata in this node's files cannot be read to its end; the node starts with the settings and users up to that offset",
 			"offset", img.Offset, "error", err)
 	}
 	return img

@@ -173,7 +173,7 @@ func (n *Node) Close() error {
 // lost that of the metadata, cannot go on. Neither can one whose cluster is at a metadata.version
 // that knows of no log directories: the controller would leave the partitions to it.
 func (n *Node) dirFailed(path string, err error) {
-	n.logger.Error("a log directory is out of service", "dir", path, "error", err)
+	n.logger.Error("a log directory is offline", "dir", path, "error", err)
 	if path == n.view.Static.MetadataLogDir() {
 		n.tasks.fail(fmt.Errorf("log directory %s, which holds the metadata log, failed: %w", path, err))
 		return
@@ -186,6 +186,6 @@ func (n *Node) dirFailed(path string, err error) {
 		n.tasks.fail(fmt.Errorf("no log directory is left, the last was %s: %w", path, err))
 	}
 	if v := n.view.Image().MetadataVersion(); v > 0 && v < protocol.DirectoriesSince {
-		n.tasks.fail(fmt.Errorf("log directory %s failed, and at metadata.version %s others take over only from a broker that has ended (see: ottla cluster upgrade): %w", path, v, err))
+		n.tasks.fail(fmt.Errorf("log directory %s failed, and at metadata.version %s others take over only from a broker that has stopped (see: ottla cluster upgrade): %w", path, v, err))
 	}
 }

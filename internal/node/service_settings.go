@@ -86,7 +86,7 @@ func (b *brokerRole) configureClientMetrics(delta *metadata.Delta, img *metadata
 		}
 		s, err := config.ParseClientMetrics(img.Config(r))
 		if err != nil { // Apache's controllers take Java's regular expressions
-			b.node.logger.Warn("a subscription to client metrics is left out; change it with: ottla config set client-metrics", "name", r.Name, "error", err)
+			b.node.logger.Warn("a subscription to client metrics is invalid, and is ignored; change it with: ottla config set client-metrics", "name", r.Name, "error", err)
 			continue
 		}
 		all = append(all, s)

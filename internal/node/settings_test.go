@@ -24,7 +24,7 @@ func TestClusterIDIsNotMadeUp(t *testing.T) {
 		"one of two voters": {map[string]string{"controller.quorum.voters": "1@127.0.0.1:9093,2@127.0.0.1:9094"}, "waiting for 2@127.0.0.1:9094"},
 		"broker without a controller": {map[string]string{
 			"process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:0", "controller.quorum.voters": "9@127.0.0.1:1",
-		}, "no controller says which cluster this is"},
+		}, "no controller has reported the cluster id"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := testnode.NewDisk(t)

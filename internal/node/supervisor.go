@@ -49,7 +49,7 @@ func (s *supervisor) onStop(closer func() error) { s.closers = append(s.closers,
 // fail notes that the node cannot do its work any more. The first error counts.
 func (s *supervisor) fail(err error) {
 	s.failOnce.Do(func() {
-		s.logger.Error("this node cannot go on", "error", err)
+		s.logger.Error("this node cannot continue", "error", err)
 		s.err = err
 		close(s.failed)
 	})

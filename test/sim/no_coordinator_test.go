@@ -37,7 +37,7 @@ func TestNoCoordinator(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		check(1, "__transaction_state", kerr.InvalidReplicationFactor)
 		check(1, "__transaction_state", kerr.InvalidReplicationFactor)
-		if n := strings.Count(w.log.String(), "clients get no coordinator"); n != 1 {
+		if n := strings.Count(w.log.String(), "no coordinator is available"); n != 1 {
 			t.Errorf("the log speaks of it %d times:\n%s", n, &w.log)
 		}
 		check(0, "__consumer_offsets", kerr.CoordinatorNotAvailable)

@@ -114,7 +114,7 @@ func (a *Creator) notCreated(t *kmsg.CreateTopicsResponseTopic) error {
 			answer = why
 		}
 		if last, _ := a.uncreatable.Swap(t.Topic, text); last != text { // once, and not for each client that asks
-			a.logger.Warn("clients get no coordinator, as its topic cannot be created", "topic", t.Topic, "error", text)
+			a.logger.Warn("no coordinator is available, because its internal topic cannot be created", "topic", t.Topic, "error", text)
 		}
 	}
 	return errcode.New(answer, "Topic %s, which the coordinator needs, cannot be created: %s", t.Topic, text)

@@ -106,7 +106,7 @@ func (d *DeadLetters) produceAtLeader(ctx context.Context, topic *metadata.Topic
 	}
 	topics := answer.(*kmsg.ProduceResponse).Topics
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-		return fmt.Errorf("the answer to Produce names %d topics instead of one partition", len(topics))
+		return fmt.Errorf("the Produce response has %d topics instead of one partition", len(topics))
 	}
 	return kerr.ErrorForCode(topics[0].Partitions[0].ErrorCode)
 }

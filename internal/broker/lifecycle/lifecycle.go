@@ -216,7 +216,7 @@ func (l *Lifecycle) Run(ctx context.Context, registration *kmsg.BrokerRegistrati
 	l.state.CompareAndSwap(int32(StateStarting), int32(StateRecovery))
 	for {
 		if !l.stopping.Load() && l.misregistered() {
-			l.logger.Warn("the metadata says that this broker stops, or lacks a log directory of it: registering again")
+			l.logger.Warn("the metadata says that this broker is shutting down, or lacks a log directory of it: registering again")
 			if err := l.register(ctx); err != nil {
 				return err
 			}
@@ -250,7 +250,7 @@ func (l *Lifecycle) registerFirst(ctx context.Context) error {
 		return err
 	}
 	last := cmp.Or(l.contact.LastError(), err)
-	return fmt.Errorf("broker %d was not registered within initial.broker.registration.timeout.ms (%s): %s (the last answer: %w)",
+	return fmt.Errorf("broker %d was not registered within initial.broker.registration.timeout.ms (%s): %s (the last response: %w)",
 		l.registration.BrokerID, timeout, advice(last), last)
 }
 
@@ -258,15 +258,15 @@ func (l *Lifecycle) registerFirst(ctx context.Context) error {
 func advice(err error) string {
 	switch {
 	case errors.Is(err, kerr.DuplicateBrokerRegistration):
-		return "another process runs with the same node.id; give this one another, and log.dirs of its own"
+		return "another process runs with the same node.id; give this one a different node.id and its own log.dirs"
 	case errors.Is(err, kerr.InconsistentClusterID):
-		return "its log.dirs are of another cluster than the controllers; see which of the two is configured wrongly"
+		return "its log.dirs belong to a different cluster than the controllers; check which of the two is misconfigured"
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return "the cluster uses features that this release does not have, or no longer has; see ottla cluster features"
 	case errors.Is(err, kerr.InvalidRegistration):
-		return "see listeners, advertised.listeners and log.dirs"
+		return "check listeners, advertised.listeners and log.dirs"
 	}
-	return "see that the controllers run and are those that this broker is configured with"
+	return "check that the controllers are running, and are the ones in this broker's configuration"
 }
 
 // register repeats the registration until the controller accepts it or refuses it for good.

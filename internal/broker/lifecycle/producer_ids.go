@@ -87,7 +87,7 @@ func (l *Lifecycle) allocateProducerIDs(ctx context.Context) (first int64, count
 	}
 	resp, ok := answer.(*kmsg.AllocateProducerIDsResponse)
 	if !ok {
-		return 0, 0, errors.New("the controller answered something else")
+		return 0, 0, errors.New("the controller sent an unexpected response")
 	}
 	return resp.ProducerIDStart, resp.ProducerIDLen, kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -90,7 +90,7 @@ func (r *Load) report(ctx context.Context, req *protocol.ReportLoadRequest) {
 		err = kerr.ErrorForCode(answer.(*protocol.ReportLoadResponse).ErrorCode)
 	}
 	if err != nil {
-		r.o.Logger.Debug("the controller did not take the load", "error", err)
+		r.o.Logger.Debug("the controller did not accept the load report", "error", err)
 		r.wanted.Store(0) // by an old number an autoscaler would stop brokers that have come since
 		return
 	}

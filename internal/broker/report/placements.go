@@ -113,7 +113,7 @@ func (r *Placements) sendPlacements(ctx context.Context, placements []placement)
 		err = kerr.ErrorForCode(answer.(*kmsg.AssignReplicasToDirsResponse).ErrorCode)
 	}
 	if err != nil {
-		r.o.Logger.Debug("the controller did not take the places of replicas", "error", err)
+		r.o.Logger.Debug("the controller did not accept the replicas' directory assignments", "error", err)
 		return placements
 	}
 	return nil // an error for a single replica says that it no longer exists

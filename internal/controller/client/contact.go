@@ -37,7 +37,7 @@ func NewContact(controller Call, interval time.Duration, logger *slog.Logger) *C
 // Note keeps the outcome of a call, for LastError and the health report.
 func (c *Contact) Note(err error) {
 	if err != nil {
-		c.logger.Debug("the controller turned a registration or heartbeat down", "error", err)
+		c.logger.Debug("a registration or heartbeat failed", "error", err)
 	}
 	c.last.Store(&err)
 	if err == nil {

@@ -40,7 +40,7 @@ func unseal(answer kmsg.Response, req kmsg.Request) (kmsg.Response, error) {
 	}
 	_, resp, err := protocol.ParseResponse(e.ResponseData, req)
 	if err != nil {
-		return nil, fmt.Errorf("answer of the controller: %w", err)
+		return nil, fmt.Errorf("response of the controller: %w", err)
 	}
 	return resp, nil
 }

@@ -249,9 +249,9 @@ const notSuper = "another controller refuses this one: put the principal of this
 
 // refusals say what is wrong when another controller refuses this one's messages, and what to do.
 var refusals = map[int16]string{
-	kerr.InconsistentClusterID.Code: "another controller belongs to another cluster: see that controller.quorum.voters names the right one, and that the log.dirs of both are of the same cluster",
-	kerr.InconsistentVoterSet.Code:  "another node answers where controller.quorum.voters has this controller: make the setting the same on all nodes",
-	kerr.InvalidVoterKey.Code: "another controller has not the disk that it votes with: bring that back, or, if it is lost, let the controller vote with the new one: " +
+	kerr.InconsistentClusterID.Code: "another controller belongs to another cluster: check that controller.quorum.voters names the right one, and that the log.dirs of both are of the same cluster",
+	kerr.InconsistentVoterSet.Code:  "another node responds where controller.quorum.voters has this controller: make the setting the same on all nodes",
+	kerr.InvalidVoterKey.Code: "another controller lacks the disk that it votes with: restore that disk, or, if it is lost, let the controller vote with the new one: " +
 		"ottla quorum remove, then ottla quorum add",
 	kerr.ClusterAuthorizationFailed.Code: notSuper,
 	kerr.UnknownServerError.Code:         notSuper, // before it knows the ACLs

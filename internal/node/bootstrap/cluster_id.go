@@ -21,7 +21,7 @@ func (b *Bootstrap) FindCluster(ctx context.Context) error {
 	}
 	for _, d := range b.dirs.All() {
 		if d.Err() != nil { // it may know of a cluster
-			return fmt.Errorf("no log directory says which cluster this is, and one cannot be read: %w", d.Err())
+			return fmt.Errorf("no log directory has a cluster id, and one cannot be read: %w", d.Err())
 		}
 	}
 	b.o.OnFirstStart()
@@ -46,7 +46,7 @@ func (b *Bootstrap) clusterOfDirs() error {
 	}
 	configured := b.view.Static.String("ottla.cluster.id")
 	if b.known != nil && configured != "" && configured != b.view.ClusterID {
-		return fmt.Errorf("%s belongs to cluster %s, but ottla.cluster.id is %s: point log.dirs at another directory, or take the key out", b.known.Path(), b.view.ClusterID, configured)
+		return fmt.Errorf("%s belongs to cluster %s, but ottla.cluster.id is %s: point log.dirs at another directory, or remove the key", b.known.Path(), b.view.ClusterID, configured)
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (b *Bootstrap) newClusterID(ctx context.Context) (string, error) {
 func (b *Bootstrap) checkAlone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, client.AttemptTimeout)
 	defer cancel()
-	const advice = "To have it join that cluster, take controller.quorum.voters out of its configuration, and name its disks as new: --format-new"
+	const advice = "To have it join that cluster, remove controller.quorum.voters from its configuration, and declare its disks as new: --format-new"
 	for i, at := range bootstrapControllers(b.view.Static) {
 		if b.view.Static.IsOwn(b.view.Static.BootstrapServers()[i]) {
 			continue
@@ -87,9 +87,9 @@ func (b *Bootstrap) checkAlone(ctx context.Context) error {
 		o, err := b.askFounder(ctx, at)
 		switch {
 		case err != nil && b.declaredNew(b.dirs.Metadata()):
-			return fmt.Errorf("the disks of this node are new, and controller.quorum.voters has it decide alone, but the controller at %s, which may know its cluster, does not answer: %w. %s", at, err, advice)
+			return fmt.Errorf("the disks of this node are new, and controller.quorum.voters makes it the only voter, but the controller at %s, which may know its cluster, does not respond: %w. %s", at, err, advice)
 		case err == nil && o.belongs():
-			return fmt.Errorf("the log directories are empty, and controller.quorum.voters has this node decide alone, but the controller at %s belongs to cluster %s. %s", at, o.clusterID, advice)
+			return fmt.Errorf("the log directories are empty, and controller.quorum.voters makes this node the only voter, but the controller at %s belongs to cluster %s. %s", at, o.clusterID, advice)
 		}
 	}
 	return nil
@@ -115,10 +115,10 @@ func (b *Bootstrap) askClusterID(ctx context.Context) (string, error) {
 			}
 		}
 		if !asked {
-			b.logger.Warn("waiting for a controller that says which cluster this is", "error", errors.Join(errs...))
+			b.logger.Warn("waiting for a controller to report the cluster id", "error", errors.Join(errs...))
 		}
 		if sleep.For(ctx, formationPause) != nil {
-			return "", fmt.Errorf("the log directories are empty and no controller says which cluster this is: %w", errors.Join(errs...))
+			return "", fmt.Errorf("the log directories are empty and no controller has reported the cluster id: %w", errors.Join(errs...))
 		}
 	}
 }

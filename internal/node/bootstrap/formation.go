@@ -213,7 +213,7 @@ func (b *Bootstrap) askFounders(ctx context.Context) (others []founder, missing 
 			case err != nil:
 				missing = append(missing, fmt.Sprintf("%d@%s", known.NodeID, known.Endpoints[0]))
 			case known.NodeID >= 0 && known.NodeID != o.nodeID:
-				missing = append(missing, fmt.Sprintf("%d@%s (node %d answers there)", known.NodeID, known.Endpoints[0], o.nodeID))
+				missing = append(missing, fmt.Sprintf("%d@%s (node %d responds there)", known.NodeID, known.Endpoints[0], o.nodeID))
 			case o.process == b.view.Incarnation && !found:
 				found = true
 			default:

@@ -58,7 +58,7 @@ func (b *Bootstrap) CheckPlacements(img *metadata.Image) error {
 				continue
 			}
 			return fmt.Errorf("node %d keeps %s-%d in log directory %s, which is none of log.dirs. If a disk is not mounted, mount it. "+
-				"If it is gone for good, name the directory that replaces it: --format-new %s", b.view.NodeID, topic.Name, id, assigned, b.view.Static.LogDirs()[0])
+				"If it is permanently lost, name the directory that replaces it: --format-new %s", b.view.NodeID, topic.Name, id, assigned, b.view.Static.LogDirs()[0])
 		}
 	}
 	if slices.Equal(replaced, b.replaced) {

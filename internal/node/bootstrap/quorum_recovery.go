@@ -36,7 +36,7 @@ type QuorumRecovery struct {
 // not be running.
 func OpenQuorumRecovery(fsys vfs.FS, c *config.Config, logger *slog.Logger) (*QuorumRecovery, error) {
 	if !c.IsController() {
-		return nil, fmt.Errorf("node %d is no controller: name the server.properties of one that has controller in process.roles", c.NodeID())
+		return nil, fmt.Errorf("node %d is not a controller: name the server.properties of one that has controller in process.roles", c.NodeID())
 	}
 	dir, err := storage.LockDir(fsys, c.MetadataLogDir(), c.NodeID())
 	if err != nil {

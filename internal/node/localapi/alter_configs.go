@@ -121,7 +121,7 @@ type configResource struct {
 	name string
 }
 
-var errNotAnswered = errors.New("the controller did not say what became of it")
+var errNotAnswered = errors.New("the controller's response lacks this resource")
 
 // CheckBrokerResource returns an error if the resource is the configuration of another broker.
 func (h *Handlers) CheckBrokerResource(t kmsg.ConfigResourceType, name string) error {

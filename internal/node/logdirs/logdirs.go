@@ -158,7 +158,7 @@ type Shutdown struct {
 const CloseTimeout = 2 * time.Minute
 
 // ErrHangs says that the node has stopped waiting for a disk.
-var ErrHangs = errors.New("a disk does not answer")
+var ErrHangs = errors.New("a disk does not respond")
 
 // Close closes the directories, the last one first.
 func (s *Set) Close(how Shutdown) error {

@@ -133,7 +133,7 @@ func (s *Listeners) bind(ctx context.Context, l *listener) (err error) {
 		e.Port++
 	}
 	if e.Port != l.Port {
-		s.logger.Warn("a default port is in use; took another", "listener", l.Name, "port", l.Port, "instead", e.Port)
+		s.logger.Warn("a default port is in use; listening on another", "listener", l.Name, "port", l.Port, "instead", e.Port)
 	}
 	l.Port = portOf(l.net.Addr(), e.Port)
 	return nil

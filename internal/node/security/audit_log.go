@@ -44,7 +44,7 @@ func (l *auditLog) denied(q *acl.Request) {
 	l.mu.dropped = 0
 	l.mu.Unlock()
 	if dropped > 0 {
-		l.to.Info("denied more than the audit log has lines for", "count", dropped)
+		l.to.Info("the audit log is rate limited, and has dropped denials", "count", dropped)
 	}
 	name := q.Name
 	if len(name) > auditName {

@@ -66,7 +66,7 @@ func (o *offer) mechanisms() sasl.Mechanisms {
 	for _, name := range c.Listener(o.listener).List("sasl.enabled.mechanisms") {
 		m, err := o.authenticator.mechanism(c, o.listener, name)
 		if err != nil { // a dynamic setting is wrong, or a file that the login module names
-			o.authenticator.logger.Error("nobody can log in by a mechanism: its settings are wrong", "listener", o.listener, "mechanism", name, "error", err)
+			o.authenticator.logger.Error("a SASL mechanism is disabled: its settings are invalid", "listener", o.listener, "mechanism", name, "error", err)
 			continue
 		}
 		all[name] = m
@@ -160,7 +160,7 @@ func (a *Authenticator) oauthBearer(s config.Scope, module config.LoginModule) (
 		}
 		return sasl.OAuthBearer(sasl.SignedTokens(sasl.NewKeySet(url, s.Duration("sasl.oauthbearer.jwks.endpoint.refresh.ms"), client), want)), nil
 	}
-	a.logger.Warn("anybody can log in by OAUTHBEARER as anybody: nothing checks who has made a token; set sasl.oauthbearer.jwks.endpoint.url")
+	a.logger.Warn("OAUTHBEARER accepts unsigned tokens, so any client can authenticate as any user; set sasl.oauthbearer.jwks.endpoint.url")
 	if claim := module.Options["unsecuredValidatorPrincipalClaimName"]; claim != "" {
 		want.User = claim
 	}

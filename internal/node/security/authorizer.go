@@ -84,7 +84,7 @@ func (a *Authorizer) refused(ctx context.Context, q *acl.Request) {
 var (
 	aclCount    = prometheus.NewDesc("ottla_acls", "ACLs in the metadata.", nil, nil)
 	deniedCount = prometheus.NewDesc("ottla_denied_total",
-		"Things that clients and nodes asked this node for and may not do. The audit log has the details.", nil, nil)
+		"Operations of clients and nodes that this node's authorizer has denied. The audit log has the details.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -102,7 +102,7 @@ func (s *Certificates) Watch(ctx context.Context) error {
 			}
 			if left := time.Until(expires); !expires.IsZero() && left < health.CertExpirySoon && time.Since(warned[name]) > 24*time.Hour {
 				warned[name] = time.Now()
-				s.logger.Warn("a certificate is soon out of date: replace the file, ottla takes the new one by itself", "listener", name, "expires", expires)
+				s.logger.Warn("a certificate expires soon: replace the file, and ottla reloads it", "listener", name, "expires", expires)
 			}
 		}
 		select {

@@ -105,7 +105,7 @@ func (a *Authenticator) tokenCredential(mechanism string) func(id string) (sasl.
 		}
 		c, err := sasl.Hash(mechanism, base64.StdEncoding.EncodeToString(sasl.TokenHMAC(secret, id)))
 		if err != nil {
-			a.logger.Error("a delegation token lets nobody in: there is no random salt", "error", err)
+			a.logger.Error("authentication by a delegation token failed: there is no random salt", "error", err)
 			return sasl.Token{}, false
 		}
 		return sasl.Token{ScramCredential: c, Owner: owner, Expires: expires}, true

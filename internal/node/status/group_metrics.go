@@ -17,11 +17,11 @@ import (
 var (
 	groupMembers = prometheus.NewDesc("ottla_group_members", "Members of a group.", []string{"group"}, nil)
 	groupState   = prometheus.NewDesc("ottla_group_state",
-		"1 for the state that a group is in, in Kafka's words. Of the groups that are told of as one, the number in each state.", []string{"group", "state"}, nil)
+		"1 for the state that a group is in, in Kafka's words. For the groups that are reported as one, the number in each state.", []string{"group", "state"}, nil)
 	groupRebalances = prometheus.NewDesc("ottla_group_rebalances_total",
-		"Rebalances of a group since it was made: the generation of a classic group, the epoch of any other.", []string{"group"}, nil)
+		"Rebalances of a group since it was created: the generation of a classic group, the epoch of any other.", []string{"group"}, nil)
 	groupLagRecords = prometheus.NewDesc("ottla_group_lag_records",
-		"Records that a group has yet to read of a topic. Told by the group's coordinator, if the leaders of all partitions answer it.",
+		"Records that a group has yet to read of a topic. Reported by the group's coordinator, if the leaders of all partitions respond to it.",
 		[]string{"group", "topic"}, nil)
 	groupLagSeconds = prometheus.NewDesc("ottla_group_lag_seconds",
 		"Age of the oldest record of a topic that a group has yet to read, over all partitions; 0 if it has read all.",

@@ -9,20 +9,20 @@ import (
 var (
 	dirBytes = prometheus.NewDesc("ottla_log_dir_bytes", "Bytes of the partitions in a log directory.", []string{"dir"}, nil)
 	dirFree  = prometheus.NewDesc("ottla_log_dir_free_bytes",
-		"Free bytes of the file system that a log directory is on. Not told while they are unknown.", []string{"dir"}, nil)
-	dirsOffline = prometheus.NewDesc("ottla_log_dirs_offline", "Log directories of this node that failed and are out of service.", nil, nil)
+		"Free bytes of the file system that a log directory is on. Absent while they are unknown.", []string{"dir"}, nil)
+	dirsOffline = prometheus.NewDesc("ottla_log_dirs_offline", "Log directories of this node that have failed and are offline.", nil, nil)
 	raftLeader  = prometheus.NewDesc("ottla_raft_leader", "Node id of the leader of the metadata quorum, as far as this node knows; -1 if there is none.", nil, nil)
 	expiry      = prometheus.NewDesc("ottla_certificate_expiry_timestamp_seconds",
-		"When the first certificate of a listener with TLS is out of date, in seconds since 1970.", []string{"listener"}, nil)
+		"When the first certificate of a listener with TLS expires, in seconds since 1970.", []string{"listener"}, nil)
 	metadataEnd = prometheus.NewDesc("ottla_metadata_end_offset",
-		"Offset behind the last record of the metadata that this node has applied. A node that is cut off stays behind the others.", nil, nil)
+		"Offset after the last record of the metadata that this node has applied. A node that cannot reach the controllers lags behind the others.", nil, nil)
 	active  = prometheus.NewDesc("ottla_controller_active", "1 on the active controller, 0 on every other node.", nil, nil)
 	offline = prometheus.NewDesc("ottla_controller_offline_partitions",
-		"Partitions without a leader. Told by the active controller; 0 on every other node.", nil, nil)
+		"Partitions without a leader. Reported by the active controller; 0 on every other node.", nil, nil)
 	registered = prometheus.NewDesc("ottla_controller_brokers",
-		"Registered brokers by state. Told by the active controller; 0 on every other node.", []string{"state"}, nil)
+		"Registered brokers by state. Reported by the active controller; 0 on every other node.", []string{"state"}, nil)
 	elections = prometheus.NewDesc("ottla_controller_elections_total",
-		"Leaders that this controller elected: clean, preferred if the leader before was well, unclean if acknowledged records may be lost.", []string{"kind"}, nil)
+		"Leaders that this controller elected: clean, preferred if the previous leader was healthy, unclean if acknowledged records may be lost.", []string{"kind"}, nil)
 )
 
 // nodeMetrics computes the metrics of the log directories and the controller when

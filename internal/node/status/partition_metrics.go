@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	topicPartitions  = topicDesc("partitions", "Partitions of a topic. Told by the leader of its partition 0.")
+	topicPartitions  = topicDesc("partitions", "Partitions of a topic. Reported by the leader of its partition 0.")
 	topicReplicas    = topicDesc("replicas", "Replicas of the topic's partitions led here.")
 	topicInSync      = topicDesc("in_sync_replicas", "Replicas in sync of the topic's partitions led here, the leaders included.")
 	topicUnderMinISR = topicDesc("under_min_isr_partitions", "What a topic adds to ottla_under_min_isr_partitions.")
@@ -20,14 +20,14 @@ var (
 
 	partitionSize            = partitionDesc("size_bytes", "Bytes of a partition's record batches in this node's log directories.")
 	partitionStart           = partitionDesc("start_offset", "Offset of the first record of a partition led here.")
-	partitionEnd             = partitionDesc("end_offset", "Offset behind the last record of a partition led here that consumers can read.")
+	partitionEnd             = partitionDesc("end_offset", "Offset after the last record of a partition led here that consumers can read.")
 	partitionPreferred       = partitionDesc("preferred_leader", "1 if this broker, which leads the partition, is the first of its replicas, else 0.")
 	partitionUnderReplicated = partitionDesc("under_replicated", "1 if the replicas of a partition led here are not all in sync, else 0.")
 
 	groupOffset = prometheus.NewDesc("ottla_group_partition_offset",
-		"Offset that a group has committed. Told by the group's coordinator.", []string{"group", "topic", "partition"}, nil)
+		"Offset that a group has committed. Reported by the group's coordinator.", []string{"group", "topic", "partition"}, nil)
 	groupPartitionLag = prometheus.NewDesc("ottla_group_partition_lag_records",
-		"Records that a group has yet to read of a partition. Told by the group's coordinator, if the leaders of all partitions of the topic answer it.",
+		"Records that a group has yet to read of a partition. Reported by the group's coordinator, if the leaders of all partitions of the topic respond to it.",
 		[]string{"group", "topic", "partition"}, nil)
 )
 

@@ -3,7 +3,7 @@ package status
 import "github.com/prometheus/client_golang/prometheus"
 
 var topicSize = prometheus.NewDesc("ottla_topic_size_bytes",
-	"Bytes of a topic's record batches, by where they are: local is what replicas have in this node's log directories, remote what remote storage has of partitions led here.",
+	"Bytes of a topic's record batches, by where they are: local is what replicas have in this node's log directories, remote what tiered storage has of partitions led here.",
 	[]string{"topic", "tier"}, nil)
 
 // topicMetrics computes the sizes of topics when Prometheus asks for them.
