@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/broker/errcode"
 	"ottla/internal/replica"
 )
@@ -19,10 +20,10 @@ func (b *Broker) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) 
 	}
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	l := b.lookup(ctx, time.Now())
-	asked := map[partitionName]int{}
+	asked := map[topicpartition.ByName]int{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
-			asked[partitionName{req.Topics[i].Topic, req.Topics[i].Partitions[j].Partition}]++
+			asked[topicpartition.ByName{Topic: req.Topics[i].Topic, Partition: req.Topics[i].Partitions[j].Partition}]++
 		}
 	}
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
@@ -35,7 +36,7 @@ func (b *Broker) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) 
 			rp.Partition, rp.Offset, rp.Timestamp = t.Partitions[j].Partition, -1, -1
 			var found replica.FoundOffset
 			err := error(kerr.InvalidRequest) // for a partition that the request names twice
-			if asked[partitionName{t.Topic, t.Partitions[j].Partition}] == 1 {
+			if asked[topicpartition.ByName{Topic: t.Topic, Partition: t.Partitions[j].Partition}] == 1 {
 				found, err = l.listOffset(req, t.Topic, &t.Partitions[j])
 			}
 			if err != nil {
@@ -48,12 +49,6 @@ func (b *Broker) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) 
 		resp.Topics[i] = out
 	}
 	return resp
-}
-
-// A partitionName identifies a partition by its topic's name.
-type partitionName struct {
-	topic     string
-	partition int32
 }
 
 // timestampSince has the version of ListOffsets that introduced a special timestamp.

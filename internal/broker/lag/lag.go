@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator"
 	"ottla/internal/node/network"
 	"ottla/internal/node/view"
@@ -124,17 +125,17 @@ type remoteLag struct {
 // ask fills in the lags. Records are counted by the offsets that any broker tells. Only one of
 // ottla knows ages.
 func (l *leaderLags) ask(ctx context.Context) {
-	all, uncommitted := map[partitionName]bool{}, map[partitionName]bool{}
+	all, uncommitted := map[topicpartition.ByName]bool{}, map[topicpartition.ByName]bool{}
 	for _, lag := range l.lags {
-		all[partitionName{lag.topic, lag.ID}] = true
+		all[topicpartition.ByName{Topic: lag.topic, Partition: lag.ID}] = true
 		if lag.Committed < 0 {
-			uncommitted[partitionName{lag.topic, lag.ID}] = true
+			uncommitted[topicpartition.ByName{Topic: lag.topic, Partition: lag.ID}] = true
 		}
 	}
 	ends, starts := l.offsets(ctx, replica.LatestTimestamp, all), l.offsets(ctx, replica.EarliestTimestamp, uncommitted)
 	var waiting []remoteLag // those with unread records
 	for _, lag := range l.lags {
-		at := partitionName{lag.topic, lag.ID}
+		at := topicpartition.ByName{Topic: lag.topic, Partition: lag.ID}
 		end, known := ends[at]
 		if lag.Committed < 0 {
 			start, ok := starts[at]
@@ -156,7 +157,7 @@ func (l *leaderLags) ask(ctx context.Context) {
 
 // offsets asks for the first or the last offset of partitions. It leaves out those that the broker
 // does not lead any more.
-func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[partitionName]bool) map[partitionName]int64 {
+func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[topicpartition.ByName]bool) map[topicpartition.ByName]int64 {
 	if len(of) == 0 {
 		return nil
 	}
@@ -164,24 +165,24 @@ func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[partit
 	req.Version, req.ReplicaID = 9, -1 // a consumer
 	at := map[string]int{}             // indexes in req.Topics
 	for p := range of {
-		i, known := at[p.topic]
+		i, known := at[p.Topic]
 		if !known {
-			i, at[p.topic] = len(req.Topics), len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.topic})
+			i, at[p.Topic] = len(req.Topics), len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic})
 		}
 		partition := kmsg.NewListOffsetsRequestTopicPartition()
-		partition.Partition, partition.Timestamp = p.partition, timestamp
+		partition.Partition, partition.Timestamp = p.Partition, timestamp
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, partition)
 	}
 	answer, err := l.peers.CallBroker(ctx, l.leader, forLags, req)
 	if err != nil {
 		return nil
 	}
-	found := map[partitionName]int64{}
+	found := map[topicpartition.ByName]int64{}
 	for _, t := range answer.(*kmsg.ListOffsetsResponse).Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 {
-				found[partitionName{t.Topic, p.Partition}] = p.Offset
+				found[topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}] = p.Offset
 			}
 		}
 	}
@@ -220,12 +221,6 @@ func (l *leaderLags) askAges(ctx context.Context, lags []remoteLag) {
 			lags = lags[min(1, len(lags)):]
 		}
 	}
-}
-
-// A partitionName identifies a partition by its topic's name.
-type partitionName struct {
-	topic     string
-	partition int32
 }
 
 // Delayed returns the partitions in which a share group has delayed records, of those that another

@@ -272,7 +272,7 @@ func advice(err error) string {
 // register repeats the registration until the controller accepts it or refuses it for good.
 func (l *Lifecycle) register(ctx context.Context) error {
 	warned := false
-	for delay := registrationRetry; ; delay = min(2*delay, registrationRetryMax) {
+	for backoff := (sleep.Backoff{Min: registrationRetry, Max: registrationRetryMax}); ; {
 		resp, err := l.contact.Call(ctx, l.registration)
 		if err == nil {
 			r := resp.(*kmsg.BrokerRegistrationResponse)
@@ -291,7 +291,7 @@ func (l *Lifecycle) register(ctx context.Context) error {
 			}
 		}
 		l.contact.Note(err)
-		if sleep.For(ctx, delay) != nil {
+		if backoff.Wait(ctx) != nil {
 			return ctx.Err()
 		}
 	}

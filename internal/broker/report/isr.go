@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/replica"
@@ -37,6 +38,10 @@ type partitionChange struct {
 	leaderEpoch, partitionEpoch int32
 	isr                         []int32
 	change                      proposal // nil for the end of a recovery
+}
+
+func (c *partitionChange) key() topicpartition.ByID {
+	return topicpartition.ByID{TopicID: c.topicID, Partition: c.partition}
 }
 
 // A proposal is an ISR that a leader has proposed, see [replica.ISRChange].
@@ -93,32 +98,26 @@ func (r *ISRChanges) sendChanges(ctx context.Context, queued []partitionChange) 
 	return again
 }
 
-// A changeKey names the partition that a change is about.
-type changeKey struct {
-	topicID   uuid.UUID
-	partition int32
-}
-
 // withoutSuperseded removes the changes that rest on an older state of their partition than another
 // change does. The controller would refuse them, and their leader waits for no response. Each would
 // hold up the newer one for a round trip.
 func withoutSuperseded(changes []partitionChange) []partitionChange {
-	newest := make(map[changeKey]int32, len(changes)) // partition epochs
+	newest := make(map[topicpartition.ByID]int32, len(changes)) // partition epochs
 	for _, c := range changes {
-		key := changeKey{c.topicID, c.partition}
+		key := c.key()
 		newest[key] = max(newest[key], c.partitionEpoch)
 	}
 	return slices.DeleteFunc(changes, func(c partitionChange) bool {
-		return c.partitionEpoch < newest[changeKey{c.topicID, c.partition}]
+		return c.partitionEpoch < newest[c.key()]
 	})
 }
 
 // onePerPartition returns the first change of each partition, and those that have to wait for the
 // next request. An answer names the partition, and not the change that it is about.
 func onePerPartition(changes []partitionChange) (now, later []partitionChange) {
-	seen := make(map[changeKey]bool, len(changes))
+	seen := make(map[topicpartition.ByID]bool, len(changes))
 	for _, c := range changes {
-		if key := (changeKey{c.topicID, c.partition}); seen[key] {
+		if key := c.key(); seen[key] {
 			later = append(later, c)
 		} else {
 			seen[key] = true
@@ -167,16 +166,16 @@ func (r *ISRChanges) epochOf(c *partitionChange, broker int32) int64 {
 
 // tellLeaders tells the leaders what the controller decided, and returns the changes to send again.
 func (r *ISRChanges) tellLeaders(changes []partitionChange, resp *kmsg.AlterPartitionResponse) (again []partitionChange) {
-	answers := map[changeKey]*kmsg.AlterPartitionResponseTopicPartition{}
+	answers := map[topicpartition.ByID]*kmsg.AlterPartitionResponseTopicPartition{}
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
 			p := &resp.Topics[i].Partitions[j]
-			answers[changeKey{resp.Topics[i].TopidID, p.Partition}] = p
+			answers[topicpartition.ByID{TopicID: resp.Topics[i].TopidID, Partition: p.Partition}] = p
 		}
 	}
 	for i := range changes {
 		c := &changes[i]
-		answer := answers[changeKey{c.topicID, c.partition}]
+		answer := answers[c.key()]
 		if answer == nil {
 			again = append(again, *c)
 			continue

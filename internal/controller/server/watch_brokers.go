@@ -89,7 +89,7 @@ func (w *brokerWatcher) run(ctx context.Context) error {
 func (w *brokerWatcher) watchBroker(ctx context.Context, br *metadata.Broker, nodes *transport.Nodes, address string) {
 	reached := false // an address that never answered proves nothing
 	refusals := 0
-	for wait := redial; ctx.Err() == nil; {
+	for backoff := (sleep.Backoff{Min: redial, Max: redialMax}); ctx.Err() == nil; {
 		began := time.Now()
 		err := holdConnection(ctx, nodes, address)
 		longest := redialMax
@@ -97,7 +97,7 @@ func (w *brokerWatcher) watchBroker(ctx context.Context, br *metadata.Broker, no
 		case err == nil:
 			reached, refusals = true, 0
 			if time.Since(began) > redialMax {
-				wait = redial
+				backoff.Reset()
 			}
 		case errno.Is(err, syscall.ECONNREFUSED) && reached:
 			longest = redialDead
@@ -107,10 +107,10 @@ func (w *brokerWatcher) watchBroker(ctx context.Context, br *metadata.Broker, no
 		default:
 			refusals = 0
 		}
-		if sleep.For(ctx, wait) != nil {
+		if backoff.Wait(ctx) != nil {
 			return
 		}
-		wait = min(2*wait, longest)
+		backoff.Max = longest
 	}
 }
 
