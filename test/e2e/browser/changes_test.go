@@ -95,7 +95,7 @@ func changeByKeyboard(t *testing.T, ctx context.Context, url string) {
 	do(t, ctx, waitForIn("h1", "billing"), tabTo("Reset offsets"), enter, waitForIn("#change", "an offset"), tabTo("To"), chromedp.KeyEvent(kb.ArrowDown), tabTo("Preview"), enter,
 		waitFor("The group skips 1000 records."), tabTo("Reset them"), enter, waitFor("Reset the offsets of group billing"), waitFor("The group has no lag."))
 	find("by.keyboard")
-	do(t, ctx, waitForIn("h1", "by.keyboard"), tabTo("Delete"), enter, waitFor("Deletes by.keyboard with 0 records in 3 partitions, for good."),
+	do(t, ctx, waitForIn("h1", "by.keyboard"), tabTo("Delete"), enter, waitFor("Permanently deletes by.keyboard with 0 records in 3 partitions."),
 		tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboar"), enter, waitFor("nothing was deleted"))
 	do(t, ctx, chromedp.KeyEvent(kb.Escape), tabTo("Delete"), enter, waitFor("Permanently deletes"), tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboard"), enter, waitFor("Deleted by.keyboard."), waitForIn("h1", "Topics"), waitForIn("main table", "web.clicks"))
 	if left, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`Boolean(document.querySelector('main a[href="/topics/by.keyboard"]'))`)); err != nil || left {
