@@ -98,7 +98,7 @@ func TestBrowser(t *testing.T) {
 		t.Errorf("after updates the field has %q, not what was typed: %v", typed, err)
 	}
 	for name, page := range map[string]struct{ path, shows string }{
-		"down-overview": {"/", "Critical"}, "down-topic": {"/topics/shop.orders", "Not in sync: broker 3"}, "down-brokers": {"/brokers", "Not there: broker 3"},
+		"down-overview": {"/", "Critical"}, "down-topic": {"/topics/shop.orders", "Not in sync: broker 3"}, "down-brokers": {"/brokers", "Out of service: broker 3"},
 	} {
 		look(t, ctx, url+page.path, page.shows, name)
 	}

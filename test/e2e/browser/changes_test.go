@@ -93,7 +93,7 @@ func changeByKeyboard(t *testing.T, ctx context.Context, url string) {
 		waitFor("Sets retention.ms of topic by.keyboard to 1 hour"), tabTo("Alter it"), enter, waitFor("Set retention.ms"), waitForIn("table.settings", "retention.ms"))
 	find("billing")
 	do(t, ctx, waitForIn("h1", "billing"), tabTo("Reset offsets"), enter, waitForIn("#change", "an offset"), tabTo("To"), chromedp.KeyEvent(kb.ArrowDown), tabTo("Preview"), enter,
-		waitFor("The group skips 1000 records."), tabTo("Reset them"), enter, waitFor("Reset the offsets of group billing"), waitFor("The group has no lag."))
+		waitFor("The group skips 1,000 records."), tabTo("Reset them"), enter, waitFor("Reset the offsets of group billing"), waitFor("The group has no lag."))
 	find("by.keyboard")
 	do(t, ctx, waitForIn("h1", "by.keyboard"), tabTo("Delete"), enter, waitFor("Permanently deletes by.keyboard with 0 records in 3 partitions."),
 		tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboar"), enter, waitFor("nothing was deleted"))
