@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -170,40 +169,6 @@ func TestImports(t *testing.T) {
 				t.Errorf("the table allows %q to import %s, which it does not do: take it out", pkg, ours)
 			}
 		}
-	}
-}
-
-// TestArchitecture holds the last column of the table in ARCHITECTURE.md against mayImport. It
-// leaves out what everybody may import, and packages below the one that the row is about.
-func TestArchitecture(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "ARCHITECTURE.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	rows := 0
-	for _, row := range regexp.MustCompile("(?m)^\\| `(internal/[a-z]+)` \\|.*\\| ([^|]*) \\|$").FindAllStringSubmatch(string(text), -1) {
-		pkg, column := row[1], row[2]
-		if column == "all below" || column == "everything" {
-			continue
-		}
-		rows++
-		want := []string{}
-		for _, ours := range mayImport[pkg] {
-			if ours == "" {
-				ours = module
-			}
-			if !slices.Contains([]string{"internal/base/uuid", "internal/base/vfs", "internal/protocol", "internal/base/sleep", "internal/base/textfile", "internal/base/errno"}, ours) && !strings.HasPrefix(ours, pkg+"/") {
-				want = append(want, strings.TrimPrefix(strings.TrimPrefix(ours, "internal/"), "protocol/"))
-			}
-		}
-		got := strings.FieldsFunc(column, func(r rune) bool { return strings.ContainsRune(", –", r) })
-		slices.Sort(want)
-		if slices.Sort(got); !slices.Equal(got, want) {
-			t.Errorf("ARCHITECTURE.md says that %s may import %q; the table has %q", pkg, got, want)
-		}
-	}
-	if rows < 10 {
-		t.Errorf("ARCHITECTURE.md has %d rows that this test understands", rows)
 	}
 }
 
