@@ -1,0 +1,137 @@
+package lint
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "ottla"
+
+// mayImport is the import table: which of our packages each package imports, with paths that leave
+// out internal/. Every package may import those of base, and one without a row nothing else. Test
+// files may import more.
+var mayImport = map[string]string{
+	"admin":             "auth auth/acl auth/sasl config observe/health protocol protocol/records schema/serde",
+	"admin/debugbundle": "admin config",
+	"admin/loadtest":    "admin protocol/records",
+	"admin/restore":     "admin objstore protocol tiered",
+	"auth/acl":          "auth",
+	"auth/oidc":         "auth/certs auth/sasl config",
+	"broker": "auth broker/autocreate broker/errcode broker/hosting broker/lag broker/lifecycle broker/remote " +
+		"broker/report config controller/client coordinator coordinator/share metadata node/localapi " +
+		"node/logdirs node/network node/security node/view observe/clientmetrics observe/health protocol " +
+		"protocol/records queue queue/state quorum quota record replica storage tiered transport",
+	"broker/autocreate": "auth broker/errcode metadata node/view protocol/records",
+	"broker/errcode":    "protocol quorum record replica storage tiered transport",
+	"broker/hosting": "broker/autocreate broker/errcode coordinator/runner metadata node/network node/view queue " +
+		"queue/state record replica storage",
+	"broker/lag":       "coordinator node/network node/view protocol replica",
+	"broker/lifecycle": "config controller/client metadata node/view protocol storage",
+	"broker/remote": "broker/autocreate config metadata node/logdirs node/network node/view objstore protocol " +
+		"protocol/records replica storage tiered",
+	"broker/report": "broker/lifecycle controller/balancer controller/client metadata node/logdirs node/view " +
+		"observe/latency protocol replica replica/state storage transport",
+	"broker/topicconfig": "config metadata protocol/records record replica storage",
+	"cli": "admin admin/debugbundle admin/loadtest admin/restore auth auth/acl auth/certs cli/clientconfig " +
+		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs node/bootstrap " +
+		"objstore observe/alerts observe/health ottla protocol protocol/records record schema/serde storage " +
+		"tiered",
+	"cli/clientconfig":    "admin auth/certs auth/oidc auth/sasl config",
+	"cli/colocate":        "observe/latency",
+	"cli/demo":            "admin observe/health ottla",
+	"cli/localcluster":    "config",
+	"cmd/ottla":           "cli",
+	"console":             "console/pages observe/health observe/latency",
+	"console/pages":       "admin admin/loadtest observe/health record schema/serde",
+	"controller":          "auth auth/acl auth/sasl config metadata metadata/replay protocol protocol/records quorum",
+	"controller/balancer": "controller/balancer/planner metadata protocol",
+	"controller/client":   "auth broker/errcode protocol protocol/records quorum transport",
+	"controller/server": "auth broker/errcode config controller controller/balancer controller/client metadata node/localapi " +
+		"node/logging node/network node/security node/view protocol quorum quota transport",
+	"coordinator": "auth config coordinator/group coordinator/pattern coordinator/runner coordinator/share " +
+		"coordinator/txn metadata protocol protocol/records record",
+	"coordinator/group": "config coordinator/pattern coordinator/runner coordinator/share coordinator/streams metadata " +
+		"protocol/records record",
+	"coordinator/runner":        "config metadata protocol/records record",
+	"coordinator/runner/memlog": "coordinator/runner record",
+	"coordinator/share":         "config coordinator/runner metadata protocol/records",
+	"coordinator/streams":       "metadata protocol/records",
+	"coordinator/txn":           "config coordinator/runner metadata protocol protocol/records",
+	"metadata":                  "auth auth/acl protocol protocol/records",
+	"metadata/replay":           "config metadata quorum",
+	"node": "broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/remote broker/report " +
+		"broker/topicconfig config controller controller/client controller/server coordinator " +
+		"coordinator/runner metadata metadata/replay node/bootstrap node/localapi node/logdirs node/logging " +
+		"node/network node/security node/status node/view objstore observe/clientmetrics observe/health " +
+		"protocol protocol/records queue quorum quota replica storage transport",
+	"node/bootstrap": "config controller controller/client metadata metadata/replay node/logdirs node/view protocol quorum " +
+		"storage transport",
+	"node/localapi": "auth auth/acl broker/errcode config metadata node/logging node/security node/view protocol quota " +
+		"transport",
+	"node/logdirs": "config node/view storage storage/segment",
+	"node/network": "config metadata node/logging node/security node/view protocol quota transport",
+	"node/security": "auth auth/acl auth/certs auth/oidc auth/sasl broker/errcode config controller metadata node/view " +
+		"observe/health protocol protocol/records transport",
+	"node/status": "broker broker/lag broker/lifecycle config controller/client controller/server coordinator " +
+		"coordinator/share metadata node/logdirs node/security node/view observe/health protocol queue quorum " +
+		"replica storage",
+	"node/view":             "config metadata",
+	"observe/alerts":        "observe/health",
+	"observe/clientmetrics": "config record",
+	"ottla":                 "config console node node/security",
+	"queue":                 "auth config coordinator/share protocol queue/state record storage",
+	"quorum":                "protocol/records record storage",
+	"quota":                 "metadata",
+	"replica":               "metadata protocol record replica/ages replica/state storage",
+	"storage":               "record storage/compaction storage/journal storage/segment",
+	"storage/compaction":    "record storage/segment",
+	"storage/segment":       "record",
+	"tiered":                "objstore protocol/records record storage storage/compaction storage/segment",
+	"transport":             "auth auth/sasl observe/latency protocol",
+
+	// Tests and tools.
+	"test/bench":         "test/bench/report test/testenv tools/docgen",
+	"test/testenv/kafka": "test/testenv",
+	"test/testnode":      "auth config node protocol record transport/memnet",
+	"tools/gen/protocol": "test/testenv",
+	"tools/gen/records":  "test/testenv",
+	"tools/release":      "deploy/helm ottla",
+}
+
+// shortName returns the name in mayImport of the package in a directory of the repository.
+func shortName(dir string) string {
+	if dir == "." || dir == "" {
+		return module
+	}
+	return strings.TrimPrefix(dir, "internal/")
+}
+
+func TestImports(t *testing.T) {
+	used := map[string][]string{}
+	for _, file := range goFiles(t) {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		pkg := shortName(filepath.ToSlash(filepath.Dir(file)))
+		for _, path := range imports(t, file) {
+			dir, ok := strings.CutPrefix(path+"/", module+"/")
+			ours := shortName(strings.TrimSuffix(dir, "/"))
+			if !ok || strings.HasPrefix(ours, "base/") {
+				continue
+			}
+			if !slices.Contains(strings.Fields(mayImport[pkg]), ours) {
+				t.Errorf("%s imports %s, which the table does not allow for %q", file, path, pkg)
+			}
+			used[pkg] = append(used[pkg], ours)
+		}
+	}
+	for pkg, allowed := range mayImport {
+		for ours := range strings.FieldsSeq(allowed) {
+			if !slices.Contains(used[pkg], ours) {
+				t.Errorf("the table allows %q to import %s, which it does not do: remove it", pkg, ours)
+			}
+		}
+	}
+}
