@@ -29,6 +29,8 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
+        # Flush returns the error of any earlier write.
+        - (*bufio.Writer).WriteString
   exclusions:
     generated: disable # govet and staticcheck also see generated files
     rules:
@@ -39,6 +41,10 @@ linters:
       # calls Sync or Close explicitly, and those calls are checked.
       - linters: [errcheck]
         source: '^\s*defer .*\.Close\(\)'
+      # A loop may do all its work in its condition.
+      - linters: [revive]
+        text: empty-block
+        source: '^\s*for '
       # By the contract of io.Reader, io.EOF is never wrapped.
       - linters: [errorlint]
         source: '[!=]= io\.EOF'

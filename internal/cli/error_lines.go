@@ -19,7 +19,7 @@ func printError(w io.Writer, err error) {
 // stays within its line: it may be part of a name that a client chose.
 func errorLines(err error) []string {
 	var causes []error
-	switch e := err.(type) {
+	switch e := err.(type) { //nolint:errorlint // this function walks the chain itself
 	case *usageError:
 		return errorLines(e.err)
 	case interface{ Unwrap() error }:

@@ -140,10 +140,3 @@ func (a *app) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest, i
 	}
 	return errors.Join(err, lines(a, created, func(c admin.TopicCreated) (string, string) { return c.Name, createdLine(c) }))
 }
-
-func deref(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}

@@ -26,12 +26,26 @@ type DescribeNodeResponseController struct {
 	Incarnation uuid.UUID
 }
 
-func (*DescribeNodeRequest) Key() int16                   { return DescribeNodeKey }
-func (*DescribeNodeRequest) ResponseKind() kmsg.Response  { return new(DescribeNodeResponse) }
-func (m *DescribeNodeRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeNodeRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
+// Key implements [kmsg.Request].
+func (*DescribeNodeRequest) Key() int16 { return DescribeNodeKey }
 
-func (*DescribeNodeResponse) Key() int16                   { return DescribeNodeKey }
-func (*DescribeNodeResponse) RequestKind() kmsg.Request    { return new(DescribeNodeRequest) }
+// ResponseKind implements [kmsg.Request].
+func (*DescribeNodeRequest) ResponseKind() kmsg.Response { return new(DescribeNodeResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *DescribeNodeRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *DescribeNodeRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*DescribeNodeResponse) Key() int16 { return DescribeNodeKey }
+
+// RequestKind implements [kmsg.Response].
+func (*DescribeNodeResponse) RequestKind() kmsg.Request { return new(DescribeNodeRequest) }
+
+// AppendTo implements [kmsg.Response].
 func (m *DescribeNodeResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeNodeResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *DescribeNodeResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

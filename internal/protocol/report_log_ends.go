@@ -52,12 +52,26 @@ type ReportLogEndsResponse struct {
 	ErrorCode int16
 }
 
-func (*ReportLogEndsRequest) Key() int16                   { return ReportLogEndsKey }
-func (*ReportLogEndsRequest) ResponseKind() kmsg.Response  { return new(ReportLogEndsResponse) }
-func (m *ReportLogEndsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *ReportLogEndsRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
+// Key implements [kmsg.Request].
+func (*ReportLogEndsRequest) Key() int16 { return ReportLogEndsKey }
 
-func (*ReportLogEndsResponse) Key() int16                   { return ReportLogEndsKey }
-func (*ReportLogEndsResponse) RequestKind() kmsg.Request    { return new(ReportLogEndsRequest) }
+// ResponseKind implements [kmsg.Request].
+func (*ReportLogEndsRequest) ResponseKind() kmsg.Response { return new(ReportLogEndsResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *ReportLogEndsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *ReportLogEndsRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*ReportLogEndsResponse) Key() int16 { return ReportLogEndsKey }
+
+// RequestKind implements [kmsg.Response].
+func (*ReportLogEndsResponse) RequestKind() kmsg.Request { return new(ReportLogEndsRequest) }
+
+// AppendTo implements [kmsg.Response].
 func (m *ReportLogEndsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *ReportLogEndsResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *ReportLogEndsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

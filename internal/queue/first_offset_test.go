@@ -59,7 +59,7 @@ func TestSharedBarrier(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 100 {
 			all.Go(func() {
-				if err := b.await(t.Context()); (err == stale) != (i == 0) {
+				if err := b.await(t.Context()); errors.Is(err, stale) != (i == 0) {
 					t.Errorf("goroutine %d: %v", i, err)
 				}
 			})

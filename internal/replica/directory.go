@@ -176,7 +176,8 @@ func (d *directory) open(p *Partition) (*storage.Log, error) {
 	}
 	if log != nil {
 		if err := d.dir.MarkStray(log); err != nil {
-			return nil, fmt.Errorf("mark a former log as stray: %v", err) // not to be tried again: its files may be in the way
+			//nolint:errorlint // The cause is hidden to prevent a retry: the log's files may be in the way.
+			return nil, fmt.Errorf("mark a former log as stray: %v", err)
 		}
 	}
 	d.forgetHighWatermark(tp)

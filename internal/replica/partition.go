@@ -269,7 +269,7 @@ func (p *Partition) Append(batch []byte, h record.Header, o AppendOptions) (Appe
 		// does, or they would come out of order.
 		err = cmp.Or(p.view.Load().err, ErrOpening)
 	}
-	if lost, ok := err.(*storage.LostMarkerError); ok {
+	if lost, ok := errors.AsType[*storage.LostMarkerError](err); ok {
 		if err = p.abortForLostMarker(lost, o); err == nil {
 			return p.Append(batch, h, o)
 		}

@@ -17,7 +17,7 @@ import (
 // ones out of their segments also where a broker would only pass over them. The bytes are kept in
 // .torn files. So a broker of Apache's can take the directory over. No broker may use it
 // meanwhile: that is vfs.ErrLocked.
-func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) error {
+func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) (err error) {
 	dir, found := filepath.Clean(path), []TopicPartition(nil)
 	if _, err := fsys.Stat(filepath.Join(dir, metaPropertiesFile)); err != nil {
 		tp, ok := parsePartitionDir(filepath.Base(dir))
@@ -50,7 +50,7 @@ func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) 
 	if _, err := d.replayJournal(); err != nil {
 		return err
 	}
-	defer d.committer.close(false) // it has no commits
+	defer func() { err = errors.Join(err, d.committer.close(false)) }() // it has no commits
 	points, starts, compacted := d.readCheckpoint(recoveryPointFile), d.loadCheckpoint(logStartFile), d.readCheckpoint(cleanerFile)
 	c := DefaultLogConfig()
 	c.ProducerIDExpiration = math.MaxInt64 // that is the broker's to decide

@@ -132,7 +132,7 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 		if err := l.truncate(*l.segments.Load(), end); err != nil {
 			// Else the log would go on behind a hole that nobody knows of. %v: it is no
 			// ExhaustedError.
-			return l.health.fail(fmt.Errorf("truncate unreadable records: %v", err))
+			return l.health.fail(fmt.Errorf("truncate unreadable records: %v", err)) //nolint:errorlint // see above
 		}
 	}
 	return nil

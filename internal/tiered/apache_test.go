@@ -162,7 +162,7 @@ func TestReadWhatThePluginStored(t *testing.T) {
 		defer r.Close()
 		read := func() (storage.Slice, int64, error) { return r.Read(log, 0, 1<<20, log.End(), true) }
 		slice, next, err := read()
-		for i := 0; i < 2 && err == storage.ErrRemote; i++ { // the contents are fetched, then the records; either may be quicker than the read
+		for i := 0; i < 2 && errors.Is(err, storage.ErrRemote); i++ { // the contents are fetched, then the records; either may be quicker than the read
 			synctest.Wait()
 			slice, next, err = read()
 		}

@@ -54,6 +54,7 @@ func (s *stream) Read(b []byte) (n int, err error) {
 		}
 		s.Close()
 		s.failures++
+		//nolint:errorlint // Only the bare error means a short object. A failed request may wrap it.
 		if err == io.ErrUnexpectedEOF && s.mayBeShort || s.failures == patient || s.backoff.Wait(s.ctx) != nil {
 			return 0, err
 		}

@@ -87,7 +87,7 @@ func unsupported(algorithm pkix.AlgorithmIdentifier) error {
 // unmarshal parses the DER value at the start of der.
 func unmarshal(der []byte, into any) error {
 	if _, err := asn1.Unmarshal(der, into); err != nil {
-		return fmt.Errorf("it is corrupt, or not in the encoding DER (%.60s)", err)
+		return fmt.Errorf("it is corrupt, or not in the encoding DER (%.60w)", err)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/rsa"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -34,7 +33,7 @@ func signedToken(t *testing.T, algorithm jose.SignatureAlgorithm, key any, id st
 
 // checkAgainst returns a check of tokens whose issuer responds with the current text of body.
 func checkAgainst(body *string) (TokenCheck, *direct) {
-	way := &direct{to: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, *body) })}
+	way := &direct{to: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, *body) })}
 	return SignedTokens(NewKeySet("http://issuer", time.Hour, &http.Client{Transport: way}), Claims{User: "sub"}), way
 }
 

@@ -106,7 +106,7 @@ func (c *CSV) splitRow(i int, delimiter byte) (cells []string, next int, err err
 		}
 		return line, err
 	})
-	if err == errOpenQuote || err == errAfterQuote {
+	if errors.Is(err, errOpenQuote) || errors.Is(err, errAfterQuote) {
 		err = c.errorAt(i, "%s", err)
 	}
 	return cells, next, err

@@ -86,7 +86,7 @@ func (j *JSONLines) skipBrackets() error {
 func (j *JSONLines) explain(err error) error {
 	_, isSyntax := errors.AsType[*json.SyntaxError](err)
 	switch {
-	case err == io.ErrUnexpectedEOF, err == io.EOF && j.inArray:
+	case errors.Is(err, io.ErrUnexpectedEOF), err == io.EOF && j.inArray:
 		return j.Errorf("invalid JSON: the input ends before the value is complete")
 	case isSyntax && j.first < j.lines.Number():
 		return j.lines.Errorf("invalid JSON: %s, in the value that begins on line %d", err, j.first)

@@ -34,7 +34,7 @@ func TestNoWaitBeyondALine(t *testing.T) {
 
 func TestInterruptedLineIsDropped(t *testing.T) {
 	broken := errors.New("broken")
-	if line, err := NewLines("in", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(broken))).Next(); err != broken {
+	if line, err := NewLines("in", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(broken))).Next(); !errors.Is(err, broken) {
 		t.Errorf("got %q, %v", line, err)
 	}
 }

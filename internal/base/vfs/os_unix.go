@@ -28,7 +28,7 @@ func syncDir(name string) error {
 // flock takes an exclusive flock(2) lock without waiting. It returns ErrLocked if the lock is held.
 func flock(f *os.File) error {
 	err := ignoringEINTR(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
-	if err == unix.EWOULDBLOCK {
+	if errors.Is(err, unix.EWOULDBLOCK) {
 		return ErrLocked
 	}
 	return err
@@ -44,7 +44,7 @@ func lockDir(name string) (*os.File, error) {
 		return d, nil
 	}
 	d.Close() // nothing was written
-	if err == ErrLocked {
+	if errors.Is(err, ErrLocked) {
 		return nil, err
 	}
 	return nil, nil
@@ -62,7 +62,8 @@ func space(dir string) (total, free uint64, err error) {
 // spaceOf returns the size of a file system and its free space in bytes, as df counts them.
 func spaceOf(st *unix.Statfs_t) (total, free uint64) {
 	used := st.Blocks - st.Bfree
-	available := uint64(max(st.Bavail, 0)) // negative on FreeBSD once root's reserve is in use
+	// Bavail is negative on FreeBSD once root's reserve is in use.
+	available := uint64(max(st.Bavail, 0)) //nolint:unconvert // the type differs between systems
 	return (used + available) * blockBytes(st), available * blockBytes(st)
 }
 

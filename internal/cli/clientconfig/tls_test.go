@@ -1,6 +1,7 @@
 package clientconfig
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"path/filepath"
@@ -79,7 +80,7 @@ func serveUserName(t *testing.T, store *certs.Store) (address string) {
 		defer secure.Close()
 		if secure.Handshake() == nil {
 			user, _ := store.User(secure.ConnectionState())
-			io.WriteString(secure, user)
+			fmt.Fprint(secure, user)
 		}
 	})
 	return listener.Addr().String()

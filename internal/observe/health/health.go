@@ -30,6 +30,7 @@ const (
 // changes.
 type Kind string
 
+// The kinds of problems.
 const (
 	NodeFailed       Kind = "node_failed"
 	NoController     Kind = "no_controller"

@@ -121,7 +121,7 @@ func writeHeader(file vfs.File, h header) error {
 // the disk was only full.
 func syncFile(file vfs.File) error {
 	if err := file.Sync(); err != nil {
-		return fmt.Errorf("sync journal: %v", err)
+		return fmt.Errorf("sync journal: %v", err) //nolint:errorlint // see above
 	}
 	return nil
 }

@@ -95,6 +95,7 @@ func (a *Active) Append(b []byte, headers ...record.Header) (pos int64, err erro
 		// A batch that is whole in the file would come back after a crash, behind a shorter one
 		// written in its place.
 		if undone := p.log.Truncate(pos); undone != nil {
+			//nolint:errorlint // The failed rollback decides what the caller does, not the write.
 			return 0, fmt.Errorf("append to segment: %v; roll back: %w", err, undone)
 		}
 		return 0, fmt.Errorf("append to segment: %w", err)

@@ -29,15 +29,15 @@ type Cache struct {
 	}
 }
 
-// NewCache returns a Cache of at most max open segments. 0 takes two thirds of the descriptors and
+// NewCache returns a Cache of at most limit open segments. 0 takes two thirds of the descriptors and
 // half of the memory maps that the process may have. The rest is left to connections, metadata, and
 // files that are open for a moment.
-func NewCache(max int, logger *slog.Logger) *Cache {
-	if max == 0 {
+func NewCache(limit int, logger *slog.Logger) *Cache {
+	if limit == 0 {
 		files, maps := vfs.Limits()
-		max = min(files/3*2, maps/2)
+		limit = min(files/3*2, maps/2)
 	}
-	return &Cache{max: max, logger: logger}
+	return &Cache{max: limit, logger: logger}
 }
 
 const (

@@ -88,7 +88,7 @@ func call[R kmsg.Response](c *client, broker int32, req kmsg.Request) (resp R, e
 	}
 	if err := firstError(reflect.ValueOf(response).Elem()); err != nil {
 		c.checkErrorCode(c.conns[broker], req, err)
-		if err == kerr.RequestTimedOut || err == kerr.UnknownServerError {
+		if errors.Is(err, kerr.RequestTimedOut) || errors.Is(err, kerr.UnknownServerError) {
 			c.timeouts++
 		}
 		return response.(R), fmt.Errorf("%s to node %d: %w", kmsg.NameForKey(req.Key()), broker, err)

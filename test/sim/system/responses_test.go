@@ -78,9 +78,10 @@ func (c *client) checkDropped(conn *connection, what string, err error) {
 
 // checkErrorCode fails the run for an error code that no fault of the run explains.
 func (c *client) checkErrorCode(conn *connection, req kmsg.Request, code error) {
-	untyped := code == kerr.UnknownServerError
+	untyped := errors.Is(code, kerr.UnknownServerError)
 	// A leader that has not read __remote_log_metadata to its end blames the storage, rightly.
-	blamesDisk := code == kerr.CorruptMessage || code == kerr.KafkaStorageError && c.settings["remote.log.storage.system.enable"] != "true"
+	blamesDisk := errors.Is(code, kerr.CorruptMessage) ||
+		errors.Is(code, kerr.KafkaStorageError) && c.settings["remote.log.storage.system.enable"] != "true"
 	unreadable := blamesDisk && req.Key() == int16(kmsg.Fetch) && conn.machine.isServing(conn.process)
 	if (untyped || unreadable) && !c.hadStorageFault() {
 		c.fail("error-code", "%s to node %d: no disk and no store has failed, but the response is %v", kmsg.NameForKey(req.Key()), conn.machine.id, code)
