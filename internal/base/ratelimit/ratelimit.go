@@ -3,7 +3,7 @@
 // Kafka's sample windows instead, in package quota.
 //
 // It is not golang.org/x/time/rate, because that token bucket rejects an amount above its burst
-// size, and a burst that fits the largest fetch response would let that much pass after every pause.
+// size, and a burst that fits the largest fetch response would let that much pass after each pause.
 package ratelimit
 
 import (
