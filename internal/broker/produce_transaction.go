@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/broker/errcode"
 	"ottla/internal/coordinator"
 	"ottla/internal/record"
@@ -29,7 +30,7 @@ type joined struct {
 // appended before.
 func (p *producing) joinTransaction() {
 	producer, epoch := record.NoProducerID, record.NoProducerEpoch
-	var partitions []coordinator.TopicPartition
+	var partitions []topicpartition.ByName
 	var parts []*replica.Partition
 	for i := range p.req.Topics {
 		topic, err := p.topic(&p.req.Topics[i])
@@ -56,7 +57,7 @@ func (p *producing) joinTransaction() {
 					p.joined = map[*replica.Partition]joined{}
 				}
 				p.joined[part] = joined{joining: joining}
-				parts, partitions = append(parts, part), append(partitions, coordinator.TopicPartition{Topic: topic.Name, Partition: in.Partition})
+				parts, partitions = append(parts, part), append(partitions, topicpartition.ByName{Topic: topic.Name, Partition: in.Partition})
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/broker/errcode"
 	"ottla/internal/protocol"
 	"ottla/internal/queue"
@@ -36,7 +37,7 @@ func (b *Broker) shareAcknowledge(ctx context.Context, r *transport.Request) (tr
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			a.acknowledge(queue.TopicPartition{TopicID: t.TopicID, Partition: p.Partition}, each(p.AcknowledgementBatches,
+			a.acknowledge(topicpartition.ByID{TopicID: t.TopicID, Partition: p.Partition}, each(p.AcknowledgementBatches,
 				func(b kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) state.Acknowledgement {
 					return state.Acknowledgement{First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes}
 				}))
@@ -83,13 +84,13 @@ type acknowledging struct {
 
 // acknowledged is the outcome for one partition.
 type acknowledged struct {
-	queue.TopicPartition
+	topicpartition.ByID
 	receipt *queue.Receipt // nil once err is known
 	err     error
 }
 
 // mayRead returns an error unless the partition's topic exists and the client may read it.
-func (a *acknowledging) mayRead(tp queue.TopicPartition) error {
+func (a *acknowledging) mayRead(tp topicpartition.ByID) error {
 	topic := a.broker.view.Image().Topic(tp.TopicID)
 	switch {
 	case topic == nil:
@@ -100,8 +101,8 @@ func (a *acknowledging) mayRead(tp queue.TopicPartition) error {
 	return nil
 }
 
-func (a *acknowledging) acknowledge(tp queue.TopicPartition, acks []state.Acknowledgement) {
-	out := acknowledged{TopicPartition: tp, err: a.mayRead(tp)}
+func (a *acknowledging) acknowledge(tp topicpartition.ByID, acks []state.Acknowledgement) {
+	out := acknowledged{ByID: tp, err: a.mayRead(tp)}
 	switch {
 	case out.err != nil || len(acks) == 0:
 	case !a.renews && slices.ContainsFunc(acks, func(ack state.Acknowledgement) bool { return slices.Contains(ack.Types, state.Renew) }):

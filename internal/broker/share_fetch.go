@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/broker/errcode"
 	"ottla/internal/queue"
 	"ottla/internal/queue/state"
@@ -50,7 +51,7 @@ type shareFetching struct {
 	acknowledging
 	member  queue.Member
 	epoch   int32
-	added   []queue.TopicPartition // to the session
+	added   []topicpartition.ByID // to the session
 	options queue.FetchOptions
 	refused error        // of the request as a whole
 	fetch   *queue.Fetch // nil until the acknowledgements are stored
@@ -66,18 +67,18 @@ func (f *shareFetching) findSession(req *kmsg.ShareFetchRequest) (err error) {
 	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
 		return errcode.New(kerr.InvalidRequest, "With IsRenewAck, each of MaxBytes, MinBytes, MaxRecords and MaxWaitMs has to be 0.")
 	}
-	var forget []queue.TopicPartition
+	var forget []topicpartition.ByID
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			if f.epoch == queue.InitialEpoch && len(p.AcknowledgementBatches) > 0 {
 				return errcode.New(kerr.InvalidRequest, "The request that opens a share session cannot acknowledge records.")
 			}
-			f.added = append(f.added, queue.TopicPartition{TopicID: t.TopicID, Partition: p.Partition})
+			f.added = append(f.added, topicpartition.ByID{TopicID: t.TopicID, Partition: p.Partition})
 		}
 	}
 	for _, t := range req.ForgottenTopicsData {
 		for _, p := range t.Partitions {
-			forget = append(forget, queue.TopicPartition{TopicID: t.TopicID, Partition: p})
+			forget = append(forget, topicpartition.ByID{TopicID: t.TopicID, Partition: p})
 		}
 	}
 	f.session, err = f.broker.Queues.Session(f.ctx, f.member, f.epoch, f.added, forget)
@@ -90,7 +91,7 @@ func (f *shareFetching) acknowledgeAll(req *kmsg.ShareFetchRequest) {
 			if len(p.AcknowledgementBatches) == 0 {
 				continue
 			}
-			f.acknowledge(queue.TopicPartition{TopicID: t.TopicID, Partition: p.Partition}, each(p.AcknowledgementBatches,
+			f.acknowledge(topicpartition.ByID{TopicID: t.TopicID, Partition: p.Partition}, each(p.AcknowledgementBatches,
 				func(b kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch) state.Acknowledgement {
 					return state.Acknowledgement{First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes}
 				}))
@@ -139,7 +140,7 @@ func (f *shareFetching) Deadline() time.Time {
 
 // Bytes implements transport.Pending.
 func (f *shareFetching) Bytes() int64 {
-	return f.acknowledging.Bytes() + int64(cap(f.added))*int64(unsafe.Sizeof(queue.TopicPartition{}))
+	return f.acknowledging.Bytes() + int64(cap(f.added))*int64(unsafe.Sizeof(topicpartition.ByID{}))
 }
 
 // Cancel implements transport.Pending.
@@ -165,7 +166,7 @@ func (f *shareFetching) answer(fetched []queue.Fetched) *kmsg.ShareFetchResponse
 		}
 	}
 	for _, ack := range f.acks {
-		results = append(results, shareResult{queue.Fetched{TopicPartition: ack.TopicPartition}, ack.err})
+		results = append(results, shareResult{queue.Fetched{ByID: ack.ByID}, ack.err})
 	}
 	slices.SortFunc(results, func(a, b shareResult) int {
 		return cmp.Or(bytes.Compare(a.TopicID[:], b.TopicID[:]), cmp.Compare(a.Partition, b.Partition))
@@ -176,7 +177,7 @@ func (f *shareFetching) answer(fetched []queue.Fetched) *kmsg.ShareFetchResponse
 			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: r.TopicID})
 		}
 		t := &resp.Topics[len(resp.Topics)-1]
-		if i == 0 || r.TopicPartition != results[i-1].TopicPartition {
+		if i == 0 || r.ByID != results[i-1].ByID {
 			t.Partitions = append(t.Partitions, kmsg.ShareFetchResponseTopicPartition{Partition: r.Partition, CurrentLeader: noShareLeader, Records: []byte{}})
 		}
 		f.fill(&t.Partitions[len(t.Partitions)-1], &r)

@@ -134,6 +134,3 @@ func (j *Join) codes(r *kmsg.AddPartitionsToTxnResponseTransaction) []int16 {
 	}
 	return codes
 }
-
-// TopicPartition remains until package broker uses [topicpartition.ByName].
-type TopicPartition = topicpartition.ByName

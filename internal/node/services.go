@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/broker/hosting"
 	"ottla/internal/broker/lag"
@@ -163,7 +164,7 @@ func (b *brokerRole) startQueues(context.Context) (service, error) {
 	n := b.node
 	deadLetters := &hosting.DeadLetters{View: n.view, Replicas: b.Replicas, Topics: b.Topics, Peers: n.peers}
 	b.Queues = queue.NewSet(queue.Options{
-		Log: func(tp queue.TopicPartition) (queue.Log, error) {
+		Log: func(tp topicpartition.ByID) (queue.Log, error) {
 			return hosting.QueueLog(n.view.Image(), b.Replicas, tp)
 		},
 		Ask: b.Shares.Ask, DeadLetterTopic: deadLetters.Topic, Settings: b.queueSettings(metadata.Empty),

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/queue/state"
 )
 
@@ -23,7 +24,7 @@ type FetchOptions struct {
 	Strict                bool // see [state.Acquisition]
 	Deadline              time.Time
 	// Check returns an error if the member may not read a partition.
-	Check func(TopicPartition) error
+	Check func(topicpartition.ByID) error
 }
 
 // A Fetch is a ShareFetch that looks for records. One goroutine at a time may use it.
@@ -37,7 +38,7 @@ type Fetch struct {
 
 // Fetched is what a fetch has got from a partition: records, an error, or nothing.
 type Fetched struct {
-	TopicPartition
+	topicpartition.ByID
 	Records  []byte // record batches, not to be changed
 	Acquired []state.Range
 	Err      error
@@ -63,15 +64,15 @@ func (se *Session) Fetch(o FetchOptions, wake func()) *Fetch {
 	se.set.mu.Lock()
 	f.claims = make([]claim, 0, len(se.entries))
 	for tp, e := range se.entries {
-		f.claims = append(f.claims, claim{Fetched: Fetched{TopicPartition: tp}, fetch: f, entry: e})
+		f.claims = append(f.claims, claim{Fetched: Fetched{ByID: tp}, fetch: f, entry: e})
 	}
 	se.set.mu.Unlock()
 	// The first partition may fill the answer, so each has to be the first sometimes.
 	rand.Shuffle(len(f.claims), func(i, j int) { f.claims[i], f.claims[j] = f.claims[j], f.claims[i] })
 	for i := range f.claims {
 		c := &f.claims[i]
-		if c.Err = o.Check(c.TopicPartition); c.Err == nil {
-			c.part, c.Err = se.use(c.TopicPartition)
+		if c.Err = o.Check(c.ByID); c.Err == nil {
+			c.part, c.Err = se.use(c.ByID)
 		}
 	}
 	return f

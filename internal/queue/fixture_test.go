@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/config"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/queue/state"
@@ -172,7 +173,7 @@ type leadership struct {
 	epoch int32
 }
 
-func (f *fixture) lead(TopicPartition) (Log, error) {
+func (f *fixture) lead(topicpartition.ByID) (Log, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return leadership{f, f.epoch}, nil
@@ -182,7 +183,7 @@ func (leadership) Topic() string        { return "t" }
 func (l leadership) LeaderEpoch() int32 { return l.epoch }
 
 func (l leadership) Leads() error {
-	if now, _ := l.f.lead(TopicPartition{}); now != l {
+	if now, _ := l.f.lead(topicpartition.ByID{}); now != l {
 		return kerr.NotLeaderForPartition
 	}
 	return nil
@@ -241,7 +242,7 @@ type client struct {
 
 func (f *fixture) join(id any) *client {
 	conn, hangUp := context.WithCancel(f.Context())
-	se, err := f.Session(conn, Member{"g", fmt.Sprint(id)}, InitialEpoch, []TopicPartition{{}}, nil)
+	se, err := f.Session(conn, Member{"g", fmt.Sprint(id)}, InitialEpoch, []topicpartition.ByID{{}}, nil)
 	if err != nil {
 		f.Error(err)
 	}
@@ -261,7 +262,7 @@ func (c *client) fetch(records int64) Fetched { return c.fetchWith(records, 1, t
 
 func (c *client) fetchWith(records int64, minBytes int, wait time.Duration) Fetched {
 	f, over := c.Fetch(FetchOptions{
-		MinBytes: minBytes, MaxBytes: 1 << 20, MaxRecords: records, Strict: true, Deadline: time.Now().Add(wait), Check: func(TopicPartition) error { return nil },
+		MinBytes: minBytes, MaxBytes: 1 << 20, MaxRecords: records, Strict: true, Deadline: time.Now().Add(wait), Check: func(topicpartition.ByID) error { return nil },
 	}, c.wake), time.After(wait)
 	for {
 		if all, done := f.Poll(time.Now()); done {
@@ -280,7 +281,7 @@ func (c *client) say(kind int8, got Fetched) error {
 	for _, r := range got.Acquired {
 		acks = append(acks, state.Acknowledgement{First: r.First, Last: r.Next - 1, Types: []int8{kind}})
 	}
-	receipt, err := c.Acknowledge(TopicPartition{}, acks, c.wake)
+	receipt, err := c.Acknowledge(topicpartition.ByID{}, acks, c.wake)
 	for ; receipt != nil; <-c.woken {
 		if done, err := receipt.Done(); done {
 			return err

@@ -25,19 +25,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/base/uuid"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/queue/state"
 	"ottla/internal/storage"
 )
 
-// A TopicPartition names a partition.
-type TopicPartition struct {
-	TopicID   uuid.UUID
-	Partition int32
-}
-
-func (tp TopicPartition) of(group string) share.Key {
+func shareKey(group string, tp topicpartition.ByID) share.Key {
 	return share.Key{Group: group, TopicID: tp.TopicID, Partition: tp.Partition}
 }
 
@@ -67,7 +61,7 @@ type Log interface {
 // Options connect a Set with its broker.
 type Options struct {
 	// Log returns a partition, or why this broker does not lead it. It must not block.
-	Log func(TopicPartition) (Log, error)
+	Log func(topicpartition.ByID) (Log, error)
 	// Ask has the share coordinator read or write a state. It calls done once, and does not block.
 	Ask func(op share.Op, done func(share.Result))
 	// DeadLetterTopic returns where the dead letters of a partition go, or why they cannot.

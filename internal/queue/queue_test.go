@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/queue/state"
@@ -103,7 +104,7 @@ func TestClockIsSet(t *testing.T) {
 			f.produceN(1)
 			before := time.Now()
 			(*struct{ wall uint64 })(unsafe.Pointer(&before)).wall -= uint64(seconds) << 30 // the seconds of the wall clock
-			c.Fetch(FetchOptions{MaxBytes: 1000, MaxRecords: 1, Check: func(TopicPartition) error { return nil }}, c.wake).Poll(before)
+			c.Fetch(FetchOptions{MaxBytes: 1000, MaxRecords: 1, Check: func(topicpartition.ByID) error { return nil }}, c.wake).Poll(before)
 			left, s := time.Until(time.UnixMilli(f.loaded()[0].expire())), f.Standings()[0]
 			if s.Acquired != 1 || left > f.settings.Lock+time.Second || s.Oldest > f.settings.Lock {
 				f.Errorf("the clock is set by %d s: %d acquired, since %v and for another %v", seconds, s.Acquired, s.Oldest, left)
@@ -118,14 +119,14 @@ func TestSessions(t *testing.T) {
 		for i, c := range []struct {
 			member     string
 			epoch      int32
-			partitions []TopicPartition
+			partitions []topicpartition.ByID
 			want       error
 		}{
 			{"a", 1, nil, kerr.ShareSessionNotFound}, {"a", FinalEpoch, nil, kerr.ShareSessionNotFound},
 			{"a", 0, nil, nil}, {"a", 1, nil, nil}, {"a", 1, nil, kerr.InvalidShareSessionEpoch}, {"a", 2, nil, nil},
 			{"b", 0, nil, nil}, {"c", 0, nil, kerr.ShareSessionLimitReached}, {"b", 0, nil, nil},
-			{"b", 1, []TopicPartition{{Partition: 0}, {Partition: 1}, {Partition: 2}}, kerr.ShareSessionLimitReached},
-			{"c", 0, []TopicPartition{{Partition: 0}, {Partition: 1}}, nil},
+			{"b", 1, []topicpartition.ByID{{Partition: 0}, {Partition: 1}, {Partition: 2}}, kerr.ShareSessionLimitReached},
+			{"c", 0, []topicpartition.ByID{{Partition: 0}, {Partition: 1}}, nil},
 		} {
 			if _, err := f.Session(f.Context(), Member{"g", c.member}, c.epoch, c.partitions, nil); !errors.Is(err, c.want) {
 				f.Errorf("request %d: %v, want %v", i, err, c.want)
@@ -160,7 +161,7 @@ func TestGreedyUser(t *testing.T) {
 				f.o.MaxSessions, f.o.Memory = 4, 8*entryBytes
 				open := func(user string, member, partitions int) error {
 					ctx := auth.With(f.Context(), &auth.Session{Principal: auth.Principal{Type: auth.UserType, Name: user}})
-					add := make([]TopicPartition, partitions)
+					add := make([]topicpartition.ByID, partitions)
 					for i := range add {
 						add[i].Partition = int32(i)
 					}
@@ -344,7 +345,7 @@ func TestMemoryOfDelays(t *testing.T) {
 		}
 		f.produce(record.None, records...)
 		a := f.join("a")
-		se, err := f.Session(f.Context(), Member{"other", "b"}, InitialEpoch, []TopicPartition{{}}, nil)
+		se, err := f.Session(f.Context(), Member{"other", "b"}, InitialEpoch, []topicpartition.ByID{{}}, nil)
 		f.equal("session", err, nil)
 		b := &client{se, f, nil, make(chan struct{}, 1)}
 		f.equal("too early", ranges(a.fetchWith(1, 1, time.Second))+ranges(b.fetchWith(1, 1, time.Second)), "")

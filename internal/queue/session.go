@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/queue/state"
 )
 
@@ -46,7 +47,7 @@ type Session struct {
 
 	// Guarded by set.mu.
 	epoch    int32 // of the next request
-	entries  map[TopicPartition]*entry
+	entries  map[topicpartition.ByID]*entry
 	settings keptSettings
 	unbind   func() bool // keeps the end of the connection from closing the session
 }
@@ -62,7 +63,7 @@ type entry struct {
 // begins a session anew, which then closes when conn ends; the member keeps its locks. After
 // FinalEpoch the caller closes the session. Errors wrap kerr.ShareSessionNotFound,
 // kerr.InvalidShareSessionEpoch or kerr.ShareSessionLimitReached.
-func (s *Set) Session(conn context.Context, m Member, epoch int32, add, forget []TopicPartition) (*Session, error) {
+func (s *Set) Session(conn context.Context, m Member, epoch int32, add, forget []topicpartition.ByID) (*Session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	se := s.mu.sessions[m]
@@ -125,7 +126,7 @@ func (s *Set) openLocked(conn context.Context, m Member) *Session {
 	if old := s.mu.sessions[m]; old != nil {
 		old.endLocked()
 	}
-	se := &Session{set: s, member: m, owner: auth.From(conn).Principal, entries: map[TopicPartition]*entry{}}
+	se := &Session{set: s, member: m, owner: auth.From(conn).Principal, entries: map[topicpartition.ByID]*entry{}}
 	se.idle = time.AfterFunc(restAfter, se.rest)
 	se.unbind = context.AfterFunc(conn, se.Close)
 	s.mu.sessions[m] = se
@@ -145,7 +146,7 @@ func (se *Session) closeLocked() {
 		return
 	}
 	for tp := range se.entries {
-		if p := se.set.mu.partitions[tp.of(se.member.Group)]; p != nil {
+		if p := se.set.mu.partitions[shareKey(se.member.Group, tp)]; p != nil {
 			p.releaseAll(se.member.ID)
 		}
 	}
@@ -170,7 +171,7 @@ func (se *Session) replaceFetch(next *Fetch) {
 	}
 }
 
-func (se *Session) forgetLocked(tp TopicPartition) {
+func (se *Session) forgetLocked(tp topicpartition.ByID) {
 	e := se.entries[tp]
 	if e == nil {
 		return
@@ -202,8 +203,8 @@ func (e *entry) leaveLocked() {
 }
 
 // use returns a share-partition of the session, and has it loaded if it is not.
-func (se *Session) use(tp TopicPartition) (*partition, error) {
-	s, key := se.set, tp.of(se.member.Group)
+func (se *Session) use(tp topicpartition.ByID) (*partition, error) {
+	s, key := se.set, shareKey(se.member.Group, tp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e, p := se.entries[tp], s.mu.partitions[key]
@@ -240,10 +241,10 @@ func (se *Session) LockDuration() time.Duration {
 // Acknowledge applies the member's acknowledgements to a partition, which need not be in the
 // session any more. Unless the receipt is nil they have yet to be stored, and wake is called when
 // the receipt is done. Errors are those of Options.Log and of [state.Partition.Acknowledge].
-func (se *Session) Acknowledge(tp TopicPartition, acks []state.Acknowledgement, wake func()) (*Receipt, error) {
+func (se *Session) Acknowledge(tp topicpartition.ByID, acks []state.Acknowledgement, wake func()) (*Receipt, error) {
 	s := se.set
 	s.mu.Lock()
-	p := s.mu.partitions[tp.of(se.member.Group)]
+	p := s.mu.partitions[shareKey(se.member.Group, tp)]
 	s.mu.Unlock()
 	if p != nil {
 		return p.acknowledge(se.member.ID, acks, wake)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/queue"
@@ -17,7 +18,7 @@ import (
 )
 
 // QueueLog returns a partition that this broker leads, for queue.Options.Log.
-func QueueLog(img *metadata.Image, replicas *replica.Set, tp queue.TopicPartition) (queue.Log, error) {
+func QueueLog(img *metadata.Image, replicas *replica.Set, tp topicpartition.ByID) (queue.Log, error) {
 	topic := img.Topic(tp.TopicID)
 	if topic == nil {
 		return nil, kerr.UnknownTopicID
