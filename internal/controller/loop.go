@@ -465,8 +465,10 @@ func (l *loop) tick() {
 }
 
 const (
-	maxSleep   = time.Minute     // how long the loop sleeps when nothing is due
-	leastSleep = time.Nanosecond // when something is due; why not 0: see ARCHITECTURE.md
+	maxSleep = time.Minute // how long the loop sleeps when nothing is due
+	// leastSleep is how long it sleeps when something is due. In a synctest bubble a timer of 0
+	// fires in the goroutine that sets it. Several at once crash Go 1.26's race detector.
+	leastSleep = time.Nanosecond
 )
 
 // untilNext returns how long it takes until something is due.

@@ -2,6 +2,9 @@
 // starts and stops them in order, and applies the metadata to them. The parts own their state, and
 // none of them knows the [Node].
 //
+// A single node takes the same request paths as a cluster. It registers with its own controller,
+// heartbeats and forwards requests; those calls just do not leave the process.
+//
 // Read [Start], then the steps in start.go, and the broker's subsystems in services.go.
 package node
 

@@ -468,8 +468,8 @@ func (d *Dir) HighWatermarks() map[TopicPartition]int64 {
 }
 
 // SetHighWatermarks sets the function that tells the high watermarks of all logs here, which are
-// checkpointed and which retention must not pass. It is called from the Dir's goroutines, with no
-// lock held, and returns a new map each time.
+// checkpointed and which retention must not pass. It returns a new map each time. It may be called
+// while the checkpoint lock and a log's append and flush locks are held, so it must not wait.
 func (d *Dir) SetHighWatermarks(current func() map[TopicPartition]int64) {
 	d.mu.Lock()
 	d.mu.highWatermarks = current

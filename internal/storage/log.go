@@ -1,25 +1,3 @@
-// Package storage keeps partitions' record batches on disk, in Apache Kafka's own file layout, and
-// gives them back by offset. Read [Log], then [Log.AppendAsLeader], [Log.Read], [Log.Flush],
-// [OpenLog] (recovery) and [Dir], which owns the logs of one log directory, its checkpoints and its
-// background work. A log is made of segments, which package segment keeps.
-//
-// The files in order: log.go, append.go with joining.go, read.go, flush.go with flusher.go,
-// the journal (commit.go, sweep.go, binding.go, journal_replay.go),
-// retain.go, truncate.go; what a start does, recover.go with epochs.go, producer.go and
-// snapshot.go; then dir.go with identity.go, checkpoint.go, background.go, room.go, scrub.go,
-// setaside.go, move.go, and compact.go and mend.go with exchange.go; export.go, past.go and
-// remote.go for what goes to remote storage and comes back; last what needs no broker, inspect.go,
-// verify.go and repair.go. The rules of compaction are in the package of that name.
-//
-// Replicas append and read through a Log, the quorum keeps the metadata log and raft's entries in
-// one of its own, and the command line dumps and verifies with [DumpSegment] and [VerifyPath]. The
-// package knows no leader, follower or request: it is told what to stamp and up to where to read.
-//
-// What always holds: offsets in a log rise and are never handed out twice; a reader never blocks
-// the appender nor the reverse, and keeps what it pinned although the segment is deleted; a write
-// or fsync that failed is not tried again, the directory takes nothing more; recovery yields a
-// prefix of what was appended, except where damage lies below what was known to be on the disk: it
-// reports that ([Log.Damage]) and keeps the rest. What any truncation removes is quarantined.
 package storage
 
 import (
@@ -516,8 +494,10 @@ func (l *Log) segmentFiles(base int64) segment.Files {
 	return segment.Files{FS: l.fs, Dir: l.path, Base: base, Epochs: l}
 }
 
-// newSegment makes an empty segment, which is to take the appends. Why its file is not made ahead:
-// ARCHITECTURE.md.
+// newSegment makes an empty segment, which is to take the appends. Its file is not created ahead of
+// the roll. The name is the base offset, so the roll would have to rename it, and a rename waits
+// for the file system as a creation does. A later rename in the background would hide records from
+// an Apache broker that starts after a kill.
 func (l *Log) newSegment(base, now int64) (*segment.Active, error) {
 	a, err := segment.Create(l.segmentFiles(base), l.cache, l.Config().IndexInterval)
 	if err != nil {

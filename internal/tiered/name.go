@@ -1,6 +1,3 @@
-// Package tiered knows what partitions keep in an object store (KIP-405). The objects are named as
-// by the plugin that most users of Apache Kafka have for this, Aiven's, so that a broker of either
-// kind can go on with what the other stored.
 package tiered
 
 import (

@@ -215,7 +215,7 @@ func (s surface) addSchema(name string, schema *jsonSchema) {
 
 var metricRow = regexp.MustCompile("(?m)^\\| `(ottla_\\w+)(?:\\{(.*?)\\})?` \\|")
 
-// addDocumentedMetrics adds the metrics of the reference page, which TestPage of package monitor
+// addDocumentedMetrics adds the metrics of the reference page, which TestPage of package alerts
 // holds to the code. Unlike a scrape, the page also has the metrics that have no series yet.
 func (s surface) addDocumentedMetrics(t *testing.T, source string) {
 	t.Helper()

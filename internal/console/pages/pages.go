@@ -1,5 +1,5 @@
 // Package pages has what the console's pages show, each as a value that is served as JSON. The
-// facts are those of package ask, so the names are those that the command line prints with -o json.
+// facts are those of package admin, so the names are those that the command line prints as JSON.
 // Beside them stand the sentences with which a page begins. Package console calls it for whoever
 // has a page open.
 //

@@ -18,6 +18,10 @@ import (
 // Otherwise it leaves the operation in the inbox, and the partition's own goroutine, run, takes
 // the next turn. That one also loads the log, keeps the time, and hears when more of the log is
 // acknowledged.
+//
+// A turn may span an append, but no goroutine waits for the turn. Taking it on the connection's
+// goroutine saves a third of the CPU of an offset commit, and costs that goroutine about 6 kB of
+// stack.
 type partition[Op any] struct {
 	runner      *Runner[Op]
 	id          int32
