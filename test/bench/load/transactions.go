@@ -158,7 +158,7 @@ func (t *transactor) write(ctx context.Context) error {
 	t.sequence = (t.sequence + t.records) & (1<<31 - 1)
 	for {
 		err := t.produceOnce(t.frame, t.partition)
-		if !kerr.IsRetriable(err) {
+		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) { // the last transaction is still ending
 			return err
 		}
 		t.retries++
