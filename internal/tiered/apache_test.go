@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
 	"ottla/internal/protocol/records"
@@ -77,7 +78,7 @@ func TestApacheRecords(t *testing.T) {
 			if got := records.AppendMetadata(nil, again(), 0); !bytes.Equal(got, value) {
 				t.Errorf("%T of %s is\n%x, Apache has\n%x", m, s, got, value)
 			}
-			if got := s.partition().metadataPartition(5); got != partition {
+			if got := metadataPartition(s.partition(), 5); got != partition {
 				t.Errorf("the records about %s go to partition %d, Apache's to %d", s, got, partition)
 			}
 		})
@@ -154,7 +155,7 @@ func TestReadWhatThePluginStored(t *testing.T) {
 		unbounded := func() int64 { return math.MaxInt64 }
 		r, err := NewReader(ReaderOptions{
 			Store: store, Catalog: c, FS: vfs.NewMem(), Dir: "/cache", Segments: segment.NewCache(10, slog.New(slog.DiscardHandler)), Size: unbounded, AtATime: func() int { return 2 },
-			Rate: unbounded, Arrived: func(Partition) {}, Logger: slog.New(slog.DiscardHandler),
+			Rate: unbounded, Arrived: func(topicpartition.ByID) {}, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			t.Fatal(err)

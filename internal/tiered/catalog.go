@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
 )
@@ -14,7 +15,7 @@ import (
 // __remote_log_metadata. It may be used by many goroutines. Source: Kafka's RemoteLogMetadataCache.
 type Catalog struct {
 	mu         sync.RWMutex
-	partitions map[Partition]*stored
+	partitions map[topicpartition.ByID]*stored
 }
 
 // stored has the segments of one partition, by base offset. Leaders that did not know of each other
@@ -27,7 +28,7 @@ type stored struct {
 }
 
 // NewCatalog returns an empty Catalog.
-func NewCatalog() *Catalog { return &Catalog{partitions: map[Partition]*stored{}} }
+func NewCatalog() *Catalog { return &Catalog{partitions: map[topicpartition.ByID]*stored{}} }
 
 // Apply takes in a record. Those of a partition must come in their order, but may come again.
 func (c *Catalog) Apply(m records.Message) {
@@ -40,7 +41,7 @@ func (c *Catalog) Apply(m records.Message) {
 		}
 	case *records.RemoteLogSegmentMetadataUpdateRecord:
 		in := m.RemoteLogSegmentID.TopicIDPartition
-		c.update(Partition{in.ID, in.Partition}, m)
+		c.update(topicpartition.ByID{TopicID: in.ID, Partition: in.Partition}, m)
 	}
 }
 
@@ -62,7 +63,7 @@ func (c *Catalog) add(s *Segment) {
 func byBase(s *Segment, offset int64) int { return cmp.Compare(s.BaseOffset, offset) }
 
 // update changes the state of a segment. Readers may have the old one.
-func (c *Catalog) update(of Partition, m *records.RemoteLogSegmentMetadataUpdateRecord) {
+func (c *Catalog) update(of topicpartition.ByID, m *records.RemoteLogSegmentMetadataUpdateRecord) {
 	p := c.partitions[of]
 	if p == nil || p.byID[m.RemoteLogSegmentID.ID] == nil {
 		return
@@ -106,7 +107,7 @@ func (p *stored) coveredFrom(s *Segment) int64 {
 // DeletedTo returns the first offset behind all of a partition that could be read once, and of
 // which it is recorded that they were deleted. Offsets that another segment has do not count, as
 // after compaction or where the segments of two leaders overlap.
-func (c *Catalog) DeletedTo(p Partition) int64 {
+func (c *Catalog) DeletedTo(p topicpartition.ByID) int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if c.partitions[p] == nil {
@@ -117,7 +118,7 @@ func (c *Catalog) DeletedTo(p Partition) int64 {
 
 // Find returns the segment that has a log's record at offset. The caller must not change it. It is
 // nil if there is none to be read.
-func (c *Catalog) Find(p Partition, offset int64, log Lineage) *Segment {
+func (c *Catalog) Find(p topicpartition.ByID, offset int64, log Lineage) *Segment {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.partitions[p].find(offset, log)
@@ -148,7 +149,7 @@ func (p *stored) find(offset int64, log Lineage) (found *Segment) {
 // the one that was copied last. After unclean elections it may go on with other records than the
 // leader has, which tells so when they are compared. If there is none, a compacted segment with
 // another epoch there will do: replicas of a compacted log differ in where epochs begin.
-func (c *Catalog) FindWrittenIn(p Partition, offset int64, epoch int32) *Segment {
+func (c *Catalog) FindWrittenIn(p topicpartition.ByID, offset int64, epoch int32) *Segment {
 	var exact, compacted *Segment
 	for _, s := range c.Segments(p) {
 		if s.State != Copied || offset < s.BaseOffset || offset > s.LastOffset {
@@ -166,7 +167,7 @@ func (c *Catalog) FindWrittenIn(p Partition, offset int64, epoch int32) *Segment
 
 // Path returns the segments that one goes through who reads a log from an offset on, up to the
 // first record that cannot be read from the object store.
-func (c *Catalog) Path(p Partition, from int64, log Lineage) (path []*Segment) {
+func (c *Catalog) Path(p topicpartition.ByID, from int64, log Lineage) (path []*Segment) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for s := c.partitions[p].find(from, log); s != nil; s = c.partitions[p].find(s.endIn(log), log) {
@@ -176,7 +177,7 @@ func (c *Catalog) Path(p Partition, from int64, log Lineage) (path []*Segment) {
 }
 
 // CopiedTo returns the first offset from from on whose record cannot be read from the object store.
-func (c *Catalog) CopiedTo(p Partition, from int64, log Lineage) int64 {
+func (c *Catalog) CopiedTo(p topicpartition.ByID, from int64, log Lineage) int64 {
 	if path := c.Path(p, from, log); len(path) > 0 {
 		return path[len(path)-1].endIn(log)
 	}
@@ -184,7 +185,7 @@ func (c *Catalog) CopiedTo(p Partition, from int64, log Lineage) int64 {
 }
 
 // Size returns the bytes of records that can be read of a partition.
-func (c *Catalog) Size(p Partition) (n int64) {
+func (c *Catalog) Size(p topicpartition.ByID) (n int64) {
 	for _, s := range c.Segments(p) {
 		if s.State == Copied {
 			n += s.Size
@@ -194,7 +195,7 @@ func (c *Catalog) Size(p Partition) (n int64) {
 }
 
 // Partitions returns the partitions of which there are segments, whatever their state.
-func (c *Catalog) Partitions() (found []Partition) {
+func (c *Catalog) Partitions() (found []topicpartition.ByID) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for p, stored := range c.partitions {
@@ -207,7 +208,7 @@ func (c *Catalog) Partitions() (found []Partition) {
 
 // Segments returns all segments of a partition, whatever their state, by base offset. The caller
 // must not change them.
-func (c *Catalog) Segments(p Partition) []*Segment {
+func (c *Catalog) Segments(p topicpartition.ByID) []*Segment {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if c.partitions[p] == nil {

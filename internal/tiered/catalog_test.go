@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
 )
@@ -43,12 +44,12 @@ func (c *Catalog) copied(s Segment) *Segment {
 func TestUnfinishedCopy(t *testing.T) {
 	c, s := NewCatalog(), Segment{LastOffset: 9, Epochs: []storage.EpochStart{{}}}
 	c.Apply(s.announcement())
-	if to := c.CopiedTo(Partition{}, 0, lineage{0: 0}); to != 0 {
+	if to := c.CopiedTo(topicpartition.ByID{}, 0, lineage{0: 0}); to != 0 {
 		t.Errorf("the copy has only begun, and counts up to %d", to)
 	}
 	s.State = Copied
 	c.Apply(s.update())
-	if to := c.CopiedTo(Partition{}, 0, lineage{0: 0}); to != 10 {
+	if to := c.CopiedTo(topicpartition.ByID{}, 0, lineage{0: 0}); to != 10 {
 		t.Errorf("the copy has ended, and counts up to %d, not to 10", to)
 	}
 }
@@ -56,7 +57,7 @@ func TestUnfinishedCopy(t *testing.T) {
 // TestFindAfterUncleanElection: a log has a segment's records up to where a leader began that did
 // not know the rest.
 func TestFindAfterUncleanElection(t *testing.T) {
-	c, p := NewCatalog(), Partition{}
+	c, p := NewCatalog(), topicpartition.ByID{}
 	old := c.copied(Segment{SegmentName: SegmentName{BaseOffset: 40}, LastOffset: 59})
 	log := lineage{0: 0, 2: 50}
 	for offset, want := range map[int64]bool{39: false, 40: true, 49: true, 50: false, 59: false} {
@@ -107,7 +108,7 @@ func TestEndOfCompactedSegment(t *testing.T) {
 // TestFindCompacted: the segment that is compacted best is read. Compaction has removed the records
 // by which the replicas knew where epochs began, so that they differ in that.
 func TestFindCompacted(t *testing.T) {
-	c, p := NewCatalog(), Partition{}
+	c, p := NewCatalog(), topicpartition.ByID{}
 	c.copied(Segment{SegmentName: SegmentName{BaseOffset: 0}, LastOffset: 29, CompactedTo: 30, CompactedIn: 1})
 	c.copied(Segment{SegmentName: SegmentName{BaseOffset: 30}, LastOffset: 59, CompactedTo: 60, CompactedIn: 2})
 	log := lineage{0: 0, 2: 45, 3: 100}
@@ -139,7 +140,7 @@ func TestDeletedWhereSegmentsOverlap(t *testing.T) {
 	c.copied(Segment{SegmentName: SegmentName{BaseOffset: 7}, LastOffset: 16})
 	gone.State = Deleting
 	c.Apply(gone.update())
-	if to := c.DeletedTo(Partition{}); to != 7 {
+	if to := c.DeletedTo(topicpartition.ByID{}); to != 7 {
 		t.Errorf("the offsets below %d count as deleted, want 7", to)
 	}
 }

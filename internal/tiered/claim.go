@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
 	"ottla/internal/protocol/records"
@@ -266,5 +267,5 @@ func (l *Ledger) HasSegments(ctx context.Context) (bool, error) {
 			return false, err
 		}
 	}
-	return slices.ContainsFunc(l.Partitions(), func(p Partition) bool { return l.Size(p) > 0 }), nil
+	return slices.ContainsFunc(l.Partitions(), func(p topicpartition.ByID) bool { return l.Size(p) > 0 }), nil
 }

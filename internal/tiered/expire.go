@@ -4,12 +4,13 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/storage"
 )
 
 // correctStart chooses a log start after what was deleted from remote storage, if a crash has taken
 // that back.
-func (t *Tier) correctStart(p Partition, log *storage.Log, d *deletion) {
+func (t *Tier) correctStart(p topicpartition.ByID, log *storage.Log, d *deletion) {
 	start := min(t.o.Ledger.DeletedTo(p), log.LocalStart())
 	if start <= log.StartOffset() || t.o.Ledger.Find(p, log.StartOffset(), log) != nil {
 		return
@@ -31,7 +32,7 @@ const abandoned = time.Hour
 // expire chooses a log start after the copied segments that retention no longer keeps. It chooses
 // the segments below that, those that compaction has replaced, and what is left of copies that
 // failed. This broker leads.
-func (t *Tier) expire(p Partition, r Replica, d *deletion) {
+func (t *Tier) expire(p topicpartition.ByID, r Replica, d *deletion) {
 	log, start := r.Log, d.startOf(r.Log)
 	path := t.o.Ledger.Path(p, start, log)
 	start = retained(log, start, path, time.Now())

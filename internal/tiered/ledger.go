@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
 )
 
@@ -73,18 +74,18 @@ func (l *Ledger) Close() {
 
 // metadataPartition returns the partition of __remote_log_metadata that has the records about p.
 // Source: Kafka's RemoteLogMetadataTopicPartitioner.
-func (p Partition) metadataPartition(count int32) int32 {
+func metadataPartition(p topicpartition.ByID, count int32) int32 {
 	hash := uint32(1)
 	for _, half := range []uint64{binary.BigEndian.Uint64(p.TopicID[8:]), binary.BigEndian.Uint64(p.TopicID[:8])} {
 		hash = 31*hash + uint32(half^half>>32)
 	}
-	hash = 31*hash + uint32(p.ID)
+	hash = 31*hash + uint32(p.Partition)
 	byKey := kgo.StickyKeyPartitioner(nil).ForTopic(records.RemoteTopic) // as Java's producers do it
 	return int32(byKey.Partition(&kgo.Record{Key: binary.BigEndian.AppendUint32(nil, hash)}, int(count)))
 }
 
 // partitionFor returns the partition of the topic that has the records about p.
-func (l *Ledger) partitionFor(ctx context.Context, p Partition) (int32, error) {
+func (l *Ledger) partitionFor(ctx context.Context, p topicpartition.ByID) (int32, error) {
 	if l.count.Load() == 0 {
 		count, err := l.topic(ctx)
 		if err != nil {
@@ -92,7 +93,7 @@ func (l *Ledger) partitionFor(ctx context.Context, p Partition) (int32, error) {
 		}
 		l.count.Store(count)
 	}
-	return p.metadataPartition(l.count.Load()), nil
+	return metadataPartition(p, l.count.Load()), nil
 }
 
 // patience bounds how long it is waited for the Catalog. Whoever waits tries again later.
@@ -100,7 +101,7 @@ const patience = time.Minute
 
 // Await returns when the Catalog has all that was recorded about a partition before the call. The
 // first call for a partition begins to read about it, and about others.
-func (l *Ledger) Await(ctx context.Context, p Partition) error {
+func (l *Ledger) Await(ctx context.Context, p topicpartition.ByID) error {
 	n, err := l.partitionFor(ctx, p)
 	if err != nil {
 		return err

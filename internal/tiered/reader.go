@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/base/ratelimit"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
@@ -44,7 +45,7 @@ type ReaderOptions struct {
 	Rate     func() int64   // most bytes a second that are fetched; math.MaxInt64: as many as can be
 	// Arrived is called when there may be more to read of a partition than before. It must not
 	// block.
-	Arrived func(Partition)
+	Arrived func(topicpartition.ByID)
 	Logger  *slog.Logger
 }
 

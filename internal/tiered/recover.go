@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/record"
 	"ottla/internal/storage"
@@ -17,8 +18,8 @@ import (
 
 // A recoveryKey names a partition and the leader epoch that begins with its recovery.
 type recoveryKey struct {
-	Partition
-	epoch int32
+	partition topicpartition.ByID
+	epoch     int32
 }
 
 // A recovery is what the object store has of a log, for one that goes on behind it.
@@ -193,7 +194,7 @@ func abort(a *segment.Active, producers []storage.ProducerState, epoch int32) er
 
 // newest returns the segment of a partition that can be read and was written in the latest leader
 // epoch, and of these the last; nil if there is none.
-func (c *Catalog) newest(p Partition) (newest *Segment) {
+func (c *Catalog) newest(p topicpartition.ByID) (newest *Segment) {
 	for _, s := range c.Segments(p) {
 		if s.State == Copied && (newest == nil || cmp.Or(cmp.Compare(s.newestEpoch(), newest.newestEpoch()), cmp.Compare(s.LastOffset, newest.LastOffset)) > 0) {
 			newest = s
@@ -216,7 +217,7 @@ func readAgain[T any](ctx context.Context, read func() (T, error)) (v T, err err
 // closeGap looks in the store for records of a log that are neither on the disk nor recorded as
 // copied: __remote_log_metadata may have lost something. If they are not there and remote storage
 // is switched off, the log is to begin on the disk. Apache Kafka does not save such a log start.
-func (t *Tier) closeGap(ctx context.Context, p Partition, log *storage.Log, d *deletion) error {
+func (t *Tier) closeGap(ctx context.Context, p topicpartition.ByID, log *storage.Log, d *deletion) error {
 	here := log.LocalStart()
 	if t.o.Ledger.CopiedTo(p, d.startOf(log), log) >= here {
 		return nil

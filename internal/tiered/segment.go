@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/base/uuid"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
 	"ottla/internal/storage"
 )
@@ -199,12 +199,10 @@ func (s *Segment) replaces(other *Segment, log Lineage) bool {
 	return cmp.Or(cmp.Compare(s.compactedTo(log), other.compactedTo(log)), bytes.Compare(s.ID[:], other.ID[:])) > 0
 }
 
-// A Partition names a partition of a topic that no other topic is taken for.
-type Partition struct {
-	TopicID uuid.UUID
-	ID      int32
+func (n SegmentName) partition() topicpartition.ByID {
+	return topicpartition.ByID{TopicID: n.TopicID, Partition: n.Partition}
 }
 
-func (n SegmentName) partition() Partition { return Partition{n.TopicID, n.Partition} }
-
-func partitionOf(log *storage.Log) Partition { return Partition{log.TopicID(), log.Partition()} }
+func partitionOf(log *storage.Log) topicpartition.ByID {
+	return topicpartition.ByID{TopicID: log.TopicID(), Partition: log.Partition()}
+}

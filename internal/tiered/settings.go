@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/objstore"
 	"ottla/internal/storage"
 )
@@ -44,7 +45,7 @@ func (t *Tier) keepSettings(ctx context.Context, log *storage.Log, epoch int32) 
 	if err := t.claim.verify(ctx); err != nil {
 		return err
 	}
-	sealed, of := seal(b), SegmentName{Topic: log.Topic(), TopicID: p.TopicID, Partition: p.ID}
+	sealed, of := seal(b), SegmentName{Topic: log.Topic(), TopicID: p.TopicID, Partition: p.Partition}
 	if err := t.o.Store.Put(ctx, of.folder()+settingsObject, bytes.NewReader(sealed), int64(len(sealed))); err != nil {
 		return fmt.Errorf("store the settings of topic %s: %w", log.Topic(), err)
 	}
@@ -55,7 +56,7 @@ func (t *Tier) keepSettings(ctx context.Context, log *storage.Log, epoch int32) 
 }
 
 // forgetSettings notes that the settings are no longer stored.
-func (t *Tier) forgetSettings(p Partition) {
+func (t *Tier) forgetSettings(p topicpartition.ByID) {
 	t.mu.Lock()
 	delete(t.mu.settings, p)
 	t.mu.Unlock()

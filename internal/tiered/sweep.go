@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"ottla/internal/base/topicpartition"
 )
 
 // sweep deletes the segments of topics that were deleted. Apache Kafka leaves them if no leader was
@@ -28,7 +30,7 @@ func (t *Tier) sweep(ctx context.Context, pass *pass) error {
 
 // chooseOrphaned returns the segments of deleted topics that this broker is to delete. After an
 // error there may be more.
-func (t *Tier) chooseOrphaned(ctx context.Context) (map[Partition][]*Segment, error) {
+func (t *Tier) chooseOrphaned(ctx context.Context) (map[topicpartition.ByID][]*Segment, error) {
 	l, led := t.o.Ledger, t.o.LedgerLed()
 	for _, n := range led {
 		if err := l.awaitAll(ctx, n); err != nil {
@@ -36,7 +38,7 @@ func (t *Tier) chooseOrphaned(ctx context.Context) (map[Partition][]*Segment, er
 		}
 	}
 	var errs []error
-	chosen := map[Partition][]*Segment{}
+	chosen := map[topicpartition.ByID][]*Segment{}
 	for _, p := range l.Partitions() {
 		if n, err := l.partitionFor(ctx, p); err != nil || !slices.Contains(led, n) {
 			errs = append(errs, err)

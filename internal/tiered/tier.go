@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/base/ratelimit"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/objstore"
 	"ottla/internal/storage"
@@ -32,11 +33,11 @@ type Tier struct {
 	compacting sync.Mutex
 	mu         struct {
 		sync.Mutex
-		busy     map[Partition]bool
-		settings map[Partition]string             // as they were last stored
-		copying  map[uuid.UUID]bool               // segments that this broker copies
-		known    map[Partition]int32              // the leader epoch in which the Ledger was read to its end
-		knownBy  map[Partition]*storage.LogConfig // the log's settings then
+		busy     map[topicpartition.ByID]bool
+		settings map[topicpartition.ByID]string             // as they were last stored
+		copying  map[uuid.UUID]bool                         // segments that this broker copies
+		known    map[topicpartition.ByID]int32              // the leader epoch in which the Ledger was read to its end
+		knownBy  map[topicpartition.ByID]*storage.LogConfig // the log's settings then
 	}
 }
 
@@ -88,9 +89,9 @@ type Replica struct {
 func NewTier(o Options) *Tier {
 	t := &Tier{Reader: o.Reader, o: o, claim: &claim{ClaimOptions: o.Claim, store: o.Store}, limiter: ratelimit.New(o.Rate), hurry: make(chan struct{}, 1),
 		troubles: troubles{logger: o.Logger, of: map[matter]trouble{}}}
-	t.mu.busy, t.mu.known = map[Partition]bool{}, map[Partition]int32{}
-	t.mu.knownBy = map[Partition]*storage.LogConfig{}
-	t.mu.settings, t.mu.copying = map[Partition]string{}, map[uuid.UUID]bool{}
+	t.mu.busy, t.mu.known = map[topicpartition.ByID]bool{}, map[topicpartition.ByID]int32{}
+	t.mu.knownBy = map[topicpartition.ByID]*storage.LogConfig{}
+	t.mu.settings, t.mu.copying = map[topicpartition.ByID]string{}, map[uuid.UUID]bool{}
 	return t
 }
 
@@ -108,7 +109,7 @@ func (t *Tier) Read(log *storage.Log, from int64, maxBytes int, upTo storage.Pos
 }
 
 // knows reports whether the Ledger was read to its end once for a partition.
-func (t *Tier) knows(p Partition) bool {
+func (t *Tier) knows(p topicpartition.ByID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_, known := t.mu.known[p]
@@ -116,7 +117,7 @@ func (t *Tier) knows(p Partition) bool {
 }
 
 // Size returns the bytes of a partition's records that the object store has.
-func (t *Tier) Size(p Partition) int64 { return t.o.Ledger.Size(p) }
+func (t *Tier) Size(p topicpartition.ByID) int64 { return t.o.Ledger.Size(p) }
 
 // Past returns what a replica needs that is to go on behind offset last, which was written in
 // the given leader epoch, and where it goes on.
@@ -153,7 +154,7 @@ func (t *Tier) Run(ctx context.Context) error {
 				t.troubles.note(ctx, theStore, "remote segments of deleted topics are not deleted yet", t.sweep(ctx, pass))
 			})
 		}
-		here := map[Partition]bool{}
+		here := map[topicpartition.ByID]bool{}
 		for r := range t.o.Replicas {
 			p := partitionOf(r.Log)
 			here[p] = true
@@ -198,7 +199,7 @@ func (t *Tier) work(ctx context.Context, r Replica, pass *pass, workers *slots) 
 }
 
 // begin reports whether nobody works on a partition. Then the caller does.
-func (t *Tier) begin(p Partition) bool {
+func (t *Tier) begin(p topicpartition.ByID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.mu.busy[p] {
@@ -208,7 +209,7 @@ func (t *Tier) begin(p Partition) bool {
 	return true
 }
 
-func (t *Tier) end(p Partition) {
+func (t *Tier) end(p topicpartition.ByID) {
 	t.mu.Lock()
 	delete(t.mu.busy, p)
 	t.mu.Unlock()
@@ -269,7 +270,7 @@ func (t *Tier) tend(ctx context.Context, r Replica, claimed bool, d *deletion) e
 
 // keepInStep tells a log what is copied. For a leader it also copies what is due, and chooses what
 // to delete.
-func (t *Tier) keepInStep(ctx context.Context, p Partition, r Replica, d *deletion) error {
+func (t *Tier) keepInStep(ctx context.Context, p topicpartition.ByID, r Replica, d *deletion) error {
 	if r.Log.Config().CleanupCompact {
 		r.Log.SetSettled(settledTo(t.o.Ledger.Path(p, r.Log.StartOffset(), r.Log), r.Log))
 	}

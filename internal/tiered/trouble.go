@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/storage"
 )
 
@@ -21,8 +22,8 @@ type troubles struct {
 
 // A matter is what goes wrong, and with which partition.
 type matter struct {
-	Partition
-	what string
+	partition topicpartition.ByID
+	what      string
 }
 
 type trouble struct {
@@ -31,10 +32,10 @@ type trouble struct {
 }
 
 // theStore stands for what concerns no partition.
-var theStore Partition
+var theStore topicpartition.ByID
 
 // note takes in how an attempt to do something has ended.
-func (t *troubles) note(ctx context.Context, p Partition, what string, err error) {
+func (t *troubles) note(ctx context.Context, p topicpartition.ByID, what string, err error) {
 	if err != nil && (ctx.Err() != nil || errors.Is(err, storage.ErrClosed)) {
 		return // that is no fault of the store's
 	}
@@ -60,10 +61,10 @@ func (t *troubles) note(ctx context.Context, p Partition, what string, err error
 }
 
 // keep forgets the partitions that have left this broker.
-func (t *troubles) keep(here map[Partition]bool) {
+func (t *troubles) keep(here map[topicpartition.ByID]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.of, func(m matter, _ trouble) bool { return m.Partition != theStore && !here[m.Partition] })
+	maps.DeleteFunc(t.of, func(m matter, _ trouble) bool { return m.partition != theStore && !here[m.partition] })
 }
 
 // Trouble returns what has kept this broker's replicas and the object store out of step for

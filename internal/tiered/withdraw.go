@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/storage"
 )
 
@@ -21,7 +22,7 @@ import (
 // those copies. So the first pass only records them as Withdrawn, and the second deletes them. The
 // second barrier shows that remote storage was still off when they were marked. So a replica that
 // reads the Ledger after it was switched on finds the marks, and waits for new copies.
-func (t *Tier) withdraw(ctx context.Context, p Partition, r Replica, d *deletion) error {
+func (t *Tier) withdraw(ctx context.Context, p topicpartition.ByID, r Replica, d *deletion) error {
 	log, copied := r.Log, t.o.Ledger.Segments(p)
 	wholly := log.StartOffset() == log.LocalStart()
 	if wholly && len(copied) == 0 {

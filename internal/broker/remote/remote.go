@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/broker/autocreate"
 	"ottla/internal/config"
@@ -86,7 +87,7 @@ func Open(o Options) (*Storage, error) {
 		Size:    func() int64 { return s.view.Config().Long("remote.log.index.file.cache.total.size.bytes") },
 		AtATime: func() int { return s.view.Config().Int("remote.log.reader.threads") },
 		Rate:    func() int64 { return s.view.Config().Long("remote.log.manager.fetch.max.bytes.per.second") },
-		Arrived: func(p tiered.Partition) { s.o.Replicas().RemoteArrived(p.TopicID, p.ID) }, Logger: logger,
+		Arrived: func(p topicpartition.ByID) { s.o.Replicas().RemoteArrived(p.TopicID, p.Partition) }, Logger: logger,
 	})
 	if err != nil {
 		ledger.Close()
@@ -227,7 +228,7 @@ func (s *Storage) Bytes(topic uuid.UUID, partition int32) int64 {
 	if s == nil {
 		return 0
 	}
-	return s.Tier.Size(tiered.Partition{TopicID: topic, ID: partition})
+	return s.Tier.Size(topicpartition.ByID{TopicID: topic, Partition: partition})
 }
 
 // topicWasDeleted reports whether a topic, which was there at a time, was certainly deleted. That
