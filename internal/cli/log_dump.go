@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/protocol/records"
@@ -313,7 +314,7 @@ func (d *dump) offsets(path string) error {
 	if err != nil {
 		return d.print(DumpEntry{File: path, Damage: &DumpDamage{Position: -1, Reason: err.Error()}})
 	}
-	partitions := slices.SortedFunc(maps.Keys(offsets), func(a, b storage.TopicPartition) int { return strings.Compare(a.String(), b.String()) })
+	partitions := slices.SortedFunc(maps.Keys(offsets), func(a, b topicpartition.ByName) int { return strings.Compare(a.String(), b.String()) })
 	for _, tp := range partitions {
 		if err := d.print(DumpEntry{File: path, Offset: &DumpOffset{tp.Topic, tp.Partition, offsets[tp]}}); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/base/humanize"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
 )
@@ -59,7 +60,7 @@ func (a *app) setAside(verb setAsideVerb, l leaf) *cobra.Command {
 			a.note("no stray partitions found")
 			return lines(a, []SetAsideDir(nil), nil)
 		}
-		seen := map[storage.TopicPartition]bool{}
+		seen := map[topicpartition.ByName]bool{}
 		for _, s := range found {
 			a.note("%s: %s, %s", s.Path, s.Partition, humanize.Bytes(s.Bytes))
 			if seen[s.Partition] && verb.oneEach {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/replica/state"
@@ -23,8 +24,8 @@ func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *direct
 	return p
 }
 
-func (p *Partition) topicPartition() storage.TopicPartition {
-	return storage.TopicPartition{Topic: p.topic, Partition: p.id}
+func (p *Partition) topicPartition() topicpartition.ByName {
+	return topicpartition.ByName{Topic: p.topic, Partition: p.id}
 }
 
 // follow makes target what the replica is to become. What needs no disk happens at once: a

@@ -23,15 +23,15 @@ type directory struct {
 	failure atomic.Pointer[error] // nil while it is online
 	count   atomic.Int32          // replicas placed here
 	// interrupted are the moves to here that the last process did not end, as of the start.
-	interrupted map[storage.TopicPartition]string
+	interrupted map[topicpartition.ByName]string
 	incoming    map[topicpartition.ByID]bool // as of the start, see incoming.go
 
 	wake chan struct{} // one slot
 	mu   struct {
 		sync.Mutex
 		tasks          []func()
-		found          map[storage.TopicPartition]*storage.Log // loaded, and claimed by no replica yet
-		highWatermarks map[storage.TopicPartition]int64        // as of the last checkpoint before the start
+		found          map[topicpartition.ByName]*storage.Log // loaded, and claimed by no replica yet
+		highWatermarks map[topicpartition.ByName]int64        // as of the last checkpoint before the start
 	}
 }
 
@@ -47,7 +47,7 @@ func (d *directory) load(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("load log directory %s: %w", d.path, err)
 	}
-	found := make(map[storage.TopicPartition]*storage.Log, len(logs))
+	found := make(map[topicpartition.ByName]*storage.Log, len(logs))
 	for _, log := range logs {
 		found[log.TopicPartition()] = log
 	}
@@ -109,7 +109,7 @@ func (d *directory) work(ctx context.Context) {
 }
 
 // holds reports whether a log of the partition was found that no replica has claimed yet.
-func (d *directory) holds(tp storage.TopicPartition, topicID uuid.UUID) bool {
+func (d *directory) holds(tp topicpartition.ByName, topicID uuid.UUID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	log := d.mu.found[tp]
@@ -118,7 +118,7 @@ func (d *directory) holds(tp storage.TopicPartition, topicID uuid.UUID) bool {
 
 // holdsOther reports whether the records where a partition's belong may be its own under a corrupt
 // topic id. An id with a checksum is that of a deleted topic of the same name.
-func (d *directory) holdsOther(tp storage.TopicPartition, topicID uuid.UUID) bool {
+func (d *directory) holdsOther(tp topicpartition.ByName, topicID uuid.UUID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	log := d.mu.found[tp]
@@ -132,7 +132,7 @@ func sameTopic(log *storage.Log, topicID uuid.UUID) bool {
 }
 
 // claim takes a log that was found, nil if there is none.
-func (d *directory) claim(tp storage.TopicPartition) *storage.Log {
+func (d *directory) claim(tp topicpartition.ByName) *storage.Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	log := d.mu.found[tp]
@@ -142,14 +142,14 @@ func (d *directory) claim(tp storage.TopicPartition) *storage.Log {
 
 // highWatermark returns what the last checkpoint before the start says of a partition, 0 if
 // nothing.
-func (d *directory) highWatermark(tp storage.TopicPartition) int64 {
+func (d *directory) highWatermark(tp topicpartition.ByName) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.highWatermarks[tp]
 }
 
 // forgetHighWatermark keeps a topic's high watermark from one that is made anew under its name.
-func (d *directory) forgetHighWatermark(tp storage.TopicPartition) {
+func (d *directory) forgetHighWatermark(tp topicpartition.ByName) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.mu.highWatermarks, tp)
@@ -221,7 +221,7 @@ func (d *directory) delete(p *Partition) {
 
 // currentHighWatermarks is what the directory's checkpoint writes. Of logs that no replica has
 // opened yet it knows the last checkpoint.
-func (d *directory) currentHighWatermarks() map[storage.TopicPartition]int64 {
+func (d *directory) currentHighWatermarks() map[topicpartition.ByName]int64 {
 	d.mu.Lock()
 	offsets := maps.Clone(d.mu.highWatermarks)
 	d.mu.Unlock()

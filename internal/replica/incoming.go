@@ -5,7 +5,6 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
-	"ottla/internal/storage"
 )
 
 // The controller learns of a replica's new log directory before the log is there, and learns late
@@ -33,7 +32,7 @@ func (d *directory) noteIncoming(ctx context.Context, p *Partition) error {
 // awaited reports whether the earlier process was moving a replica here, so that its log may be in
 // another directory although the metadata names this one. Releases without the note left only the
 // directory of the copy.
-func (d *directory) awaited(tp storage.TopicPartition, topicID uuid.UUID) bool {
+func (d *directory) awaited(tp topicpartition.ByName, topicID uuid.UUID) bool {
 	return d.incoming[topicpartition.ByID{TopicID: topicID, Partition: tp.Partition}] || d.interrupted[tp] != ""
 }
 

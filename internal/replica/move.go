@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
 )
@@ -60,7 +61,7 @@ func (s *Set) Move(topic string, partition int32, path string) error {
 	if err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.mu.preferred[storage.TopicPartition{Topic: topic, Partition: partition}] = to
+		s.mu.preferred[topicpartition.ByName{Topic: topic, Partition: partition}] = to
 		return err
 	}
 	copyTo := ""
@@ -89,7 +90,7 @@ func (s *Set) dirAt(path string) (*directory, error) {
 }
 
 // takePreferred returns the directory that Move named for a replica that was not here, nil if none.
-func (s *Set) takePreferred(tp storage.TopicPartition) *directory {
+func (s *Set) takePreferred(tp topicpartition.ByName) *directory {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.mu.preferred[tp]
@@ -395,7 +396,7 @@ func (d *directory) settleMove(log *storage.Log) error {
 }
 
 // has reports whether a log of the partition was found.
-func (d *directory) has(tp storage.TopicPartition) bool {
+func (d *directory) has(tp topicpartition.ByName) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.found[tp] != nil

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
@@ -117,8 +118,8 @@ type Set struct {
 	workers sync.WaitGroup
 	mu      struct {
 		sync.Mutex
-		closed    bool                                  // no worker may be added any more
-		preferred map[storage.TopicPartition]*directory // see Move
+		closed    bool                                 // no worker may be added any more
+		preferred map[topicpartition.ByName]*directory // see Move
 	}
 }
 
@@ -137,7 +138,7 @@ func NewSet(o Options) *Set {
 	s.o.Fetch.defaults()
 	s.fetchers = newFetchers(s)
 	s.metrics = newMetrics(s, o.Registerer)
-	s.mu.preferred = map[storage.TopicPartition]*directory{}
+	s.mu.preferred = map[topicpartition.ByName]*directory{}
 	s.moving = make(chan struct{}, cmp.Or(o.Moves, len(o.Dirs), 1))
 	if o.MoveRate == nil {
 		s.o.MoveRate = func() int64 { return ratelimit.Unlimited }
@@ -380,7 +381,7 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 // is placed there, offline: made anew elsewhere, it would have lost its records. So is one that was
 // moving when the last process ended, as the metadata names the new directory before it is there.
 func (s *Set) place(c metadata.TopicChange, pc metadata.PartitionChange, first bool) *directory {
-	tp := storage.TopicPartition{Topic: c.Name(), Partition: pc.ID}
+	tp := topicpartition.ByName{Topic: c.Name(), Partition: pc.ID}
 	assigned, _ := pc.New.Directory(s.nodeID)
 	var holds, named, failed, fewest *directory
 	for _, d := range s.dirs {

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"slices"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/storage"
 )
 
 // A replica has vanished if its records had been on the disk, and its directory is gone. So it is
@@ -46,7 +46,7 @@ func (p *Partition) hasVanished(target *metadata.Partition, first bool) bool {
 }
 
 // forgetMissing says that a partition which vanished was made anew, or that nobody needs it.
-func (s *Set) forgetMissing(tp storage.TopicPartition) {
+func (s *Set) forgetMissing(tp topicpartition.ByName) {
 	for _, d := range s.dirs {
 		d.dir.ForgetMissing(tp)
 	}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -39,15 +40,6 @@ const (
 // RemoteCacheDir is the directory in a log directory for what was fetched from remote storage, as
 // Apache Kafka names it.
 const RemoteCacheDir = "remote-log-index-cache"
-
-// A TopicPartition names a partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
-// String returns the name Kafka prints and gives to the partition's directory.
-func (tp TopicPartition) String() string { return tp.Topic + "-" + strconv.Itoa(int(tp.Partition)) }
 
 // A parentDir makes the names in a directory durable, at once for all logs in it that wait for
 // that.
@@ -113,7 +105,7 @@ func checkpoint(entries []string) []byte {
 
 // ReadOffsetFile reads one of a log directory's offset checkpoints. One that is not there holds
 // nothing. The file is taken as it is, whatever its guard says.
-func ReadOffsetFile(fsys vfs.FS, path string) (map[TopicPartition]int64, error) {
+func ReadOffsetFile(fsys vfs.FS, path string) (map[topicpartition.ByName]int64, error) {
 	b, err := vfs.ReadFile(fsys, path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read checkpoint: %w", err)
@@ -122,8 +114,8 @@ func ReadOffsetFile(fsys vfs.FS, path string) (map[TopicPartition]int64, error) 
 }
 
 // parseOffsets parses b, the content of the offset checkpoint at path.
-func parseOffsets(path string, b []byte) (map[TopicPartition]int64, error) {
-	offsets := map[TopicPartition]int64{}
+func parseOffsets(path string, b []byte) (map[topicpartition.ByName]int64, error) {
+	offsets := map[topicpartition.ByName]int64{}
 	list, err := entries(b, 3)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -134,12 +126,12 @@ func parseOffsets(path string, b []byte) (map[TopicPartition]int64, error) {
 		if err1 != nil || err2 != nil || p < 0 || o < 0 {
 			return nil, fmt.Errorf("%s: %q is not topic, partition, offset", path, e)
 		}
-		offsets[TopicPartition{e[0], int32(p)}] = o
+		offsets[topicpartition.ByName{Topic: e[0], Partition: int32(p)}] = o
 	}
 	return offsets, nil
 }
 
-func encodeOffsets(offsets map[TopicPartition]int64) []byte {
+func encodeOffsets(offsets map[topicpartition.ByName]int64) []byte {
 	entries := make([]string, 0, len(offsets))
 	for tp, o := range offsets {
 		entries = append(entries, fmt.Sprintf("%s %d %d", tp.Topic, tp.Partition, o))
@@ -279,13 +271,13 @@ func writeCleanShutdown(fsys vfs.FS, dir string, epoch int64) error {
 }
 
 // parsePartitionDir reads the name of a partition's directory.
-func parsePartitionDir(name string) (tp TopicPartition, ok bool) {
+func parsePartitionDir(name string) (tp topicpartition.ByName, ok bool) {
 	i := strings.LastIndexByte(name, '-')
 	if i <= 0 {
 		return tp, false
 	}
 	p, err := strconv.ParseInt(name[i+1:], 10, 32)
-	tp = TopicPartition{name[:i], int32(p)}
+	tp = topicpartition.ByName{Topic: name[:i], Partition: int32(p)}
 	return tp, err == nil && tp.String() == name
 }
 
@@ -294,7 +286,7 @@ const maxFileName = 255
 
 // retiredName names the directory of a partition that is no longer served, as Kafka does. A very
 // long topic name is cut short.
-func retiredName(tp TopicPartition, suffix string) string {
+func retiredName(tp topicpartition.ByName, suffix string) string {
 	id := uuid.Random()
 	tail := fmt.Sprintf("-%d.%s%s", tp.Partition, hex.EncodeToString(id[:]), suffix)
 	return tp.Topic[:min(len(tp.Topic), maxFileName-len(tail))] + tail
@@ -302,7 +294,7 @@ func retiredName(tp TopicPartition, suffix string) string {
 
 // parseRetiredName reads a name that retiredName gave with that suffix, or Kafka. No other
 // directory may be taken for one: what was deleted is removed.
-func parseRetiredName(name, suffix string) (tp TopicPartition, ok bool) {
+func parseRetiredName(name, suffix string) (tp topicpartition.ByName, ok bool) {
 	name, ok = strings.CutSuffix(name, suffix)
 	i := strings.LastIndexByte(name, '.')
 	if !ok || i < 0 {

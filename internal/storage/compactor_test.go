@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 )
 
@@ -27,7 +28,7 @@ func TestCompactorPassesOverUnreadableLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newMem(t)
 		d := compactedDir(t, fsys)
-		logs, hw := map[string]*keyedLog{}, map[TopicPartition]int64{}
+		logs, hw := map[string]*keyedLog{}, map[topicpartition.ByName]int64{}
 		for _, topic := range []string{"bad", "good"} {
 			l := &keyedLog{Log: created(t, d, topic, topicID, compactConfig())}
 			for i := range 40 {
@@ -50,7 +51,7 @@ func TestCompactorPassesOverUnreadableLog(t *testing.T) {
 			return nil
 		})
 		before := logs["good"].compacted.Load()
-		d.SetHighWatermarks(func() map[TopicPartition]int64 { return hw })
+		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return hw })
 		time.Sleep(time.Minute)
 		if logs["good"].compacted.Load() == before {
 			t.Error("the log that can be read was not compacted")
@@ -73,7 +74,7 @@ func TestCompactionAfterMend(t *testing.T) {
 			t.Fatal(err)
 		}
 		overwrite(t, fsys, l.Segments()[0].Path, int64(len(l.batches[0])+100), 0xff)
-		d.SetHighWatermarks(func() map[TopicPartition]int64 { return map[TopicPartition]int64{l.tp: 40} })
+		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{l.tp: 40} })
 		time.Sleep(time.Minute)
 		if upTo := l.compacted.Load(); upTo > 0 {
 			t.Fatalf("a damaged log is compacted up to %d", upTo)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ottla/internal/base/topicpartition"
 )
 
 // Retain is a pass of retention over one log whose settings are current.
@@ -86,7 +88,7 @@ func (x deleter) start(t *testing.T, q *fakeQuorum) (a, b *Log) {
 	t.Cleanup(func() { _ = d.Close(context.Background(), 1, false) })
 	synctest.Wait()
 	a, b = created(t, d, "a", topicID, c), created(t, d, "b", topicID, c)
-	d.SetHighWatermarks(func() map[TopicPartition]int64 { return map[TopicPartition]int64{a.tp: 1000, b.tp: 1000} })
+	d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{a.tp: 1000, b.tp: 1000} })
 	grow(t, a)
 	grow(t, b)
 	time.Sleep(time.Minute + time.Millisecond)

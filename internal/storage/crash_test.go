@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage/segment"
@@ -264,7 +265,7 @@ func TestKillAfterTruncation(t *testing.T) {
 				t.Fatal(err)
 			}
 			d = loaded(t, o)
-			l = d.Log(TopicPartition{"t", 0})
+			l = d.Log(topicpartition.ByName{Topic: "t", Partition: 0})
 		}
 		follow(1, 200)
 		if err := l.Flush(200); err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -138,13 +139,13 @@ type Dir struct {
 
 	mu struct {
 		sync.Mutex
-		logs           map[TopicPartition]*Log
-		list           []*Log                          // what logs holds; nil: not made since that changed
-		setAside       []string                        // names of directories; see SetAside
-		missing        map[TopicPartition]int64        // see Missing
-		coming         map[TopicPartition]*Log         // see expect
-		interrupted    map[TopicPartition]string       // see Interrupted
-		highWatermarks func() map[TopicPartition]int64 // see SetHighWatermarks
+		logs           map[topicpartition.ByName]*Log
+		list           []*Log                                 // what logs holds; nil: not made since that changed
+		setAside       []string                               // names of directories; see SetAside
+		missing        map[topicpartition.ByName]int64        // see Missing
+		coming         map[topicpartition.ByName]*Log         // see expect
+		interrupted    map[topicpartition.ByName]string       // see Interrupted
+		highWatermarks func() map[topicpartition.ByName]int64 // see SetHighWatermarks
 	}
 	checkpointing chan struct{}           // one slot: who writes checkpoints, and what was written last
 	written       map[string]savedOffsets // what the checkpoints hold, by their names
@@ -187,7 +188,7 @@ func newDir(o DirOptions) *Dir {
 	d.metrics = newMetrics(o.Path)
 	o.Registerer.MustRegister(d.metrics.all)
 	d.home.init(d)
-	d.mu.logs = map[TopicPartition]*Log{}
+	d.mu.logs = map[topicpartition.ByName]*Log{}
 	return d
 }
 
@@ -240,9 +241,9 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 		d.written[name] = d.loadCheckpoint(name)
 	}
 	points, marks := maps.Clone(d.written[recoveryPointFile].offsets), d.written[highWatermarkFile].offsets
-	d.SetHighWatermarks(func() map[TopicPartition]int64 { return maps.Clone(marks) })
+	d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return maps.Clone(marks) })
 	journaled, err := d.replayJournal()
-	var found []TopicPartition
+	var found []topicpartition.ByName
 	if err == nil {
 		found, err = d.partitions()
 	}
@@ -276,14 +277,14 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 }
 
 // partitions lists the partition directories, sorted, and has those removed that were deleted.
-func (d *Dir) partitions() ([]TopicPartition, error) {
+func (d *Dir) partitions() ([]topicpartition.ByName, error) {
 	entries, err := d.o.FS.ReadDir(d.o.Path)
 	if err != nil {
 		return nil, fmt.Errorf("list log directory: %w", err)
 	}
-	var found []TopicPartition
+	var found []topicpartition.ByName
 	var strays []string
-	interrupted := map[TopicPartition]string{}
+	interrupted := map[topicpartition.ByName]string{}
 	for _, e := range entries {
 		name := e.Name()
 		tp, ok := parsePartitionDir(name)
@@ -313,13 +314,13 @@ func (d *Dir) partitions() ([]TopicPartition, error) {
 	if len(strays) > 0 {
 		d.o.Logger.Warn("stray partitions are kept and not served (see: ottla log adopt, ottla log discard)", "path", d.o.Path, "directories", len(strays))
 	}
-	slices.SortFunc(found, func(a, b TopicPartition) int {
+	slices.SortFunc(found, func(a, b topicpartition.ByName) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return found, nil
 }
 
-func (d *Dir) openAll(ctx context.Context, found []TopicPartition, saved map[string]savedOffsets, journaled map[TopicPartition]int64) ([]*Log, error) {
+func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved map[string]savedOffsets, journaled map[topicpartition.ByName]int64) ([]*Log, error) {
 	logs := make([]*Log, len(found))
 	errs := make([]error, len(found))
 	var reported atomic.Int64 // when progress last was, ns since 1970
@@ -359,7 +360,7 @@ func (d *Dir) openAll(ctx context.Context, found []TopicPartition, saved map[str
 	return nil, err
 }
 
-func (d *Dir) logOptions(tp TopicPartition, id uuid.UUID, c LogConfig, point, start int64) LogOptions {
+func (d *Dir) logOptions(tp topicpartition.ByName, id uuid.UUID, c LogConfig, point, start int64) LogOptions {
 	return LogOptions{
 		FS: d.o.FS, Path: filepath.Join(d.o.Path, tp.String()), Topic: tp.Topic, Partition: tp.Partition, TopicID: id,
 		Config: c, Clean: d.clean, RecoveryPoint: point, StartOffset: start, Logger: d.o.Logger, home: &d.home,
@@ -369,21 +370,21 @@ func (d *Dir) logOptions(tp TopicPartition, id uuid.UUID, c LogConfig, point, st
 // Missing returns the partitions that had a directory here when the recovery points were last
 // written and have none now, with their recovery points. Those that [Dir.Create] makes anew, and
 // those that [Dir.ForgetMissing] names, are missing no longer. The map is the caller's.
-func (d *Dir) Missing() map[TopicPartition]int64 {
+func (d *Dir) Missing() map[topicpartition.ByName]int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return maps.Clone(d.mu.missing)
 }
 
 // MissingTo returns the recovery point of a partition that is missing, else 0.
-func (d *Dir) MissingTo(tp TopicPartition) int64 {
+func (d *Dir) MissingTo(tp topicpartition.ByName) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.missing[tp]
 }
 
 // ForgetMissing says that nobody needs a partition that is missing.
-func (d *Dir) ForgetMissing(tp TopicPartition) {
+func (d *Dir) ForgetMissing(tp topicpartition.ByName) {
 	d.mu.Lock()
 	delete(d.mu.missing, tp)
 	d.mu.Unlock()
@@ -392,7 +393,7 @@ func (d *Dir) ForgetMissing(tp TopicPartition) {
 // Create makes the log of a partition that the directory does not hold yet. If one was missing,
 // [Log.LostTo] tells. A partition must not be created twice at the same time.
 func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConfig) (*Log, error) {
-	tp := TopicPartition{topic, partition}
+	tp := topicpartition.ByName{Topic: topic, Partition: partition}
 	if err := d.health.err(); err != nil {
 		return nil, err
 	}
@@ -442,7 +443,7 @@ func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConf
 }
 
 // Log returns the log of a partition, nil if the directory does not hold it.
-func (d *Dir) Log(tp TopicPartition) *Log {
+func (d *Dir) Log(tp topicpartition.ByName) *Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.logs[tp]
@@ -460,7 +461,7 @@ func (d *Dir) Logs() []*Log {
 
 // HighWatermarks returns what the function given to [Dir.SetHighWatermarks] says; before there is
 // one, the high watermarks that the last process checkpointed. The map is the caller's.
-func (d *Dir) HighWatermarks() map[TopicPartition]int64 {
+func (d *Dir) HighWatermarks() map[topicpartition.ByName]int64 {
 	d.mu.Lock()
 	current := d.mu.highWatermarks
 	d.mu.Unlock()
@@ -470,7 +471,7 @@ func (d *Dir) HighWatermarks() map[TopicPartition]int64 {
 // SetHighWatermarks sets the function that tells the high watermarks of all logs here, which are
 // checkpointed and which retention must not pass. It returns a new map each time. It may be called
 // while the checkpoint lock and a log's append and flush locks are held, so it must not wait.
-func (d *Dir) SetHighWatermarks(current func() map[TopicPartition]int64) {
+func (d *Dir) SetHighWatermarks(current func() map[topicpartition.ByName]int64) {
 	d.mu.Lock()
 	d.mu.highWatermarks = current
 	d.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 )
 
@@ -108,8 +109,8 @@ func TestMissingPartitions(t *testing.T) {
 		}
 	}
 	d = loaded(t, o)
-	a, b := TopicPartition{"a", 0}, TopicPartition{"b", 0}
-	if got, want := d.Missing(), map[TopicPartition]int64{a: 10, b: 10}; !maps.Equal(got, want) {
+	a, b := topicpartition.ByName{Topic: "a", Partition: 0}, topicpartition.ByName{Topic: "b", Partition: 0}
+	if got, want := d.Missing(), map[topicpartition.ByName]int64{a: 10, b: 10}; !maps.Equal(got, want) {
 		t.Errorf("missing are %v, want %v", got, want)
 	}
 	if d.CleanShutdownEpoch() != -1 {
@@ -173,7 +174,7 @@ func TestForeignDirectoriesStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newMem(t)
 		foreign := []string{"backup-0.before-delete", "backup-delete", "plans-future"}
-		long := TopicPartition{strings.Repeat("t", 249), 1000}
+		long := topicpartition.ByName{Topic: strings.Repeat("t", 249), Partition: 1000}
 		for _, name := range append(foreign, retiredName(long, deleteDirSuffix), retiredName(long, futureDirSuffix)) {
 			if err := fsys.MkdirAll(filepath.Join(root, name), 0o755); err != nil {
 				t.Fatal(err)

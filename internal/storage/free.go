@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
@@ -29,7 +30,7 @@ type Freer struct {
 	fs  vfs.FS
 	dir string
 	// Partition is the one whose directory was named; nil if that was the log directory.
-	Partition *TopicPartition
+	Partition *topicpartition.ByName
 }
 
 // OpenFreer locks a log directory, or the one that holds the partition whose directory is path. If

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 )
 
@@ -18,13 +19,13 @@ func TestOldestSegments(t *testing.T) {
 		fsys, c := newMem(t), testConfig()
 		c.SegmentBytes = 300 // one record
 		d := loaded(t, DirOptions{FS: fsys, Path: root, NodeID: 1})
-		hw := map[TopicPartition]int64{}
+		hw := map[topicpartition.ByName]int64{}
 		for topic, offset := range map[string]int64{"all": 20, "some": 3, "__internal": 20, "swapped": 20} {
 			l := created(t, d, topic, topicID, c)
 			grow(t, l)
 			hw[l.tp] = offset
 		}
-		d.SetHighWatermarks(func() map[TopicPartition]int64 { return hw })
+		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return hw })
 		closeClean(t, d)
 		if err := vfs.WriteFileAtomic(fsys, filepath.Join(root, "swapped-0", "00000000000000000000.log.swap"), nil); err != nil {
 			t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage/segment"
@@ -72,7 +73,7 @@ func TestGuardedFileRewrittenByAnotherBroker(t *testing.T) {
 	}
 }
 
-var trimmedPartition = TopicPartition{"t", 0}
+var trimmedPartition = topicpartition.ByName{Topic: "t", Partition: 0}
 
 // trimmedDir returns a disk with the offsets 150 to 1000 in segments of 100, of two leader epochs.
 func trimmedDir(t *testing.T, clean bool) *vfs.Mem {
@@ -89,7 +90,7 @@ func trimmedDir(t *testing.T, clean bool) *vfs.Mem {
 		}
 	}
 	l.compacted.Store(300)
-	d.SetHighWatermarks(func() map[TopicPartition]int64 { return map[TopicPartition]int64{trimmedPartition: 800} })
+	d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{trimmedPartition: 800} })
 	err := l.Flush(1000)
 	if err == nil {
 		_, err = l.DeleteRecordsBefore(150)
@@ -151,7 +152,7 @@ func TestEveryFlipOfAGuardedFileIsRepaired(t *testing.T) {
 				wantStarts(t, l, 150, 150, 150)
 				_, lost := l.LostTo()
 				if lost || l.TopicID() != topicID || l.CompactedTo() != 300 || !slices.Equal(l.epochs.list(), []EpochStart{{0, 150}, {1, 500}}) ||
-					!maps.Equal(d.HighWatermarks(), map[TopicPartition]int64{trimmedPartition: 800}) || len(d.Missing()) > 0 {
+					!maps.Equal(d.HighWatermarks(), map[topicpartition.ByName]int64{trimmedPartition: 800}) || len(d.Missing()) > 0 {
 					t.Fatalf("%s, bit %d: lost %v, topic %s, compacted to %d, epochs %v, high watermarks %v", name, bit, lost, l.TopicID(), l.CompactedTo(), l.epochs.list(), d.HighWatermarks())
 				}
 				closeClean(t, d)
@@ -170,7 +171,7 @@ func rewriteStart(t *testing.T, fsys vfs.FS, start int64) {
 	if _, err := writeSegmentList(fsys, partition, 0, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := vfs.WriteFileAtomic(fsys, root+"/"+logStartFile, encodeOffsets(map[TopicPartition]int64{trimmedPartition: start})); err != nil {
+	if err := vfs.WriteFileAtomic(fsys, root+"/"+logStartFile, encodeOffsets(map[topicpartition.ByName]int64{trimmedPartition: start})); err != nil {
 		t.Fatal(err)
 	}
 }

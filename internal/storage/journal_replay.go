@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/segment"
@@ -32,7 +33,7 @@ type journalReplay struct {
 
 // A replayedLog is the outcome for the entries with one token.
 type replayedLog struct {
-	tp  TopicPartition
+	tp  topicpartition.ByName
 	end int64 // the offset up to which the log was durable; 0 if the entries do not apply
 	// unbound says that the log has the entries' segment, and no binding: another broker has opened
 	// it.
@@ -43,7 +44,7 @@ type replayedLog struct {
 // replayJournal replays the journal that the last process has left. It returns, for the logs that
 // had entries, the offset up to which they were durable. An error means that the disk has failed or
 // is full, and that nothing is lost.
-func (d *Dir) replayJournal() (ends map[TopicPartition]int64, err error) {
+func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) {
 	path := filepath.Join(d.o.Path, journalFile)
 	file, err := d.fs.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -62,7 +63,7 @@ func (d *Dir) replayJournal() (ends map[TopicPartition]int64, err error) {
 		logs = (&journalReplay{fs: d.fs, dir: d.o.Path, file: file, threads: d.o.FlushThreads, apply: writeSegment}).run(contents.Entries)
 	}
 	_ = file.Close() // it was only read
-	ends, foreign := map[TopicPartition]int64{}, false
+	ends, foreign := map[topicpartition.ByName]int64{}, false
 	for _, l := range logs {
 		if err, foreign = errors.Join(err, l.err), foreign || l.unbound; l.end > 0 {
 			ends[l.tp] = max(ends[l.tp], l.end)

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -259,7 +260,7 @@ func (c powerCut) check(t *testing.T, disk vfs.FS) {
 	for topic, p := range c.promises {
 		var got []keyed
 		for _, d := range dirs {
-			l := d.Log(TopicPartition{topic, 0})
+			l := d.Log(topicpartition.ByName{Topic: topic, Partition: 0})
 			if l == nil || got != nil && !l.MovedTo().IsZero() {
 				continue
 			}
@@ -392,7 +393,7 @@ func TestLostJournal(t *testing.T) {
 				disk.Inject(nil)
 				for _, disk := range append(disks, disk) {
 					dirs := loadJournalDirs(t, disk)
-					l := dirs[0].Log(TopicPartition{"t", 0})
+					l := dirs[0].Log(topicpartition.ByName{Topic: "t", Partition: 0})
 					if !l.MarkedIncomplete() || l.End().Offset != c.end || len(quarantinedJournals(t, disk)) != c.quarantined {
 						t.Errorf("incomplete %v, end %d, quarantined %v", l.MarkedIncomplete(), l.End().Offset, quarantinedJournals(t, disk))
 					}
@@ -429,7 +430,7 @@ func TestJournalAfterAnotherBroker(t *testing.T) {
 		}
 		dirs := loadJournalDirs(t, disk)
 		defer kill(t, dirs...)
-		l := dirs[0].Log(TopicPartition{"t", 0})
+		l := dirs[0].Log(topicpartition.ByName{Topic: "t", Partition: 0})
 		if got := offsets(t, l); len(got) != 1 || l.End().Offset != 7 || len(l.Damage()) > 0 || len(quarantinedJournals(t, disk)) != 1 {
 			t.Errorf("offsets %v, damage %v, quarantined %v", got, l.Damage(), quarantinedJournals(t, disk))
 		}

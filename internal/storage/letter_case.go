@@ -5,12 +5,14 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+
+	"ottla/internal/base/topicpartition"
 )
 
 // checkLetterCase refuses a new partition whose directory would be that of another one. The usual
 // file systems of macOS and Windows take "Orders-0" and "orders-0" for the same name, while Kafka's
 // topics differ by case. Two logs would then write the same files.
-func (d *Dir) checkLetterCase(tp TopicPartition) error {
+func (d *Dir) checkLetterCase(tp topicpartition.ByName) error {
 	if _, err := d.fs.Stat(filepath.Join(d.o.Path, tp.String())); err != nil {
 		return nil // there is none, or opening the log meets the error too
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -75,7 +76,7 @@ type home struct {
 	// listsSegments: the logs keep a segmentListFile. A log on its own does not, and removes one.
 	listsSegments bool
 	// Of the Dir; nil without one.
-	retract    func(tp TopicPartition, offset int64) error
+	retract    func(tp topicpartition.ByName, offset int64) error
 	saveStart  func(*Log) error
 	checkpoint func() error
 }
@@ -87,7 +88,7 @@ type Log struct {
 	*home
 	path              string
 	name              string // of its directory
-	tp                TopicPartition
+	tp                topicpartition.ByName
 	topicID           uuid.UUID
 	topicIDUnverified bool      // see TopicIDVerified
 	movedTo           uuid.UUID // see MovedTo
@@ -171,7 +172,7 @@ func (l *Log) Topic() string { return l.tp.Topic }
 func (l *Log) Partition() int32 { return l.tp.Partition }
 
 // TopicPartition returns both.
-func (l *Log) TopicPartition() TopicPartition { return l.tp }
+func (l *Log) TopicPartition() topicpartition.ByName { return l.tp }
 
 // TopicID returns the id of the log's topic, which is or will be in partition.metadata; Zero if it
 // is not known.

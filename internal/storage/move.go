@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ottla/internal/base/ratelimit"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -47,7 +48,7 @@ const moveTail = 16 << 20
 
 // ExpectMove makes the directory for the copy of a partition that is to move here, and returns its
 // path. It stays until the move is done or [Dir.ForgetMove] is called.
-func (d *Dir) ExpectMove(tp TopicPartition) (path string, err error) {
+func (d *Dir) ExpectMove(tp topicpartition.ByName) (path string, err error) {
 	if err := d.health.err(); err != nil {
 		return "", err
 	}
@@ -332,12 +333,12 @@ func (d *Dir) expect(l *Log) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.mu.coming == nil {
-		d.mu.coming = map[TopicPartition]*Log{}
+		d.mu.coming = map[topicpartition.ByName]*Log{}
 	}
 	d.mu.coming[l.tp] = l
 }
 
-func (d *Dir) forgetComing(tp TopicPartition) {
+func (d *Dir) forgetComing(tp topicpartition.ByName) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.mu.coming, tp)
@@ -383,7 +384,7 @@ func (l *Log) Stays() error {
 
 // Interrupted returns the partitions that were to move here when the last process ended, with the
 // paths that ExpectMove had returned. The map is the caller's.
-func (d *Dir) Interrupted() map[TopicPartition]string {
+func (d *Dir) Interrupted() map[topicpartition.ByName]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return maps.Clone(d.mu.interrupted)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path/filepath"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 )
 
@@ -14,8 +15,8 @@ var offsetFiles = []string{recoveryPointFile, highWatermarkFile, logStartFile, c
 // A savedOffsets is what one of a log directory's offset checkpoints holds on the disk.
 type savedOffsets struct {
 	trust   trust
-	offsets map[TopicPartition]int64
-	vouched map[TopicPartition]int64 // by the guard; empty if the file is unverified
+	offsets map[topicpartition.ByName]int64
+	vouched map[topicpartition.ByName]int64 // by the guard; empty if the file is unverified
 }
 
 // readOffsets reads an offset checkpoint with its guard. One that is not there holds nothing.
@@ -35,7 +36,7 @@ func readOffsets(fsys vfs.FS, path string) (s savedOffsets, err error) {
 }
 
 // writeOffsets replaces an offset checkpoint, all of which its guard vouches for.
-func writeOffsets(fsys vfs.FS, path string, offsets map[TopicPartition]int64) error {
+func writeOffsets(fsys vfs.FS, path string, offsets map[topicpartition.ByName]int64) error {
 	b := encodeOffsets(offsets)
 	return writeGuarded(fsys, path, b, b)
 }
@@ -47,7 +48,7 @@ func (d *Dir) loadCheckpoint(name string) savedOffsets {
 	s, err := readOffsets(d.o.FS, path)
 	if err != nil {
 		d.o.Logger.Warn("checkpoint is not readable, using the logs instead", "error", err.Error())
-		return savedOffsets{trust: unverified, offsets: map[TopicPartition]int64{}}
+		return savedOffsets{trust: unverified, offsets: map[topicpartition.ByName]int64{}}
 	}
 	if s.trust == repaired {
 		d.o.Logger.Error("checkpoint is corrupt, using the checksummed copy beside it (check the disk)", "path", path)
@@ -56,13 +57,13 @@ func (d *Dir) loadCheckpoint(name string) savedOffsets {
 }
 
 // readCheckpoint returns the offsets of loadCheckpoint.
-func (d *Dir) readCheckpoint(name string) map[TopicPartition]int64 {
+func (d *Dir) readCheckpoint(name string) map[topicpartition.ByName]int64 {
 	return d.loadCheckpoint(name).offsets
 }
 
 // setStart tells OpenLog what s, the checkpoint of log start offsets, has of the log.
 func (s savedOffsets) setStart(o *LogOptions) {
-	tp := TopicPartition{o.Topic, o.Partition}
+	tp := topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}
 	o.StartOffset, o.claimedStart, o.startUnverified = s.vouched[tp], s.offsets[tp], s.trust == unverified || s.trust == absent
 }
 
@@ -73,8 +74,8 @@ func (d *Dir) checkpoint() error {
 	if err := d.health.err(); err != nil {
 		return err
 	}
-	points, marks, compacted := map[TopicPartition]int64{}, map[TopicPartition]int64{}, map[TopicPartition]int64{}
-	starts, verifiedStarts := map[TopicPartition]int64{}, map[TopicPartition]int64{}
+	points, marks, compacted := map[topicpartition.ByName]int64{}, map[topicpartition.ByName]int64{}, map[topicpartition.ByName]int64{}
+	starts, verifiedStarts := map[topicpartition.ByName]int64{}, map[topicpartition.ByName]int64{}
 	hw := d.HighWatermarks()
 	for _, l := range append(d.comingLogs(), d.Logs()...) {
 		if !l.retiring.Load() {
@@ -98,7 +99,7 @@ func (d *Dir) checkpoint() error {
 	d.mu.Unlock()
 	for _, c := range []struct {
 		name             string
-		offsets, vouched map[TopicPartition]int64
+		offsets, vouched map[topicpartition.ByName]int64
 	}{{recoveryPointFile, points, points}, {logStartFile, starts, verifiedStarts}, {highWatermarkFile, marks, marks}, {cleanerFile, compacted, compacted}} {
 		if w := d.written[c.name]; w.trust == verified && maps.Equal(w.offsets, c.offsets) && maps.Equal(w.vouched, c.vouched) {
 			continue
@@ -113,7 +114,7 @@ func (d *Dir) checkpoint() error {
 
 // retract makes sure that no checkpoint on the disk has more than offset for a partition, before
 // the log is truncated there or created again.
-func (d *Dir) retract(tp TopicPartition, offset int64) error {
+func (d *Dir) retract(tp topicpartition.ByName, offset int64) error {
 	d.checkpointing <- struct{}{}
 	more := false
 	for _, w := range d.written {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
@@ -53,8 +54,8 @@ type QuarantinedFile struct {
 
 // A Quarantine is what a partition's directory has in quarantine.
 type Quarantine struct {
-	Path        string         // of the directory
-	Partition   TopicPartition // zero for raft's log
+	Path        string                // of the directory
+	Partition   topicpartition.ByName // zero for raft's log
 	Files       []QuarantinedFile
 	Truncations []Truncation
 }

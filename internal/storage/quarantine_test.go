@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
@@ -109,7 +110,7 @@ func TestTruncationQuarantines(t *testing.T) {
 					}
 				}
 				d = loaded(t, dirOptions(after))
-				l = d.Log(TopicPartition{"t", 0})
+				l = d.Log(topicpartition.ByName{Topic: "t", Partition: 0})
 				kept, _ := inQuarantine(t, after, root)
 				all := append(kept, offsets(t, l)...)
 				slices.Sort(all)
@@ -155,7 +156,7 @@ func TestTruncationIsReportedUntilItIsOver(t *testing.T) {
 					t.Fatal("the report did not survive the restart")
 				}
 				d.stop() // a week of its timers would take long
-				c.then(t, d.Log(TopicPartition{"t", 0}))
+				c.then(t, d.Log(topicpartition.ByName{Topic: "t", Partition: 0}))
 				d.expireQuarantine()
 				if got := d.Truncations(); (len(got) == 0) != c.over {
 					t.Errorf("reported is %+v", got)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -44,7 +45,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		o.home.parent.init(o.home.fs, filepath.Dir(o.Path))
 	}
 	l := &Log{
-		home: o.home, path: o.Path, name: filepath.Base(o.Path), tp: TopicPartition{o.Topic, o.Partition}, lost: -1,
+		home: o.home, path: o.Path, name: filepath.Base(o.Path), tp: topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}, lost: -1,
 		appending: make(chan struct{}, 1), flushing: make(chan struct{}, 1), identifying: make(chan struct{}, 1),
 		logger: o.Logger.With("topic", o.Topic, "partition", o.Partition),
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage/segment"
@@ -82,7 +83,9 @@ func admit(t testing.TB, clean bool, recorded int64) *patient {
 	if len(p.bases) != 3 {
 		t.Fatalf("%d segments", len(p.bases))
 	}
-	d.SetHighWatermarks(func() map[TopicPartition]int64 { return map[TopicPartition]int64{{"t", 0}: p.end} })
+	d.SetHighWatermarks(func() map[topicpartition.ByName]int64 {
+		return map[topicpartition.ByName]int64{{Topic: "t", Partition: 0}: p.end}
+	})
 	if err := d.checkpoint(); err != nil {
 		t.Fatal(err)
 	}

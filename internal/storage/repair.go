@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 )
@@ -18,13 +19,13 @@ import (
 // .torn files. So a broker of Apache's can take the directory over. No broker may use it
 // meanwhile: that is vfs.ErrLocked.
 func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) (err error) {
-	dir, found := filepath.Clean(path), []TopicPartition(nil)
+	dir, found := filepath.Clean(path), []topicpartition.ByName(nil)
 	if _, err := fsys.Stat(filepath.Join(dir, metaPropertiesFile)); err != nil {
 		tp, ok := parsePartitionDir(filepath.Base(dir))
 		if _, err := fsys.Stat(filepath.Join(filepath.Dir(dir), metaPropertiesFile)); err != nil || !ok {
 			return fmt.Errorf("%s is not a log directory, as it has no meta.properties, nor a partition in one", path)
 		}
-		dir, found = filepath.Dir(dir), []TopicPartition{tp}
+		dir, found = filepath.Dir(dir), []topicpartition.ByName{tp}
 	}
 	lock, err := fsys.Lock(filepath.Join(dir, lockFile))
 	if err != nil {

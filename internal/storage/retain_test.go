@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -110,7 +111,7 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 			}
 			o.FS = fsys.Crash(keep, nil)
 			again := loaded(t, o)
-			if l := again.Log(TopicPartition{"t", 0}); l.StartOffset() != offset || l.End().Offset != 200 {
+			if l := again.Log(topicpartition.ByName{Topic: "t", Partition: 0}); l.StartOffset() != offset || l.End().Offset != 200 {
 				t.Errorf("deleted before %d, keeping %.0f of what was not synced: the log has %d to %d", offset, keep, l.StartOffset(), l.End().Offset)
 			}
 			if err := errors.Join(again.Close(t.Context(), 1, false), d.Close(t.Context(), 1, false)); err != nil {
@@ -345,7 +346,9 @@ func TestDir(t *testing.T) {
 		if names := dirs(t, fsys); len(names) != 1 {
 			t.Errorf("a minute later there are %v", names)
 		}
-		d.SetHighWatermarks(func() map[TopicPartition]int64 { return map[TopicPartition]int64{{"a", 0}: 4} })
+		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 {
+			return map[topicpartition.ByName]int64{{Topic: "a", Partition: 0}: 4}
+		})
 		if err := d.Close(context.Background(), 77, true); err != nil {
 			t.Fatal(err)
 		}
@@ -362,10 +365,10 @@ func TestDir(t *testing.T) {
 			t.Errorf("recovery points are %q, %v", points, err)
 		}
 		d = loaded(t, o)
-		if l := d.Log(TopicPartition{"a", 0}); d.CleanShutdownEpoch() != 77 || l == nil || l.TopicID() != id || l.End().Offset != 5 {
+		if l := d.Log(topicpartition.ByName{Topic: "a", Partition: 0}); d.CleanShutdownEpoch() != 77 || l == nil || l.TopicID() != id || l.End().Offset != 5 {
 			t.Errorf("reopened: epoch %d, %+v", d.CleanShutdownEpoch(), l)
 		}
-		if hw := d.HighWatermarks()[TopicPartition{"a", 0}]; hw != 4 {
+		if hw := d.HighWatermarks()[topicpartition.ByName{Topic: "a", Partition: 0}]; hw != 4 {
 			t.Errorf("high watermark %d", hw)
 		}
 		if err := d.Close(context.Background(), 78, false); err != nil {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage/segment"
@@ -56,7 +57,7 @@ func TestFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		d = loaded(t, o)
-		l = d.Log(TopicPartition{"t", 0})
+		l = d.Log(topicpartition.ByName{Topic: "t", Partition: 0})
 		if got := offsets(t, l); int64(len(got)) != appended+10 || len(l.Damage()) > 0 {
 			t.Errorf("after a restart there are %d records, want %d; damage %+v", len(got), appended+10, l.Damage())
 		}
@@ -441,7 +442,9 @@ func TestReserve(t *testing.T) {
 			t.Errorf("the log starts at %d", clients.StartOffset())
 		}
 		end := clients.End().Offset
-		d.SetHighWatermarks(func() map[TopicPartition]int64 { return map[TopicPartition]int64{{"t", 0}: end} })
+		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 {
+			return map[topicpartition.ByName]int64{{Topic: "t", Partition: 0}: end}
+		})
 		if err := clients.Flush(end); err != nil { // what is not sealed stays
 			t.Fatal(err)
 		}
@@ -481,7 +484,7 @@ func TestCopyWaitsForRoom(t *testing.T) {
 			return l
 		}
 		events, table, coming := filled(d, "events", 10_000), filled(d, "table", 50_000), filled(other, "coming", 50_000)
-		d.SetHighWatermarks(func() map[TopicPartition]int64 { return map[TopicPartition]int64{events.tp: 60} })
+		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{events.tp: 60} })
 		time.Sleep(3 * spaceInterval / 2) // some 30 kB are free beside the reserve
 		move := beginMove(t, other, coming, d)
 		for what, copied := range map[string]func() error{

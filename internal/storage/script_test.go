@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 )
@@ -65,7 +66,7 @@ type scripted struct {
 	epoch  int32 // of the leader
 }
 
-var scriptedPartition = TopicPartition{"t", 0}
+var scriptedPartition = topicpartition.ByName{Topic: "t", Partition: 0}
 
 func (s *scripted) log() *Log { return s.dirs[s.home].Log(scriptedPartition) }
 

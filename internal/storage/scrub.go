@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
@@ -29,7 +30,7 @@ const (
 // batches. So rot is found before somebody needs what it took. The logs whose turn was longest ago
 // come first, also after a restart.
 func (d *Dir) scrub(ctx context.Context) {
-	var last map[TopicPartition]int64 // when each log was checked to its end, s since 1970
+	var last map[topicpartition.ByName]int64 // when each log was checked to its end, s since 1970
 	noted := time.Now()
 	for wait := sweepInterval; ; {
 		if sleep.For(ctx, wait) != nil {
@@ -82,8 +83,8 @@ func (d *Dir) scrubLog(ctx context.Context, l *Log) bool {
 
 // noteScrubbed writes down when the logs were last checked, for the next start. It leaves out those
 // that are gone.
-func (d *Dir) noteScrubbed(last map[TopicPartition]int64) {
-	maps.DeleteFunc(last, func(tp TopicPartition, _ int64) bool { return d.Log(tp) == nil })
+func (d *Dir) noteScrubbed(last map[topicpartition.ByName]int64) {
+	maps.DeleteFunc(last, func(tp topicpartition.ByName, _ int64) bool { return d.Log(tp) == nil })
 	if err := writeOffsets(d.o.FS, filepath.Join(d.o.Path, scrubFile), last); err != nil {
 		d.o.Logger.Warn("writing the scrub checkpoint", "path", d.o.Path, "error", err.Error())
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -18,7 +19,7 @@ import (
 // deletes it. An administrator does either, by [SetAside.Adopt] or [SetAside.Discard].
 type SetAside struct {
 	Path      string // of the directory
-	Partition TopicPartition
+	Partition topicpartition.ByName
 	TopicID   uuid.UUID // Zero if the directory does not say
 	Bytes     int64     // of its files
 }
@@ -62,7 +63,7 @@ func (d *Dir) SetAside() []string {
 	})
 }
 
-func openSetAside(fsys vfs.FS, path string, tp TopicPartition) (SetAside, error) {
+func openSetAside(fsys vfs.FS, path string, tp topicpartition.ByName) (SetAside, error) {
 	s := SetAside{Path: path, Partition: tp}
 	var err error
 	var damaged *CorruptError
@@ -86,12 +87,12 @@ func openSetAside(fsys vfs.FS, path string, tp TopicPartition) (SetAside, error)
 }
 
 // parseStrayDir reads the name of a partition's directory that was set aside.
-func parseStrayDir(name string) (TopicPartition, bool) {
+func parseStrayDir(name string) (topicpartition.ByName, bool) {
 	name, ok := strings.CutSuffix(name, strayDirSuffix)
 	if dot := strings.LastIndexByte(name, '.'); ok && dot > 0 {
 		return parsePartitionDir(name[:dot])
 	}
-	return TopicPartition{}, false
+	return topicpartition.ByName{}, false
 }
 
 // Discard deletes the directory with all records in it, for good. A broker may be running. If it is

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 )
@@ -28,7 +29,7 @@ func aside(t *testing.T, fsys vfs.FS) SetAside {
 	if len(named) != 1 || len(found) != 1 || filepath.Base(found[0].Path) != named[0] {
 		t.Fatalf("the directory calls %v set aside, and the disk holds %+v", named, found)
 	}
-	if err != nil || len(found) != 1 || found[0].Partition != (TopicPartition{"a", 0}) || found[0].TopicID != topicID || found[0].Bytes == 0 {
+	if err != nil || len(found) != 1 || found[0].Partition != (topicpartition.ByName{Topic: "a", Partition: 0}) || found[0].TopicID != topicID || found[0].Bytes == 0 {
 		t.Fatalf("set aside are %+v (%v)", found, err)
 	}
 	return found[0]
@@ -39,7 +40,7 @@ func holds(t *testing.T, fsys vfs.FS) {
 	t.Helper()
 	d := loaded(t, DirOptions{FS: fsys})
 	defer closeClean(t, d)
-	l := d.Log(TopicPartition{"a", 0})
+	l := d.Log(topicpartition.ByName{Topic: "a", Partition: 0})
 	if l == nil {
 		t.Fatal("the partition that was adopted is not there")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 )
@@ -196,7 +197,7 @@ func TestKillAfterTruncationBelowStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		d = loaded(t, o)
-		if l = d.Log(TopicPartition{"t", 0}); l.StartOffset() != 50 || l.End().Offset != 55 {
+		if l = d.Log(topicpartition.ByName{Topic: "t", Partition: 0}); l.StartOffset() != 50 || l.End().Offset != 55 {
 			t.Errorf("log was [50, 55), is [%d, %d)", l.StartOffset(), l.End().Offset)
 		}
 		closeClean(t, d)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage/segment"
@@ -96,7 +97,7 @@ func (v *verifier) dir(path string) error {
 	if err := v.journal(path); err != nil {
 		return err
 	}
-	checkpoints := map[string]map[TopicPartition]int64{}
+	checkpoints := map[string]map[topicpartition.ByName]int64{}
 	for _, name := range offsetFiles {
 		saved, err := readOffsets(v.fs, filepath.Join(path, name))
 		if checkpoints[name] = saved.offsets; err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/storage"
@@ -74,7 +75,7 @@ func writeCommits(t *testing.T, path string, groups, commits int, segment int64)
 	if _, err := d.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	log := d.Log(storage.TopicPartition{Topic: "__consumer_offsets", Partition: 0})
+	log := d.Log(topicpartition.ByName{Topic: "__consumer_offsets", Partition: 0})
 	if log == nil {
 		t.Fatal("there is no offsets topic in " + filepath.Base(path))
 	}

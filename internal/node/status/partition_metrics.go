@@ -6,9 +6,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
 	"ottla/internal/replica"
-	"ottla/internal/storage"
 )
 
 var (
@@ -56,10 +56,10 @@ func (partitionMetrics) Describe(descs chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m partitionMetrics) Collect(metrics chan<- prometheus.Metric) {
-	sizes := map[storage.TopicPartition]int64{} // a partition that moves to another directory has two logs
+	sizes := map[topicpartition.ByName]int64{} // a partition that moves to another directory has two logs
 	for _, d := range m.dirs.Data() {
 		for _, l := range d.Logs() {
-			sizes[storage.TopicPartition{Topic: l.Topic(), Partition: l.Partition()}] += l.Size()
+			sizes[topicpartition.ByName{Topic: l.Topic(), Partition: l.Partition()}] += l.Size()
 		}
 	}
 	for tp, size := range sizes {
