@@ -29,7 +29,7 @@ type Cache struct {
 	}
 }
 
-// NewCache returns a Cache of at most limit open segments. 0 takes two thirds of the descriptors and
+// NewCache returns a Cache of up to limit open segments. 0 takes two thirds of the descriptors and
 // half of the memory maps that the process may have. The rest is left to connections, metadata, and
 // files that are open for a moment.
 func NewCache(limit int, logger *slog.Logger) *Cache {
