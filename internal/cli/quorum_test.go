@@ -58,7 +58,11 @@ func TestReplacedController(t *testing.T) {
 	}
 	command(t, address, "", "quorum", "remove", "2", "--yes")
 	command(t, address, "", "quorum", "add", "2")
-	if out := command(t, address, "", "quorum", "status"); strings.Contains(out, "replaced") || strings.Count(out, "\n 2  ") != 1 {
+	// The old disk stays an observer until it has been unresponsive for an election timeout.
+	for deadline := time.Now().Add(time.Minute); strings.Contains(out, "replaced") && time.Now().Before(deadline); {
+		out = command(t, address, "", "quorum", "status")
+	}
+	if strings.Contains(out, "replaced") || strings.Count(out, "\n 2  ") != 1 {
 		t.Errorf("after the vote has moved:\n%s", out)
 	}
 }
