@@ -462,7 +462,7 @@ func TestWhoWritesRemoteMetadata(t *testing.T) {
 		n.Broker().Forwarder().Forward(testnode.As(t, "admin"), grant)
 		time.Sleep(time.Second)
 		for user, want := range map[string]error{"eve": kerr.TopicAuthorizationFailed, "admin": nil, "broker": nil, "plugin": nil} {
-			if err := n.Broker().CheckProduce(testnode.As(t, user), records.RemoteTopic); err != want {
+			if err := n.Broker().CheckProduce(testnode.As(t, user), records.RemoteTopic); !errors.Is(err, want) {
 				t.Errorf("%s: %v, want %v", user, err, want)
 			}
 		}

@@ -65,7 +65,7 @@ func TestProducersWaitForNoMarkers(t *testing.T) {
 
 		markers := kmsg.NewPtrWriteTxnMarkersRequest()
 		markers.SetVersion(2)
-		go b.Broker().CallForTransactions(t.Context(), 2, markers)
+		go func() { _, _ = b.Broker().CallForTransactions(t.Context(), 2, markers) }() // it only keeps the connection busy
 		synctest.Wait()
 		began := time.Now()
 		add := kmsg.NewPtrAddPartitionsToTxnRequest()

@@ -108,7 +108,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 		case <-n.Done():
 			return n.Err()
 		case <-ctx.Done():
-			return fmt.Errorf("wait to be unfenced by the controller (%w); its last response: %v", ctx.Err(), n.contact.LastError())
+			return fmt.Errorf("wait to be unfenced by the controller (%w); its last response: %s", ctx.Err(), fmt.Sprint(n.contact.LastError()))
 		}
 	}
 }

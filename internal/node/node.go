@@ -168,7 +168,7 @@ func (n *Node) Err() error { return n.tasks.failure() }
 // was appended is made durable and the log directories are marked as cleanly shut. It returns when
 // no goroutine is left, but for those that wait for a disk that does not respond: that is an error.
 func (n *Node) Close() error {
-	return n.tasks.stop(n.handOver, func() { n.listeners.Server.Close() })
+	return n.tasks.stop(n.handOver, func() { _ = n.listeners.Server.Close() }) // Listeners.Close reports the sockets
 }
 
 // dirFailed reacts to a log directory whose disk failed: its partitions are out of service, and the

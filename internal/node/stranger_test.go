@@ -23,11 +23,11 @@ func TestHeartbeatOfAStranger(t *testing.T) {
 		forge   func(*node.Node, *kmsg.BrokerHeartbeatRequest)
 		refused bool
 	}{
-		{"wrong epoch", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerEpoch++; r.WantShutdown = true }, true},
-		{"unset epoch", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerEpoch = -1; r.WantShutdown = true }, true},
-		{"unknown broker", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerID++ }, true},
-		{"wants to be fenced", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true }, false},
-		{"wants to stop", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true }, false},
+		{"wrong epoch", func(_ *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerEpoch++; r.WantShutdown = true }, true},
+		{"unset epoch", func(_ *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerEpoch = -1; r.WantShutdown = true }, true},
+		{"unknown broker", func(_ *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.BrokerID++ }, true},
+		{"wants to be fenced", func(_ *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true }, false},
+		{"wants to stop", func(_ *node.Node, r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true }, false},
 		{"says that a directory failed", func(b *node.Node, r *kmsg.BrokerHeartbeatRequest) {
 			r.OfflineLogDirs = [][16]byte{b.Dirs().All()[0].ID()}
 		}, false},

@@ -125,7 +125,7 @@ func Dial(t testing.TB, b *node.Node) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { conn.Close() })
+	t.Cleanup(func() { _ = conn.Close() }) // the test may have closed it
 	return &Client{T: t, Conn: conn}
 }
 

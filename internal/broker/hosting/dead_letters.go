@@ -2,6 +2,7 @@ package hosting
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -64,7 +65,7 @@ func (d *DeadLetters) createDeadLetterTopic(ctx context.Context, name string) er
 		{Name: "errors.deadletterqueue.group.enable", Value: kmsg.StringPtr("true")},
 		{Name: "message.timestamp.type", Value: kmsg.StringPtr("CreateTime")},
 	}
-	if err := kerr.ErrorForCode(d.Topics.CreateAsNode(ctx, t).ErrorCode); err != kerr.TopicAlreadyExists {
+	if err := kerr.ErrorForCode(d.Topics.CreateAsNode(ctx, t).ErrorCode); !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
 	}
 	return nil

@@ -92,7 +92,7 @@ func TestForward(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := &fakeQuorum{leader: 1, epoch: 2}
 				asked := 0
-				c := &Client{Quorum: q, NodeID: 1, Timeout: forwardTimeout, Local: func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+				c := &Client{Quorum: q, NodeID: 1, Timeout: forwardTimeout, Local: func(ctx context.Context, _ kmsg.Request) (kmsg.Response, error) {
 					a := test.attempts[min(asked, len(test.attempts)-1)]
 					asked++
 					if a.then != nil {

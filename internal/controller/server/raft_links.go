@@ -176,10 +176,10 @@ func (l *raftLinks) carryOver(ctx context.Context, client *transport.Client, lin
 	})
 	defer func() {
 		cancel()
-		client.Close()
+		_ = client.Close() // it returns no error
 		responses.Wait()
 		for len(window) > 0 { // some may be on the connection of an earlier login
-			(<-window).client.Close()
+			_ = (<-window).client.Close()
 		}
 	}()
 	for {
@@ -228,7 +228,7 @@ func (l *raftLinks) awaitResponses(ctx context.Context, link *raftLink, window <
 			resp, err := sent.Wait(once)
 			cancel()
 			if err != nil {
-				sent.client.Close()
+				_ = sent.client.Close()
 				return
 			}
 			l.answered(link, resp.(*protocol.RaftMessageResponse).ErrorCode)

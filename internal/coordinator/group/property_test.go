@@ -12,7 +12,6 @@ import (
 	"pgregory.net/rapid"
 
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 )
 
@@ -470,7 +469,7 @@ func (m *model) checkSettled() {
 		}
 	}
 	for tp := range owners {
-		if m.image.Topic(uuid.UUID(tp.TopicID)) != nil {
+		if m.image.Topic(tp.TopicID) != nil {
 			m.t.Fatalf("somebody owns %x-%d, which nobody subscribes to", tp.TopicID, tp.Partition)
 		}
 	}

@@ -85,7 +85,7 @@ func (r *QuorumRecovery) Running(ctx context.Context, dial transport.DialFunc) (
 		}
 		once, cancel := context.WithTimeout(ctx, 3*time.Second)
 		if conn, err := dial(once, "tcp", v.Endpoints[0].String()); err == nil {
-			conn.Close()
+			_ = conn.Close() // nothing was sent
 			ids = append(ids, v.NodeID)
 		}
 		cancel()
