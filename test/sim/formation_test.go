@@ -148,7 +148,7 @@ func TestFormationWithWrongNodeID(t *testing.T) {
 			})
 		}
 		starting.Wait()
-		if want := "3@node3:9093 (node 2 answers there)"; !strings.Contains(w.log.String(), want) {
+		if want := "3@node3:9093 (node 2 responds there)"; !strings.Contains(w.log.String(), want) {
 			t.Errorf("the log does not say %q:\n%s", want, &w.log)
 		}
 		w.stopAll()
