@@ -170,7 +170,9 @@ func (p *Partition) fetchAgainFrom(ctx context.Context, log *storage.Log, broker
 			return nil, errors.New("the response does not have exactly one partition")
 		}
 		got := &resp.Topics[0].Partitions[0]
-		if err := kerr.ErrorForCode(got.ErrorCode); errors.Is(err, kerr.CorruptMessage) && next == from {
+		// A follower takes over its leader's log start offset, but a leader keeps its own.
+		deleted := got.ErrorCode == kerr.OffsetOutOfRange.Code && got.LogStartOffset >= to && p.IsLeader()
+		if err := kerr.ErrorForCode(got.ErrorCode); (deleted || errors.Is(err, kerr.CorruptMessage)) && next == from {
 			return nil, fmt.Errorf("%w: %w", errLacks, err)
 		} else if err != nil {
 			return nil, err
@@ -216,7 +218,8 @@ const consumerFetchVersion = 13
 // ottla's brokers add their compaction marks.
 const debugConsumerID = -2
 
-// errLacks says that another replica has a gap, or corruption, where this one is corrupt.
+// errLacks says that another replica has a gap or corruption where this one is corrupt, or has
+// deleted those records.
 var errLacks = errors.New("it lacks the records too")
 
 // takeBatches appends to batches those of b that begin in [next, to), and returns the offset up to

@@ -75,7 +75,8 @@ func (p *Partition) followerBlocked(v *view, follower int32, offset int64, err e
 	p.mu.Lock()
 	target := p.mu.target
 	nobodyHas := !slices.ContainsFunc(p.mu.state.Followers(), func(f state.Replica) bool {
-		return f.LogEndOffset == state.Unknown || f.LogEndOffset > offset
+		// A follower's retention may have passed the records while this replica was away.
+		return f.LogEndOffset == state.Unknown || f.LogEndOffset > offset && f.LogStartOffset < corrupt.Next
 	})
 	p.mu.Unlock()
 	members := slices.Concat(target.ISR, target.ELR, target.LastKnownELR)
