@@ -424,7 +424,7 @@ func TestAcknowledgementsInTurn(t *testing.T) {
 		logs := x.create("t", 32, 1)
 		time.Sleep(2 * time.Second)
 		x.fsys.Inject(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, segment.LogSuffix) {
+			if op.Kind == vfs.OpSync && (strings.HasSuffix(op.Path, segment.LogSuffix) || strings.HasSuffix(op.Path, journalFile)) {
 				time.Sleep(time.Millisecond)
 			}
 			return nil

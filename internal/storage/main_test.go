@@ -1,0 +1,12 @@
+package storage
+
+import (
+	"runtime/debug"
+	"testing"
+)
+
+// TestMain collects garbage less often. These tests make much of it on a small heap.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	m.Run()
+}
