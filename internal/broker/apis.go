@@ -17,8 +17,8 @@ import (
 type handler func(b *Broker, ctx context.Context, r *transport.Request) (transport.Response, transport.Pending)
 
 // handlers has the APIs that this broker answers itself. The active controller answers those that
-// the table in package protocol calls Forwarded. Each handler is in the file with the API's name;
-// those of groups and transactions only pass the request on to package coordinator.
+// the table in package protocol calls Forwarded. A handler is in the file with its API's name,
+// unless it only passes the request on to package coordinator or localapi.
 var handlers = map[int16]handler{
 	int16(kmsg.Produce):                      (*Broker).produce,
 	int16(kmsg.Fetch):                        (*Broker).fetch,

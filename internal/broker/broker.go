@@ -2,7 +2,8 @@
 // request, calls on the broker's [Services], and turns their errors into codes by package errcode.
 // It holds no partition's state and no metadata of its own.
 //
-// Read apis.go, the table of handlers, and then the file of an API: each has the name of its API.
+// Read apis.go, the table of handlers, and then the file of an API, which has its name. Those that
+// only pass a request on share groups.go, transactions.go and local_apis.go.
 package broker
 
 import (

@@ -113,7 +113,8 @@ func (n *Node) View() *view.View { return n.view }
 // Listeners returns the addresses at which the node accepts connections.
 func (n *Node) Listeners() *network.Listeners { return n.listeners }
 
-// Broker returns the node's broker; nil if it has none.
+// Broker returns the node's broker; nil if it has none. It must not be called before Start has
+// returned.
 func (n *Node) Broker() *broker.Broker {
 	if n.broker == nil {
 		return nil

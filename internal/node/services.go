@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -77,10 +78,12 @@ func (b *brokerRole) startTieredStorage(context.Context) (s service, err error) 
 		return s, err
 	}
 	return service{
-		name:    "tiered storage",
-		apply:   func(delta *metadata.Delta, _ *metadata.Image) { b.Remote.Apply(delta) },
-		serve:   b.Remote.Tier.Run,
-		close:   bounded("tiered storage", b.Remote.Close),
+		name:  "tiered storage",
+		apply: func(delta *metadata.Delta, _ *metadata.Image) { b.Remote.Apply(delta) },
+		serve: b.Remote.Tier.Run,
+		close: func() error {
+			return errors.Join(within("stop reading remote storage", b.Remote.CloseReader), within("stop reading "+records.RemoteTopic, b.Remote.CloseMetadata))
+		},
 		metrics: []prometheus.Collector{b.Remote.Tier},
 	}, nil
 }

@@ -1,5 +1,5 @@
-// Package errcode turns the errors of ottla's packages into Kafka's error codes. No other package
-// does that.
+// Package errcode turns the errors of the packages below the handlers, such as replica and storage,
+// into Kafka's error codes.
 package errcode
 
 import (

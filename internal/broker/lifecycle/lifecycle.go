@@ -168,7 +168,7 @@ func (l *Lifecycle) misregistered() bool {
 }
 
 // Applied sends a heartbeat at once if the controller is waiting to hear how far this broker has
-// Applied the metadata. It waits for that before it unfences a broker, and before it lets one stop:
+// applied the metadata. It waits for that before it unfences a broker, and before it lets one stop:
 // this one, or another one as delta says.
 func (l *Lifecycle) Applied(delta *metadata.Delta) {
 	if s := l.State(); s == StateRecovery || s == StateControlledShutdown || beginsStop(delta) {

@@ -107,11 +107,11 @@ func Open(o Options) (*Storage, error) {
 	return s, nil
 }
 
-// Close stops reading the object store and its metadata topic. It may wait for a disk.
-func (s *Storage) Close() {
-	s.reader.Close()
-	s.ledger.Close()
-}
+// CloseReader stops reading the object store. It may wait for the disk of its cache.
+func (s *Storage) CloseReader() { s.reader.Close() }
+
+// CloseMetadata stops reading __remote_log_metadata. It follows CloseReader, also if that hangs.
+func (s *Storage) CloseMetadata() { s.ledger.Close() }
 
 // storeFile, in the directory of the metadata log, names the object store that this broker has
 // used.

@@ -15,7 +15,7 @@ import (
 	"ottla/internal/quorum"
 )
 
-// A permissions passes on the requests to the controller, or the parts of them, that their senders
+// permissions passes on the requests to the controller, or the parts of them, that their senders
 // may make.
 type permissions struct {
 	view       *view.View

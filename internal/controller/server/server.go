@@ -7,6 +7,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 
@@ -97,8 +98,15 @@ func (s *Server) Start(listeners []config.Endpoint) {
 // Run carries raft's messages, watches the brokers and balances them, until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
 	tasks, ctx := errgroup.WithContext(ctx)
-	for _, task := range []func(context.Context) error{s.brokers.run, s.balancer.Run, s.raft.run} {
-		tasks.Go(func() error { return task(ctx) })
+	for what, task := range map[string]func(context.Context) error{
+		"watch the brokers": s.brokers.run, "balance the brokers": s.balancer.Run, "carry raft messages": s.raft.run,
+	} {
+		tasks.Go(func() error {
+			if err := task(ctx); err != nil {
+				return fmt.Errorf("%s: %w", what, err)
+			}
+			return nil
+		})
 	}
 	return tasks.Wait()
 }

@@ -82,7 +82,7 @@ func (h *Handlers) alterLoggers(ctx context.Context, r *kmsg.IncrementalAlterCon
 		if c.Op == kmsg.IncrementalAlterConfigOpDelete {
 			h.loggers.Set(c.Name, nil)
 		} else {
-			level, _ := logging.ParseLevel(*c.Value) // checkLogger has
+			level, _ := logging.ParseLevel(*c.Value) // checkLogger has accepted the name
 			h.loggers.Set(c.Name, &level)
 		}
 		h.logger.Info("log level", "name", c.Name, "level", h.loggers.Level(c.Name))

@@ -1,5 +1,5 @@
 // Package view has what all parts of a node know: the node's identity, and the configuration and
-// the metadata that are in force. It is the only state that they share.
+// the metadata that are in force.
 package view
 
 import (
