@@ -273,6 +273,9 @@ func awaitCleanup(r *run, s step) {
 			}
 			seen := map[string]bool{}
 			for _, s := range whole.sightings {
+				if !tiered && s.at < local { // what the store keeps after tiered storage was disabled is read-only
+					continue
+				}
 				if compacted && s.at < recent && !s.hidden && seen[s.key] {
 					return fmt.Errorf("node %d still has a record that %v has replaced", whole.leader, s.entry)
 				}
