@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -177,14 +178,19 @@ func (p *Partition) fetchAgainFrom(ctx context.Context, log *storage.Log, broker
 		} else if err != nil {
 			return nil, err
 		}
-		was := next
-		if batches, next, err = takeBatches(batches, got.RecordBatches, next, to, compacted); err != nil {
+		// The source's mark outlasts a change of cleanup.policy. Other brokers have no marks.
+		was, source := next, protocol.CompactionOf(got)
+		compactedTo := source.Compacted
+		if compacted {
+			compactedTo = math.MaxInt64
+		}
+		if batches, next, err = takeBatches(batches, got.RecordBatches, next, to, compactedTo); err != nil {
 			return nil, err
 		}
 		if next == was {
 			return nil, fmt.Errorf("it has nothing at offset %d yet", next)
 		}
-		if err := log.AdmitRepair(from, sourceMarks(protocol.CompactionOf(got), batches, from, next), batches); err != nil {
+		if err := log.AdmitRepair(from, sourceMarks(source, batches, from, next), batches); err != nil {
 			return nil, err
 		}
 	}
@@ -223,8 +229,8 @@ const debugConsumerID = -2
 var errLacks = errors.New("it lacks the records too")
 
 // takeBatches appends to batches those of b that begin in [next, to), and returns the offset up to
-// which all is known. Only compaction leaves gaps.
-func takeBatches(batches, b []byte, next, to int64, compacted bool) ([]byte, int64, error) {
+// which all is known. Only compaction leaves gaps, so one beyond compactedTo is errLacks.
+func takeBatches(batches, b []byte, next, to, compactedTo int64) ([]byte, int64, error) {
 	for len(b) >= record.HeaderSize {
 		h, err := record.ParseHeader(b)
 		if err != nil {
@@ -238,7 +244,7 @@ func takeBatches(batches, b []byte, next, to int64, compacted bool) ([]byte, int
 		if h.NextOffset() <= next {
 			continue
 		}
-		if h.BaseOffset > next && !compacted {
+		if h.BaseOffset > next && min(h.BaseOffset, to) > compactedTo {
 			return batches, next, fmt.Errorf("%w, from offset %d", errLacks, next)
 		}
 		if h.BaseOffset >= to {
