@@ -204,14 +204,7 @@ func sourceMarks(reported protocol.FetchCompaction, batches []byte, from, next i
 	if reported.Present {
 		return storage.CompactionMarks{Compacted: reported.Compacted, Purged: reported.Purged}
 	}
-	for len(batches) > 0 {
-		h, err := record.ParseHeader(batches)
-		if err != nil || h.BaseOffset > from || int64(h.Count) < h.NextOffset()-h.BaseOffset {
-			break
-		}
-		batches, from = batches[h.Size():], h.NextOffset()
-	}
-	if from < next {
+	if end, found := findGap(batches, from); found || end < next {
 		return storage.CompactionMarks{Compacted: next, Purged: next}
 	}
 	return storage.CompactionMarks{}

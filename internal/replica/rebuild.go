@@ -144,20 +144,21 @@ func (p *Partition) missesMarker(past storage.Past, offset int64) bool {
 	return err == nil && open < offset && offset < purged
 }
 
-// hasGaps reports whether batches that continue a log at offset lack some offsets, as compaction
-// leaves them. A marker that compaction has emptied counts as a gap.
-func hasGaps(batches []byte, offset int64) bool {
+// findGap reports whether batches that continue a log at offset lack some offsets, as compaction
+// leaves them. A marker that compaction has emptied counts as a gap. Without one, end is the offset
+// after the batches.
+func findGap(batches []byte, offset int64) (end int64, found bool) {
 	for len(batches) >= record.HeaderSize {
 		h, err := record.ParseHeader(batches)
 		if err != nil || h.Size() > len(batches) {
 			break
 		}
 		if offset += int64(h.Count); offset < h.NextOffset() {
-			return true
+			return 0, true
 		}
 		batches = batches[h.Size():]
 	}
-	return false
+	return offset, false
 }
 
 // appendFetched appends the records of a leader's response, unless the log cannot be continued. See
@@ -170,7 +171,10 @@ func (p *Partition) appendFetched(g *following, rp *kmsg.FetchResponseTopicParti
 	if err := p.AppendAsFollower(g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset); err != nil {
 		return err
 	}
-	if leader.Present || !p.config.Load().Log.CleanupCompact || !hasGaps(rp.RecordBatches, g.told.offset) {
+	if leader.Present || !p.config.Load().Log.CleanupCompact {
+		return nil
+	}
+	if _, found := findGap(rp.RecordBatches, g.told.offset); !found {
 		return nil
 	}
 	log, err := p.follower(g.epoch)

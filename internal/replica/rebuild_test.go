@@ -7,7 +7,7 @@ import (
 	"ottla/internal/record"
 )
 
-func TestHasGaps(t *testing.T) {
+func TestFindGap(t *testing.T) {
 	pairAt := func(offset int64) []byte {
 		b := record.NewBuilder(nil, record.BatchOptions{})
 		b.Append(record.Record{Key: []byte("a")})
@@ -32,7 +32,7 @@ func TestHasGaps(t *testing.T) {
 		"within one":                 {thinned, true},
 		"before an incomplete batch": {slices.Concat(pairAt(10), last[:len(last)-1]), false},
 	} {
-		if got := hasGaps(c.batches, 10); got != c.want {
+		if _, got := findGap(c.batches, 10); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
