@@ -29,25 +29,25 @@ import (
 
 // A Cluster is a client of one cluster, with the timeouts of its requests. It is for one goroutine.
 type Cluster struct {
-	client         *kgo.Client
-	admin          *kadm.Client
-	patience, wait time.Duration
-	unheard        time.Duration
+	client        *kgo.Client
+	admin         *kadm.Client
+	timeout, wait time.Duration
+	unheard       time.Duration
 }
 
 // Wait is how long anybody waits for brokers that do not answer, if others do.
 const Wait = 3 * time.Second
 
-// New returns a cluster that is asked through a client, which stays the caller's. patience is how
+// New returns a cluster that is asked through a client, which stays the caller's. timeout is how
 // long an answer may take; where only some brokers have to answer, it is 3 s at most.
-func New(client *kgo.Client, patience time.Duration) *Cluster {
-	c := &Cluster{client: client, admin: kadm.NewClient(client), patience: patience, wait: min(patience, Wait)}
+func New(client *kgo.Client, timeout time.Duration) *Cluster {
+	c := &Cluster{client: client, admin: kadm.NewClient(client), timeout: timeout, wait: min(timeout, Wait)}
 	c.admin.SetTimeoutMillis(c.timeoutMs())
 	return c
 }
 
 // timeoutMs is how long the brokers may work on a change, as requests say it.
-func (c *Cluster) timeoutMs() int32 { return int32(min(c.patience.Milliseconds(), math.MaxInt32)) }
+func (c *Cluster) timeoutMs() int32 { return int32(min(c.timeout.Milliseconds(), math.MaxInt32)) }
 
 // ClientOptions make a client one of ottla's own. Only those are told of ottla's own APIs, and only
 // by brokers of ottla. version is that of the program.

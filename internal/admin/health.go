@@ -30,7 +30,7 @@ func (c *Cluster) Health(ctx context.Context) (ClusterHealth, error) {
 	if err != nil {
 		return ClusterHealth{}, Failed("fetch metadata", err, "", "")
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	answers := make([]brokerAnswer, len(m.Brokers))
 	var asking sync.WaitGroup

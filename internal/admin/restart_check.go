@@ -48,7 +48,7 @@ func beginRestartCheck(ctx context.Context, cluster *Cluster, n *RestartedNode) 
 		return nil, err
 	}
 	if c.before.IsZero() || !n.Broker {
-		c.held = holdConnection(ctx, cluster.client, n.Address(), cluster.patience)
+		c.held = holdConnection(ctx, cluster.client, n.Address(), cluster.timeout)
 	}
 	return c, nil
 }

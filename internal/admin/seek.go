@@ -65,7 +65,7 @@ func (c *Cluster) PlanSeek(ctx context.Context, group string, set kadm.TopicsSet
 		return nil, fmt.Errorf("seek group %s: it is a %s group, not a share group (choose another name)", group, groupType)
 	}
 	share := goal.Share || IsShare(groupType)
-	committed, err := CommittedOffsets(ctx, c.admin, group, share, c.patience)
+	committed, err := CommittedOffsets(ctx, c.admin, group, share, c.timeout)
 	if err != nil {
 		return nil, err
 	}

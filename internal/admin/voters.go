@@ -39,7 +39,7 @@ func AddVoter(ctx context.Context, c *Cluster, id int32, waiting func(reason str
 			return VoterChange{}, Failed(what, err, "", "is it running, with process.roles=controller or broker,controller, and with controller.quorum.bootstrap.servers naming the others?")
 		}
 		req := kmsg.NewPtrAddRaftVoterRequest()
-		req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = id, directory, int32(min(c.patience, addVoterTimeout)/time.Millisecond)
+		req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = id, directory, int32(min(c.timeout, addVoterTimeout)/time.Millisecond)
 		req.Listeners = []kmsg.AddRaftVoterRequestListener{}
 		resp, err := req.RequestWith(ctx, c.client)
 		if err != nil {

@@ -24,8 +24,8 @@ func TestUsedParts(t *testing.T) {
 		topic := c.CreateTopic(fmt.Sprintf("t%d", i), 1)
 		wg.Go(func() {
 			for n := range rounds {
-				rotten := testnode.Batch(100)
-				rotten[len(rotten)-1]++
+				corrupt := testnode.Batch(100)
+				corrupt[len(corrupt)-1]++
 				for _, try := range []struct {
 					partition int32
 					batch     []byte
@@ -33,7 +33,7 @@ func TestUsedParts(t *testing.T) {
 					offset    int64
 				}{
 					{0, testnode.Batch(100), 0, int64(n)},
-					{0, rotten, kerr.CorruptMessage.Code, -1},
+					{0, corrupt, kerr.CorruptMessage.Code, -1},
 					{7, testnode.Batch(100), kerr.UnknownTopicOrPartition.Code, -1},
 				} {
 					checkProduced(t, testnode.Ask[*kmsg.ProduceResponse](c, testnode.ProduceRequest(topic, try.partition, try.batch)), topic, try.partition, try.want, try.offset)

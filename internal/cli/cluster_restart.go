@@ -27,9 +27,9 @@ func restartedLine(n admin.RestartedNode) (name, line string) {
 	return number(n.ID), fmt.Sprintf("restarted node %d in %s", n.ID, time.Duration(n.Millis)*time.Millisecond)
 }
 
-// restartPatience is how long a node has by default until the cluster is healthy again. Its
+// restartTimeout is how long a node has by default until the cluster is healthy again. Its
 // replicas have to copy what was written meanwhile.
-const restartPatience = 10 * time.Minute
+const restartTimeout = 10 * time.Minute
 
 // untilMissed is how long it takes until the cluster tells of a controller that is gone. The
 // command that restarts a node may not wait until that is back.
@@ -37,14 +37,14 @@ const untilMissed = 3 * time.Second
 
 func (a *app) clusterRestart() *cobra.Command {
 	var dir, command string
-	var patience time.Duration
+	var nodeTimeout time.Duration
 	return a.leaf(leaf{
 		use: "restart", short: "Rolling restart: one node at a time, rack by rack; stops if the cluster does not become healthy again.",
 		example: "ottla cluster restart   # one that `ottla cluster start` started\nottla cluster restart -b host1:9092 --command 'ssh $OTTLA_HOST sudo systemctl restart ottla'",
 		args:    cobra.NoArgs, result: []admin.RestartedNode{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&command, "command", "", "the shell `command` that restarts the node $OTTLA_NODE_ID on $OTTLA_HOST, and waits until the old process has exited")
-			f.DurationVar(&patience, "patience", restartPatience, "timeout for the cluster to become healthy after each node")
+			f.DurationVar(&nodeTimeout, "patience", restartTimeout, "timeout for the cluster to become healthy after each node")
 			clusterDirFlag(f, &dir)
 			a.changes(f)
 		},
@@ -80,7 +80,7 @@ func (a *app) clusterRestart() *cobra.Command {
 			if single := plan.Unreplicated; len(single) > 0 {
 				a.note("offline while their only broker restarts: %s, such as %s", humanize.Plural(len(single), "partition"), single[0])
 			}
-			opts := admin.RestartOptions{RestartNode: a.restartByCommand(command), Timeout: patience}
+			opts := admin.RestartOptions{RestartNode: a.restartByCommand(command), Timeout: nodeTimeout}
 			if local != nil {
 				if opts.RestartNode, err = a.restartLocally(local, dir, plan.Nodes); err != nil {
 					return err

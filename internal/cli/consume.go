@@ -131,11 +131,11 @@ func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, s
 	var o admin.Outage
 	for tries := 1; ; tries++ {
 		plan, err := a.planConsume(ctx, adm, c, start)
-		if err == nil || !o.Tolerates(err, a.patience()) {
+		if err == nil || !o.Tolerates(err, a.retryTimeout()) {
 			return plan, err
 		}
 		if tries == 1 {
-			a.note("%s; retrying for %s", err, a.patience())
+			a.note("%s; retrying for %s", err, a.retryTimeout())
 		}
 		if sleep.For(ctx, retryPause) != nil {
 			return plan, err
@@ -234,7 +234,7 @@ func (a *app) follow(ctx context.Context, client *kgo.Client, r *reading, m *mem
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := outages.check(fetches, r.group, a.patience()); err != nil {
+		if err := outages.check(fetches, r.group, a.retryTimeout()); err != nil {
 			return err
 		}
 		for iter := fetches.RecordIter(); !iter.Done(); {

@@ -89,7 +89,7 @@ func (a *app) workOff(ctx context.Context, client *kgo.Client, r *reading) error
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := outages.check(fetches, r.queue, a.patience()); err != nil {
+		if err := outages.check(fetches, r.queue, a.retryTimeout()); err != nil {
 			return err
 		}
 		for record := range fetches.RecordsAll() {

@@ -20,9 +20,9 @@ import (
 // (broker.session.timeout.ms).
 const failoverTime = 30 * time.Second
 
-// patience returns how long a command goes on while it can write or read nothing: --timeout if that
-// was given.
-func (a *app) patience() time.Duration {
+// retryTimeout returns how long a command goes on while it can write or read nothing: --timeout if
+// that was given.
+func (a *app) retryTimeout() time.Duration {
 	if a.timeoutFlag.Changed {
 		return a.timeout
 	}
@@ -44,7 +44,7 @@ func (a *app) newDelivery(c *clientconfig.Config, p clientconfig.Producer) *deli
 	if a.verbose {
 		level = kgo.LogLevelDebug
 	}
-	d := &delivery{within: a.patience(), retries: c.Has("retries"), log: kgo.BasicLogger(quote.Lines(a.err), level, nil)}
+	d := &delivery{within: a.retryTimeout(), retries: c.Has("retries"), log: kgo.BasicLogger(quote.Lines(a.err), level, nil)}
 	if p.DeliveryTimeout > 0 && !a.timeoutFlag.Changed {
 		d.within = p.DeliveryTimeout
 	}

@@ -115,7 +115,7 @@ func (t *targetTopics) grow(ctx context.Context, topic string, partition int32) 
 	}
 	target := t.known[topic]
 	target.partitions = partition + 1
-	ctx, cancel := context.WithTimeout(ctx, t.patience())
+	ctx, cancel := context.WithTimeout(ctx, t.retryTimeout())
 	defer cancel()
 	for {
 		if leader, _, _ := target.client.PartitionLeader(topic, partition); leader >= 0 {
