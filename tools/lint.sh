@@ -17,6 +17,11 @@ root=$PWD
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
+# golangci-lint caches findings with their absolute paths. Another checkout's would escape the
+# exclusion rules, which read the source line.
+GOLANGCI_LINT_CACHE=$(git rev-parse --absolute-git-dir)/golangci-lint
+export GOLANGCI_LINT_CACHE
+
 # A published build is installed in seconds. Without micromamba, Go compiles one in minutes.
 prefix=${XDG_CACHE_HOME:-$HOME/.cache}/ottla/golangci-lint-$version
 if [ ! -x "$prefix/bin/golangci-lint" ]; then
