@@ -237,7 +237,7 @@ func (l *Log) writeSnapshots(durable int64) error {
 		}
 		p := l.mu.snapshots[0]
 		l.mu.Unlock()
-		if err := l.saveUnresolved(l.unresolvedTxns()); err != nil { // the snapshot does not have them
+		if err := l.saveGaps(); err != nil {
 			return err
 		}
 		if err := vfs.WriteFileAtomic(l.fs, l.snapshotPath(p.offset), p.data); err != nil {

@@ -73,10 +73,13 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 	if err == nil {
 		err = l.resolveRepaired()
 	}
+	if err == nil {
+		err = l.forgetMended(s.Base, next)
+	}
 	if err != nil {
 		return err
 	}
-	return l.forgetMended(s.Base, next)
+	return l.replayRepaired()
 }
 
 // ForgetCopied forgets damage before the first segment, since remote storage has these records.

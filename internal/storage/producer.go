@@ -116,6 +116,8 @@ type producers struct {
 	txns []txn // by first offset
 	// unresolved are the transactions whose outcome was lost, by the offset of their gap.
 	unresolved []UnresolvedTxns
+	// skipped are the batches that a replay could not read.
+	skipped []skippedRange
 	// knownFrom is the offset below which the state has seen neither the batches nor a snapshot.
 	// See [Log.LacksRemoteProducers].
 	knownFrom int64

@@ -3,14 +3,16 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"ottla/internal/base/vfs"
 )
 
 // The producer state is rebuilt from a snapshot and the batches behind it. If no snapshot is intact
-// and the first batches are in remote storage only, the state lacks their producers. It would
-// refuse a retry, or append it again. Remote storage has a snapshot beside each segment. Until the
-// log has one of these:
+// and the first batches are in remote storage only, the state lacks their producers. So it does if
+// it has skipped corrupt batches that local retention then deleted. It would refuse a retry, or
+// append it again. Remote storage has a snapshot beside each segment. Until the log has one of
+// these:
 //
 //   - It takes no batch of an idempotent producer as a leader.
 //   - It writes no snapshot. So the next start comes to the same conclusion, and needs no file.
@@ -26,7 +28,9 @@ func (l *Log) LacksRemoteProducers() bool {
 	return l.lacksRemoteProducersLocked()
 }
 
-func (l *Log) lacksRemoteProducersLocked() bool { return l.StartOffset() < l.mu.producers.knownFrom }
+func (l *Log) lacksRemoteProducersLocked() bool {
+	return l.StartOffset() < l.mu.producers.knownFrom || slices.ContainsFunc(l.mu.producers.skipped, l.isRemoteOnly)
+}
 
 // RestoreProducers rebuilds the producer state from a snapshot as of offset, and the batches behind
 // it. It does nothing unless offset is on the disk, from [Log.LocalStart] to [Log.RecoveryPoint].
@@ -42,6 +46,13 @@ func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
 	defer l.unlockBoth()
 	if offset < l.LocalStart() || offset > l.RecoveryPoint() {
 		return nil
+	}
+	if slices.ContainsFunc(l.skippedRanges(), l.isRemoteOnly) { // the snapshots that lack these batches go first
+		state, err := l.loadProducers(l.End().Offset)
+		if err != nil {
+			return l.health.judge(err)
+		}
+		l.setProducers(state)
 	}
 	if err := vfs.WriteFileAtomic(l.fs, l.snapshotPath(offset), snapshot); err != nil {
 		return l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
@@ -60,6 +71,7 @@ func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
 func (l *Log) ForgetRemoteProducers() {
 	l.mu.Lock()
 	l.mu.producers.knownFrom = 0
+	l.mu.producers.skipped = slices.DeleteFunc(slices.Clone(l.mu.producers.skipped), l.isRemoteOnly)
 	l.mu.Unlock()
 	l.logger.Warn("neither the disk nor remote storage has a producer snapshot; retries of batches before the local log start are not recognised",
 		"localLogStartOffset", l.LocalStart())

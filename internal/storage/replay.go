@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 type producerFiles struct {
 	snapshots  []int64 // their offsets, rising
 	unresolved []UnresolvedTxns
+	skipped    []skippedRange
 }
 
 // note takes in a file's name, if it is one of these.
@@ -25,12 +27,63 @@ func (f *producerFiles) note(name string) {
 		f.snapshots = append(f.snapshots, base)
 	} else if u, ok := parseUnresolved(name); ok {
 		f.unresolved = append(f.unresolved, u)
+	} else if r, ok := parseSkipped(name); ok {
+		f.skipped = append(f.skipped, r)
 	}
+}
+
+// saveGaps makes sure that what a snapshot of the producer state would not show has its files. The
+// flush slot is held.
+func (l *Log) saveGaps() error {
+	for _, r := range l.skippedRanges() {
+		if err := l.ensureEmptyFile(r.fileName()); err != nil {
+			return fmt.Errorf("record skipped batches: %w", err)
+		}
+	}
+	return l.saveUnresolved(l.unresolvedTxns())
+}
+
+// ensureEmptyFile creates a file in the log's directory, durably, unless it exists.
+func (l *Log) ensureEmptyFile(name string) error {
+	path := filepath.Join(l.path, name)
+	if _, err := l.fs.Stat(path); err == nil {
+		return nil
+	}
+	return vfs.WriteFileAtomic(l.fs, path, nil)
+}
+
+// removeAfterSnapshots removes the file of a gap, once the removal of the snapshots that lack the
+// gap's batches is durable.
+func (l *Log) removeAfterSnapshots(name string) error {
+	if err := l.syncNames(); err != nil {
+		return err
+	}
+	l.unsynced.Or(unsyncedNames)
+	if err := l.fs.Remove(filepath.Join(l.path, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("remove the record of a gap: %w", err)
+	}
+	return nil
+}
+
+// rebuildProducers replaces the producer state after a repair.
+func (l *Log) rebuildProducers() error {
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	end := l.End().Offset
+	state, err := l.loadProducers(end)
+	if err != nil {
+		return l.health.judge(err)
+	}
+	l.setProducers(state)
+	l.snapshotProducers(end) // in place of those that were removed
+	return nil
 }
 
 // loadProducers builds the producer state as of offset end. Both slots are held.
 func (l *Log) loadProducers(end int64) (*producers, error) {
-	if err := l.saveUnresolved(l.unresolvedTxns()); err != nil {
+	if err := l.saveGaps(); err != nil {
 		return nil, err
 	}
 	entries, err := l.fs.ReadDir(l.path)
@@ -59,11 +112,13 @@ func (l *Log) loadProducersFrom(files producerFiles, trusted, end int64) (*produ
 			unresolved = append(unresolved, u)
 		}
 	}
+	skipped, complete := l.sortOutSkipped(files.skipped, end)
 	now, expiration := time.Now().UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds()
-	state, from, err := l.loadSnapshot(files.snapshots, min(trusted, end), now, expiration)
+	state, from, err := l.loadSnapshot(files.snapshots, min(trusted, complete), now, expiration)
 	if err != nil {
 		return nil, err
 	}
+	replayedFrom := from
 	for _, gap := range l.gapsIn(from, end, unresolved) {
 		if err := l.replayRange(state, from, gap.From, repaired); err != nil {
 			return nil, err
@@ -77,6 +132,9 @@ func (l *Log) loadProducersFrom(files producerFiles, trusted, end int64) (*produ
 	state.expire(now, expiration)
 	for _, u := range state.unresolved {
 		l.isRepaired(u) // reports corruption that only the replay has met
+	}
+	if err := l.keepSkipped(state, replayedFrom, end, skipped, files.skipped); err != nil {
+		return nil, err
 	}
 	return state, l.keepUnresolved(state, unresolved, files.unresolved)
 }
@@ -128,6 +186,9 @@ func (l *Log) ensureSnapshot(i int) error {
 	snapshot, err := l.producersBehind(segments, i-1)
 	if err != nil {
 		return err
+	}
+	if err := l.saveGaps(); err != nil {
+		return l.health.judge(err)
 	}
 	if err := vfs.WriteFileAtomic(l.fs, path, snapshot); err != nil {
 		return l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
@@ -234,7 +295,9 @@ func (s *producers) scan(in *segment.Segment, from, end int64) (aborted []Aborte
 		case b.Gap != nil && b.Gap.From >= end, b.Gap == nil && h.NextOffset() > end:
 			return aborted, nil
 		case b.Gap != nil:
-			s.interrupt(b.Gap.From, b.Gap.To)
+			if s.skip(b.Gap.From, b.Gap.To); b.MayHideMarker {
+				s.interrupt(b.Gap.From, b.Gap.To)
+			}
 		case h.LastOffset() >= from:
 			if from = h.NextOffset(); !h.HasProducer() {
 				continue

@@ -2,13 +2,9 @@ package storage
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"slices"
 
-	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
 
@@ -146,11 +142,7 @@ func (l *Log) reportUnresolved(list []UnresolvedTxns) {
 // saveUnresolved makes sure that unresolved transactions have their files. The flush slot is held.
 func (l *Log) saveUnresolved(list []UnresolvedTxns) error {
 	for _, u := range list {
-		path := filepath.Join(l.path, u.fileName())
-		if _, err := l.fs.Stat(path); err == nil {
-			continue
-		}
-		if err := vfs.WriteFileAtomic(l.fs, path, nil); err != nil {
+		if err := l.ensureEmptyFile(u.fileName()); err != nil {
 			return fmt.Errorf("record unresolved transactions: %w", err)
 		}
 	}
@@ -178,12 +170,8 @@ func (l *Log) keepUnresolved(state *producers, carried, saved []UnresolvedTxns) 
 		if slices.Contains(state.unresolved, u) {
 			continue
 		}
-		if err := l.syncNames(); err != nil { // the snapshots that lack these transactions must be gone first
+		if err := l.removeAfterSnapshots(u.fileName()); err != nil {
 			return err
-		}
-		l.unsynced.Or(unsyncedNames)
-		if err := l.fs.Remove(filepath.Join(l.path, u.fileName())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("clear unresolved transactions: %w", err)
 		}
 	}
 	return nil
@@ -202,18 +190,7 @@ func (l *Log) resolveRepaired() error {
 	if _, ok := l.Unresolved(); !ok {
 		return nil
 	}
-	if err := l.lockBoth(); err != nil {
-		return err
-	}
-	defer l.unlockBoth()
-	end := l.End().Offset
-	state, err := l.loadProducers(end)
-	if err != nil {
-		return l.health.judge(err)
-	}
-	l.setProducers(state)
-	l.snapshotProducers(end) // in place of those that were removed
-	return nil
+	return l.rebuildProducers()
 }
 
 // MissingAbortMarker returns the first offset of the first gap in which the marker of one of the

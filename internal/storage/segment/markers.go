@@ -84,9 +84,9 @@ type ProducerBatch struct {
 	Header record.Header
 	Pos    int64                // bytes from the start of the file
 	Marker *record.EndTxnMarker // set if the batch is one
-	// Gap, if set, has the offsets of a corrupt stretch that may have held transaction markers.
-	// Then the other fields are zero.
-	Gap *Damage
+	// Gap, if set, has the offsets of a corrupt stretch. Then the fields above are zero.
+	Gap           *Damage
+	MayHideMarker bool // the gap may have held transaction markers
 }
 
 // A ProducerWalker goes over the batches of a segment to rebuild the state of their producers. It
@@ -122,16 +122,15 @@ func (p *Pin) WalkProducers(from int64, isOpen func(producerID int64) bool) (*Pr
 // Close releases the walker's memory.
 func (w *ProducerWalker) Close() { w.w.Close() }
 
-// Next returns the next batch or gap, and io.EOF at the end of the segment. It passes over
-// corruption that held no marker: that is for readers to meet.
+// Next returns the next batch or gap, and io.EOF at the end of the segment.
 func (w *ProducerWalker) Next() (ProducerBatch, error) {
 	for {
 		b, err := w.read()
 		if !errors.As(err, new(*CorruptError)) {
 			return b, err
 		}
-		if gap, err := w.passOver(b.Pos); gap != nil || err != nil {
-			return ProducerBatch{Gap: gap}, err
+		if b, err := w.passOver(b.Pos); b.Gap != nil || err != nil {
+			return b, err
 		}
 	}
 }
@@ -175,26 +174,27 @@ func (w *ProducerWalker) continuesAt(offset int64) bool {
 }
 
 // passOver moves the walker from corruption at pos to the next intact batch, which is the one at
-// pos if it can be restored. It returns the offsets in between if they may have held a marker.
-func (w *ProducerWalker) passOver(pos int64) (gap *Damage, err error) {
+// pos if it can be restored. It returns the gap in between, if offsets are missing there.
+func (w *ProducerWalker) passOver(pos int64) (b ProducerBatch, err error) {
 	s := w.p.s
 	w.w.n = 0 // a restored marker is read again
 	if restored, err := s.restoreMarker(w.p.log, pos); restored || err != nil {
 		w.w.pos = pos
-		return nil, err
+		return b, err
 	}
 	next, h, err := newScanner(w.p.log, w.p.log.Name(), s.Base, w.w.end).resync(pos+1, w.due)
 	if err != nil {
-		return nil, err
+		return b, err
 	}
 	head, err := w.w.bytes(pos, record.HeaderSize)
 	if err != nil {
-		return nil, err
+		return b, err
 	}
-	if w.w.pos = next; h.BaseOffset == w.due || !record.MayHideEndTxn(head, next-pos) {
-		return nil, nil
+	if w.w.pos = next; h.BaseOffset == w.due {
+		return b, nil
 	}
-	return &Damage{From: w.due, To: max(h.BaseOffset, w.due+1), Reason: "corrupt batches"}, nil
+	gap := &Damage{From: w.due, To: max(h.BaseOffset, w.due+1), Reason: "corrupt batches"}
+	return ProducerBatch{Gap: gap, MayHideMarker: record.MayHideEndTxn(head, next-pos)}, nil
 }
 
 // MayHideMarker reports whether the missing records may have included a transaction marker. Only
