@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/storage/journal"
 )
 
@@ -23,7 +24,8 @@ const journalFile = "ottla-journal"
 const bypassBytes = 64 << 10
 
 // A committer makes the appends to the logs of a Dir durable through its journal: a group commit.
-// It takes all logs that have become due during the last commit, and has no timer.
+// It takes all logs that have become due during the last commit. It waits for more only on a
+// throttled volume: see commitPace.
 //
 // It reads the bytes from the segment files, where they are in the page cache. So an append knows
 // nothing of the journal, and the journal has all of a log between its recovery point and its
@@ -35,6 +37,7 @@ type committer struct {
 	journal atomic.Pointer[journal.Journal]
 	opening chan struct{}
 	sweeper sweeper
+	pace    commitPace // of the goroutine that runs
 	mu      struct {
 		sync.Mutex
 		due []*Log
@@ -104,6 +107,9 @@ func (c *committer) run(ctx context.Context) {
 			return
 		case <-c.wake:
 		}
+		if delay := c.pace.delay(time.Now()); delay > 0 && sleep.For(ctx, delay) != nil {
+			return
+		}
 		c.mu.Lock()
 		due, c.mu.due = c.mu.due, due[:0]
 		c.mu.Unlock()
@@ -162,6 +168,7 @@ func (c *committer) commit(g *group) {
 	err := j.Commit(g.batch)
 	switch {
 	case err == nil:
+		c.pace.observe(begun, time.Now())
 		c.d.metrics.committed(begun, bytes)
 		c.d.flusher.awaited.add(time.Since(begun))
 	case errors.Is(err, journal.ErrFull):

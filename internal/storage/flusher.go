@@ -34,6 +34,9 @@ const (
 	// writebackStep is how much is appended to a segment before the kernel is asked to begin
 	// writing it out. So a sync finds little left to do, and the disk writes long runs.
 	writebackStep = 4 << 20
+	// journaledWritebackStep is that for a log with entries in the journal. Commits queue at the
+	// disk behind each write-back, and the log's own acknowledgements behind its sweep.
+	journaledWritebackStep = 256 << 10
 )
 
 // A flusher decides when the logs of a directory become durable. Its rule: each log that has
@@ -185,7 +188,11 @@ func (l *Log) appended() {
 	if l.queued.by.Load() == notQueued || l.awaited.Load() > l.DurableOffset() || l.Config().FlushMessages < math.MaxInt64 {
 		l.scheduleSync()
 	}
-	if s := l.active(); s.NotWrittenBack() >= writebackStep {
+	step := int64(writebackStep)
+	if l.DurableOffset() > l.recoveryPoint.Load() {
+		step = journaledWritebackStep
+	}
+	if s := l.active(); s.NotWrittenBack() >= step {
 		select {
 		case l.flusher.writeOut <- s:
 		default: // the disk is busy
