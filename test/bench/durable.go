@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
+
+	"ottla/test/bench/report"
 )
 
 // The workloads of this file show what durable acknowledgements cost where they are hardest: small
@@ -32,11 +35,30 @@ func (s *session) keyed(suffix string, partitions, rate, seconds int) {
 	s.quiet("keyed", append(flags, "-warm", "0s", "-time", "100ms")...)
 	if partitions > 5000 {
 		s.awaitLeaderEpochs(topic, partitions)
+		seconds *= 3 // so that the final sync of so many files does not outweigh the checkpoints
 	}
 	if s.sync(); rate == 0 {
 		flags = append(flags, "-warm", s.duration(s.seconds*2/3))
 	}
-	s.measure(fmt.Sprint(suffix, "/", partitions), "keyed", append(flags, "-time", s.duration(seconds))...)
+	s.undisturbed(func() {
+		s.measure(fmt.Sprint(suffix, "/", partitions), "keyed", append(flags, "-time", s.duration(seconds))...)
+	})
+}
+
+// undisturbed takes a measurement again, at most twice, while a virtual machine's host withholds
+// more than report.MostStolen of the processors' time. That multiplies the latency of any broker.
+func (s *session) undisturbed(measure func()) {
+	const repeats = 2
+	kept := len(s.lines)
+	for i := 0; ; i++ {
+		measure()
+		if s.quick || i == repeats || !slices.ContainsFunc(s.lines[kept:], report.Line.Disturbed) {
+			return
+		}
+		s.log.Warn("the host withheld CPU time; measuring again", "workload", s.w.name, "broker", s.name)
+		s.lines = s.lines[:kept]
+		s.sync()
+	}
 }
 
 // awaitLeaderEpochs waits until all partitions of a topic have a leader-epoch checkpoint. A broker

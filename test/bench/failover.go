@@ -51,7 +51,7 @@ func (f fault) cast(controller int32) (replicas []int32, struck int32) {
 // and how long the node took after its restart until all replicas were in sync.
 func (s *session) failover() {
 	for _, f := range faults {
-		for i := range (s.strikes + s.rounds - 1) / s.rounds {
+		for i := range s.strikes {
 			values, err := s.strike(f, fmt.Sprint(f.name, "-", i))
 			if err != nil {
 				s.fail("/"+f.name, "failover", err)

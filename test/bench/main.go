@@ -79,7 +79,7 @@ func run(ctx context.Context, args []string) error {
 	var o options
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.BoolVar(&o.quick, "quick", os.Getenv("QUICK") != "", "try everything out, small and once, and keep the outcome in the scratch `folder` (QUICK)")
-	f.StringVar(&o.workloads, "workloads", env("WORKLOADS", "all"), "names of workloads or sets of them, separated by spaces (WORKLOADS)")
+	f.StringVar(&o.workloads, "workloads", env("WORKLOADS", "published"), "names of workloads or sets of them, separated by spaces (WORKLOADS)")
 	f.StringVar(&o.bytes, "bytes", env("BYTES", ""), "bytes to each throughput measurement (BYTES; 2GiB, quick: 32MiB)")
 	f.StringVar(&o.warm, "warm", env("WARM", ""), "bytes to warm a broker with before (WARM; 5GiB, quick: 32MiB)")
 	f.IntVar(&o.rounds, "rounds", 0, "rounds of each workload (ROUNDS; 3, quick: 1)")

@@ -40,7 +40,7 @@ type workload struct {
 type scale struct {
 	topics      int // of 10 partitions
 	conns       int
-	strikes     int     // of each fault, in all rounds
+	strikes     int     // of each fault, in a round
 	seconds     int     // of a measurement at a fixed rate
 	checkpoints int     // seconds of one that has to hold several checkpoints of the journal
 	fraction    float64 // of amounts that BYTES does not decide
@@ -49,7 +49,7 @@ type scale struct {
 }
 
 var (
-	full  = scale{topics: 100, conns: 5000, strikes: 20, seconds: 15, checkpoints: 40, fraction: 1, partitions: []int{10, 100, 1000, 10000}, connections: []int{10, 100, 1000, 5000}}
+	full  = scale{topics: 100, conns: 5000, strikes: 3, seconds: 15, checkpoints: 40, fraction: 1, partitions: []int{10, 100, 1000, 10000}, connections: []int{10, 100, 1000, 5000}}
 	quick = scale{topics: 5, conns: 100, strikes: 1, seconds: 2, checkpoints: 2, fraction: 1. / 64, partitions: []int{10, 100}, connections: []int{10, 100}}
 )
 
@@ -81,7 +81,7 @@ var plan = []workload{
 		s.warm()
 		s.measure("", "produce", append(s.steady(s.seconds), "-topic", "t", "-partitions", "4", "-conns", "2")...)
 	}},
-	{name: "keyed", about: "5 MB/s of keyed records over 1 to 10,000 partitions, on a cloud disk", minutes: 12, disk: diskKind{cloud: true}, run: keyedSteady(1, 10, 100, 1000, 10000)},
+	{name: "keyed", about: "5 MB/s of keyed records over 1 to 10,000 partitions, on a cloud disk", minutes: 15, disk: diskKind{cloud: true}, run: keyedSteady(1, 10, 100, 1000, 10000)},
 	{name: "keyed-xfs", about: "the same over 1,000 partitions, on XFS", minutes: 2.3, disk: diskKind{"xfs", true}, run: keyedSteady(1000)},
 	{name: "keyed-ext4", about: "the same on ext4 with its journal", minutes: 2.3, disk: diskKind{"ext4", true}, run: keyedSteady(1000)},
 	{name: "keyed-flat-out", about: "as many keyed records as go, over 100 and 1,000 partitions, on a cloud disk", minutes: 2, disk: diskKind{cloud: true}, run: (*session).keyedFlatOut},
@@ -161,7 +161,7 @@ var plan = []workload{
 		s.measure("/acks-all", "produce", append(three, "-topic", "all", "-bytes", s.amount())...)
 		s.measure("/steady", "produce", append(s.steady(s.seconds), append(three, "-topic", "steady")...)...)
 	}},
-	{name: "failover", about: "three nodes, of which one is killed, stopped or hangs, 20 times each in all rounds together", minutes: 18, nodes: 3, run: (*session).failover},
+	{name: "failover", about: "three nodes, of which one is killed, stopped or hangs, three times each", minutes: 3, nodes: 3, run: (*session).failover},
 	{name: "inner", about: "Go benchmarks of inner parts, with allocations", minutes: 1.2, alone: (*session).inner},
 }
 
@@ -170,6 +170,10 @@ var noDelay = []string{"group.initial.rebalance.delay.ms=0"}
 
 // sets are names for several workloads.
 var sets = map[string][]string{
+	"published": {
+		"bulk", "bulk16", "keyed", "keyed-xfs", "keyed-ext4", "keyed-flat-out", "keyed-unlimited", "keyed-replicated", "coordinators", "power",
+		"beside", "replicated", "failover",
+	},
 	"throughput": {"bulk", "bulk16", "idempotent", "lz4", "small"},
 	"latency":    {"steady", "rolling", "e2e-1k", "e2e-10k", "tail"},
 	"durable":    {"keyed", "keyed-xfs", "keyed-ext4", "keyed-flat-out", "keyed-unlimited", "keyed-replicated", "coordinators", "power"},
@@ -221,7 +225,7 @@ func list(out io.Writer) error {
 		fmt.Fprintf(t, "%s\t%.1f\t%s\n", w.name, w.minutes, w.about)
 	}
 	fmt.Fprintln(t, "\nSET\t\t")
-	for _, name := range []string{"throughput", "latency", "durable", "fsync", "lifecycle", "curves", "cluster", "groups", "all"} {
+	for _, name := range []string{"published", "throughput", "latency", "durable", "fsync", "lifecycle", "curves", "cluster", "groups", "all"} {
 		sum := 0.0
 		for _, m := range sets[name] {
 			sum += of[m]

@@ -41,6 +41,7 @@
 //   - other_cores: the same of everybody else on the machine, kernel threads included. Where it is
 //     not small, times tell about the machine;
 //   - machine_busy: the share of all processors' time that anybody used, from 0 to 1;
+//   - machine_stolen: the part of that share which a virtual machine's host withheld;
 //   - rss_mb, rss_anon_mb, rss_peak_mb: the memory of -pid at the end, in 10⁶ bytes. The peak is
 //     since their start.
 package main

@@ -24,6 +24,7 @@ type meter struct {
 type reading struct {
 	at                   time.Time
 	own, broker, machine float64
+	stolen               float64 // the part of machine that the host withheld
 }
 
 func newMeter(pids []int) (m *meter, err error) {
@@ -97,6 +98,7 @@ func (m *meter) read() (reading, error) {
 		return reading{}, err
 	}
 	t := all.CPUTotal
+	r.stolen = t.Steal
 	r.machine = t.User + t.Nice + t.System + t.IRQ + t.SoftIRQ + t.Steal
 	return r, nil
 }
@@ -112,6 +114,7 @@ func (m *meter) report(r result, end reading) error {
 	cpu := end.broker - m.start.broker
 	r["broker_cpu_s"], r["broker_cores"] = cpu, cpu/wall
 	r["machine_busy"] = (end.machine - m.start.machine) / wall / float64(runtime.NumCPU())
+	r["machine_stolen"] = (end.stolen - m.start.stolen) / wall / float64(runtime.NumCPU())
 	r["other_cores"] = max(end.machine-m.start.machine-own-cpu, 0) / wall
 	_, err := m.memory(r)
 	return err

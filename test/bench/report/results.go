@@ -43,6 +43,13 @@ type Line struct {
 	raw []byte
 }
 
+// MostStolen is the share of the processors' time that a virtual machine's host may withhold during
+// a measurement.
+const MostStolen = 0.05
+
+// Disturbed reports whether the host has withheld more than [MostStolen].
+func (l Line) Disturbed() bool { return l.Values["machine_stolen"] > MostStolen }
+
 // Results are the lines of a results file, in the order in which they were measured.
 type Results []Line
 
