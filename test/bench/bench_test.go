@@ -205,9 +205,6 @@ func TestFile(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(docs, "performance"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(docs, "performance", "notes.md"), []byte("- tried: this"), 0o644); err != nil {
-		t.Fatal(err)
-	}
 	r, _ := testRunner(t)
 	for _, speed := range []float64{100, 200} {
 		line := r.line(map[string]any{"run": "now", "broker": report.Ottla, "workload": "bulk", "of": "bulk", "mb_s": speed, "p50_ms": 1.0})
@@ -219,10 +216,8 @@ func TestFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| not measured | 200 |", "- tried: this"} {
-		if !strings.Contains(string(b), want) {
-			t.Errorf("the document lacks %q", want)
-		}
+	if want := "| not measured | 200 |"; !strings.Contains(string(b), want) {
+		t.Errorf("the document lacks %q", want)
 	}
 }
 

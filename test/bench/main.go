@@ -257,14 +257,10 @@ func render(docs string) error {
 	if err != nil {
 		return err
 	}
-	notes, err := os.ReadFile(filepath.Join(docs, "performance", "notes.md"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err = nil; docs == published {
+	if docs == published {
 		err = docgen.Write("README.md", "figures", report.InShort(rs))
 	}
-	return errors.Join(err, os.WriteFile(filepath.Join(docs, "performance.md"), report.Render(rs, string(notes)), 0o644))
+	return errors.Join(err, os.WriteFile(filepath.Join(docs, "performance.md"), report.Render(rs), 0o644))
 }
 
 // details writes the report for developers and its pictures into the scratch folder.

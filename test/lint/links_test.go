@@ -71,8 +71,7 @@ func TestLinks(t *testing.T) {
 		}
 	}
 	for name := range pages {
-		// The notes are a part of the performance page.
-		if strings.HasPrefix(name, "docs/") && !found[name] && name != "docs/explain/performance/notes.md" {
+		if strings.HasPrefix(name, "docs/") && !found[name] {
 			t.Errorf("no link leads from README.md to %s", name)
 		}
 	}

@@ -13,14 +13,20 @@ type Document struct {
 	Pictures map[string][]byte // by file name, to lie beside the document
 }
 
-// Details writes what developers need beside that document: the goals, the runs, distributions, and
-// all figures.
+// Details writes what developers need beside the page of [Render]: the goals, the runs,
+// distributions, and all figures.
 func Details(rs Results) Document {
 	d := writer{rs: rs, pictures: map[string][]byte{}}
 	d.printf("# Details of the benchmarks\n\n")
 	d.summary()
 	d.runs()
 	d.goals()
+	d.groups()
+	d.transactions()
+	d.queues()
+	d.tls()
+	d.compaction()
+	d.cold()
 	d.latencies()
 	d.scaling()
 	d.tailing()
@@ -91,6 +97,43 @@ func (d *writer) summary() {
 		d.printf(" %d measurements failed.", failed)
 	}
 	d.printf("\n\n")
+}
+
+// parts are the goals as the documents divide them.
+var parts = []struct {
+	title, against, about string
+	goals                 []goal
+}{
+	{"Beside Apache Kafka", "Apache", "One node. Unless a row says otherwise, producers send batches of 64 KiB with `acks=all`, five at a time on each connection.\n" +
+		"Most of an idle ottla's memory is pages of its binary, which processes share.\n\n", besideApache()},
+	{"Beside the machine", "machine", "In the same rounds: `load limits`, and a process that sends a cached file with sendfile over as many connections, to a reader that\n" +
+		"copies, or that drops in the kernel as `-drop` does.\n\n", besideMachine()},
+	{"Of itself", "against", "", ofItself()},
+	{"A cluster of three", "Apache", "Three nodes on this machine, each broker and controller. Each partition has three replicas. When a node fails, a client writes a record\n" +
+		"every 10 ms with `acks=all` and `min.insync.replicas=2`, and tries again as soon as it can. No acknowledged record may be lost.\n\n", ofThreeNodes()},
+}
+
+// goalRow returns work, figure, the two values, their ratio, the bound and the verdict.
+func (d *writer) goalRow(g goal, against string) []string {
+	v := g.judge(d.rs)
+	row := []string{g.work, g.figure, v.against.String(), v.of.String(), "–", g.toReach(""), v.String()}
+	switch {
+	case g.against.metric != "" && v.known:
+		row[4] = short(v.value)
+	case g.against.metric == "" && against == "Apache": // whose figure is there to compare
+		theirs := g.of
+		theirs.broker = Apache
+		row[2] = theirs.stat(d.rs).String()
+	case g.against.metric == "":
+		row[2] = "–"
+	}
+	if against == "machine" {
+		row[5] = g.toReach(" of it")
+	}
+	if g.shown {
+		row[5], row[6] = "–", ""
+	}
+	return row
 }
 
 func (d *writer) goals() {

@@ -1,6 +1,9 @@
 package report
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // The limits of a cloud disk, a second: the baseline of Amazon's gp3 volumes.
 const (
@@ -20,27 +23,18 @@ func (d *writer) durable() {
 	d.printf("## Keyed records, and a cloud disk\n\n"+
 		"Two franz-go producers with a linger of 5 ms send records of 1 kB to random partitions, with `acks=all`. Latencies include the linger.\n"+
 		"On the *cloud disk* a control group holds the broker to %s writes and %d MB a second. Writes are counted at the device, with a final sync.\n"+
-		"The kernel's own write-back can escape that limit. A row whose writes exceed it says so, and does not count.\n\n", short(CloudWrites), CloudBytes/1_000_000)
-	for _, t := range []struct{ title, workload string }{
-		{"5 MB/s on the cloud disk", "keyed"},
-		{"The same on XFS, on a loop device", "keyed-xfs"},
-		{"The same on ext4 with its journal, on a loop device", "keyed-ext4"},
-		{"As fast as it goes on the cloud disk", "keyed-flat-out"},
-		{"5 MB/s on a disk without a limit", "keyed-unlimited"},
-		{"5 MB/s on three nodes that share a disk without a limit", "keyed-replicated"},
-	} {
-		d.printf("### %s\n\n", t.title)
-		var rows [][]string
-		for _, n := range d.cases(t.workload) {
-			rows = append(rows, d.durableRows(short(float64(n)), fmt.Sprint(t.workload, "/", n), "mb_s")...)
-		}
-		d.table([]string{"partitions", "", "MB/s", "p50, ms", "p99, ms", "CPU, cores", "disk: writes/s", "MB/s"}, rows)
-	}
-	d.printf("### Coordinators on the cloud disk\n\n")
-	d.table([]string{"work", "", "commits/s", "p50, ms", "p99, ms", "CPU, cores", "disk: writes/s", "MB/s"}, append(
-		d.durableRows("4,000 members commit offsets every second", "coordinators/commit", "commits_s"),
-		d.durableRows("100 producers commit transactions of ten records", "coordinators/transactions", "commits_s")...))
-	d.printf("### The start after a power failure\n\nThe power of a cloud disk with ext4 is cut after keyed records were written to 1,000 partitions as fast as it goes.\n\n")
+		"The kernel's own write-back can escape that limit. A row that is *over the limit* does not count.\n\n", short(CloudWrites), CloudBytes/1_000_000)
+	p50, p99, writes := [2]string{"p50_ms", "p50, ms"}, [2]string{"p99_ms", "p99, ms"}, [2]string{"disk_writes_s", "writes/s"}
+	cores := [2]string{"broker_cores", "CPU, cores"}
+	d.printf("### 5 MB/s on the cloud disk\n\n")
+	d.byParty("partitions", slices.Concat(d.loads("keyed", ""), d.loads("keyed-xfs", ", XFS"), d.loads("keyed-ext4", ", journaled ext4")), p50, p99, writes)
+	d.printf("### As fast as it goes on the cloud disk\n\n")
+	d.byParty("partitions", d.loads("keyed-flat-out", ""), [2]string{"mb_s", "MB/s"}, writes)
+	d.printf("### 5 MB/s on a disk without a limit\n\nThree nodes and their clients leave the machine little idle time, so their latencies include waiting for a core.\n\n")
+	d.byParty("partitions", slices.Concat(d.loads("keyed-unlimited", ""), d.loads("keyed-replicated", ", three nodes")), p50, p99, cores)
+	d.printf("### Coordinators on the cloud disk\n\n4,000 group members commit offsets every second. 100 producers commit transactions of ten records, as fast as they can.\n\n")
+	d.byParty("work", []load{{"offsets", "coordinators/commit"}, {"transactions", "coordinators/transactions"}}, [2]string{"commits_s", "commits/s"}, p50, p99, writes)
+	d.printf("### The start after a power failure\n\nThe power of a cloud disk with ext4 is cut while it is saturated with keyed records for 1,000 partitions.\n\n")
 	var rows [][]string
 	for _, b := range parties {
 		if took := d.rs.Stat(b.broker, "power/restart", "first_produce_s"); took.N > 0 {
@@ -51,27 +45,44 @@ func (d *writer) durable() {
 }
 
 // parties are the brokers with the names that the document gives them.
-var parties = []struct{ broker, name string }{{Apache, "Apache Kafka"}, {Ottla, "ottla"}, {Cached, "ottla, `ottla.acks.durable=false`"}}
+var parties = []struct{ broker, name string }{{Apache, "Apache"}, {Ottla, "ottla"}, {Cached, "ottla, not durable"}}
 
-// durableRows returns a row for each broker that was measured in a workload. rate is the metric of
-// its throughput.
-func (d *writer) durableRows(label, workload, rate string) (rows [][]string) {
-	for _, b := range parties {
-		if d.rs.Stat(b.broker, workload, rate).N == 0 {
-			continue
-		}
-		row := []string{label, b.name}
-		if !d.rs.withinCloudLimit(b.broker, workload) {
-			row[1] += " (**exceeds the disk's limit**)"
-		}
-		for _, metric := range []string{rate, "p50_ms", "p99_ms", "broker_cores", "disk_writes_s", "disk_mb_s"} {
-			cell := "–"
-			if s := d.rs.Stat(b.broker, workload, metric); s.N > 0 {
-				cell = s.String()
-			}
-			row = append(row, cell)
-		}
-		rows = append(rows, row)
+// A load is a workload, with its label in a table.
+type load struct{ label, workload string }
+
+// loads returns the workloads curve/N, each labelled with its N and a suffix.
+func (d *writer) loads(curve, suffix string) (all []load) {
+	for _, n := range d.cases(curve) {
+		all = append(all, load{short(float64(n)) + suffix, fmt.Sprint(curve, "/", n)})
 	}
-	return rows
+	return all
+}
+
+// byParty prints a row for each load and each broker that was measured under it. title heads the
+// labels, and each figure is a metric with its heading.
+func (d *writer) byParty(title string, loads []load, figures ...[2]string) {
+	header := []string{title, ""}
+	for _, f := range figures {
+		header = append(header, f[1])
+	}
+	var rows [][]string
+	for _, l := range loads {
+		for _, b := range parties {
+			if d.rs.Stat(b.broker, l.workload, figures[0][0]).N == 0 {
+				continue
+			}
+			row := []string{l.label, b.name}
+			if !d.rs.withinCloudLimit(b.broker, l.workload) {
+				row[1] += " (**over the limit**)"
+			}
+			if d.rs.Stat(b.broker, l.workload, "machine_stolen").Max > MostStolen {
+				row[1] += " (**disturbed**)"
+			}
+			for _, f := range figures {
+				row = append(row, d.rs.Stat(b.broker, l.workload, f[0]).String())
+			}
+			rows = append(rows, row)
+		}
+	}
+	d.table(header, rows)
 }

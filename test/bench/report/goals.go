@@ -146,6 +146,18 @@ func besideMachine() (goals []goal) {
 	return goals
 }
 
+// failovers are the faults of the workload failover, each with its goal in seconds.
+var failovers = []struct {
+	work, workload string
+	most           float64
+}{
+	{"`kill -9` of the leader", "failover/kill-leader", 0.5},
+	{"`kill -9` of a follower", "failover/kill-follower", 0.3},
+	{"SIGTERM to the leader", "failover/stop-leader", 0.1},
+	{"`kill -9` of the leader, which is the active controller", "failover/kill-leader-and-controller", 2},
+	{"the leader hangs (SIGSTOP)", "failover/hang-leader", 10}, // broker.session.timeout.ms and a second
+}
+
 // ofThreeNodes returns what is asked of a cluster: where all is copied twice a ratio to Apache
 // Kafka, and when a node fails a bound of its own.
 func ofThreeNodes() (goals []goal) {
@@ -160,16 +172,7 @@ func ofThreeNodes() (goals []goal) {
 		goals = append(goals, goal{g.work, g.figure, figure{Ottla, []string{g.workload}, g.metric, 0}, figure{Apache, []string{g.workload}, g.metric, 0}, g.least, 1, false})
 	}
 	var ends []string
-	for _, f := range []struct {
-		work, workload string
-		most           float64
-	}{
-		{"`kill -9` of the leader", "failover/kill-leader", 0.5},
-		{"`kill -9` of a follower", "failover/kill-follower", 0.3},
-		{"SIGTERM to the leader", "failover/stop-leader", 0.1},
-		{"`kill -9` of the leader, which is the active controller", "failover/kill-leader-and-controller", 2},
-		{"the leader hangs (SIGSTOP)", "failover/hang-leader", 10}, // broker.session.timeout.ms and a second
-	} {
+	for _, f := range failovers {
 		goals = append(goals, goal{f.work, "longest time without an acknowledgement, s", figure{Ottla, []string{f.workload}, "gap_s", 0}, figure{}, false, f.most, false})
 		ends = append(ends, f.workload)
 	}

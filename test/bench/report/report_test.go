@@ -65,7 +65,7 @@ func read(t *testing.T, fsys fs.FS, patterns ...string) map[string]string {
 
 func TestRender(t *testing.T) {
 	got := files(Details(testResults(t)))
-	got["performance.md"] = string(Render(testResults(t), "## Measured by hand\n\n- The kitchen sink: 3 % slower.\n"))
+	got["performance.md"] = string(Render(testResults(t)))
 	const golden = "testdata/golden"
 	if *update {
 		if err := os.RemoveAll(golden); err != nil {
@@ -86,14 +86,10 @@ func TestRender(t *testing.T) {
 }
 
 // TestPublished holds docs/explain/performance.md and the README to the committed lines: nobody
-// edits a figure.
+// edits a figure, and all figures are of one run.
 func TestPublished(t *testing.T) {
 	docs := os.DirFS(filepath.Join("..", "..", "..", "docs", "explain"))
 	lines, err := fs.ReadFile(docs, "performance/results.jsonl")
-	if err != nil {
-		t.Fatal(err)
-	}
-	notes, err := fs.ReadFile(docs, "performance/notes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +97,12 @@ func TestPublished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(string(Render(rs, string(notes))), read(t, docs, "performance.md")["performance.md"]); diff != "" {
+	for _, l := range rs {
+		if l.Run != rs[0].Run || strings.HasSuffix(l.Text["commit"], "-dirty") {
+			t.Fatalf("the results are not of one run of a clean commit; commit, remove them, and run make bench: %s", l.raw)
+		}
+	}
+	if diff := cmp.Diff(string(Render(rs)), read(t, docs, "performance.md")["performance.md"]); diff != "" {
 		t.Errorf("docs/explain/performance.md is not what the results give; run make performance (-want +got):\n%s", diff)
 	}
 	docgen.Check(t, "../../../README.md", "figures", InShort(rs), *update)

@@ -1,0 +1,87 @@
+package report
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+type writer struct {
+	bytes.Buffer
+	rs       Results
+	pictures map[string][]byte
+}
+
+func (d *writer) printf(format string, a ...any) { fmt.Fprintf(d, format, a...) }
+
+// table prints rows below a header; without rows, that there are none.
+func (d *writer) table(header []string, rows [][]string) {
+	if len(rows) == 0 {
+		d.printf("Not measured.\n\n")
+		return
+	}
+	d.printf("| %s |\n|%s\n", strings.Join(header, " | "), strings.Repeat("---|", len(header)))
+	for _, r := range rows {
+		d.printf("| %s |\n", strings.Join(r, " | "))
+	}
+	d.printf("\n")
+}
+
+// quantiles are where a latency distribution is known, from left to right.
+var quantiles = []struct{ metric, label string }{{"p50_ms", "p50"}, {"p99_ms", "p99"}, {"p999_ms", "p99.9"}, {"max_ms", "max"}}
+
+// cases returns the numbers N of the workloads curve/N, ascending.
+func (d *writer) cases(curve string) []int {
+	found := map[int]bool{}
+	for _, l := range d.rs {
+		if s, ok := strings.CutPrefix(l.Workload, curve+"/"); ok {
+			if n, err := strconv.Atoi(s); err == nil {
+				found[n] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
+}
+
+// A comparison is some figures of a workload, each with its metric and its name.
+type comparison struct {
+	workload, work string
+	figures        [][2]string
+}
+
+// compare prints figures of both brokers side by side, as far as they were measured.
+func (d *writer) compare(all []comparison) {
+	var rows [][]string
+	for _, c := range all {
+		for _, f := range c.figures {
+			apache, ottla := d.rs.Stat(Apache, c.workload, f[0]), d.rs.Stat(Ottla, c.workload, f[0])
+			if apache.N == 0 && ottla.N == 0 {
+				continue
+			}
+			ratio := "–"
+			if apache.N > 0 && ottla.N > 0 && apache.Median != 0 {
+				ratio = short(ottla.Median / apache.Median)
+			}
+			rows = append(rows, []string{c.work, f[1], apache.String(), ottla.String(), ratio})
+		}
+	}
+	d.table([]string{"work", "figure", "Apache", "ottla", "ratio"}, rows)
+}
+
+// failures says what was tried to measure and gave nothing, which would look as if nobody had
+// tried.
+func (d *writer) failures() {
+	var rows [][]string
+	for _, l := range d.rs {
+		if l.Error != "" {
+			rows = append(rows, []string{l.Workload, l.Broker, l.Text["round"], strings.ReplaceAll(strings.ReplaceAll(l.Error, "|", "\\|"), "\n", " ")})
+		}
+	}
+	if len(rows) > 0 {
+		d.printf("## Failed\n\n")
+		d.table([]string{"workload", "", "round", "why"}, rows)
+	}
+}
