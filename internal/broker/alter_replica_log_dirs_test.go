@@ -16,6 +16,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/node"
+	"ottla/test/testenv"
 	"ottla/test/testnode"
 )
 
@@ -167,6 +168,7 @@ func dirAt(n *node.Node, path string) interface{ ID() uuid.UUID } {
 // The power fails at any moment of a move, or one of the two disks does. Then every record is there
 // at the next start, in one of the directories.
 func TestMoveInterrupted(t *testing.T) {
+	testenv.Slow(t)
 	const records = 9
 	before, from := beforeMove(t, nil, records, "internal.segment.bytes", "2000")
 	step := 1
@@ -218,6 +220,7 @@ func TestMoveInterrupted(t *testing.T) {
 // The process is killed at any moment of a move, and the disk that the partition comes from is not
 // there at the next start. The partition waits for it, with all its records.
 func TestMoveInterruptedWithoutItsSource(t *testing.T) {
+	testenv.Slow(t)
 	settings := map[string]string{"metadata.log.dir": "/meta"}
 	const records = 3
 	before, from := beforeMove(t, settings, records)

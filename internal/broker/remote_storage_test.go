@@ -27,6 +27,7 @@ import (
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol/records"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testenv"
 	"ottla/test/testnode"
 )
 
@@ -239,6 +240,7 @@ func (s *awayStore) Put(ctx context.Context, name string, data io.ReaderAt, size
 // A store that is away for hours holds up nobody who writes. The node says since when, and what
 // waits, and makes up for it afterwards.
 func TestRemoteStorageIsAway(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		store := &awayStore{Store: objstore.NewDirectory(vfs.NewMem(), "/cold")}
 		n := startRemoteIn(t, store)
@@ -386,6 +388,7 @@ func TestRemoteStorageIsSwitchedOff(t *testing.T) {
 
 // Two clusters do not share a place: neither knows which of the other's objects are needed.
 func TestRemotePlaceOfAnotherCluster(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := startRemote(t)
 		n.produce(0, 100)

@@ -6,11 +6,13 @@ import (
 
 	"ottla"
 	"ottla/internal/cli"
+	"ottla/test/testenv"
 )
 
 // TestActiveController: the controller that is shown is the one that decides, not a broker that
 // passes requests on to it.
 func TestActiveController(t *testing.T) {
+	testenv.Slow(t)
 	free := listen(t)
 	controller := free.Addr().String()
 	free.Close()

@@ -23,6 +23,7 @@ import (
 // TestDemo plays the demo as a newcomer does: records flow, one group keeps up and the other does
 // not, a node is stopped and started, and in the end nothing is left.
 func TestDemo(t *testing.T) {
+	testenv.Slow(t)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)

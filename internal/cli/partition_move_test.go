@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"ottla/internal/cli"
+	"ottla/test/testenv"
 )
 
 // A partition moves to the other log directory and back, and keeps its records.
 func TestPartitionMove(t *testing.T) {
+	testenv.Slow(t)
 	b, disk := startOnDisk(t)
 	defer b.Close()
 	address := b.Addr("")

@@ -19,6 +19,7 @@ import (
 	"ottla/internal/cli"
 	"ottla/internal/config"
 	"ottla/internal/node"
+	"ottla/test/testenv"
 )
 
 // TestProduceAsks a person before it makes a topic.
@@ -106,6 +107,7 @@ func startOnDisk(t *testing.T) (*node.Node, *vfs.Mem) {
 // TestFailedDisk: when a disk fails, producers to its partitions are told within --timeout, and the
 // cluster's health says why.
 func TestFailedDisk(t *testing.T) {
+	testenv.Slow(t)
 	b, disk := startOnDisk(t)
 	defer b.Close()                                             // which reports the broken disk
 	command(t, b.Addr(""), "", "topic", "create", "one", "two") // one in each directory
@@ -166,6 +168,7 @@ func tryCommand(t *testing.T, stdin string, args ...string) (code int, stdout, s
 
 // TestBrokerDies while somebody produces: that ends within --timeout, and names the cause.
 func TestBrokerDies(t *testing.T) {
+	testenv.Slow(t)
 	b, err := ottla.Start(t.Context(), ottla.Config{})
 	if err != nil {
 		t.Fatal(err)

@@ -10,11 +10,13 @@ import (
 
 	"ottla"
 	"ottla/internal/cli"
+	"ottla/test/testenv"
 )
 
 // TestQuorumRecover: the command refuses while a voter runs, changes nothing unless it is told to,
 // and leaves a controller that decides alone.
 func TestQuorumRecover(t *testing.T) {
+	testenv.Slow(t)
 	var ports, voters []string
 	for id := range 2 {
 		free, err := net.Listen("tcp", "127.0.0.1:0")

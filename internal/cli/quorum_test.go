@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"ottla"
+	"ottla/test/testenv"
 )
 
 // TestReplacedController: the status tells the new directory of a controller from the old one, and
 // says how the new one gets the vote.
 func TestReplacedController(t *testing.T) {
+	testenv.Slow(t)
 	var ports, voters []string
 	for id := range 3 {
 		free, err := net.Listen("tcp", "127.0.0.1:0")

@@ -21,6 +21,7 @@ import (
 
 	"ottla"
 	"ottla/internal/cli"
+	"ottla/test/testenv"
 )
 
 var bootstrap = flag.String("bootstrap", "", "run the scripts against this broker, Apache's for instance, instead of ottla; one at a time: -run TestScript/NAME on an empty broker")
@@ -32,6 +33,7 @@ func TestMain(m *testing.M) {
 // TestScript runs testdata/script: command lines against a broker of their own, with what they must
 // print.
 func TestScript(t *testing.T) {
+	testenv.Slow(t)
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script",
 		Setup: func(env *testscript.Env) error {

@@ -11,11 +11,13 @@ import (
 
 	"ottla"
 	"ottla/internal/cli"
+	"ottla/test/testenv"
 )
 
 // TestTierRestore: a cluster is lost with its disks, and a new one has its topics back from the
 // object store, once the user says that the old one is gone.
 func TestTierRestore(t *testing.T) {
+	testenv.Slow(t)
 	store := "file://" + t.TempDir()
 	start := func() *ottla.Broker {
 		b, err := ottla.Start(t.Context(), ottla.Config{Properties: map[string]string{

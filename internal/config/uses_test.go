@@ -62,14 +62,16 @@ var readHere = []string{
 
 // TestHonouredKeysAreRead finds keys that the table calls used, but that the program does not read.
 func TestHonouredKeysAreRead(t *testing.T) {
-	var all strings.Builder
+	literals := map[string]bool{}
 	for path, text := range sources(t) {
 		// The command line reads client configurations with the same keys.
 		if !strings.HasPrefix(path, "internal/cli/") {
-			all.WriteString(text)
+			for literal := range strings.SplitSeq(text, `"`) { // and what is between two, which is no key
+				literals[literal] = true
+			}
 		}
 	}
-	read := func(name string) bool { return slices.Contains(readHere, name) || named(all.String(), name) }
+	read := func(name string) bool { return slices.Contains(readHere, name) || named(literals, name) }
 	inherited := map[string]bool{} // broker keys that provide the default of others
 	for _, tab := range []*table{topicTable, groupTable, clientMetricsTable} {
 		for i := range tab.keys {
@@ -91,13 +93,13 @@ func TestHonouredKeysAreRead(t *testing.T) {
 
 // named reports whether the program has a key's name, whole or in two parts:
 // "group.consumer.min."+name.
-func named(text, key string) bool {
+func named(literals map[string]bool, key string) bool {
 	for i := range key {
-		if key[i] == '.' && strings.Contains(text, `"`+key[:i+1]+`"`) && strings.Contains(text, `"`+key[i+1:]+`"`) {
+		if key[i] == '.' && literals[key[:i+1]] && literals[key[i+1:]] {
 			return true
 		}
 	}
-	return strings.Contains(text, `"`+key+`"`)
+	return literals[key]
 }
 
 // staticGetter matches a read of the configuration with which a node has started.

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/admin/loadtest"
 	"ottla/internal/console/pages"
+	"ottla/test/testenv"
 )
 
 // send sends a request as a page of the site does.
@@ -42,6 +43,7 @@ func whenIdle(t *testing.T, url, site, order string) (status int, answer string)
 // TestBench: a run that is begun from the page is saved and compared with an earlier one, and its
 // topic is gone afterwards.
 func TestBench(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0", "ottla.bench.dir": dir})
 	url := b.ConsoleURL() + "/api/v1/bench"

@@ -22,6 +22,7 @@ import (
 
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/observe/health"
+	"ottla/test/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -156,6 +157,7 @@ func TestMetrics(t *testing.T) {
 
 // TestSpare: after a second a node tells what the machine can spare, as JSON and as metrics.
 func TestSpare(t *testing.T) {
+	testenv.Slow(t)
 	url := start(t, &node{})
 	status, body, header := get(t, url+"/api/v1/spare")
 	for deadline := time.After(time.Minute); status == http.StatusServiceUnavailable; status, body, header = get(t, url+"/api/v1/spare") {
@@ -233,6 +235,7 @@ func TestListen(t *testing.T) {
 }
 
 func TestCloseCutsOff(t *testing.T) {
+	testenv.Slow(t)
 	block := make(chan struct{})
 	defer close(block)
 	entered := make(chan struct{})

@@ -8,11 +8,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"ottla/test/testenv"
 )
 
 // TestDebug: a node that starts, and perhaps hangs, shows what it does and the last warnings. Its
 // log has everything as before.
 func TestDebug(t *testing.T) {
+	testenv.Slow(t)
 	s := serve(t)
 	defer s.Close()
 	var log bytes.Buffer

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/node"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testenv"
 	"ottla/test/testnode"
 )
 
@@ -29,6 +30,7 @@ var stopsService = map[string]string{
 // TestEverySpecialValue tries -1, 0, the empty value and the largest number for every key that has
 // an effect. Each is refused when the configuration is parsed, or the node serves with it.
 func TestEverySpecialValue(t *testing.T) {
+	testenv.Slow(t)
 	for _, k := range config.Keys(kmsg.ConfigResourceTypeBroker) {
 		values := []string{""}
 		switch k.Type {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/uuid"
+	"ottla/test/testenv"
 )
 
 func (n *node) replica() Replica { return Replica{NodeID: n.id, DirectoryID: n.dir} }
@@ -218,6 +219,7 @@ func TestForgottenLearner(t *testing.T) {
 // TestMembersAtRandom changes the voters while they lose their power and their links. What was
 // committed stays, and all have the same log in the end.
 func TestMembersAtRandom(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(50) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, seed)

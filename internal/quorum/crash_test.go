@@ -13,11 +13,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ottla/internal/base/vfs"
+	"ottla/test/testenv"
 )
 
 // TestCrashAtEveryOperation: wherever the power fails, a voter starts again with all that was
 // committed.
 func TestCrashAtEveryOperation(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		for at := 0; ; at++ {
 			if !crashAt(t, at) {
@@ -181,6 +183,7 @@ func chaos(t *testing.T, seed uint64) {
 // TestCrashWhileSnapshotIsInstalled: a voter gets a snapshot, as it was away for too long. Wherever
 // the power fails, it starts again, whatever is left of the log that the snapshot replaces.
 func TestCrashWhileSnapshotIsInstalled(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		for at := 0; installSnapshot(t, at); at++ {
 		}

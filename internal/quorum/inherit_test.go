@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/test/testenv"
 )
 
 // A kraftLog is the metadata log of one of several controllers of Apache Kafka.
@@ -127,6 +128,7 @@ func (l *kraftLog) write(t *testing.T, fs *vfs.Mem, voters []Replica) {
 // TestInherit: ottla's controllers go on from what several of Apache Kafka left, whatever of it
 // each has. Nothing that was committed is lost, no epoch is used again, and all vote in the end.
 func TestInherit(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(200) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3+2*int(seed%2), seed)
@@ -265,6 +267,7 @@ func TestInheritBesideEmptyDisk(t *testing.T) {
 // the one that inherits, and of one that gives its log up. The next start goes on, and nothing is
 // lost.
 func TestInheritPowerCut(t *testing.T) {
+	testenv.Slow(t)
 	for name, victim := range map[string]int{"who inherits": 0, "who joins": 1} {
 		t.Run(name, func(t *testing.T) {
 			for at, cut := 0, true; cut; at++ {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ottla/internal/base/vfs"
+	"ottla/test/testenv"
 )
 
 const metadataDir = "/data/__cluster_metadata-0"
@@ -104,6 +105,7 @@ func TestVoterLosesItsLog(t *testing.T) {
 // in raft's log still, behind its newest snapshot if it has one. Wherever the power fails while the
 // log is built again, the next start completes it.
 func TestMetadataLogIsBuiltAgain(t *testing.T) {
+	testenv.Slow(t)
 	for _, x := range []struct {
 		name     string
 		snapshot bool

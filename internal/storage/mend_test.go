@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/record"
 	"ottla/internal/storage/segment"
+	"ottla/test/testenv"
 )
 
 // Damage that recovery took out, and damage that a reader found, is replaced by the records of
@@ -191,6 +192,7 @@ func TestMendOfTruncatedSegment(t *testing.T) {
 // The machine stops at any file operation of a mend. The next start finds every sound record, and
 // the rest can be mended then.
 func TestMendCrash(t *testing.T) {
+	testenv.Slow(t)
 	sick := admit(t, false, 600)
 	sick.flip(0, 10)
 	sick.flip(1, 70)

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
+	"ottla/test/testenv"
 )
 
 // Repair takes rot out of sealed segments, which a start passes over, and leaves every other record
@@ -47,6 +48,7 @@ func TestRepair(t *testing.T) {
 // The machine stops at any file operation of a repair. The broker then finds every sound record,
 // and the next repair comes to its end.
 func TestRepairCrash(t *testing.T) {
+	testenv.Slow(t)
 	sick := admit(t, true, 600)
 	sick.flip(0, 10)
 	sick.flip(1, 60)

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/test/testenv"
 )
 
 // A model is what the log of a partition should hold.
@@ -212,6 +213,7 @@ type crash struct {
 // what was not synced. The next start must find what was appended up to some offset, with all that
 // was durable, and without records that compaction may not remove.
 func TestCrash(t *testing.T) {
+	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &scripted{t: t, disk: newMem(t), config: compactConfig(), memory: 1 << 20}
 		s.config.DeleteRetention = 0
@@ -272,6 +274,7 @@ func (c *crash) check(t *testing.T, s *scripted, was, will *model) {
 
 // TestSettings: the same operations leave the same records under any settings.
 func TestSettings(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		c := compactConfig()

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/test/testenv"
 )
 
 // A brought answer is what a Fetch waits for until a Produce on another connection brings it.
@@ -117,6 +118,7 @@ func (b *brought) waitFor(t *testing.T, c net.Conn, id int32) {
 // TestWake has one connection bring what another waits for. Each writes its own answers, and
 // neither waits for the other's client.
 func TestWake(t *testing.T) {
+	testenv.Slow(t)
 	t.Run("a Produce wakes a Fetch on another connection", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := &brought{by: make(chan string, 1)}

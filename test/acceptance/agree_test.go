@@ -34,6 +34,7 @@ import (
 // The first broker is also the controller, and coordinates all groups. It bears a load when the two
 // others join.
 func TestAgree(t *testing.T) {
+	t.Parallel()
 	c := &trio{t: t, dir: t.TempDir(), controller: freeAddress(t)}
 	c.start(t, 1)
 	c.client = c.dial(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))

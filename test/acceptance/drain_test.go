@@ -23,6 +23,7 @@ var (
 //
 //	go test ./test/acceptance -run TestDrain -v -drain.bytes 10000000000 -drain.rate 100M -timeout 1h
 func TestDrain(t *testing.T) {
+	t.Parallel()
 	const topic, victim = "moved", 2 // whose id is 3
 	c := startCluster(t)
 	c.awaitInSync()

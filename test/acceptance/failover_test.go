@@ -47,6 +47,7 @@ var mishaps = []mishap{
 //
 //	go test ./test/acceptance -run TestFailover -failovers 20 -timeout 1h -v
 func TestFailover(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	for _, m := range mishaps {
 		if *failovers == 0 && !m.brief {
@@ -67,6 +68,7 @@ func TestFailover(t *testing.T) {
 // TestConsumeWaitsForLeader: a consumer that is started while its partition has no leader waits for
 // one.
 func TestConsumeWaitsForLeader(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	topic := topicLedBy(0)
 	if err := c.client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("x")}).FirstErr(); err != nil {

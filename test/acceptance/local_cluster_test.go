@@ -38,6 +38,7 @@ func lockPorts(t *testing.T) {
 // TestLocalCluster: `ottla cluster start` makes a cluster of three processes. It starts again one
 // that was killed, and after `ottla cluster stop` all, with their data and their ports.
 func TestLocalCluster(t *testing.T) {
+	t.Parallel()
 	lockPorts(t)
 	dir := filepath.Join(t.TempDir(), "c")
 	command := func(result any, verb string, args ...string) (stderr string, err error) {

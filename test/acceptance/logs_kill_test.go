@@ -22,6 +22,7 @@ import (
 // goes on after each kill. In the end every record is there once, in order; where there is
 // compaction, the last one of each key.
 func TestLogsSurviveKill(t *testing.T) {
+	t.Parallel()
 	k := &killing{t: t, dir: t.TempDir()}
 	dirs := []string{filepath.Join(k.dir, "a"), filepath.Join(k.dir, "b")}
 	k.settings = []string{"log.dirs=" + dirs[0] + "," + dirs[1], "log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=100", "log.segment.delete.delay.ms=100"}

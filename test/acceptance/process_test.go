@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ottla/internal/cli"
+	"ottla/test/testenv"
 )
 
 // asOttla is an environment variable. A test binary that finds it set is ottla's command line
@@ -24,7 +25,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asOttla) != "" {
 		os.Exit(cli.Main())
 	}
-	os.Exit(m.Run())
+	os.Exit(testenv.RunSlow(m))
 }
 
 // ottlaCommand returns a command that runs ottla in a process of its own.

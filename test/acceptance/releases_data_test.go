@@ -116,6 +116,7 @@ func writeData(t *testing.T, build program, contents []dataContent) *dataNode {
 // left, and serves all that is in them. It also does so after its own first start on them, which
 // may have changed files.
 func TestReleasedData(t *testing.T) {
+	t.Parallel()
 	for _, r := range recordedReleases(t) {
 		for _, left := range []string{"stopped", "killed"} {
 			t.Run(r.Version+"/"+left, func(t *testing.T) { checkData(t, r, left, false) })

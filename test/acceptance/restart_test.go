@@ -14,6 +14,7 @@ import (
 // TestRestartWithoutReturn: `ottla cluster restart` stops as soon as a controller does not come
 // back, so that the others still decide. They are no brokers, and the command does not wait.
 func TestRestartWithoutReturn(t *testing.T) {
+	t.Parallel()
 	const broker = 4
 	dir, ports, voters := t.TempDir(), freePorts(t, broker), []string(nil)
 	for i, port := range ports[:broker-1] {

@@ -1,12 +1,15 @@
 package sim
 
 import (
+	"os"
 	"runtime/debug"
 	"testing"
+
+	"ottla/test/testenv"
 )
 
 // TestMain collects garbage less often. These tests make much of it on a small heap.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
-	m.Run()
+	os.Exit(testenv.RunSlow(m))
 }

@@ -17,6 +17,7 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/test/testenv"
 )
 
 // planted stands wherever there may be a secret.
@@ -50,6 +51,7 @@ func start(t *testing.T) (*ottla.Broker, *kgo.Client) {
 // TestNoSecrets: secrets are planted in settings, records, offsets and files. The bundle has all
 // that a maintainer looks for, and none of them.
 func TestNoSecrets(t *testing.T) {
+	testenv.Slow(t)
 	broker, client := start(t)
 	secret := []byte(planted)
 	record := &kgo.Record{Topic: "hello", Key: secret, Value: secret, Headers: []kgo.RecordHeader{{Key: planted, Value: secret}}}
@@ -104,6 +106,7 @@ func TestNoSecrets(t *testing.T) {
 
 // TestWithoutBroker: what still answers is there, and the rest is named.
 func TestWithoutBroker(t *testing.T) {
+	testenv.Slow(t)
 	broker, _ := start(t)
 	console := strings.TrimPrefix(broker.ConsoleURL(), "http://")
 	b := Collect(t.Context(), Options{NoClient: errors.New("nobody answers"), Consoles: []string{console, "127.0.0.1:1"}})

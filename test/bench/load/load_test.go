@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
+	"ottla/test/testenv"
 )
 
 // startBroker starts a broker whose groups go through their states fast, and returns its address.
@@ -72,6 +73,7 @@ func holds(t *testing.T, r map[string]any, want map[string]any) {
 }
 
 func TestCommits(t *testing.T) {
+	testenv.Slow(t)
 	addr := startBroker(t)
 	for _, protocol := range []string{"classic", "consumer"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -92,6 +94,7 @@ func TestCommits(t *testing.T) {
 
 // TestTransactions commits batches, and writes the same ones without transactions.
 func TestTransactions(t *testing.T) {
+	testenv.Slow(t)
 	addr := startBroker(t)
 	for _, args := range [][]string{{}, {"-plain"}, {"-records", "1"}} {
 		r := lines(t, "transactions", append(args, "-addr", addr, "-warm", "50ms", "-time", "200ms")...)
@@ -219,6 +222,7 @@ func TestEndToEnd(t *testing.T) {
 }
 
 func TestLifecycle(t *testing.T) {
+	testenv.Slow(t)
 	addr := startBroker(t)
 	r := lines(t, "create", "-addr", addr, "-topic", "m", "-topics", "3", "-partitions", "4")
 	holds(t, r[0], map[string]any{"partitions": 12.})
@@ -251,6 +255,7 @@ func TestNull(t *testing.T) {
 }
 
 func TestMachine(t *testing.T) {
+	testenv.Slow(t)
 	r := lines(t, "limits", "-dir", t.TempDir(), "-bytes", "1048576")
 	for figure, v := range r[0] {
 		if x, ok := v.(float64); ok && x <= 0 {
@@ -266,6 +271,7 @@ func TestMachine(t *testing.T) {
 }
 
 func TestRebalances(t *testing.T) {
+	testenv.Slow(t)
 	addr := startBroker(t)
 	for _, protocol := range []string{"classic", "consumer"} {
 		t.Run(protocol, func(t *testing.T) {

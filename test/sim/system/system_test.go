@@ -31,6 +31,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ottla/test/testenv"
 )
 
 var (
@@ -52,6 +54,7 @@ const (
 
 // TestSystem runs the plans of some seeds, or one script.
 func TestSystem(t *testing.T) {
+	testenv.Slow(t)
 	if *planFlag != "" {
 		p := readPlan(t, *planFlag)
 		synctest.Test(t, func(t *testing.T) { execute(t, p) })
@@ -88,6 +91,7 @@ func TestSystem(t *testing.T) {
 
 // TestScripts runs the plans in testdata, each of which has shown a fault.
 func TestScripts(t *testing.T) {
+	testenv.Slow(t)
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)

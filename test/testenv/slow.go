@@ -1,0 +1,33 @@
+package testenv
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"testing"
+)
+
+// slowVariable, if set in the environment, has -short run the slow tests too. The race detector
+// sees all tests that way, the exhaustive ones with a sample of their cases.
+const slowVariable = "SLOW"
+
+const slowReason = "slow tests are skipped with -short, unless " + slowVariable + "=1"
+
+func skipsSlow() bool { return testing.Short() && os.Getenv(slowVariable) == "" }
+
+// Slow skips a test that takes a second or more, with -short.
+func Slow(t *testing.T) {
+	t.Helper()
+	if skipsSlow() {
+		t.Skip(slowReason)
+	}
+}
+
+// RunSlow is [testing.M.Run] for a package whose tests are all [Slow]. It returns the exit code.
+func RunSlow(m *testing.M) int {
+	if flag.Parse(); skipsSlow() {
+		fmt.Println(slowReason)
+		return 0
+	}
+	return m.Run()
+}
