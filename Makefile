@@ -22,8 +22,12 @@ test: ## the tests that need only Go, of the main module and of test/e2e
 	go test ./...
 	go -C test/e2e test ./...
 
-race: ## the same with the race detector
-	go test -race -timeout 1h ./...
+# Go 1.26 gives all timers of a synctest bubble one race context, and the detector crashes when two
+# threads run timers at once (golang/go#78156). It goes by happens-before, so -cpu 1 hides no race
+# between accesses that take place. Without atexit_sleep_ms=0 each process would end a second late.
+race: export GORACE = atexit_sleep_ms=0
+race: ## the same with the race detector. SHORT=-short takes a sample of the cases of exhaustive tests
+	SLOW=1 go test -race -cpu 1 $(SHORT) -timeout 1h ./...
 	go -C test/e2e test -race ./...
 
 fmt: ## formats all Go files, and wraps long comments
@@ -118,5 +122,5 @@ generated: ## runs go generate, and fails if that changes a file
 bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, BYTES, WARM, QUICK=1: test/bench/plan.go
 	go run ./test/bench
 
-performance: ## docs/explain/performance.md and the figures of the README again, from the lines of earlier runs
+performance: ## docs/explain/performance.md and the figures of the README again, from the committed results
 	go run ./test/bench -render
