@@ -232,7 +232,6 @@ func (a *app) leaf(l leaf) *cobra.Command {
 	if l.flags != nil {
 		l.flags(f)
 	}
-	cmd.Annotations = map[string]string{schemaAnnotation: schemaOf(l.result)}
 	if l.complete != nil {
 		cmd.ValidArgsFunction = completion(l.complete)
 	}
@@ -241,7 +240,7 @@ func (a *app) leaf(l leaf) *cobra.Command {
 			return err
 		}
 		if a.schema {
-			_, err := a.out.WriteString(cmd.Annotations[schemaAnnotation] + "\n")
+			_, err := a.out.WriteString(schemaOf(l.result) + "\n")
 			return err
 		}
 		return l.run(cmd.Context(), args)

@@ -9,8 +9,6 @@ import (
 	"time"
 )
 
-const schemaAnnotation = "schema"
-
 // schemaOf returns the JSON Schema of a result type, as text; "" for none.
 func schemaOf(zero any) string {
 	if zero == nil {

@@ -62,7 +62,8 @@ func TestEveryLeaf(t *testing.T) {
 		})
 		golden := filepath.Join("testdata", "schema", strings.ReplaceAll(strings.TrimPrefix(path, "ottla "), " ", "-")+".json")
 		seen[golden] = true
-		checkGolden(t, golden, cmd.Annotations[schemaAnnotation]+"\n")
+		_, schema, _ := run(t, "", append(strings.Fields(path)[1:], "--schema")...)
+		checkGolden(t, golden, schema)
 	}
 	files, err := filepath.Glob("testdata/schema/*.json")
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -17,14 +18,22 @@ import (
 // files are those of the kernel, below a root directory. Tests have their own root. A file that is
 // not there, or has no number, limits nothing: control groups of version 1 and 2 have different
 // files, and both versions can be in use at once.
-type files struct{ root string }
+type files struct {
+	root string
+	// hierarchies are looked up once. A container's runtime sets them before the process starts.
+	hierarchies func() []hierarchy
+}
 
-var here = files{"/"}
+func newFiles(root string) files {
+	return files{root, sync.OnceValue(func() []hierarchy { return findHierarchies(root) })}
+}
+
+var here = newFiles("/")
 
 // cores returns the smallest CPU quota, in cores, or processors if none is smaller.
 func (f files) cores(processors int) float64 {
 	cores := float64(processors)
-	for _, group := range f.groups() {
+	for _, group := range f.groups("cpu") {
 		var quota, period float64
 		if _, err := fmt.Sscan(read(group, "cpu.max"), &quota, &period); err != nil {
 			quota, period = number(group, "cpu.cfs_quota_us"), number(group, "cpu.cfs_period_us")
@@ -44,7 +53,7 @@ func (f files) memory() (used, limit int64) {
 			used = limit - int64(*m.MemAvailableBytes)
 		}
 	}
-	for _, group := range f.groups() {
+	for _, group := range f.groups("memory") {
 		// Without a limit there is a word, or a number larger than any memory.
 		most := cmp.Or(number(group, "memory.max"), number(group, "memory.limit_in_bytes"))
 		if most == 0 || limit > 0 && most >= float64(limit) || most >= math.MaxInt64/2 {
@@ -94,7 +103,7 @@ func (f files) idle() time.Duration {
 // pressure returns the share of time in which somebody waited for cpu, io or memory.
 func (f files) pressure(resource string) float64 {
 	places := []string{filepath.Join(f.root, "proc/pressure", resource)}
-	if groups := f.groups(); len(groups) > 0 {
+	if groups := f.groups(resource); len(groups) > 0 {
 		places = append([]string{filepath.Join(groups[0], resource+".pressure")}, places...)
 	}
 	for _, file := range places {
@@ -106,11 +115,26 @@ func (f files) pressure(resource string) float64 {
 	return 0
 }
 
-// groups returns the directories of the control groups that this process is in: for each hierarchy
-// the group itself and those above it, as far as they are mounted here. The one of version 2 comes
-// first.
-func (f files) groups() (dirs []string) {
-	fs, err := procfs.NewFS(filepath.Join(f.root, "proc"))
+// groups returns the directories of this process's control groups that may have the given
+// controller. Those of version 2 come first.
+func (f files) groups(controller string) (dirs []string) {
+	for _, h := range f.hierarchies() {
+		if len(h.controllers) == 0 || slices.Contains(h.controllers, controller) {
+			dirs = append(dirs, h.dirs...)
+		}
+	}
+	return dirs
+}
+
+// A hierarchy is a tree of control groups that this process is in.
+type hierarchy struct {
+	controllers []string // none in version 2
+	dirs        []string // the process's group and those above it, as far as they are mounted
+}
+
+// findHierarchies returns the mounted hierarchies, the one of version 2 first.
+func findHierarchies(root string) (all []hierarchy) {
+	fs, err := procfs.NewFS(filepath.Join(root, "proc"))
 	if err != nil {
 		return nil
 	}
@@ -132,22 +156,24 @@ func (f files) groups() (dirs []string) {
 			if !holds(m, group) {
 				continue
 			}
-			top := filepath.Join(f.root, m.MountPoint)
+			top := filepath.Join(root, m.MountPoint)
 			// In a container the mount may begin at the container's own group.
 			below, err := filepath.Rel(m.Root, group.Path)
 			if err != nil || !filepath.IsLocal(below) {
 				below = "."
 			}
+			h := hierarchy{controllers: group.Controllers}
 			for dir := filepath.Join(top, below); ; dir = filepath.Dir(dir) {
-				dirs = append(dirs, dir)
+				h.dirs = append(h.dirs, dir)
 				if dir == top {
 					break
 				}
 			}
+			all = append(all, h)
 			break
 		}
 	}
-	return dirs
+	return all
 }
 
 // holds reports whether m is where the hierarchy of group is mounted.

@@ -44,7 +44,7 @@ func TestFiles(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			f := files{root}
+			f := newFiles(root)
 			used, limit := f.memory()
 			read, written := f.disk()
 			got := fmt.Sprintf("cores %v\nmemory %d of %d\ncpu %.4g io %.4g memory %.4g\ndisk %d %d\n",

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -100,15 +101,20 @@ func (o *osFile) Map() (Mapping, error) {
 
 // Limits returns how many files and memory maps the process may have open.
 func Limits() (files, maps int) {
-	files, maps = math.MaxInt32, math.MaxInt32
+	files = math.MaxInt32
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil && uint64(limit.Cur) < math.MaxInt32 {
 		files = int(limit.Cur)
 	}
-	if b, err := os.ReadFile("/proc/sys/vm/max_map_count"); err == nil { // only Linux has such a limit
+	return files, maxMaps()
+}
+
+// maxMaps is how many memory maps a process may have. Only Linux has such a limit.
+var maxMaps = sync.OnceValue(func() int {
+	if b, err := os.ReadFile("/proc/sys/vm/max_map_count"); err == nil {
 		if n, err := strconv.Atoi(strings.TrimSpace(string(b))); err == nil {
-			maps = n
+			return n
 		}
 	}
-	return files, maps
-}
+	return math.MaxInt32
+})
