@@ -158,7 +158,9 @@ var plan = []workload{
 		s.warm()
 		three := []string{"-replicas", "3", "-partitions", "12", "-conns", "6"}
 		s.measure("/acks-1", "produce", append(three, "-topic", "one", "-acks", "1", "-bytes", s.amount())...)
+		s.sync() // so that no measurement writes back the records of the one before
 		s.measure("/acks-all", "produce", append(three, "-topic", "all", "-bytes", s.amount())...)
+		s.sync()
 		s.measure("/steady", "produce", append(s.steady(s.seconds), append(three, "-topic", "steady")...)...)
 	}},
 	{name: "failover", about: "three nodes, of which one is killed, stopped or hangs, three times each", minutes: 3, nodes: 3, run: (*session).failover},

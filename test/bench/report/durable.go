@@ -22,8 +22,8 @@ func (rs Results) withinCloudLimit(broker, workload string) bool {
 func (d *writer) durable() {
 	d.printf("## Keyed records, and a cloud disk\n\n"+
 		"Two franz-go producers with a linger of 5 ms send records of 1 kB to random partitions, with `acks=all`. Latencies include the linger.\n"+
-		"On the *cloud disk* a control group holds the broker to %s writes and %d MB a second. Writes are counted at the device, with a final sync.\n"+
-		"The kernel's own write-back can escape that limit. A row that is *over the limit* does not count.\n\n", short(CloudWrites), CloudBytes/1_000_000)
+		"On the *cloud disk* a control group holds the broker to %s writes and %d MB a second. Writes are counted at the device, with a final sync and those of other processes.\n"+
+		"The kernel's own write-back can escape that limit. A row that is more than 2 %% *over the limit* does not count.\n\n", short(CloudWrites), CloudBytes/1_000_000)
 	p50, p99, writes := [2]string{"p50_ms", "p50, ms"}, [2]string{"p99_ms", "p99, ms"}, [2]string{"disk_writes_s", "writes/s"}
 	cores := [2]string{"broker_cores", "CPU, cores"}
 	d.printf("### 5 MB/s on the cloud disk\n\n")
