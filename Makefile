@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate generated bench performance
+.PHONY: help build image release test race fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines conformance simulation simulation-scripts simulation-seeds mutants chaos scale balance hunt generate generated bench performance
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z]+):.*## /\1\t/p' Makefile | expand -t 13
@@ -81,9 +81,14 @@ conformance: ## suites that others wrote; test/conformance/expected.tsv says wha
 	go test -count=1 -tags conformance -timeout 1h -parallel 4 -v $(SHORT) ./test/conformance -nodes $(or $(NODES),1)
 
 simulation: ## whole clusters in one process: more seeds than go test runs, and a power cut at every file operation. FOR=10m runs the whole-system test that long, on new seeds
+	$(MAKE) -j2 simulation-scripts simulation-seeds
+
+# Each of the two keeps one core busy.
+simulation-scripts:
+	go test -count=1 -timeout 30m ./test/sim -seeds 15 -crashes 0
+simulation-seeds:
 	go test -count=1 -timeout 5m -run TestModel ./internal/controller -seeds 20000
 	go test -count=1 -timeout 5m ./internal/controller/balancer/planner -clusters 2000
-	go test -count=1 -timeout 30m ./test/sim -seeds 15 -crashes 0
 	go test -count=1 -timeout 0 -v -run TestSystem ./test/sim/system $(if $(FOR),-for $(FOR),-seeds 60)
 
 mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, an hour or more. RUN=regexp picks faults by name, SYSTEM=1 those for the whole-system test

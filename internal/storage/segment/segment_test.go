@@ -67,7 +67,11 @@ func fill(t testing.TB, a *Active, from, to int64) {
 // and by timestamp.
 func holds(t testing.TB, s *Segment, from, to int64) {
 	t.Helper()
-	for offset := from; offset < to; offset++ {
+	step := int64(1)
+	if testing.Short() && to-from > 1000 {
+		step = 13
+	}
+	for offset := from; offset < to; offset += step {
 		p, err := s.Pin()
 		if err != nil {
 			t.Fatal(err)
