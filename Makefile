@@ -1,9 +1,9 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines conformance simulation simulation-scripts simulation-seeds mutants chaos scale balance hunt generate generated bench performance
+.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate generated bench performance
 
 help: ## lists the targets
-	@sed -nE 's/^([a-z]+):.*## /\1\t/p' Makefile | expand -t 13
+	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 13
 
 build: ## the one static binary, ./ottla
 	CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o ottla ./cmd/ottla
@@ -25,10 +25,13 @@ test: ## the tests that need only Go, of the main module and of test/e2e
 # Go 1.26 gives all timers of a synctest bubble one race context, and the detector crashes when two
 # threads run timers at once (golang/go#78156). It goes by happens-before, so -cpu 1 hides no race
 # between accesses that take place. Without atexit_sleep_ms=0 each process would end a second late.
-race: export GORACE = atexit_sleep_ms=0
-race: ## the same with the race detector. SHORT=-short takes a sample of the cases of exhaustive tests
-	SLOW=1 go test -race -cpu 1 $(SHORT) -timeout 1h ./...
+RACE = GORACE=atexit_sleep_ms=0 SLOW=1 go test -race -cpu 1 $(SHORT) -timeout 1h
+race: ## the same with the race detector, without test/sim and test/lint. SHORT=-short takes a sample of the cases of exhaustive tests
+	$(RACE) $$(GOFLAGS= go list ./... | grep -vx -e ottla/test/sim -e ottla/test/lint)
 	go -C test/e2e test -race ./...
+
+race-sim: ## test/sim with the race detector; some minutes on one core
+	$(RACE) ./test/sim
 
 fmt: ## formats all Go files, and wraps long comments
 	gofmt -w $$(git ls-files --cached --others --exclude-standard '*.go' ':!*/testdata/*')
@@ -81,14 +84,9 @@ conformance: ## suites that others wrote; test/conformance/expected.tsv says wha
 	go test -count=1 -tags conformance -timeout 1h -parallel 4 -v $(SHORT) ./test/conformance -nodes $(or $(NODES),1)
 
 simulation: ## whole clusters in one process: more seeds than go test runs, and a power cut at every file operation. FOR=10m runs the whole-system test that long, on new seeds
-	$(MAKE) -j2 simulation-scripts simulation-seeds
-
-# Each of the two keeps one core busy.
-simulation-scripts:
+	go test -count=1 -timeout 30m -run TestModel ./internal/controller -seeds 20000
+	go test -count=1 -timeout 30m ./internal/controller/balancer/planner -clusters 2000
 	go test -count=1 -timeout 30m ./test/sim -seeds 15 -crashes 0
-simulation-seeds:
-	go test -count=1 -timeout 5m -run TestModel ./internal/controller -seeds 20000
-	go test -count=1 -timeout 5m ./internal/controller/balancer/planner -clusters 2000
 	go test -count=1 -timeout 0 -v -run TestSystem ./test/sim/system $(if $(FOR),-for $(FOR),-seeds 60)
 
 mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, an hour or more. RUN=regexp picks faults by name, SYSTEM=1 those for the whole-system test
