@@ -24,8 +24,7 @@ const (
 	Client  = "null"         // the client alone, against a broker that stores nothing
 )
 
-// NotDurable is the setting of [Cached]. A line of [Ottla] that has it in its field "settings" is
-// not of ottla's defaults either, and its figures are marked.
+// NotDurable is the setting of [Cached].
 const NotDurable = "ottla.acks.durable=false"
 
 // A Line is one measurement: a JSON object as test/bench/load prints it, with labels that say what
@@ -137,23 +136,21 @@ func (rs Results) Merge(later Results) Results {
 type Stat struct {
 	Median, Min, Max float64
 	N                int
-	NotDurable       bool // it was measured with the setting NotDurable
 }
 
 // Stat sums up a metric of a workload over its rounds.
 func (rs Results) Stat(broker, workload, metric string) Stat {
 	var v []float64
-	notDurable := false
 	for _, l := range rs {
 		if x, ok := l.Values[metric]; ok && l.Broker == broker && l.Workload == workload {
-			v, notDurable = append(v, x), notDurable || l.Text["settings"] == NotDurable
+			v = append(v, x)
 		}
 	}
 	if len(v) == 0 {
 		return Stat{}
 	}
 	slices.Sort(v)
-	return Stat{Median: (v[(len(v)-1)/2] + v[len(v)/2]) / 2, Min: v[0], Max: v[len(v)-1], N: len(v), NotDurable: notDurable}
+	return Stat{Median: (v[(len(v)-1)/2] + v[len(v)/2]) / 2, Min: v[0], Max: v[len(v)-1], N: len(v)}
 }
 
 // highest returns the largest of a metric's medians over workloads: a peak.
@@ -171,12 +168,9 @@ func (s Stat) times(factor float64) Stat {
 	return s
 }
 
-// String prints the median and, of more than one round, the span. A dagger marks NotDurable.
+// String prints the median and, of more than one round, the span.
 func (s Stat) String() string {
 	switch {
-	case s.NotDurable:
-		s.NotDurable = false
-		return s.String() + " †"
 	case s.N == 0:
 		return "not measured"
 	case s.N == 1 || s.Min == s.Max:

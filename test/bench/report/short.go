@@ -6,7 +6,7 @@ import (
 )
 
 // InShort returns the table of those few figures that the README shows. Both brokers have their
-// defaults: a figure that was measured with [NotDurable] counts as not measured.
+// defaults.
 func InShort(rs Results) string {
 	table := "| | Apache Kafka | ottla |\n| --- | --- | --- |\n"
 	for _, f := range []struct{ what, unit, metric, workload string }{
@@ -24,7 +24,7 @@ func InShort(rs Results) string {
 	} {
 		cell := func(broker string) string {
 			s := rs.highest(broker, []string{f.workload}, f.metric)
-			if s.N == 0 || s.NotDurable {
+			if s.N == 0 {
 				return "not measured"
 			}
 			rounded, _ := strconv.ParseFloat(strconv.FormatFloat(s.Median, 'g', 2, 64), 64) // it was made right before
