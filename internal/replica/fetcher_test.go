@@ -167,6 +167,16 @@ func TestFetcher(t *testing.T) {
 		expect("out of range", "list -2")
 		l.answerOffset(20)
 		expect("the log begins where the leader's does", "epoch 7: a@20/-1")
+		began = time.Now()
+		l.answer(6, fails(kerr.OffsetOutOfRange))
+		expect("out of range again", "list -1")
+		l.answerOffset(30)
+		expect("out of range again", "list -2")
+		l.answerOffset(20)
+		expect("nothing is to be truncated", "epoch 8: a@20/-1")
+		if paused := time.Since(began); paused != firstPause {
+			t.Errorf("the same fetch was repeated after %v", paused)
+		}
 
 		lost := kmsg.NewPtrFetchResponse()
 		lost.ErrorCode = kerr.FetchSessionIDNotFound.Code

@@ -113,7 +113,8 @@ func (p *Partition) flush(epoch int32) error {
 }
 
 // realign cuts a follower's log, or begins it anew, so that its end lies within the leader's, which
-// holds the offsets from start up to end. told is what the leader was told of the log.
+// holds the offsets from start up to end. told is what the leader was told of the log. If the end
+// was within that range, the error is errFetchAgain: the next fetch may fail as the last one did.
 func (p *Partition) realign(epoch int32, told fetchFrom, start, end int64) error {
 	p.following <- struct{}{}
 	defer func() { <-p.following }()
@@ -134,6 +135,9 @@ func (p *Partition) realign(epoch int32, told fetchFrom, start, end int64) error
 		return err
 	}
 	p.cut(log, anew)
+	if to == was {
+		return errFetchAgain
+	}
 	return nil
 }
 

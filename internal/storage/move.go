@@ -353,20 +353,32 @@ func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	next.evidence.inherit(&l.evidence)
-	next.binding.used = l.binding.used       // if Close has failed
-	if next.End().Offset == l.End().Offset { // else l knows of batches that are gone
-		// The files do not say all that l knows of its producers.
-		l.mu.Lock()
-		producers := l.mu.producers
-		l.mu.producers = newProducers() // somebody may still look at l
-		l.mu.Unlock()
-		next.setProducers(producers)
-	}
+	next.inherit(l)
 	d.mu.Lock()
 	d.mu.logs[l.tp], d.mu.list = next, nil
 	d.mu.Unlock()
 	return next, nil
+}
+
+// inherit takes over what the closed log old knew and recovery does not read from its files. Nobody
+// else uses l yet.
+func (l *Log) inherit(old *Log) {
+	l.evidence.inherit(&old.evidence)
+	l.binding.used = old.binding.used // if Close has failed
+	l.repairing.Store(old.repairing.Load())
+	if l.End().Offset != old.End().Offset { // old knows of batches that are gone
+		return
+	}
+	// Recovery drops a leader epoch that has no batch yet, but its leader goes on.
+	if epochs := old.epochs.list(); len(epochs) > 0 {
+		last := epochs[len(epochs)-1]
+		l.assignEpoch(last.Epoch, last.Offset)
+	}
+	old.mu.Lock()
+	producers := old.mu.producers
+	old.mu.producers = newProducers() // somebody may still look at old
+	old.mu.Unlock()
+	l.setProducers(producers)
 }
 
 // MovedTo returns the id of the log directory that the partition was moved to, if a move ended

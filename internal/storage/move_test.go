@@ -95,6 +95,27 @@ func TestMoveKeepsProducers(t *testing.T) {
 	})
 }
 
+// A leader epoch that has no batch yet outlives a move. Without it, the leader cannot compare a
+// follower's log with its own.
+func TestMoveKeepsEmptyEpoch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		from, to, l := moving(t, newMem(t))
+		appendAs(t, l, 7, 0, 0)
+		if err := l.AssignEpoch(3, 1); err != nil {
+			t.Fatal(err)
+		}
+		l, err := beginMove(t, from, l, to).Finish(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if epoch, end := l.EpochEndOffset(3, 1); epoch != 3 || end != 1 {
+			t.Errorf("epoch 3 is found as epoch %d that ends at %d, want itself and 1", epoch, end)
+		}
+		closeClean(t, from)
+		closeClean(t, to)
+	})
+}
+
 // Records that recovery has taken out of a segment are still known to be missing after a move, and
 // can be mended there.
 func TestMoveOfDamagedLog(t *testing.T) {
@@ -106,6 +127,7 @@ func TestMoveOfDamagedLog(t *testing.T) {
 	defer closeClean(t, to)
 	l := from.Logs()[0]
 	damage := l.Damage()
+	l.SetRepairing(true)
 	m := beginMove(t, from, l, to)
 	_, err := m.Copy(t.Context(), 0)
 	if err == nil {
@@ -113,6 +135,9 @@ func TestMoveOfDamagedLog(t *testing.T) {
 	}
 	if err != nil {
 		t.Fatal(err)
+	}
+	if _, awaited := l.AwaitedGap(0); !awaited {
+		t.Error("readers skip the gap after the move, although it is being repaired")
 	}
 	if got := l.Damage(); len(damage) != 1 || len(got) != 1 || got[0].From != 700 || got[0].To != 710 {
 		t.Fatalf("damage is %+v after the move, and was %+v", got, damage)
