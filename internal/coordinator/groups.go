@@ -40,7 +40,7 @@ type TopicCreator func(ctx context.Context, topics []kmsg.CreateTopicsRequestTop
 // Groups is the group coordinator of a broker, for the partitions of __consumer_offsets that it
 // leads. Many goroutines may use it.
 type Groups struct {
-	runner       *runner.Runner[group.Op]
+	runner       partitionRunner[group.Op]
 	transactions *Transactions // their coordinators are asked through it
 	shares       *Shares       // likewise
 	authorize    auth.Authorizer

@@ -29,7 +29,7 @@ type ShareOptions struct {
 // goroutines may use it.
 type Shares struct {
 	options ShareOptions
-	runner  *runner.Runner[share.Op]
+	runner  partitionRunner[share.Op]
 	calls   *courier[*shareCall] // to other coordinators
 }
 

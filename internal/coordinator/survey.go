@@ -1,14 +1,10 @@
 package coordinator
 
-import (
-	"context"
-
-	"ottla/internal/coordinator/runner"
-)
+import "context"
 
 // survey asks all partitions that this broker leads, without asking for permission. It leaves out
 // those that are being loaded, and those that have not answered when ctx ends.
-func survey[T, Op any](ctx context.Context, r *runner.Runner[Op], op Op) (all []T) {
+func survey[T, Op any](ctx context.Context, r partitionRunner[Op], op Op) (all []T) {
 	partitions := r.Partitions()
 	parts := make(chan any, len(partitions)) // with room for all, so that none waits
 	for _, p := range partitions {

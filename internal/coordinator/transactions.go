@@ -30,7 +30,7 @@ type TransactionOptions struct {
 // [Transactions.Join]. Many goroutines may use it.
 type Transactions struct {
 	options TransactionOptions
-	runner  *runner.Runner[txn.Op]
+	runner  partitionRunner[txn.Op]
 	config  atomic.Pointer[config.Config]
 	joins   *courier[Join]   // to coordinators
 	markers *courier[marker] // to leaders of partitions

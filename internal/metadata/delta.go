@@ -311,5 +311,5 @@ func (d *Delta) Brokers() iter.Seq[Change[int32, *Broker]] {
 // Configs yields the resources whose configuration changed, with the whole configuration,
 // ordered by type and name.
 func (d *Delta) Configs() iter.Seq[Change[Resource, map[string]string]] {
-	return changes(d.configs, resources{}.Compare, d.prev.Config, d.next.Config)
+	return changes(d.configs, compareResources, d.prev.Config, d.next.Config)
 }

@@ -17,9 +17,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/benbjohnson/immutable"
-
 	"ottla/internal/auth/acl"
+	"ottla/internal/base/persistent"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
@@ -41,18 +40,18 @@ type Image struct {
 	// The finalized level of ottla.version, and the one in force: ottlaInForce ≤ ottlaVersion.
 	ottlaVersion, ottlaInForce protocol.OttlaVersion
 
-	features    *immutable.SortedMap[string, int16]
-	brokers     *immutable.SortedMap[int32, *Broker]
-	controllers *immutable.SortedMap[int32, *Controller]
-	topics      *immutable.Map[uuid.UUID, *Topic]
-	names       *immutable.SortedMap[string, *Topic] // the same topics
+	features    persistent.SortedMap[string, int16]
+	brokers     persistent.SortedMap[int32, *Broker]
+	controllers persistent.SortedMap[int32, *Controller]
+	topics      persistent.Map[uuid.UUID, *Topic]
+	names       persistent.SortedMap[string, *Topic] // the same topics
 	partitions  int                                  // of all topics
-	configs     *immutable.SortedMap[Resource, map[string]string]
-	quotas      *immutable.SortedMap[string, *ClientQuota] // by QuotaEntity.key
-	acls        *immutable.Map[uuid.UUID, *records.AccessControlEntryRecord]
+	configs     persistent.SortedMap[Resource, map[string]string]
+	quotas      persistent.SortedMap[string, *ClientQuota] // by QuotaEntity.key
+	acls        persistent.Map[uuid.UUID, *records.AccessControlEntryRecord]
 	permissions *acl.Set // the same ACLs
-	scram       *immutable.SortedMap[ScramUser, *records.UserScramCredentialRecord]
-	tokens      *immutable.SortedMap[string, *records.DelegationTokenRecord] // by token id
+	scram       persistent.SortedMap[ScramUser, *records.UserScramCredentialRecord]
+	tokens      persistent.SortedMap[string, *records.DelegationTokenRecord] // by token id
 }
 
 // Empty is the image of an empty log.
@@ -60,17 +59,17 @@ var Empty = &Image{
 	Offset:         -1,
 	Epoch:          -1,
 	NextProducerID: -1,
-	features:       immutable.NewSortedMap[string, int16](ordered[string]{}),
-	brokers:        immutable.NewSortedMap[int32, *Broker](ordered[int32]{}),
-	controllers:    immutable.NewSortedMap[int32, *Controller](ordered[int32]{}),
-	topics:         immutable.NewMap[uuid.UUID, *Topic](ids{}),
-	names:          immutable.NewSortedMap[string, *Topic](ordered[string]{}),
-	configs:        immutable.NewSortedMap[Resource, map[string]string](resources{}),
-	quotas:         immutable.NewSortedMap[string, *ClientQuota](ordered[string]{}),
-	acls:           immutable.NewMap[uuid.UUID, *records.AccessControlEntryRecord](ids{}),
+	features:       persistent.NewSortedMap[string, int16](cmp.Compare, nil),
+	brokers:        persistent.NewSortedMap[int32, *Broker](cmp.Compare, nil),
+	controllers:    persistent.NewSortedMap[int32, *Controller](cmp.Compare, nil),
+	topics:         persistent.NewMap[uuid.UUID, *Topic](hashID, nil),
+	names:          persistent.NewSortedMap[string, *Topic](cmp.Compare, nil),
+	configs:        persistent.NewSortedMap[Resource, map[string]string](compareResources, nil),
+	quotas:         persistent.NewSortedMap[string, *ClientQuota](cmp.Compare, nil),
+	acls:           persistent.NewMap[uuid.UUID, *records.AccessControlEntryRecord](hashID, nil),
 	permissions:    acl.Empty,
-	scram:          immutable.NewSortedMap[ScramUser, *records.UserScramCredentialRecord](scramUsers{}),
-	tokens:         immutable.NewSortedMap[string, *records.DelegationTokenRecord](ordered[string]{}),
+	scram:          persistent.NewSortedMap[ScramUser, *records.UserScramCredentialRecord](compareScramUsers, nil),
+	tokens:         persistent.NewSortedMap[string, *records.DelegationTokenRecord](cmp.Compare, nil),
 }
 
 // MetadataVersion returns the finalized level of metadata.version, or 0.
@@ -176,8 +175,7 @@ func (img *Image) Topics() iter.Seq[*Topic] { return values(img.names) }
 // DescribeTopicPartitions continues a listing with it.
 func (img *Image) TopicsFrom(name string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		it := img.names.Iterator()
-		it.Seek(name)
+		it := img.names.CursorAt(name)
 		for _, t, ok := it.Next(); ok && yield(t); _, t, ok = it.Next() {
 		}
 	}
@@ -259,7 +257,7 @@ func (img *Image) ACLCount() int { return img.acls.Len() }
 // ACLs yields all access control entries, in no order.
 func (img *Image) ACLs() iter.Seq[*records.AccessControlEntryRecord] {
 	return func(yield func(*records.AccessControlEntryRecord) bool) {
-		it := img.acls.Iterator()
+		it := img.acls.Cursor()
 		for _, a, ok := it.Next(); ok && yield(a); _, a, ok = it.Next() {
 		}
 	}
@@ -299,40 +297,28 @@ func (img *Image) DelegationTokens() iter.Seq[*records.DelegationTokenRecord] {
 	return values(img.tokens)
 }
 
-// ordered compares keys by their natural order.
-type ordered[K cmp.Ordered] struct{}
-
-func (ordered[K]) Compare(a, b K) int { return cmp.Compare(a, b) }
-
-type resources struct{}
-
-func (resources) Compare(a, b Resource) int {
+func compareResources(a, b Resource) int {
 	return cmp.Or(cmp.Compare(a.Type, b.Type), strings.Compare(a.Name, b.Name))
 }
 
-type scramUsers struct{}
-
-func (scramUsers) Compare(a, b ScramUser) int {
+func compareScramUsers(a, b ScramUser) int {
 	return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Mechanism, b.Mechanism))
 }
 
-// ids hashes ids by their own bits, because the controller makes them at random.
-type ids struct{}
-
-func (ids) Hash(u uuid.UUID) uint32   { return binary.BigEndian.Uint32(u[12:]) }
-func (ids) Equal(a, b uuid.UUID) bool { return a == b }
+// hashID hashes an id by its own bits, because the controller makes ids at random.
+func hashID(u uuid.UUID) uint32 { return binary.BigEndian.Uint32(u[12:]) }
 
 // all yields the entries of a sorted map in order.
-func all[K, V any](m *immutable.SortedMap[K, V]) iter.Seq2[K, V] {
+func all[K comparable, V any](m persistent.SortedMap[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
-		it := m.Iterator()
+		it := m.Cursor()
 		for k, v, ok := it.Next(); ok && yield(k, v); k, v, ok = it.Next() {
 		}
 	}
 }
 
 // values yields the values of a sorted map in the order of their keys.
-func values[K, V any](m *immutable.SortedMap[K, V]) iter.Seq[V] {
+func values[K comparable, V any](m persistent.SortedMap[K, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		for _, v := range all(m) {
 			if !yield(v) {

@@ -1,14 +1,14 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 
-	"github.com/benbjohnson/immutable"
-
+	"ottla/internal/base/persistent"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
 )
@@ -18,11 +18,11 @@ type Topic struct {
 	ID   uuid.UUID
 	Name string
 
-	partitions *immutable.SortedMap[int32, *Partition]
+	partitions persistent.SortedMap[int32, *Partition]
 }
 
 func newTopic(id uuid.UUID, name string) *Topic {
-	return &Topic{ID: id, Name: name, partitions: immutable.NewSortedMap[int32, *Partition](ordered[int32]{})}
+	return &Topic{ID: id, Name: name, partitions: persistent.NewSortedMap[int32, *Partition](cmp.Compare, nil)}
 }
 
 // Partition returns a partition, or nil.
@@ -37,8 +37,7 @@ func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return all(t.partiti
 // PartitionsFrom yields the partitions with ids from from on, ordered by id.
 func (t *Topic) PartitionsFrom(from int32) iter.Seq2[int32, *Partition] {
 	return func(yield func(int32, *Partition) bool) {
-		it := t.partitions.Iterator()
-		it.Seek(from)
+		it := t.partitions.CursorAt(from)
 		for id, p, ok := it.Next(); ok && yield(id, p); id, p, ok = it.Next() {
 		}
 	}
@@ -56,11 +55,7 @@ func (t *Topic) with(changed map[int32]*Partition) *Topic {
 		}
 		return &next
 	}
-	b := immutable.NewSortedMapBuilder[int32, *Partition](ordered[int32]{})
-	for id, p := range changed {
-		b.Set(id, p)
-	}
-	next.partitions = b.Map()
+	next.partitions = persistent.NewSortedMap(cmp.Compare, changed)
 	return &next
 }
 

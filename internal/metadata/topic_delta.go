@@ -8,8 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/benbjohnson/immutable"
-
+	"ottla/internal/base/persistent"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
 )
@@ -219,18 +218,16 @@ func (d *Delta) removeTopic(id uuid.UUID, c *topicDelta) {
 // buildTopics does what applyTopics does, for an image without topics. It is
 // faster for many topics.
 func (d *Delta) buildTopics() {
-	topics := immutable.NewMapBuilder[uuid.UUID, *Topic](ids{})
-	names := immutable.NewSortedMapBuilder[string, *Topic](ordered[string]{})
+	topics, names := make(map[uuid.UUID]*Topic, len(d.topics)), make(map[string]*Topic, len(d.topics))
 	for id, c := range d.topics {
 		if c.deleted {
 			continue
 		}
 		t := c.topic()
-		topics.Set(id, t)
-		names.Set(t.Name, t)
+		topics[id], names[t.Name] = t, t
 		d.next.partitions += t.PartitionCount()
 	}
-	d.next.topics, d.next.names = topics.Map(), names.Map()
+	d.next.topics, d.next.names = persistent.NewMap(hashID, topics), persistent.NewSortedMap(cmp.Compare, names)
 }
 
 func (c *topicDelta) topic() *Topic {

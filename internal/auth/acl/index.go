@@ -4,9 +4,8 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"github.com/benbjohnson/immutable"
-
 	"ottla/internal/auth"
+	"ottla/internal/base/persistent"
 )
 
 // A pattern names resources: one, all, or those with a prefix.
@@ -21,7 +20,7 @@ func patternOf(a ACL) pattern { return pattern{a.Resource, a.Pattern, a.Name} }
 // An index is an immutable map from patterns to values. A resource's prefixed patterns are found by
 // looking up each length that a prefix has.
 type index[V any] struct {
-	values   *immutable.Map[pattern, V] // nil in the zero value, which is empty and can only be read
+	values   persistent.Map[pattern, V] // nil in the zero value, which is empty and can only be read
 	prefixes []prefixLength             // shortest first
 }
 
@@ -29,7 +28,7 @@ type index[V any] struct {
 type prefixLength struct{ bytes, patterns int }
 
 func newIndex[V any]() index[V] {
-	return index[V]{values: immutable.NewMap[pattern, V](patterns{})}
+	return index[V]{values: persistent.NewMap[pattern, V](hashPattern, nil)}
 }
 
 func (x index[V]) len() int { return x.values.Len() }
@@ -75,16 +74,8 @@ func (x *index[V]) count(p pattern, by int) {
 
 var seed = maphash.MakeSeed()
 
-// patterns and principals hash the keys of maps.
-type (
-	patterns   struct{}
-	principals struct{}
-)
-
-func (patterns) Hash(p pattern) uint32 {
+func hashPattern(p pattern) uint32 {
 	return uint32(maphash.String(seed, p.name)) ^ uint32(p.resource)<<8 ^ uint32(p.kind)
 }
-func (patterns) Equal(a, b pattern) bool { return a == b }
 
-func (principals) Hash(p auth.Principal) uint32   { return uint32(maphash.String(seed, p.Name)) }
-func (principals) Equal(a, b auth.Principal) bool { return a == b }
+func hashPrincipal(p auth.Principal) uint32 { return uint32(maphash.String(seed, p.Name)) }

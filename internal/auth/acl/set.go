@@ -3,21 +3,20 @@ package acl
 import (
 	"slices"
 
-	"github.com/benbjohnson/immutable"
-
 	"ottla/internal/auth"
+	"ottla/internal/base/persistent"
 )
 
 // A Set holds ACLs so that a decision costs little, however many there are. It is immutable: With
 // and Without return another Set, which shares memory with this one. The zero value is not usable;
 // begin with [Empty].
 type Set struct {
-	principals *immutable.Map[auth.Principal, index[[]rule]]
+	principals persistent.Map[auth.Principal, index[[]rule]]
 	patterns   index[int] // how many ACLs have a pattern, whoever they are for
 }
 
 // Empty is the Set without ACLs.
-var Empty = &Set{principals: immutable.NewMap[auth.Principal, index[[]rule]](principals{}), patterns: newIndex[int]()}
+var Empty = &Set{principals: persistent.NewMap[auth.Principal, index[[]rule]](hashPrincipal, nil), patterns: newIndex[int]()}
 
 // With returns the Set with another ACL. It returns s if that has it already, or if Kafka does not
 // have the operation.
