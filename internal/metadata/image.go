@@ -59,17 +59,17 @@ var Empty = &Image{
 	Offset:         -1,
 	Epoch:          -1,
 	NextProducerID: -1,
-	features:       persistent.NewSortedMap[string, int16](cmp.Compare, nil),
-	brokers:        persistent.NewSortedMap[int32, *Broker](cmp.Compare, nil),
-	controllers:    persistent.NewSortedMap[int32, *Controller](cmp.Compare, nil),
+	features:       persistent.NewSortedMap[string, int16](nil),
+	brokers:        persistent.NewSortedMap[int32, *Broker](nil),
+	controllers:    persistent.NewSortedMap[int32, *Controller](nil),
 	topics:         persistent.NewMap[uuid.UUID, *Topic](hashID, nil),
-	names:          persistent.NewSortedMap[string, *Topic](cmp.Compare, nil),
-	configs:        persistent.NewSortedMap[Resource, map[string]string](compareResources, nil),
-	quotas:         persistent.NewSortedMap[string, *ClientQuota](cmp.Compare, nil),
+	names:          persistent.NewSortedMap[string, *Topic](nil),
+	configs:        persistent.NewSortedMapFunc[Resource, map[string]string](compareResources, nil),
+	quotas:         persistent.NewSortedMap[string, *ClientQuota](nil),
 	acls:           persistent.NewMap[uuid.UUID, *records.AccessControlEntryRecord](hashID, nil),
 	permissions:    acl.Empty,
-	scram:          persistent.NewSortedMap[ScramUser, *records.UserScramCredentialRecord](compareScramUsers, nil),
-	tokens:         persistent.NewSortedMap[string, *records.DelegationTokenRecord](cmp.Compare, nil),
+	scram:          persistent.NewSortedMapFunc[ScramUser, *records.UserScramCredentialRecord](compareScramUsers, nil),
+	tokens:         persistent.NewSortedMap[string, *records.DelegationTokenRecord](nil),
 }
 
 // MetadataVersion returns the finalized level of metadata.version, or 0.
@@ -94,7 +94,7 @@ func (img *Image) FeatureLevel(name string) int16 {
 func (img *Image) Features() iter.Seq2[string, int16] {
 	return func(yield func(string, int16) bool) {
 		kraft := img.KRaftVersion > 0
-		for name, level := range all(img.features) {
+		for name, level := range img.features.All {
 			if kraft && name > protocol.FeatureKRaftVersion {
 				kraft = false
 				if !yield(protocol.FeatureKRaftVersion, img.KRaftVersion) {
@@ -118,12 +118,12 @@ func (img *Image) Broker(id int32) *Broker {
 }
 
 // Brokers yields all registered brokers, ordered by id.
-func (img *Image) Brokers() iter.Seq[*Broker] { return values(img.brokers) }
+func (img *Image) Brokers() iter.Seq[*Broker] { return persistent.Values(img.brokers.All) }
 
 // UnfencedBrokers yields the brokers that clients see and that get new replicas, ordered by id.
 func (img *Image) UnfencedBrokers() iter.Seq[*Broker] {
 	return func(yield func(*Broker) bool) {
-		for b := range values(img.brokers) {
+		for _, b := range img.brokers.All {
 			if !b.Fenced && !yield(b) {
 				return
 			}
@@ -138,7 +138,9 @@ func (img *Image) Controller(id int32) *Controller {
 }
 
 // Controllers yields all registered controllers, ordered by id.
-func (img *Image) Controllers() iter.Seq[*Controller] { return values(img.controllers) }
+func (img *Image) Controllers() iter.Seq[*Controller] {
+	return persistent.Values(img.controllers.All)
+}
 
 // Topic returns the topic with that id, or nil.
 func (img *Image) Topic(id uuid.UUID) *Topic {
@@ -169,16 +171,12 @@ func (img *Image) PartitionByName(topic string, partition int32) *Partition {
 }
 
 // Topics yields all topics, ordered by name.
-func (img *Image) Topics() iter.Seq[*Topic] { return values(img.names) }
+func (img *Image) Topics() iter.Seq[*Topic] { return persistent.Values(img.names.All) }
 
 // TopicsFrom yields the topics whose name is not before name, ordered by name.
 // DescribeTopicPartitions continues a listing with it.
 func (img *Image) TopicsFrom(name string) iter.Seq[*Topic] {
-	return func(yield func(*Topic) bool) {
-		it := img.names.CursorAt(name)
-		for _, t, ok := it.Next(); ok && yield(t); _, t, ok = it.Next() {
-		}
-	}
+	return persistent.Values(func(yield func(string, *Topic) bool) { img.names.From(name, yield) })
 }
 
 // TopicCount returns the number of topics.
@@ -240,10 +238,10 @@ func (img *Image) BeingEmptied(broker int32) bool {
 }
 
 // Configs yields the resources that have a configuration, ordered by type and name.
-func (img *Image) Configs() iter.Seq2[Resource, map[string]string] { return all(img.configs) }
+func (img *Image) Configs() iter.Seq2[Resource, map[string]string] { return img.configs.All }
 
 // ClientQuotas yields all quotas.
-func (img *Image) ClientQuotas() iter.Seq[*ClientQuota] { return values(img.quotas) }
+func (img *Image) ClientQuotas() iter.Seq[*ClientQuota] { return persistent.Values(img.quotas.All) }
 
 // ClientQuota returns the limits of exactly this entity, or nil.
 func (img *Image) ClientQuota(entity QuotaEntity) *ClientQuota {
@@ -256,11 +254,7 @@ func (img *Image) ACLCount() int { return img.acls.Len() }
 
 // ACLs yields all access control entries, in no order.
 func (img *Image) ACLs() iter.Seq[*records.AccessControlEntryRecord] {
-	return func(yield func(*records.AccessControlEntryRecord) bool) {
-		it := img.acls.Cursor()
-		for _, a, ok := it.Next(); ok && yield(a); _, a, ok = it.Next() {
-		}
-	}
+	return persistent.Values(img.acls.All)
 }
 
 // A ScramUser identifies a SCRAM credential.
@@ -280,7 +274,7 @@ func (img *Image) ScramCredential(user ScramUser) *records.UserScramCredentialRe
 
 // ScramCredentials yields all credentials, ordered by user and mechanism.
 func (img *Image) ScramCredentials() iter.Seq[*records.UserScramCredentialRecord] {
-	return values(img.scram)
+	return persistent.Values(img.scram.All)
 }
 
 // DelegationToken returns the token with an id, or nil.
@@ -294,7 +288,7 @@ func (img *Image) DelegationTokenCount() int { return img.tokens.Len() }
 
 // DelegationTokens yields all tokens, ordered by id.
 func (img *Image) DelegationTokens() iter.Seq[*records.DelegationTokenRecord] {
-	return values(img.tokens)
+	return persistent.Values(img.tokens.All)
 }
 
 func compareResources(a, b Resource) int {
@@ -307,26 +301,6 @@ func compareScramUsers(a, b ScramUser) int {
 
 // hashID hashes an id by its own bits, because the controller makes ids at random.
 func hashID(u uuid.UUID) uint32 { return binary.BigEndian.Uint32(u[12:]) }
-
-// all yields the entries of a sorted map in order.
-func all[K comparable, V any](m persistent.SortedMap[K, V]) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		it := m.Cursor()
-		for k, v, ok := it.Next(); ok && yield(k, v); k, v, ok = it.Next() {
-		}
-	}
-}
-
-// values yields the values of a sorted map in the order of their keys.
-func values[K comparable, V any](m persistent.SortedMap[K, V]) iter.Seq[V] {
-	return func(yield func(V) bool) {
-		for _, v := range all(m) {
-			if !yield(v) {
-				return
-			}
-		}
-	}
-}
 
 // AsDelta returns the delta that leads from [Empty] to img.
 func (img *Image) AsDelta() *Delta {

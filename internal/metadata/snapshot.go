@@ -53,7 +53,7 @@ func (img *Image) snapshotFeatures(emit func(records.Message)) {
 	if level := img.MetadataVersion(); level > 0 {
 		emit(&records.FeatureLevelRecord{Name: protocol.FeatureMetadataVersion, FeatureLevel: int16(level)})
 	}
-	for name, level := range all(img.features) {
+	for name, level := range img.features.All {
 		if name != protocol.FeatureMetadataVersion {
 			emit(&records.FeatureLevelRecord{Name: name, FeatureLevel: level})
 		}

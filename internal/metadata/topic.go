@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -22,7 +21,7 @@ type Topic struct {
 }
 
 func newTopic(id uuid.UUID, name string) *Topic {
-	return &Topic{ID: id, Name: name, partitions: persistent.NewSortedMap[int32, *Partition](cmp.Compare, nil)}
+	return &Topic{ID: id, Name: name, partitions: persistent.NewSortedMap[int32, *Partition](nil)}
 }
 
 // Partition returns a partition, or nil.
@@ -32,15 +31,11 @@ func (t *Topic) Partition(id int32) *Partition {
 }
 
 // Partitions yields all partitions, ordered by id.
-func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return all(t.partitions) }
+func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return t.partitions.All }
 
 // PartitionsFrom yields the partitions with ids from from on, ordered by id.
 func (t *Topic) PartitionsFrom(from int32) iter.Seq2[int32, *Partition] {
-	return func(yield func(int32, *Partition) bool) {
-		it := t.partitions.CursorAt(from)
-		for id, p, ok := it.Next(); ok && yield(id, p); id, p, ok = it.Next() {
-		}
-	}
+	return func(yield func(int32, *Partition) bool) { t.partitions.From(from, yield) }
 }
 
 // PartitionCount returns the number of partitions. Their ids count up from 0.
@@ -55,7 +50,7 @@ func (t *Topic) with(changed map[int32]*Partition) *Topic {
 		}
 		return &next
 	}
-	next.partitions = persistent.NewSortedMap(cmp.Compare, changed)
+	next.partitions = persistent.NewSortedMap(changed)
 	return &next
 }
 

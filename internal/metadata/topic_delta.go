@@ -227,7 +227,7 @@ func (d *Delta) buildTopics() {
 		topics[id], names[t.Name] = t, t
 		d.next.partitions += t.PartitionCount()
 	}
-	d.next.topics, d.next.names = persistent.NewMap(hashID, topics), persistent.NewSortedMap(cmp.Compare, names)
+	d.next.topics, d.next.names = persistent.NewMap(hashID, topics), persistent.NewSortedMap(names)
 }
 
 func (c *topicDelta) topic() *Topic {

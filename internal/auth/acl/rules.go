@@ -69,8 +69,7 @@ func (s *Set) allowsAnyOf(principal auth.Principal, q *Request) bool {
 	if !ok {
 		return false
 	}
-	it := own.values.Cursor()
-	for p, rules, ok := it.Next(); ok; p, rules, ok = it.Next() {
+	for p, rules := range own.values.All {
 		if p.resource == q.Resource && says(rules, Allow, q) && !s.denied(p, q) {
 			return true
 		}

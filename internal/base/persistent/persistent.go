@@ -6,7 +6,12 @@
 // or not. For the maps of the metadata image, that would be a third of all code compiled.
 package persistent
 
-import "github.com/benbjohnson/immutable"
+import (
+	"cmp"
+	"iter"
+
+	"github.com/benbjohnson/immutable"
+)
 
 // A Map is a hash map that never changes. Two Maps are == if they are the same version.
 type Map[K comparable, V any] interface {
@@ -15,8 +20,8 @@ type Map[K comparable, V any] interface {
 	// Set and Delete return another Map.
 	Set(key K, value V) Map[K, V]
 	Delete(key K) Map[K, V]
-	// Cursor begins before the first entry. The order is arbitrary.
-	Cursor() Cursor[K, V]
+	// All yields the entries in no order. It is an [iter.Seq2].
+	All(yield func(K, V) bool)
 }
 
 // A SortedMap is like a [Map], and ordered by key.
@@ -25,15 +30,16 @@ type SortedMap[K comparable, V any] interface {
 	Get(key K) (value V, ok bool)
 	Set(key K, value V) SortedMap[K, V]
 	Delete(key K) SortedMap[K, V]
-	Cursor() Cursor[K, V]
-	// CursorAt begins before the first entry whose key is not below key.
-	CursorAt(key K) Cursor[K, V]
+	All(yield func(K, V) bool)
+	// From yields the entries whose keys are not below key.
+	From(key K, yield func(K, V) bool)
 }
 
-// A Cursor reads the entries of a map once, for one goroutine.
-type Cursor[K, V any] interface {
-	// Next returns the next entry. ok is false after the last.
-	Next() (key K, value V, ok bool)
+// Values yields the values of entries.
+func Values[K, V any](entries iter.Seq2[K, V]) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		entries(func(_ K, value V) bool { return yield(value) })
+	}
 }
 
 // NewMap returns a Map with a copy of entries, which may be nil. That is faster than a Set for each.
@@ -45,9 +51,18 @@ func NewMap[K comparable, V any](hash func(K) uint32, entries map[K]V) Map[K, V]
 	return hashed[K, V]{b.Map()}
 }
 
-// NewSortedMap is like [NewMap]. compare orders the keys, as [cmp.Compare] does.
-func NewSortedMap[K comparable, V any](compare func(a, b K) int, entries map[K]V) SortedMap[K, V] {
-	b := immutable.NewSortedMapBuilder[K, V](comparer[K](compare))
+// NewSortedMap is like [NewMap], for keys in their natural order.
+func NewSortedMap[K cmp.Ordered, V any](entries map[K]V) SortedMap[K, V] {
+	return newSorted(natural[K]{}, entries)
+}
+
+// NewSortedMapFunc is like [NewSortedMap]. compare orders the keys, as [cmp.Compare] does.
+func NewSortedMapFunc[K comparable, V any](compare func(a, b K) int, entries map[K]V) SortedMap[K, V] {
+	return newSorted(comparer[K](compare), entries)
+}
+
+func newSorted[K comparable, V any](order immutable.Comparer[K], entries map[K]V) SortedMap[K, V] {
+	b := immutable.NewSortedMapBuilder[K, V](order)
 	for k, v := range entries {
 		b.Set(k, v)
 	}
@@ -59,6 +74,10 @@ type hasher[K comparable] func(K) uint32
 func (h hasher[K]) Hash(key K) uint32 { return h(key) }
 func (hasher[K]) Equal(a, b K) bool   { return a == b }
 
+type natural[K cmp.Ordered] struct{}
+
+func (natural[K]) Compare(a, b K) int { return cmp.Compare(a, b) }
+
 type comparer[K any] func(a, b K) int
 
 func (c comparer[K]) Compare(a, b K) int { return c(a, b) }
@@ -67,7 +86,12 @@ type hashed[K comparable, V any] struct{ *immutable.Map[K, V] }
 
 func (m hashed[K, V]) Set(key K, value V) Map[K, V] { return hashed[K, V]{m.Map.Set(key, value)} }
 func (m hashed[K, V]) Delete(key K) Map[K, V]       { return hashed[K, V]{m.Map.Delete(key)} }
-func (m hashed[K, V]) Cursor() Cursor[K, V]         { return m.Iterator() }
+
+func (m hashed[K, V]) All(yield func(K, V) bool) {
+	it := m.Iterator()
+	for k, v, ok := it.Next(); ok && yield(k, v); k, v, ok = it.Next() {
+	}
+}
 
 type sorted[K comparable, V any] struct{ *immutable.SortedMap[K, V] }
 
@@ -75,10 +99,16 @@ func (m sorted[K, V]) Set(key K, value V) SortedMap[K, V] {
 	return sorted[K, V]{m.SortedMap.Set(key, value)}
 }
 func (m sorted[K, V]) Delete(key K) SortedMap[K, V] { return sorted[K, V]{m.SortedMap.Delete(key)} }
-func (m sorted[K, V]) Cursor() Cursor[K, V]         { return m.Iterator() }
 
-func (m sorted[K, V]) CursorAt(key K) Cursor[K, V] {
+func (m sorted[K, V]) All(yield func(K, V) bool) {
+	it := m.Iterator()
+	for k, v, ok := it.Next(); ok && yield(k, v); k, v, ok = it.Next() {
+	}
+}
+
+func (m sorted[K, V]) From(key K, yield func(K, V) bool) {
 	it := m.Iterator()
 	it.Seek(key)
-	return it
+	for k, v, ok := it.Next(); ok && yield(k, v); k, v, ok = it.Next() {
+	}
 }
