@@ -19,30 +19,30 @@ type metrics struct {
 
 func newMetrics(path string) metrics {
 	all := prometheus.NewRegistry()
-	metric := promauto.With(prometheus.WrapRegistererWith(prometheus.Labels{"dir": path}, all))
+	metric, dir := promauto.With(all), prometheus.Labels{"dir": path}
 	return metrics{
 		all: all,
 		fsync: metric.NewHistogram(prometheus.HistogramOpts{
-			Name: "ottla_log_fsync_duration_seconds", Help: "Time an fsync of records took, in the journal or in a segment.",
+			Name: "ottla_log_fsync_duration_seconds", ConstLabels: dir, Help: "Time an fsync of records took, in the journal or in a segment.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 9), // 0.1 ms to 6.5 s
 		}),
 		commits: metric.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_journal_commits_total", Help: "Group commits of the write-ahead journal.",
+			Name: "ottla_journal_commits_total", ConstLabels: dir, Help: "Group commits of the write-ahead journal.",
 		}),
 		journaled: metric.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_journal_written_bytes_total", Help: "Bytes of journal commits, with their padding.",
+			Name: "ottla_journal_written_bytes_total", ConstLabels: dir, Help: "Bytes of journal commits, with their padding.",
 		}),
 		scrubbed: metric.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_log_scrubbed_bytes_total", Help: "Bytes of cold segments that were read to check for corruption.",
+			Name: "ottla_log_scrubbed_bytes_total", ConstLabels: dir, Help: "Bytes of cold segments that were read to check for corruption.",
 		}),
 		compacted: metric.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_log_compacted_bytes_total", Help: "Bytes of segments that compaction has rewritten.",
+			Name: "ottla_log_compacted_bytes_total", ConstLabels: dir, Help: "Bytes of segments that compaction has rewritten.",
 		}),
 		compactedAway: metric.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_log_compacted_away_bytes_total", Help: "Bytes by which compaction has made logs smaller.",
+			Name: "ottla_log_compacted_away_bytes_total", ConstLabels: dir, Help: "Bytes by which compaction has made logs smaller.",
 		}),
 		rotten: metric.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_log_rotten_batches_total", Help: "Ranges of corrupt batches that were found on the disk.",
+			Name: "ottla_log_rotten_batches_total", ConstLabels: dir, Help: "Ranges of corrupt batches that were found on the disk.",
 		}),
 	}
 }

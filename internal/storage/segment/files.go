@@ -57,7 +57,9 @@ type Files struct {
 
 // Path returns the path of the file with the given suffix.
 func (f Files) Path(suffix string) string {
-	return filepath.Join(f.Dir, fmt.Sprintf("%020d%s%s", f.Base, suffix, f.Mark))
+	const zeros = "00000000000000000000"
+	base := strconv.FormatInt(f.Base, 10)
+	return filepath.Join(f.Dir, zeros[len(base):]+base+suffix+f.Mark)
 }
 
 // Rename replaces the mark of all files there are, and returns their new paths. The new names are

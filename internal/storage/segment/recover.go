@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
+	"strings"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -285,9 +286,12 @@ func (a *Active) leaveIn(bad []rot) error {
 // false if that is another file.
 func KeptDamage(path string) (d Damage, ok bool) {
 	_, suffix, ok := ParseName(filepath.Base(path))
+	if !ok || !strings.Contains(suffix, TornSuffix) { // most files are others, and Sscanf is slow
+		return d, false
+	}
 	_, err := fmt.Sscanf(suffix, LogSuffix+".%d-%d"+TornSuffix, &d.From, &d.To)
 	d.Kept, d.Reason = path, "an earlier start removed them"
-	return d, ok && err == nil
+	return d, err == nil
 }
 
 // copyOut writes stretches of a file to a new one, syncs it, and returns its size. After an error
