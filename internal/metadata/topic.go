@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/base/persistent"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
 )
@@ -17,40 +16,29 @@ type Topic struct {
 	ID   uuid.UUID
 	Name string
 
-	partitions persistent.SortedMap[int32, *Partition]
+	partitions partitionTable
 }
 
-func newTopic(id uuid.UUID, name string) *Topic {
-	return &Topic{ID: id, Name: name, partitions: persistent.NewSortedMap[int32, *Partition](nil)}
-}
+func newTopic(id uuid.UUID, name string) *Topic { return &Topic{ID: id, Name: name} }
 
 // Partition returns a partition, or nil.
-func (t *Topic) Partition(id int32) *Partition {
-	p, _ := t.partitions.Get(id)
-	return p
-}
+func (t *Topic) Partition(id int32) *Partition { return t.partitions.get(id) }
 
 // Partitions yields all partitions, ordered by id.
-func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return t.partitions.All }
+func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return t.PartitionsFrom(0) }
 
 // PartitionsFrom yields the partitions with ids from from on, ordered by id.
 func (t *Topic) PartitionsFrom(from int32) iter.Seq2[int32, *Partition] {
-	return func(yield func(int32, *Partition) bool) { t.partitions.From(from, yield) }
+	return func(yield func(int32, *Partition) bool) { t.partitions.from(from, yield) }
 }
 
 // PartitionCount returns the number of partitions. Their ids count up from 0.
-func (t *Topic) PartitionCount() int { return t.partitions.Len() }
+func (t *Topic) PartitionCount() int { return t.partitions.count }
 
 // with returns the topic with new or changed partitions.
 func (t *Topic) with(changed map[int32]*Partition) *Topic {
 	next := *t
-	if t.partitions.Len() > 0 {
-		for id, p := range changed {
-			next.partitions = next.partitions.Set(id, p)
-		}
-		return &next
-	}
-	next.partitions = persistent.NewSortedMap(changed)
+	next.partitions = t.partitions.with(changed)
 	return &next
 }
 

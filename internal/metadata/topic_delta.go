@@ -79,6 +79,9 @@ func (d *Delta) setPartition(r *records.PartitionRecord) error {
 	if c == nil {
 		return errNoTopic
 	}
+	if r.PartitionID < 0 || r.PartitionID > maxPartitionID {
+		return fmt.Errorf("topic %s: partition id %d is not between 0 and %d", c.name(), r.PartitionID, maxPartitionID)
+	}
 	p, err := newPartition(r)
 	if err != nil {
 		return err

@@ -42,7 +42,8 @@ func Values[K, V any](entries iter.Seq2[K, V]) iter.Seq[V] {
 	}
 }
 
-// NewMap returns a Map with a copy of entries, which may be nil. That is faster than a Set for each.
+// NewMap returns a Map with a copy of entries, which may be nil. That is faster than a Set for
+// each.
 func NewMap[K comparable, V any](hash func(K) uint32, entries map[K]V) Map[K, V] {
 	b := immutable.NewMapBuilder[K, V](hasher[K](hash))
 	for k, v := range entries {
