@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 	case "curl":
 		os.Exit(curl())
 	}
+	testenv.MostlyWaiting()
 	os.Exit(m.Run())
 }
 

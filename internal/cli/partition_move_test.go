@@ -11,6 +11,7 @@ import (
 // A partition moves to the other log directory and back, and keeps its records.
 func TestPartitionMove(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	b, disk := startOnDisk(t)
 	defer b.Close()
 	address := b.Addr("")

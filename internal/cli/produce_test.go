@@ -108,6 +108,7 @@ func startOnDisk(t *testing.T) (*node.Node, *vfs.Mem) {
 // cluster's health says why.
 func TestFailedDisk(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	b, disk := startOnDisk(t)
 	defer b.Close()                                             // which reports the broken disk
 	command(t, b.Addr(""), "", "topic", "create", "one", "two") // one in each directory
@@ -169,6 +170,7 @@ func tryCommand(t *testing.T, stdin string, args ...string) (code int, stdout, s
 // TestBrokerDies while somebody produces: that ends within --timeout, and names the cause.
 func TestBrokerDies(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	b, err := ottla.Start(t.Context(), ottla.Config{})
 	if err != nil {
 		t.Fatal(err)

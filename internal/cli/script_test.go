@@ -27,6 +27,7 @@ import (
 var bootstrap = flag.String("bootstrap", "", "run the scripts against this broker, Apache's for instance, instead of ottla; one at a time: -run TestScript/NAME on an empty broker")
 
 func TestMain(m *testing.M) {
+	testenv.MostlyWaiting()
 	testscript.Main(m, map[string]func(){"ottla": func() { os.Exit(cli.Main()) }})
 }
 
@@ -34,6 +35,7 @@ func TestMain(m *testing.M) {
 // print.
 func TestScript(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script",
 		Setup: func(env *testscript.Env) error {

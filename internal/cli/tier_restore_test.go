@@ -18,6 +18,7 @@ import (
 // object store, once the user says that the old one is gone.
 func TestTierRestore(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	store := "file://" + t.TempDir()
 	start := func() *ottla.Broker {
 		b, err := ottla.Start(t.Context(), ottla.Config{Properties: map[string]string{

@@ -12,6 +12,7 @@ import (
 // TestCommittedOffsetsAreCompacted: the log of a group that commits all the time stays small, and
 // the next start finds its last offsets.
 func TestCommittedOffsetsAreCompacted(t *testing.T) {
+	t.Parallel()
 	c := ottla.Config{Dir: t.TempDir(), Properties: map[string]string{
 		"offsets.topic.num.partitions": "1", "log.cleaner.backoff.ms": "50"}}
 	const commits, partitions = 1500, 4

@@ -31,6 +31,7 @@ var (
 // third has only commits. No acknowledged commit may be lost or go back at any time. Soon after
 // each restart every partition must have one owner.
 func TestGroupsSurviveKill(t *testing.T) {
+	t.Parallel()
 	k := &killing{t: t, dir: t.TempDir()}
 	k.start()
 	asks := k.client()

@@ -15,6 +15,7 @@ import (
 // TestGroups: two members share a topic's partitions, under either protocol. When one leaves, the
 // other gets all of them. Their commits survive a restart of the broker.
 func TestGroups(t *testing.T) {
+	t.Parallel()
 	//nolint:staticcheck // SA1029: the client looks for this very string
 	consumer := context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
 	for protocol, options := range map[string][]kgo.Opt{

@@ -87,6 +87,7 @@ func (d door) dial(t *testing.T) *wire {
 // Apache Kafka needs the same settings, and fixed ports: one after the other, in the order of
 // listeners.
 func TestIntruder(t *testing.T) {
+	t.Parallel()
 	g := underTest(t, ottla.Config{Properties: fourListeners(t)})
 	s := hide(t, g, kgo.SASL(byPassword.Auth{User: "alice", Pass: "a"}.AsMechanism()))
 	// Apache Kafka ends a login by SCRAM early if there is no such user.

@@ -19,6 +19,7 @@ var kafkaMetrics string
 // TestKafkaMetrics: /metrics/kafka serves what dashboards for Apache Kafka ask for, by their names
 // and labels, and with the values that ottla's own metrics have.
 func TestKafkaMetrics(t *testing.T) {
+	t.Parallel()
 	b := start(t, ottla.Config{Properties: map[string]string{"ottla.console.listener": "127.0.0.1:0"}})
 	createTopic(t, b, "read", 2)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.DefaultProduceTopic("read"), kgo.RecordPartitioner(kgo.ManualPartitioner()),

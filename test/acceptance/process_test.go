@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asOttla) != "" {
 		os.Exit(cli.Main())
 	}
+	testenv.MostlyWaiting()
 	os.Exit(testenv.RunSlow(m))
 }
 

@@ -76,6 +76,7 @@ var contradicted = []string{"json ottla cluster health $.problems[]"}
 // TestReleasedSurface: today's source has every command, flag, JSON field, key, metric, route,
 // chart value, API version and Go name of every release.
 func TestReleasedSurface(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("the race detector has nothing to see in it")
 	}

@@ -106,6 +106,7 @@ func (c *secureCluster) serial(node int) string {
 // ottla's own commands and console, too. A node takes a new certificate while it runs, and no
 // broken one.
 func TestMutualTLS(t *testing.T) {
+	t.Parallel()
 	c := startSecureCluster(t)
 	for _, command := range []string{
 		"topic create t --partitions 3 --replication-factor 3", "produce t --acks all", "consume t -n 1", "cluster status", "cluster health", "quorum status",

@@ -18,6 +18,7 @@ import (
 // TestTransactions tells the stories in testdata/transactions to a broker. Apache Kafka gives the
 // same answers, but for those behind "ottla:"; run with -rewrite against it to see them.
 func TestTransactions(t *testing.T) {
+	t.Parallel()
 	g := underTest(t, ottla.Config{})
 	datadriven.Walk(t, "testdata/transactions", func(t *testing.T, path string) {
 		s := &txnStory{t: t, wire: dial(t, g.addr), suffix: topicName("", 0), producers: map[string]*txnProducer{}, letters: map[int64]string{}}

@@ -182,6 +182,8 @@ func (n *node) properties() map[string]string {
 		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
 		"listeners":                      "PLAINTEXT://" + n.address(), "log.dirs": "/data", "ottla.console.listener": "",
 		"offsets.topic.num.partitions": "1", "default.replication.factor": "1",
+		"ottla.memory.limit":       "1073741824", // not the machine's
+		"ottla.disk.reserve.bytes": "100000",     // each start of a new node writes half of it
 	}
 	switch {
 	case n.combined:
