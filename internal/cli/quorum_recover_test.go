@@ -3,7 +3,6 @@ package cli_test
 import (
 	"bytes"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -17,15 +16,8 @@ import (
 // and leaves a controller that decides alone.
 func TestQuorumRecover(t *testing.T) {
 	testenv.Slow(t)
-	var ports, voters []string
-	for id := range 2 {
-		free, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		ports, voters = append(ports, free.Addr().String()), append(voters, fmt.Sprintf("%d@%s", id, free.Addr()))
-		free.Close()
-	}
+	t.Parallel()
+	ports, voters := controllerAddresses(t, 2)
 	var configs [2]ottla.Config
 	var nodes [2]*ottla.Broker
 	var starting sync.WaitGroup

@@ -2,7 +2,6 @@ package cli_test
 
 import (
 	"fmt"
-	"net"
 	"regexp"
 	"strings"
 	"sync"
@@ -13,19 +12,27 @@ import (
 	"ottla/test/testenv"
 )
 
+// controllerAddresses returns free addresses for the controllers with ids from 0 on, and the same
+// as entries of controller.quorum.voters.
+func controllerAddresses(t *testing.T, n int) (addresses, voters []string) {
+	t.Helper()
+	ports, err := testenv.FreePorts(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for id, port := range ports {
+		address := fmt.Sprint("127.0.0.1:", port)
+		addresses, voters = append(addresses, address), append(voters, fmt.Sprintf("%d@%s", id, address))
+	}
+	return addresses, voters
+}
+
 // TestReplacedController: the status tells the new directory of a controller from the old one, and
 // says how the new one gets the vote.
 func TestReplacedController(t *testing.T) {
 	testenv.Slow(t)
-	var ports, voters []string
-	for id := range 3 {
-		free, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		ports, voters = append(ports, free.Addr().String()), append(voters, fmt.Sprintf("%d@%s", id, free.Addr()))
-		free.Close()
-	}
+	t.Parallel()
+	ports, voters := controllerAddresses(t, 3)
 	config := func(id int) ottla.Config {
 		return ottla.Config{Properties: map[string]string{
 			"node.id": fmt.Sprint(id), "process.roles": "broker,controller", "log.dirs": t.TempDir(), "controller.listener.names": "CONTROLLER",

@@ -94,6 +94,7 @@ func await[T any](t *testing.T, url string, wanted func(T) bool) T {
 // TestAPI: each page has its facts of a real broker, and says them in a sentence.
 func TestAPI(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0", "num.partitions": "2"})
 	url := b.ConsoleURL() + "/api/v1/"
 	if page := ask[pages.Topics](t, url+"topics"); page.Answer.Text != "There are no topics yet." {

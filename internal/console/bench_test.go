@@ -44,6 +44,7 @@ func whenIdle(t *testing.T, url, site, order string) (status int, answer string)
 // topic is gone afterwards.
 func TestBench(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	dir := t.TempDir()
 	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0", "ottla.bench.dir": dir})
 	url := b.ConsoleURL() + "/api/v1/bench"

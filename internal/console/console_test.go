@@ -158,6 +158,7 @@ func TestMetrics(t *testing.T) {
 // TestSpare: after a second a node tells what the machine can spare, as JSON and as metrics.
 func TestSpare(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	url := start(t, &node{})
 	status, body, header := get(t, url+"/api/v1/spare")
 	for deadline := time.After(time.Minute); status == http.StatusServiceUnavailable; status, body, header = get(t, url+"/api/v1/spare") {
@@ -236,6 +237,7 @@ func TestListen(t *testing.T) {
 
 func TestCloseCutsOff(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	block := make(chan struct{})
 	defer close(block)
 	entered := make(chan struct{})

@@ -51,6 +51,7 @@ const (
 // TestForbidden sends every request in every version as a client that has no rights. It must be
 // refused as by Apache Kafka, learn nothing, and change nothing.
 func TestForbidden(t *testing.T) {
+	t.Parallel()
 	probe, err := net.Listen("tcp", strangerHost+":0")
 	if err != nil {
 		t.Skipf("this machine has no second loopback address: %v", err)
@@ -102,6 +103,7 @@ controller	RenewDelegationToken	1-2	DELEGATION_TOKEN_NOT_FOUND
 // TestForbiddenToUser does what TestForbidden does, at every listener of a closed cluster, as a
 // user who has logged in and has no rights.
 func TestForbiddenToUser(t *testing.T) {
+	t.Parallel()
 	properties := fourListeners(t)
 	properties["authorizer.class.name"], properties["super.users"] = config.StandardAuthorizer, "User:node"
 	properties["delegation.token.secret.key"] = "s"

@@ -39,6 +39,7 @@ func closedProperties() map[string]string {
 
 // TestLogins: with each mechanism a client gets in with its password, and nobody does without.
 func TestLogins(t *testing.T) {
+	t.Parallel()
 	b := start(t, ottla.Config{Properties: closedProperties()})
 	client := func(m ...sasl.Mechanism) *kadm.Client {
 		return kadm.NewClient(clientOf(t, b.Addr(), kgo.SASL(m...), kgo.RetryTimeout(2*time.Second), kgo.RequestRetries(1)))

@@ -11,6 +11,7 @@ import (
 
 // A client of a single node sees each change in its next request.
 func TestReadYourWrites(t *testing.T) {
+	t.Parallel()
 	b, err := ottla.Start(t.Context(), ottla.Config{})
 	must(t, err)
 	defer b.Close()

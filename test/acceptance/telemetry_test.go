@@ -15,6 +15,7 @@ import (
 // TestTelemetry: clients are asked for their metrics once there is a subscription, and /metrics
 // shows what they push.
 func TestTelemetry(t *testing.T) {
+	t.Parallel()
 	b := start(t, ottla.Config{Properties: map[string]string{"ottla.console.listener": "127.0.0.1:0"}})
 	w := dial(t, b.Addr())
 	advertised := func() string {

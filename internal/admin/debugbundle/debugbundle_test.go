@@ -23,6 +23,12 @@ import (
 // planted stands wherever there may be a secret.
 const planted = "hunter2"
 
+// TestMain shortens the profiles of the CPU.
+func TestMain(m *testing.M) {
+	pages["cpu.pprof"] += "?seconds=1"
+	m.Run()
+}
+
 // start starts a node with secrets in its settings, and returns it with its client.
 func start(t *testing.T) (*ottla.Broker, *kgo.Client) {
 	t.Helper()

@@ -43,6 +43,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
+	testenv.MostlyWaiting()
 	os.Exit(m.Run())
 }
 
@@ -74,6 +75,7 @@ func holds(t *testing.T, r map[string]any, want map[string]any) {
 
 func TestCommits(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	addr := startBroker(t)
 	for _, protocol := range []string{"classic", "consumer"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -95,6 +97,7 @@ func TestCommits(t *testing.T) {
 // TestTransactions commits batches, and writes the same ones without transactions.
 func TestTransactions(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	addr := startBroker(t)
 	for _, args := range [][]string{{}, {"-plain"}, {"-records", "1"}} {
 		r := lines(t, "transactions", append(args, "-addr", addr, "-warm", "50ms", "-time", "200ms")...)
@@ -223,6 +226,7 @@ func TestEndToEnd(t *testing.T) {
 
 func TestLifecycle(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	addr := startBroker(t)
 	r := lines(t, "create", "-addr", addr, "-topic", "m", "-topics", "3", "-partitions", "4")
 	holds(t, r[0], map[string]any{"partitions": 12.})
@@ -272,6 +276,7 @@ func TestMachine(t *testing.T) {
 
 func TestRebalances(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	addr := startBroker(t)
 	for _, protocol := range []string{"classic", "consumer"} {
 		t.Run(protocol, func(t *testing.T) {
