@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const noAccessTime = 0 // there is no such flag
+
 // Sync uses F_FULLFSYNC on macOS, as os.File.Sync does: fsync(2) does not flush the drive.
 func (o *osFile) Sync() error { return o.f.Sync() }
 

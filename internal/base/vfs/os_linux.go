@@ -12,6 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const noAccessTime = unix.O_NOATIME
+
 func (o *osFile) Sync() error {
 	return o.rangeCall("fdatasync", func(fd int, _, _ int64) error {
 		return ignoringEINTR(func() error { return unix.Fdatasync(fd) })

@@ -14,7 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func openFile(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, 0o644) }
+// openFile opens a file whose reads do not update its access time, where the system allows that.
+// With relatime, each read that follows an append would write the inode.
+func openFile(name string, flag int) (*os.File, error) {
+	f, err := os.OpenFile(name, flag|noAccessTime, 0o644)
+	if errors.Is(err, unix.EPERM) { // only a file's owner may ask for it
+		return os.OpenFile(name, flag, 0o644)
+	}
+	return f, err
+}
 
 func rename(oldName, newName string) error { return os.Rename(oldName, newName) }
 
