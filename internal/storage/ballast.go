@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"path/filepath"
 
@@ -89,9 +90,8 @@ func (b *Ballast) Fill(ctx context.Context, c SpaceConfig) error {
 	if err != nil {
 		return err
 	}
-	noise := make([]byte, want-has) // zeros take no space on a file system that compresses
-	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
-	_, err = f.WriteAt(noise, has)
+	noise := rand.NewChaCha8([32]byte{}) // zeros take no space on a file system that compresses
+	_, err = io.CopyN(io.NewOffsetWriter(f, has), noise, want-has)
 	err = errors.Join(err, f.Close())
 	b.whole = err == nil
 	return err
