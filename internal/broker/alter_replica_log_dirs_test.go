@@ -169,6 +169,7 @@ func dirAt(n *node.Node, path string) interface{ ID() uuid.UUID } {
 // at the next start, in one of the directories.
 func TestMoveInterrupted(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	const records = 9
 	before, from := beforeMove(t, nil, records, "internal.segment.bytes", "2000")
 	step := 1
@@ -221,6 +222,7 @@ func TestMoveInterrupted(t *testing.T) {
 // there at the next start. The partition waits for it, with all its records.
 func TestMoveInterruptedWithoutItsSource(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	settings := map[string]string{"metadata.log.dir": "/meta"}
 	const records = 3
 	before, from := beforeMove(t, settings, records)

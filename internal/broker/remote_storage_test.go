@@ -241,6 +241,7 @@ func (s *awayStore) Put(ctx context.Context, name string, data io.ReaderAt, size
 // waits, and makes up for it afterwards.
 func TestRemoteStorageIsAway(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := &awayStore{Store: objstore.NewDirectory(vfs.NewMem(), "/cold")}
 		n := startRemoteIn(t, store)

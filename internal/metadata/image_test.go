@@ -310,6 +310,8 @@ func TestUnfit(t *testing.T) {
 	for what, m := range map[string]records.Message{
 		"topic again":             &records.TopicRecord{Name: "a", TopicID: id(1)},
 		"partition of no topic":   partition(id(2), 0, 1),
+		"negative partition":      partition(id(1), -1, 1),
+		"partition beyond all":    partition(id(1), maxPartitionID+1, 1),
 		"change of no partition":  change(id(1), 7, func(*records.PartitionChangeRecord) {}),
 		"change of no topic":      change(id(2), 0, func(*records.PartitionChangeRecord) {}),
 		"removal of no topic":     &records.RemoveTopicRecord{TopicID: id(2)},

@@ -220,6 +220,7 @@ func TestForgottenLearner(t *testing.T) {
 // committed stays, and all have the same log in the end.
 func TestMembersAtRandom(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for seed := range uint64(50) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, seed)

@@ -20,6 +20,7 @@ import (
 // committed.
 func TestCrashAtEveryOperation(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for at := 0; ; at++ {
 			if !crashAt(t, at) {
@@ -122,6 +123,7 @@ const chaosSeeds = 20
 // TestChaos crashes, stops and partitions three voters at random, and has their disks hang; in the
 // end all have the same log, with all that was committed.
 func TestChaos(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(chaosSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { chaos(t, seed) })
@@ -184,6 +186,7 @@ func chaos(t *testing.T, seed uint64) {
 // the power fails, it starts again, whatever is left of the log that the snapshot replaces.
 func TestCrashWhileSnapshotIsInstalled(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for at := 0; installSnapshot(t, at); at++ {
 		}

@@ -129,6 +129,7 @@ func (l *kraftLog) write(t *testing.T, fs *vfs.Mem, voters []Replica) {
 // each has. Nothing that was committed is lost, no epoch is used again, and all vote in the end.
 func TestInherit(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for seed := range uint64(200) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3+2*int(seed%2), seed)
@@ -268,6 +269,7 @@ func TestInheritBesideEmptyDisk(t *testing.T) {
 // lost.
 func TestInheritPowerCut(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, victim := range map[string]int{"who inherits": 0, "who joins": 1} {
 		t.Run(name, func(t *testing.T) {
 			for at, cut := 0, true; cut; at++ {

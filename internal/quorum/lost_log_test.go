@@ -106,6 +106,7 @@ func TestVoterLosesItsLog(t *testing.T) {
 // log is built again, the next start completes it.
 func TestMetadataLogIsBuiltAgain(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, x := range []struct {
 		name     string
 		snapshot bool

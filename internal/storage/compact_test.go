@@ -300,6 +300,7 @@ func sampled() int {
 // with the last value of each key, without those that were deleted, and with nothing else than it
 // had.
 func TestCompactionCrash(t *testing.T) {
+	t.Parallel()
 	prepared, o, all := compactedOnce(t)
 	for _, keep := range []float64{0, 0.2, 0.4, 0.6, 0.8, 1} {
 		for stop := 1; ; stop += sampled() {
@@ -360,6 +361,7 @@ func interruptStarts(t *testing.T, disk *vfs.Mem, o LogOptions, all []keyed) {
 // because of the disk, while the process goes on. If the log stays in service it is written to and
 // compacted again. The next start finds the last values either way.
 func TestCompactionFails(t *testing.T) {
+	t.Parallel()
 	prepared, o, all := compactedOnce(t)
 	for _, failure := range []error{syscall.ENOSPC, syscall.EIO} {
 		for at := 1; ; at += sampled() {

@@ -193,6 +193,7 @@ func TestMendOfTruncatedSegment(t *testing.T) {
 // the rest can be mended then.
 func TestMendCrash(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	sick := admit(t, false, 600)
 	sick.flip(0, 10)
 	sick.flip(1, 70)

@@ -49,6 +49,7 @@ func TestRepair(t *testing.T) {
 // and the next repair comes to its end.
 func TestRepairCrash(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	sick := admit(t, true, 600)
 	sick.flip(0, 10)
 	sick.flip(1, 60)

@@ -214,6 +214,7 @@ type crash struct {
 // was durable, and without records that compaction may not remove.
 func TestCrash(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &scripted{t: t, disk: newMem(t), config: compactConfig(), memory: 1 << 20}
 		s.config.DeleteRetention = 0
@@ -275,6 +276,7 @@ func (c *crash) check(t *testing.T, s *scripted, was, will *model) {
 // TestSettings: the same operations leave the same records under any settings.
 func TestSettings(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		c := compactConfig()

@@ -9,6 +9,7 @@ import (
 // TestDesiredBrokers: an autoscaler may take the last broker away once that is cordoned and holds
 // no replica, not before. All nodes say so.
 func TestDesiredBrokers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		w.createReplicated("t", 3, 1)

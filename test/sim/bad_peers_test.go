@@ -48,6 +48,7 @@ func (w *world) expectRefusal(n *node, code *kerr.Error, says, logs string) {
 
 // TestBrokerOfAnotherCluster: it is told so, and does not start.
 func TestBrokerOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 2)
 		stranger := w.brokers()[1]
@@ -60,6 +61,7 @@ func TestBrokerOfAnotherCluster(t *testing.T) {
 
 // TestControllerOfAnotherCluster: it takes no part in the quorum, and both sides say why.
 func TestControllerOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 1)
 		stranger := w.nodes[2]
@@ -80,6 +82,7 @@ func TestControllerOfAnotherCluster(t *testing.T) {
 
 // TestSameNodeID: of two brokers with the same node.id the first stays.
 func TestSameNodeID(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		first := w.brokers()[1]
@@ -93,6 +96,7 @@ func TestSameNodeID(t *testing.T) {
 
 // TestStaleBrokerEpoch: a former incarnation of a leader cannot change the in-sync replicas.
 func TestStaleBrokerEpoch(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 2)
@@ -121,6 +125,7 @@ func TestStaleBrokerEpoch(t *testing.T) {
 // TestFetchBeyondTheEnd: a follower that claims to have more than its leader is refused, and does
 // not move the high watermark.
 func TestFetchBeyondTheEnd(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		topic := w.createReplicated("r", 2, 1)
@@ -155,6 +160,7 @@ func TestFetchBeyondTheEnd(t *testing.T) {
 // TestFetchWithAnotherBrokerEpoch: what is fetched in a follower's name without its broker epoch
 // does not count as fetched by the follower. No record is acknowledged that only the leader has.
 func TestFetchWithAnotherBrokerEpoch(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		topic := w.createReplicated("r", 2, 2)

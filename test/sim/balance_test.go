@@ -18,6 +18,7 @@ import (
 // TestDeadBrokerIsReplaced: a broker stays away, and half an hour later others have its replicas,
 // with all records. When it is back, it has none.
 func TestDeadBrokerIsReplaced(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 4)
 		for _, n := range w.nodes {
@@ -56,6 +57,7 @@ func TestDeadBrokerIsReplaced(t *testing.T) {
 // TestCopyIsThrottled: the leader has no CPU time to spare, so the replica of a dead broker is made
 // anew at a megabyte a second, from its first byte on.
 func TestCopyIsThrottled(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
 		for _, n := range w.nodes {
@@ -101,6 +103,7 @@ func TestCopyIsThrottled(t *testing.T) {
 // TestIdleBrokerIsEmptied: four brokers have next to nothing to do, and three may be left. The last
 // one is emptied before the cluster asks for one less, and is forgotten once it has stopped.
 func TestIdleBrokerIsEmptied(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 4)
 		for _, n := range w.nodes {

@@ -17,6 +17,7 @@ import (
 // TestClosestReplica: a consumer that names its rack is served by the follower there, and by the
 // leader while there is none in sync.
 func TestClosestReplica(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
 		for _, n := range w.brokers() {
@@ -54,6 +55,7 @@ func TestClosestReplica(t *testing.T) {
 // TestQuietPartitionsLearnTheHighWatermark: the followers know within replica.fetch.wait.max.ms
 // that a record is committed, also if no other follows.
 func TestQuietPartitionsLearnTheHighWatermark(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("t", 3, 2)

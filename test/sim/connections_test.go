@@ -18,6 +18,7 @@ import (
 // to the controller at most: one for the request, and one for the metadata if its fetch was just on
 // the way. The fetches that wait there for news hold nothing up.
 func TestTimeToCreateATopic(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 1)
 		const roundTrip = 20 * time.Millisecond
@@ -41,6 +42,7 @@ func TestTimeToCreateATopic(t *testing.T) {
 // TestLoginsOfControllersEnd: where logins last only for a time, controllers connect to each other
 // anew before that is over. None is thrown out, and the active one stays.
 func TestLoginsOfControllersEnd(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 1)
 		for _, n := range w.nodes {
@@ -66,6 +68,7 @@ func TestLoginsOfControllersEnd(t *testing.T) {
 // TestActiveControllerStops: a controller that is stopped hands over first, so that nobody waits
 // for an election.
 func TestActiveControllerStops(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 1)
 		for i, n := range w.controllers() {
@@ -97,6 +100,7 @@ func (c *forgettable) Write(b []byte) (int, error) {
 // TestForgottenConnections: a firewall forgets the connections that a broker has made. New ones
 // work, so the broker is soon in service again.
 func TestForgottenConnections(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
 		var mu sync.Mutex

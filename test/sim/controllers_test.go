@@ -14,6 +14,7 @@ import (
 // TestPowerCut cuts the power of a controller at each of its file operations, one a run. With
 // -short it cuts at a quarter of them.
 func TestPowerCut(t *testing.T) {
+	t.Parallel()
 	total := 0
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 2)
@@ -59,6 +60,7 @@ func powerCutRun(w *world, victim *node, at int64) {
 // TestControllerWithHangingDisk: the disk of one controller after the other does not answer for a
 // while, or is full. The other two decide, so topics can be created.
 func TestControllerWithHangingDisk(t *testing.T) {
+	t.Parallel()
 	for name, full := range map[string]bool{"hangs": false, "is full": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -78,6 +80,7 @@ func TestControllerWithHangingDisk(t *testing.T) {
 // TestBrokerDiesBesideHangingController: while the disk of the active controller hangs, a broker
 // dies. The other controllers give its partitions to another broker.
 func TestBrokerDiesBesideHangingController(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 2)
 		topic := w.createReplicated("t", 2, 1)

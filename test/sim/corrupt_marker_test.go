@@ -15,6 +15,7 @@ import (
 // first transaction's marker is corrupt beyond what its CRC can correct. Consumers read just the
 // committed records, also from that broker.
 func TestCorruptMarkerIsRepaired(t *testing.T) {
+	t.Parallel()
 	const path = "/data/r-0/00000000000000000000.log"
 	for victim, fates := range []string{"cac", "acc", "cac"} {
 		t.Run(fmt.Sprint(victim, fates), func(t *testing.T) {

@@ -51,6 +51,7 @@ func (n *node) corruptRecord(text string) int64 {
 // becomes corrupt. The follower gets in sync again, and every acknowledged record that is intact is
 // served.
 func TestOnlyCopyIsCorrupt(t *testing.T) {
+	t.Parallel()
 	for name, minISR := range map[string]int{"uncommitted": 2, "committed": 1} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -116,6 +117,7 @@ func (n *node) readAll(topic uuid.UUID, end int64) (values []string) {
 // or an aborted record. While ottla.version is not in force the replica cannot copy the log again,
 // so the range stays corrupt until then.
 func TestRepairOfCompactedLog(t *testing.T) {
+	t.Parallel()
 	deleteKey := func(a *absence) {
 		a.put(a.plain, "doomed", "deleted")
 		a.want["between"] = "stays"

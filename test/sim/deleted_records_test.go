@@ -16,6 +16,7 @@ import (
 // TestDeletedRecordsStayDeleted: records that were deleted up to an offset are not there again
 // after a kill right behind the answer.
 func TestDeletedRecordsStayDeleted(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := loneNode(t, 1, emptyDisk(t))
 		w := n.w
@@ -39,6 +40,7 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 // TestLogStartRots: while all brokers are stopped, a bit of the file rots that says where a log
 // begins. The broker does not hide records for that, and have the others delete theirs.
 func TestLogStartRots(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 2)

@@ -15,6 +15,7 @@ import (
 // somebody writes with acks=all. That costs no more time than when the broker dies, whether the
 // replica leads or follows.
 func TestDiskFailsUnderLoad(t *testing.T) {
+	t.Parallel()
 	for name, leads := range map[string]bool{"of the leader": true, "of a follower": false} {
 		t.Run(name, func(t *testing.T) {
 			seeds(t, func(t *testing.T, seed uint64) {
@@ -55,6 +56,7 @@ func TestDiskFailsUnderLoad(t *testing.T) {
 // disk failed goes on with its other one, until it dies and is started anew. In the end all
 // replicas have all that was acknowledged.
 func TestDisksFailOneAfterTheOther(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := newWorld(t, seed, 1, 3)
 		w.giveTwoDisks()

@@ -18,6 +18,7 @@ import (
 // longest time without an acknowledgement. Then the node comes back, and all replicas are soon in
 // sync.
 func TestFailover(t *testing.T) {
+	t.Parallel()
 	leader := func(p kmsg.MetadataResponseTopicPartition) int32 { return p.Leader }
 	follower := func(p kmsg.MetadataResponseTopicPartition) int32 {
 		return p.Replicas[slices.IndexFunc(p.Replicas, func(id int32) bool { return id != p.Leader })]
@@ -107,6 +108,7 @@ func (w *world) longestPause(name string, topic uuid.UUID, fault func()) time.Du
 // TestSilenceIsNoProof: a broker that cannot be reached keeps its partitions until its session has
 // ended: it may live, and have acknowledged records that others lack.
 func TestSilenceIsNoProof(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		w.createReplicated("t", 3, 2)
@@ -139,6 +141,7 @@ func (w *world) partitionAt(n *node, topic string) kmsg.MetadataResponseTopicPar
 // TestFailoverWithOtherListener: controllers that are no brokers need not be configured with the
 // name of the brokers' listener to notice that one of them was killed.
 func TestFailoverWithOtherListener(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := newWorld(t, seed, 1, 3)
 		for _, n := range w.brokers() {
@@ -161,6 +164,7 @@ func TestFailoverWithOtherListener(t *testing.T) {
 // TestRefusalIsNoProof: a firewall refuses the controllers' connections to the brokers, which live
 // and heartbeat. They keep their partitions, also when another controller becomes the active one.
 func TestRefusalIsNoProof(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := newWorld(t, seed, 3, 3)
 		for _, n := range w.brokers() {
@@ -186,6 +190,7 @@ func TestRefusalIsNoProof(t *testing.T) {
 // TestQuickRestart: a broker that is killed and started at once registers at once, and nothing that
 // is known of the former process is held against the new one.
 func TestQuickRestart(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := startWorld(t, seed, 1, 3)
 		topic := w.createReplicated("t", 3, 2)
@@ -209,6 +214,7 @@ func TestQuickRestart(t *testing.T) {
 // TestStopLosesNothing: a leader that stops loses no record that it has acknowledged, not even with
 // acks=1.
 func TestStopLosesNothing(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := startWorld(t, seed, 1, 3)
 		topic := w.createReplicated("t", 3, 2)

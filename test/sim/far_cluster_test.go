@@ -31,6 +31,7 @@ func farWorld(t *testing.T) *world {
 // TestFarFailover: across regions, the controllers replace a leader that was killed or stopped,
 // and its partitions get another.
 func TestFarFailover(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := farWorld(t)
 		topic := w.createReplicated("t", 3, 2)
@@ -58,6 +59,7 @@ func TestFarFailover(t *testing.T) {
 // TestFarTransactions: across regions, transactions commit at a steady rate, also with slow disks
 // and other producers on their partitions.
 func TestFarTransactions(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := farWorld(t)
 		for i := range accounts {
@@ -88,6 +90,7 @@ func TestFarTransactions(t *testing.T) {
 
 // TestFarQueue: across regions, a share group finishes its records.
 func TestFarQueue(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := farWorld(t)
 		w.createReplicated("jobs", 3, 2)

@@ -39,6 +39,7 @@ func (w *world) timeCreation(through *node, name string) time.Duration {
 // TestFarControllers: a change of the metadata takes at most three round trips, also if a round
 // trip is longer than the interval of raft's heartbeats.
 func TestFarControllers(t *testing.T) {
+	t.Parallel()
 	for _, roundTrip := range []time.Duration{80 * time.Millisecond, 300 * time.Millisecond} {
 		t.Run(roundTrip.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

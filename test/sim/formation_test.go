@@ -29,6 +29,7 @@ func (n *node) clusterOf() string {
 // TestFormation starts new controllers at different times, and has one or two lose their power at
 // any moment. Together they agree on one cluster.
 func TestFormation(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := newWorld(t, seed, 3, 1)
 		w.clusterID = ""
@@ -69,6 +70,7 @@ func TestFormation(t *testing.T) {
 // TestFormationWaitsForAll: no cluster forms without one of its controllers, nor beside one that
 // exists already.
 func TestFormationWaitsForAll(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 0)
 		w.clusterID = ""
@@ -110,6 +112,7 @@ func TestFormationWaitsForAll(t *testing.T) {
 // TestFormationByBootstrapServers: the controllers that answer at
 // controller.quorum.bootstrap.servers form a cluster, and know each other with the next start.
 func TestFormationByBootstrapServers(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := bootstrapWorld(t, seed)
 		w.clusterID = ""
@@ -133,6 +136,7 @@ func TestFormationByBootstrapServers(t *testing.T) {
 
 // TestFormationWithWrongNodeID: a node that runs under another's id is named.
 func TestFormationWithWrongNodeID(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 0)
 		w.clusterID = ""
@@ -158,6 +162,7 @@ func TestFormationWithWrongNodeID(t *testing.T) {
 // TestFormationConfiguredDifferently: controllers that are to decide with others than their peers
 // do not begin.
 func TestFormationConfiguredDifferently(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 0)
 		w.clusterID = ""

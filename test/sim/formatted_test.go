@@ -47,6 +47,7 @@ func (w *world) asVoters(directories ...uuid.UUID) (voters []quorum.Replica) {
 // TestFormattedControllers: controllers whose directories name them all decide together. One whose
 // disk is lost has no vote until it is added, even if it is formatted again.
 func TestFormattedControllers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := bootstrapWorld(t, 1)
 		voters := w.asVoters(uuid.Random(), uuid.Random(), uuid.Random())
@@ -86,6 +87,7 @@ func TestFormattedControllers(t *testing.T) {
 // TestControllerToBeAdded: one controller was formatted with --standalone, and leads alone. The
 // others follow until they are added.
 func TestControllerToBeAdded(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := bootstrapWorld(t, 1)
 		voters := w.asVoters(uuid.Random())

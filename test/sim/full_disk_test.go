@@ -16,6 +16,7 @@ import (
 // TestFullDisk fills the disk of a lone node. Records are refused, but can be read. The node can be
 // killed and started there, and once a topic is deleted it takes records again.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		n := loneNode(t, seed, emptyDisk(t))
 		n.settings = map[string]string{"ottla.disk.reserve.bytes": "1000000"}
@@ -66,6 +67,7 @@ func TestFullDisk(t *testing.T) {
 // TestDiskFullOfOthers: somebody else fills the disk to the last byte. The node waits, and so does
 // a start, until there is room.
 func TestDiskFullOfOthers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := loneNode(t, 1, emptyDisk(t))
 		w := n.w
@@ -99,6 +101,7 @@ func TestDiskFullOfOthers(t *testing.T) {
 // TestEmergencyRetention: where that is asked for, a full disk costs the oldest segments, and no
 // producer is refused for long.
 func TestEmergencyRetention(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := loneNode(t, 1, emptyDisk(t))
 		n.settings = map[string]string{"ottla.disk.reserve.bytes": "1000000", "ottla.disk.emergency.retention": "true", "log.segment.bytes": "1048576"}

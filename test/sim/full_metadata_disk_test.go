@@ -41,6 +41,7 @@ func (n *node) fillToLastByte() {
 // TestRetentionOnDiskFullOfOthers: the metadata that confirms a deletion is written to a disk that
 // another program has filled, also after a restart there.
 func TestRetentionOnDiskFullOfOthers(t *testing.T) {
+	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			n, topic := startWithSegments(t, "1000000")
@@ -67,6 +68,7 @@ func TestRetentionOnDiskFullOfOthers(t *testing.T) {
 // TestSpaceIsFreedOffline: a node without a reserve cannot start on a full disk. It ends when it is
 // told to, and starts when a segment is deleted.
 func TestSpaceIsFreedOffline(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, topic := startWithSegments(t, "0")
 		n.kill()

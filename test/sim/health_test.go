@@ -20,6 +20,7 @@ import (
 // broker say so. Only the controller is not ready, for the broker still serves; neither wants to be
 // restarted. When the quorum is back all is well.
 func TestHealthWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 1)
 		left, broker := w.nodes[0], w.brokers()[0]
@@ -58,6 +59,7 @@ func TestHealthWithoutQuorum(t *testing.T) {
 // TestHealthOfControllers: one of three controllers that is gone is a problem before another one
 // stops. The active one tells of it.
 func TestHealthOfControllers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 1)
 		tell := func() (all string) {
@@ -86,6 +88,7 @@ func TestHealthOfControllers(t *testing.T) {
 // TestHealthOfBrokers: a broker that is gone is a problem that the others tell of, with the
 // partitions that it led.
 func TestHealthOfBrokers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		w.createTopic(w.brokers()[0], "a") // a partition on each broker
@@ -103,6 +106,7 @@ func TestHealthOfBrokers(t *testing.T) {
 // before. So a rolling update never takes away the next one while this one lacks records. Later it
 // stays ready, whatever others do.
 func TestReadyInSync(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("t", 3, 2)
@@ -135,6 +139,7 @@ func TestReadyInSync(t *testing.T) {
 // TestLeaderKnowsWithoutQuorum: when the controllers are gone nobody changes the metadata, but a
 // leader still tells that a follower fell behind.
 func TestLeaderKnowsWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 3)
 		topic := w.createReplicated("t", 3, 2)
@@ -172,6 +177,7 @@ func kinds(problems []health.Problem) string {
 // TestHealthOfShareGroups: a share group that leaves records waiting is behind, unless they are
 // delayed. The group's coordinator leads one of the two partitions.
 func TestHealthOfShareGroups(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 2)
 		for _, n := range w.brokers() {

@@ -19,6 +19,7 @@ const firstSegmentOfR = "/data/r-0/00000000000000000000.log"
 // it had. Whichever it is, and whether it returns first or last, nothing acknowledged is lost and
 // no election counts as unclean.
 func TestBestLogLeadsAfterCrashOfAll(t *testing.T) {
+	t.Parallel()
 	for _, fault := range []string{"shortened", "old copy", "directory gone"} {
 		for victim := range 3 {
 			for _, returns := range []string{"first", "last"} {
@@ -64,6 +65,7 @@ func TestBestLogLeadsAfterCrashOfAll(t *testing.T) {
 
 // TestReplicaNeverReturnsAfterCrashOfAll: the other two serve the partition within a minute.
 func TestReplicaNeverReturnsAfterCrashOfAll(t *testing.T) {
+	t.Parallel()
 	for gone := range 3 {
 		synctest.Test(t, func(t *testing.T) {
 			w := startWorld(t, 1, 1, 3)
@@ -89,6 +91,7 @@ func TestReplicaNeverReturnsAfterCrashOfAll(t *testing.T) {
 // absent, also after another restart has overwritten the evidence. If all have lost theirs, the
 // best leads, and health says so.
 func TestIncompleteLogWaitsForAll(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		topic := w.createReplicated("r", 2, 2)
@@ -127,6 +130,7 @@ func TestIncompleteLogWaitsForAll(t *testing.T) {
 // TestTopicRecreatedWhileItsReplicaIsDown: a broker that finds the log of a deleted topic under the
 // name of a new one has lost nothing, and leads.
 func TestTopicRecreatedWhileItsReplicaIsDown(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		w.write("r", w.createReplicated("r", 3, 1), "old")

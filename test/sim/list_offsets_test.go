@@ -16,6 +16,7 @@ import (
 // TestListOffsetsOfTieredTopic asks for offsets that only the object store knows: from the first
 // moment after a start, and after DeleteRecords. Each response is right or a retriable error.
 func TestListOffsetsOfTieredTopic(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 1, memoryStore(), "rlmm.config.remote.log.metadata.topic.min.isr=1")
 		n := w.brokers()[0]

@@ -14,6 +14,7 @@ import (
 // starts at 9 and not at 1. Whether or not its checkpoint has a guard, each replica serves all
 // records.
 func TestOneDisksLogStartDoesNotSpread(t *testing.T) {
+	t.Parallel()
 	const file = "/data/log-start-offset-checkpoint"
 	for _, guarded := range []bool{true, false} {
 		t.Run(fmt.Sprint("guarded=", guarded), func(t *testing.T) {

@@ -17,6 +17,7 @@ const metadataDir = "/data/__cluster_metadata-0"
 // the cluster goes on, and what the error advises works: the node comes back as a broker, and as a
 // controller with a new directory id.
 func TestControllerLosesItsLog(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 1)
 		w.createTopic(w.brokers()[0], "before")
@@ -56,6 +57,7 @@ func TestControllerLosesItsLog(t *testing.T) {
 // TestOnlyControllerLosesItsLog: the only controller loses its metadata log and refuses to start.
 // What the error advises works: with the copy of a broker it goes on where that ends.
 func TestOnlyControllerLosesItsLog(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		for _, name := range []string{"a", "b", "c"} {

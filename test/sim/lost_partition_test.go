@@ -18,6 +18,7 @@ import (
 // stopped. It says so when it registers, and does not lead before it has the records again.
 // Otherwise the others would cut their logs to its empty one.
 func TestPartitionIsGoneAtStart(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 2)
@@ -46,6 +47,7 @@ func TestPartitionIsGoneAtStart(t *testing.T) {
 // its directory. The leader dies before the records are copied again. The other one must wait for
 // it.
 func TestLostReplicaIsNotElected(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		topic := w.createReplicated("r", 2, 2)
@@ -77,6 +79,7 @@ func TestLostReplicaIsNotElected(t *testing.T) {
 // does it after another start. Once an administrator has another replica lead, all records are
 // there.
 func TestLastReplicaIsGoneAtStart(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(w *world){
 		"stopped one by one": func(w *world) {
 			for _, n := range w.brokers() {
@@ -113,6 +116,7 @@ func TestLastReplicaIsGoneAtStart(t *testing.T) {
 // TestAllReplicasAreGoneAtStart: if all replicas of a partition are gone, an administrator can have
 // it begin anew.
 func TestAllReplicasAreGoneAtStart(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 1)
@@ -143,6 +147,7 @@ func (w *world) writeTen(name string, topic uuid.UUID) (values []string) {
 // TestTopicIDRots: one broker reads another topic's id beside the records of a partition, because
 // its disk has changed a letter. The others do not cut their logs to the new one that it makes.
 func TestTopicIDRots(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 2)
@@ -185,6 +190,7 @@ func TestTopicIDRots(t *testing.T) {
 // TestNoNewBeginningWhileABrokerIsDown: one replica is gone, and the broker with the other one is
 // down. The partition does not begin anew, although an administrator would have any replica lead.
 func TestNoNewBeginningWhileABrokerIsDown(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		topic := w.createReplicated("r", 2, 1)

@@ -12,6 +12,7 @@ import (
 // replaced. They found no new quorum: to its empty log all partitions would be strays. With the
 // metadata of most of them the cluster goes on.
 func TestAllMetadataLogsAreLost(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := combinedWorld(t, 1, 3)
 		for _, n := range w.nodes {

@@ -43,6 +43,7 @@ func startReplicasWithSegments(t *testing.T, brokers, minISR int) (w *world, val
 // loses a segment. With min.insync.replicas=1 it is the only candidate. Consumers skip no record,
 // and the replica gets all of them back.
 func TestLostSegmentIsRepaired(t *testing.T) {
+	t.Parallel()
 	for _, minISR := range []int{1, 2} {
 		for _, index := range []int{0, 2} {
 			t.Run(fmt.Sprintf("minISR=%d,segment=%d", minISR, index), func(t *testing.T) {
@@ -78,6 +79,7 @@ func TestLostSegmentIsRepaired(t *testing.T) {
 
 // TestSegmentThatAllReplicasHaveLost: the loss is reported, and the other records are served.
 func TestSegmentThatAllReplicasHaveLost(t *testing.T) {
+	t.Parallel()
 	for _, brokers := range []int{1, 2} {
 		t.Run(fmt.Sprint(brokers), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -105,6 +107,7 @@ func TestSegmentThatAllReplicasHaveLost(t *testing.T) {
 // TestGapAwaitsAbsentReplica: a replica with a gap is elected, and the intact one stays away for
 // long. A third replica that has lost its disk must not copy the gap meanwhile.
 func TestGapAwaitsAbsentReplica(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, values := startReplicasWithSegments(t, 3, 1)
 		for _, n := range w.brokers() {

@@ -20,6 +20,7 @@ import (
 // TestMarkerLostInUncleanElection: the new leader has the records of an aborted transaction, but
 // not its marker. They are not committed with the producer's next transaction.
 func TestMarkerLostInUncleanElection(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 4, nil, "remote.log.storage.system.enable=false", "transaction.state.log.replication.factor=4")
 		w.createReplicated("r", 2, 1)
@@ -51,6 +52,7 @@ func TestMarkerLostInUncleanElection(t *testing.T) {
 // TestMarkersWithSlowReplication: a partition gets records all the time, and their replication
 // takes longer than its leader waits for a marker. A coordinator's retries succeed all the same.
 func TestMarkersWithSlowReplication(t *testing.T) {
+	t.Parallel()
 	for _, topic := range []string{"r", records.GroupTopic} {
 		t.Run(topic, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 // own partitions reads without a coordinator, and would end at another error. The log has one line,
 // however many ask.
 func TestNoCoordinator(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 1)
 		b := w.brokers()[0]

@@ -80,6 +80,7 @@ func (w *world) commitOffset(topic string, offset int64) {
 // the same time, and not when the next background flush or fetch is due. Consumers do not wait for
 // it.
 func TestAcksAllTakesOneSync(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const fsync = 40 * time.Millisecond
 		w := startWorld(t, 1, 1, 3)

@@ -44,6 +44,7 @@ func pollFor(t *testing.T, cl *kgo.Client, d time.Duration, each func(*kgo.Recor
 // TestQueueOfRemoteRecords: a share group reads what deletion, an aborted transaction and
 // compaction have left in remote storage, each record once.
 func TestQueueOfRemoteRecords(t *testing.T) {
+	t.Parallel()
 	withCompactedTopic(t, memoryStore(), func(c *compactedTopic) {
 		teller := c.w.teller("teller")
 		defer teller.Close()
@@ -73,6 +74,7 @@ func TestQueueOfRemoteRecords(t *testing.T) {
 // from its leader and from other brokers. Delayed records come at their time, though the power
 // fails everywhere meanwhile.
 func TestDeadLettersAndDelays(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
 		for _, n := range w.nodes {

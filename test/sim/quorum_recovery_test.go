@@ -72,6 +72,7 @@ func (w *world) newProducerID(through *node) int64 {
 // no id or epoch. One lost node is replaced; the other comes back after all, is refused, and joins
 // as its error advises.
 func TestOneControllerSurvives(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := combinedWorld(t, 1, 3)
 		w.startAll()
@@ -121,6 +122,7 @@ func TestOneControllerSurvives(t *testing.T) {
 // TestRecoveredQuorumElectsBestLog: the survivor's metadata is old, and names a leader that has
 // left the ISR since. The replicas that have the later records keep them.
 func TestRecoveredQuorumElectsBestLog(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 3)
 		survivor, topic := w.nodes[0], w.createReplicated("r", 3, 2)
@@ -157,6 +159,7 @@ func (n *node) partitionDirs(topic string) (names []string) {
 // TestRecoveryWhileBrokerRuns: the survivor lacks a topic. A broker that was left running stops
 // rather than delete it, and after a start keeps it as a stray.
 func TestRecoveryWhileBrokerRuns(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 3, 1)
 		survivor, b := w.nodes[0], w.brokers()[0]
@@ -188,6 +191,7 @@ func TestRecoveryWhileBrokerRuns(t *testing.T) {
 // id. A broker does not follow it, whatever epoch that has reached, and keeps its copy of the
 // metadata. The cluster is recovered from that copy.
 func TestAllControllersLoseTheirDisks(t *testing.T) {
+	t.Parallel()
 	for _, restarts := range []int{0, 3} {
 		t.Run(fmt.Sprint(restarts, " restarts"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

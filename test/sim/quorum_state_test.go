@@ -11,6 +11,7 @@ import (
 // TestLeaderEpochRots: a digit of the epoch rots that a broker last saw. It follows the controllers
 // all the same.
 func TestLeaderEpochRots(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 1)
 		n := w.brokers()[0]

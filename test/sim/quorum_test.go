@@ -105,6 +105,7 @@ func (w *world) changeVoter(through, n *node, request func() kmsg.Request) {
 // TestControllersComeAndGo: one controller becomes three, whose configuration never names more than
 // the first. Then the first one's disk is lost and replaced, and at last it goes.
 func TestControllersComeAndGo(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, 1)
 		first, broker := w.nodes[0], w.brokers()[0]
@@ -150,6 +151,7 @@ func TestControllersComeAndGo(t *testing.T) {
 // TestControllerKilledWhileItJoins: a new controller is killed at any moment while it joins the
 // quorum, and started again. It votes soon after.
 func TestControllerKilledWhileItJoins(t *testing.T) {
+	t.Parallel()
 	for after := time.Duration(0); after < 180*time.Millisecond; after += 3 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1, 2, 1)

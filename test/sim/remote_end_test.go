@@ -20,6 +20,7 @@ import (
 // nothing on its disk, and the leader is killed at some time after that. What the local retention
 // keeps is there for good, whoever leads, and the store is emptied.
 func TestRemoteStorageEnds(t *testing.T) {
+	t.Parallel()
 	for _, after := range []time.Duration{0, 500 * time.Millisecond, 3 * time.Second, 70 * time.Second, 3 * time.Minute} {
 		t.Run(after.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { endRemoteStorage(t, after) })
@@ -97,6 +98,7 @@ func segmentsIn(t *testing.T, store objstore.Store) (names []string) {
 // TestRemoteStorageBeginsAgain: remote storage is switched off for a topic, and later on again.
 // The log keeps its records until they are copied once more.
 func TestRemoteStorageBeginsAgain(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newRemoteWorld(t, 1, 1, memoryStore())
 		w.nodes[1].settings["remote.log.manager.task.interval.ms"] = "30000"
@@ -150,6 +152,7 @@ func (n *node) awaitStart(want int64) {
 // TestFollowerKnowsBeforeStoreIsEmptied: remote storage is switched off. Nothing is deleted there
 // while the log of a follower still has it, since that one may lead at any time.
 func TestFollowerKnowsBeforeStoreIsEmptied(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, cl := withdrawing(t)
 		_, follower := w.leaderAndFollower("r")
@@ -167,6 +170,7 @@ func TestFollowerKnowsBeforeStoreIsEmptied(t *testing.T) {
 // TestRetentionWhileRemoteStorageEnds: remote storage cannot end while a replica is away. The
 // retention goes on meanwhile.
 func TestRetentionWhileRemoteStorageEnds(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, cl := withdrawing(t)
 		leader, follower := w.leaderAndFollower("r")
@@ -179,6 +183,7 @@ func TestRetentionWhileRemoteStorageEnds(t *testing.T) {
 // TestRemoteStorageEndsWithoutItsSetting: remote.log.delete.on.disable is taken back before remote
 // storage has ended. It ends all the same.
 func TestRemoteStorageEndsWithoutItsSetting(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, cl := withdrawing(t)
 		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=-2")
@@ -202,6 +207,7 @@ func (w *world) awaitSegments(n int) {
 // TestRemoteStorageBeginsWhileEmptied: remote storage is switched on again while the store is being
 // emptied. The follower gives up no segment for a copy that is about to go, so it can lead.
 func TestRemoteStorageBeginsWhileEmptied(t *testing.T) {
+	t.Parallel()
 	for _, cutOff := range []bool{false, true} {
 		t.Run(fmt.Sprint("cutOff=", cutOff), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { beginWhileEmptied(t, cutOff) })
@@ -238,6 +244,7 @@ func beginWhileEmptied(t *testing.T, cutOff bool) {
 // TestRemoteStorageBeginsWhileReplicasAreAsked: remote storage is switched on again, with a short
 // local retention, while the leader waits to hear what its follower has. The log start stays.
 func TestRemoteStorageBeginsWhileReplicasAreAsked(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, cl := withdrawing(t)
 		leader, follower := w.leaderAndFollower("r")
@@ -257,6 +264,7 @@ func TestRemoteStorageBeginsWhileReplicasAreAsked(t *testing.T) {
 // TestStartTakenBackAfterRemoteStorageBeganAgain: the store was emptied once, and filled again. The
 // follower is elected before it hears that the first segment was deleted. It has the others.
 func TestStartTakenBackAfterRemoteStorageBeganAgain(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, leader, follower, _ := startWithLedgerApart(t, memoryStore())
 		w.change("local.retention.ms=-2")
@@ -279,6 +287,7 @@ func TestStartTakenBackAfterRemoteStorageBeganAgain(t *testing.T) {
 // storage has ended, and the brokers are restarted. They keep what the local retention keeps, and
 // later the store is emptied.
 func TestRestartWhileRemoteStorageEnds(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, cl := withdrawing(t)
 		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=-2")
@@ -300,6 +309,7 @@ func TestRestartWhileRemoteStorageEnds(t *testing.T) {
 // TestKilledAfterRetentionOfUncopied: retention deletes segments that were never copied, and the
 // broker is killed. The log does not begin with them again, as if remote storage had them.
 func TestKilledAfterRetentionOfUncopied(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 1, memoryStore())
 		w.createReplicated("r", 1, 1, append(remoteTopic, "remote.log.copy.disable=true")...)
@@ -322,6 +332,7 @@ func TestKilledAfterRetentionOfUncopied(t *testing.T) {
 // rise when remote storage is switched on again, even if the leader ran without its store by
 // mistake. The tombstone goes once remote storage has ended.
 func TestTombstoneWhileRemoteStorageEnds(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ again, withoutStore bool }{{true, false}, {true, true}, {false, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { deleteWhileRemoteStorageEnds(t, c.again, c.withoutStore) })
@@ -386,6 +397,7 @@ func deleteWhileRemoteStorageEnds(t *testing.T, again, withoutStore bool) {
 // Kafka writes no log start into its checkpoint then, if the log begins with its first segment.
 // The log goes on to begin there, and its retention works.
 func TestRemoteStorageEndedUnderApache(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 1, memoryStore())
 		w.createReplicated("r", 1, 1, "remote.log.delete.on.disable=true", "internal.segment.bytes=2000")

@@ -65,6 +65,7 @@ func (s *steppedStore) Delete(ctx context.Context, name string) error {
 // its beginning and deleted. The broker is killed at each call of the store in turn, or at three
 // for each seed. No record is lost, and in the end the store has nothing that nobody needs.
 func TestKilledAtEachStepOfRemoteStorage(t *testing.T) {
+	t.Parallel()
 	steps := 0
 	synctest.Test(t, func(t *testing.T) { steps = liveInRemoteStorage(t, 0, false) })
 	if steps < 30 {
@@ -193,6 +194,7 @@ func (s *slowStore) Put(ctx context.Context, name string, data io.ReaderAt, size
 // the remains of a copy are given up that was interrupted. The segment is not taken for one.
 // Nothing stays of it when the topic is deleted, before that or after.
 func TestSlowRemoteCompaction(t *testing.T) {
+	t.Parallel()
 	cases := []bool{false, true}
 	if testing.Short() {
 		cases = cases[:1]
@@ -224,6 +226,7 @@ func TestSlowRemoteCompaction(t *testing.T) {
 // is compacted. No value is lost, none that was deleted or aborted rises, and the store keeps
 // nothing that nobody needs.
 func TestKilledAtEachStepOfRemoteCompaction(t *testing.T) {
+	t.Parallel()
 	steps := compactInRemoteStorage(t, 0, false)
 	if steps < 50 {
 		t.Fatalf("the store was called %d times", steps)
@@ -282,6 +285,7 @@ func compactInRemoteStorage(t *testing.T, at int, after bool) (steps int) {
 // TestSweptByTwoBrokers: a broker is slow to delete what two deleted topics have left. Another one
 // takes that over, and is done first.
 func TestSweptByTwoBrokers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &steppedStore{Store: memoryStore(), reached: make(chan struct{}), dead: make(chan struct{})}
 		w := newRemoteWorld(t, 1, 2, s)

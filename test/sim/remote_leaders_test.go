@@ -17,6 +17,7 @@ import (
 // TestNewReplicaOfShortenedRemoteTopic: the first records of a topic are deleted, as retention does
 // it, and then a new replica takes over. It has all others, also those in remote storage only.
 func TestNewReplicaOfShortenedRemoteTopic(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 2, memoryStore())
 		w.createReplicated("r", 1, 1, remoteTopic...)
@@ -37,6 +38,7 @@ func TestNewReplicaOfShortenedRemoteTopic(t *testing.T) {
 // TestElectedBehindWhatIsCopied: a follower hears that records were copied which it never gets. It
 // is elected, and takes others at their offsets. It keeps those until they are copied themselves.
 func TestElectedBehindWhatIsCopied(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, leader, follower, third := startWithLedgerApart(t, memoryStore())
 		both, own := valuesOf("both", 10), valuesOf("follower", 20)
@@ -59,6 +61,7 @@ func TestElectedBehindWhatIsCopied(t *testing.T) {
 // TestRemoteStorageAfterTwoUncleanElections: each of two replicas leads for a while without the
 // other, and copies its records. Then the first leads again. Readers get its records only.
 func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, first, second, _ := startWithLedgerApart(t, memoryStore())
 		// The logs part where a segment ends.
@@ -89,6 +92,7 @@ func (w *world) electInPlaceOf(leader, behind *node) {
 // TestRestoredWithinTransaction: the store has a record of a transaction, and not the marker that
 // aborted it. Readers of committed records do not get it, and get what is written afterwards.
 func TestRestoredWithinTransaction(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		before, beside, after := valuesOf("before", 2), valuesOf("beside", 10), valuesOf("after", 1)
 		w := restoreAfter(t, func(lost *world) {
@@ -109,6 +113,7 @@ func TestRestoredWithinTransaction(t *testing.T) {
 // TestElectedBeforeItTookUpTheLog: a new replica knows only where the log starts when the leader is
 // lost. It is elected, and gets what the object store has.
 func TestElectedBeforeItTookUpTheLog(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &steppedStore{Store: memoryStore(), reached: make(chan struct{}), dead: make(chan struct{})}
 		w := startRemoteWorld(t, 3, s)
@@ -138,6 +143,7 @@ func TestElectedBeforeItTookUpTheLog(t *testing.T) {
 // TestCutOffLeaderOfCompactedTopic: a leader loses the controller and does not hear of an unclean
 // election. It takes none of its successor's segments for one that its own have replaced.
 func TestCutOffLeaderOfCompactedTopic(t *testing.T) {
+	t.Parallel()
 	replaceCutOffLeader(t, 0, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
 }
 
@@ -177,6 +183,7 @@ func replaceCutOffLeader(t *testing.T, start int, settings ...string) {
 // TestRetentionOfOverlappingSegments: the segments of two leaders begin at other offsets, so the
 // store has some records twice. retention.bytes counts them once.
 func TestRetentionOfOverlappingSegments(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, first, second, _ := startWithLedgerApart(t, memoryStore())
 		second.stop()
@@ -208,6 +215,7 @@ func TestRetentionOfOverlappingSegments(t *testing.T) {
 // compacted topic. The first leader may not have copied its records yet when it leads again. A new
 // replica can take up the log, too.
 func TestCompactedTopicAfterTwoUncleanElections(t *testing.T) {
+	t.Parallel()
 	for _, copied := range []bool{false, true} {
 		t.Run(fmt.Sprint("copied=", copied), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { electTwiceWhileCompacted(t, copied) })
@@ -244,6 +252,7 @@ func electTwiceWhileCompacted(t *testing.T, copied bool) {
 // unclean election loses the new value. The old one is still there, whether the elected replica had
 // it on its disk or in remote storage only. When the other is back, both give up their segments.
 func TestCompactedByLostRecords(t *testing.T) {
+	t.Parallel()
 	for _, stored := range []bool{false, true} {
 		for _, elections := range []int{1, 2} {
 			t.Run(fmt.Sprint("stored=", stored, ",elections=", elections), func(t *testing.T) {
@@ -313,6 +322,7 @@ func loseWhatReplaced(t *testing.T, stored bool, elections int) {
 // TestFormerLeaderOfCompactedTopic: a leader waits for the store while its leadership moves on, and
 // its successor copies more. The former leader leaves nothing in the store that stays for good.
 func TestFormerLeaderOfCompactedTopic(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &steppedStore{Store: memoryStore(), reached: make(chan struct{}), dead: make(chan struct{})}
 		w := startRemoteWorld(t, 3, s, "log.cleaner.backoff.ms=1000", "auto.leader.rebalance.enable=false")
@@ -352,6 +362,7 @@ func TestFormerLeaderOfCompactedTopic(t *testing.T) {
 // successor compacts the store by later records. The former leader does not copy its own segments
 // again and again in their place.
 func TestCutOffLeaderStopsCopying(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, leader, follower, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
 		w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "local.retention.ms=-2")
@@ -374,6 +385,7 @@ func TestCutOffLeaderStopsCopying(t *testing.T) {
 // TestNewReplicaIsKilled: a new replica of a topic whose first records are deleted is killed before
 // its next checkpoint. It is elected when it is back, and its log begins where the leader's did.
 func TestNewReplicaIsKilled(t *testing.T) {
+	t.Parallel()
 	for _, copied := range []bool{false, true} {
 		t.Run(fmt.Sprint("copied=", copied), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { killNewReplica(t, copied) })

@@ -80,6 +80,7 @@ func (w *world) writeSoon(number int) {
 // TestRestoredWithoutIndexes: the store has lost the indexes of the last segment. All others are
 // restored.
 func TestRestoredWithoutIndexes(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := objstore.NewDirectory(vfs.NewMem(), "/cold")
 		loseRecords(t, 1, store, 0, 40)
@@ -107,6 +108,7 @@ func TestRestoredWithoutIndexes(t *testing.T) {
 // TestLostReplicaTwice: a broker has a partition back from the object store, and hands it over to
 // another, which is lost with all that was written since. The first one has it back again, whole.
 func TestLostReplicaTwice(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newRemoteWorld(t, 1, 3, objstore.NewDirectory(vfs.NewMem(), "/cold"))
 		w.startAll()
@@ -149,6 +151,7 @@ func TestLostReplicaTwice(t *testing.T) {
 
 // TestNewProducerOfRestoredTopic: a producer of the new cluster is taken for none of the lost one.
 func TestNewProducerOfRestoredTopic(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := objstore.NewDirectory(vfs.NewMem(), "/cold")
 		loseRecords(t, 1, store, 0, 1)
@@ -166,6 +169,7 @@ func TestNewProducerOfRestoredTopic(t *testing.T) {
 // TestRestoredWithDefaultRetention: the records of a restored topic are kept for as long as in the
 // lost cluster, also where the topic had that from the cluster's default.
 func TestRestoredWithDefaultRetention(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := objstore.NewDirectory(vfs.NewMem(), "/cold")
 		lost := newRemoteWorld(t, 1, 1, store)
@@ -191,6 +195,7 @@ func TestRestoredWithDefaultRetention(t *testing.T) {
 // TestRestoredByLeaderWithoutStore: remote storage is not enabled on the broker that is to lead a
 // restored topic. It takes no records at offsets that the store has.
 func TestRestoredByLeaderWithoutStore(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := objstore.NewDirectory(vfs.NewMem(), "/cold")
 		loseRecords(t, 1, store, 0, 40)
@@ -212,6 +217,7 @@ func TestRestoredByLeaderWithoutStore(t *testing.T) {
 // TestStartedOnceWithoutStore: a broker is started without its settings for remote storage by
 // mistake, and then with them again. The store still has all records.
 func TestStartedOnceWithoutStore(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newRemoteWorld(t, 1, 1, objstore.NewDirectory(vfs.NewMem(), "/cold"))
 		w.startAll()
@@ -240,6 +246,7 @@ func (n *node) restartWithStore(with bool) {
 // TestStartedOnceWithEmptyStore: a broker is started while its store is not mounted. The records
 // that it takes meanwhile can be read when the store is back.
 func TestStartedOnceWithEmptyStore(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		mounted := memoryStore()
 		w := newRemoteWorld(t, 1, 1, mounted)
@@ -269,6 +276,7 @@ func TestStartedOnceWithEmptyStore(t *testing.T) {
 // TestLedgerLost: all replicas of __remote_log_metadata are lost, and those of a topic are not. Its
 // records in the object store can be read all the same.
 func TestLedgerLost(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newRemoteWorld(t, 1, 1, objstore.NewDirectory(vfs.NewMem(), "/cold"))
 		for _, n := range w.nodes {
@@ -293,6 +301,7 @@ func TestLedgerLost(t *testing.T) {
 // TestKilledAtStepsOfRestoration: the only broker is killed at every third call of the store by
 // which a partition is restored, and soon once more.
 func TestKilledAtStepsOfRestoration(t *testing.T) {
+	t.Parallel()
 	between := 3
 	if testing.Short() {
 		between = 12
@@ -374,6 +383,7 @@ func restoreKilledAt(t *testing.T, at int, gap bool) {
 // TestRestoredTwiceAfterUncleanElection: the store still has the records of a leader that an
 // unclean election has replaced. They do not count, however often the topic is restored.
 func TestRestoredTwiceAfterUncleanElection(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := objstore.NewDirectory(vfs.NewMem(), "/cold")
 		lost := newRemoteWorld(t, 1, 3, store)
@@ -409,6 +419,7 @@ func TestRestoredTwiceAfterUncleanElection(t *testing.T) {
 // TestRestoringLeaderIsLost: the broker that restores a partition dies for good. Another one that
 // is elected restores it as well, and the first one follows if it comes back after all.
 func TestRestoringLeaderIsLost(t *testing.T) {
+	t.Parallel()
 	for _, after := range []time.Duration{0, 500 * time.Millisecond, 2 * time.Second, 30 * time.Second} {
 		t.Run(after.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -445,6 +456,7 @@ func TestRestoringLeaderIsLost(t *testing.T) {
 // TestMovedWhileRestored: a partition is moved to another log directory while the store is asked
 // for what it has of it.
 func TestMovedWhileRestored(t *testing.T) {
+	t.Parallel()
 	for _, after := range []time.Duration{0, 300 * time.Millisecond, time.Second, 3 * time.Second} {
 		t.Run(after.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -479,6 +491,7 @@ func TestMovedWhileRestored(t *testing.T) {
 // TestMovedWithRecordsInRemoteStorage: a replica that has old records in the object store only is
 // moved to another log directory, and still has them.
 func TestMovedWithRecordsInRemoteStorage(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newRemoteWorld(t, 1, 1, objstore.NewDirectory(vfs.NewMem(), "/cold"))
 		n := w.brokers()[0]
@@ -503,6 +516,7 @@ func TestMovedWithRecordsInRemoteStorage(t *testing.T) {
 // TestRestoredWithDamage: the store has lost a byte of a segment's manifest, or of its indexes. The
 // partition is restored without that segment.
 func TestRestoredWithDamage(t *testing.T) {
+	t.Parallel()
 	for _, suffix := range []string{tiered.ManifestSuffix, tiered.IndexesSuffix} {
 		t.Run(suffix, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -544,6 +558,7 @@ func TestRestoredWithDamage(t *testing.T) {
 // TestEmptiedTopicLeavesNothing: all records of a topic are deleted, and then the topic. Nothing of
 // it stays in the store, neither its settings.
 func TestEmptiedTopicLeavesNothing(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &steppedStore{Store: memoryStore()}
 		w := newRemoteWorld(t, 1, 1, s)

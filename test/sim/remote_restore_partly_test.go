@@ -28,6 +28,7 @@ func (s slowDeleter) Delete(ctx context.Context, name string) error {
 // TestRestoredWhileCleared: a topic is deleted by mistake, and restored while its segments are
 // being deleted. It keeps those that were left.
 func TestRestoredWhileCleared(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 1, slowDeleter{memoryStore()})
 		w.createReplicated("r", 1, 1, remoteTopic...)
@@ -46,6 +47,7 @@ func TestRestoredWhileCleared(t *testing.T) {
 // TestRestoredByLeaderWithEmptyStore: the leader of a restored partition has nothing mounted where
 // the store should be. The partition waits for that.
 func TestRestoredByLeaderWithEmptyStore(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := memoryStore()
 		loseRecords(t, 1, store, 0, 20)
@@ -68,6 +70,7 @@ func TestRestoredByLeaderWithEmptyStore(t *testing.T) {
 // TestRestoredWithoutMarker: the store has lost the segment with the marker that aborted a
 // transaction. Readers of committed records do not get its record, and get the producer's next one.
 func TestRestoredWithoutMarker(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := restoreAfter(t, func(lost *world) {
 			cl := lost.client(kgo.TransactionalID("aborting"))
@@ -92,6 +95,7 @@ func TestRestoredWithoutMarker(t *testing.T) {
 // TestCopiedWhileCleared: it takes long to delete the segments of a deleted topic. Those of another
 // are copied meanwhile.
 func TestCopiedWhileCleared(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 1, slowDeleter{memoryStore()})
 		w.createReplicated("r", 1, 1, remoteTopic...)

@@ -65,6 +65,7 @@ func (w *world) writeNumbered(from, to int) {
 // TestRestoredFromRemoteStorage: all replicas of a restored topic have the records at their old
 // offsets, and go on behind them, whenever the restoration was interrupted.
 func TestRestoredFromRemoteStorage(t *testing.T) {
+	t.Parallel()
 	for _, killAfter := range []time.Duration{0, time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second, time.Minute} {
 		t.Run(killAfter.String(), func(t *testing.T) {
 			t.Parallel()
@@ -83,6 +84,7 @@ func TestRestoredFromRemoteStorage(t *testing.T) {
 
 // TestRestoredWithGap: the store has lost the records of a segment. All others are restored.
 func TestRestoredWithGap(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var want []int64
 		w := loseAll(t, func(store objstore.Store) {
@@ -127,6 +129,7 @@ func TestRestoredWithGap(t *testing.T) {
 // TestLostReplicaInRemoteStorage: a partition's only replica has vanished from its disk. Who elects
 // it all the same gets what the object store has, which is all.
 func TestLostReplicaInRemoteStorage(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newRemoteWorld(t, 1, 3, objstore.NewDirectory(vfs.NewMem(), "/cold"))
 		w.startAll()

@@ -248,6 +248,7 @@ func valuesOf(who string, n int) (values []string) {
 // TestNewReplicaOfRemoteTopic: a new replica copies only what is not in remote storage alone, and
 // can lead all the same. It knows the producers, which Apache Kafka forgets there.
 func TestNewReplicaOfRemoteTopic(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 3, memoryStore())
 		w.createReplicated("r", 2, 1, remoteTopic...)
@@ -290,6 +291,7 @@ func TestNewReplicaOfRemoteTopic(t *testing.T) {
 // seen, and is lost. The follower leads, and has others at their offsets. Readers get those, and
 // all that both had in common.
 func TestRemoteStorageAfterUncleanElection(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startRemoteWorld(t, 3, memoryStore())
 		w.createReplicated("r", 2, 1, remoteTopic...)

@@ -109,6 +109,7 @@ func memoryStore() objstore.Store { return objstore.NewDirectory(vfs.NewMem(), "
 // TestRemoteCompactionAfterAbort: a producer aborts a transaction. Later it deletes a value in one
 // that it commits. The value does not rise again when the tombstone goes.
 func TestRemoteCompactionAfterAbort(t *testing.T) {
+	t.Parallel()
 	withCompactedTopic(t, memoryStore(), func(c *compactedTopic) {
 		cl := c.w.teller("teller")
 		defer cl.Close()
@@ -128,6 +129,7 @@ func TestRemoteCompactionAfterAbort(t *testing.T) {
 // One of them has records of a transaction that was aborted in the next segment. They replace
 // nothing when the topic is compacted.
 func TestCompactionOfCopiedTransaction(t *testing.T) {
+	t.Parallel()
 	withCompactedTopic(t, memoryStore(), func(c *compactedTopic) {
 		cl := c.w.teller("teller")
 		defer cl.Close()
@@ -145,6 +147,7 @@ func TestCompactionOfCopiedTransaction(t *testing.T) {
 // TestRemoteCompactionFromWithinBatch: records are deleted up to the middle of a batch. The other
 // records of the batch are still there when remote storage was compacted.
 func TestRemoteCompactionFromWithinBatch(t *testing.T) {
+	t.Parallel()
 	withCompactedTopic(t, memoryStore(), func(c *compactedTopic) {
 		var batch []*kgo.Record
 		for i := range 4 {
@@ -167,6 +170,7 @@ func TestRemoteCompactionFromWithinBatch(t *testing.T) {
 // has more keys than fit into log.cleaner.dedupe.buffer.size. It takes several rounds to compact
 // it.
 func TestRemoteCompactionOfManyKeys(t *testing.T) {
+	t.Parallel()
 	withCompactedTopic(t, memoryStore(), func(c *compactedTopic) {
 		const keys = 30_000 // a MiB has room for 22,000
 		for range 2 {
@@ -219,6 +223,7 @@ func (s *stallingStore) Get(ctx context.Context, name string, off, n int64) (io.
 // TestMarkerLeavesDiskDuringRemoteCompaction is TestCompactionOfCopiedTransaction, but the segment
 // with the marker is copied and leaves the disk when the store is already being compacted.
 func TestMarkerLeavesDiskDuringRemoteCompaction(t *testing.T) {
+	t.Parallel()
 	withCompactedTopic(t, &stallingStore{Store: memoryStore()}, func(c *compactedTopic) {
 		cl := c.w.teller("teller")
 		defer cl.Close()

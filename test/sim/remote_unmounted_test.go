@@ -48,6 +48,7 @@ func (m *mountPoint) Delete(ctx context.Context, name string) error { return m.n
 // TestUnmountedStoreTakesNoCopies: the store is not mounted at the leader of a partition that has
 // no copies yet. All records can be read, from the store, once it is back.
 func TestUnmountedStoreTakesNoCopies(t *testing.T) {
+	t.Parallel()
 	for _, x := range []struct {
 		name                string
 		brokers             int

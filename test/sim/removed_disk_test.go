@@ -13,6 +13,7 @@ import (
 // other disk, and must not lead before it has the records again: the others would cut their logs to
 // its empty one.
 func TestLostDiskIsTakenOut(t *testing.T) {
+	t.Parallel()
 	for name, leads := range map[string]bool{"the other broker is stopped": false, "the other broker dies too soon": true} {
 		synctest.Test(t, func(t *testing.T) {
 			w := twoDisksWorld(t)
@@ -50,6 +51,7 @@ func TestLostDiskIsTakenOut(t *testing.T) {
 // TestDiskOfLastLeaderIsTakenOut: the broker that led last has lost the disk. Its new replica
 // waits. An administrator has any replica lead that is left, and that is the one with records.
 func TestDiskOfLastLeaderIsTakenOut(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := twoDisksWorld(t)
 		defer w.stopAll()

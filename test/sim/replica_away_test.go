@@ -138,6 +138,7 @@ func (a *absence) removable(n *node) (count int) {
 // TestReplicaAwayMissesNothing: while a replica is away, the leader writes a tombstone or a marker,
 // and compaction removes it. The replica serves the same as the leader afterwards.
 func TestReplicaAwayMissesNothing(t *testing.T) {
+	t.Parallel()
 	cases := map[string]struct{ before, meanwhile, after func(a *absence) }{
 		"tombstone": {
 			before:    func(a *absence) { a.put(a.plain, "k", "deleted") },
@@ -184,6 +185,7 @@ func TestReplicaAwayMissesNothing(t *testing.T) {
 // TestShortAbsenceKeepsTheLog: the leader keeps a tombstone for a follower that is away for a
 // moment, even beyond delete.retention.ms, so that the follower need not copy everything again.
 func TestShortAbsenceKeepsTheLog(t *testing.T) {
+	t.Parallel()
 	withAbsence(t, purgedSoon, func(a *absence) {
 		a.put(a.plain, "k", "deleted")
 		a.follower.stop()
@@ -200,6 +202,7 @@ func TestShortAbsenceKeepsTheLog(t *testing.T) {
 // TestCompactedByLostRecordsIsCopiedAgain: the leader compacts a value away for a newer one, which
 // an unclean election loses. When it leads again it has the old value, like the elected replica.
 func TestCompactedByLostRecordsIsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	withAbsence(t, purgedSoon, func(a *absence) {
 		a.want["k"] = "old"
 		a.put(a.plain, "k", "old")
@@ -219,6 +222,7 @@ func TestCompactedByLostRecordsIsCopiedAgain(t *testing.T) {
 // TestDivergenceBeforeLogStart: a former leader has records that its successor lacks. The successor
 // has a marker and a batch at their offsets, and its log start passes the point of divergence.
 func TestDivergenceBeforeLogStart(t *testing.T) {
+	t.Parallel()
 	// The former leader ends at offset 5. Its successor has the marker at offset 1, a batch of two
 	// records, and then one batch for each record.
 	for name, start := range map[string]int64{"marker before the start": 2, "start within a batch": 3, "start at the end of the former leader": 5} {
@@ -277,6 +281,7 @@ func (a *absence) writeDistinct(prefix string, n int) {
 // whose marker compaction has removed there. A new replica does not take the transaction for open,
 // nor the producer's next abort for its end.
 func TestNewReplicaOfCompactedTieredTopicMissesNoMarker(t *testing.T) {
+	t.Parallel()
 	withAbsence(t, purgedSoonAndTiered, func(a *absence) {
 		a.want["k"] = "committed"
 		a.begin("k", "committed")
@@ -299,6 +304,7 @@ func TestNewReplicaOfCompactedTieredTopicMissesNoMarker(t *testing.T) {
 // TestNewReplicaOfCompactedTieredTopicKnowsProducers: a producer's last batch is in remote storage
 // only when later segments are compacted and copied. A new replica knows the producer all the same.
 func TestNewReplicaOfCompactedTieredTopicKnowsProducers(t *testing.T) {
+	t.Parallel()
 	withAbsence(t, purgedSoonAndTiered, func(a *absence) {
 		quiet := a.w.writer()
 		defer quiet.Close()
@@ -330,6 +336,7 @@ func TestNewReplicaOfCompactedTieredTopicKnowsProducers(t *testing.T) {
 // TestSlowCopyOfCompactedTopic: a new replica copies slowly, while the leader deletes the keys that
 // it has copied already, and compacts again and again. It finishes, and has none of these keys.
 func TestSlowCopyOfCompactedTopic(t *testing.T) {
+	t.Parallel()
 	withAbsence(t, purgedSoon, func(a *absence) {
 		a.writeDistinct("a", 60)
 		a.put(a.plain, "gone", "")
@@ -361,6 +368,7 @@ func TestSlowCopyOfCompactedTopic(t *testing.T) {
 // TestReplicaOfTieredTopicAway: remote storage is compacted although a replica stays away. When it
 // is back it does not have the key that was deleted meanwhile.
 func TestReplicaOfTieredTopicAway(t *testing.T) {
+	t.Parallel()
 	withAbsence(t, purgedSoonAndTiered, func(a *absence) {
 		a.put(a.plain, "k", "deleted")
 		a.compactFor(1, 20*time.Second)
@@ -386,6 +394,7 @@ func TestReplicaOfTieredTopicAway(t *testing.T) {
 // the successor's at these offsets are compacted away. A replica that has copied the compacted log
 // leads when the former leader is back. It knows where their logs diverge.
 func TestDivergenceWithinCompactedRecords(t *testing.T) {
+	t.Parallel()
 	withAbsence(t, purgedSoon, func(a *absence) {
 		a.writeDistinct("a", 1)
 		a.follower.stop()

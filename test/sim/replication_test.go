@@ -21,6 +21,7 @@ import (
 // TestNewPartitionIsFollowedAtOnce: a follower whose fetch waits for records of quiet partitions
 // does not keep the first write to a new one waiting.
 func TestNewPartitionIsFollowedAtOnce(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		quiet := w.createReplicated("quiet", 3, 2)
@@ -42,6 +43,7 @@ func TestNewPartitionIsFollowedAtOnce(t *testing.T) {
 // TestInSyncSoonAfterRestart: the replicas of a broker that comes back join the in-sync sets at
 // once, those of quiet partitions too.
 func TestInSyncSoonAfterRestart(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := startWorld(t, seed, 1, 3)
 		const topics = 10

@@ -18,6 +18,7 @@ import (
 // the broker's other one. Back again, the old replica does not take the place of the newer one, nor
 // does it when that one's disk is missing.
 func TestDiskReturnsWithOldReplica(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
 		w.giveTwoDisks()
@@ -68,6 +69,7 @@ func TestDiskReturnsWithOldReplica(t *testing.T) {
 // TestDiskReturnsAfterMove: the only replica in sync moved to another disk, the process was killed,
 // and that disk was missing at the next start. When it is back, the replica leads again.
 func TestDiskReturnsAfterMove(t *testing.T) {
+	t.Parallel()
 	diskReturnsAfter(t, 6*time.Second, func(n *node, _, to string) { // the checkpoints are written
 		n.move("r", to)
 		time.Sleep(200 * time.Millisecond)
@@ -79,6 +81,7 @@ func TestDiskReturnsAfterMove(t *testing.T) {
 // when the process was killed, and that disk is missing at the next start. When it is back, the
 // replica leads again.
 func TestDiskReturnsAfterInterruptedMove(t *testing.T) {
+	t.Parallel()
 	diskReturnsAfter(t, 0, func(n *node, from, to string) {
 		var disk *vfs.Mem
 		var once sync.Once

@@ -14,6 +14,7 @@ import (
 // TestRotIsMended: records rot on the disk of one broker, leader or follower. Soon it has them
 // again, from another one, byte for byte.
 func TestRotIsMended(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := newWorld(t, seed, 1, 3)
 		for _, n := range w.nodes {

@@ -12,6 +12,7 @@ import (
 // TestLeaderEpochsRot: all brokers are killed, and a digit rots in the leader epochs that one has
 // of its log. The others are in sync with it again.
 func TestLeaderEpochsRot(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 2)

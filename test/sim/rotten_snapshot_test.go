@@ -11,6 +11,7 @@ import (
 // TestSnapshotRots: a broker's snapshot of the metadata rots. The controllers have another, so the
 // broker starts all the same.
 func TestSnapshotRots(t *testing.T) {
+	t.Parallel()
 	for _, at := range []int64{30, 300} { // in its head, and behind that
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1, 1, 1)

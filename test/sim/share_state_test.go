@@ -15,6 +15,7 @@ import (
 // the first are cut from __share_group_state, and then the power fails at all brokers. Both groups
 // still have their start offsets.
 func TestShareStateOutlivesItsRecords(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
 		for _, n := range w.brokers() {

@@ -16,6 +16,7 @@ import (
 // TestLeaderCutOffRefusesNoOffset: a leader that was replaced without noticing does not call an
 // offset out of range that its successor has. Many consumers would begin the partition anew.
 func TestLeaderCutOffRefusesNoOffset(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 2)
@@ -49,6 +50,7 @@ func (n *node) fetchError(topic uuid.UUID, leaderEpoch int32, offset int64) erro
 // TestNewLeaderAskedForItsEnd: a new leader does not know yet how much of its log is committed.
 // Clients that cannot know the error for that are told another one, after which they ask again.
 func TestNewLeaderAskedForItsEnd(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 2)

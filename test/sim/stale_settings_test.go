@@ -34,6 +34,7 @@ func (w *world) changeThrough(n *node, settings ...string) {
 // of the settings by which its records would be deleted a little later. All are there when it is
 // the last replica.
 func TestStaleSettingsDeleteNothing(t *testing.T) {
+	t.Parallel()
 	const local, off = "local.retention.ms=-2", "remote.storage.enable=false,remote.log.delete.on.disable=true"
 	const compacted = "cleanup.policy=compact,min.cleanable.dirty.ratio=0.01,"
 	for _, x := range []struct{ name, before, last, missed string }{
@@ -87,6 +88,7 @@ func (s *pausingStore) List(ctx context.Context, prefix string) iter.Seq2[objsto
 // storage is switched on again, and the follower deletes its segments. It has copied them again
 // before, so the former leader may finish.
 func TestPausedAfterWithdrawalIsConfirmed(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &pausingStore{Store: memoryStore(), paused: make(chan struct{}), resume: make(chan struct{})}
 		w, leader, follower, third := startWithLedgerApart(t, s)
@@ -126,6 +128,7 @@ func startExpiring(t *testing.T, controllers int, electionTimeout string) (*worl
 // TestControllerWithoutMajorityConfirmsNothing: the active controller has lost the others, and does
 // not know it yet. They may have elected another one.
 func TestControllerWithoutMajorityConfirmsNothing(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, broker := startExpiring(t, 3, "30000")
 		active := w.nodes[w.describeQuorum(broker).LeaderID-1]
@@ -153,6 +156,7 @@ func TestControllerWithoutMajorityConfirmsNothing(t *testing.T) {
 // TestOtherChangesDoNotStarveRetention: the metadata changes during each barrier, also the defaults
 // of all brokers, but not in what the deletion rests on.
 func TestOtherChangesDoNotStarveRetention(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, broker := startExpiring(t, 1, "1000")
 		controller := w.controllers()[0]

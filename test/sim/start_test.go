@@ -57,6 +57,7 @@ var interruptions = []interruption{
 // TestStartInterrupted ends starts at random moments, twice in a row, and checks that the next one
 // finds every partition with its record, and nothing set aside.
 func TestStartInterrupted(t *testing.T) {
+	t.Parallel()
 	for _, partitions := range []int32{1, 1000} {
 		var disk *vfs.Mem
 		var operations atomic.Int64 // of a start that is not interrupted

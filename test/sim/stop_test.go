@@ -19,6 +19,7 @@ func combinedWorld(t *testing.T, seed uint64, count int) *world {
 // TestStopTogether: nodes that are told to stop at the same time do not wait for each other's
 // sessions to end. With the next start they are soon in sync again.
 func TestStopTogether(t *testing.T) {
+	t.Parallel()
 	seeds(t, func(t *testing.T, seed uint64) {
 		w := combinedWorld(t, seed, 3)
 		w.startAll()
@@ -46,6 +47,7 @@ func TestStopTogether(t *testing.T) {
 
 // TestStopOneByOne: the last nodes have no quorum any more, and stop as quickly.
 func TestStopOneByOne(t *testing.T) {
+	t.Parallel()
 	for _, broker := range []int{0, 1} { // one that is no controller, too
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1, 3, broker)

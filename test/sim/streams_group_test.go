@@ -44,6 +44,7 @@ func (s *streamsThread) beat(coordinator *node) error {
 // TestStreamsGroupOutlivesItsCoordinator: the coordinator loses its power while a task is to move.
 // The next one fences nobody, and no task has two owners. Then streams.version goes to 0 and back.
 func TestStreamsGroupOutlivesItsCoordinator(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, 3)
 		for _, n := range w.brokers() {

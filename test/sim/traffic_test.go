@@ -11,6 +11,7 @@ import (
 // TestTraffic: the leader of a partition tells what clients write to it, and the controller how
 // long that took, until nobody writes any more.
 func TestTraffic(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		topic := w.createReplicated("t", 1, 1)

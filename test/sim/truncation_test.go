@@ -15,6 +15,7 @@ import (
 // TestCommittedRecordsAreQuarantined: after an unclean election the old leader truncates records
 // that were acknowledged. It keeps them, and health says so until an administrator discards them.
 func TestCommittedRecordsAreQuarantined(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWorld(t, 1, 1, 2)
 		topic := w.createReplicated("r", 2, 1)

@@ -20,6 +20,7 @@ import (
 // TestUnreadableSector: the disk of a leader cannot read one sector of a topic any more. Consumers
 // read the other topics there as before, and soon this one too, as the other replicas have it.
 func TestUnreadableSector(t *testing.T) {
+	t.Parallel()
 	for _, restarted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("restarted=%t", restarted), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -32,6 +32,7 @@ func startOldWorld(t *testing.T) (*world, uuid.UUID) {
 // TestDiskFailsAfterUpgrade: after metadata.version was raised, a failed disk is noticed without
 // any restart.
 func TestDiskFailsAfterUpgrade(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, topic := startOldWorld(t)
 		defer w.stopAll()
@@ -58,6 +59,7 @@ func TestDiskFailsAfterUpgrade(t *testing.T) {
 // TestDiskFailsBeforeUpgrade: a broker cannot say that one of its disks has failed. It ends, and
 // others lead.
 func TestDiskFailsBeforeUpgrade(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, topic := startOldWorld(t)
 		defer w.stopAll()
