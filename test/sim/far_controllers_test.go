@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,4 +60,31 @@ func TestFarControllers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestFarControllersConcurrently: changes that clients send to one broker at the same time share
+// their commits. One after the other, these would take half a minute.
+func TestFarControllersConcurrently(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := startWorld(t, 1, 3, 1)
+		w.spreadOut(farRoundTrip)
+		began := time.Now()
+		var clients sync.WaitGroup
+		for i := range 100 {
+			clients.Go(func() {
+				resp, err := w.ask(t.Context(), w.brokers()[0], createTopicOf(fmt.Sprint("topic-", i), 1, 1))
+				if err == nil {
+					err = kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+				}
+				if err != nil {
+					t.Errorf("topic %d: %v", i, err)
+				}
+			})
+		}
+		clients.Wait()
+		if took := time.Since(began); took > 20*farRoundTrip {
+			t.Errorf("100 topics took %s, more than 20 round trips", took)
+		}
+	})
 }

@@ -32,12 +32,13 @@ type Client struct {
 	Local   Call // this node's own controller; nil if it has none
 	Nodes   *transport.Nodes
 	Timeout time.Duration // controller.socket.timeout.ms: how long Forward keeps trying
+	lanes   lanes
 }
 
 // Purposes of connections.
 const (
 	ForHeartbeats = "heartbeats" // and registrations
-	forClients    = "forward"    // requests that clients sent to this broker
+	forClients    = "forward"    // requests that clients sent to this broker; see lanes
 )
 
 // AttemptTimeout bounds one attempt to get an answer from the active controller. If that one has
@@ -83,7 +84,7 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	defer cancel()
 	for {
 		asked, epoch := c.Quorum.Leader()
-		resp, err := c.Attempt(ctx, forClients, sent)
+		resp, err := c.forwardOnce(ctx, sent)
 		if err == nil {
 			if resp, err = unseal(resp, req); err == nil {
 				return resp, nil
@@ -98,6 +99,16 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 			return nil, fmt.Errorf("%w (last: %w)", ctx.Err(), err)
 		}
 	}
+}
+
+// forwardOnce waits for a lane, and makes one attempt on it.
+func (c *Client) forwardOnce(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	purpose, release, err := c.lanes.take(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return c.Attempt(ctx, purpose, req)
 }
 
 // Attempt sends a request to the active controller, once, and waits up to AttemptTimeout.
