@@ -204,8 +204,11 @@ func TestMoveInterrupted(t *testing.T) {
 				if err != nil || p.LogStartOffset() != 0 || p.LogEndOffset() != records {
 					t.Fatalf("%s: the partition has records %d to %d, %v", when, p.LogStartOffset(), p.LogEndOffset(), err)
 				}
-				time.Sleep(20 * time.Second) // the move goes on, perhaps after a pause
-				if got := places(connect(), 0); got != "/a" && got != "/b" {
+				c, got := connect(), ""
+				for began := time.Now(); got != "/a" && got != "/b" && time.Since(began) < 20*time.Second; got = places(c, 0) {
+					time.Sleep(time.Second) // the move goes on, perhaps after a pause
+				}
+				if got != "/a" && got != "/b" {
 					t.Errorf("%s: the partition is in %q", when, got)
 				}
 				_, inA := after.Stat("/a/t-0")

@@ -1,4 +1,4 @@
-package textfile
+package textfile_test
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"unicode/utf8"
+
+	"ottla/internal/base/textfile"
 )
 
 // stalled stands for a terminal or a pipe that has nothing more yet.
@@ -22,27 +24,27 @@ func (s stalled) Read([]byte) (int, error) {
 
 func TestNoWaitBeyondALine(t *testing.T) {
 	for text, want := range map[string]string{"\n": "", "a\n": "a", "a\r": "a", "\ufeffa\r\n": "a", "\xff\xfea\x00\n\x00": "a"} {
-		line, err := NewLines("in", io.MultiReader(strings.NewReader(text), stalled{t})).Next()
+		line, err := textfile.NewLines("in", io.MultiReader(strings.NewReader(text), stalled{t})).Next()
 		if string(line) != want || err != nil {
 			t.Errorf("%q: got %q, %v", text, line, err)
 		}
 	}
-	if value, err := NewJSONLines("in", io.MultiReader(strings.NewReader("{}\n"), stalled{t})).Next(); string(value) != "{}" {
+	if value, err := textfile.NewJSONLines("in", io.MultiReader(strings.NewReader("{}\n"), stalled{t})).Next(); string(value) != "{}" {
 		t.Errorf("got %q, %v", value, err)
 	}
 }
 
 func TestInterruptedLineIsDropped(t *testing.T) {
 	broken := errors.New("broken")
-	if line, err := NewLines("in", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(broken))).Next(); !errors.Is(err, broken) {
+	if line, err := textfile.NewLines("in", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(broken))).Next(); !errors.Is(err, broken) {
 		t.Errorf("got %q, %v", line, err)
 	}
 }
 
 func TestFileErrorsNameTheLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
-	value := func() error { _, err := ReadValue(path); return err }
-	object := func() error { return ReadJSON(path, new(struct{ N int })) }
+	value := func() error { _, err := textfile.ReadValue(path); return err }
+	object := func() error { return textfile.ReadJSON(path, new(struct{ N int })) }
 	for _, test := range []struct {
 		text string
 		read func() error
@@ -69,15 +71,15 @@ func FuzzDecode(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		text, err := Decode("f", data)
-		if _, ok := errors.AsType[*Error](err); err != nil && !ok {
+		text, err := textfile.Decode("f", data)
+		if _, ok := errors.AsType[*textfile.Error](err); err != nil && !ok {
 			t.Fatalf("the error has no line: %v", err)
 		}
 		if strings.ContainsAny(text, "\r\x00") || strings.Contains(text, " \n") || strings.Contains("\n"+text, "\n\ufeff") {
 			t.Fatalf("%q is not clean", text)
 		}
-		settings, err := ParseProperties("f", data)
-		if _, ok := errors.AsType[*Error](err); err != nil && !ok {
+		settings, err := textfile.ParseProperties("f", data)
+		if _, ok := errors.AsType[*textfile.Error](err); err != nil && !ok {
 			t.Fatalf("the error has no line: %v", err)
 		}
 		lines := 1 + bytes.Count(data, []byte("\n")) + bytes.Count(data, []byte("\r"))

@@ -1,15 +1,17 @@
-package textfile
+package textfile_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"ottla/internal/base/textfile"
 )
 
 func TestParseProperties(t *testing.T) {
-	one := func(value string) []Property { return []Property{{Key: "a", Value: value, Line: 1}} }
-	for text, want := range map[string][]Property{
+	one := func(value string) []textfile.Property { return []textfile.Property{{Key: "a", Value: value, Line: 1}} }
+	for text, want := range map[string][]textfile.Property{
 		"":                                nil,
 		"\ufeffa=1":                       one("1"),
 		"\xff\xfea\x00=\x00\xfc\x00":      one("ü"),
@@ -32,7 +34,7 @@ func TestParseProperties(t *testing.T) {
 		"# \xfc\\\r! c\r\ra=1\r\ufeffa=2": {{Key: "a", Value: "1", Line: 4}, {Key: "a", Value: "2", Line: 5}},
 		"a\\\n  b\\ c=1":                  {{Key: "ab c", Value: "1", Line: 1}},
 	} {
-		got, err := ParseProperties("f", []byte(text))
+		got, err := textfile.ParseProperties("f", []byte(text))
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
 			t.Errorf("%q: %v\n%s", text, err, diff)
 		}
@@ -53,7 +55,7 @@ func TestParsePropertiesRefuses(t *testing.T) {
 		"\ufeff\na=\xfc":                  "f: line 2: the text is not valid UTF-8",
 		"\n\na=c:\\users":                 `f: line 3: \u needs four hexadecimal digits`,
 	} {
-		if _, err := ParseProperties("f", []byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) {
+		if _, err := textfile.ParseProperties("f", []byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}

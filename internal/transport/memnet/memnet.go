@@ -399,6 +399,8 @@ func (p *pipe) relinkLocked(s state, healed bool) {
 func (p *pipe) wakeAtLocked(t time.Time) {
 	if d := time.Until(t); d > 0 {
 		time.AfterFunc(d, p.broadcast)
+	} else {
+		p.changed.Broadcast()
 	}
 }
 
@@ -417,7 +419,6 @@ func (p *pipe) putLocked(s segment) {
 	p.segments = append(p.segments, s)
 	p.bytes += len(s.data)
 	p.wakeAtLocked(s.at)
-	p.changed.Broadcast()
 }
 
 func (p *pipe) read(b []byte) (int, error) {

@@ -1,4 +1,4 @@
-package security_test
+package node_test
 
 import (
 	"context"
