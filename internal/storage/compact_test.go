@@ -302,56 +302,46 @@ func sampled() int {
 func TestCompactionCrash(t *testing.T) {
 	t.Parallel()
 	prepared, o, all := compactedOnce(t)
-	for _, keep := range []float64{0, 0.2, 0.4, 0.6, 0.8, 1} {
-		for stop := 1; ; stop += sampled() {
-			disk := prepared.Crash(1, nil)
-			l := open(t, disk, o)
-			crashed := crashBefore(disk, stop, keep)
-			_ = compactNow(l, 1<<20)
-			l.abandon()
-			after := crashed()
-			if after == nil {
-				break
+	l := open(t, prepared, o)
+	defer l.abandon()
+	for _, c := range crashesDuring(t, prepared, []float64{1, 0.8, 0.6, 0.4, 0.2, 0}, func() error { return compactNow(l, 1<<20) }) {
+		t.Run(c.when, func(t *testing.T) {
+			after := c.disk
+			if c.keep == 1 && !testing.Short() {
+				interruptStarts(t, after, o, all)
 			}
-			t.Run(fmt.Sprintf("operation %d, keeping %.1f", stop, keep), func(t *testing.T) {
-				if keep == 1 && stop%3 == 0 && !testing.Short() {
-					interruptStarts(t, after, o, all)
-				}
-				l := open(t, after, o)
-				defer l.Close()
-				sameTable(t, l, all)
-				if l.End().Offset != o.RecoveryPoint || len(l.Damage()) > 0 {
-					t.Errorf("the log ends at %d, not at %d; damage %+v", l.End().Offset, o.RecoveryPoint, l.Damage())
-				}
-				entries, err := after.ReadDir(l.path)
-				if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == segment.QuarantineSuffix }) {
-					t.Errorf("a segment was set aside: %v, %v", entries, err)
-				}
-				if err := compactNow(l, 1<<20); err != nil {
-					t.Errorf("compact again: %v", err)
-				}
-				sameTable(t, l, all)
-			})
-		}
+			l := open(t, after, o)
+			defer l.Close()
+			sameTable(t, l, all)
+			if l.End().Offset != o.RecoveryPoint || len(l.Damage()) > 0 {
+				t.Errorf("the log ends at %d, not at %d; damage %+v", l.End().Offset, o.RecoveryPoint, l.Damage())
+			}
+			entries, err := after.ReadDir(l.path)
+			if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == segment.QuarantineSuffix }) {
+				t.Errorf("a segment was set aside: %v, %v", entries, err)
+			}
+			if err := compactNow(l, 1<<20); err != nil {
+				t.Errorf("compact again: %v", err)
+			}
+			sameTable(t, l, all)
+		})
 	}
 }
 
 // interruptStarts stops the machine at every file operation of a start. The next one must find all.
 func interruptStarts(t *testing.T, disk *vfs.Mem, o LogOptions, all []keyed) {
 	t.Helper()
-	for stop := 1; ; stop++ {
-		d := disk.Crash(1, nil)
-		crashed := crashBefore(d, stop, 0.5)
-		first := o
-		first.FS, first.Path, first.Topic, first.Logger = d, "/data/t-0", "t", slog.New(slog.DiscardHandler)
-		if l, err := OpenLog(first); err == nil {
+	d, first := disk.Crash(1, nil), o
+	first.FS, first.Path, first.Topic, first.Logger = d, "/data/t-0", "t", slog.New(slog.DiscardHandler)
+	start := func() error {
+		l, err := OpenLog(first)
+		if err == nil {
 			l.abandon()
 		}
-		after := crashed()
-		if after == nil {
-			return
-		}
-		l := open(t, after, o)
+		return err
+	}
+	for _, c := range crashesDuring(t, d, []float64{0.5}, start) {
+		l := open(t, c.disk, o)
 		sameTable(t, l, all)
 		l.abandon()
 	}

@@ -206,31 +206,23 @@ func TestMendCrash(t *testing.T) {
 		}
 		return err
 	}
-	for _, keep := range []float64{0, 0.5, 1} {
-		for stop := 1; ; stop += sampled() {
+	first := loaded(t, dirOptions(sick.fs))
+	sick.reads(first.Logs()[0])
+	crashes := crashesDuring(t, sick.fs, []float64{0, 0.5, 1}, func() error { return mend(first.Logs()[0]) })
+	closeClean(t, first)
+	for _, c := range crashes {
+		t.Run(c.when, func(t *testing.T) {
 			p := *sick
-			p.fs = sick.fs.Crash(1, nil)
+			p.t, p.fs = t, c.disk
 			d := loaded(t, dirOptions(p.fs))
-			p.reads(d.Logs()[0])
-			crashed := crashBefore(p.fs, stop, keep)
-			_ = mend(d.Logs()[0])
-			after := crashed()
-			_ = d.Close(t.Context(), 1, false) // its disk is gone
-			if p.fs = after; after == nil {
-				break
+			l := d.Logs()[0]
+			p.batchesAre(l, prognosis{end: sick.end, missing: []int{10, 70}})
+			p.reads(l)
+			if err := mend(l); err != nil {
+				t.Fatal(err)
 			}
-			t.Run(fmt.Sprintf("operation %d, keeping %.1f", stop, keep), func(t *testing.T) {
-				p.t = t
-				d := loaded(t, dirOptions(p.fs))
-				l := d.Logs()[0]
-				p.batchesAre(l, prognosis{end: sick.end, missing: []int{10, 70}})
-				p.reads(l)
-				if err := mend(l); err != nil {
-					t.Fatal(err)
-				}
-				p.batchesAre(l, prognosis{end: sick.end})
-				closeClean(t, d)
-			})
-		}
+			p.batchesAre(l, prognosis{end: sick.end})
+			closeClean(t, d)
+		})
 	}
 }

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"testing"
@@ -54,26 +53,19 @@ func TestRepairCrash(t *testing.T) {
 	sick.flip(0, 10)
 	sick.flip(1, 60)
 	want := prognosis{end: allBatch * perBatch, missing: []int{10, 60}, damage: []Damage{{From: 100, To: 110}, {From: 600, To: 610}}}
-	for _, keep := range []float64{0, 0.5, 1} {
-		for stop := 1; ; stop += sampled() {
+	repair := func() error { return Repair(t.Context(), sick.fs, root, slog.New(slog.DiscardHandler)) }
+	for _, c := range crashesDuring(t, sick.fs, []float64{0, 0.5, 1}, repair) {
+		t.Run(c.when, func(t *testing.T) {
 			p := *sick
-			p.fs = sick.fs.Crash(1, nil)
-			crashed := crashBefore(p.fs, stop, keep)
-			_ = Repair(t.Context(), p.fs, root, slog.New(slog.DiscardHandler))
-			if p.fs = crashed(); p.fs == nil {
-				break
+			p.t, p.fs = t, c.disk
+			d := loaded(t, dirOptions(p.fs))
+			p.batchesAre(d.Logs()[0], want)
+			closeClean(t, d)
+			if err := Repair(t.Context(), p.fs, root, slog.New(slog.DiscardHandler)); err != nil {
+				t.Fatal(err)
 			}
-			t.Run(fmt.Sprintf("operation %d, keeping %.1f", stop, keep), func(t *testing.T) {
-				p.t = t
-				d := loaded(t, dirOptions(p.fs))
-				p.batchesAre(d.Logs()[0], want)
-				closeClean(t, d)
-				if err := Repair(t.Context(), p.fs, root, slog.New(slog.DiscardHandler)); err != nil {
-					t.Fatal(err)
-				}
-				p.recovers(want)
-			})
-		}
+			p.recovers(want)
+		})
 	}
 }
 

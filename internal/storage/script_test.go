@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -203,12 +202,6 @@ func (s *scripted) move() {
 	s.home = 1 - s.home
 }
 
-// A crash is what the machine's end at some moment leaves on the disk.
-type crash struct {
-	disk *vfs.Mem
-	when string
-}
-
 // TestCrash lets the machine end at every file operation of a script, with none, half and all of
 // what was not synced. The next start must find what was appended up to some offset, with all that
 // was durable, and without records that compaction may not remove.
@@ -218,24 +211,10 @@ func TestCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scripted{t: t, disk: newMem(t), config: compactConfig(), memory: 1 << 20}
 		s.config.DeleteRetention = 0
-		var mu sync.Mutex // several goroutines write
-		var crashes []crash
-		operations, total, rng := 0, 0, rand.New(rand.NewPCG(1, 2))
-		s.disk.Inject(func(op vfs.Op) error {
-			mu.Lock()
-			defer mu.Unlock()
-			if operations++; operations%sampled() == 0 {
-				for _, keep := range []float64{0, 0.5, 1} {
-					crashes = append(crashes, crash{s.disk.Crash(keep, rng), fmt.Sprintf("%s %s, keeping %.1f", op.Kind, op.Path, keep)})
-				}
-			}
-			return nil
-		})
+		recorder, total := recordCrashes(s.disk, 0, 0.5, 1), 0
 		s.run(1, 200, func(what string, was, will model) {
-			mu.Lock()
-			defer mu.Unlock()
 			was.durable, was.settled = min(was.durable, will.durable), will.settled
-			for _, c := range crashes {
+			for _, c := range recorder.take(t) {
 				if was.durable == 0 {
 					continue // not even the log's name was durable
 				}
@@ -245,9 +224,8 @@ func TestCrash(t *testing.T) {
 					t.Fatalf("%s: stopped at %s", what, c.when)
 				}
 			}
-			crashes = nil
 		})
-		t.Logf("%d crashes at %d file operations", total, operations)
+		t.Logf("%d crashes", total)
 	})
 }
 
