@@ -35,7 +35,9 @@ func (s *session) keyed(suffix string, partitions, rate, seconds int) {
 	s.quiet("keyed", append(flags, "-warm", "0s", "-time", "100ms")...)
 	if partitions > 5000 {
 		s.awaitLeaderEpochs(topic, partitions)
-		seconds *= 3 // so that the final sync of so many files does not outweigh the checkpoints
+	}
+	if partitions*s.nodes() >= 3000 {
+		seconds *= 3 // so that the first checkpoint and the final sync of so many files do not outweigh the other checkpoints
 	}
 	if s.sync(); rate == 0 {
 		flags = append(flags, "-warm", s.duration(s.seconds*2/3))

@@ -86,7 +86,7 @@ var plan = []workload{
 	{name: "keyed-ext4", about: "the same on ext4 with its journal", minutes: 2.3, disk: diskKind{"ext4", true}, run: keyedSteady(1000)},
 	{name: "keyed-flat-out", about: "as many keyed records as go, over 100 and 1,000 partitions, on a cloud disk", minutes: 2, disk: diskKind{cloud: true}, run: (*session).keyedFlatOut},
 	{name: "keyed-unlimited", about: "5 MB/s of keyed records on the disk as it is", minutes: 3.3, ottlaOnly: true, cached: true, run: keyedSteady(100, 1000)},
-	{name: "keyed-replicated", about: "the same on three nodes, with three replicas", minutes: 5, nodes: 3, ottlaOnly: true, cached: true, run: keyedSteady(3, 100, 1000)},
+	{name: "keyed-replicated", about: "the same on three nodes, with three replicas", minutes: 7.7, nodes: 3, ottlaOnly: true, cached: true, run: keyedSteady(3, 100, 1000)},
 	{name: "coordinators", about: "4,000 offset commits a second, and 100 transactional producers, on a cloud disk", minutes: 3, disk: diskKind{cloud: true}, settings: noDelay, run: (*session).coordinators},
 	{name: "power", about: "the start after a power failure under keyed records, on a cloud disk", minutes: 1.5, disk: diskKind{"ext4", true}, cached: true, run: (*session).powerFailure},
 	{name: "e2e-1k", about: "1,000 × 100 B/s to a tailing consumer", minutes: 1.8, run: func(s *session) {
