@@ -24,6 +24,7 @@ type Peers struct {
 	view      *view.View
 	brokers   *transport.Nodes
 	anonymous *transport.Nodes // connections that do not authenticate; see WatchedAddress
+	lent      lentConns        // see ClientOptions
 }
 
 // interBrokerMechanism is the key that names the SASL mechanism between brokers.
@@ -37,7 +38,7 @@ func NewPeers(o Options) *Peers {
 	}
 	p := &Peers{o: o, view: o.View}
 	connect := func(listener string, login func() (kafka.Mechanism, error)) *transport.Nodes {
-		return transport.NewNodes(transport.ClientOptions{Dial: p.dialTo(listener), Login: login, ClientID: fmt.Sprintf("ottla-%d", o.View.NodeID)})
+		return transport.NewNodes(transport.ClientOptions{Dial: p.dialTo(listener, o.Dial), Login: login, ClientID: fmt.Sprintf("ottla-%d", o.View.NodeID)})
 	}
 	toBrokers, toControllers := c.InterBrokerListenerName(), c.ControllerListener()
 	p.brokers = connect(toBrokers, o.Authenticator.LoginAt(toBrokers, interBrokerMechanism))
@@ -51,6 +52,7 @@ func (p *Peers) Close() {
 	p.anonymous.Close()
 	p.Controllers.Close()
 	p.brokers.Close()
+	p.lent.close()
 }
 
 // CallBroker sends a request to another broker, on the connection for a purpose, and returns its
@@ -93,17 +95,17 @@ func (p *Peers) WatchedAddress(br *metadata.Broker) (*transport.Nodes, string, b
 	return nodes, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), true
 }
 
-// dialTo returns the function that connects to a listener of other nodes. Its connections are ready
-// for requests.
-func (p *Peers) dialTo(listener string) transport.DialFunc {
+// dialTo returns the function that connects to a listener of other nodes through dial. Its
+// connections are ready for requests.
+func (p *Peers) dialTo(listener string, dial transport.DialFunc) transport.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		keeper := p.o.Certificates.Keeper(listener)
 		if keeper == nil {
-			return p.o.Dial(ctx, network, address)
+			return dial(ctx, network, address)
 		}
 		ctx, cancel := context.WithTimeout(ctx, p.view.Static.Duration("socket.connection.setup.timeout.ms"))
 		defer cancel()
-		conn, err := p.o.Dial(ctx, network, address)
+		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
@@ -113,7 +115,7 @@ func (p *Peers) dialTo(listener string) transport.DialFunc {
 
 // Dial connects to a broker as brokers connect to one another.
 func (p *Peers) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return p.dialTo(p.view.Static.InterBrokerListenerName())(ctx, network, address)
+	return p.dialTo(p.view.Static.InterBrokerListenerName(), p.o.Dial)(ctx, network, address)
 }
 
 // LogIn returns how this node authenticates to brokers, or nil if they require no SASL.
@@ -126,9 +128,9 @@ func (p *Peers) LogIn() (kafka.Mechanism, error) {
 }
 
 // ClientOptions returns the options by which a franz-go client connects to a listener of the
-// brokers, and authenticates there, as this node does.
+// brokers, and authenticates there, as this node does. [Peers.Close] closes its connections.
 func (p *Peers) ClientOptions(listener string) []kgo.Opt {
-	opts := []kgo.Opt{kgo.Dialer(p.dialTo(listener))}
+	opts := []kgo.Opt{kgo.Dialer(p.dialTo(listener, p.lent.track(p.o.Dial)))}
 	if m := p.o.Authenticator.ClientMechanism(listener, interBrokerMechanism); m != nil {
 		opts = append(opts, kgo.SASL(m))
 	}
