@@ -361,14 +361,21 @@ func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 }
 
 // inherit takes over what the closed log old knew and recovery does not read from its files. Nobody
-// else uses l yet.
+// else uses l yet. TestEveryFieldIsReopened accounts for the other fields.
 func (l *Log) inherit(old *Log) {
 	l.evidence.inherit(&old.evidence)
 	l.binding.used = old.binding.used // if Close has failed
 	l.repairing.Store(old.repairing.Load())
+	if t := old.quarantine.unsaved.Load(); t != nil {
+		here := *t
+		here.Dir = l.path
+		l.quarantine.unsaved.Store(&here)
+		l.saveTruncation()
+	}
 	if l.End().Offset != old.End().Offset { // old knows of batches that are gone
 		return
 	}
+	l.doubted.Store(old.doubted.Load())
 	// Recovery drops a leader epoch that has no batch yet, but its leader goes on.
 	if epochs := old.epochs.list(); len(epochs) > 0 {
 		last := epochs[len(epochs)-1]

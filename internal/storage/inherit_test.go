@@ -1,0 +1,72 @@
+package storage
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"ottla/internal/base/vfs"
+)
+
+// afterReopening says for each field of a Log where its value comes from when a move opens the log
+// again.
+var afterReopening = map[string]string{
+	"the options, or the files": `home path name tp topicID topicIDUnverified movedTo logger config segments start end durable recoveryPoint
+		compacted markedRemote guard.marks quarantine.listed unsynced snapshotAt listed listOutdated begun jitter mu.damage`,
+	"Log.inherit": `binding evidence epochs doubted repairing quarantine.unsaved mu.producers`,
+	"the replica": `quarantine.highWatermark mu.onDurable mu.onDamage awaited retiring`,
+	"nowhere, and without it less is deleted or more is copied": `copied settled guard.leases`,
+	"nowhere: it is about a start, or about work in progress": `appending flushing identifying exchanging cuts guard.mu guard.purging recovering
+		closed lost newlyDamaged queued mu.Mutex mu.snapshots`,
+}
+
+// TestEveryFieldIsReopened: a new field needs a decision whether Log.inherit keeps it.
+func TestEveryFieldIsReopened(t *testing.T) {
+	var decided, found []string
+	for _, names := range afterReopening {
+		decided = append(decided, strings.Fields(names)...)
+	}
+	for f := range reflect.TypeFor[Log]().Fields() {
+		if slices.Contains(decided, f.Name) || f.Type.Kind() != reflect.Struct {
+			found = append(found, f.Name)
+			continue
+		}
+		for inner := range f.Type.Fields() {
+			found = append(found, f.Name+"."+inner.Name)
+		}
+	}
+	slices.Sort(decided)
+	if slices.Sort(found); !slices.Equal(found, decided) {
+		t.Errorf("a Log has the fields\n%v\nand afterReopening has\n%v", found, decided)
+	}
+}
+
+// A truncation whose report found no room on a full disk is reported on the disk that the log moves
+// to.
+func TestMoveKeepsUnsavedTruncation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newMem(t)
+		from, to, _ := moving(t, fsys)
+		l := tenBatches(t, from, "u", 7)
+		fsys.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpOpen && strings.HasPrefix(op.Path, "/data/a/u-0/ottla-truncated") {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		if err := l.TruncateTo(2); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := beginMove(t, from, l, to).Finish(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if _, reported := inQuarantine(t, fsys, "/data/b"); reported != "2-7" || len(to.Truncations()) != 1 {
+			t.Errorf("the disk reports %q, and the directory %+v; want offsets 2-7", reported, to.Truncations())
+		}
+		closeClean(t, from)
+		closeClean(t, to)
+	})
+}
