@@ -16,10 +16,19 @@ func RunBalance(ctx context.Context, c *Cluster, plan []Move, opts ReassignOptio
 	} else if unknown != "" {
 		return ReassignResult{}, fmt.Errorf("the balance plan is outdated: %s", unknown)
 	}
+	moving := kadm.TopicsSet{}
+	for _, m := range plan {
+		moving.Add(m.Topic, m.Partition)
+	}
+	current, err := c.admin.ListTopics(ctx, moving.Topics()...)
+	if err != nil {
+		return ReassignResult{}, Failed("look up the partitions", err, "", "")
+	}
 	var moves []Reassignment
 	leaders := kadm.TopicsSet{}
 	for _, m := range plan {
-		moves = append(moves, Reassignment{Topic: m.Topic, Partition: m.Partition, To: m.Replicas})
+		from := current[m.Topic].Partitions[m.Partition].Replicas
+		moves = append(moves, Reassignment{Topic: m.Topic, Partition: m.Partition, From: from, To: m.Replicas})
 		if m.Leads {
 			leaders.Add(m.Topic, m.Partition)
 		}

@@ -132,3 +132,18 @@ func TestBalancePause(t *testing.T) {
 		}
 	}
 }
+
+// TestBalanceRunThrottle: the throttle holds for the replicas that send, and for those that fetch.
+func TestBalanceRunThrottle(t *testing.T) {
+	p, address := startPlanner(t)
+	command(t, address, "", "topic", "create", "t")
+	plan := &protocol.DescribeBalanceResponse{State: "paused", Planned: []protocol.DescribeBalanceResponseMove{{Topic: "t", From: 2, To: 1, Replicas: []int32{1}}}}
+	p.answers <- plan
+	p.answers <- plan
+	command(t, address, "", "balance", "run", "--throttle", "5M", "--no-wait", "--yes")
+	for _, key := range []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"} {
+		if out := command(t, address, "", "config", "get", "topic", "t", key); !strings.Contains(out, "0:1") {
+			t.Errorf("%s is %q, want 0:1", key, out)
+		}
+	}
+}
