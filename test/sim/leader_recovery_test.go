@@ -87,6 +87,34 @@ func TestReplicaNeverReturnsAfterCrashOfAll(t *testing.T) {
 	}
 }
 
+// TestOldCopyWhileAnotherNeverReturns: after a crash of all replicas one comes back from an old copy
+// of its disk, and one not at all. The intact one leads, also if the controller has removed it from
+// the ISR first, so that the metadata lists it neither in the ELR nor in the last known ELR.
+func TestOldCopyWhileAnotherNeverReturns(t *testing.T) {
+	t.Parallel()
+	for first := range 3 {
+		for step := 1; step <= 2; step++ {
+			t.Run(fmt.Sprint(first, "/", step), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := startWorld(t, 1, 1, 3)
+					topic := w.createReplicated("r", 3, 2)
+					w.write("r", topic, "x")
+					w.awaitInSync("r", 3)
+					intact, restored := w.brokers()[first], w.brokers()[(first+step)%3]
+					oldCopy := restored.fs.Crash(1, nil)
+					acknowledged := w.writeTen("r", topic)
+					w.killAll()
+					restored.fs = oldCopy
+					w.startThese(w.nodes[0], intact)
+					w.startThese(restored)
+					w.write("r", topic, "y")
+					w.checkReplicas([]*node{intact, restored}, topic, [][]string{append(acknowledged, "y")})
+				})
+			})
+		}
+	}
+}
+
 // TestIncompleteLogWaitsForAll: a replica that has lost its tail does not lead while a member is
 // absent, also after another restart has overwritten the evidence. If all have lost theirs, the
 // best leads, and health says so.
