@@ -127,6 +127,7 @@ func (d *Dir) retain(ctx context.Context) {
 func (d *Dir) reportRetention(l *Log, deleted int, err error) {
 	switch {
 	case errors.Is(err, ErrClosed): // it was deleted or moved just now
+	case err != nil && d.health.err() != nil: // the directory has said why it is offline
 	case err != nil:
 		d.o.Logger.Error("applying retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "error", err.Error())
 	case deleted > 0:

@@ -59,6 +59,9 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]tim
 	case ctx.Err() != nil, l.usable() != nil: // it is gone
 	case errors.Is(err, errChanged): // the next round will do
 	default:
+		if corrupt, ok := errors.AsType[*CorruptError](err); ok {
+			err = errors.Join(err, l.checkAround(corrupt))
+		}
 		l.logger.Error("log cannot be compacted now; all its records stay", "error", err.Error())
 		if !segment.Exhausted(err) {
 			resting[l] = time.Now().Add(compactionRest)

@@ -61,7 +61,8 @@ func TestCompactorPassesOverUnreadableLog(t *testing.T) {
 	})
 }
 
-// A log with damage in it is not compacted. Once the records were mended, it is.
+// A log with damage in it is not compacted, and the damage is reported. Once the records were
+// mended, it is.
 func TestCompactionAfterMend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newMem(t)
@@ -79,8 +80,8 @@ func TestCompactionAfterMend(t *testing.T) {
 		if upTo := l.compacted.Load(); upTo > 0 {
 			t.Fatalf("a damaged log is compacted up to %d", upTo)
 		}
-		if err := l.scrub(t.Context(), *l.segments.Load(), 0, 1<<40); err != nil {
-			t.Fatal(err)
+		if len(l.Damage()) != 1 {
+			t.Fatalf("compaction has met corruption, and the log reports %+v", l.Damage())
 		}
 		err := l.Mend(l.Damage()[0], 40, func(from, to int64) ([]byte, error) { return slices.Concat(l.batches[from:to]...), nil })
 		if err != nil {

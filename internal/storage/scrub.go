@@ -104,6 +104,23 @@ func (l *Log) scrub(ctx context.Context, segments []*segment.Segment, i int, rat
 	return errors.Join(err, p.File().Forget())
 }
 
+// checkAround checks the batches where a reader of whole segments has met corruption. So the log
+// reports it, and its repair does not wait for the next scrub.
+func (l *Log) checkAround(corrupt *CorruptError) error {
+	segments := *l.segments.Load()
+	base, _, ok := segment.ParseName(filepath.Base(corrupt.Path))
+	i := segmentAt(segments, base)
+	if !ok || i < 0 || segments[i].Base != base {
+		return nil // deleted meanwhile
+	}
+	p, err := segments[i].Pin()
+	if err != nil {
+		return err
+	}
+	defer p.Release()
+	return l.check(p, p.File(), segments, i, corrupt.Pos, corrupt.Pos+1)
+}
+
 // check checks the batches of segment i around bytes [from, to), and has readers pass over what is
 // rotten. f reads the segment's file.
 func (l *Log) check(p *segment.Pin, f io.ReaderAt, segments []*segment.Segment, i int, from, to int64) error {
