@@ -87,9 +87,9 @@ func TestReplicaNeverReturnsAfterCrashOfAll(t *testing.T) {
 	}
 }
 
-// TestOldCopyWhileAnotherNeverReturns: after a crash of all replicas one comes back from an old copy
-// of its disk, and one not at all. The intact one leads, also if the controller has removed it from
-// the ISR first, so that the metadata lists it neither in the ELR nor in the last known ELR.
+// TestOldCopyWhileAnotherNeverReturns: after a crash of all replicas one comes back from an old
+// copy of its disk, and one not at all. The intact one leads, also if the controller has removed it
+// from the ISR first, so that the metadata lists it neither in the ELR nor in the last known ELR.
 func TestOldCopyWhileAnotherNeverReturns(t *testing.T) {
 	t.Parallel()
 	for first := range 3 {
