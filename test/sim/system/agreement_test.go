@@ -26,6 +26,7 @@ type committedSegment struct {
 	file    flippedFile
 	node    int32
 	seen    time.Time
+	deleted bool                    // else it remains at the end of the run
 	open    []storage.ProducerState // the transactions in the snapshot at its base
 	batches []record.Header
 }
@@ -48,14 +49,14 @@ type watchedDisk struct {
 
 func (d watchedDisk) Rename(from, to string) error {
 	if strings.HasSuffix(to, segment.LogSuffix+".deleted") {
-		d.machine.cluster.sawSegment(d.machine.id, d.Mem, from)
+		d.machine.cluster.sawSegment(d.machine.id, d.Mem, from, true)
 	}
 	return d.Mem.Rename(from, to)
 }
 
 // sawSegment adds a committed segment to the history, if it is of one of the plan's topics. A file
 // that cannot be read counts as empty.
-func (r *run) sawSegment(node int32, disk *vfs.Mem, name string) {
+func (r *run) sawSegment(node int32, disk *vfs.Mem, name string, deleted bool) {
 	read := func(name string) []byte {
 		data, _ := vfs.ReadFile(disk, name)
 		return data
@@ -69,7 +70,7 @@ func (r *run) sawSegment(node int32, disk *vfs.Mem, name string) {
 	if i < 0 {
 		return
 	}
-	s := committedSegment{file: fileOf(node, name), node: node, seen: time.Now()}
+	s := committedSegment{file: fileOf(node, name), node: node, seen: time.Now(), deleted: deleted}
 	s.open, _ = storage.OpenTxns(read(strings.TrimSuffix(name, segment.LogSuffix) + segment.SnapshotSuffix)) // there need not be one
 	for _, batch := range intactBatches(read(name)) {
 		h, _ := record.ParseHeader(batch) // it is intact
@@ -84,7 +85,7 @@ func (r *run) seeRemainingSegments() {
 		disk := m.snapshot()
 		for _, f := range filesBelow(disk, "/") {
 			if strings.HasSuffix(f.path, segment.LogSuffix) {
-				r.sawSegment(m.id, disk, f.path)
+				r.sawSegment(m.id, disk, f.path, false)
 			}
 		}
 	}
@@ -104,6 +105,11 @@ func (h *history) checkAgreement(p *partition) *violation {
 	origins, markers := map[int64]origin{}, map[int64][]int64{} // by offset, and by producer id
 	for _, s := range segments {
 		for _, b := range s.batches {
+			// A replica may also delete, by its old high watermark, records of acks=1 that the
+			// power loss has taken from its leader.
+			if s.deleted && b.ProducerID < 0 && !time.UnixMilli(b.MaxTimestamp).After(h.lastPowerLoss) {
+				continue
+			}
 			other, known := origins[b.BaseOffset]
 			if known && other.epoch != b.LeaderEpoch {
 				return violationf("diverged", "at offset %d of %v, node %d has kept a batch of leader epoch %d, and node %d one of epoch %d",

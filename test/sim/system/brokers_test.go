@@ -3,6 +3,7 @@ package system
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,7 +23,13 @@ func drawDrain(d *draw) string {
 func drain(r *run, s step) {
 	c, m := r.newClient(), r.target(s)
 	defer c.close()
-	c.cordon(m, "*")
+	if c.cordon(m, "*").inDoubt { // the broker may forward that attempt after the cordon was lifted
+		defer func() {
+			if r.sleep(forwardTimeout) {
+				c.cordon(m, "")
+			}
+		}()
+	}
 	defer c.cordon(m, "")
 	states, _ := c.metadata(m.id) // without it nothing moves
 	for id, state := range states {
@@ -43,13 +50,18 @@ func drain(r *run, s step) {
 	}
 }
 
+// forwardTimeout is how long a broker tries to forward a request, also if its client has gone: the
+// default of controller.socket.timeout.ms.
+const forwardTimeout = 30 * time.Second
+
 // cordon sets the log directories in which a broker takes no new replicas.
-func (c *client) cordon(m *machine, dirs string) {
+func (c *client) cordon(m *machine, dirs string) result {
 	res := c.insist(fmt.Sprint("cordon node ", m.id), func() error {
 		_, err := call[kmsg.Response](c, m.id, alterConfigs(kmsg.ConfigResourceTypeBroker, fmt.Sprint(m.id), map[string]string{"cordoned.log.dirs": dirs}))
 		return err
 	})
 	c.logf("node %d has cordoned.log.dirs=%s: error %v", m.id, dirs, res.err)
+	return res
 }
 
 // unregister does what `ottla broker remove` does, if all brokers agree that a broker is empty.

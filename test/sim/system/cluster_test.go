@@ -71,7 +71,7 @@ type observer interface {
 	// warned passes on a warning or an error in the log of a node.
 	warned(line string)
 	// sawSegment passes on the file of a committed segment on the disk of a node.
-	sawSegment(node int32, disk *vfs.Mem, name string)
+	sawSegment(node int32, disk *vfs.Mem, name string, deleted bool)
 }
 
 // A cluster is the machines of a run, their network and their object store.
