@@ -94,6 +94,9 @@ type versions struct{ fetch, fetchSnapshot int16 }
 // errAsk says that after a pause another controller should be asked.
 var errAsk = errors.New("ask another controller")
 
+// errNoResponse is the errAsk of a controller that did not respond.
+var errNoResponse = fmt.Errorf("no response: %w", errAsk)
+
 // OpenObserver opens the log in o.Dir and begins to follow the controllers.
 func OpenObserver(ctx context.Context, o ObserverOptions) (*Observer, error) {
 	if len(o.Controllers) == 0 {
@@ -197,10 +200,11 @@ func (b *Observer) run() {
 // follow fetches until the disk fails or the observer is closed. It returns the reason.
 func (b *Observer) follow() error {
 	backoff := sleep.Backoff{Min: b.o.RetryBackoff, Max: max(b.o.RetryBackoff, observerMaxBackoff)}
+	atOnce := false // the last fetch had no pause before it
 	for b.ctx.Err() == nil {
 		err := b.fetch()
 		if err == nil {
-			b.failures = 0
+			b.failures, atOnce = 0, false
 			backoff.Reset()
 			continue
 		}
@@ -209,14 +213,18 @@ func (b *Observer) follow() error {
 		}
 		b.failures++
 		b.sameHistory = false
+		failed := b.target
 		b.ask()
-		_ = backoff.Wait(b.ctx) // the loop ends with ctx
+		// A controller that is down must not use up the short pauses in which the others elect.
+		if atOnce = !atOnce && errors.Is(err, errNoResponse) && b.target != failed; !atOnce {
+			_ = backoff.Wait(b.ctx) // the loop ends with ctx
+		}
 	}
 	return b.ctx.Err()
 }
 
-// ask chooses whom to ask next. That is the leader if its address is known, and after a failure one
-// of the controllers that are configured, or that the log names.
+// ask chooses whom to ask next. That is the leader if its address is known, and after a failure
+// another of the controllers that are configured, or that the log names.
 func (b *Observer) ask() {
 	v := b.log.view()
 	if b.failures%2 == 0 && v.leader.id >= 0 && (v.leader.endpoint != Endpoint{}) {
@@ -224,17 +232,21 @@ func (b *Observer) ask() {
 		return
 	}
 	known := slices.Concat(b.o.Controllers, v.voters)
-	r := known[b.asked%len(known)]
-	b.asked++
-	if at, ok := endpointAt(b.listener, r.Endpoints); ok {
-		b.turnTo(at)
+	for range known {
+		r := known[b.asked%len(known)]
+		b.asked++
+		if at, ok := endpointAt(b.listener, r.Endpoints); ok && b.turnTo(at) {
+			return
+		}
 	}
 }
 
-func (b *Observer) turnTo(e Endpoint) {
-	if e.Host != b.target.Host || e.Port != b.target.Port {
+// turnTo makes e the target, and reports whether that was another before.
+func (b *Observer) turnTo(e Endpoint) (turned bool) {
+	if turned = e.Host != b.target.Host || e.Port != b.target.Port; turned {
 		b.target, b.versions = e, versions{}
 	}
+	return turned
 }
 
 // call sends a request to the target.
@@ -245,7 +257,7 @@ func (b *Observer) call(req kmsg.Request) (kmsg.Response, error) {
 	if err != nil {
 		b.versions = versions{} // it may be started again with another release
 		b.o.Logger.Debug("a controller did not respond", "controller", b.target, "error", err)
-		return nil, errAsk
+		return nil, errNoResponse
 	}
 	return resp, nil
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -283,6 +284,33 @@ func TestStoredWhileSnapshotGoes(t *testing.T) {
 			t.Errorf("the snapshots %v were seen below %d, %v", seen, n.voter.HighWatermark(), err)
 		}
 	})
+}
+
+// TestObserverAsksTheLiving: while the leader is down, an observer asks another controller after
+// each pause. So it finds a new leader within twice the time that the election took.
+func TestObserverAsksTheLiving(t *testing.T) {
+	for seed := range uint64(4) {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, 3, seed)
+			c.propose(0)
+			leader, _ := c.leader(-1)
+			var asked atomic.Int32
+			o := c.observeBy(vfs.NewMem(), func(ctx context.Context, to Endpoint, req kmsg.Request) (kmsg.Response, error) {
+				if req.Key() == kmsg.Fetch.Int16() && to.Host != c.set[leader.id].Endpoints[0].Host {
+					asked.Add(1)
+				}
+				return c.call(ctx, to, req)
+			})
+			defer o.Close()
+			c.catchUp(o)
+			asked.Store(0)
+			leader.crash()
+			time.Sleep(400 * time.Millisecond) // the pauses end after 20, 60, 140 and 300 ms
+			if n := asked.Load(); n < 4 {
+				t.Errorf("seed %d: the other controllers were asked %d times in 400 ms, want at least 4", seed, n)
+			}
+		})
+	}
 }
 
 // TestObserverOptions: what an observer asks for at a time, how long it waits for an answer and
