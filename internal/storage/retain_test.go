@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -467,4 +468,19 @@ func TestQuietLogRolls(t *testing.T) {
 			}
 		}
 	}
+}
+
+// An offline directory has reported its failure. Retention does not repeat it at each pass.
+func TestRetentionIsSilentOffline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		d := loaded(t, DirOptions{FS: newMem(t), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		created(t, d, "t", topicID, testConfig())
+		_ = d.health.fail(errors.New("the disk is gone"))
+		d.retain(t.Context())
+		_ = d.Close(t.Context(), 1, false) // it has failed
+		if strings.Contains(log.String(), "applying retention") {
+			t.Errorf("the log says:\n%s", &log)
+		}
+	})
 }
