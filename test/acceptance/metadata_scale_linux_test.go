@@ -29,6 +29,7 @@ var metadataPartitions = flag.Int("metadata.partitions", 2000, "of how many part
 // partitions on three other brokers, which are only played. The broker restarts, and the active
 // controller is killed. `make scale` does it with 100,000.
 func TestMetadataOfManyPartitions(t *testing.T) {
+	t.Parallel()
 	c := &metadataCluster{t: t, dir: t.TempDir(), ports: freePorts(t, 4)}
 	for id := 1; id <= 4; id++ {
 		c.start(id)

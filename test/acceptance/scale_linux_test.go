@@ -1,9 +1,11 @@
 package acceptance
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -22,10 +24,19 @@ var (
 // deletes what is past retention, restarts, and gives back what is left. `make scale` does it with
 // 20,000.
 func TestManyPartitions(t *testing.T) {
-	t.Setenv(maxDescriptors, strconv.Itoa(*scaleFiles))
+	t.Parallel()
 	var log logText
 	dir, settings := t.TempDir(), []string{"log.retention.check.interval.ms=1000"}
-	b := serve(t, &log, dir, settings...)
+	start := func() *process {
+		p := launch(t, func(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
+			cmd := ottlaCommand(ctx, t, args...)
+			cmd.Env = append(cmd.Env, maxDescriptors+"="+strconv.Itoa(*scaleFiles))
+			return cmd
+		}, &log, dir, settings...)
+		p.awaitReady(t)
+		return p
+	}
+	b := start()
 	begun := time.Now()
 	step := func(name string) {
 		t.Logf("%-10s %8s; %s", name, time.Since(begun).Round(time.Millisecond), b.resources(t))
@@ -78,7 +89,7 @@ func TestManyPartitions(t *testing.T) {
 	b.stop(t)
 	t.Logf("%-10s %8s", "stop", time.Since(begun).Round(time.Millisecond))
 	begun = time.Now()
-	b = serve(t, &log, dir, settings...)
+	b = start()
 	step("start")
 	consumer := clientOf(t, b.address, kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	seen := map[string]bool{}
