@@ -62,7 +62,8 @@ func ElectUnclean(ctx context.Context, c *Cluster, plan UncleanElectionPlan) (re
 	}
 	result.Partitions, err = elect(ctx, c, plan.set, kadm.ElectLiveReplica)
 	if len(plan.original) > 0 {
-		_, result.RestoreErr = c.admin.AlterPartitionAssignments(ctx, plan.original)
+		restored, restoreErr := c.admin.AlterPartitionAssignments(ctx, plan.original)
+		result.RestoreErr = cmp.Or(restoreErr, restored.Error())
 	}
 	return result, err
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ottla"
+	"ottla/test/testnode"
 )
 
 // TestElectLongestLog: an administrator has any replica lead that is left. That is the one with the
@@ -51,7 +52,7 @@ func TestElectLongestLog(t *testing.T) {
 	if got := command(t, brokers[2].Addr(), "", "consume", "t", "-e"); got != "before 2 stopped\nbefore 3 stopped\n" {
 		t.Errorf("the topic has %q", got)
 	}
-	if got := command(t, brokers[2].Addr(), "", "partition", "list", "t"); !strings.Contains(got, "1,2,3") {
-		t.Errorf("the replicas have another order than before:\n%s", got)
-	}
+	testnode.Await(t, "the replicas' order from before", func() bool { // brokers learn of it after the command has ended
+		return strings.Contains(command(t, brokers[2].Addr(), "", "partition", "list", "t"), "1,2,3")
+	})
 }
