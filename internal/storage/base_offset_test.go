@@ -227,3 +227,32 @@ func TestUnflushedEpochIsKept(t *testing.T) {
 		t.Errorf("the log has changed, or its latest epoch is %d and it reports %v", l.LatestEpoch(), reported)
 	}
 }
+
+// Before the first flush no checkpoint has the leader epochs, and the first batch has only one
+// neighbour. Epochs that fall would have followers truncate and fetch without end.
+func TestFallingEpochWithoutWitness(t *testing.T) {
+	const epochByte = 15 // the lowest of a batch's leader epoch
+	for _, test := range []struct {
+		name             string
+		batches, corrupt int
+		to               byte
+	}{
+		{"the first of three is raised", 3, 0, 6},
+		{"the first of two is raised", 2, 0, 6},
+		{"the second of three is lowered", 3, 1, 0},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			fsys := newMem(t)
+			l := open(t, fsys, LogOptions{})
+			appendInEpoch(t, l, 2, int64(test.batches))
+			want, path := batchesOf(t, l), l.Segments()[0].Path
+			l.abandon()
+			overwrite(t, fsys, path, int64(len(slices.Concat(want[:test.corrupt]...))+epochByte), test.to)
+			l = open(t, fsys, LogOptions{})
+			defer l.abandon()
+			if len(want) != test.batches || !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.LatestEpoch() != 2 {
+				t.Errorf("the %d batches are not as written, or the latest epoch is %d, not 2", len(want), l.LatestEpoch())
+			}
+		})
+	}
+}

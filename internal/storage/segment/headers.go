@@ -15,7 +15,8 @@ import (
 //     an [anchor] where they do. The neighbour of a segment's last batch is the next segment's
 //     name, or the recovery point.
 //   - A leader epoch is fixed by the log's checksummed leader epochs, or by two neighbours of the
-//     same epoch, since epochs never fall.
+//     same epoch, since epochs never fall. Failing both, one that is higher than those after it
+//     becomes the next batch's: followers cannot match a log whose epochs fall.
 //
 // Every scan checks this, and so does a lookup in bytes that no scan has seen since the start.
 
@@ -131,6 +132,14 @@ func (r *scanner) trueEpoch(h *record.Header, pos, base int64) (epoch int32, err
 		switch {
 		case ok && r.lastEpoch >= 0 && next.LeaderEpoch == r.lastEpoch && !(exact && !r.lastDisputed):
 			epoch = r.lastEpoch
+		case ok && !exact && max(r.lastEpoch, known, 0) <= next.LeaderEpoch && next.LeaderEpoch < epoch:
+			third, more, err := r.header(pos + int64(h.Size()) + int64(next.Size()))
+			if err != nil {
+				return epoch, err
+			}
+			if !more || third.LeaderEpoch < epoch { // else the next one is the odd one
+				epoch = next.LeaderEpoch
+			}
 		case known < 0 || r.lastDisputed:
 		case ok && (next.LeaderEpoch == nextKnown || exact && !nextExact && next.LeaderEpoch != epoch):
 			epoch = known
