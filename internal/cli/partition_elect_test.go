@@ -2,8 +2,12 @@ package cli_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
 	"ottla/test/testnode"
@@ -48,6 +52,17 @@ func TestElectLongestLog(t *testing.T) {
 	}
 	start(2)
 	start(3)
+	for _, b := range brokers[2:] { // the command chooses among the replicas that it finds running
+		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		testnode.Await(t, "each broker to know both", func() bool {
+			m, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client.SeedBrokers()[0])
+			return err == nil && len(m.Brokers) == 2 && !slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == 1 })
+		})
+	}
 	command(t, brokers[2].Addr(), "", "partition", "elect", "t", "--unclean", "--yes")
 	if got := command(t, brokers[2].Addr(), "", "consume", "t", "-e"); got != "before 2 stopped\nbefore 3 stopped\n" {
 		t.Errorf("the topic has %q", got)
