@@ -170,7 +170,7 @@ func (c *client) restoreVote(m *machine) error {
 	var req kmsg.Request = &kmsg.AddRaftVoterRequest{VoterID: m.id, VoterDirectoryID: directory, TimeoutMillis: timeoutMillis}
 	for _, v := range q.CurrentVoters {
 		if v.ReplicaID == m.id && v.ReplicaDirectoryID == directory {
-			if v.LogEndOffset < q.HighWatermark {
+			if v.LogEndOffset < q.HighWatermark || v.LastFetchTimestamp < 0 {
 				return fmt.Errorf("voter %d is at offset %d of %d", m.id, v.LogEndOffset, q.HighWatermark)
 			}
 			return nil

@@ -45,6 +45,9 @@ type harm struct {
 // recoveryWaits is a little less than ottla.leader.recovery.timeout.ms.
 const recoveryWaits = 15 * time.Second
 
+// voterSeen is more than the quorum's election timeout, after which a voter counts as silent.
+const voterSeen = 3 * time.Second
+
 // take charges harm to the budget until release is called. ok is false if that exceeds the budget.
 func (b *damageBudget) take(m *machine, h harm) (release func(), ok bool) {
 	count := func(by int) bool {
@@ -270,6 +273,7 @@ func inflict(r *run, s step, m *machine, change func() bool) (damaged bool) {
 func (r *run) repair(m *machine, h harm) {
 	c, began := r.newClient(), time.Now()
 	defer c.close()
+	up := began
 	_ = r.retry(fmt.Sprint("repair node ", m.id), func() error {
 		if h.undetectable && r.calmFor() == 0 && time.Since(began) > recoveryWaits {
 			r.history.noteDamage(true, false)
@@ -278,7 +282,11 @@ func (r *run) repair(m *machine, h harm) {
 			r.replaceDisk(m)
 		}
 		if m.node() == nil {
+			up = time.Now()
 			return fmt.Errorf("the node is down: %w", m.lastFailure())
+		}
+		if h.undetectable && m.isVoter() && time.Since(up) < voterSeen {
+			return errors.New("the active controller may still describe the voter's last process")
 		}
 		return errors.Join(c.restoreVote(m), c.checkInSync(m))
 	})
