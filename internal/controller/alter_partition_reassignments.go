@@ -81,7 +81,12 @@ func cancelReassignment(c *change, p *metadata.Partition) error {
 	if len(isr) == 0 && c.mode != electUnclean {
 		return refuse(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment, because the ISR would become empty: all its members are being added.")
 	}
-	c.replicas, c.isr, c.adding, c.removing = without(p.Replicas, p.Adding...), isr, nil, nil
+	old := without(p.Replicas, p.Adding...)
+	if c.needs(p.Adding) && c.mode != electUnclean {
+		return refuse(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment, because fewer than min.insync.replicas replicas would have all acknowledged records. "+
+			"Reassign the partition to its old replicas %v instead: the added ones are removed once enough of those are in sync.", old)
+	}
+	c.replicas, c.isr, c.adding, c.removing = old, isr, nil, nil
 	return nil
 }
 

@@ -140,16 +140,26 @@ func changed(now, before []int32) []int32 {
 
 // completeReassignment ends a reassignment if all new replicas have caught up. If there are to be
 // fewer replicas, all that stay must have, or good copies would be deleted in favour of bad ones.
+// The old replicas also stay while they are needed, see [change.needs].
 func (c *change) completeReassignment() {
 	if len(c.adding) == 0 && len(c.removing) == 0 {
 		return
 	}
 	replicas := without(c.replicas, c.removing...)
 	isr := within(c.isr, replicas)
-	if len(isr) == 0 || !containsAll(isr, c.adding) || len(c.removing) > len(c.adding) && len(isr) < len(replicas) {
+	if len(isr) == 0 || !containsAll(isr, c.adding) || len(c.removing) > len(c.adding) && len(isr) < len(replicas) || c.needs(c.removing) {
 		return
 	}
 	c.replicas, c.isr, c.adding, c.removing = replicas, isr, nil, nil
+}
+
+// needs reports whether removing these replicas would delete a copy of all acknowledged records,
+// and leave fewer copies than min.insync.replicas. One failed disk could then lose what acks=all
+// promised. Kafka only keeps the ISR from becoming empty.
+func (c *change) needs(replicas []int32) bool {
+	complete := within(c.replicas, slices.Concat(c.isr, c.was.ISR, c.elr, c.lastKnown))
+	left := without(complete, replicas...)
+	return len(left) < min(len(complete), c.minISR, len(without(c.replicas, replicas...)))
 }
 
 // keepELR puts replicas that leave the ISR into the ELR, while the ISR is smaller than

@@ -170,6 +170,8 @@ func check(before, after *metadata.Image, vouched []int32) string {
 			return bad("has no leader though a good one is there")
 		case len(p.ISR) >= 2 && len(p.ELR) > 0:
 			return bad("has an ELR beside an ISR of min.insync.replicas")
+		case !containsAll(p.Replicas, complete(was)) && len(complete(p)) < 2:
+			return bad("has given up a complete replica, and is left with fewer than min.insync.replicas")
 		}
 		if p.Leader != metadata.NoLeader && p.Leader != was.Leader && !slices.Contains(was.ISR, p.Leader) && !slices.Contains(was.ELR, p.Leader) &&
 			!slices.Contains(vouched, p.Leader) && (len(p.ELR) > 0 || p.LeaderRecoveryState != metadata.Recovering) {
@@ -178,6 +180,9 @@ func check(before, after *metadata.Image, vouched []int32) string {
 	}
 	return ""
 }
+
+// complete returns the replicas that have all acknowledged records, unless their disks have failed.
+func complete(p *metadata.Partition) []int32 { return slices.Concat(p.ISR, p.ELR, p.LastKnownELR) }
 
 // Placement spreads leaders and followers evenly, and puts the replicas of a partition into
 // different racks.

@@ -359,6 +359,23 @@ func TestSourceDies(t *testing.T) {
 	})
 }
 
+// TestMoveWaitsForAnotherReplica: the new replica is in sync, but the controller keeps the old one
+// too, as a third has died. The dead broker's other replicas do not wait for that move.
+func TestMoveWaitsForAnotherReplica(t *testing.T) {
+	run(t, 4, 0, func(w *world) {
+		w.add(0, 10, 0, 1)
+		w.held = true
+		w.pass(6 * time.Minute)
+		w.expect(moving, "")
+		w.add(10, 11, 0, 1)
+		w.fence(1)
+		w.pass(30 * time.Minute)
+		if p := w.image.Partition(topic, 10); !slices.Equal(p.Removing, []int32{1}) {
+			t.Errorf("the replica on the dead broker is not being replaced: %+v", p)
+		}
+	})
+}
+
 // TestGoneWhileOthersMove: a move that an administrator or an earlier controller began does not get
 // on. The replicas of a dead broker do not wait for it.
 func TestGoneWhileOthersMove(t *testing.T) {

@@ -118,6 +118,8 @@ func (b *Balancer) endMoves(img *metadata.Image, now time.Time) {
 			m.outcome = "the topic was deleted"
 		case p.Reassigning() && p.Leader == metadata.NoLeader && now.Sub(m.began) > patience:
 			m.outcome = "it has no leader, and goes on when it has one"
+		case slices.Contains(p.Adding, m.To) && slices.Contains(p.ISR, m.To) && now.Sub(m.began) > patience:
+			m.outcome = "it has arrived, and ends when enough replicas are in sync"
 		case p.Reassigning() && slices.Equal(without(p.Replicas, p.Removing), m.Replicas):
 			left = append(left, m)
 			continue

@@ -35,6 +35,7 @@ type world struct {
 	silent  map[int32]bool // these do not report
 	refuses bool           // the controller answers nothing
 	full    bool           // nothing that is copied arrives
+	held    bool           // what is copied arrives, but the controller neither ends nor cancels the move
 	b       *Balancer
 	// told has the last answer that each broker got.
 	told map[int32]protocol.ReportLoadResponse
@@ -138,7 +139,7 @@ func (w *world) ask(_ context.Context, req kmsg.Request) (kmsg.Response, error) 
 		for _, t := range req.Topics {
 			p := &t.Partitions[0]
 			was := w.image.Partition(topic, p.Partition)
-			if p.Replicas == nil && was.Leader == metadata.NoLeader { // with an ELR, nobody is in sync then
+			if p.Replicas == nil && (was.Leader == metadata.NoLeader || w.held) { // with an ELR, nobody is in sync then
 				refused := []kmsg.AlterPartitionAssignmentsResponseTopicPartition{{ErrorCode: kerr.InvalidReplicaAssignment.Code}}
 				resp.Topics = append(resp.Topics, kmsg.AlterPartitionAssignmentsResponseTopic{Partitions: refused})
 				continue
@@ -213,7 +214,9 @@ func (w *world) copy(id int32, p *metadata.Partition) {
 	}
 	all := without(p.Replicas, p.Adding)
 	lags := func(broker int32) bool { return !runs(broker) || w.unreached != nil && w.unreached(id, broker) }
-	if len(p.Adding) > 0 && !w.full && !slices.ContainsFunc(p.Adding, lags) {
+	if w.held {
+		all = p.Replicas
+	} else if len(p.Adding) > 0 && !w.full && !slices.ContainsFunc(p.Adding, lags) {
 		all = without(p.Replicas, p.Removing)
 		r.Replicas, r.AddingReplicas, r.RemovingReplicas, r.Directories = all, []int32{}, []int32{}, make([]uuid.UUID, len(all))
 	}
