@@ -82,9 +82,14 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	lane, release, err := c.lanes.take(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	for {
 		asked, epoch := c.Quorum.Leader()
-		resp, err := c.forwardOnce(ctx, sent)
+		resp, err := c.Attempt(ctx, lane, sent)
 		if err == nil {
 			if resp, err = unseal(resp, req); err == nil {
 				return resp, nil
@@ -99,16 +104,6 @@ func (c *Client) Forward(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 			return nil, fmt.Errorf("%w (last: %w)", ctx.Err(), err)
 		}
 	}
-}
-
-// forwardOnce waits for a lane, and makes one attempt on it.
-func (c *Client) forwardOnce(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	purpose, release, err := c.lanes.take(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	return c.Attempt(ctx, purpose, req)
 }
 
 // Attempt sends a request to the active controller, once, and waits up to AttemptTimeout.
