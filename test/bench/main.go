@@ -180,7 +180,10 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 			return err
 		}
 		defer release()
-		if r.shelf, err = newShelf(filepath.Join(work, "shelf")); err != nil {
+		// The workload "replicated" stores most: three replicas of a warm-up, of two measurements
+		// and of a steady load. Each node also keeps a reserve of the disk free.
+		room := 3 * (warmth + 2*size + 2<<30)
+		if r.shelf, err = newShelf(filepath.Join(work, "shelf"), room); err != nil {
 			return err
 		}
 	}

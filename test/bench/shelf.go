@@ -37,13 +37,13 @@ type item struct {
 }
 
 // newShelf makes a shelf in a folder that does not exist yet. It fills the free memory with the
-// pages of an empty file.
-func newShelf(folder string) (shelf, error) {
+// pages of an empty file. The shelf leaves room bytes of the disk free.
+func newShelf(folder string, room int64) (shelf, error) {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {
 		return shelf{}, fmt.Errorf("ask for the machine's memory: %w", err)
 	}
-	s := shelf{folder: folder, memory: min(int64(info.Totalram)*int64(info.Unit), usable), room: 20 << 30}
+	s := shelf{folder: folder, memory: min(int64(info.Totalram)*int64(info.Unit), usable), room: room}
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		return shelf{}, err
 	}
