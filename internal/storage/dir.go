@@ -51,7 +51,7 @@ type DirOptions struct {
 	// FlushInterval is how long an appended record may wait for its fsync when flush.messages and
 	// flush.ms do not ask for more; default 1 s. Negative leaves it to the kernel, as Apache does.
 	FlushInterval      time.Duration
-	JournalBytes       int64         // ottla.log.journal.max.bytes; default 256 MiB
+	JournalBytes       int64         // ottla.log.journal.max.bytes; default 512 MiB
 	FlushThreads       int           // concurrent fsyncs for acknowledgements; default 8
 	CheckpointInterval time.Duration // of the three offset checkpoints; default 5 s
 	RetentionInterval  time.Duration // log.retention.check.interval.ms; default 5 min
@@ -98,7 +98,7 @@ func (o *DirOptions) defaults() {
 	o.FS = o.Segments.FS(cmp.Or(o.FS, vfs.OS))
 	o.RecoveryThreads = cmp.Or(o.RecoveryThreads, min(runtime.GOMAXPROCS(0), runtime.NumCPU()))
 	o.FlushInterval = cmp.Or(o.FlushInterval, time.Second)
-	o.JournalBytes = cmp.Or(o.JournalBytes, 256<<20)
+	o.JournalBytes = cmp.Or(o.JournalBytes, 512<<20)
 	o.FlushThreads = cmp.Or(o.FlushThreads, 8)
 	o.CheckpointInterval = cmp.Or(o.CheckpointInterval, 5*time.Second)
 	o.RetentionInterval = cmp.Or(o.RetentionInterval, 5*time.Minute)

@@ -478,39 +478,6 @@ func TestToolsKnowTheJournal(t *testing.T) {
 	})
 }
 
-// Under a steady load over many logs, each is synced once while the commits go round the journal,
-// and the journal never fills.
-func TestSweepUsesTheWholeJournal(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const journalBytes, commitBytes, rounds = 4 << 20, 4096, 3
-		fsys := newMem(t)
-		d := loaded(t, DirOptions{FS: fsys, Path: journalDirs[0], JournalBytes: journalBytes})
-		defer closeClean(t, d)
-		var logs []*Log
-		for i := range 50 {
-			logs = append(logs, created(t, d, fmt.Sprint("t", i), topicID, patientConfig()))
-		}
-		var syncs atomic.Int64
-		fsys.Inject(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, segment.LogSuffix) {
-				syncs.Add(1)
-			}
-			return nil
-		})
-		for i := range rounds * journalBytes / commitBytes {
-			l := logs[i%len(logs)]
-			mustAppend(t, l, 1, 10, 1)
-			l.SyncTo(l.End().Offset)
-			if time.Sleep(3 * time.Millisecond); d.committer.sweeper.full.Load() || l.DurableOffset() != l.End().Offset {
-				t.Fatalf("commit %d: the journal is full, or the log is not durable", i)
-			}
-		}
-		if each := float64(syncs.Load()) / float64(len(logs)); each < rounds || each > rounds/sweepShare+1 {
-			t.Errorf("each log is synced %.1f times while the journal is filled %d times", each, rounds)
-		}
-	})
-}
-
 // TestOneSyncForManyLogs: the appends that come during one commit share the next, and no segment is
 // synced until the sweep comes to it. A clean stop leaves a journal without commits.
 func TestOneSyncForManyLogs(t *testing.T) {

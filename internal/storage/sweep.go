@@ -18,6 +18,9 @@ const (
 	// would save few writes. The rest of the journal is left for a sweep that is late.
 	sweepTime  = 30 * time.Second
 	sweepShare = 0.7
+	// To sync a log takes some four requests, and for many logs these outnumber those of the
+	// commits. So a log that has more than sweepLogs before it gets more time, up to twice as much.
+	sweepLogs = 5000
 	// releaseShare is how much of the journal a release frees, at least, unless it frees all. It
 	// takes two fsyncs, during which commits wait.
 	releaseShare = 1.0 / 16
@@ -49,8 +52,20 @@ type sweeper struct {
 // A journaledLog is a log whose segment file may lack what the journal has.
 type journaledLog struct {
 	*Log
-	mark  journal.Mark // before its first such entry
-	since time.Time
+	mark   journal.Mark // before its first such entry
+	since  time.Time
+	within time.Duration // from since to its sync, at most
+}
+
+// timeToSync returns the time in which a log is to be synced that is queued after so many others.
+func timeToSync(queued int) time.Duration {
+	return min(max(sweepTime, sweepTime*time.Duration(queued)/sweepLogs), 2*sweepTime)
+}
+
+// progress returns which part of the log's allowance is spent by a time, during which commits took
+// a share of the journal.
+func (l journaledLog) progress(elapsed time.Duration, used float64) float64 {
+	return max(float64(elapsed)/float64(l.within), used/sweepShare)
 }
 
 func (s *sweeper) init(d *Dir) {
@@ -66,7 +81,7 @@ func (s *sweeper) add(logs []*Log, mark journal.Mark) {
 	for _, l := range logs {
 		if _, ok := s.mu.queued[l]; !ok {
 			s.mu.queued[l] = struct{}{}
-			s.mu.queue = append(s.mu.queue, journaledLog{l, mark, now})
+			s.mu.queue = append(s.mu.queue, journaledLog{l, mark, now, timeToSync(len(s.mu.queue))})
 		}
 	}
 	s.mu.Unlock()
@@ -98,7 +113,7 @@ func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 			return err
 		}
 		var due []journaledLog
-		due, owed = s.takeDue(j, owed, progress(j, mark, began))
+		due, owed = s.takeDue(j, owed, time.Since(began), j.UsedSince(mark))
 		s.putBack(s.flush(due))
 		if err := s.d.health.err(); err != nil {
 			return err
@@ -118,14 +133,10 @@ func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 	}
 }
 
-// progress returns which part of its time is over for a log that was queued at mark and since.
-func progress(j *journal.Journal, mark journal.Mark, since time.Time) float64 {
-	return max(float64(time.Since(since))/float64(sweepTime), j.UsedSince(mark)/sweepShare)
-}
-
-// takeDue takes the logs out of the queue that are to be synced after a step of the given progress.
-// owed is the fraction of a log that was due before, and rest the one that is now.
-func (s *sweeper) takeDue(j *journal.Journal, owed, step float64) (due []journaledLog, rest float64) {
+// takeDue takes the logs out of the queue that are to be synced after a step, which took some time
+// and used a share of the journal. owed is the fraction of a log that was due before, and rest the
+// one that is now.
+func (s *sweeper) takeDue(j *journal.Journal, owed float64, took time.Duration, used float64) (due []journaledLog, rest float64) {
 	crowded := s.d.cache.Load() > cacheFull
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +146,7 @@ func (s *sweeper) takeDue(j *journal.Journal, owed, step float64) (due []journal
 			continue // the last log of a commit stands for all
 		}
 		// This log and those before it have to be synced in the time that it has left.
-		left := max(0, 1-progress(j, l.mark, l.since))
+		step, left := l.progress(took, used), max(0, 1-l.progress(time.Since(l.since), j.UsedSince(l.mark)))
 		more = max(more, (float64(i+1)-owed)*step/(step+left))
 	}
 	n := min(int(owed+more+1e-9), len(s.mu.queue))

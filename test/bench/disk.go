@@ -29,8 +29,8 @@ type diskKind struct {
 	cloud bool
 }
 
-// imageBytes is the size of a loop device.
-const imageBytes = 4 << 30
+// imageBytes is the size of a loop device. A journal of the default size is a sixteenth of it.
+const imageBytes = 8 << 30
 
 // A disk is a diskKind that is set up for one broker.
 type disk struct {

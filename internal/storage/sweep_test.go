@@ -1,0 +1,78 @@
+package storage
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
+)
+
+// Under a steady load over many logs, each is synced once while the commits go round the journal,
+// and the journal never fills.
+func TestSweepUsesTheWholeJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const journalBytes, commitBytes, rounds = 4 << 20, 4096, 3
+		fsys := newMem(t)
+		d := loaded(t, DirOptions{FS: fsys, Path: journalDirs[0], JournalBytes: journalBytes})
+		defer closeClean(t, d)
+		var logs []*Log
+		for i := range 50 {
+			logs = append(logs, created(t, d, fmt.Sprint("t", i), topicID, patientConfig()))
+		}
+		var syncs atomic.Int64
+		fsys.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, segment.LogSuffix) {
+				syncs.Add(1)
+			}
+			return nil
+		})
+		for i := range rounds * journalBytes / commitBytes {
+			l := logs[i%len(logs)]
+			mustAppend(t, l, 1, 10, 1)
+			l.SyncTo(l.End().Offset)
+			if time.Sleep(3 * time.Millisecond); d.committer.sweeper.full.Load() || l.DurableOffset() != l.End().Offset {
+				t.Fatalf("commit %d: the journal is full, or the log is not durable", i)
+			}
+		}
+		if each := float64(syncs.Load()) / float64(len(logs)); each < rounds || each > rounds/sweepShare+1 {
+			t.Errorf("each log is synced %.1f times while the journal is filled %d times", each, rounds)
+		}
+	})
+}
+
+// However many logs are busy, the sweep syncs them at an even pace, which more than sweepLogs do
+// not raise until their time has doubled.
+func TestSweepOfVeryManyLogs(t *testing.T) {
+	for logs, want := range map[int]time.Duration{1000: sweepTime, sweepLogs: sweepTime, 7500: 45 * time.Second, 20000: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			d := loaded(t, DirOptions{FS: newMem(t), Path: journalDirs[0]})
+			defer closeClean(t, d)
+			j, err := d.committer.open()
+			if err != nil {
+				t.Fatal(err)
+			}
+			var s sweeper
+			s.init(d)
+			busy := make([]*Log, logs)
+			for i := range busy {
+				busy[i] = new(Log)
+			}
+			s.add(busy, j.Mark())
+			began, most := time.Now(), 0
+			for owed := 0.0; len(s.mu.queue) > 0; {
+				time.Sleep(time.Second)
+				var due []journaledLog
+				due, owed = s.takeDue(j, owed, time.Second, 0)
+				most = max(most, len(due))
+			}
+			if took := time.Since(began); (took-want).Abs() > time.Second || most > logs/int(want.Seconds())+2 {
+				t.Errorf("%d logs are synced in %s, up to %d a second; want %s", logs, took, most, want)
+			}
+		})
+	}
+}
