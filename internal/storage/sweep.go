@@ -15,11 +15,11 @@ import (
 const (
 	// A log is synced within sweepTime of its first entry in the journal, and before later commits
 	// take sweepShare of the journal. Linux writes dirty pages back after 30 s, so a longer time
-	// would save few writes. The rest of the journal is left for a sweep that is late.
+	// saves only the writes of metadata. The rest of the journal is left for a sweep that is late.
 	sweepTime  = 30 * time.Second
 	sweepShare = 0.7
-	// To sync a log takes some four requests, and for many logs these outnumber those of the
-	// commits. So a log that has more than sweepLogs before it gets more time, up to twice as much.
+	// With very many logs, those writes outnumber the commits. So a log that is queued after more
+	// than sweepLogs others gets more time, up to twice sweepTime.
 	sweepLogs = 5000
 	// releaseShare is how much of the journal a release frees, at least, unless it frees all. It
 	// takes two fsyncs, during which commits wait.

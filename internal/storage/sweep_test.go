@@ -45,8 +45,7 @@ func TestSweepUsesTheWholeJournal(t *testing.T) {
 	})
 }
 
-// However many logs are busy, the sweep syncs them at an even pace, which more than sweepLogs do
-// not raise until their time has doubled.
+// The sweep keeps an even pace. Beyond sweepLogs it takes longer, up to twice sweepTime.
 func TestSweepOfVeryManyLogs(t *testing.T) {
 	for logs, want := range map[int]time.Duration{1000: sweepTime, sweepLogs: sweepTime, 7500: 45 * time.Second, 20000: time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
