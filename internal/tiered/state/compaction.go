@@ -1,0 +1,83 @@
+package state
+
+import (
+	"math"
+	"slices"
+)
+
+// A log that copies its segments is compacted only in the store, and only by records that are in
+// the store. So no election loses the record that has replaced another. Segments that the local
+// retention keeps are left alone: a consumer that reads a value on a disk has to find its tombstone
+// later, also if that has left the disk meanwhile.
+//
+// The disks of a topic may have been compacted before it had tiered storage, each to another
+// offset. One may lack a tombstone whose value another one still has, and copies. owesCompaction
+// and standsInFor keep such a value from reappearing.
+
+// owesCompaction reports whether a disk may lack tombstones, and is not compacted up to there. Its
+// copies would not stand in for it.
+func (r *Replica) owesCompaction() bool {
+	return r.Compact && r.Purged > max(r.LocalStart, r.CompactedTo)
+}
+
+// standsInFor reports whether a replica may delete its records from an offset on for a segment.
+func (s *Segment) standsInFor(r *Replica, from int64) bool {
+	hasDeletedValues := r.Compact && max(from, s.CompactedTo) < r.Purged
+	return s.CompactedTo <= r.End && !s.isForeignTo(r) && !hasDeletedValues
+}
+
+// CleanTo returns the first offset of a log whose record may replace or delete others that the
+// segments of a path, from the floor on, still have.
+func CleanTo(path []*Segment, log Lineage) int64 {
+	if len(path) == 0 {
+		return 0
+	}
+	to := path[len(path)-1].EndIn(log)
+	for _, s := range path {
+		to = min(to, max(s.CompactedFor(log), s.BaseOffset)) // what lies before a segment replaces nothing in it
+	}
+	return to
+}
+
+// isReplaced reports whether better compacted segments have all offsets of one from the floor on.
+// It is not if it has other records than the log: their leader may need them.
+func (p *Partition) isReplaced(s *Segment, log Lineage, floor int64) bool {
+	for at := max(s.BaseOffset, floor); at <= s.LastOffset; {
+		by := p.Find(at, log)
+		if by == nil || by.CompactedFor(log) <= 0 || !by.replaces(s, log) {
+			return false
+		}
+		at = by.EndIn(log)
+	}
+	return s.EndIn(log) > s.LastOffset
+}
+
+// dueForCompaction returns the segments that may be compacted, if it is time for that. They include
+// the condemned ones, whose values an undeletion would otherwise bring back without their
+// tombstones. Source: Kafka's LogCleanerManager.
+func (p *Partition) dueForCompaction(r *Replica, now int64) []*Segment {
+	first := max(p.BoundsIn(r).Floor, r.First)
+	path, _ := p.Path(first, r)
+	if slices.ContainsFunc(path, func(s *Segment) bool { return s.writerEpoch() > r.Epoch }) {
+		return nil // a successor that writes no Lead would neither read nor delete the result
+	}
+	// The age of a compacted segment says nothing: one without records counts from its upload.
+	onDisks := p.retainedFrom(r, r.Local, max(first, CleanTo(path, r)), now)
+	if i := slices.IndexFunc(path, func(s *Segment) bool {
+		return s.EndIn(r) > onDisks || r.MinCompactionLag > 0 && now-s.MaxTimestamp < r.MinCompactionLag.Milliseconds()
+	}); i >= 0 {
+		path = path[:i]
+	}
+	clean, all, dirty, urgent := CleanTo(path, r), int64(0), int64(0), false
+	for _, s := range path {
+		if all += s.Size; s.EndIn(r) > clean {
+			dirty += s.Size
+			late := r.MaxCompactionLag < math.MaxInt64 && s.MaxTimestamp >= 0 && now-s.MaxTimestamp > r.MaxCompactionLag.Milliseconds()
+			urgent = urgent || late || s.isForeignTo(r) // followers delete nothing after a foreign one
+		}
+	}
+	if !urgent && float64(dirty) <= r.MinDirtyRatio*float64(all) {
+		return nil
+	}
+	return path
+}
