@@ -84,6 +84,7 @@ var handlers = map[int16]handler{
 	protocol.DescribeHealthKey:               answer((*Broker).describeHealth),
 	protocol.DescribeNodeKey:                 answer((*Broker).describeNode),
 	protocol.DescribeReplicasKey:             answer((*Broker).describeReplicas),
+	protocol.UndeleteRecordsKey:              answer((*Broker).undeleteRecords),
 
 	int16(kmsg.StreamsGroupHeartbeat):                 (*Broker).group,
 	int16(kmsg.StreamsGroupDescribe):                  (*Broker).group,

@@ -71,6 +71,7 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.DescribeReplicasKey: new(protocol.DescribeReplicasRequest), protocol.ReportLoadKey: new(protocol.ReportLoadRequest),
 			protocol.DescribeBalanceKey: new(protocol.DescribeBalanceRequest), protocol.DescribeQueuesKey: new(protocol.DescribeQueuesRequest),
 			protocol.ReportLogEndsKey: new(protocol.ReportLogEndsRequest), protocol.DescribeNodeKey: new(protocol.DescribeNodeRequest),
+			protocol.UndeleteRecordsKey: new(protocol.UndeleteRecordsRequest),
 		}[api.Key]
 	}
 	fill(reflect.ValueOf(req).Elem())

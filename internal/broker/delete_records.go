@@ -14,12 +14,18 @@ import (
 	"ottla/internal/transport"
 )
 
+// minTrimTimeout is how long the new log start offsets of tiered partitions may take to be recorded,
+// at least. In Kafka a request without a timeout deletes too, and only does not wait for followers.
+const minTrimTimeout = time.Second
+
 // deleteRecords raises log start offsets. It answers when all live replicas have followed, or when
 // the request has timed out (KIP-107).
 func (b *Broker) deleteRecords(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
 	req := r.Body.(*kmsg.DeleteRecordsRequest)
 	d := &deletingRecords{resp: req.ResponseKind().(*kmsg.DeleteRecordsResponse), deadline: time.Now().Add(time.Duration(req.TimeoutMillis) * time.Millisecond)}
 	l := b.lookup(ctx, time.Now())
+	ctx, cancel := context.WithTimeout(ctx, max(time.Until(d.deadline), minTrimTimeout))
+	defer cancel()
 	partitions := 0
 	for i := range req.Topics {
 		partitions += len(req.Topics[i].Partitions)
@@ -36,7 +42,7 @@ func (b *Broker) deleteRecords(ctx context.Context, r *transport.Request) (trans
 			rp.Partition, rp.LowWatermark = t.Partitions[j].Partition, -1
 			part, err := l.deletable(t.Topic, rp.Partition)
 			if err == nil {
-				err = d.delete(part, t.Partitions[j].Offset, rp, r.Wake)
+				err = d.delete(ctx, part, t.Partitions[j].Offset, rp, r.Wake)
 			}
 			if rp.ErrorCode = errcode.Of(err); err == nil {
 				saves = append(saves, func() { rp.ErrorCode = errcode.Of(part.SaveLogStart()) })
@@ -79,8 +85,8 @@ type deleteWait struct {
 	over bool
 }
 
-func (d *deletingRecords) delete(part *replica.Partition, offset int64, out *kmsg.DeleteRecordsResponseTopicPartition, woken func()) error {
-	want, low, err := part.DeleteRecords(offset)
+func (d *deletingRecords) delete(ctx context.Context, part *replica.Partition, offset int64, out *kmsg.DeleteRecordsResponseTopicPartition, woken func()) error {
+	want, low, err := part.DeleteRecords(ctx, offset)
 	if err != nil {
 		return err
 	}

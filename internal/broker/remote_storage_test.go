@@ -49,7 +49,7 @@ func (n *remoteNode) start(settings map[string]string) {
 	n.t.Helper()
 	all := map[string]string{
 		"listeners": "PLAINTEXT://node:9092,CONTROLLER://node:9093", "remote.log.storage.system.enable": "true", "remote.log.manager.task.interval.ms": "1000",
-		"log.retention.check.interval.ms": "1000", "rlmm.config.remote.log.metadata.topic.num.partitions": "3",
+		"log.retention.check.interval.ms": "1000", "rlmm.config.remote.log.metadata.topic.num.partitions": "3", "ottla.remote.delete.delay.ms": "2000",
 	}
 	maps.Copy(all, settings)
 	network := memnet.New()
@@ -124,7 +124,7 @@ func (n *remoteNode) bounds() (start, here int64) {
 		n.t.Fatal(err)
 	}
 	log, _, _ := p.Leadership()
-	return log.StartOffset(), log.LocalStart()
+	return log.ReadableStart(), log.LocalStart()
 }
 
 // consume reads the topic from its beginning, and checks that it has the records [from, to), once

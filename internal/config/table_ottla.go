@@ -83,6 +83,9 @@ var ottlaKeys = []Key{
 		Doc: "Bytes of truncated records that each log directory keeps in quarantine; -1 is a tenth of the disk. Beyond that, the oldest files are deleted, those with committed records last."},
 	{Name: "ottla.quarantine.retention.ms", Type: Long, Default: to("604800000"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Time for which records that a truncation removed from a log stay in quarantine, in milliseconds."},
+	{Name: "ottla.remote.delete.delay.ms", Type: Long, Default: to("3600000"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
+		Doc: "Grace time for which deleted records of topics with tiered storage are hidden from clients and kept, on the disks and in the object store. " +
+			"Until it ends, `ottla tier undelete` brings them back. 0 deletes at once."},
 	{Name: "ottla.remote.url", Type: String, Default: to(""), State: Honoured,
 		Doc: "Object store for tiered storage, used by topics with remote.storage.enable: s3://bucket/prefix?region=…, with endpoint=… for S3-compatible services, or file:///directory."},
 	{Name: initialUsersKey, Type: Password, Rule: initialUserList{}, State: Honoured,

@@ -16,8 +16,8 @@ import (
 const producerIDBlock = 1000
 
 // firstProducerID returns where a cluster begins to give out producer ids, by a random id. Apache
-// Kafka begins at 0. But topics that are restored from remote storage know the producers of the
-// lost cluster, and would take the first records of new ones with their ids for repeated.
+// Kafka begins at 0. But topics that are restored from remote storage have records of the lost
+// cluster's producers, which are easier to tell from new ones if their ids differ.
 func firstProducerID(random uuid.UUID) int64 {
 	n := int64(binary.BigEndian.Uint64(random[:]) >> 16) // JSON numbers are exact up to 1<<53
 	return n - n%producerIDBlock

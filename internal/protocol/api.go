@@ -185,6 +185,7 @@ var apis = []API{
 	{Key: DescribeQueuesKey, Name: "DescribeQueues", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: group, Private: true},
 	{Key: ReportLogEndsKey, Name: "ReportLogEnds", Min: 0, Max: 0, Listeners: OnController, Built: OnController, Operation: clusterAction, Resource: cluster, Private: true},
 	{Key: DescribeNodeKey, Name: "DescribeNode", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: cluster, Private: true},
+	{Key: UndeleteRecordsKey, Name: "UndeleteRecords", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: alter, Resource: topic, Private: true},
 }
 
 // byKey has the rows of Kafka's own keys by their number.

@@ -10,8 +10,8 @@ type OttlaVersion int16
 
 // The levels.
 const (
-	// OttlaVersion1: brokers report their log ends for leader recovery, and announce it before
-	// they withdraw a partition from tiered storage.
+	// OttlaVersion1: brokers report their log ends for leader recovery. Brokers that support it
+	// also know the fencing and the grace time of tiered storage, whether it is finalized or not.
 	OttlaVersion1 OttlaVersion = 1
 
 	OttlaVersionLatest = OttlaVersion1

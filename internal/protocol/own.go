@@ -25,6 +25,7 @@ const (
 	DescribeQueuesKey
 	ReportLogEndsKey
 	DescribeNodeKey
+	UndeleteRecordsKey
 	endOfOwnKeys
 )
 
@@ -40,6 +41,7 @@ var ownAPIs = map[int16]ownAPI{
 	DescribeQueuesKey:    ownRequest[DescribeQueuesRequest](),
 	ReportLogEndsKey:     ownRequest[ReportLogEndsRequest](),
 	DescribeNodeKey:      ownRequest[DescribeNodeRequest](),
+	UndeleteRecordsKey:   ownRequest[UndeleteRecordsRequest](),
 }
 
 type ownAPI struct {

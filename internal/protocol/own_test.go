@@ -22,6 +22,8 @@ func TestOwnMessages(t *testing.T) {
 			{Severity: "critical", What: "w", Means: "m", SinceMs: 1 << 40, Path: "/", OfNode: true}, {Severity: "warning"}}}},
 		{new(DescribeNodeRequest), &DescribeNodeResponse{Release: "1.2.3", UptimeMs: 1 << 40, Incarnation: uuid.UUID{1, 15: 2},
 			Controllers: []DescribeNodeResponseController{{3, uuid.UUID{4}}}}},
+		{&UndeleteRecordsRequest{Topic: "t", Partitions: []int32{3, 0}, WithinMs: 1 << 40, ValidateOnly: true, TimeoutMs: 500},
+			&UndeleteRecordsResponse{GraceMs: 1 << 40, Partitions: []UndeleteRecordsResponsePartition{{0, 7, "m", -1, -1, -1}, {3, 0, "", 1 << 40, 2, 1}}}},
 		{new(DescribeFormationRequest), &DescribeFormationResponse{NodeID: 3, Incarnation: uuid.UUID{1, 15: 2}, ClusterID: "c", Proposed: "p", Voters: "1, 3"}},
 		{&DescribeReplicasRequest{Topics: []string{"t", "u"}}, &DescribeReplicasResponse{UnheardMs: 1 << 40, Topics: []DescribeReplicasResponseTopic{{"t",
 			[]DescribeReplicasResponsePartition{{3, 7, 1 << 40, []DescribeReplicasResponseFollower{{2, true, 0}, {1, false, 1 << 40}}, 1.5, 0}, {Followers: []DescribeReplicasResponseFollower{}}}}}}},

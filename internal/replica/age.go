@@ -27,7 +27,7 @@ func (p *Partition) Age(offset int64, anyReplica bool) (Age, error) {
 	if err != nil {
 		return Age{}, err
 	}
-	offset = max(offset, v.log.StartOffset())
+	offset = max(offset, v.log.ReadableStart())
 	if offset >= p.HighWatermark() {
 		return Age{Known: true}, nil
 	}

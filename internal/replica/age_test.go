@@ -35,7 +35,7 @@ func TestAgeOfWhatIsUnread(t *testing.T) {
 		f.hasAge(p, 0, Age{Duration: 13 * time.Second, Known: true})
 		f.hasAge(p, 2, Age{Duration: 3 * time.Second, Known: true})
 		f.hasAge(p, 3, Age{Known: true})
-		_, _, err = p.DeleteRecords(1)
+		_, _, err = p.DeleteRecords(t.Context(), 1)
 		f.ok(err)
 		f.hasAge(p, 0, Age{Duration: 3 * time.Second, Known: true})
 

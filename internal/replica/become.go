@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"math"
 	"slices"
 	"time"
 
@@ -207,14 +206,12 @@ func (p *Partition) open() error {
 		return err
 	}
 	log.SetConfig(p.config.Load().Log) // it was opened by settings that may be old
-	if !log.Config().Remote && (!log.RemoteEnds() || p.set.o.Remote == nil) {
-		if err := log.DropRemote(); err != nil {
-			return err
-		}
-		if log.Config().CleanupCompact && log.Settled() < math.MaxInt64 {
-			p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
-				"or, if that is lost permanently, stop it and delete the file ottla-remote in the partition's directory", "topic", p.topic, "partition", p.id)
-		}
+	if err := log.BeginLocally(); err != nil {
+		return err
+	}
+	if log.Config().CleanupCompact && log.MayHaveCopies() && !log.IsTiered() {
+		p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
+			"or, if that is lost permanently, stop it and delete the file ottla-remote in the partition's directory", "topic", p.topic, "partition", p.id)
 	}
 	hw := max(p.dir.Load().highWatermark(p.topicPartition()), log.StartOffset())
 	log.OnDurable(p.synced)
@@ -334,6 +331,7 @@ func (p *Partition) settled(target *metadata.Partition) bool {
 	log, now := p.mu.log, p.mu.target
 	p.mu.Unlock()
 	w.run()
+	p.notifyRemote()
 	if now.Leader == p.set.nodeID && now.LeaderRecoveryState == metadata.Recovering && p.set.o.Recovered != nil {
 		p.set.o.Recovered(p.topicID, p.id, now)
 	}
@@ -388,12 +386,6 @@ func (p *Partition) retire(err error) *storage.Log {
 
 // configure replaces the settings.
 func (p *Partition) configure(c *Config) {
-	if old := &p.config.Load().Log; (old.Remote || old.RemoteEnds) && !c.Log.Remote && !c.Log.RemoteEnds {
-		// remote.log.delete.on.disable was taken back, perhaps before remote storage has ended.
-		ending := *c
-		ending.Log.RemoteEnds = true
-		c = &ending
-	}
 	was := p.config.Swap(c)
 	var w wakes
 	p.mu.Lock()
@@ -409,6 +401,7 @@ func (p *Partition) configure(c *Config) {
 	p.mu.Unlock()
 	w.run()
 	p.recheck()
+	p.notifyRemote()
 }
 
 // hosts reports whether a broker has a replica of a partition.

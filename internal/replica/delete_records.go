@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"context"
+
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
@@ -14,9 +16,10 @@ import (
 // crash may bring the records back.
 //
 // An offset beyond the high watermark gives a *storage.OffsetOutOfRangeError. Other errors are
-// ErrNotDeletable and those of Append. DeleteRecords waits for the disk. Source: KIP-107, Kafka's
+// ErrNotDeletable and those of Append. DeleteRecords waits for the disk. For a tiered log it
+// waits for [Remote.Trim] until ctx ends, and has its errors too. Source: KIP-107, Kafka's
 // Partition.deleteRecordsOnLeader.
-func (p *Partition) DeleteRecords(offset int64) (meant, low int64, err error) {
+func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (meant, low int64, err error) {
 	v, err := p.serve(-1, true)
 	if err != nil {
 		return 0, 0, err
@@ -31,7 +34,15 @@ func (p *Partition) DeleteRecords(offset int64) (meant, low int64, err error) {
 	if offset < 0 || offset > hw {
 		return 0, 0, &storage.OffsetOutOfRangeError{Offset: offset, Start: v.log.StartOffset(), End: hw}
 	}
-	if _, err := v.log.DeleteRecordsBefore(offset); err != nil {
+	switch remote := p.set.o.Remote; {
+	case !v.log.IsTiered():
+		_, err = v.log.DeleteRecordsBefore(offset)
+	case remote == nil:
+		err = errNoRemote
+	default:
+		err = remote.Trim(ctx, v.log, v.leaderEpoch, offset)
+	}
+	if err != nil {
 		return 0, 0, err
 	}
 	p.publishStable()
@@ -75,5 +86,5 @@ func (p *Partition) LowWatermark() (int64, error) {
 	if p.mu.gone != nil || p.mu.state.Role() != state.Leader {
 		return 0, p.view.Load().notLeader()
 	}
-	return p.mu.state.LowWatermark(v.log.StartOffset(), alive), nil
+	return p.mu.state.LowWatermark(v.log.ReadableStart(), alive), nil
 }

@@ -374,7 +374,7 @@ func isOver(err error) bool {
 
 // realign makes the log of a follower fit its leader's, which does not have the offset where it
 // ends. It goes by the leader's log start, not by what is on the leader's disk: else the follower
-// would take the records in remote storage for deleted, and delete them there once it leads.
+// would take the records in remote storage for deleted.
 func (f *fetcher) realign(ctx context.Context, g *following) error {
 	end, err := f.listOffset(ctx, g, LatestTimestamp)
 	if err != nil {

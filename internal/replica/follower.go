@@ -28,6 +28,10 @@ func (p *Partition) fetchFrom(epoch int32) (from fetchFrom, ok bool) {
 	}
 	from.synced = log.DurableOffset() // before the end, as it may move meanwhile
 	from.offset, from.logStart, from.lastEpoch = log.End().Offset, log.ReadableStart(), log.LatestEpoch()
+	if log.IsTiered() && from.logStart > p.HighWatermark() {
+		// The log may diverge below that offset, which the leader would no longer suspect.
+		from.logStart = log.StartOffset()
+	}
 	return from, true
 }
 

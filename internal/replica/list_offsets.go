@@ -95,14 +95,14 @@ func (v *view) lags(p *Partition, i Isolation) bool {
 // tieredOffset responds to LatestTieredTimestamp and EarliestPendingTimestamp.
 func (p *Partition) tieredOffset(v *view, timestamp int64) (FoundOffset, error) {
 	remote := p.set.o.Remote
-	if remote == nil || !v.log.Config().Remote && !v.log.RemoteEnds() {
+	if remote == nil || !v.log.IsTiered() {
 		return nothingFound, nil
 	}
 	copied, loaded := remote.CopiedTo(v.log, v.leaderEpoch)
 	switch {
 	case !loaded:
 		return nothingFound, ErrOffsetNotAvailable
-	case timestamp == LatestTieredTimestamp && copied > v.log.StartOffset():
+	case timestamp == LatestTieredTimestamp && copied > v.log.ReadableStart():
 		return v.offset(copied - 1), nil
 	case timestamp == EarliestPendingTimestamp && copied > 0 && copied < v.log.End().Offset:
 		return v.offset(copied), nil
@@ -116,7 +116,7 @@ func (p *Partition) tieredOffset(v *view, timestamp int64) (FoundOffset, error) 
 // Call it after the search of the local log. Retention may delete a local segment at any time, and
 // in the other order neither search would cover that segment.
 func (p *Partition) remoteToSearch(v *view) (Remote, error) {
-	if v.log.LocalStart() <= v.log.StartOffset() {
+	if v.log.LocalStart() <= v.log.ReadableStart() {
 		return nil, nil
 	}
 	remote := p.set.o.Remote

@@ -151,12 +151,6 @@ func (p *Partition) IsLeader() bool {
 // refuses records with acks=all.
 func (p *Partition) UnderMinISR() bool { return p.view.Load().underMinISR }
 
-// AllInSync reports whether every replica is in the ISR.
-func (p *Partition) AllInSync() bool {
-	v := p.view.Load()
-	return v.err == nil && v.isr == v.replicas
-}
-
 // HighWatermark returns the offset below which all records are committed.
 func (p *Partition) HighWatermark() int64 { return p.bounds.Load().hw.Offset }
 
@@ -169,7 +163,7 @@ func (p *Partition) DurableOffset() int64 { return p.bounds.Load().durable }
 func (p *Partition) LastStableOffset() int64 {
 	start := int64(0)
 	if log := p.view.Load().log; log != nil {
-		start = log.StartOffset()
+		start = log.ReadableStart()
 	}
 	return p.bounds.Load().lastStable(start)
 }

@@ -111,7 +111,7 @@ func TestDeleteRecordsOfOpenTransaction(t *testing.T) {
 	f.appendBatch(p, transactional(7, 0, "in a transaction"))
 	f.append(p, "behind")
 	f.append(p, "last")
-	if _, _, err := p.DeleteRecords(2); err != nil {
+	if _, _, err := p.DeleteRecords(t.Context(), 2); err != nil {
 		t.Fatal(err)
 	}
 	latest, err := p.ListOffsets(t.Context(), ListOffsetsOptions{Timestamp: LatestTimestamp, LeaderEpoch: -1, Isolation: ReadCommitted})

@@ -89,7 +89,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	if o.Near != nil && v.role == state.Leader {
 		if id := p.preferredReadReplica(&o); id >= 0 {
-			b, start := p.bounds.Load(), v.log.StartOffset()
+			b, start := p.bounds.Load(), v.log.ReadableStart()
 			return ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, ReadFrom: &id}, nil
 		}
 	}
@@ -146,8 +146,9 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	slice, err := v.log.Read(offset, o.MaxBytes, upTo, o.MinOne)
 	if err == storage.ErrRemote {
 		slice, aborted, err := p.readRemote(v.log, o, upTo)
+		start := v.startFor(o.Isolation)
 		return ReadResult{
-			Slice: slice, HighWatermark: b.hw.Offset, LastStableOffset: b.lso.Offset, LogStartOffset: v.log.StartOffset(), Older: slice.Size() > 0, Aborted: aborted,
+			Slice: slice, HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, Older: slice.Size() > 0, Aborted: aborted,
 			More: slice.Size() == 0 && !o.MinOne && offset < upTo.Offset, // the first batch may not have fitted
 		}, err
 	}
@@ -164,7 +165,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	if err != nil {
 		return ReadResult{}, err
 	}
-	start := v.log.StartOffset()
+	start := v.startFor(o.Isolation)
 	r := ReadResult{
 		Slice: slice, HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start,
 		More: slice.Size() == 0 && offset < upTo.Offset, Older: slice.Size() > 0 && slice.EndsBefore(upTo),

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -70,10 +69,11 @@ func (p *Partition) continuation(log *storage.Log, offset, leaderStart int64) st
 		Offset: offset, LogStart: log.StartOffset(), HighWatermark: p.HighWatermark(), LeaderStart: leaderStart,
 		Electable: p.electable(p.set.nodeID),
 	}
-	if log.Settled() == math.MaxInt64 { // with remote storage, package tiered looks after lost records
+	empty := log.LocalStart() == log.End().Offset
+	if !empty || !log.MayHaveCopies() { // else it has just started after remote storage, and would again
 		c.Compacted = log.CompactionMarks().Compacted
 	}
-	if log.LocalStart() == log.End().Offset {
+	if empty {
 		_, open := log.FirstUnstable(c.HighWatermark)
 		c.Blank = !open
 	}

@@ -38,17 +38,29 @@ type Remote interface {
 	// Past returns what a replica needs that is to go on behind offset last, which was written in a
 	// leader epoch, and at which offset it goes on. Its Start is for the caller to set.
 	Past(ctx context.Context, log *storage.Log, last int64, epoch int32) (past storage.Past, next int64, err error)
-	// Recover returns what remote storage knows of a log whose replicas are lost, and the offset at
-	// which that goes on; 0 if it has nothing of it. That holds for the leader epoch that begins.
+	// Recover is called before a log that may lack committed records leads in an epoch. If remote
+	// storage has some of them, it returns what the log needs to continue after those, and at which
+	// offset; else 0.
 	Recover(log *storage.Log, epoch int32) (past storage.Past, next int64, err error)
+	// Trim raises the log start offset that clients see, on all replicas. The log leads in epoch.
+	Trim(ctx context.Context, log *storage.Log, epoch int32, offset int64) error
+	// Changed says that a log has a new role or new settings. It does not block.
+	Changed(log *storage.Log)
 }
 
-// recover has the log of a new leader begin behind what remote storage has, if nothing is left of
-// it here but perhaps its start. While that is looked up, or cannot be, the error is
+// notifyRemote calls [Remote.Changed] if the replica serves.
+func (p *Partition) notifyRemote() {
+	if log, _, _ := p.Leadership(); log != nil && p.set.o.Remote != nil {
+		p.set.o.Remote.Changed(log)
+	}
+}
+
+// recover has the log of a leader that was elected uncleanly continue after the end of remote
+// storage, if it lacks records that are there. While that is looked up, or cannot be, the error is
 // storage.ErrRemote. The caller holds p.following.
 func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error {
-	start := log.StartOffset()
-	if target.LeaderRecoveryState != metadata.Recovering || log.End().Offset > start || !p.config.Load().Log.Remote {
+	start, begun := log.StartOffset(), log.LatestEpoch() >= target.LeaderEpoch
+	if target.LeaderRecoveryState != metadata.Recovering || begun || !log.IsTiered() {
 		return nil
 	}
 	var past storage.Past
@@ -57,15 +69,23 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 	if remote := p.set.o.Remote; remote != nil {
 		past, next, err = remote.Recover(log, target.LeaderEpoch)
 	}
+	if err != nil && !errors.Is(err, storage.ErrRemote) && !log.Config().Remote { // the way out if the store is lost
+		p.set.logger.Warn("a partition with tiered storage disabled continues without the records in remote storage", "topic", p.topic, "partition", p.id, "error", err.Error())
+		return nil
+	}
 	if err != nil && err != storage.ErrRemote {
-		p.set.logger.Warn("a partition waits for the list of its segments in remote storage", "topic", p.topic, "partition", p.id, "error", err.Error())
+		p.set.logger.Warn("a partition waits for the list of its segments in remote storage: the store must be readable, and __remote_log_metadata writable", "topic", p.topic, "partition", p.id, "error", err.Error())
 		return storage.ErrRemote
 	}
 	if err != nil || next <= start {
 		return err
 	}
-	past.Start = max(past.Start, start)
-	if err := log.StartBehind(past, next); err != nil {
+	if past.Start = max(past.Start, start); past.Start < next {
+		err = log.StartBehind(past, next)
+	} else {
+		err = log.TruncateFullyAndStartAt(next)
+	}
+	if err != nil {
 		return err
 	}
 	p.cut(log, true)
@@ -131,6 +151,16 @@ func (s *Set) RemoteArrived(topicID uuid.UUID, partition int32) {
 	}
 }
 
+// RemoteStartMoved tells the readers of a partition, and a follower's leader, that tiered storage
+// has changed the log start offset.
+func (s *Set) RemoteStartMoved(topicID uuid.UUID, partition int32) {
+	if p, err := s.Get(topicID, partition); err == nil {
+		p.publishStable()
+		p.logStartMoved()
+		s.fetchers.synced(p)
+	}
+}
+
 // Leadership returns the replica's log and the leader epoch, and whether it leads. The log is nil
 // while the replica does not serve.
 func (p *Partition) Leadership() (log *storage.Log, epoch int32, leads bool) {
@@ -140,32 +170,10 @@ func (p *Partition) Leadership() (log *storage.Log, epoch int32, leads bool) {
 	return nil, -1, false
 }
 
-// anyReplica is the replica id of a client that a follower answers, too.
-const anyReplica int32 = -2
-
-// OthersBegin returns the largest offset at which another replica begins on its disk, and whether
-// none of them has anything in remote storage only. It asks all of them, and fails if one does not
-// answer.
-func (p *Partition) OthersBegin(ctx context.Context) (offset int64, wholly bool, err error) {
-	p.mu.Lock()
-	target := p.mu.target
-	p.mu.Unlock()
-	wholly = true
-	for _, id := range target.Replicas {
-		if id == p.set.nodeID {
-			continue
-		}
-		start, err := p.askOffset(ctx, id, "remote", anyReplica, -1, EarliestTimestamp)
-		if err != nil {
-			return 0, false, fmt.Errorf("broker %d: %w", id, err)
-		}
-		here, err := p.askOffset(ctx, id, "remote", anyReplica, -1, EarliestLocalTimestamp)
-		if err != nil {
-			return 0, false, fmt.Errorf("broker %d: %w", id, err)
-		}
-		offset, wholly = max(offset, here.Offset), wholly && here.Offset <= start.Offset
-	}
-	return offset, wholly, nil
+// CopyLimit returns the offset below which the records are committed, and all their transactions
+// have ended. Unlike the last stable offset it may lie among condemned records.
+func (p *Partition) CopyLimit(log *storage.Log) int64 {
+	return p.bounds.Load().lastStable(log.StartOffset())
 }
 
 // startBehind has a follower's log begin behind what the leader has in remote storage only. That is

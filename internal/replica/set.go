@@ -29,9 +29,6 @@ type Config struct {
 	MinInSyncReplicas int
 	// DurableAcks is ottla.acks.durable: acks=all waits for the disks of the in-sync replicas.
 	DurableAcks bool
-	// RemoteReadOnly is remote.log.copy.disable: what is in remote storage stays, and no more
-	// comes.
-	RemoteReadOnly bool
 	// Produce says what is taken from producers; its Now and NoZstd are for each request to set, in
 	// a copy.
 	Produce record.Produce

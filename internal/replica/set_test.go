@@ -319,23 +319,23 @@ func TestDeleteRecords(t *testing.T) {
 	f.append(p, "z")
 	var out *storage.OffsetOutOfRangeError
 	for _, offset := range []int64{4, -2} {
-		if _, _, err := p.DeleteRecords(offset); !errors.As(err, &out) {
+		if _, _, err := p.DeleteRecords(t.Context(), offset); !errors.As(err, &out) {
 			t.Errorf("offset %d: %v", offset, err)
 		}
 	}
-	meant, low, err := p.DeleteRecords(2)
+	meant, low, err := p.DeleteRecords(t.Context(), 2)
 	if meant != 2 || low != 2 || err != nil {
 		t.Errorf("deleted up to %d, low watermark %d, %v", meant, low, err)
 	}
 	if _, err := p.Read(ReadOptions{Offset: 1, LeaderEpoch: -1, LastFetchedEpoch: -1}); !errors.As(err, &out) {
 		t.Errorf("reading a deleted record: %v", err)
 	}
-	if meant, low, err = p.DeleteRecords(-1); meant != 3 || low != 3 || err != nil {
+	if meant, low, err = p.DeleteRecords(t.Context(), -1); meant != 3 || low != 3 || err != nil {
 		t.Errorf("deleted all: up to %d, low watermark %d, %v", meant, low, err)
 	}
 	f.config.Log.CleanupDelete = false
 	f.set.Reconfigure()
-	if _, _, err := p.DeleteRecords(3); !errors.Is(err, ErrNotDeletable) {
+	if _, _, err := p.DeleteRecords(t.Context(), 3); !errors.Is(err, ErrNotDeletable) {
 		t.Errorf("a compacted topic: %v", err)
 	}
 }

@@ -180,7 +180,7 @@ func TestMarkerBeyondRepair(t *testing.T) {
 			}
 			l.restart(clean, nil)
 		}
-		_, _, err := l.p.DeleteRecords(1)
+		_, _, err := l.p.DeleteRecords(t.Context(), 1)
 		l.ok(err)
 		l.expect("after DeleteRecords", 1, committed(fates, 1))
 		l.ok(l.p.view.Load().log.SaveStart())

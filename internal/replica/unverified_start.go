@@ -7,11 +7,12 @@ import "ottla/internal/storage"
 // carry a log start offset each way. A follower reports its readable start. If the leader's disk
 // says the same, two disks agree, and the leader deletes as for DeleteRecords. The leader responds
 // with its verified start. If that is lower, the follower's disk stands alone and is overruled.
+// The replicas of a tiered partition settle nothing: package tiered gives them that offset.
 
 // confirmStart verifies a leader's unverified log start as far as a follower reports the same.
 func (p *Partition) confirmStart(log *storage.Log, followerStart int64) error {
 	agreed := min(log.ReadableStart(), followerStart)
-	if agreed <= log.StartOffset() || agreed > p.HighWatermark() {
+	if agreed <= log.StartOffset() || agreed > p.HighWatermark() || log.IsTiered() {
 		return nil
 	}
 	if _, err := log.DeleteRecordsBefore(agreed); err != nil {
@@ -29,7 +30,7 @@ func (p *Partition) followStart(log *storage.Log, leaderStart, leaderHW int64) e
 		}
 	}
 	// Below its high watermark only can the leader have confirmed the start.
-	if claimed := log.ReadableStart(); claimed > log.StartOffset() && leaderStart < claimed && claimed <= leaderHW {
+	if claimed := log.ReadableStart(); claimed > log.StartOffset() && leaderStart < claimed && claimed <= leaderHW && !log.IsTiered() {
 		p.set.logger.Warn("the leader does not confirm this replica's unverified log start offset, using the leader's",
 			"topic", p.topic, "partition", p.id, "checkpoint", claimed, "leaderLogStartOffset", leaderStart)
 		log.RejectUnverifiedStart()

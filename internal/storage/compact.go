@@ -78,6 +78,9 @@ func (d *Dir) due(resting map[*Log]time.Time) (due []dirt) {
 		if !ok || !l.Config().CleanupCompact || now.Before(resting[l]) || l.usable() != nil {
 			continue
 		}
+		if l.IsTiered() && !l.remote.mayCompact.Load() {
+			continue
+		}
 		dirty, err := l.dirt(now, hw[l.tp])
 		if err != nil {
 			l.logger.Warn("cannot determine whether the log needs compaction", "error", err.Error())
@@ -180,7 +183,10 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	r.filter = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: d.chosen,
 		DeleteRetention: compaction.RetentionSince(d.chosen, time.Now(), d.l.Config().DeleteRetention), Last: d.l.lastOfProducers(), KeepEpochs: true,
-		Settled: min(d.l.Settled(), d.l.guard.heldFrom()),
+		Settled: d.l.guard.heldFrom(),
+	}
+	if d.l.MayHaveCopies() {
+		r.filter.Settled = 0
 	}
 	for i := 0; i < len(parts) && parts[i].Base < keys.Next(); {
 		n := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)

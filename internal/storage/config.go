@@ -21,13 +21,12 @@ type LogConfig struct {
 	CleanupDelete     bool          // cleanup.policy contains delete
 	CleanupCompact    bool          // cleanup.policy contains compact
 	// Remote says that sealed segments are copied to remote storage (remote.storage.enable). Here
-	// the log then keeps what the next two say, and what was not copied yet, see [Log.SetCopied].
+	// the log then keeps what the next two say, and what was not copied yet, see [RemoteLimits].
 	Remote              bool
 	LocalRetentionBytes int64         // local.retention.bytes, -1 no limit
 	LocalRetention      time.Duration // local.retention.ms, negative: no limit
-	// RemoteEnds says that no more is copied, and that what remote storage has will be deleted once
-	// the log can do without. Until then the log keeps the local retention.
-	RemoteEnds bool
+	HasStore            bool          // remote.log.storage.system.enable, a broker's setting
+	CopyDisabled        bool          // remote.log.copy.disable
 	// A full segment is copied once it is as old as CopyLag, or so many bytes of newer ones are
 	// here; if either is 0, at once. Negative: that is no reason.
 	CopyLag          time.Duration // remote.copy.lag.ms

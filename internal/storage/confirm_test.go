@@ -103,7 +103,7 @@ func grow(t *testing.T, l *Log) {
 	if err := l.Flush(l.End().Offset); err != nil {
 		t.Fatal(err)
 	}
-	l.SetCopied(l.End().Offset)
+	l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: l.End().Offset})
 }
 
 // TestDeletionsAreConfirmed changes the basis of a log while its pass waits for the controllers.

@@ -31,7 +31,7 @@
 //     offsets do not move.
 //   - The log start offset is not the first offset on the disk: remote storage may have the records
 //     between them. Only the committed metadata says whether a topic uses it, so a start never
-//     infers a deletion from a missing segment (see [Log.DropRemote] and logstart.go).
+//     infers a deletion from a missing segment (see remote.go and logstart.go).
 //   - What was on the disk at a start is checked for corruption at its first read, and all sealed
 //     segments are checked periodically (scrub.go). Package replica repairs what is found.
 //   - An idle log has no open file, and its memory grows only with what is written to it.

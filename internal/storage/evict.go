@@ -130,9 +130,6 @@ func (c *candidate) expendable(emergency bool) bool {
 		(emergency && c.config.CleanupDelete || c.log.isCopied(c.segments[1].Base))
 }
 
-// isCopied reports whether remote storage has all records below an offset.
-func (l *Log) isCopied(offset int64) bool { return l.hasRemote() && offset <= l.copied.Load() }
-
 // evictFirst deletes the first segment, if the confirmed choice covers it, and returns its size.
 func (l *Log) evictFirst(chosen eviction) (size int64, err error) {
 	if err := l.lockBoth(); err != nil {

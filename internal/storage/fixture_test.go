@@ -40,9 +40,7 @@ func loaded(t testing.TB, o DirOptions) *Dir {
 	}
 	logs, err := d.Load(context.Background())
 	for _, l := range logs {
-		if !l.Config().Remote {
-			err = errors.Join(err, l.DropRemote())
-		}
+		err = errors.Join(err, l.BeginLocally())
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -15,10 +15,10 @@ import (
 // again.
 var afterReopening = map[string]string{
 	"the options, or the files": `home path name tp topicID topicIDUnverified movedTo logger config segments start end durable recoveryPoint
-		compacted markedRemote guard.marks quarantine.listed unsynced snapshotAt listed listOutdated begun jitter mu.damage`,
-	"Log.inherit": `binding evidence epochs doubted repairing quarantine.unsaved mu.producers`,
+		compacted remote.marked guard.marks quarantine.listed unsynced snapshotAt listed listOutdated begun jitter mu.damage`,
+	"Log.inherit": `binding evidence remote.start epochs doubted repairing quarantine.unsaved mu.producers`,
 	"the replica": `quarantine.highWatermark mu.onDurable mu.onDamage awaited retiring`,
-	"nowhere, and without it less is deleted or more is copied": `copied settled guard.leases`,
+	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact guard.leases`,
 	"nowhere: it is about a start, or about work in progress": `appending flushing identifying exchanging cuts guard.mu guard.purging recovering
 		closed lost newlyDamaged queued mu.Mutex mu.snapshots`,
 }

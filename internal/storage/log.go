@@ -2,7 +2,6 @@ package storage
 
 import (
 	"log/slog"
-	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -38,7 +37,7 @@ type LogOptions struct {
 	StartOffset   int64 // log start offset known from outside; 0 if none
 	CleanedTo     int64 // below it compaction may have removed records, as Apache's cleaner noted; 0 if not known
 	// MayBeRemote says that the records between StartOffset and the first segment may be in remote
-	// storage. If they are not, [Log.DropRemote] is to be called.
+	// storage. The caller then calls [Log.BeginLocally].
 	MayBeRemote bool
 	Logger      *slog.Logger
 	// OnFailure, if set, is told of the first write or fsync that failed. It may be called by any
@@ -115,9 +114,7 @@ type Log struct {
 	binding       binding
 	compacted     atomic.Int64 // up to where compaction has come
 	cuts          atomic.Int64 // how often the log was cut before its active segment
-	copied        atomic.Int64 // see SetCopied
-	settled       atomic.Int64 // see SetSettled
-	markedRemote  atomic.Bool  // the remoteFile is there
+	remote        remoteState
 	guard         compactionGuard
 	evidence      startEvidence
 	quarantine    logQuarantine
@@ -214,44 +211,23 @@ func (l *Log) SetConfig(c LogConfig) {
 	if c == *l.Config() {
 		return
 	}
-	if c.Remote && !l.Config().Remote { // what was copied earlier may have been deleted since
-		l.copied.Store(0)
-		l.settled.Store(0)
-	}
+	l.mu.Lock()
+	l.remote.copiedTo.Store(0)
+	l.remote.mayCompact.Store(false)
 	l.config.Store(&c)
+	l.mu.Unlock()
 	if l.End().Offset > l.DurableOffset() { // its records may have less time now
 		l.scheduleSync()
 	}
 }
 
-// StartOffset returns the log start offset, the first that can be read.
+// StartOffset returns the log start offset, the first that is kept and replicated. For clients see
+// [Log.ReadableStart].
 func (l *Log) StartOffset() int64 { return l.start.Load() }
 
 // LocalStart returns the first offset whose record is on this disk. What is between the log start
 // and that is in remote storage only.
 func (l *Log) LocalStart() int64 { return max(l.StartOffset(), (*l.segments.Load())[0].Base) }
-
-// SetCopied says that everything below an offset can be read from remote storage, so that segments
-// may go here that lie below it. That counts only for the records that the log has now: after an
-// unclean election it goes on with others than were copied. It is forgotten when the log is closed.
-func (l *Log) SetCopied(offset int64) { l.copied.Store(min(offset, l.End().Offset)) }
-
-// SetSettled says that below an offset compaction has removed from remote storage whatever the
-// records below that offset delete or replace. Until it is called, that counts as not done.
-func (l *Log) SetSettled(offset int64) { l.settled.Store(offset) }
-
-// Settled returns what SetSettled was told; math.MaxInt64 if the log has no remote storage.
-func (l *Log) Settled() int64 {
-	if !l.mayReadCopies() {
-		return math.MaxInt64
-	}
-	return l.settled.Load()
-}
-
-// hasRemote reports whether the log has, or is to have, records in remote storage.
-func (l *Log) hasRemote() bool {
-	return l.Config().Remote || l.RemoteEnds() && l.StartOffset() < (*l.segments.Load())[0].Base
-}
 
 // CompactedTo returns the offset below which each key has only its last record left.
 func (l *Log) CompactedTo() int64 { return l.compacted.Load() }
@@ -265,20 +241,6 @@ func (l *Log) SizeFrom(offset int64) (n int64) {
 	}
 	return n
 }
-
-// NotCopied returns the bytes of full segments that remote storage does not have yet.
-func (l *Log) NotCopied() (n int64) {
-	segments := *l.segments.Load()
-	for i, s := range segments[:len(segments)-1] {
-		if segments[i+1].Base > l.copied.Load() {
-			n += s.Size()
-		}
-	}
-	return n
-}
-
-// CopiedTo returns what SetCopied was told last, 0 if nothing.
-func (l *Log) CopiedTo() int64 { return l.copied.Load() }
 
 // End returns the log end offset, the one the next record gets, and where.
 func (l *Log) End() Position { return l.end.Load().Position }

@@ -48,11 +48,20 @@ func (l *Log) VerifiedStart() int64 {
 // ReadableStart returns the first offset that clients may read. Records between [Log.StartOffset]
 // and that are hidden by an unverified checkpoint; they are kept, and followers copy them.
 // [Log.DeleteRecordsBefore] confirms such a checkpoint, and [Log.RejectUnverifiedStart] overrules
-// it.
-func (l *Log) ReadableStart() int64 { return max(l.StartOffset(), l.evidence.claimed.Load()) }
+// it. In a tiered log they are the condemned ones instead, see [Log.SetRemoteStart].
+func (l *Log) ReadableStart() int64 {
+	start := max(l.StartOffset(), l.evidence.claimed.Load())
+	if s := l.remote.start.Load(); s != nil && s.Offset > start {
+		return max(start, min(s.Offset, l.End().Offset, l.FirstAbove(s.Epoch)))
+	}
+	return start
+}
 
 // RejectUnverifiedStart makes the records readable again that an unverified checkpoint hides.
-func (l *Log) RejectUnverifiedStart() { l.evidence.claimed.Store(0) }
+func (l *Log) RejectUnverifiedStart() {
+	l.evidence.claimed.Store(0)
+	l.remote.start.Store(nil)
+}
 
 // beginAtFirstSegment raises the log start offset to the first segment. That verifies nothing.
 func (l *Log) beginAtFirstSegment() { l.moveStart((*l.segments.Load())[0].Base) }
@@ -99,7 +108,7 @@ func (r *recovery) claimStart(claimed int64) {
 	l := r.l
 	l.evidence.verified.Store(min(l.evidence.verified.Load(), l.LocalStart()))
 	l.evidence.claimed.Store(min(claimed, l.End().Offset))
-	if l.ReadableStart() > l.LocalStart() {
+	if l.ReadableStart() > l.LocalStart() && !l.MayHaveCopies() {
 		l.logger.Warn("the log start offset in the checkpoint is unverified: records below it are hidden from clients, and kept "+
 			"(other replicas confirm or overrule it; `ottla topic trim` to that offset confirms it too)", "checkpoint", claimed, "logStartOffset", l.LocalStart())
 	}

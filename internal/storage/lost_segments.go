@@ -40,7 +40,7 @@ func (r *recovery) findLostSegments() error {
 		return nil
 	}
 	// Remote storage may have the first segments, and an empty one would hide its copy.
-	first, remote := r.found[0].Base, r.l.markedRemote.Load() || r.l.Config().Remote
+	first, remote := r.found[0].Base, r.l.MayHaveCopies()
 	next := r.found[len(r.found)-1].Base
 	for _, base := range slices.Backward(r.l.listed) {
 		i, found := slices.BinarySearchFunc(r.found, base, func(f foundSegment, base int64) int { return cmp.Compare(f.Base, base) })

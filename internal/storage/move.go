@@ -364,6 +364,7 @@ func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 // else uses l yet. TestEveryFieldIsReopened accounts for the other fields.
 func (l *Log) inherit(old *Log) {
 	l.evidence.inherit(&old.evidence)
+	l.remote.start.Store(old.remote.start.Load())
 	l.binding.used = old.binding.used // if Close has failed
 	l.repairing.Store(old.repairing.Load())
 	if t := old.quarantine.unsaved.Load(); t != nil {

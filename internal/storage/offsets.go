@@ -132,7 +132,7 @@ func (d *Dir) retract(tp topicpartition.ByName, offset int64) error {
 func (d *Dir) saveStart(l *Log) error {
 	d.checkpointing <- struct{}{}
 	w := d.written[logStartFile]
-	saved := w.offsets[l.tp] >= l.StartOffset() && w.vouched[l.tp] >= l.VerifiedStart()
+	saved := w.offsets[l.tp] == l.ReadableStart() && w.vouched[l.tp] >= l.VerifiedStart()
 	<-d.checkpointing
 	if saved {
 		return nil

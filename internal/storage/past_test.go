@@ -149,14 +149,14 @@ func TestRemoteEndedHalfWay(t *testing.T) {
 				}
 				return nil
 			})
-			if err := l.RemoteEnded(); !errors.Is(err, failure) || l.RemoteEnds() != (failure != nil) {
-				t.Fatalf("error %v, want %v; remote storage is still to end: %v", err, failure, l.RemoteEnds())
+			if err := l.ReleaseRemote(l.Config()); !errors.Is(err, failure) || l.MayHaveCopies() != (failure != nil) {
+				t.Fatalf("error %v, want %v; remote storage is still to end: %v", err, failure, l.MayHaveCopies())
 			}
 			l = open(t, fsys.Crash(0, nil), o)
-			if !l.RemoteEnds() || l.Settled() != 0 {
-				t.Fatalf("after a start the note is gone: tombstones may go below %d", l.Settled())
+			if !l.MayHaveCopies() {
+				t.Fatal("after a start the note is gone, and tombstones may go")
 			}
-			if err := l.RemoteEnded(); err != nil || l.RemoteEnds() {
+			if err := l.ReleaseRemote(l.Config()); err != nil || l.MayHaveCopies() {
 				t.Errorf("the second try leaves the note: %v", err)
 			}
 		})

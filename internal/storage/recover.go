@@ -216,7 +216,7 @@ func (r *recovery) files() error {
 	if r.l.binding.token.Store(findBinding(entries)); r.l.committer != nil && r.l.binding.token.Load() == 0 {
 		r.l.unsynced.Or(unsyncedIdentity)
 	}
-	r.l.markedRemote.Store(slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == remoteFile }))
+	r.l.remote.marked.Store(slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == remoteFile }))
 	if err := r.findLostSegments(); err != nil {
 		return err
 	}

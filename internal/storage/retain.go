@@ -33,17 +33,6 @@ func (l *Log) SaveStart() error {
 	return l.saveStart(l)
 }
 
-// DropRemote says that nothing of the log is read from remote storage: it begins with its first
-// segment. If the store may still have copies, tombstones stay until [Log.RemoteEnded].
-func (l *Log) DropRemote() error {
-	if err := l.lock(); err != nil {
-		return err
-	}
-	defer l.unlock()
-	l.beginAtFirstSegment()
-	return nil
-}
-
 // moveStart moves the log start offset up to offset. See raiseStart.
 func (l *Log) moveStart(offset int64) {
 	if offset <= l.start.Load() {
@@ -79,7 +68,7 @@ func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	if err := l.maintainSegmentList(); err != nil {
 		return 0, err
 	}
-	if c.Remote {
+	if l.IsTiered() {
 		if err := l.rollIdle(now); err != nil {
 			return 0, err
 		}
@@ -126,19 +115,17 @@ func (l *Log) deleteExpired(e expiry) (deleted int, err error) {
 
 // countExpired returns how many of the first segments may leave the disk, all of them below the
 // high watermark hw. The first ended of these also leave the log: they are below the log start, or
-// cleanup.policy is delete and retention.ms or retention.bytes no longer keeps them. The others are
-// in remote storage and past the local retention. The append slot is held.
+// the log is not tiered and its retention no longer keeps them. The others are in remote storage
+// and past the local retention. The append slot is held.
 func (l *Log) countExpired(now time.Time, hw int64) (n, ended int, err error) {
 	c, ended := l.Config(), l.belowStart()
-	if c.CleanupDelete && l.StartOffset() >= (*l.segments.Load())[0].Base {
-		if ended, err = l.past(ended, now, hw, c.RetentionBytes, c.Retention); err != nil {
-			return 0, 0, err
-		}
+	switch n = ended; {
+	case c.Remote:
+		n, err = l.past(ended, now, min(hw, l.CopiedTo()), c.LocalRetentionBytes, c.LocalRetention)
+	case c.CleanupDelete && !l.IsTiered():
+		n, err = l.past(ended, now, hw, c.RetentionBytes, c.Retention)
+		ended = n
 	}
-	if !l.hasRemote() {
-		return ended, ended, nil
-	}
-	n, err = l.past(ended, now, min(hw, l.copied.Load()), c.LocalRetentionBytes, c.LocalRetention)
 	return n, ended, err
 }
 
@@ -193,14 +180,15 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 }
 
 // rollIdle begins a new segment if the active one was begun more than segment.ms ago, or all its
-// records are past local retention. Else they would not be copied as long as nobody writes.
+// records are past local retention. Else they would not be copied as long as nobody writes. It
+// also does if all its records are below the log start, so that it can be deleted.
 func (l *Log) rollIdle(now time.Time) error {
 	if l.active().Size() == 0 {
 		return nil
 	}
 	c := l.Config()
 	old, err := l.expired(l.active().Segment, now, c.LocalRetention)
-	if err == nil && (old || now.UnixMilli()-l.begun > c.SegmentAge.Milliseconds()) {
+	if err == nil && (c.Remote && (old || now.UnixMilli()-l.begun > c.SegmentAge.Milliseconds()) || l.StartOffset() == l.End().Offset) {
 		_, err = l.roll(l.End().Offset, now.UnixMilli())
 	}
 	return err
@@ -220,24 +208,26 @@ func (l *Log) deletable(segments []*segment.Segment, i int, hw int64) bool {
 	return l.nextOffset(segments, i) <= hw && (i < len(segments)-1 || segments[i].Size() > 0)
 }
 
-// expired reports whether a retention is over for a segment; a negative one never is. It counts
-// from the largest timestamp or, when there is none, from when the file was last changed.
+// expired reports whether a retention is over for a segment; a negative one never is.
 func (l *Log) expired(s *segment.Segment, now time.Time, retention time.Duration) (bool, error) {
 	if retention < 0 {
 		return false, nil
 	}
-	t, err := s.LargestTimestamp()
+	t, err := l.retentionTime(s)
+	return err == nil && now.UnixMilli()-t > retention.Milliseconds(), err
+}
+
+// retentionTime returns the time from which retention counts for a segment, ms: its largest
+// timestamp or, when there is none, when the file was last changed.
+func (l *Log) retentionTime(s *segment.Segment) (int64, error) {
+	if t, err := s.LargestTimestamp(); err != nil || t >= 0 {
+		return t, err
+	}
+	info, err := l.fs.Stat(s.Path(segment.LogSuffix))
 	if err != nil {
-		return false, err
+		return 0, fmt.Errorf("stat segment: %w", err)
 	}
-	if t < 0 {
-		info, err := l.fs.Stat(s.Path(segment.LogSuffix))
-		if err != nil {
-			return false, fmt.Errorf("stat segment: %w", err)
-		}
-		t = info.ModTime().UnixMilli()
-	}
-	return now.UnixMilli()-t > retention.Milliseconds(), nil
+	return info.ModTime().UnixMilli(), nil
 }
 
 // deleteOldest takes the first n segments, not all of them, out of the log and renames their files,

@@ -415,12 +415,12 @@ func TestLocalRetention(t *testing.T) {
 		{name: "some are copied", now: 500, copied: 59, bytes: -1, deleted: 2, localStart: 40, segments: 9},
 		{name: "all are copied", now: 500, copied: 200, bytes: -1, deleted: 10, localStart: 200, segments: 1},
 		{name: "by size", now: 0, copied: 200, bytes: 7200, deleted: 6, localStart: 120, segments: 4},
-		{name: "past all retention, and never copied", now: 1045, bytes: -1, deleted: 2, start: 40, localStart: 40, segments: 9},
+		{name: "past all retention, and never copied", now: 1045, bytes: -1, segments: 11}, // package tiered moves the start
 	} {
 		c.LocalRetentionBytes = x.bytes
 		fsys := vfs.NewMem()
 		l := segmented(t, c, fsys)
-		l.SetCopied(x.copied)
+		l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: x.copied})
 		n, err := l.Retain(time.UnixMilli(x.now), 200)
 		if err != nil || n != x.deleted || l.StartOffset() != x.start || l.LocalStart() != x.localStart || l.End().Offset != 200 || len(l.Segments()) != x.segments {
 			t.Errorf("%s: %d deleted, start %d, %d here, end %d, %d segments, %v", x.name, n, l.StartOffset(), l.LocalStart(), l.End().Offset, len(l.Segments()), err)
@@ -442,7 +442,7 @@ func TestCutLogForgetsWhatWasCopied(t *testing.T) {
 	c := testConfig()
 	c.Remote = true
 	l := segmented(t, c, vfs.NewMem())
-	l.SetCopied(200)
+	l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: 200})
 	if err := l.TruncateTo(100); err != nil || l.CopiedTo() != 100 {
 		t.Errorf("the log ends at 100, and counts as copied up to %d (%v)", l.CopiedTo(), err)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Remote storage may still have what a tombstone or the marker of an aborted transaction deletes.
-// Both stay until it is said that it has not.
+// Both stay while the log may have copies.
 func TestCompactionBesideRemoteStorage(t *testing.T) {
 	c := compactConfig()
 	c.Remote, c.LocalRetention, c.LocalRetentionBytes, c.DeleteRetention = true, -1, -1, 0
@@ -42,9 +42,10 @@ func TestCompactionBesideRemoteStorage(t *testing.T) {
 		t.Errorf("the log knows the aborted transactions %v", aborted)
 	}
 
-	l.SetSettled(l.End().Offset)
+	c.Remote = false
+	l.SetConfig(c)
 	rounds()
 	if slices.ContainsFunc(contents(t, l.Log), func(k keyed) bool { return k.key == "deleted" }) {
-		t.Error("once remote storage is compacted, the tombstone is still there")
+		t.Error("without remote storage, the tombstone is still there")
 	}
 }

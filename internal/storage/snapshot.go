@@ -118,6 +118,22 @@ func OpenTxns(snapshot []byte) ([]ProducerState, error) {
 	return slices.DeleteFunc(s.list(), func(p ProducerState) bool { return p.CurrentTxnStartOffset < 0 }), nil
 }
 
+// ImportProducers returns what this cluster may know of another one's producer snapshot. It gives
+// out the same producer ids, so their epochs and sequences must not count. Only the open
+// transactions stay, to be aborted. The error says that the snapshot is corrupt.
+func ImportProducers(snapshot []byte) ([]byte, error) {
+	open, err := OpenTxns(snapshot)
+	if err != nil {
+		return nil, err
+	}
+	imported := newProducers()
+	for _, s := range open {
+		p := imported.entry(s.ProducerID)
+		p.epoch, p.txnFirst, p.lastTimestamp, p.lastWritten = 0, s.CurrentTxnStartOffset, s.LastTimestamp, s.LastTimestamp
+	}
+	return imported.encode(), nil
+}
+
 func decodeProducer(b []byte) (id int64, p *producer) {
 	p = newProducer()
 	p.epoch = int16(binary.BigEndian.Uint16(b[8:]))

@@ -229,7 +229,7 @@ func (l *Log) lowerCheckpoints(offset int64) error {
 	l.start.Store(min(l.start.Load(), offset))
 	l.evidence.lower(offset)
 	l.compacted.Store(min(l.compacted.Load(), offset))
-	l.copied.Store(min(l.copied.Load(), offset))
+	l.remote.copiedTo.Store(min(l.CopiedTo(), offset))
 	if offset < l.active().Base {
 		l.cuts.Add(1)
 	}

@@ -11,25 +11,27 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
-	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/storage"
 	"ottla/internal/storage/segment"
+	"ottla/internal/tiered/state"
 )
 
 // What is in testdata was written by Apache Kafka 4.4.0 with Aiven's plugin 1.0.0, while a producer
 // wrote transactions of 100 records each: two of the five partitions of __remote_log_metadata, and
 // some of the objects.
 
+const apacheBroker = 1 // its id
+
 // apacheRecords calls f with the records of a partition of __remote_log_metadata.
-func apacheRecords(t *testing.T, partition int, f func(value []byte, m records.Message)) {
+func apacheRecords(t *testing.T, partition int, f func(value []byte, r *state.Record)) {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("testdata/remote-%d.log", partition))
 	if err != nil {
@@ -39,8 +41,8 @@ func apacheRecords(t *testing.T, partition int, f func(value []byte, m records.M
 		h, err := record.ParseHeader(b)
 		if err == nil {
 			err = record.Iterate(b, func(r record.Record) error {
-				m, _, err := records.DecodeRemote(r.Value)
-				f(r.Value, m)
+				decoded, _, err := decodeRecord(&kgo.Record{Value: r.Value})
+				f(r.Value, &decoded)
 				return err
 			})
 		}
@@ -55,7 +57,7 @@ func apacheRecords(t *testing.T, partition int, f func(value []byte, m records.M
 func apacheCatalog(t *testing.T) *Catalog {
 	c := NewCatalog()
 	for _, partition := range []int{0, 4} {
-		apacheRecords(t, partition, func(_ []byte, m records.Message) { c.Apply(m) })
+		apacheRecords(t, partition, func(_ []byte, r *state.Record) { c.apply(r) })
 	}
 	return c
 }
@@ -63,22 +65,12 @@ func apacheCatalog(t *testing.T) *Catalog {
 // Our records about a segment are Apache's, and are written to the same partition.
 func TestApacheRecords(t *testing.T) {
 	for _, partition := range []int32{0, 4} {
-		apacheRecords(t, int(partition), func(value []byte, m records.Message) {
-			var s *Segment
-			again := func() records.Message { return s.update() } // s is set below
-			switch m := m.(type) {
-			case *records.RemoteLogSegmentMetadataRecord:
-				s = newSegment(m)
-				again = s.announcement
-			case *records.RemoteLogSegmentMetadataUpdateRecord:
-				id := m.RemoteLogSegmentID
-				s = &Segment{SegmentName: SegmentName{id.TopicIDPartition.Name, id.TopicIDPartition.ID, id.TopicIDPartition.Partition, 0, id.ID}}
-				s.Broker, s.State, s.Changed = m.BrokerID, State(m.RemoteLogSegmentState), time.UnixMilli(m.EventTimestampMs)
+		apacheRecords(t, int(partition), func(value []byte, r *state.Record) {
+			s := &r.Segment
+			if got := encodeRecord(r, apacheBroker).Value; !bytes.Equal(got, value) {
+				t.Errorf("record of kind %d about %s is\n%x, Apache has\n%x", r.Kind, s, got, value)
 			}
-			if got := records.AppendMetadata(nil, again(), 0); !bytes.Equal(got, value) {
-				t.Errorf("%T of %s is\n%x, Apache has\n%x", m, s, got, value)
-			}
-			if got := metadataPartition(s.partition(), 5); got != partition {
+			if got := metadataPartition(s.Key(), 5); got != partition {
 				t.Errorf("the records about %s go to partition %d, Apache's to %d", s, got, partition)
 			}
 		})
@@ -89,8 +81,8 @@ func TestApacheRecords(t *testing.T) {
 func TestManifestOfPlugin(t *testing.T) {
 	store := objstore.NewDirectory(vfs.OS, "testdata/objects")
 	c, compared := apacheCatalog(t), 0
-	for _, p := range c.Partitions() {
-		for _, s := range c.Segments(p) {
+	for _, p := range c.keys() {
+		for _, s := range query(c, p, (*state.Partition).Segments) {
 			want, err := os.ReadFile("testdata/objects/" + s.String() + ManifestSuffix)
 			if err != nil {
 				continue // not all of them are there
@@ -100,7 +92,7 @@ func TestManifestOfPlugin(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, indexes, err := newManifest(s, &x.Indexes)
+			got, indexes, err := newManifest(s, apacheBroker, &x.Indexes)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -131,9 +123,9 @@ func TestReadWhatThePluginStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := apacheCatalog(t)
 		var s *Segment
-		for _, p := range c.Partitions() {
-			if first := c.Segments(p)[0]; first.Topic == "cold2" {
-				s = first
+		for _, p := range c.keys() {
+			if all := query(c, p, (*state.Partition).Segments); len(all) > 0 && all[0].Topic == "cold2" {
+				s = all[0]
 			}
 		}
 		store := objstore.NewDirectory(vfs.OS, "testdata/objects")

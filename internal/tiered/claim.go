@@ -267,5 +267,5 @@ func (l *Ledger) HasSegments(ctx context.Context) (bool, error) {
 			return false, err
 		}
 	}
-	return slices.ContainsFunc(l.Partitions(), func(p topicpartition.ByID) bool { return l.Size(p) > 0 }), nil
+	return slices.ContainsFunc(l.keys(), func(p topicpartition.ByID) bool { return l.size(p) > 0 }), nil
 }

@@ -68,7 +68,8 @@ type storedIndexes struct {
 	sums []uint32 // see readSums
 }
 
-// readIndexes reads the indexes of a segment from the store.
+// readIndexes reads the indexes of a segment from the store. Of another cluster's producers it
+// keeps only the open transactions.
 func readIndexes(ctx context.Context, store objstore.Store, s *Segment) (*storedIndexes, error) {
 	m, err := readManifest(ctx, store, s.SegmentName)
 	if err != nil {
@@ -89,6 +90,9 @@ func readIndexes(ctx context.Context, store objstore.Store, s *Segment) (*stored
 		return nil, err
 	}
 	x, err := m.indexes(b)
+	if err == nil && s.Imported {
+		x.Producers, err = storage.ImportProducers(x.Producers)
+	}
 	if err != nil {
 		return nil, err
 	}

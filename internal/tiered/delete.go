@@ -3,97 +3,70 @@ package tiered
 import (
 	"context"
 	"fmt"
+	"time"
 
-	"ottla/internal/storage"
+	"ottla/internal/tiered/state"
 )
 
-// A deletion is what a pass has chosen to delete of one partition. It is carried out only after a
-// barrier, and only if the replica has not changed: see [storage.Confirmer].
-type deletion struct {
-	start    int64 // the new log start offset; 0 if it stays
-	segments []*Segment
-	all      bool // the segments are all that the store has: remote storage is switched off
-	// withdrawn are only marked, and deleted by a later pass: see [Tier.withdraw].
-	withdrawn []*Segment
-}
-
-func (d *deletion) empty() bool { return d.start == 0 && len(d.segments)+len(d.withdrawn) == 0 }
-
-func (d *deletion) raiseStart(offset int64) { d.start = max(d.start, offset) }
-
-// startOf returns the start offset that a log will have after the deletion.
-func (d *deletion) startOf(log *storage.Log) int64 { return max(d.start, log.StartOffset()) }
-
-// carryOut carries out a deletion after its barrier. When the replica changes, it leaves the rest
-// to a later pass.
-func (t *Tier) carryOut(ctx context.Context, r Replica, d *deletion) error {
-	if d.start > r.Log.StartOffset() && r.Unchanged() {
-		if err := t.beginAt(r.Log, d.start); err != nil {
-			return err
-		}
-	}
-	if len(d.withdrawn) > 0 && r.Unchanged() {
-		return t.markWithdrawn(ctx, d.withdrawn)
-	}
-	if len(d.segments) == 0 {
+// carryOut carries out a deletion after its barrier, for as long as what it rests on holds. It
+// leaves the rest to a later pass.
+func (t *Tier) carryOut(ctx context.Context, w writer, d state.Deletion, holds func() bool) error {
+	if !holds() {
 		return nil
 	}
-	if err := t.claim.verify(ctx); err != nil { // else the objects would stay, and count as deleted
-		return err
-	}
-	// Where segments cannot be marked as withdrawn, replicas delete their own for them if remote
-	// storage is switched on again. So first all are given up, which is quick.
-	for _, s := range d.segments {
-		if !d.all || !r.Unchanged() {
-			break
-		}
-		if err := t.giveUp(ctx, s); err != nil {
+	if d.Move != nil {
+		was := w.bounds()
+		if err := w.move(ctx, *d.Move); err != nil || w.bounds() != *d.Move {
 			return err
 		}
+		if d.Move.Start > was.Start {
+			t.o.Logger.Info("raised the log start offset", "topic", w.name.Topic, "partition", w.name.Partition, "logStartOffset", d.Move.Start, "was", was.Start)
+		}
 	}
-	for _, s := range d.segments {
-		if !r.Unchanged() {
+	for _, s := range d.Segments {
+		if !holds() {
 			break
 		}
-		if err := t.delete(ctx, *s); err != nil {
+		if err := t.delete(ctx, w, s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// beginAt raises the log start offset, on the disk too, and has the followers told.
-func (t *Tier) beginAt(log *storage.Log, start int64) error {
-	if _, err := log.DeleteRecordsBefore(start); err != nil {
-		return err
+// delete records a segment as Deleting, and removes its objects if the state machine allows that.
+// It is the only place that does. The topic's settings go with the last segment of a partition.
+func (t *Tier) delete(ctx context.Context, w writer, s *Segment) error {
+	if t.o.Ledger.stateOf(s) < state.Deleting {
+		if err := w.record(ctx, s, state.Deleting); err != nil {
+			return err
+		}
 	}
-	t.Reader.o.Arrived(partitionOf(log))
-	return log.SaveStart()
-}
-
-// giveUp records that a segment is about to be deleted, unless that is known.
-func (t *Tier) giveUp(ctx context.Context, s *Segment) error {
-	if t.o.Ledger.has(s, Deleting) {
-		return nil
+	var removable, forgotten, last bool
+	grace := t.grace()
+	t.o.Ledger.view(s.Key(), func(p *state.Partition) {
+		removable = p.MayRemove(s.ID, grace, time.Now().UnixMilli())
+		forgotten = p.StateOf(s.ID) == state.Deleted // an upload may have ended after that
+		last = p.Len() == 0 || p.Len() == 1 && removable
+	})
+	if !removable && !forgotten {
+		return w.check()
 	}
-	return t.o.Ledger.Record(ctx, *s, Deleting)
-}
-
-// delete deletes a segment from the store, and says so before and after. The topic's settings go
-// with the last one of a partition.
-func (t *Tier) delete(ctx context.Context, s Segment) error {
-	if err := t.giveUp(ctx, &s); err != nil {
+	if err := t.claim.verify(ctx); err != nil { // else the objects would stay, and count as deleted
 		return err
 	}
 	names := []string{s.String() + ManifestSuffix, s.String() + IndexesSuffix, s.String() + LogSuffix} // without the first it is none
-	if left := t.o.Ledger.Segments(s.partition()); len(left) == 1 && left[0].ID == s.ID {
-		names = append(names, s.folder()+settingsObject)
-		t.forgetSettings(s.partition())
+	if last {
+		names = append(names, s.Folder()+settingsObject)
+		t.forgetSettings(s.Key())
 	}
 	for _, name := range names {
 		if err := t.metrics.failed("delete", t.o.Store.Delete(ctx, name)); err != nil {
 			return fmt.Errorf("delete %s: %w", name, err)
 		}
 	}
-	return t.o.Ledger.Record(ctx, s, Deleted)
+	if forgotten {
+		return nil
+	}
+	return w.record(ctx, s, state.Deleted)
 }

@@ -7,29 +7,20 @@
 // read that topic, and each replica may then delete its local segment. A read of such an offset
 // fetches about 8 MiB into a cache on the disk; meanwhile the request waits as for new records.
 //
-// The files in reading order:
+// Package state makes the decisions, and lists their invariants. Read it first, and then:
 //
-//   - which segments exist: segment.go, catalog.go, ledger.go
-//   - copying: tier.go, with claim.go, which checks that the store is this cluster's
+//   - the records: codec.go, ledger.go, catalog.go, writer.go
+//   - a pass: tier.go and replica.go; then copy.go, delete.go and compact.go. claim.go checks that
+//     the store is this cluster's, and pass.go confirms the settings
+//   - DeleteRecords and its undoing: start.go
 //   - reading: reader.go, with contents.go, extent.go and the cache in shelf.go
-//   - deleting: pass.go and delete.go; expire.go (retention), withdraw.go (tiered storage is
-//     disabled) and sweep.go (deleted topics) choose what
-//   - compacted topics: compact.go
-//   - a partition whose replicas are all lost: recover.go
+//   - a leader that lacks records, or a lost ledger: recover.go, rescan.go
 //
 // # Invariants
 //
-//   - Only sealed segments below the last stable offset are copied.
-//   - A failed copy is removed only if it cannot have been recorded as copied. Other replicas may
-//     have read that record, and have deleted their local segments.
-//   - A copied segment is deleted only if the log starts after it, compaction has replaced it,
-//     tiered storage is disabled, or its topic is deleted. A barrier first confirms that the choice
-//     rested on current metadata, see [storage.Confirmer].
+//   - A writer acts on a record only after it has read it back, and has seen it take effect.
+//   - A deletion that rests on settings follows a barrier, see [storage.Confirmer].
 //   - Nothing is copied to or deleted from a store that this cluster has not claimed.
-//   - The records between a log's start offset and its first local segment are in the store. A
-//     missing local segment does not show that they were deleted.
-//   - A tombstone stays, locally and in the store, while a remote segment may have a value that it
-//     deletes.
 //
 // # Locks
 //

@@ -1,20 +1,23 @@
 package tiered
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
+	"ottla/internal/tiered/state"
 )
 
 // A Ledger reads and writes __remote_log_metadata. In this topic the brokers of a cluster tell each
@@ -26,13 +29,15 @@ type Ledger struct {
 	logger  *slog.Logger
 	client  *kgo.Client
 	topic   func(context.Context) (partitions int32, err error)
+	moved   func(topicpartition.ByID)
 	count   atomic.Int32 // partitions of the topic, 0 if not known yet; it can never change, since they are found by it
 	stop    context.CancelFunc
 	running sync.WaitGroup
 	mu      struct {
 		sync.Mutex
 		next  map[int32]int64 // of each partition that is read, the offset up to which the Catalog has it
-		moved chan struct{}   // closed when one of them has risen
+		first map[int32]int64 // its end when the reading began; absent once next has reached that
+		risen chan struct{}   // closed when one of next has risen
 	}
 }
 
@@ -42,7 +47,9 @@ type LedgerOptions struct {
 	Client []kgo.Opt // seeds, and how to dial them
 	// Partitions makes sure that the topic is there, and returns how many partitions it has.
 	Partitions func(context.Context) (int32, error)
-	Logger     *slog.Logger
+	// Moved is called when a partition's bounds may have changed. It must not block.
+	Moved  func(topicpartition.ByID)
+	Logger *slog.Logger
 }
 
 // NewLedger returns a Ledger that reads nothing yet. It must be closed.
@@ -57,8 +64,8 @@ func NewLedger(o LedgerOptions) (*Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Ledger{Catalog: NewCatalog(), broker: o.Broker, logger: o.Logger, client: client, topic: o.Partitions}
-	l.mu.next, l.mu.moved = map[int32]int64{}, make(chan struct{})
+	l := &Ledger{Catalog: NewCatalog(), broker: o.Broker, logger: o.Logger, client: client, topic: o.Partitions, moved: o.Moved}
+	l.mu.next, l.mu.first, l.mu.risen = map[int32]int64{}, map[int32]int64{}, make(chan struct{})
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.running.Go(func() { l.read(ctx) })
@@ -111,20 +118,15 @@ func (l *Ledger) Await(ctx context.Context, p topicpartition.ByID) error {
 
 // awaitAll is Await for all partitions that a partition of the topic has records about.
 func (l *Ledger) awaitAll(ctx context.Context, n int32) error {
-	admin := kadm.NewClient(l.client)
-	ends, err := admin.ListEndOffsets(ctx, records.RemoteTopic)
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := l.follow(ctx, n)
+	var ends map[int32]int64
 	if err == nil {
-		err = l.begin(ctx, admin, n)
-	}
-	end, found := ends.Lookup(records.RemoteTopic, n)
-	if err == nil && !found {
-		err = errors.New("it has no such partition")
+		ends, err = l.listOffsets(ctx, latestOffset, n)
 	}
 	if err == nil {
-		err = end.Err
-	}
-	if err == nil {
-		err = l.await(ctx, n, end.Offset)
+		err = l.await(ctx, n, ends[n])
 	}
 	if err != nil {
 		return fmt.Errorf("read remote log metadata from %s-%d: %w", records.RemoteTopic, n, err)
@@ -132,44 +134,85 @@ func (l *Ledger) awaitAll(ctx context.Context, n int32) error {
 	return nil
 }
 
-// begin begins to read a partition of the topic, if that was not done before.
-func (l *Ledger) begin(ctx context.Context, admin *kadm.Client, n int32) error {
-	l.mu.Lock()
-	_, reading := l.mu.next[n]
-	l.mu.Unlock()
-	if reading {
+// The timestamps by which ListOffsets asks for the ends of a log.
+const latestOffset, earliestOffset = -1, -2
+
+// listOffsets returns an end of some partitions of the topic. It asks only their leaders, so that
+// no other has to be available. With an error the map has the partitions that did not fail.
+func (l *Ledger) listOffsets(ctx context.Context, timestamp int64, partitions ...int32) (map[int32]int64, error) {
+	req, topic := kmsg.NewPtrListOffsetsRequest(), kmsg.ListOffsetsRequestTopic{Topic: records.RemoteTopic}
+	for _, n := range partitions {
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = n, timestamp
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	req.Topics = append(req.Topics, topic)
+	resp, err := req.RequestWith(ctx, l.client)
+	offsets := map[int32]int64{}
+	if resp != nil && len(resp.Topics) == 1 {
+		for _, p := range resp.Topics[0].Partitions {
+			if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); p.ErrorCode == 0 {
+				offsets[p.Partition] = p.Offset
+			}
+		}
+	}
+	if err == nil && len(offsets) < len(partitions) {
+		err = kerr.UnknownTopicOrPartition
+	}
+	return offsets, err
+}
+
+// follow begins to read partitions of the topic, unless they are being read.
+func (l *Ledger) follow(ctx context.Context, partitions ...int32) error {
+	if partitions = slices.DeleteFunc(slices.Clone(partitions), l.isReading); len(partitions) == 0 {
 		return nil
 	}
-	starts, err := admin.ListStartOffsets(ctx, records.RemoteTopic)
-	if err != nil {
-		return err
-	}
-	start, found := starts.Lookup(records.RemoteTopic, n)
-	if !found || start.Err != nil {
-		return errors.Join(start.Err, errors.New("its start is not known"))
-	}
+	starts, startErr := l.listOffsets(ctx, earliestOffset, partitions...)
+	ends, endErr := l.listOffsets(ctx, latestOffset, partitions...)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, reading := l.mu.next[n]; !reading {
-		l.mu.next[n] = start.Offset
-		l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{records.RemoteTopic: {n: kgo.NewOffset().At(start.Offset)}})
+	for n, start := range starts {
+		_, reading := l.mu.next[n]
+		if end, found := ends[n]; found && !reading {
+			l.mu.next[n], l.mu.first[n] = start, end
+			l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{records.RemoteTopic: {n: kgo.NewOffset().At(start)}})
+		}
 	}
-	return nil
+	return cmp.Or(startErr, endErr)
+}
+
+func (l *Ledger) isReading(n int32) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, reading := l.mu.next[n]
+	return reading
+}
+
+// hasReplayed reports whether the Catalog has all that was recorded about a partition before the
+// reading began. Until then its state is one of the past.
+func (l *Ledger) hasReplayed(p topicpartition.ByID) bool {
+	count := l.count.Load()
+	if count == 0 {
+		return false
+	}
+	n := metadataPartition(p, count)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next, reading := l.mu.next[n]
+	return reading && next >= l.mu.first[n]
 }
 
 // await returns when the Catalog has a partition of the topic up to an offset.
 func (l *Ledger) await(ctx context.Context, n int32, offset int64) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
 	for {
 		l.mu.Lock()
-		next, moved := l.mu.next[n], l.mu.moved
+		next, risen := l.mu.next[n], l.mu.risen
 		l.mu.Unlock()
 		if next >= offset {
 			return nil
 		}
 		select {
-		case <-moved:
+		case <-risen:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -184,15 +227,23 @@ func (l *Ledger) read(ctx context.Context) {
 				l.logger.Warn("remote log metadata cannot be read, trying again", "topic", records.RemoteTopic, "partition", n, "error", err.Error())
 			}
 		})
-		fetches.EachRecord(func(r *kgo.Record) {
-			m, _, err := records.DecodeRemote(r.Value)
+		moved := map[topicpartition.ByID]bool{}
+		fetches.EachRecord(func(in *kgo.Record) {
+			r, ok, err := decodeRecord(in)
 			if err != nil { // of a newer release
-				l.logger.Warn("a record of remote log metadata cannot be decoded", "topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "error", err.Error())
+				l.logger.Warn("a record of remote log metadata cannot be decoded", "topic", in.Topic, "partition", in.Partition, "offset", in.Offset, "error", err.Error())
+			}
+			if !ok {
 				return
 			}
-			l.Apply(m)
+			if l.apply(&r); r.Kind == state.Move {
+				moved[r.Segment.Key()] = true
+			}
 		})
 		l.advance(fetches)
+		for p := range moved {
+			l.moved(p)
+		}
 	}
 }
 
@@ -203,27 +254,34 @@ func (l *Ledger) advance(fetches kgo.Fetches) {
 		if len(p.Records) > 0 {
 			l.mu.next[p.Partition] = p.Records[len(p.Records)-1].Offset + 1
 		}
+		if l.mu.next[p.Partition] >= l.mu.first[p.Partition] { // next falls if the topic's replicas are lost
+			delete(l.mu.first, p.Partition)
+		}
 	})
-	close(l.mu.moved)
-	l.mu.moved = make(chan struct{})
+	close(l.mu.risen)
+	l.mu.risen = make(chan struct{})
 }
 
-// Record writes down that a segment has changed its state, and returns when the Catalog knows. A
-// segment that begins to be copied must have all fields but Broker and Changed; of others it is
-// enough what they are called. After an error it may have been written all the same.
-func (l *Ledger) Record(ctx context.Context, s Segment, state State) error {
-	s.State, s.Broker, s.Changed = state, l.broker, time.Now()
-	m := s.update()
-	if state == Copying {
-		m = s.announcement()
-	}
-	n, err := l.partitionFor(ctx, s.partition())
+// write stamps a record with the time, appends it, and returns when the Catalog has applied it. It
+// may have had no effect there. After an error it may be written all the same, also later.
+func (l *Ledger) write(ctx context.Context, r state.Record) error {
+	n, err := l.partitionFor(ctx, r.Segment.Key())
 	if err != nil {
 		return err
 	}
-	r, err := l.client.ProduceSync(ctx, &kgo.Record{Topic: records.RemoteTopic, Partition: n, Value: records.AppendMetadata(nil, m, 0)}).First()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	r.Time = time.Now().UnixMilli()
+	out, produced := encodeRecord(&r, l.broker), make(chan error, 1)
+	out.Topic, out.Partition = records.RemoteTopic, n
+	l.client.Produce(ctx, out, func(_ *kgo.Record, err error) { produced <- err })
+	select {
+	case err = <-produced:
+	case <-ctx.Done(): // the client would wait for the request that is in flight
+		err = ctx.Err()
+	}
 	if err == nil {
-		err = l.await(ctx, n, r.Offset+1)
+		err = l.await(ctx, n, out.Offset+1)
 	}
 	if err != nil {
 		return fmt.Errorf("write to %s-%d: %w", records.RemoteTopic, n, err)

@@ -13,16 +13,10 @@ import (
 // until the Ledger was read to its end in the given leader epoch or a later one. Before that the
 // Catalog may lack segments, and no response may rest on it. The call then has it read soon.
 func (t *Tier) CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded bool) {
-	t.mu.Lock()
-	read, known := t.mu.known[partitionOf(log)]
-	t.mu.Unlock()
-	if known && read >= epoch {
-		return t.spareTo(log), true
+	if t.isLoaded(partitionOf(log), epoch) {
+		return t.copiedTo(log), true
 	}
-	select {
-	case t.hurry <- struct{}{}:
-	default:
-	}
+	t.hurry()
 	return 0, false
 }
 
@@ -30,7 +24,8 @@ func (t *Tier) CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded boo
 // store. loaded is as for [Tier.CopiedTo].
 func (t *Tier) Has(log *storage.Log, epoch int32, from, to int64) (has, loaded bool) {
 	_, loaded = t.CopiedTo(log, epoch)
-	return loaded && t.o.Ledger.CopiedTo(partitionOf(log), from, log) >= to, loaded
+	_, end := t.o.Ledger.path(partitionOf(log), from, log)
+	return loaded && end >= to, loaded
 }
 
 // MaxTimestamp returns the first record with the highest timestamp among best and the records below
@@ -38,12 +33,12 @@ func (t *Tier) Has(log *storage.Log, epoch int32, from, to int64) (has, loaded b
 // if no segment is known for some of those offsets.
 func (r *Reader) MaxTimestamp(ctx context.Context, log *storage.Log, best storage.TimedOffset, to int64) (storage.TimedOffset, error) {
 	var ranges []segment.TimeRange
-	for at, end := log.StartOffset(), min(to, log.LocalStart()); at < end; {
+	for at, end := log.ReadableStart(), min(to, log.LocalStart()); at < end; {
 		s, err := r.segmentOf(log, at)
 		if err != nil {
 			return segment.NoTimedOffset, err
 		}
-		from, next := at, min(s.endIn(log), end)
+		from, next := at, min(s.EndIn(log), end)
 		ranges = append(ranges, segment.TimeRange{Base: from, Ceiling: s.MaxTimestamp, Search: func() (segment.TimedOffset, error) {
 			return r.maxTimestampOf(ctx, s, from, next)
 		}})

@@ -10,9 +10,9 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"time"
 
 	"ottla/internal/storage"
+	"ottla/internal/tiered/state"
 )
 
 // A manifest says how the objects of a segment are made up. Its JSON is that of Aiven's plugin.
@@ -92,8 +92,9 @@ type storedID struct {
 	ID string `json:"id"`
 }
 
-// newManifest returns the manifest of a segment, and its indexes as one object.
-func newManifest(s *Segment, x *storage.Indexes) (encoded, indexes []byte, err error) {
+// newManifest returns the manifest of a segment that a broker copies, and its indexes as one
+// object.
+func newManifest(s *Segment, broker int32, x *storage.Indexes) (encoded, indexes []byte, err error) {
 	m := manifest{Version: "1"}
 	m.Chunks = chunks{Type: "fixed", Size: chunkSize, FileSize: s.Size, StoredSize: chunkSize, StoredLast: (s.Size-1)%chunkSize + 1}
 	add := func(b []byte) part {
@@ -107,7 +108,7 @@ func newManifest(s *Segment, x *storage.Indexes) (encoded, indexes []byte, err e
 		m.Indexes.Aborted = &aborted
 	}
 	m.Segment = storedSegment{
-		BaseOffset: s.BaseOffset, LastOffset: s.LastOffset, MaxTimestamp: s.MaxTimestamp, Broker: s.Broker, Changed: s.Changed.UnixMilli(),
+		BaseOffset: s.BaseOffset, LastOffset: s.LastOffset, MaxTimestamp: s.MaxTimestamp, Broker: broker, Changed: s.Changed,
 		Epochs: map[string]int64{}, NoneAborted: s.NoneAborted, CompactedTo: s.CompactedTo, CompactedIn: s.CompactedIn, CompactedBy: s.CompactedBy,
 	}
 	id := &m.Segment.ID
@@ -158,19 +159,19 @@ func (m *manifest) segment(name SegmentName) (*Segment, error) {
 	}
 	s := &Segment{
 		SegmentName: name, LastOffset: of.LastOffset, Size: m.Chunks.FileSize, MaxTimestamp: of.MaxTimestamp, NoneAborted: of.NoneAborted,
-		CompactedTo: of.CompactedTo, CompactedIn: of.CompactedIn, CompactedBy: of.CompactedBy, Broker: of.Broker, Changed: time.UnixMilli(of.Changed),
+		CompactedTo: of.CompactedTo, CompactedIn: of.CompactedIn, CompactedBy: of.CompactedBy, Changed: of.Changed,
 	}
 	for text, offset := range of.Epochs {
 		epoch, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
 			return nil, fmt.Errorf("the manifest names leader epoch %q", text)
 		}
-		s.Epochs = append(s.Epochs, storage.EpochStart{Epoch: int32(epoch), Offset: offset})
+		s.Epochs = append(s.Epochs, state.EpochStart{Epoch: int32(epoch), Offset: offset})
 	}
 	if len(s.Epochs) == 0 {
 		return nil, errors.New("the manifest names no leader epoch")
 	}
-	slices.SortFunc(s.Epochs, func(a, b storage.EpochStart) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	slices.SortFunc(s.Epochs, func(a, b state.EpochStart) int { return cmp.Compare(a.Epoch, b.Epoch) })
 	return s, nil
 }
 

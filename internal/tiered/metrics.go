@@ -57,7 +57,7 @@ func (t *Tier) Collect(metrics chan<- prometheus.Metric) {
 // Pending returns the bytes of full segments that this broker is to copy to the object store.
 func (t *Tier) Pending() (n int64) {
 	for r := range t.o.Replicas {
-		if r.Leads && !r.ReadOnly && !r.Log.RemoteEnds() {
+		if c := r.Log.Config(); r.Leads && c.Remote && !c.CopyDisabled {
 			n += r.Log.NotCopied()
 		}
 	}

@@ -1,11 +1,13 @@
 package tiered
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
+	"ottla/internal/storage"
+	"ottla/internal/tiered/state"
 )
 
 // The objects of a segment have its name, each with one of these at the end.
@@ -15,25 +17,20 @@ const (
 	ManifestSuffix = ".rsm-manifest" // JSON that says where each of these lies; written last
 )
 
-// A SegmentName names a segment that was copied to an object store.
-type SegmentName struct {
-	Topic      string
-	TopicID    uuid.UUID
-	Partition  int32
-	BaseOffset int64
-	ID         uuid.UUID // another for each try to copy a segment
+// These are the types of package state that all files here use.
+type (
+	Segment     = state.Segment
+	SegmentName = state.SegmentName
+)
+
+// partitionOf returns the key of a log's partition in the Catalog.
+func partitionOf(log *storage.Log) topicpartition.ByID {
+	return topicpartition.ByID{TopicID: log.TopicID(), Partition: log.Partition()}
 }
 
-// folder returns what the names of all objects of the segment's partition begin with.
-func (n SegmentName) folder() string { return fmt.Sprintf("%s%d/", n.topicFolder(), n.Partition) }
-
-// topicFolder returns what the names of all objects of the segment's topic begin with.
-func (n SegmentName) topicFolder() string { return fmt.Sprintf("%s-%s/", n.Topic, n.TopicID) }
-
-// String returns what the names of the segment's objects begin with:
-// topic-id/partition/offset-id. Source: Aiven's ObjectKeyFactory.
-func (n SegmentName) String() string {
-	return fmt.Sprintf("%s%020d-%s", n.folder(), n.BaseOffset, n.ID)
+// nameOf returns the part of a name that all segments of a log share.
+func nameOf(log *storage.Log) SegmentName {
+	return SegmentName{Topic: log.Topic(), TopicID: log.TopicID(), Partition: log.Partition()}
 }
 
 // ParseSegmentName returns the segment that an object belongs to, and its suffix. ok is false if it
@@ -48,7 +45,7 @@ func ParseSegmentName(object string) (n SegmentName, suffix string, ok bool) {
 	file, suffix, _ := strings.Cut(parts[2], ".")
 	digits, id, ok2 := cutID(file)
 	offset, err2 := strconv.ParseInt(digits, 10, 64)
-	n = SegmentName{topic, topicID, int32(partition), offset, id}
+	n = SegmentName{Topic: topic, TopicID: topicID, Partition: int32(partition), BaseOffset: offset, ID: id}
 	suffix = "." + suffix
 	return n, suffix, ok1 && ok2 && err == nil && err2 == nil && n.String()+suffix == object
 }

@@ -12,12 +12,16 @@ import (
 // Compaction may have removed transaction markers behind an earlier one. So a follower that has yet
 // to reach the last one still lacks its producers afterwards, until a later call.
 func (t *Tier) restoreProducers(ctx context.Context, log *storage.Log) error {
-	for _, s := range slices.Backward(t.o.Ledger.Path(partitionOf(log), log.LocalStart()-1, log)) {
+	path, _ := t.o.Ledger.path(partitionOf(log), log.LocalStart()-1, log)
+	for _, s := range slices.Backward(path) {
 		next := s.LastOffset + 1
-		if s.endIn(log) < next { // after an unclean election the log has other records there
+		if s.EndIn(log) < next { // after an unclean election the log has other records there
 			continue
 		}
 		x, err := readIndexes(ctx, t.o.Store, s)
+		if err != nil && log.ReadableStart() >= log.LocalStart() { // the remedy below was applied
+			break
+		}
 		if err != nil {
 			return fmt.Errorf("restore the producer state, without which this replica refuses idempotent producers "+
 				"(if the segment is lost permanently, delete the records before offset %d): %w", log.LocalStart(), &StoreError{s.SegmentName, err})

@@ -136,13 +136,13 @@ func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.P
 			return s, 0, err
 		}
 		if piece == nil { // compaction has left nothing there
-			if from = c.endIn(log); from < log.LocalStart() {
+			if from = c.EndIn(log); from < log.LocalStart() {
 				continue
 			}
 			s, err = log.Read(from, maxBytes, upTo, minOne)
 			return s, upTo.Offset, err
 		}
-		end, bound := min(c.endIn(log), upTo.Offset), int64(math.MaxInt64)
+		end, bound := min(c.EndIn(log), upTo.Offset), int64(math.MaxInt64)
 		if end < piece.next {
 			bound = end
 		}
@@ -187,7 +187,7 @@ func (r *Reader) abortedBy(contentsOf func(*Segment) (*contents, error), log *st
 				found = append(found, a)
 			}
 		}
-		if at = s.endIn(log); at >= upTo && c.open >= upTo { // those aborted later begin behind upTo
+		if at = s.EndIn(log); at >= upTo && c.open >= upTo { // those aborted later begin behind upTo
 			return found, nil
 		}
 	}
@@ -196,13 +196,13 @@ func (r *Reader) abortedBy(contentsOf func(*Segment) (*contents, error), log *st
 // FindTimestamp finds the first record of a log that only remote storage has and whose timestamp is
 // at least ts, ms, and the leader epoch it was written in. It waits for what it has to fetch.
 func (r *Reader) FindTimestamp(ctx context.Context, log *storage.Log, ts int64) (found record.Summary, epoch int32, ok bool, err error) {
-	start, end := log.StartOffset(), log.LocalStart()
+	start, end := log.ReadableStart(), log.LocalStart()
 	for at := start; at < end; {
 		s, err := r.segmentOf(log, at)
 		if err != nil {
 			return found, 0, false, err
 		}
-		if at = s.endIn(log); s.MaxTimestamp < ts {
+		if at = s.EndIn(log); s.MaxTimestamp < ts {
 			continue
 		}
 		c, err := r.contentsNow(ctx, s)
@@ -257,7 +257,7 @@ func (r *Reader) find(log *storage.Log, offset int64) (*contents, int, *piece, e
 }
 
 func (r *Reader) segmentOf(log *storage.Log, offset int64) (*Segment, error) {
-	if s := r.o.Catalog.Find(partitionOf(log), offset, log); s != nil {
+	if s := r.o.Catalog.find(partitionOf(log), offset, log); s != nil {
 		return s, nil
 	}
 	return nil, &MissingError{log.TopicPartition().String(), offset}
@@ -285,7 +285,7 @@ func (r *Reader) open(s *Segment) *item[*contents] {
 			c, err = x.contents(s)
 		}
 		return c, r.failed(s, err)
-	}, func() { r.o.Arrived(s.partition()) })
+	}, func() { r.o.Arrived(s.Key()) })
 }
 
 // fetch has an extent fetched.
@@ -297,7 +297,7 @@ func (r *Reader) fetch(c *contents, i int) *item[*piece] {
 			r.metrics.fetched(began)
 		}
 		return p, r.failed(c.Segment, err)
-	}, func() { r.o.Arrived(c.partition()) })
+	}, func() { r.o.Arrived(c.Key()) })
 }
 
 // ahead is how many extents are fetched before somebody asks for them. With one, its fetch and the
@@ -308,7 +308,7 @@ const ahead = 2
 func (r *Reader) fetchAhead(log *storage.Log, c *contents, i int) {
 	for range ahead {
 		if i++; i >= len(c.extents) {
-			next := c.endIn(log)
+			next := c.EndIn(log)
 			if next >= log.LocalStart() {
 				return
 			}

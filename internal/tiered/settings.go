@@ -11,27 +11,32 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/objstore"
 	"ottla/internal/storage"
+	"ottla/internal/tiered/state"
 )
 
 // TopicSettings are what a topic is made with. They are kept beside its segments, for when nothing
 // but the store is left.
 type TopicSettings struct {
-	Partitions int               `json:"partitions"`
-	Config     map[string]string `json:"config"`
-	// LeaderEpoch is that of the partition in whose folder the settings are.
+	Partitions int `json:"partitions"`
+	// Replicas is the replication factor; 0 if it was not kept, as by release 0.9.0.
+	Replicas int               `json:"replicas,omitempty"`
+	Config   map[string]string `json:"config"`
+	// LeaderEpoch and LogStart are those of the partition in whose folder the settings are.
 	LeaderEpoch int32 `json:"leaderEpoch"`
+	LogStart    int64 `json:"logStartOffset,omitempty"`
 }
 
 // settingsObject is the name of the object with the TopicSettings, in the folder of each partition.
 // It sorts behind the segments.
 const settingsObject = "topic.json"
 
-// keepSettings stores the settings of a partition's topic, if they or the leader epoch have changed
-// since that was last done by this process.
+// keepSettings stores the settings of a partition's topic, if they, the leader epoch or the log
+// start offset have changed since that was last done by this process.
 func (t *Tier) keepSettings(ctx context.Context, log *storage.Log, epoch int32) error {
 	p := partitionOf(log)
 	settings := t.o.Settings(p.TopicID)
 	settings.LeaderEpoch = epoch
+	settings.LogStart = query(t.o.Ledger.Catalog, p, func(p *state.Partition) int64 { return p.BoundsIn(log).Start })
 	b, err := json.Marshal(settings)
 	if err != nil || settings.Partitions == 0 { // it is being deleted
 		return err
@@ -45,8 +50,8 @@ func (t *Tier) keepSettings(ctx context.Context, log *storage.Log, epoch int32) 
 	if err := t.claim.verify(ctx); err != nil {
 		return err
 	}
-	sealed, of := seal(b), SegmentName{Topic: log.Topic(), TopicID: p.TopicID, Partition: p.Partition}
-	if err := t.o.Store.Put(ctx, of.folder()+settingsObject, bytes.NewReader(sealed), int64(len(sealed))); err != nil {
+	sealed, of := seal(b), nameOf(log)
+	if err := t.o.Store.Put(ctx, of.Folder()+settingsObject, bytes.NewReader(sealed), int64(len(sealed))); err != nil {
 		return fmt.Errorf("store the settings of topic %s: %w", log.Topic(), err)
 	}
 	t.mu.Lock()
@@ -62,6 +67,14 @@ func (t *Tier) forgetSettings(p topicpartition.ByID) {
 	t.mu.Unlock()
 }
 
+func readSettings(ctx context.Context, store objstore.Store, name string) (settings TopicSettings, err error) {
+	b, err := readAgain(ctx, func() ([]byte, error) { return readSealed(ctx, store, name) })
+	if err == nil && json.Unmarshal(b, &settings) != nil {
+		err = fmt.Errorf("%s is %w", name, errDamaged)
+	}
+	return settings, err
+}
+
 // Restorable returns with which settings a stored topic is to be made anew, and a leader epoch that
 // is above all of its records'. Each partition has settings, of which the latest count. Where none
 // were kept, as by Apache Kafka, the number of partitions is that of the last one that has a
@@ -69,12 +82,7 @@ func (t *Tier) forgetSettings(p topicpartition.ByID) {
 func (t *StoredTopic) Restorable(ctx context.Context, store objstore.Store) (settings TopicSettings, epoch int32, err error) {
 	slices.SortFunc(t.settings, func(a, b objstore.Object) int { return a.Modified.Compare(b.Modified) })
 	for _, o := range t.settings {
-		b, err := readAgain(ctx, func() ([]byte, error) { return readSealed(ctx, store, o.Name) })
-		if err == nil {
-			settings = TopicSettings{}
-			err = json.Unmarshal(b, &settings)
-		}
-		if err != nil {
+		if settings, err = readSettings(ctx, store, o.Name); err != nil {
 			return settings, 0, fmt.Errorf("read the settings of topic %s: %w", t.Topic, err)
 		}
 		epoch = max(epoch, settings.LeaderEpoch)
@@ -92,7 +100,7 @@ func (t *StoredTopic) Restorable(ctx context.Context, store objstore.Store) (set
 		if err != nil {
 			return settings, 0, &StoreError{last, err}
 		}
-		epoch = max(epoch, s.newestEpoch())
+		epoch = max(epoch, s.NewestEpoch())
 	}
 	return settings, epoch + laterEpochs, nil
 }

@@ -4,63 +4,71 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
-	"ottla/internal/base/topicpartition"
+	"ottla/internal/tiered/state"
 )
 
-// sweep deletes the segments of topics that were deleted. Apache Kafka leaves them if no leader was
-// there at that moment. It takes part in the barrier of a pass, since a deleted topic may have been
+// An orphan is a partition of a deleted topic, and what is due for it.
+type orphan struct {
+	writer   writer
+	deletion state.Deletion
+	seenAt   time.Time // when the topic still existed
+}
+
+// sweep deletes the segments of deleted topics, where this broker leads the partition of
+// __remote_log_metadata that has their records. Apache Kafka leaves them if no leader was there at
+// that moment. It takes part in the barrier of a pass, since a deleted topic may have been
 // restored.
 func (t *Tier) sweep(ctx context.Context, pass *pass) error {
-	chosen, err := t.chooseOrphaned(ctx)
-	if !pass.confirm(ctx, len(chosen) > 0) {
+	grace := t.grace()
+	orphans, err := t.chooseOrphans(ctx, grace)
+	if !pass.confirm(ctx, len(orphans) > 0) {
 		return err
 	}
-	if err := t.claim.verify(ctx); err != nil {
-		return err
-	}
-	for p, segments := range chosen {
-		if t.begin(p) {
-			err = errors.Join(err, t.clear(ctx, segments))
-			t.end(p)
+	for _, o := range orphans {
+		if key := o.writer.name.Key(); t.begin(key) {
+			holds := func() bool { return t.o.Deleted(key.TopicID, o.seenAt) && t.grace() == grace }
+			err = errors.Join(err, t.carryOut(ctx, o.writer, o.deletion, holds))
+			t.end(key)
 		}
 	}
 	return err
 }
 
-// chooseOrphaned returns the segments of deleted topics that this broker is to delete. After an
-// error there may be more.
-func (t *Tier) chooseOrphaned(ctx context.Context) (map[topicpartition.ByID][]*Segment, error) {
-	l, led := t.o.Ledger, t.o.LedgerLed()
-	for _, n := range led {
-		if err := l.awaitAll(ctx, n); err != nil {
-			return nil, err
+// chooseOrphans returns the partitions for sweep; after an error there may be more. It also has the whole Ledger read from now on,
+// which [Tier.Manages] relies on.
+func (t *Tier) chooseOrphans(ctx context.Context, grace time.Duration) (orphans []orphan, err error) {
+	l, leaders := t.o.Ledger, t.o.LedgerLeaders()
+	var available []int32
+	for n, leader := range leaders {
+		if leader >= 0 {
+			available = append(available, int32(n))
 		}
 	}
-	var errs []error
-	chosen := map[topicpartition.ByID][]*Segment{}
-	for _, p := range l.Partitions() {
-		if n, err := l.partitionFor(ctx, p); err != nil || !slices.Contains(led, n) {
-			errs = append(errs, err)
+	err = l.follow(ctx, available...)
+	if !slices.Contains(leaders, l.broker) {
+		return nil, err
+	}
+	for n, leader := range leaders {
+		if leader == l.broker {
+			if err := l.awaitAll(ctx, int32(n)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	fencing := t.o.Fencing()
+	for _, key := range l.keys() {
+		seenAt := time.UnixMilli(query(l.Catalog, key, (*state.Partition).SeenAt))
+		if !t.o.Deleted(key.TopicID, seenAt) || leaders[metadataPartition(key, int32(len(leaders)))] != l.broker {
 			continue
 		}
-		segments := l.Segments(p) // others may have deleted the last one meanwhile
-		if len(segments) > 0 && t.o.Deleted(p.TopicID, segments[0].Changed) {
-			chosen[p] = segments
-		}
+		l.view(key, func(p *state.Partition) {
+			// Another broker may have deleted the last segment meanwhile, and the state with it.
+			if d, epoch := p.Sweep(grace, time.Now().UnixMilli()); !d.IsEmpty() && p.Name().Key() == key {
+				orphans = append(orphans, orphan{writer{l, p.Name(), epoch, fencing}, d, seenAt})
+			}
+		})
 	}
-	return chosen, errors.Join(errs...)
-}
-
-// clear deletes the segments of a deleted topic's partition, until the topic is restored.
-func (t *Tier) clear(ctx context.Context, segments []*Segment) error {
-	for _, s := range segments {
-		if !t.o.Deleted(s.TopicID, segments[0].Changed) {
-			return nil
-		}
-		if err := t.delete(ctx, *s); err != nil {
-			return err
-		}
-	}
-	return nil
+	return orphans, err
 }

@@ -86,7 +86,7 @@ func TestRestorable(t *testing.T) {
 			{0, `{"partitions":3,"config":{"retention.ms":"-1"},"leaderEpoch":4}`},
 		} {
 			of.Partition = p.partition
-			for name, text := range map[string]string{of.String() + LogSuffix: "records", of.folder() + settingsObject: p.settings} {
+			for name, text := range map[string]string{of.String() + LogSuffix: "records", of.Folder() + settingsObject: p.settings} {
 				if err := store.Put(t.Context(), name, strings.NewReader(text), int64(len(text))); err != nil {
 					t.Fatal(err)
 				}

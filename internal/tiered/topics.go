@@ -43,7 +43,7 @@ func StoredTopics(ctx context.Context, store objstore.Store) (topics []StoredTop
 			return nil, err
 		}
 		if folder, ok := strings.CutSuffix(o.Name, settingsObject); ok && len(topics) > 0 {
-			if of := last; of.folder() == folder {
+			if of := last; of.Folder() == folder {
 				topics[len(topics)-1].settings = append(topics[len(topics)-1].settings, o)
 			}
 			continue

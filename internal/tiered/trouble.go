@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/storage"
+	"ottla/internal/tiered/state"
 )
 
 // troubles has since when, and why, partitions are not in step with the object store. It logs the
@@ -36,7 +37,7 @@ var theStore topicpartition.ByID
 
 // note takes in how an attempt to do something has ended.
 func (t *troubles) note(ctx context.Context, p topicpartition.ByID, what string, err error) {
-	if err != nil && (ctx.Err() != nil || errors.Is(err, storage.ErrClosed)) {
+	if err != nil && (ctx.Err() != nil || errors.Is(err, storage.ErrClosed) || errors.Is(err, state.ErrFenced)) {
 		return // that is no fault of the store's
 	}
 	t.mu.Lock()

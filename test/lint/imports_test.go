@@ -24,7 +24,7 @@ var mayImport = map[string]string{
 		"node/logdirs node/network node/security node/view observe/clientmetrics observe/health protocol " +
 		"protocol/records queue queue/state quorum quota record replica storage tiered transport",
 	"broker/autocreate": "auth broker/errcode metadata node/view protocol/records",
-	"broker/errcode":    "protocol quorum record replica storage tiered transport",
+	"broker/errcode":    "protocol quorum record replica storage tiered tiered/state transport",
 	"broker/hosting": "broker/autocreate broker/errcode coordinator/runner metadata node/network node/view queue " +
 		"queue/state record replica storage",
 	"broker/lag":       "coordinator node/network node/view protocol replica",
@@ -88,7 +88,8 @@ var mayImport = map[string]string{
 	"storage":               "record storage/compaction storage/journal storage/segment",
 	"storage/compaction":    "record storage/segment",
 	"storage/segment":       "record",
-	"tiered":                "objstore protocol/records record storage storage/compaction storage/segment",
+	"tiered":                "objstore protocol/records record storage storage/compaction storage/segment tiered/state",
+	"tiered/state":          "",
 	"transport":             "auth auth/sasl observe/latency protocol",
 
 	// Tests and tools.

@@ -228,9 +228,9 @@ var mutants = []mutant{
 		new: "s.count <= p.limits.Deliveries",
 	},
 	{
-		name: "a segment counts as stored while it is still being copied", file: "internal/tiered/catalog.go",
-		old: "s.State != Copied || s.endIn(log) <= offset",
-		new: "s.State > Copied || s.endIn(log) <= offset",
+		name: "a segment counts as stored while it is still being copied", file: "internal/tiered/state/lookup.go",
+		old: "s.State != Copied || s.LastOffset < offset",
+		new: "s.State > Copied || s.LastOffset < offset",
 	},
 	{
 		name: "two clusters use one place in an object store", file: "internal/tiered/claim.go",
@@ -253,24 +253,9 @@ var mutants = []mutant{
 		new: "start, err := f.listOffset(ctx, g, EarliestLocalTimestamp)",
 	},
 	{
-		name: "records count as copied to the object store before the log has them", file: "internal/storage/log.go", tests: "test/sim",
-		old: "l.copied.Store(min(offset, l.End().Offset))",
-		new: "l.copied.Store(offset)",
-	},
-	{
-		name: "a leader that was replaced deletes what its successor has copied", file: "internal/tiered/expire.go", tests: "test/sim",
-		old: "if s.newestEpoch() > r.LeaderEpoch {",
-		new: "if false {",
-	},
-	{
-		name: "the store loses values that a replica out of sync needs", file: "internal/broker/remote/remote.go", tests: "test/sim",
-		old: "AllInSync: p.AllInSync(),",
-		new: "AllInSync: true,",
-	},
-	{
-		name: "the store is compacted while no old copy may go", file: "internal/tiered/compact.go", tests: "test/sim",
-		old: "path = compactable(path, replica, time.Now())",
-		new: "_ = replica",
+		name: "records count as copied to the object store before the log has them", file: "internal/storage/remote.go", tests: "test/sim",
+		old: "copiedTo.Store(min(limits.CopiedTo, l.End().Offset))",
+		new: "copiedTo.Store(limits.CopiedTo)",
 	},
 	{
 		name: "the leader of a deleted share group writes into its successor", file: "internal/coordinator/share/machine.go",

@@ -24,6 +24,16 @@ var systemMutants = []mutant{
 		new: "= func(context.Context) error { return nil },",
 	},
 	{
+		name: "a trim of a tiered topic has no grace time", file: "internal/tiered/state/bounds.go",
+		old: "if r.Grace == 0 ||",
+		new: "if true ||",
+	},
+	{
+		name: "an unclean election writes other records at offsets of the object store", file: "internal/tiered/recover.go",
+		old: "if !isEmpty(log) && !t.o.Fencing() {",
+		new: "if !isEmpty(log) {",
+	},
+	{
 		name: "copies go to a store that is not mounted", file: "internal/tiered/claim.go",
 		old: "return len(ids) > 0, err",
 		new: "return len(ids) >= 0, err",

@@ -18,10 +18,10 @@ import (
 
 // TestRemoteStorageEnds: remote storage is switched off for a topic while a new replica has next to
 // nothing on its disk, and the leader is killed at some time after that. What the local retention
-// keeps is there for good, whoever leads, and the store is emptied.
+// keeps is there for good, whoever leads, and the store keeps nothing before that.
 func TestRemoteStorageEnds(t *testing.T) {
 	t.Parallel()
-	for _, after := range []time.Duration{0, 500 * time.Millisecond, 3 * time.Second, 70 * time.Second, 3 * time.Minute} {
+	for _, after := range []time.Duration{0, 500 * time.Millisecond, 3 * time.Second, 10 * time.Second} {
 		t.Run(after.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { endRemoteStorage(t, after) })
 		})
@@ -56,6 +56,7 @@ func endRemoteStorage(t *testing.T, after time.Duration) {
 		t.Fatalf("the leader begins at %d on its disk, the new replica at %d", here, there)
 	}
 	alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	disabled := time.Since(began)
 	time.Sleep(after)
 	leader.kill()
 	time.Sleep(20 * time.Second)
@@ -63,16 +64,15 @@ func endRemoteStorage(t *testing.T, after time.Duration) {
 	if err := leader.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(10 * time.Minute); len(segmentsIn(t, store)) > 0; time.Sleep(time.Second) {
-		if start, may := added.offset("r", -2), int64(time.Since(began)/time.Second)-kept+1; start > may {
-			t.Fatalf("the log begins at %d, and the local retention keeps what is behind %d", start, may)
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the store still has %q", segmentsIn(t, store))
-		}
-	}
 	w.awaitInSync("r", 2)
-	start := added.offset("r", -2)
+	time.Sleep(30 * time.Second) // the log start does not follow the local retention any further
+	start, may := added.offset("r", -2), int64(disabled/time.Second)-kept+2
+	if start > may || start < may-14 { // 7 records in a segment
+		t.Fatalf("the log begins at %d, and the local retention kept what was behind %d", start, may)
+	}
+	if first, _, _ := tiered.ParseSegmentName(slices.Min(segmentsIn(t, store))); first.BaseOffset != start {
+		t.Fatalf("the log begins at %d, and the store at %d", start, first.BaseOffset)
+	}
 	added.kill()
 	time.Sleep(20 * time.Second)
 	if now := leader.offset("r", -2); now != start {
@@ -96,7 +96,7 @@ func segmentsIn(t *testing.T, store objstore.Store) (names []string) {
 }
 
 // TestRemoteStorageBeginsAgain: remote storage is switched off for a topic, and later on again.
-// The log keeps its records until they are copied once more.
+// The copies of records that are still in the log stay valid.
 func TestRemoteStorageBeginsAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -109,12 +109,14 @@ func TestRemoteStorageBeginsAgain(t *testing.T) {
 		cl := w.client()
 		defer cl.Close()
 		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
-		for len(segmentsIn(t, w.store)) > 0 {
-			time.Sleep(time.Second)
-		}
+		time.Sleep(2 * time.Minute)
+		copies := segmentsIn(t, w.store)
 		alter(t, cl, "remote.storage.enable=true", "local.retention.ms=1000")
 		time.Sleep(time.Minute)
 		w.readNumbered(0, 40)
+		if now := segmentsIn(t, w.store); len(copies) == 0 || len(now) != 6 || !slices.Equal(now[:len(copies)], copies) {
+			t.Errorf("the store had %q, and has %q", copies, now)
+		}
 	})
 }
 
@@ -167,8 +169,8 @@ func TestFollowerKnowsBeforeStoreIsEmptied(t *testing.T) {
 	})
 }
 
-// TestRetentionWhileRemoteStorageEnds: remote storage cannot end while a replica is away. The
-// retention goes on meanwhile.
+// TestRetentionWhileRemoteStorageEnds: remote storage is switched off while a replica is away.
+// The retention goes on.
 func TestRetentionWhileRemoteStorageEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -186,8 +188,8 @@ func TestRemoteStorageEndsWithoutItsSetting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, cl := withdrawing(t)
-		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=-2")
-		alter(t, cl, "remote.log.delete.on.disable=false", "local.retention.ms=1000")
+		alter(t, cl, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+		alter(t, cl, "remote.log.delete.on.disable=false")
 		w.leaderOf("r").awaitStart(20)
 		w.awaitSegments(0)
 	})
@@ -221,9 +223,9 @@ func beginWhileEmptied(t *testing.T, cutOff bool) {
 	w.writeNumbered(0, 14) // these leave the disks, and are deleted first
 	w.change("local.retention.ms=-2")
 	w.writeNumbered(14, 40)
-	w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=90000")
+	w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=1000")
 	leader.awaitStart(14)
-	time.Sleep(3 * time.Second)
+	time.Sleep(6 * time.Second)
 	if cutOff {
 		w.net.Cut(leader.host(), w.controllers()[0].host())
 	}
@@ -241,9 +243,9 @@ func beginWhileEmptied(t *testing.T, cutOff bool) {
 	w.readNumbered(14, 40)
 }
 
-// TestRemoteStorageBeginsWhileReplicasAreAsked: remote storage is switched on again, with a short
-// local retention, while the leader waits to hear what its follower has. The log start stays.
-func TestRemoteStorageBeginsWhileReplicasAreAsked(t *testing.T) {
+// TestRemoteStorageBeginsWhileFollowerIsCutOff: remote storage is switched on again, with a short
+// local retention, while the leader does not reach its follower. The log start stays.
+func TestRemoteStorageBeginsWhileFollowerIsCutOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, cl := withdrawing(t)
@@ -261,7 +263,7 @@ func TestRemoteStorageBeginsWhileReplicasAreAsked(t *testing.T) {
 	})
 }
 
-// TestStartTakenBackAfterRemoteStorageBeganAgain: the store was emptied once, and filled again. The
+// TestStartTakenBackAfterRemoteStorageBeganAgain: remote storage was off for a while. The
 // follower is elected before it hears that the first segment was deleted. It has the others.
 func TestStartTakenBackAfterRemoteStorageBeganAgain(t *testing.T) {
 	t.Parallel()
@@ -270,7 +272,7 @@ func TestStartTakenBackAfterRemoteStorageBeganAgain(t *testing.T) {
 		w.change("local.retention.ms=-2")
 		w.writeNumbered(0, 40) // 7 in a segment
 		w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true")
-		w.awaitSegments(0)
+		time.Sleep(10 * time.Second)
 		w.change("remote.storage.enable=true", "local.retention.ms=1000")
 		time.Sleep(10 * time.Second)
 		w.net.Cut(leader.host(), follower.host())
@@ -285,7 +287,7 @@ func TestStartTakenBackAfterRemoteStorageBeganAgain(t *testing.T) {
 
 // TestRestartWhileRemoteStorageEnds: remote.log.delete.on.disable is taken back before remote
 // storage has ended, and the brokers are restarted. They keep what the local retention keeps, and
-// later the store is emptied.
+// later the retention empties the store.
 func TestRestartWhileRemoteStorageEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -301,7 +303,7 @@ func TestRestartWhileRemoteStorageEnds(t *testing.T) {
 			t.Fatalf("the log begins at %d", start)
 		}
 		w.expect(0, valuesOf("old", 20))
-		w.change("local.retention.ms=1000")
+		w.change("retention.ms=1000")
 		w.awaitSegments(0)
 	})
 }
@@ -328,9 +330,9 @@ func TestKilledAfterRetentionOfUncopied(t *testing.T) {
 }
 
 // TestTombstoneWhileRemoteStorageEnds: remote storage is switched off for a compacted topic, and
-// cannot end as a replica is away. A value that the store has is deleted meanwhile. It does not
+// its copies stay. A value that the store has is deleted meanwhile. It does not
 // rise when remote storage is switched on again, even if the leader ran without its store by
-// mistake. The tombstone goes once remote storage has ended.
+// mistake. The tombstone goes once the log start has passed all copies.
 func TestTombstoneWhileRemoteStorageEnds(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ again, withoutStore bool }{{true, false}, {true, true}, {false, true}} {
@@ -342,7 +344,7 @@ func TestTombstoneWhileRemoteStorageEnds(t *testing.T) {
 
 func deleteWhileRemoteStorageEnds(t *testing.T, again, withoutStore bool) {
 	w, leader, follower, _ := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
-	w.change("cleanup.policy=compact,delete", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=1000", "local.retention.ms=-2")
+	w.change("cleanup.policy=compact,delete", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=1000", "local.retention.ms=3600000")
 	c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{}}
 	defer c.plain.Close()
 	fill := func() {
@@ -359,6 +361,7 @@ func deleteWhileRemoteStorageEnds(t *testing.T, again, withoutStore bool) {
 	fill()
 	follower.stop()
 	w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	tombstone := leader.offset("r", -1)
 	c.put(c.plain, "deleted", "")
 	if withoutStore {
 		leader.restartWithStore(false)
@@ -380,6 +383,8 @@ func deleteWhileRemoteStorageEnds(t *testing.T, again, withoutStore bool) {
 		return
 	}
 	w.startAll()
+	w.awaitInSync("r", 2)
+	w.deleteRecords(w.leaderOf("r"), "r", tombstone)
 	w.awaitSegments(0)
 	fill()
 	reader := w.client(kgo.ConsumeTopics("r"))

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/objstore"
-	"ottla/internal/tiered"
 )
 
 // TestNewReplicaOfShortenedRemoteTopic: the first records of a topic are deleted, as retention does
@@ -36,11 +36,12 @@ func TestNewReplicaOfShortenedRemoteTopic(t *testing.T) {
 }
 
 // TestElectedBehindWhatIsCopied: a follower hears that records were copied which it never gets. It
-// is elected, and takes others at their offsets. It keeps those until they are copied themselves.
+// is elected in a cluster without fencing, and takes others at their offsets. It keeps those until they are copied themselves.
 func TestElectedBehindWhatIsCopied(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, leader, follower, third := startWithLedgerApart(t, memoryStore())
+		w.registerApacheBroker(99)
 		both, own := valuesOf("both", 10), valuesOf("follower", 20)
 		w.writeValues(both)
 		w.net.Cut(leader.host(), follower.host())
@@ -59,11 +60,13 @@ func TestElectedBehindWhatIsCopied(t *testing.T) {
 }
 
 // TestRemoteStorageAfterTwoUncleanElections: each of two replicas leads for a while without the
-// other, and copies its records. Then the first leads again. Readers get its records only.
+// other, and copies its records. Then the first leads again. Without fencing the store has both
+// histories, and readers get the first one's records only.
 func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, first, second, _ := startWithLedgerApart(t, memoryStore())
+		w.registerApacheBroker(99)
 		// The logs part where a segment ends.
 		both, own := valuesOf("both", 14), valuesOf("first", 30)
 		w.writeValues(both)
@@ -76,6 +79,30 @@ func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
 		w.electInPlaceOf(second, first)
 		time.Sleep(20 * time.Second)
 		w.expect(0, slices.Concat(both, own))
+	})
+}
+
+// TestUncleanElectionWaitsForLedger: a leader that may lack what the store has takes no record
+// until it has fenced its predecessor.
+func TestUncleanElectionWaitsForLedger(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, first, second, ledger := startWithLedgerApart(t, memoryStore())
+		w.writeNumbered(0, 10)
+		second.kill()
+		w.writeNumbered(10, 30)
+		ledger.kill()
+		w.electInPlaceOf(first, second)
+		var restarted sync.WaitGroup
+		restarted.Go(func() {
+			time.Sleep(20 * time.Second)
+			if err := ledger.start(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+		w.writeSoon(30)
+		restarted.Wait()
+		w.readNumbered(0, 31)
 	})
 }
 
@@ -144,19 +171,26 @@ func TestElectedBeforeItTookUpTheLog(t *testing.T) {
 // election. It takes none of its successor's segments for one that its own have replaced.
 func TestCutOffLeaderOfCompactedTopic(t *testing.T) {
 	t.Parallel()
-	replaceCutOffLeader(t, 0, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
+	replaceCutOffLeader(t, true, 0, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
 }
 
 // TestCutOffLeaderWithRetention: the records of such a leader expire, and its log begins behind its
 // successor's. It leaves the successor's segments all the same.
-func TestCutOffLeaderWithRetention(t *testing.T) { replaceCutOffLeader(t, 5, "retention.ms=60000") }
+func TestCutOffLeaderWithRetention(t *testing.T) {
+	t.Parallel()
+	t.Run("fencing", func(t *testing.T) { replaceCutOffLeader(t, true, 35, "retention.ms=60000") })
+	t.Run("mixed", func(t *testing.T) { replaceCutOffLeader(t, false, 5, "retention.ms=60000") })
+}
 
 // replaceCutOffLeader has two leaders write 40 s apart, and reads the log after another 40 s.
-// It is to begin at start then.
-func replaceCutOffLeader(t *testing.T, start int, settings ...string) {
+// It is to begin at start then. With fencing, the second continues after the first one's copies.
+func replaceCutOffLeader(t *testing.T, fencing bool, start int, settings ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		w, leader, follower, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "replica.lag.time.max.ms=2000")
 		w.change(settings...)
+		if !fencing {
+			w.registerApacheBroker(99)
+		}
 		topic := mustAsk[*kmsg.MetadataResponse](leader, metadataOf("r")).Topics[0].TopicID
 		both, own := valuesOf("both", 5), valuesOf("follower", 10)
 		w.writeKeyed(third, both)
@@ -173,7 +207,10 @@ func replaceCutOffLeader(t *testing.T, start int, settings ...string) {
 		w.writeKeyed(third, own)
 		time.Sleep(40 * time.Second)
 		leader.kill()
-		if end, err := follower.offset("r", -1), follower.fetchError(topic, -1, 5); end != 15 || err != nil {
+		if fencing {
+			both = append(both, valuesOf("leader", 30)...)
+		}
+		if end, err := follower.offset("r", -1), follower.fetchError(topic, -1, int64(len(both))); int(end) != len(both)+len(own) || err != nil {
 			t.Fatalf("the log ends at %d, and a fetch of the new leader's first record gets %v", end, err)
 		}
 		w.expect(start, slices.Concat(both, own)[start:])
@@ -211,9 +248,8 @@ func TestRetentionOfOverlappingSegments(t *testing.T) {
 	})
 }
 
-// TestCompactedTopicAfterTwoUncleanElections is TestRemoteStorageAfterTwoUncleanElections for a
-// compacted topic. The first leader may not have copied its records yet when it leads again. A new
-// replica can take up the log, too.
+// TestCompactedTopicAfterTwoUncleanElections: each of two replicas leads for a while without the
+// other, and then the first again. The log has what was copied, and a new replica can take it up.
 func TestCompactedTopicAfterTwoUncleanElections(t *testing.T) {
 	t.Parallel()
 	for _, copied := range []bool{false, true} {
@@ -239,18 +275,22 @@ func electTwiceWhileCompacted(t *testing.T, copied bool) {
 	time.Sleep(20 * time.Second)
 	w.electInPlaceOf(second, first)
 	time.Sleep(20 * time.Second)
-	w.expect(0, slices.Concat(both, own))
+	if !copied {
+		own = nil
+	}
+	want := slices.Concat(both, own, valuesOf("second", 30))
+	w.expect(0, want)
 	w.reassign("r", []int32{int32(third.id)})
 	time.Sleep(10 * time.Second)
 	if leader := w.leaderOf("r"); leader != third {
 		t.Fatalf("node %d still leads", leader.id)
 	}
-	w.expect(0, slices.Concat(both, own))
+	w.expect(0, want)
 }
 
 // TestCompactedByLostRecords: a leader replaces a value that both replicas have, and compacts. An
-// unclean election loses the new value. The old one is still there, whether the elected replica had
-// it on its disk or in remote storage only. When the other is back, both give up their segments.
+// unclean election follows. The key has the new value, which was copied, whether the elected replica
+// had the old one on its disk or not. When the other is back, both give up their segments.
 func TestCompactedByLostRecords(t *testing.T) {
 	t.Parallel()
 	for _, stored := range []bool{false, true} {
@@ -265,7 +305,7 @@ func TestCompactedByLostRecords(t *testing.T) {
 func loseWhatReplaced(t *testing.T, stored bool, elections int) {
 	w, loser, winner, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "auto.leader.rebalance.enable=false")
 	w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=1000", fmt.Sprint("remote.log.copy.disable=", !stored))
-	c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{"replaced": "old"}}
+	c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{"replaced": "new"}}
 	defer c.plain.Close()
 	keep := func(values []string) {
 		w.writeKeyed(third, values)
@@ -283,23 +323,16 @@ func loseWhatReplaced(t *testing.T, stored bool, elections int) {
 	winner.kill()
 	if elections == 2 {
 		c.put(c.plain, "deleted", "")
-		keep(valuesOf("winner", 40))
+		w.writeKeyed(third, valuesOf("winner", 40))
+		time.Sleep(10 * time.Second)
+		c.want["deleted"] = "old" // the tombstone is not copied, and the election loses it
 		loser, winner = winner, loser
 		w.electInPlaceOf(winner, loser)
 	}
 	c.put(c.plain, "replaced", "new")
-	w.writeKeyed(third, valuesOf("loser", 20))
-	time.Sleep(10 * time.Second)
+	keep(valuesOf("loser", 20))
 	w.change("remote.log.copy.disable=false")
 	time.Sleep(20 * time.Second)
-	var bases []int64
-	for _, object := range segmentsIn(t, w.store) {
-		name, _, _ := tiered.ParseSegmentName(object)
-		if slices.Contains(bases, name.BaseOffset) {
-			t.Errorf("the store has offset %d twice, and no copy may go while a replica is away", name.BaseOffset)
-		}
-		bases = append(bases, name.BaseOffset)
-	}
 	w.electInPlaceOf(loser, winner)
 	for _, running := range [][]*node{{winner}, {winner, loser}} {
 		if len(running) == 2 {
@@ -342,7 +375,7 @@ func TestFormerLeaderOfCompactedTopic(t *testing.T) {
 		ids := w.partitionOf("r").Replicas
 		w.reassign("r", []int32{ids[1], ids[0], ids[2]})
 		until(t, "elect a leader", func() error { return w.tryElect(w.brokers()[0], "r", preferred) })
-		w.nodes[ids[2]-1].stop() // so the successor leaves the store as dirty as it is
+		w.nodes[ids[2]-1].stop()
 		fill()
 		close(s.dead)
 		time.Sleep(5 * time.Second)

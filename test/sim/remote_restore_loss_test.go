@@ -389,6 +389,7 @@ func TestRestoredTwiceAfterUncleanElection(t *testing.T) {
 		lost := newRemoteWorld(t, 1, 3, store)
 		lost.startAll()
 		lost.createReplicated("r", 2, 1, remoteTopic...)
+		lost.registerApacheBroker(99) // without fencing the store gets a second history
 		lost.writeNumbered(0, 20)
 		leader, follower := lost.leaderAndFollower("r")
 		follower.isolate(true)

@@ -34,7 +34,7 @@ func TestRestoredWhileCleared(t *testing.T) {
 		w.createReplicated("r", 1, 1, remoteTopic...)
 		w.writeNumbered(0, 28) // 7 in a segment
 		w.deleteTopic("r")
-		time.Sleep(3 * time.Second)
+		time.Sleep(7 * time.Second) // the grace time, and a part of the first deletion
 		w.restore("r", 1)
 		time.Sleep(30 * time.Second)
 		if start := w.leaderOf("r").offset("r", -2); start > 7 {

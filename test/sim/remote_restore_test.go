@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
@@ -149,5 +150,26 @@ func TestLostReplicaInRemoteStorage(t *testing.T) {
 		w.electUnclean("r")
 		w.writeNumbered(beforeLoss, afterwards)
 		w.readNumbered(0, afterwards)
+	})
+}
+
+// TestRestoredForgetsProducers: the new cluster may give out the ids of the lost one's producers.
+// The log knows no sequence or epoch of theirs, not even of one whose transaction the restore aborts.
+func TestRestoredForgetsProducers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := restoreAfter(t, func(lost *world) {
+			cl := lost.client(kgo.TransactionalID("open"))
+			defer cl.Close()
+			lost.writeWithin(cl, "first", nil, kgo.TryCommit) // raises the epoch
+			lost.writeWithin(cl, "second", valuesOf("beside", 10), kgo.TryCommit)
+		}, func(objstore.Store) {})
+		time.Sleep(10 * time.Second)
+		req := kmsg.NewPtrDescribeProducersRequest()
+		req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "r", Partitions: []int32{0}}}
+		known := mustAsk[*kmsg.DescribeProducersResponse](w.leaderOf("r"), req).Topics[0].Partitions[0].ActiveProducers
+		if len(known) != 1 || known[0].ProducerEpoch != 0 || known[0].LastSequence != -1 || known[0].CurrentTxnStartOffset != -1 {
+			t.Errorf("the partition knows the producers %+v, want only a blank one whose transaction is aborted", known)
+		}
 	})
 }

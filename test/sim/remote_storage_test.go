@@ -132,6 +132,7 @@ func newRemoteWorld(t *testing.T, seed uint64, brokers int, store objstore.Store
 		n.settings = map[string]string{
 			"transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2", "transaction.state.log.num.partitions": "2",
 			"remote.log.storage.system.enable": "true", "remote.log.manager.task.interval.ms": "1000", "log.retention.check.interval.ms": "1000",
+			"ottla.remote.delete.delay.ms":                         "3000",
 			"rlmm.config.remote.log.metadata.topic.num.partitions": "2", "rlmm.config.remote.log.metadata.topic.replication.factor": fmt.Sprint(brokers),
 		}
 		for _, host := range []string{"client", n.host()} {
@@ -288,8 +289,7 @@ func TestNewReplicaOfRemoteTopic(t *testing.T) {
 }
 
 // TestRemoteStorageAfterUncleanElection: the leader copies records that its follower has never
-// seen, and is lost. The follower leads, and has others at their offsets. Readers get those, and
-// all that both had in common.
+// seen, and is lost. The follower leads, and continues after them.
 func TestRemoteStorageAfterUncleanElection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -317,10 +317,14 @@ func TestRemoteStorageAfterUncleanElection(t *testing.T) {
 			}
 			return nil
 		})
+		stored := leader.offset("r", -4) - 1
 		leader.kill()
 		follower.isolate(false)
 		until(t, "elect a leader", func() error { return w.tryElectUnclean(follower, "r") })
 		write("seen by who was the follower", 50)
+		if !strings.HasPrefix(want[stored], "seen by the leader") {
+			t.Fatalf("offset %d was in the store, and got a second record", stored)
+		}
 		w.expect(0, want)
 		if err := leader.start(t.Context()); err != nil {
 			t.Fatal(err)

@@ -68,8 +68,8 @@ func TestStaleSettingsDeleteNothing(t *testing.T) {
 	}
 }
 
-// A pausingStore holds up one look for the cluster's claim, which is a leader's first step after
-// the barrier of a deletion in the store.
+// A pausingStore holds up one look for the cluster's claim, which is a leader's last step before
+// a deletion in the store.
 type pausingStore struct {
 	objstore.Store
 	armed          atomic.Bool
@@ -84,18 +84,20 @@ func (s *pausingStore) List(ctx context.Context, prefix string) iter.Seq2[objsto
 	return s.Store.List(ctx, prefix)
 }
 
-// TestPausedAfterWithdrawalIsConfirmed: a leader is about to empty the store, and is paused. Remote
-// storage is switched on again, and the follower deletes its segments. It has copied them again
-// before, so the former leader may finish.
-func TestPausedAfterWithdrawalIsConfirmed(t *testing.T) {
+// TestPausedAfterDisablingIsConfirmed: a leader is about to delete in the store, and is paused. Remote
+// storage is switched on again, and the follower deletes its segments. The former leader then
+// deletes only what was below the floor.
+func TestPausedAfterDisablingIsConfirmed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &pausingStore{Store: memoryStore(), paused: make(chan struct{}), resume: make(chan struct{})}
 		w, leader, follower, third := startWithLedgerApart(t, s)
+		w.writeNumbered(0, 14) // 7 in a segment
 		w.changeThrough(third, "local.retention.ms=-2")
-		w.writeNumbered(0, 40) // 7 in a segment
+		w.writeNumbered(14, 40)
+		w.changeThrough(third, "remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=1000")
+		time.Sleep(2 * time.Second) // within the grace time
 		s.armed.Store(true)
-		w.changeThrough(third, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
 		<-s.paused
 		w.net.Cut(leader.host(), w.controllers()[0].host())
 		w.changeThrough(third, "remote.storage.enable=true", "local.retention.ms=1000")
@@ -104,11 +106,11 @@ func TestPausedAfterWithdrawalIsConfirmed(t *testing.T) {
 		close(s.resume)
 		time.Sleep(10 * time.Second)
 		leader.kill()
-		if start := follower.offset("r", -2); start != 0 || here != 40 {
+		if start := follower.offset("r", -2); start != 14 || here != 40 {
 			t.Fatalf("the log begins at %d, and on the follower's disk at %d", start, here)
 		}
-		w.awaitSegments(6)
-		w.readNumbered(0, 40)
+		w.awaitSegments(4)
+		w.readNumbered(14, 40)
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/tiered"
+	"ottla/internal/tiered/state"
 	"ottla/internal/transport"
 )
 
@@ -117,6 +118,7 @@ var sentinels = []struct {
 	{storage.ErrClosed, kerr.NotLeaderForPartition},
 	{storage.ErrProducersLoading, kerr.NotLeaderForPartition},
 	{storage.ErrRemote, kerr.OffsetMovedToTieredStorage},
+	{state.ErrFenced, kerr.NotLeaderForPartition},
 	{context.DeadlineExceeded, kerr.RequestTimedOut},
 	{context.Canceled, kerr.RequestTimedOut},
 }

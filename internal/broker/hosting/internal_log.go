@@ -75,7 +75,7 @@ func (l internalLog) Read(offset int64, maxBytes int, buf []byte) ([]byte, error
 
 // DeleteBefore implements runner.Log. If a crash brings the records back, they do no harm.
 func (l internalLog) DeleteBefore(offset int64) error {
-	_, _, err := l.DeleteRecords(offset)
+	_, _, err := l.DeleteRecords(context.Background(), offset) // internal topics are not tiered
 	return err
 }
 

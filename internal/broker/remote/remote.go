@@ -70,7 +70,7 @@ func Open(o Options) (*Storage, error) {
 		}
 	}
 	ledger, err := tiered.NewLedger(tiered.LedgerOptions{
-		Broker: s.view.NodeID, Logger: logger, Client: s.ownClient(),
+		Broker: s.view.NodeID, Logger: logger, Client: s.ownClient(), Moved: func(p topicpartition.ByID) { s.Tier.Moved(p) },
 		Partitions: func(ctx context.Context) (int32, error) {
 			t, err := s.o.Topics.InternalTopic(ctx, records.RemoteTopic)
 			if err != nil {
@@ -96,8 +96,9 @@ func Open(o Options) (*Storage, error) {
 	s.ledger, s.reader = ledger, reader
 	s.Tier = tiered.NewTier(tiered.Options{
 		Reader: reader, Store: store, Ledger: ledger, Replicas: s.Replicas, Barrier: s.o.Dirs.Confirmer.Barrier, Claim: s.claimOptions(ledger),
-		MarksWithdrawn: func() bool { return s.view.Image().Supports(protocol.OttlaVersion1) },
-		Deleted:        s.topicWasDeleted, LedgerLed: s.ledgerLed,
+		Replica: s.replica, StartMoved: func(p topicpartition.ByID) { s.o.Replicas().RemoteStartMoved(p.TopicID, p.Partition) },
+		Fencing: func() bool { return len(s.BrokersWithoutFencing()) == 0 }, Grace: s.grace,
+		Deleted: s.topicWasDeleted, LedgerLeaders: s.ledgerLeaders,
 		Interval: c.Duration("remote.log.manager.task.interval.ms"), Logger: logger,
 		AtATime:          func() int { return s.view.Config().Int("remote.log.manager.copier.thread.pool.size") },
 		Settings:         s.settingsToKeep,
@@ -155,7 +156,11 @@ func (s *Storage) settingsToKeep(topic uuid.UUID) tiered.TopicSettings {
 		kept[key] = inForce.String(key)
 	}
 	maps.Copy(kept, own)
-	return tiered.TopicSettings{Partitions: t.PartitionCount(), Config: kept}
+	replicas := 0
+	if p := t.Partition(0); p != nil {
+		replicas = len(p.Replicas) - len(p.Removing)
+	}
+	return tiered.TopicSettings{Partitions: t.PartitionCount(), Replicas: replicas, Config: kept}
 }
 
 // ownClient returns the options of a client that reaches the brokers as they reach each other.
@@ -173,18 +178,33 @@ func (s *Storage) ownClient() []kgo.Opt {
 	return append(s.o.Peers.ClientOptions(name), kgo.SeedBrokers(seeds...), kgo.ClientID(fmt.Sprintf("ottla-%d-remote", s.view.NodeID)))
 }
 
-// ledgerLed returns the partitions of __remote_log_metadata that this broker leads.
-func (s *Storage) ledgerLed() (led []int32) {
+// BrokersWithoutFencing returns the ids of the registered brokers that know neither fencing nor the
+// grace time: those of Apache Kafka and of release 0.9.0. They ignore the records for these, so no
+// level of ottla.version has to be finalized.
+func (s *Storage) BrokersWithoutFencing() (ids []int32) {
+	for b := range s.view.Image().Brokers() {
+		if level, _ := metadata.OttlaSupport(b.Features); level < protocol.OttlaVersion1 {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+func (s *Storage) grace() time.Duration {
+	return s.view.Config().Duration("ottla.remote.delete.delay.ms")
+}
+
+// ledgerLeaders returns the leader of each partition of __remote_log_metadata.
+func (s *Storage) ledgerLeaders() []int32 {
 	t := s.view.Image().TopicByName(records.RemoteTopic)
 	if t == nil {
 		return nil
 	}
+	leaders := make([]int32, t.PartitionCount())
 	for id, p := range t.Partitions() {
-		if p.Leader == s.view.NodeID {
-			led = append(led, id)
-		}
+		leaders[id] = p.Leader
 	}
-	return led
+	return leaders
 }
 
 // Replicas yields the replicas here whose topics have remote storage, or have had it.
@@ -196,31 +216,27 @@ func (s *Storage) Replicas(yield func(tiered.Replica) bool) {
 	}
 }
 
+func (s *Storage) replica(key topicpartition.ByID) (tiered.Replica, bool) {
+	p, err := s.o.Replicas().Get(key.TopicID, key.Partition)
+	if err != nil {
+		return tiered.Replica{}, false
+	}
+	return s.remoteReplica(p)
+}
+
 // remoteReplica returns a replica for package tiered, or false if that has nothing to do with it.
 func (s *Storage) remoteReplica(p *replica.Partition) (tiered.Replica, bool) {
 	log, _, _ := p.Leadership()
-	if log == nil || !log.Config().Remote && !log.RemoteEnds() {
+	if log == nil || !s.Tier.Manages(log) {
 		return tiered.Replica{}, false
 	}
-	// Replicas apply a change before its image is published. So what is read below is at least as
-	// new as these two.
-	partitionEpoch := s.partitionEpoch(p)
 	basis, serves := s.o.Dirs.Confirmer.Basis(log)
+	grace, unfenced := s.grace(), len(s.BrokersWithoutFencing())
 	serving, epoch, leads := p.Leadership()
 	return tiered.Replica{
-		Log: log, Leads: leads, LeaderEpoch: epoch, LastStable: p.LastStableOffset(), AllInSync: p.AllInSync(),
-		ReadOnly: p.Config().RemoteReadOnly || log.RemoteEnds(), OthersBegin: p.OthersBegin,
-		Unchanged: func() bool { return basis.Holds() && s.partitionEpoch(p) == partitionEpoch },
+		Log: log, Config: log.Config(), Leads: leads, LeaderEpoch: epoch, HighWatermark: p.HighWatermark(), LastStable: p.CopyLimit(log),
+		Unchanged: func() bool { return basis.Holds() && s.grace() == grace && len(s.BrokersWithoutFencing()) == unfenced },
 	}, serves && serving == log
-}
-
-// partitionEpoch returns the partition epoch by the published image, -1 if that lacks the
-// partition.
-func (s *Storage) partitionEpoch(p *replica.Partition) int32 {
-	if t := s.view.Image().Topic(p.TopicID()); t != nil && t.Partition(p.ID()) != nil {
-		return t.Partition(p.ID()).PartitionEpoch
-	}
-	return -1
 }
 
 // Bytes returns the bytes of a partition's records that remote storage has; 0 if s is nil.

@@ -18,7 +18,7 @@ import (
 func Replica(c *config.Config, topic string, img *metadata.Image) replica.Config {
 	t := c.Topic(img.Config(metadata.TopicResource(topic)))
 	return replica.Config{
-		RemoteReadOnly: t.Bool("remote.log.copy.disable"), Log: logConfig(topic, c, t), MinInSyncReplicas: t.Int("min.insync.replicas"), DurableAcks: c.Bool("ottla.acks.durable"), Produce: produceRules(c, t),
+		Log: logConfig(topic, c, t), MinInSyncReplicas: t.Int("min.insync.replicas"), DurableAcks: c.Bool("ottla.acks.durable"), Produce: produceRules(c, t),
 		LeaderThrottled: t.Replicas("leader.replication.throttled.replicas"), FollowerThrottled: t.Replicas("follower.replication.throttled.replicas"),
 	}
 }
@@ -42,12 +42,9 @@ func logConfig(topic string, c *config.Config, t *config.Topic) storage.LogConfi
 		CleanupDelete: slices.Contains(policies, "delete"), CleanupCompact: slices.Contains(policies, "compact"),
 		DeleteRetention: t.Duration("delete.retention.ms"), MinDirtyRatio: t.Double("min.cleanable.dirty.ratio"),
 		MinCompactionLag: t.Duration("min.compaction.lag.ms"), MaxCompactionLag: t.Duration("max.compaction.lag.ms"),
-		Essential:            records.IsInternal(topic),
+		Essential:            records.IsInternal(topic) || topic == records.RemoteTopic, // retention writes to the latter
 		ProducerIDExpiration: c.Duration("producer.id.expiration.ms"),
 	}
-	l.Remote = t.Bool("remote.storage.enable") // also if this broker has no store: the others have
-	l.RemoteEnds = !l.Remote && t.Bool("remote.log.delete.on.disable")
-	setRemote(&l, t) // a replica may still have something there, whatever the settings say
 	if !t.IsNull("internal.segment.bytes") {
 		l.SegmentBytes = t.Bytes("internal.segment.bytes")
 	}
@@ -57,6 +54,8 @@ func logConfig(topic string, c *config.Config, t *config.Topic) storage.LogConfi
 	if l.CleanupCompact { // the segment that is written is not compacted
 		l.SegmentAge = min(l.SegmentAge, l.MaxCompactionLag)
 	}
+	l.HasStore = c.Bool("remote.log.storage.system.enable")
+	setRemote(&l, t)
 	return l
 }
 
@@ -64,6 +63,8 @@ func logConfig(topic string, c *config.Config, t *config.Topic) storage.LogConfi
 // -2 is the topic's whole one, and a lag of -1 is the local retention, or none where that has no
 // limit. Source: LogConfig.remoteCopyLagMs.
 func setRemote(l *storage.LogConfig, t *config.Topic) {
+	l.Remote = t.Bool("remote.storage.enable") // also if this broker has no store: the others have
+	l.CopyDisabled = t.Bool("remote.log.copy.disable")
 	l.LocalRetentionBytes, l.LocalRetention = t.Long("local.retention.bytes"), t.Duration("local.retention.ms")
 	if l.LocalRetentionBytes == -2 {
 		l.LocalRetentionBytes = l.RetentionBytes
@@ -71,12 +72,34 @@ func setRemote(l *storage.LogConfig, t *config.Topic) {
 	if t.Long("local.retention.ms") == -2 {
 		l.LocalRetention = l.Retention
 	}
+	if l.CleanupCompact && l.Remote && !l.CopyDisabled {
+		limitUncompacted(l, t)
+	}
 	if l.CopyLag = t.Duration("remote.copy.lag.ms"); l.CopyLag < 0 {
 		l.CopyLag = max(l.LocalRetention, 0)
 	}
 	if l.CopyLagBytes = t.Long("remote.copy.lag.bytes"); l.CopyLagBytes < 0 {
 		l.CopyLagBytes = max(l.LocalRetentionBytes, 0)
 	}
+}
+
+// limitUncompacted bounds the local retention of a topic that is compacted in the store, and not on
+// the disks. Without a local retention of its own, about one sealed segment stays.
+func limitUncompacted(l *storage.LogConfig, t *config.Topic) {
+	if t.Long("local.retention.bytes") < 0 && t.Long("local.retention.ms") < 0 {
+		l.LocalRetentionBytes, l.LocalRetention = atMost(l.LocalRetentionBytes, l.SegmentBytes), atMost(l.LocalRetention, l.SegmentAge)
+	}
+	if l.MaxCompactionLag < math.MaxInt64 {
+		l.LocalRetention = atMost(l.LocalRetention, l.MaxCompactionLag)
+	}
+}
+
+// atMost bounds a retention, for which a negative value is no limit.
+func atMost[T ~int64](retention, bound T) T {
+	if retention < 0 {
+		return bound
+	}
+	return min(retention, bound)
 }
 
 // produceRules returns the conditions for the batches that producers send to the topic.

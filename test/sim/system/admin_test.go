@@ -86,13 +86,10 @@ func electPreferred(r *run, s step) {
 }
 
 // electUnclean has any replica of partition 0 of a topic lead, if it has no leader. The partition
-// may then lose records, but has to recover, and serves no aborted ones. Tiered topics are left
-// out: their unclean elections have known faults.
+// may then lose records, but has to recover, and serves no aborted ones. It keeps what is in the
+// object store: see watchStore.
 func electUnclean(r *run, s step) {
 	withTopic(r, s, func(c *client, t *topic) {
-		if r.settings["remote.log.storage.system.enable"] == "true" {
-			return
-		}
 		p := t.partition(0)
 		before := get(r.history, func() bool { return p.unclean })
 		r.history.update(func() { p.unclean = true })

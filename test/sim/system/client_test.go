@@ -23,7 +23,7 @@ const (
 
 // versions are the request versions that clients send, unless a step changes those of its client.
 var versions = map[kmsg.Key]int16{
-	kmsg.Produce: 13, kmsg.Fetch: 13, kmsg.ListOffsets: 8, kmsg.Metadata: 12, kmsg.FindCoordinator: 3,
+	kmsg.Produce: 13, kmsg.Fetch: 13, kmsg.ListOffsets: 9, kmsg.Metadata: 12, kmsg.FindCoordinator: 3,
 	kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 7, kmsg.InitProducerID: 5, kmsg.EndTxn: 5,
 	kmsg.CreateTopics: 7, kmsg.DeleteTopics: 6, kmsg.CreatePartitions: 3, kmsg.DeleteRecords: 2,
 	kmsg.IncrementalAlterConfigs: 1, kmsg.DescribeConfigs: 4, kmsg.ElectLeaders: 2,

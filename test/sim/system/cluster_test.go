@@ -37,7 +37,7 @@ var nodeSettings = args(strings.Fields(fmt.Sprintf(`
 	log.retention.ms=-1 log.retention.check.interval.ms=1000 log.segment.delete.delay.ms=1000
 	log.cleaner.backoff.ms=1000 log.cleaner.min.cleanable.ratio=0.01 log.cleaner.delete.retention.ms=%d
 	log.flush.offset.checkpoint.interval.ms=3000 log.flush.start.offset.checkpoint.interval.ms=3000
-	remote.log.manager.task.interval.ms=1000 rlmm.config.remote.log.metadata.topic.num.partitions=1
+	remote.log.manager.task.interval.ms=1000 ottla.remote.delete.delay.ms=4000 rlmm.config.remote.log.metadata.topic.num.partitions=1
 	offsets.topic.num.partitions=1 transaction.state.log.num.partitions=1
 	transaction.abort.timed.out.transaction.cleanup.interval.ms=2000
 	share.coordinator.state.topic.num.partitions=1 share.coordinator.snapshot.update.records.per.snapshot=20

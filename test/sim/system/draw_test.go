@@ -52,7 +52,7 @@ func (d *draw) drawCluster() {
 	if d.chance(5) {
 		d.layout, d.minISR = layout{brokers: 1, controllers: 1, disks: d.disks, combined: true}, 1
 	}
-	d.tiered, d.beyond, d.brisk = d.chance(50), d.chance(5), d.chance(d.stress)
+	d.tiered, d.beyond, d.brisk = d.chance(50) || *tieredFlag, d.chance(5), d.chance(d.stress)
 	d.cluster = strings.Fields(fmt.Sprintf("brokers=%d controllers=%d min.insync.replicas=%d", d.brokers, d.controllers, d.minISR) +
 		when(d.combined, " combined=true") + when(d.disks > 1, " disks=2") +
 		when(d.chance(12), " rtt="+pick(d, "20ms", "80ms", "300ms")) +
@@ -61,6 +61,7 @@ func (d *draw) drawCluster() {
 		when(d.chance(15), " stray=true") +
 		when(d.tiered, " remote.log.storage.system.enable=true") +
 		when(d.tiered && d.chance(30), " follower.fetch.last.tiered.offset.enable=true") +
+		when(d.tiered && d.chance(40), " "+graceKey+"="+pick(d, "0", "3600000")) +
 		when(d.chance(20), " broker.session.timeout.ms=9000 replica.lag.time.max.ms=30000") +
 		when(d.brisk, " log.cleaner.backoff.ms=250 remote.log.manager.task.interval.ms=250") +
 		when(d.chance(60), " ottla.log.journal.max.bytes="+pick(d, "65536", "524288")) +
@@ -95,6 +96,9 @@ func (d *draw) drawClients() {
 		}
 		if d.chance(d.stress) {
 			d.drawRebalancing()
+		}
+		if d.tiered && d.minISR == 1 && len(d.topic.ids("replicas")) == 2 && d.chance(70) {
+			d.drawLostLeader()
 		}
 		for _, op := range menu {
 			if op.class == clientOp && d.chance(18*op.weight) {

@@ -41,6 +41,7 @@ var (
 	forFlag    = flag.Duration("for", 0, "run seeds for this long, instead of -seeds")
 	shrinkFlag = flag.Duration("shrink", time.Minute, "how long a failing plan may be shrunk")
 	allFlag    = flag.Bool("all", false, "go on after a seed has failed")
+	tieredFlag = flag.Bool("tiered", false, "draw only clusters with tiered storage; a seed then has another plan")
 	planFlag   = flag.String("plan", "", "run the script in this `file` instead of seeds; - is stdin")
 	logFlag    = flag.Bool("log", false, "with -plan, trace all that the nodes log, and not only warnings")
 )

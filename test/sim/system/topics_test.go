@@ -214,24 +214,25 @@ func drawDeleteRecords(d *draw) string {
 
 // deleteRecords deletes all but the last "keep" offsets of partition 0 of a topic.
 func deleteRecords(r *run, s step) {
-	withTopic(r, s, func(c *client, t *topic) {
-		p := t.partition(0)
-		c.insist("delete records", func() error {
-			end, err := c.listOffset(p, latestOffset)
-			if err != nil {
-				return err
-			}
-			before := max(0, end-int64(s.int("keep")))
-			allowed := get(r.history, func() int64 { return p.deleteBefore })
-			r.history.update(func() { p.deleteBefore = max(allowed, before) })
-			_, err = callLeader[kmsg.Response](c, p, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.DeleteRecordsRequestTopic{{
-				Topic: t.name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}}})
-			r.logf("delete the records of %v before offset %d: error %v", p, before, err)
-			if errors.Is(err, kerr.PolicyViolation) { // the topic is only compacted
-				r.history.update(func() { p.deleteBefore = allowed })
-			}
-			return finalIfRefused(err)
-		})
+	withTopic(r, s, func(c *client, t *topic) { c.deleteAllBut(t.partition(0), int64(s.int("keep"))) })
+}
+
+func (c *client) deleteAllBut(p *partition, keep int64) {
+	c.insist("delete records", func() error {
+		end, err := c.listOffset(p, latestOffset)
+		if err != nil {
+			return err
+		}
+		before := max(0, end-keep)
+		allowed := get(c.history, func() int64 { return p.deleteBefore })
+		c.history.update(func() { p.deleteBefore = max(allowed, before) })
+		_, err = callLeader[kmsg.Response](c, p, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.DeleteRecordsRequestTopic{{
+			Topic: p.topicName, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}}})
+		c.logf("delete the records of %v before offset %d: error %v", p, before, err)
+		if errors.Is(err, kerr.PolicyViolation) { // the topic is only compacted
+			c.history.update(func() { p.deleteBefore = allowed })
+		}
+		return finalIfRefused(err)
 	})
 }
 

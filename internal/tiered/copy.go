@@ -1,0 +1,165 @@
+package tiered
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ottla/internal/base/uuid"
+	"ottla/internal/storage"
+	"ottla/internal/tiered/state"
+)
+
+// copiedTo returns the offset up to which the store stands in for a log's segments.
+func (t *Tier) copiedTo(log *storage.Log) int64 {
+	r := t.snapshot(Replica{Log: log})
+	return query(t.o.Ledger.Catalog, partitionOf(log), func(p *state.Partition) int64 { return p.CopiedTo(r) })
+}
+
+// copyDue copies the sealed segments from an offset on that can change no more. It stops when the
+// log's settings change.
+func (t *Tier) copyDue(ctx context.Context, r Replica, from int64) error {
+	for log := r.Log; log.Config() == r.Config; {
+		if s := t.o.Ledger.find(partitionOf(log), from, log); s != nil && s.NewestEpoch() > r.LeaderEpoch {
+			return nil // a successor has compacted these records, and would delete another copy
+		}
+		if copied, err := t.copyNext(ctx, r, from); err != nil || !copied {
+			return err
+		}
+		to := t.copiedTo(log)
+		if to <= from {
+			return fmt.Errorf("offset %d of %s was copied, and is no longer part of the log", from, log.TopicPartition())
+		}
+		from = to
+		log.SetRemoteLimits(r.Config, storage.RemoteLimits{CopiedTo: to})
+	}
+	return nil
+}
+
+// copyNext copies the segment that has an offset, and reports whether that was due.
+func (t *Tier) copyNext(ctx context.Context, r Replica, offset int64) (bool, error) {
+	compactedTo := r.Log.CompactedTo() // before the export, so that it holds for that
+	e, err := r.Log.Export(offset, r.LastStable)
+	if err != nil || e == nil {
+		return false, err
+	}
+	defer e.Release()
+	if !isDue(r.Log, e, time.Now()) {
+		return false, nil
+	}
+	if !r.Config.CleanupCompact || compactedTo <= e.Base {
+		compactedTo = 0
+	}
+	if err := t.checkStore(ctx, r.Log, offset); err != nil {
+		return false, err
+	}
+	return true, t.copy(ctx, r.Log, t.writerOf(r.Log, r.LeaderEpoch), e, compactedTo)
+}
+
+// checkStore fails if the records before an offset were copied, and the store has no segment of
+// their partition. Then it may be the wrong store, such as a directory where nothing is mounted.
+// Segments copied there would be missing when the right one is back.
+func (t *Tier) checkStore(ctx context.Context, log *storage.Log, from int64) error {
+	if from <= log.ReadableStart() {
+		return nil
+	}
+	before := t.o.Ledger.find(partitionOf(log), from-1, log)
+	if before == nil {
+		return nil
+	}
+	for o, err := range t.o.Store.List(ctx, before.Folder()) {
+		if _, _, ok := ParseSegmentName(o.Name); ok || err != nil {
+			return t.metrics.failed("copy", err)
+		}
+	}
+	return t.metrics.failed("copy", fmt.Errorf("the store has none of the segments that were copied: mount it, or correct ottla.remote.url; "+
+		"if they are lost permanently, delete the records before offset %d", from))
+}
+
+// isDue reports whether a segment need not wait any longer before it is copied. Source: KIP-1241.
+func isDue(log *storage.Log, e *storage.Export, now time.Time) bool {
+	c := log.Config()
+	return c.CopyLag == 0 || c.CopyLagBytes == 0 ||
+		c.CopyLag > 0 && now.UnixMilli()-e.MaxTimestamp >= c.CopyLag.Milliseconds() ||
+		c.CopyLagBytes > 0 && log.SizeFrom(e.Next) >= c.CopyLagBytes
+}
+
+// copy copies a segment of a log that this broker leads; for compactedTo see [state.Segment]. If
+// the upload fails or is fenced, nothing stays of it.
+func (t *Tier) copy(ctx context.Context, log *storage.Log, w writer, e *storage.Export, compactedTo int64) error {
+	s := &Segment{
+		SegmentName: nameOf(log), LastOffset: e.Next - 1, Size: e.Size(), MaxTimestamp: e.MaxTimestamp,
+		NoneAborted: len(e.Indexes.Aborted) == 0, Changed: time.Now().UnixMilli(),
+	}
+	s.BaseOffset, s.ID = e.Base, uuid.Random()
+	for _, start := range e.Epochs {
+		s.Epochs = append(s.Epochs, state.EpochStart(start))
+	}
+	if compactedTo > 0 {
+		s.CompactedTo, s.CompactedIn, s.CompactedBy = compactedTo, w.epoch, log.EpochAt(compactedTo-1)
+	}
+	t.copying.Store(s.ID, nil)
+	defer t.copying.Delete(s.ID)
+	if err := t.metrics.failed("copy", t.claim.verify(ctx)); err != nil {
+		return err
+	}
+	if err := w.record(ctx, s, state.Copying); err != nil {
+		return err
+	}
+	err := w.check()
+	if err == nil {
+		err = t.metrics.failed("copy", t.upload(ctx, log, w.epoch, s, e))
+	}
+	if err == nil {
+		// After an error here nothing may be deleted: others may have read that the segment is
+		// there, and have deleted theirs.
+		if err := w.record(ctx, s, state.Copied); err != nil || t.o.Ledger.stateOf(s) == state.Copied {
+			return err
+		}
+		err = cmp.Or(w.check(), errors.New("it was deleted meanwhile"))
+	}
+	if ctx.Err() == nil { // else a later leader finds what is left
+		err = errors.Join(err, t.delete(ctx, w, s))
+	}
+	return fmt.Errorf("copy %s: %w", s, err)
+}
+
+// upload writes the objects of a segment, and checks that the claimed store has them.
+func (t *Tier) upload(ctx context.Context, log *storage.Log, epoch int32, s *Segment, e *storage.Export) error {
+	if err := t.keepSettings(ctx, log, epoch); err != nil { // a restore must know the leader epoch of all records
+		return err
+	}
+	if err := t.put(ctx, s, e); err != nil {
+		return err
+	}
+	if err := t.claim.verifyStored(ctx, s); err != nil {
+		return err
+	}
+	t.metrics.copied.Add(float64(s.Size))
+	return nil
+}
+
+func (t *Tier) put(ctx context.Context, s *Segment, e *storage.Export) error {
+	manifest, indexes, err := newManifest(s, t.o.Ledger.broker, &e.Indexes)
+	if err != nil {
+		return err
+	}
+	c, err := newContents(s, &e.Indexes)
+	if err == nil {
+		indexes, err = appendSums(indexes, c, e)
+	}
+	if err != nil {
+		return err
+	}
+	if err := t.o.Store.Put(ctx, s.String()+LogSuffix, pacedReaderAt{e, ctx, t.limiter}, e.Size()); err != nil {
+		return err
+	}
+	if err := t.o.Store.Put(ctx, s.String()+IndexesSuffix, bytes.NewReader(indexes), int64(len(indexes))); err != nil {
+		return err
+	}
+	manifest = seal(manifest)
+	return t.o.Store.Put(ctx, s.String()+ManifestSuffix, bytes.NewReader(manifest), int64(len(manifest)))
+}

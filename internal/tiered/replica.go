@@ -1,0 +1,163 @@
+package tiered
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ottla/internal/storage"
+	"ottla/internal/tiered/state"
+)
+
+// A Replica is what a Tier needs to know of one.
+type Replica struct {
+	Log           *storage.Log
+	Config        *storage.LogConfig
+	Leads         bool
+	LeaderEpoch   int32
+	HighWatermark int64
+	LastStable    int64 // no transaction is open below it, whether its records are condemned or not
+	// Unchanged reports whether the log's settings, the leader epoch and the grace time are still
+	// those from before the other fields were read.
+	Unchanged func() bool
+}
+
+// grace returns how long condemned records are kept. A broker that knows no grace time would show
+// them to clients, or delete them at once.
+func (t *Tier) grace() time.Duration {
+	if !t.o.Fencing() {
+		return 0
+	}
+	return t.o.Grace()
+}
+
+// snapshot describes a replica to its state machine, without the segments.
+func (t *Tier) snapshot(r Replica) *state.Replica {
+	log, c := r.Log, cmp.Or(r.Config, r.Log.Config())
+	return &state.Replica{
+		Lineage: log, Leads: r.Leads, Epoch: r.LeaderEpoch, HighWatermark: r.HighWatermark,
+		Decided: log.VerifiedStart(), First: log.StartOffset(), LocalStart: log.LocalStart(), End: log.End().Offset,
+		Damaged: len(log.Damage()) > 0, CompactedTo: log.CompactedTo(), Purged: log.CompactionMarks().Purged,
+		Settings: state.Settings{
+			Enabled: c.Remote, CopyDisabled: c.CopyDisabled, Delete: c.CleanupDelete, Compact: c.CleanupCompact, Grace: t.grace(),
+			Total: state.Retention{Bytes: c.RetentionBytes, Age: c.Retention}, Local: state.Retention{Bytes: c.LocalRetentionBytes, Age: c.LocalRetention},
+			MinDirtyRatio: c.MinDirtyRatio, MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag,
+		},
+	}
+}
+
+// fullSnapshot is snapshot with the segments of a leader. Errors are those of the disk.
+func (t *Tier) fullSnapshot(r Replica) (*state.Replica, error) {
+	s := t.snapshot(r)
+	if !r.Leads {
+		return s, nil
+	}
+	base, segments, err := r.Log.ListSegments()
+	s.LocalStart = max(s.First, base) // local retention may have run meanwhile
+	for _, local := range segments {
+		s.Segments = append(s.Segments, state.LocalSegment(local))
+	}
+	return s, err
+}
+
+// plan asks a replica's state machine what is due now.
+func (t *Tier) plan(r Replica) (state.Plan, error) {
+	s, err := t.fullSnapshot(r)
+	if err != nil {
+		return state.Plan{}, err
+	}
+	return query(t.o.Ledger.Catalog, partitionOf(r.Log), func(p *state.Partition) state.Plan { return p.Next(s, time.Now().UnixMilli()) }), nil
+}
+
+// work is the part of one replica in a pass. The caller has begun the partition and taken a slot.
+// The slot is free during the barrier, so that the other replicas of the pass can choose.
+func (t *Tier) work(ctx context.Context, r Replica, pass *pass, workers *slots) {
+	p, name := partitionOf(r.Log), r.Log.TopicPartition().String()
+	plan, err := t.prepare(ctx, r, pass.claimed)
+	if err == nil && pass.claimed {
+		plan, err = t.syncStore(ctx, r, plan)
+	}
+	workers.release()
+	d := plan.Deletion
+	d.Segments = slices.DeleteFunc(d.Segments, func(s *Segment) bool {
+		_, uploading := t.copying.Load(s.ID)
+		return uploading || !pass.claimed
+	})
+	if pass.confirm(ctx, !d.IsEmpty()) && workers.acquire(ctx) == nil {
+		err = errors.Join(err, t.carryOut(ctx, t.writerOf(r.Log, r.LeaderEpoch), d, r.Unchanged), t.followBounds(r))
+		workers.release()
+	}
+	t.troubles.note(ctx, p, name+" and remote storage are out of sync", err)
+	t.end(p)
+	if now, ok := t.o.Replica(p); ok && (now.LeaderEpoch != r.LeaderEpoch || now.Config != r.Config) {
+		t.hurry() // the pass that the change began has skipped this partition
+	}
+	if err = nil; len(plan.Compact) > 0 && pass.claimed {
+		err = t.compact(ctx, r)
+	}
+	t.troubles.note(ctx, p, "the remote log of "+name+" is not compacted", err)
+}
+
+// prepare brings a replica in line with its state machine, and returns what is left to do. With an
+// error, only the plan's deletion is.
+func (t *Tier) prepare(ctx context.Context, r Replica, claimed bool) (state.Plan, error) {
+	if err := t.load(ctx, r); err != nil {
+		return state.Plan{}, err
+	}
+	plan, err := t.plan(r)
+	if err != nil {
+		return plan, err
+	}
+	if plan.Release {
+		return plan, r.Log.ReleaseRemote(r.Config)
+	}
+	if err := errors.Join(r.Log.MarkRemote(), t.followBounds(r), saveStart(r.Log)); err != nil {
+		return plan, err
+	}
+	limits := storage.RemoteLimits{MayCompact: plan.CompactDisk}
+	if r.Log.LacksRemoteProducers() {
+		err = t.restoreProducers(ctx, r.Log)
+	} else if claimed { // else this broker may be unable to read what it has deleted
+		limits.CopiedTo = plan.CopiedTo
+	}
+	if r.Log.SetRemoteLimits(r.Config, limits); !plan.Lead {
+		return plan, err
+	}
+	if err := t.writerOf(r.Log, r.LeaderEpoch).lead(ctx); err != nil {
+		return plan, err
+	}
+	plan, planErr := t.plan(r)
+	return plan, errors.Join(err, planErr)
+}
+
+// syncStore looks for the records of a gap, and copies what is due. It returns the plan as of then.
+// Retention goes on after an error.
+func (t *Tier) syncStore(ctx context.Context, r Replica, plan state.Plan) (_ state.Plan, err error) {
+	log, w := r.Log, t.writerOf(r.Log, r.LeaderEpoch)
+	if !r.Leads || plan.Release || w.check() != nil {
+		return plan, nil
+	}
+	if !plan.Gap.IsEmpty() {
+		endOf := func(epoch int32) int64 { return min(log.FirstAbove(epoch), log.End().Offset) }
+		if err := errors.Join(t.recordStoredStart(ctx, w, endOf), t.recordStored(ctx, w, false)); err != nil {
+			return plan, err
+		}
+		if plan, err = t.plan(r); err != nil {
+			return plan, err
+		}
+	}
+	if t.o.Ledger.size(partitionOf(log)) > 0 { // else there is nothing yet that they would belong to
+		err = t.keepSettings(ctx, log, r.LeaderEpoch)
+	}
+	if err == nil && plan.Copy && !log.LacksRemoteProducers() { // a copy would have an incomplete snapshot
+		err = t.copyDue(ctx, r, plan.CopiedTo)
+	}
+	if gap := plan.Gap; !gap.IsEmpty() {
+		err = errors.Join(err, fmt.Errorf("offsets %d to %d of %s are neither on the leader's disk nor in the store: elect a replica that has them; "+
+			"if they are lost permanently, delete the records before offset %d", gap.From, gap.To-1, log.TopicPartition(), gap.To))
+	}
+	return plan, err
+}
