@@ -55,7 +55,8 @@ var readHere = []string{
 	"advertised.listeners", "broker.id", "config.providers", "controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
 	"inter.broker.listener.name", "internal.segment.bytes", "listener.security.protocol.map", "listeners", "log.dir", "log.dirs",
 	"max.connections.per.ip.overrides", "metadata.log.dir", "node.id", "ottla.remote.url", initialUsersKey, "process.roles",
-	"remote.log.storage.manager.impl.prefix", "sasl.jaas.config", "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
+	"remote.log.delete.on.disable", "remote.log.storage.manager.impl.prefix",
+	"sasl.jaas.config", "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
 	"security.inter.broker.protocol", "share.auto.offset.reset",
 	"interval.ms", "match", "metrics", // of a subscription to client metrics
 }
