@@ -27,6 +27,7 @@ func TestHealth(t *testing.T) {
 		return health.Problem{Severity: health.Warning, What: what, OfNode: true}
 	}
 	ofCluster := health.Problem{Severity: health.Critical, What: "cluster"}
+	unprotected := brokerAnswer{problems: health.Problems(health.Facts{WithoutFencing: []int32{1}})}
 	for _, test := range []struct {
 		name    string
 		answers []brokerAnswer
@@ -36,6 +37,8 @@ func TestHealth(t *testing.T) {
 		{"all is well", []brokerAnswer{{}, {}}, true, ""},
 		{"a warning each", []brokerAnswer{{problems: []health.Problem{ofNode("1")}}, {problems: []health.Problem{ofNode("2")}}}, true, "1, 2"},
 		{"both tell of the cluster", []brokerAnswer{{problems: []health.Problem{ofNode("1"), ofCluster}}, {problems: []health.Problem{ofCluster}}}, false, "cluster, 1"},
+		{"the first is of release 0.9.0", []brokerAnswer{{}, unprotected}, true, health.TieringUnprotected},
+		{"both report brokers without fencing", []brokerAnswer{unprotected, unprotected}, true, health.TieringUnprotected},
 		{"one does not answer", []brokerAnswer{{}, {err: io.EOF}}, false, "Broker 2 does not respond"},
 		{"none of ottla's", []brokerAnswer{{err: io.EOF, foreign: true}, {err: io.EOF, foreign: true}}, false, "1 partition is offline, 1 partition is under-replicated"},
 	} {

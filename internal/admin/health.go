@@ -96,6 +96,8 @@ func judge(m kadm.Metadata, answers []brokerAnswer) ClusterHealth {
 			for _, p := range a.problems {
 				if p.OfNode || !told {
 					h.Problems = append(h.Problems, p)
+				} else if p.What == health.TieringUnprotected { // the first broker may be one that does not know it
+					h.add([]health.Problem{p})
 				}
 			}
 			told = true
@@ -108,7 +110,8 @@ func judge(m kadm.Metadata, answers []brokerAnswer) ClusterHealth {
 	return h
 }
 
-// add adds problems of the controllers. The active one tells of them, too, if it is a broker.
+// add adds the problems that are not listed yet. For example, the active controller has reported
+// those of the controllers if it is a broker.
 func (h *ClusterHealth) add(problems []health.Problem) {
 	for _, p := range problems {
 		if !slices.ContainsFunc(h.Problems, func(told health.Problem) bool { return told.What == p.What }) {

@@ -144,6 +144,9 @@ func (r *Reporter) facts() health.Facts {
 			f.Led = r.worseThan(img)
 		}
 		if r.Remote != nil {
+			if ids := r.Remote.BrokersWithoutFencing(); len(ids) > 0 && r.hasTieredTopic(img) {
+				f.WithoutFencing = ids
+			}
 			if since, err := r.Remote.Tier.Trouble(); err != nil && time.Since(since) > remotePatience {
 				f.Remote, f.Waiting = err, r.Remote.Tier.Pending()
 			}
@@ -232,6 +235,17 @@ func protections(img *metadata.Image) health.Protections {
 		NotFinalized: img.OttlaVersion() < protocol.OttlaVersionLatest || img.FeatureLevel(protocol.FeatureELR) == 0,
 		Unsupported:  img.NodesBelow(protocol.OttlaVersionLatest),
 	}
+}
+
+// hasTieredTopic reports whether any topic of the cluster has tiered storage.
+func (r *Reporter) hasTieredTopic(img *metadata.Image) bool {
+	const key = "remote.storage.enable" // brokers have no default for it
+	for t := range img.Topics() {
+		if own := img.Config(metadata.TopicResource(t.Name)); own[key] != "" && r.view.Config().Topic(own).Bool(key) {
+			return true
+		}
+	}
+	return false
 }
 
 // fencedBrokers returns the fenced brokers with the number of their replicas.

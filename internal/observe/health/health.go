@@ -122,6 +122,9 @@ type Facts struct {
 	// need not. Waiting are the bytes of those that should be there.
 	Remote  error
 	Waiting int64
+	// WithoutFencing are the registered brokers that know neither the fencing nor the grace time of
+	// tiered storage; nil if no topic uses that.
+	WithoutFencing []int32
 	// Late are the groups that are late, of those that this node's broker coordinates; see
 	// [Readers.Look].
 	Late []LateGroup
@@ -366,7 +369,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 		}
 		out = append(out, p)
 	}
-	return slices.Concat(out, f.ofPartitions(), f.Protections.problems())
+	return slices.Concat(out, f.ofPartitions(), f.Protections.problems(), f.ofTiering())
 }
 
 // The console's pages.

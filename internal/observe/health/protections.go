@@ -18,12 +18,8 @@ type Protections struct {
 func (p Protections) problems() []Problem {
 	const upgrade = "`ottla cluster upgrade` enables them."
 	remedy := upgrade
-	if n := len(p.Unsupported); n > 0 {
-		var ids []string
-		for _, id := range p.Unsupported {
-			ids = append(ids, strconv.Itoa(int(id)))
-		}
-		remedy = fmt.Sprintf("Upgrade or remove the nodes that are registered with Apache Kafka or an earlier release of ottla: %s.", list(ids, n))
+	if len(p.Unsupported) > 0 {
+		remedy = fmt.Sprintf("Upgrade or remove the nodes that are registered with Apache Kafka or an earlier release of ottla: %s.", listIDs(p.Unsupported))
 		if p.NotFinalized {
 			remedy += " Then " + upgrade
 		}
@@ -32,4 +28,29 @@ func (p Protections) problems() []Problem {
 	}
 	return []Problem{{Kind: ProtectionsOff, Severity: Warning, Path: brokersPage, What: "Some protections of acknowledged records are not enabled yet",
 		Means: "After a crash of all replicas the last leader is elected whatever its log holds. " + remedy}}
+}
+
+// TieringUnprotected is the text of the problem that [Facts].WithoutFencing causes. Like
+// [NobodyLeads], it must not change.
+const TieringUnprotected = "Fencing, the grace time and the single history of tiered storage do not hold yet"
+
+// ofTiering returns the problem of brokers that lack the protections of tiered storage. It is part
+// of every upgrade and migration, so it is a warning of a kind that has no alert.
+func (f *Facts) ofTiering() []Problem {
+	if len(f.WithoutFencing) == 0 {
+		return nil
+	}
+	return []Problem{{Kind: ProtectionsOff, Severity: Warning, Path: brokersPage, subject: "tiered storage", What: TieringUnprotected,
+		Means: "A former leader can still change remote segments, `ottla tier undelete` cannot take back a deletion, " +
+			"and an unclean election can give a stored offset a second record. " +
+			"Upgrade or remove the brokers that are registered with Apache Kafka or an earlier release of ottla: " + listIDs(f.WithoutFencing) + "."}}
+}
+
+// listIDs is list for node ids.
+func listIDs(ids []int32) string {
+	var names []string
+	for _, id := range ids {
+		names = append(names, strconv.Itoa(int(id)))
+	}
+	return list(names, len(ids))
 }
