@@ -66,9 +66,9 @@ func trimPoints(partitions []Partition, keep StartRule, byTime kadm.ListedOffset
 	return plan, nil
 }
 
-// Trim deletes the records of a plan permanently. It returns a copy of the plan with the log start
-// offsets that the leaders report. The copy is nil if the request failed. Otherwise the error joins
-// the errors of single partitions.
+// Trim deletes the records of a plan. Only with tiered storage can [Undelete] take that back. It
+// returns a copy of the plan with the log start offsets that the leaders report. The copy is nil if
+// the request failed. Otherwise the error joins the errors of single partitions.
 func Trim(ctx context.Context, c *Cluster, plan []Trimmed) ([]Trimmed, error) {
 	if len(plan) == 0 {
 		return nil, nil

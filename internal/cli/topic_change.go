@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -76,6 +77,11 @@ func (a *app) topicDelete() *cobra.Command {
 			for _, t := range topics {
 				names = append(names, t.Topic)
 				partitions += len(t.Partitions)
+			}
+			if tiered, grace := a.ask(client).GraceTime(ctx, names...); grace > 0 {
+				a.note("tiered storage keeps the remote segments of %s for %s (ottla.remote.delete.delay.ms); "+
+					"until then, ottla tier restore brings them back, but not the records that were not yet uploaded",
+					strings.Join(tiered, ", "), humanize.ExactMillis(grace.Milliseconds()))
 			}
 			return a.delete("topic", humanize.Plural(partitions, "partition"), names, how.missing(args, names), func() (map[string]error, error) { return a.ask(client).DeleteTopics(ctx, names...) })
 		},

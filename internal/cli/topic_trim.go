@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
+	"ottla/internal/base/quote"
 )
 
 var trimListing = listing[admin.Trimmed]{
@@ -93,6 +94,10 @@ func (a *app) trim(ctx context.Context, c *admin.Cluster, topic kadm.TopicDetail
 	var records int64
 	for _, t := range plan {
 		records += t.After - t.Before
+	}
+	if _, grace := c.GraceTime(ctx, topic.Topic); grace > 0 {
+		a.note("tiered storage keeps the deleted records for %s (ottla.remote.delete.delay.ms); to bring them back until then: %s",
+			humanize.ExactMillis(grace.Milliseconds()), quote.Command("ottla tier undelete", "", topic.Topic))
 	}
 	agreed, err := a.confirm(fmt.Sprintf("delete %s of %s", humanize.Plural(records, "record"), topic.Topic))
 	if err != nil || !agreed {
