@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,25 +17,27 @@ import (
 	"ottla/internal/objstore"
 )
 
-// restoredRecords has a dash in a dry run, which does not count. A restored topic is never empty.
-func restoredRecords(t restore.Topic) string {
-	if t.Records == 0 {
+// restoredRecords has a dash in a dry run, which does not count.
+func (a *app) restoredRecords(t restore.Topic) string {
+	if a.dryRun {
 		return "-"
 	}
 	return humanize.Count(t.Records)
 }
 
-var restoredTopics = listing[restore.Topic]{
-	columns: []column[restore.Topic]{
-		{title: "TOPIC", cell: func(t restore.Topic) string { return t.Topic }},
-		{title: "PARTITIONS", right: true, cell: func(t restore.Topic) string { return humanize.Count(t.Partitions) }},
-		{title: "REPLICAS", right: true, cell: func(t restore.Topic) string { return humanize.Count(t.Replicas) }},
-		{title: "RECORDS", right: true, cell: restoredRecords},
-		{title: "SIZE", right: true, cell: func(t restore.Topic) string { return humanize.Bytes(t.Bytes) }},
-		{title: "UP TO", cell: func(t restore.Topic) string { return t.UpTo.UTC().Format(time.RFC3339) }},
-	},
-	name:  func(t restore.Topic) string { return t.Topic },
-	empty: "there is nothing to restore",
+func (a *app) restoredTopics() listing[restore.Topic] {
+	return listing[restore.Topic]{
+		columns: []column[restore.Topic]{
+			{title: "TOPIC", cell: func(t restore.Topic) string { return t.Topic }},
+			{title: "PARTITIONS", right: true, cell: func(t restore.Topic) string { return humanize.Count(t.Partitions) }},
+			{title: "REPLICAS", right: true, cell: func(t restore.Topic) string { return humanize.Count(t.Replicas) }},
+			{title: "RECORDS", right: true, cell: a.restoredRecords},
+			{title: "SIZE", right: true, cell: func(t restore.Topic) string { return humanize.Bytes(t.Bytes) }},
+			{title: "UP TO", cell: func(t restore.Topic) string { return t.UpTo.UTC().Format(time.RFC3339) }},
+		},
+		name:  func(t restore.Topic) string { return t.Topic },
+		empty: "there is nothing to restore",
+	}
 }
 
 func (a *app) tierRestore() *cobra.Command {
@@ -42,12 +45,12 @@ func (a *app) tierRestore() *cobra.Command {
 	var lost string
 	var settings []string
 	return a.leaf(leaf{
-		use: "restore URL [TOPIC…]", short: "Restore the topics of a lost cluster from tiered storage (disaster recovery).",
+		use: "restore URL [TOPIC…]", short: "Restore topics from tiered storage: those of a lost cluster (disaster recovery), or a deleted one within the grace time.",
 		example: "ottla tier restore 's3://logs/cold?region=eu-central-1' --dry-run\nottla tier restore 's3://logs/cold?region=eu-central-1' --lost-cluster 4L6g3nShT-eMCtK--X86sw",
 		args:    cobra.MinimumNArgs(1), result: []restore.Topic{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&lost, "lost-cluster", "", "`id` of the cluster that owned the store; all its brokers must be stopped permanently")
-			f.Int16Var(&r.Replicas, "replication-factor", -1, "replicas of each partition (default: default.replication.factor of the broker)")
+			f.Int16Var(&r.Replicas, "replication-factor", -1, "replicas of each partition (default: as stored, at most one for each broker; if unknown, default.replication.factor)")
 			f.StringArrayVarP(&settings, "config", "c", nil, "topic setting `key=value` that overrides the stored one, such as retention.ms=-1; may be repeated")
 			a.changes(f)
 		},
@@ -120,7 +123,7 @@ func (a *app) restoreTopics(ctx context.Context, r *restore.Restorer, brokers in
 		}
 	}
 	if len(plan.Topics) == 0 {
-		return restoredTopics.showPartial(a, nil, plan.Refused)
+		return a.restoredTopics().showPartial(a, nil, plan.Refused)
 	}
 	if agreed, err := a.confirmRestore(r, plan, brokers); err != nil || !agreed && !a.dryRun {
 		return errors.Join(plan.Refused, err)
@@ -133,21 +136,41 @@ func (a *app) restoreTopics(ctx context.Context, r *restore.Restorer, brokers in
 	} else {
 		rows, err = r.Apply(ctx, plan)
 	}
-	if err := restoredTopics.show(a, rows); err != nil {
+	if err := a.restoredTopics().show(a, rows); err != nil {
 		return err
 	}
 	if len(rows) > 0 && !a.dryRun {
-		a.note("not restored: records that were not yet uploaded when the cluster was lost, and the committed offsets of consumer groups (ottla group seek resets them)")
+		a.note("not restored: records that were not yet uploaded when the cluster was lost or the topic deleted, and the committed offsets of consumer groups (ottla group seek resets them)")
 	}
 	return errors.Join(plan.Refused, err)
 }
 
 // confirmRestore says how many replicas the topics get, and reports whether the user agrees.
 func (a *app) confirmRestore(r *restore.Restorer, plan restore.Plan, brokers int) (bool, error) {
-	replicas := plan.Topics[0].Result.Replicas
-	if better := min(brokers, 3); r.Replicas < 0 && replicas < better {
-		a.note("each partition gets %s, by default.replication.factor, though there are %s: for more, add --replication-factor %d",
-			humanize.Plural(replicas, "replica"), humanize.Plural(brokers, "broker"), better)
+	var counts []int
+	for _, p := range plan.Topics {
+		counts = append(counts, p.Result.Replicas)
 	}
-	return a.confirm(fmt.Sprintf("restore %s from %s, with %s of each partition", humanize.Plural(len(plan.Topics), "topic"), r.URL, humanize.Plural(replicas, "replica")))
+	if r.Replicas < 0 {
+		a.noteFewReplicas(plan, brokers)
+	}
+	replicas := humanize.Plural(slices.Max(counts), "replica")
+	if least := slices.Min(counts); least < slices.Max(counts) {
+		replicas = fmt.Sprintf("%d to %s", least, replicas)
+	}
+	return a.confirm(fmt.Sprintf("restore %s from %s, with %s of each partition", humanize.Plural(len(plan.Topics), "topic"), r.URL, replicas))
+}
+
+// noteFewReplicas names the topics that get fewer replicas than they had, or may have had.
+func (a *app) noteFewReplicas(plan restore.Plan, brokers int) {
+	for _, p := range plan.Topics {
+		switch t, better := p.Result, min(brokers, 3); {
+		case t.Replicas < p.StoredReplicas:
+			a.note("topic %s had %d replicas of each partition, and gets %d, one on each running broker: to keep all, start more brokers first",
+				t.Topic, p.StoredReplicas, t.Replicas)
+		case p.StoredReplicas == 0 && t.Replicas < better:
+			a.note("topic %s has no stored replication factor: each partition gets %s, by default.replication.factor, though there are %s: for more, add --replication-factor %d",
+				t.Topic, humanize.Plural(t.Replicas, "replica"), humanize.Plural(brokers, "broker"), better)
+		}
+	}
 }

@@ -3,6 +3,8 @@ package cli_test
 import (
 	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -88,4 +90,55 @@ func TestTierRestore(t *testing.T) {
 			t.Fatalf("record %d is missing", i)
 		}
 	}
+}
+
+// TestTierRestoreKeepsReplicasAndLogStart: a restored topic has the replication factor and the log
+// start offset that it had.
+func TestTierRestoreKeepsReplicasAndLogStart(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	old := startTiered(t, dir, 3)
+	for _, topic := range []struct {
+		name            string
+		replicas, start int
+	}{{"two", 2, 40}, {"three", 3, 100}, {"overridden", 2, 1}} {
+		old.fill(topic.name, fmt.Sprintf("--replication-factor %d -c local.retention.ms=100", topic.replicas))
+		old.awaitUploaded(topic.name)
+		old.expect(fmt.Sprintf("topic trim %s --offset %d --yes", topic.name, topic.start), cli.ExitDone)
+		old.until("the log start offset is stored", func() bool {
+			names, _ := filepath.Glob(filepath.Join(dir, topic.name+"-*", "0", "topic.json")) // the pattern is valid
+			if len(names) == 0 {
+				return false
+			}
+			b, err := os.ReadFile(names[0])
+			return err == nil && bytes.Contains(b, fmt.Appendf(nil, `"logStartOffset":%d`, topic.start))
+		})
+	}
+	lost := old.id()
+	old.stop()
+
+	c := startTiered(t, dir, 2)
+	restore := "tier restore file://" + dir + " --lost-cluster " + lost
+	c.expect(restore+" overridden --replication-factor 1 --yes", cli.ExitDone, `^overridden +1 +1 +99 `)
+	c.expect(restore+" --yes", cli.ExitDone, `^two +1 +2 +60 `, `^three +1 +2 +0 `, "topic three had 3 replicas of each partition, and gets 2")
+	c.expectRecords("two", 40)
+	c.expectRecords("three", 100)
+}
+
+// TestTierRestoreDeletedTopic: what `topic delete` says of a tiered topic is true.
+func TestTierRestoreDeletedTopic(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	c := startTiered(t, dir, 1)
+	c.fill("events", "-c local.retention.ms=100")
+	c.awaitUploaded("events")
+	c.expect("topic trim events --offset 10 --yes", cli.ExitDone)
+	c.expect("topic delete events --yes", cli.ExitDone, "keeps the remote segments of events for 1h .* ottla tier restore")
+	c.expect("tier undelete events --yes", cli.ExitNotFound, "ottla tier restore")
+	c.fill("other", "-c local.retention.ms=100")
+	c.awaitUploaded("other") // so the broker has looked for deleted topics meanwhile
+	c.expect("tier restore file://"+dir+" events --yes", cli.ExitDone, `^events +1 +1 +90 `)
+	c.expectRecords("events", 10)
 }

@@ -35,7 +35,7 @@ type Restorer struct {
 	URL     string // of Store, for messages
 
 	Topics   []string          // to restore; empty is all
-	Replicas int16             // of each partition; -1 is the broker's default.replication.factor
+	Replicas int16             // of each partition; -1: see [TopicPlan].StoredReplicas
 	Settings map[string]string // override the stored topic settings
 
 	// Waiting is called once a minute while the leaders of a new topic read the store, with the
@@ -86,6 +86,10 @@ type Plan struct {
 // A TopicPlan says how a stored topic is to be recreated.
 type TopicPlan struct {
 	Result Topic // without Records
+	// StoredReplicas is the replication factor that the topic had; 0 if the store does not say.
+	// Unless [Restorer].Replicas is set, the topic gets as many replicas, but at most one for each
+	// broker; for 0, default.replication.factor.
+	StoredReplicas int
 
 	id      uuid.UUID
 	request kmsg.CreateTopicsRequestTopic
@@ -110,18 +114,18 @@ func (r *Restorer) Plan(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, fmt.Errorf("%s: %w", r.URL, err)
 	}
-	existing, err := kadm.NewClient(r.Client).ListTopics(ctx)
+	cluster, err := kadm.NewClient(r.Client).Metadata(ctx)
 	if err != nil {
 		return Plan{}, admin.Failed("list topics", err, "", "")
 	}
-	chosen, omitted, err := r.choose(stored, existing)
+	chosen, omitted, err := r.choose(stored, cluster.Topics)
 	if err != nil {
 		return Plan{}, err
 	}
 	plan := Plan{Omitted: omitted}
 	var errs []error
 	for i := range chosen {
-		p, err := r.planTopic(ctx, &chosen[i])
+		p, err := r.planTopic(ctx, &chosen[i], len(cluster.Brokers))
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -177,7 +181,7 @@ func (r *Restorer) choose(stored []tiered.StoredTopic, existing kadm.TopicDetail
 }
 
 // planTopic reads the stored settings of a topic, and has the cluster validate its creation.
-func (r *Restorer) planTopic(ctx context.Context, stored *tiered.StoredTopic) (TopicPlan, error) {
+func (r *Restorer) planTopic(ctx context.Context, stored *tiered.StoredTopic, brokers int) (TopicPlan, error) {
 	settings, epoch, err := stored.Restorable(ctx, r.Store)
 	if err != nil {
 		return TopicPlan{}, fmt.Errorf("restore topic %s: %w", stored.Topic, err)
@@ -189,6 +193,9 @@ func (r *Restorer) planTopic(ctx context.Context, stored *tiered.StoredTopic) (T
 	maps.Copy(settings.Config, r.Settings)
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = stored.Topic, int32(settings.Partitions), r.Replicas
+	if r.Replicas == -1 && settings.Replicas > 0 {
+		t.ReplicationFactor = int16(min(settings.Replicas, brokers))
+	}
 	for _, key := range slices.Sorted(maps.Keys(settings.Config)) {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name, c.Value = key, kmsg.StringPtr(settings.Config[key])
@@ -197,7 +204,7 @@ func (r *Restorer) planTopic(ctx context.Context, stored *tiered.StoredTopic) (T
 	protocol.SetRestored(&t, stored.TopicID, epoch)
 	would, err := r.create(ctx, t, true)
 	row := Topic{Topic: stored.Topic, Partitions: settings.Partitions, Replicas: int(would.ReplicationFactor), Bytes: stored.Bytes, UpTo: stored.Newest}
-	return TopicPlan{row, stored.TopicID, t}, err
+	return TopicPlan{row, settings.Replicas, stored.TopicID, t}, err
 }
 
 // create has the cluster make a topic, or only check that it could.
@@ -226,15 +233,16 @@ func (r *Restorer) restore(ctx context.Context, p *TopicPlan) (records int64, er
 		_, err := kadm.NewClient(r.Client).DeleteTopic(ctx, p.Result.Topic)
 		return 0, errors.Join(fmt.Errorf("restore topic %s: the cluster's controllers are Apache Kafka's, which cannot create a topic with its stored id", p.Result.Topic), err)
 	}
-	records, err = r.await(ctx, p.Result.Topic)
-	if err == nil && records == 0 {
+	records, found, err := r.await(ctx, p.Result.Topic)
+	if err == nil && !found {
 		err = fmt.Errorf("restore topic %s: the brokers found no remote segments; check that their ottla.remote.url is %s", p.Result.Topic, r.URL)
 	}
 	return records, err
 }
 
-// await returns how many offsets the partitions of a topic have, once all of them are led.
-func (r *Restorer) await(ctx context.Context, topic string) (records int64, err error) {
+// await returns how many offsets the partitions of a topic have, once all of them are led. found
+// says that a partition continues a stored log, even if all its records were deleted.
+func (r *Restorer) await(ctx context.Context, topic string) (records int64, found bool, err error) {
 	adm := kadm.NewClient(r.Client)
 	for began := time.Now(); ; {
 		starts, err := adm.ListStartOffsets(ctx, topic)
@@ -243,15 +251,16 @@ func (r *Restorer) await(ctx context.Context, topic string) (records int64, err 
 			ends.Each(func(o kadm.ListedOffset) {
 				start, _ := starts.Lookup(topic, o.Partition)
 				records += o.Offset - start.Offset
+				found = found || o.Offset > 0
 			})
-			return records, nil
+			return records, found, nil
 		}
 		if r.Waiting != nil && time.Since(began) > time.Minute {
 			r.Waiting(topic, err)
 			began = time.Now()
 		}
 		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
-			return 0, err
+			return 0, false, err
 		}
 	}
 }
