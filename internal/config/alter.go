@@ -92,14 +92,14 @@ func (c *Config) CompactsRemote(overrides map[string]string) bool {
 // nothing about what is there, nor if that is the last value of some keys. Source:
 // LogConfig.validateTurningOffRemoteStorageWithDelete.
 func (c *Config) ValidateRemoteEnd(was, next map[string]string) error {
-	if was["remote.storage.enable"] != "true" || next["remote.storage.enable"] == "true" {
+	if !c.Topic(was).Bool("remote.storage.enable") || c.Topic(next).Bool("remote.storage.enable") {
 		return nil
 	}
 	if !slices.Contains(c.Topic(next).List("cleanup.policy"), "delete") {
 		return alterError(kerr.InvalidConfig, "It is invalid to disable remote storage for a topic that is only compacted: the latest values of keys that were not written recently "+
 			"exist only in remote storage. Copy the topic to one without remote storage, or add `delete` to cleanup.policy if these values may be deleted.")
 	}
-	if next["remote.log.delete.on.disable"] == "true" {
+	if c.Topic(next).Bool("remote.log.delete.on.disable") {
 		return nil
 	}
 	return alterError(kerr.InvalidConfig, "It is invalid to disable remote storage without deleting remote data. "+

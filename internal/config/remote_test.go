@@ -47,12 +47,15 @@ func TestRemoteURL(t *testing.T) {
 // Remote storage is not switched off by accident, nor where it has the last value of some keys.
 func TestValidateRemoteEnd(t *testing.T) {
 	c := set(t)
-	on := map[string]string{"remote.storage.enable": "true"}
+	on := map[string]string{"remote.storage.enable": "True"} // booleans are stored as clients spell them
 	for _, test := range []struct {
 		next map[string]string
 		want string // in the error; empty: there is none
 	}{
 		{on, ""},
+		{map[string]string{"remote.storage.enable": "true"}, ""},
+		{map[string]string{"remote.storage.enable": "invalid"}, "without deleting remote data"},
+		{map[string]string{"remote.log.delete.on.disable": "TRUE"}, ""},
 		{map[string]string{}, "without deleting remote data"},
 		{map[string]string{"remote.log.delete.on.disable": "true"}, ""},
 		{map[string]string{"remote.log.delete.on.disable": "true", "cleanup.policy": "compact"}, "the latest values of keys"},
