@@ -35,6 +35,9 @@ func (s *Segment) EndIn(log Lineage) int64 {
 // IsIn reports whether a log that ends at an offset certainly has a segment's last record. Unlike
 // EndIn it does not assume that compaction is why their epochs differ.
 func (s *Segment) IsIn(log Lineage, end int64) bool {
+	if s.CopiedIn == NoEpoch { // the compaction of release 0.9.0 did remove epochs
+		return min(s.EndIn(log), end) > s.LastOffset
+	}
 	return min(s.endByEpochs(log), end) > s.LastOffset
 }
 
