@@ -85,6 +85,7 @@ conformance: ## suites that others wrote; test/conformance/expected.tsv says wha
 
 simulation: ## whole clusters in one process: more seeds than go test runs, and a power cut at every file operation. FOR=10m runs the whole-system test that long, on new seeds
 	go test -count=1 -timeout 30m -run TestModel ./internal/controller -seeds 20000
+	go test -count=1 -timeout 30m -run TestModel ./internal/tiered/state -seeds 100000
 	go test -count=1 -timeout 30m ./internal/controller/balancer/planner -clusters 2000
 	go test -count=1 -timeout 30m ./test/sim -seeds 15 -crashes 0
 	go test -count=1 -timeout 0 -v -run TestSystem ./test/sim/system $(if $(FOR),-for $(FOR),-seeds 60)
@@ -107,6 +108,7 @@ hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that n
 	git grep -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's|(.*)/[^/]*:func (.*)|go test -run ^$$ -fuzz ^\2$$ -fuzztime $(or $(INPUTS),100000x) -fuzzminimizetime 100x ./\1|' | sh -ex
 	go test -count=1 -timeout 1h -run TestJournalPowerCuts ./internal/storage -replay-cuts 1
 	go test -count=1 -timeout 1h -run TestModel ./internal/controller -seed $$(date +%s) -seeds 200000
+	go test -count=1 -timeout 1h -run TestModel ./internal/tiered/state -seed $$(date +%s)000000 -seeds 300000
 	go test -count=1 -timeout 1h ./test/sim -seed $$(date +%s) -seeds 40 -crashes 0
 	go test -count=1 -timeout 0 -v -run TestSystem ./test/sim/system -for $(or $(FOR),20m)
 	go test -count=1 -timeout 2h -v -run SurviveKill ./test/acceptance -kills 200 -seed $$(date +%s)
