@@ -99,8 +99,8 @@ func (s *Segment) epochAt(offset int64) int32 {
 	return epoch
 }
 
-// CompactedFor returns CompactedTo, or -1 if the segment is foreign to a log. Then any other segment
-// is better, even one that is not compacted.
+// CompactedFor returns CompactedTo, or -1 if the segment is foreign to a log. Then any other
+// segment is better, even one that is not compacted.
 func (s *Segment) CompactedFor(log Lineage) int64 {
 	if s.isForeignTo(log) {
 		return -1
