@@ -2,6 +2,8 @@ package tiered
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,50 +30,65 @@ type StoredTopic struct {
 // StoredTopics lists the topics in a store, by name and then id. Objects that are no part of a
 // segment are left out.
 func StoredTopics(ctx context.Context, store objstore.Store) (topics []StoredTopic, err error) {
-	var last SegmentName
-	found := 0 // objects of last; a listing has them one after the other
-	end := func() {
-		if found == 3 {
-			topics[len(topics)-1].Segments++
-		} else if found > 0 {
-			topics[len(topics)-1].Unfinished++
-		}
-		found = 0
-	}
+	tallies := map[string]*topicTally{}      // by topic folder
+	settings := map[string]objstore.Object{} // by partition folder
 	for o, err := range store.List(ctx, "") {
 		if err != nil {
 			return nil, err
 		}
-		if folder, ok := strings.CutSuffix(o.Name, settingsObject); ok && len(topics) > 0 {
-			if of := last; of.Folder() == folder {
-				topics[len(topics)-1].settings = append(topics[len(topics)-1].settings, o)
-			}
+		if folder, ok := strings.CutSuffix(o.Name, settingsObject); ok {
+			settings[folder] = o
 			continue
 		}
 		n, suffix, ok := ParseSegmentName(o.Name)
 		if !ok || suffix != LogSuffix && suffix != IndexesSuffix && suffix != ManifestSuffix {
 			continue
 		}
-		if n != last {
-			end()
-			if len(topics) == 0 || n.TopicID != last.TopicID {
-				topics = append(topics, StoredTopic{Topic: n.Topic, TopicID: n.TopicID, last: map[int32]SegmentName{}})
+		folder := n.TopicFolder()
+		if tallies[folder] == nil {
+			tallies[folder] = &topicTally{
+				topic:      StoredTopic{Topic: n.Topic, TopicID: n.TopicID, last: map[int32]SegmentName{}},
+				partitions: map[string]bool{}, incomplete: map[SegmentName]int{},
 			}
-			if t := &topics[len(topics)-1]; t.Partitions == 0 || n.Partition != last.Partition {
-				t.Partitions++
-			}
-			last = n
 		}
-		found++
-		t := &topics[len(topics)-1]
-		if suffix == ManifestSuffix {
-			t.last[n.Partition] = n
-		}
-		t.Bytes += o.Size
-		if o.Modified.After(t.Newest) {
-			t.Newest = o.Modified
+		tallies[folder].add(n, suffix, o)
+	}
+	for _, folder := range slices.Sorted(maps.Keys(tallies)) {
+		topics = append(topics, tallies[folder].result(settings))
+	}
+	return topics, nil
+}
+
+// A topicTally counts a topic's objects, which a store lists in any order.
+type topicTally struct {
+	topic      StoredTopic
+	partitions map[string]bool     // folders
+	incomplete map[SegmentName]int // objects seen, of segments that still lack one of their three
+}
+
+func (t *topicTally) add(n SegmentName, suffix string, o objstore.Object) {
+	t.partitions[n.Folder()] = true
+	if t.incomplete[n]++; t.incomplete[n] == 3 {
+		delete(t.incomplete, n)
+		t.topic.Segments++
+	}
+	if last, ok := t.topic.last[n.Partition]; suffix == ManifestSuffix && (!ok || n.String() > last.String()) {
+		t.topic.last[n.Partition] = n
+	}
+	t.topic.Bytes += o.Size
+	if o.Modified.After(t.topic.Newest) {
+		t.topic.Newest = o.Modified
+	}
+}
+
+// result returns the topic, given all settings objects of the store by partition folder.
+func (t *topicTally) result(settings map[string]objstore.Object) StoredTopic {
+	topic := t.topic
+	topic.Partitions, topic.Unfinished = len(t.partitions), len(t.incomplete)
+	for _, folder := range slices.Sorted(maps.Keys(t.partitions)) {
+		if o, ok := settings[folder]; ok {
+			topic.settings = append(topic.settings, o)
 		}
 	}
-	end()
-	return topics, nil
+	return topic
 }
