@@ -5,6 +5,11 @@ import (
 	"os"
 
 	"ottla/internal/cli"
+	"ottla/internal/objstore"
+	"ottla/internal/objstore/azure"
 )
 
-func main() { os.Exit(cli.Main()) }
+func main() {
+	objstore.RegisterAzure(azure.Open)
+	os.Exit(cli.Main())
+}

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/objstore/transfer"
 )
 
 // unfinished ends the name of a file that is being written. Listings leave it out.
@@ -122,7 +123,7 @@ func (d *Directory) Get(ctx context.Context, name string, off, n int64) (io.Read
 	if err != nil {
 		return nil, err
 	}
-	return exactly(&fileReader{ctx, f, io.NewSectionReader(f, off, n)}, n), nil
+	return transfer.Exactly(&fileReader{ctx, f, io.NewSectionReader(f, off, n)}, n), nil
 }
 
 // A fileReader reads a part of a file until ctx ends.

@@ -1,6 +1,7 @@
 package objstore
 
 import (
+	"context"
 	"testing"
 	"time"
 )
@@ -10,4 +11,19 @@ func SetMaxSilence(t *testing.T, d time.Duration) {
 	was := maxSilence
 	maxSilence = d
 	t.Cleanup(func() { maxSilence = was })
+}
+
+// HostOf returns the host to which an S3 store would send requests. It sends none, provided that
+// the store's URL names a region.
+func HostOf(ctx context.Context, store Store) (string, error) {
+	s := store.(*s3Store)
+	client, err := s.connect(ctx)
+	if err != nil {
+		return "", err
+	}
+	u, err := client.PresignedGetObject(ctx, s.bucket, "a", time.Minute, nil)
+	if err != nil {
+		return "", err
+	}
+	return u.Host, nil
 }

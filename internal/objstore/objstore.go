@@ -1,6 +1,6 @@
 // Package objstore is the seam between ottla and an object store: S3 and what speaks its protocol,
-// or a plain directory. [Open] finds a store by its URL. One acceptance test runs on all of them.
-// The package knows nothing of Kafka.
+// Azure Blob Storage, or a plain directory. [Open] finds a store by its URL. One acceptance test,
+// in test/stores, runs on all of them. The package knows nothing of Kafka.
 //
 // An object is written once, as a whole. It is never changed, so it may be read in parts while
 // others are written, and a part may be kept.
@@ -31,11 +31,18 @@ type Store interface {
 	// or the store sends less, reading ends with io.ErrUnexpectedEOF. The caller closes it. ctx
 	// also ends the reading.
 	Get(ctx context.Context, name string, off, n int64) (io.ReadCloser, error)
-	// List yields the objects whose names begin with prefix, ordered by name. After an error it
-	// yields nothing more.
+	// List yields the objects whose names begin with prefix, in no particular order. After an
+	// error it yields nothing more.
 	List(ctx context.Context, prefix string) iter.Seq2[Object, error]
 	// Delete removes an object. If there is none, that is no error.
 	Delete(ctx context.Context, name string) error
+}
+
+// A Versioner is a [Store] whose service can keep old versions of deleted objects.
+type Versioner interface {
+	// Versioned reports whether the service would keep a version of the named object, which must
+	// exist, after its deletion. An error means that this is unknown.
+	Versioned(ctx context.Context, name string) (bool, error)
 }
 
 // An Object is what a listing tells of one.
@@ -47,15 +54,17 @@ type Object struct {
 
 // Open returns the store that a URL names. It does not ask the store for anything yet.
 //
-//   - s3://bucket/prefix is Amazon's S3, or another service whose address is in the parameter
-//     endpoint: ?endpoint=https://oss-eu-central-1.aliyuncs.com. Further parameters are region,
-//     and style, which is host or path: where the bucket's name stands in requests. They are
-//     needed only if the service says so. Credentials are found as by Amazon's own tools: in the
-//     environment, in ~/.aws/credentials, or from the role of the machine or pod.
+//   - s3://bucket/prefix is Amazon S3, or a compatible service at the parameter endpoint.
+//   - azblob://container/prefix is Azure Blob Storage, after [RegisterAzure].
 //   - file:///path is a directory, such as a network file system that all brokers have.
+//
+// docs/reference/object-stores.md lists the parameters and the sources of credentials.
 func Open(address string) (Store, error) {
 	if login.MatchString(address) {
 		return nil, errors.New("the URL of the object store has a password, and is shown to others: put the keys into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	}
+	if azureSecret.MatchString(address) {
+		return nil, errors.New("the URL of the object store has a secret, and is shown to others: put it into AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN")
 	}
 	u, err := url.Parse(address)
 	if err != nil {
@@ -64,34 +73,30 @@ func Open(address string) (Store, error) {
 	switch u.Scheme {
 	case "s3":
 		return openS3(u)
+	case "azblob":
+		if openAzure == nil {
+			return nil, fmt.Errorf("%q: an embedded broker has no Azure Blob Storage client: run the ottla binary, or use s3:// or file:///", address)
+		}
+		return openAzure(u)
 	case "file":
 		if u.Host != "" || !strings.HasPrefix(u.Path, "/") {
 			return nil, fmt.Errorf("%q: a directory is given with three slashes, as file:///var/lib/cold", address)
 		}
 		return NewDirectory(vfs.OS, vfs.PathOfURL(u)), nil
 	}
-	return nil, fmt.Errorf("%q names no object store: it begins with s3:// or file:///", address)
+	return nil, fmt.Errorf("%q names no object store: it begins with s3://, azblob:// or file:///", address)
 }
 
 // login matches user:password@ in a URL of S3, or in its endpoint. A secret key may have slashes,
 // and then the URL cannot be parsed.
 var login = regexp.MustCompile(`^s3://(.*endpoint=)?[^/?]*(:|%3[Aa])[^?&]*(@|%40)`)
 
-// exactly returns a reader of n bytes. If r has fewer, reading ends with io.ErrUnexpectedEOF.
-func exactly(r io.ReadCloser, n int64) io.ReadCloser { return &exact{r, n} }
+// azureSecret matches a password, an account key or a SAS token's signature in an azblob URL.
+var azureSecret = regexp.MustCompile(`(?i)^azblob://.*(@|%40|(key|sig)(=|%3D))`)
 
-type exact struct {
-	io.ReadCloser
-	left int64
-}
+// openAzure is nil in programs that do not link Microsoft's libraries.
+var openAzure func(*url.URL) (Store, error)
 
-func (e *exact) Read(p []byte) (int, error) {
-	if e.left == 0 {
-		return 0, io.EOF
-	}
-	n, err := e.ReadCloser.Read(p[:min(int64(len(p)), e.left)])
-	if e.left -= int64(n); err == io.EOF && e.left > 0 {
-		err = io.ErrUnexpectedEOF
-	}
-	return n, err
-}
+// RegisterAzure makes [Open] pass azblob URLs to open. Only the ottla command calls it, so programs
+// that embed a broker do not link Microsoft's libraries. It must not run concurrently with Open.
+func RegisterAzure(open func(*url.URL) (Store, error)) { openAzure = open }

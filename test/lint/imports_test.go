@@ -42,7 +42,7 @@ var mayImport = map[string]string{
 	"cli/colocate":        "observe/latency",
 	"cli/demo":            "admin observe/health ottla",
 	"cli/localcluster":    "config",
-	"cmd/ottla":           "cli",
+	"cmd/ottla":           "cli objstore objstore/azure",
 	"console":             "console/pages observe/health observe/latency",
 	"console/pages":       "admin admin/loadtest observe/health record schema/serde",
 	"controller":          "auth auth/acl auth/sasl config metadata metadata/replay protocol protocol/records quorum",
@@ -78,6 +78,8 @@ var mayImport = map[string]string{
 		"coordinator/share metadata node/logdirs node/security node/view observe/health protocol queue quorum " +
 		"replica storage",
 	"node/view":             "config metadata",
+	"objstore":              "objstore/transfer",
+	"objstore/azure":        "objstore objstore/transfer",
 	"observe/alerts":        "observe/health",
 	"observe/clientmetrics": "config record",
 	"ottla":                 "config console node node/security",
@@ -94,6 +96,7 @@ var mayImport = map[string]string{
 
 	// Tests and tools.
 	"test/bench":         "test/bench/report test/testenv tools/docgen",
+	"test/stores":        "objstore",
 	"test/testenv/kafka": "test/testenv",
 	"test/testnode":      "auth config node protocol record transport/memnet",
 	"tools/gen/protocol": "test/testenv",

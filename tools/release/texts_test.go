@@ -23,7 +23,8 @@ func TestLicences(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"==== Go/LICENSE ====", "==== github.com/twmb/franz-go@v", "/zstd/internal/xxhash/LICENSE.txt ====", "Redistribution"} {
+	for _, want := range []string{"==== Go/LICENSE ====", "==== github.com/twmb/franz-go@v", "/zstd/internal/xxhash/LICENSE.txt ====", "Redistribution",
+		"==== github.com/aws/aws-sdk-go-v2/config@v", "/azblob@v"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %q among the licences", want)
 		}
