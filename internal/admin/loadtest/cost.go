@@ -54,7 +54,7 @@ func (u Usage) Cost(p Prices) (c TopicCost) {
 	disk, hotBytes, cold := u.Rate*kept*float64(u.Replicas), u.Rate*hot*float64(u.Replicas), u.Rate*kept
 	segments := float64(u.Partitions) * month.Seconds() / max(fills, 1)
 	size := u.Rate * fills / float64(max(u.Partitions, 1))
-	const part, extent = 16 << 20, 8 << 20 // bytes of a request that writes, and of one that reads
+	const part, extent = 8 << 20, 8 << 20 // bytes of a request that writes, and of one that reads
 	puts := 3.0
 	if size > part {
 		puts += 1 + math.Ceil(size/part)

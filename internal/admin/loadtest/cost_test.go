@@ -19,9 +19,9 @@ func TestCost(t *testing.T) {
 		disks, tiered float64
 	}{
 		// 7,784,192 s are 7,601.75 GiB on each disk; 94,592 s are 92.375 GiB. A month fills 2531.25
-		// segments, each with 68 requests, and reads 324,000 times 8 MiB.
-		{"as it is", func(*Usage) {}, 7601.75 * 3 * 0.08, 92.375*3*0.08 + 7601.75*0.023 + 2531.25*68*0.000005 + 324000*0.0000004},
-		{"kept for a shorter time than the disks have it", func(u *Usage) { u.Kept = day / 2 }, 50.1875 * 3 * 0.08, 50.1875*3*0.08 + 50.1875*0.023 + 2531.25*68*0.000005 + 324000*0.0000004},
+		// segments, each with 132 requests, and reads 324,000 times 8 MiB.
+		{"as it is", func(*Usage) {}, 7601.75 * 3 * 0.08, 92.375*3*0.08 + 7601.75*0.023 + 2531.25*132*0.000005 + 324000*0.0000004},
+		{"kept for a shorter time than the disks have it", func(u *Usage) { u.Kept = day / 2 }, 50.1875 * 3 * 0.08, 50.1875*3*0.08 + 50.1875*0.023 + 2531.25*132*0.000005 + 324000*0.0000004},
 		{"nothing is written", func(u *Usage) { u.Rate = 0 }, 0, 16 * 30.0 / 7 * 3 * 0.000005},
 	} {
 		u := u
