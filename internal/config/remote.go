@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -49,6 +50,38 @@ func (c *Config) RemoteURL() (string, error) {
 				"Put them there, and set ottla.remote.url=%s", prefix, &store)
 		}
 		return store.String(), nil
+	case "AzureBlobStorage":
+		return azureURL(prefix, plugin)
+	case "GcsStorage":
+		store := url.URL{Scheme: "s3", Host: plugin("storage.gcs.bucket.name"), Path: path.Join("/", inside),
+			RawQuery: "endpoint=" + cmp.Or(plugin("storage.gcs.endpoint.url"), "https://storage.googleapis.com")}
+		return "", fmt.Errorf("%sstorage.gcs.…: ottla uses the S3-compatible API of Google Cloud Storage, which needs an HMAC key instead of the plugin's credentials. "+
+			"Put one into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and set ottla.remote.url=%s", prefix, &store)
 	}
 	return "", fmt.Errorf("%sstorage.backend.class=%s: ottla does not support this backend; set ottla.remote.url", prefix, backend)
+}
+
+// azureURL translates the settings of the plugin's Azure backend, which plugin returns by their
+// keys without prefix. A secret among them is an error, because a URL must not contain one.
+func azureURL(prefix string, plugin func(key string) string) (string, error) {
+	query := url.Values{}
+	endpoint, token, _ := strings.Cut(plugin("storage.azure.endpoint.url"), "?")
+	for key, value := range map[string]string{"account": plugin("storage.azure.account.name"), "endpoint": endpoint} {
+		if value != "" {
+			query.Set(key, value)
+		}
+	}
+	store := url.URL{Scheme: "azblob", Host: plugin("storage.azure.container.name"), Path: path.Join("/", plugin("key.prefix")), RawQuery: query.Encode()}
+	var variable string
+	switch {
+	case plugin("storage.azure.connection.string") != "":
+		variable = "AZURE_STORAGE_CONNECTION_STRING"
+	case plugin("storage.azure.account.key") != "":
+		variable = "AZURE_STORAGE_KEY"
+	case plugin("storage.azure.sas.token") != "" || token != "":
+		variable = "AZURE_STORAGE_SAS_TOKEN"
+	default:
+		return store.String(), nil
+	}
+	return "", fmt.Errorf("%sstorage.azure.…: ottla takes these credentials from %s. Put them there, and set ottla.remote.url=%s", prefix, variable, &store)
 }

@@ -9,6 +9,7 @@ import (
 // ottla, or the error says what ottla cannot do.
 func TestRemoteURL(t *testing.T) {
 	const s3, files = "storage.backend.class=io.aiven.kafka.tieredstorage.storage.s3.S3Storage", "storage.backend.class=io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage"
+	const azure, container = "storage.backend.class=io.aiven.kafka.tieredstorage.storage.azure.AzureBlobStorage", "storage.azure.container.name=logs"
 	for _, test := range []struct {
 		plugin []string // without their prefix
 		own    string
@@ -24,7 +25,15 @@ func TestRemoteURL(t *testing.T) {
 			"s3://logs/?endpoint=http%3A%2F%2Fminio%3A9000&style=path"},
 		{[]string{s3, "storage.s3.bucket.name=logs", "storage.aws.access.key.id=a", "storage.aws.secret.access.key=secret"}, "", "set ottla.remote.url=s3://logs/"},
 		{[]string{s3, "encryption.enabled=true"}, "", "rsm.config.encryption.enabled=true"},
-		{[]string{"storage.backend.class=io.aiven.kafka.tieredstorage.storage.gcs.GcsStorage"}, "", "ottla does not support this backend"},
+		{[]string{"storage.backend.class=io.aiven.kafka.tieredstorage.storage.gcs.GcsStorage", "storage.gcs.bucket.name=logs", "key.prefix=kafka/"}, "",
+			"set ottla.remote.url=s3://logs/kafka?endpoint=https://storage.googleapis.com"},
+		{[]string{azure, container, "storage.azure.account.name=shop", "key.prefix=kafka/"}, "", "azblob://logs/kafka?account=shop"},
+		{[]string{azure, container, "storage.azure.endpoint.url=https://blobs/shop"}, "", "azblob://logs/?endpoint=https%3A%2F%2Fblobs%2Fshop"},
+		{[]string{azure, container, "storage.azure.account.name=shop", "storage.azure.account.key=secret"}, "", "AZURE_STORAGE_KEY. Put them there, and set ottla.remote.url=azblob://logs/?account=shop"},
+		{[]string{azure, container, "storage.azure.sas.token=secret"}, "", "AZURE_STORAGE_SAS_TOKEN"},
+		{[]string{azure, container, "storage.azure.endpoint.url=https://blobs?sig=secret"}, "", "AZURE_STORAGE_SAS_TOKEN"},
+		{[]string{azure, container, "storage.azure.connection.string=secret"}, "", "AZURE_STORAGE_CONNECTION_STRING"},
+		{[]string{"storage.backend.class=com.example.TapeStorage"}, "", "ottla does not support this backend"},
 	} {
 		set := []string{"ottla.remote.url=" + test.own}
 		for _, p := range test.plugin {

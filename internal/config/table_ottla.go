@@ -87,7 +87,7 @@ var ottlaKeys = []Key{
 		Doc: "Grace time for which deleted records of topics with tiered storage are hidden from clients and kept, on the disks and in the object store. " +
 			"Until it ends, `ottla tier undelete` brings them back. 0 deletes at once."},
 	{Name: "ottla.remote.url", Type: String, Default: to(""), State: Honoured,
-		Doc: "Object store for tiered storage, used by topics with remote.storage.enable: s3://bucket/prefix?region=…, with endpoint=… for S3-compatible services, or file:///directory."},
+		Doc: "Object store for tiered storage, used by topics with remote.storage.enable: s3://bucket/prefix?region=…, with endpoint=… for S3-compatible services, azblob://container/prefix?account=… for Azure Blob Storage, or file:///directory."},
 	{Name: initialUsersKey, Type: Password, Rule: initialUserList{}, State: Honoured,
 		Doc: "SCRAM users with which a new cluster begins, each written as for kafka-storage format --add-scram. Set the same on every controller. " +
 			"It has no effect once the cluster has a SCRAM user or a topic."},
