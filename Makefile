@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines conformance simulation mutants chaos scale balance hunt generate generated bench performance
+.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines stores conformance simulation mutants chaos scale balance hunt generate generated bench performance
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 13
@@ -79,6 +79,9 @@ interop: ## Java, Python, Node and kcat against the built binary; a directory ha
 
 pipelines: ## Flink, Debezium, Canal and OpenSearch, each killed on the way, as is the broker; some minutes. AGAINST=apache runs them on Apache Kafka
 	go -C test/e2e test -count=1 -tags 'interop pipelines' -timeout 30m -run 'TestFlink|TestDebezium|TestCanal|TestSearch' -v ./interop
+
+stores: ## the object store acceptance test, and a broker's tiered storage, on versitygw, SeaweedFS, rclone, fake-gcs-server and Azurite. It needs Linux and micromamba. RUN=regexp picks servers
+	go test -count=1 -tags stores -timeout 30m -v -run 'TestServers/$(RUN)' ./test/stores
 
 conformance: ## suites that others wrote; test/conformance/expected.tsv says what must pass. Some 10 minutes; without the longest test, SHORT=-short, 5. Against clusters of three: NODES=3
 	go test -count=1 -tags conformance -timeout 1h -parallel 4 -v $(SHORT) ./test/conformance -nodes $(or $(NODES),1)
