@@ -38,8 +38,19 @@ func (s *Segment) IsIn(log Lineage, end int64) bool {
 	if s.CopiedIn == NoEpoch { // the compaction of release 0.9.0 did remove epochs
 		return min(s.EndIn(log), end) > s.LastOffset
 	}
-	return min(s.endByEpochs(log), end) > s.LastOffset
+	shared := s.endByEpochs(log)
+	// A log that has a later epoch of the segment's writer has all that came before it there, even
+	// if another broker's compaction has removed epochs from one of the two.
+	if hasEpoch(log, s.CopiedIn) {
+		shared = max(shared, log.FirstAbove(s.CopiedIn))
+	}
+	if s.CompactedTo > s.LastOffset && hasEpoch(log, s.CompactedBy) {
+		shared = max(shared, log.FirstAbove(s.CompactedBy))
+	}
+	return min(shared, end) > s.LastOffset
 }
+
+func hasEpoch(log Lineage, epoch int32) bool { return log.FirstAbove(epoch-1) < log.FirstAbove(epoch) }
 
 func (s *Segment) endByEpochs(log Lineage) int64 {
 	end := s.LastOffset + 1

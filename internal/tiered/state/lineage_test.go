@@ -88,3 +88,15 @@ func TestIsAheadOfCompacted(t *testing.T) {
 		}
 	}
 }
+
+// TestCompleteLogWithoutAnEpoch: Apache Kafka's compaction has removed epoch 3 from a log. If that
+// has a later epoch of a segment's writer, it is not emptied for lacking the segment.
+func TestCompleteLogWithoutAnEpoch(t *testing.T) {
+	s := compactedSpan(40, 59, 70, 6)
+	s.CopiedIn, s.CompactedBy, s.Epochs = 6, 4, epochs{{2, 40}, {3, 50}}
+	for later, want := range map[int32]bool{4: true, 5: false, 6: true} {
+		if got := s.IsIn(epochs{{2, 0}, {later, 65}}, 100); got != want {
+			t.Errorf("a log with the epochs 2 and %d has the segment: %t", later, got)
+		}
+	}
+}

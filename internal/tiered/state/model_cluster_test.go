@@ -226,7 +226,7 @@ func (m *model) continueAfterStore(p *Partition, l *diskLog, newest *Segment) {
 		path, next = p.Path(start, lineage)
 	}
 	last := m.objectOf(path[len(path)-1])
-	if next > l.first && (l.first == l.end() || !last.IsIn(l, l.end())) {
+	if next > l.first && (l.first == l.end() || !path[len(path)-1].IsIn(l, l.end())) {
 		l.startAfter(last.history[:next], last.lineage.below(next), max(l.first, min(start, next)))
 	}
 }
