@@ -274,11 +274,17 @@ func (l *Ledger) write(ctx context.Context, r state.Record) error {
 	r.Time = time.Now().UnixMilli()
 	out, produced := encodeRecord(&r, l.broker), make(chan error, 1)
 	out.Topic, out.Partition = records.RemoteTopic, n
+	l.mu.Lock()
+	read := l.mu.next[n]
+	l.mu.Unlock()
 	l.client.Produce(ctx, out, func(_ *kgo.Record, err error) { produced <- err })
 	select {
 	case err = <-produced:
 	case <-ctx.Done(): // the client would wait for the request that is in flight
 		err = ctx.Err()
+	}
+	if err == nil && out.Offset < read { // the wait would end before the record is applied
+		err = fmt.Errorf("it has lost its records from offset %d on, and is being read again", out.Offset)
 	}
 	if err == nil {
 		err = l.await(ctx, n, out.Offset+1)

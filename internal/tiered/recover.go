@@ -28,7 +28,8 @@ type recovery struct {
 
 // Recover fences the predecessors of a leader that may lack committed records. If the store has
 // some of those, it returns what the log needs to continue after the store's end, and that offset;
-// else 0. The error is storage.ErrRemote while that is looked up. The log must not change meanwhile.
+// else 0. The error is storage.ErrRemote while that is looked up. The log must not change
+// meanwhile.
 func (t *Tier) Recover(log *storage.Log, epoch int32) (past storage.Past, next int64, err error) {
 	if !isEmpty(log) && !t.o.Fencing() { // other brokers write second histories, so waiting gains nothing
 		return past, 0, nil
@@ -57,18 +58,18 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32) (r re
 		return r, err
 	}
 	defer t.publishStart(log)
-	if isEmpty(log) { // the Ledger may be lost too
-		if err := t.recordStored(ctx, w, true); err != nil {
-			return r, err
-		}
-	}
-	var newest *Segment
+	var lacks bool
 	var floor int64
 	t.o.Ledger.view(key, func(p *state.Partition) {
-		if floor = p.BoundsIn(log).Floor; isEmpty(log) || p.IsAheadOf(log, log.StartOffset(), log.End().Offset, log.LatestEpoch()) {
-			newest = p.Newest()
-		}
+		floor, lacks = p.BoundsIn(log).Floor, isEmpty(log) || p.IsAheadOf(log, log.StartOffset(), log.End().Offset, log.LatestEpoch())
 	})
+	var newest *Segment
+	if lacks {
+		if err := t.recordStored(ctx, w, isEmpty(log)); err != nil { // the Ledger may have lost records too
+			return r, err
+		}
+		newest = query(t.o.Ledger.Catalog, key, (*state.Partition).Newest)
+	}
 	if newest != nil {
 		r, err = t.storedLog(ctx, log, w, newest)
 	} else if isEmpty(log) {
