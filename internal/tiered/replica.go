@@ -101,8 +101,8 @@ func (t *Tier) work(ctx context.Context, r Replica, pass *pass, workers *slots) 
 	t.troubles.note(ctx, p, "the remote log of "+name+" is not compacted", err)
 }
 
-// prepare brings a replica in line with its state machine, and returns what is left to do. With an
-// error, only the plan's deletion is.
+// prepare brings a replica in line with its state machine, and returns what is left to do. After an
+// error nothing is to be copied.
 func (t *Tier) prepare(ctx context.Context, r Replica, claimed bool) (state.Plan, error) {
 	if err := t.load(ctx, r); err != nil {
 		return state.Plan{}, err
@@ -154,6 +154,11 @@ func (t *Tier) syncStore(ctx context.Context, r Replica, plan state.Plan) (_ sta
 	}
 	if err == nil && plan.Copy && !log.LacksRemoteProducers() { // a copy would have an incomplete snapshot
 		err = t.copyDue(ctx, r, plan.CopiedTo)
+	}
+	if plan.Deletion.Move != nil { // a trim during the copying would void it, pass after pass
+		var planErr error
+		plan, planErr = t.plan(r)
+		err = errors.Join(err, planErr)
 	}
 	if gap := plan.Gap; !gap.IsEmpty() {
 		err = errors.Join(err, fmt.Errorf("offsets %d to %d of %s are neither on the leader's disk nor in the store: elect a replica that has them; "+

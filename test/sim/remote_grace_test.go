@@ -1,13 +1,19 @@
 package sim
 
 import (
+	"context"
+	"io"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/sleep"
+	"ottla/internal/objstore"
 	"ottla/internal/protocol"
+	"ottla/internal/tiered"
 )
 
 // undelete takes back all deletions of topic "r" that it can, and returns the log start offset.
@@ -90,6 +96,35 @@ func TestNoGraceInMixedCluster(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		if left := segmentsIn(t, w.store); len(left) != 2 {
 			t.Errorf("the store has %q", left)
+		}
+	})
+}
+
+// A slowUploader takes three seconds for the records of each segment.
+type slowUploader struct{ objstore.Store }
+
+func (s slowUploader) Put(ctx context.Context, name string, data io.ReaderAt, size int64) error {
+	if strings.HasSuffix(name, tiered.LogSuffix) {
+		if err := sleep.For(ctx, 3*time.Second); err != nil {
+			return err
+		}
+	}
+	return s.Store.Put(ctx, name, data, size)
+}
+
+// TestTrimsDoNotStarveDeletion: a client trims during each copy. The floor rises all the same.
+func TestTrimsDoNotStarveDeletion(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := startRemoteWorld(t, 1, slowUploader{memoryStore()})
+		w.createReplicated("r", 1, 1, remoteTopic...)
+		for i := range 20 {
+			w.writeValues(valuesOf("any", 7))
+			w.deleteRecords(w.leaderOf("r"), "r", int64(7*i))
+			time.Sleep(2300 * time.Millisecond)
+		}
+		if start := w.undelete(); start < 50 {
+			t.Errorf("the floor is at offset %d of 140", start)
 		}
 	})
 }
