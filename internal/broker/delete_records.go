@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"ottla/internal/auth"
 	"ottla/internal/broker/errcode"
@@ -14,9 +15,14 @@ import (
 	"ottla/internal/transport"
 )
 
-// minTrimTimeout is how long the new log start offsets of tiered partitions may take to be recorded,
-// at least. In Kafka a request without a timeout deletes too, and only does not wait for followers.
+// minTrimTimeout is how long the new log start offsets of tiered partitions may take to be
+// recorded, at least. In Kafka a request without a timeout deletes too, and only does not wait for
+// followers.
 const minTrimTimeout = time.Second
+
+// trimConcurrency is how many partitions of a request are trimmed at a time. A tiered one waits for
+// its partition of __remote_log_metadata, which may be unavailable.
+const trimConcurrency = 16
 
 // deleteRecords raises log start offsets. It answers when all live replicas have followed, or when
 // the request has timed out (KIP-107).
@@ -31,7 +37,6 @@ func (b *Broker) deleteRecords(ctx context.Context, r *transport.Request) (trans
 		partitions += len(req.Topics[i].Partitions)
 	}
 	d.waits = make([]deleteWait, 0, partitions) // it never grows, because subscriptions must not move
-	saves := make([]func(), 0, partitions)
 	d.resp.Topics = make([]kmsg.DeleteRecordsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &d.resp.Topics[i]
@@ -41,17 +46,12 @@ func (b *Broker) deleteRecords(ctx context.Context, r *transport.Request) (trans
 			rp := &out.Partitions[j]
 			rp.Partition, rp.LowWatermark = t.Partitions[j].Partition, -1
 			part, err := l.deletable(t.Topic, rp.Partition)
-			if err == nil {
-				err = d.delete(ctx, part, t.Partitions[j].Offset, rp, r.Wake)
-			}
 			if rp.ErrorCode = errcode.Of(err); err == nil {
-				saves = append(saves, func() { rp.ErrorCode = errcode.Of(part.SaveLogStart()) })
+				d.waits = append(d.waits, deleteWait{part: part, want: t.Partitions[j].Offset, out: rp})
 			}
 		}
 	}
-	for _, save := range saves { // the first saves those of all partitions in its log directory
-		save()
-	}
+	d.delete(ctx, r.Wake)
 	if resp, done := d.Poll(time.Now()); done {
 		return resp, nil
 	}
@@ -76,7 +76,7 @@ type deletingRecords struct {
 	waits    []deleteWait
 }
 
-// A deleteWait is a partition whose low watermark has not reached the offset yet.
+// A deleteWait is a partition whose low watermark is to reach an offset.
 type deleteWait struct {
 	replica.Subscription
 	part *replica.Partition
@@ -85,18 +85,30 @@ type deleteWait struct {
 	over bool
 }
 
-func (d *deletingRecords) delete(ctx context.Context, part *replica.Partition, offset int64, out *kmsg.DeleteRecordsResponseTopicPartition, woken func()) error {
-	want, low, err := part.DeleteRecords(ctx, offset)
-	if err != nil {
-		return err
+// delete raises the log start offsets, and subscribes to the partitions that wait for followers.
+func (d *deletingRecords) delete(ctx context.Context, woken func()) {
+	var running errgroup.Group
+	running.SetLimit(trimConcurrency)
+	for i := range d.waits {
+		w := &d.waits[i]
+		running.Go(func() error {
+			want, low, err := w.part.DeleteRecords(ctx, w.want)
+			if w.out.ErrorCode = errcode.Of(err); err == nil {
+				w.want, w.out.LowWatermark = want, low
+			}
+			return nil
+		})
 	}
-	if out.LowWatermark = low; low >= want {
-		return nil
+	_ = running.Wait() // the errors are in the response
+	for i := range d.waits {
+		w := &d.waits[i]
+		if w.out.ErrorCode == 0 { // the first saves those of all partitions in its log directory
+			w.out.ErrorCode = errcode.Of(w.part.SaveLogStart())
+		}
+		if w.over = w.out.ErrorCode != 0 || w.out.LowWatermark >= w.want; !w.over {
+			w.part.Subscribe(&w.Subscription, replica.Committed|replica.LogEnd, woken)
+		}
 	}
-	d.waits = append(d.waits, deleteWait{part: part, want: want, out: out})
-	w := &d.waits[len(d.waits)-1]
-	part.Subscribe(&w.Subscription, replica.Committed|replica.LogEnd, woken)
-	return nil
 }
 
 // Deadline implements transport.Pending.
@@ -137,6 +149,8 @@ func (d *deletingRecords) Poll(now time.Time) (transport.Response, bool) {
 // Cancel implements transport.Pending.
 func (d *deletingRecords) Cancel() {
 	for i := range d.waits {
-		d.waits[i].Close()
+		if w := &d.waits[i]; !w.over {
+			w.Close()
+		}
 	}
 }
