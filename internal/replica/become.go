@@ -209,6 +209,9 @@ func (p *Partition) open() error {
 	if err := log.BeginLocally(); err != nil {
 		return err
 	}
+	if log.IsTiered() && p.set.o.Remote == nil {
+		p.set.logger.Warn("a tiered partition is neither copied, trimmed nor expired by this broker: set remote.log.storage.system.enable=true", "topic", p.topic, "partition", p.id)
+	}
 	if log.Config().CleanupCompact && log.MayHaveCopies() && !log.IsTiered() {
 		p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
 			"or, if that is lost permanently, stop it and delete the file ottla-remote in the partition's directory", "topic", p.topic, "partition", p.id)
