@@ -36,8 +36,8 @@ func (t *Tier) sweep(ctx context.Context, pass *pass) error {
 	return err
 }
 
-// chooseOrphans returns the partitions for sweep; after an error there may be more. It also has the whole Ledger read from now on,
-// which [Tier.Manages] relies on.
+// chooseOrphans returns the partitions for sweep; after an error there may be more. It also has the
+// whole Ledger read from now on, which [Tier.Manages] relies on.
 func (t *Tier) chooseOrphans(ctx context.Context, grace time.Duration) (orphans []orphan, err error) {
 	l, leaders := t.o.Ledger, t.o.LedgerLeaders()
 	var available []int32

@@ -62,8 +62,8 @@ type Options struct {
 	Grace   func() time.Duration // ottla.remote.delete.delay.ms
 	// Deleted reports whether a topic was certainly deleted. It was there at the given time.
 	Deleted func(topicID uuid.UUID, at time.Time) bool
-	// LedgerLeaders returns the leader of each partition of __remote_log_metadata; none if the topic
-	// does not exist.
+	// LedgerLeaders returns the leader of each partition of __remote_log_metadata; none if the
+	// topic does not exist.
 	LedgerLeaders func() []int32
 	Claim         ClaimOptions
 	Interval      time.Duration // between two looks at all replicas

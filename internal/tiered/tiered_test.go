@@ -25,7 +25,7 @@ func id(t *testing.T, s string) uuid.UUID {
 // The name is the example in the plugin's source.
 func TestSegmentName(t *testing.T) {
 	const name = "topic-MWJ6FHTfRYy67jzwZdeqSQ/7/00000000000000001234-tqimKeZwStOEOwRzT3L5oQ"
-	want := SegmentName{"topic", id(t, "MWJ6FHTfRYy67jzwZdeqSQ"), 7, 1234, id(t, "tqimKeZwStOEOwRzT3L5oQ")}
+	want := SegmentName{Topic: "topic", TopicID: id(t, "MWJ6FHTfRYy67jzwZdeqSQ"), Partition: 7, BaseOffset: 1234, ID: id(t, "tqimKeZwStOEOwRzT3L5oQ")}
 	if want.String() != name {
 		t.Errorf("%v, want %s", want, name)
 	}
@@ -47,12 +47,12 @@ func TestStoredTopics(t *testing.T) {
 		name     SegmentName
 		suffixes string
 	}{
-		{SegmentName{"a", a, 0, 0, uuid.UUID{10}}, ".log .indexes .rsm-manifest"},
-		{SegmentName{"a", a, 0, 50, uuid.UUID{11}}, ".log .indexes .rsm-manifest"},
-		{SegmentName{"a", a, 0, 50, uuid.UUID{12}}, ".log"},
-		{SegmentName{"a", a, 1, 0, uuid.UUID{13}}, ".log .indexes .rsm-manifest"},
-		{SegmentName{"a", again, 0, 0, uuid.UUID{14}}, ".log .indexes"}, // the topic was made again
-		{SegmentName{"a-b", b, 3, 7, uuid.UUID{15}}, ".log .indexes .rsm-manifest .unknown"},
+		{SegmentName{Topic: "a", TopicID: a, Partition: 0, BaseOffset: 0, ID: uuid.UUID{10}}, ".log .indexes .rsm-manifest"},
+		{SegmentName{Topic: "a", TopicID: a, Partition: 0, BaseOffset: 50, ID: uuid.UUID{11}}, ".log .indexes .rsm-manifest"},
+		{SegmentName{Topic: "a", TopicID: a, Partition: 0, BaseOffset: 50, ID: uuid.UUID{12}}, ".log"},
+		{SegmentName{Topic: "a", TopicID: a, Partition: 1, BaseOffset: 0, ID: uuid.UUID{13}}, ".log .indexes .rsm-manifest"},
+		{SegmentName{Topic: "a", TopicID: again, Partition: 0, BaseOffset: 0, ID: uuid.UUID{14}}, ".log .indexes"}, // the topic was made again
+		{SegmentName{Topic: "a-b", TopicID: b, Partition: 3, BaseOffset: 7, ID: uuid.UUID{15}}, ".log .indexes .rsm-manifest .unknown"},
 	} {
 		for suffix := range strings.FieldsSeq(s.suffixes) {
 			if err := store.Put(t.Context(), s.name.String()+suffix, strings.NewReader("12345"), 5); err != nil {

@@ -258,6 +258,36 @@ var mutants = []mutant{
 		new: "copiedTo.Store(limits.CopiedTo)",
 	},
 	{
+		name: "a former leader of a tiered partition is not fenced", file: "internal/tiered/state/partition.go",
+		old: "fenced := r.Epoch != NoEpoch && r.Epoch < p.epoch",
+		new: "fenced := false",
+	},
+	{
+		name: "the floor follows the log start at once", file: "internal/tiered/state/bounds.go",
+		old: "if !isOver(x.at, r.Grace, now) {",
+		new: "if false {",
+	},
+	{
+		name: "a late move of the log start overrides a newer one", file: "internal/tiered/state/partition.go",
+		old: "r.Bounds.Version > p.bounds.Version",
+		new: "true",
+	},
+	{
+		name: "a log start condemns the records of a later leader", file: "internal/tiered/state/lookup.go",
+		old: "min(b.Start, later), min(b.Floor, later)",
+		new: "b.Start, min(b.Floor, later)",
+	},
+	{
+		name: "a copy with a deleted value stands in for a disk without its tombstone", file: "internal/tiered/state/compaction.go",
+		old: "r.Compact && max(from, s.CompactedTo) < r.Purged",
+		new: "false",
+	},
+	{
+		name: "a copy that is completed while it is given up is deleted", file: "internal/tiered/state/partition.go",
+		old: "r.Epoch != NoEpoch && p.isOnlyCopy(old)",
+		new: "false",
+	},
+	{
 		name: "the leader of a deleted share group writes into its successor", file: "internal/coordinator/share/machine.go",
 		old: "if p.LeaderEpoch == Unknown && op.State.LeaderEpoch != Unknown {",
 		new: "if false {",

@@ -36,7 +36,8 @@ func TestNewReplicaOfShortenedRemoteTopic(t *testing.T) {
 }
 
 // TestElectedBehindWhatIsCopied: a follower hears that records were copied which it never gets. It
-// is elected in a cluster without fencing, and takes others at their offsets. It keeps those until they are copied themselves.
+// is elected in a cluster without fencing, and takes others at their offsets. It keeps those until
+// they are copied themselves.
 func TestElectedBehindWhatIsCopied(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -289,8 +290,8 @@ func electTwiceWhileCompacted(t *testing.T, copied bool) {
 }
 
 // TestCompactedByLostRecords: a leader replaces a value that both replicas have, and compacts. An
-// unclean election follows. The key has the new value, which was copied, whether the elected replica
-// had the old one on its disk or not. When the other is back, both give up their segments.
+// unclean election follows. The key has the new value, which was copied, whether the elected
+// replica had the old one on its disk or not. When the other is back, both give up their segments.
 func TestCompactedByLostRecords(t *testing.T) {
 	t.Parallel()
 	for _, stored := range []bool{false, true} {

@@ -154,7 +154,8 @@ func TestLostReplicaInRemoteStorage(t *testing.T) {
 }
 
 // TestRestoredForgetsProducers: the new cluster may give out the ids of the lost one's producers.
-// The log knows no sequence or epoch of theirs, not even of one whose transaction the restore aborts.
+// The log knows no sequence or epoch of theirs, not even of one whose transaction the restore
+// aborts.
 func TestRestoredForgetsProducers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -277,9 +277,9 @@ func (a *absence) writeDistinct(prefix string, n int) {
 	}
 }
 
-// TestNewReplicaOfCompactedTieredTopicMissesNoMarker: the leader's disk starts within a transaction.
-// The disk is not compacted, so the marker stays. A new replica does not take the transaction for open,
-// nor the producer's next abort for its end.
+// TestNewReplicaOfCompactedTieredTopicMissesNoMarker: the leader's disk starts within a
+// transaction. The disk is not compacted, so the marker stays. A new replica does not take the
+// transaction for open, nor the producer's next abort for its end.
 func TestNewReplicaOfCompactedTieredTopicMissesNoMarker(t *testing.T) {
 	t.Parallel()
 	withAbsence(t, purgedSoonAndTiered, func(a *absence) {

@@ -84,9 +84,9 @@ func (s *pausingStore) List(ctx context.Context, prefix string) iter.Seq2[objsto
 	return s.Store.List(ctx, prefix)
 }
 
-// TestPausedAfterDisablingIsConfirmed: a leader is about to delete in the store, and is paused. Remote
-// storage is switched on again, and the follower deletes its segments. The former leader then
-// deletes only what was below the floor.
+// TestPausedAfterDisablingIsConfirmed: a leader is about to delete in the store, and is paused.
+// Remote storage is switched on again, and the follower deletes its segments. The former leader
+// then deletes only what was below the floor.
 func TestPausedAfterDisablingIsConfirmed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

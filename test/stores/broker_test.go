@@ -21,6 +21,7 @@ var brokerSettings = []string{
 	"rlmm.config.remote.log.metadata.topic.num.partitions=1",
 	"log.retention.check.interval.ms=200",
 	"log.segment.delete.delay.ms=0",
+	"ottla.remote.delete.delay.ms=0",
 }
 
 // testBroker has the binary copy a topic to the store at url, read it back, and delete it there.
