@@ -16,7 +16,7 @@ import (
 // The tier commands speak to an object store. Only restore asks brokers, too.
 
 func (a *app) tier() *cobra.Command {
-	return group("tier", "Tiered storage: check an object store, list its contents, restore topics from it.", offline(a.tierCheck()), offline(a.tierList()), a.tierRestore(), a.tierUndelete())
+	return group("tier", "Tiered storage: check an object store, list its contents, restore topics, undelete records.", offline(a.tierCheck()), offline(a.tierList()), a.tierRestore(), a.tierUndelete())
 }
 
 const storeURLs = "s3://BUCKET/PREFIX?endpoint=HTTPS://…, azblob://CONTAINER/PREFIX?account=NAME or file:///DIR"
