@@ -17,11 +17,11 @@ const (
 	ManifestSuffix = ".rsm-manifest" // JSON that says where each of these lies; written last
 )
 
-// These are the types of package state that all files here use.
-type (
-	Segment     = state.Segment
-	SegmentName = state.SegmentName
-)
+// A Segment is a [state.Segment].
+type Segment = state.Segment
+
+// A SegmentName is a [state.SegmentName].
+type SegmentName = state.SegmentName
 
 // partitionOf returns the key of a log's partition in the Catalog.
 func partitionOf(log *storage.Log) topicpartition.ByID {

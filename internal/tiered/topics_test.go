@@ -31,8 +31,8 @@ func (s shuffledListing) List(context.Context, string) iter.Seq2[objstore.Object
 
 func TestStoredTopicsInAnyOrder(t *testing.T) {
 	a, b := uuid.UUID{1}, uuid.UUID{2}
-	first, last := SegmentName{"a", a, 0, 9, uuid.UUID{3}}, SegmentName{"a", a, 0, 10, uuid.UUID{4}}
-	unfinished, other := SegmentName{"a", a, 1, 0, uuid.UUID{5}}, SegmentName{"b", b, 0, 0, uuid.UUID{6}}
+	first, last := SegmentName{Topic: "a", TopicID: a, Partition: 0, BaseOffset: 9, ID: uuid.UUID{3}}, SegmentName{Topic: "a", TopicID: a, Partition: 0, BaseOffset: 10, ID: uuid.UUID{4}}
+	unfinished, other := SegmentName{Topic: "a", TopicID: a, Partition: 1, BaseOffset: 0, ID: uuid.UUID{5}}, SegmentName{Topic: "b", TopicID: b, Partition: 0, BaseOffset: 0, ID: uuid.UUID{6}}
 	names := []string{first.Folder() + settingsObject, unfinished.String() + LogSuffix}
 	for _, n := range []SegmentName{first, last, other} {
 		names = append(names, n.String()+LogSuffix, n.String()+IndexesSuffix, n.String()+ManifestSuffix)

@@ -198,9 +198,9 @@ var mutants = []mutant{
 		new: "epochs[i] = -1",
 	},
 	{
-		name: "a tombstone goes while remote storage has the value that it deletes", file: "internal/storage/log.go",
-		old: "return l.settled.Load()",
-		new: "return math.MaxInt64",
+		name: "a tombstone goes while remote storage has the value that it deletes", file: "internal/storage/compact.go",
+		old: "if d.l.MayHaveCopies() {",
+		new: "if false {",
 	},
 	{
 		name: "an ACL that allows wins over one that denies", file: "internal/auth/acl/set.go",
