@@ -52,6 +52,15 @@ type LedgerOptions struct {
 	Logger *slog.Logger
 }
 
+// A LedgerError says that __remote_log_metadata is unavailable. Clients see it as REQUEST_TIMED_OUT
+// (error code 7), and retry. It does not wrap Err, whose error code is about another topic.
+type LedgerError struct {
+	Op  string
+	Err error
+}
+
+func (e *LedgerError) Error() string { return fmt.Sprintf("%s: %v", e.Op, e.Err) }
+
 // NewLedger returns a Ledger that reads nothing yet. It must be closed.
 func NewLedger(o LedgerOptions) (*Ledger, error) {
 	client, err := kgo.NewClient(append(o.Client,
@@ -96,7 +105,7 @@ func (l *Ledger) partitionFor(ctx context.Context, p topicpartition.ByID) (int32
 	if l.count.Load() == 0 {
 		count, err := l.topic(ctx)
 		if err != nil {
-			return 0, fmt.Errorf("find %s: %w", records.RemoteTopic, err)
+			return 0, &LedgerError{"find " + records.RemoteTopic, err}
 		}
 		l.count.Store(count)
 	}
@@ -129,7 +138,7 @@ func (l *Ledger) awaitAll(ctx context.Context, n int32) error {
 		err = l.await(ctx, n, ends[n])
 	}
 	if err != nil {
-		return fmt.Errorf("read remote log metadata from %s-%d: %w", records.RemoteTopic, n, err)
+		return &LedgerError{fmt.Sprintf("read remote log metadata from %s-%d", records.RemoteTopic, n), err}
 	}
 	return nil
 }
@@ -290,7 +299,7 @@ func (l *Ledger) write(ctx context.Context, r state.Record) error {
 		err = l.await(ctx, n, out.Offset+1)
 	}
 	if err != nil {
-		return fmt.Errorf("write to %s-%d: %w", records.RemoteTopic, n, err)
+		return &LedgerError{fmt.Sprintf("write to %s-%d", records.RemoteTopic, n), err}
 	}
 	return nil
 }

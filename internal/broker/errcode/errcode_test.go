@@ -73,6 +73,7 @@ var errorCodes = []struct {
 	{"record.UnsupportedCodecError", &record.UnsupportedCodecError{}, kerr.UnsupportedCompressionType},
 
 	{"tiered.StoreError", &tiered.StoreError{Err: context.DeadlineExceeded}, kerr.KafkaStorageError},
+	{"tiered.LedgerError", &tiered.LedgerError{Err: kerr.UnknownTopicOrPartition}, kerr.RequestTimedOut},
 	{"tiered.MissingError", &tiered.MissingError{}, kerr.KafkaStorageError},
 
 	{"a read that failed", &fs.PathError{Op: "read", Path: "x.log", Err: syscall.EIO}, kerr.KafkaStorageError},

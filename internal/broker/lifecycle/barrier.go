@@ -75,7 +75,7 @@ func (b *Barrier) commit(ctx context.Context) (next int64, err error) {
 			return first + int64(count), nil
 		}
 		if sleep.For(ctx, barrierBackoff) != nil {
-			return 0, fmt.Errorf("commit a metadata barrier: %w", err)
+			return 0, fmt.Errorf("commit a metadata barrier: %w: %w", ctx.Err(), err)
 		}
 	}
 }
