@@ -40,6 +40,9 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 			return err
 		}
 		segments = *l.segments.Load()
+		if i = segmentAt(segments, d.From); i < 0 { // retention may have deleted segments meanwhile
+			return errChanged
+		}
 	}
 	s, next := segments[i], l.nextOffset(segments, i)
 	limit := min(hw, l.RecoveryPoint())
