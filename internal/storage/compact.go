@@ -186,7 +186,7 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 		Settled: d.l.guard.heldFrom(),
 	}
 	if d.l.MayHaveCopies() {
-		r.filter.Settled = 0
+		r.filter.Settled, r.filter.KeepAborted = 0, true
 	}
 	for i := 0; i < len(parts) && parts[i].Base < keys.Next(); {
 		n := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)

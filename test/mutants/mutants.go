@@ -144,8 +144,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "compaction forgets the last sequence number of a producer", file: compactionFile,
-		old: "if left == 0 && !(h.HasProducer() && f.Last(&h)) &&",
-		new: "if left == 0 &&",
+		old: "(!h.HasProducer() || !f.Last(&h))",
+		new: "true",
 	},
 	{
 		name: "a start serves the old place of a partition that was moved", file: "internal/replica/move.go",

@@ -36,6 +36,9 @@ type Filter struct {
 	// the log knows by it where the epoch began, and so where a follower's log diverges. Remote
 	// storage has the epochs in its metadata.
 	KeepEpochs bool
+	// KeepAborted says that the headers of aborted batches stay. A replica that copies the log knows
+	// by them where the transaction began, whose records remote storage may still have.
+	KeepAborted bool
 	// Aborted is told of each aborted transaction whose marker stays.
 	Aborted func(segment.AbortedTxn)
 	// Purged is set by the Filter: the offset after the last tombstone or marker that it has
@@ -71,7 +74,8 @@ func (f *Filter) Append(dst, batch []byte) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	if left == 0 && !(h.HasProducer() && f.Last(&h)) && !(first && f.KeepEpochs) {
+	keepsHeader := first && f.KeepEpochs || all && f.KeepAborted && !h.Attributes.Control()
+	if left == 0 && !keepsHeader && (!h.HasProducer() || !f.Last(&h)) {
 		return dst, nil
 	}
 	horizon := record.NoTimestamp
