@@ -30,6 +30,9 @@ func (t *Tier) copyDue(ctx context.Context, r Replica, from int64) error {
 			return err
 		}
 		to := t.copiedTo(log)
+		if to <= from && log.CompactedTo() < log.CompactionMarks().Compacted {
+			return nil // the next plan has the disk compacted first
+		}
 		if to <= from {
 			return fmt.Errorf("offset %d of %s was copied, and is no longer part of the log", from, log.TopicPartition())
 		}

@@ -171,10 +171,13 @@ func (r *Reader) Aborted(log *storage.Log, from, upTo int64) ([]storage.AbortedT
 // or on the disk, which they may leave at any time.
 func (r *Reader) abortedBy(contentsOf func(*Segment) (*contents, error), log *storage.Log, from, upTo int64) (found []storage.AbortedTxn, err error) {
 	for at := from; ; {
-		if rest, here := log.Aborted(at, upTo); here {
+		rest, here := log.Aborted(at, upTo)
+		s, err := r.segmentOf(log, at)
+		// Later markers are looked up in the store first. A disk that was compacted before it was
+		// tiered has forgotten transactions whose records another replica has copied.
+		if here && (at < upTo || err != nil) {
 			return append(found, rest...), nil
 		}
-		s, err := r.segmentOf(log, at)
 		if err != nil {
 			return nil, err
 		}

@@ -36,11 +36,11 @@ func (t *Tier) grace() time.Duration {
 
 // snapshot describes a replica to its state machine, without the segments.
 func (t *Tier) snapshot(r Replica) *state.Replica {
-	log, c := r.Log, cmp.Or(r.Config, r.Log.Config())
+	log, c, marks := r.Log, cmp.Or(r.Config, r.Log.Config()), r.Log.CompactionMarks()
 	return &state.Replica{
 		Lineage: log, Leads: r.Leads, Epoch: r.LeaderEpoch, HighWatermark: r.HighWatermark,
 		Decided: log.VerifiedStart(), First: log.StartOffset(), LocalStart: log.LocalStart(), End: log.End().Offset,
-		Damaged: len(log.Damage()) > 0, CompactedTo: log.CompactedTo(), Purged: log.CompactionMarks().Purged,
+		Damaged: len(log.Damage()) > 0, CompactedTo: log.CompactedTo(), Rewritten: marks.Compacted, Purged: marks.Purged,
 		Settings: state.Settings{
 			Enabled: c.Remote, CopyDisabled: c.CopyDisabled, Delete: c.CleanupDelete, Compact: c.CleanupCompact, Grace: t.grace(),
 			Total: state.Retention{Bytes: c.RetentionBytes, Age: c.Retention}, Local: state.Retention{Bytes: c.LocalRetentionBytes, Age: c.LocalRetention},

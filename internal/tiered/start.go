@@ -73,8 +73,8 @@ func (t *Tier) leader(ctx context.Context, p topicpartition.ByID) (Replica, writ
 
 // Trim condemns the records of a log below an offset, which is committed in the given leader epoch.
 // It returns when that is recorded, and this replica hides them. The error is state.ErrFenced if it
-// no longer leads in that epoch. Others are a *LedgerError, or of the disk. After any error the trim
-// may take effect all the same.
+// no longer leads in that epoch. Others are a *LedgerError, or of the disk. After any error the
+// trim may take effect all the same.
 func (t *Tier) Trim(ctx context.Context, log *storage.Log, epoch int32, offset int64) error {
 	r, w, err := t.leader(ctx, partitionOf(log))
 	if err == nil && r.LeaderEpoch != epoch {

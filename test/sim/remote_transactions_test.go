@@ -253,3 +253,32 @@ func (c *compactedTopic) abortAcrossSegments(cl *kgo.Client) {
 		c.t.Fatal(err)
 	}
 }
+
+// TestAbortedCompactedBeforeTiering: only the follower has compacted an aborted transaction away
+// when tiered storage is enabled. It deletes its first segments for the leader's copies, which have
+// the aborted record, and hides that when it leads.
+func TestAbortedCompactedBeforeTiering(t *testing.T) {
+	t.Parallel()
+	settings := []string{"cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "local.retention.ms=86400000"}
+	withAbsence(t, settings, func(a *absence) {
+		a.leader.stop()
+		a.leader.settings["log.cleaner.backoff.ms"] = "86400000"
+		a.restart(a.leader)
+		until(a.t, "elect a leader", func() error { return a.w.tryElect(a.leader, "r", preferred) })
+		a.writeDistinct("first", 1) // the first batch of a leader epoch keeps its header
+		a.begin("k", "aborted")
+		a.writeDistinct("a", 30)
+		a.end(kgo.TryAbort)
+		a.want["later"] = "committed"
+		for range 5 { // so do the last five of a producer
+			a.transact(a.txn, "later", "committed", kgo.TryCommit)
+		}
+		a.compactFor(3, 10*time.Second)
+		a.w.change("remote.storage.enable=true", "min.cleanable.dirty.ratio=1", "local.retention.bytes=14000")
+		time.Sleep(30 * time.Second)
+		if here := a.follower.offset("r", -4); here == 0 || here > 25 {
+			a.t.Fatalf("the follower's disk starts at offset %d, want one within the transaction", here)
+		}
+		a.checkAt(a.follower)
+	})
+}

@@ -12,12 +12,29 @@ import (
 //
 // The disks of a topic may have been compacted before it had tiered storage, each to another
 // offset. One may lack a tombstone whose value another one still has, and copies. owesCompaction
-// and standsInFor keep such a value from reappearing.
+// and standsInFor keep such a value from reappearing. Likewise, one may have forgotten an aborted
+// transaction whose records another one copies: see firstWithUnknownAborts.
 
-// owesCompaction reports whether a disk may lack tombstones, and is not compacted up to there. Its
-// copies would not stand in for it.
-func (r *Replica) owesCompaction() bool {
-	return r.Compact && r.Purged > max(r.LocalStart, r.CompactedTo)
+// owesCompaction reports whether a disk has to be compacted before its segments are copied. Else
+// the copies would not stand in for it.
+func (p *Partition) owesCompaction(r *Replica) bool {
+	return r.Compact && r.Purged > max(r.LocalStart, r.CompactedTo) || r.Leads && r.CompactedTo < r.Rewritten && p.firstWithUnknownAborts(r) != nil
+}
+
+// firstWithUnknownAborts returns the first stored segment that may have aborted records of which
+// neither the store nor a replica's disk knows the outcome; nil if there is none. A follower keeps
+// its own segments until the store has the markers. A leader copies its own in that one's place.
+func (p *Partition) firstWithUnknownAborts(r *Replica) *Segment {
+	if !r.Compact || r.Rewritten <= r.LocalStart {
+		return nil
+	}
+	path, end := p.Path(r.LocalStart, r)
+	for _, s := range path {
+		if end < r.Rewritten && s.CompactedTo <= s.LastOffset {
+			return s
+		}
+	}
+	return nil
 }
 
 // standsInFor reports whether a replica may delete its records from an offset on for a segment.

@@ -100,3 +100,15 @@ func TestCompleteLogWithoutAnEpoch(t *testing.T) {
 		}
 	}
 }
+
+// TestCopyWithUnknownAborts: a disk is compacted up to offset 20, and another replica's copies are
+// not. They stand in for it only once they include all the markers that it has forgotten.
+func TestCopyWithUnknownAborts(t *testing.T) {
+	f := newFixture(0)
+	r := &Replica{Lineage: epochs{{0, 0}}, Settings: Settings{Compact: true}, End: 30, CompactedTo: 20, Rewritten: 20}
+	for i, want := range []int64{0, 20} {
+		if f.copied(span(int64(10*i), int64(10*i+9))); f.CopiedTo(r) != want {
+			t.Errorf("%d segments stand in up to offset %d, want %d", i+1, f.CopiedTo(r), want)
+		}
+	}
+}

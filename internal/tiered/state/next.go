@@ -56,7 +56,7 @@ func (p *Partition) Next(r *Replica, now int64) Plan {
 	if !r.Enabled && len(p.segments) == 0 && b.Start <= r.First && (r.First == r.LocalStart || !r.Damaged) {
 		return Plan{Release: true}
 	}
-	plan := Plan{CopiedTo: p.CopiedTo(r), CompactDisk: !r.copies() || r.owesCompaction(), Lead: r.Leads && r.Epoch > p.epoch}
+	plan := Plan{CopiedTo: p.CopiedTo(r), CompactDisk: !r.copies() || p.owesCompaction(r), Lead: r.Leads && r.Epoch > p.epoch}
 	if !p.isLedBy(r) {
 		return plan
 	}
@@ -86,8 +86,8 @@ func (p *Partition) FloorFor(r *Replica) int64 {
 
 // CopiedTo returns the offset up to which the store stands in for the segments on a replica's disk.
 func (p *Partition) CopiedTo(r *Replica) int64 {
-	to := r.LocalStart
-	for s := p.Find(to, r); s != nil && s.standsInFor(r, to); s = p.Find(to, r) {
+	to, unknown := r.LocalStart, p.firstWithUnknownAborts(r)
+	for s := p.Find(to, r); s != nil && s != unknown && s.standsInFor(r, to); s = p.Find(to, r) {
 		to = s.EndIn(r)
 	}
 	return to

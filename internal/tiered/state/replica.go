@@ -48,6 +48,7 @@ type Replica struct {
 	Damaged         bool           // it lacks records that repair may still bring back
 
 	// CompactedTo is the offset below which the disk has only the last record of each key. Below
-	// Purged it may lack tombstones and transaction markers.
-	CompactedTo, Purged int64
+	// Rewritten, its own or a leader's compaction may have removed aborted transactions from it,
+	// and below Purged also tombstones and markers.
+	CompactedTo, Rewritten, Purged int64
 }
