@@ -41,6 +41,10 @@ func drawPlan(seed uint64) plan {
 	for at := d.between(0, pick(d, time.Second, 5*time.Second)); at < d.length; {
 		at += d.drawBurst(at, operations)
 	}
+	// An unclean leader that has lost uncopied first segments reports a gap, and waits for a trim.
+	if d.tiered && slices.ContainsFunc(d.steps, func(s step) bool { return s.verb == "lose-segments" }) {
+		d.steps = slices.DeleteFunc(d.steps, func(s step) bool { return s.verb == "elect-unclean" })
+	}
 	d.sort()
 	return d.plan
 }

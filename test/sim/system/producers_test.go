@@ -215,6 +215,8 @@ func (c *client) repeat(b *batch) {
 		}
 		return err
 	})
+	// As in checkOffsets: a trimmed batch may be appended again, and a replica may know the first.
+	forgotten = forgotten || err == nil && offset < get(c.history, func() int64 { return b.partition.deleteBefore })
 	if !forgotten && (isRefusal(err) || err == nil && offset != b.offset) && !errors.Is(err, kerr.InvalidTimestamp) && c.mustRemember(b) {
 		c.fail("retry", "a retry of the batch at offset %d of %v gets offset %d, error %v", b.offset, b.partition, offset, err)
 	}
