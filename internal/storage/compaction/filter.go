@@ -36,8 +36,8 @@ type Filter struct {
 	// the log knows by it where the epoch began, and so where a follower's log diverges. Remote
 	// storage has the epochs in its metadata.
 	KeepEpochs bool
-	// KeepAborted says that the headers of aborted batches stay. A replica that copies the log knows
-	// by them where the transaction began, whose records remote storage may still have.
+	// KeepAborted says that the headers of aborted batches stay. A replica that copies the log
+	// knows by them where the transaction began, whose records remote storage may still have.
 	KeepAborted bool
 	// Aborted is told of each aborted transaction whose marker stays.
 	Aborted func(segment.AbortedTxn)
