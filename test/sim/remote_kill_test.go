@@ -93,6 +93,9 @@ func liveInRemoteStorage(t *testing.T, at int, after bool) int {
 	}
 	w.startAll()
 	defer w.stopAll()
+	// The first calls of the store race with the response, which is not retried. So the broker is
+	// killed only after it.
+	w.createReplicated("r", 1, 1, remoteTopic...)
 	over, killer := make(chan struct{}), sync.WaitGroup{}
 	defer killer.Wait()
 	defer close(over)
@@ -109,7 +112,6 @@ func liveInRemoteStorage(t *testing.T, at int, after bool) int {
 		}
 	})
 
-	w.createReplicated("r", 1, 1, remoteTopic...)
 	cl := w.client(kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer cl.Close()
 	admin := kadm.NewClient(cl)
