@@ -266,7 +266,7 @@ func (p *Partition) Append(batch []byte, h record.Header, o AppendOptions) (Appe
 	}
 	a, err := v.log.AppendAsLeader(batch, h, storage.LeaderAppend{
 		LeaderEpoch: v.leaderEpoch, Check: check, Now: o.Now, Coordinator: o.Coordinator, Awaited: awaited && o.Group == nil,
-		Joined: o.Joined, Unverified: o.Unverified, TxnVersion: o.TxnVersion,
+		Joined: o.Joined, Unverified: o.Unverified, TxnVersion: o.TxnVersion, HasRepairSource: v.isr > 1,
 	})
 	if errors.Is(err, storage.ErrClosed) && p.view.Load() != v {
 		// The log is moving to another directory. The batch waits, as the next one of its producer

@@ -20,6 +20,8 @@ type LeaderAppend struct {
 	// Coordinator says that the batch comes from a coordinator that leads this partition, or from
 	// the quorum. It knows its producers, so nothing of them is checked.
 	Coordinator bool
+	// HasRepairSource says that another replica is in sync, so a repair is worth waiting for.
+	HasRepairSource bool
 	// Joined is what [Log.JoinTxn] returned before the coordinator of the batch's transaction was
 	// asked. It may be nil if the transaction is open.
 	Joined *Joining
@@ -136,6 +138,9 @@ func (l *Log) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppe
 		}
 	} else if duplicate, err = l.mu.producers.check(h); duplicate == nil && err == nil && !a.Unverified {
 		err = l.mu.producers.checkJoined(h, a.Joined)
+	}
+	if marker == nil && duplicate == nil && a.HasRepairSource && l.repairing.Load() && len(l.mu.producers.skipped) > 0 {
+		return nil, ErrProducersLoading // it may repeat or follow a batch that the repair brings back
 	}
 	if duplicate == nil && err == nil {
 		err = l.mu.producers.checkEnded(h)

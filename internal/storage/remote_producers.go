@@ -18,8 +18,9 @@ import (
 //   - It writes no snapshot. So the next start comes to the same conclusion, and needs no file.
 
 // ErrProducersLoading says that a log cannot check the batch of an idempotent producer before
-// [Log.RestoreProducers]. Clients see it as NOT_LEADER_OR_FOLLOWER (error code 6), and retry.
-var ErrProducersLoading = errors.New("the producer state is being read from remote storage, since no snapshot on the disk is intact")
+// [Log.RestoreProducers], or before the repair of batches that its producer state has skipped.
+// Clients see it as NOT_LEADER_OR_FOLLOWER (error code 6), and retry.
+var ErrProducersLoading = errors.New("the producer state on the disk is incomplete, and is being restored from remote storage or another replica")
 
 // LacksRemoteProducers reports whether the log needs [Log.RestoreProducers].
 func (l *Log) LacksRemoteProducers() bool {
