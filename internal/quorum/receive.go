@@ -38,6 +38,18 @@ func (v *Voter) accept(m *message) error {
 	return nil
 }
 
+// maxHeartbeatBytes spares heartbeatEpoch the decoding of entries.
+const maxHeartbeatBytes = 128
+
+// heartbeatEpoch returns the epoch of the sender if the message is a leader's heartbeat, else 0.
+func (m *message) heartbeatEpoch() int32 {
+	rm := new(pb.Message)
+	if m.kind != raftKind || len(m.body) > maxHeartbeatBytes || proto.Unmarshal(m.body, rm) != nil || rm.GetType() != pb.MsgHeartbeat {
+		return 0
+	}
+	return int32(rm.GetTerm())
+}
+
 // receive handles one message of another voter.
 func (v *Voter) receive(m *message) (err error) {
 	if m.from == v.self { // one of the configured addresses is its own

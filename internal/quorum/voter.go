@@ -155,6 +155,8 @@ type inbox struct {
 	messages  []message
 	proposals []proposal
 	calls     []func() error // an error ends the driver
+	// leader has sent the newest heartbeat among the messages, or among those that were dropped.
+	leader leadership
 }
 
 type proposal struct {
@@ -227,8 +229,12 @@ func (v *Voter) Step(b []byte) error {
 		return err
 	}
 	m.body = slices.Clone(m.body)
+	epoch := m.heartbeatEpoch()
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	if epoch > v.mu.inbox.leader.epoch {
+		v.mu.inbox.leader = leadership{id: m.from.nodeID, epoch: epoch}
+	}
 	if v.mu.ended || len(v.mu.inbox.messages) >= maxInbox {
 		return nil
 	}
@@ -275,10 +281,17 @@ func (v *Voter) Leader() (id, epoch int32) {
 	return l.id, l.epoch
 }
 
-// LeaderEndpoint implements [Quorum].
+// LeaderEndpoint implements [Quorum]. It also knows of a leader that was elected while the driver
+// waits for its disk, so that the node's broker can report that disk.
 func (v *Voter) LeaderEndpoint() (Endpoint, bool) {
+	v.mu.Lock()
+	leader := v.mu.inbox.leader
+	v.mu.Unlock()
 	view := v.log.view()
-	return view.endpoint(view.leader.id, v.o.Endpoints[0].Name)
+	if leader.epoch <= max(view.leader.epoch, 0) {
+		leader = view.leader
+	}
+	return view.endpoint(leader.id, v.o.Endpoints[0].Name)
 }
 
 // Voters returns the controllers as the log last named them. The caller must not change them.
