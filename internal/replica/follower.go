@@ -74,6 +74,9 @@ func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, lead
 				_, err = log.AppendAsFollower(batches)
 			}
 		}
+		if _, full := errors.AsType[*storage.ExhaustedError](err); full { // DeleteRecords may be what frees the disk
+			return errors.Join(err, p.followStart(log, leaderLogStart, leaderHW))
+		}
 		if err != nil {
 			return err
 		}
