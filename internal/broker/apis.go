@@ -93,6 +93,10 @@ var handlers = map[int16]handler{
 
 // Handle responds to a request on a broker listener. It returns what transport.Handler does.
 func (b *Broker) Handle(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
+	// A client takes a connection that ends at ApiVersions for that of a very old broker.
+	if key := r.Header.Key; b.Symptoms.IsIsolated() && key != int16(kmsg.ApiVersions) && key != protocol.DescribeHealthKey {
+		return transport.Close("the broker is demoted, and cannot write its metadata log"), nil
+	}
 	if b.quotas.Rules() != nil {
 		defer b.chargeTime(ctx, r, time.Now())
 	}

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/broker/lifecycle"
 	"ottla/internal/broker/remote"
 	"ottla/internal/broker/report"
+	"ottla/internal/broker/symptoms"
 	"ottla/internal/controller/client"
 	"ottla/internal/coordinator"
 	"ottla/internal/node/localapi"
@@ -43,6 +44,7 @@ type Services struct {
 	Topics       *autocreate.Creator
 	Lags         *lag.Meter
 	Load         *report.Load
+	Symptoms     *symptoms.Monitor
 	Telemetry    *clientmetrics.Receiver
 }
 

@@ -129,6 +129,9 @@ func (f *fetching) check() error {
 		f.stranger = true
 	case f.replica >= 0:
 		f.r.Conn.MarkNode()
+		if protocol.IsDiskFull(&f.req) {
+			f.broker.Replicas.FollowerIsFull(f.replica)
+		}
 	}
 	return nil
 }

@@ -31,7 +31,8 @@ var brokerKeys = []Key{
 	{Name: "broker.rack", Type: String, State: Honoured,
 		Doc: "Rack of this broker, for rack-aware replica assignment."},
 	{Name: "broker.session.timeout.ms", Type: Int, Default: to("9000"), State: Honoured,
-		Doc: "Time without a heartbeat after which the controller fences a broker, in milliseconds."},
+		Doc: "Time without a heartbeat after which the controller fences a broker, in milliseconds. Unless it is set, a silent leader is " +
+			"fenced earlier: see ottla.leader.demotion.enable."},
 	{Name: "client.quota.callback.class", Type: Class, State: Refused, Why: "a Java class cannot compute quotas in ottla, and clients would run without them",
 		Doc: "Java class that computes client quotas."},
 	{Name: "compression.gzip.level", Type: Int, Default: to("-1"), Rule: betweenOr(1, 9, -1), Mode: ClusterWide, State: Honoured,

@@ -57,6 +57,12 @@ var ottlaKeys = []Key{
 			"be written and topics deleted; -1 is 1% of the disk, at most 1 GiB."},
 	{Name: "ottla.frame.timeout.ms", Type: Int, Default: to("10000"), Rule: atLeast(1), State: Honoured,
 		Doc: "Time without any data after which a connection is closed during a partly received request or during authentication, in milliseconds."},
+	{Name: "ottla.follower.eviction.enable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
+		Doc: "Whether a leader takes one follower out of its ISRs before replica.lag.time.max.ms, if only that one is late or slow, or has a full " +
+			"disk. Two replicas and min.insync.replicas always remain."},
+	{Name: "ottla.leader.demotion.enable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
+		Doc: "Whether the controller moves the leaderships of one broker that is silent or slow, or has a stalled or full disk. A false alarm can " +
+			"lose records of acks=1, and none of acks=all. If broker.session.timeout.ms is set, a silent broker gets that time."},
 	{Name: "ottla.leader.recovery.timeout.ms", Type: Long, Default: to("20000"), Rule: atLeast(0), State: Honoured,
 		Doc: "After all replicas of a partition have crashed, how long the controller waits for the last in-sync replicas before it elects the best " +
 			"log among those that have returned. It waits 15 times as long while too few have returned to accept acks=all, and indefinitely if " +

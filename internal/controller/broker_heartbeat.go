@@ -24,9 +24,11 @@ func (t *turn) brokerHeartbeat(req *kmsg.BrokerHeartbeatRequest) answer {
 		resp.ErrorCode, _ = codeOf(err)
 		return reply(resp)
 	}
-	s := t.sessions.touch(req.BrokerID, req.CurrentMetadataOffset, t.now)
+	s := t.noteHeartbeat(req)
 	t.directoriesOffline(req)
 	t.directoriesCordoned(req)
+	t.reviewSymptoms(req.BrokerID)
+	protocol.SetDemotion(resp, t.demotion)
 	b := t.image().Broker(req.BrokerID)
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= b.Epoch
 	if b.Fenced {
@@ -54,6 +56,7 @@ func (t *turn) heartbeatFenced(req *kmsg.BrokerHeartbeatRequest, resp *kmsg.Brok
 	switch {
 	case req.WantShutdown:
 		resp.ShouldShutdown = true
+	case t.sessions.of[req.BrokerID].symptoms.BlocksMetadata(): // it would not learn what it leads
 	case !req.WantFence && resp.IsCaughtUp:
 		t.unfence(req.BrokerID)
 		resp.IsFenced = false

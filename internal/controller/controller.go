@@ -75,11 +75,12 @@ type Options struct {
 
 // A Controller is one controller of the cluster. Its methods may be called by many goroutines.
 type Controller struct {
-	ops     chan *operation
-	cancel  context.CancelFunc
-	stopped chan struct{} // closed when the loop has ended and answered everything
-	epoch   atomic.Int64  // in which it is the active controller, or -1
-	elected elected
+	ops       chan *operation
+	cancel    context.CancelFunc
+	stopped   chan struct{} // closed when the loop has ended and answered everything
+	epoch     atomic.Int64  // in which it is the active controller, or -1
+	elected   elected
+	demotions demotionCounts
 
 	registration *kmsg.ControllerRegistrationRequest // never changes
 }

@@ -76,6 +76,9 @@ func (t *turn) electLeader(name string, id int32, kind int8) error {
 	c := t.change(topic, id)
 	c.mode = electUnclean
 	if kind == preferredElection {
+		if t.isDemoted(p.PreferredLeader()) {
+			return refuse(kerr.PreferredLeaderNotAvailable, "The preferred leader is demoted: see ottla cluster health.")
+		}
 		c.mode = electPreferred
 	} else if !slices.ContainsFunc(p.Replicas, c.mayLead) {
 		down := slices.IndexFunc(p.Replicas, func(broker int32) bool { return t.image().Broker(broker) != nil && !t.active(broker) })
@@ -106,7 +109,7 @@ func (t *turn) balance() {
 	for topic := range t.image().Topics() {
 		for id, p := range topic.Partitions() {
 			preferred := p.PreferredLeader()
-			if p.Leader != preferred && slices.Contains(p.ISR, preferred) && t.active(preferred) && len(found) < maxBalanced {
+			if p.Leader != preferred && slices.Contains(p.ISR, preferred) && t.active(preferred) && !t.isDemoted(preferred) && len(found) < maxBalanced {
 				found = append(found, topicpartition.ByName{Topic: topic.Name, Partition: id})
 			}
 		}

@@ -115,6 +115,9 @@ func (l *loop) serveAll(ctx context.Context) error {
 				return err
 			}
 		case op := <-l.c.ops:
+			if time.Now().After(l.next) { // else a pause of ours would look like a broker's silence
+				l.allowForDelays()
+			}
 			l.serve(op)
 		case <-wake.C:
 			l.tick()
@@ -144,6 +147,13 @@ func (l *loop) allowForDelays() {
 		l.world.sessions.extend(deaf)
 	}
 	l.looked, l.next = now, now
+}
+
+// noteCommitWait observes how long the oldest pending entry has waited.
+func (l *loop) noteCommitWait() {
+	if now := time.Now(); len(l.pending) > 0 {
+		l.world.commitWait.Observe(now.Sub(l.pending[0].proposed), now)
+	}
 }
 
 // read passes the quorum's events to the loop, until ctx ends or there are no more.
@@ -219,6 +229,7 @@ func (l *loop) commit(b quorum.Batch) error {
 	if len(e.batches) > 0 {
 		return nil
 	}
+	l.noteCommitWait()
 	l.pending = l.pending[1:]
 	l.answer(e.waiters, e.base)
 	switch {
@@ -318,6 +329,7 @@ func (l *loop) deactivate() {
 	}
 	l.pending, l.parked = nil, nil
 	clear(l.world.recoveries)
+	l.world.demotion = protocol.Demotion{}
 }
 
 // serve evaluates an operation, and those that already wait behind it. It proposes their records as
@@ -349,6 +361,8 @@ func (l *loop) evaluate(op *operation, e *entry) {
 		l.parked = append(l.parked, op)
 		return
 	}
+	l.noteCommitWait()
+	defer l.reportDemotion(l.world.demotion)
 	t := newTurn(&l.world, l.image, time.Now())
 	t.asker = op.asker
 	if op.req == nil {
@@ -444,7 +458,7 @@ func (l *loop) tick() {
 		if !ok {
 			break
 		}
-		l.logger.Info("a broker missed its heartbeats: fenced", "broker", id)
+		l.logger.Warn("a broker missed its heartbeats: fenced", "broker", id)
 		l.decide(func(t *turn) { t.fence(id) })
 		if !l.leading {
 			return

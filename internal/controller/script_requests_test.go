@@ -49,6 +49,7 @@ func (s *script) build(d *datadriven.TestData, a args) kmsg.Request {
 		req.BrokerEpoch = a.int("epoch", s.epochOf(req.BrokerID))
 		req.CurrentMetadataOffset = a.int("offset", s.img.Offset)
 		req.WantFence, req.WantShutdown = a.has("fence"), a.has("shutdown")
+		protocol.SetSymptoms(req, symptomsOf(a, req.BrokerID))
 		if n := a.int("offline", 0); n > 0 {
 			req.OfflineLogDirs = [][16]byte{dir(req.BrokerID, byte(n))}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 )
 
 // A session is what the active controller knows of a broker by its heartbeats. It is not in the
@@ -19,6 +20,9 @@ type session struct {
 	// shutdownOffset is 0 while the broker does not want to stop. Then it is the offset that all
 	// brokers must have applied before this one may stop: it names the new leaders.
 	shutdownOffset int64
+	symptoms       protocol.Symptoms // of its last heartbeat
+	excusedUntil   time.Time         // see catchUpTime
+	blockedSince   time.Time         // if its symptoms say that it cannot follow the metadata
 }
 
 // sessions are the sessions of all registered brokers. Source: Kafka's BrokerHeartbeatManager.

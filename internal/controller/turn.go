@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/peak"
 	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -26,7 +27,7 @@ type answer func(offset int64) kmsg.Response
 func reply(resp kmsg.Response) answer { return func(int64) kmsg.Response { return resp } }
 
 // A world is what decisions depend on besides the metadata. A turn only reads it. The exceptions
-// are sessions and recoveries, which may get lost with the leadership.
+// are sessions, recoveries and the demotion, which may get lost with the leadership.
 type world struct {
 	nodeID     int32
 	clusterID  string
@@ -36,6 +37,8 @@ type world struct {
 	connected  func(broker int32) bool // see [Options]
 	voters     func() []int32          // see [Options]
 	newID      func() uuid.UUID        // a random id
+	demotion   protocol.Demotion
+	commitWait peak.Duration // how long entries of the log wait for their commit
 	// spread says at which broker the placement of the next partition begins.
 	spread int
 	// signatures has those of delegation tokens, by id. The secret never changes while a node runs.

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/broker/autocreate"
 	"ottla/internal/broker/lifecycle"
 	"ottla/internal/broker/report"
+	"ottla/internal/broker/symptoms"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -34,7 +35,10 @@ type brokerRole struct {
 // newBrokerRole wires the parts of a broker that the services need.
 func newBrokerRole(n *Node) *brokerRole {
 	b := &brokerRole{node: n}
-	b.lifecycle = lifecycle.New(lifecycle.Options{View: n.view, Dirs: n.dirs, Controllers: n.controllers, Contact: n.contact, Logger: n.logger})
+	b.Symptoms = symptoms.NewMonitor(symptoms.Options{
+		View: n.view, Dirs: n.dirs, Server: n.listeners.Server, MetadataIsFull: n.metadata.space.isFull, Heartbeat: func() { b.lifecycle.Kick() }, Logger: n.logger,
+	})
+	b.lifecycle = lifecycle.New(lifecycle.Options{View: n.view, Dirs: n.dirs, Monitor: b.Symptoms, Controllers: n.controllers, Contact: n.contact, Logger: n.logger})
 	b.forwarder = &broker.Forwarder{View: n.view, Controllers: n.controllers, FollowsApache: b.lifecycle.FollowsApache, Voter: n.voter(), Logger: n.logger}
 	b.isr, b.placed = report.NewISRChanges(b.reportOptions()), report.NewPlacements(b.reportOptions())
 	b.Load = report.NewLoad(b.reportOptions(), n.listeners.Server)

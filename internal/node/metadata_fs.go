@@ -27,6 +27,7 @@ type metadataSpace struct {
 	dirs    *logdirs.Set
 	logger  *slog.Logger
 	ballast *storage.Ballast
+	refused atomic.Pointer[time.Time] // when a write last began to wait for space
 }
 
 func newMetadataSpace(v *view.View, dirs *logdirs.Set, logger *slog.Logger) *metadataSpace {
@@ -38,7 +39,7 @@ func newMetadataSpace(v *view.View, dirs *logdirs.Set, logger *slog.Logger) *met
 func (s *metadataSpace) files(waiting context.Context) vfs.FS {
 	dir := s.view.Static.MetadataLogDir()
 	var warned, told atomic.Int64
-	return vfs.Patient(s.dirs.FS, func(err error) bool {
+	return vfs.Patient(s.dirs.Files(dir), func(err error) bool {
 		if s.ballast.Release() {
 			if s.onceAMinute(&warned) {
 				s.logger.Warn("the disk of the metadata log is full: the metadata now uses the small reserve that was held for it "+
@@ -50,8 +51,15 @@ func (s *metadataSpace) files(waiting context.Context) vfs.FS {
 			s.logger.Error("the disk of the metadata log is full, including the reserve of ottla.disk.reserve.bytes: this node waits for free space, and deletes nothing "+
 				"(remove what is not ottla's, or stop the node and run `ottla log free`)", "dir", dir, "error", err)
 		}
+		s.refused.Store(new(time.Now()))
 		return sleep.For(waiting, roomInterval) == nil
 	})
+}
+
+// isFull reports whether a write waits for space.
+func (s *metadataSpace) isFull() bool {
+	at := s.refused.Load()
+	return at != nil && time.Since(*at) < 2*roomInterval
 }
 
 // onceAMinute reports whether a line is to be logged. last is when it was, in ns since the node

@@ -20,6 +20,7 @@ import (
 // A metadataLog is the node's copy of the metadata log.
 type metadataLog struct {
 	quorum.Quorum
+	space  *metadataSpace
 	closed chan struct{} // closed when the quorum has written its last
 }
 
@@ -41,7 +42,7 @@ func (n *Node) openMetadataLog(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("open the metadata log in %s: %w", n.view.Static.MetadataLogDir(), err)
 	}
-	n.metadata = &metadataLog{Quorum: q, closed: make(chan struct{})}
+	n.metadata = &metadataLog{Quorum: q, space: space, closed: make(chan struct{})}
 	n.tasks.onStop(n.metadata.close)
 	n.controllers = &client.Client{
 		Quorum: q, NodeID: n.view.NodeID, Nodes: n.peers.Controllers, Timeout: n.view.Static.Duration("controller.socket.timeout.ms"),

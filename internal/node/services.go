@@ -56,6 +56,7 @@ var services = []func(*brokerRole, context.Context) (service, error){
 	(*brokerRole).startISRChanges,
 	(*brokerRole).startPlacements,
 	(*brokerRole).startLeaderRecovery,
+	(*brokerRole).startSymptoms,
 	(*brokerRole).startClientMetrics,
 	(*brokerRole).startStatus,
 }
@@ -198,6 +199,10 @@ func (b *brokerRole) startLeaderRecovery(context.Context) (service, error) {
 		name: "report the ends of logs",
 		run:  func(ctx context.Context) error { return report.LogEnds(ctx, b.reportOptions(), b.Replicas) },
 	}, nil
+}
+
+func (b *brokerRole) startSymptoms(context.Context) (service, error) {
+	return service{name: "check for symptoms", serve: func(ctx context.Context) error { return b.Symptoms.Run(ctx, b.Replicas) }}, nil
 }
 
 func (b *brokerRole) startClientMetrics(context.Context) (service, error) {

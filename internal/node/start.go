@@ -95,7 +95,7 @@ func (n *Node) startController(context.Context) error {
 
 // reportStatus lets others ask how the node is, before the steps that may take long.
 func (n *Node) reportStatus(context.Context) error {
-	n.contact = client.NewContact(n.controllers.Active(client.ForHeartbeats), n.view.Static.Duration("broker.heartbeat.interval.ms"), n.logger)
+	n.contact = client.NewContact(n.controllers.Urgent(client.ForHeartbeats), n.view.Static.Duration("broker.heartbeat.interval.ms"), n.logger)
 	o := status.Options{
 		View: n.view, Dirs: n.dirs, Quorum: n.metadata.Quorum, Contact: n.contact, Certificates: n.certs,
 		Controller: n.controller, Failure: n.Err,

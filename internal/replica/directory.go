@@ -21,6 +21,7 @@ type directory struct {
 	id      uuid.UUID
 	path    string
 	failure atomic.Pointer[error] // nil while it is online
+	stalled atomic.Bool           // see SetStalled
 	count   atomic.Int32          // replicas placed here
 	// interrupted are the moves to here that the last process did not end, as of the start.
 	interrupted map[topicpartition.ByName]string
@@ -37,6 +38,16 @@ type directory struct {
 
 func newDirectory(s *Set, d *storage.Dir) *directory {
 	return &directory{set: s, dir: d, id: d.ID(), path: d.Path(), wake: make(chan struct{}, 1)}
+}
+
+// SetStalled says whether the disk of a log directory is stalled. Meanwhile no request waits for
+// its replicas to change their role.
+func (s *Set) SetStalled(path string, stalled bool) {
+	for _, d := range s.dirs {
+		if d.path == path {
+			d.stalled.Store(stalled)
+		}
+	}
 }
 
 func (d *directory) load(ctx context.Context) error {

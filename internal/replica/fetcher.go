@@ -29,10 +29,11 @@ type fetcher struct {
 	news    chan struct{} // one slot: something changed
 	mu      struct {
 		sync.Mutex
-		changed  map[*Partition]int32 // leader epoch to follow in; noEpoch to follow no more
-		synced   []*Partition         // whose leader waits to hear how far they are on the disk
-		fetching chan struct{}        // closed once the fetch under way is answered; nil if there is none
-		ending   bool                 // a goroutine runs endFetches
+		changed    map[*Partition]int32 // leader epoch to follow in; noEpoch to follow no more
+		synced     []*Partition         // whose leader waits to hear how far they are on the disk
+		fetching   chan struct{}        // closed once the fetch under way is answered; nil if there is none
+		ending     bool                 // a goroutine runs endFetches
+		unanswered time.Time            // when the first fetch since the last response was sent; zero if none was
 	}
 	session session       // of the goroutine that runs
 	syncing []awaitedSync // likewise: what the last response has asked for
@@ -122,6 +123,9 @@ func (f *fetcher) beginFetch() (fetching chan struct{}, ok bool) {
 		return nil, false
 	}
 	f.mu.fetching = make(chan struct{})
+	if f.mu.unanswered.IsZero() {
+		f.mu.unanswered = time.Now()
+	}
 	return f.mu.fetching, true
 }
 
@@ -131,6 +135,22 @@ func (f *fetcher) answered(fetching chan struct{}) {
 	f.mu.fetching = nil
 	f.mu.Unlock()
 	close(fetching)
+}
+
+// endSilence notes that the leader owes no response.
+func (f *fetcher) endSilence() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.unanswered = time.Time{}
+}
+
+// silentAfter is how long a response may be overdue before the leader counts as silent.
+const silentAfter = time.Second
+
+func (f *fetcher) isLeaderSilent() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.mu.unanswered.IsZero() && time.Since(f.mu.unanswered) >= f.set.o.Fetch.MaxWait+silentAfter
 }
 
 // takeChanges does what change and tell were called for.
@@ -167,6 +187,7 @@ func (f *fetcher) run(ctx context.Context) {
 		}
 		next := f.session.wake(time.Now())
 		if f.session.idle() {
+			f.endSilence()
 			f.wait(ctx, next)
 			continue
 		}
@@ -230,11 +251,15 @@ func (f *fetcher) fetch(ctx context.Context, next time.Time) error {
 	wait := max(0, min(o.MaxWait, time.Until(next)))
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), o.MinBytes, o.ResponseMaxBytes
 	f.session.fill(req, o.MaxBytes)
+	if f.dir.dir.Full() {
+		protocol.SetDiskFull(req)
+	}
 	answer, err := f.set.o.Fetch.Call(ctx, f.leader, f.purpose, req)
 	f.answered(fetching)
 	if err != nil {
 		return err
 	}
+	f.endSilence()
 	resp := answer.(*kmsg.FetchResponse)
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return err

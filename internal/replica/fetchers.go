@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"hash/fnv"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -122,6 +123,19 @@ func (f *fetchers) leave(p *Partition) {
 	if was != nil {
 		was.change(p, noEpoch)
 	}
+}
+
+// SilentLeaders returns the unfenced brokers that do not respond to this one's fetches, sorted.
+func (s *Set) SilentLeaders() (silent []int32) {
+	s.fetchers.mu.Lock()
+	defer s.fetchers.mu.Unlock()
+	for l, f := range s.fetchers.mu.lanes {
+		if b := s.Image().Broker(l.leader); b != nil && !b.Fenced && f.isLeaderSilent() {
+			silent = append(silent, l.leader)
+		}
+	}
+	slices.Sort(silent)
+	return slices.Compact(silent)
 }
 
 // laneNumber spreads replicas evenly over the lanes of a leader and log directory.

@@ -77,22 +77,24 @@ func (p *Partition) shrink() {
 	p.recheck()
 }
 
-// recheck moves the high watermark, and proposes followers for the ISR, if the brokers' states or
+// recheck moves the high watermark, and proposes another ISR, if the brokers' states or
 // the time now allow it.
 func (p *Partition) recheck() {
 	var w wakes
-	var join *state.Proposal
+	var change *state.Proposal
 	p.mu.Lock()
 	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
 		env := p.env()
 		if p.mu.state.Recheck(&env) {
 			p.movedLocked(&w)
 		}
-		join = p.mu.state.Expand(&env)
+		if change = p.mu.state.Expand(&env); change == nil {
+			change = p.mu.state.Evict(&env)
+		}
 	}
 	p.mu.Unlock()
 	w.run()
-	p.propose(join)
+	p.propose(change)
 }
 
 // mayJoinLocked reports whether a follower may join the ISR: its broker is registered, unfenced,

@@ -17,6 +17,7 @@ type metrics struct {
 
 	shrinks, expands prometheus.Counter     // of ISRs
 	fetchErrors      *prometheus.CounterVec // by leader
+	evictions        *prometheus.CounterVec // by follower and cause
 
 	mu struct {
 		sync.Mutex
@@ -55,9 +56,12 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 		fetchErrors: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ottla_replica_fetch_errors_total", Help: "Errors of this broker's fetches from the leaders of partitions, by leader.",
 		}, []string{"leader"}),
+		evictions: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "ottla_follower_evictions_total", Help: "Times that this broker evicted a follower from its ISRs early, by cause: late, slow or disk_full.",
+		}, []string{"follower", "cause"}),
 	}
 	m.mu.topics = map[string]*topicMetrics{}
-	m.collectors = []prometheus.Collector{m.inBytes, m.inRecords, m.inBatches, m.outBytes, m.shrinks, m.expands, m.fetchErrors, standings{s}, followed{s}}
+	m.collectors = []prometheus.Collector{m.inBytes, m.inRecords, m.inBatches, m.outBytes, m.shrinks, m.expands, m.fetchErrors, m.evictions, standings{s}, followed{s}}
 	if r != nil {
 		r.MustRegister(m.collectors...)
 	}

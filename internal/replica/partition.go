@@ -93,6 +93,8 @@ type Partition struct {
 		ages    ages.Ring // times of appends, as durations since Set.started
 		waiters waiterList
 		subs    subscriptionList
+		// observed says that the evictor will look at the partition.
+		observed bool
 	}
 }
 
@@ -316,6 +318,7 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 	if p.mu.state.Appended(p.mu.log.End().Offset, &env) {
 		p.movedLocked(&w)
 	}
+	p.observeSoonLocked(&w)
 	if group == nil {
 		p.mu.subs.fire(&w, LogEnd)
 	} else {
@@ -354,7 +357,7 @@ func (p *Partition) envAt(now time.Time) state.Env {
 	c, started := p.config.Load(), p.set.started
 	return state.Env{
 		Now: started.Add(now.Sub(started)).UnixMilli(), LagMax: p.set.lagMax.Load(),
-		MinISR: c.MinInSyncReplicas, Disks: c.disks(), Eligible: p.eligible,
+		MinISR: c.MinInSyncReplicas, Disks: c.disks(), Eligible: p.eligible, Eviction: p.set.Eviction(),
 	}
 }
 
@@ -424,7 +427,8 @@ func (p *Partition) rememberLocked(end storage.Position) {
 
 // Ready waits until the replica has caught up with the metadata, ctx ends, or the replica is gone.
 // A handler calls it after ErrOpening, so that the client need not look for a leader that is here,
-// and after ErrHandingOver, to tell the client who leads now.
+// and after ErrHandingOver, to tell the client who leads now. On a stalled disk it returns
+// ErrOpening at once.
 func (p *Partition) Ready(ctx context.Context) error {
 	for {
 		p.mu.Lock()
@@ -435,6 +439,9 @@ func (p *Partition) Ready(ctx context.Context) error {
 		p.mu.Unlock()
 		if gone != nil || ready == nil {
 			return gone
+		}
+		if p.dir.Load().stalled.Load() {
+			return ErrOpening
 		}
 		select {
 		case <-ready:

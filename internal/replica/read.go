@@ -245,10 +245,11 @@ func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo
 	}
 	env := p.env()
 	before := p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker)
-	moved, join, err := p.mu.state.Fetched(f, p.mu.log.End().Offset, &env)
+	moved, change, err := p.mu.state.Fetched(f, p.mu.log.End().Offset, &env)
 	if moved {
 		p.movedLocked(&w)
 	}
+	p.observeSoonLocked(&w)
 	syncTo = p.mu.state.SyncTo(f.Replica, &env)
 	if p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker) != before { // a DeleteRecords may wait for it
 		p.mu.subs.fire(&w, everything)
@@ -258,7 +259,7 @@ func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo
 	if err != nil {
 		return 0, &NotReplicaError{Broker: f.Replica, EpochNamed: epochNamed}
 	}
-	p.propose(join)
+	p.propose(change)
 	return syncTo, nil
 }
 

@@ -60,6 +60,8 @@ type Options struct {
 	// AlterPartition sends an ISR change to the controller. It is called with no lock held and must
 	// not block. nil: this broker changes no ISR.
 	AlterPartition func(ISRChange)
+	// Evicts is ottla.follower.eviction.enable; nil: false.
+	Evicts func() bool
 	// Recovered is told when a replica begins to lead a partition that is recovering: its log is in
 	// order then. It is called with no lock held and must not block. nil: nobody is told.
 	Recovered func(topicID uuid.UUID, partition int32, now *metadata.Partition)
@@ -101,6 +103,7 @@ type Set struct {
 	dirs       []*directory
 	fetchers   *fetchers
 	recoveries *recoveries
+	evictor    *evictor
 
 	leaving atomic.Bool   // the broker stops; see HandOver
 	moving  chan struct{} // a slot for each replica that may move to another log directory at the same time
@@ -129,7 +132,7 @@ func NewSet(o Options) *Set {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Set{o: o, nodeID: o.NodeID, logger: o.Logger, started: time.Now(), byID: newIndex(hashID), byName: newIndex(hashName)}
-	s.recoveries = newRecoveries()
+	s.recoveries, s.evictor = newRecoveries(), newEvictor(s)
 	s.lagMax.Store(o.LagTimeMax.Milliseconds())
 	s.image.Store(metadata.Empty)
 	s.o.Fetch.defaults()
@@ -181,6 +184,7 @@ func (s *Set) Load(ctx context.Context) error {
 	}
 	if s.o.AlterPartition != nil {
 		s.workers.Go(s.shrinkLoop)
+		s.workers.Go(func() { s.evictor.run(s.stopped) })
 	}
 	return nil
 }
@@ -277,6 +281,11 @@ func (s *Set) Apply(d *metadata.Delta) {
 			s.deleteTopic(c.ID(), c.Name())
 		} else {
 			s.changeTopic(c, img, first)
+		}
+	}
+	for c := range d.Brokers() {
+		if c.Old != nil && (c.New == nil || c.New.Epoch != c.Old.Epoch) {
+			s.evictor.post(func(n *evictorNews) { n.restarted = append(n.restarted, c.Old.ID) })
 		}
 	}
 	for range d.Brokers() {

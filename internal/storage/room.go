@@ -109,7 +109,7 @@ func (s *space) claimSpare(n int64) bool {
 
 // Full reports whether the directory refuses the records of clients for want of room, or did so in
 // the last seconds.
-func (d *Dir) Full() bool { return d.full.Load() }
+func (d *Dir) Full() bool { return d.full.Load() || d.health.refused.Load() != nil }
 
 // Crowded reports whether more than 85 % of the disk are used. The cluster's balance fills no
 // broker beyond that.

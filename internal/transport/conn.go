@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/auth"
 	"ottla/internal/protocol"
 )
@@ -57,6 +59,7 @@ type Conn struct {
 	node       atomic.Bool  // see MarkNode
 	insider    atomic.Bool  // a node at an internal listener; see notePrincipal
 	known      atomic.Bool  // a node, or a client that has logged in
+	producing  atomic.Bool  // the handler has a Produce request
 	lastActive atomic.Int64 // UnixNano of the last request
 
 	mu struct {
@@ -274,7 +277,9 @@ func (c *Conn) handle(s *slot, body []byte) error {
 	ctx := c.peer.introduce(c, s)
 	s.handling = time.Now()
 	if s.response = c.peer.login.answer(c, s.req.Body); s.response == nil {
+		c.producing.Store(s.req.Header.Key == int16(kmsg.Produce))
 		s.response, s.pending = c.server.options.Handler.Handle(ctx, &s.req)
+		c.producing.Store(false)
 	} else if c.peer.login.failed != nil {
 		s.heldUntil = s.handling.Add(c.peer.login.rules.Delay)
 		s.release() // others must not wait for the memory meanwhile

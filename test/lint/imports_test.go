@@ -19,7 +19,7 @@ var mayImport = map[string]string{
 	"admin/restore":     "admin objstore protocol tiered",
 	"auth/acl":          "auth",
 	"auth/oidc":         "auth/certs auth/sasl config",
-	"broker": "auth broker/autocreate broker/errcode broker/hosting broker/lag broker/lifecycle broker/remote " +
+	"broker": "auth broker/autocreate broker/errcode broker/hosting broker/lag broker/lifecycle broker/remote broker/symptoms " +
 		"broker/report config controller/client coordinator coordinator/share metadata node/localapi " +
 		"node/logdirs node/network node/security node/view observe/clientmetrics observe/health protocol " +
 		"protocol/records queue queue/state quorum quota record replica storage tiered transport",
@@ -33,6 +33,7 @@ var mayImport = map[string]string{
 		"protocol/records replica storage tiered",
 	"broker/report": "broker/lifecycle controller/balancer controller/client metadata node/logdirs node/view " +
 		"observe/latency protocol replica replica/state storage transport",
+	"broker/symptoms":    "metadata node/logdirs node/view protocol replica storage transport",
 	"broker/topicconfig": "config metadata protocol/records record replica storage",
 	"cli": "admin admin/debugbundle admin/loadtest admin/restore auth auth/acl auth/certs cli/clientconfig " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs node/bootstrap " +
@@ -45,7 +46,7 @@ var mayImport = map[string]string{
 	"cmd/ottla":           "cli objstore objstore/azure",
 	"console":             "console/pages observe/health observe/latency",
 	"console/pages":       "admin admin/loadtest observe/health record schema/serde",
-	"controller":          "auth auth/acl auth/sasl config metadata metadata/replay protocol protocol/records quorum",
+	"controller":          "auth auth/acl auth/sasl config metadata metadata/replay protocol protocol/records quorum replica/state",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
 	"controller/client":   "auth broker/errcode protocol protocol/records quorum transport",
 	"controller/server": "auth broker/errcode config controller controller/balancer controller/client metadata node/localapi " +
@@ -61,7 +62,7 @@ var mayImport = map[string]string{
 	"coordinator/txn":           "config coordinator/runner metadata protocol protocol/records",
 	"metadata":                  "auth auth/acl protocol protocol/records",
 	"metadata/replay":           "config metadata quorum",
-	"node": "broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/remote broker/report " +
+	"node": "broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig config controller controller/client controller/server coordinator " +
 		"coordinator/runner metadata metadata/replay node/bootstrap node/localapi node/logdirs node/logging " +
 		"node/network node/security node/status node/view objstore observe/clientmetrics observe/health " +
@@ -86,7 +87,8 @@ var mayImport = map[string]string{
 	"queue":                 "auth config coordinator/share protocol queue/state record storage",
 	"quorum":                "protocol/records record storage",
 	"quota":                 "metadata",
-	"replica":               "metadata protocol record replica/ages replica/state storage",
+	"replica":               "metadata protocol record replica/ages replica/outlier replica/state storage",
+	"replica/state":         "replica/outlier",
 	"storage":               "record storage/compaction storage/journal storage/segment",
 	"storage/compaction":    "record storage/segment",
 	"storage/segment":       "record",

@@ -105,12 +105,17 @@ func (w *world) longestPause(name string, topic uuid.UUID, fault func()) time.Du
 	return <-longest
 }
 
-// TestSilenceIsNoProof: a broker that cannot be reached keeps its partitions until its session has
-// ended: it may live, and have acknowledged records that others lack.
-func TestSilenceIsNoProof(t *testing.T) {
+// TestSessionTimeoutIsRespected: with broker.session.timeout.ms set, a broker that cannot be
+// reached keeps its partitions until its session has ended.
+func TestSessionTimeoutIsRespected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := startWorld(t, 1, 1, 3)
+		w := newWorld(t, 1, 1, 3)
+		for _, n := range w.brokers() {
+			n.settings = map[string]string{"broker.session.timeout.ms": "9000"}
+		}
+		w.startAll()
+		defer w.stopAll()
 		w.createReplicated("t", 3, 2)
 		p := w.partitionOf("t")
 		w.nodes[p.Leader-1].isolate(true)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -150,4 +151,35 @@ func (w *world) deleteTopic(name string) {
 	if err != nil {
 		w.t.Fatalf("seed %d: delete topic %s: %v", w.seed, name, err)
 	}
+}
+
+// TestTrimReachesFullBroker: a leader's disk fills, and it follows from then on. DeleteRecords
+// moves its log start offset, although it cannot append what comes with that.
+func TestTrimReachesFullBroker(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 1, 3)
+		for _, n := range w.nodes {
+			n.settings = map[string]string{"ottla.disk.reserve.bytes": "4000000"}
+		}
+		w.startAll()
+		defer w.stopAll()
+		topic := w.createReplicated("t", 3, 2)
+		for range 3 {
+			w.write("t", topic, "old")
+		}
+		full, _ := w.leaderAndFollower("t")
+		full.fs.SetCapacity(4000000)
+		time.Sleep(2 * time.Second)
+		w.write("t", topic, "new")
+
+		cl := w.client()
+		defer cl.Close()
+		before := kadm.Offsets{}
+		before.AddOffset("t", 0, 2, -1)
+		deleted, err := kadm.NewClient(cl).DeleteRecords(t.Context(), before)
+		if got := deleted["t"][0]; err != nil || got.Err != nil || got.LowWatermark != 2 {
+			t.Errorf("DeleteRecords: %+v, %v; want the low watermark 2", got, err)
+		}
+	})
 }

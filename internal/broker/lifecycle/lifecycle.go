@@ -65,10 +65,17 @@ type Dirs interface {
 	CordonedIDs() []uuid.UUID
 }
 
+// A Monitor has the symptoms for each heartbeat, and gets the controller's verdict.
+type Monitor interface {
+	Symptoms() protocol.Symptoms
+	Decided(d protocol.Demotion, fenced bool)
+}
+
 // Options say which broker to register, and where.
 type Options struct {
 	View        *view.View
 	Dirs        Dirs
+	Monitor     Monitor
 	Controllers *client.Client
 	Contact     *client.Contact
 	Logger      *slog.Logger
@@ -82,6 +89,7 @@ type Options struct {
 type Lifecycle struct {
 	view         *view.View
 	dirs         Dirs
+	monitor      Monitor
 	controllers  *client.Client
 	contact      *client.Contact
 	logger       *slog.Logger
@@ -101,7 +109,7 @@ type Lifecycle struct {
 // New returns the life cycle of a broker that is starting.
 func New(o Options) *Lifecycle {
 	l := &Lifecycle{
-		view: o.View, dirs: o.Dirs, controllers: o.Controllers, contact: o.Contact, logger: o.Logger,
+		view: o.View, dirs: o.Dirs, monitor: o.Monitor, controllers: o.Controllers, contact: o.Contact, logger: o.Logger,
 		kicks: make(chan struct{}, 1), unfenced: make(chan struct{}), mayStop: make(chan struct{}),
 	}
 	l.epoch.Store(-1)
@@ -323,6 +331,7 @@ func (l *Lifecycle) heartbeat(ctx context.Context) (next time.Duration, err erro
 			req.CordonedLogDirs = append(req.CordonedLogDirs, dir)
 		}
 	}
+	protocol.SetSymptoms(req, l.monitor.Symptoms())
 	answer, err := l.contact.Call(ctx, req)
 	if err == nil {
 		err = kerr.ErrorForCode(answer.(*kmsg.BrokerHeartbeatResponse).ErrorCode)
@@ -344,6 +353,7 @@ func (l *Lifecycle) heartbeat(ctx context.Context) (next time.Duration, err erro
 // advance changes the state according to the controller's answer.
 func (l *Lifecycle) advance(resp *kmsg.BrokerHeartbeatResponse) {
 	l.wantsLoad.Store(protocol.WantsLoad(resp))
+	l.monitor.Decided(protocol.DemotionOf(resp), resp.IsFenced)
 	switch l.State() {
 	case StateRecovery:
 		if !resp.IsFenced {

@@ -91,6 +91,9 @@ type lifecycleTest struct {
 	stop       context.CancelFunc
 }
 
+func (*lifecycleTest) Symptoms() protocol.Symptoms     { return protocol.Symptoms{} }
+func (*lifecycleTest) Decided(protocol.Demotion, bool) {}
+
 func runLifecycle(t *testing.T, controller *fakeController) *lifecycleTest {
 	controller.began = time.Now()
 	l := &lifecycleTest{controller: controller, ended: make(chan error, 1)}
@@ -99,7 +102,7 @@ func runLifecycle(t *testing.T, controller *fakeController) *lifecycleTest {
 		t.Fatal(err)
 	}
 	logger := slog.New(slog.DiscardHandler)
-	l.Lifecycle = New(Options{View: view.New(c, ""), Dirs: l, Contact: client.NewContact(controller.call, heartbeatInterval, logger), Logger: logger})
+	l.Lifecycle = New(Options{View: view.New(c, ""), Dirs: l, Monitor: l, Contact: client.NewContact(controller.call, heartbeatInterval, logger), Logger: logger})
 	l.applyUpTo(0)
 	ctx, cancel := context.WithCancel(t.Context())
 	l.stop = cancel
@@ -314,7 +317,7 @@ func TestLifecycleShutDown(t *testing.T) {
 // A controller of Apache Kafka is known by not asking for the broker's load.
 func TestFollowsApache(t *testing.T) {
 	for _, apache := range []bool{false, true} {
-		l, heartbeat := New(Options{}), kmsg.NewPtrBrokerHeartbeatResponse()
+		l, heartbeat := New(Options{Monitor: new(lifecycleTest)}), kmsg.NewPtrBrokerHeartbeatResponse()
 		if !apache {
 			protocol.SetWantsLoad(heartbeat)
 		}

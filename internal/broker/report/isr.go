@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
+	"ottla/internal/controller/client"
 	"ottla/internal/metadata"
 	"ottla/internal/replica"
 	"ottla/internal/replica/state"
@@ -84,7 +85,9 @@ func (r *ISRChanges) EndRecovery(topicID uuid.UUID, partition int32, m *metadata
 func (r *ISRChanges) sendChanges(ctx context.Context, queued []partitionChange) []partitionChange {
 	changes, later := onePerPartition(withoutSuperseded(queued))
 	r.changes.add(later...)
-	answer, err := r.o.Controllers.Attempt(ctx, forPartitions, r.alterPartitionRequest(changes))
+	ctx, cancel := context.WithTimeout(ctx, client.AttemptTimeout)
+	defer cancel()
+	answer, err := r.o.Controllers.Urgent(forPartitions)(ctx, r.alterPartitionRequest(changes))
 	if err == nil {
 		err = kerr.ErrorForCode(answer.(*kmsg.AlterPartitionResponse).ErrorCode)
 	}

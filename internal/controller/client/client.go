@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -65,6 +66,29 @@ func (c *Client) Active(purpose string) Call {
 			return nil, errNoController
 		}
 		return c.Nodes.Call(ctx, endpoint.String(), purpose, req)
+	}
+}
+
+// leaderCheck is how often a request that waits checks which controller is active.
+const leaderCheck = 100 * time.Millisecond
+
+// Urgent is [Client.Active] for requests that may be repeated. It stops waiting as soon as another
+// controller is active: the old one may be frozen.
+func (c *Client) Urgent(purpose string) Call {
+	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		_, asked := c.Quorum.Leader()
+		watcher.Go(func() {
+			for sleep.For(ctx, leaderCheck) == nil {
+				if _, epoch := c.Quorum.Leader(); epoch != asked {
+					cancel()
+				}
+			}
+		})
+		return c.Active(purpose)(ctx, req)
 	}
 }
 

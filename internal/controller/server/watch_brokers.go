@@ -19,7 +19,8 @@ import (
 // Every controller keeps a connection to each broker that is not fenced. When such a connection
 // ends, the controller connects again. If the port refuses that twice in a row, nobody listens
 // there any more. That is the only proof: a broker that is silent, or cannot be reached, may still
-// take records with acks=1, which are lost if it is replaced.
+// take records with acks=1, which are lost if it is replaced. That needs its followers as
+// witnesses: see demotion.go of package controller.
 //
 // The controllers that are not active watch as well. If one of them becomes the active controller
 // because that died together with a broker, it knows of the broker already.

@@ -39,15 +39,16 @@ type Set struct {
 	Confirmer    storage.Confirmer
 	StoredConfig func(topic string) storage.LogConfig
 
-	o    Options
-	view *view.View
-	dirs []*storage.Dir // never changes after Open
+	o     Options
+	view  *view.View
+	dirs  []*storage.Dir          // never changes after Open
+	files map[string]*vfs.Watched // by path; likewise
 }
 
 // New returns a set that is not opened yet.
 func New(o Options) *Set {
 	segments := segment.NewCache(0, o.Logger)
-	return &Set{FS: segments.FS(o.FS), Segments: segments, o: o, view: o.View}
+	return &Set{FS: segments.FS(o.FS), Segments: segments, o: o, view: o.View, files: map[string]*vfs.Watched{}}
 }
 
 // All returns the directories, those that are offline too. The caller must not change the slice.
@@ -57,6 +58,7 @@ func (s *Set) All() []*storage.Dir { return s.dirs }
 // offline, if the node can do without it. Close must follow, also after an error.
 func (s *Set) Open(ctx context.Context) error {
 	for _, path := range s.Paths() {
+		s.files[path] = vfs.Watch(s.FS)
 		o := s.dirOptions(path)
 		d, err := storage.OpenDir(ctx, o)
 		if failed := new(storage.DirFailedError); errors.As(err, &failed) && s.CanLack(path) {
@@ -69,6 +71,9 @@ func (s *Set) Open(ctx context.Context) error {
 	}
 	return nil
 }
+
+// Files returns the file system through which an opened directory is written.
+func (s *Set) Files(path string) *vfs.Watched { return s.files[path] }
 
 // Paths are the log directories and that of the metadata log, each once.
 func (s *Set) Paths() []string {

@@ -13,7 +13,7 @@ import (
 func (s *Set) dirOptions(path string) storage.DirOptions {
 	c := s.view.Static
 	return storage.DirOptions{
-		FS: s.FS, Segments: s.Segments, Path: path, NodeID: s.view.NodeID, RecoveryThreads: c.Int("num.recovery.threads.per.data.dir"),
+		FS: s.Files(path), Segments: s.Segments, Path: path, NodeID: s.view.NodeID, RecoveryThreads: c.Int("num.recovery.threads.per.data.dir"),
 		MaxProducers:  maxProducers(s.view, len(s.Paths())),
 		ScrubRate:     cmp.Or(c.Bytes("ottla.log.scrub.bytes.per.second"), -1),
 		JournalBytes:  c.Bytes("ottla.log.journal.max.bytes"),

@@ -132,7 +132,7 @@ func (r *Reporter) facts() health.Facts {
 		f.NoVote = f.Voters > 0 && !slices.ContainsFunc(voter.Voters(), func(v quorum.Replica) bool { return v.NodeID == r.view.NodeID })
 	}
 	if f.State == lifecycle.StateRunning.String() { // before, there may be no replicas
-		f.Behind = r.behind(img)
+		f.Behind, f.Sickness = r.behind(img), r.sickness()
 		f.Stalled = r.stalled(time.Now())
 		for _, p := range r.Replicas.ElectedIncomplete() {
 			f.ElectedIncomplete = append(f.ElectedIncomplete, health.Partition{Topic: p.Topic(), ID: p.ID()})

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 )
 
 var (
@@ -23,6 +24,8 @@ var (
 		"Registered brokers by state. Reported by the active controller; 0 on every other node.", []string{"state"}, nil)
 	elections = prometheus.NewDesc("ottla_controller_elections_total",
 		"Leaders that this controller elected: clean, preferred if the previous leader was healthy, unclean if acknowledged records may be lost.", []string{"kind"}, nil)
+	demotions = prometheus.NewDesc("ottla_controller_demotions_total",
+		"Times that this controller moved the leaderships of a sick broker, by cause: silent, slow, disk_stalled or disk_full.", []string{"cause"}, nil)
 )
 
 // nodeMetrics computes the metrics of the log directories and the controller when
@@ -31,7 +34,7 @@ type nodeMetrics struct{ r *Reporter }
 
 // Describe implements prometheus.Collector.
 func (nodeMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{dirBytes, dirFree, dirsOffline, raftLeader, expiry, metadataEnd, active, offline, registered, elections} {
+	for _, d := range []*prometheus.Desc{dirBytes, dirFree, dirsOffline, raftLeader, expiry, metadataEnd, active, offline, registered, elections, demotions} {
 		descs <- d
 	}
 }
@@ -59,6 +62,9 @@ func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 	gauge(metadataEnd, float64(m.r.view.Image().Offset+1))
 	if m.r.o.Controller != nil {
+		for _, cause := range protocol.DemotionCauses {
+			metrics <- prometheus.MustNewConstMetric(demotions, prometheus.CounterValue, float64(m.r.o.Controller.Controller().Demotions(cause)), cause)
+		}
 		e := m.r.o.Controller.Controller().Elections()
 		for kind, n := range map[string]int64{"clean": e.Clean, "preferred": e.Preferred, "unclean": e.Unclean} {
 			metrics <- prometheus.MustNewConstMetric(elections, prometheus.CounterValue, float64(n), kind)

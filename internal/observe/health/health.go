@@ -40,6 +40,7 @@ const (
 	UnderMinISR      Kind = "under_min_isr_partitions"
 	NotInService     Kind = "not_in_service"
 	BrokerFenced     Kind = "broker_fenced"
+	BrokerSick       Kind = "broker_sick"
 	ControllerGone   Kind = "controller_missing"
 	UnderReplicated  Kind = "under_replicated_partitions"
 	LittleSpace      Kind = "little_space"
@@ -56,7 +57,7 @@ const (
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
-var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, Truncated, NotInService, BrokerFenced,
+var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, Truncated, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, UnderReplicated, LittleSpace, RemoteStorage, CertExpiry, SetAside, HangingTxn, GroupStuck, GroupBehind,
 	IncompleteLeader, ProtectionsOff}
 
@@ -127,7 +128,8 @@ type Facts struct {
 	WithoutFencing []int32
 	// Late are the groups that are late, of those that this node's broker coordinates; see
 	// [Readers.Look].
-	Late []LateGroup
+	Late     []LateGroup
+	Sickness Sickness
 }
 
 // A Dir is a log directory of the node.
@@ -186,7 +188,7 @@ const NobodyLeads = "No active controller answers"
 
 // Problems lists what is wrong by what a node knows, the worst first. Since is left to a [Diary].
 func Problems(f Facts) []Problem {
-	problems := append(f.ofNode(), f.ofCluster()...)
+	problems := slices.Concat(f.ofNode(), f.ofCluster(), f.Sickness.problems(f.Node))
 	slices.SortStableFunc(problems, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)))
 	})
@@ -363,7 +365,9 @@ func (f *Facts) ofCluster() (out []Problem) {
 		}
 		p := Problem{Kind: BrokerFenced, Severity: Critical, Path: brokersPage, subject: fmt.Sprint(b.ID), What: who + " is out of service",
 			Means: fmt.Sprintf("The controller gets no heartbeats from it, or it is still starting. It holds %s.", humanize.Plural(b.Replicas, "replica"))}
-		if b.Replicas == 0 {
+		if d := f.Sickness.Demoted; d.Path != "" && d.ID == b.ID {
+			p.Means = fmt.Sprintf("It cannot follow the metadata: %s. It holds %s.", d.symptom(), humanize.Plural(b.Replicas, "replica"))
+		} else if b.Replicas == 0 {
 			p.Severity = Warning
 			p.Means = fmt.Sprintf("The controller gets no heartbeats from it. It holds no replicas; if it is lost permanently: ottla broker remove %d.", b.ID)
 		}

@@ -21,6 +21,8 @@ package state
 import (
 	"errors"
 	"slices"
+
+	"ottla/internal/replica/outlier"
 )
 
 // Unknown stands for an offset that is not known.
@@ -53,6 +55,8 @@ type Env struct {
 	// fenced nor shutting down, and registered under epoch, the broker epoch of its fetch. An
 	// epoch of -1 matches any.
 	Eligible func(broker int32, epoch int64) bool
+	// Eviction names the follower that is to stay out of the ISR; nil for none.
+	Eviction *outlier.Eviction
 }
 
 // A Role says what the local broker does for the partition.
@@ -81,6 +85,8 @@ type Replica struct {
 	// Since owedSince (ms) somebody waits until everything below owed is on its disk. It owes
 	// nothing if SyncedOffset has reached that.
 	owed, owedSince int64
+	hasFetched      bool // in this leader epoch
+	stopwatch       stopwatch
 }
 
 // caughtUp reports whether a follower is in sync with a leader whose log ends at leo. A disk that
@@ -134,6 +140,8 @@ type Partition struct {
 	wanted    int64
 	followers []Replica // of a leader: all other replicas
 	proposed  *Proposal
+	ownDisk   stopwatch
+	timing    bool // a stopwatch runs
 }
 
 // New returns a Partition whose log ends at leo and whose last known high watermark is hw. Its
@@ -221,7 +229,7 @@ func (p *Partition) Become(r Registration, leo, synced int64, env *Env) bool {
 // if that is possible.
 func (p *Partition) lead(newEpoch, newLeader bool, env *Env) {
 	if newLeader {
-		p.durable, p.wanted = 0, 0
+		p.durable, p.wanted, p.ownDisk = 0, 0, stopwatch{}
 		if env.Disks == NobodyWaits {
 			p.durable = p.hw
 		}
@@ -283,10 +291,11 @@ func (p *Partition) Want(offset int64) bool {
 }
 
 // SyncTo returns up to where a follower is to sync its log at once; 0 if nobody waits for that. A
-// follower that is far behind has time: it fetches first.
+// follower that is far behind has time: it fetches first. An evicted one syncs as if it were in the
+// ISR, so that its latency can be compared.
 func (p *Partition) SyncTo(follower int32, env *Env) int64 {
 	to := max(p.wanted, p.durable) // to join the ISR it needs what is durable
-	if f := p.follower(follower); f == nil || env.Disks == NobodyWaits || f.SyncedOffset >= to || f.LogEndOffset < p.hw {
+	if f := p.follower(follower); f == nil || env.Disks == NobodyWaits || f.SyncedOffset >= to || f.LogEndOffset < p.hw && !env.evicts(follower) {
 		return 0
 	}
 	return to
@@ -341,8 +350,8 @@ func (f Fetch) unchecked() bool {
 var ErrNotReplica = errors.New("the broker has no replica of the partition")
 
 // Fetched reports a follower's fetch to a leader whose log ends at leo. It returns whether the high
-// watermark or the durable offset moved, and a proposal if the follower may join the ISR.
-func (p *Partition) Fetched(f Fetch, leo int64, env *Env) (moved bool, join *Proposal, err error) {
+// watermark or the durable offset moved, and a proposal if the ISR can change now.
+func (p *Partition) Fetched(f Fetch, leo int64, env *Env) (moved bool, change *Proposal, err error) {
 	r := p.follower(f.Replica)
 	if r == nil {
 		return false, nil, ErrNotReplica
@@ -358,15 +367,18 @@ func (p *Partition) Fetched(f Fetch, leo int64, env *Env) (moved bool, join *Pro
 	if r.SyncedOffset = min(f.SyncedOffset, f.Offset); r.SyncedOffset >= r.owed {
 		r.owed, r.owedSince = p.wanted, env.Now
 	}
-	join = p.join(r, env)
-	return p.advance(env), join, nil
+	r.hasFetched = true
+	if change = p.join(r, env); change == nil {
+		change = p.Evict(env)
+	}
+	return p.advance(env), change, nil
 }
 
 // join returns a proposal to add a follower to the ISR, or nil. The follower must have everything
 // that is committed, and keep everything that is durable or was in the log when this leadership
 // began. It must have no records that may differ from the leader's.
 func (p *Partition) join(r *Replica, env *Env) *Proposal {
-	if p.proposed != nil || slices.Contains(p.reg.ISR, r.ID) || r.LogEndOffset < p.hw || r.unchecked ||
+	if p.proposed != nil || slices.Contains(p.reg.ISR, r.ID) || p.isKeptOut(r, env) || r.LogEndOffset < p.hw || r.unchecked ||
 		kept(r.LogEndOffset, r.SyncedOffset, env) < max(p.durable, p.epochStart) || !env.Eligible(r.ID, r.BrokerEpoch) {
 		return nil
 	}
@@ -465,13 +477,14 @@ func (p *Partition) UnderMinISR(minISR int) bool {
 // advance moves a leader's high watermark and durable offset as far as possible, and returns
 // whether one of them moved.
 func (p *Partition) advance(env *Env) bool {
+	p.timeReplicas(env)
 	if p.UnderMinISR(env.MinISR) {
 		return false
 	}
 	hw, durable := p.leo, kept(p.leo, min(p.synced, p.leo), env)
 	for i := range p.followers {
 		f := &p.followers[i]
-		if p.inMaximalISR(f.ID) || f.caughtUp(p.leo, env) && env.Eligible(f.ID, f.BrokerEpoch) {
+		if p.inMaximalISR(f.ID) || f.caughtUp(p.leo, env) && env.Eligible(f.ID, f.BrokerEpoch) && !p.isKeptOut(f, env) {
 			hw, durable = min(hw, f.LogEndOffset), min(durable, kept(f.LogEndOffset, f.SyncedOffset, env))
 		}
 	}

@@ -1,0 +1,56 @@
+package symptoms
+
+import (
+	"log/slog"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/base/vfs"
+	"ottla/internal/storage"
+)
+
+const (
+	// stalledAfter is how long a disk may make no progress before it counts as stalled.
+	stalledAfter = time.Second
+	// probeFile exists in a log directory while its disk is probed. Apache Kafka ignores it.
+	probeFile = ".ottla-probe"
+)
+
+// A disk finds out whether the disk of a log directory is stalled.
+type disk struct {
+	dir     *storage.Dir
+	files   *vfs.Watched
+	probes  *sync.WaitGroup
+	logger  *slog.Logger
+	probing atomic.Bool
+
+	progress vfs.Progress // at the last check
+	// stuck is how long there has been none. It is counted in checks and not by the clock, so that
+	// a pause of the process does not count.
+	stuck time.Duration
+}
+
+func (d *disk) isStalled() bool { return d.stuck >= stalledAfter }
+
+// check is called once every interval. It does not wait for the disk.
+func (d *disk) check() {
+	was := d.progress
+	if d.progress = d.files.Progress(); !d.progress.IsStuckSince(was) || d.dir.Err() != nil {
+		if d.isStalled() {
+			d.logger.Info("a disk is no longer stalled", "path", d.dir.Path(), "after", d.stuck.String())
+		}
+		d.stuck = 0
+		return
+	}
+	if d.stuck += interval; d.stuck == stalledAfter {
+		d.logger.Warn("a disk is stalled: it completes no write (check the device, and what else uses it)", "path", d.dir.Path(), "for", d.stuck.String())
+	}
+	if !d.probing.Swap(true) {
+		d.probes.Go(func() {
+			defer d.probing.Store(false)
+			_ = d.files.Probe(filepath.Join(d.dir.Path(), probeFile)) // an error is a response too
+		})
+	}
+}

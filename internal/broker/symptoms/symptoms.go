@@ -1,0 +1,168 @@
+// Package symptoms finds the signs of a sick broker that the controller cannot see: a disk of this
+// one is stalled or full, a leader is silent, a follower is slow. The heartbeats carry them, and
+// the controller decides whom to demote. If that is this broker, the [Monitor] disconnects the
+// clients that would otherwise wait for it.
+package symptoms
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/base/peak"
+	"ottla/internal/base/sleep"
+	"ottla/internal/metadata"
+	"ottla/internal/node/logdirs"
+	"ottla/internal/node/view"
+	"ottla/internal/protocol"
+	"ottla/internal/replica"
+	"ottla/internal/transport"
+)
+
+const (
+	// interval is the time between two checks, and between heartbeats that have urgent symptoms.
+	interval = 200 * time.Millisecond
+	// releaseFor is how long after a demotion blocked producers are disconnected. By then the
+	// metadata has arrived. A producer that blocks later has no other leader to go to.
+	releaseFor = time.Second
+)
+
+// Options say which broker to monitor.
+type Options struct {
+	View   *view.View
+	Dirs   *logdirs.Set
+	Server *transport.Server
+	// MetadataIsFull reports whether a write to the metadata log waits for free space.
+	MetadataIsFull func() bool
+	// Heartbeat has one sent soon. It must not block.
+	Heartbeat func()
+	Logger    *slog.Logger
+}
+
+// A Monitor knows the symptoms of a broker, and the controller's verdict. Many goroutines use it.
+type Monitor struct {
+	o        Options
+	symptoms atomic.Pointer[protocol.Symptoms]
+	verdict  atomic.Pointer[verdict]
+	isolated atomic.Bool
+}
+
+// A verdict is the cluster's demotion, and when this broker learned of it.
+type verdict struct {
+	protocol.Demotion
+	since time.Time
+}
+
+// NewMonitor returns a monitor that has no symptoms before Run.
+func NewMonitor(o Options) *Monitor {
+	m := &Monitor{o: o}
+	m.symptoms.Store(new(protocol.Symptoms))
+	m.verdict.Store(new(verdict))
+	return m
+}
+
+// Symptoms returns those of the last check. The caller must not change their slices.
+func (m *Monitor) Symptoms() protocol.Symptoms {
+	s := *m.symptoms.Load()
+	s.IntervalMs = m.o.View.Static.Duration("broker.heartbeat.interval.ms").Milliseconds()
+	s.KeepsSession = m.o.View.Static.IsSet("broker.session.timeout.ms")
+	return s
+}
+
+// Demotion returns the cluster's demotion as of the last heartbeat.
+func (m *Monitor) Demotion() protocol.Demotion { return m.verdict.Load().Demotion }
+
+// IsIsolated reports whether the broker is demoted and cannot follow the metadata. It would name
+// itself as a leader, so it must serve no client.
+func (m *Monitor) IsIsolated() bool { return m.isolated.Load() }
+
+// Decided takes in the controller's response to a heartbeat. Only one goroutine may call it.
+func (m *Monitor) Decided(d protocol.Demotion, fenced bool) {
+	if d != m.Demotion() {
+		m.verdict.Store(&verdict{d, time.Now()})
+	}
+	isolated := (fenced || d.Cause != "" && d.BrokerID == m.o.View.NodeID) && m.symptoms.Load().BlocksMetadata()
+	if was := m.isolated.Swap(isolated); isolated && !was {
+		m.o.Logger.Warn("this broker is demoted and cannot write its metadata log: disconnecting clients until it can", "dir", m.o.Dirs.Metadata().Path())
+		m.o.Server.Disconnect(protocol.OnBroker, "the broker's metadata is stale")
+	}
+	m.releaseProducers()
+}
+
+// releaseProducers disconnects the clients whose request waits for a stalled disk, once others lead
+// its partitions. A write cannot be interrupted, so they would wait for their own timeout.
+func (m *Monitor) releaseProducers() {
+	v := m.verdict.Load()
+	if v.Cause == protocol.CauseDiskStalled && v.BrokerID == m.o.View.NodeID && time.Since(v.since) < releaseFor {
+		m.o.Server.DisconnectBlockedProducers(interval, "a disk is stalled, and other brokers lead its partitions now")
+	}
+}
+
+// Run checks for symptoms until ctx ends. It begins when there is another broker.
+func (m *Monitor) Run(ctx context.Context, replicas *replica.Set) error {
+	if err := m.o.View.Await(ctx, m.hasPeer); err != nil {
+		return err
+	}
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	var disks []*disk
+	for _, d := range m.o.Dirs.All() {
+		disks = append(disks, &disk{dir: d, files: m.o.Dirs.Files(d.Path()), probes: &probes, logger: m.o.Logger})
+	}
+	var diskWait peak.Duration
+	for sleep.For(ctx, interval) == nil {
+		s, now := &protocol.Symptoms{Silent: replicas.SilentLeaders()}, time.Now()
+		urgent := len(s.Silent) > 0
+		for _, d := range disks {
+			d.check()
+			diskWait.Observe(d.stuck, now)
+			replicas.SetStalled(d.dir.Path(), d.isStalled())
+			s.Dirs = m.appendIfSick(s.Dirs, d)
+			urgent = urgent || d.stuck > 0 // the controller compares the brokers' disks
+		}
+		if e := replicas.Eviction(); e != nil && e.IsSlow {
+			s.Slow = []int32{e.Broker}
+		}
+		s.DiskWaitMs = diskWait.At(now).Milliseconds()
+		if was := m.symptoms.Swap(s); urgent || s.BlocksMetadata() || differ(was, s) {
+			m.o.Heartbeat()
+		}
+		if !s.BlocksMetadata() { // also if no controller responds
+			m.isolated.Store(false)
+		}
+	}
+	return ctx.Err()
+}
+
+func (m *Monitor) hasPeer(img *metadata.Image) bool {
+	for b := range img.Brokers() {
+		if b.ID != m.o.View.NodeID {
+			return true
+		}
+	}
+	return false
+}
+
+// appendIfSick adds a directory that takes no writes. One that blocks the metadata comes first,
+// since the controller goes by the first.
+func (m *Monitor) appendIfSick(dirs []protocol.SickDir, d *disk) []protocol.SickDir {
+	sick, hasMetadata := protocol.SickDir{ID: d.dir.ID(), Path: d.dir.Path()}, d.dir == m.o.Dirs.Metadata()
+	if d.isStalled() {
+		sick.StalledMs = d.stuck.Milliseconds()
+	}
+	sick.BlocksMetadata = hasMetadata && (d.isStalled() || m.o.MetadataIsFull())
+	switch {
+	case sick.BlocksMetadata:
+		return slices.Insert(dirs, 0, sick)
+	case d.dir.Err() == nil && (d.isStalled() || d.dir.Full()):
+		return append(dirs, sick)
+	}
+	return dirs
+}
+
+func differ(a, b *protocol.Symptoms) bool {
+	return !slices.Equal(a.Dirs, b.Dirs) || !slices.Equal(a.Silent, b.Silent) || !slices.Equal(a.Slow, b.Slow)
+}
