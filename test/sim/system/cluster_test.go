@@ -96,6 +96,7 @@ type cluster struct {
 //	rtt     the round trip between any two nodes
 //	fsync   how long each takes
 //	stray   some requests arrive late, twice or out of order
+//	defaults   failures are detected with the default settings
 func startCluster(spec args, o observer) *cluster {
 	c := &cluster{
 		layout: layout{spec.int("brokers"), spec.int("controllers"), spec.bool("combined"), max(spec.int("disks"), 1)},
@@ -110,6 +111,11 @@ func startCluster(spec args, o observer) *cluster {
 		c.settings[prefix+".replication.factor"] = fmt.Sprint(min(c.brokers, 3))
 		if prefix != "offsets.topic" {
 			c.settings[prefix+".min.isr"] = fmt.Sprint(c.minISR)
+		}
+	}
+	if spec.bool("defaults") {
+		for _, key := range []string{"broker.heartbeat.interval.ms", "broker.session.timeout.ms", "replica.lag.time.max.ms", "metadata.max.idle.interval.ms"} {
+			delete(c.settings, key)
 		}
 	}
 	maps.Copy(c.settings, spec.settings())

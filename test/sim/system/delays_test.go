@@ -26,10 +26,15 @@ func (c *cluster) allowance(roundTrips int) time.Duration {
 
 // timeWrite returns how long it takes until a partition acknowledges a record with acks=all.
 func (r *run) timeWrite(s step, to *partition) time.Duration {
-	p, began := r.newProducer(s), time.Now()
+	p := r.newProducer(s)
 	defer p.close()
+	return p.timeWrite(to)
+}
+
+func (p *producer) timeWrite(to *partition) time.Duration {
+	began := time.Now()
 	for time.Since(began) < patience {
-		if _, err := p.sendOnce(p.newBatch(to, nil), nil, -1); err == nil || !r.sleep(10*time.Millisecond) {
+		if _, err := p.sendOnce(p.newBatch(to, nil), nil, -1); err == nil || !p.sleep(10*time.Millisecond) {
 			break
 		}
 	}

@@ -66,7 +66,7 @@ func (d *draw) drawCluster() {
 		when(d.tiered, " remote.log.storage.system.enable=true") +
 		when(d.tiered && d.chance(30), " follower.fetch.last.tiered.offset.enable=true") +
 		when(d.tiered && d.chance(40), " "+graceKey+"="+pick(d, "0", "3600000")) +
-		when(d.chance(20), " broker.session.timeout.ms=9000 replica.lag.time.max.ms=30000") +
+		when(d.chance(35), " defaults=true") +
 		when(d.brisk, " log.cleaner.backoff.ms=250 remote.log.manager.task.interval.ms=250") +
 		when(d.chance(60), " ottla.log.journal.max.bytes="+pick(d, "65536", "524288")) +
 		when(d.chance(20), " metadata.log.max.record.bytes.between.snapshots=4000"))

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -71,6 +72,8 @@ type process struct {
 	// Guarded by machine.mu.
 	node   *ottlanode.Node // nil until the start has succeeded
 	killed bool
+	// stalled is set once it has warned of a stalled disk. Then it may disconnect clients.
+	stalled atomic.Bool
 }
 
 func newMachine(c *cluster, id int32) *machine {
@@ -369,6 +372,9 @@ func (m *machine) logger(p *process) *slog.Logger {
 	return slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {
 		if !m.isKilled(p) {
 			m.cluster.logf("node %d %s", m.id, line)
+		}
+		if bytes.Contains(line, []byte("a disk is stalled")) {
+			p.stalled.Store(true)
 		}
 		if bytes.HasPrefix(line, []byte("level=WARN")) || bytes.HasPrefix(line, []byte("level=ERROR")) {
 			m.cluster.warned(string(line))

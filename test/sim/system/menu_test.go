@@ -44,6 +44,7 @@ var menu = []operation{
 	{"watch-store", clientOp, 1, "topic for", drawWatchStore, watchStore},
 	{"failover", clientOp, 1, "topic node", drawFailover, failover},
 	{"stall", clientOp, 1, "node", drawStall, stall},
+	{"sicken", clientOp, 1, "node is", drawSicken, sicken},
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 
 	{"configure", adminOp, 12, "topic", drawConfigure, configure},
@@ -73,6 +74,8 @@ var menu = []operation{
 	{"cut", faultOp, 11, "node from way for", drawCut, cut},
 	{"latency", faultOp, 2, "node rtt for", drawLatency, addLatency},
 	{"slow-disk", faultOp, 2, "node delay for", drawSlowDisk, slowDisk},
+	{"stall-disk", faultOp, 2, "node for", drawNodeFault, stallDisk},
+	{"loss", faultOp, 1, "node for", drawNodeFault, losePackets},
 	{"slow-reads", faultOp, 1, "node delay for", drawSlowDisk, slowReads},
 	{"full-disk", faultOp, 2, "node free for", drawFullDisk, fillDisk},
 	{"fail-disk", faultOp, 1, "node for", drawNodeFault, failDisk},

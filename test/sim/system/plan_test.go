@@ -41,7 +41,7 @@ type args []string
 
 // The arguments of the lines that are not steps.
 const (
-	clusterUsage = "brokers controllers combined disks rtt fsync stray"
+	clusterUsage = "brokers controllers combined disks rtt fsync stray defaults"
 	topicUsage   = "name replicas partitions"
 )
 

@@ -71,7 +71,7 @@ func (r *run) awaitLate(conn *connection, sent transport.InFlight, what string) 
 // checkDropped fails the run if a process that still runs has closed a connection without cause. A
 // fetch response that loses its segment half-way ends like that.
 func (c *client) checkDropped(conn *connection, what string, err error) {
-	if conn.machine.isServing(conn.process) && !c.hadStorageFault() {
+	if conn.machine.isServing(conn.process) && !conn.process.stalled.Load() && !c.hadStorageFault() {
 		c.fail("dropped", "%s: the node runs, and has closed the connection: %v", what, err)
 	}
 }

@@ -1,6 +1,7 @@
 package system
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -90,7 +91,7 @@ func (c *client) create(t *topic, settings map[string]string) {
 		spec.ReplicaAssignment = append(spec.ReplicaAssignment,
 			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: rotated(t.spec.ids("replicas"), i)})
 	}
-	settings["internal.segment.bytes"] = fmt.Sprint(segmentBytes)
+	settings["internal.segment.bytes"] = cmp.Or(settings["internal.segment.bytes"], fmt.Sprint(segmentBytes))
 	for key, value := range settings {
 		spec.Configs = append(spec.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}

@@ -1,0 +1,149 @@
+package system
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ottla/internal/observe/health"
+)
+
+// stallDisk blocks all changes to a node's last log directory.
+func stallDisk(r *run, s step) {
+	m := r.target(s)
+	defer m.count(&m.faults.stalledDisk)()
+	r.sleep(s.duration("for"))
+}
+
+// losePackets stands for a link that loses a fifth of its packets. TCP hides the loss, and holds
+// all later bytes back until its retransmission.
+func losePackets(r *run, s step) {
+	const retransmission = 200 * time.Millisecond
+	m, end := r.target(s), time.Now().Add(s.duration("for"))
+	var links sync.WaitGroup
+	defer links.Wait()
+	for _, other := range r.machines {
+		links.Go(func() {
+			rng := append(slices.Clone(s.args), other.host).rand()
+			for other != m && time.Now().Before(end) && r.sleep(10*time.Millisecond) {
+				if rng.IntN(5) == 0 {
+					heal := r.net.cut([]link{pick(rng, link{m.host, other.host}, link{other.host, m.host})})
+					r.sleep(retransmission)
+					heal()
+				}
+			}
+		})
+	}
+}
+
+// A sickness is a fault that the cluster has to work around in a given time.
+type sickness struct {
+	name      string
+	fault     func(*run, step)
+	arguments string
+	// leader is how long writes may wait in the partitions that the node leads; 0 for a slow node.
+	leader time.Duration
+	// silent says that the node tells no client of its replacement, so only the election is timed.
+	silent bool
+}
+
+var sicknesses = []sickness{
+	{name: "frozen", fault: pause, leader: 3 * time.Second, silent: true},
+	{name: "cut", fault: cut, arguments: "from=all", leader: 3 * time.Second, silent: true},
+	{name: "stalled", fault: stallDisk, leader: 2 * time.Second},
+	{name: "full", fault: fillDisk, arguments: "free=0", leader: 2 * time.Second},
+	{name: "slow", fault: slowDisk, arguments: "delay=50ms"},
+	{name: "lossy", fault: losePackets},
+}
+
+func drawSicken(d *draw) string {
+	return d.drawOnce("sicken", when(d.cluster.bool("defaults"), fmt.Sprintf("node=%d is=%s", 1+d.IntN(d.brokers), pick(d, sicknesses...).name)))
+}
+
+// sicken makes one broker of a cluster at rest what "is" says, while clients write to partitions
+// that it leads and follows. Writes have to go on in time, and health has to name the broker.
+func sicken(r *run, s step) {
+	const warmUp, settled, duration = 2 * time.Second, 10 * time.Second, 12 * time.Second
+	r.leaveForRest(func() {
+		c := r.newClient()
+		defer c.close()
+		if r.brokers < 3 || r.rtt > localRoundTrip || r.history.isBeyondBudget() {
+			return
+		}
+		c.awaitSettled()
+		r.sleep(40 * time.Second) // until the nodes have forgotten the delays of earlier faults
+		how := sicknesses[slices.IndexFunc(sicknesses, func(k sickness) bool { return k.name == s.text("is") })]
+		t := newTopic(r, strings.Fields(fmt.Sprintf("name=sick-%d partitions=%d replicas=%s internal.segment.bytes=1000000", c.number, 2*r.brokers, r.allBrokers())))
+		states, m := c.awaitSettled(), r.target(s)
+		witness, began := r.machine(m.id%int32(r.brokers)+1), time.Now().Add(warmUp)
+		var slack, electionSlack time.Duration
+		if m == r.activeController() {
+			slack, electionSlack = 3*time.Second, 2*time.Second
+		}
+		var running sync.WaitGroup
+		for _, p := range t.allPartitions() {
+			leads := states[p.partitionID].leader == m.id
+			check := func(what string, took, limit time.Duration) {
+				if r.logf("node %d is %s: %s of %v takes %v of at most %v", m.id, how.name, what, p, took, limit); took > limit {
+					r.fail("sick", "node %d is %s, and %s of %v takes %v; want at most %v", m.id, how.name, what, p, took, limit)
+				}
+			}
+			running.Go(func() {
+				w := r.newProducer(s)
+				defer w.close()
+				w.slowestWrite(p, began.Add(-warmUp/2))
+				healthy := w.slowestWrite(p, began)
+				switch {
+				case how.leader == 0:
+					w.slowestWrite(p, began.Add(settled))
+					check("a late write", w.slowestWrite(p, began.Add(duration)), 2*healthy+r.allowance(4))
+				case !leads:
+					check("a write", w.slowestWrite(p, began.Add(duration)), time.Second+slack)
+				case how.silent:
+					r.awaitReplacement(witness, m, p)
+					check("the election", time.Since(began), how.leader+electionSlack)
+				default:
+					check("a write", w.slowestWrite(p, began.Add(duration)), how.leader+slack)
+				}
+			})
+		}
+		r.sleep(warmUp)
+		running.Go(func() {
+			how.fault(r, step{args: strings.Fields(fmt.Sprintf("node=%d for=%v %s", m.id, duration+time.Second, how.arguments))})
+		})
+		r.sleep(duration)
+		r.checkNamedSick(m)
+		running.Wait()
+		c.awaitSettled()
+	})
+}
+
+// slowestWrite writes to a partition until a given time, and returns the longest that a write took.
+func (p *producer) slowestWrite(to *partition, until time.Time) (slowest time.Duration) {
+	const pause = 100 * time.Millisecond
+	for p.sleep(pause) && time.Until(until) > pause {
+		slowest = max(slowest, p.timeWrite(to))
+	}
+	return slowest
+}
+
+// awaitReplacement returns when witness knows that a partition is no longer led by m.
+func (r *run) awaitReplacement(witness, m *machine, p *partition) {
+	for end := time.Now().Add(patience); time.Now().Before(end) && r.sleep(10*time.Millisecond); {
+		if witness.node().View().Image().Partition(p.topicID, p.index).Leader != m.id {
+			return
+		}
+	}
+}
+
+// checkNamedSick fails the run unless the health of another node says that m is sick or fenced.
+func (r *run) checkNamedSick(m *machine) {
+	names := func(p health.Problem) bool {
+		return (p.Kind == health.BrokerSick || p.Kind == health.BrokerFenced) && strings.HasPrefix(p.What, fmt.Sprintf("Broker %d is ", m.id))
+	}
+	if !slices.ContainsFunc(r.machines, func(other *machine) bool { return other != m && slices.ContainsFunc(other.problems(), names) }) {
+		r.fail("sick", "no other node's health says that node %d is sick", m.id)
+	}
+}
