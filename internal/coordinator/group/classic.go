@@ -56,7 +56,8 @@ type classicGroup struct {
 
 	// pendingJoin are the group's pending ids, each with its place in Machine.pending.
 	pendingJoin map[string]*list.Element
-	// pendingSync are members that know of this generation and have not sent SyncGroup.
+	// pendingSync are members that know of this generation and have not sent SyncGroup. In
+	// PreparingRebalance it holds only members that have an assignment and have not joined again.
 	pendingSync map[string]struct{}
 
 	// initial is set while the first rebalance of an empty group waits for more members.

@@ -79,8 +79,8 @@ func (g *classicGroup) prepareRebalance() {
 			mem.assignment = nil
 		}
 		g.answerSyncs(func(*classicMember) syncAnswer { return syncAnswer{code: kerr.RebalanceInProgress.Code} })
+		clear(g.pendingSync)
 	}
-	clear(g.pendingSync)
 	g.stopTimer(syncTimer, "")
 	first := g.state == stateEmpty
 	g.becomes(statePreparingRebalance, g.m.nowMs())

@@ -155,6 +155,7 @@ func (g *classicGroup) joinKnown(op Op, req *kmsg.JoinGroupRequest) {
 	// An earlier JoinGroup that still waits came over a connection that the client has given up.
 	g.answerJoin(mem, joinAnswer{code: kerr.RebalanceInProgress.Code, member: mem.id})
 	g.update(mem, req, &parked{g.m.ticket, req.Version})
+	delete(g.pendingSync, mem.id)
 	g.rebalanceOrCompleteJoin()
 }
 

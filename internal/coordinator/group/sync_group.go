@@ -31,7 +31,12 @@ func (g *classicGroup) sync(req *kmsg.SyncGroupRequest) {
 	}
 	switch g.state {
 	case statePreparingRebalance:
-		g.m.refuseSync(req, kerr.RebalanceInProgress)
+		if !g.acceptsLateSync(mem) {
+			g.m.refuseSync(req, kerr.RebalanceInProgress)
+			return
+		}
+		g.synced(mem)
+		g.m.reply(g.assigned(mem).response(req.Version))
 	case stateCompletingRebalance:
 		// If an earlier SyncGroup of the member still waits, this one replaces it.
 		g.answerSync(mem, syncAnswer{code: kerr.RebalanceInProgress.Code})
@@ -44,6 +49,21 @@ func (g *classicGroup) sync(req *kmsg.SyncGroupRequest) {
 		g.synced(mem)
 		g.m.reply(g.assigned(mem).response(req.Version))
 	}
+}
+
+// acceptsLateSync reports whether a member still gets its assignment although the next rebalance
+// has begun. (Apache always responds with REBALANCE_IN_PROGRESS.)
+//
+// In a large group, the first members to get their assignments can leave or join again before the
+// last have sent SyncGroup. If those are refused, their new partitions have no owner until the next
+// generation, where the same can happen again. Accepting is safe: the assignment is written, and
+// the member cannot tell a late request from a timely one with a delayed response.
+//
+// An accepted member learns of the rebalance only from its next heartbeat. So it is refused, and
+// joins at once, unless the rebalance also waits for a member that has its assignment already.
+func (g *classicGroup) acceptsLateSync(mem *classicMember) bool {
+	_, pending := g.pendingSync[mem.id]
+	return pending && g.awaiting+len(g.pendingSync) < len(g.members)
 }
 
 // validateSync returns the member that a SyncGroup speaks for, or why it is refused.
