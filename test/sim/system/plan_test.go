@@ -175,7 +175,7 @@ func (a args) rand() *rand.Rand {
 // operation of the menu.
 func TestPlanText(t *testing.T) {
 	drawn := map[string]bool{}
-	for seed := range uint64(500) {
+	for seed := range uint64(1500) {
 		p := drawPlan(seed)
 		again, err := parsePlan(p.String())
 		if err != nil || again.String() != p.String() || drawPlan(seed).String() != p.String() {
