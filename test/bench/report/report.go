@@ -62,6 +62,7 @@ func (d *writer) cluster() {
 		}
 	}
 	d.table([]string{"fault", "Apache", "ottla"}, rows)
+	d.sick()
 
 	d.printf("### What three replicas cost\n\nBatches of 64 KiB over 12 partitions. CPU is that of all three nodes.\n\n")
 	rows = nil
