@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines stores conformance simulation mutants chaos scale balance hunt generate generated bench performance
+.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes interop pipelines stores conformance simulation mutants chaos false-alarms scale balance hunt generate generated bench performance
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 13
@@ -100,6 +100,9 @@ chaos: ## groups, and then logs, through 50 kills of a broker; then a cluster of
 	go test -count=1 -timeout 30m -v -run SurviveKill ./test/acceptance -kills 50
 	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./test/chaos -for $(or $(FOR),4m) -seed $(or $(SEED),1)
 
+false-alarms: ## by hand: a saturated cluster of three changes no leader and fences no broker, also at a round trip of 100 ms. FOR=30m is the time of each of the two
+	go test -count=1 -timeout 0 -tags chaos -v -run TestNoFalseAlarms ./test/chaos -saturate $(or $(FOR),30m)
+
 balance: ## a fourth broker joins three under load, gets its share, and goes again; each has 0.3 of a core. Some eight minutes on a quiet machine
 	go test -count=1 -timeout 30m -tags chaos -v -run TestBrokerJoins ./test/chaos
 
@@ -127,7 +130,7 @@ generated: ## runs go generate, and fails if that changes a file
 	go generate ./...; \
 	$(CHECKSUMS) | diff $$before - || { echo 'generated files were out of date; commit the new ones'; exit 1; }
 
-bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, BYTES, WARM, QUICK=1: test/bench/plan.go
+bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, TRIALS, FAULTS, BYTES, WARM, QUICK=1: test/bench/plan.go
 	go run ./test/bench
 
 performance: ## docs/explain/performance.md and the figures of the README again, from the committed results

@@ -9,9 +9,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -139,53 +136,9 @@ func (c *cluster) load() []brokerLoad {
 	return status.Brokers
 }
 
-// A load writes records of a kilobyte, which are soon deleted, at an even rate.
-type load struct {
-	stop func()
-	rate atomic.Int64 // records a second
-	mu   sync.Mutex
-	took []time.Duration // of each record, since the last call of p99
-}
-
+// startLoad starts a load on 24 partitions, whose records are soon deleted.
 func startLoad(c *cluster) *load {
 	c.t.Helper()
 	c.ottla("topic", "create", "load", "-p", "24", "--replication-factor", "3", "-c", "retention.bytes=10000000", "-c", "segment.bytes=5000000", "--if-not-exists")
-
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	l := &load{}
-	l.rate.Store(500)
-	l.stop = func() { cancel(); running.Wait() }
-	c.t.Cleanup(l.stop)
-	cl := c.newClient(kgo.DefaultProduceTopic("load"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(5*time.Millisecond), kgo.UnknownTopicRetries(-1))
-	running.Go(func() {
-		defer cl.Close()
-		value := make([]byte, 1000)
-		for next := time.Now(); ctx.Err() == nil; next = next.Add(time.Second / time.Duration(l.rate.Load())) {
-			if wait := time.Until(next); wait > time.Millisecond {
-				pause(ctx, wait)
-			}
-			due := next
-			cl.Produce(ctx, &kgo.Record{Value: value}, func(*kgo.Record, error) {
-				l.mu.Lock()
-				l.took = append(l.took, time.Since(due))
-				l.mu.Unlock()
-			})
-		}
-	})
-	return l
-}
-
-// p99 returns what 99 of 100 records took at most, from when they were due until they were
-// acknowledged, since it was called last.
-func (l *load) p99() time.Duration {
-	l.mu.Lock()
-	took := l.took
-	l.took = nil
-	l.mu.Unlock()
-	slices.Sort(took)
-	if len(took) == 0 {
-		return 0
-	}
-	return took[len(took)*99/100].Round(time.Millisecond)
+	return newLoad(c.t, 500, c.newClient(kgo.DefaultProduceTopic("load"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(5*time.Millisecond), kgo.UnknownTopicRetries(-1)))
 }

@@ -5,9 +5,10 @@
 // nodes are Apache Kafka's, which shows what Kafka itself does.
 //
 // Each node has a network and a disk of its own. The faults are drawn from a seed: nodes are
-// killed, stopped or cut off, and disks are slow. The clients are idempotent producers, readers,
-// two consumer groups, and copiers that read, write and commit in transactions. They record what
-// they see, and package history says which promises were broken.
+// killed, stopped, slowed or cut off, links lose packets, and disks are slow, stalled or full. The
+// clients are idempotent producers, readers, two consumer groups, and copiers that read, write and
+// commit in transactions. They record what they see, and package history says which promises were
+// broken.
 package chaos
 
 import (
@@ -20,23 +21,30 @@ import (
 )
 
 var (
-	seedFlag = flag.Uint64("seed", 1, "decides about the faults")
-	forFlag  = flag.Duration("for", 4*time.Minute, "how long faults go on")
+	seedFlag   = flag.Uint64("seed", 1, "decides about the faults")
+	forFlag    = flag.Duration("for", 4*time.Minute, "how long faults go on")
+	faultsFlag = flag.String("faults", "", "`regexp` for the names of the faults that TestChaos draws")
+	ottlaFlag  = flag.String("ottla", "", "absolute path of the `binary` that the nodes run, in place of the source as it is")
 )
 
 // TestChaos has faults happen, one or two at a time, and waits for the cluster to recover after
 // each. In the end nothing is lost, doubled or out of order, nobody has read what is not there, and
 // all replicas are the same.
 func TestChaos(t *testing.T) {
-	c := startCluster(t)
-	w := startProducers(c, "chaos")
+	c := startCluster(t, func(n *node) {
+		if n.host == nodes { // the others have the default layout
+			n.addMetadataDisk()
+		}
+	})
+	menu := c.menu()
+	w := startProducers(c, faultTopic)
 	w.startConsumers()
 	copiers := startCopiers(w)
 	rng := rand.New(rand.NewPCG(*seedFlag, 0))
 	for began := c.now(); c.now()-began < *forFlag && !t.Failed(); {
 		c.balance()
 		w.awaitAnswers()
-		mishaps := c.draw(rng)
+		mishaps := c.draw(rng, menu)
 		var what []string
 		for _, m := range mishaps {
 			what = append(what, fmt.Sprintf("%v (%s)", m, c.roles(m.nodes)))

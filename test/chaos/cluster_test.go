@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,6 +71,7 @@ type node struct {
 	fresh     bool     // its disk is new; until it is started
 	dir       string   // where its disk is mounted
 	second    string   // likewise another one; empty: it has none
+	metadata  string   // likewise one for metadata.log.dir; empty: the metadata is in dir
 	log       *os.File
 	process   *os.Process
 	exited    chan struct{} // closed after the process has ended
@@ -211,13 +213,23 @@ func mount(dir string) error { return run("mount -o loop %s %s", image(dir), dir
 func (n *node) cutPower() error {
 	n.told.Store(true) // Apache Kafka ends at once when its disk fails
 	err := testenv.CutPower(n.dir)
+	if n.metadata != "" {
+		err = errors.Join(err, testenv.CutPower(n.metadata))
+	}
 	n.kill()
+	if n.metadata != "" {
+		err = errors.Join(err, run("umount %s", n.metadata))
+	}
 	return errors.Join(err, run("umount %s", n.dir))
 }
 
 func (n *node) restorePower() {
 	n.t.Helper()
-	if err := mount(n.dir); err != nil {
+	err := mount(n.dir)
+	if n.metadata != "" {
+		err = errors.Join(err, mount(n.metadata))
+	}
+	if err != nil {
 		n.t.Fatal(err)
 	}
 	n.start()
@@ -265,7 +277,7 @@ func (n *node) command() (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(self, "serve", "--set", "ottla.console.listener=")
+	cmd := exec.Command(cmp.Or(*ottlaFlag, self), "serve", "--set", "ottla.console.listener=")
 	for _, s := range all {
 		cmd.Args = append(cmd.Args, "--set", s)
 	}
@@ -301,6 +313,9 @@ func (n *node) identity() []string {
 		dirs += "," + filepath.Join(n.second, "data")
 	}
 	own := []string{fmt.Sprintf("node.id=%d", id), "controller.quorum.voters=" + strings.Join(voters, ","), "listeners=" + listeners, "advertised.listeners=" + listeners, dirs}
+	if n.metadata != "" {
+		own = append(own, "metadata.log.dir="+n.metadataDir())
+	}
 	switch {
 	case n.roles != "":
 		own = append(own, "process.roles="+n.roles, "controller.quorum.bootstrap.servers=")

@@ -3,12 +3,14 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -23,9 +25,9 @@ import (
 	"ottla/test/testenv"
 )
 
-// fillDisk leaves no byte free on the node's disk until the fault is over.
-func (n *node) fillDisk() func() {
-	path := filepath.Join(n.dir, "ballast")
+// fillDisk leaves no byte free on a disk of the node until the fault is over.
+func (n *node) fillDisk(disk string) func() {
+	path := filepath.Join(disk, "ballast")
 	f, err := os.Create(path)
 	if err != nil {
 		n.t.Fatal(err)
@@ -42,6 +44,52 @@ func (n *node) fillDisk() func() {
 			n.t.Fatal(err)
 		}
 	}
+}
+
+// addMetadataDisk gives a node that has not run yet a separate disk for metadata.log.dir.
+func (n *node) addMetadataDisk() {
+	n.metadata = n.dir + "-metadata"
+	if err := errors.Join(makeDisk(n.metadata, "512m"), mount(n.metadata)); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// fillMetadataDisk fills the disk that has the node's metadata log, so that writes fail at once. It
+// hides the file that ottla holds in reserve, which would last an idle cluster for an hour.
+func (c *cluster) fillMetadataDisk(n *node) func() {
+	reserve := filepath.Join(n.metadataDir(), "ottla-ballast")
+	rename := func(from, to string) {
+		if err := os.Rename(from, to); err != nil && !errors.Is(err, os.ErrNotExist) { // Apache has none
+			c.t.Fatal(err)
+		}
+	}
+	disk := cmp.Or(n.metadata, n.dir)
+	rename(reserve, filepath.Join(disk, "hidden"))
+	free := n.fillDisk(disk)
+	stop := inBackground(func(ctx context.Context) { c.growMetadata(ctx, n.next()) })
+	return func() {
+		free()
+		rename(filepath.Join(disk, "hidden"), reserve)
+		stop()
+	}
+}
+
+// metadataDir is the log directory that has the node's metadata log.
+func (n *node) metadataDir() string { return filepath.Join(cmp.Or(n.metadata, n.dir), "data") }
+
+// growMetadata asks a node for a change that does not fit into the last block of the metadata log.
+// The setting names partitions that do not exist, so it has no other effect.
+func (c *cluster) growMetadata(ctx context.Context, at host) {
+	replicas, first := make([]string, 1000), 1000+c.now().Milliseconds()
+	for i := range replicas {
+		replicas[i] = fmt.Sprintf("%d:1", first+int64(i))
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: faultTopic,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "leader.replication.throttled.replicas", Value: kmsg.StringPtr(strings.Join(replicas, ","))}},
+	}}
+	_, _ = req.RequestWith(ctx, c.client.SeedBrokers()[at-1]) // faults may make it fail
 }
 
 // TestDisks has a small disk beside the one with the metadata. It fills, becomes read-only, and is
@@ -151,17 +199,25 @@ type lone struct {
 
 func (c *cluster) topicOn(n *node, name string, partitions int32) *lone {
 	c.t.Helper()
+	c.createTopic(name, slices.Repeat([][]int32{{int32(n.host)}}, int(partitions)), "min.insync.replicas=1")
+	return &lone{c, name, partitions}
+}
+
+// createTopic creates a topic with these replicas for each partition. Its settings are key=value.
+func (c *cluster) createTopic(name string, replicas [][]int32, settings ...string) {
+	c.t.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
-	for p := range partitions {
+	for p := range replicas {
 		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition, a.Replicas = p, []int32{int32(n.host)}
+		a.Partition, a.Replicas = int32(p), replicas[p]
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, a)
 	}
-	minISR, one := kmsg.NewCreateTopicsRequestTopicConfig(), "1"
-	minISR.Name, minISR.Value = "min.insync.replicas", &one
-	topic.Configs = append(topic.Configs, minISR)
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
 	req.Topics, req.TimeoutMillis = append(req.Topics, topic), 10_000
 	c.await("topic "+name+" is made", func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, c.client)
@@ -173,7 +229,6 @@ func (c *cluster) topicOn(n *node, name string, partitions int32) *lone {
 		}
 		return err
 	})
-	return &lone{c, name, partitions}
 }
 
 // A lonePartition is a partition without another replica, and how many records of it were

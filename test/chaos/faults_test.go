@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -19,6 +21,9 @@ type fault struct {
 	all   bool
 	begin func(c *cluster, n *node) (end func())
 }
+
+// faultTopic is the topic that clients write to while faults happen.
+const faultTopic = "chaos"
 
 var faults = []fault{
 	{"kill -9", false, func(_ *cluster, n *node) func() { return n.down(syscall.SIGKILL) }},
@@ -33,7 +38,11 @@ var faults = []fault{
 	{"not heard by the next node", false, func(c *cluster, n *node) func() { return c.cut(n, true, false, []host{n.next()}) }},
 	{"slow disk", false, func(_ *cluster, n *node) func() { return n.delaySyncs(200 * time.Millisecond) }},
 	{"hanging disk", false, func(_ *cluster, n *node) func() { return n.delaySyncs(5 * time.Second) }},
-	{"full disk", false, func(_ *cluster, n *node) func() { return n.fillDisk() }},
+	{"full disk", false, func(_ *cluster, n *node) func() { return n.fillDisk(n.dir) }},
+	{"full metadata disk", false, (*cluster).fillMetadataDisk},
+	{"stalled disk", false, func(_ *cluster, n *node) func() { return n.stallDisk() }},
+	{"slow node", false, func(_ *cluster, n *node) func() { return n.slowDown() }},
+	{"packet loss", false, func(c *cluster, n *node) func() { return c.impair([]host{n.host}, hosts(), impairment{loss: 0.2}) }},
 	{"kill -9", true, func(_ *cluster, n *node) func() { return n.down(syscall.SIGKILL) }},
 	{"SIGSTOP", true, func(_ *cluster, n *node) func() { return n.stop() }},
 }
@@ -59,6 +68,29 @@ func (n *node) losePower() func() {
 func (n *node) stop() func() {
 	_ = n.process.Signal(syscall.SIGSTOP) // fails only if the process has ended, and that fails the test
 	return func() { _ = n.process.Signal(syscall.SIGCONT) }
+}
+
+// slowDown lets the process run for only 10 ms of every 100.
+func (n *node) slowDown() func() {
+	return inBackground(func(ctx context.Context) {
+		for ctx.Err() == nil {
+			resume := n.stop()
+			pause(ctx, 90*time.Millisecond)
+			resume()
+			pause(ctx, 10*time.Millisecond)
+		}
+	})
+}
+
+// inBackground runs work in a goroutine. stop cancels its context and waits for it.
+func inBackground(work func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { work(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 func (n *node) next() host { return host(int(n.host)%nodes + 1) }
@@ -112,19 +144,37 @@ func (m mishap) String() string {
 	return fmt.Sprintf("node %s: %s for %.1fs", strings.Join(names, ", "), m.name, m.lasts.Seconds())
 }
 
+// menu returns the faults that -faults selects, without those that are not possible here.
+func (c *cluster) menu() []fault {
+	selected, err := regexp.Compile(*faultsFlag)
+	if err != nil {
+		c.t.Fatalf("-faults: %v", err)
+	}
+	noRelay := startRelay()
+	if noRelay != nil {
+		c.t.Logf("packet loss is left out: %v", noRelay)
+	}
+	menu := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+		return !selected.MatchString(f.name) || f.name == "packet loss" && noRelay != nil || againstApache() && f.endsApache()
+	})
+	if len(menu) == 0 {
+		c.t.Fatalf("-faults %s selects no fault", *faultsFlag)
+	}
+	return menu
+}
+
+// endsApache reports whether a node of Apache Kafka exits on the fault.
+func (f fault) endsApache() bool { return f.name == "full disk" || f.name == "full metadata disk" }
+
 // draw returns the next mishaps, which happen at the same time: one, or two to different nodes. The
 // first one ends first. Half of them are over before a session times out.
-func (c *cluster) draw(rng *rand.Rand) []mishap {
+func (c *cluster) draw(rng *rand.Rand, faults []fault) []mishap {
 	lasts := func() time.Duration {
 		d := time.Duration(rng.IntN(2000)) * time.Millisecond
 		if rng.IntN(2) == 0 {
 			return d
 		}
 		return 3*time.Second + 2*d
-	}
-	faults := faults
-	if againstApache() { // a node of its ends when its disk is full
-		faults = slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.name == "full disk" })
 	}
 	victims := rng.Perm(nodes)
 	first := mishap{faults[rng.IntN(len(faults))], []*node{c.nodes[victims[0]]}, lasts()}

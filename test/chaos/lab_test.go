@@ -20,22 +20,26 @@ import (
 	"ottla/test/testenv"
 )
 
-// The test binary runs as three things. As go test starts it, it installs what is missing and
+// The test binary runs as four things. As go test starts it, it installs what is missing and
 // starts itself again as the lab. The lab has processes, mounts and a network of its own, so the
 // kernel removes all of it when the lab ends, however it ends. There the tests run, and they start
-// the binary once more as each node.
+// the binary once more as each node. The fourth runs beside the lab: see [thawAfterLab].
 const (
-	asLab   = "TEST_AS_LAB"
-	asOttla = "TEST_AS_OTTLA"
+	asLab    = "TEST_AS_LAB"
+	asOttla  = "TEST_AS_OTTLA"
+	asThawer = "TEST_AS_THAWER"
 )
 
 func TestMain(m *testing.M) {
 	switch {
 	case os.Getenv(asOttla) != "":
 		os.Exit(cli.Main())
+	case os.Getenv(asThawer) != "":
+		os.Exit(thawAfterLab())
 	case os.Getenv(asLab) == "":
 		os.Exit(startLab())
 	}
+	unix.CloseOnExec(thawerSocket)
 	if err := errors.Join(mountLab(), connectNodes()); err != nil {
 		os.Exit(notPossible(err))
 	}
@@ -69,14 +73,20 @@ func startLab() int {
 	if err != nil {
 		panic(err) // there is one on Linux
 	}
+	thawer, err := startThawer(self)
+	if err != nil {
+		return notPossible(err)
+	}
 	runtime.LockOSThread() // Pdeathsig waits for the end of this thread
 	lab := exec.Command(self, os.Args[1:]...)
 	lab.Env = append(os.Environ(), asLab+"=1")
 	lab.Stdout, lab.Stderr = os.Stdout, os.Stderr
 	lab.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID, Unshareflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET, Pdeathsig: unix.SIGKILL}
-	if err := lab.Run(); lab.ProcessState == nil {
+	lab.ExtraFiles = []*os.File{thawer}
+	if err := errors.Join(lab.Start(), thawer.Close()); err != nil {
 		return notPossible(err)
 	}
+	_ = lab.Wait() // ProcessState says how it ended
 	if !lab.ProcessState.Exited() {
 		return 1
 	}
@@ -171,12 +181,13 @@ func connectNodes() error {
 	return err
 }
 
-// links knows which hosts do not hear each other. Several faults may cut the same link.
+// links knows which hosts do not hear each other, or badly. Several faults may cut the same link.
 var links network
 
 type network struct {
-	mu   sync.Mutex
-	cuts map[[2]host]int
+	mu       sync.Mutex
+	cuts     map[[2]host]int
+	impaired sync.Map // of [2]host to impairment; the relay reads it without mu
 }
 
 // point has a host send its packets for another to a hardware address.
@@ -200,6 +211,9 @@ func (n *network) change(from, to host, by int) error {
 	n.cuts[link] += by
 	if n.cuts[link] > 0 {
 		return n.point(from, to, nowhere)
+	}
+	if _, ok := n.impaired.Load(link); ok {
+		return n.point(from, to, relay)
 	}
 	return n.point(from, to, to)
 }
