@@ -4,10 +4,10 @@
 // docs/explain/performance.md. `make bench` runs it. It builds both ottla and the load generator,
 // test/bench/load, and installs Apache Kafka.
 //
-// plan.go says which workloads there are, session.go how one is carried out, failover.go what
-// happens when a node fails, node.go how brokers live and die, disk.go what they store on, and
-// shelf.go in which state the machine's memory is. The package report beside it owns the file with
-// the results and the document.
+// plan.go says which workloads there are, session.go how one is carried out, failover.go and
+// sick.go what happens when a node fails, node.go how brokers live and die, disk.go what they store
+// on, and shelf.go in which state the machine's memory is. The package report beside it owns the
+// file with the results and the document.
 //
 //	go run ./test/bench [flags]     measure
 //	go run ./test/bench -list       say which workloads there are
@@ -62,6 +62,8 @@ func exit(err error) {
 type options struct {
 	workloads string
 	rounds    int
+	trials    int    // of each fault of the workload sick
+	faults    string // a regular expression for their names
 	bytes     string // to each throughput measurement
 	warm      string // before it
 	quick     bool
@@ -83,6 +85,8 @@ func run(ctx context.Context, args []string) error {
 	f.StringVar(&o.bytes, "bytes", env("BYTES", ""), "bytes to each throughput measurement (BYTES; 2GiB, quick: 32MiB)")
 	f.StringVar(&o.warm, "warm", env("WARM", ""), "bytes to warm a broker with before (WARM; 5GiB, quick: 32MiB)")
 	f.IntVar(&o.rounds, "rounds", 0, "rounds of each workload (ROUNDS; 3, quick: 1)")
+	f.IntVar(&o.trials, "trials", 0, "trials of each fault of the workload sick (TRIALS; 10, quick: 1)")
+	f.StringVar(&o.faults, "faults", env("FAULTS", ""), "`regexp` for the names of those faults (FAULTS; all)")
 	f.StringVar(&o.only, "only", "", "measure one `broker`: "+report.Apache+" or "+report.Ottla)
 	f.StringVar(&o.ottla, "ottla", "", "`binary` to measure, in place of the source as it is")
 	f.StringVar(&o.dir, "dir", env("BENCH_DIR", filepath.Join(os.TempDir(), "ottla-bench")), "scratch `folder`, on the disk to measure (BENCH_DIR)")
@@ -102,19 +106,23 @@ func run(ctx context.Context, args []string) error {
 	if o.render {
 		return render(o.docs)
 	}
-	if o.rounds == 0 && os.Getenv("ROUNDS") != "" {
-		n, err := strconv.Atoi(os.Getenv("ROUNDS"))
-		if err != nil || n < 1 {
-			return fmt.Errorf("ROUNDS=%s is no number of rounds; give 1 or more", os.Getenv("ROUNDS"))
+	for name, count := range map[string]*int{"ROUNDS": &o.rounds, "TRIALS": &o.trials} {
+		if *count != 0 || os.Getenv(name) == "" {
+			continue
 		}
-		o.rounds = n
+		n, err := strconv.Atoi(os.Getenv(name))
+		if err != nil || n < 1 {
+			return fmt.Errorf("%s=%s is no number of %s; give 1 or more", name, os.Getenv(name), strings.ToLower(name))
+		}
+		*count = n
 	}
-	rounds, size := 3, [2]string{"2GiB", "5GiB"}
+	rounds, trials, size := 3, 10, [2]string{"2GiB", "5GiB"}
 	if o.quick {
-		rounds, size = 1, [2]string{"32MiB", "32MiB"}
+		rounds, trials, size = 1, 1, [2]string{"32MiB", "32MiB"}
 		o.docs = filepath.Join(o.dir, "docs")
 	}
 	o.rounds, o.bytes, o.warm = cmp.Or(o.rounds, rounds), cmp.Or(o.bytes, size[0]), cmp.Or(o.warm, size[1])
+	o.trials = cmp.Or(o.trials, trials)
 
 	chosen, err := choose(o.workloads)
 	if err != nil {
@@ -189,7 +197,7 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 	}
 	minutes := 0.0
 	for _, w := range chosen {
-		minutes += w.minutes * float64(o.rounds)
+		minutes += w.minutes * float64(w.rounds(o.rounds))
 	}
 	if !o.quick {
 		r.log.Info("measuring", "workloads", len(chosen), "rounds", o.rounds, "minutes at default sizes on a quiet machine", int(minutes+0.5))

@@ -32,8 +32,17 @@ type workload struct {
 	client    bool           // a broker that stores nothing is measured, too: what the client alone takes
 	limits    bool           // the machine's limits are measured, too
 	sendfile  int            // sendfile without a broker over so many connections is measured, too; 0: not
-	alone     func(*session) // measures without a broker; the rest is then empty
+	once      bool           // it has one round, whatever ROUNDS says
+	alone     func(*session) // measures without a broker, or starts its own; the rest is then empty
 	run       func(*session)
+}
+
+// rounds returns how many of a run's rounds the workload has.
+func (w *workload) rounds(ofRun int) int {
+	if w.once {
+		return 1
+	}
+	return ofRun
 }
 
 // A scale is what a run's size decides beside rounds and bytes.
@@ -164,6 +173,7 @@ var plan = []workload{
 		s.measure("/steady", "produce", append(s.steady(s.seconds), append(three, "-topic", "steady")...)...)
 	}},
 	{name: "failover", about: "three nodes, of which one is killed, stopped or hangs, three times each", minutes: 3, nodes: 3, run: (*session).failover},
+	{name: "sick", about: "three nodes, of which one is frozen, cut off, slow or has a bad disk; TRIALS times each, in one round", minutes: 280, once: true, alone: (*session).sick},
 	{name: "inner", about: "Go benchmarks of inner parts, with allocations", minutes: 1.2, alone: (*session).inner},
 }
 
@@ -174,7 +184,7 @@ var noDelay = []string{"group.initial.rebalance.delay.ms=0"}
 var sets = map[string][]string{
 	"published": {
 		"bulk", "bulk16", "keyed", "keyed-xfs", "keyed-ext4", "keyed-flat-out", "keyed-unlimited", "keyed-replicated", "coordinators", "power",
-		"beside", "replicated", "failover",
+		"beside", "replicated", "failover", "sick",
 	},
 	"throughput": {"bulk", "bulk16", "idempotent", "lz4", "small"},
 	"latency":    {"steady", "rolling", "e2e-1k", "e2e-10k", "tail"},
