@@ -27,7 +27,7 @@ func TestWatchedTellsStalledFromBusy(t *testing.T) {
 			}
 		}
 		check("idle", false, func() error { return nil })
-		go writeAndSync(w, "/large", []byte("x"))
+		go func() { _ = writeAndSync(w, "/large", []byte("x")) }()
 		synctest.Wait()
 		check("a sync waits, and a write returns", true, func() error { return w.MkdirAll("/dir", 0o755) })
 		check("a sync waits, and a probe returns", false, func() error { return w.Probe("/probe") })

@@ -30,7 +30,7 @@ const (
 
 	// An evicted follower returns when it has been well for minCalm. That doubles, up to maxCalm,
 	// with each eviction within relapseWithin of its last return.
-	minCalm, maxCalm, relapseWithin = 5 * time.Second, 5 * time.Minute, 10 * time.Minute
+	minCalm, maxCalm, relapseWithin = 5 * time.Second, time.Minute, 10 * time.Minute
 )
 
 // A Cause says why a follower is evicted. It is the value of a metric's label.

@@ -91,7 +91,7 @@ func TestCalmGrowsWithRelapses(t *testing.T) {
 			t.Errorf("the follower returns after %v; want %v", got, want)
 		}
 	}
-	for _, seconds := range []time.Duration{5, 10, 20, 40, 80, 160, 300, 300} {
+	for _, seconds := range []time.Duration{5, 10, 20, 40, 60, 60} {
 		relapse(seconds * time.Second)
 	}
 	c.run(11*time.Minute, well, well, well)

@@ -15,9 +15,9 @@ func leadThree(minISR int, evicted int32, isr ...int32) (*Partition, *Env) {
 	env.Eviction = &outlier.Eviction{Broker: evicted}
 	p := New(1, 0, 0)
 	p.Become(Registration{Replicas: []int32{1, 2, 3}, ISR: isr, Leader: 1}, 0, 0, env)
-	p.Fetched(Fetch{Replica: 3}, 0, env)
+	_, _, _ = p.Fetched(Fetch{Replica: 3}, 0, env)
 	if slices.Contains(isr, 2) {
-		p.Fetched(Fetch{Replica: 2}, 0, env)
+		_, _, _ = p.Fetched(Fetch{Replica: 2}, 0, env)
 	}
 	return p, env
 }
@@ -51,7 +51,7 @@ func TestEvictedFollowerHoldsUpUntilCommitted(t *testing.T) {
 	p.Appended(5, env)
 	p.Synced(5, env)
 	env.Now += 7
-	p.Fetched(Fetch{Replica: 2, Offset: 5, SyncedOffset: 5}, 5, env)
+	_, _, _ = p.Fetched(Fetch{Replica: 2, Offset: 5, SyncedOffset: 5}, 5, env)
 	env.Now += 600
 	observed := map[int32]outlier.Observation{}
 	p.Observe(observed, env)
