@@ -35,6 +35,12 @@ func TestCompaction(t *testing.T) {
 	b := startBroker(t, written, settings(false)...)
 	b.create(t, topic, 1, "cleanup.policy=compact", "segment.ms=5000", "delete.retention.ms=3600000")
 	writeKeyed(t, b, topic)
+	// EndTxn responds before the transaction is complete. The next coordinator would send its
+	// marker again, which Apache Kafka appends and ottla drops as a duplicate.
+	eventually(t, "all transactions are complete", func() bool {
+		open, err := b.admin.ListTransactions(t.Context(), nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
+		return err == nil && len(open) == 0
+	})
 	b.stop(t)
 	keepSegments(t, filepath.Join(written, topic+"-0"), "written")
 	brokers := map[string]func(*testing.T, int, string, ...string) *broker{"ottla": startBrokerAt, "apache": startApacheProcess}
@@ -55,7 +61,7 @@ func TestCompaction(t *testing.T) {
 		}
 	}
 	if left["ottla"] != left["apache"] {
-		t.Errorf("ottla leaves\n%.3000s\n\nand Apache Kafka\n%.3000s", left["ottla"], left["apache"])
+		t.Errorf("ottla leaves\n%s\n\nand Apache Kafka\n%s", left["ottla"], left["apache"])
 	}
 	t.Logf("%d lines are left", strings.Count(left["apache"], "\n"))
 }
