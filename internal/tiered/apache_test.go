@@ -41,8 +41,8 @@ func apacheRecords(t *testing.T, partition int, f func(value []byte, r *state.Re
 		h, err := record.ParseHeader(b)
 		if err == nil {
 			err = record.Iterate(b, func(r record.Record) error {
-				decoded, _, err := decodeRecord(&kgo.Record{Value: r.Value})
-				f(r.Value, &decoded)
+				decoded, err := decodeEntry(&kgo.Record{Value: r.Value})
+				f(r.Value, &decoded.record)
 				return err
 			})
 		}
@@ -57,7 +57,7 @@ func apacheRecords(t *testing.T, partition int, f func(value []byte, r *state.Re
 func apacheCatalog(t *testing.T) *Catalog {
 	c := NewCatalog()
 	for _, partition := range []int{0, 4} {
-		apacheRecords(t, partition, func(_ []byte, r *state.Record) { c.apply(r) })
+		apacheRecords(t, partition, func(_ []byte, r *state.Record) { c.apply(int32(partition), r) })
 	}
 	return c
 }

@@ -19,6 +19,7 @@ const (
 	headerSize   = 6
 	boundsSize   = 25
 	importedFlag = 1
+	inGraceFlag  = 2 // only in a snapshot
 	// compactedSize is how many bytes of "custom metadata" a compacted segment has in its record:
 	// CompactedTo in 8 bytes, then CompactedIn and CompactedBy in 4 each, big-endian.
 	compactedSize = 16
@@ -30,19 +31,39 @@ func encodeRecord(r *state.Record, broker int32) *kgo.Record {
 	if r.Kind == state.Announce {
 		m = announcementOf(r, broker)
 	}
-	header := []byte{byte(r.Kind), 0}
-	if r.Segment.Imported {
-		header[1] |= importedFlag
-	}
-	header = binary.BigEndian.AppendUint32(header, uint32(r.Epoch))
+	header := newHeader(byte(r.Kind), &r.Segment, r.Epoch)
 	if r.Kind == state.Move {
-		for _, n := range []int64{r.Bounds.Version, r.Bounds.Start, r.Bounds.Floor} {
-			header = binary.BigEndian.AppendUint64(header, uint64(n))
-		}
-		header = append(header, byte(r.Bounds.Phase))
+		header = appendBounds(header, r.Bounds)
 	}
+	return newRecord(m, header)
+}
+
+func newRecord(m records.Message, header []byte) *kgo.Record {
 	return &kgo.Record{Value: records.AppendMetadata(nil, m, 0), Headers: []kgo.RecordHeader{{Key: headerKey, Value: header}}}
 }
+
+// newHeader returns the first headerSize bytes of a header.
+func newHeader(kind byte, s *Segment, epoch int32) []byte {
+	header := []byte{kind, 0}
+	if s.Imported {
+		header[1] |= importedFlag
+	}
+	return binary.BigEndian.AppendUint32(header, uint32(epoch))
+}
+
+func appendBounds(b []byte, bounds state.Bounds) []byte {
+	return append(appendInt64s(b, bounds.Version, bounds.Start, bounds.Floor), byte(bounds.Phase))
+}
+
+func appendInt64s(b []byte, numbers ...int64) []byte {
+	for _, n := range numbers {
+		b = binary.BigEndian.AppendUint64(b, uint64(n))
+	}
+	return b
+}
+
+// int64At returns the ith of the numbers that b begins with.
+func int64At(b []byte, i int) int64 { return int64(binary.BigEndian.Uint64(b[8*i:])) }
 
 func announcementOf(r *state.Record, broker int32) records.Message {
 	s := &r.Segment
@@ -73,30 +94,49 @@ func updateOf(r *state.Record, broker int32) records.Message {
 	return m
 }
 
-// decodeRecord returns what a record of any broker says. ok is false for Kafka's types that are not
-// about a segment.
-func decodeRecord(in *kgo.Record) (r state.Record, ok bool, err error) {
+// An entry is a record of the topic, decoded.
+type entry struct {
+	offset int64
+	epoch  int32 // the topic's own leader epoch
+	// applies says that record is for a state machine. Otherwise the entry has a part of a
+	// snapshot, or is to be skipped.
+	applies bool
+	record  state.Record
+	part    *snapshotPart
+}
+
+// decodeEntry returns what a record of any broker says. It is to be skipped after an error, and if
+// it has one of Kafka's types that are not about a segment.
+func decodeEntry(in *kgo.Record) (e entry, err error) {
+	e.offset, e.epoch = in.Offset, in.LeaderEpoch
 	m, _, err := records.DecodeRemote(in.Value)
 	if err != nil {
-		return r, false, err
+		return e, err
 	}
+	r := &e.record
 	switch m := m.(type) {
 	case *records.RemoteLogSegmentMetadataRecord:
-		r = state.Record{Kind: state.Announce, Epoch: state.NoEpoch, Time: m.EventTimestampMs, Segment: announced(m)}
+		*r = state.Record{Kind: state.Announce, Epoch: state.NoEpoch, Time: m.EventTimestampMs, Segment: announced(m)}
 	case *records.RemoteLogSegmentMetadataUpdateRecord:
 		of := m.RemoteLogSegmentID.TopicIDPartition
-		r = state.Record{Kind: state.Update, Epoch: state.NoEpoch, Time: m.EventTimestampMs}
+		*r = state.Record{Kind: state.Update, Epoch: state.NoEpoch, Time: m.EventTimestampMs}
 		r.Segment.SegmentName = SegmentName{Topic: of.Name, TopicID: of.ID, Partition: of.Partition, ID: m.RemoteLogSegmentID.ID}
 		r.Segment.State = state.SegmentState(m.RemoteLogSegmentState)
 	default:
-		return r, false, nil
+		return e, nil
 	}
 	for _, h := range in.Headers {
-		if h.Key == headerKey {
-			err = decodeHeader(h.Value, &r)
+		if h.Key != headerKey {
+			continue
 		}
+		if len(h.Value) > 0 && h.Value[0] > byte(state.Move) {
+			e.part, err = decodePart(h.Value, r)
+			return e, err
+		}
+		err = decodeHeader(h.Value, r)
 	}
-	return r, err == nil, err
+	e.applies = err == nil
+	return e, err
 }
 
 func announced(m *records.RemoteLogSegmentMetadataRecord) Segment {
@@ -118,22 +158,38 @@ func announced(m *records.RemoteLogSegmentMetadataRecord) Segment {
 
 // decodeHeader adds the header to a record whose value is decoded. It ignores bytes at the end,
 // which a later release may add.
-func decodeHeader(b []byte, r *state.Record) error {
+func decodeHeader(b []byte, r *state.Record) (err error) {
 	if len(b) < headerSize || state.Kind(b[0]) == state.Move && len(b) < headerSize+boundsSize {
-		return fmt.Errorf("the header %q of %d bytes is truncated", headerKey, len(b))
+		return errTruncated(b)
 	}
 	kind := state.Kind(b[0])
-	if kind > state.Move || (kind == state.Announce) != (r.Kind == state.Announce) {
-		return fmt.Errorf("the header %q has kind %d, which is unknown for this value", headerKey, kind)
+	if (kind == state.Announce) != (r.Kind == state.Announce) {
+		return errUnknownKind(b)
 	}
 	r.Kind, r.Segment.Imported, r.Epoch = kind, b[1]&importedFlag != 0, int32(binary.BigEndian.Uint32(b[2:]))
 	if kind != state.Move {
 		return nil
 	}
-	number := func(i int) int64 { return int64(binary.BigEndian.Uint64(b[headerSize+8*i:])) }
-	r.Bounds = state.Bounds{Version: number(0), Start: number(1), Floor: number(2), Phase: state.Phase(b[headerSize+boundsSize-1])}
-	if r.Epoch < 0 || r.Bounds.Floor < 0 || r.Bounds.Floor > r.Bounds.Start || r.Bounds.Phase > state.Dropped {
-		return fmt.Errorf("the header %q has invalid bounds %+v in leader epoch %d", headerKey, r.Bounds, r.Epoch)
+	if r.Epoch < 0 {
+		return fmt.Errorf("the header %q has bounds without a leader epoch", headerKey)
 	}
-	return nil
+	r.Bounds, err = decodeBounds(b[headerSize:])
+	return err
+}
+
+// decodeBounds decodes the first boundsSize bytes.
+func decodeBounds(b []byte) (state.Bounds, error) {
+	bounds := state.Bounds{Version: int64At(b, 0), Start: int64At(b, 1), Floor: int64At(b, 2), Phase: state.Phase(b[boundsSize-1])}
+	if bounds.Floor < 0 || bounds.Floor > bounds.Start || bounds.Phase > state.Dropped {
+		return bounds, fmt.Errorf("the header %q has invalid bounds %+v", headerKey, bounds)
+	}
+	return bounds, nil
+}
+
+func errTruncated(header []byte) error {
+	return fmt.Errorf("the header %q of %d bytes is truncated", headerKey, len(header))
+}
+
+func errUnknownKind(header []byte) error {
+	return fmt.Errorf("the header %q has kind %d, which is unknown for this value", headerKey, header[0])
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/base/uuid"
@@ -36,15 +35,16 @@ func TestRecordFormat(t *testing.T) {
 		if got := hex.EncodeToString(encoded.Headers[0].Value); got != header {
 			t.Errorf("kind %d has the header %s, want %s", want.Kind, got, header)
 		}
-		got, ok, err := decodeRecord(encoded)
+		e, err := decodeEntry(encoded)
+		got := e.record
 		if got.Kind >= state.Lead { // these are about no segment
 			got.Segment.State = 0
 		}
-		if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Segment{})); diff != "" || !ok || err != nil {
+		if diff := cmp.Diff(want, got); diff != "" || !e.applies || err != nil {
 			t.Errorf("kind %d: %v (-want +got)\n%s", want.Kind, err, diff)
 		}
 		encoded.Headers[0].Value = encoded.Headers[0].Value[:len(header)/2-1]
-		if _, ok, err := decodeRecord(encoded); ok || err == nil {
+		if e, err := decodeEntry(encoded); e.applies || err == nil {
 			t.Errorf("kind %d is accepted with a truncated header", want.Kind)
 		}
 	}
@@ -55,13 +55,17 @@ func FuzzRecord(f *testing.F) {
 		encoded := encodeRecord(&r, 1)
 		f.Add(encoded.Value, encoded.Headers[0].Value)
 	}
+	for _, encoded := range sampleParts() {
+		f.Add(encoded.Value, encoded.Headers[0].Value)
+	}
 	f.Fuzz(func(t *testing.T, value, header []byte) {
-		r, ok, _ := decodeRecord(&kgo.Record{Value: value, Headers: []kgo.RecordHeader{{Key: headerKey, Value: header}}})
-		if !ok {
-			return
-		}
+		e, _ := decodeEntry(&kgo.Record{Value: value, Headers: []kgo.RecordHeader{{Key: headerKey, Value: header}}})
 		p := state.New()
-		p.Apply(&r)
+		if e.applies {
+			p.Apply(&e.record)
+		} else if e.part != nil {
+			p.Restore(&e.part.Snapshot)
+		}
 		if b, _ := p.Bounds(); b.Floor < 0 || b.Floor > b.Start {
 			t.Errorf("the bounds are %+v", b)
 		}
@@ -88,11 +92,11 @@ func BenchmarkReplay(b *testing.B) {
 			for b.Loop() {
 				c = NewCatalog()
 				for _, in := range ledger {
-					r, _, err := decodeRecord(in)
+					e, err := decodeEntry(in)
 					if err != nil {
 						b.Fatal(err)
 					}
-					c.apply(&r)
+					c.apply(0, &e.record)
 				}
 			}
 			b.ReportMetric((liveBytes()-before)/1e6, "MB")

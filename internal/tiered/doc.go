@@ -9,7 +9,8 @@
 //
 // Package state makes the decisions, and lists their invariants. Read it first, and then:
 //
-//   - the records: codec.go, ledger.go, catalog.go, writer.go
+//   - the records: codec.go, ledger.go, cursor.go, catalog.go, writer.go
+//   - deleting obsolete records: snapshot.go and snapshot_codec.go
 //   - a pass: tier.go and replica.go; then copy.go, delete.go and compact.go. claim.go checks that
 //     the store is this cluster's, and pass.go confirms the settings
 //   - DeleteRecords and its undoing: start.go
@@ -19,6 +20,7 @@
 // # Invariants
 //
 //   - A writer acts on a record only after it has read it back, and has seen it take effect.
+//   - Records of __remote_log_metadata are deleted only below a complete snapshot.
 //   - A deletion that rests on settings follows a barrier, see [storage.Confirmer].
 //   - Nothing is copied to or deleted from a store that this cluster has not claimed.
 //
@@ -27,5 +29,6 @@
 // Tier.compacting is held for a whole round of remote compaction, across the barrier and the calls
 // to the store. It is only ever taken with TryLock, and before any other lock. One goroutine at a
 // time copies or deletes a partition's segments (Tier.begin); a pass skips a busy partition. The
-// mutexes named mu guard memory only, and span no file or network call.
+// mutexes named mu guard memory only, and span no file or network call. That of the Ledger is
+// taken before that of the Catalog.
 package tiered

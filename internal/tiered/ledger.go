@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,9 +36,8 @@ type Ledger struct {
 	running sync.WaitGroup
 	mu      struct {
 		sync.Mutex
-		next  map[int32]int64 // of each partition that is read, the offset up to which the Catalog has it
-		first map[int32]int64 // its end when the reading began; absent once next has reached that
-		risen chan struct{}   // closed when one of next has risen
+		cursors map[int32]*cursor // of the partitions that are read
+		risen   chan struct{}     // closed when a cursor has moved
 	}
 }
 
@@ -74,7 +74,7 @@ func NewLedger(o LedgerOptions) (*Ledger, error) {
 		return nil, err
 	}
 	l := &Ledger{Catalog: NewCatalog(), broker: o.Broker, logger: o.Logger, client: client, topic: o.Partitions, moved: o.Moved}
-	l.mu.next, l.mu.first, l.mu.risen = map[int32]int64{}, map[int32]int64{}, make(chan struct{})
+	l.mu.cursors, l.mu.risen = map[int32]*cursor{}, make(chan struct{})
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.running.Go(func() { l.read(ctx) })
@@ -171,30 +171,53 @@ func (l *Ledger) listOffsets(ctx context.Context, timestamp int64, partitions ..
 	return offsets, err
 }
 
-// follow begins to read partitions of the topic, unless they are being read.
+// follow begins to read partitions of the topic, unless they are being read. It also tells the
+// cursors that wait for a snapshot where the topic ends.
 func (l *Ledger) follow(ctx context.Context, partitions ...int32) error {
-	if partitions = slices.DeleteFunc(slices.Clone(partitions), l.isReading); len(partitions) == 0 {
+	waiting := map[int32]*load{} // from before the listing; nil for a partition that is not read
+	l.mu.Lock()
+	for _, n := range partitions {
+		if c := l.mu.cursors[n]; c == nil {
+			waiting[n] = nil
+		} else if c.load != nil && c.load.end == unknownEnd {
+			waiting[n] = c.load
+		}
+	}
+	l.mu.Unlock()
+	if partitions = slices.Sorted(maps.Keys(waiting)); len(partitions) == 0 {
 		return nil
 	}
 	starts, startErr := l.listOffsets(ctx, earliestOffset, partitions...)
 	ends, endErr := l.listOffsets(ctx, latestOffset, partitions...)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for n, start := range starts {
-		_, reading := l.mu.next[n]
-		if end, found := ends[n]; found && !reading {
-			l.mu.next[n], l.mu.first[n] = start, end
-			l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{records.RemoteTopic: {n: kgo.NewOffset().At(start)}})
+	l.update(func(moved func(topicpartition.ByID)) {
+		for n, start := range starts {
+			end, found := ends[n]
+			switch c := l.mu.cursors[n]; {
+			case !found:
+			case c == nil:
+				l.mu.cursors[n] = newCursor(l.Catalog, n, start, end)
+				l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{records.RemoteTopic: {n: kgo.NewOffset().At(start)}})
+			case c.load != nil && c.load == waiting[n]:
+				c.load.end = end
+				c.advance(moved)
+			}
 		}
-	}
+	})
 	return cmp.Or(startErr, endErr)
 }
 
-func (l *Ledger) isReading(n int32) bool {
+// update runs change under the lock. Then it wakes whoever waits for a cursor, and reports the
+// partitions for which change has called moved.
+func (l *Ledger) update(change func(moved func(topicpartition.ByID))) {
+	moved := map[topicpartition.ByID]bool{}
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, reading := l.mu.next[n]
-	return reading
+	change(func(p topicpartition.ByID) { moved[p] = true })
+	close(l.mu.risen)
+	l.mu.risen = make(chan struct{})
+	l.mu.Unlock()
+	for p := range moved {
+		l.moved(p)
+	}
 }
 
 // hasReplayed reports whether the Catalog has all that was recorded about a partition before the
@@ -207,16 +230,25 @@ func (l *Ledger) hasReplayed(p topicpartition.ByID) bool {
 	n := metadataPartition(p, count)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	next, reading := l.mu.next[n]
-	return reading && next >= l.mu.first[n]
+	c := l.mu.cursors[n]
+	return c != nil && c.replayed
+}
+
+// position returns the offset up to which the Catalog has a partition of the topic, and a channel
+// that is closed when that may have changed.
+func (l *Ledger) position(n int32) (next int64, risen <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c := l.mu.cursors[n]; c != nil && c.load == nil {
+		next = c.next
+	}
+	return next, l.mu.risen
 }
 
 // await returns when the Catalog has a partition of the topic up to an offset.
 func (l *Ledger) await(ctx context.Context, n int32, offset int64) error {
 	for {
-		l.mu.Lock()
-		next, risen := l.mu.next[n], l.mu.risen
-		l.mu.Unlock()
+		next, risen := l.position(n)
 		if next >= offset {
 			return nil
 		}
@@ -236,39 +268,22 @@ func (l *Ledger) read(ctx context.Context) {
 				l.logger.Warn("remote log metadata cannot be read, trying again", "topic", records.RemoteTopic, "partition", n, "error", err.Error())
 			}
 		})
-		moved := map[topicpartition.ByID]bool{}
-		fetches.EachRecord(func(in *kgo.Record) {
-			r, ok, err := decodeRecord(in)
-			if err != nil { // of a newer release
-				l.logger.Warn("a record of remote log metadata cannot be decoded", "topic", in.Topic, "partition", in.Partition, "offset", in.Offset, "error", err.Error())
-			}
-			if !ok {
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			if len(p.Records) == 0 {
 				return
 			}
-			if l.apply(&r); r.Kind == state.Move {
-				moved[r.Segment.Key()] = true
+			entries := make([]entry, len(p.Records))
+			for i, in := range p.Records {
+				var err error
+				if entries[i], err = decodeEntry(in); err != nil { // of a newer release
+					l.logger.Warn("a record of remote log metadata cannot be decoded", "topic", in.Topic, "partition", in.Partition, "offset", in.Offset, "error", err.Error())
+				}
 			}
+			l.update(func(moved func(topicpartition.ByID)) {
+				l.mu.cursors[p.Partition].read(entries, p.LogStartOffset, moved)
+			})
 		})
-		l.advance(fetches)
-		for p := range moved {
-			l.moved(p)
-		}
 	}
-}
-
-func (l *Ledger) advance(fetches kgo.Fetches) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-		if len(p.Records) > 0 {
-			l.mu.next[p.Partition] = p.Records[len(p.Records)-1].Offset + 1
-		}
-		if l.mu.next[p.Partition] >= l.mu.first[p.Partition] { // next falls if the topic's replicas are lost
-			delete(l.mu.first, p.Partition)
-		}
-	})
-	close(l.mu.risen)
-	l.mu.risen = make(chan struct{})
 }
 
 // write stamps a record with the time, appends it, and returns when the Catalog has applied it. It
@@ -278,25 +293,33 @@ func (l *Ledger) write(ctx context.Context, r state.Record) error {
 	if err != nil {
 		return err
 	}
+	r.Time = time.Now().UnixMilli()
+	return l.append(ctx, n, encodeRecord(&r, l.broker))
+}
+
+// append appends at least one record to a partition of the topic, and returns when it has read them
+// back. After an error any of them may be written all the same, also later.
+func (l *Ledger) append(ctx context.Context, n int32, batch ...*kgo.Record) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	r.Time = time.Now().UnixMilli()
-	out, produced := encodeRecord(&r, l.broker), make(chan error, 1)
-	out.Topic, out.Partition = records.RemoteTopic, n
-	l.mu.Lock()
-	read := l.mu.next[n]
-	l.mu.Unlock()
-	l.client.Produce(ctx, out, func(_ *kgo.Record, err error) { produced <- err })
-	select {
-	case err = <-produced:
-	case <-ctx.Done(): // the client would wait for the request that is in flight
-		err = ctx.Err()
+	read, _ := l.position(n)
+	produced := make(chan error, len(batch))
+	for _, out := range batch {
+		out.Topic, out.Partition = records.RemoteTopic, n
+		l.client.Produce(ctx, out, func(_ *kgo.Record, err error) { produced <- err })
 	}
-	if err == nil && out.Offset < read { // the wait would end before the record is applied
-		err = fmt.Errorf("it has lost its records from offset %d on, and is being read again", out.Offset)
+	for i := 0; i < len(batch) && err == nil; i++ {
+		select {
+		case err = <-produced:
+		case <-ctx.Done(): // the client would wait for the request that is in flight
+			err = ctx.Err()
+		}
+	}
+	if err == nil && batch[0].Offset < read { // the wait would end before the record is applied
+		err = fmt.Errorf("it has lost its records from offset %d on, and is being read again", batch[0].Offset)
 	}
 	if err == nil {
-		err = l.await(ctx, n, out.Offset+1)
+		err = l.await(ctx, n, batch[len(batch)-1].Offset+1)
 	}
 	if err != nil {
 		return &LedgerError{fmt.Sprintf("write to %s-%d", records.RemoteTopic, n), err}

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/objstore"
+	"ottla/internal/protocol/records"
 	"ottla/internal/storage"
 	"ottla/internal/tiered/state"
 )
@@ -65,6 +66,8 @@ type Options struct {
 	// LedgerLeaders returns the leader of each partition of __remote_log_metadata; none if the
 	// topic does not exist.
 	LedgerLeaders func() []int32
+	// LedgerReplica returns a partition of __remote_log_metadata, if this broker leads it.
+	LedgerReplica func(partition int32) (r LedgerReplica, leads bool)
 	Claim         ClaimOptions
 	Interval      time.Duration // between two looks at all replicas
 	// AtATime returns how many partitions are worked on at the same time.
@@ -155,6 +158,7 @@ func (t *Tier) Run(ctx context.Context) error {
 			running.Go(func() {
 				defer sweeping.Store(false)
 				t.troubles.note(ctx, theStore, "remote segments of deleted topics are not deleted yet", t.sweep(ctx, pass))
+				t.troubles.note(ctx, theStore, "obsolete records of "+records.RemoteTopic+" are not deleted yet", t.trimLedger(ctx))
 			})
 		}
 		here := map[topicpartition.ByID]bool{}

@@ -98,7 +98,7 @@ func Open(o Options) (*Storage, error) {
 		Reader: reader, Store: store, Ledger: ledger, Replicas: s.Replicas, Barrier: s.o.Dirs.Confirmer.Barrier, Claim: s.claimOptions(ledger),
 		Replica: s.replica, StartMoved: func(p topicpartition.ByID) { s.o.Replicas().RemoteStartMoved(p.TopicID, p.Partition) },
 		Fencing: func() bool { return len(s.BrokersWithoutFencing()) == 0 }, Grace: s.grace,
-		Deleted: s.topicWasDeleted, LedgerLeaders: s.ledgerLeaders,
+		Deleted: s.topicWasDeleted, LedgerLeaders: s.ledgerLeaders, LedgerReplica: s.ledgerReplica,
 		Interval: c.Duration("remote.log.manager.task.interval.ms"), Logger: logger,
 		AtATime:          func() int { return s.view.Config().Int("remote.log.manager.copier.thread.pool.size") },
 		Settings:         s.settingsToKeep,
@@ -205,6 +205,35 @@ func (s *Storage) ledgerLeaders() []int32 {
 		leaders[id] = p.Leader
 	}
 	return leaders
+}
+
+// ledgerReplica returns a partition of __remote_log_metadata, if this broker leads it.
+func (s *Storage) ledgerReplica(partition int32) (tiered.LedgerReplica, bool) {
+	t := s.view.Image().TopicByName(records.RemoteTopic)
+	if t == nil {
+		return tiered.LedgerReplica{}, false
+	}
+	p, err := s.o.Replicas().Get(t.ID, partition)
+	if err != nil {
+		return tiered.LedgerReplica{}, false
+	}
+	log, epoch, leads := p.Leadership()
+	if !leads || !log.Config().CleanupDelete {
+		return tiered.LedgerReplica{}, false
+	}
+	trim := func(ctx context.Context, offset int64) error {
+		if err := log.Flush(log.End().Offset); err != nil { // ottla.acks.durable may be false
+			return err
+		}
+		if _, now, leads := p.Leadership(); !leads || now != epoch {
+			return nil
+		}
+		if _, _, err := p.DeleteRecords(ctx, offset); err != nil {
+			return err
+		}
+		return p.SaveLogStart()
+	}
+	return tiered.LedgerReplica{Start: log.VerifiedStart(), LeaderEpoch: epoch, Trim: trim}, true
 }
 
 // Replicas yields the replicas here whose topics have remote storage, or have had it.

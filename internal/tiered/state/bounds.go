@@ -38,10 +38,10 @@ func (p *Partition) nextBounds(r *Replica, now int64) Bounds {
 		}
 	}
 	for _, x := range p.rises {
-		if !isOver(x.at, r.Grace, now) {
+		if !isOver(x.At, r.Grace, now) {
 			break
 		}
-		b.Floor = max(b.Floor, x.to)
+		b.Floor = max(b.Floor, x.To)
 	}
 	return p.withoutGrace(b, r)
 }
@@ -145,8 +145,8 @@ func (p *Partition) Undelete(r *Replica, within time.Duration, now int64) (Undel
 	b := p.BoundsIn(r)
 	u := Undeletion{From: max(b.Start, r.First), Oldest: max(b.Floor, r.First)}
 	for _, x := range p.rises {
-		if x.at < since {
-			u.Oldest = max(u.Oldest, min(x.to, u.From))
+		if x.At < since {
+			u.Oldest = max(u.Oldest, min(x.To, u.From))
 		}
 	}
 	for gap := p.gap(r, u.Oldest); !gap.IsEmpty() && gap.From < u.From; gap = p.gap(r, gap.To) {

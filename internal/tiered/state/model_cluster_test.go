@@ -231,9 +231,13 @@ func (m *model) continueAfterStore(p *Partition, l *diskLog, newest *Segment) {
 	}
 }
 
-// restart ends a broker's tasks. A leader is elected again.
+// restart ends a broker's tasks, and takes its state from a snapshot. A leader is elected again.
 func (m *model) restart(b *broker) {
 	m.timeOut(b)
+	if snapshot := b.state.Snapshot(); b.state.byID != nil {
+		b.state = New()
+		b.state.Restore(&snapshot)
+	}
 	m.inform(b)
 	b.loaded, b.log.copiedTo, b.log.mayCompact = false, 0, false
 	if b.leads() {

@@ -132,7 +132,7 @@ func (p *Partition) unneeded(r *Replica, floor, now int64) (found []*Segment) {
 // changes back, so the caller needs neither a current state nor the leadership.
 func (p *Partition) MayRemove(id uuid.UUID, grace time.Duration, now int64) bool {
 	s := p.byID[id]
-	return s != nil && s.State == Deleting && (!s.inGrace || isOver(s.Changed, grace, now))
+	return s != nil && s.State == Deleting && (!s.InGrace || isOver(s.Changed, grace, now))
 }
 
 // Sweep is Next for a partition whose topic is deleted. It also returns the leader epoch for the

@@ -7,8 +7,8 @@ import (
 	"ottla/internal/base/uuid"
 )
 
-// A Partition is the state of one partition in tiered storage. Only Apply changes it. Source of the
-// segments' life cycle: Kafka's RemoteLogMetadataCache.
+// A Partition is the state of one partition in tiered storage. Only Apply and Restore change it.
+// Source of the segments' life cycle: Kafka's RemoteLogMetadataCache.
 type Partition struct {
 	name    SegmentName // without offset and id
 	epoch   int32       // the highest of all records; those of a lower one are fenced
@@ -17,7 +17,7 @@ type Partition struct {
 	movedAt int64 // its time, ms
 	seenAt  int64 // time of the last Lead, or else of the first record, ms
 	// rises are the moves of Start that Floor has yet to follow, by offset and time.
-	rises []rise
+	rises []Rise
 	// deletedTo is the first offset after the segments that were deleted without fencing. Apache
 	// Kafka records its retention in no other way.
 	deletedTo int64
@@ -28,10 +28,10 @@ type Partition struct {
 	size     int64 // bytes of the Copied ones
 }
 
-// A rise has condemned the offsets from the previous one's on, and below to.
-type rise struct {
-	to int64
-	at int64 // ms
+// A Rise has condemned the offsets from the previous one's on, and below To.
+type Rise struct {
+	To int64
+	At int64 // ms
 }
 
 // New returns the state of a partition without records.
@@ -40,8 +40,8 @@ func New() *Partition { return &Partition{epoch: NoEpoch, movedIn: NoEpoch} }
 // Apply applies the next record of the partition. It keeps r.Segment.Epochs.
 func (p *Partition) Apply(r *Record) {
 	if p.byID == nil {
-		p.name = SegmentName{Topic: r.Segment.Topic, TopicID: r.Segment.TopicID, Partition: r.Segment.Partition}
-		p.byID, p.seenAt = map[uuid.UUID]*Segment{}, r.Time
+		p.begin(r.Segment.SegmentName)
+		p.seenAt = r.Time
 	}
 	fenced := r.Epoch != NoEpoch && r.Epoch < p.epoch
 	if r.Epoch > p.epoch {
@@ -61,14 +61,19 @@ func (p *Partition) Apply(r *Record) {
 	}
 }
 
+// begin prepares a new state for its first record.
+func (p *Partition) begin(of SegmentName) {
+	p.name, p.byID = SegmentName{Topic: of.Topic, TopicID: of.TopicID, Partition: of.Partition}, map[uuid.UUID]*Segment{}
+}
+
 func (p *Partition) move(r *Record) {
 	was, b := p.bounds, r.Bounds
 	if b.Start > was.Start {
-		p.rises = append(p.rises, rise{b.Start, r.Time})
-	} else if i := slices.IndexFunc(p.rises, func(x rise) bool { return x.to >= b.Start }); i >= 0 {
-		p.rises = append(p.rises[:i], rise{b.Start, p.rises[i].at})
+		p.rises = append(p.rises, Rise{b.Start, r.Time})
+	} else if i := slices.IndexFunc(p.rises, func(x Rise) bool { return x.To >= b.Start }); i >= 0 {
+		p.rises = append(p.rises[:i], Rise{b.Start, p.rises[i].At})
 	}
-	for len(p.rises) > 0 && p.rises[0].to <= b.Floor {
+	for len(p.rises) > 0 && p.rises[0].To <= b.Floor {
 		p.rises = p.rises[1:]
 	}
 	p.bounds, p.movedIn, p.movedAt = b, r.Epoch, r.Time
@@ -76,10 +81,16 @@ func (p *Partition) move(r *Record) {
 
 func (p *Partition) announce(r *Record) {
 	s := r.Segment
+	s.Changed, s.CopiedIn = r.Time, r.Epoch
+	p.insert(s)
+}
+
+// insert adds a segment, unless it is known or invalid.
+func (p *Partition) insert(s Segment) {
 	if p.byID[s.ID] != nil || s.State >= Deleted || len(s.Epochs) == 0 {
 		return
 	}
-	s.Topic, s.Changed, s.CopiedIn = p.name.Topic, r.Time, r.Epoch // all segments share one string
+	s.Topic = p.name.Topic // all segments share one string
 	p.byID[s.ID] = &s
 	p.segments = slices.Insert(p.segments, p.firstFrom(s.BaseOffset+1), &s)
 	p.widest, p.size = max(p.widest, s.LastOffset-s.BaseOffset), p.size+s.readableBytes()
@@ -108,7 +119,7 @@ func (p *Partition) update(r *Record, fenced bool) {
 			p.deletedTo = max(p.deletedTo, from)
 		}
 	case old.State == Copied:
-		if s.inGrace = s.LastOffset >= p.bounds.Floor; p.bounds.Phase == Dropped {
+		if s.InGrace = s.LastOffset >= p.bounds.Floor; p.bounds.Phase == Dropped {
 			s.Changed = p.movedAt
 		}
 	}

@@ -79,9 +79,9 @@ type Segment struct {
 	// Imported says that a restore found the segment in the store. Its producer ids are those of
 	// another cluster.
 	Imported bool
-	// inGrace says that the segment had records above the floor when it became Deleting. Its grace
+	// InGrace says that the segment had records above the floor when it became Deleting. Its grace
 	// time counts from Changed, which for a deleted topic is when that was Dropped.
-	inGrace bool
+	InGrace bool
 }
 
 // timestamp returns the time from which retention counts for a segment, ms.

@@ -45,6 +45,7 @@ var menu = []operation{
 	{"trim", clientOp, 2, "topic keep for", drawTrim, trim},
 	{"await-cleanup", clientOp, 1, "topic", drawTopic, awaitCleanup},
 	{"watch-store", clientOp, 1, "topic for", drawWatchStore, watchStore},
+	{"await-level", clientOp, 0, "", nil, awaitLevel},
 	{"consume-session", clientOp, 0, "topic", nil, consumeInSession},
 	{"failover", clientOp, 1, "topic node", drawFailover, failover},
 	{"stall", clientOp, 1, "node", drawStall, stall},

@@ -1,0 +1,115 @@
+package tiered
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/protocol/records"
+	"ottla/internal/tiered/state"
+)
+
+// The kinds in the headers of a snapshot's records. They follow those of [state.Kind].
+const (
+	summaryKind = 4 // of a partition, with rises
+	segmentKind = 5 // to other brokers an announcement
+	echoKind    = 6 // only for other brokers, see [state.Partition.Echoes]
+	lastKind    = 7 // the snapshot is complete
+)
+
+// The sizes of these headers, in bytes.
+const (
+	partSize    = headerSize + 8
+	summarySize = partSize + boundsSize + 3*8 + 4 + 2 // without the rises
+	riseSize    = 2 * 8
+)
+
+// risesPerRecord keeps a record far below max.message.bytes.
+const risesPerRecord = 1000
+
+// A snapshotPart is a record of a snapshot.
+type snapshotPart struct {
+	state.Snapshot
+	asOf int64 // the snapshot stands in for the records below this offset
+	last bool  // it has nothing else then
+}
+
+// encodeParts returns the records that have the state of a partition.
+func encodeParts(s *state.Snapshot, asOf int64, broker int32) (parts []*kgo.Record) {
+	sum, of := s.Summary, &state.Record{Kind: state.Lead, Time: time.Now().UnixMilli(), Segment: Segment{SegmentName: s.Name}}
+	for rises := s.Rises; len(parts) == 0 || len(rises) > 0; {
+		header := appendBounds(appendInt64s(newHeader(summaryKind, &of.Segment, sum.Epoch), asOf), sum.Bounds)
+		header = binary.BigEndian.AppendUint32(appendInt64s(header, sum.MovedAt, sum.SeenAt, sum.DeletedTo), uint32(sum.MovedIn))
+		n := min(len(rises), risesPerRecord)
+		header = binary.BigEndian.AppendUint16(header, uint16(n))
+		for _, x := range rises[:n] {
+			header = appendInt64s(header, x.To, x.At)
+		}
+		parts, rises = append(parts, newRecord(updateOf(of, broker), header)), rises[n:]
+	}
+	for _, segment := range s.Segments {
+		header := append(appendInt64s(newHeader(segmentKind, segment, segment.CopiedIn), asOf), byte(segment.State))
+		if segment.InGrace {
+			header[1] |= inGraceFlag
+		}
+		r := state.Record{Time: segment.Changed, Segment: *segment}
+		r.Segment.State = state.Copying // Apache Kafka takes no other in an announcement
+		parts = append(parts, newRecord(announcementOf(&r, broker), header))
+	}
+	return parts
+}
+
+func encodeEcho(r *state.Record, asOf int64, broker int32) *kgo.Record {
+	return newRecord(updateOf(r, broker), appendInt64s(newHeader(echoKind, &r.Segment, state.NoEpoch), asOf))
+}
+
+// encodeLastPart returns the record that completes a snapshot. It is about a topic without an id.
+func encodeLastPart(asOf int64, broker int32) *kgo.Record {
+	r := &state.Record{Kind: state.Lead, Time: time.Now().UnixMilli(), Segment: Segment{SegmentName: SegmentName{Topic: records.RemoteTopic}}}
+	return newRecord(updateOf(r, broker), appendInt64s(newHeader(lastKind, &r.Segment, state.NoEpoch), asOf))
+}
+
+// decodePart returns the part of a snapshot that a header and its decoded value make; nil for an
+// echo. It ignores bytes at the end of the header.
+func decodePart(b []byte, value *state.Record) (*snapshotPart, error) {
+	kind := b[0]
+	if kind > lastKind || (kind == segmentKind) != (value.Kind == state.Announce) {
+		return nil, errUnknownKind(b)
+	}
+	if len(b) < partSize || kind == segmentKind && len(b) == partSize || kind == summaryKind && len(b) < summarySize {
+		return nil, errTruncated(b)
+	}
+	s, epoch := value.Segment, int32(binary.BigEndian.Uint32(b[2:]))
+	p := &snapshotPart{Snapshot: state.Snapshot{Name: s.SegmentName}, asOf: int64At(b[headerSize:], 0), last: kind == lastKind}
+	switch kind {
+	case echoKind:
+		return nil, nil
+	case segmentKind:
+		s.State, s.Changed, s.CopiedIn = state.SegmentState(b[partSize]), value.Time, epoch
+		if s.State < state.Copying {
+			return nil, fmt.Errorf("the header %q has the invalid state %d", headerKey, s.State)
+		}
+		s.Imported, s.InGrace = b[1]&importedFlag != 0, b[1]&inGraceFlag != 0
+		p.Segments = []*Segment{&s}
+	case summaryKind:
+		bounds, err := decodeBounds(b[partSize:])
+		if err != nil {
+			return nil, err
+		}
+		rest, rises := b[partSize+boundsSize:], b[summarySize:]
+		p.Summary = &state.Summary{
+			Epoch: epoch, Bounds: bounds, MovedAt: int64At(rest, 0), SeenAt: int64At(rest, 1), DeletedTo: int64At(rest, 2),
+			MovedIn: int32(binary.BigEndian.Uint32(rest[3*8:])),
+		}
+		n := int(binary.BigEndian.Uint16(b[summarySize-2:]))
+		if len(rises) < n*riseSize {
+			return nil, errTruncated(b)
+		}
+		for i := range n {
+			p.Rises = append(p.Rises, state.Rise{To: int64At(rises, 2*i), At: int64At(rises, 2*i+1)})
+		}
+	}
+	return p, nil
+}
