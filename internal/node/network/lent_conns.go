@@ -13,7 +13,7 @@ import (
 // have none left. The zero value is ready for use by many goroutines.
 type lentConns struct {
 	mu     sync.Mutex
-	open   map[net.Conn]struct{}
+	open   map[*lentConn]struct{} // by pointer: a net.Conn need not be hashable
 	closed bool
 }
 
@@ -31,10 +31,11 @@ func (l *lentConns) track(dial transport.DialFunc) transport.DialFunc {
 			return nil, net.ErrClosed
 		}
 		if l.open == nil {
-			l.open = map[net.Conn]struct{}{}
+			l.open = map[*lentConn]struct{}{}
 		}
-		l.open[conn] = struct{}{}
-		return lentConn{conn, l}, nil
+		lent := &lentConn{conn, l}
+		l.open[lent] = struct{}{}
+		return lent, nil
 	}
 }
 
@@ -42,8 +43,8 @@ func (l *lentConns) track(dial transport.DialFunc) transport.DialFunc {
 func (l *lentConns) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for conn := range l.open {
-		_ = conn.Close() // its client has given it up
+	for lent := range l.open {
+		_ = lent.Conn.Close() // its client has given it up
 	}
 	l.open, l.closed = nil, true
 }
@@ -54,10 +55,10 @@ type lentConn struct {
 }
 
 // Close implements [net.Conn].
-func (c lentConn) Close() error {
+func (c *lentConn) Close() error {
 	err := c.Conn.Close()
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()
-	delete(c.owner.open, c.Conn)
+	delete(c.owner.open, c)
 	return err
 }
