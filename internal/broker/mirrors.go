@@ -81,7 +81,7 @@ func (b *Broker) probeMirror(ctx context.Context, req *protocol.ProbeMirrorReque
 
 func (b *Broker) syncMirror(ctx context.Context, req *protocol.SyncMirrorRequest) *protocol.SyncMirrorResponse {
 	resp, err := askSource(ctx, b, func(ctx context.Context) (*protocol.SyncMirrorResponse, error) {
-		return b.Mirrors.Sync(ctx, req.Mirror)
+		return b.Mirrors.Sync(ctx, req)
 	})
 	if err != nil {
 		resp = new(protocol.SyncMirrorResponse)

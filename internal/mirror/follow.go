@@ -101,19 +101,19 @@ func (f *follower) pass(ctx context.Context, everything, final bool) *protocol.S
 	return done
 }
 
-// Sync follows a mirror's source now, for a promotion. Package errcode knows its errors.
-func (s *Service) Sync(ctx context.Context, mirror string) (*protocol.SyncMirrorResponse, error) {
-	c, err := s.connection(ctx, mirror)
+// Sync follows a mirror's source now. Package errcode knows its errors.
+func (s *Service) Sync(ctx context.Context, req *protocol.SyncMirrorRequest) (*protocol.SyncMirrorResponse, error) {
+	c, err := s.connection(ctx, req.Mirror)
 	if err != nil {
 		return nil, err
 	}
 	if c.mirror.State != protocol.Mirroring {
-		return nil, errcode.New(kerr.InvalidRequest, "mirror %s is %s", mirror, c.mirror.State)
+		return nil, errcode.New(kerr.InvalidRequest, "mirror %s is %s", req.Mirror, c.mirror.State)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	return c.follower.pass(ctx, true, true), nil
+	return c.follower.pass(ctx, true, req.Final), nil
 }
 
 // A selector says which topics of the source a mirror takes.

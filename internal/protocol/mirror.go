@@ -271,6 +271,9 @@ type ProbedGroup struct {
 type SyncMirrorRequest struct {
 	own
 	Mirror string
+	// Final says that a promotion follows, so that each group without members is to have the
+	// source's offsets, also one that has read further here.
+	Final bool
 }
 
 // A SyncMirrorResponse says what is not up to date, each in a sentence.

@@ -96,7 +96,7 @@ func (c *Client) AwaitTopics(ctx context.Context, name string) (Mirror, error) {
 	const attempts = 5 // a broker may not know of the change yet, or a new topic may have no leader
 	pause := sleep.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
 	for deadline, failures := time.Now().Add(c.timeout), 0; ; {
-		problems := c.sync(ctx, name)
+		problems := c.sync(ctx, protocol.SyncMirrorRequest{Mirror: name})
 		m, err := c.Describe(ctx, name)
 		if err == nil && m.State != protocol.Mirroring {
 			return m, nil

@@ -106,7 +106,7 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 	})
 	if err == nil {
 		err = await(ctx, "settings, ACLs and offsets to follow", progress, func() (int64, string, error) {
-			problems := c.sync(ctx, name)
+			problems := c.sync(ctx, protocol.SyncMirrorRequest{Mirror: name, Final: true})
 			return int64(len(problems)), strings.Join(problems, " "), nil
 		})
 	}
@@ -140,7 +140,7 @@ func (c *Client) probe(ctx context.Context, name string) (*protocol.ProbeMirrorR
 }
 
 // sync has every broker follow the source now, and returns what is not up to date.
-func (c *Client) sync(ctx context.Context, name string) (problems []string) {
+func (c *Client) sync(ctx context.Context, req protocol.SyncMirrorRequest) (problems []string) {
 	brokers, err := c.brokers(ctx)
 	if err != nil {
 		return []string{err.Error() + "."}
@@ -150,7 +150,7 @@ func (c *Client) sync(ctx context.Context, name string) (problems []string) {
 	responses := make([]*protocol.SyncMirrorResponse, len(brokers))
 	var asking sync.WaitGroup
 	for i, id := range brokers {
-		asking.Go(func() { responses[i] = c.syncBroker(ctx, id, name) })
+		asking.Go(func() { responses[i] = c.syncBroker(ctx, id, req) })
 	}
 	asking.Wait()
 	coordinated, coordinators := map[int32]bool{}, int32(0)
@@ -168,9 +168,9 @@ func (c *Client) sync(ctx context.Context, name string) (problems []string) {
 }
 
 // syncBroker returns a broker's response. A failure of the request is among its problems.
-func (c *Client) syncBroker(ctx context.Context, broker int32, name string) *protocol.SyncMirrorResponse {
+func (c *Client) syncBroker(ctx context.Context, broker int32, req protocol.SyncMirrorRequest) *protocol.SyncMirrorResponse {
 	resp := new(protocol.SyncMirrorResponse)
-	answer, err := c.client.Broker(int(broker)).Request(ctx, &protocol.SyncMirrorRequest{Mirror: name})
+	answer, err := c.client.Broker(int(broker)).Request(ctx, &req)
 	if err == nil {
 		resp = answer.(*protocol.SyncMirrorResponse)
 		err = kerr.ErrorForCode(resp.ErrorCode)
