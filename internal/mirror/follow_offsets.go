@@ -22,7 +22,8 @@ const listGroupsVersion, offsetFetchVersion, offsetCommitVersion = 5, 9, 9
 // followOffsets commits the source's offsets for the groups that this broker coordinates. It notes
 // in done which those are.
 //
-//   - An offset is kept within the committed records here, so that a consumer finds it.
+//   - An offset is kept within the durable records here. Beyond them, a consumer would skip the
+//     records that get those offsets after a power loss and a failover.
 //   - A group with members here is left alone.
 //   - A group that has had members here only moves forward: it may have read on meanwhile. The
 //     final pass moves it back too, since it may as well have been rewound at the source.
@@ -64,7 +65,7 @@ func (f *follower) followOffsets(ctx context.Context, final bool, done *protocol
 	logs := &logBounds{f: f}
 	for _, g := range groups {
 		if mine := own[g.Group]; len(wanted[g.Group]) > 0 && !mine.hasMembers() {
-			if err := f.followGroup(ctx, &g, &mine, wanted[g.Group], logs, !final && mine.ProtocolType != ""); err != nil {
+			if err := f.followGroup(ctx, &g, &mine, wanted[g.Group], logs, final); err != nil {
 				errs.add(fmt.Errorf("group %s: %w", g.Group, err))
 			}
 		}
@@ -113,7 +114,7 @@ func (f *follower) ownGroups(ctx context.Context) (map[string]listedGroup, error
 
 // followGroup commits those of the source's offsets that differ here. mine is zero if the group
 // does not exist here.
-func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, wanted commits, logs *logBounds, onlyForward bool) (err error) {
+func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, wanted commits, logs *logBounds, final bool) (err error) {
 	var have commits
 	switch {
 	case mine.Group == "":
@@ -137,8 +138,14 @@ func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, w
 			errs.add(err)
 			continue
 		}
-		c.offset = min(max(c.offset, row.Start), row.End)
-		hasReadOn := known && onlyForward && old.offset > c.offset
+		// A new leader does not know at once what is durable. That moves no group back.
+		end := max(row.Durable, min(old.offset, row.End))
+		if final && c.offset > end && end != row.SourceEnd {
+			errs.add(fmt.Errorf("partition %d of %s is not durable here up to offset %d yet", tp.Partition, tp.Topic, c.offset))
+			continue
+		}
+		c.offset = max(min(c.offset, end), row.Start)
+		hasReadOn := known && !final && mine.ProtocolType != "" && old.offset > c.offset
 		differs := row.Problem == protocol.SourceRecreated || row.Problem == protocol.SourceTruncated
 		if !hasReadOn && !differs && (!known || old != c) {
 			changed[tp] = c

@@ -45,6 +45,7 @@ func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartition
 			r, err := s.o.Replicas.Get(t.ID, id)
 			if leads && err == nil && r.IsLeader() && state.Mirrored.IsReadOnly() {
 				row.Start, row.End = r.LogStartOffset(), r.HighWatermark()
+				row.Durable = min(r.DurableOffset(), row.End)
 			}
 			if p := led[topicpartition.ByID{TopicID: t.ID, Partition: id}]; p != nil && leads {
 				p.describe(&row, m, limits[t.Name], now)
@@ -74,7 +75,7 @@ func storedRow(topic string, id int32, state *metadata.Partition) protocol.Mirro
 	m := state.Mirrored
 	row := protocol.MirrorPartition{
 		Topic: topic, Partition: id, Leader: state.Leader, Phase: m.Phase, SourceTopicID: m.SourceTopicID,
-		Start: -1, End: -1, LastEpoch: -1, Aborted: -1, SourceEnd: -1, LagMs: -1, LimitMs: -1,
+		Start: -1, End: -1, LastEpoch: -1, Aborted: -1, Durable: -1, SourceEnd: -1, LagMs: -1, LimitMs: -1,
 	}
 	if m.In(protocol.PhaseStopped) {
 		row.End, row.LastEpoch, row.Aborted, row.SourceEnd = m.End, m.LastEpoch, m.Reset-m.End, m.SourceEnd

@@ -37,6 +37,21 @@ func (m *mirror) checkMissing(plan, report mirrors.Failover, began time.Time, ca
 	}
 }
 
+// checkOffsetsWithin fails the run if a failover has left a group of the source beyond the mirrored
+// records. It would skip the records that get those offsets.
+func (m *mirror) checkOffsetsWithin(c *client) {
+	for _, o := range get(c.history, func() []*groupOffset { return slices.Clone(m.source.history.offsets) }) {
+		p := m.partition(o.partition.topicName, o.partition.index)
+		if p == nil {
+			continue
+		}
+		value, err := (&groupOffset{group: o.group, partition: p}).fetch(c) // a fault costs the check
+		if err == nil && get(c.history, func() bool { return number(value) > p.mirrored.end && !p.unclean && !c.history.beyondBudget }) {
+			c.fail("mirror-offset", "%s has offset %s in %v, whose mirrored records end at %d", o.group, value, p, p.mirrored.end)
+		}
+	}
+}
+
 // checkTorn compares the transactions in a failover's report with those that it has aborted. One is
 // torn if the source has committed it, and another partition has copied that marker.
 func (m *mirror) checkTorn() *violation {

@@ -217,6 +217,7 @@ func failOver(r *run, s step) {
 		m.noteStop(c, report.Partitions)
 		r.logf("the failover has aborted %+v, and has the problems %q", report.Transactions, report.Problems)
 		m.checkMissing(plan, report, began, calm)
+		m.checkOffsetsWithin(c)
 		m.deleteIfAsked(c, s)
 	})
 }
