@@ -71,7 +71,7 @@ func (c *Client) PlanPromotion(ctx context.Context, name string, quiet time.Dura
 	}
 	plan.Partitions, plan.Groups = len(plan.source.Partitions), len(plan.source.Groups)
 	plan.Lag, _ = remaining(&m, plan.source)
-	if obstacles := append(activity(before, plan.source), halted(&m)...); len(obstacles) > 0 {
+	if obstacles := slices.Concat(activity(before, plan.source), halted(&m), unlisted(&m, plan.source)); len(obstacles) > 0 {
 		return plan, &RefusedError{what, obstacles}
 	}
 	return plan, nil
@@ -93,9 +93,9 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 	name := plan.Mirror
 	what := "promote mirror " + name
 	// Offsets are kept within the records here, so the records come first.
-	err := await(ctx, "records to be copied", progress, func() (int64, string, error) {
-		m, err := c.Describe(ctx, name)
-		if err != nil {
+	var m Mirror
+	err := await(ctx, "records to be copied", progress, func() (_ int64, _ string, err error) {
+		if m, err = c.Describe(ctx, name); err != nil {
 			return unknown, err.Error(), nil
 		}
 		if obstacles := halted(&m); len(obstacles) > 0 {
@@ -123,7 +123,7 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 	if err != nil {
 		return err
 	}
-	if obstacles := activity(plan.source, now); len(obstacles) > 0 {
+	if obstacles := append(activity(plan.source, now), unlisted(&m, now)...); len(obstacles) > 0 {
 		return &RefusedError{what, obstacles}
 	}
 	return nil
@@ -226,6 +226,25 @@ func halted(m *Mirror) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("the source does not continue %s: see `ottla mirror describe %s`", some(names), m.Name)}
+}
+
+// unlisted returns the obstacle that a probe lacks mirrored partitions, if it does. A source hides
+// the topics to which the mirror's user has no right, and they may have any number of new records.
+func unlisted(m *Mirror, source *protocol.ProbeMirrorResponse) []string {
+	listed := make(map[topicpartition.ByName]bool, len(source.Partitions))
+	for _, p := range source.Partitions {
+		listed[topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}] = true
+	}
+	var names []string
+	for _, p := range m.Partitions {
+		if !listed[p.key()] && !p.IsHalted() {
+			names = append(names, p.key().String())
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"the source does not list " + some(names) + ": check that it has the topic, and that the mirror's user may read it"}
 }
 
 // activity returns the signs that clients have used the source between two probes, or still do.
