@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -103,7 +104,7 @@ func (s *source) probeGroups(ctx context.Context, wanted func(topic string) bool
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := s.commits(ctx, groups, wanted)
+	offsets, err := s.commits(kadm.RequireStable(ctx), groups, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -113,10 +114,19 @@ func (s *source) probeGroups(ctx context.Context, wanted func(topic string) bool
 	}
 	for _, g := range groups {
 		if assigned, hasMembers := readers[g.Group]; assigned || offsets[g.Group] != nil {
-			all = append(all, protocol.ProbedGroup{Group: g.Group, HasMembers: hasMembers, OffsetsHash: offsets[g.Group].hash()})
+			all = append(all, protocol.ProbedGroup{Group: g.Group, HasMembers: hasMembers, Unstable: offsets[g.Group].isUnstable(), OffsetsHash: offsets[g.Group].hash()})
 		}
 	}
 	return all, nil
+}
+
+func (c commits) isUnstable() bool {
+	for _, commit := range c {
+		if commit.unstable {
+			return true
+		}
+	}
+	return false
 }
 
 // hash returns a number that does not depend on the order of the map.

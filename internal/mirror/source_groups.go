@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -16,6 +17,7 @@ import (
 type commit struct {
 	offset   int64
 	metadata string
+	unstable bool // an open transaction is about to change it; the rest is not known then
 }
 
 // commits are a group's positions.
@@ -56,7 +58,8 @@ func (s *source) groups(ctx context.Context) (groups []listedGroup, err error) {
 const groupsPerRequest = 500
 
 // commits returns the positions of groups in the topics that wanted selects, by group. After an
-// error of some groups it returns those of the others too.
+// error of some groups it returns those of the others too. Positions are unstable only if ctx is
+// from [kadm.RequireStable].
 func (s *source) commits(ctx context.Context, groups []listedGroup, wanted func(topic string) bool) (map[string]commits, error) {
 	all := map[string]commits{}
 	var errs errorList
@@ -77,10 +80,13 @@ func (s *source) commits(ctx context.Context, groups []listedGroup, wanted func(
 		for name, resp := range kadm.NewClient(s.client).FetchManyOffsets(asking, names...) {
 			found, err := commits{}, resp.Err
 			resp.Fetched.Each(func(o kadm.OffsetResponse) {
-				if o.Err != nil && wanted(o.Topic) {
+				switch tp := (topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}); {
+				case errors.Is(o.Err, kerr.UnstableOffsetCommit):
+					found[tp] = commit{unstable: true}
+				case o.Err != nil && wanted(o.Topic):
 					err = o.Err
-				} else if o.Err == nil && o.At >= 0 {
-					found[topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}] = commit{o.At, o.Metadata}
+				case o.Err == nil && o.At >= 0:
+					found[tp] = commit{offset: o.At, metadata: o.Metadata}
 				}
 			})
 			if all[name] = found; err != nil {

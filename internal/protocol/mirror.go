@@ -266,6 +266,7 @@ type ProbedPartition struct {
 type ProbedGroup struct {
 	Group       string
 	HasMembers  bool
+	Unstable    bool   // an open transaction is about to change one of its offsets
 	OffsetsHash uint64 // changes when one of its offsets does
 }
 

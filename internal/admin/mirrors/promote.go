@@ -267,9 +267,12 @@ func activity(before, now *protocol.ProbeMirrorResponse) (obstacles []string) {
 		}
 	}
 	for _, g := range now.Groups {
-		if g.HasMembers {
+		switch {
+		case g.HasMembers:
 			joined = append(joined, g.Group)
-		} else if hashes[g.Group] != g.OffsetsHash {
+		case g.Unstable:
+			open = append(open, "the offsets of group "+g.Group)
+		case hashes[g.Group] != g.OffsetsHash:
 			committed = append(committed, g.Group)
 		}
 	}
