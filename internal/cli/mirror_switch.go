@@ -224,6 +224,9 @@ func (a *app) reverseMirror(ctx context.Context, c *mirrors.Client, name string,
 	if err != nil {
 		return err
 	}
+	if plan.KeepsSettings {
+		a.note("topic settings do not follow on the way back, because mirror %s overrides the retention; the old source keeps its own", name)
+	}
 	cuts := slices.DeleteFunc(slices.Clone(plan.Cuts), func(c mirrors.Cut) bool { return c.Offset == c.End })
 	lost := fmt.Sprintf("%s in %s of %s", humanize.Plural(plan.Lost, "offset"), humanize.Count(len(cuts)), humanize.Plural(len(plan.Cuts), "partition"))
 	report := func(w io.Writer, headline string) {

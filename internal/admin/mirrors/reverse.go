@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,6 +25,8 @@ type Reversal struct {
 	Lost   int64  `json:"truncated" doc:"offsets that the old source loses, in all partitions"`
 	// Begun says that an earlier command has created the reverse mirror, and nothing more is cut.
 	Begun bool `json:"already_begun" doc:"an earlier reverse had created the mirror at the old source"`
+	// KeepsSettings says that settings have followed so far, and do not on the way back.
+	KeepsSettings bool `json:"keeps_settings" doc:"the old source keeps its topic settings and log start offsets, because this mirror has a retention of its own"`
 
 	old    *Client
 	create protocol.AlterMirrorRequest
@@ -75,6 +78,9 @@ func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, sou
 	}
 	spec := m.Spec
 	spec.Source, spec.SourceConfig, spec.TopicConfig, spec.ReplicationFactor = source, config, nil, 0
+	if plan.KeepsSettings = spec.Settings && hasOwnRetention(&m.Spec); plan.KeepsSettings {
+		spec.Settings = false
+	}
 	plan.create = protocol.AlterMirrorRequest{Op: protocol.CreateMirror, Spec: spec, ValidateOnly: true}
 	for _, cut := range plan.Cuts {
 		if cut.Partition == 0 {
@@ -85,6 +91,14 @@ func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, sou
 	}
 	plan.create.Spec.SourceClusterID = r.ownID // the broker checks that source is this cluster
 	return plan, old.alter(ctx, &plan.create)
+}
+
+// hasOwnRetention reports whether a mirror overrides the settings by which its source deletes
+// records. If they followed back, the old source would delete what the copy has deleted.
+func hasOwnRetention(spec *protocol.MirrorSpec) bool {
+	return slices.ContainsFunc(spec.TopicConfig, func(s protocol.Setting) bool {
+		return strings.HasPrefix(s.Key, "retention.") || s.Key == "cleanup.policy"
+	})
 }
 
 // Reverse creates the mirror at the old source, which truncates its topics. It moves the offsets of

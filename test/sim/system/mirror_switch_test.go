@@ -286,6 +286,7 @@ func reverse(r *run, s step) {
 			if err != nil {
 				return err
 			}
+			m.spec.Settings = m.spec.Settings && !plan.KeepsSettings
 			r.noteReversal(old, plan.Cuts)
 			sc.armed.Store(true)
 			defer sc.armed.Store(false)
