@@ -9,7 +9,9 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/broker/errcode"
+	"ottla/internal/mirror"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 // sourceTimeout bounds a request that waits for a mirror's source, and so blocks its connection.
@@ -52,6 +54,13 @@ func (b *Broker) checkMirror(ctx context.Context, req *protocol.AlterMirrorReque
 
 // describeMirrors responds to administrators, and to the other brokers.
 func (b *Broker) describeMirrors(ctx context.Context, req *protocol.DescribeMirrorsRequest) *protocol.DescribeMirrorsResponse {
+	if req.TopicsOnly {
+		img := b.view.Image()
+		// A client may own subjects of the registry without any right to its topic.
+		return &protocol.DescribeMirrorsResponse{MetadataOffset: img.Offset, Mirrors: mirror.DescribeTopics(img, func(topic string) bool {
+			return topic == records.SchemasTopic || b.authorizer.AllowsTopic(auth.Quietly(ctx), auth.Describe, topic)
+		})}
+	}
 	if !b.authorizer.AllowsCluster(auth.Quietly(ctx), auth.ClusterAction) && !b.authorizer.AllowsCluster(ctx, auth.Describe) {
 		return &protocol.DescribeMirrorsResponse{ErrorCode: kerr.ClusterAuthorizationFailed.Code}
 	}

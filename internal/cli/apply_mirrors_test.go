@@ -191,3 +191,23 @@ func unpacked(path string) (string, error) {
 	text, err := io.ReadAll(in) // a tar file has them as they are
 	return string(text), err
 }
+
+// TestPruneByTopicOwner: a user without Describe on the cluster prunes its own topics, and no
+// mirrored one.
+func TestPruneByTopicOwner(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	source := startBroker(t, ottla.Config{}).Addr()
+	command(t, source, "", "topic", "create", "shop.orders", "secret")
+	root := startSecured(t, "file://"+t.TempDir(), "root", nil)
+	root.expect("", "mirror create east --topics .* --source "+source, cli.ExitDone, "2 topics")
+	root.expect("pw", "user create ada --password-stdin", cli.ExitDone)
+	root.expect("", "acl create --allow-principal ada --operation all --topic shop. --resource-pattern-type prefixed", cli.ExitDone)
+	root.expect("", "topic create shop.kept shop.retired", cli.ExitDone) // it waits for all before it
+	ada := root.as("ada", "pw")
+	ada.expect("", "mirror list", cli.ExitForbidden)
+	const file, prune = "version: 1\ntopics: {shop.kept: {}}", "apply -f - --prune --yes --max-deletions 9"
+	ada.expect(file, prune, cli.ExitDone, "delete topic shop.retired", "applied 1 change")
+	root.expect("", "mirror failover east --yes", cli.ExitDone)
+	ada.expect(file, prune, cli.ExitDone, "spares until mirror east is deleted: 1", "nothing to change")
+}

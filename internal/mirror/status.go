@@ -22,6 +22,23 @@ func (s *Service) Describe(req *protocol.DescribeMirrorsRequest) (all []protocol
 	return all
 }
 
+// DescribeTopics returns the mirrors that have a visible topic, as
+// [protocol.DescribeMirrorsRequest.TopicsOnly] asks for them.
+func DescribeTopics(img *metadata.Image, visible func(topic string) bool) (all []protocol.MirrorStatus) {
+	for m := range img.Mirrors() {
+		status := protocol.MirrorStatus{Spec: protocol.MirrorSpec{Name: m.Name}, State: m.State}
+		for t := range img.MirroredTopics(m.Name) {
+			if visible(t.Name) {
+				status.Partitions = append(status.Partitions, protocol.MirrorPartition{Topic: t.Name})
+			}
+		}
+		if len(status.Partitions) > 0 {
+			all = append(all, status)
+		}
+	}
+	return all
+}
+
 func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartitions bool) protocol.MirrorStatus {
 	status := protocol.MirrorStatus{Spec: m.MirrorSpec, State: m.State, SinceMs: m.SinceMs}
 	status.Spec.SourceConfig = nil

@@ -179,6 +179,9 @@ type DescribeMirrorsRequest struct {
 	// AllPartitions adds the partitions that the broker does not lead, as far as its metadata knows
 	// them.
 	AllPartitions bool
+	// TopicsOnly needs no right on the cluster. The response then has only the names and states of
+	// mirrors, and the name of each topic that the client may describe, as a partition.
+	TopicsOnly bool
 }
 
 // A DescribeMirrorsResponse has the mirrors by name. It has none if the requested one is unknown.

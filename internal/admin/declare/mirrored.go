@@ -19,15 +19,17 @@ import (
 type mirrored struct {
 	byName  map[string]*mirrors.Mirror
 	byTopic map[string]*mirrors.Mirror
-	denied  bool // the caller may not list the mirrors
 }
 
 // mirrored lists the mirrors. Call it after listing the resources, so that it knows of all that a
 // mirror has created among them.
 func (c *Cluster) mirrored(ctx context.Context) (mirrored, error) {
 	all, err := c.mirrors.List(ctx)
-	m := mirrored{map[string]*mirrors.Mirror{}, map[string]*mirrors.Mirror{}, errors.Is(err, kerr.ClusterAuthorizationFailed)}
-	if m.denied || errors.Is(err, mirrors.ErrUnsupported) { // the owner of a few topics may not ask
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // the owner of a few topics
+		all, err = c.mirrors.ListTopics(ctx)
+	}
+	m := mirrored{map[string]*mirrors.Mirror{}, map[string]*mirrors.Mirror{}}
+	if errors.Is(err, mirrors.ErrUnsupported) {
 		return m, nil
 	}
 	for i := range all {

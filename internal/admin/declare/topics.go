@@ -149,9 +149,6 @@ func (s topics) undeclared(p *planner, existing map[string]existingTopic, copies
 		}
 	}
 	p.noteMirrored("undeclared topics that --prune spares until mirror %s is deleted: %d (declare them before)", promoted)
-	if copies.denied && p.opts.Prune && len(undeclared) > 0 {
-		p.notef("mirrored topics cannot be told from others without Describe on the cluster; if it has mirrors, list their topics under %s", unmanagedKey)
-	}
 	return undeclared
 }
 

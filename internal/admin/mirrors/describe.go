@@ -86,11 +86,19 @@ func (m Mirror) OnlyTopics(passes func(topic string) bool) Mirror {
 
 // List returns all mirrors, ordered by name. A broker that does not respond is one of each mirror's
 // problems. The error is [ErrUnsupported] for a cluster that cannot have any.
-func (c *Client) List(ctx context.Context) ([]Mirror, error) { return c.describe(ctx, "") }
+func (c *Client) List(ctx context.Context) ([]Mirror, error) {
+	return c.describe(ctx, protocol.DescribeMirrorsRequest{})
+}
+
+// ListTopics is [Client.List] for a caller without Describe on the cluster. A mirror has only its
+// name, its state, and for each topic that the caller may describe a partition with just that name.
+func (c *Client) ListTopics(ctx context.Context) ([]Mirror, error) {
+	return c.describe(ctx, protocol.DescribeMirrorsRequest{TopicsOnly: true})
+}
 
 // Describe returns one mirror. See [Client.List] and [IsNotFound] for the errors.
 func (c *Client) Describe(ctx context.Context, name string) (Mirror, error) {
-	all, err := c.describe(ctx, name)
+	all, err := c.describe(ctx, protocol.DescribeMirrorsRequest{Mirror: name})
 	if err != nil {
 		return Mirror{}, err
 	}
@@ -124,10 +132,10 @@ type brokerView struct {
 	err     error
 }
 
-func (c *Client) askBroker(ctx context.Context, broker int32, req *protocol.DescribeMirrorsRequest) brokerView {
+func (c *Client) askBroker(ctx context.Context, broker int32, req protocol.DescribeMirrorsRequest) brokerView {
 	ctx, cancel := context.WithTimeout(ctx, min(c.timeout, admin.Wait))
 	defer cancel()
-	answer, err := c.client.Broker(int(broker)).RetriableRequest(ctx, req)
+	answer, err := c.client.Broker(int(broker)).RetriableRequest(ctx, &req)
 	if err != nil {
 		return brokerView{broker: broker, err: err}
 	}
@@ -137,18 +145,17 @@ func (c *Client) askBroker(ctx context.Context, broker int32, req *protocol.Desc
 
 // describe asks each broker for the partitions that it leads, and then the one with the newest
 // metadata for all.
-func (c *Client) describe(ctx context.Context, name string) ([]Mirror, error) {
+func (c *Client) describe(ctx context.Context, req protocol.DescribeMirrorsRequest) ([]Mirror, error) {
 	const what = "describe the mirrors"
 	brokers, err := c.brokers(ctx)
 	if err != nil {
 		return nil, err
 	}
 	views := make([]brokerView, len(brokers))
+	req.AllPartitions = len(brokers) == 1
 	var asking sync.WaitGroup
 	for i, id := range brokers {
-		asking.Go(func() {
-			views[i] = c.askBroker(ctx, id, &protocol.DescribeMirrorsRequest{Mirror: name, AllPartitions: len(brokers) == 1})
-		})
+		asking.Go(func() { views[i] = c.askBroker(ctx, id, req) })
 	}
 	asking.Wait()
 	newest := brokerView{offset: -1, err: errors.New("no broker is in service")}
@@ -158,7 +165,8 @@ func (c *Client) describe(ctx context.Context, name string) ([]Mirror, error) {
 		}
 	}
 	if newest.err == nil && len(brokers) > 1 && len(newest.mirrors) > 0 {
-		newest = c.askBroker(ctx, newest.broker, &protocol.DescribeMirrorsRequest{Mirror: name, AllPartitions: true})
+		req.AllPartitions = true
+		newest = c.askBroker(ctx, newest.broker, req)
 	}
 	if newest.err != nil {
 		return nil, c.failed(ctx, what, newest.err)
