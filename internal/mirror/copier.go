@@ -96,6 +96,7 @@ func (c *copier) Position() (fetcher.Position, bool) {
 // Handle implements [fetcher.Sink].
 func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, _ int64) fetcher.Next {
 	c.lane.received += len(rp.RecordBatches)
+	c.lane.gaps.note(c, told, rp)
 	switch err := kerr.ErrorForCode(rp.ErrorCode); {
 	case c.p.copier.Load() != c:
 		return fetcher.Next{Stop: true}

@@ -47,6 +47,7 @@ type lane struct {
 	// The log ends that the latest unreplicated bytes have brought, and those of the window before.
 	unreplicated     int
 	window, previous map[*copier]int64
+	gaps             tailGaps
 }
 
 const (
@@ -118,6 +119,9 @@ func (l *lane) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchRe
 	if err != nil {
 		return nil, err
 	}
+	if resp.ThrottleMillis > 0 { // it may be empty for that reason
+		l.gaps.doubt()
+	}
 	l.responded.Store(&now)
 	l.failure.Store(nil)
 	return resp, nil
@@ -153,6 +157,7 @@ var errTooOld = errors.New("the source runs a release of Kafka before 2.1")
 // Failed implements [fetcher.Source].
 func (l *lane) Failed(err error) {
 	l.generation.Add(1)
+	l.gaps.doubt()
 	var f failure
 	if last := l.failure.Load(); last != nil {
 		f = *last
@@ -173,7 +178,12 @@ func (l *lane) appended(c *copier, end int64, bytes int) {
 }
 
 // Handled implements [fetcher.Source]. It waits for the followers, and for the throttle.
-func (l *lane) Handled(ctx context.Context, _ <-chan struct{}, _ func(topicpartition.ByID, fetcher.Next)) {
+func (l *lane) Handled(ctx context.Context, _ <-chan struct{}, revise func(topicpartition.ByID, fetcher.Next)) {
+	if l.received > 0 {
+		l.gaps.doubt()
+	} else {
+		l.gaps.noteEmpty(ctx, revise)
+	}
 	l.group.Release()
 	if l.unreplicated >= windowBytes {
 		l.awaitReplication(ctx)

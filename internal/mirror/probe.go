@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -165,31 +166,38 @@ func (s *Service) FetchSource(ctx context.Context, req *protocol.FetchMirrorSour
 	if req.Offset < p.start || req.Offset >= p.end {
 		return resp, nil
 	}
-	if resp.Batches, err = c.source.fetchOnce(ctx, req, t, p); err != nil {
+	batches, throttled, err := c.source.fetchOnce(ctx, req, t, p, requestTimeout/2) // it may have to read its tiered storage
+	if err != nil {
 		return nil, unreachable(c.mirror.Source, err)
+	}
+	if resp.Batches = batches; len(batches) == 0 && !throttled {
+		settings, err := c.source.settings(ctx, []string{req.Topic})
+		if err == nil && mayEndInGap(settings[req.Topic].values) { // or else the caller asks again
+			resp.End = req.Offset
+		}
 	}
 	return resp, nil
 }
 
-// fetchOnce returns the batches from an offset on, by a fetch without a session.
-func (s *source) fetchOnce(ctx context.Context, r *protocol.FetchMirrorSourceRequest, t *sourceTopic, p *sourcePartition) ([]byte, error) {
+// fetchOnce returns the batches from an offset on, by a fetch without a session. The source may
+// wait for some. throttled says that it may have left them out because of a quota.
+func (s *source) fetchOnce(ctx context.Context, r *protocol.FetchMirrorSourceRequest, t *sourceTopic, p *sourcePartition, wait time.Duration) (_ []byte, throttled bool, _ error) {
 	size := min(max(r.MaxBytes, 1), maxResponseBytes)
 	rp := kmsg.NewFetchRequestTopicPartition()
 	rp.Partition, rp.CurrentLeaderEpoch, rp.FetchOffset, rp.PartitionMaxBytes = r.Partition, p.epoch, r.Offset, size
 	req := kmsg.NewPtrFetchRequest()
-	// The source may have to read its tiered storage first.
-	req.ReplicaID, req.SessionEpoch, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = -1, -1, int32(requestTimeout.Milliseconds()/2), 1, size
+	req.ReplicaID, req.SessionEpoch, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = -1, -1, int32(wait.Milliseconds()), 1, size
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.Topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{rp}}}
 	resp, err := fetch(ctx, s.client.Broker(int(p.leader)), req, !t.id.IsZero())
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errors.New("the response does not have exactly one partition")
+		return nil, false, errors.New("the response does not have exactly one partition")
 	}
 	got := &resp.Topics[0].Partitions[0]
-	return got.RecordBatches, explain(kerr.ErrorForCode(got.ErrorCode), "Read on the topic")
+	return got.RecordBatches, resp.ThrottleMillis > 0, explain(kerr.ErrorForCode(got.ErrorCode), "Read on the topic")
 }

@@ -43,12 +43,12 @@ func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartition
 	status := protocol.MirrorStatus{Spec: m.MirrorSpec, State: m.State, SinceMs: m.SinceMs}
 	status.Spec.SourceConfig = nil
 	var led map[topicpartition.ByID]*partition
-	var limits map[string]time.Duration
+	var cleanups map[string]cleanup
 	var seen *survey
 	if l := s.link(m.Name); l != nil {
 		status.Bytes, status.Problems, led = l.bytes.Load(), l.failures.problems(), l.partitions()
 		if c, _ := l.current(); c != nil {
-			limits, seen = *c.watcher.limits.Load(), c.watcher.survey()
+			cleanups, seen = *c.watcher.cleanups.Load(), c.watcher.survey()
 		}
 	}
 	now := time.Now()
@@ -65,7 +65,7 @@ func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartition
 				row.Durable = min(r.DurableOffset(), row.End)
 			}
 			if p := led[topicpartition.ByID{TopicID: t.ID, Partition: id}]; p != nil && leads {
-				p.describe(&row, m, limits[t.Name], now)
+				p.describe(&row, m, cleanups[t.Name].lagLimit, now)
 			}
 			if _, source, surveyErr := seen.find(t.Name, id, state.Mirrored); surveyErr == nil && row.Problem == "" && row.End >= 0 && row.Phase == protocol.PhaseMirroring {
 				describeMissedMarker(&row, r.LastStableOffset(), source)

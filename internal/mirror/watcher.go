@@ -21,18 +21,23 @@ type watcher struct {
 	*connection
 	hurry  chan struct{} // of one slot
 	latest atomic.Pointer[survey]
-	// limits has the lag at which the source may delete what is not copied, by topic. limitsAt is
-	// when they were read.
-	limits   atomic.Pointer[map[string]time.Duration]
-	limitsAt time.Time
+	// cleanups are those of the source's topics, by name. cleanupsAt is when they were read.
+	cleanups   atomic.Pointer[map[string]cleanup]
+	cleanupsAt time.Time
 }
 
-// limitsInterval is how often a topic's retention is read.
-const limitsInterval = time.Minute
+// A cleanup is what follows from the retention and the compaction of a topic at the source.
+type cleanup struct {
+	lagLimit    time.Duration
+	mayEndInGap bool
+}
+
+// cleanupsInterval is how often a topic's retention is read.
+const cleanupsInterval = time.Minute
 
 func newWatcher(c *connection) *watcher {
 	w := &watcher{connection: c, hurry: make(chan struct{}, 1)}
-	w.limits.Store(&map[string]time.Duration{})
+	w.cleanups.Store(&map[string]cleanup{})
 	return w
 }
 
@@ -89,7 +94,7 @@ func (w *watcher) look(ctx context.Context) error {
 		}
 	}
 	w.link.failures.note("the log start offsets do not follow the source's", errs.err())
-	w.readLimits(ctx, names)
+	w.readCleanups(ctx, names)
 	return nil
 }
 
@@ -121,23 +126,23 @@ func (w *watcher) followsStart() bool {
 	return w.mirror.Settings && !slices.ContainsFunc(w.mirror.TopicConfig, func(s protocol.Setting) bool { return strings.HasPrefix(s.Key, "retention.") })
 }
 
-// readLimits reads the retention of topics at the source, if that is due.
-func (w *watcher) readLimits(ctx context.Context, topics []string) {
-	known := *w.limits.Load()
+// readCleanups reads the retention of topics at the source, if that is due.
+func (w *watcher) readCleanups(ctx context.Context, topics []string) {
+	known := *w.cleanups.Load()
 	isNew := func(topic string) bool { _, ok := known[topic]; return !ok }
-	if w.mirror.State.IsStopped() || time.Since(w.limitsAt) < limitsInterval && !slices.ContainsFunc(topics, isNew) {
+	if w.mirror.State.IsStopped() || time.Since(w.cleanupsAt) < cleanupsInterval && !slices.ContainsFunc(topics, isNew) {
 		return
 	}
 	settings, err := w.source.settings(ctx, topics)
 	if err != nil { // the next look tries again
 		return
 	}
-	limits := map[string]time.Duration{}
+	cleanups := map[string]cleanup{}
 	for topic, s := range settings {
-		limits[topic] = lagLimit(s.values)
+		cleanups[topic] = cleanup{lagLimit(s.values), mayEndInGap(s.values)}
 	}
-	w.limits.Store(&limits)
-	w.limitsAt = time.Now()
+	w.cleanups.Store(&cleanups)
+	w.cleanupsAt = time.Now()
 }
 
 // lagLimit returns the lag at which a topic with these settings may lose records or tombstones

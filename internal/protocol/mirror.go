@@ -307,7 +307,7 @@ type FetchMirrorSourceRequest struct {
 }
 
 // A FetchMirrorSourceResponse has the source's log start and high watermark. It has no batches if
-// the offset is not between them.
+// the offset is not between them. If compaction has left none from the offset on, End is that.
 type FetchMirrorSourceResponse struct {
 	own
 	ErrorCode    int16

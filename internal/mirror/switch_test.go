@@ -1,0 +1,169 @@
+package mirror_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin/mirrors"
+	"ottla/internal/protocol"
+	"ottla/internal/transport/memnet"
+	"ottla/test/testenv"
+)
+
+// expectObstacle fails the test unless a switch was refused with these words.
+func expectObstacle(t *testing.T, err error, words string) {
+	t.Helper()
+	if !errors.As(err, new(*mirrors.RefusedError)) || !strings.Contains(err.Error(), words) {
+		t.Errorf("got %v, want a refusal with %q", err, words)
+	}
+}
+
+// TestPromoteWithHiddenTopic: a source leaves a topic out of its metadata if the user has no right
+// to it. That does not show that nothing is left to copy.
+func TestPromoteWithHiddenTopic(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		a, b := startSecuredSource(t, network, nil), startCluster(t, network, "b", nil)
+		a.createACLs(mirrorRights[:2]...)
+		must(t, b.mirrors.Create(t.Context(), a.byPassword("PLAIN", sourcePassword), false))
+		b.awaitCopy(a.cluster, "orders")
+		plan, err := b.mirrors.PlanPromotion(t.Context(), "m", time.Second)
+		must(t, err)
+
+		a.deleteACLs(mirrorRights[:2]...)
+		time.Sleep(time.Second)
+		a.write("orders", 0, "c")
+		_, err = b.mirrors.PlanPromotion(t.Context(), "m", time.Second)
+		expectObstacle(t, err, "the source does not list orders-0")
+		_, err = b.mirrors.Promote(t.Context(), plan, nil)
+		expectObstacle(t, err, "the source does not list orders-0")
+
+		a.createACLs(mirrorRights[:2]...)
+		b.promote()
+		b.expect("orders", 0, "0:a 1:b 2:c")
+	})
+}
+
+// TestPromoteWithPendingOffsets: a transaction has no record in a mirrored partition, or has its
+// markers there already, while its offsets still await theirs.
+func TestPromoteWithPendingOffsets(t *testing.T) {
+	inBubble(t, func(a, b *cluster) {
+		t := a.t
+		a.createTopic("t", 1)
+		a.write("t", 0, "a", "b")
+		a.commit("g", "t", 0, 1)
+		b.mirror(a, "t")
+		b.awaitCopy(a, "t")
+		producer := a.newClient(kgo.TransactionalID("txn"))
+		id, epoch, err := producer.ProducerID(t.Context())
+		must(t, err)
+		added, err := (&kmsg.AddOffsetsToTxnRequest{TransactionalID: "txn", ProducerID: id, ProducerEpoch: epoch, Group: "g"}).RequestWith(t.Context(), producer)
+		must(t, err)
+		must(t, kerr.ErrorForCode(added.ErrorCode))
+		topics, err := a.admin.ListTopics(t.Context(), "t")
+		must(t, err)
+		commit := &kmsg.TxnOffsetCommitRequest{TransactionalID: "txn", ProducerID: id, ProducerEpoch: epoch, Group: "g", Generation: -1,
+			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", TopicID: topics["t"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 2, LeaderEpoch: -1}}}}}
+		pending, err := commit.RequestWith(t.Context(), producer)
+		must(t, err)
+		must(t, kerr.ErrorForCode(pending.Topics[0].Partitions[0].ErrorCode))
+
+		_, err = b.mirrors.PlanPromotion(t.Context(), "m", time.Second)
+		expectObstacle(t, err, "transactions are open at the source in the offsets of group g")
+
+		ended, err := (&kmsg.EndTxnRequest{TransactionalID: "txn", ProducerID: id, ProducerEpoch: epoch, Commit: true}).RequestWith(t.Context(), producer)
+		must(t, err)
+		must(t, kerr.ErrorForCode(ended.ErrorCode))
+		time.Sleep(time.Second) // for the marker
+		b.promote()
+		if got := b.committed("g", "t", 0); got != 2 {
+			t.Errorf("the group continues at %d, want 2", got)
+		}
+	})
+}
+
+// TestReverseKeepsRetention: the old source does not inherit the shorter retention of its copy.
+func TestReverseKeepsRetention(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		a, b := startCluster(t, network, "a", nil), startCluster(t, network, "b", map[string]string{"log.retention.check.interval.ms": "5000"})
+		a.createTopic("t", 1)
+		a.write("t", 0, "old")
+		must(t, b.mirrors.Create(t.Context(), protocol.MirrorSpec{
+			Name: "m", Source: "a:9092", Topics: "t", Settings: true, TopicConfig: []protocol.Setting{{Key: "retention.ms", Value: "30000"}},
+		}, false))
+		b.await("retention", func(m mirrors.Mirror) bool { return len(m.Partitions) == 1 && m.Partitions[0].Start == 1 })
+		b.promote()
+		b.write("t", 0, "new")
+
+		reversal, err := b.mirrors.PlanReversal(t.Context(), "m", a.mirrors, "b:9092", nil)
+		must(t, err)
+		must(t, b.mirrors.Reverse(t.Context(), reversal))
+		a.awaitCopy(b, "t")
+		awaitSync()
+		a.expect("t", 0, "0:old 1:new")
+		if got := a.setting("t", "retention.ms"); got == "30000" {
+			t.Errorf("the old source has retention.ms=%s", got)
+		}
+	})
+}
+
+// TestSourceEndsInGap: compaction has removed the source's last records, so no fetch reaches its end.
+func TestSourceEndsInGap(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		a := startCluster(t, network, "a", map[string]string{"log.dirs": "/d1,/d2", "log.cleaner.backoff.ms": "1000"})
+		b := startCluster(t, network, "b", nil)
+		a.createTopic("t", 1, "max.message.bytes", "20000000")
+		a.write("t", 0, "a")
+		// Compaction removes a record without a key and a producer. A move to another directory
+		// seals a segment of this size.
+		producer := a.newClient(kgo.DisableIdempotentWrite(), kgo.ProducerBatchMaxBytes(20_000_000))
+		must(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 17<<20)}).FirstErr())
+		for _, dir := range []string{"/d1", "/d2"} {
+			_, err := a.admin.AlterAllReplicaLogDirs(t.Context(), kadm.AlterReplicaLogDirsReq{dir: {"t": {0: {}}}})
+			must(t, err)
+			time.Sleep(time.Second)
+		}
+		_, err := a.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "t")
+		must(t, err)
+		time.Sleep(10 * time.Second)
+		a.commit("g", "t", 0, 2)
+
+		b.mirror(a, "t")
+		b.await("the gap", func(m mirrors.Mirror) bool { return m.Lag == 1 && m.Partitions[0].End == 1 })
+		b.awaitCopy(a, "t")
+		if v, err := b.mirrors.Verify(t.Context(), "m", nil, nil); err != nil || v.Verdict != mirrors.Equal {
+			t.Errorf("verify: %+v, %v", v, err)
+		}
+		// The next copier compares the last batch, which the source does not have.
+		must(t, b.mirrors.Pause(t.Context(), "m"))
+		must(t, b.mirrors.Resume(t.Context(), "m", nil))
+		time.Sleep(time.Minute)
+		b.awaitNoProblem()
+		b.promote()
+		b.write("t", 0, "b")
+		b.expect("t", 0, "0:a 2:b")
+		if got := b.committed("g", "t", 0); got != 2 {
+			t.Errorf("the group continues at %d, want 2", got)
+		}
+
+		reversal, err := b.mirrors.PlanReversal(t.Context(), "m", a.mirrors, "b:9092", nil)
+		must(t, err)
+		must(t, b.mirrors.Reverse(t.Context(), reversal))
+		a.awaitCopy(b, "t")
+		a.expect("t", 0, "0:a 2:b")
+	})
+}
