@@ -10,6 +10,8 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
+	"ottla/internal/storage"
+	"ottla/internal/tiered/state"
 )
 
 // TestForgedManifest: whoever can write the bucket can also compute checksums. A manifest with
@@ -46,4 +48,24 @@ func TestForgedManifest(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Compaction merges the segments of a small topic into one, which has all leader epochs that the
+// partition ever had. Its manifest stays readable.
+func TestManifestWithManyLeaderEpochs(t *testing.T) {
+	s := &Segment{SegmentName: sampleName, LastOffset: math.MaxInt64 - 1}
+	for i := range int32(5000) {
+		s.Epochs = append(s.Epochs, state.EpochStart{Epoch: 1<<30 + i, Offset: 1<<62 + int64(i)})
+	}
+	text, _, err := newManifest(s, 1, &storage.Indexes{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, sealed := objstore.NewDirectory(vfs.NewMem(), "/store"), seal(text)
+	if err := store.Put(t.Context(), s.String()+ManifestSuffix, bytes.NewReader(sealed), int64(len(sealed))); err != nil {
+		t.Fatal(err)
+	}
+	if m, err := readManifest(t.Context(), store, s.SegmentName); err != nil || len(m.Segment.Epochs) != len(s.Epochs) {
+		t.Errorf("a manifest of %d bytes: %v", len(sealed), err)
+	}
 }
