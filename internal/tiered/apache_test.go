@@ -118,50 +118,70 @@ func TestManifestOfPlugin(t *testing.T) {
 	}
 }
 
+// A pluginTopic is a log whose only segment the plugin has stored.
+type pluginTopic struct {
+	segment *Segment
+	log     *storage.Log
+	reader  *Reader
+}
+
+// openPluginTopic returns the topic with a cache in the directory /cache of a disk.
+func openPluginTopic(t *testing.T, disk vfs.FS) pluginTopic {
+	c := apacheCatalog(t)
+	var s *Segment
+	for _, p := range c.keys() {
+		if all := query(c, p, (*state.Partition).Segments); len(all) > 0 && all[0].Topic == "cold2" {
+			s = all[0]
+		}
+	}
+	store := objstore.NewDirectory(vfs.OS, "testdata/objects")
+	x, err := readIndexes(t.Context(), store, s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := storage.DefaultLogConfig()
+	config.Remote, config.ProducerIDExpiration = true, math.MaxInt64
+	log, err := storage.OpenLog(storage.LogOptions{
+		FS: vfs.NewMem(), Path: "/data/cold2-0", Topic: s.Topic, TopicID: s.TopicID, Config: config, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err == nil {
+		err = log.StartBehind(storage.Past{Producers: x.Producers, Epochs: x.Epochs}, s.LastOffset+1)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	unbounded := func() int64 { return math.MaxInt64 }
+	r, err := NewReader(ReaderOptions{
+		Store: store, Catalog: c, FS: disk, Dir: "/cache", Segments: segment.NewCache(10, slog.New(slog.DiscardHandler)), Size: unbounded, AtATime: func() int { return 2 },
+		Rate: unbounded, Arrived: func(topicpartition.ByID) {}, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.Close)
+	return pluginTopic{s, log, r}
+}
+
+// read returns the whole segment. The caller releases it.
+func (p pluginTopic) read(t *testing.T) storage.Slice {
+	t.Helper()
+	read := func() (storage.Slice, int64, error) { return p.reader.Read(p.log, 0, 1<<20, p.log.End(), true) }
+	slice, next, err := read()
+	for i := 0; i < 2 && errors.Is(err, storage.ErrRemote); i++ { // the contents are fetched, then the records; either may be quicker than the read
+		synctest.Wait()
+		slice, next, err = read()
+	}
+	if err != nil || next != p.segment.LastOffset+1 || int64(slice.Size()) != p.segment.Size {
+		t.Fatalf("%d of %d bytes up to offset %d, %v", slice.Size(), p.segment.Size, next, err)
+	}
+	return slice
+}
+
 // What the plugin stored is read like what ottla stores.
 func TestReadWhatThePluginStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := apacheCatalog(t)
-		var s *Segment
-		for _, p := range c.keys() {
-			if all := query(c, p, (*state.Partition).Segments); len(all) > 0 && all[0].Topic == "cold2" {
-				s = all[0]
-			}
-		}
-		store := objstore.NewDirectory(vfs.OS, "testdata/objects")
-		x, err := readIndexes(t.Context(), store, s)
-		if err != nil {
-			t.Fatal(err)
-		}
-		config := storage.DefaultLogConfig()
-		config.Remote, config.ProducerIDExpiration = true, math.MaxInt64
-		log, err := storage.OpenLog(storage.LogOptions{
-			FS: vfs.NewMem(), Path: "/data/cold2-0", Topic: s.Topic, TopicID: s.TopicID, Config: config, Logger: slog.New(slog.DiscardHandler),
-		})
-		if err == nil {
-			err = log.StartBehind(storage.Past{Producers: x.Producers, Epochs: x.Epochs}, s.LastOffset+1)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		unbounded := func() int64 { return math.MaxInt64 }
-		r, err := NewReader(ReaderOptions{
-			Store: store, Catalog: c, FS: vfs.NewMem(), Dir: "/cache", Segments: segment.NewCache(10, slog.New(slog.DiscardHandler)), Size: unbounded, AtATime: func() int { return 2 },
-			Rate: unbounded, Arrived: func(topicpartition.ByID) {}, Logger: slog.New(slog.DiscardHandler),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer r.Close()
-		read := func() (storage.Slice, int64, error) { return r.Read(log, 0, 1<<20, log.End(), true) }
-		slice, next, err := read()
-		for i := 0; i < 2 && errors.Is(err, storage.ErrRemote); i++ { // the contents are fetched, then the records; either may be quicker than the read
-			synctest.Wait()
-			slice, next, err = read()
-		}
-		if err != nil || next != s.LastOffset+1 || int64(slice.Size()) != s.Size {
-			t.Fatalf("%d of %d bytes up to offset %d, %v", slice.Size(), s.Size, next, err)
-		}
+		p := openPluginTopic(t, vfs.NewMem())
+		slice, log := p.read(t), p.log
 		defer slice.Release()
 		b := make([]byte, slice.Size())
 		if _, err := slice.ReadInto(b); err != nil {

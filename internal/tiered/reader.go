@@ -58,6 +58,7 @@ type pieceKey struct {
 // A piece is an extent that is on the disk.
 type piece struct {
 	*segment.Segment
+	key  pieceKey
 	next int64 // the first offset behind it
 }
 
@@ -147,7 +148,7 @@ func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.P
 			bound = end
 		}
 		s, err = storage.SliceOf(piece.Segment, from, bound, maxBytes, minOne)
-		if errors.Is(err, fs.ErrNotExist) { // others needed the room just now
+		if r.isGone(piece, err) {
 			continue
 		}
 		if err == nil && s.FirstOffset >= end { // the log has others there
@@ -235,10 +236,20 @@ func (r *Reader) search(ctx context.Context, c *contents, i int, f func(*piece) 
 		if err != nil {
 			return err
 		}
-		if err := f(piece); !errors.Is(err, fs.ErrNotExist) {
+		if err := f(piece); !r.isGone(piece, err) {
 			return err
 		}
 	}
+}
+
+// isGone reports whether the error of a read says that an extent has left the disk: others needed
+// the room just now, or somebody has removed the file. It is fetched again then.
+func (r *Reader) isGone(p *piece, err error) bool {
+	if !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	r.pieces.evict(p.key, func(kept *piece) bool { return kept == p })
+	return true
 }
 
 // find returns the extent that has an offset of a log, once it is there. It is nil if the segment
@@ -345,7 +356,7 @@ func (r *Reader) download(ctx context.Context, c *contents, i int) (_ *piece, er
 		if a == nil {
 			// The names end in .tmp so that an Apache broker removes the files when it starts.
 			files := segment.Files{FS: r.o.FS, Dir: r.o.Dir, Base: headers[0].BaseOffset, Mark: "." + c.ID.String() + ".tmp"}
-			if a, err = segment.Create(files, r.o.Segments, indexInterval); err != nil {
+			if a, err = r.create(files); err != nil {
 				return err
 			}
 		}
@@ -363,7 +374,16 @@ func (r *Reader) download(ctx context.Context, c *contents, i int) (_ *piece, er
 	if err != nil {
 		return nil, err
 	}
-	return &piece{a.Segment, next}, sync.Done(nil) // there is none: what a crash takes is fetched again
+	return &piece{a.Segment, pieceKey{c.ID, i}, next}, sync.Done(nil) // there is none: what a crash takes is fetched again
+}
+
+// create makes the file of an extent, and the cache's directory again if somebody has removed it.
+func (r *Reader) create(files segment.Files) (*segment.Active, error) {
+	a, err := segment.Create(files, r.o.Segments, indexInterval)
+	if errors.Is(err, fs.ErrNotExist) && r.o.FS.MkdirAll(r.o.Dir, 0o755) == nil {
+		return segment.Create(files, r.o.Segments, indexInterval)
+	}
+	return a, err
 }
 
 // indexInterval is how many bytes of records lie between two index entries of an extent. There are

@@ -95,6 +95,21 @@ func (s *shelf[K, V]) await(ctx context.Context, it *item[V]) (v V, err error) {
 	}
 }
 
+// evict takes the value of a key off the shelf, if it is loaded and is the one that is meant.
+func (s *shelf[K, V]) evict(key K, meant func(V) bool) {
+	s.mu.Lock()
+	it := s.mu.items[key]
+	found := it != nil && it.isDone() && it.err == nil && meant(it.value)
+	if found {
+		delete(s.mu.items, key)
+		s.freeLocked(it)
+	}
+	s.mu.Unlock()
+	if found {
+		s.drop(it.value)
+	}
+}
+
 // loaded returns all that is on the shelf.
 func (s *shelf[K, V]) loaded() (all []V) {
 	s.mu.Lock()
