@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/record"
 	"ottla/internal/storage"
 	"ottla/internal/storage/compaction"
@@ -33,14 +34,30 @@ type round struct {
 	compacts compaction.Filter
 }
 
-// compact runs the round of compaction that a plan asks for, unless another log is at it.
-func (t *Tier) compact(ctx context.Context, replica Replica) error {
-	if !t.compacting.TryLock() {
-		return nil
+// compactInTurn calls compact after the partitions that have come before, unless this one is among
+// them.
+func (t *Tier) compactInTurn(ctx context.Context, p topicpartition.ByID) (called bool, err error) {
+	if _, queued := t.toCompact.LoadOrStore(p, nil); queued {
+		return false, nil
 	}
-	defer t.compacting.Unlock()
+	defer t.toCompact.Delete(p)
+	select {
+	case t.compacting <- struct{}{}:
+		defer func() { <-t.compacting }()
+	case <-ctx.Done():
+		return false, nil
+	}
+	r, ok := t.o.Replica(p)
+	if !ok || !t.isLoadedFor(r) { // it has changed during the wait
+		return false, nil
+	}
+	return true, t.compact(ctx, r)
+}
+
+// compact runs a round of compaction, if a plan asks for one.
+func (t *Tier) compact(ctx context.Context, replica Replica) error {
 	log := replica.Log
-	plan, err := t.plan(replica) // under the lock: an earlier round may just have ended
+	plan, err := t.plan(replica)
 	if err != nil || len(plan.Compact) == 0 {
 		return err
 	}

@@ -26,9 +26,8 @@
 //
 // # Locks
 //
-// Tier.compacting is held for a whole round of remote compaction, across the barrier and the calls
-// to the store. It is only ever taken with TryLock, and before any other lock. One goroutine at a
-// time copies or deletes a partition's segments (Tier.begin); a pass skips a busy partition. The
-// mutexes named mu guard memory only, and span no file or network call. That of the Ledger is
-// taken before that of the Catalog.
+// The slot of Tier.compacting is held for a whole round of remote compaction, across the barrier
+// and the calls to the store. It is taken before any lock. One goroutine at a time copies or
+// deletes a partition's segments (Tier.begin); a pass skips a busy partition. The mutexes named mu
+// guard memory only, and span no file or network call. The Ledger's comes before the Catalog's.
 package tiered

@@ -96,7 +96,10 @@ func (t *Tier) work(ctx context.Context, r Replica, pass *pass, workers *slots) 
 		t.hurry() // the pass that the change began has skipped this partition
 	}
 	if err = nil; len(plan.Compact) > 0 && pass.claimed {
-		err = t.compact(ctx, r)
+		var called bool
+		if called, err = t.compactInTurn(ctx, p); !called {
+			return
+		}
 	}
 	t.troubles.note(ctx, p, "the remote log of "+name+" is not compacted", err)
 }

@@ -28,9 +28,10 @@ type Tier struct {
 	troubles troubles
 	hurried  chan struct{} // one slot: the next pass is awaited
 	copying  sync.Map      // ids of the segments that this broker uploads
-	// compacting is held by whoever compacts what a partition has in the store. Each round takes
-	// much memory.
-	compacting sync.Mutex
+	// compacting has one slot, for whoever compacts what a partition has in the store. Each round
+	// takes much memory.
+	compacting chan struct{}
+	toCompact  sync.Map // the partitions that have that slot, or wait for it
 	mu         struct {
 		sync.Mutex
 		busy     map[topicpartition.ByID]bool
@@ -83,7 +84,7 @@ type Options struct {
 // NewTier returns a Tier that reads, and does no more until Run is called.
 func NewTier(o Options) *Tier {
 	t := &Tier{Reader: o.Reader, o: o, claim: &claim{ClaimOptions: o.Claim, store: o.Store}, limiter: ratelimit.New(o.Rate), hurried: make(chan struct{}, 1),
-		troubles: troubles{logger: o.Logger, of: map[matter]trouble{}}}
+		compacting: make(chan struct{}, 1), troubles: troubles{logger: o.Logger, of: map[matter]trouble{}}}
 	t.mu.busy, t.mu.settings, t.mu.loaded = map[topicpartition.ByID]bool{}, map[topicpartition.ByID]string{}, map[topicpartition.ByID]loadedFor{}
 	return t
 }
@@ -199,22 +200,26 @@ func (t *Tier) forgetOthers(here map[topicpartition.ByID]bool) {
 // load reads the Ledger to its end, once for each leader epoch and settings of a replica. Another
 // leader may have copied segments, or deleted them while tiered storage was disabled.
 func (t *Tier) load(ctx context.Context, r Replica) error {
-	p, now := partitionOf(r.Log), loadedFor{r.LeaderEpoch, r.Config}
-	t.mu.Lock()
-	was := t.mu.loaded[p]
-	t.mu.Unlock()
-	if was == now {
+	if t.isLoadedFor(r) {
 		return nil
 	}
+	p := partitionOf(r.Log)
 	if err := t.o.Ledger.Await(ctx, p); err != nil {
 		return err
 	}
 	t.publishStart(r.Log)
 	t.mu.Lock()
-	t.mu.loaded[p] = now
+	t.mu.loaded[p] = loadedFor{r.LeaderEpoch, r.Config}
 	t.mu.Unlock()
 	t.Reader.o.Arrived(p)
 	return nil
+}
+
+// isLoadedFor reports whether load has succeeded for a replica's leader epoch and settings.
+func (t *Tier) isLoadedFor(r Replica) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.mu.loaded[partitionOf(r.Log)] == loadedFor{r.LeaderEpoch, r.Config}
 }
 
 // isLoaded reports whether load has succeeded for a partition in a leader epoch or a later one.
