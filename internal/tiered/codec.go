@@ -20,6 +20,7 @@ const (
 	boundsSize   = 25
 	importedFlag = 1
 	inGraceFlag  = 2 // only in a snapshot
+	servingFlag  = 4
 	// compactedSize is how many bytes of "custom metadata" a compacted segment has in its record:
 	// CompactedTo in 8 bytes, then CompactedIn and CompactedBy in 4 each, big-endian.
 	compactedSize = 16
@@ -32,6 +33,9 @@ func encodeRecord(r *state.Record, broker int32) *kgo.Record {
 		m = announcementOf(r, broker)
 	}
 	header := newHeader(byte(r.Kind), &r.Segment, r.Epoch)
+	if r.Serving {
+		header[1] |= servingFlag
+	}
 	if r.Kind == state.Move {
 		header = appendBounds(header, r.Bounds)
 	}
@@ -167,6 +171,7 @@ func decodeHeader(b []byte, r *state.Record) (err error) {
 		return errUnknownKind(b)
 	}
 	r.Kind, r.Segment.Imported, r.Epoch = kind, b[1]&importedFlag != 0, int32(binary.BigEndian.Uint32(b[2:]))
+	r.Serving = b[1]&servingFlag != 0
 	if kind != state.Move {
 		return nil
 	}

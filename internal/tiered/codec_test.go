@@ -23,7 +23,7 @@ func sampleRecords() map[string]state.Record {
 		"0001ffffffff": {Kind: state.Announce, Epoch: state.NoEpoch, Time: 5, Segment: Segment{
 			SegmentName: segment, LastOffset: 9, Size: 100, Epochs: []state.EpochStart{{Epoch: 2}}, CompactedTo: 10, CompactedIn: 3, CompactedBy: 2, Imported: true}},
 		"010000000007": {Kind: state.Update, Epoch: 7, Time: 5, Segment: Segment{SegmentName: segment, State: state.Copied}},
-		"020000000007": {Kind: state.Lead, Epoch: 7, Time: 5, Segment: Segment{SegmentName: sampleName}},
+		"020400000007": {Kind: state.Lead, Serving: true, Epoch: 7, Time: 5, Segment: Segment{SegmentName: sampleName}},
 		"030000000007" + "0000000000000004" + "0000000000000100" + "0000000000000010" + "01": {
 			Kind: state.Move, Epoch: 7, Time: 5, Segment: Segment{SegmentName: sampleName}, Bounds: state.Bounds{Version: 4, Start: 256, Floor: 16, Phase: state.Disabled}},
 	}

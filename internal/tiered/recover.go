@@ -52,7 +52,7 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32, mirro
 	if err := t.o.Ledger.Await(ctx, key); err != nil {
 		return r, err
 	}
-	if err := w.lead(ctx); err != nil {
+	if err := w.lead(ctx, false); err != nil {
 		return r, err
 	}
 	defer t.publishStart(log)
@@ -138,9 +138,9 @@ func (e earlyEpochs) Skips(epoch int32) bool { return epoch < e.Latest() && e.Ep
 // other records at the offsets of the stored ones.
 //
 // The leader epochs of a restored topic begin at laterEpochs. A partition that came so far by
-// elections differs in that the Ledger knows where its segments went.
+// elections, or whose restore is over, differs in that a leader has served it.
 func (t *Tier) checkRestored(ctx context.Context, log *storage.Log, epoch int32) error {
-	if epoch < laterEpochs || query(t.o.Ledger.Catalog, partitionOf(log), (*state.Partition).HasDeleted) {
+	if epoch < laterEpochs || query(t.o.Ledger.Catalog, partitionOf(log), (*state.Partition).HasServed) {
 		return nil
 	}
 	of := SegmentName{Topic: log.Topic(), TopicID: log.TopicID()}

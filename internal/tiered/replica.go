@@ -129,7 +129,7 @@ func (t *Tier) prepare(ctx context.Context, r Replica, claimed bool) (state.Plan
 	if r.Log.SetRemoteLimits(r.Config, limits); !plan.Lead {
 		return plan, err
 	}
-	if err := t.writerOf(r.Log, r.LeaderEpoch).lead(ctx); err != nil {
+	if err := t.writerOf(r.Log, r.LeaderEpoch).lead(ctx, true); err != nil {
 		return plan, err
 	}
 	plan, planErr := t.plan(r)

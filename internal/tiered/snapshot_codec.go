@@ -42,6 +42,9 @@ func encodeParts(s *state.Snapshot, asOf int64, broker int32) (parts []*kgo.Reco
 	for rises := s.Rises; len(parts) == 0 || len(rises) > 0; {
 		header := appendBounds(appendInt64s(newHeader(summaryKind, &of.Segment, sum.Epoch), asOf), sum.Bounds)
 		header = binary.BigEndian.AppendUint32(appendInt64s(header, sum.MovedAt, sum.SeenAt, sum.DeletedTo), uint32(sum.MovedIn))
+		if sum.Served {
+			header[1] |= servingFlag
+		}
 		n := min(len(rises), risesPerRecord)
 		header = binary.BigEndian.AppendUint16(header, uint16(n))
 		for _, x := range rises[:n] {
@@ -101,7 +104,7 @@ func decodePart(b []byte, value *state.Record) (*snapshotPart, error) {
 		rest, rises := b[partSize+boundsSize:], b[summarySize:]
 		p.Summary = &state.Summary{
 			Epoch: epoch, Bounds: bounds, MovedAt: int64At(rest, 0), SeenAt: int64At(rest, 1), DeletedTo: int64At(rest, 2),
-			MovedIn: int32(binary.BigEndian.Uint32(rest[3*8:])),
+			MovedIn: int32(binary.BigEndian.Uint32(rest[3*8:])), Served: b[1]&servingFlag != 0,
 		}
 		n := int(binary.BigEndian.Uint16(b[summarySize-2:]))
 		if len(rises) < n*riseSize {

@@ -67,7 +67,7 @@ func (l *fakeLedger) act(n int) {
 		r.Bounds.Version++
 		switch draw := l.rng.IntN(20); {
 		case draw == 0:
-			r.Kind, r.Epoch = state.Lead, r.Epoch+1
+			r.Kind, r.Epoch, r.Serving = state.Lead, r.Epoch+1, l.rng.IntN(2) == 0
 		case draw == 1 && len(was.Segments) == 0:
 			r.Kind, r.Bounds.Phase, name.TopicID = state.Move, state.Dropped, uuid.Random()
 		case draw < 5:
@@ -219,7 +219,7 @@ func TestIncompleteSnapshot(t *testing.T) {
 
 var sampleSnapshot = state.Snapshot{
 	Name: sampleName, Rises: []state.Rise{{To: 256, At: 8}},
-	Summary: &state.Summary{Epoch: 7, MovedIn: 6, Bounds: state.Bounds{Version: 4, Start: 256, Floor: 16}, MovedAt: 1, SeenAt: 2, DeletedTo: 3},
+	Summary: &state.Summary{Epoch: 7, MovedIn: 6, Bounds: state.Bounds{Version: 4, Start: 256, Floor: 16}, MovedAt: 1, SeenAt: 2, DeletedTo: 3, Served: true},
 	Segments: []*Segment{{
 		SegmentName: SegmentName{Topic: sampleName.Topic, TopicID: sampleName.TopicID, Partition: sampleName.Partition, ID: uuid.UUID{2}},
 		LastOffset:  9, Size: 100, Changed: 5, Epochs: []state.EpochStart{{Epoch: 2}}, CompactedTo: 10, CompactedIn: 3, CompactedBy: 2, CopiedIn: 5,
@@ -232,7 +232,7 @@ func sampleParts() map[string]*kgo.Record {
 	const asOf = "0000000000000009"
 	parts := encodeParts(&sampleSnapshot, 9, 1)
 	return map[string]*kgo.Record{
-		"040000000007" + asOf + "0000000000000004" + "0000000000000100" + "0000000000000010" + "00" +
+		"040400000007" + asOf + "0000000000000004" + "0000000000000100" + "0000000000000010" + "00" +
 			"0000000000000001" + "0000000000000002" + "0000000000000003" + "00000006" + "0001" + "0000000000000100" + "0000000000000008": parts[0],
 		"050300000005" + asOf + "02": parts[1],
 		"0600ffffffff" + asOf:        encodeEcho(&state.Record{Kind: state.Update, Segment: Segment{SegmentName: sampleName}}, 9, 1),

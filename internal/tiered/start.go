@@ -68,7 +68,7 @@ func (t *Tier) leader(ctx context.Context, p topicpartition.ByID) (Replica, writ
 	if err := errors.Join(t.load(ctx, r), r.Log.MarkRemote()); err != nil {
 		return r, w, err
 	}
-	return r, w, w.lead(ctx)
+	return r, w, w.lead(ctx, true)
 }
 
 // Trim condemns the records of a log below an offset, which is committed in the given leader epoch.

@@ -28,10 +28,10 @@ func (w writer) check() error {
 	return nil
 }
 
-// lead fences all earlier leaders, unless that was done.
-func (w writer) lead(ctx context.Context) error {
-	if query(w.ledger.Catalog, w.name.Key(), (*state.Partition).Epoch) < w.epoch {
-		if err := w.ledger.write(ctx, state.Record{Kind: state.Lead, Epoch: w.epoch, Segment: Segment{SegmentName: w.name}}); err != nil {
+// lead fences all earlier leaders, and records whether this one serves, unless that was done.
+func (w writer) lead(ctx context.Context, serving bool) error {
+	if query(w.ledger.Catalog, w.name.Key(), func(p *state.Partition) bool { return p.NeedsLead(w.epoch, serving) }) {
+		if err := w.ledger.write(ctx, state.Record{Kind: state.Lead, Epoch: w.epoch, Serving: serving, Segment: Segment{SegmentName: w.name}}); err != nil {
 			return err
 		}
 	}

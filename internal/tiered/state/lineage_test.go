@@ -72,7 +72,7 @@ func TestFindCompacted(t *testing.T) {
 	}
 	f.set(first, Deleting)
 	f.set(second, Deleting)
-	if f.HasDeleted() {
+	if f.deletedTo > 0 {
 		t.Error("offsets count as deleted because their segments were replaced")
 	}
 }

@@ -27,8 +27,9 @@ func (p *Partition) BoundsIn(log Lineage) Bounds {
 // SeenAt returns a time at which the topic existed, ms.
 func (p *Partition) SeenAt() int64 { return p.seenAt }
 
-// HasDeleted reports whether the deletion of any records is recorded.
-func (p *Partition) HasDeleted() bool { return p.bounds.Floor > 0 || p.deletedTo > 0 }
+// HasServed reports whether a leader is known to have served the partition. Brokers that write no
+// Lead show that only by their deletions.
+func (p *Partition) HasServed() bool { return p.served || p.bounds.Floor > 0 || p.deletedTo > 0 }
 
 // IsGone reports whether the topic is deleted, and the store has nothing of the partition.
 func (p *Partition) IsGone() bool { return p.bounds.Phase == Dropped && len(p.segments) == 0 }

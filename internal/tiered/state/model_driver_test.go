@@ -115,8 +115,8 @@ func (t *task) write(name string, e *entry) action {
 }
 
 func (t *task) lead() {
-	if t.state.Epoch() < t.basis.epoch {
-		t.then(t.write("lead", &entry{Record: Record{Kind: Lead, Epoch: t.basis.epoch}}))
+	if t.state.NeedsLead(t.basis.epoch, true) {
+		t.then(t.write("lead", &entry{Record: Record{Kind: Lead, Epoch: t.basis.epoch, Serving: true}}))
 	}
 }
 

@@ -56,7 +56,7 @@ func (p *Partition) Next(r *Replica, now int64) Plan {
 	if !r.Enabled && len(p.segments) == 0 && b.Start <= r.First && (r.First == r.LocalStart || !r.Damaged) {
 		return Plan{Release: true}
 	}
-	plan := Plan{CopiedTo: p.CopiedTo(r), CompactDisk: !r.copies() || p.owesCompaction(r), Lead: r.Leads && r.Epoch > p.epoch}
+	plan := Plan{CopiedTo: p.CopiedTo(r), CompactDisk: !r.copies() || p.owesCompaction(r), Lead: r.Leads && p.NeedsLead(r.Epoch, true)}
 	if !p.isLedBy(r) {
 		return plan
 	}
@@ -67,6 +67,12 @@ func (p *Partition) Next(r *Replica, now int64) Plan {
 		plan.Compact = p.dueForCompaction(r, now)
 	}
 	return plan
+}
+
+// NeedsLead reports whether the leader of an epoch has a Lead record to write. One that has written
+// it for a recovery writes another when it is the first to serve.
+func (p *Partition) NeedsLead(epoch int32, serving bool) bool {
+	return epoch > p.epoch || epoch == p.epoch && serving && !p.HasServed()
 }
 
 // isLedBy reports whether a replica may write. A successor need not have written a Lead record, so

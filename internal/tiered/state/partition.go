@@ -16,6 +16,7 @@ type Partition struct {
 	movedIn int32 // leader epoch of the last Move
 	movedAt int64 // its time, ms
 	seenAt  int64 // time of the last Lead, or else of the first record, ms
+	served  bool  // a Lead was Serving
 	// rises are the moves of Start that Floor has yet to follow, by offset and time.
 	rises []Rise
 	// deletedTo is the first offset after the segments that were deleted without fencing. Apache
@@ -53,6 +54,8 @@ func (p *Partition) Apply(r *Record) {
 	switch {
 	case r.Kind == Announce: // if it is fenced, so is its completion; its objects have to be removed
 		p.announce(r)
+	case r.Kind == Lead:
+		p.served = p.served || r.Serving
 	case r.Kind == Update:
 		p.update(r, fenced)
 	case r.Kind == Move && !fenced && (r.Epoch > p.movedIn || r.Bounds.Version > p.bounds.Version):

@@ -33,7 +33,7 @@ func (f *fixture) write(r Record) {
 
 func (f *fixture) lead(epoch int32) {
 	f.writer = epoch
-	f.write(Record{Kind: Lead})
+	f.write(Record{Kind: Lead, Serving: true})
 }
 
 // span returns a segment of epoch 0 with a byte for each offset.

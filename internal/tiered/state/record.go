@@ -20,6 +20,8 @@ type Record struct {
 	// except Changed and CopiedIn.
 	Segment Segment
 	Bounds  Bounds // of a Move
+	// Serving says of a Lead that its writer serves the partition, and no longer recovers it.
+	Serving bool
 }
 
 // A Phase is the use that a partition makes of tiered storage, as its leader last recorded it.

@@ -19,13 +19,14 @@ type Summary struct {
 	Epoch, MovedIn             int32
 	Bounds                     Bounds
 	MovedAt, SeenAt, DeletedTo int64
+	Served                     bool
 }
 
 // Snapshot returns the whole state. Later records do not change the result.
 func (p *Partition) Snapshot() Snapshot {
 	return Snapshot{
 		Name: p.name, Rises: slices.Clone(p.rises), Segments: p.Segments(),
-		Summary: &Summary{Epoch: p.epoch, MovedIn: p.movedIn, Bounds: p.bounds, MovedAt: p.movedAt, SeenAt: p.seenAt, DeletedTo: p.deletedTo},
+		Summary: &Summary{Epoch: p.epoch, MovedIn: p.movedIn, Bounds: p.bounds, MovedAt: p.movedAt, SeenAt: p.seenAt, DeletedTo: p.deletedTo, Served: p.served},
 	}
 }
 
@@ -36,7 +37,8 @@ func (p *Partition) Restore(part *Snapshot) {
 		p.begin(part.Name)
 	}
 	if s := part.Summary; s != nil {
-		p.epoch, p.movedIn, p.bounds, p.movedAt, p.seenAt, p.deletedTo = s.Epoch, s.MovedIn, s.Bounds, s.MovedAt, s.SeenAt, s.DeletedTo
+		p.epoch, p.movedIn, p.bounds = s.Epoch, s.MovedIn, s.Bounds
+		p.movedAt, p.seenAt, p.deletedTo, p.served = s.MovedAt, s.SeenAt, s.DeletedTo, s.Served
 	}
 	for _, x := range part.Rises {
 		if len(p.rises) == 0 || x.To > p.rises[len(p.rises)-1].To {
