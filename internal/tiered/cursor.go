@@ -31,14 +31,16 @@ type cursor struct {
 // A load is the wait for a snapshot.
 type load struct {
 	start int64 // of the first record that was read
-	// end is the topic's end at some time after start was known. If no snapshot is complete there,
-	// none will come: retention has deleted the records, or the topic has lost its last ones.
+	// end is the topic's lowest end since start was known. If no snapshot is complete there, none
+	// will come: retention has deleted the records, or the topic has lost its last ones.
 	end       int64
 	held      []entry
 	snapshots map[int64]states // incomplete ones, by the offset that they are as of
 }
 
-const unknownEnd = math.MaxInt64
+func newLoad(start int64) *load {
+	return &load{start: start, end: math.MaxInt64, snapshots: map[int64]states{}}
+}
 
 // states are those of a snapshot.
 type states map[topicpartition.ByID]*state.Partition
@@ -48,17 +50,29 @@ type states map[topicpartition.ByID]*state.Partition
 func newCursor(catalog *Catalog, partition int32, start, end int64) *cursor {
 	c := &cursor{catalog: catalog, partition: partition, next: start, epoch: state.NoEpoch, first: end}
 	if start > 0 {
-		c.load = &load{start: start, end: end, snapshots: map[int64]states{}}
+		c.load = newLoad(start)
 	}
-	c.advance(func(topicpartition.ByID) {})
+	c.limit(end, func(topicpartition.ByID) {})
 	return c
+}
+
+// limit takes in an end of the topic that was listed after the load began. One below its start is
+// that of a former leader.
+func (c *cursor) limit(end int64, moved func(topicpartition.ByID)) {
+	if c.load != nil && end >= c.load.start {
+		c.load.end = min(c.load.end, end)
+	}
+	c.advance(moved)
 }
 
 // read takes in the records of a fetch, which are at least one. logStart is that of the response.
 // It calls moved for the partitions whose bounds may have changed.
 func (c *cursor) read(entries []entry, logStart int64, moved func(topicpartition.ByID)) {
-	if from := entries[0].offset; from != c.next && 0 < from && from <= logStart {
-		c.load = &load{start: from, end: unknownEnd, snapshots: map[int64]states{}}
+	switch from := entries[0].offset; {
+	case from == 0: // also if the topic was lost, and has begun again
+		c.load, c.missedTo = nil, 0
+	case from != c.next && from <= logStart:
+		c.load = newLoad(from)
 	}
 	for i := range entries {
 		switch e := &entries[i]; {

@@ -179,7 +179,7 @@ func (l *Ledger) follow(ctx context.Context, partitions ...int32) error {
 	for _, n := range partitions {
 		if c := l.mu.cursors[n]; c == nil {
 			waiting[n] = nil
-		} else if c.load != nil && c.load.end == unknownEnd {
+		} else if c.load != nil {
 			waiting[n] = c.load
 		}
 	}
@@ -198,8 +198,7 @@ func (l *Ledger) follow(ctx context.Context, partitions ...int32) error {
 				l.mu.cursors[n] = newCursor(l.Catalog, n, start, end)
 				l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{records.RemoteTopic: {n: kgo.NewOffset().At(start)}})
 			case c.load != nil && c.load == waiting[n]:
-				c.load.end = end
-				c.advance(moved)
+				c.limit(end, moved)
 			}
 		}
 	})

@@ -217,6 +217,30 @@ func TestIncompleteSnapshot(t *testing.T) {
 	}
 }
 
+// The topic loses records while a reader waits for a snapshot. The reader does not wait for ever.
+func TestLossDuringLoad(t *testing.T) {
+	l := newFakeLedger(t, 0)
+	l.act(3 * snapshotSlack)
+	asOf, _ := l.trim(false)
+	ignore := func(topicpartition.ByID) {}
+	loading := func() *cursor {
+		c := newCursor(NewCatalog(), 0, asOf, l.end())
+		l.fetch(c, asOf+2)
+		return c
+	}
+	c := loading()
+	if c.limit(asOf-1, ignore); c.load == nil {
+		t.Error("a reader gives up the snapshot for the end that a former leader has listed")
+	}
+	if c.limit(asOf+2, ignore); c.load != nil {
+		t.Error("a reader waits for records that are lost")
+	}
+	c = loading()
+	if c.read(l.entries[:1], 0, ignore); c.load != nil || len(c.catalog.keys()) == 0 {
+		t.Error("a reader waits for a snapshot in a topic that has begun again")
+	}
+}
+
 var sampleSnapshot = state.Snapshot{
 	Name: sampleName, Rises: []state.Rise{{To: 256, At: 8}},
 	Summary: &state.Summary{Epoch: 7, MovedIn: 6, Bounds: state.Bounds{Version: 4, Start: 256, Floor: 16}, MovedAt: 1, SeenAt: 2, DeletedTo: 3, Served: true},
