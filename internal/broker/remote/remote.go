@@ -10,7 +10,6 @@ import (
 	"net"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -50,11 +49,11 @@ type Options struct {
 type Storage struct {
 	Tier *tiered.Tier
 
-	o             Options
-	view          *view.View
-	ledger        *tiered.Ledger
-	reader        *tiered.Reader
-	deletedTopics sync.Map // ids of those that this node has seen being deleted
+	o       Options
+	view    *view.View
+	ledger  *tiered.Ledger
+	reader  *tiered.Reader
+	deleted tiered.DeletedTopics
 }
 
 // Open opens the object store, and sends it no request yet. The caller runs the Tier.
@@ -276,26 +275,17 @@ func (s *Storage) Bytes(topic uuid.UUID, partition int32) int64 {
 	return s.Tier.Size(topicpartition.ByID{TopicID: topic, Partition: partition})
 }
 
-// topicWasDeleted reports whether a topic, which was there at a time, was certainly deleted. That
-// is so if this node has seen it, or if the metadata are known up to a time long after, and do not
-// have the topic.
+// topicWasDeleted reports whether a topic, which was there at a time, was certainly deleted.
 func (s *Storage) topicWasDeleted(id uuid.UUID, at time.Time) bool {
 	img := s.view.Image()
-	if img.Topic(id) != nil {
-		return false
-	}
-	_, seen := s.deletedTopics.Load(id)
-	return seen || at.Add(clockDifference).Before(time.UnixMilli(img.Timestamp))
+	return img.Topic(id) == nil && s.deleted.IsCertain(id, at, time.UnixMilli(img.Timestamp))
 }
-
-// clockDifference is more than the clocks of two brokers differ.
-const clockDifference = time.Hour
 
 // Apply remembers which topics a delta deletes.
 func (s *Storage) Apply(delta *metadata.Delta) {
 	for c := range delta.Topics() {
 		if c.New == nil {
-			s.deletedTopics.Store(c.ID(), nil)
+			s.deleted.Add(c.ID(), time.UnixMilli(delta.Image().Timestamp))
 		}
 	}
 }
