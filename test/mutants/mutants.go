@@ -264,7 +264,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "the floor follows the log start at once", file: "internal/tiered/state/bounds.go",
-		old: "if !isOver(x.at, r.Grace, now) {",
+		old: "if !isOver(x.At, r.Grace, now) {",
 		new: "if false {",
 	},
 	{
