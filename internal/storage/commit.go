@@ -197,7 +197,9 @@ func (l *Log) unjournaled() (e journal.Entry, end *Position, ok bool) {
 	from, end := l.durable.Load(), &l.end.Load().Position
 	e = journal.Entry{Log: l.name, Token: l.binding.token.Load(), Segment: end.SegmentBase, Pos: from.Pos, Bytes: end.Pos - from.Pos, NextOffset: end.Offset}
 	ok = e.Token != 0 && from.Pos >= 0 && from.SegmentBase == end.SegmentBase && 0 < e.Bytes && e.Bytes < bypassBytes
-	if a := l.active(); a != nil && a.HasUnsyncedAnchors() { // of a gap; after a roll, unsealed tells
+	// After a roll the log ends in the old segment until the next append. That one may be sealed
+	// already, and is then rewritten without a new token.
+	if a := l.active(); a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors() {
 		ok = false
 	}
 	// Leader epochs may wait: above the recovery point, recovery takes them from the batches.
