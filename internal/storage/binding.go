@@ -79,8 +79,12 @@ func (l *Log) voidEntries() error {
 	if !l.binding.used {
 		return nil
 	}
-	if err := l.syncJournaled(); err != nil {
+	// After a failed fsync only the journal may have the records, and another fsync would not tell.
+	if err := l.health.err(); err != nil {
 		return err
+	}
+	if err := l.syncJournaled(); err != nil {
+		return l.health.judge(err)
 	}
 	token := newToken()
 	if err := l.fs.Rename(filepath.Join(l.path, bindingName(l.binding.token.Load())), filepath.Join(l.path, bindingName(token))); err != nil {
