@@ -122,15 +122,19 @@ func (r *journalReplay) log(entries []journal.Stored) (l replayedLog) {
 		return replayedLog{tp: tp, end: entries[len(entries)-1].NextOffset}
 	}
 	l.tp, l.err = tp, err
-	for token := findBinding(files); len(entries) > 0 && l.err == nil; {
+	token := findBinding(files)
+	if token == entries[0].Token {
+		l.end = entries[len(entries)-1].NextOffset
+	}
+	for len(entries) > 0 && l.err == nil {
 		n := runLength(entries, func(a, b *journal.Stored) bool { return a.Segment == b.Segment })
 		path := segment.Files{Dir: dir, Base: entries[0].Segment}.Path(segment.LogSuffix)
 		switch info, err := r.fs.Stat(path); {
-		case errors.Is(err, fs.ErrNotExist): // retention has deleted it
+		case errors.Is(err, fs.ErrNotExist): // deleted by retention, or lost: the log's end tells which
 		case err != nil:
 			l.err = err
 		case token == entries[0].Token:
-			l.end, l.err = entries[n-1].NextOffset, r.apply(r, path, entries[:n])
+			l.err = r.apply(r, path, entries[:n])
 		case token == 0 && info.Size() > 0: // a new log gets its binding before its first record
 			l.unbound = true
 		}
