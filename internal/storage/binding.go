@@ -86,6 +86,9 @@ func (l *Log) voidEntries() error {
 	if err := l.syncJournaled(); err != nil {
 		return l.health.judge(err)
 	}
+	if err := l.syncEpochs(); err != nil { // see doubtedEpoch
+		return err
+	}
 	token := newToken()
 	if err := l.fs.Rename(filepath.Join(l.path, bindingName(l.binding.token.Load())), filepath.Join(l.path, bindingName(token))); err != nil {
 		return fmt.Errorf("invalidate journal entries of %s: %w", l.tp, err)

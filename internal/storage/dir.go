@@ -22,6 +22,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/journal"
 	"ottla/internal/storage/segment"
 )
 
@@ -320,6 +321,7 @@ func (d *Dir) partitions() ([]topicpartition.ByName, error) {
 	return found, nil
 }
 
+// openAll opens the logs that were found, and then empties the journal if replayJournal has not.
 func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved map[string]savedOffsets, journaled map[topicpartition.ByName]int64) ([]*Log, error) {
 	logs := make([]*Log, len(found))
 	errs := make([]error, len(found))
@@ -346,6 +348,9 @@ func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved 
 		}
 	})
 	err := errors.Join(errs...)
+	if err == nil && ctx.Err() == nil && len(journaled) > 0 { // before a log can be truncated
+		err = journal.Empty(d.fs, d.committer.path())
+	}
 	if err != nil {
 		err = d.health.judge(err)
 	}

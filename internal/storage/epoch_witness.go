@@ -3,10 +3,14 @@ package storage
 import (
 	"fmt"
 	"math"
+
+	"ottla/internal/storage/segment"
 )
 
 // No CRC covers the leader epoch of a batch. The log's leader epochs are its witness: their
-// checkpoint has a checksum, and a flush writes it before the batches.
+// checkpoint has a checksum, and a flush writes it before the batches. A commit of the journal does
+// not write it. The journal is the witness then, so the checkpoint is written before a log's entries
+// are discarded.
 
 // A savedEpochs is the leader-epoch checkpoint, as the witness during recovery.
 type savedEpochs struct {
@@ -42,7 +46,8 @@ func (r *recovery) witnessEpochs() {
 }
 
 // A doubtedEpoch is that of a log's last batch after a crash, if only that batch names it. Either
-// the epoch began just before the crash and was never flushed, or the field is corrupt.
+// the epoch began just before the crash and was never durable, or the field is corrupt. Leader
+// recovery relies on that: such a batch was never acknowledged.
 type doubtedEpoch struct {
 	EpochStart
 	end    int64 // the first offset after the batch
@@ -50,12 +55,13 @@ type doubtedEpoch struct {
 }
 
 // endWitness makes the recovered epochs the witness, and notes what they cannot confirm. Below
-// journaledTo, the journal's checksums have covered the batches.
-func (r *recovery) endWitness(journaledTo int64) {
+// journaledTo, the journal's checksums have covered the batches. It saves the epochs of such a log,
+// unless the disk is full, since the journal is about to be emptied.
+func (r *recovery) endWitness(journaledTo int64) error {
 	l := r.l
 	saved, list := l.recovering.Swap(nil), l.epochs.list()
 	if len(list) == 0 {
-		return
+		return nil
 	}
 	last := list[len(list)-1]
 	before := saved.at(last.Offset)
@@ -64,7 +70,12 @@ func (r *recovery) endWitness(journaledTo int64) {
 	}
 	if last.Offset == r.lastBatch && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
 		l.doubted.Store(&doubtedEpoch{last, l.End().Offset, before})
+	} else if journaledTo > 0 {
+		if err := l.syncEpochs(); !segment.Exhausted(err) {
+			return err
+		}
 	}
+	return nil
 }
 
 // DoubtedFrom returns the offset of the last batch if its leader epoch is in doubt, and else

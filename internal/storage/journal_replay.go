@@ -21,13 +21,14 @@ const replayBytes = 1 << 20
 
 // A journalReplay copies the entries of a log directory's journal into their segment files, before
 // any log is opened. It writes only bytes that were at the same place before (see binding), and
-// empties the journal only when they are synced. So it can be interrupted and repeated.
+// marks the journal as replayed only when they are synced. So it can be interrupted and repeated.
 type journalReplay struct {
 	fs      vfs.FS
 	dir     string   // the log directory
 	file    vfs.File // the journal
 	threads int
 	// apply is called with the entries that apply to the segment file at path, ordered by position.
+	// If it is nil, the replay only finds out how far the logs were durable.
 	apply func(r *journalReplay, path string, entries []journal.Stored) error
 }
 
@@ -44,6 +45,9 @@ type replayedLog struct {
 // replayJournal replays the journal that the last process has left. It returns, for the logs that
 // had entries, the offset up to which they were durable. An error means that the disk has failed or
 // is full, and that nothing is lost.
+//
+// If there are such logs, the journal keeps its entries until the caller empties it. They alone
+// confirm the leader epochs of the last batches until the logs are opened: see endWitness.
 func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) {
 	path := filepath.Join(d.o.Path, journalFile)
 	file, err := d.fs.Open(path)
@@ -60,7 +64,7 @@ func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) 
 	contents, err := journal.Read(file)
 	var logs []replayedLog
 	if err == nil {
-		logs = (&journalReplay{fs: d.fs, dir: d.o.Path, file: file, threads: d.o.FlushThreads, apply: writeSegment}).run(contents.Entries)
+		logs = (&journalReplay{fs: d.fs, dir: d.o.Path, file: file, threads: d.o.FlushThreads, apply: writeSegment}).run(contents)
 	}
 	_ = file.Close() // it was only read
 	ends, foreign := map[topicpartition.ByName]int64{}, false
@@ -80,8 +84,9 @@ func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) 
 		d.o.Logger.Warn("another broker has used the log directory since ottla was killed: the journal is not replayed. "+
 			"If the power failed, the logs may lack their last records", "path", path)
 		err = d.quarantineJournal(path)
-	case len(contents.Entries) > 0:
+	case len(ends) > 0:
 		d.o.Logger.Info("replayed the journal", "path", path, "logs", len(ends), "duration", time.Since(began).String())
+		return ends, journal.MarkReplayed(d.fs, path, contents)
 	}
 	if err != nil {
 		return nil, err
@@ -89,10 +94,13 @@ func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) 
 	return ends, journal.Empty(d.fs, path)
 }
 
-// run replays entries, which are ordered by token, for several logs at a time.
-func (r *journalReplay) run(entries []journal.Stored) []replayedLog {
+// run replays the journal's entries, for several logs at a time.
+func (r *journalReplay) run(c journal.Contents) []replayedLog {
+	if c.Replayed { // recovery may have moved batches since
+		r.apply = nil
+	}
 	var byToken [][]journal.Stored
-	for len(entries) > 0 {
+	for entries := c.Entries; len(entries) > 0; {
 		n := runLength(entries, func(a, b *journal.Stored) bool { return a.Token == b.Token })
 		byToken, entries = append(byToken, entries[:n]), entries[n:]
 	}
@@ -126,7 +134,7 @@ func (r *journalReplay) log(entries []journal.Stored) (l replayedLog) {
 	if token == entries[0].Token {
 		l.end = entries[len(entries)-1].NextOffset
 	}
-	for len(entries) > 0 && l.err == nil {
+	for r.apply != nil && len(entries) > 0 && l.err == nil {
 		n := runLength(entries, func(a, b *journal.Stored) bool { return a.Segment == b.Segment })
 		path := segment.Files{Dir: dir, Base: entries[0].Segment}.Path(segment.LogSuffix)
 		switch info, err := r.fs.Stat(path); {

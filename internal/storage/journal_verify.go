@@ -28,7 +28,7 @@ func (v *verifier) journal(dir string) error {
 	}
 	defer file.Close()
 	c, err := journal.Read(file)
-	logs := (&journalReplay{fs: v.fs, dir: dir, file: file, threads: 1, apply: compareSegment}).run(c.Entries)
+	logs := (&journalReplay{fs: v.fs, dir: dir, file: file, threads: 1, apply: compareSegment}).run(c)
 	unreplayed := slices.ContainsFunc(logs, func(l replayedLog) bool { return l.err != nil })
 	switch {
 	case err == nil && c.Corruption == "" && !unreplayed, v.inUse(dir):

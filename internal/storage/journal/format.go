@@ -19,6 +19,8 @@ const (
 
 	magic   = "OTJL"
 	version = 1
+	// replayedFlag is the only flag of a header.
+	replayedFlag = 1
 
 	headerBytes       = 36
 	commitHeaderBytes = 32
@@ -43,11 +45,17 @@ type header struct {
 	salt   uint64
 	oldest uint64 // commits with a lower sequence number are released
 	next   uint64 // commits with a lower sequence number were durable
+	// replayed is set by [MarkReplayed].
+	replayed bool
 }
 
 func (h header) encode() []byte {
 	b := append(make([]byte, 0, blockBytes), magic+"\x00\x00\x00\x00"...)
-	b = be.AppendUint32(b, version)
+	var flags uint16
+	if h.replayed {
+		flags = replayedFlag
+	}
+	b = be.AppendUint16(be.AppendUint16(b, flags), version)
 	b = be.AppendUint64(be.AppendUint64(be.AppendUint64(b, h.salt), h.oldest), h.next)
 	be.PutUint32(b[4:], checksum(b[8:]))
 	return b[:blockBytes]
@@ -58,10 +66,10 @@ func decodeHeader(b []byte) (h header, ok bool, err error) {
 	if len(b) < headerBytes || string(b[:4]) != magic || be.Uint32(b[4:]) != checksum(b[8:headerBytes]) {
 		return h, false, nil
 	}
-	if v := be.Uint32(b[8:]); v != version {
+	if v := be.Uint16(b[10:]); v != version {
 		return h, false, fmt.Errorf("it has format version %d: start the release of ottla that wrote it, and stop that cleanly", v)
 	}
-	h = header{salt: be.Uint64(b[12:]), oldest: be.Uint64(b[20:]), next: be.Uint64(b[28:])}
+	h = header{salt: be.Uint64(b[12:]), oldest: be.Uint64(b[20:]), next: be.Uint64(b[28:]), replayed: be.Uint16(b[8:])&replayedFlag != 0}
 	return h, h.oldest <= h.next, nil
 }
 

@@ -77,6 +77,21 @@ func Empty(fsys vfs.FS, path string) error {
 	return err
 }
 
+// MarkReplayed durably notes that the segment files have all entries of the journal at path, which
+// [Read] has returned as c without corruption. The segments may be changed from then on. The
+// entries stay, as evidence of what was durable. The journal must not be open.
+func MarkReplayed(fsys vfs.FS, path string, c Contents) error {
+	file, err := fsys.OpenReadWrite(path)
+	if err == nil {
+		c.header.replayed = true
+		err = errors.Join(writeHeader(file, c.header), file.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("mark journal as replayed: %w", err)
+	}
+	return nil
+}
+
 func empty(fsys vfs.FS, path string) (h header, err error) {
 	h.salt = rand.Uint64() | 1 // a block of zeros is no commit
 	if _, err = fsys.Stat(path); errors.Is(err, fs.ErrNotExist) {

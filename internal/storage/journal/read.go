@@ -25,6 +25,10 @@ type Contents struct {
 	Corruption string
 	// Shrunk says that the file has only its header, as after [Empty].
 	Shrunk bool
+	// Replayed says that the entries must not be written again: see [MarkReplayed].
+	Replayed bool
+
+	header header
 }
 
 // Read reads a journal's file, and checks all commits against their checksums. An error means that
@@ -52,7 +56,7 @@ func Read(file vfs.File) (c Contents, err error) {
 	slices.SortFunc(s.entries, func(a, b Stored) int {
 		return cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Pos, b.Pos))
 	})
-	return Contents{Entries: s.entries, Corruption: s.corruption(size), Shrunk: size == firstCommit}, nil
+	return Contents{Entries: s.entries, Corruption: s.corruption(size), Shrunk: size == firstCommit, Replayed: s.header.replayed, header: s.header}, nil
 }
 
 // A scan is one pass over the file.
