@@ -94,6 +94,29 @@ func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) 
 	return ends, journal.Empty(d.fs, path)
 }
 
+// isJournaled reports whether the journal of a log directory has records of a partition. No broker
+// may use the directory.
+func isJournaled(fsys vfs.FS, dir string, tp topicpartition.ByName) (bool, error) {
+	file, err := fsys.Open(filepath.Join(dir, journalFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("open journal: %w", err)
+	}
+	defer file.Close()
+	contents, err := journal.Read(file)
+	if err != nil {
+		return false, err
+	}
+	for _, l := range (&journalReplay{fs: fsys, dir: dir, threads: 1}).run(contents) {
+		if l.tp == tp && (l.end > 0 || l.err != nil) {
+			return l.end > 0, l.err
+		}
+	}
+	return false, nil
+}
+
 // run replays the journal's entries, for several logs at a time.
 func (r *journalReplay) run(c journal.Contents) []replayedLog {
 	if c.Replayed { // recovery may have moved batches since

@@ -198,6 +198,10 @@ func (s SetAside) mayReplace(fsys vfs.FS, place string) error {
 	if err != nil {
 		return err
 	}
+	written, err := isJournaled(fsys, filepath.Dir(place), s.Partition) // after a power cut its segment may be empty
+	if err != nil {
+		return err
+	}
 	for _, e := range entries {
 		if _, quarantined := quarantinedAt(e.Name()); quarantined || strings.HasSuffix(e.Name(), segment.TornSuffix) {
 			return fmt.Errorf("%s has %s, which recovery kept or a truncation quarantined: move that elsewhere first; nothing was changed", place, e.Name())
@@ -210,9 +214,10 @@ func (s SetAside) mayReplace(fsys vfs.FS, place string) error {
 		if err != nil {
 			return err
 		}
-		if base > 0 || info.Size() > 0 {
-			return fmt.Errorf("%s has been written to since, so both have records: nothing was changed", place)
-		}
+		written = written || base > 0 || info.Size() > 0
+	}
+	if written {
+		return fmt.Errorf("%s has been written to since, so both have records: nothing was changed", place)
 	}
 	return nil
 }
