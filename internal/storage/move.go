@@ -357,6 +357,7 @@ func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 	d.mu.Lock()
 	d.mu.logs[l.tp], d.mu.list = next, nil
 	d.mu.Unlock()
+	next.scheduleSync() // if Close has failed
 	return next, nil
 }
 
