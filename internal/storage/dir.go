@@ -248,6 +248,9 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	if err == nil {
 		found, err = d.partitions()
 	}
+	if err == nil && !d.clean {
+		err = d.syncFoundNames()
+	}
 	if err != nil {
 		return nil, d.health.judge(err)
 	}
@@ -275,6 +278,16 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	d.mu.Unlock()
 	d.start()
 	return logs, nil
+}
+
+// syncFoundNames makes durable what a killed process has renamed in the directory, unless the disk
+// is full. This process acts on it: it deletes the old place of a partition that it finds moved.
+func (d *Dir) syncFoundNames() error {
+	d.parent.made.Add(1)
+	if err := d.parent.sync(); !segment.Exhausted(err) {
+		return err
+	}
+	return nil
 }
 
 // partitions lists the partition directories, sorted, and has those removed that were deleted.
