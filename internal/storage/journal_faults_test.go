@@ -1,0 +1,319 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/internal/base/topicpartition"
+	"ottla/internal/base/vfs"
+	"ottla/internal/record"
+	"ottla/internal/storage/segment"
+)
+
+var (
+	journaledPartition = topicpartition.ByName{Topic: "t", Partition: 0}
+	journaledSegment   = segment.Files{Dir: filepath.Join(journalDirs[0], "t-0")}.Path(segment.LogSuffix)
+)
+
+// failing returns a hook that fails the operations of one kind whose path contains part.
+func failing(kind vfs.OpKind, part string, err error) func(vfs.Op) error {
+	return func(op vfs.Op) error {
+		if op.Kind == kind && strings.Contains(op.Path, part) {
+			return err
+		}
+		return nil
+	}
+}
+
+// failingOnce is failing for the first such operation only.
+func failingOnce(kind vfs.OpKind, part string, err error) func(vfs.Op) error {
+	var failed atomic.Bool
+	hook := failing(kind, part, err)
+	return func(op vfs.Op) error {
+		if err := hook(op); err != nil && !failed.Swap(true) {
+			return err
+		}
+		return nil
+	}
+}
+
+// A flush that finds the disk full after it has sealed a segment leaves the durable offset in that
+// segment. The journal must not continue there: replay would overwrite the compacted segment.
+func TestSealedSegmentIsNotJournaled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		s.create("compacted", topicID)
+		l := s.logs["compacted"]
+		s.write(20, "compacted")
+		for range 8 {
+			s.append("compacted", 20)
+		}
+		s.fsys.Inject(failingOnce(vfs.OpWrite, snapshotSuffix, syscall.ENOSPC))
+		s.roll("compacted")
+		time.Sleep(3 * soon)
+		s.must(l.Flush(l.End().Offset))
+		s.acknowledge("compacted")
+		left := compacted(s.promises["compacted"].may, l.End().Offset)
+		s.remove("compacted", func([]keyed) []keyed { return left }, func(l *Log) error { return compactNow(l, 1<<20) })
+		kill(t, s.dirs...)
+		powerCut{promises: s.promises}.check(t, s.fsys)
+	})
+}
+
+// After a failed fsync of a segment only the journal has its last records. A second fsync would
+// succeed without writing them, so nothing may void the entries.
+func TestFailedSyncKeepsJournalEntries(t *testing.T) {
+	for name, fail := range map[string]func(*journalScript, *Log) error{
+		"truncation that waits for the flush": func(_ *journalScript, l *Log) error {
+			l.flushing <- struct{}{}
+			truncated := make(chan error)
+			go func() { truncated <- l.TruncateTo(3) }()
+			synctest.Wait()
+			return errors.Join(l.flush(l.End().Offset), <-truncated)
+		},
+		"stray": func(s *journalScript, l *Log) error {
+			s.must(s.dirs[0].checkpoint())
+			return errors.Join(l.Flush(l.End().Offset), s.dirs[0].MarkStray(l))
+		},
+		"close after a roll": func(s *journalScript, l *Log) error {
+			s.roll("t")
+			return l.Close()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newJournalScript(t)
+				s.create("t", topicID)
+				for range 3 {
+					s.write(20, "t")
+				}
+				s.append("t", 20)
+				s.fsys.Inject(failingOnce(vfs.OpSync, journaledSegment, errDead))
+				if err := fail(s, s.logs["t"]); !errors.Is(err, errDead) {
+					t.Fatalf("got %v", err)
+				}
+				kill(t, s.dirs...)
+				s.must(vfs.WriteFileAtomic(s.fsys, journaledSegment, nil)) // the kernel has dropped the pages
+				powerCut{promises: s.promises}.check(t, s.fsys)
+			})
+		})
+	}
+}
+
+// A log that did not fit into a commit is not committed after that one has failed.
+func TestNoCommitAfterFailedCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		topics := []string{"first", "fits", "next"}
+		for _, topic := range topics {
+			s.create(topic, topicID)
+			s.append(topic, 3000) // a commit of this journal has room for one
+		}
+		var syncs atomic.Int64
+		s.fsys.Inject(func(op vfs.Op) error {
+			if op.Kind != vfs.OpSync || op.Path != journalPath {
+				return nil
+			}
+			if time.Sleep(time.Millisecond); syncs.Add(1) == 2 {
+				return errDead
+			}
+			return nil
+		})
+		for _, topic := range topics {
+			s.logs[topic].SyncTo(1)
+			synctest.Wait()
+		}
+		time.Sleep(time.Minute)
+		if durable := s.logs["next"].DurableOffset(); durable != 0 || syncs.Load() != 2 {
+			t.Errorf("durable up to %d, after %d fsyncs of the journal", durable, syncs.Load())
+		}
+		kill(t, s.dirs...)
+	})
+}
+
+// An acknowledged batch that begins a leader epoch is never in doubt, whatever happens before the
+// epoch's checkpoint is written. Leader recovery would take the log for a prefix of one that
+// diverges there.
+func TestAcknowledgedEpochIsNotDoubted(t *testing.T) {
+	// acknowledged returns a log whose epoch 2 begins at offset 1, and is only in the journal.
+	acknowledged := func(t *testing.T, batches int) (*journalScript, *Log) {
+		s := newJournalScript(t)
+		s.create("t", topicID)
+		s.write(20, "t")
+		l := s.logs["t"]
+		s.must(l.Flush(1))
+		for range batches {
+			b, h := build(t, record.BatchOptions{}, 1, 10, 1)
+			_, err := l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 2, Awaited: true})
+			s.must(err)
+		}
+		if synctest.Wait(); l.DurableOffset() != l.End().Offset || l.RecoveryPoint() != 1 {
+			t.Fatalf("durable up to %d, synced up to %d", l.DurableOffset(), l.RecoveryPoint())
+		}
+		return s, l
+	}
+	start := func(t *testing.T, disk vfs.FS) {
+		dirs := loadJournalDirs(t, disk)
+		defer kill(t, dirs...)
+		if l := dirs[0].Log(journaledPartition); l.End().Offset != 2 || l.DoubtedFrom() != math.MaxInt64 {
+			t.Fatalf("the log ends at %d, and its batches have the epochs %v", l.End().Offset, l.BatchEpochs())
+		}
+	}
+	t.Run("power cut during or after the next start", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := acknowledged(t, 1)
+			disk, cuts := s.fsys.Crash(0, nil), []*vfs.Mem(nil)
+			kill(t, s.dirs...)
+			cutBeforeChanges(disk, 1, new(sync.Mutex), func(_ vfs.Op, cut *vfs.Mem) { cuts = append(cuts, cut) })
+			start(t, disk)
+			for _, cut := range append(cuts, disk.Crash(0, nil)) {
+				start(t, cut)
+			}
+		})
+	})
+	t.Run("repair of another partition", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := acknowledged(t, 1)
+			s.create("other", topicID)
+			s.write(20, "other")
+			disk := s.fsys.Crash(0, nil)
+			kill(t, s.dirs...)
+			s.must(Repair(t.Context(), disk, s.logs["other"].Path(), nil))
+			start(t, disk)
+		})
+	})
+	t.Run("truncation", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s, l := acknowledged(t, 2)
+			s.must(l.TruncateTo(2))
+			disk := s.fsys.Crash(0, nil)
+			kill(t, s.dirs...)
+			start(t, disk)
+		})
+	})
+}
+
+// A start that is interrupted after it has taken a corrupt batch out of a segment does not replay
+// the journal again: the batches behind that one have moved.
+func TestNoReplayIntoRecoveredSegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		s.create("t", topicID)
+		s.append("t", 500)
+		s.must(s.logs["t"].Flush(1))
+		for range 3 {
+			s.write(20, "t")
+		}
+		disk, cuts := s.fsys.Crash(0, nil), []*vfs.Mem(nil)
+		kill(t, s.dirs...)
+		b, err := vfs.ReadFile(disk, journaledSegment)
+		s.must(err)
+		b[200] ^= 1
+		s.must(vfs.WriteFileAtomic(disk, journaledSegment, b))
+		cutBeforeChanges(disk, 1, new(sync.Mutex), func(_ vfs.Op, cut *vfs.Mem) { cuts = append(cuts, cut) })
+		kill(t, loadJournalDirs(t, disk)...)
+		for _, cut := range cuts {
+			dirs := loadJournalDirs(t, cut)
+			l := dirs[0].Log(journaledPartition)
+			for _, d := range l.Damage() {
+				if d.From != 0 || d.To != 1 {
+					t.Errorf("damage %+v", d)
+				}
+			}
+			if got := fmt.Sprint(offsets(t, l)); got != "[1 2 3]" {
+				t.Errorf("batches at %s", got)
+			}
+			kill(t, dirs...)
+		}
+	})
+}
+
+// The journal shows that a log has lost its last segment, where the recovery point does not yet.
+func TestLostJournaledSegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, _ := journaledDisk(t)
+		if err := disk.Remove(journaledSegment); err != nil {
+			t.Fatal(err)
+		}
+		dirs := loadJournalDirs(t, disk)
+		defer kill(t, dirs...)
+		if to, lost := dirs[0].Log(journaledPartition).LostTo(); !lost || to != 3 {
+			t.Errorf("lost %v, up to offset %d", lost, to)
+		}
+	})
+}
+
+// After a power cut a partition may look empty, and have acknowledged records in the journal.
+func TestAdoptKeepsJournaledRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		s.create("t", topicID)
+		s.write(20, "t")
+		s.remove("t", none, s.dirs[0].MarkStray)
+		s.create("t", topicID)
+		s.write(20, "t")
+		disk := s.fsys.Crash(0, nil)
+		kill(t, s.dirs...)
+		strays, err := ListSetAside(disk, journalDirs[0])
+		s.must(err)
+		if err := strays[0].Adopt(disk); err == nil || !strings.Contains(err.Error(), "has been written to") {
+			t.Errorf("got %v", err)
+		}
+		powerCut{promises: s.promises}.check(t, disk)
+	})
+}
+
+// A log that stays where it was, since the disk had no room to close it, is synced once there is.
+func TestSyncAfterFailedMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		defer kill(t, s.dirs...)
+		s.create("t", topicID)
+		s.write(20, "t")
+		m := beginMove(t, s.dirs[0], s.logs["t"], s.dirs[1])
+		s.fsys.Inject(failingOnce(vfs.OpWrite, snapshotSuffix, syscall.ENOSPC))
+		l, err := m.Finish(t.Context())
+		if !segment.Exhausted(err) {
+			t.Fatalf("got %v", err)
+		}
+		if time.Sleep(2 * soon); l.DurableOffset() != 1 {
+			t.Errorf("durable up to %d", l.DurableOffset())
+		}
+	})
+}
+
+// A process is killed before the name of a moved partition is synced. The next one deletes the old
+// place, so it has to sync that name first.
+func TestPowerCutAfterKilledMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		s.create("t", topicID)
+		s.write(20, "t")
+		m := beginMove(t, s.dirs[0], s.logs["t"], s.dirs[1])
+		s.fsys.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSyncDir && op.Path == journalDirs[1] && !missing(s.fsys, filepath.Join(op.Path, "t-0")) {
+				return errDead
+			}
+			return nil
+		})
+		if _, err := m.Finish(t.Context()); !errors.Is(err, errDead) {
+			t.Fatalf("got %v", err)
+		}
+		kill(t, s.dirs...)
+		s.fsys.Inject(nil)
+		dirs := loadJournalDirs(t, s.fsys)
+		s.must(dirs[0].Delete(dirs[0].Log(journaledPartition)))
+		disk := s.fsys.Crash(0, nil)
+		kill(t, dirs...)
+		powerCut{promises: s.promises}.check(t, disk)
+	})
+}
