@@ -9,8 +9,8 @@ import (
 
 // No CRC covers the leader epoch of a batch. The log's leader epochs are its witness: their
 // checkpoint has a checksum, and a flush writes it before the batches. A commit of the journal does
-// not write it. The journal is the witness then, so the checkpoint is written before a log's entries
-// are discarded.
+// not write it. The journal is the witness then, so the checkpoint is written before a log's
+// entries are discarded.
 
 // A savedEpochs is the leader-epoch checkpoint, as the witness during recovery.
 type savedEpochs struct {

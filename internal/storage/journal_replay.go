@@ -161,7 +161,7 @@ func (r *journalReplay) log(entries []journal.Stored) (l replayedLog) {
 		n := runLength(entries, func(a, b *journal.Stored) bool { return a.Segment == b.Segment })
 		path := segment.Files{Dir: dir, Base: entries[0].Segment}.Path(segment.LogSuffix)
 		switch info, err := r.fs.Stat(path); {
-		case errors.Is(err, fs.ErrNotExist): // deleted by retention, or lost: the log's end tells which
+		case errors.Is(err, fs.ErrNotExist): // deleted or lost: the log's end tells which
 		case err != nil:
 			l.err = err
 		case token == entries[0].Token:
