@@ -213,3 +213,41 @@ func (c *crash) contents(n *node) []byte {
 	}
 	return data[:size]
 }
+
+// Kill returns a new file system, as the next process finds it if this one is killed at this
+// moment. Everything is there, and a later [Mem.Crash] can still lose what was not synced. Locks,
+// the hook and the old file system are as after Crash.
+func (m *Mem) Kill() *Mem {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return &Mem{root: clones{}.node(m.root), locked: map[string]bool{}, capacity: m.capacity}
+}
+
+// clones has the copy of each node, so that a node with two names stays one node.
+type clones map[*node]*node
+
+func (c clones) node(n *node) *node {
+	if n == nil || c[n] != nil {
+		return c[n]
+	}
+	clone := *n
+	c[n] = &clone
+	clone.data, clone.saved = slices.Clone(n.data), maps.Clone(n.saved) // saved sectors never change
+	clone.entries, clone.durable, clone.unsynced = c.entries(n.entries), c.entries(n.durable), nil
+	for _, step := range n.unsynced {
+		step = slices.Clone(step)
+		for i := range step {
+			step[i].n = c.node(step[i].n)
+		}
+		clone.unsynced = append(clone.unsynced, step)
+	}
+	return &clone
+}
+
+func (c clones) entries(entries map[string]*node) map[string]*node {
+	entries = maps.Clone(entries)
+	for name, n := range entries {
+		entries[name] = c.node(n)
+	}
+	return entries
+}

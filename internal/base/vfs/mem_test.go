@@ -41,6 +41,27 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	holds(t, m, "/d/f", "SYNC and more") // the old file system goes on
 }
 
+func TestKillSyncsNothing(t *testing.T) {
+	m := NewMem()
+	f := write(t, m, "/f", "synced")
+	ok(t, f.Sync())
+	ok(t, m.SyncDir("/"))
+	_, err := f.WriteAt([]byte("SYNC"), 0)
+	ok(t, err)
+	ok(t, m.Rename("/f", "/g"))
+
+	next := m.Kill()
+	ok(t, f.Sync()) // the old file system goes on, by itself
+	ok(t, m.SyncDir("/"))
+	holds(t, next, "/g", "SYNCed")
+	holds(t, next.Crash(0, nil), "/f", "synced")
+
+	g, err := next.OpenReadWrite("/g")
+	ok(t, err)
+	ok(t, g.Sync())
+	holds(t, next.Crash(0, nil), "/f", "SYNCed")
+}
+
 func TestCrashUndoesTruncate(t *testing.T) {
 	m := NewMem()
 	f := write(t, m, "/f", strings.Repeat("a", 2000))

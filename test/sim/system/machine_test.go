@@ -221,7 +221,11 @@ func (m *machine) killLocked(keep float64, rng *rand.Rand) {
 	}
 	p.killed = true
 	m.cluster.net.Crash(m.host)
-	m.process, m.disk = nil, m.disk.Crash(keep, rng)
+	if m.process = nil; keep < 1 {
+		m.disk = m.disk.Crash(keep, rng)
+	} else {
+		m.disk = m.disk.Kill() // a later power cut still loses what is not synced by then
+	}
 	p.stop()
 }
 
