@@ -54,7 +54,7 @@ func compile(doc any, imports []schema.Import) (*node, error) {
 	}
 	c := lib.NewCompiler()
 	c.DefaultDraft(docs[0].draft)
-	c.AssertFormat() // only so that nodes know their format: the validator does not check it
+	c.AssertFormat() // so that nodes know their format; the validator decides whether to check it
 	c.UseLoader(loader)
 	c.UseRegexpEngine(patterns.compile)
 	root, err := c.Compile(rootURL)

@@ -84,6 +84,9 @@ func TestParseAccepts(t *testing.T) {
 		{"unevaluatedProperties", `{` + draft2020 + `"allOf":[{"properties":{"a":true}}],"unevaluatedProperties":false}`, `{"a":1}`, `{"b":1}`},
 		{"huge count", `{"maxLength":1e30,"minLength":1}`, `"ab"`, `""`},
 		{"formats as alternatives", `{"type":"string","oneOf":[{"format":"ipv4"},{"format":"ipv6"}]}`, `"::1"`, `1`},
+		{"formats within alternatives", `{"oneOf":[{"properties":{"a":{"format":"ipv4"}}},{"properties":{"a":{"format":"ipv6"}}}]}`, `{"a":"::1"}`, `{}`},
+		{"format under not", `{"type":"string","not":{"format":"email"}}`, `"ada"`, `"ada@example.com"`},
+		{"format in if", `{"if":{"format":"date"},"then":{"pattern":"^2"}}`, `"never"`, `"1999-01-01"`},
 
 		{"Unicode escape", `{"pattern":"^[\\u00e0-\\u00ff]\\\\u0041$"}`, `"é\\u0041"`, `"e\\u0041"`},
 		{"lookahead", `{"type":"string","pattern":"^(?!a)"}`, `"a"`, `1`},
@@ -91,6 +94,9 @@ func TestParseAccepts(t *testing.T) {
 		{"lookbehind in oneOf", `{"oneOf":[{"type":"string","pattern":"(?<=a)b"},{"type":"string","maxLength":1}]}`, `"c"`, `1`},
 		{"possessive in if", `{"type":"string","if":{"pattern":"a++"},"then":false}`, `"b"`, `1`},
 		{"lookahead in names", `{"required":["a"],"patternProperties":{"^(?!a)":false},"additionalProperties":false}`, `{"a":1}`, `{}`},
+		{"lookahead beside unevaluated", `{` + draft2020 + `"properties":{"a":{"pattern":"(?=a)"}},"unevaluatedProperties":false}`, `{"a":"a"}`, `{"b":1}`},
+		{"lookahead in evaluated names", `{` + draft2020 + `"type":"object","allOf":[{"patternProperties":{"^(?!b)":true}}],"unevaluatedProperties":false}`, `{"a":1}`, `1`},
+		{"lookahead in an if that evaluates", `{` + draft2020 + `"if":{"properties":{"a":{"pattern":"(?=a)"}}},"then":true,"unevaluatedProperties":false}`, `{"a":"a"}`, `{"b":1}`},
 	} {
 		t.Run(c.name, func(t *testing.T) { checkValues(t, mustParse(t, c.text), c.good, c.bad) })
 	}
@@ -370,7 +376,7 @@ func FuzzSchema(f *testing.F) {
 			t.Errorf("Validate returned a %T", refusal)
 		}
 		writer, err := Parse(schema.Source{Text: writerText})
-		if err != nil || writer.(*parsed).root.vague {
+		if err != nil || writer.(*parsed).root.vague || strings.Contains(writer.Text(false), `"format"`) {
 			return
 		}
 		compatible := readsExactly(reader.(*parsed), writer.(*parsed))

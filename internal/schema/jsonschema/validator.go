@@ -30,6 +30,8 @@ type validator struct {
 	copies      map[*node]*lib.Schema
 	steps       int  // left; once this is negative, every subschema fails at once
 	unevaluated bool // a copy has unevaluatedProperties or unevaluatedItems
+	hasFormats  bool // a copy has a format
+	formats     bool // they are being checked
 }
 
 func newValidator() *validator { return &validator{copies: map[*node]*lib.Schema{}} }
@@ -49,7 +51,7 @@ func (v *validator) validate(n *node, payload []byte) error {
 	// Long numbers make steps slower.
 	budget := (baseSteps + stepsPerByte*min(len(payload), maxSteps/stepsPerByte)) / (1 + extent.digits/64)
 	v.steps = budget
-	if ok := v.accepts(n, value); v.steps < 0 {
+	if ok := v.accepts(n, value) || v.acceptsWithFormats(n, value); v.steps < 0 {
 		return &schema.MismatchError{Reason: "checking the value takes too many steps; " +
 			"simplify the schema's nested alternatives and patterns, or send smaller values"}
 	} else if ok {
@@ -73,6 +75,14 @@ func (v *validator) accepts(n *node, value any) bool {
 	return negated.Validate(value) != nil
 }
 
+// acceptsWithFormats is accepts as a producer that checks formats decides. That accepts more where
+// a match causes a refusal: below not, oneOf and if.
+func (v *validator) acceptsWithFormats(n *node, value any) bool {
+	v.formats = true
+	defer func() { v.formats = false }()
+	return v.hasFormats && v.accepts(n, value)
+}
+
 var errOutOfSteps = errors.New("out of steps")
 
 func (v *validator) spend(steps int) bool {
@@ -85,6 +95,15 @@ func (v *validator) spend(steps int) bool {
 func (v *validator) enter(n *node, value any) error {
 	if !v.spend(v.cost(n, value)) {
 		return errOutOfSteps
+	}
+	// The library's check of the format regex would add to the schema's patterns.
+	if text, ok := value.(string); ok && v.formats && n.Format != nil && n.Format.Name != "regex" {
+		if !v.spend(len(text) / 8) {
+			return errOutOfSteps
+		}
+		if err := n.Format.Validate(text); err != nil {
+			return err
+		}
 	}
 	if n.values != nil {
 		if _, ok := n.values[v.keyOf(value)]; !ok {
@@ -201,6 +220,7 @@ func (v *validator) copy(n *node) *lib.Schema {
 	}
 	s.UnevaluatedProperties, s.UnevaluatedItems = v.copy(n.unevaluatedProps), v.copy(n.unevaluatedItems)
 	v.unevaluated = v.unevaluated || n.unevaluatedProps != nil || n.unevaluatedItems != nil
+	v.hasFormats = v.hasFormats || n.Format != nil
 	if n.vague {
 		relax(s, n)
 	}
@@ -223,9 +243,10 @@ func (v *validator) copyMap(nodes map[string]*node) (copies map[string]*lib.Sche
 
 // relax changes the copy of a vague node so that it accepts every value that the real patterns
 // would. An unchecked pattern matches everything, which is wrong where a match causes a refusal.
+// The copy also evaluates all that the node would, so unevaluatedProperties and unevaluatedItems
+// stay.
 func relax(s *lib.Schema, n *node) {
 	vague := func(n *node) bool { return n != nil && n.vague }
-	s.UnevaluatedProperties, s.UnevaluatedItems = nil, nil
 	if vague(n.not) {
 		s.Not = nil
 	}
@@ -233,15 +254,15 @@ func relax(s *lib.Schema, n *node) {
 		s.MaxContains = nil
 	}
 	if vague(n.cond) {
-		s.AllOf, s.If = append(s.AllOf, &lib.Schema{AnyOf: []*lib.Schema{s.Then, s.Else}}), nil
+		matching := &lib.Schema{AllOf: []*lib.Schema{s.If, s.Then}}
+		s.AllOf, s.If = append(s.AllOf, &lib.Schema{AnyOf: []*lib.Schema{matching, s.Else}}), nil
 	}
 	if slices.ContainsFunc(n.oneOf, vague) {
 		s.AllOf, s.OneOf = append(s.AllOf, &lib.Schema{AnyOf: s.OneOf}), nil
 	}
 	for p := range s.PatternProperties {
 		if p.(meteredPattern).unchecked() {
-			delete(s.PatternProperties, p)
-			s.AdditionalProperties = nil
+			s.PatternProperties[p] = anything.Schema
 		}
 	}
 }
