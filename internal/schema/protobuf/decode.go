@@ -16,7 +16,7 @@ import (
 
 // Decode implements [schema.Schema].
 func (s *Schema) Decode(payload []byte) (text []byte, name string, err error) {
-	message, data := s.index.find(payload, inText)
+	message, data := s.messageOf(payload)
 	if message == nil {
 		return nil, "", jsonout.ErrMisfit
 	}

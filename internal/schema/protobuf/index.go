@@ -110,19 +110,25 @@ func (x messageIndex) prefix(message protoreflect.MessageDescriptor) []byte {
 	return b
 }
 
-// PayloadName implements [schema.Schema]. If the two ways to count name different messages, it
-// prefers the one that the payload conforms to.
+// PayloadName implements [schema.Schema].
 func (s *Schema) PayloadName(payload []byte) (string, error) {
-	message, _ := s.index.find(payload, inText)
+	message, _ := s.messageOf(payload)
 	if message == nil {
 		return "", noMessage()
 	}
+	return string(message.FullName()), nil
+}
+
+// messageOf returns the message that a payload names, or nil, and the bytes behind the indexes. If
+// the two ways to count name different messages, it prefers the one that the payload conforms to.
+func (s *Schema) messageOf(payload []byte) (protoreflect.MessageDescriptor, []byte) {
+	message, data := s.index.find(payload, inText)
 	if other, _ := s.index.find(payload, inDescriptor); other != nil && other != message {
 		if valid, err := s.validate(payload); err == nil {
 			message = valid
 		}
 	}
-	return string(message.FullName()), nil
+	return message, data
 }
 
 func noMessage() *schema.MismatchError {

@@ -153,3 +153,13 @@ func BenchmarkValidate(b *testing.B) {
 		})
 	}
 }
+
+// A client that counts messages in its descriptor names A by the index that B has in the text.
+func TestDecodeTakesTheMessageThatValidates(t *testing.T) {
+	s := mustParse(t, `syntax = "proto3"; message M { map<int32, int32> m = 1; message A { string a = 1; } message B { int32 b = 1; } }`)
+	payload := []byte("\x04\x00\x02\x0a\x01x")
+	checkMismatch(t, "the payload", s.Validate(payload), "")
+	if text, name, err := s.Decode(payload); string(text) != `{"a":"x"}` || name != "M.A" || err != nil {
+		t.Errorf("got %s as %s, %v", text, name, err)
+	}
+}
