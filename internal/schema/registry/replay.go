@@ -53,11 +53,11 @@ func (r *Registry) follow(ctx context.Context) error {
 	if err := r.acquire(ctx); err != nil {
 		return err
 	}
-	from, unreserved := r.cursor.Position, r.cursor.state.Unreserved()
+	from, needsRepair := r.cursor.Position, r.cursor.state.NeedsRepair()
 	r.release()
 	ctx, cancel := context.WithTimeout(ctx, pollWait+writeTimeout)
 	defer cancel()
-	if _, leads := r.log.Leadership(); leads && unreserved {
+	if _, leads := r.log.Leadership(); leads && needsRepair {
 		_, _ = r.lead(ctx, &state.Command{Op: state.Reserve}) // after a failure the next round tries again
 	}
 	_, err := r.log.Fetch(ctx, from, pollWait)

@@ -23,7 +23,7 @@ const (
 	DeleteConfig  Op = "delete-config"
 	SetMode       Op = "set-mode"    // Mode, Force
 	DeleteMode    Op = "delete-mode" // Recursive
-	// Reserve writes the reservations that [State.Unreserved] misses. It always writes a record.
+	// Reserve writes what [State.NeedsRepair] misses. It always writes a record.
 	// With Force it ends the write stop that another registry's record has caused.
 	Reserve Op = "reserve"
 )
@@ -55,6 +55,11 @@ type Result struct {
 // Decide returns the records that carry out a command, and its result once they are applied. There
 // may be none. They must be appended as one batch, to the log that s is the whole of.
 func (s *State) Decide(c *Command, cache *formats.Cache) ([]Record, Result, error) {
+	records, result, err := s.decide(c, cache)
+	return append(s.supersedeIgnored(records), records...), result, err
+}
+
+func (s *State) decide(c *Command, cache *formats.Cache) ([]Record, Result, error) {
 	switch c.Op {
 	case Register:
 		return s.register(c, cache)

@@ -48,13 +48,18 @@ func (tp *topic) execute(t fataler, c Command) (Result, error) {
 // tombstones removed.
 func (tp *topic) compacted(t fataler, n int) *topic {
 	next := &topic{State: New()}
-	for i, r := range tp.log {
-		superseded := slices.ContainsFunc(tp.log[min(i+1, n):n], func(later Record) bool { return string(later.Key) == string(r.Key) })
+	next.append(t, compact(tp.log, n)...)
+	return next
+}
+
+func compact(log []Record, n int) (kept []Record) {
+	for i, r := range log {
+		superseded := slices.ContainsFunc(log[min(i+1, n):n], func(later Record) bool { return string(later.Key) == string(r.Key) })
 		if i >= n || !superseded && r.Value != nil {
-			next.append(t, r)
+			kept = append(kept, r)
 		}
 	}
-	return next
+	return kept
 }
 
 // visible returns all that the API shows of a state.

@@ -81,12 +81,12 @@ func TestDeletionByAnotherRegistryIsReserved(t *testing.T) {
 	tp := &topic{State: New()}
 	const key = `{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}`
 	tp.append(t, rec(key, `{"subject":"a","version":1,"id":5,"schema":"\"int\""}`), rec(key, ""))
-	if !tp.Unreserved() {
+	if !tp.NeedsRepair() {
 		t.Fatal("compaction would remove the highest id")
 	}
 	tp.mustExecute(t, Command{Op: Reserve})
 	tp = tp.compacted(t, len(tp.log))
-	if id := tp.mustExecute(t, register("b", `"long"`)).Version.ID; id != 6 || tp.Unreserved() {
+	if id := tp.mustExecute(t, register("b", `"long"`)).Version.ID; id != 6 || tp.NeedsRepair() {
 		t.Errorf("the next id is %d", id)
 	}
 }

@@ -8,7 +8,7 @@
 // What always holds:
 //
 //   - An id names one schema in its context, and is not assigned again after a permanent deletion:
-//     see [State.Unreserved]. Only an import can reuse it.
+//     see [State.NeedsRepair]. Only an import can reuse it.
 //   - A compacted topic replays to the same state as the whole one.
 //   - A stored text is never printed again, since its GUID depends on it.
 //
@@ -78,13 +78,14 @@ type State struct {
 	// spellings has, by its canonical key, each other spelling of a key that the topic has a value
 	// for. Compaction compares bytes, so each needs its own tombstone.
 	spellings map[string][]string
+	ignored   map[versionKey]int32 // the id of each key whose last record is ignored; see ignored.go
 }
 
 // New returns the state of an empty topic.
 func New() *State {
 	return &State{
 		subjects: map[string][]*Version{}, contexts: map[string]*context{}, referrers: map[versionKey][]versionKey{},
-		configs: map[string]Config{}, modes: map[string]Mode{}, spellings: map[string][]string{},
+		configs: map[string]Config{}, modes: map[string]Mode{}, spellings: map[string][]string{}, ignored: map[versionKey]int32{},
 	}
 }
 
@@ -161,6 +162,7 @@ func (s *State) applyTombstone(k key) {
 	switch k.Type {
 	case schemaKey:
 		s.remove(versionKey{k.Subject, k.Version})
+		delete(s.ignored, versionKey{k.Subject, k.Version})
 	case configKey:
 		delete(s.configs, k.Subject)
 	case modeKey:
@@ -173,9 +175,11 @@ func (s *State) applyTombstone(k key) {
 func (s *State) applyVersion(v *Version) error {
 	name := contextOf(v.Subject)
 	if known := s.holder(name, v.ID); known != nil && known.Text != v.Text {
+		s.ignored[v.key()] = v.ID
 		return Errorf(WrongID, "It gives the id %d to version %d of subject %q, but that is the id of another schema.", v.ID, v.Number, v.Subject)
 	}
 	s.remove(v.key())
+	delete(s.ignored, v.key())
 	i, _ := s.search(v.key())
 	s.subjects[v.Subject] = slices.Insert(s.subjects[v.Subject], i, v)
 	s.versions++
@@ -237,10 +241,11 @@ func (s *State) holder(context string, id int32) *Version {
 	return nil
 }
 
-// Unreserved reports whether compaction could remove the last trace of a context's highest id. The
-// command [Reserve] prevents that. A permanent deletion reserves by itself, so this is true only
-// after another registry has deleted, or after the topic has lost records.
-func (s *State) Unreserved() bool { return len(s.missingReservations()) > 0 }
+// NeedsRepair reports whether compaction could remove the last trace of a context's highest id, or
+// replace a version by an ignored record. The command [Reserve] prevents both. A permanent deletion
+// reserves by itself, so this is true only after another registry has written, or after the topic
+// has lost records.
+func (s *State) NeedsRepair() bool { return len(s.missingReservations())+len(s.shadowed()) > 0 }
 
 func (s *State) missingReservations() (records []Record) {
 	for _, name := range s.contextNames() {

@@ -1,0 +1,65 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// Two registries that write at the same moment can give one id to two schemas. The second record is
+// ignored, but stays in the topic. It would take the id at the next replay if the first were no
+// longer in front of it:
+//
+//   - Compaction removes the first if both have the same key.
+//   - A deletion removes the first, or writes it again behind the second.
+//
+// So the leader deletes an ignored record in these two cases. In no other, since a registry that is
+// taken over may have served it, as the same schema in another layout.
+
+// shadowed returns the versions whose key has a later, ignored record.
+func (s *State) shadowed() (keys []versionKey) {
+	for k := range s.ignored {
+		if s.get(k) != nil {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// supersedeIgnored returns the records that must precede a write, so that no ignored record takes
+// effect after compaction. They change nothing that clients see, except the time of a version.
+func (s *State) supersedeIgnored(write []Record) (records []Record) {
+	if len(s.ignored) == 0 || len(write) == 0 {
+		return nil
+	}
+	keys := s.shadowed()
+	for _, r := range write {
+		if k, _, err := decodeKey(r.Key); err == nil && k.Type == schemaKey {
+			keys = append(keys, versionKey{k.Subject, k.Version})
+		}
+	}
+	type contextID struct {
+		context string
+		id      int32
+	}
+	written, moved := map[versionKey]bool{}, map[contextID]bool{}
+	for _, k := range keys {
+		written[k] = true
+		if v := s.get(k); v != nil {
+			moved[contextID{contextOf(k.subject), v.ID}] = true
+		}
+	}
+	byName := func(a, b versionKey) int {
+		return cmp.Or(cmp.Compare(a.subject, b.subject), cmp.Compare(a.number, b.number))
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(s.ignored), byName) {
+		if !written[k] && !moved[contextID{contextOf(k.subject), s.ignored[k]}] {
+			continue
+		}
+		records = append(records, s.tombstones(keyOfVersion(k))...)
+		if v := s.get(k); v != nil {
+			records = append(records, versionRecord(v))
+		}
+	}
+	return records
+}
