@@ -87,13 +87,26 @@ func (h *Handler) handle(r *http.Request) (response any, err error) {
 		}
 	}
 	if route.writes {
-		return route.handle(req)
+		return h.handleWrite(route, req)
 	}
 	err = h.o.Registry.Confirm(req.ctx, func() (err error) {
 		response, err = route.handle(req)
 		return err
 	})
 	return response, err
+}
+
+// handleWrite handles a request again if this broker had not replayed a change of its subject's
+// alias. The leader cannot redirect the write itself, since the other subject needs other rights.
+func (h *Handler) handleWrite(route *route, req *request) (any, error) {
+	response, err := route.handle(req)
+	if e, ok := errors.AsType[*state.Error](err); !ok || e.Code != state.AliasChanged {
+		return response, err
+	}
+	if err := h.o.Registry.Sync(req.ctx); err != nil {
+		return nil, err
+	}
+	return route.handle(req)
 }
 
 // readBody reads a request's body. The caller releases weight, also after an error.

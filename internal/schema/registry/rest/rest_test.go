@@ -170,6 +170,41 @@ func TestRepeatedRegistrationAtStaleBroker(t *testing.T) {
 	})
 }
 
+// A broker that has not replayed the change of an alias must not write to the subject that the name
+// stood for before.
+func TestWriteAtBrokerWithStaleAlias(t *testing.T) {
+	const long = " {\"schema\":`\"long\"`}"
+	for _, c := range []struct{ before, after, request, want string }{
+		{"b", "", "DELETE /subjects/a", "b1"},
+		{"b", "", "DELETE /subjects/a/versions/1", "b1"},
+		{"b", "", "POST /subjects/a/versions" + long, "a1 a2 b1"},
+		{"", "b", "POST /subjects/a/versions {\"schema\":`\"int\"`}", "a1 b1 b2"},
+	} {
+		log := newMemoryLog()
+		stale, current := handlerOf(log, auth.AllowAll), handlerOf(log, auth.AllowAll)
+		must := func(h *rest.Handler, request string) string {
+			status, response := send(h, request)
+			if status != http.StatusOK {
+				t.Fatalf("%s: %d %s", request, status, response)
+			}
+			return response
+		}
+		must(stale, `PUT /config {"compatibility":"NONE"}`)
+		must(stale, "POST /subjects/a/versions {\"schema\":`\"int\"`}")
+		must(stale, "POST /subjects/b/versions"+long)
+		must(stale, `PUT /config/a {"alias":`+quoted(c.before)+"}")
+		must(current, `PUT /config/a {"alias":`+quoted(c.after)+"}")
+		must(stale, c.request)
+		var live []string
+		for _, m := range regexp.MustCompile(`"subject":"(.)","version":(.)`).FindAllStringSubmatch(must(stale, "GET /schemas"), -1) {
+			live = append(live, m[1]+m[2])
+		}
+		if got := strings.Join(live, " "); got != c.want {
+			t.Errorf("%+v leaves the versions %s", c, got)
+		}
+	}
+}
+
 func TestRequestsOfBrowsers(t *testing.T) {
 	for header, want := range map[[2]string]int{
 		{"Origin", "http://example.com"}:                                          http.StatusForbidden,

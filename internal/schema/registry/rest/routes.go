@@ -14,7 +14,7 @@ type route struct {
 	method string
 	path   []string // * matches any segment
 	handle func(*request) (any, error)
-	writes bool // otherwise it may be called twice; see registry.Registry.Confirm
+	writes bool // otherwise it is called again after a miss; see registry.Registry.Confirm
 }
 
 func reads(pattern string, handle func(*request) (any, error)) route {

@@ -168,7 +168,7 @@ func (r *request) register() (any, error) {
 	}
 	v := r.registered(subject, &submitted)
 	if v == nil {
-		result, err := r.Registry.Execute(r.ctx, &state.Command{Op: state.Register, Scope: subject, Submission: submitted, Normalize: r.flag("normalize")})
+		result, err := r.Registry.Execute(r.ctx, &state.Command{Op: state.Register, Scope: subject, Named: r.scope(), Submission: submitted, Normalize: r.flag("normalize")})
 		if err != nil {
 			return nil, err
 		}
@@ -195,10 +195,13 @@ func (r *request) registered(subject string, submitted *state.Submission) *state
 	v := find()
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
-	if v != nil && r.Registry.Sync(ctx) == nil {
-		return find()
+	if v == nil || r.Registry.Sync(ctx) != nil {
+		return v
 	}
-	return v
+	if now, err := r.subject(auth.Write); err != nil || now != subject { // its alias has changed
+		return nil
+	}
+	return find()
 }
 
 func (r *request) checkCompatibility() (any, error) {
@@ -215,6 +218,9 @@ func (r *request) checkCompatibility() (any, error) {
 		return nil, err
 	}
 	if err := r.Registry.Sync(r.ctx); err != nil { // a stale state would give a wrong verdict
+		return nil, err
+	}
+	if subject, err = r.subject(auth.Describe); err != nil { // its alias may have changed
 		return nil, err
 	}
 	var reasons []string
@@ -237,7 +243,7 @@ func (r *request) deleteSubject() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := r.Registry.Execute(r.ctx, &state.Command{Op: state.DeleteSubject, Scope: subject, Permanent: r.flag("permanent")})
+	result, err := r.Registry.Execute(r.ctx, &state.Command{Op: state.DeleteSubject, Scope: subject, Named: r.scope(), Permanent: r.flag("permanent")})
 	return result.Deleted, err
 }
 
@@ -247,7 +253,7 @@ func (r *request) deleteVersion() (any, error) {
 	if err := cmp.Or(denied, invalid); err != nil {
 		return nil, err
 	}
-	result, err := r.Registry.Execute(r.ctx, &state.Command{Op: state.DeleteVersion, Scope: subject, Number: number, Permanent: r.flag("permanent")})
+	result, err := r.Registry.Execute(r.ctx, &state.Command{Op: state.DeleteVersion, Scope: subject, Named: r.scope(), Number: number, Permanent: r.flag("permanent")})
 	if err != nil {
 		return nil, err
 	}

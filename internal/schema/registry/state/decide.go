@@ -32,6 +32,7 @@ const (
 type Command struct {
 	Op         Op          `json:"op"`
 	Scope      string      `json:"scope,omitempty"` // a normalized subject or context
+	Named      string      `json:"named,omitempty"` // the client's name for Scope, which may be an alias
 	Submission Submission  `json:"submission,omitzero"`
 	Number     int32       `json:"number,omitempty"`
 	Config     ConfigPatch `json:"config,omitempty"`
@@ -55,6 +56,9 @@ type Result struct {
 // Decide returns the records that carry out a command, and its result once they are applied. There
 // may be none. They must be appended as one batch, to the log that s is the whole of.
 func (s *State) Decide(c *Command, cache *formats.Cache) ([]Record, Result, error) {
+	if c.Named != "" && s.Resolve(c.Named) != c.Scope {
+		return nil, Result{}, Errorf(AliasChanged, "The alias of subject '%s' has just changed. Try again.", c.Named)
+	}
 	records, result, err := s.decide(c, cache)
 	return append(s.supersedeIgnored(records), records...), result, err
 }

@@ -41,6 +41,7 @@ const (
 	TimedOut              Code = 50002
 	ForwardingFailed      Code = 50003
 	NoLeader              Code = 50004
+	AliasChanged          Code = 50090 // ottla's own: a broker has authorized a write by a stale alias
 )
 
 // Status returns the HTTP status of a code.
