@@ -55,11 +55,8 @@ func (a *app) withRegistry(ctx context.Context, address string, f func(*schemas.
 
 func (a *app) completeSubjects(ctx context.Context, prefix string) (names []string) {
 	a.timeout = time.Second
-	_ = a.withRegistry(ctx, "", func(r *schemas.Registry) error { // after an error the shell gets none
-		subjects, err := r.Subjects(ctx, false)
-		for _, s := range subjects {
-			names = append(names, s.Name)
-		}
+	_ = a.withRegistry(ctx, "", func(r *schemas.Registry) (err error) { // after an error the shell gets none
+		names, err = r.Names(ctx)
 		return err
 	})
 	return completable(names, prefix)

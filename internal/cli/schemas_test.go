@@ -19,6 +19,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
 	"ottla/internal/admin/backup"
@@ -79,6 +80,18 @@ func (n registryNode) call(method, path, body string) string {
 		n.t.Fatalf("%s %s: %s, %v", method, path, text, err)
 	}
 	return string(text)
+}
+
+func (n registryNode) produce(records ...*kgo.Record) {
+	n.t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.broker.Addr()))
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.ProduceSync(n.t.Context(), records...).FirstErr(); err != nil {
+		n.t.Fatal(err)
+	}
 }
 
 // everything returns all versions with their ids and GUIDs, without their times.
@@ -238,7 +251,7 @@ func TestSchemaImport(t *testing.T) {
 			http.Error(w, "<html>", http.StatusUnauthorized)
 			return true
 		}
-		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "limit=1000", "limit=2", 1)
+		r.URL.RawQuery = regexp.MustCompile(`limit=\d+`).ReplaceAllString(r.URL.RawQuery, "limit=2")
 		return false
 	}), "://", "://ada:secret@", 1)
 	for _, bad := range []string{strings.Replace(source, "secret", "secret2", 1), "http://ada:secret@registry:port"} {

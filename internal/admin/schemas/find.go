@@ -6,15 +6,15 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 
 	"ottla/internal/schema"
 )
 
 // Names returns the names of the subjects of all contexts that the client may read, sorted, without
-// deleted ones. Unlike [Registry.Subjects] it transfers no schema, so it suits large registries.
+// deleted ones. Unlike [Registry.Subjects] it transfers no schema from any registry.
 func (r *Registry) Names(ctx context.Context) ([]string, error) {
-	// A registry sorts all names for each page, so the pages are as large as it allows.
-	names, err := list(ctx, r, request{what: "list subjects", path: "/subjects", query: url.Values{"limit": {"1000000"}}}, itself[string])
+	names, err := list(ctx, r, request{what: "list subjects", path: "/subjects", query: url.Values{"limit": {strconv.Itoa(longPageSize)}}}, itself[string])
 	slices.Sort(names)
 	return names, err
 }

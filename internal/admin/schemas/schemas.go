@@ -31,6 +31,9 @@ const (
 	// pageSize is how many items of a list one request asks for: the default maximum of Confluent's
 	// registry.
 	pageSize = 1000
+	// longPageSize is pageSize for a list of all subjects without their schemas, about 25 MB. A
+	// registry sorts all subjects for each page, so small pages would take quadratic time.
+	longPageSize = 250_000
 	// maxResponseBytes bounds a response, which may be a page of large schemas.
 	maxResponseBytes = 256 << 20
 )

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -76,7 +77,7 @@ func (r *Registry) scopes(ctx context.Context) (contexts, subjects []string, err
 		if slices.Contains(contexts, scope) {
 			continue
 		}
-		query := url.Values{"deleted": {"true"}}
+		query := url.Values{"deleted": {"true"}, "limit": {strconv.Itoa(longPageSize)}}
 		if scope != "" {
 			query.Set("subjectPrefix", scope)
 		}

@@ -55,6 +55,8 @@ func (r *Registry) Subjects(ctx context.Context, deleted bool) ([]Subject, error
 		query := flag("deleted", withDeleted)
 		query.Set("latestOnly", "true")
 		query.Set("subjectPrefix", state.AnyContext)
+		query.Set("summary", "true") // other registries ignore it, and have their own limit
+		query.Set("limit", strconv.Itoa(longPageSize))
 		latest, err := list(ctx, r, request{what: "list subjects", path: "/schemas", query: query}, func(v Version) string { return v.Subject })
 		if err != nil {
 			return nil, err

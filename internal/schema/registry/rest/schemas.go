@@ -199,9 +199,10 @@ func (r *request) versionsOfID() (any, error) {
 
 func (r *request) listSchemas() (any, error) {
 	versions, err := read(r, func(s *state.State) (all []*state.Version, _ error) {
-		for _, subject := range s.Subjects(r.qualify(r.query.Get("subjectPrefix")), r.filter()) {
-			versions, _ := s.Versions(subject, r.filter()) // it exists
-			if r.flag("latestOnly") {
+		f, latestOnly := r.filter(), r.flag("latestOnly")
+		for _, subject := range s.Subjects(r.qualify(r.query.Get("subjectPrefix")), f) {
+			versions, _ := s.Versions(subject, f) // it exists
+			if latestOnly {
 				versions = versions[len(versions)-1:]
 			}
 			all = append(all, versions...)
@@ -216,7 +217,24 @@ func (r *request) listSchemas() (any, error) {
 			return !slices.ContainsFunc(v.RuleSet.Rules(), func(rule state.Rule) bool { return rule.Type == ruleType })
 		})
 	}
+	if r.flag("summary") {
+		return page(r, r.visible(versions), newSummary)
+	}
 	return page(r, r.visible(versions), newSchemaResponse)
+}
+
+// A summary is a version without its content, so that one response can list all subjects. It is
+// ottla's own.
+type summary struct {
+	Subject string      `json:"subject"`
+	Version int32       `json:"version"`
+	ID      int32       `json:"id"`
+	Type    schema.Type `json:"schemaType"`
+	Deleted bool        `json:"deleted,omitempty"`
+}
+
+func newSummary(v *state.Version) summary {
+	return summary{v.Subject, v.Number, v.ID, v.Type, v.Deleted}
 }
 
 func (r *request) referrers() (any, error) {
