@@ -407,6 +407,27 @@ func TestRestoreSchemas(t *testing.T) {
 	}
 }
 
+// A registry creates _schemas itself, at a moment of its own, so neither a backup of its cluster
+// nor a restore into it treats that as a topic.
+func TestRestoreWithoutSchemas(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	on, off, n := startRegistry(t), registryNode{t, startBroker(t, ottla.Config{})}, startRegistry(t)
+	on.expect(orderV1, "schema register orders-value - --type avro", cli.ExitDone)
+	on.expect("", "topic create orders", cli.ExitDone)
+	file := on.expect("", "backup - --skip schemas", cli.ExitDone)
+	if strings.Contains(file, "_schemas") {
+		t.Errorf("the registry's topic is saved:\n%s", file)
+	}
+	n.expect(file, "restore - --yes", cli.ExitDone, "^topics +1 +0$")
+
+	off.expect("", "topic create _schemas --partitions 3", cli.ExitDone)
+	file = off.expect("", "backup - --skip schemas", cli.ExitDone, "_schemas")
+	n.expect(file, "restore - --yes", cli.ExitDone, "topic _schemas is skipped")
+	off.expect("", "topic delete _schemas --yes", cli.ExitDone)
+	off.expect(file, "restore - --yes", cli.ExitDone, "^topics +1 +0$")
+}
+
 // TestRegistryOnOneBroker: while the registry is being switched on, a client finds the broker that
 // has it.
 func TestRegistryOnOneBroker(t *testing.T) {

@@ -76,6 +76,19 @@ func (r *Reader) Registry(ctx context.Context) (*Registry, error) {
 	return saved, nil
 }
 
+// WithoutRegistryTopic leaves _schemas out of a list if the cluster runs the registry, which
+// creates that topic itself. It does not modify the list.
+func (r *Reader) WithoutRegistryTopic(ctx context.Context, topics []Topic) ([]Topic, error) {
+	i := slices.IndexFunc(topics, func(t Topic) bool { return t.Name == records.SchemasTopic })
+	if i < 0 {
+		return topics, nil
+	}
+	if running, err := schemas.BuiltIn(r.client, r.timeout).Running(ctx); !running {
+		return topics, err
+	}
+	return slices.Concat(topics[:i], topics[i+1:]), nil
+}
+
 // latestSchemaRecords reads _schemas to its end, and returns the latest record of each key. It
 // fetches by itself, since a consumer would wait for a last offset that compaction has removed.
 func (r *Reader) latestSchemaRecords(ctx context.Context) (map[string]*kgo.Record, error) {

@@ -64,8 +64,8 @@ func (r *Reader) Take(ctx context.Context, skip []Part) (*Backup, error) {
 			return nil, err
 		}
 	}
-	if b.Registry != nil { // it creates its topic itself
-		b.Topics = slices.DeleteFunc(b.Topics, func(t Topic) bool { return t.Name == records.SchemasTopic })
+	if b.Topics, err = r.WithoutRegistryTopic(ctx, b.Topics); err != nil {
+		return nil, err
 	}
 	return b, nil
 }

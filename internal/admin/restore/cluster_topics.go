@@ -11,6 +11,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/backup"
 	"ottla/internal/base/humanize"
+	"ottla/internal/protocol/records"
 	"ottla/internal/tiered"
 )
 
@@ -25,8 +26,15 @@ func (c *clusterRestore) planTopics(ctx context.Context) (step, error) {
 	if err != nil {
 		return step{}, err
 	}
+	topics, err := c.reader.WithoutRegistryTopic(ctx, c.backup.Topics)
+	if err != nil {
+		return step{}, err
+	}
+	if len(topics) < len(c.backup.Topics) {
+		c.notef("topic %s is skipped: the schema registry creates it, and the backup does not have its records", records.SchemasTopic)
+	}
 	saved := map[string]backup.Topic{}
-	for _, t := range c.backup.Topics {
+	for _, t := range topics {
 		saved[t.Name] = t
 	}
 	var s step
@@ -52,7 +60,7 @@ func (c *clusterRestore) planTopics(ctx context.Context) (step, error) {
 		}
 	}
 	empty := 0
-	for _, t := range c.backup.Topics {
+	for _, t := range topics {
 		switch _, left := saved[t.Name]; {
 		case !left:
 		case cluster.Topics.Has(t.Name):
