@@ -25,6 +25,7 @@ import (
 	"ottla/internal/admin/backup"
 	"ottla/internal/admin/schemas"
 	"ottla/internal/cli"
+	"ottla/internal/schema"
 	"ottla/test/testenv"
 )
 
@@ -426,6 +427,27 @@ func TestRestoreWithoutSchemas(t *testing.T) {
 	n.expect(file, "restore - --yes", cli.ExitDone, "topic _schemas is skipped")
 	off.expect("", "topic delete _schemas --yes", cli.ExitDone)
 	off.expect(file, "restore - --yes", cli.ExitDone, "^topics +1 +0$")
+}
+
+// A GUID does not say in which context its references are.
+func TestConsumeByGUIDInContext(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	n := startRegistry(t)
+	n.expect(orderV1, "schema register order - --type avro", cli.ExitDone)
+	n.expect(strings.Replace(orderV1, `"id"`, `"cents"`, 1), "schema register :.eu:order - --type avro", cli.ExitDone)
+	var v schemas.Version
+	registered := n.expect(`{"type":"array","items":"Order"}`, "schema register :.eu:orders-value - --type avro --reference Order=order@1 -o json", cli.ExitDone)
+	if err := json.Unmarshal([]byte(registered), &v); err != nil {
+		t.Fatal(err)
+	}
+	guid, err := schema.ParseGUID(v.GUID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.expect("", "topic create orders", cli.ExitDone)
+	n.produce(&kgo.Record{Topic: "orders", Value: []byte{2, 14, 0}, Headers: []kgo.RecordHeader{{Key: schema.ValueHeader, Value: append([]byte{1}, guid[:]...)}}})
+	n.expect("", "consume orders -n 1", cli.ExitDone, `^\[\{"cents":7\}\]$`)
 }
 
 // TestRegistryOnOneBroker: while the registry is being switched on, a client finds the broker that

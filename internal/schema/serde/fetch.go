@@ -34,11 +34,10 @@ var (
 
 // fetch requests a schema, and parses it.
 func (r *Registry) fetch(ctx context.Context, ref reference) (cached, error) {
-	path := "/schemas/ids/" + ref.id.String()
-	if ref.id.Number == 0 {
-		path = "/schemas/guids/" + ref.id.String()
+	path, lookup := "/schemas/ids/"+ref.id.String(), ctx
+	if ref.id.Number == 0 { // the response has no subject, which would give the references their context
+		path, lookup = "/schemas/guids/"+ref.id.String(), sr.WithParams(ctx, sr.RawParams(url.Values{"referenceFormat": {"qualified"}}))
 	}
-	lookup := ctx
 	if ref.topic != "" { // the subject selects the context
 		lookup = sr.WithParams(ctx, sr.Subject(ref.topic+ref.suffix))
 	}
