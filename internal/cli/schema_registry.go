@@ -246,6 +246,9 @@ func (a *app) schemaDelete() *cobra.Command {
 		},
 	}, func(ctx context.Context, r *schemas.Registry, args []string) (err error) {
 		d := DeletedSchemas{Subject: args[0], Permanent: permanent}
+		if err := r.RefuseAlias(ctx, d.Subject); err != nil {
+			return err
+		}
 		if version == 0 {
 			d.Versions, err = r.Numbers(ctx, d.Subject, permanent)
 		} else {

@@ -429,6 +429,32 @@ func TestRestoreWithoutSchemas(t *testing.T) {
 	off.expect(file, "restore - --yes", cli.ExitDone, "^topics +1 +0$")
 }
 
+// An alias hides the versions of its own subject from most requests. Records still have their ids.
+func TestSubjectsBehindAliases(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	for _, line := range [][2]string{{`"int"`, "new"}, {`"long"`, "old"}, {`"double"`, "old"}, {`"string"`, "older"}} {
+		from.expect(line[0], "schema register "+line[1]+" - --type avro", cli.ExitDone)
+	}
+	from.expect("", "schema delete old --version 1", cli.ExitDone)
+	from.expect("", "schema config old --set alias=new", cli.ExitDone)
+	from.expect("", "schema delete old --permanent --yes", cli.ExitFailed, "old is an alias of new")
+	from.expect("", "schema get new", cli.ExitDone, "int")
+
+	source := from.broker.SchemaRegistryURL()
+	to.expect("", "schema config older --set alias=new", cli.ExitDone)
+	to.expect("", "schema import "+source, cli.ExitFailed, "nothing is imported: subject older is an alias of new")
+	to.expect("", "schema config older --reset", cli.ExitDone)
+	from.expect("", "schema config older --set alias=missing", cli.ExitDone)
+	to.expect("", "schema import "+source, cli.ExitDone, `^imported 4 versions \(1 softly deleted\)`)
+	if diff := cmp.Diff(from.everything(), to.everything()); diff != "" {
+		t.Error(diff)
+	}
+	to.expect("", "schema import "+source, cli.ExitDone, "^nothing to import")
+	to.expect(to.expect("", "export schemas", cli.ExitDone), "apply -f - --prune --dry-run", cli.ExitDone, "nothing to change")
+}
+
 // A GUID does not say in which context its references are.
 func TestConsumeByGUIDInContext(t *testing.T) {
 	testenv.Slow(t)

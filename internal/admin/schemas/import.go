@@ -85,9 +85,10 @@ func (p *ImportPlan) deleteCopies(ctx context.Context, added []Version) error {
 		if !v.Deleted {
 			continue
 		}
-		// A client may have taken the version's number since the plan.
+		// A client may have taken the version's number since the plan, or made its subject an
+		// alias.
 		have, err := p.to.Version(ctx, v.Subject, v.Number)
-		if err == nil && have.ID == v.ID {
+		if err == nil && have.Subject == v.Subject && have.ID == v.ID {
 			err = p.to.Delete(ctx, v.Subject, v.Number, false)
 		}
 		if err != nil && !IsNotFound(err) {

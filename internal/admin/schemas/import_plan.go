@@ -72,12 +72,13 @@ func PlanImport(ctx context.Context, from, to *Registry, exclude []string) (*Imp
 			return matches || pattern == subject
 		})
 	}
-	source.Versions = slices.DeleteFunc(source.Versions, func(v Version) bool { return excluded(v.Subject) })
+	source.Versions = slices.DeleteFunc(append(source.Versions, source.Hidden...), func(v Version) bool { return excluded(v.Subject) })
 	maps.DeleteFunc(source.Configs, func(scope string, _ Config) bool { return excluded(scope) })
 	destination, err := to.Snapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
+	destination.Versions = append(destination.Versions, destination.Hidden...)
 	p := &ImportPlan{to: to, configs: map[string]Config{}, modes: map[string]ownMode{}}
 	p.Subjects = len(slices.CompactFunc(slices.Clone(source.Versions), func(a, b Version) bool { return a.Subject == b.Subject }))
 	model, err := NewModel(destination)
@@ -157,6 +158,12 @@ func (p *ImportPlan) planVersions(ctx context.Context, model *Model, source, des
 	}
 	p.Versions = len(p.versions)
 	for _, v := range p.versions {
+		if _, checked := p.modes[v.Subject]; checked {
+			continue
+		}
+		if err := p.to.RefuseAlias(ctx, v.Subject); err != nil { // a snapshot lacks an alias without versions
+			return fmt.Errorf("nothing is imported: %w", err)
+		}
 		if err := p.checkWritable(ctx, v.Subject); err != nil {
 			return err
 		}

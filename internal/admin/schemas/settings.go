@@ -3,8 +3,10 @@ package schemas
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 
+	"ottla/internal/base/quote"
 	"ottla/internal/schema/registry/state"
 )
 
@@ -34,6 +36,17 @@ func (r *Registry) OwnConfig(ctx context.Context, scope string) (c Config, own b
 		return c, false, nil
 	}
 	return c, err == nil, err
+}
+
+// RefuseAlias fails if a subject is an alias. A registry applies a registration or a deletion under
+// that name to the subject that it stands for.
+func (r *Registry) RefuseAlias(ctx context.Context, subject string) error {
+	c, _, err := r.OwnConfig(ctx, subject)
+	if err != nil || c.Alias == "" {
+		return err
+	}
+	return fmt.Errorf("subject %s is an alias of %s, which would be changed instead; to remove the alias: %s",
+		subject, c.Alias, quote.Command("ottla schema config", "--reset", subject))
 }
 
 // SetConfig sets the fields of c that are not zero, and keeps the others.

@@ -1,13 +1,13 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -24,6 +24,9 @@ const parallelRequests = 8
 type Snapshot struct {
 	Versions []Version         // by subject and number, with the softly deleted ones
 	Configs  map[string]Config // by scope, of those that have their own
+	// Hidden is Versions for the subjects that are now aliases. Records and references still name
+	// these, but a request for such a subject goes to another.
+	Hidden []Version
 }
 
 // Snapshot reads all contexts of a registry, with the requests that all implementations have.
@@ -32,38 +35,66 @@ func (r *Registry) Snapshot(ctx context.Context) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{Configs: map[string]Config{}}
-	var mu sync.Mutex // of s.Configs
+	type contents struct {
+		config   Config
+		own      bool
+		versions []Version
+	}
+	scopes := slices.Concat(contexts, subjects)
+	all := make([]contents, len(scopes))
 	reading, ctx := errgroup.WithContext(ctx)
 	reading.SetLimit(parallelRequests)
-	for _, scope := range slices.Concat(contexts, subjects) {
-		reading.Go(func() error {
-			config, own, err := r.OwnConfig(ctx, scope)
-			if own {
-				mu.Lock()
-				defer mu.Unlock()
-				s.Configs[scope] = config
-			}
-			if scope == GlobalScope && hasStatus(err, http.StatusUnprocessableEntity) { // a registry without that context
-				return nil
-			}
-			return err
-		})
-	}
-	versions := make([][]Version, len(subjects))
-	for i, subject := range subjects {
+	for i, scope := range scopes {
 		reading.Go(func() (err error) {
-			versions[i], err = r.Versions(ctx, subject, true)
-			// An alias responds with the versions of its target.
-			versions[i] = slices.DeleteFunc(versions[i], func(v Version) bool { return v.Subject != subject })
+			c := &all[i]
+			c.config, c.own, err = r.OwnConfig(ctx, scope)
+			switch {
+			case scope == GlobalScope && hasStatus(err, http.StatusUnprocessableEntity): // a registry without that context
+				return nil
+			case err != nil || i < len(contexts):
+			case c.config.Alias != "":
+				c.versions, err = r.hiddenVersions(ctx, scope)
+			default:
+				c.versions, err = r.Versions(ctx, scope, true)
+			}
+			// The list of hidden versions is by prefix, and an alias may have been set meanwhile.
+			c.versions = slices.DeleteFunc(c.versions, func(v Version) bool { return v.Subject != scope })
 			return err
 		})
 	}
 	if err := reading.Wait(); err != nil {
 		return nil, err
 	}
-	s.Versions = slices.Concat(versions...)
+	s := &Snapshot{Configs: map[string]Config{}}
+	for i, c := range all {
+		if c.own {
+			s.Configs[scopes[i]] = c.config
+		}
+		if c.config.Alias != "" {
+			s.Hidden = append(s.Hidden, c.versions...)
+		} else {
+			s.Versions = append(s.Versions, c.versions...)
+		}
+	}
 	return s, nil
+}
+
+// hiddenVersions returns the versions of all subjects with a prefix, including softly deleted ones.
+// Unlike [Registry.Versions] it follows no alias.
+func (r *Registry) hiddenVersions(ctx context.Context, prefix string) ([]Version, error) {
+	listed := func(deleted bool) ([]Version, error) {
+		query := flag("deleted", deleted)
+		query.Set("subjectPrefix", prefix)
+		return list(ctx, r, request{what: "list the versions of " + prefix, path: "/schemas", query: query}, Version.String)
+	}
+	live, errLive := listed(false)
+	all, errAll := listed(true)
+	index := indexed(live)
+	for i, v := range all {
+		_, isLive := index[versionKey{v.Subject, v.Number}]
+		all[i].Type, all[i].Deleted = cmp.Or(v.Type, schema.Avro), !isLive // not every registry says either
+	}
+	return all, cmp.Or(errLive, errAll)
 }
 
 // scopes returns the contexts of a registry as scopes, and its subjects, sorted.
