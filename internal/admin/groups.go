@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/protocol/records"
 )
 
 // A Group is a group as its coordinator lists it.
@@ -22,9 +24,13 @@ type Group struct {
 }
 
 // Groups asks every broker for the groups that it coordinates. It returns those of the brokers
-// that answer, and an error that names the others.
+// that answer, and an error that names the others, or a partition of the offsets topic that has no
+// leader.
 func Groups(ctx context.Context, adm *kadm.Client) (kadm.ListedGroups, error) {
 	groups, err := adm.ListGroups(ctx)
+	if err == nil {
+		return groups, offlineCoordinator(ctx, adm, "list groups", records.GroupTopic)
+	}
 	var silent *kadm.ShardErrors
 	if !errors.As(err, &silent) {
 		return groups, Failed("list groups", err, "", "")

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 // A HangingTxn is a transaction that is open in a partition, but unknown to every coordinator. It
@@ -39,7 +42,8 @@ func (t HangingTxn) Name() string { return fmt.Sprintf("%s-%d", t.Topic, t.Parti
 // It leaves out the partitions that a mirror copies. Their transactions have their coordinators at
 // the source, and they would acknowledge an abort marker without writing it.
 //
-// If a coordinator does not respond, no transaction is known to hang, and the result is an error.
+// If a coordinator is missing, or the client may not describe all transactional ids, no transaction
+// is known to hang, and the result is an error.
 // Source: Apache Kafka's TransactionsCommand, find-hanging.
 func FindHangingTxns(ctx context.Context, c *Cluster, set kadm.TopicsSet, older time.Duration) ([]HangingTxn, error) {
 	adm := c.admin
@@ -68,17 +72,44 @@ func FindHangingTxns(ctx context.Context, c *Cluster, set kadm.TopicsSet, older 
 	if found, err = withoutMirrored(ctx, c, found); err != nil || len(found) == 0 {
 		return nil, err
 	}
-	listed, err := adm.ListTransactions(ctx, owners, nil)
-	if err != nil { // a coordinator that does not respond may know of them
-		return nil, Failed("list transactions", err, "", "see: ottla cluster health")
-	}
-	known := kadm.DescribedTransactions{}
-	if ids := listed.TransactionalIDs(); len(ids) > 0 {
-		if known, err = adm.DescribeTransactions(ctx, ids...); err != nil {
-			return nil, Failed("describe transactions", err, "", "see: ottla cluster health")
-		}
+	known, err := transactionsOf(ctx, c, owners)
+	if err != nil {
+		return nil, err
 	}
 	return unclaimed(found, known)
+}
+
+// probeTxnID is a transactional id that no producer is expected to have.
+const probeTxnID = "ottla-permission-probe"
+
+// transactionsOf describes the transactions that the coordinators have for these producer ids. It
+// fails rather than miss one.
+func transactionsOf(ctx context.Context, c *Cluster, producers []int64) (kadm.DescribedTransactions, error) {
+	var ids []string
+	coordinators := 0
+	err := EachCoordinator(ctx, c.client, "list transactions", records.TransactionTopic, func(broker kmsg.Requestor) error {
+		coordinators++
+		req := kmsg.NewPtrListTransactionsRequest()
+		req.ProducerIDFilters = producers
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.TransactionStates {
+			ids = append(ids, t.TransactionalID)
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	if err != nil || coordinators == 0 {
+		return nil, err
+	}
+	// The lists silently omit the ids that the client may not describe. The probe is refused unless
+	// it may describe ids of any name.
+	known, err := c.admin.DescribeTransactions(ctx, append(ids, probeTxnID)...)
+	if refusal := cmp.Or(err, known[probeTxnID].Err); errors.Is(refusal, kerr.TransactionalIDAuthorizationFailed) {
+		return nil, Failed("describe transactions", refusal, "", "this needs Describe on all transactional ids")
+	}
+	return known, Failed("describe transactions", err, "", "see: ottla cluster health")
 }
 
 // withoutMirrored removes the transactions in read-only partitions. A caller that may not list the

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/protocol/records"
 )
 
 // A Txn is a transactional id with its last transaction.
@@ -46,12 +47,15 @@ type TxnQuery struct {
 	Required []string
 }
 
-// Txns describes the selected transactional ids, in the order of the selection. If some brokers do
-// not respond, it returns the transactions of the others, and an error. An error of q.Select is
-// returned as it is.
+// Txns describes the selected transactional ids, in the order of the selection. If some
+// coordinators are missing, it returns the transactions of the others, and an error. An error of
+// q.Select is returned as it is.
 func Txns(ctx context.Context, c *Cluster, q TxnQuery) ([]Txn, error) {
 	listed, err := c.admin.ListTransactions(ctx, nil, nil)
 	incomplete := Failed("list transactions", err, "", "see: ottla cluster health")
+	if incomplete == nil {
+		incomplete = offlineCoordinator(ctx, c.admin, "list transactions", records.TransactionTopic)
+	}
 	ids, err := q.Select(listed.TransactionalIDs())
 	if err != nil || len(ids) == 0 {
 		return nil, cmp.Or(err, incomplete)

@@ -48,8 +48,11 @@ func (a *app) txnHanging() *cobra.Command {
 			}
 			defer client.Close()
 			found, err := admin.FindHangingTxns(ctx, a.ask(client), set, older)
-			if err != nil || !abort || len(found) == 0 {
-				return errors.Join(hangingListing.show(a, found), err)
+			if err != nil {
+				return err
+			}
+			if !abort || len(found) == 0 {
+				return hangingListing.show(a, found)
 			}
 			agreed, err := a.confirm("abort " + humanize.Plural(len(found), "hanging transaction"))
 			if err != nil || !agreed {
