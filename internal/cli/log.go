@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -97,6 +98,17 @@ func (r *VerifyReport) verdict() string {
 	return fmt.Sprintf("%s, records lost in %d of them", humanize.Plural(len(r.Findings), "finding"), losses)
 }
 
+// nextStep says, after a blank, what to do about lost records. It is empty if there are none.
+func (r *VerifyReport) nextStep() string {
+	switch {
+	case slices.ContainsFunc(r.Findings, VerifyFinding.losesMetadata):
+		return " (" + corruptMetadataHint + ")"
+	case slices.ContainsFunc(r.Findings, func(f VerifyFinding) bool { return f.Loss }):
+		return " (a running broker fetches them from another replica; see: ottla help disks)"
+	}
+	return ""
+}
+
 func (a *app) logVerify() *cobra.Command {
 	return a.leaf(leaf{
 		use: "verify DIR…", short: "Check log directories for corruption in batches, indexes, snapshots and checkpoints; exit 10 if there is any.",
@@ -112,7 +124,7 @@ func (a *app) logVerify() *cobra.Command {
 			}
 			err = a.showOne(r, r.name(), r.write)
 			if err == nil && len(r.Findings) > 0 {
-				err = &conditionError{"log verify: " + r.verdict()}
+				err = &conditionError{"log verify: " + r.verdict() + r.nextStep()}
 			}
 			return err
 		},

@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/protocol/records"
 	"ottla/internal/storage"
 )
 
@@ -35,20 +39,44 @@ func (a *app) logRepair() *cobra.Command {
 			}
 			logger := slog.New(slog.DiscardHandler) // what is left is told below
 			for _, path := range args {
+				if inMetadataLog(path) && slices.ContainsFunc(before.Findings, VerifyFinding.losesMetadata) {
+					continue // as Repair skips it in a whole log directory
+				}
 				if err := storage.Repair(ctx, vfs.OS, path, logger); err != nil {
 					return err
 				}
 			}
 			after, err := verifyAll(ctx, args)
-			return errors.Join(err, a.showOne(after, after.name(), after.write))
+			if err := errors.Join(err, a.showOne(after, after.name(), after.write)); err != nil {
+				return err
+			}
+			if slices.ContainsFunc(after.Findings, VerifyFinding.losesMetadata) {
+				return &conditionError{"log repair: the metadata log is still corrupt (" + corruptMetadataHint + ")"}
+			}
+			return nil
 		},
 	})
 }
 
+const corruptMetadataHint = "a broker fetches its metadata log again; for a controller, see: ottla help disaster"
+
+// inMetadataLog reports whether path is the metadata log's directory, or lies in it.
+func inMetadataLog(path string) bool {
+	return slices.Contains(strings.Split(filepath.ToSlash(path), "/"), records.MetadataTopic+"-0")
+}
+
+// losesMetadata reports whether records of the metadata log are unreadable. Removing them does not
+// help: a controller refuses to start with a gap.
+func (f VerifyFinding) losesMetadata() bool { return f.Loss && inMetadataLog(f.Path) }
+
 // remedy says what a repair does about a finding.
-func (f *VerifyFinding) remedy() string {
-	if f.Loss {
-		return "the corrupt bytes are moved to a .torn or .quarantine file in the same directory; all other records are kept"
+func (f VerifyFinding) remedy() string {
+	switch {
+	case f.losesMetadata():
+		return "it is left as it is: " + corruptMetadataHint
+	case f.Loss:
+		return "the corrupt bytes are moved to a .torn or .quarantine file in the same directory; all other records are kept. " +
+			"Only another replica can bring the missing ones back"
 	}
 	return "the file is rebuilt from the records, or truncated where a write was incomplete"
 }

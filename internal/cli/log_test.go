@@ -104,7 +104,8 @@ func TestLogVerify(t *testing.T) {
 	}
 	code, stdout, stderr = run(t, "", "log", "verify", filepath.Join(dir, "t-0"))
 	finding := regexp.MustCompile(`(?m)^\S+/t-0/00000000000000000000\.log at byte 0, offset 0: LOSS: batch CRC mismatch: stored [0-9a-f]+, computed [0-9a-f]+; 90 bytes are unreadable$`)
-	if code != ExitCondition || !finding.MatchString(stdout) || stderr != "ottla: log verify: 1 finding, records lost in 1 of them\n" {
+	if code != ExitCondition || !finding.MatchString(stdout) ||
+		stderr != "ottla: log verify: 1 finding, records lost in 1 of them (a running broker fetches them from another replica; see: ottla help disks)\n" {
 		t.Errorf("code %d, %q, %q", code, stdout, stderr)
 	}
 	code, stdout, _ = run(t, "", "log", "dump", file)
@@ -141,6 +142,43 @@ func TestLogRepair(t *testing.T) {
 	}
 	if _, stdout, _ := run(t, "", "log", "dump", log); strings.Contains(stdout, "baseOffset: 0 ") || !strings.Contains(stdout, "baseOffset: 2 ") {
 		t.Errorf("after the repair the segment holds\n%s", stdout)
+	}
+}
+
+// TestCorruptMetadataLog: each command that an operator tries leads to the remedy, which works.
+func TestCorruptMetadataLog(t *testing.T) {
+	dir := logDir(t)
+	metadata := filepath.Join(dir, "__cluster_metadata-0")
+	log := filepath.Join(metadata, "00000000000000000000.log")
+	b, err := os.ReadFile(log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b[strings.Index(string(b), "metadata.version")] ^= 1
+	if err := os.WriteFile(log, b, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"log", "verify", dir}, {"log", "repair", dir, "--yes"}, {"log", "repair", metadata, "--yes"}} {
+		if code, _, stderr := run(t, "", args...); code != ExitCondition || !strings.HasSuffix(stderr, "see: ottla help disaster)\n") {
+			t.Errorf("%v: code %d, %s", args, code, stderr)
+		}
+	}
+	if now, err := os.ReadFile(log); err != nil || string(now) != string(b) {
+		t.Errorf("a repair has changed the metadata log (%v)", err)
+	}
+
+	if err := os.Rename(log, filepath.Join(t.TempDir(), "corrupt.log")); err != nil {
+		t.Fatal(err)
+	}
+	broker, err := ottla.Start(t.Context(), ottla.Config{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if code, stdout, stderr := run(t, "", "consume", "t", "-n", "1", "-b", broker.Addr()); code != 0 || stdout != "v1\n" {
+		t.Errorf("after the log was built again: code %d, %q, %s", code, stdout, stderr)
+	}
+	if err := broker.Close(); err != nil {
+		t.Error(err)
 	}
 }
 
