@@ -13,7 +13,7 @@ import (
 
 // Cause returns the message of an error without the address and operation that package net adds.
 func Cause(err error) string {
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+	if timedOut(err) {
 		return "timed out"
 	}
 	if errors.As(err, new(*kgo.ErrFirstReadEOF)) {
@@ -24,6 +24,11 @@ func Cause(err error) string {
 		return op.Err.Error()
 	}
 	return err.Error()
+}
+
+// timedOut reports whether the deadline of a context or a connection has passed.
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // WhereAndWhy is ErrorName, with the address of the broker if the network failed.
@@ -49,6 +54,8 @@ type failure struct {
 	hint    string // the next step, or ""
 }
 
+const majorityHint = "a majority of the controllers must be running; see: ottla cluster health"
+
 // Failed returns a failure, or nil if err is nil.
 func Failed(what string, err error, message, hint string) error {
 	if err == nil {
@@ -57,10 +64,10 @@ func Failed(what string, err error, message, hint string) error {
 	switch {
 	case hint != "":
 	case errors.Is(err, kerr.NotController):
-		hint = "a majority of the controllers must be running; see: ottla cluster health"
+		hint = majorityHint
 	case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, kerr.InvalidReplicationFactor) && message == "": // of a topic that is made, a broker says more
 		hint = "the coordinator needs at least offsets.topic.replication.factor brokers, or transaction.state.log.replication.factor for transactions; see: ottla broker list"
-	case errors.Is(err, kerr.RequestTimedOut), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, kerr.RequestTimedOut), timedOut(err):
 		hint = "see: ottla cluster health"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed),
 		errors.Is(err, kerr.GroupAuthorizationFailed):

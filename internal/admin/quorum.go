@@ -66,6 +66,9 @@ func (c *Cluster) Quorum(ctx context.Context) (QuorumStatus, error) {
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
+	if timedOut(err) || errors.Is(err, kerr.RequestTimedOut) { // the broker waits for an active controller
+		return QuorumStatus{}, Failed("describe the quorum", err, "", majorityHint)
+	}
 	if err != nil {
 		return QuorumStatus{}, Failed("describe the quorum", err, "", "")
 	}

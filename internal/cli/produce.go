@@ -334,6 +334,8 @@ func produceHint(err error, r *kgo.Record) string {
 		return "see max.message.bytes: " + quote.Command("ottla config get topic", "", r.Topic, "max.message.bytes")
 	case errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.LeaderNotAvailable):
 		return "see: " + quote.Command("ottla topic describe", "", r.Topic)
+	case errors.Is(err, kerr.PolicyViolation):
+		return "a mirrored topic is read-only until its mirror is promoted or failed over; see: ottla mirror list"
 	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
 		return "a topic with cleanup.policy=compact rejects records without a key: add -k KEY, or -f '%k %v\\n'"
 	}

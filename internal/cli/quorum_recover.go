@@ -66,7 +66,7 @@ func (a *app) recoverQuorum(ctx context.Context, r *bootstrap.QuorumRecovery, id
 	a.note("changes after that time are lost: topics, settings, ACLs, users, reassignments")
 	a.note("  → partitions of a lost topic are marked as stray, and kept; if a retention increase is lost, records may expire")
 	a.note("every partition elects a new leader; records that were only on the lost disks are lost")
-	a.note("stop all nodes first; if another one has newer metadata, recover from that (docs/howto/disaster.md)")
+	a.note("stop all nodes first; if another one has newer metadata, recover from that (see: ottla help disaster)")
 	if !force {
 		if running := r.Running(ctx, new(net.Dialer).DialContext); len(running) > 0 {
 			return fmt.Errorf("other voters are still running (%s): if a majority of the voters still have their disks, start them instead. Otherwise stop them. If only a proxy listens at that address, add --force", ids(running))

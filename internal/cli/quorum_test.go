@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"ottla"
+	"ottla/internal/cli"
 	"ottla/test/testenv"
+	"ottla/test/testnode"
 )
 
 // controllerAddresses returns free addresses for the controllers with ids from 0 on, and the same
@@ -25,6 +27,27 @@ func controllerAddresses(t *testing.T, n int) (addresses, voters []string) {
 		addresses, voters = append(addresses, address), append(voters, fmt.Sprintf("%d@%s", id, address))
 	}
 	return addresses, voters
+}
+
+// TestQuorumWithoutMajority: the status cannot be had, and the error says why.
+func TestQuorumWithoutMajority(t *testing.T) {
+	t.Parallel()
+	addresses, voters := controllerAddresses(t, 1)
+	config := func(id, role, listeners string) ottla.Config {
+		return ottla.Config{Properties: map[string]string{
+			"node.id": id, "process.roles": role, "listeners": listeners, "controller.listener.names": "CONTROLLER",
+			"controller.quorum.voters": voters[0],
+		}}
+	}
+	controller := startBroker(t, config("0", "controller", "CONTROLLER://"+addresses[0]))
+	broker := startBroker(t, config("1", "broker", "PLAINTEXT://127.0.0.1:0"))
+	if err := controller.Close(); err != nil {
+		t.Fatal(err)
+	}
+	testnode.Await(t, "the cause in the error", func() bool { // on a slow machine the connection times out first
+		code, _, stderr := tryCommand(t, "", "quorum", "status", "--timeout", "1s", "-b", broker.Addr())
+		return code == cli.ExitNoBroker && strings.Contains(stderr, "a majority of the controllers must be running")
+	})
 }
 
 // TestReplacedController: the status tells the new directory of a controller from the old one, and

@@ -268,7 +268,8 @@ func advice(err error) string {
 	case errors.Is(err, kerr.DuplicateBrokerRegistration):
 		return "another process runs with the same node.id; give this one a different node.id and its own log.dirs"
 	case errors.Is(err, kerr.InconsistentClusterID):
-		return "its log.dirs belong to a different cluster than the controllers; check which of the two is misconfigured"
+		return "its log.dirs belong to a different cluster than the controllers; check which of the two is misconfigured, " +
+			"and if the controllers have lost their disks, see: ottla help disaster"
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return "the cluster uses features that this release does not have, or no longer has; see ottla cluster features"
 	case errors.Is(err, kerr.InvalidRegistration):

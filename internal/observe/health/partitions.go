@@ -81,7 +81,8 @@ func (t *tally) culprits() string {
 
 // partitionTexts says what is wrong with partitions, and what follows from it.
 var partitionTexts = map[Kind]struct{ how, means string }{
-	Offline:     {"offline", "Clients cannot read or write %s: no replica that holds all their records is in service."},
+	Offline: {"offline", "Clients cannot read or write %s: no replica that holds all their records is in service. " +
+		"Start their brokers. If their disks are lost, `ottla partition elect --all --unclean` elects the longest log that is left, which may lack records."},
 	UnderMinISR: {"below min.insync.replicas", "Too few replicas of %s are in sync. Writes with acks=all are refused."},
 	HangingTxn: {"blocked by a hanging transaction", "Consumers with read_committed cannot advance in %s. " +
 		"`ottla txn hanging` shows the transactions that no coordinator knows; --abort aborts them. " +
