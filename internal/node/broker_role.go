@@ -133,9 +133,15 @@ func (b *brokerRole) serve() {
 // the log. Then all that was committed before it is applied too, and what the metadata does not
 // mention really is not there. An error says why this node must not go on.
 func (b *brokerRole) apply(delta *metadata.Delta, img *metadata.Image) error {
-	first := !b.caughtUp
+	br, first := img.Broker(b.node.view.NodeID), !b.caughtUp
+	isOwn := br != nil && br.Incarnation == b.node.view.Incarnation
+	if !first && !isOwn && br != nil && !br.Fenced {
+		// Partitions name their leader by node id, so both processes would lead. A fenced one leads
+		// nothing and may be dead: then this one registers again.
+		return fmt.Errorf("another process has replaced this one as broker %d: leave this one stopped, or give it a different node.id and its own log.dirs", br.ID)
+	}
 	if first {
-		if br := img.Broker(b.node.view.NodeID); br == nil || br.Incarnation != b.node.view.Incarnation {
+		if !isOwn {
 			return nil
 		}
 		if err := b.node.bootstrap.CheckPlacements(img); err != nil {

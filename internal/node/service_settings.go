@@ -17,7 +17,7 @@ import (
 func (b *brokerRole) replicaOptions() replica.Options {
 	n, v := b.node, b.node.view
 	o := replica.Options{
-		NodeID: v.NodeID, Dirs: n.dirs.Data(), LagTimeMax: v.Static.Duration("replica.lag.time.max.ms"), Fetch: b.fetchOptions(),
+		NodeID: v.NodeID, Incarnation: v.Incarnation, Dirs: n.dirs.Data(), LagTimeMax: v.Static.Duration("replica.lag.time.max.ms"), Fetch: b.fetchOptions(),
 		Config: func(topic string, img *metadata.Image) replica.Config {
 			return topicconfig.Replica(v.Config(), topic, img)
 		},

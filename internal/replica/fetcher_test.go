@@ -283,11 +283,12 @@ func TestFollowerConfirmsWhatIsDurable(t *testing.T) {
 	})
 }
 
-// After another registration the leader must hear the new broker epoch for each partition.
+// After another registration the leader must hear the new broker epoch for each partition. It must
+// never hear that of another process with the same node id.
 func TestNewBrokerEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &scriptedLeader{asked: make(chan kmsg.Request), answers: make(chan kmsg.Response)}
-		f := newFixture(t, vfs.NewMem(), func(o *Options) { o.Fetch.Call = l.call }, "/d")
+		f := newFixture(t, vfs.NewMem(), func(o *Options) { o.Fetch.Call, o.Incarnation = l.call, uuid.UUID{5} }, "/d")
 		defer f.close(false)
 		f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{1, 2}))
 		l.expect(t, "epoch 0: a@0/-1")
@@ -296,6 +297,11 @@ func TestNewBrokerEpoch(t *testing.T) {
 		f.apply(again)
 		l.answer(5)
 		l.expect(t, "epoch 0: a@0/-1")
+		f.apply(&records.RegisterBrokerRecord{BrokerID: 1, IncarnationID: uuid.UUID{6}, BrokerEpoch: 9, Fenced: true})
+		l.answer(5)
+		if epoch := (<-l.asked).(*kmsg.FetchRequest).ReplicaState.Epoch; epoch != 8 {
+			t.Errorf("the fetch has broker epoch %d, want 8", epoch)
+		}
 	})
 }
 

@@ -63,7 +63,7 @@ func (f *leaderSource) isSilent() bool {
 func (f *leaderSource) NewRequest() (*kmsg.FetchRequest, int32) {
 	o, req := &f.set.o.Fetch, kmsg.NewPtrFetchRequest()
 	req.Version = fetchVersion
-	req.ReplicaState.ID, req.ReplicaState.Epoch = f.set.nodeID, f.set.brokerEpoch()
+	req.ReplicaState.ID, req.ReplicaState.Epoch = f.set.nodeID, f.set.brokerEpoch.Load()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(o.MaxWait.Milliseconds()), o.MinBytes, o.ResponseMaxBytes
 	if f.dir.dir.Full() {
 		protocol.SetDiskFull(req)

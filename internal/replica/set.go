@@ -52,8 +52,9 @@ func (c *Config) disks() state.DiskWait {
 
 // Options say what a [Set] hosts and where.
 type Options struct {
-	NodeID int32
-	Dirs   []*storage.Dir // opened and formatted; the Set loads them, the caller closes them, after the Set
+	NodeID      int32
+	Incarnation uuid.UUID      // of this process
+	Dirs        []*storage.Dir // opened and formatted; the Set loads them, the caller closes them, after the Set
 	// Config gives a topic's settings as of an image.
 	Config func(topic string, img *metadata.Image) Config
 	// LagTimeMax is replica.lag.time.max.ms; default 30 s.
@@ -92,19 +93,23 @@ type Options struct {
 // A Set is all replicas of this broker. Load it, then Apply the metadata, delta by delta, from one
 // goroutine; everything else may be called by many.
 type Set struct {
-	o          Options
-	nodeID     int32
-	logger     *slog.Logger
-	started    time.Time    // what the times of ages.Ring count from, by a clock that never goes back
-	lagMax     atomic.Int64 // ms
-	image      atomic.Pointer[metadata.Image]
-	byID       index[uuid.UUID]
-	byName     index[string]
-	metrics    *metrics
-	placement  *placement
-	fetchers   *fetchers
-	recoveries *recoveries
-	evictor    *evictor
+	o       Options
+	nodeID  int32
+	logger  *slog.Logger
+	started time.Time    // what the times of ages.Ring count from, by a clock that never goes back
+	lagMax  atomic.Int64 // ms
+	image   atomic.Pointer[metadata.Image]
+	// brokerEpoch is that of this process's last registration; -1 before the first. It is never
+	// that of another process with this node id, for which leaders would count what this one has
+	// fetched.
+	brokerEpoch atomic.Int64
+	byID        index[uuid.UUID]
+	byName      index[string]
+	metrics     *metrics
+	placement   *placement
+	fetchers    *fetchers
+	recoveries  *recoveries
+	evictor     *evictor
 
 	leaving atomic.Bool // the broker stops; see HandOver
 	// sending and fetching hold throttled replicas up.
@@ -134,6 +139,7 @@ func NewSet(o Options) *Set {
 	s.recoveries, s.evictor = newRecoveries(), newEvictor(s)
 	s.lagMax.Store(o.LagTimeMax.Milliseconds())
 	s.image.Store(metadata.Empty)
+	s.brokerEpoch.Store(-1)
 	s.o.Fetch.defaults()
 	s.placement, s.fetchers = newPlacement(s), newFetchers(s)
 	s.metrics = newMetrics(s, o.Registerer)
@@ -216,14 +222,6 @@ func (s *Set) Image() *metadata.Image { return s.image.Load() }
 // leader epoch.
 func (s *Set) SetFetchers(n int) { s.fetchers.lanes.Store(int32(n)) }
 
-// brokerEpoch returns the epoch that this broker is registered with, -1 if it is not.
-func (s *Set) brokerEpoch() int64 {
-	if b := s.Image().Broker(s.nodeID); b != nil {
-		return b.Epoch
-	}
-	return -1
-}
-
 // SetLagTimeMax changes replica.lag.time.max.ms.
 func (s *Set) SetLagTimeMax(d time.Duration) { s.lagMax.Store(d.Milliseconds()) }
 
@@ -266,6 +264,9 @@ func (s *Set) Partitions(yield func(*Partition) bool) {
 // that is still being read.
 func (s *Set) Apply(d *metadata.Delta) {
 	img := d.Image()
+	if b := img.Broker(s.nodeID); b != nil && b.Incarnation == s.o.Incarnation {
+		s.brokerEpoch.Store(b.Epoch)
+	}
 	first := s.image.Swap(img) == metadata.Empty
 	// Settings come first. If min.insync.replicas was raised before the ISR shrank, the high
 	// watermark must not move in between.

@@ -105,6 +105,7 @@ var menu = []operation{
 	{"other-cluster", faultOp, 0, "for", nil, runOtherCluster},
 	{"lose-ledger", faultOp, 0, "for", nil, loseLedger},
 	{"apache", faultOp, 0, "node for", nil, runApache},
+	{"replace", faultOp, 0, "node back cut for", nil, replace},
 	{"skew", faultOp, 1, "by for", drawSkew, skewProducers},
 	{"jump", clockOp, 1, "by", drawJump, jumpClock},
 
