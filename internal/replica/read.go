@@ -249,6 +249,10 @@ func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo
 		p.mu.Unlock()
 		return 0, p.view.Load().notLeader()
 	}
+	if now := p.mu.state.Registration(); epoch != now.LeaderEpoch { // likewise, if it has withdrawn
+		p.mu.Unlock()
+		return 0, &LeaderEpochError{Requested: epoch, Known: now.LeaderEpoch, Leader: now.Leader}
+	}
 	env := p.env()
 	before := p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker)
 	moved, change, err := p.mu.state.Fetched(f, p.mu.log.End().Offset, &env)

@@ -1,0 +1,28 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+
+	"ottla/internal/base/vfs"
+	"ottla/internal/protocol/records"
+	"ottla/internal/replica/state"
+)
+
+// TestFetchOfEarlierEpoch: a follower withdraws while its fetch is between the leader's check of
+// the epoch and the partition's mutex. It truncates its log in the new epoch, so that fetch must
+// not bring it back into the ISR.
+func TestFetchOfEarlierEpoch(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), func(o *Options) {
+		o.AlterPartition = func(c ISRChange) { t.Errorf("the leader proposes the ISR %v", c.ISR) }
+	}, "/data")
+	f.apply(&records.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 40})
+	p := f.lead([]int32{1, 2}, []int32{1, 2})
+	f.append(p, "a")
+	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 1, []int32{1} }))
+	f.ready(topicA)
+	_, err := p.fetched(0, state.Fetch{Replica: 2, Offset: 1, SyncedOffset: 1, BrokerEpoch: 40}, true)
+	if epoch, ok := errors.AsType[*LeaderEpochError](err); !ok || !epoch.Fenced() {
+		t.Errorf("the fetch gets error %v, want a fenced leader epoch", err)
+	}
+}
