@@ -14,3 +14,10 @@ func (k *Key) SameValue(a, b string) bool {
 	slices.Sort(y.list)
 	return x.text == y.text || k.Type == List && slices.Equal(x.list, y.list)
 }
+
+// Canonical returns the one spelling of a value of k, such as "true" for " True". If text is no
+// valid value, the error is an *InvalidError.
+func (k *Key) Canonical(text string) (string, error) {
+	v, err := k.parse(text)
+	return v.text, err
+}

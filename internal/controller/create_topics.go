@@ -1,8 +1,6 @@
 package controller
 
 import (
-	"strconv"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -159,17 +157,6 @@ func (t *turn) assignment(req *kmsg.CreateTopicsRequestTopic) ([][]int32, error)
 		factor = t.brokerSetting("default.replication.factor")
 	}
 	return t.place(partitions, factor)
-}
-
-// brokerSetting returns the value in force of a number that is set for the cluster or in this
-// node's file.
-func (t *turn) brokerSetting(key string) int {
-	if v, ok := t.image().ConfigValue(key, metadata.ClusterDefaults); ok {
-		if n, err := strconv.Atoi(v); err == nil {
-			return n
-		}
-	}
-	return t.config.Int(key)
 }
 
 func (t *turn) manualAssignment(req *kmsg.CreateTopicsRequestTopic) ([][]int32, error) {

@@ -130,11 +130,7 @@ func diskDemotion(broker int32, dir protocol.SickDir) protocol.Demotion {
 }
 
 func (t *turn) demotes() bool {
-	const key = "ottla.leader.demotion.enable"
-	if v, ok := t.image().ConfigValue(key, metadata.ClusterDefaults); ok {
-		return v == "true"
-	}
-	return t.config.Bool(key)
+	return t.setting("ottla.leader.demotion.enable", metadata.ClusterDefaults) == "true"
 }
 
 // sickBrokers returns the active brokers that have symptoms. A heartbeat that is overdue is one.

@@ -75,13 +75,11 @@ func (t *turn) addReplicas(topic *metadata.Topic, id int32, p *metadata.Partitio
 
 // raiseMinISR sets a topic's min.insync.replicas, if it has a lower value of its own.
 func (t *turn) raiseMinISR(topic string, least int) {
-	const key = "min.insync.replicas"
-	text := t.image().Config(metadata.TopicResource(topic))[key]
-	if now, err := strconv.Atoi(text); err != nil || now >= least {
+	if _, own := t.image().Config(metadata.TopicResource(topic))[minISRKey]; !own || t.minISR(topic) >= least {
 		return
 	}
 	value := strconv.Itoa(least)
-	t.emit(&records.ConfigRecord{ResourceType: int8(kmsg.ConfigResourceTypeTopic), ResourceName: topic, Name: key, Value: &value})
+	t.emit(&records.ConfigRecord{ResourceType: int8(kmsg.ConfigResourceTypeTopic), ResourceName: topic, Name: minISRKey, Value: &value})
 }
 
 // extend returns the replicas of a partition and as many active brokers as are missing to factor,

@@ -127,21 +127,36 @@ func (t *turn) active(id int32) bool {
 	return b != nil && !b.Fenced && !b.InControlledShutdown
 }
 
-// topicSetting returns the value in force of a topic's key: set on the topic, for the cluster, or
-// in this node's file.
-func (t *turn) topicSetting(topic, key string) string {
-	if v, ok := t.image().ConfigValue(key, metadata.TopicResource(topic), metadata.ClusterDefaults); ok {
-		return v
+// setting returns the value in force of a broker key, in its canonical form: that of the first
+// resource that has a valid one, or else that of this node's file. The metadata has values as they
+// were written, and the controller must read them as the brokers do.
+func (t *turn) setting(key string, from ...metadata.Resource) string {
+	k, _ := config.Lookup(key)
+	for _, r := range from {
+		if text, ok := t.image().Config(r)[key]; ok {
+			if v, err := k.Canonical(text); err == nil {
+				return v
+			}
+		}
 	}
 	return t.config.String(key)
 }
 
+// topicSetting is setting for a key that topics and brokers have under the same name.
+func (t *turn) topicSetting(topic, key string) string {
+	return t.setting(key, metadata.TopicResource(topic), metadata.ClusterDefaults)
+}
+
+// brokerSetting returns the value in force of a number that is set for the cluster or in this
+// node's file.
+func (t *turn) brokerSetting(key string) int {
+	n, _ := strconv.Atoi(t.setting(key, metadata.ClusterDefaults)) // it has passed validation
+	return n
+}
+
 // minISR returns a topic's min.insync.replicas.
 func (t *turn) minISR(topic string) int {
-	n, err := strconv.Atoi(t.topicSetting(topic, "min.insync.replicas"))
-	if err != nil || n < 1 { // neither passes validation
-		return 1
-	}
+	n, _ := strconv.Atoi(t.topicSetting(topic, minISRKey)) // it has passed validation
 	return n
 }
 
