@@ -23,13 +23,14 @@ type ballot struct {
 	replicas, members []int32
 	reports           []report // of the replicas that have reported, in the order of replicas
 	minISR            int
-	waited, timeout   time.Duration // since the first report; ottla.leader.recovery.timeout.ms
+	waited, timeout   time.Duration // see waitedAt; ottla.leader.recovery.timeout.ms
 }
 
 // A report is the end of one broker's log.
 type report struct {
 	broker      int32
 	brokerEpoch int64
+	since       time.Time // of the first report in this broker epoch
 	protocol.LogEnd
 }
 
@@ -79,6 +80,26 @@ func (b *ballot) heard(brokers []int32) bool {
 	return !slices.ContainsFunc(brokers, func(id int32) bool {
 		return !slices.ContainsFunc(b.reports, func(r report) bool { return r.broker == id })
 	})
+}
+
+// waitedAt returns how long the absent replicas have been waited for. That time counts from when a
+// possible winner has reported: an intact member, or else any member. The others must not use it
+// up, or the first member to return would be elected without a comparison.
+func (b *ballot) waitedAt(now time.Time) time.Duration {
+	var ofIntact, ofAny time.Duration
+	hasIntact := false
+	for _, r := range b.reports {
+		if !slices.Contains(b.members, r.broker) {
+			continue
+		}
+		if ofAny = max(ofAny, now.Sub(r.since)); !r.Incomplete {
+			ofIntact, hasIntact = max(ofIntact, now.Sub(r.since)), true
+		}
+	}
+	if hasIntact {
+		return ofIntact
+	}
+	return ofAny
 }
 
 func (b *ballot) timedOut() bool {

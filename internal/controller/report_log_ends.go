@@ -3,7 +3,6 @@ package controller
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -21,7 +20,6 @@ import (
 // A recovery has the reports about one partition in one leader epoch.
 type recovery struct {
 	leaderEpoch int32
-	began       time.Time
 	reports     map[int32]report // by broker
 	intact      bool             // a replica was elected that does not know of a loss
 }
@@ -73,10 +71,14 @@ func (t *turn) reportLogEnds(req *protocol.ReportLogEndsRequest) answer {
 		id := topicpartition.ByID{TopicID: topic.ID, Partition: log.Partition}
 		r := t.recoveries[id]
 		if r == nil || r.leaderEpoch != p.LeaderEpoch {
-			r = &recovery{leaderEpoch: p.LeaderEpoch, began: t.now, reports: map[int32]report{}}
+			r = &recovery{leaderEpoch: p.LeaderEpoch, reports: map[int32]report{}}
 			t.recoveries[id] = r
 		}
-		r.reports[req.BrokerID] = report{req.BrokerID, req.BrokerEpoch, log}
+		since := t.now
+		if last, ok := r.reports[req.BrokerID]; ok && last.brokerEpoch == req.BrokerEpoch {
+			since = last.since
+		}
+		r.reports[req.BrokerID] = report{req.BrokerID, req.BrokerEpoch, since, log}
 		t.recoverLeader(topic, log.Partition, r)
 	}
 	return reply(resp)
@@ -87,8 +89,9 @@ func (t *turn) recoverLeader(topic *metadata.Topic, id int32, r *recovery) {
 	c := t.change(topic, id)
 	b := ballot{
 		replicas: c.replicas, members: slices.Concat(c.isr, c.elr, c.lastKnown), minISR: c.minISR,
-		waited: t.now.Sub(r.began), timeout: t.config.Duration("ottla.leader.recovery.timeout.ms"),
+		timeout: t.config.Duration("ottla.leader.recovery.timeout.ms"),
 	}
+	due := false // the report of a broker in service is about to come
 	for _, broker := range c.replicas {
 		// A report counts while the process that sent it is in service: only that one has the log.
 		report, ok := r.reports[broker]
@@ -96,9 +99,12 @@ func (t *turn) recoverLeader(topic *metadata.Topic, id int32, r *recovery) {
 		switch {
 		case current && (report.EndOffset == protocol.NoLog || c.mayLead(broker)):
 			b.reports = append(b.reports, report)
-		case !current && t.active(broker) && b.waited < b.timeout:
-			return // its report is about to come
+		case !current && t.active(broker):
+			due = true
 		}
+	}
+	if b.waited = b.waitedAt(t.now); due && b.waited < b.timeout {
+		return
 	}
 	winner, ok := b.winner()
 	if !ok {
