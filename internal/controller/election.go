@@ -209,9 +209,9 @@ func (c *change) elect(r *records.PartitionChangeRecord) {
 		}
 		c.recovery = metadata.Recovering
 	case slices.Contains(c.elr, leader):
-		if c.isr, c.elr = []int32{leader}, without(c.elr, leader); c.enoughInSync() { // min.insync.replicas was lowered
-			c.elr, c.lastKnown = nil, nil
-		}
+		c.isr = []int32{leader}
+		c.completeReassignment() // no further change of the ISR may follow
+		c.keepELR()
 	}
 }
 
