@@ -37,13 +37,13 @@ func (e *elected) count(d *metadata.Delta, recoveries recoveries, logger *slog.L
 				logger.Info("leader recovery: elected the best log", "topic", topic.Name(), "partition", p.ID, "leader", leader)
 			case len(p.Old.Replicas) == 1 && slices.Contains(p.Old.LastKnownELR, leader):
 				e.clean.Add(1) // the only replica is back; its broker reports what it has lost
-			case slices.Contains(p.Old.Adding, leader) && !slices.Contains(p.Old.ISR, leader) && p.New.LeaderRecoveryState != metadata.Recovering:
-				e.clean.Add(1) // the change that added it to the ISR has also completed the reassignment
-			case !slices.Contains(p.Old.ISR, leader) && !slices.Contains(p.Old.ELR, leader):
+			case p.New.LeaderRecoveryState == metadata.Recovering && !slices.Contains(p.Old.ISR, leader) && !slices.Contains(p.Old.ELR, leader):
+				// The old lists alone do not tell: one delta can add a replica to the ISR and elect
+				// it, as at the end of a reassignment.
 				e.unclean.Add(1)
 				logger.Warn("unclean election: the new leader may lack acknowledged records",
 					"topic", topic.Name(), "partition", p.ID, "leader", leader)
-			case leader == p.New.PreferredLeader() && slices.Contains(p.New.ISR, p.Old.Leader):
+			case leader == p.New.PreferredLeader() && slices.Contains(p.Old.ISR, leader) && slices.Contains(p.New.ISR, p.Old.Leader):
 				e.preferred.Add(1)
 			default:
 				e.clean.Add(1)

@@ -23,7 +23,10 @@ func TestElectionsAreCounted(t *testing.T) {
 		{"a member of the ISR takes over", func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 1, []int32{1} }, Elections{Clean: 1}},
 		{"a member of the ELR takes over", func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 4, []int32{4} }, Elections{Clean: 1}},
 		{"the preferred leader takes over", func(r *records.PartitionChangeRecord) { r.Leader = 1 }, Elections{Preferred: 1}},
-		{"a replica that was not in sync takes over", func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 3, []int32{3} }, Elections{Unclean: 1}},
+		{"a replica that was not in sync takes over", func(r *records.PartitionChangeRecord) {
+			r.Leader, r.ISR, r.LeaderRecoveryState = 3, []int32{3}, int8(metadata.Recovering)
+		}, Elections{Unclean: 1}},
+		{"an old replica catches up and takes over", func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 3, []int32{1, 3} }, Elections{Clean: 1}},
 		{"a new replica catches up and takes over", func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 5, []int32{1, 5} }, Elections{Clean: 1}},
 		{"a new replica takes over before it has caught up", func(r *records.PartitionChangeRecord) {
 			r.Leader, r.ISR, r.LeaderRecoveryState = 5, []int32{5}, int8(metadata.Recovering)
