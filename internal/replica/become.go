@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -123,8 +124,8 @@ func registration(m *metadata.Partition) state.Registration {
 	return state.Registration{Replicas: m.Replicas, ISR: m.ISR, Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch}
 }
 
-// openRetry is how long a replica waits to be opened again for which there were no descriptors, no
-// room on the disk, or no answer from remote storage.
+// openRetry is how long a replica waits to be opened or prepared again for which there were no
+// descriptors, no room on the disk, or no answer from remote storage.
 const openRetry = time.Second
 
 // settleLater has settle called again. That does nothing once the set has stopped.
@@ -151,12 +152,7 @@ func (p *Partition) settle() {
 	}
 	if !opened {
 		if err := p.open(); err != nil {
-			if noRoom := new(storage.ExhaustedError); errors.As(err, &noRoom) {
-				p.set.logger.Warn("no disk space or file descriptors for a replica yet, trying again", "topic", p.topic, "partition", p.id, "error", err.Error())
-				p.settleLater()
-				return
-			}
-			p.failed("opening a replica", err)
+			p.retryOrFail("opening a replica", err)
 			return
 		}
 	}
@@ -165,12 +161,8 @@ func (p *Partition) settle() {
 		target := p.mu.target
 		p.mu.Unlock()
 		done, err := p.settleAs(target)
-		if errors.Is(err, storage.ErrRemote) {
-			p.settleLater()
-			return
-		}
 		if err != nil {
-			p.failed("taking over a replica", err)
+			p.retryOrFail("taking over a replica", err)
 			return
 		}
 		if done {
@@ -179,6 +171,20 @@ func (p *Partition) settle() {
 	}
 	p.markComplete()
 	p.set.fetchers.follow(p)
+}
+
+// retryOrFail has settle called again if the cause of err can pass. Otherwise it takes the replica
+// offline.
+func (p *Partition) retryOrFail(doing string, err error) {
+	switch {
+	case errors.As(err, new(*storage.ExhaustedError)):
+		p.set.logger.Warn("no disk space or file descriptors for a replica yet, trying again", "topic", p.topic, "partition", p.id, "error", err.Error())
+		p.settleLater()
+	case errors.Is(err, storage.ErrRemote):
+		p.settleLater()
+	default:
+		p.failed(doing, err)
+	}
 }
 
 // settleAs makes the log fit target and steps the state to it. It reports whether target is still
@@ -241,7 +247,7 @@ func (p *Partition) useLocked(log *storage.Log) {
 }
 
 // prepare makes the log ready for target: no append of an older leadership is in flight any more,
-// and the epoch of a leadership of ours is noted.
+// and the epoch of a leadership of ours is noted. After an error it can be called again.
 func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error {
 	// Assigning no epoch takes the append slot and gives it back: an append that began before the
 	// view was hidden is over.
@@ -250,17 +256,30 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	}
 	log.SetRepairing(len(target.Replicas) > 1 && len(log.Damage()) > 0)
 	if err := log.LimitEpoch(target.LeaderEpoch); err != nil {
-		return err
+		//nolint:errorlint // The cause is hidden to prevent a retry: the log checks that epoch only once.
+		return fmt.Errorf("check the leader epoch of the last batch: %v", err)
 	}
 	if err := p.prepareMirrored(log, target.Mirrored); err != nil {
 		return err
 	}
-	if target.Leader != p.set.nodeID {
-		return p.cutAtDamage(log, target)
+	var err error
+	switch {
+	case target.Leader < 0: // the log stays as it is, for it may be the only copy
+		return nil
+	case target.Leader == p.set.nodeID:
+		err = p.prepareLeader(log, target)
+	case !p.whole || p.withdrawn.Load():
+		err = p.cutAtDamage(log, target)
 	}
-	p.withdrawn.Store(false)
-	first := !p.whole
-	p.whole = true
+	if err == nil {
+		p.whole = true
+		p.withdrawn.Store(false)
+	}
+	return err
+}
+
+// prepareLeader is the part of prepare for a replica that is to lead.
+func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition) error {
 	p.noteElected(log, target)
 	if err := p.recover(log, target); err != nil {
 		return err
@@ -281,21 +300,17 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if err := p.abortBeforeReset(log, target); err != nil {
 		return err
 	}
-	if err := p.abortOrphans(log, target); err != nil || !first || len(target.Replicas) > 1 {
+	if err := p.abortOrphans(log, target); err != nil || p.whole || len(target.Replicas) > 1 {
 		return err
 	}
 	return log.InterruptTxnsOfLostTail()
 }
 
 // cutAtDamage ends a follower's log before the first records that recovery found to be missing, or
-// for which it has withdrawn. The leader sends them again. While there is no leader the log stays
-// as it is, for it may be the only copy. It also stays if the replica may be elected, since it has
-// to have what was acknowledged. Then only the corruption is repaired, see mendSoon.
+// for which it has withdrawn. The leader sends them again. The log stays as it is if the replica
+// may be elected, since it has to have what was acknowledged. Then only the corruption is repaired,
+// see mendSoon.
 func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) error {
-	if target.Leader < 0 || !p.withdrawn.Swap(false) && p.whole {
-		return nil
-	}
-	p.whole = true
 	if slices.Contains(target.ISR, p.set.nodeID) || slices.Contains(target.ELR, p.set.nodeID) {
 		return nil
 	}
