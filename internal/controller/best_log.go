@@ -15,7 +15,8 @@ import (
 // records when it left the ISR, and the high watermark has not moved since. So an intact member is
 // a safe leader. But a member that has crashed cannot prove that it is intact: its disk may be an
 // old copy. A member that lost acknowledged records has a strict prefix of an intact member's log,
-// so the best of all members' logs is safe if any is.
+// so the best of all members' logs is safe if any is. The exception is an old copy whose tail was
+// truncated later: it wins if no batch of a later epoch than that tail's has been written since.
 //
 // Replicas outside cannot be ranked in this way. One may have a batch of a later epoch that was
 // never committed, and lack acknowledged records of an earlier one.
