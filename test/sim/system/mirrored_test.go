@@ -142,9 +142,10 @@ func (m *mirrored) sourceMayTruncate() bool {
 	return m.from.unclean || h.beyondBudget || h.lastPowerLoss.After(m.created)
 }
 
-// mayDiffer reports whether the copy may have other records than the source has acknowledged.
+// mayDiffer reports whether the copy may have other records than the source has acknowledged. One
+// that has caught up may too, if the source has deleted all offsets at which they differ.
 func (m *mirrored) mayDiffer() bool {
-	return m.from.unclean || m.source.history.beyondBudget || m.sourceMayTruncate() && !m.caughtUp
+	return m.from.unclean || m.source.history.beyondBudget || m.sourceMayTruncate() && (!m.caughtUp || m.from.mayStartAfter(0))
 }
 
 // mayMissMarkers reports whether compaction may have removed markers before they were copied. That
