@@ -118,7 +118,8 @@ func TestReverseKeepsRetention(t *testing.T) {
 	})
 }
 
-// TestSourceEndsInGap: compaction has removed the source's last records, so no fetch reaches its end.
+// TestSourceEndsInGap: compaction has removed the source's last records, so no fetch reaches its
+// end.
 func TestSourceEndsInGap(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

@@ -15,8 +15,8 @@ import (
 
 // Compaction may remove a log's last batches. No fetch then reaches the source's high watermark,
 // although consumers have committed that offset. The copy must end there too, or new records would
-// get offsets that these consumers skip after a promotion. So it gets a batch without records at the
-// last offset, as compaction leaves one elsewhere.
+// get offsets that these consumers skip after a promotion. So it gets a batch without records at
+// the last offset, as compaction leaves one elsewhere.
 //
 // No response says that a log ends in a gap. It lacks a partition's batches also if it is full, is
 // throttled, or has not waited for tiered storage. Only the absence of all these is a proof.

@@ -203,8 +203,8 @@ func remaining(m *Mirror, source *protocol.ProbeMirrorResponse) (left int64, cau
 	return left, cause
 }
 
-// unsynced returns how many offsets a power loss could still take from this cluster, and why for one
-// partition. A mirror that has stopped would not copy them again.
+// unsynced returns how many offsets a power loss could still take from this cluster, and why for
+// one partition. A mirror that has stopped would not copy them again.
 func unsynced(m *Mirror) (left int64, cause string) {
 	for _, p := range m.Partitions {
 		if p.durable < p.End {
