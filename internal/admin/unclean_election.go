@@ -3,6 +3,8 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -17,10 +19,20 @@ import (
 // The controller elects the first replica that runs. Another replica may have more records, and
 // would truncate them. So the replica with the best log is put first for the election.
 type UncleanElectionPlan struct {
+	Leaders []PlannedLeader // of the partitions that have none, by topic and partition
+
 	set kadm.TopicsSet
 
-	// The replica orders for the election and from before it, of the partitions where they differ.
+	// The assignments for the election and from before it, of the partitions where they differ.
 	bestFirst, original kadm.AlterPartitionAssignmentsReq
+}
+
+// A PlannedLeader is the running replica with the best log.
+type PlannedLeader struct {
+	Topic     string
+	Partition int32
+	Broker    int32 // -1 if no replica has reported its log
+	LogEnd    int64 // the records from this offset on are lost
 }
 
 // An UncleanElection is the result of [ElectUnclean].
@@ -30,8 +42,9 @@ type UncleanElection struct {
 }
 
 // PlanUncleanElection finds the running replica with the best log for each partition in set that
-// has no leader; nil is all partitions. It skips partitions that are being reassigned. Apache
-// Kafka's brokers do not report the log ends of followers, so their replica order stays.
+// has no leader; nil is all partitions. It fails if a broker in service does not respond, since
+// that may have the best log. Apache Kafka's brokers do not report the log ends of followers, so
+// their replica order stays.
 //
 // The plan is outdated as soon as a broker starts or stops: apply it at once.
 func PlanUncleanElection(ctx context.Context, c *Cluster, set kadm.TopicsSet) (UncleanElectionPlan, error) {
@@ -39,13 +52,30 @@ func PlanUncleanElection(ctx context.Context, c *Cluster, set kadm.TopicsSet) (U
 	if err != nil {
 		return UncleanElectionPlan{}, Failed(findingBestReplicas, err, "", "")
 	}
-	ends := replicaLogEnds(ctx, c, offline)
+	named := kadm.TopicsSet{} // kadm lists no reassignments for a nil set
+	for _, p := range offline {
+		named.Add(p.Topic, p.Partition)
+	}
+	reassigning, err := c.admin.ListPartitionReassignments(ctx, named)
+	if err != nil {
+		return UncleanElectionPlan{}, Failed(findingBestReplicas, err, "", "")
+	}
+	ends, err := replicaLogEnds(ctx, c, offline)
+	if err != nil {
+		return UncleanElectionPlan{}, err
+	}
 	plan := UncleanElectionPlan{set: set}
 	for _, p := range offline {
-		if order := bestFirst(p, ends); order != nil {
-			plan.bestFirst.Assign(p.Topic, p.Partition, order)
-			plan.original.Assign(p.Topic, p.Partition, p.Replicas)
+		best := bestReplica(p, ends)
+		plan.Leaders = append(plan.Leaders, best)
+		if best.Broker < 0 || best.Broker == inService(p)[0] {
+			continue
 		}
+		// A reassignment lists its target first, where a new replica is still empty. It goes on if it
+		// is given that target again.
+		target := except(p.Replicas, reassigning[p.Topic][p.Partition].RemovingReplicas...)
+		plan.bestFirst.Assign(p.Topic, p.Partition, append([]int32{best.Broker}, except(target, best.Broker)...))
+		plan.original.Assign(p.Topic, p.Partition, target)
 	}
 	return plan, nil
 }
@@ -53,38 +83,46 @@ func PlanUncleanElection(ctx context.Context, c *Cluster, set kadm.TopicsSet) (U
 const findingBestReplicas = "find the replicas with the most records"
 
 // ElectUnclean elects the planned leaders, and then restores the replica order. Records that only
-// stopped replicas have are lost. The error is as that of [ElectPreferred].
+// stopped replicas have are lost. The error is as that of [ElectPreferred]. Nothing is elected
+// unless each planned leader could be put first.
 func ElectUnclean(ctx context.Context, c *Cluster, plan UncleanElectionPlan) (result UncleanElection, err error) {
-	if len(plan.bestFirst) > 0 {
-		if _, err := c.admin.AlterPartitionAssignments(ctx, plan.bestFirst); err != nil {
-			return result, Failed(findingBestReplicas, err, "", "")
-		}
+	if err = Failed("put the replicas with the most records first", c.assignReplicas(ctx, plan.bestFirst), "", ""); err == nil {
+		result.Partitions, err = elect(ctx, c, plan.set, kadm.ElectLiveReplica)
 	}
-	result.Partitions, err = elect(ctx, c, plan.set, kadm.ElectLiveReplica)
-	if len(plan.original) > 0 {
-		restored, restoreErr := c.admin.AlterPartitionAssignments(ctx, plan.original)
-		result.RestoreErr = cmp.Or(restoreErr, restored.Error())
-	}
+	result.RestoreErr = c.assignReplicas(ctx, plan.original)
 	return result, err
 }
 
-// offlinePartitions returns the partitions in set that have no leader and are not being reassigned.
+// assignReplicas reassigns partitions, and returns the error of the request or of any partition.
+func (c *Cluster) assignReplicas(ctx context.Context, req kadm.AlterPartitionAssignmentsReq) error {
+	if len(req) == 0 {
+		return nil
+	}
+	results, err := c.admin.AlterPartitionAssignments(ctx, req)
+	return cmp.Or(err, results.Error())
+}
+
+// offlinePartitions returns the partitions in set that have no leader, by topic and partition.
 func offlinePartitions(ctx context.Context, c *Cluster, set kadm.TopicsSet) (offline []kadm.PartitionDetail, err error) {
 	details, err := c.admin.ListTopicsWithInternal(ctx, set.Topics()...)
 	if err != nil {
 		return nil, err
 	}
-	reassigning, err := c.admin.ListPartitionReassignments(ctx, set)
-	if err != nil {
-		return nil, err
-	}
-	details.EachPartition(func(p kadm.PartitionDetail) {
-		_, moves := reassigning[p.Topic][p.Partition]
-		if p.Leader < 0 && !moves && (set == nil || set.Lookup(p.Topic, p.Partition)) {
-			offline = append(offline, p)
+	for _, t := range details.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			if p.Leader < 0 && (set == nil || set.Lookup(p.Topic, p.Partition)) {
+				offline = append(offline, p)
+			}
 		}
-	})
+	}
 	return offline, nil
+}
+
+// inService returns the replicas among which the controller elects, in its order.
+func inService(p kadm.PartitionDetail) []int32 { return except(p.Replicas, p.OfflineReplicas...) }
+
+func except(replicas []int32, others ...int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return slices.Contains(others, id) })
 }
 
 // A logEnd is where a replica's log ends. The log with the newest leader epoch is the best, and
@@ -98,45 +136,44 @@ func (e logEnd) compare(o logEnd) int {
 	return cmp.Or(cmp.Compare(e.epoch, o.epoch), cmp.Compare(e.offset, o.offset))
 }
 
-// bestFirst returns the replicas of p with the best log first. ends has the log ends by broker. It
-// returns nil if no replica runs, or if the first one that runs has the best log already.
-func bestFirst(p kadm.PartitionDetail, ends map[int32]map[topicpartition.ByName]logEnd) []int32 {
+// bestReplica returns the replica in service with the best log, and the first of equal ones. ends
+// has the log ends by broker.
+func bestReplica(p kadm.PartitionDetail, ends map[int32]map[topicpartition.ByName]logEnd) PlannedLeader {
 	tp := topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}
-	running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { _, known := ends[id][tp]; return !known })
-	if len(running) == 0 {
-		return nil
+	best := PlannedLeader{Topic: p.Topic, Partition: p.Partition, Broker: -1}
+	reported := slices.DeleteFunc(inService(p), func(id int32) bool { _, known := ends[id][tp]; return !known })
+	if len(reported) > 0 {
+		best.Broker = slices.MaxFunc(reported, func(a, b int32) int { return ends[a][tp].compare(ends[b][tp]) })
+		best.LogEnd = ends[best.Broker][tp].offset
 	}
-	best := slices.MaxFunc(running, func(a, b int32) int { return ends[a][tp].compare(ends[b][tp]) })
-	if best == running[0] {
-		return nil
-	}
-	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == best })
-	return append([]int32{best}, others...)
+	return best
 }
 
-// replicaLogEnds queries all replicas of the partitions, and returns their log ends by broker.
-func replicaLogEnds(ctx context.Context, c *Cluster, partitions []kadm.PartitionDetail) map[int32]map[topicpartition.ByName]logEnd {
+// replicaLogEnds queries the replicas that are in service, and returns their log ends by broker.
+func replicaLogEnds(ctx context.Context, c *Cluster, partitions []kadm.PartitionDetail) (map[int32]map[topicpartition.ByName]logEnd, error) {
 	byBroker := map[int32][]kadm.PartitionDetail{}
 	for _, p := range partitions {
-		for _, id := range p.Replicas {
+		for _, id := range inService(p) {
 			byBroker[id] = append(byBroker[id], p)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.wait)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	ends := map[int32]map[topicpartition.ByName]logEnd{}
+	var errs []error
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	for id, held := range byBroker {
 		requests.Go(func() {
-			found := logEnds(ctx, c.client.Broker(int(id)), held)
+			found, err := logEnds(ctx, c.client.Broker(int(id)), held)
 			mu.Lock()
 			defer mu.Unlock()
 			ends[id] = found
+			errs = append(errs, Failed(fmt.Sprintf("ask broker %d where its logs end", id), err, "", "it may have the most records; try again, or stop it"))
 		})
 	}
 	requests.Wait()
-	return ends
+	return ends, errors.Join(errs...)
 }
 
 // anyReplica is the replica id of a request to which followers respond as well.
@@ -147,7 +184,7 @@ const anyReplica = -2
 //
 // A broker reports where a leader epoch ends, unless the epoch is newer than all in the log. So a
 // binary search finds the newest epoch.
-func logEnds(ctx context.Context, broker kmsg.Requestor, of []kadm.PartitionDetail) map[topicpartition.ByName]logEnd {
+func logEnds(ctx context.Context, broker kmsg.Requestor, of []kadm.PartitionDetail) (map[topicpartition.ByName]logEnd, error) {
 	type span struct{ from, to int32 } // what is left to search for a newer epoch than the one found
 	ends, left := map[topicpartition.ByName]logEnd{}, map[topicpartition.ByName]span{}
 	for _, p := range of {
@@ -164,8 +201,11 @@ func logEnds(ctx context.Context, broker kmsg.Requestor, of []kadm.PartitionDeta
 			req.Topics = append(req.Topics, topic)
 		}
 		resp, err := req.RequestWith(ctx, broker)
-		if err != nil || len(resp.Topics) != len(req.Topics) {
-			return nil
+		if err != nil {
+			return nil, err
+		}
+		if len(resp.Topics) != len(req.Topics) {
+			return nil, fmt.Errorf("the response has %d of %d topics", len(resp.Topics), len(req.Topics))
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -187,5 +227,5 @@ func logEnds(ctx context.Context, broker kmsg.Requestor, of []kadm.PartitionDeta
 			}
 		}
 	}
-	return ends
+	return ends, nil
 }

@@ -12,25 +12,26 @@ import (
 	"ottla/internal/base/topicpartition"
 )
 
-func TestBestFirst(t *testing.T) {
+func TestBestReplica(t *testing.T) {
 	for _, test := range []struct {
-		name string
-		ends map[int32]logEnd // of the brokers that run
-		want []int32
+		name    string
+		ends    map[int32]logEnd // of the brokers that report
+		offline []int32
+		want    int32
 	}{
-		{"no replica runs", nil, nil},
-		{"the first running replica is the best", map[int32]logEnd{2: {4, 20}, 3: {4, 10}}, nil},
-		{"equal logs", map[int32]logEnd{2: {4, 10}, 3: {4, 10}}, nil},
-		{"a longer log", map[int32]logEnd{2: {4, 10}, 3: {4, 11}}, []int32{3, 1, 2}},
-		{"a newer epoch beats a longer log", map[int32]logEnd{1: {3, 99}, 2: {4, 10}}, []int32{2, 1, 3}},
-		{"an empty log", map[int32]logEnd{1: {-1, 0}, 3: {0, 1}}, []int32{3, 1, 2}},
+		{"no replica reports", nil, nil, -1},
+		{"equal logs", map[int32]logEnd{2: {4, 10}, 3: {4, 10}}, nil, 2},
+		{"a longer log", map[int32]logEnd{2: {4, 10}, 3: {4, 11}}, nil, 3},
+		{"a newer epoch beats a longer log", map[int32]logEnd{1: {3, 99}, 2: {4, 10}}, nil, 2},
+		{"an empty log", map[int32]logEnd{1: {-1, 0}, 3: {0, 1}}, nil, 3},
+		{"an offline replica cannot lead", map[int32]logEnd{1: {4, 20}, 2: {4, 10}}, []int32{1}, 2},
 	} {
 		ends := map[int32]map[topicpartition.ByName]logEnd{}
 		for id, end := range test.ends {
 			ends[id] = map[topicpartition.ByName]logEnd{{Topic: "t", Partition: 0}: end}
 		}
-		got := bestFirst(kadm.PartitionDetail{Topic: "t", Replicas: []int32{1, 2, 3}}, ends)
-		if diff := cmp.Diff(test.want, got); diff != "" {
+		got := bestReplica(kadm.PartitionDetail{Topic: "t", Replicas: []int32{1, 2, 3}, OfflineReplicas: test.offline}, ends)
+		if diff := cmp.Diff(PlannedLeader{Topic: "t", Broker: test.want, LogEnd: test.ends[test.want].offset}, got); diff != "" {
 			t.Errorf("%s: %s", test.name, diff)
 		}
 	}
@@ -73,7 +74,8 @@ func TestLogEnds(t *testing.T) {
 		partitions = append(partitions, kadm.PartitionDetail{Topic: "t", Partition: p, LeaderEpoch: 100})
 	}
 	want := map[topicpartition.ByName]logEnd{{Topic: "t", Partition: 0}: {0, 5}, {Topic: "t", Partition: 1}: {41, 12}, {Topic: "t", Partition: 2}: {100, 7}, {Topic: "t", Partition: 3}: {-1, 0}}
-	if diff := cmp.Diff(want, logEnds(t.Context(), broker, partitions), cmp.AllowUnexported(logEnd{})); diff != "" {
-		t.Error(diff)
+	got, err := logEnds(t.Context(), broker, partitions)
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(logEnd{})); diff != "" || err != nil {
+		t.Error(err, diff)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 )
 
 var electionListing = listing[admin.Election]{
@@ -40,11 +41,9 @@ func (a *app) partitionElect() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if unclean || a.dryRun {
-				agreed, err := a.confirm("elect leaders that may lack records")
-				if err != nil || !agreed {
-					return err
-				}
+			if a.dryRun && !unclean {
+				a.note("dry run: nothing changed")
+				return nil
 			}
 			client, err := a.dial(ctx)
 			if err != nil {
@@ -63,11 +62,17 @@ func (a *app) partitionElect() *cobra.Command {
 	})
 }
 
-// electUnclean runs an unclean election that the user has confirmed. The plan is made only now, so
-// that it has the current log ends.
+// electUnclean shows which replicas would lead, asks, and runs the election.
 func (a *app) electUnclean(ctx context.Context, c *admin.Cluster, set kadm.TopicsSet) error {
 	plan, err := admin.PlanUncleanElection(ctx, c, set)
 	if err != nil {
+		return err
+	}
+	a.noteLeaders(plan.Leaders)
+	if agreed, err := a.confirm("elect leaders that may lack records"); err != nil || !agreed {
+		return err
+	}
+	if plan, err = admin.PlanUncleanElection(ctx, c, set); err != nil { // a broker may have started meanwhile
 		return err
 	}
 	result, err := admin.ElectUnclean(ctx, c, plan)
@@ -76,4 +81,16 @@ func (a *app) electUnclean(ctx context.Context, c *admin.Cluster, set kadm.Topic
 		a.note("the replica order was not restored, so the preferred leaders have changed: %s", result.RestoreErr)
 	}
 	return err
+}
+
+func (a *app) noteLeaders(leaders []admin.PlannedLeader) {
+	a.note("%s without a leader", humanize.Plural(len(leaders), "partition"))
+	for _, l := range leaders[:min(len(leaders), listedRows)] {
+		name := partitionName(l.Topic, l.Partition)
+		if l.Broker < 0 {
+			a.note("%s: no replica has reported its log", name)
+			continue
+		}
+		a.note("%s: broker %d has the best log; records from offset %s on are lost", name, l.Broker, humanize.Count(l.LogEnd))
+	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // TestElectLongestLog: an administrator has any replica lead that is left. That is the one with the
-// newest records, not the first.
+// newest records, not the first, which in a reassignment is a new and empty one.
 func TestElectLongestLog(t *testing.T) {
 	free := listen(t)
 	controller := free.Addr().String()
@@ -25,7 +25,7 @@ func TestElectLongestLog(t *testing.T) {
 		own[key] = value
 	}
 	startBroker(t, ottla.Config{Properties: own})
-	dirs, brokers := [4]string{}, [4]*ottla.Broker{}
+	dirs, brokers := [5]string{}, [5]*ottla.Broker{}
 	start := func(id int) {
 		if dirs[id] == "" {
 			dirs[id] = t.TempDir()
@@ -36,17 +36,25 @@ func TestElectLongestLog(t *testing.T) {
 		}
 		brokers[id] = startBroker(t, ottla.Config{Dir: dirs[id], Properties: own})
 	}
-	for id := 1; id <= 3; id++ {
+	for id := 1; id <= 4; id++ {
 		start(id)
 	}
-	command(t, brokers[1].Addr(), "", "topic", "create", "t", "--replica-assignment", "1:2:3")
+	topics := []string{"t", "moving"}
+	produce := func(line string) {
+		for _, topic := range topics {
+			command(t, brokers[1].Addr(), line, "produce", topic)
+		}
+	}
+	for _, topic := range topics {
+		command(t, brokers[1].Addr(), "", "topic", "create", topic, "--replica-assignment", "1:2:3")
+	}
 	for id := 2; id <= 3; id++ { // each lacks what came after it had stopped
-		command(t, brokers[1].Addr(), fmt.Sprintf("before %d stopped\n", id), "produce", "t")
+		produce(fmt.Sprintf("before %d stopped\n", id))
 		if err := brokers[id].Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	command(t, brokers[1].Addr(), "last\n", "produce", "t")
+	produce("last\n")
 	if err := brokers[1].Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -58,16 +66,29 @@ func TestElectLongestLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer client.Close()
-		testnode.Await(t, "each broker to know both", func() bool {
+		testnode.Await(t, "each broker to know the others", func() bool {
 			m, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client.SeedBrokers()[0])
-			return err == nil && len(m.Brokers) == 2 && !slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == 1 })
+			return err == nil && len(m.Brokers) == 3 && !slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == 1 })
 		})
 	}
-	command(t, brokers[2].Addr(), "", "partition", "elect", "t", "--unclean", "--yes")
-	if got := command(t, brokers[2].Addr(), "", "consume", "t", "-e"); got != "before 2 stopped\nbefore 3 stopped\n" {
-		t.Errorf("the topic has %q", got)
+	address := brokers[2].Addr()
+	command(t, address, "", "partition", "move", "moving:0", "--to", "4,2,3", "--no-wait")
+	for _, b := range brokers[2:] {
+		testnode.Await(t, "each broker to know the reassignment", func() bool {
+			return strings.Contains(command(t, b.Addr(), "", "partition", "list", "moving"), "4,2,3,1")
+		})
 	}
-	testnode.Await(t, "the replicas' order from before", func() bool { // brokers learn of it after the command has ended
-		return strings.Contains(command(t, brokers[2].Addr(), "", "partition", "list", "t"), "1,2,3")
-	})
+	const preview = "moving-0: broker 3 has the best log; records from offset 2 on are lost"
+	if _, _, stderr := tryCommand(t, "", "partition", "elect", "--all", "--unclean", "--dry-run", "-b", address); !strings.Contains(stderr, preview) {
+		t.Errorf("the dry run prints %q", stderr)
+	}
+	command(t, address, "", "partition", "elect", "--all", "--unclean", "--yes")
+	for topic, replicas := range map[string]string{"t": " 1,2,3 ", "moving": " 4,2,3 "} {
+		if got := command(t, address, "", "consume", topic, "-e"); got != "before 2 stopped\nbefore 3 stopped\n" {
+			t.Errorf("topic %s has %q", topic, got)
+		}
+		testnode.Await(t, "the replicas that "+topic+" was to have", func() bool { // brokers learn of them after the command has ended
+			return strings.Contains(command(t, address, "", "partition", "list", topic), replicas)
+		})
+	}
 }
