@@ -71,8 +71,8 @@ func PlanUncleanElection(ctx context.Context, c *Cluster, set kadm.TopicsSet) (U
 		if best.Broker < 0 || best.Broker == inService(p)[0] {
 			continue
 		}
-		// A reassignment lists its target first, where a new replica is still empty. It goes on if it
-		// is given that target again.
+		// A reassignment lists its target first, where a new replica is still empty. It goes on if
+		// it is given that target again.
 		target := except(p.Replicas, reassigning[p.Topic][p.Partition].RemovingReplicas...)
 		plan.bestFirst.Assign(p.Topic, p.Partition, append([]int32{best.Broker}, except(target, best.Broker)...))
 		plan.original.Assign(p.Topic, p.Partition, target)
