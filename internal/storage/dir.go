@@ -431,7 +431,7 @@ func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConf
 	err := d.retract(tp, -1) // its entries would be those of a former topic of that name
 	var l *Log
 	if err == nil {
-		if l, err = OpenLog(d.logOptions(tp, topicID, c, 0, 0)); err != nil {
+		if l, err = d.openNew(tp, topicID, c); err != nil {
 			err = d.health.judge(err)
 		}
 	}
@@ -457,6 +457,21 @@ func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConf
 	d.mu.Lock()
 	d.mu.logs[tp], d.mu.list = l, nil
 	d.mu.Unlock()
+	return l, nil
+}
+
+// openNew opens the log for Create. A deletion that has failed may have left the directory with its
+// binding, and the journal with entries of the former log.
+func (d *Dir) openNew(tp topicpartition.ByName, topicID uuid.UUID, c LogConfig) (*Log, error) {
+	l, err := OpenLog(d.logOptions(tp, topicID, c, 0, 0))
+	if err != nil {
+		return nil, err
+	}
+	l.binding.used = l.binding.token.Load() != 0
+	if err := l.voidEntries(); err != nil { // nobody else has the log yet
+		l.abandon()
+		return nil, err
+	}
 	return l, nil
 }
 

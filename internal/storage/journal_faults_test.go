@@ -317,3 +317,25 @@ func TestPowerCutAfterKilledMove(t *testing.T) {
 		powerCut{promises: s.promises}.check(t, disk)
 	})
 }
+
+// A deletion that finds no room for the new name leaves the directory with its binding. The records
+// of that topic are not replayed into the next one of its name.
+func TestNoReplayAfterFailedDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		s.create("t", topicID)
+		for range 3 {
+			s.write(20, "t")
+		}
+		s.fsys.Inject(failing(vfs.OpRename, "t-0", syscall.ENOSPC))
+		if err := s.dirs[0].Delete(s.logs["t"]); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("got %v", err)
+		}
+		s.fsys.Inject(nil)
+		delete(s.promises, "t")
+		s.create("t", secondID)
+		s.write(20, "t")
+		kill(t, s.dirs...)
+		powerCut{promises: s.promises}.check(t, s.fsys)
+	})
+}
