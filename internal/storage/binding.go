@@ -94,7 +94,8 @@ func (l *Log) voidEntries() error {
 		return fmt.Errorf("invalidate journal entries of %s: %w", l.tp, err)
 	}
 	l.binding.token.Store(token)
-	if err := l.fs.SyncDir(l.path); err != nil {
+	l.unsynced.Or(unsyncedNames) // no entry may have the token before it is durable
+	if err := l.syncNames(); err != nil {
 		return fmt.Errorf("invalidate journal entries of %s: %w", l.tp, err)
 	}
 	l.binding.used = false

@@ -339,3 +339,21 @@ func TestNoReplayAfterFailedDeletion(t *testing.T) {
 		powerCut{promises: s.promises}.check(t, s.fsys)
 	})
 }
+
+// Nothing is journaled with a token whose name a power cut would take back.
+func TestNewTokenIsSyncedBeforeUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		defer kill(t, s.dirs...)
+		s.create("t", topicID)
+		s.write(20, "t")
+		s.must(s.logs["t"].Flush(1))
+		s.write(20, "t")
+		s.fsys.Inject(failingOnce(vfs.OpSyncDir, "t-0", syscall.ENOSPC))
+		if err := s.logs["t"].TruncateTo(1); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("got %v", err)
+		}
+		s.write(20, "t")
+		powerCut{promises: s.promises}.check(t, s.fsys.Crash(0, nil))
+	})
+}
