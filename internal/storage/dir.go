@@ -554,14 +554,14 @@ func (d *Dir) close(ctx context.Context, brokerEpoch int64, clean bool) error {
 	if clean && d.stop != nil {
 		err = d.closeLogs(ctx)
 	}
+	for _, l := range d.Logs() { // before the journal, which a log's first append would open again
+		l.abandon()
+	}
 	err = errors.Join(err, d.committer.close(clean && err == nil && d.health.err() == nil))
 	if clean && err == nil {
 		if err = d.health.err(); err == nil {
 			err = writeCleanShutdown(d.o.FS, d.o.Path, brokerEpoch)
 		}
-	}
-	for _, l := range d.Logs() {
-		l.abandon()
 	}
 	d.cache.CloseIdle() // a reader may have opened a segment again just after its log had dropped it
 	if d.lock != nil {

@@ -357,3 +357,27 @@ func TestNewTokenIsSyncedBeforeUse(t *testing.T) {
 		powerCut{promises: s.promises}.check(t, s.fsys.Crash(0, nil))
 	})
 }
+
+// The first append to a log needs the journal. During an unclean Close it must not open, and so
+// empty, the journal again.
+func TestFirstAppendDuringClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		s.create("t", topicID)
+		s.write(20, "t")
+		s.create("new", topicID)
+		appended := make(chan error)
+		b, h := build(t, record.BatchOptions{}, 1, 10, 1)
+		go func() {
+			_, err := s.logs["new"].AppendAsLeader(b, h, LeaderAppend{Check: func() error {
+				time.Sleep(time.Millisecond)
+				return nil
+			}})
+			appended <- err
+		}()
+		synctest.Wait()
+		kill(t, s.dirs...)
+		s.must(<-appended)
+		powerCut{promises: s.promises}.check(t, s.fsys.Crash(0, nil))
+	})
+}
