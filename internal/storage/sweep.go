@@ -161,11 +161,20 @@ func (s *sweeper) takeDue(j *journal.Journal, owed float64, took time.Duration, 
 	return due, rest
 }
 
-// putBack returns logs to the front of the queue that could not be synced.
+// putBack returns logs to the front of the queue that could not be synced. They give up any later
+// place that a commit has given them meanwhile.
 func (s *sweeper) putBack(logs []journaledLog) {
+	if len(logs) == 0 {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.queue = slices.Insert(s.mu.queue, 0, logs...)
+	back := make(map[*Log]bool, len(logs))
+	for _, l := range logs {
+		back[l.Log], s.mu.queued[l.Log] = true, struct{}{}
+	}
+	later := slices.DeleteFunc(s.mu.queue, func(l journaledLog) bool { return back[l.Log] })
+	s.mu.queue = slices.Insert(later, 0, logs...)
 }
 
 // needed returns the mark before which no commit is needed any more. done says that the queue is

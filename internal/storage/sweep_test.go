@@ -75,3 +75,31 @@ func TestSweepOfVeryManyLogs(t *testing.T) {
 		})
 	}
 }
+
+// A log whose commits succeed while its flushes fail has one place in the sweeper's queue.
+func TestSweepOfLogThatCannotBeFlushed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := loaded(t, DirOptions{FS: newMem(t), Path: journalDirs[0]})
+		defer closeClean(t, d)
+		l := created(t, d, "t", topicID, testConfig())
+		l.flushing <- struct{}{} // each try of the sweeper times out
+		defer func() { <-l.flushing }()
+		j, err := d.committer.open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &d.committer.sweeper
+		for range 50 {
+			s.add([]*Log{l}, j.Mark())
+			time.Sleep(sweepTime/10 + sweepStep/3)
+		}
+		for queued := 0; queued == 0; time.Sleep(sweepStep / 3) {
+			s.mu.Lock()
+			queued = len(s.mu.queue)
+			s.mu.Unlock()
+			if queued > 1 {
+				t.Errorf("the log is queued %d times", queued)
+			}
+		}
+	})
+}
