@@ -243,7 +243,7 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	}
 	points, marks := maps.Clone(d.written[recoveryPointFile].offsets), d.written[highWatermarkFile].offsets
 	d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return maps.Clone(marks) })
-	journaled, err := d.replayJournal()
+	journaled, err := d.replayJournal(d.clean) // a clean stop leaves nothing to replay
 	var found []topicpartition.ByName
 	if err == nil {
 		found, err = d.partitions()

@@ -381,3 +381,54 @@ func TestFirstAppendDuringClose(t *testing.T) {
 		powerCut{promises: s.promises}.check(t, s.fsys.Crash(0, nil))
 	})
 }
+
+// An unreadable sector may have the last commit, and may be readable later. So a start after a
+// crash does not pass over it, and a repair does.
+func TestUnreadableJournal(t *testing.T) {
+	// breakSector lasts for as long as the journal is not quarantined.
+	breakSector := func(t *testing.T, disk *vfs.Mem, pos int64) {
+		disk.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRead && op.Path == journalPath && op.Off <= pos && pos < op.Off+int64(op.Bytes) && len(quarantinedJournals(t, disk)) == 0 {
+				return syscall.EIO
+			}
+			return nil
+		})
+	}
+	t.Run("after a crash", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			disk, _ := journaledDisk(t)
+			breakSector(t, disk, 4*4096) // the last of three commits
+			d, err := OpenDir(t.Context(), DirOptions{FS: disk, Path: journalDirs[0], NodeID: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := d.Load(t.Context()); !errors.Is(err, syscall.EIO) {
+				t.Errorf("got %v", err)
+			}
+			kill(t, d)
+			if err := Repair(t.Context(), disk, journalDirs[0], nil); err != nil {
+				t.Fatal(err)
+			}
+			dirs := loadJournalDirs(t, disk)
+			defer kill(t, dirs...)
+			if l := dirs[0].Log(journaledPartition); l.End().Offset != 2 || !l.MarkedIncomplete() {
+				t.Errorf("the log ends at %d, incomplete %v", l.End().Offset, l.MarkedIncomplete())
+			}
+		})
+	})
+	t.Run("after a clean stop", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newJournalScript(t)
+			s.create("t", topicID)
+			s.write(20, "t")
+			closeClean(t, s.dirs[0])
+			closeClean(t, s.dirs[1])
+			breakSector(t, s.fsys, 0)
+			dirs := loadJournalDirs(t, s.fsys)
+			defer kill(t, dirs...)
+			if l := dirs[0].Log(journaledPartition); l.End().Offset != 1 || l.MarkedIncomplete() {
+				t.Errorf("the log ends at %d, incomplete %v", l.End().Offset, l.MarkedIncomplete())
+			}
+		})
+	})
+}

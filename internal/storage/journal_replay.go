@@ -48,7 +48,10 @@ type replayedLog struct {
 //
 // If there are such logs, the journal keeps its entries until the caller empties it. They alone
 // confirm the leader epochs of the last batches until the logs are opened: see endWitness.
-func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) {
+//
+// Unreadable sectors count as corruption if overlook is set. Otherwise they are an error: they may
+// have the last commit, and a later try may succeed.
+func (d *Dir) replayJournal(overlook bool) (ends map[topicpartition.ByName]int64, err error) {
 	path := filepath.Join(d.o.Path, journalFile)
 	file, err := d.fs.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,7 +64,7 @@ func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) 
 		return nil, fmt.Errorf("open journal: %w", err)
 	}
 	began := time.Now()
-	contents, err := journal.Read(file)
+	contents, err := readJournal(file, overlook)
 	var logs []replayedLog
 	if err == nil {
 		logs = (&journalReplay{fs: d.fs, dir: d.o.Path, file: file, threads: d.o.FlushThreads, apply: writeSegment}).run(contents)
@@ -92,6 +95,20 @@ func (d *Dir) replayJournal() (ends map[topicpartition.ByName]int64, err error) 
 		return nil, err
 	}
 	return ends, journal.Empty(d.fs, path)
+}
+
+// readJournal is [journal.Read], with overlook as in replayJournal.
+func readJournal(file vfs.File, overlook bool) (journal.Contents, error) {
+	c, err := journal.Read(file)
+	if !segment.Unreadable(err) {
+		return c, err
+	}
+	if !overlook {
+		return c, fmt.Errorf("%w (if that persists, ottla log repair replays the rest of the journal)", err)
+	}
+	c, err = journal.Read(segment.Overlook(file))
+	c.Corruption = "it has unreadable sectors"
+	return c, err
 }
 
 // isJournaled reports whether the journal of a log directory has records of a partition. No broker

@@ -48,7 +48,7 @@ func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) 
 	if _, d.clean, err = takeCleanShutdown(fsys, dir); err != nil { // whoever starts next looks for himself
 		return err
 	}
-	if _, err := d.replayJournal(); err != nil { // the broker's next start empties the journal
+	if _, err := d.replayJournal(true); err != nil { // the broker's next start empties the journal
 		return err
 	}
 	defer func() { err = errors.Join(err, d.committer.close(false)) }() // it has no commits
