@@ -52,9 +52,6 @@ func (s *Set) SetStalled(path string, stalled bool) {
 
 func (d *directory) load(ctx context.Context) error {
 	logs, err := d.dir.Load(ctx)
-	if err == nil {
-		err = markLostTails(logs)
-	}
 	if err != nil {
 		return fmt.Errorf("load log directory %s: %w", d.path, err)
 	}

@@ -119,19 +119,6 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 	return end
 }
 
-// markLostTails marks the logs that were found to end before their recovery points. It is called
-// when they are loaded, since the next checkpoint overwrites those.
-func markLostTails(logs []*storage.Log) error {
-	for _, log := range logs {
-		if _, lost := log.LostTo(); lost {
-			if err := log.MarkIncomplete(); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // checkComplete finds out whether the log that the replica has just opened is incomplete.
 func (p *Partition) checkComplete(log *storage.Log) error {
 	if _, lost := log.LostTo(); lost || p.vanished || len(log.Damage()) > 0 {

@@ -20,8 +20,8 @@ const (
 	sweepInterval = time.Minute
 )
 
-// start runs the background work until Close.
-func (d *Dir) start() {
+// start runs the background work until Close, which ends the context that it returns.
+func (d *Dir) start() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stop = cancel
 	d.workers.Go(func() { d.flusher.run(ctx) })
@@ -54,6 +54,7 @@ func (d *Dir) start() {
 	if d.o.ScrubRate > 0 {
 		d.workers.Go(func() { d.scrub(ctx) })
 	}
+	return ctx
 }
 
 // nudge wakes whoever waits on c, which has one slot, now or when they next look.

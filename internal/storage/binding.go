@@ -60,7 +60,7 @@ func (l *Log) bind() error {
 	if l.committer == nil || l.binding.token.Load() != 0 {
 		return nil
 	}
-	if _, err := l.committer.open(); err != nil { // a binding without a journal means that the journal is lost
+	if err := l.committer.ensureFile(); err != nil {
 		return err
 	}
 	token := newToken()

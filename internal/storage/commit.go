@@ -36,6 +36,9 @@ type committer struct {
 	// journal is nil until it is needed. opening is a slot for the goroutine that opens it.
 	journal atomic.Pointer[journal.Journal]
 	opening chan struct{}
+	// kept says that the journal still has the replayed entries of the last process, and must not
+	// be opened: see Dir.saveEvidence. It is set only before any log is open.
+	kept    atomic.Bool
 	sweeper sweeper
 	pace    commitPace // of the goroutine that runs
 	mu      struct {
@@ -70,6 +73,15 @@ func (c *committer) open() (*journal.Journal, error) {
 	return j, err
 }
 
+// ensureFile makes sure that the journal exists. A binding without one means that it is lost.
+func (c *committer) ensureFile() error {
+	if c.kept.Load() {
+		return nil
+	}
+	_, err := c.open()
+	return err
+}
+
 func (c *committer) path() string { return filepath.Join(c.d.o.Path, journalFile) }
 
 // close closes the journal after run has returned. With synced set, all logs are closed and synced,
@@ -87,7 +99,7 @@ func (c *committer) close(synced bool) error {
 
 // offer has a due log committed, and returns true, if the journal is likely to take it.
 func (c *committer) offer(l *Log) bool {
-	if _, _, ok := l.unjournaled(); !ok {
+	if _, _, ok := l.unjournaled(); !ok || c.kept.Load() {
 		return false
 	}
 	c.mu.Lock()

@@ -22,7 +22,6 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
-	"ottla/internal/storage/journal"
 	"ottla/internal/storage/segment"
 )
 
@@ -233,7 +232,7 @@ func (d *Dir) Err() error { return d.health.err() }
 // a time, and starts the background work. It leaves alone what is no partition's directory. It is
 // to be called once. The logs come sorted by topic and partition. A log that can not be opened,
 // because the disk fails, fails the whole directory. Left out are partitions that never had a
-// segment, if there is no room for the first.
+// segment, if there is no room for the first. A log that has lost its tail is marked as incomplete.
 func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	if err := d.health.err(); err != nil {
 		return nil, err
@@ -276,7 +275,9 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 		d.cleanEpoch = -1
 	}
 	d.mu.Unlock()
-	d.start()
+	if err := d.startWithEvidence(journaled); err != nil {
+		return nil, err
+	}
 	return logs, nil
 }
 
@@ -334,7 +335,7 @@ func (d *Dir) partitions() ([]topicpartition.ByName, error) {
 	return found, nil
 }
 
-// openAll opens the logs that were found, and then empties the journal if replayJournal has not.
+// openAll opens the logs that were found.
 func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved map[string]savedOffsets, journaled map[topicpartition.ByName]int64) ([]*Log, error) {
 	logs := make([]*Log, len(found))
 	errs := make([]error, len(found))
@@ -361,9 +362,6 @@ func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved 
 		}
 	})
 	err := errors.Join(errs...)
-	if err == nil && ctx.Err() == nil && len(journaled) > 0 { // before a log can be truncated
-		err = journal.Empty(d.fs, d.committer.path())
-	}
 	if err != nil {
 		err = d.health.judge(err)
 	}

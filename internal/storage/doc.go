@@ -4,7 +4,7 @@
 // background work. A log is made of segments, which package segment keeps.
 //
 // The files in order: log.go, append.go with joining.go, read.go, flush.go with flusher.go,
-// the journal (commit.go, sweep.go, binding.go, journal_replay.go),
+// the journal (commit.go, sweep.go, binding.go, journal_replay.go, journal_evidence.go),
 // retain.go, truncate.go; what a start does, recover.go with epochs.go, producer.go and
 // snapshot.go; then dir.go with identity.go, checkpoint.go, background.go, room.go, scrub.go,
 // setaside.go, move.go, and compact.go and mend.go with exchange.go; export.go, past.go and

@@ -3,8 +3,6 @@ package storage
 import (
 	"fmt"
 	"math"
-
-	"ottla/internal/storage/segment"
 )
 
 // No CRC covers the leader epoch of a batch. The log's leader epochs are its witness: their
@@ -55,13 +53,12 @@ type doubtedEpoch struct {
 }
 
 // endWitness makes the recovered epochs the witness, and notes what they cannot confirm. Below
-// journaledTo, the journal's checksums have covered the batches. It saves the epochs of such a log,
-// unless the disk is full, since the journal is about to be emptied.
-func (r *recovery) endWitness(journaledTo int64) error {
+// journaledTo, the journal's checksums have covered the batches.
+func (r *recovery) endWitness(journaledTo int64) {
 	l := r.l
 	saved, list := l.recovering.Swap(nil), l.epochs.list()
 	if len(list) == 0 {
-		return nil
+		return
 	}
 	last := list[len(list)-1]
 	before := saved.at(last.Offset)
@@ -70,12 +67,7 @@ func (r *recovery) endWitness(journaledTo int64) error {
 	}
 	if last.Offset == r.lastBatch && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
 		l.doubted.Store(&doubtedEpoch{last, l.End().Offset, before})
-	} else if journaledTo > 0 {
-		if err := l.syncEpochs(); !segment.Exhausted(err) {
-			return err
-		}
 	}
-	return nil
 }
 
 // DoubtedFrom returns the offset of the last batch if its leader epoch is in doubt, and else

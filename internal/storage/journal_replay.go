@@ -46,8 +46,7 @@ type replayedLog struct {
 // had entries, the offset up to which they were durable. An error means that the disk has failed or
 // is full, and that nothing is lost.
 //
-// If there are such logs, the journal keeps its entries until the caller empties it. They alone
-// confirm the leader epochs of the last batches until the logs are opened: see endWitness.
+// If there are such logs, an intact journal keeps its entries until saveEvidence empties it.
 //
 // Unreadable sectors count as corruption if overlook is set. Otherwise they are an error: they may
 // have the last commit, and a later try may succeed.
@@ -89,6 +88,7 @@ func (d *Dir) replayJournal(overlook bool) (ends map[topicpartition.ByName]int64
 		err = d.quarantineJournal(path)
 	case len(ends) > 0:
 		d.o.Logger.Info("replayed the journal", "path", path, "logs", len(ends), "duration", time.Since(began).String())
+		d.committer.kept.Store(true)
 		return ends, journal.MarkReplayed(d.fs, path, contents)
 	}
 	if err != nil {

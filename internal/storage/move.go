@@ -276,7 +276,7 @@ func (m *Move) Finish(ctx context.Context) (*Log, error) {
 // putInPlace copies what is left of the log, which is closed, and gives the copy its name. After an
 // error, unsure says that the copy may have it all the same.
 func (m *Move) putInPlace(ctx context.Context) (unsure bool, err error) {
-	if _, err := m.to.committer.open(); err != nil { // the copy has a binding
+	if err := m.to.committer.ensureFile(); err != nil { // the copy has a binding
 		return false, m.to.health.judge(err)
 	}
 	if err := m.copyRest(ctx); err != nil {

@@ -67,16 +67,14 @@ func OpenLog(o LogOptions) (*Log, error) {
 		r.point = math.MaxInt64
 	}
 	began := time.Now()
-	if err = r.run(&o); err == nil {
-		err = r.endWitness(o.journaledTo)
-	}
-	if err != nil {
+	if err := r.run(&o); err != nil {
 		for _, s := range r.segments {
 			s.Drop()
 		}
 		l.mu.producers.release()
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
+	r.endWitness(o.journaledTo)
 	l.loadCompactionMarks(o.CleanedTo)
 	r.listQuarantine(began, o.highWatermark)
 	return l, nil
