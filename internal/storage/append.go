@@ -229,6 +229,9 @@ func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, marker
 	if err := l.syncIdentity(); err != nil {
 		return Position{}, err
 	}
+	if err := l.dropStaleEpochs(&headers[0]); err != nil {
+		return Position{}, err
+	}
 	pos, err := s.Append(b, headers...)
 	if err != nil {
 		return Position{}, l.health.judge(fmt.Errorf("append to %s: %w", l.tp, err))

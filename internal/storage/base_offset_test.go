@@ -14,8 +14,8 @@ import (
 	"ottla/internal/storage/segment"
 )
 
-// lastEpoch is the newest leader epoch of a log of headerLog.
-const lastEpoch = 6
+// newestEpoch is the newest leader epoch of a log of headerLog.
+const newestEpoch = 6
 
 // headerLog writes a flushed log of several segments and leader epochs. kind is "plain",
 // "compacted", or "copied" for a follower's copy of the compacted log, which has gaps up to its
@@ -33,7 +33,7 @@ func headerLog(t *testing.T, kind string) (*vfs.Mem, *Log) {
 		raw := b.Bytes()
 		h, err := record.ParseHeader(raw)
 		if err == nil {
-			_, err = l.AppendAsLeader(raw, h, LeaderAppend{LeaderEpoch: []int32{2, 2, 3, lastEpoch}[i/9]})
+			_, err = l.AppendAsLeader(raw, h, LeaderAppend{LeaderEpoch: []int32{2, 2, 3, newestEpoch}[i/9]})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -111,7 +111,7 @@ func TestCorruptHeaderIsRestored(t *testing.T) {
 					fsys := intact.Crash(1, nil)
 					corruptInPlace(t, fsys, b.path, flipBit(8*int(b.Pos)+bit))
 					l := open(t, fsys, o)
-					if err := l.LimitEpoch(lastEpoch); err != nil {
+					if err := l.LimitEpoch(newestEpoch); err != nil {
 						t.Fatal(err)
 					}
 					want, end := want, end
@@ -214,7 +214,7 @@ func TestWrongAnchorsChangeNothing(t *testing.T) {
 // leader recovery: it cannot be told from a corrupt one, and nothing of it was flushed.
 func TestUnflushedEpochIsKept(t *testing.T) {
 	fsys, l := headerLog(t, "plain")
-	appendInEpoch(t, l, lastEpoch+1, l.End().Offset+1)
+	appendInEpoch(t, l, newestEpoch+1, l.End().Offset+1)
 	want := batchesOf(t, l)
 	l.abandon()
 	l = open(t, fsys, LogOptions{Config: compactConfig()})
@@ -223,7 +223,7 @@ func TestUnflushedEpochIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	reported := l.BatchEpochs()
-	if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.LatestEpoch() != lastEpoch+1 || reported[len(reported)-1].Epoch != lastEpoch {
+	if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.LatestEpoch() != newestEpoch+1 || reported[len(reported)-1].Epoch != newestEpoch {
 		t.Errorf("the log has changed, or its latest epoch is %d and it reports %v", l.LatestEpoch(), reported)
 	}
 }

@@ -3,6 +3,8 @@ package storage
 import (
 	"fmt"
 	"math"
+
+	"ottla/internal/record"
 )
 
 // No CRC covers the leader epoch of a batch. The log's leader epochs are its witness: their
@@ -41,6 +43,45 @@ func (r *recovery) witnessEpochs() {
 		}
 	}
 	r.l.recovering.Store(w)
+	r.l.lastSaved.Store(lastEpoch(r.savedEpochs))
+}
+
+// lastEpoch returns a copy of the last entry of list, nil if it is empty.
+func lastEpoch(list []EpochStart) *EpochStart {
+	if len(list) == 0 {
+		return nil
+	}
+	last := list[len(list)-1]
+	return &last
+}
+
+// noteMaybeSaved raises lastSaved after a failed write, which may have left list in the checkpoint.
+// The flush slot is held.
+func (l *Log) noteMaybeSaved(list []EpochStart) {
+	last := lastEpoch(list)
+	if last == nil {
+		return
+	}
+	if old := l.lastSaved.Load(); old != nil {
+		last.Epoch, last.Offset = max(last.Epoch, old.Epoch), max(last.Offset, old.Offset)
+	}
+	l.lastSaved.Store(last)
+}
+
+// dropStaleEpochs writes the checkpoint before a batch is appended that contradicts its last entry,
+// lastSaved. The log drops an epoch without batches in memory only. Recovery trusts the checkpoint
+// up to that entry, and would overwrite the batch's epoch as corrupt. The append slot is held.
+func (l *Log) dropStaleEpochs(h *record.Header) error {
+	last := l.lastSaved.Load()
+	if last == nil || h.LeaderEpoch < 0 || h.BaseOffset >= last.Offset && h.LeaderEpoch >= last.Epoch {
+		return nil
+	}
+	l.flushing <- struct{}{}
+	defer func() { <-l.flushing }()
+	if err := l.syncEpochs(); err != nil {
+		return l.health.judge(err)
+	}
+	return nil
 }
 
 // A doubtedEpoch is that of a log's last batch after a crash, if only that batch names it. Either

@@ -65,11 +65,14 @@ func (l *Log) syncEpochs() error {
 	if l.unsynced.And(^unsyncedEpochs)&unsyncedEpochs == 0 {
 		return nil
 	}
-	b := encodeEpochs(l.epochs.list())
+	list := l.epochs.list()
+	b := encodeEpochs(list)
 	if err := writeGuarded(l.fs, filepath.Join(l.path, epochFile), b, b); err != nil {
 		l.unsynced.Or(unsyncedEpochs)
+		l.noteMaybeSaved(list)
 		return fmt.Errorf("write leader epochs of %s: %w", l.tp, err)
 	}
+	l.lastSaved.Store(lastEpoch(list))
 	return nil
 }
 

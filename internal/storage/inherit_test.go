@@ -15,7 +15,7 @@ import (
 // again.
 var afterReopening = map[string]string{
 	"the options, or the files": `home path name tp topicID topicIDUnverified movedTo logger config segments start end durable recoveryPoint
-		compacted remote.marked guard.marks quarantine.listed unsynced snapshotAt listed listOutdated begun jitter mu.damage`,
+		compacted remote.marked guard.marks quarantine.listed unsynced lastSaved snapshotAt listed listOutdated begun jitter mu.damage`,
 	"Log.inherit": `binding evidence remote.start epochs doubted repairing reset quarantine.unsaved mu.producers`,
 	"the replica": `quarantine.highWatermark mu.onDurable mu.onDamage awaited retiring`,
 	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact guard.leases`,

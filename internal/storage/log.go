@@ -120,6 +120,7 @@ type Log struct {
 	quarantine    logQuarantine
 	epochs        *EpochCache
 	recovering    atomic.Pointer[savedEpochs] // see WitnessEpoch; nil once the log is open
+	lastSaved     atomic.Pointer[EpochStart]  // see dropStaleEpochs; nil if there is none
 	doubted       atomic.Pointer[doubtedEpoch]
 	reset         atomic.Pointer[ProducerReset] // the latest; nil if there is none
 	unsynced      atomic.Uint32                 // what is not durable beside the records, see unsyncedIdentity
