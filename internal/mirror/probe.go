@@ -166,11 +166,11 @@ func (s *Service) FetchSource(ctx context.Context, req *protocol.FetchMirrorSour
 	if req.Offset < p.start || req.Offset >= p.end {
 		return resp, nil
 	}
-	batches, throttled, err := c.source.fetchOnce(ctx, req, t, p, requestTimeout/2) // it may have to read its tiered storage
+	got, err := c.source.fetchOnce(ctx, req, t, p, tieredWait)
 	if err != nil {
 		return nil, unreachable(c.mirror.Source, err)
 	}
-	if resp.Batches = batches; len(batches) == 0 && !throttled {
+	if resp.Batches = got.batches; got.isEmpty() {
 		settings, err := c.source.settings(ctx, []string{req.Topic})
 		if err == nil && mayEndInGap(settings[req.Topic].values) { // or else the caller asks again
 			resp.End = req.Offset
@@ -179,9 +179,24 @@ func (s *Service) FetchSource(ctx context.Context, req *protocol.FetchMirrorSour
 	return resp, nil
 }
 
+// tieredWait is for how long a source may have to read its tiered storage.
+const tieredWait = requestTimeout / 2
+
+// A chunk is the response to a fetch of one partition.
+type chunk struct {
+	batches   []byte
+	end       int64 // the high watermark
+	throttled bool
+}
+
+// isEmpty reports whether the source has sent no batch, and not because of a quota.
+func (c chunk) isEmpty() bool { return len(c.batches) == 0 && !c.throttled }
+
+var errNotOnePartition = errors.New("the response does not have exactly one partition")
+
 // fetchOnce returns the batches from an offset on, by a fetch without a session. The source may
-// wait for some. throttled says that it may have left them out because of a quota.
-func (s *source) fetchOnce(ctx context.Context, r *protocol.FetchMirrorSourceRequest, t *sourceTopic, p *sourcePartition, wait time.Duration) (_ []byte, throttled bool, _ error) {
+// wait for some.
+func (s *source) fetchOnce(ctx context.Context, r *protocol.FetchMirrorSourceRequest, t *sourceTopic, p *sourcePartition, wait time.Duration) (chunk, error) {
 	size := min(max(r.MaxBytes, 1), maxResponseBytes)
 	rp := kmsg.NewFetchRequestTopicPartition()
 	rp.Partition, rp.CurrentLeaderEpoch, rp.FetchOffset, rp.PartitionMaxBytes = r.Partition, p.epoch, r.Offset, size
@@ -190,14 +205,14 @@ func (s *source) fetchOnce(ctx context.Context, r *protocol.FetchMirrorSourceReq
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.Topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{rp}}}
 	resp, err := fetch(ctx, s.client.Broker(int(p.leader)), req, !t.id.IsZero())
 	if err != nil {
-		return nil, false, err
+		return chunk{}, err
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, false, err
+		return chunk{}, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, false, errors.New("the response does not have exactly one partition")
+		return chunk{}, errNotOnePartition
 	}
 	got := &resp.Topics[0].Partitions[0]
-	return got.RecordBatches, resp.ThrottleMillis > 0, explain(kerr.ErrorForCode(got.ErrorCode), "Read on the topic")
+	return chunk{got.RecordBatches, got.HighWatermark, resp.ThrottleMillis > 0}, explain(kerr.ErrorForCode(got.ErrorCode), "Read on the topic")
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
@@ -19,7 +20,8 @@ import (
 // the last offset, as compaction leaves one elsewhere.
 //
 // No response says that a log ends in a gap. It lacks a partition's batches also if it is full, is
-// throttled, or has not waited for tiered storage. Only the absence of all these is a proof.
+// throttled, or has not waited for tiered storage. So a lane's empty responses only raise the
+// question, and fetches for that partition alone settle it.
 
 // gapProof is for how long all responses on a lane must be empty.
 const gapProof = 15 * time.Second
@@ -74,30 +76,74 @@ func (g *tailGaps) noteEmpty(ctx context.Context, revise func(topicpartition.ByI
 		switch cleanups := *c.lane.connection.watcher.cleanups.Load(); {
 		case c.p.copier.Load() != c || c.ended.Load() != nil || c.isCopying() && c.leader.LogEndOffset() >= t.end:
 			delete(g.behind, key)
-		case !cleanups[c.p.topic].mayEndInGap:
-		case c.sourceLacks(ctx, t.end-1):
-			delete(g.behind, key)
-			revise(key, c.skipTo(t.end))
-		default:
-			g.doubt()
+		case cleanups[c.p.topic].mayEndInGap:
+			if epoch, ok := c.confirmGap(ctx, t.end); ok {
+				delete(g.behind, key)
+				revise(key, c.skipTo(t.end, epoch))
+			} else {
+				g.doubt()
+			}
 		}
 	}
 }
 
-// sourceLacks reports whether the source has no batch from an offset on. A source that repairs its
-// log may have batches behind a range for which its responses are empty.
-func (c *copier) sourceLacks(ctx context.Context, offset int64) bool {
-	conn := c.lane.connection
-	t, p, err := conn.watcher.survey().find(c.p.topic, c.key.Partition, c.p.state.Load().Mirrored)
-	if err != nil {
-		return false
+// confirmGap reports whether the source has no batch between the log's end and end, which is still
+// its high watermark. epoch is the leader epoch that the gap ends in, or -1 if the source has none.
+// It holds up the lane, which has been idle, for tieredWait.
+func (c *copier) confirmGap(ctx context.Context, end int64) (epoch int32, ok bool) {
+	source := c.lane.connection.source
+	t, p, surveyErr := c.lane.connection.watcher.survey().find(c.p.topic, c.key.Partition, c.p.state.Load().Mirrored)
+	tail, err := c.leader.Tail()
+	if surveyErr != nil || err != nil || p.epoch != c.sourceEpoch {
+		return 0, false
 	}
-	batches, throttled, err := conn.source.fetchOnce(ctx, &protocol.FetchMirrorSourceRequest{Topic: c.p.topic, Partition: c.key.Partition, Offset: offset}, t, p, 0)
-	return err == nil && !throttled && len(batches) == 0
+	lacks := func(offset int64, wait time.Duration) bool {
+		got, err := source.fetchOnce(ctx, &protocol.FetchMirrorSourceRequest{Topic: c.p.topic, Partition: c.key.Partition, Offset: offset}, t, p, wait)
+		return err == nil && got.isEmpty() && got.end == end
+	}
+	// A source that repairs its log may have batches behind a range for which its responses are
+	// empty. One that is not Apache Kafka may have tiered storage by settings of its own.
+	if !lacks(end-1, 0) || !lacks(min(max(tail.End, c.sourceStart), end-1), tieredWait) {
+		return 0, false
+	}
+	epoch, err = source.epochAt(ctx, topicpartition.ByName{Topic: c.p.topic, Partition: c.key.Partition}, p, end-1, tail.Epoch)
+	return epoch, err == nil && c.p.copier.Load() == c
+}
+
+// epochAt returns the leader epoch of an offset, which is at least oldest; -1 if the source has
+// none. With an earlier epoch the next fetch would find that the logs diverge. With a later one it
+// would after the next election, when the source forgets an epoch that has no records.
+func (s *source) epochAt(ctx context.Context, tp topicpartition.ByName, p *sourcePartition, offset int64, oldest int32) (int32, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	low, high := max(oldest, 0), p.epoch
+	for low < high {
+		middle := low + (high-low)/2
+		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+		req.ReplicaID, req.Topics = -1, []kmsg.OffsetForLeaderEpochRequestTopic{{
+			Topic: tp.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: tp.Partition, CurrentLeaderEpoch: p.epoch, LeaderEpoch: middle}},
+		}}
+		resp, err := req.RequestWith(ctx, s.client.Broker(int(p.leader)))
+		if err != nil {
+			return 0, err
+		}
+		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return 0, errNotOnePartition
+		}
+		switch got := &resp.Topics[0].Partitions[0]; {
+		case got.ErrorCode != 0:
+			return 0, kerr.ErrorForCode(got.ErrorCode)
+		case got.EndOffset > offset, got.EndOffset < 0: // the latter is later than all in the log
+			high = middle
+		default:
+			low = middle + 1
+		}
+	}
+	return high, nil
 }
 
 // skipTo has the log end at the source's high watermark, before which that has no more batches.
-func (c *copier) skipTo(end int64) fetcher.Next {
+func (c *copier) skipTo(end int64, epoch int32) fetcher.Next {
 	at, ok := c.Position()
 	if !ok {
 		return fetcher.Next{Stop: true}
@@ -105,11 +151,15 @@ func (c *copier) skipTo(end int64) fetcher.Next {
 	if c.overlap != nil { // the log's last batch is within the gap
 		at.Offset++
 	}
-	var empty []byte
+	var filler []byte
 	if at.Offset < end {
-		// The epoch of the removed batch is not known. With one that is too low, the next fetch
-		// would find that the logs diverge. The source's current epoch ends where its log does.
-		empty = record.NewBuilder(nil, record.BatchOptions{BaseOffset: end - 1, LeaderEpoch: c.sourceEpoch}).Bytes()
+		filler = record.NewBuilder(nil, record.BatchOptions{BaseOffset: end - 1, LeaderEpoch: epoch}).Bytes()
 	}
-	return c.append(at, empty, end)
+	return c.append(at, filler, end)
+}
+
+// fills reports whether skipTo may have written own in place of the source's batch. Each replica of
+// the source compacts by itself, so its next leader may still have that.
+func fills(own, source *record.Header) bool {
+	return own.Count == 0 && own.LastOffsetDelta == 0 && own.ProducerID < 0 && own.NextOffset() == source.NextOffset()
 }
