@@ -119,7 +119,10 @@ func (l *lane) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchRe
 	if err != nil {
 		return nil, err
 	}
-	if resp.ThrottleMillis > 0 { // it may be empty for that reason
+	if resp.ErrorCode != 0 { // a lost session may be the only sign that the broker has restarted
+		l.generation.Add(1)
+	}
+	if resp.ErrorCode != 0 || resp.ThrottleMillis > 0 { // it may be empty for that reason
 		l.gaps.doubt()
 	}
 	l.responded.Store(&now)

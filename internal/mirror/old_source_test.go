@@ -5,10 +5,12 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -45,6 +47,40 @@ func TestOldSource(t *testing.T) {
 		b.awaitProblem("t", 0, protocol.SourceTruncated)
 		time.Sleep(time.Minute)
 		b.expect("t", 0, "0:a")
+	})
+}
+
+// TestOldSourceLosesSession: the source restarts with another log between two fetches. The client
+// connects again without an error, so only the lost session shows that.
+func TestOldSourceLosesSession(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var down atomic.Bool
+		restarted := make(chan struct{})
+		restart := func(_ kmsg.Request, resp kmsg.Response) {
+			if resp, ok := resp.(*kmsg.FetchResponse); ok && down.Swap(false) {
+				<-restarted
+				resp.ErrorCode, resp.Topics = kerr.FetchSessionIDNotFound.Code, nil
+			}
+		}
+		network := memnet.New()
+		a := startCluster(t, network, "a", nil)
+		b := startClusterWith(t, network, "b", nil, func(conn net.Conn) net.Conn { return &editedBroker{Conn: &oldBroker{Conn: conn}, edit: restart} })
+		a.createTopic("t", 1)
+		a.write("t", 0, "a")
+		b.mirror(a, "t")
+		b.awaitCopy(a, "t")
+
+		down.Store(true)
+		time.Sleep(time.Second)
+		_, err := a.admin.DeleteTopic(t.Context(), "t")
+		must(t, err)
+		a.createTopic("t", 1)
+		a.write("t", 0, "x")
+		a.write("t", 0, "y")
+		close(restarted)
+		b.expect("t", 0, "0:a")
+		b.awaitProblem("t", 0, protocol.SourceTruncated)
 	})
 }
 
