@@ -52,6 +52,31 @@ func TestOffsetsFollow(t *testing.T) {
 	})
 }
 
+// TestTopicCreatedMeanwhile: a topic is created and written here while a slow source is asked for
+// the settings of its own.
+func TestTopicCreatedMeanwhile(t *testing.T) {
+	withEditedSource(t, func() edit {
+		return func(req kmsg.Request, _ kmsg.Response) {
+			if req.Key() == kmsg.DescribeConfigs.Int16() {
+				time.Sleep(5 * time.Second)
+			}
+		}
+	}, func(a, b *cluster) {
+		a.createTopic("t", 1, "retention.ms", "1000")
+		b.mirror(a, "t")
+		time.Sleep(time.Second)
+		b.createTopic("t", 1)
+		b.write("t", 0, "own")
+		awaitSync()
+		if got := b.setting("t", "retention.ms"); got == "1000" {
+			a.t.Fatalf("the topic here has got retention.ms=%s", got)
+		}
+		b.awaitText("topic t: it exists here")
+		b.write("t", 0, "more")
+		b.expect("t", 0, "0:own 1:more")
+	})
+}
+
 func TestShareGroupsFollow(t *testing.T) {
 	inBubble(t, func(a, b *cluster) {
 		t := a.t

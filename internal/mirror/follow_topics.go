@@ -51,11 +51,6 @@ func (f *follower) followTopics(ctx context.Context, found *survey) error {
 			if _, _, err := found.find(name, 0, own.Mirrored()); errors.Is(err, errRecreated) {
 				continue // its partitions report that
 			}
-		case own != nil:
-			if err := f.checkEmpty(ctx, own); err != nil {
-				errs.add(fmt.Errorf("topic %s: %w", name, err))
-				continue
-			}
 		}
 		if names = append(names, name); f.mirror.Settings || !f.has(own) {
 			described = append(described, name)
@@ -81,7 +76,21 @@ func (f *follower) followTopics(ctx context.Context, found *survey) error {
 		}
 	}
 	for topics := range slices.Chunk(changes, topicsPerReport) {
-		errs.add(f.link.report(ctx, &protocol.ReportMirrorRequest{MirrorVersion: f.mirror.Version, Topics: topics}))
+		// This comes last, because a topic may be created or written while the source is asked.
+		topics = slices.DeleteFunc(topics, func(t protocol.SourceTopic) bool {
+			own := f.o.View.Image().TopicByName(t.Topic)
+			if own == nil || f.has(own) {
+				return false
+			}
+			err := f.checkEmpty(ctx, own)
+			if err != nil {
+				errs.add(fmt.Errorf("topic %s: %w", t.Topic, err))
+			}
+			return err != nil
+		})
+		if len(topics) > 0 {
+			errs.add(f.link.report(ctx, &protocol.ReportMirrorRequest{MirrorVersion: f.mirror.Version, Topics: topics}))
+		}
 	}
 	return errs.err()
 }
