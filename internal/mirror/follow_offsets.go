@@ -29,7 +29,11 @@ const listGroupsVersion, offsetFetchVersion, offsetCommitVersion = 5, 9, 9
 //     final pass moves it back too, since it may as well have been rewound at the source.
 func (f *follower) followOffsets(ctx context.Context, final bool, done *protocol.SyncMirrorResponse) error {
 	var errs errorList
-	groups, err := f.source.groups(ctx)
+	list := f.source.groups
+	if final {
+		list = f.source.allGroups
+	}
+	groups, err := list(ctx)
 	if errs.add(err); len(groups) == 0 {
 		return errs.err()
 	}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -66,10 +65,15 @@ func (s *Service) Probe(ctx context.Context, mirror string) (*protocol.ProbeMirr
 	resp := new(protocol.ProbeMirrorResponse)
 	img := s.o.View.Image()
 	wanted := func(topic string) bool { return c.follower.selector.selects(topic) || c.has(img.TopicByName(topic)) }
-	if resp.Partitions, err = c.source.probePartitions(ctx, wanted); err != nil {
+	found, err := c.source.survey(ctx, nil)
+	if err == nil {
+		maps.DeleteFunc(found.topics, func(name string, _ *sourceTopic) bool { return !wanted(name) })
+		resp.Partitions, err = c.source.probePartitions(ctx, found)
+	}
+	if err != nil {
 		return nil, unreachable(c.mirror.Source, err)
 	}
-	resp.Groups, err = c.source.probeGroups(ctx, wanted)
+	resp.Groups, err = c.source.probeGroups(ctx, found, wanted)
 	refused := errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
 	if err != nil && (c.mirror.Offsets || !refused) {
 		return nil, unreachable(c.mirror.Source, err)
@@ -77,12 +81,7 @@ func (s *Service) Probe(ctx context.Context, mirror string) (*protocol.ProbeMirr
 	return resp, nil
 }
 
-func (s *source) probePartitions(ctx context.Context, wanted func(topic string) bool) (all []protocol.ProbedPartition, err error) {
-	found, err := s.survey(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	maps.DeleteFunc(found.topics, func(name string, _ *sourceTopic) bool { return !wanted(name) })
+func (s *source) probePartitions(ctx context.Context, found *survey) (all []protocol.ProbedPartition, err error) {
 	s.addOffsets(ctx, found, func(string, int32) bool { return true }, logStart, lastStable, logEnd)
 	var errs errorList
 	for _, name := range slices.Sorted(maps.Keys(found.topics)) {
@@ -100,12 +99,23 @@ func (s *source) probePartitions(ctx context.Context, wanted func(topic string) 
 	return all, errs.err()
 }
 
-func (s *source) probeGroups(ctx context.Context, wanted func(topic string) bool) (all []protocol.ProbedGroup, err error) {
-	groups, err := s.groups(ctx)
+func (s *source) probeGroups(ctx context.Context, found *survey, wanted func(topic string) bool) (all []protocol.ProbedGroup, err error) {
+	groups, err := s.allGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := s.commits(kadm.RequireStable(ctx), groups, wanted)
+	var consumers []string
+	for _, g := range groups {
+		if !g.isShare() {
+			consumers = append(consumers, g.Group)
+		}
+	}
+	// In this order, a transaction that ends meanwhile shows as pending or in the offsets.
+	pending, err := s.pending(ctx, consumers, found.topics)
+	if err != nil {
+		return nil, err
+	}
+	offsets, err := s.commits(ctx, groups, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -114,20 +124,11 @@ func (s *source) probeGroups(ctx context.Context, wanted func(topic string) bool
 		return nil, err
 	}
 	for _, g := range groups {
-		if assigned, hasMembers := readers[g.Group]; assigned || offsets[g.Group] != nil {
-			all = append(all, protocol.ProbedGroup{Group: g.Group, HasMembers: hasMembers, Unstable: offsets[g.Group].isUnstable(), OffsetsHash: offsets[g.Group].hash()})
+		if assigned, hasMembers := readers[g.Group]; assigned || pending[g.Group] || offsets[g.Group] != nil {
+			all = append(all, protocol.ProbedGroup{Group: g.Group, HasMembers: hasMembers, Unstable: pending[g.Group], OffsetsHash: offsets[g.Group].hash()})
 		}
 	}
 	return all, nil
-}
-
-func (c commits) isUnstable() bool {
-	for _, commit := range c {
-		if commit.unstable {
-			return true
-		}
-	}
-	return false
 }
 
 // hash returns a number that does not depend on the order of the map.

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -11,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/protocol/grouplist"
 )
 
 // A commit is a group's position in a partition.
 type commit struct {
 	offset   int64
 	metadata string
-	unstable bool // an open transaction is about to change it; the rest is not known then
 }
 
 // commits are a group's positions.
@@ -54,12 +53,26 @@ func (s *source) groups(ctx context.Context) (groups []listedGroup, err error) {
 	return groups, errs.err()
 }
 
+// allGroups is groups before a promotion. It fails if a coordinator is offline or moving, as far as
+// the source shows that to the mirror's user.
+func (s *source) allGroups(ctx context.Context) (groups []listedGroup, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	listed, err := grouplist.AllOrUnconfirmed(ctx, s.client)
+	if err != nil {
+		return nil, fmt.Errorf("list the groups: %w", explain(err, "Describe on the groups"))
+	}
+	for _, g := range listed {
+		groups = append(groups, listedGroup(g))
+	}
+	return groups, nil
+}
+
 // groupsPerRequest bounds the groups in a request to either cluster.
 const groupsPerRequest = 500
 
 // commits returns the positions of groups in the topics that wanted selects, by group. After an
-// error of some groups it returns those of the others too. Positions are unstable only if ctx is
-// from [kadm.RequireStable].
+// error of some groups it returns those of the others too.
 func (s *source) commits(ctx context.Context, groups []listedGroup, wanted func(topic string) bool) (map[string]commits, error) {
 	all := map[string]commits{}
 	var errs errorList
@@ -80,13 +93,10 @@ func (s *source) commits(ctx context.Context, groups []listedGroup, wanted func(
 		for name, resp := range kadm.NewClient(s.client).FetchManyOffsets(asking, names...) {
 			found, err := commits{}, resp.Err
 			resp.Fetched.Each(func(o kadm.OffsetResponse) {
-				switch tp := (topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}); {
-				case errors.Is(o.Err, kerr.UnstableOffsetCommit):
-					found[tp] = commit{unstable: true}
-				case o.Err != nil && wanted(o.Topic):
+				if o.Err != nil && wanted(o.Topic) {
 					err = o.Err
-				case o.Err == nil && o.At >= 0:
-					found[tp] = commit{offset: o.At, metadata: o.Metadata}
+				} else if o.Err == nil && o.At >= 0 {
+					found[topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}] = commit{o.At, o.Metadata}
 				}
 			})
 			if all[name] = found; err != nil {
@@ -106,6 +116,53 @@ func (s *source) commits(ctx context.Context, groups []listedGroup, wanted func(
 		}
 	}
 	return all, errs.err()
+}
+
+// maxNamed bounds the pairs of a group and a partition that pending asks for by name.
+const maxNamed = 100_000
+
+// pending returns the groups with an offset that an open transaction is about to commit, in some
+// topics. A source before Kafka 2.5 shows none. A group's first offset in a partition shows only if
+// the request names that partition, which it does for as many groups as maxNamed allows.
+func (s *source) pending(ctx context.Context, groups []string, topics map[string]*sourceTopic) (map[string]bool, error) {
+	var named []kmsg.OffsetFetchRequestGroupTopic
+	partitions := 0
+	for name, t := range topics {
+		rt := kmsg.OffsetFetchRequestGroupTopic{Topic: name, TopicID: t.id}
+		for id := range int32(len(t.partitions)) {
+			rt.Partitions = append(rt.Partitions, id)
+		}
+		named, partitions = append(named, rt), partitions+len(t.partitions)
+	}
+	found, left := map[string]bool{}, maxNamed
+	for names := range slices.Chunk(groups, groupsPerRequest) {
+		req := &kmsg.OffsetFetchRequest{RequireStable: true}
+		for _, name := range names {
+			g := kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1}
+			if left -= partitions; left >= 0 {
+				g.Topics = named
+			}
+			req.Groups = append(req.Groups, g)
+		}
+		asking, cancel := context.WithTimeout(ctx, requestTimeout)
+		resp, err := req.RequestWith(asking, s.client)
+		if cancel(); err != nil {
+			return nil, err
+		}
+		for _, g := range resp.Groups {
+			if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
+				return nil, fmt.Errorf("group %s: %w", g.Group, explain(err, "Describe on the group"))
+			}
+			for _, t := range g.Topics {
+				for _, p := range t.Partitions {
+					if p.ErrorCode == kerr.UnstableOffsetCommit.Code && topics[t.Topic] != nil {
+						found[g.Group] = true
+					}
+				}
+			}
+		}
+	}
+	return found, nil
 }
 
 // shareCommits returns the start offsets of a share group, in either cluster.

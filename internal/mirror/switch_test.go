@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 	"ottla/internal/transport/memnet"
 	"ottla/test/testenv"
 )
@@ -56,11 +58,19 @@ func TestPromoteWithHiddenTopic(t *testing.T) {
 // TestPromoteWithPendingOffsets: a transaction has no record in a mirrored partition, or has its
 // markers there already, while its offsets still await theirs.
 func TestPromoteWithPendingOffsets(t *testing.T) {
+	t.Run("the group's first", func(t *testing.T) { testPendingOffsets(t, true) })
+	t.Run("later ones", func(t *testing.T) { testPendingOffsets(t, false) })
+}
+
+func testPendingOffsets(t *testing.T, first bool) {
 	inBubble(t, func(a, b *cluster) {
 		t := a.t
 		a.createTopic("t", 1)
 		a.write("t", 0, "a", "b")
-		a.commit("g", "t", 0, 1)
+		a.commit("other", "t", 0, 1)
+		if !first {
+			a.commit("g", "t", 0, 1)
+		}
 		b.mirror(a, "t")
 		b.awaitCopy(a, "t")
 		producer := a.newClient(kgo.TransactionalID("txn"))
@@ -87,6 +97,84 @@ func TestPromoteWithPendingOffsets(t *testing.T) {
 		b.promote()
 		if got := b.committed("g", "t", 0); got != 2 {
 			t.Errorf("the group continues at %d, want 2", got)
+		}
+	})
+}
+
+// TestPromoteWithoutCoordinator: no broker lists a group whose coordinator is offline, and none
+// reports an error.
+func TestPromoteWithoutCoordinator(t *testing.T) {
+	var offline atomic.Bool
+	withEditedSource(t, func() edit {
+		return func(_ kmsg.Request, resp kmsg.Response) {
+			if !offline.Load() {
+				return
+			}
+			switch resp := resp.(type) {
+			case *kmsg.ListGroupsResponse:
+				resp.Groups = nil
+			case *kmsg.MetadataResponse:
+				for _, topic := range resp.Topics {
+					if *topic.Topic == records.GroupTopic {
+						topic.Partitions[0].Leader = -1
+					}
+				}
+			}
+		}
+	}, func(a, b *cluster) {
+		t := a.t
+		a.createTopic("t", 1)
+		a.write("t", 0, "a", "b")
+		a.commit("g", "t", 0, 1)
+		b.mirror(a, "t")
+		awaitSync()
+		a.commit("g", "t", 0, 2)
+		offline.Store(true)
+		if _, err := b.mirrors.PlanPromotion(t.Context(), "m", time.Second); err == nil || !strings.Contains(err.Error(), records.GroupTopic+"-0") {
+			t.Errorf("promote without a coordinator: %v", err)
+		}
+		offline.Store(false)
+		b.promote()
+		if got := b.committed("g", "t", 0); got != 2 {
+			t.Errorf("the group continues at %d, want 2", got)
+		}
+	})
+}
+
+// TestReverseAgain: the old source has lost mirrored records, so it is cut before the mirrored end.
+// A group beyond that cut still has a member when the command first runs.
+func TestReverseAgain(t *testing.T) {
+	inBubble(t, func(a, b *cluster) {
+		t := a.t
+		a.createTopic("t", 1)
+		a.write("t", 0, "a")
+		a.write("t", 0, "b", "c")
+		b.mirror(a, "t")
+		b.awaitCopy(a, "t")
+		failover, err := b.mirrors.PlanFailover(t.Context(), "m")
+		must(t, err)
+		_, err = b.mirrors.FailOver(t.Context(), failover, nil)
+		must(t, err)
+		a.elect(b, "t", 1)
+		a.write("t", 0, "x", "y")
+		a.commit("g", "t", 0, 3)
+		reverse := func() error {
+			plan, err := b.mirrors.PlanReversal(t.Context(), "m", a.mirrors, "b:9092", nil)
+			must(t, err)
+			return b.mirrors.Reverse(t.Context(), plan)
+		}
+
+		member := a.newClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		time.Sleep(5 * time.Second)
+		if reverse() == nil {
+			t.Error("a group with a member was rewound")
+		}
+		member.Close()
+		must(t, reverse())
+		a.awaitCopy(b, "t")
+		a.expect("t", 0, "0:a 1:b 2:c")
+		if got := a.committed("g", "t", 0); got != 1 {
+			t.Errorf("the group is at %d, want 1", got)
 		}
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/grouplist"
 )
 
 // A Reversal makes the old source of a mirror that has stopped follow this cluster.
@@ -101,14 +102,17 @@ func hasOwnRetention(spec *protocol.MirrorSpec) bool {
 	})
 }
 
-// Reverse creates the mirror at the old source, which truncates its topics. It moves the offsets of
-// the groups there back to what is left, and deletes the mirror here. It does not wait for the
-// copying.
+// Reverse moves the offsets of the old source's groups back to its cuts. It then creates the mirror
+// there, which truncates the topics, and deletes the mirror here. It does not wait for the copying.
 func (c *Client) Reverse(ctx context.Context, plan Reversal) error {
 	old := plan.old
 	if !plan.Begun {
 		if err := old.checkEnds(ctx, plan); err != nil {
 			return err
+		}
+		// After the truncation, a later command could not tell where that was.
+		if err := old.rewindGroups(ctx, plan.Cuts); err != nil {
+			return fmt.Errorf("the old source is not truncated yet: %w; stop its consumers, and run the command again", err)
 		}
 		create := plan.create
 		create.ValidateOnly = false
@@ -116,7 +120,7 @@ func (c *Client) Reverse(ctx context.Context, plan Reversal) error {
 			return err
 		}
 	}
-	if err := old.rewindGroups(ctx, plan.Cuts); err != nil {
+	if err := old.rewindGroups(ctx, plan.Cuts); err != nil { // they may have committed meanwhile
 		return fmt.Errorf("the old source follows now, but %w; run the command again", err)
 	}
 	return c.Delete(ctx, plan.Mirror)
@@ -166,13 +170,13 @@ func (c *Client) listOffsets(ctx context.Context, list func(context.Context, ...
 func (c *Client) rewindGroups(ctx context.Context, cuts []Cut) error {
 	listing, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	groups, err := c.admin.ListGroups(listing)
+	groups, err := grouplist.AllOrUnconfirmed(listing, c.client)
 	if err != nil {
 		return admin.Failed("list its groups", err, "", "")
 	}
 	var errs []error
-	for name, g := range groups {
-		errs = append(errs, c.rewindGroup(ctx, name, admin.IsShare(g.ProtocolType), cuts))
+	for _, g := range groups {
+		errs = append(errs, c.rewindGroup(ctx, g.Group, admin.IsShare(g.ProtocolType), cuts))
 	}
 	return errors.Join(errs...)
 }
