@@ -104,10 +104,10 @@ func (h *commonHistory) settleCopies() {
 		for origin, c := range m.copies {
 			// A source that has deleted a batch may append its retry, and the copy may have both.
 			c.idempotent = c.idempotent && !m.mayDiffer() && !m.from.mayStartAfter(0)
-			if m.mayDiffer() || origin.offset >= m.end {
+			if m.mayDifferAt(max(origin.offset, 0)) || origin.offset >= m.end {
 				continue
 			}
-			if c.offset = origin.offset; c.txn == nil || m.mayMissMarkers() {
+			if c.offset = origin.offset; c.txn == nil || m.mayMissMarkers() || m.mayDiffer() {
 				continue
 			}
 			c.txn.outcome = origin.txn.outcome
@@ -142,10 +142,13 @@ func (m *mirrored) sourceMayTruncate() bool {
 	return m.from.unclean || h.beyondBudget || h.lastPowerLoss.After(m.created)
 }
 
-// mayDiffer reports whether the copy may have other records than the source has acknowledged. One
-// that has caught up may too, if the source has deleted all offsets at which they differ.
-func (m *mirrored) mayDiffer() bool {
-	return m.from.unclean || m.source.history.beyondBudget || m.sourceMayTruncate() && (!m.caughtUp || m.from.mayStartAfter(0))
+// mayDiffer reports whether the copy may have other records than the source has acknowledged.
+func (m *mirrored) mayDiffer() bool { return m.mayDifferAt(0) }
+
+// mayDifferAt is mayDiffer for one offset. A copy that has caught up may differ only where the
+// source has deleted its own records, so that nothing was left to compare.
+func (m *mirrored) mayDifferAt(offset int64) bool {
+	return m.from.unclean || m.source.history.beyondBudget || m.sourceMayTruncate() && (!m.caughtUp || m.from.mayStartAfter(offset))
 }
 
 // mayMissMarkers reports whether compaction may have removed markers before they were copied. That
@@ -208,7 +211,7 @@ func checkMirroredEnd(p *partition, r reading) *violation {
 // source had at their offsets. Equal headers have equal checksums.
 func (h *history) checkSameBatches(p *partition) *violation {
 	m := p.mirrored
-	if m == nil || m.mayDiffer() || h.beyondBudget || p.unclean || p.deleted {
+	if m == nil || h.beyondBudget || p.unclean || p.deleted {
 		return nil
 	}
 	atSource := map[int64][]record.Header{}
@@ -224,7 +227,7 @@ func (h *history) checkSameBatches(p *partition) *violation {
 		for _, b := range s.batches {
 			same := func(o record.Header) bool { return o == b || compacted && mayBeCompactedFrom(b, o) }
 			versions := atSource[b.BaseOffset]
-			if b.BaseOffset < m.end && len(versions) > 0 && !slices.Contains(h.flipped, s.file) && !slices.ContainsFunc(versions, same) {
+			if b.BaseOffset < m.end && !m.mayDifferAt(b.BaseOffset) && len(versions) > 0 && !slices.Contains(h.flipped, s.file) && !slices.ContainsFunc(versions, same) {
 				return violationf("mirror-altered", "node %d has the batch %+v in %v, and the source had %+v", s.node, b, p, versions[0])
 			}
 		}
