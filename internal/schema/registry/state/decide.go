@@ -82,7 +82,8 @@ func (s *State) decide(c *Command, cache *formats.Cache) ([]Record, Result, erro
 	case DeleteMode:
 		return s.deleteMode(c)
 	case Reserve:
-		return append(s.missingReservations(), Reservation(schema.DefaultContext, s.HighestIDs()[schema.DefaultContext])), Result{}, nil
+		records := append(s.missingReservations(), Reservation(schema.DefaultContext, s.HighestIDs()[schema.DefaultContext]))
+		return append(records, s.clearedTombstones()...), Result{}, nil
 	}
 	return nil, Result{}, Errorf(BadRequest, "The leader of _schemas does not know the operation %q. Upgrade that broker.", c.Op)
 }

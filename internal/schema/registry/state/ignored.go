@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 )
@@ -49,10 +48,7 @@ func (s *State) supersedeIgnored(write []Record) (records []Record) {
 			moved[contextID{contextOf(k.subject), v.ID}] = true
 		}
 	}
-	byName := func(a, b versionKey) int {
-		return cmp.Or(cmp.Compare(a.subject, b.subject), cmp.Compare(a.number, b.number))
-	}
-	for _, k := range slices.SortedFunc(maps.Keys(s.ignored), byName) {
+	for _, k := range slices.SortedFunc(maps.Keys(s.ignored), compareKeys) {
 		if !written[k] && !moved[contextID{contextOf(k.subject), s.ignored[k]}] {
 			continue
 		}

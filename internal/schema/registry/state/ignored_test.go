@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -31,20 +32,7 @@ func TestIgnoredRecordStaysIgnored(t *testing.T) {
 			for _, c := range commands {
 				tp.mustExecute(t, c)
 			}
-			if tp.NeedsRepair() { // as the leader does
-				tp.mustExecute(t, Command{Op: Reserve})
-			}
-			after := New()
-			for _, r := range compact(tp.log, len(tp.log)) {
-				change, err := Decode(r, 0)
-				if err != nil {
-					t.Fatal(err)
-				}
-				_ = after.Apply(change) // it may be ignored still
-			}
-			if diff := cmp.Diff(tp.visible(), after.visible()); diff != "" || tp.NeedsRepair() {
-				t.Errorf("%s, with the key %s: compaction changes the state: %s", name, key, diff)
-			}
+			tp.checkCompaction(t, name+", with the key "+key)
 		}
 	}
 }
@@ -66,4 +54,56 @@ func TestHarmlessIgnoredRecordIsKept(t *testing.T) {
 			t.Errorf("it is replaced by %q", r.Value)
 		}
 	}
+}
+
+// Confluent's registry removes versions by CLEAR_SUBJECT, and leaves their records in the topic.
+func TestClearedVersionsStayRemoved(t *testing.T) {
+	version := func(subject string, number int, value string) Record {
+		return rec(fmt.Sprintf(`{"keytype":"SCHEMA","subject":%q,"version":%d,"magic":1}`, subject, number), value)
+	}
+	const first, second = `{"id":1,"schema":"\"int\""}`, `{"id":2,"schema":"\"long\""}`
+	deleted := func(upTo int) Record {
+		return rec(`{"keytype":"DELETE_SUBJECT","subject":"a","magic":0}`, fmt.Sprintf(`{"version":%d}`, upTo))
+	}
+	cleared := []Record{version("a", 1, first), version("a", 2, second), deleted(2), rec(`{"keytype":"CLEAR_SUBJECT","magic":0}`, `{}`)}
+	imported := version("b", 1, `{"id":2,"schema":"\"string\""}`)
+	for name, c := range map[string]struct {
+		log      []Record
+		commands []Command
+	}{
+		"deleted again":               {cleared, []Command{register("a", `"float"`), {Op: DeleteSubject, Scope: "a"}}},
+		"deleted by the other":        {slices.Concat(cleared, []Record{imported, version("a", 1, first), deleted(1)}), nil},
+		"imported, and cleared again": {slices.Concat(cleared, []Record{imported}, cleared[3:]), nil},
+	} {
+		tp := &topic{log: slices.Clone(c.log), State: replayed(t, c.log)}
+		for _, command := range c.commands {
+			tp.mustExecute(t, command)
+		}
+		tp.checkCompaction(t, name)
+	}
+}
+
+// checkCompaction repairs the topic as the leader does. Compaction must then change nothing.
+func (tp *topic) checkCompaction(t *testing.T, name string) {
+	t.Helper()
+	if tp.NeedsRepair() {
+		tp.mustExecute(t, Command{Op: Reserve})
+	}
+	after := replayed(t, compact(tp.log, len(tp.log)))
+	if diff := cmp.Diff(tp.visible(), after.visible()); diff != "" || tp.NeedsRepair() {
+		t.Errorf("%s: compaction changes the state: %s", name, diff)
+	}
+}
+
+func replayed(t *testing.T, log []Record) *State {
+	t.Helper()
+	s := New()
+	for _, r := range log {
+		change, err := Decode(r, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = s.Apply(change) // it may be ignored
+	}
+	return s
 }

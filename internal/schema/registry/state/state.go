@@ -53,9 +53,11 @@ func (v *Version) targets() map[versionKey]bool {
 	return targets
 }
 
-func compareVersions(a, b *Version) int {
-	return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Number, b.Number))
+func compareKeys(a, b versionKey) int {
+	return cmp.Or(cmp.Compare(a.subject, b.subject), cmp.Compare(a.number, b.number))
 }
+
+func compareVersions(a, b *Version) int { return compareKeys(a.key(), b.key()) }
 
 // A context has its own ids.
 type context struct {
@@ -79,6 +81,7 @@ type State struct {
 	// for. Compaction compares bytes, so each needs its own tombstone.
 	spellings map[string][]string
 	ignored   map[versionKey]int32 // the id of each key whose last record is ignored; see ignored.go
+	cleared   map[versionKey]bool  // the removed versions that lack a tombstone; see cleared.go
 }
 
 // New returns the state of an empty topic.
@@ -86,6 +89,7 @@ func New() *State {
 	return &State{
 		subjects: map[string][]*Version{}, contexts: map[string]*context{}, referrers: map[versionKey][]versionKey{},
 		configs: map[string]Config{}, modes: map[string]Mode{}, spellings: map[string][]string{}, ignored: map[versionKey]int32{},
+		cleared: map[versionKey]bool{},
 	}
 }
 
@@ -133,11 +137,7 @@ func (s *State) Apply(c Change) error {
 			}
 		}
 	case clearSubjectValue:
-		for _, v := range s.versionsInScope(c.key.Subject) {
-			if v.Deleted {
-				s.remove(v.key())
-			}
-		}
+		s.clear(c.key.Subject)
 	case contextValue:
 		s.ensureContext(c.key.Context).listed = true
 	case reservationValue:
@@ -163,6 +163,7 @@ func (s *State) applyTombstone(k key) {
 	case schemaKey:
 		s.remove(versionKey{k.Subject, k.Version})
 		delete(s.ignored, versionKey{k.Subject, k.Version})
+		delete(s.cleared, versionKey{k.Subject, k.Version})
 	case configKey:
 		delete(s.configs, k.Subject)
 	case modeKey:
@@ -180,6 +181,7 @@ func (s *State) applyVersion(v *Version) error {
 	}
 	s.remove(v.key())
 	delete(s.ignored, v.key())
+	delete(s.cleared, v.key())
 	i, _ := s.search(v.key())
 	s.subjects[v.Subject] = slices.Insert(s.subjects[v.Subject], i, v)
 	s.versions++
@@ -241,11 +243,13 @@ func (s *State) holder(context string, id int32) *Version {
 	return nil
 }
 
-// NeedsRepair reports whether compaction could remove the last trace of a context's highest id, or
-// replace a version by an ignored record. The command [Reserve] prevents both. A permanent deletion
-// reserves by itself, so this is true only after another registry has written, or after the topic
-// has lost records.
-func (s *State) NeedsRepair() bool { return len(s.missingReservations())+len(s.shadowed()) > 0 }
+// NeedsRepair reports whether compaction could remove the last trace of a context's highest id,
+// replace a version by an ignored record, or bring back a cleared one. The command [Reserve]
+// prevents that, and may have to be repeated. A permanent deletion reserves by itself, so this is
+// true only after another registry has written, or after the topic has lost records.
+func (s *State) NeedsRepair() bool {
+	return len(s.missingReservations())+len(s.shadowed())+len(s.cleared) > 0
+}
 
 func (s *State) missingReservations() (records []Record) {
 	for _, name := range s.contextNames() {
