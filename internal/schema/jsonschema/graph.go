@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,6 +43,7 @@ func buildGraph(c *lib.Compiler, root *lib.Schema) (*node, error) {
 		n.describe()
 	}
 	b.markVague()
+	b.markTestedFormats()
 	return top, nil
 }
 
@@ -228,26 +230,56 @@ func differByFormat(branches []*node) bool {
 }
 
 func (b *graphBuilder) markVague() {
-	var pending []*node
+	for n := range b.ancestors(func(n *node) bool { return n.pattern != nil && n.pattern.unchecked() || n.hasUncheckedNames() }) {
+		n.vague = true
+	}
+}
+
+// markTestedFormats makes a keyword of each format below not or if. Ignored, it would match every
+// string, and a comparison would take {"not": {"format": "email"}} to allow no value.
+func (b *graphBuilder) markTestedFormats() {
+	var tests []*node
 	for _, n := range b.order {
-		if n.pattern != nil && n.pattern.unchecked() || n.hasUncheckedNames() {
-			pending = append(pending, n)
+		tests = append(tests, n.not, n.cond)
+	}
+	for n := range reachable(tests, func(n *node) []*node { return n.children }) {
+		if n.Format != nil {
+			n.testedFormat, n.hasKeywords = n.Format.Name, true
+			n.signature = sha256.Sum256(append(n.signature[:], n.testedFormat...))
 		}
 	}
-	if len(pending) == 0 {
-		return
+	for n := range b.ancestors(func(n *node) bool { return n.testedFormat != "" }) {
+		n.testsFormat = true
 	}
+}
+
+// ancestors returns the nodes that pass a test, and those that have such a descendant.
+func (b *graphBuilder) ancestors(test func(*node) bool) map[*node]bool {
+	if !slices.ContainsFunc(b.order, test) {
+		return nil
+	}
+	var passing []*node
 	parents := map[*node][]*node{}
 	for _, n := range b.order {
+		if test(n) {
+			passing = append(passing, n)
+		}
 		for _, c := range n.children {
 			parents[c] = append(parents[c], n)
 		}
 	}
-	for i := 0; i < len(pending); i++ {
-		if n := pending[i]; !n.vague {
-			n.vague, pending = true, append(pending, parents[n]...)
+	return reachable(passing, func(n *node) []*node { return parents[n] })
+}
+
+// reachable returns the nodes that are not nil, and all that next leads to. It appends to nodes.
+func reachable(nodes []*node, next func(*node) []*node) map[*node]bool {
+	seen := map[*node]bool{}
+	for i := 0; i < len(nodes); i++ {
+		if n := nodes[i]; n != nil && !seen[n] {
+			seen[n], nodes = true, append(nodes, next(n)...)
 		}
 	}
+	return seen
 }
 
 func (n *node) hasUncheckedNames() bool {

@@ -9,7 +9,7 @@
 //   - format is an annotation in every draft, as the specification permits. Clients disagree on
 //     formats, and Confluent's compatibility rules ignore them. A oneOf whose alternatives for
 //     strings have formats is therefore an anyOf. A value also passes if it is valid only with its
-//     formats checked.
+//     formats checked, so a comparison counts those below not and if.
 //   - A pattern that needs backtracking, such as a lookaround, is not checked. No record is refused
 //     on account of it, also below not, oneOf and if.
 //   - $dynamicRef and $recursiveRef resolve once: to the root schema's anchor if it has one, and

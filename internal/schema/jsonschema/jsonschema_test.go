@@ -86,6 +86,7 @@ func TestParseAccepts(t *testing.T) {
 		{"formats as alternatives", `{"type":"string","oneOf":[{"format":"ipv4"},{"format":"ipv6"}]}`, `"::1"`, `1`},
 		{"formats within alternatives", `{"oneOf":[{"properties":{"a":{"format":"ipv4"}}},{"properties":{"a":{"format":"ipv6"}}}]}`, `{"a":"::1"}`, `{}`},
 		{"format under not", `{"type":"string","not":{"format":"email"}}`, `"ada"`, `"ada@example.com"`},
+		{"format beside a reference under not", `{"not":{"allOf":[{"type":"string"}],"format":"email"}}`, `"ada"`, `"ada@example.com"`},
 		{"format in if", `{"if":{"format":"date"},"then":{"pattern":"^2"}}`, `"never"`, `"1999-01-01"`},
 
 		{"Unicode escape", `{"pattern":"^[\\u00e0-\\u00ff]\\\\u0041$"}`, `"é\\u0041"`, `"e\\u0041"`},

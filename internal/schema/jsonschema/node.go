@@ -44,6 +44,10 @@ type node struct {
 	hasKeywords bool              // other than type, allOf, anyOf and oneOf
 	weight      int               // the further steps that each use takes, for its long names and numbers
 	vague       bool              // it or a descendant has an unchecked pattern
+	// testedFormat is the name of its format if it is below not or if, and otherwise "". There a
+	// format is no annotation, since it decides what else applies.
+	testedFormat string
+	testsFormat  bool // it or a descendant has a testedFormat
 }
 
 type patternProperty struct {
@@ -80,6 +84,9 @@ func (n *node) target() *node {
 
 // onlyTypes reports whether the node accepts every value of its types.
 func (n *node) onlyTypes() bool { return !n.hasKeywords && len(n.children) == 0 }
+
+// decidable reports whether a value that validation accepts certainly satisfies the node.
+func (n *node) decidable() bool { return !n.vague && !n.testsFormat }
 
 func (n *node) acceptsAll() bool { return n.target().onlyTypes() && n.target().types == allTypes }
 

@@ -184,7 +184,7 @@ func (c *comparison) compareValues(r *node, w shape) (found problems, decided bo
 	if c.exhausted() {
 		return unproven, true
 	}
-	return found, found != nil || !r.vague
+	return found, found != nil || r.decidable()
 }
 
 func (c *comparison) compareUnion(r union, w shape, p policy) problems {

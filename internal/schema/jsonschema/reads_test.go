@@ -98,6 +98,12 @@ var evolutions = []struct{ writer, reader, kinds string }{
 	{`{"not":{"type":"integer"}}`, `{"not":{"type":"number"}}`, "NOT_TYPE_EXTENDED"},
 	{`{"if":{"minimum":1},"then":{"maximum":5}}`, `{"if":{"minimum":1},"then":{"maximum":6}}`, ""},
 	{`{"if":{"minimum":1},"then":{"maximum":5}}`, `{"if":{"minimum":0},"then":{"maximum":5}}`, "MAXIMUM_ADDED"},
+	{`{"type":"string","not":{"format":"email"}}`, `{"type":"integer"}`, "TYPE_CHANGED"},
+	{`{"not":{"format":"email"}}`, `{"not":{"format":"date"}}`, "NOT_TYPE_EXTENDED"},
+	{`{"not":{"format":"email"},"maxLength":5}`, `{"not":{"format":"email"},"maxLength":6}`, ""},
+	{`{"not":{"format":"email"},"enum":["a","b"]}`, `{"const":"a"}`, "ENUM_ARRAY_NARROWED"},
+	{`{"if":{"format":"date"},"then":{"minLength":1}}`, `{"if":{"format":"date"},"then":{"minLength":1},"else":{"maxLength":2}}`, "MAX_LENGTH_ADDED"},
+	{`{"enum":["never"]}`, `{"not":{"format":"date"}}`, "NOT_TYPE_EXTENDED"},
 
 	{closed(`"next":{"$ref":"#"}`), closed(`"next":{"$ref":"#"},` + aText), ""},
 	{closed(`"_next":{"$ref":"#"},` + aText), closed(`"_next":{"$ref":"#"},` + aNumber), "TYPE_CHANGED"},
