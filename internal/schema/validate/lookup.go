@@ -176,7 +176,9 @@ func (c *cache) try(ctx context.Context, q query, versions []*state.Version, pay
 	}
 	subject := q.subject(typeName)
 	err := c.registry.View(ctx, func(s *state.State) error {
-		plain, qualified := s.Resolve(subject), s.Resolve(schema.JoinSubject(contextOf(versions[0]), subject))
+		// As in a client's lookup, an alias that names no context stands for its target in any.
+		plain := state.Qualify(s.Resolve(subject), versions[0].Subject)
+		qualified := s.Resolve(schema.JoinSubject(contextOf(versions[0]), subject))
 		if !slices.ContainsFunc(versions, func(v *state.Version) bool { return v.Subject == plain || v.Subject == qualified }) {
 			return fmt.Errorf("it is not registered under the subject %q", subject)
 		}

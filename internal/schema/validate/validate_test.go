@@ -178,6 +178,7 @@ func TestRules(t *testing.T) {
 	f.register("retired-value", schema.Avro, avroText)
 	f.execute(state.Command{Op: state.DeleteSubject, Scope: "retired-value"})
 	f.execute(state.Command{Op: state.SetConfig, Scope: "renamed-value", Config: state.ConfigPatch{"alias": []byte(`"avro-value"`)}})
+	f.execute(state.Command{Op: state.SetConfig, Scope: "former-value", Config: state.ConfigPatch{"alias": []byte(`"moved-value"`)}})
 	if inContext.ID != avro.ID {
 		t.Fatal("the two contexts are to have the same id")
 	}
@@ -202,6 +203,7 @@ func TestRules(t *testing.T) {
 		{name: "softly deleted", topic: "retired", rules: content, r: valueOf(avro, "\x01")},
 		{name: "alias", topic: "renamed", rules: content, r: valueOf(avro, "\x01")},
 		{name: "context", topic: "moved", rules: content, r: valueOf(inContext, `{"age":1}`)},
+		{name: "alias of a subject in a context", topic: "former", rules: content, r: valueOf(inContext, `{"age":1}`)},
 		{name: "context's content", topic: "moved", rules: content, r: valueOf(inContext, "\x01"), want: "does not conform"},
 		{name: "GUID", topic: "avro", rules: content, r: withHeader(schema.ValueHeader, guidOf(avro, ""), "\x01")},
 		{name: "GUID in a context", topic: "moved", rules: content, r: withHeader(schema.ValueHeader, guidOf(json, ""), "{}")},
