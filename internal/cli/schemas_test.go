@@ -455,6 +455,33 @@ func TestSubjectsBehindAliases(t *testing.T) {
 	to.expect(to.expect("", "export schemas", cli.ExitDone), "apply -f - --prune --dry-run", cli.ExitDone, "nothing to change")
 }
 
+// A registration under an alias would go to a subject that the files do not name there.
+func TestApplyWithAliases(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	n := startRegistry(t)
+	n.expect(`"int"`, "schema register new - --type avro", cli.ExitDone)
+	n.expect(orderV1, "schema register old - --type avro", cli.ExitDone)
+	n.expect(`["null","Order"]`, "schema register referrer - --type avro --reference Order=old", cli.ExitDone)
+	exported := n.expect("", "export schemas", cli.ExitDone)
+	before := n.everything()
+	for _, alias := range []string{"old", "empty"} {
+		n.expect("", "schema config "+alias+" --set alias=new", cli.ExitDone)
+		n.expect(`{version: 1, schemas: {`+alias+`: {versions: [{type: avro, schema: '"long"'}]}}}`, "apply -f - --yes", cli.ExitFailed, alias+" is an alias of new")
+	}
+	for _, file := range []string{exported, n.expect("", "export schemas", cli.ExitDone)} {
+		n.expect(file, "apply -f - --prune --yes", cli.ExitDone, "nothing to change")
+	}
+	if diff := cmp.Diff(before, n.everything()); diff != "" {
+		t.Error(diff)
+	}
+
+	// The registry lists neither such a subject nor such a context.
+	const levels = `{version: 1, schemas: {planned: {compatibility: FULL}, ':.planned:': {compatibility: NONE}}}`
+	n.expect(levels, "apply -f - --yes", cli.ExitDone)
+	n.expect(levels, "apply -f - --yes", cli.ExitDone, "nothing to change")
+}
+
 // A GUID does not say in which context its references are.
 func TestConsumeByGUIDInContext(t *testing.T) {
 	testenv.Slow(t)

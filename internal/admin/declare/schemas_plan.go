@@ -41,7 +41,7 @@ func (s subjects) plan(ctx context.Context, p *planner) error {
 	if len(s) == 0 {
 		return nil
 	}
-	actual, err := p.registry.Snapshot(ctx)
+	actual, err := p.registry.Snapshot(ctx, sortedKeys(s)...)
 	if err != nil {
 		return err
 	}

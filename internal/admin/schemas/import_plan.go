@@ -78,7 +78,6 @@ func PlanImport(ctx context.Context, from, to *Registry, exclude []string) (*Imp
 	if err != nil {
 		return nil, err
 	}
-	destination.Versions = append(destination.Versions, destination.Hidden...)
 	p := &ImportPlan{to: to, configs: map[string]Config{}, modes: map[string]ownMode{}}
 	p.Subjects = len(slices.CompactFunc(slices.Clone(source.Versions), func(a, b Version) bool { return a.Subject == b.Subject }))
 	model, err := NewModel(destination)
@@ -133,7 +132,7 @@ func referencedFirst(versions []Version) (ordered []Version) {
 }
 
 func (p *ImportPlan) planVersions(ctx context.Context, model *Model, source, destination *Snapshot) error {
-	existing := indexed(destination.Versions)
+	existing := indexed(slices.Concat(destination.Versions, destination.Hidden))
 	var conflicts []error
 	for _, v := range referencedFirst(source.Versions) {
 		have, exists := existing[versionKey{v.Subject, v.Number}]

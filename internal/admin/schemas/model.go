@@ -20,7 +20,7 @@ type Model struct {
 // NewModel returns the model of a registry in the mode READWRITE.
 func NewModel(s *Snapshot) (*Model, error) {
 	m := &Model{state: state.New()}
-	for _, v := range s.Versions {
+	for _, v := range slices.Concat(s.Versions, s.Hidden) {
 		// The API's form of a version is also that of the topic's value.
 		key, errKey := json.Marshal(map[string]any{"keytype": "SCHEMA", "subject": v.Subject, "version": v.Number})
 		value, errValue := json.Marshal(v)
@@ -70,8 +70,12 @@ func (m *Model) Lookup(subject string, c Content) (number, id int32, err error) 
 	return v.Number, v.ID, nil
 }
 
-// Register is [Registry.Register], and returns the version's number. See [IsIncompatible].
+// Register is [Registry.Register], and returns the version's number. See [IsIncompatible]. It
+// refuses an alias, as [Registry.RefuseAlias] does.
 func (m *Model) Register(subject string, c Content) (int32, error) {
+	if target := m.state.Resolve(subject); target != subject {
+		return 0, aliasError(subject, target)
+	}
 	result, err := m.execute(&state.Command{Op: state.Register, Scope: subject, Submission: state.Submission{Content: c}})
 	if err != nil {
 		return 0, err

@@ -45,8 +45,12 @@ func (r *Registry) RefuseAlias(ctx context.Context, subject string) error {
 	if err != nil || c.Alias == "" {
 		return err
 	}
+	return aliasError(subject, c.Alias)
+}
+
+func aliasError(subject, target string) error {
 	return fmt.Errorf("subject %s is an alias of %s, which would be changed instead; to remove the alias: %s",
-		subject, c.Alias, quote.Command("ottla schema config", "--reset", subject))
+		subject, target, quote.Command("ottla schema config", "--reset", subject))
 }
 
 // SetConfig sets the fields of c that are not zero, and keeps the others.

@@ -29,8 +29,9 @@ type Snapshot struct {
 	Hidden []Version
 }
 
-// Snapshot reads all contexts of a registry, with the requests that all implementations have.
-func (r *Registry) Snapshot(ctx context.Context) (*Snapshot, error) {
+// Snapshot reads all contexts of a registry, with the requests that all implementations have. No
+// request lists a scope that has only a config, so it reads that only for those named in also.
+func (r *Registry) Snapshot(ctx context.Context, also ...string) (*Snapshot, error) {
 	contexts, subjects, err := r.scopes(ctx)
 	if err != nil {
 		return nil, err
@@ -41,6 +42,12 @@ func (r *Registry) Snapshot(ctx context.Context) (*Snapshot, error) {
 		versions []Version
 	}
 	scopes := slices.Concat(contexts, subjects)
+	listed := len(scopes)
+	for _, scope := range also {
+		if _, found := slices.BinarySearch(subjects, scope); !found && !slices.Contains(contexts, scope) {
+			scopes = append(scopes, scope)
+		}
+	}
 	all := make([]contents, len(scopes))
 	reading, ctx := errgroup.WithContext(ctx)
 	reading.SetLimit(parallelRequests)
@@ -51,7 +58,7 @@ func (r *Registry) Snapshot(ctx context.Context) (*Snapshot, error) {
 			switch {
 			case scope == GlobalScope && hasStatus(err, http.StatusUnprocessableEntity): // a registry without that context
 				return nil
-			case err != nil || i < len(contexts):
+			case err != nil || i < len(contexts) || i >= listed:
 			case c.config.Alias != "":
 				c.versions, err = r.hiddenVersions(ctx, scope)
 			default:
