@@ -54,6 +54,7 @@ var menu = []operation{
 	{"register", clientOp, 1, "node for every http", drawSchemaClient, registerSchemas},
 	{"read-schemas", clientOp, 1, "for every http", drawSchemaClient, readSchemas},
 	{"delete-schemas", clientOp, 1, "for every http permanent", drawSchemaClient, deleteSchemas},
+	{"alias", clientOp, 1, "for every http", drawSchemaClient, writeThroughAlias},
 
 	{"configure", adminOp, 12, "topic", drawConfigure, configure},
 	{"delete-records", adminOp, 10, "topic keep", drawDeleteRecords, deleteRecords},

@@ -99,7 +99,7 @@ func (d *draw) drawSchemaClients() {
 	if !d.registry {
 		return
 	}
-	for _, verb := range strings.Fields(pick(d, "register register read-schemas", "register delete-schemas read-schemas", "delete-schemas")) {
+	for _, verb := range strings.Fields(pick(d, "register register alias read-schemas", "register delete-schemas read-schemas", "delete-schemas")) {
 		d.addStep(0, verb, fmt.Sprintf("for=%v every=%s", d.length, pick(d, "400ms", "1s"))+when(d.chance(60), " http=true"))
 	}
 }
@@ -263,11 +263,15 @@ func (c *schemaClient) requestByHTTP(broker int32, method, uri, body string) (st
 	return resp.StatusCode, text, err
 }
 
-func (c *schemaClient) registerNew() (registered, error) {
-	name := get(c.history, func() string {
+func (c *schemaClient) newName() string {
+	return get(c.history, func() string {
 		c.schemas.names++
 		return fmt.Sprint("s", c.schemas.names)
 	})
+}
+
+func (c *schemaClient) registerNew() (registered, error) {
+	name := c.newName()
 	return c.register(name, name)
 }
 
