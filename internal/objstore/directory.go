@@ -195,7 +195,7 @@ func (d *Directory) list(ctx context.Context, dir, prefix string, yield func(Obj
 }
 
 // Delete implements [Store]. It also removes what a Put has left whose process ended, and
-// directories that are empty then.
+// directories that are empty then. The removal is durable: nothing would delete the object again.
 func (d *Directory) Delete(ctx context.Context, name string) error {
 	file, err := d.path(name)
 	if err != nil {
@@ -206,8 +206,21 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	for dir := filepath.Dir(file); dir != d.root && d.fs.Remove(dir) == nil; {
+	dir := filepath.Dir(file)
+	for dir != d.root && d.fs.Remove(dir) == nil {
 		dir = filepath.Dir(dir)
 	}
-	return ctx.Err()
+	return cmp.Or(d.syncNearest(dir), ctx.Err())
+}
+
+// syncNearest syncs a directory of the store, or if that is removed, the nearest one above it.
+func (d *Directory) syncNearest(dir string) error {
+	for ; ; dir = filepath.Dir(dir) {
+		if err := d.fs.SyncDir(dir); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if dir == d.root {
+			return nil
+		}
+	}
 }
