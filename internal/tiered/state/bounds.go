@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -92,8 +93,9 @@ func (p *Partition) retainedFrom(r *Replica, limit Retention, start, now int64) 
 
 // spans returns a leader's log from an offset on as if all its segments were local. Segments of
 // different replicas overlap, and it is not recorded by how many bytes. So a stored one of which
-// only a part is read has no size.
+// only a part is read has no size. A stored one without records is no younger than the next.
 func (p *Partition) spans(r *Replica, from int64) (spans []LocalSegment) {
+	var empty []int // indexes into spans
 	for from < r.LocalStart {
 		s := p.Find(from, r)
 		if s == nil {
@@ -104,9 +106,18 @@ func (p *Partition) spans(r *Replica, from int64) (spans []LocalSegment) {
 		if s.BaseOffset == from && s.LastOffset < span.Next {
 			span.Size = s.Size
 		}
+		if s.Size == 0 {
+			empty = append(empty, len(spans))
+		}
 		spans, from = append(spans, span), span.Next
 	}
-	return append(spans, r.Segments...)
+	spans = append(spans, r.Segments...)
+	for _, i := range slices.Backward(empty) {
+		if i+1 < len(spans) && spans[i+1].Timestamp >= 0 {
+			spans[i].Timestamp = min(spans[i].Timestamp, spans[i+1].Timestamp)
+		}
+	}
+	return spans
 }
 
 // Trim returns the next Move toward a log start of at least offset, nil if it is there. The caller

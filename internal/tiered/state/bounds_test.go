@@ -124,3 +124,18 @@ func TestOnlyLeaderMovesBounds(t *testing.T) {
 		}
 	}
 }
+
+// A segment that compaction has emptied has no timestamp. It does not keep the expired ones after
+// it until its own upload is as old as retention.ms.
+func TestEmptySegmentExpiresWithNext(t *testing.T) {
+	f, r := newFixture(0), leaderFrom(30)
+	r.Total.Age, f.now = time.Hour, 100*minute
+	empty, old, young := span(0, 9), span(10, 19), span(20, 29)
+	empty.Size, empty.MaxTimestamp, old.MaxTimestamp, young.MaxTimestamp = 0, -1, minute, f.now
+	for _, s := range []Segment{empty, old, young} {
+		f.copied(s)
+	}
+	if b := f.pass(r); b.Start != 20 {
+		t.Errorf("the start is %d, want 20", b.Start)
+	}
+}
