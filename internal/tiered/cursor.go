@@ -1,6 +1,7 @@
 package tiered
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -13,7 +14,8 @@ import (
 // As long as it misses no record it skips the snapshots. If the records before its first one are
 // deleted, a snapshot follows that stands in for them. It is as of an earlier offset than its own
 // records, since brokers go on writing meanwhile. So the cursor holds back what it reads, and
-// applies that on top of the snapshot.
+// applies that on top of the snapshot. If the topic ends without one, the cursor goes on with the
+// records that it has, and takes the next snapshot that is written.
 type cursor struct {
 	catalog   *Catalog
 	partition int32
@@ -21,25 +23,43 @@ type cursor struct {
 	epoch     int32 // the topic's leader epoch in the record before that
 	first     int64 // the topic's end when the reading began
 	replayed  bool  // the Catalog has had all records below first
-	load      *load // nil if the Catalog has all records below next
-	// missedTo is the offset below which it has neither read all records nor a snapshot of them.
+	load      *load // nil if the cursor has missed no record
+	// missedTo is the offset below which it has neither read all records nor a snapshot of them,
+	// once it goes on without these.
 	missedTo int64
 	// snapshotAt is as of which offset this broker last tried to write a snapshot.
 	snapshotAt int64
 }
 
-// A load is the wait for a snapshot.
+// A load is the search for a snapshot.
 type load struct {
-	start int64 // of the first record that was read
+	start int64 // no record has been missed from this offset on
 	// end is the topic's lowest end since start was known. If no snapshot is complete there, none
-	// will come: retention has deleted the records, or the topic has lost its last ones.
-	end       int64
+	// stands in for the missed records: retention has deleted them, or the topic has lost some.
+	end int64
+	// overdue says that end is reached. Records are applied at once then, and held as well.
+	overdue   bool
 	held      []entry
-	snapshots map[int64]states // incomplete ones, by the offset that they are as of
+	snapshots map[int64]*partialSnapshot // by the offset that they are as of
 }
 
-func newLoad(start int64) *load {
-	return &load{start: start, end: math.MaxInt64, snapshots: map[int64]states{}}
+// A partialSnapshot is what has been read of one.
+type partialSnapshot struct {
+	states states
+	next   uint32 // the number of the part that continues it
+}
+
+// overdueHeld is how many records an overdue load holds at least. It holds at most twice as many,
+// since a snapshot may never come.
+const overdueHeld = 1000
+
+// hold keeps a record for after the snapshot.
+func (l *load) hold(e *entry) {
+	if l.held = append(l.held, *e); l.overdue && len(l.held) > 2*overdueHeld {
+		l.held = slices.Clone(l.held[len(l.held)-overdueHeld:])
+		l.start = l.held[0].offset
+		maps.DeleteFunc(l.snapshots, func(asOf int64, _ *partialSnapshot) bool { return asOf < l.start })
+	}
 }
 
 // states are those of a snapshot.
@@ -50,10 +70,22 @@ type states map[topicpartition.ByID]*state.Partition
 func newCursor(catalog *Catalog, partition int32, start, end int64) *cursor {
 	c := &cursor{catalog: catalog, partition: partition, next: start, epoch: state.NoEpoch, first: end}
 	if start > 0 {
-		c.load = newLoad(start)
+		c.beginLoad(start)
 	}
 	c.limit(end, func(topicpartition.ByID) {})
 	return c
+}
+
+// isWaiting reports whether the Catalog lacks records below next that a snapshot may still bring.
+func (c *cursor) isWaiting() bool { return c.load != nil && !c.load.overdue }
+
+// beginLoad notes that records before an offset were missed.
+func (c *cursor) beginLoad(start int64) {
+	l := &load{start: start, end: math.MaxInt64, snapshots: map[int64]*partialSnapshot{}}
+	if c.isWaiting() { // they are not applied yet
+		l.held = slices.DeleteFunc(c.load.held, func(e entry) bool { return e.offset >= start })
+	}
+	c.load = l
 }
 
 // limit takes in an end of the topic that was listed after the load began. One below its start is
@@ -65,28 +97,30 @@ func (c *cursor) limit(end int64, moved func(topicpartition.ByID)) {
 	c.advance(moved)
 }
 
-// read takes in the records of a fetch, which are at least one. logStart is that of the response.
-// It calls moved for the partitions whose bounds may have changed.
+// read takes in the records of a fetch. logStart is that of the response. It calls moved for the
+// partitions whose bounds may have changed.
 func (c *cursor) read(entries []entry, logStart int64, moved func(topicpartition.ByID)) {
-	switch from := entries[0].offset; {
-	case from == 0: // also if the topic was lost, and has begun again
-		c.load, c.missedTo = nil, 0
-	case from != c.next && from <= logStart:
-		c.load = newLoad(from)
-	}
 	for i := range entries {
-		switch e := &entries[i]; {
-		case c.load == nil && e.applies:
+		e := &entries[i]
+		switch {
+		case e.offset == 0: // also if the topic was lost, and has begun again
+			c.load, c.missedTo = nil, 0
+		case e.offset > c.next, // whatever logStart says: this leader may not have heard of the trim
+			e.offset < c.next && e.offset <= logStart:
+			c.beginLoad(e.offset)
+		}
+		c.next, c.epoch = e.offset+1, e.epoch // next falls if the topic has lost records
+		if e.applies && !c.isWaiting() {
 			c.apply(&e.record, moved)
+		}
+		switch {
 		case c.load == nil:
 		case e.applies:
-			c.load.held = append(c.load.held, *e)
+			c.load.hold(e)
 		case e.part != nil && e.part.asOf >= c.load.start:
 			c.restore(e.part, moved)
 		}
 	}
-	last := &entries[len(entries)-1]
-	c.next, c.epoch = last.offset+1, last.epoch // next falls if the topic has lost records
 	c.snapshotAt = min(c.snapshotAt, c.next)
 	c.advance(moved)
 }
@@ -97,34 +131,38 @@ func (c *cursor) apply(r *state.Record, moved func(topicpartition.ByID)) {
 	}
 }
 
-// restore takes in a part of a snapshot. The last one ends the load.
+// restore takes in a part of a snapshot, unless it comes again or an earlier one is lost. The last
+// one ends the load.
 func (c *cursor) restore(p *snapshotPart, moved func(topicpartition.ByID)) {
-	snapshot := c.load.snapshots[p.asOf]
-	if p.last {
-		c.catalog.replace(c.partition, snapshot, slices.DeleteFunc(c.load.held, func(e entry) bool { return e.offset < p.asOf }))
+	s := c.load.snapshots[p.asOf]
+	if s == nil {
+		s = &partialSnapshot{states: states{}}
+		c.load.snapshots[p.asOf] = s
+	}
+	if p.number != s.next {
+		return
+	}
+	if s.next++; p.last {
+		c.catalog.replace(c.partition, s.states, slices.DeleteFunc(c.load.held, func(e entry) bool { return e.offset < p.asOf }))
 		c.catalog.each(c.partition, func(p *state.Partition) { moved(p.Name().Key()) })
 		c.load, c.missedTo = nil, 0
 		return
 	}
-	if snapshot == nil {
-		snapshot = states{}
-		c.load.snapshots[p.asOf] = snapshot
-	}
 	key := p.Name.Key()
-	if snapshot[key] == nil {
-		snapshot[key] = state.New()
+	if s.states[key] == nil {
+		s.states[key] = state.New()
 	}
-	snapshot[key].Restore(&p.Snapshot)
+	s.states[key].Restore(&p.Snapshot)
 }
 
 // advance draws the conclusions from next and the end of the load. Without a snapshot, the Catalog
 // keeps what it has. Leaders find the segments that it lacks in the store.
 func (c *cursor) advance(moved func(topicpartition.ByID)) {
-	if c.load != nil && c.next >= c.load.end {
+	if c.isWaiting() && c.next >= c.load.end {
 		for i := range c.load.held {
 			c.apply(&c.load.held[i].record, moved)
 		}
-		c.load, c.missedTo = nil, c.load.start
+		c.load.overdue, c.missedTo = true, c.load.start
 	}
-	c.replayed = c.replayed || c.load == nil && c.next >= c.first
+	c.replayed = c.replayed || !c.isWaiting() && c.next >= c.first
 }

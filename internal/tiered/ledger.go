@@ -179,7 +179,7 @@ func (l *Ledger) follow(ctx context.Context, partitions ...int32) error {
 	for _, n := range partitions {
 		if c := l.mu.cursors[n]; c == nil {
 			waiting[n] = nil
-		} else if c.load != nil {
+		} else if c.isWaiting() {
 			waiting[n] = c.load
 		}
 	}
@@ -238,7 +238,7 @@ func (l *Ledger) hasReplayed(p topicpartition.ByID) bool {
 func (l *Ledger) position(n int32) (next int64, risen <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c := l.mu.cursors[n]; c != nil && c.load == nil {
+	if c := l.mu.cursors[n]; c != nil && !c.isWaiting() {
 		next = c.next
 	}
 	return next, l.mu.risen

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/protocol/records"
 	"ottla/internal/tiered/state"
 )
 
@@ -45,6 +46,7 @@ func (t *Tier) trimLedger(ctx context.Context) (err error) {
 		}
 		failed := writeSnapshot(l.Catalog, snapshots, asOf, l.broker, func(batch ...*kgo.Record) error { return l.append(ctx, n, batch...) })
 		if failed == nil && t.o.Fencing() {
+			t.o.Logger.Info("wrote a snapshot of remote log metadata, and deletes the records before it", "topic", records.RemoteTopic, "partition", n, "asOf", asOf)
 			failed = r.Trim(ctx, asOf)
 		}
 		if now, leads := t.o.LedgerReplica(n); leads && now.LeaderEpoch == r.LeaderEpoch { // else the next leader does it
@@ -70,7 +72,7 @@ func (c *cursor) takeSnapshot(r LedgerReplica) (snapshots []state.Snapshot, asOf
 	excess := c.next - max(r.Start, c.snapshotAt) - snapshotSlack
 	// A record of an earlier leader epoch may be one that the log has lost. Records that the cursor
 	// has missed may be on other replicas.
-	if excess <= 0 || c.load != nil || c.epoch != r.LeaderEpoch || c.missedTo > r.Start {
+	if excess <= 0 || c.isWaiting() || c.epoch != r.LeaderEpoch || c.missedTo > r.Start {
 		return nil, 0, false
 	}
 	c.catalog.each(c.partition, func(p *state.Partition) { excess -= 2 * (1 + 2*int64(p.Len())) })
@@ -85,9 +87,9 @@ func (c *cursor) takeSnapshot(r LedgerReplica) (snapshots []state.Snapshot, asOf
 // writeSnapshot writes the records of a snapshot. write returns when the Catalog has read a batch
 // back, which is never empty.
 func writeSnapshot(c *Catalog, snapshots []state.Snapshot, asOf int64, broker int32, write func(...*kgo.Record) error) error {
-	b := batcher{write: write}
+	b, enc := batcher{write: write}, snapshotEncoder{asOf: asOf, broker: broker}
 	for i := range snapshots {
-		for _, out := range encodeParts(&snapshots[i], asOf, broker) {
+		for _, out := range enc.parts(&snapshots[i]) {
 			b.add(out)
 		}
 	}
@@ -95,11 +97,11 @@ func writeSnapshot(c *Catalog, snapshots []state.Snapshot, asOf int64, broker in
 	for i := range snapshots {
 		s := &snapshots[i]
 		for _, echo := range query(c, s.Name.Key(), func(p *state.Partition) []state.Record { return p.Echoes(s) }) {
-			b.add(encodeEcho(&echo, asOf, broker))
+			b.add(enc.echo(&echo))
 		}
 	}
 	b.flush()
-	b.add(encodeLastPart(asOf, broker)) // alone: it says that all the others are written
+	b.add(enc.lastPart()) // alone: it says that all the others are written
 	b.flush()
 	return b.err
 }

@@ -21,7 +21,7 @@ const (
 
 // The sizes of these headers, in bytes.
 const (
-	partSize    = headerSize + 8
+	partSize    = headerSize + 8 + 4
 	summarySize = partSize + boundsSize + 3*8 + 4 + 2 // without the rises
 	riseSize    = 2 * 8
 )
@@ -33,14 +33,32 @@ const risesPerRecord = 1000
 type snapshotPart struct {
 	state.Snapshot
 	asOf int64 // the snapshot stands in for the records below this offset
-	last bool  // it has nothing else then
+	// number is how many parts of the snapshot come before this one, without the echoes.
+	number uint32
+	last   bool // it has nothing else then
 }
 
-// encodeParts returns the records that have the state of a partition.
-func encodeParts(s *state.Snapshot, asOf int64, broker int32) (parts []*kgo.Record) {
+// A snapshotEncoder makes the records of one snapshot, in the order of writing.
+type snapshotEncoder struct {
+	asOf   int64
+	broker int32
+	next   uint32 // the number of the next part
+}
+
+// header returns the first partSize bytes of the next record's header.
+func (enc *snapshotEncoder) header(kind byte, s *Segment, epoch int32) []byte {
+	header := binary.BigEndian.AppendUint32(appendInt64s(newHeader(kind, s, epoch), enc.asOf), enc.next)
+	if kind != echoKind {
+		enc.next++
+	}
+	return header
+}
+
+// parts returns the records that have the state of a partition.
+func (enc *snapshotEncoder) parts(s *state.Snapshot) (parts []*kgo.Record) {
 	sum, of := s.Summary, &state.Record{Kind: state.Lead, Time: time.Now().UnixMilli(), Segment: Segment{SegmentName: s.Name}}
 	for rises := s.Rises; len(parts) == 0 || len(rises) > 0; {
-		header := appendBounds(appendInt64s(newHeader(summaryKind, &of.Segment, sum.Epoch), asOf), sum.Bounds)
+		header := appendBounds(enc.header(summaryKind, &of.Segment, sum.Epoch), sum.Bounds)
 		header = binary.BigEndian.AppendUint32(appendInt64s(header, sum.MovedAt, sum.SeenAt, sum.DeletedTo), uint32(sum.MovedIn))
 		if sum.Served {
 			header[1] |= servingFlag
@@ -50,28 +68,28 @@ func encodeParts(s *state.Snapshot, asOf int64, broker int32) (parts []*kgo.Reco
 		for _, x := range rises[:n] {
 			header = appendInt64s(header, x.To, x.At)
 		}
-		parts, rises = append(parts, newRecord(updateOf(of, broker), header)), rises[n:]
+		parts, rises = append(parts, newRecord(updateOf(of, enc.broker), header)), rises[n:]
 	}
 	for _, segment := range s.Segments {
-		header := append(appendInt64s(newHeader(segmentKind, segment, segment.CopiedIn), asOf), byte(segment.State))
+		header := append(enc.header(segmentKind, segment, segment.CopiedIn), byte(segment.State))
 		if segment.InGrace {
 			header[1] |= inGraceFlag
 		}
 		r := state.Record{Time: segment.Changed, Segment: *segment}
 		r.Segment.State = state.Copying // Apache Kafka takes no other in an announcement
-		parts = append(parts, newRecord(announcementOf(&r, broker), header))
+		parts = append(parts, newRecord(announcementOf(&r, enc.broker), header))
 	}
 	return parts
 }
 
-func encodeEcho(r *state.Record, asOf int64, broker int32) *kgo.Record {
-	return newRecord(updateOf(r, broker), appendInt64s(newHeader(echoKind, &r.Segment, state.NoEpoch), asOf))
+func (enc *snapshotEncoder) echo(r *state.Record) *kgo.Record {
+	return newRecord(updateOf(r, enc.broker), enc.header(echoKind, &r.Segment, state.NoEpoch))
 }
 
-// encodeLastPart returns the record that completes a snapshot. It is about a topic without an id.
-func encodeLastPart(asOf int64, broker int32) *kgo.Record {
+// lastPart returns the record that completes a snapshot. It is about a topic without an id.
+func (enc *snapshotEncoder) lastPart() *kgo.Record {
 	r := &state.Record{Kind: state.Lead, Time: time.Now().UnixMilli(), Segment: Segment{SegmentName: SegmentName{Topic: records.RemoteTopic}}}
-	return newRecord(updateOf(r, broker), appendInt64s(newHeader(lastKind, &r.Segment, state.NoEpoch), asOf))
+	return newRecord(updateOf(r, enc.broker), enc.header(lastKind, &r.Segment, state.NoEpoch))
 }
 
 // decodePart returns the part of a snapshot that a header and its decoded value make; nil for an
@@ -86,6 +104,7 @@ func decodePart(b []byte, value *state.Record) (*snapshotPart, error) {
 	}
 	s, epoch := value.Segment, int32(binary.BigEndian.Uint32(b[2:]))
 	p := &snapshotPart{Snapshot: state.Snapshot{Name: s.SegmentName}, asOf: int64At(b[headerSize:], 0), last: kind == lastKind}
+	p.number = binary.BigEndian.Uint32(b[partSize-4:])
 	switch kind {
 	case echoKind:
 		return nil, nil

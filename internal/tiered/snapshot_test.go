@@ -51,10 +51,12 @@ func (l *fakeLedger) append(batch ...*kgo.Record) {
 	l.fetch(l.leader, l.end())
 }
 
+func ignoreMoved(topicpartition.ByID) {}
+
 // fetch has a cursor read up to an offset, from the log start on if it is behind that.
 func (l *fakeLedger) fetch(c *cursor, to int64) {
 	if from := max(c.next, l.start); from < to {
-		c.read(l.entries[from:to], l.start, func(topicpartition.ByID) {})
+		c.read(l.entries[from:to], l.start, ignoreMoved)
 	}
 }
 
@@ -222,21 +224,20 @@ func TestLossDuringLoad(t *testing.T) {
 	l := newFakeLedger(t, 0)
 	l.act(3 * snapshotSlack)
 	asOf, _ := l.trim(false)
-	ignore := func(topicpartition.ByID) {}
 	loading := func() *cursor {
 		c := newCursor(NewCatalog(), 0, asOf, l.end())
 		l.fetch(c, asOf+2)
 		return c
 	}
 	c := loading()
-	if c.limit(asOf-1, ignore); c.load == nil {
+	if c.limit(asOf-1, ignoreMoved); !c.isWaiting() {
 		t.Error("a reader gives up the snapshot for the end that a former leader has listed")
 	}
-	if c.limit(asOf+2, ignore); c.load != nil {
+	if c.limit(asOf+2, ignoreMoved); c.isWaiting() {
 		t.Error("a reader waits for records that are lost")
 	}
 	c = loading()
-	if c.read(l.entries[:1], 0, ignore); c.load != nil || len(c.catalog.keys()) == 0 {
+	if c.read(l.entries[:1], 0, ignoreMoved); c.isWaiting() || len(c.catalog.keys()) == 0 {
 		t.Error("a reader waits for a snapshot in a topic that has begun again")
 	}
 }
@@ -254,13 +255,14 @@ var sampleSnapshot = state.Snapshot{
 // sampleParts returns one record of a snapshot of each kind, by its header in hexadecimal.
 func sampleParts() map[string]*kgo.Record {
 	const asOf = "0000000000000009"
-	parts := encodeParts(&sampleSnapshot, 9, 1)
+	enc := snapshotEncoder{asOf: 9, broker: 1}
+	parts := enc.parts(&sampleSnapshot)
 	return map[string]*kgo.Record{
-		"040400000007" + asOf + "0000000000000004" + "0000000000000100" + "0000000000000010" + "00" +
+		"040400000007" + asOf + "00000000" + "0000000000000004" + "0000000000000100" + "0000000000000010" + "00" +
 			"0000000000000001" + "0000000000000002" + "0000000000000003" + "00000006" + "0001" + "0000000000000100" + "0000000000000008": parts[0],
-		"050300000005" + asOf + "02": parts[1],
-		"0600ffffffff" + asOf:        encodeEcho(&state.Record{Kind: state.Update, Segment: Segment{SegmentName: sampleName}}, 9, 1),
-		"0700ffffffff" + asOf:        encodeLastPart(9, 1),
+		"050300000005" + asOf + "00000001" + "02": parts[1],
+		"0600ffffffff" + asOf + "00000002":        enc.echo(&state.Record{Kind: state.Update, Segment: Segment{SegmentName: sampleName}}),
+		"0700ffffffff" + asOf + "00000002":        enc.lastPart(),
 	}
 }
 
@@ -280,7 +282,7 @@ func TestSnapshotFormat(t *testing.T) {
 		want.Rises = append(want.Rises, state.Rise{To: 100 + i, At: i})
 	}
 	p := state.New()
-	for _, encoded := range slices.Repeat(encodeParts(&want, 9, 1), 2) {
+	for _, encoded := range new(snapshotEncoder).parts(&want) {
 		e, err := decodeEntry(encoded)
 		if err != nil {
 			t.Fatal(err)
@@ -289,5 +291,56 @@ func TestSnapshotFormat(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, p.Snapshot()); diff != "" {
 		t.Errorf("(-written +read)\n%s", diff)
+	}
+}
+
+// A reader that has gone on without a snapshot takes the next one. Otherwise it would, as the
+// topic's leader, replace that with one of its own, which lacks what it has missed.
+func TestLateSnapshot(t *testing.T) {
+	l := newFakeLedger(t, 0)
+	l.act(300)
+	c := newCursor(NewCatalog(), 0, l.end()-1, l.end()) // from a replica that has lost its first segments
+	l.fetch(c, l.end())
+	l.act(3 * overdueHeld)
+	if l.fetch(c, l.end()); len(c.load.held) > 2*overdueHeld {
+		t.Errorf("the reader holds %d records", len(c.load.held))
+	}
+	if _, done := l.trim(false); !done {
+		t.Fatal("no snapshot is due")
+	}
+	c.read(l.entries[c.next:], 0, ignoreMoved)
+	l.checkReader("a reader that had missed records", c)
+}
+
+// The client lists the log start at one leader, and fetches from the next, which has not heard of
+// the trim. So the response does not tell that the records in between are deleted.
+func TestTrimBeforeElection(t *testing.T) {
+	l := newFakeLedger(t, 0)
+	l.act(10)
+	c := newCursor(NewCatalog(), 0, 0, l.end())
+	l.fetch(c, l.end())
+	l.act(300)
+	asOf, _ := l.trim(false)
+	c.read(l.entries[asOf:], 0, ignoreMoved)
+	l.checkReader("a reader that was behind", c)
+}
+
+// An unclean election takes parts of a snapshot, and its writer, who was paused, appends the rest.
+func TestSnapshotWithoutSomeParts(t *testing.T) {
+	l := newFakeLedger(t, 0)
+	l.act(300)
+	snapshots, asOf, _ := l.leader.takeSnapshot(LedgerReplica{})
+	lost := 2
+	if err := writeSnapshot(l.leader.catalog, snapshots, asOf, 1, func(batch ...*kgo.Record) error {
+		l.append(batch[lost:]...)
+		lost = 0
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	l.start = asOf
+	c := newCursor(NewCatalog(), 0, asOf, l.end()+1)
+	if l.fetch(c, l.end()); c.load == nil {
+		t.Error("a reader takes a snapshot that lacks parts")
 	}
 }

@@ -30,8 +30,7 @@ func (p *Partition) Snapshot() Snapshot {
 	}
 }
 
-// Restore adds the next part of a snapshot to a state that has applied no record. A part that comes
-// again changes nothing.
+// Restore adds the next part of a snapshot to a state that has applied no record.
 func (p *Partition) Restore(part *Snapshot) {
 	if p.byID == nil {
 		p.begin(part.Name)
@@ -40,11 +39,7 @@ func (p *Partition) Restore(part *Snapshot) {
 		p.epoch, p.movedIn, p.bounds = s.Epoch, s.MovedIn, s.Bounds
 		p.movedAt, p.seenAt, p.deletedTo, p.served = s.MovedAt, s.SeenAt, s.DeletedTo, s.Served
 	}
-	for _, x := range part.Rises {
-		if len(p.rises) == 0 || x.To > p.rises[len(p.rises)-1].To {
-			p.rises = append(p.rises, x)
-		}
-	}
+	p.rises = append(p.rises, part.Rises...)
 	for _, s := range part.Segments {
 		p.insert(*s)
 	}
