@@ -49,6 +49,7 @@ func drawPlan(seed uint64) plan {
 	if d.chance(mirrorChance) || *mirrorFlag {
 		d.drawMirror()
 	}
+	d.drawPadding()
 	d.sort()
 	return d.plan
 }

@@ -46,6 +46,7 @@ var menu = []operation{
 	{"await-cleanup", clientOp, 1, "topic", drawTopic, awaitCleanup},
 	{"watch-store", clientOp, 1, "topic for", drawWatchStore, watchStore},
 	{"await-level", clientOp, 0, "", nil, awaitLevel},
+	{"pad-ledger", clientOp, 0, "for every", nil, padLedger},
 	{"consume-session", clientOp, 0, "topic", nil, consumeInSession},
 	{"failover", clientOp, 1, "topic node", drawFailover, failover},
 	{"stall", clientOp, 1, "node", drawStall, stall},
