@@ -57,7 +57,7 @@ const overdueHeld = 1000
 func (l *load) hold(e *entry) {
 	if l.held = append(l.held, *e); l.overdue && len(l.held) > 2*overdueHeld {
 		l.held = slices.Clone(l.held[len(l.held)-overdueHeld:])
-		l.start = l.held[0].offset
+		l.start = max(l.start, l.held[0].offset)
 		maps.DeleteFunc(l.snapshots, func(asOf int64, _ *partialSnapshot) bool { return asOf < l.start })
 	}
 }
