@@ -6,8 +6,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // advertised.
 type RaftMessageRequest struct {
 	own
-	// From and To are raft ids. A receiver with another id than To must drop the message, because
-	// its disk was emptied or swapped.
+	// From and To are sent as 0 and never read, since the payload names both voters. They are part
+	// of the released layout.
 	From, To uint64
 	// Payload is encoded by the sender's raft. After ReadFrom it aliases the source.
 	Payload []byte
