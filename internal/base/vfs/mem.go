@@ -355,7 +355,9 @@ func (m *Mem) SyncDir(name string) error {
 	if err != nil {
 		return m.fail(OpSyncDir, name, err)
 	}
-	n.durable = maps.Clone(n.entries)
+	for _, step := range n.unsynced {
+		apply(n.durable, step)
+	}
 	n.unsynced = nil
 	return nil
 }
