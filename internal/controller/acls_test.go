@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
@@ -126,6 +127,47 @@ func TestDeleteACLs(t *testing.T) {
 	if n := s.img.ACLCount(); n != 2 {
 		t.Errorf("%d ACLs are left, want 2", n)
 	}
+}
+
+// TestACLLimits: a request beyond the limit changes nothing, and its error names the limit.
+func TestACLLimits(t *testing.T) {
+	s := withAuthorizer(t)
+	s.world.newID = uuid.Random // the script has only 256
+	var all []kmsg.CreateACLsRequestCreation
+	for i := range maxACLsPerRequest + 1 {
+		all = append(all, creationOfACL(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = fmt.Sprint(i) }))
+	}
+	expect := func(code int16, message *string, want string, acls int) {
+		t.Helper()
+		got := ""
+		if code != 0 {
+			got = kerr.TypedErrorForCode(code).Message + " " + *message
+		}
+		if got != want || s.img.ACLCount() != acls {
+			t.Fatalf("%q with %d ACLs, want %q with %d", got, s.img.ACLCount(), want, acls)
+		}
+	}
+	create := func(some []kmsg.CreateACLsRequestCreation) (int16, *string) {
+		r := s.ask(&kmsg.CreateACLsRequest{Creations: some}).(*kmsg.CreateACLsResponse).Results[len(some)-1]
+		return r.ErrorCode, r.ErrorMessage
+	}
+	code, message := create(all)
+	expect(code, message, "POLICY_VIOLATION One request creates at most 10000 ACLs.", 0)
+	create(all[1:])
+	code, message = create(all[:1])
+	expect(code, message, "", len(all))
+
+	ofUser := kmsg.DeleteACLsRequestFilter{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Principal: &all[0].Principal, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
+	remove := func(f kmsg.DeleteACLsRequestFilter) (int16, *string) {
+		r := s.ask(&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{f}}).(*kmsg.DeleteACLsResponse).Results[0]
+		return r.ErrorCode, r.ErrorMessage
+	}
+	code, message = remove(ofUser)
+	expect(code, message, "INVALID_REQUEST The filters match 10001 ACLs, and one request deletes at most 10000.", len(all))
+	ofUser.ResourceName = &all[7].ResourceName
+	code, message = remove(ofUser)
+	expect(code, message, "", len(all)-1)
 }
 
 func TestNoAuthorizer(t *testing.T) {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,10 +24,12 @@ func (t *turn) createACLs(req *kmsg.CreateACLsRequest) answer {
 	if !t.hasAuthorizer() {
 		return reply(protocol.ErrorAnswer(req, kerr.SecurityDisabled.Code))
 	}
-	if len(req.Creations) > maxACLsPerRequest {
-		return reply(protocol.ErrorAnswer(req, kerr.PolicyViolation.Code))
-	}
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
+	if n := len(req.Creations); n > maxACLsPerRequest {
+		code, message := codeOf(refuse(kerr.PolicyViolation, "One request creates at most %d ACLs.", maxACLsPerRequest))
+		resp.Results = slices.Repeat([]kmsg.CreateACLsResponseResult{{ErrorCode: code, ErrorMessage: message}}, n)
+		return reply(resp)
+	}
 	resp.Results = []kmsg.CreateACLsResponseResult{}
 	for i := range req.Creations {
 		r := kmsg.NewCreateACLsResponseResult()

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,13 +22,13 @@ func (t *turn) deleteACLs(req *kmsg.DeleteACLsRequest) answer {
 	}
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	resp.Results = []kmsg.DeleteACLsResponseResult{}
-	gone := map[uuid.UUID]bool{}
+	gone, index := map[uuid.UUID]bool{}, indexACLs(t.image())
 	for i := range req.Filters {
 		r := kmsg.NewDeleteACLsResponseResult()
 		r.MatchingACLs = []kmsg.DeleteACLsResponseResultMatchingACL{}
 		filter, err := aclFilter(&req.Filters[i])
 		if err == nil {
-			for a := range t.image().ACLs() {
+			for _, a := range index.candidates(filter) {
 				if filter.Matches(metadata.ACLOf(a)) {
 					gone[a.ID] = true
 					r.MatchingACLs = append(r.MatchingACLs, matchingACL(a))
@@ -37,14 +39,53 @@ func (t *turn) deleteACLs(req *kmsg.DeleteACLsRequest) answer {
 		resp.Results = append(resp.Results, r)
 	}
 	if len(gone) > maxACLsPerRequest { // then none is deleted
-		return reply(protocol.ErrorAnswer(req, kerr.InvalidRequest.Code))
+		code, message := codeOf(refuse(kerr.InvalidRequest, "The filters match %d ACLs, and one request deletes at most %d.", len(gone), maxACLsPerRequest))
+		for i := range resp.Results {
+			resp.Results[i] = kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: message}
+		}
+		return reply(resp)
 	}
-	for a := range t.image().ACLs() { // in an order that does not depend on gone's
+	for _, a := range index.all { // in an order that does not depend on gone's
 		if gone[a.ID] {
 			t.emit(&records.RemoveAccessControlEntryRecord{ID: a.ID})
 		}
 	}
 	return reply(resp)
+}
+
+// An aclIndex finds the ACLs that a filter may select. A request can have a filter for each ACL,
+// and to compare each with each would hold up the controller. All lists are in the image's order.
+type aclIndex struct {
+	all         []*records.AccessControlEntryRecord
+	byName      map[string][]*records.AccessControlEntryRecord
+	byPrincipal map[auth.Principal][]*records.AccessControlEntryRecord
+}
+
+func indexACLs(img *metadata.Image) *aclIndex {
+	x := &aclIndex{
+		all:         slices.Collect(img.ACLs()),
+		byName:      map[string][]*records.AccessControlEntryRecord{},
+		byPrincipal: map[auth.Principal][]*records.AccessControlEntryRecord{},
+	}
+	for _, r := range x.all {
+		a := metadata.ACLOf(r)
+		x.byName[a.Name] = append(x.byName[a.Name], r)
+		x.byPrincipal[a.Principal] = append(x.byPrincipal[a.Principal], r)
+	}
+	return x
+}
+
+// candidates returns the shortest list that has all ACLs which f matches.
+func (x *aclIndex) candidates(f *acl.Filter) []*records.AccessControlEntryRecord {
+	found := x.all
+	if f.Principal != nil {
+		principal, _ := acl.ParsePrincipal(*f.Principal) // without a colon, f matches nothing
+		found = x.byPrincipal[principal]
+	}
+	if f.Name != nil && f.Pattern != acl.MatchPattern && len(x.byName[*f.Name]) < len(found) {
+		found = x.byName[*f.Name]
+	}
+	return found
 }
 
 func aclFilter(f *kmsg.DeleteACLsRequestFilter) (*acl.Filter, error) {
