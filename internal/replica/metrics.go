@@ -96,11 +96,11 @@ func (m *metrics) forget(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.mu.topics, name)
-	topic := prometheus.Labels{"topic": name}
-	m.inBytes.DeletePartialMatch(topic)
-	m.inRecords.DeletePartialMatch(topic)
-	m.inBatches.DeletePartialMatch(topic)
-	m.outBytes.DeletePartialMatch(topic)
+	m.inBytes.DeleteLabelValues(name) // DeletePartialMatch would search the series of all topics
+	m.inRecords.DeleteLabelValues(name)
+	m.inBatches.DeleteLabelValues(name)
+	m.outBytes.DeleteLabelValues(name, "client")
+	m.outBytes.DeleteLabelValues(name, "replica")
 }
 
 // received counts a batch.
