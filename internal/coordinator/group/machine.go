@@ -249,9 +249,7 @@ func (m *Machine) SetImage(now time.Time, img *metadata.Image, deletedTopics []r
 	m.image = img
 	m.imageSeq++
 	m.imageChanged(len(deletedTopics) > 0)
-	for _, topic := range deletedTopics {
-		m.deleteOffsetsOfTopic(topic)
-	}
+	m.deleteOffsetsOfTopics(deletedTopics)
 	m.dropSharedTopics(deletedTopics)
 	return m.take()
 }

@@ -100,14 +100,21 @@ func (o *offsets) keys(group string) []offsetKey {
 	return slices.SortedFunc(maps.Keys(seen), compareKeys)
 }
 
-// ofTopic returns the partitions of a topic for which any group has an offset, committed or
-// pending, in order.
-func (o *offsets) ofTopic(topic string) []offsetKey {
-	seen := map[offsetKey]struct{}{}
+// ofTopics returns, by topic, the partitions for which any group has an offset, committed or
+// pending. It looks at each group once, however many topics there are.
+func (o *offsets) ofTopics(topics []runner.DeletedTopic) map[string]map[offsetKey]struct{} {
+	found := make(map[string]map[offsetKey]struct{}, len(topics))
+	for _, t := range topics {
+		found[t.Name] = map[offsetKey]struct{}{}
+	}
 	collect := func(groups map[string]groupOffsets) {
-		for group, topics := range groups {
-			for p := range topics[topic] {
-				seen[offsetKey{group, topic, p}] = struct{}{}
+		for group, ofGroup := range groups {
+			for topic, partitions := range ofGroup {
+				if keys := found[topic]; keys != nil {
+					for p := range partitions {
+						keys[offsetKey{group, topic, p}] = struct{}{}
+					}
+				}
 			}
 		}
 	}
@@ -115,7 +122,7 @@ func (o *offsets) ofTopic(topic string) []offsetKey {
 	for _, groups := range o.pending {
 		collect(groups)
 	}
-	return slices.SortedFunc(maps.Keys(seen), compareKeys)
+	return found
 }
 
 // commit replays a commit outside of transactions.
@@ -239,12 +246,18 @@ func (m *Machine) deleteOffset(k offsetKey) {
 	m.tombstone(&records.OffsetCommitKey{Group: k.group, Topic: k.topic, Partition: k.partition})
 }
 
-// deleteOffsetsOfTopic deletes all offsets of a deleted topic, but not those of a new topic with
-// its name.
-func (m *Machine) deleteOffsetsOfTopic(t runner.DeletedTopic) {
-	for _, k := range m.offsets.ofTopic(t.Name) {
-		if m.offsets.isOf(k, t.ID) {
-			m.deleteOffset(k)
+// deleteOffsetsOfTopics deletes all offsets of deleted topics, but not those of a new topic with
+// the same name.
+func (m *Machine) deleteOffsetsOfTopics(deleted []runner.DeletedTopic) {
+	if len(deleted) == 0 {
+		return
+	}
+	keys := m.offsets.ofTopics(deleted)
+	for _, t := range deleted {
+		for _, k := range slices.SortedFunc(maps.Keys(keys[t.Name]), compareKeys) {
+			if m.offsets.isOf(k, t.ID) {
+				m.deleteOffset(k)
+			}
 		}
 	}
 }
