@@ -40,9 +40,12 @@ func wantedLogs(req *kmsg.DescribeLogDirsRequest) func(topic string, partition i
 	}
 	wanted := map[string][]int32{}
 	for i := range req.Topics {
-		wanted[req.Topics[i].Topic] = req.Topics[i].Partitions
+		wanted[req.Topics[i].Topic] = slices.Sorted(slices.Values(req.Topics[i].Partitions))
 	}
-	return func(topic string, partition int32) bool { return slices.Contains(wanted[topic], partition) }
+	return func(topic string, partition int32) bool {
+		_, found := slices.BinarySearch(wanted[topic], partition)
+		return found
+	}
 }
 
 func describeDir(info *replica.DirInfo) kmsg.DescribeLogDirsResponseDir {

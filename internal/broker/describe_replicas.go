@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -21,9 +20,13 @@ func (b *Broker) describeReplicas(ctx context.Context, req *protocol.DescribeRep
 	resp := &protocol.DescribeReplicasResponse{UnheardMs: b.contact.Unheard().Milliseconds()}
 	at := map[string]int{} // indexes in resp.Topics
 	speeds := b.Load.Speeds()
+	wanted := make(map[string]bool, len(req.Topics))
+	for _, topic := range req.Topics {
+		wanted[topic] = true
+	}
 	for s := range b.Replicas.Standings {
 		tiered, v := b.Remote.Bytes(s.TopicID(), s.ID()), speeds[s.Partition]
-		if len(s.Followers) == 0 && tiered == 0 && v == (report.Speed{}) || len(req.Topics) > 0 && !slices.Contains(req.Topics, s.Topic()) {
+		if len(s.Followers) == 0 && tiered == 0 && v == (report.Speed{}) || len(wanted) > 0 && !wanted[s.Topic()] {
 			continue
 		}
 		i, known := at[s.Topic()]
