@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -53,31 +55,41 @@ func (c *Cluster) byLeader(ctx context.Context, byTopic map[string][]*GroupParti
 	return leaders
 }
 
+// agesPerRequest is for how many partitions of groups a request asks, in some 200 kB each way.
+const agesPerRequest = 10_000
+
+// askAges asks a leader for the ages of its partitions. It gives up at the first failure.
 func (c *Cluster) askAges(ctx context.Context, leader int32, topics map[string][]*GroupPartition) {
-	req := new(protocol.DescribeLagRequest)
-	var asked []*GroupPartition // in the order of the request, which is the answer's
-	for topic, partitions := range topics {
-		t := protocol.DescribeLagRequestTopic{Topic: topic}
-		for _, p := range partitions {
-			t.Partitions = append(t.Partitions, protocol.DescribeLagRequestPartition{Partition: p.Partition, Offset: p.unread})
-			asked = append(asked, p)
+	all := slices.Concat(slices.Collect(maps.Values(topics))...)
+	for asked := range slices.Chunk(all, agesPerRequest) {
+		answer, err := c.client.Broker(int(leader)).Request(ctx, lagRequest(asked))
+		resp, ok := answer.(*protocol.DescribeLagResponse)
+		if err != nil || !ok {
+			return
 		}
-		req.Topics = append(req.Topics, t)
-	}
-	answer, err := c.client.Broker(int(leader)).Request(ctx, req)
-	resp, ok := answer.(*protocol.DescribeLagResponse)
-	if err != nil || !ok {
-		return
-	}
-	for _, t := range resp.Topics {
-		for _, answered := range t.Partitions {
-			if len(asked) == 0 {
-				return
+		for _, t := range resp.Topics { // in the order of the request
+			for _, answered := range t.Partitions {
+				if len(asked) == 0 {
+					return
+				}
+				asked[0].setAge(answered)
+				asked = asked[1:]
 			}
-			asked[0].setAge(answered)
-			asked = asked[1:]
 		}
 	}
+}
+
+// lagRequest asks for the ages of partitions, of which those of a topic are adjacent.
+func lagRequest(partitions []*GroupPartition) *protocol.DescribeLagRequest {
+	req := new(protocol.DescribeLagRequest)
+	for i, p := range partitions {
+		if i == 0 || p.Topic != partitions[i-1].Topic {
+			req.Topics = append(req.Topics, protocol.DescribeLagRequestTopic{Topic: p.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, protocol.DescribeLagRequestPartition{Partition: p.Partition, Offset: p.unread})
+	}
+	return req
 }
 
 func (p *GroupPartition) setAge(r protocol.DescribeLagResponsePartition) {

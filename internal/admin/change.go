@@ -99,8 +99,17 @@ func CreateFailed(topic string, err error, message *string) error {
 		hint = "'.' and '_' collide in topic names"
 	case errors.Is(err, kerr.InvalidTopicException):
 		hint = "a topic name has at most 249 letters, digits, '.', '_' and '-'"
+	case isTooManyPartitions(err, text):
+		hint = tooManyPartitionsHint
 	}
 	return Failed("create topic "+topic, err, text, hint)
+}
+
+const tooManyPartitionsHint = "one request creates at most 10,000 partitions; add the others in further steps"
+
+// isTooManyPartitions recognizes that refusal by Kafka's message, which does not name the limit.
+func isTooManyPartitions(err error, message string) bool {
+	return errors.Is(err, kerr.PolicyViolation) && strings.HasPrefix(message, "Excessively large number of partitions")
 }
 
 // A PartitionsAdded is a topic that was, or with DryRun would be, given more partitions.
@@ -123,7 +132,11 @@ func (c *Cluster) AddPartitions(ctx context.Context, p PartitionsAdded) error {
 		return Failed(what, err, "", "")
 	}
 	r := resp[p.Topic]
-	return Failed(what, r.Err, r.ErrMessage, fmt.Sprintf("it has %d; partitions can only be added", p.Before))
+	hint := fmt.Sprintf("it has %d; partitions can only be added", p.Before)
+	if isTooManyPartitions(r.Err, r.ErrMessage) {
+		hint = tooManyPartitionsHint
+	}
+	return Failed(what, r.Err, r.ErrMessage, hint)
 }
 
 // A Deleted is a topic or group that was deleted.

@@ -95,46 +95,61 @@ type GroupPartition struct {
 // and in time. It leaves out a group that was deleted or has expired since it was listed.
 func (c *Cluster) DescribeGroups(ctx context.Context, listed []kadm.ListedGroup) ([]GroupDetail, error) {
 	details := make([]GroupDetail, len(listed))
-	byName := map[string]*GroupDetail{}
-	var classic, consumer, share, streams []string
 	for i, g := range listed {
 		details[i] = GroupDetail{Name: g.Group, Type: g.GroupType, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator,
 			Epoch: -1, Lag: -1, Members: []GroupMember{}, Partitions: []GroupPartition{}}
-		byName[g.Group] = &details[i]
-		switch strings.ToLower(g.GroupType) {
-		case "", "classic":
-			classic = append(classic, g.Group)
-		case "share":
-			share = append(share, g.Group)
-		case "streams":
-			streams = append(streams, g.Group)
-		case "consumer":
-			consumer = append(consumer, g.Group)
-		}
 	}
-	if err := c.describeClassic(ctx, classic, byName); err != nil {
-		return nil, err
-	}
-	if err := c.describeConsumer(ctx, consumer, byName); err != nil {
-		return nil, err
-	}
-	for _, name := range streams {
-		if err := c.describeStreams(ctx, byName[name]); err != nil {
+	for some := range slices.Chunk(details, GroupsPerRequest) {
+		if err := c.askCoordinators(ctx, some); err != nil {
 			return nil, err
 		}
 	}
-	if err := c.addOffsets(ctx, slices.Concat(classic, consumer, streams), byName); err != nil {
-		return nil, err
-	}
-	if err := c.describeShare(ctx, share, byName); err != nil {
-		return nil, err
-	}
 	c.addLags(ctx, details)
 	c.addAges(ctx, details)
-	for _, name := range share {
-		c.addQueues(ctx, byName[name])
+	for i := range details {
+		if IsShare(details[i].Type) {
+			c.addQueues(ctx, &details[i])
+		}
 	}
 	return slices.DeleteFunc(details, func(g GroupDetail) bool { return g.gone }), nil
+}
+
+// GroupsPerRequest is how many groups a request names at most. Brokers refuse a request that could
+// take too much memory, and clients a response above 100 MiB.
+const GroupsPerRequest = 2000
+
+// askCoordinators fills in the members and the committed offsets of groups.
+func (c *Cluster) askCoordinators(ctx context.Context, details []GroupDetail) error {
+	byName := map[string]*GroupDetail{}
+	var classic, consumer, share, streams []string
+	for i, g := range details {
+		byName[g.Name] = &details[i]
+		switch strings.ToLower(g.Type) {
+		case "", "classic":
+			classic = append(classic, g.Name)
+		case "share":
+			share = append(share, g.Name)
+		case "streams":
+			streams = append(streams, g.Name)
+		case "consumer":
+			consumer = append(consumer, g.Name)
+		}
+	}
+	if err := c.describeClassic(ctx, classic, byName); err != nil {
+		return err
+	}
+	if err := c.describeConsumer(ctx, consumer, byName); err != nil {
+		return err
+	}
+	for _, name := range streams {
+		if err := c.describeStreams(ctx, byName[name]); err != nil {
+			return err
+		}
+	}
+	if err := c.addOffsets(ctx, slices.Concat(classic, consumer, streams), byName); err != nil {
+		return err
+	}
+	return c.describeShare(ctx, share, byName)
 }
 
 // noteGone marks the group as gone if err says that it does not exist, and reports whether it is.
@@ -273,11 +288,13 @@ func (g *GroupDetail) measure(starts, ends kadm.ListedOffsets) {
 	for _, p := range g.Partitions {
 		reads.Add(p.Topic, p.Partition)
 	}
-	ends.Each(func(end kadm.ListedOffset) {
-		if _, ok := reads[end.Topic]; ok && end.Partition >= 0 && !reads.Lookup(end.Topic, end.Partition) { // -1: the topic is gone
-			g.Partitions = append(g.Partitions, GroupPartition{Topic: end.Topic, Partition: end.Partition, Committed: -1})
+	for topic := range reads {
+		for partition := range ends[topic] {
+			if partition >= 0 && !reads.Lookup(topic, partition) { // -1: the topic is gone
+				g.Partitions = append(g.Partitions, GroupPartition{Topic: topic, Partition: partition, Committed: -1})
+			}
 		}
-	})
+	}
 	slices.SortFunc(g.Partitions, func(a, b GroupPartition) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})

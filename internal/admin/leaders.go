@@ -173,15 +173,13 @@ func (c *Cluster) Partitions(ctx context.Context, topics []kadm.TopicDetail) []P
 	s := c.leaders(ctx, brokers, names...)
 	for i := range rows {
 		s.correct(&rows[i])
-		if p := &rows[i]; len(p.ISR) < len(p.Replicas) && !slices.Contains(missing, p.Topic) {
+		if p := &rows[i]; len(p.ISR) < len(p.Replicas) {
 			missing = append(missing, p.Topic)
 		}
 	}
-	if len(missing) > 0 {
-		minISR := Numbers(ctx, c.admin, "min.insync.replicas", missing...)
-		for i := range rows {
-			rows[i].MinISR = minISR[rows[i].Topic]
-		}
+	minISR := Numbers(ctx, c.admin, "min.insync.replicas", slices.Compact(missing)...)
+	for i := range rows {
+		rows[i].MinISR = minISR[rows[i].Topic]
 	}
 	return rows
 }
@@ -189,11 +187,16 @@ func (c *Cluster) Partitions(ctx context.Context, topics []kadm.TopicDetail) []P
 // Numbers returns a setting that is a number by topic, as far as it can be found out.
 func Numbers(ctx context.Context, adm *kadm.Client, key string, topics ...string) map[string]int {
 	out := map[string]int{}
-	configs, _ := adm.DescribeTopicConfigs(ctx, topics...)
-	for _, resource := range configs {
-		for _, s := range resource.Configs {
-			if n, err := strconv.Atoi(s.MaybeValue()); err == nil && s.Key == key {
-				out[resource.Name] = n
+	for some := range slices.Chunk(topics, TopicsPerRequest) {
+		configs, _ := adm.DescribeTopicConfigs(ctx, some...)
+		for _, resource := range configs {
+			for _, s := range resource.Configs {
+				if s.Key != key {
+					continue
+				}
+				if n, err := strconv.Atoi(s.MaybeValue()); err == nil {
+					out[resource.Name] = n
+				}
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -132,30 +133,60 @@ func filled(list []int32) []int32 {
 func (c *Cluster) DescribeTopics(ctx context.Context, topics []kadm.TopicDetail) ([]TopicDetail, error) {
 	details := []TopicDetail{}
 	rows := c.Partitions(ctx, topics)
-	for _, t := range topics {
-		d := TopicDetail{Name: t.Topic, ID: ID(t.ID), Internal: t.IsInternal, Configs: map[string]string{}, Partitions: rows[:len(t.Partitions)]}
-		rows = rows[len(t.Partitions):]
-		configs, err := c.admin.DescribeTopicConfigs(ctx, t.Topic)
-		d.ConfigsDenied = errors.Is(err, kerr.TopicAuthorizationFailed)
-		if err != nil && !d.ConfigsDenied {
-			return nil, Failed("describe topic "+t.Topic, err, "", "")
+	for some := range slices.Chunk(topics, TopicsPerRequest) {
+		configs, err := c.topicConfigs(ctx, some)
+		if err != nil {
+			return nil, err
 		}
-		if len(configs) == 1 && errors.Is(configs[0].Err, kerr.UnknownTopicOrPartition) {
-			continue
-		}
-		for _, resource := range configs {
-			if resource.Err != nil {
-				return nil, Failed("describe topic "+t.Topic, resource.Err, resource.ErrMessage, "")
-			}
-			for _, s := range resource.Configs {
-				if s.Source == kmsg.ConfigSourceDynamicTopicConfig {
-					d.Configs[s.Key] = s.MaybeValue()
-				}
+		for _, t := range some {
+			d := TopicDetail{Name: t.Topic, ID: ID(t.ID), Internal: t.IsInternal, Configs: map[string]string{}, Partitions: rows[:len(t.Partitions)]}
+			rows = rows[len(t.Partitions):]
+			switch err := d.setConfigs(configs[t.Topic]); {
+			case err == nil:
+				details = append(details, d)
+			case !errors.Is(err, kerr.UnknownTopicOrPartition):
+				return nil, err
 			}
 		}
-		details = append(details, d)
 	}
 	return details, nil
+}
+
+// TopicsPerRequest is for the settings of how many topics a request asks at most. Each has about 40
+// settings, and brokers refuse a request whose response could take too much memory.
+const TopicsPerRequest = 500
+
+// topicConfigs describes the settings of topics, by name. Unlike kadm, it does not fail as a whole
+// if one topic is denied.
+func (c *Cluster) topicConfigs(ctx context.Context, topics []kadm.TopicDetail) (map[string]kmsg.DescribeConfigsResponseResource, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, t := range topics {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Topic})
+	}
+	resp, err := req.RequestWith(ctx, c.client)
+	if err != nil {
+		return nil, Failed("describe the settings of topics", err, "", "")
+	}
+	byName := make(map[string]kmsg.DescribeConfigsResponseResource, len(resp.Resources))
+	for _, r := range resp.Resources {
+		byName[r.ResourceName] = r
+	}
+	return byName, nil
+}
+
+// setConfigs takes over the topic's overrides. It returns the broker's error, unless that is a
+// denial.
+func (d *TopicDetail) setConfigs(r kmsg.DescribeConfigsResponseResource) error {
+	err := kerr.ErrorForCode(r.ErrorCode)
+	if d.ConfigsDenied = errors.Is(err, kerr.TopicAuthorizationFailed); d.ConfigsDenied {
+		return nil
+	}
+	for _, s := range r.Configs {
+		if s.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			d.Configs[s.Name] = deref(s.Value)
+		}
+	}
+	return Failed("describe topic "+d.Name, err, deref(r.ErrorMessage), "")
 }
 
 // Topics returns topics in numbers, in the same order.

@@ -99,12 +99,14 @@ func UndeleteRetentionHint(topic string) string {
 func (c *Cluster) GraceTime(ctx context.Context, topics ...string) (tiered []string, grace time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
-	configs, _ := c.admin.DescribeTopicConfigs(ctx, topics...) // an error leaves topics out
-	for _, topic := range configs {
-		if slices.ContainsFunc(topic.Configs, func(s kadm.Config) bool {
-			return s.Key == "remote.storage.enable" && strings.EqualFold(s.MaybeValue(), "true")
-		}) {
-			tiered = append(tiered, topic.Name)
+	for some := range slices.Chunk(topics, TopicsPerRequest) {
+		configs, _ := c.admin.DescribeTopicConfigs(ctx, some...) // an error leaves topics out
+		for _, topic := range configs {
+			if slices.ContainsFunc(topic.Configs, func(s kadm.Config) bool {
+				return s.Key == "remote.storage.enable" && strings.EqualFold(s.MaybeValue(), "true")
+			}) {
+				tiered = append(tiered, topic.Name)
+			}
 		}
 	}
 	if len(tiered) == 0 {

@@ -216,7 +216,7 @@ func (r *Reader) topics(ctx context.Context) (topics []Topic, err error) {
 			names = append(names, resource.Name)
 		}
 	}
-	for some := range slices.Chunk(names, 500) { // each topic has about 40 settings
+	for some := range slices.Chunk(names, admin.TopicsPerRequest) {
 		described, err := r.describeTopics(ctx, some)
 		if err != nil {
 			return nil, err
@@ -266,19 +266,43 @@ func (r *Reader) groups(ctx context.Context) (groups []Group, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, g := range listed {
-		committed, err := r.Offsets(ctx, g)
-		if err != nil {
+	for some := range slices.Chunk(listed, admin.GroupsPerRequest) {
+		if err := r.addOffsets(ctx, some); err != nil {
 			return nil, err
 		}
-		for _, o := range committed.Sorted() {
-			g.Offsets = append(g.Offsets, Offset{o.Topic, o.Partition, o.At, []byte(o.Metadata)})
-		}
-		if len(g.Offsets) > 0 {
-			groups = append(groups, g)
+		for _, g := range some {
+			if len(g.Offsets) > 0 {
+				groups = append(groups, g)
+			}
 		}
 	}
 	return groups, nil
+}
+
+// addOffsets fills in the offsets of groups, with one request to each coordinator. Share groups,
+// and groups for which that fails, are asked for one by one, with retries.
+func (r *Reader) addOffsets(ctx context.Context, groups []Group) (err error) {
+	var names []string
+	for _, g := range groups {
+		if !g.Share {
+			names = append(names, g.Name)
+		}
+	}
+	fetched := r.admin.FetchManyOffsets(ctx, names...)
+	for i, g := range groups {
+		f, ok := fetched[g.Name]
+		if !ok || f.Err != nil || f.Fetched.Error() != nil {
+			if f.Fetched, err = r.Offsets(ctx, g); err != nil {
+				return err
+			}
+		}
+		for _, o := range f.Fetched.Sorted() {
+			if o.At >= 0 {
+				groups[i].Offsets = append(groups[i].Offsets, Offset{o.Topic, o.Partition, o.At, []byte(o.Metadata)})
+			}
+		}
+	}
+	return nil
 }
 
 // Offsets returns the offsets that the cluster has of a group; none if the group does not exist.
