@@ -15,7 +15,7 @@ function access({ answer: said, open, users, configs_denied: noQuotas }) {
   return [
     title('Access'), answer(said),
     open && h('p.lead', 'To secure a new cluster, ', command('ottla secure init'), ' creates its certificates, its first user and its settings. For one that has clients, docs/howto/security.md says how, step by step.'),
-    h('div.bar', field('who', 'Filter users', 'Filter by user'), !open && field('what', 'Filter resources', 'Filter by topic, group, …'), h('span.quiet', plural(list.length, 'user')),
+    h('div.bar', field('who', 'Filter users', 'Filter by user'), !open && field('what', 'Filter resources', 'Filter by topic, group, …'), h('span.quiet', counted(list, 'user')),
       may('ALTER') && [!open && changing('allow', 'Add an ACL'), changing('createUser', 'Create a user')], may('ALTER_CONFIGS') && changing('limit', 'Set a quota')),
     list.length > 0 && table('access', 'Users, their ACLs and their quotas', [
       ['User', u => [h('strong', u.name), u.mechanisms.length > 0 && may('ALTER') && changing('deleteUser', 'Delete', { name: u.name, label: `Delete ${u.name}` }),
@@ -23,7 +23,7 @@ function access({ answer: said, open, users, configs_denied: noQuotas }) {
       !open && ['ACLs', u => u.super ? 'may do everything, by super.users' : u.rules.length ? h('ul.rules', u.rules.map(r => h('li', r.text,
         may('ALTER') && changing('takeBack', 'Delete', { name: u.name, setting: JSON.stringify(r.acls), label: `Delete ACL: ${u.name} ${r.text}` })))) : h('span.quiet', 'none'), { wide: true }],
       !noQuotas && ['Quotas', u => u.quotas.length ? h('ul', u.quotas.map(q => h('li', limited(q)))) : h('span.quiet', 'no limit'), { wide: true }],
-    ].filter(Boolean), list, { key: u => u.principal, className: 'list.stack.access' }),
+    ].filter(Boolean), list, { key: u => u.principal, limit: maxRows, className: 'list.stack.access' }),
     !list.length && h('p.empty', users.length ? 'No user matches.' : 'There are no users yet.'),
     !open && h('p.note', '* matches all names, and … marks a prefix. A deny ACL overrides any allow ACL. Each broker logs denied requests under kafka.authorizer.logger.'),
   ];

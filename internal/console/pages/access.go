@@ -64,14 +64,13 @@ func operationIndex(l admin.ACL) int {
 // rulesOf groups ACLs that differ only in their operations.
 func rulesOf(acls []admin.ACL) []Rule {
 	rules := []Rule{}
+	at := map[admin.ACL]int{} // indexes in rules, by the ACL without its operation
 	for _, l := range acls {
-		i := slices.IndexFunc(rules, func(r Rule) bool {
-			same := r.ACLs[0]
-			same.Operation = l.Operation
-			return same == l
-		})
-		if i < 0 {
-			i, rules = len(rules), append(rules, Rule{})
+		key := l
+		key.Operation = ""
+		i, known := at[key]
+		if !known {
+			i, at[key], rules = len(rules), len(rules), append(rules, Rule{})
 		}
 		rules[i].ACLs = append(rules[i].ACLs, l)
 	}

@@ -138,6 +138,16 @@ type groupList struct {
 	missing bool // those of brokers that do not answer
 }
 
+// freshAtLeast implements costly. It is over ten times what the description takes, up to a minute.
+func (l groupList) freshAtLeast() time.Duration {
+	const forEachPartition = 100 * time.Microsecond
+	partitions := 0
+	for i := range l.groups {
+		partitions += max(len(l.groups[i].Partitions), 1)
+	}
+	return min(time.Duration(partitions)*forEachPartition, time.Minute)
+}
+
 // allGroups is details with an error that names no group that the visitor may not describe.
 func (p *Pages) allGroups(ctx context.Context) (groupList, error) {
 	all, err := p.details(ctx)

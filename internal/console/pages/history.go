@@ -95,6 +95,7 @@ func (h *history) ofPartitions(g *admin.GroupDetail) [][]float32 {
 func (s *Source) Watch(ctx context.Context) {
 	var groupsDue time.Time
 	for {
+		s.memory.expire() // the groups of the last look can take hundreds of megabytes
 		began := time.Now()
 		balance, err := s.ask().Balance(ctx)
 		if ctx.Err() != nil {

@@ -23,9 +23,16 @@ type memory struct {
 	answers    map[string]*remembered
 }
 
-// isFresh reports whether an answer of that time is given again.
-func (m *memory) isFresh(at time.Time) bool {
-	return time.Since(at) < min(freshFor+freshForEach*time.Duration(m.partitions.Load()), freshAtMost)
+// A costly answer may take so much work that it stays fresh for longer than others.
+type costly interface{ freshAtLeast() time.Duration }
+
+// isFresh reports whether an answer is given again. The caller has its turn.
+func (m *memory) isFresh(r *remembered) bool {
+	fresh := min(freshFor+freshForEach*time.Duration(m.partitions.Load()), freshAtMost)
+	if answer, ok := r.value.(costly); ok {
+		fresh = max(fresh, answer.freshAtLeast())
+	}
+	return time.Since(r.at) < fresh
 }
 
 type remembered struct {
@@ -47,7 +54,7 @@ func remember[T any](ctx context.Context, m *memory, name string, ask func(conte
 	case <-ctx.Done():
 		return *new(T), ctx.Err()
 	}
-	if !m.isFresh(r.at) || r.err != nil && !came.Before(r.at) {
+	if !m.isFresh(r) || r.err != nil && !came.Before(r.at) {
 		value, err := ask(ctx)
 		if ctx.Err() != nil {
 			return value, err // who asked has gone, which says nothing about the cluster
@@ -64,11 +71,17 @@ func (s *Source) Forget() {
 	clear(s.memory.answers)
 }
 
-func (m *memory) named(name string) *remembered {
+// expire drops the answers that nobody has asked for lately.
+func (m *memory) expire() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := time.Now()
-	maps.DeleteFunc(m.answers, func(_ string, r *remembered) bool { return now.Sub(r.asked) > forgetAfter })
+	maps.DeleteFunc(m.answers, func(_ string, r *remembered) bool { return time.Since(r.asked) > forgetAfter })
+}
+
+func (m *memory) named(name string) *remembered {
+	m.expire()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	r := m.answers[name]
 	if r == nil {
 		r = &remembered{turn: make(chan struct{}, 1)}
@@ -77,6 +90,6 @@ func (m *memory) named(name string) *remembered {
 		}
 		m.answers[name] = r
 	}
-	r.asked = now
+	r.asked = time.Now()
 	return r
 }

@@ -62,6 +62,24 @@ func TestMemory(t *testing.T) {
 	})
 }
 
+// TestManyGroupsAreDescribedRarely: a page that polls does not keep a core busy with them.
+func TestManyGroupsAreDescribedRarely(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m memory
+		many := groupList{groups: slices.Repeat([]admin.GroupDetail{{Partitions: make([]admin.GroupPartition, 1000)}}, 1000)}
+		asked := 0
+		for range 50 {
+			if _, err := remember(t.Context(), &m, "groups", func(context.Context) (groupList, error) { asked++; return many, nil }); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+		}
+		if asked != 2 {
+			t.Errorf("the groups were described %d times in 100 s, want 2", asked)
+		}
+	})
+}
+
 // TestFailureIsNotRemembered: all who waited for an answer get its error. The next one asks anew.
 func TestFailureIsNotRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

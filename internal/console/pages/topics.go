@@ -59,45 +59,40 @@ func (p *Pages) Topics(ctx context.Context) (Topics, error) {
 }
 
 // readersByTopic returns a function that lists the groups that read a topic, as far as the visitor
-// may describe them. Its result is nil if they are unknown.
+// may describe them, the one furthest behind first. Its result is nil if they are unknown.
 func (p *Pages) readersByTopic(ctx context.Context) func(topic string) []Reader {
 	all, err := p.details(ctx)
 	if err != nil || all.missing {
 		return func(string) []Reader { return nil }
 	}
-	byTopic := map[string][]admin.GroupDetail{}
-	for _, g := range only(all.groups, func(g admin.GroupDetail) bool { return p.seesGroup(g.Name) }) {
-		for _, topic := range topicsOf(&g) {
-			byTopic[topic] = append(byTopic[topic], g)
+	byTopic := map[string][]Reader{}
+	for i := range all.groups {
+		if g := &all.groups[i]; p.seesGroup(g.Name) {
+			addReader(byTopic, g)
 		}
 	}
-	return func(topic string) []Reader { return readers(topic, byTopic[topic]) }
+	return func(topic string) []Reader {
+		readers := append([]Reader{}, byTopic[topic]...)
+		slices.SortStableFunc(readers, func(a, b Reader) int { return -cmp.Compare(seconds(a.LagSeconds), seconds(b.LagSeconds)) })
+		return readers
+	}
 }
 
-// readers returns the groups that read a topic, the one furthest behind first.
-func readers(topic string, groups []admin.GroupDetail) []Reader {
-	out := []Reader{}
-	for _, g := range groups {
-		r := Reader{Name: g.Name, Members: len(g.Members), Lag: -1}
-		reads := false
-		for _, p := range g.Partitions {
-			if p.Topic != topic {
-				continue
-			}
-			reads = true
-			if p.Lag >= 0 {
-				r.Lag = max(r.Lag, 0) + p.Lag
-			}
-			if p.LagSeconds != nil && (r.LagSeconds == nil || *p.LagSeconds > *r.LagSeconds) {
-				r.LagSeconds = p.LagSeconds
-			}
+// addReader adds a group to the readers of each topic that it reads.
+func addReader(byTopic map[string][]Reader, g *admin.GroupDetail) {
+	var r *Reader
+	for i, p := range g.Partitions { // sorted by topic
+		if i == 0 || p.Topic != g.Partitions[i-1].Topic {
+			readers := append(byTopic[p.Topic], Reader{Name: g.Name, Members: len(g.Members), Lag: -1})
+			byTopic[p.Topic], r = readers, &readers[len(readers)-1]
 		}
-		if r.Behind = isBehind(r.LagSeconds); reads {
-			out = append(out, r)
+		if p.Lag >= 0 {
+			r.Lag = max(r.Lag, 0) + p.Lag
+		}
+		if seconds(p.LagSeconds) > seconds(r.LagSeconds) {
+			r.LagSeconds, r.Behind = p.LagSeconds, isBehind(p.LagSeconds)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Reader) int { return -cmp.Compare(seconds(a.LagSeconds), seconds(b.LagSeconds)) })
-	return out
 }
 
 // A TopicDetail is the page of a topic.
