@@ -119,8 +119,9 @@ false-alarms: ## by hand: a saturated cluster of three changes no leader and fen
 balance: ## a fourth broker joins three under load, gets its share, and goes again; each has 0.3 of a core. Some eight minutes on a quiet machine
 	go test -count=1 -timeout 30m -tags chaos -v -run TestBrokerJoins ./test/chaos
 
-scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made, written to, cut by retention, restarted, read; then the offsets of 10 million commits, compacted and loaded; the metadata of 100,000 partitions; a flood of 100,000 failed logins; some minutes
+scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made, written to, cut by retention, restarted, read; then the offsets of 10 million commits, compacted and loaded; the metadata of 100,000 partitions; a flood of 100,000 failed logins; nine brokers, 50,000 partitions, 100,000 groups, 10,000 ACLs and 100,000 schemas in a simulation, each beside a tenth; some minutes, and 8 GB of memory
 	go test -count=1 ./test/acceptance -run 'TestManyPartitions|TestOffsetsLoad|TestMetadataOfMany|TestLoginFlood' -v -timeout 1h -partitions 20000 -files 65536 -commits 10000000 -metadata.partitions 100000 -logins 50000
+	go test -count=1 ./test/sim -run '^TestSize$$' -v -timeout 1h -size 1
 
 hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the script that it prints, with the fix. FOR=2h is the time of the whole-system test
 	RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')

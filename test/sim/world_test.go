@@ -125,6 +125,8 @@ type node struct {
 	dark       atomic.Bool     // the power is off: the disk fails
 	lost       chan struct{}   // closed when cutPowerAt cuts the power
 	cut        chan struct{}   // closed once the network is cut as well
+
+	adjust func(*ottlanode.Options) // changes the options of each start; may be nil
 }
 
 const clusterID = "AAAAAAAAAAAAAAAAAAAAAQ"
@@ -209,7 +211,7 @@ func (n *node) start(ctx context.Context) error {
 	if store != nil {
 		store = reachable{store, func() bool { return !killed.Load() && !n.dark.Load() }}
 	}
-	process, err := ottlanode.Start(ctx, ottlanode.Options{
+	options := ottlanode.Options{
 		Config: c, FS: n.fs, Store: store, FormatNew: n.formatNew, Logger: logger, Registerer: prometheus.NewRegistry(),
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) { return n.w.net.Listen(address) },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -221,7 +223,11 @@ func (n *node) start(ctx context.Context) error {
 			}
 			return n.dial(ctx, network, address)
 		},
-	})
+	}
+	if n.adjust != nil {
+		n.adjust(&options)
+	}
+	process, err := ottlanode.Start(ctx, options)
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", n.id, err)
 	}
