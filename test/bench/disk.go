@@ -10,10 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-
-	"golang.org/x/sys/unix"
 
 	"ottla/test/bench/report"
 	"ottla/test/testenv"
@@ -37,7 +34,8 @@ type disk struct {
 	folder string // for the broker's data
 	device string // major:minor of the whole block device; "" if it is the scratch folder's, unlimited
 	loop   string // the path of the loop device; "" for none
-	group  string // the folder of the control group that limits the writes; "" for none
+
+	group *testenv.WriteLimit // nil for none
 }
 
 // open sets a disk up at a folder that does not exist yet. The file of a loop device is kept beside
@@ -51,7 +49,9 @@ func (k diskKind) open(ctx context.Context, folder string) (d *disk, err error) 
 		err = d.makeFilesystem(ctx, k.filesystem)
 	}
 	if err == nil {
-		d.device, err = deviceOf(folder)
+		if d.device, err = testenv.DeviceOf(folder); err != nil {
+			err = fmt.Errorf("%w (choose another folder with BENCH_DIR)", err)
+		}
 	}
 	if err == nil && k.cloud {
 		err = d.limit()
@@ -92,50 +92,21 @@ func (d *disk) makeFilesystem(ctx context.Context, filesystem string) error {
 
 func (d *disk) mount() error { return execute(context.Background(), "mount", d.loop, d.folder) }
 
-// deviceOf returns major:minor of the whole disk that has a folder.
-func deviceOf(folder string) (string, error) {
-	var info unix.Stat_t
-	if err := unix.Stat(folder, &info); err != nil {
-		return "", err
-	}
-	path, err := filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(info.Dev), unix.Minor(info.Dev)))
-	if err != nil {
-		return "", fmt.Errorf("%s is on no block device (choose another with BENCH_DIR): %w", folder, err)
-	}
-	if _, err := os.Stat(filepath.Join(path, "partition")); err == nil {
-		path = filepath.Dir(path)
-	}
-	number, err := os.ReadFile(filepath.Join(path, "dev"))
-	return strings.TrimSpace(string(number)), err
-}
-
-// limit makes the control group. One of version 1 does not limit the kernel's own write-back, so
-// the device's totals have to be checked: see [disk.writes].
-func (d *disk) limit() error {
-	root, limits := "/sys/fs/cgroup", map[string]string{"io.max": fmt.Sprintf("wiops=%d wbps=%d", report.CloudWrites, report.CloudBytes)}
-	if _, err := os.Stat(root + "/blkio"); err == nil {
-		root, limits = root+"/blkio", map[string]string{
-			"blkio.throttle.write_iops_device": strconv.Itoa(report.CloudWrites),
-			"blkio.throttle.write_bps_device":  strconv.Itoa(report.CloudBytes),
-		}
-	}
-	group, err := os.MkdirTemp(root, "ottla-bench-")
-	if err != nil {
+// limit makes the control group. The kernel's write-back may escape it, so the device's totals have
+// to be checked: see [disk.writes].
+func (d *disk) limit() (err error) {
+	if d.group, err = testenv.NewWriteLimit(); err != nil {
 		return err
 	}
-	d.group = group
-	for file, limit := range limits {
-		err = errors.Join(err, os.WriteFile(filepath.Join(group, file), []byte(d.device+" "+limit), 0))
-	}
-	return err
+	return d.group.Set(d.device, report.CloudWrites, report.CloudBytes)
 }
 
 // admit puts a process under the disk's limit, if it has one.
 func (d *disk) admit(pid int) error {
-	if d.group == "" {
+	if d.group == nil {
 		return nil
 	}
-	return os.WriteFile(filepath.Join(d.group, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0)
+	return d.group.Admit(pid)
 }
 
 // writes syncs the file system, and returns how many write requests and bytes the device has had,
@@ -166,8 +137,8 @@ func (d *disk) powerCycle(stop func()) error {
 
 // close undoes open, after the broker has ended. The folder stays.
 func (d *disk) close() (err error) {
-	if d.group != "" {
-		err = os.Remove(d.group)
+	if d.group != nil {
+		err = d.group.Close()
 	}
 	if d.loop != "" {
 		err = errors.Join(err, execute(context.Background(), "umount", d.folder), execute(context.Background(), "losetup", "--detach", d.loop))
