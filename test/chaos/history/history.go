@@ -1,5 +1,6 @@
-// Package history checks what clients saw of a partition whose records are never deleted. It knows
-// nothing of brokers: package chaos records a [Partition] and a [Group] while it breaks a cluster.
+// Package history checks what clients saw of a partition. It knows nothing of brokers: package
+// chaos records a [Partition] and a [Group] while it breaks a cluster. A short run checks them in
+// the end, and deletes no records. A long one hands them to a [Stream] piece by piece.
 package history
 
 import (
@@ -22,6 +23,7 @@ type Send struct {
 	Value        Value
 	Offset       int64         // as acknowledged, or Unknown
 	Acknowledged time.Duration // since the beginning
+	Created      time.Duration // likewise; not after the record's timestamp
 }
 
 // A Poll is a run of records that a reader got in one answer.
@@ -81,7 +83,7 @@ func (p *Partition) Check() []Anomaly {
 	var found anomalies
 	p.checkLog(&found)
 	p.checkPolls(&found)
-	p.checkEnds(&found)
+	p.checkEnds(&found, map[int32]int64{})
 	return found
 }
 
@@ -116,18 +118,7 @@ func (p *Partition) checkLog(found *anomalies) {
 func (p *Partition) checkPolls(found *anomalies) {
 	next := map[string]int64{} // by reader
 	for _, poll := range p.Polls {
-		want, began := next[poll.Reader]
-		switch {
-		case began && poll.Offset > want:
-			found.add(Skipped, "%s went from %d on to %d", poll.Reader, want, poll.Offset)
-		case began && poll.Offset < want:
-			found.add(Repeated, "%s went from %d back to %d", poll.Reader, want, poll.Offset)
-		}
-		end := poll.Offset + int64(len(poll.Values))
-		next[poll.Reader] = end
-		if end > poll.HighWatermark {
-			found.add(Uncommitted, "%s got records up to %d, and the high watermark %d", poll.Reader, end-1, poll.HighWatermark)
-		}
+		poll.checkPosition(found, next)
 		for i, v := range poll.Values {
 			switch offset := poll.Offset + int64(i); {
 			case offset >= int64(len(p.Log)):
@@ -139,10 +130,26 @@ func (p *Partition) checkPolls(found *anomalies) {
 	}
 }
 
+// checkPosition checks the offsets of a poll, and moves its reader's next offset.
+func (poll Poll) checkPosition(found *anomalies, next map[string]int64) {
+	want, began := next[poll.Reader]
+	switch {
+	case began && poll.Offset > want:
+		found.add(Skipped, "%s went from %d on to %d", poll.Reader, want, poll.Offset)
+	case began && poll.Offset < want:
+		found.add(Repeated, "%s went from %d back to %d", poll.Reader, want, poll.Offset)
+	}
+	end := poll.Offset + int64(len(poll.Values))
+	next[poll.Reader] = end
+	if end > poll.HighWatermark {
+		found.add(Uncommitted, "%s got records up to %d, and the high watermark %d", poll.Reader, end-1, poll.HighWatermark)
+	}
+}
+
 // checkEnds compares each end with those from leaders of the same epoch and of earlier ones. A
-// leader that does not know yet that it was replaced may say less than its successor did.
-func (p *Partition) checkEnds(found *anomalies) {
-	highest := map[int32]int64{} // by leader epoch
+// leader that does not know yet that it was replaced may say less than its successor did. highest
+// has the highest end so far of each leader epoch.
+func (p *Partition) checkEnds(found *anomalies, highest map[int32]int64) {
 	for _, end := range p.Ends {
 		for epoch, offset := range highest {
 			if epoch <= end.LeaderEpoch && offset > end.Offset {
@@ -184,8 +191,17 @@ type Start struct {
 // A Group is what the members of a consumer group did with one partition. A member commits what it
 // has read while the partition was assigned to it.
 type Group struct {
-	Commits []Commit
-	Starts  []Start
+	Commits   []Commit
+	Starts    []Start
+	Forgotten int // how many commits came before the first of Commits
+}
+
+// Forget drops all starts, and the commits that were sent before a time. Call it after Check.
+func (g *Group) Forget(before time.Duration) {
+	g.Starts = nil
+	for len(g.Commits) > 0 && g.Commits[0].Sent < before {
+		g.Commits, g.Forgotten = g.Commits[1:], g.Forgotten+1
+	}
 }
 
 // Check returns every promise about the group's offsets that was broken.

@@ -19,7 +19,7 @@ func log(numbers ...int32) []Value {
 func acked(offsets ...int64) []Send {
 	var sends []Send
 	for n, offset := range offsets {
-		sends = append(sends, Send{Value{1, int32(n)}, offset, 0})
+		sends = append(sends, Send{Value: Value{1, int32(n)}, Offset: offset})
 	}
 	return sends
 }
@@ -39,7 +39,7 @@ func TestPartition(t *testing.T) {
 		want []Kind
 	}{
 		"sound": {Partition{
-			Sent:  append(acked(0, 1, 2), Send{Value{1, 3}, Unknown, 0}, Send{Value{2, 0}, Unknown, 0}),
+			Sent:  append(acked(0, 1, 2), Send{Value: Value{1, 3}, Offset: Unknown}, Send{Value: Value{2, 0}, Offset: Unknown}),
 			Polls: []Poll{{"a", 0, log(0, 1), 2}, {"b", 1, log(1), 3}, {"a", 2, log(2, 3), 4}},
 			Ends:  []End{{0, 0}, {3, 1}, {2, 0}, {3, 1}, {4, 2}},
 			Log:   log(0, 1, 2, 3),
@@ -48,9 +48,9 @@ func TestPartition(t *testing.T) {
 		"the last one is lost":  {Partition{Sent: acked(0, 1, 2), Log: log(0, 1)}, []Kind{Lost}},
 		"all are lost":          {Partition{Sent: acked(0, 1)}, []Kind{Lost, Lost}},
 		"an unknown one is missing before others": {
-			Partition{Sent: []Send{{Value{1, 0}, 0, 0}, {Value{1, 1}, Unknown, 0}, {Value{1, 2}, 1, 0}}, Log: log(0, 2)}, []Kind{Lost}},
+			Partition{Sent: []Send{{Value: Value{1, 0}, Offset: 0}, {Value: Value{1, 1}, Offset: Unknown}, {Value: Value{1, 2}, Offset: 1}}, Log: log(0, 2)}, []Kind{Lost}},
 		"twice":                          {Partition{Sent: acked(0, 1), Log: log(0, 1, 1)}, []Kind{Doubled}},
-		"an unknown one twice":           {Partition{Sent: []Send{{Value{1, 0}, Unknown, 0}}, Log: log(0, 0)}, []Kind{Doubled}},
+		"an unknown one twice":           {Partition{Sent: []Send{{Value: Value{1, 0}, Offset: Unknown}}, Log: log(0, 0)}, []Kind{Doubled}},
 		"in another order":               {Partition{Sent: acked(1, 0), Log: log(1, 0)}, []Kind{Reordered}},
 		"at another offset":              {Partition{Sent: acked(0, 2), Log: log(0, 1)}, []Kind{Moved}},
 		"read, then gone from the end":   {Partition{Polls: []Poll{{"a", 0, log(0, 1), 2}}, Log: log(0)}, []Kind{Vanished}},
