@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation mutants chaos false-alarms scale balance hunt generate generated bench bench-registry bench-mirror performance
+.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -115,6 +115,9 @@ chaos: ## groups, and then logs, through 50 kills of a broker; then a cluster of
 
 false-alarms: ## by hand: a saturated cluster of three changes no leader and fences no broker, also at a round trip of 100 ms. FOR=30m is the time of each of the two
 	go test -count=1 -timeout 0 -tags chaos -v -run TestNoFalseAlarms ./test/chaos -saturate $(or $(FOR),30m)
+
+soak: ## by hand, as root: a secured cluster of three with tiered storage, the registry and a mirror has a fault each minute; nothing is lost, doubled or stuck, or gets slower or larger. FOR=2h SEED=1 RATE=100 (records a second)
+	go test -count=1 -timeout 0 -tags chaos -v -run TestSoak ./test/chaos -soak $(or $(FOR),2h) -seed $(or $(SEED),1) $(if $(RATE),-rate $(RATE))
 
 balance: ## a fourth broker joins three under load, gets its share, and goes again; each has 0.3 of a core. Some eight minutes on a quiet machine
 	go test -count=1 -timeout 30m -tags chaos -v -run TestBrokerJoins ./test/chaos

@@ -106,8 +106,8 @@ func (w *clients) startConsumers() {
 // door.
 func (c *cluster) life(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second+rand.N(55*time.Second))
-	context.AfterFunc(c.door.Load().used, cancel)
-	return ctx, cancel
+	stop := context.AfterFunc(c.door.Load().used, cancel)
+	return ctx, func() { stop(); cancel() }
 }
 
 // produce writes as one producer, which is idempotent unless the options say otherwise. At the end
@@ -134,9 +134,10 @@ func (w *clients) produce(ctx context.Context, number int32, options []kgo.Opt) 
 		p := rand.N(int32(partitions))
 		v := history.Value{Producer: number, Number: sent[p]}
 		sent[p]++
+		created := w.cluster.now()
 		r := &kgo.Record{Partition: p, Key: make([]byte, rand.N(300)), Value: []byte(v.String())}
 		cl.Produce(context.Background(), r, func(r *kgo.Record, err error) {
-			w.answered(p, v, r.Offset, err)
+			w.answered(p, history.Send{Value: v, Offset: r.Offset, Created: created}, err)
 			if err != nil && !errors.Is(err, kgo.ErrClientClosed) {
 				refused.Do(func() { w.t.Errorf("%v: record %v for partition %d: %v", w.cluster.now(), v, p, err) })
 				cancel() // the client does not go on after lost data
@@ -153,14 +154,15 @@ func (w *clients) produce(ctx context.Context, number int32, options []kgo.Opt) 
 }
 
 // answered records what became of a record.
-func (w *clients) answered(p int32, v history.Value, offset int64, err error) {
+func (w *clients) answered(p int32, s history.Send, err error) {
 	now := w.cluster.now()
+	s.Acknowledged = now
 	if err != nil {
-		offset = history.Unknown
+		s.Offset = history.Unknown
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.partitions[p].Sent = append(w.partitions[p].Sent, history.Send{Value: v, Offset: offset, Acknowledged: now})
+	w.partitions[p].Sent = append(w.partitions[p].Sent, s)
 	if err == nil {
 		a := &w.answers[p]
 		a.count, a.longest, a.last = a.count+1, max(a.longest, now-a.last), now
@@ -290,7 +292,7 @@ func (w *clients) watchEnds(ctx context.Context) {
 			}
 		})
 		w.mu.Unlock()
-		pause(ctx, 50*time.Millisecond)
+		pause(ctx, w.cluster.endsPace)
 	}
 }
 

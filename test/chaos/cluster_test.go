@@ -50,28 +50,32 @@ func againstApache() bool { return os.Getenv("AGAINST") == "apache" }
 
 // A cluster is three nodes, each of them broker and controller.
 type cluster struct {
-	t        *testing.T
-	began    time.Time
-	nodes    []*node
-	replicas int16                // of the topics that are made
-	pace     time.Duration        // from one record of a producer to the next
-	door     atomic.Pointer[door] // that clients use now
-	client   *kgo.Client
-	admin    *kadm.Client
+	t         *testing.T
+	began     time.Time
+	nodes     []*node
+	replicas  int16                // of the topics that are made
+	pace      time.Duration        // from one record of a producer to the next
+	endsPace  time.Duration        // from one request for the ends of the partitions to the next
+	copyLimit int                  // the most records in a transaction of a copier
+	options   []kgo.Opt            // of all clients, except for those of the test itself
+	door      atomic.Pointer[door] // that clients use now
+	client    *kgo.Client
+	admin     *kadm.Client
 }
 
 // A node is a host with a disk, and its process while that runs.
 type node struct {
 	host
 	t         *testing.T
-	apache    bool     // it runs Apache Kafka
-	wasApache bool     // it has run Apache Kafka, now or earlier
-	roles     string   // process.roles; empty: it is broker and controller
-	own       []string // settings instead of those of all nodes
-	fresh     bool     // its disk is new; until it is started
-	dir       string   // where its disk is mounted
-	second    string   // likewise another one; empty: it has none
-	metadata  string   // likewise one for metadata.log.dir; empty: the metadata is in dir
+	apache    bool                // it runs Apache Kafka
+	wasApache bool                // it has run Apache Kafka, now or earlier
+	roles     string              // process.roles; empty: it is broker and controller
+	own       []string            // settings instead of those of all nodes
+	fresh     bool                // its disk is new; until it is started
+	dir       string              // where its disk is mounted
+	second    string              // likewise another one; empty: it has none
+	metadata  string              // likewise one for metadata.log.dir; empty: the metadata is in dir
+	limit     *testenv.WriteLimit // of the speed of the disk at dir; nil: none
 	log       *os.File
 	process   *os.Process
 	exited    chan struct{} // closed after the process has ended
@@ -99,7 +103,7 @@ func (c *cluster) start() {
 // newCluster makes the nodes of a cluster, which do not run yet.
 func newCluster(t *testing.T, change ...func(*node)) *cluster {
 	t.Helper()
-	c := &cluster{t: t, began: time.Now(), replicas: nodes, pace: 4 * time.Millisecond}
+	c := &cluster{t: t, began: time.Now(), replicas: nodes, pace: 4 * time.Millisecond, endsPace: 50 * time.Millisecond, copyLimit: 200}
 	c.door.Store(newDoor(9092, nil, nil))
 	for id := range nodes {
 		c.addNode(host(id+1), change...)
@@ -158,7 +162,7 @@ func logFile(t *testing.T, name string) *os.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, err := os.Create(path)
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o644) // see rotateLog
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +186,7 @@ func (c *cluster) newClient(options ...kgo.Opt) *kgo.Client {
 
 func (c *cluster) clientOptions() []kgo.Opt {
 	d := c.door.Load()
-	return append(c.optionsAt(d.port), d.login...)
+	return slices.Concat(c.optionsAt(d.port), d.login, c.options)
 }
 
 // optionsAt are those of clients that use a port of the nodes.
@@ -262,6 +266,9 @@ func (n *node) start() {
 		}
 		close(exited)
 	}()
+	if err := n.limitDisk(); err != nil {
+		n.t.Fatalf("limit the disk of node %d: %v", n.host, err)
+	}
 }
 
 func (n *node) command() (*exec.Cmd, error) {

@@ -79,7 +79,7 @@ func (c *copiers) copy(ctx context.Context, id string) {
 	}
 	defer s.Close()
 	for alive.Err() == nil {
-		records := s.PollRecords(alive, 1+rand.N(200)).Records()
+		records := s.PollRecords(alive, 1+rand.N(c.clients.cluster.copyLimit)).Records()
 		if len(records) == 0 {
 			continue
 		}

@@ -166,6 +166,11 @@ func (c *cluster) menu() []fault {
 // endsApache reports whether a node of Apache Kafka exits on the fault.
 func (f fault) endsApache() bool { return f.name == "full disk" || f.name == "full metadata disk" }
 
+// endsProcess reports whether the fault ends the process of a node.
+func (f fault) endsProcess() bool {
+	return f.name == "kill -9" || f.name == "SIGTERM" || f.name == "power cut"
+}
+
 // draw returns the next mishaps, which happen at the same time: one, or two to different nodes. The
 // first one ends first. Half of them are over before a session times out.
 func (c *cluster) draw(rng *rand.Rand, faults []fault) []mishap {

@@ -107,7 +107,7 @@ func (m *member) commit(spans map[int32]span) {
 	w.mu.Lock()
 	for p, s := range spans {
 		g := &w.groups[m.group][p]
-		offsets[p], commits[p] = kgo.EpochOffset{Epoch: s.epoch, Offset: s.end}, len(g.Commits)
+		offsets[p], commits[p] = kgo.EpochOffset{Epoch: s.epoch, Offset: s.end}, g.Forgotten+len(g.Commits)
 		g.Commits = append(g.Commits, history.Commit{Offset: s.end, Sent: w.cluster.now(), Member: m.String()})
 	}
 	w.mu.Unlock()
@@ -126,7 +126,8 @@ func (m *member) commit(spans map[int32]span) {
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
 					if p.ErrorCode == 0 {
-						c := &w.groups[m.group][p.Partition].Commits[commits[p.Partition]]
+						g := &w.groups[m.group][p.Partition]
+						c := &g.Commits[commits[p.Partition]-g.Forgotten]
 						c.Acknowledged, c.Generation = w.cluster.now(), req.Generation
 					}
 				}

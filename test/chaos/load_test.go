@@ -20,7 +20,7 @@ type load struct {
 
 	mu struct {
 		sync.Mutex
-		took    []time.Duration // of each record, since the last call of p99
+		took    []time.Duration // of each record, since the last call of percentile
 		lastAck time.Time
 		gapFrom time.Time     // lastAck, or the last call of gap if that was later
 		lastDue time.Time     // of the record that was acknowledged last
@@ -62,9 +62,11 @@ func (l *load) answered(due time.Time, err error) {
 	l.mu.lastAck, l.mu.gapFrom, l.mu.lastDue = now, now, due
 }
 
-// p99 returns the p99 latency since it was called last, from when records were due until they were
-// answered. If none was answered, it returns the time since the last acknowledgement.
-func (l *load) p99() time.Duration {
+func (l *load) p99() time.Duration { return l.percentile(99) }
+
+// percentile returns the latency since it was called last, from when records were due until they
+// were answered. If none was answered, it returns the time since the last acknowledgement.
+func (l *load) percentile(p int) time.Duration {
 	l.mu.Lock()
 	took, lastAck := l.mu.took, l.mu.lastAck
 	l.mu.took = nil
@@ -73,7 +75,7 @@ func (l *load) p99() time.Duration {
 		return time.Since(lastAck)
 	}
 	slices.Sort(took)
-	return took[len(took)*99/100].Round(10 * time.Microsecond)
+	return took[len(took)*p/100].Round(10 * time.Microsecond)
 }
 
 // gap returns the longest time without an acknowledgement since it was called last. Of a wait that

@@ -56,10 +56,12 @@ func (n *node) certificate(a *authority.Authority) (settings []string) {
 }
 
 // encrypted returns the option of a client that trusts an authority.
-func encrypted(a *authority.Authority) kgo.Opt {
+func encrypted(a *authority.Authority) kgo.Opt { return kgo.DialTLSConfig(trusting(a)) }
+
+func trusting(a *authority.Authority) *tls.Config {
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM([]byte(a.PEM))
-	return kgo.DialTLSConfig(&tls.Config{RootCAs: trusted})
+	return &tls.Config{RootCAs: trusted}
 }
 
 // closedDoor returns the listener CLIENTS, where the clients are alice.
