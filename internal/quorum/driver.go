@@ -305,7 +305,10 @@ func (v *Voter) show(batches []byte) error {
 		return nil
 	}
 	v.log.update(func(view *view) {
-		view.end, view.leader, view.voters = v.log.log.End(), leader, voters
+		view.end, view.voters = v.log.log.End(), voters
+		if leader != old.leader { // else it stays as it is: it may have lapsed meanwhile
+			view.leader = leader
+		}
 	})
 	return nil
 }
