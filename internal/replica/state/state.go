@@ -96,6 +96,14 @@ func (r *Replica) caughtUp(leo int64, env *Env) bool {
 		(env.Disks == NobodyWaits || r.SyncedOffset >= r.owed || env.Now-r.owedSince <= env.LagMax)
 }
 
+// owe starts the time in which a follower has to sync its log up to wanted, unless it still owes an
+// earlier offset.
+func (r *Replica) owe(wanted int64, env *Env) {
+	if r.SyncedOffset >= r.owed {
+		r.owed, r.owedSince = wanted, env.Now
+	}
+}
+
 // kept returns up to where a replica keeps its records, as acks=all means it. The replica's log
 // ends at leo and is on the disk up to synced.
 func kept(leo, synced int64, env *Env) int64 {
@@ -364,9 +372,8 @@ func (p *Partition) Fetched(f Fetch, leo int64, env *Env) (moved bool, change *P
 	}
 	r.LogEndOffset, r.LogStartOffset, r.BrokerEpoch = f.Offset, f.LogStartOffset, f.BrokerEpoch
 	r.lastFetch, r.lastFetchLEO, r.unchecked = env.Now, max(r.lastFetchLEO, leo), f.unchecked()
-	if r.SyncedOffset = min(f.SyncedOffset, f.Offset); r.SyncedOffset >= r.owed {
-		r.owed, r.owedSince = p.wanted, env.Now
-	}
+	r.SyncedOffset = min(f.SyncedOffset, f.Offset)
+	r.owe(p.wanted, env)
 	if !r.hasFetched {
 		r.hasFetched, r.stopwatch = true, stopwatch{} // the time to open a log is no latency
 	}
@@ -408,6 +415,9 @@ func (p *Partition) Expand(env *Env) *Proposal {
 
 // Shrink returns a proposal for an ISR without the followers that are no longer caught up, or nil.
 func (p *Partition) Shrink(env *Env) *Proposal {
+	for i := range p.followers { // a wait may have begun after the last fetch of one that is cut off
+		p.followers[i].owe(p.wanted, env)
+	}
 	if p.role != Leader || p.proposed != nil {
 		return nil
 	}
