@@ -61,7 +61,7 @@ func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 		return fetcher.Next{Stop: true}
 	}
 	if errors.Is(err, storage.ErrRemote) {
-		g.startBehind(ctx)
+		g.startBehind(ctx, told)
 		return fetcher.Next{Stop: true}
 	}
 	return g.after(err)

@@ -14,13 +14,14 @@ import (
 )
 
 // startBehind has a follower's log begin behind what the leader has in remote storage only. That is
-// read there, which may take long, so other replicas are followed meanwhile.
-func (g *following) startBehind(ctx context.Context) {
+// read there, which may take long, so other replicas are followed meanwhile. told is what the
+// leader was told of the log.
+func (g *following) startBehind(ctx context.Context, told fetcher.Position) {
 	f := g.source
 	f.set.start(func() {
 		backoff := sleep.Backoff{Min: fetcher.FirstBackoff, Max: f.set.o.Fetch.Backoff}
 		for {
-			err := g.takeUp(ctx)
+			err := g.takeUp(ctx, told)
 			if err == nil {
 				// The leader epoch may have changed by now. Only the worker knows the latest.
 				g.p.dir.Load().do(func() { f.set.fetchers.follow(g.p) })
@@ -40,7 +41,7 @@ func (g *following) startBehind(ctx context.Context) {
 
 // takeUp asks the leader where its local log begins, and remote storage for what was known by then.
 // Source: Kafka's TierStateMachine.
-func (g *following) takeUp(ctx context.Context) error {
+func (g *following) takeUp(ctx context.Context, told fetcher.Position) error {
 	f := g.source
 	log, err := g.p.follower(g.epoch)
 	if err != nil {
@@ -64,7 +65,7 @@ func (g *following) takeUp(ctx context.Context) error {
 	}
 	withoutPast := func(log *storage.Log) error { return log.TruncateFullyAndStartAt(here.Offset) }
 	if here.Offset <= start.Offset { // nothing is in remote storage only, by now
-		return g.p.startAnew(g.epoch, withoutPast)
+		return g.p.startAnew(g.epoch, told, withoutPast)
 	}
 	epoch, err := g.epochBefore(ctx, here)
 	if err != nil {
@@ -72,7 +73,7 @@ func (g *following) takeUp(ctx context.Context) error {
 	}
 	past, next, err := f.set.o.Remote.Past(ctx, log, here.Offset-1, epoch)
 	if err == nil && past.Epochs == nil {
-		return g.p.startAnew(g.epoch, withoutPast)
+		return g.p.startAnew(g.epoch, told, withoutPast)
 	}
 	if err == nil && g.p.missesMarker(past, next) {
 		past, next, err = g.pastAtRemoteEnd(ctx, log)
@@ -82,7 +83,7 @@ func (g *following) takeUp(ctx context.Context) error {
 	}
 	past.Start = start.Offset
 	f.set.logger.Info("rebuilding a follower's log from remote storage", "topic", g.p.topic, "partition", g.p.id, "offset", next, "logStartOffset", past.Start)
-	return g.p.startAnew(g.epoch, func(log *storage.Log) error { return log.StartBehind(past, next) })
+	return g.p.startAnew(g.epoch, told, func(log *storage.Log) error { return log.StartBehind(past, next) })
 }
 
 // pastAtRemoteEnd returns what remote storage knows as of its end, and that offset. Compaction
@@ -132,16 +133,18 @@ func (g *following) epochBefore(ctx context.Context, found FoundOffset) (int32, 
 	return found.LeaderEpoch, nil
 }
 
-// startAnew has begin empty a follower's log, which goes on elsewhere.
-func (p *Partition) startAnew(epoch int32, begin func(*storage.Log) error) error {
+// startAnew has begin empty a follower's log, which goes on elsewhere. It does nothing if the log
+// has changed since the leader was told of it, see stillEnds.
+func (p *Partition) startAnew(epoch int32, told fetcher.Position, begin func(*storage.Log) error) error {
 	p.following <- struct{}{}
 	defer func() { <-p.following }()
 	log, err := p.follower(epoch)
-	if err == nil {
-		err = begin(log)
+	if err != nil || !stillEnds(log, told) {
+		return err
 	}
-	if err == nil {
-		p.cut(log, true)
+	if err := begin(log); err != nil {
+		return err
 	}
-	return err
+	p.cut(log, true)
+	return nil
 }
