@@ -303,7 +303,7 @@ func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition) 
 	if err := p.abortOrphans(log, target); err != nil || p.whole || len(target.Replicas) > 1 {
 		return err
 	}
-	return log.InterruptTxnsOfLostTail()
+	return log.InterruptTxnsOfLostTail(p.foundIncomplete.Load())
 }
 
 // cutAtDamage ends a follower's log before the first records that recovery found to be missing, or

@@ -89,3 +89,40 @@ func TestTruncationAtDamageOnFullDisk(t *testing.T) {
 		}
 	})
 }
+
+// TestLostTailBeforeAnotherRestart: a lone replica has lost an abort marker, and its broker stops
+// again before it leads. By then only the mark as incomplete tells of the loss.
+func TestLostTailBeforeAnotherRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newTxnLog(t, "a", 0)
+		l.close(true)
+		segment, err := l.mem.OpenReadWrite(firstSegment)
+		l.ok(err)
+		l.ok(errors.Join(segment.Truncate(l.markers[0]), segment.Close()))
+
+		l.fixture = newFixture(t, l.mem, nil, "/d")
+		l.apply(topic(topicA, "a"), partition(topicA, -1, 1, []int32{1}, nil))
+		l.ready(topicA)
+		l.restart(true, nil)
+		if !l.p.HasUnresolvedTxns() {
+			t.Error("the transaction whose marker is lost counts as open")
+		}
+	})
+}
+
+// TestOpenTransactionBehindCorruption: corruption makes a log incomplete at each start. That is no
+// lost tail, so a later transaction stays open.
+func TestOpenTransactionBehindCorruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newTxnLog(t, "cc", 100)
+		l.send(txnRecord(1, "open"))
+		l.ok(l.p.view.Load().log.Flush(l.p.LogEndOffset()))
+		l.restart(false, func() { l.flip(l.markers[0]-10, l.markers[0]-20) })
+		for range 2 {
+			l.restart(true, nil)
+			if damage := l.p.view.Load().log.Damage(); len(damage) == 0 || l.p.HasUnresolvedTxns() {
+				t.Fatalf("damage: %v; has unresolved transactions: %t", damage, l.p.HasUnresolvedTxns())
+			}
+		}
+	})
+}

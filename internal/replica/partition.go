@@ -58,6 +58,8 @@ type Partition struct {
 	bounds     atomic.Pointer[bounds]
 	opened     atomic.Bool // bounds has valid offsets
 	incomplete atomic.Bool // the log has lost records, and was not in sync since
+	// foundIncomplete: the log had that mark already when it was opened.
+	foundIncomplete atomic.Bool
 	// mending: a goroutine runs mend.
 	mending atomic.Bool
 	// withdrawn: the replica has asked to leave the ISR, and is truncated at its damage once it

@@ -87,7 +87,9 @@ func (l *Log) Unresolved() (u UnresolvedTxns, ok bool) {
 // InterruptTxnsOfLostTail makes the open transactions unresolved, if the log has lost records at
 // its end that were once whole on the disk. It is for a log without another replica, before its
 // first append: the markers may have been in the tail, and no coordinator sends them again.
-func (l *Log) InterruptTxnsOfLostTail() error {
+// foundIncomplete says that the log was marked as incomplete when it was opened. That mark may be
+// all that is left of a loss which an earlier start has found.
+func (l *Log) InterruptTxnsOfLostTail(foundIncomplete bool) error {
 	end := l.End().Offset
 	if _, open := l.FirstUnstable(end); !open {
 		return nil
@@ -96,7 +98,7 @@ func (l *Log) InterruptTxnsOfLostTail() error {
 		return err
 	}
 	defer l.unlockBoth()
-	if _, lost := l.LostTo(); !lost {
+	if _, lost := l.LostTo(); !lost && !foundIncomplete {
 		if corrupt, err := l.active().TailMayHideMarker(end); err != nil || !corrupt {
 			return err
 		}
