@@ -20,6 +20,7 @@ func TestSettingsAreReadAsBrokersDo(t *testing.T) {
 		set(metadata.ClusterDefaults, minISRKey, "\t3")
 		set(metadata.ClusterDefaults, "default.replication.factor", "3 ")
 		set(metadata.ClusterDefaults, "ottla.leader.demotion.enable", "TRUE")
+		set(metadata.BrokerResource(1), metadata.EmptyKey, "True ")
 	})
 	turn := newTurn(&s.world, s.img, s.now)
 	brokers := s.world.config.WithDynamic(nil, s.img.Config(metadata.ClusterDefaults))
@@ -34,6 +35,9 @@ func TestSettingsAreReadAsBrokersDo(t *testing.T) {
 	}
 	if got := turn.brokerSetting("default.replication.factor"); got != 3 {
 		t.Errorf("default.replication.factor is %d, want 3", got)
+	}
+	if !s.img.BeingEmptied(1) {
+		t.Errorf("%s=True does not empty the broker", metadata.EmptyKey)
 	}
 	if !turn.demotes() {
 		t.Error("ottla.leader.demotion.enable=TRUE switches demotion off")

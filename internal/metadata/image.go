@@ -236,7 +236,8 @@ const EmptyKey = "ottla.balance.empty"
 
 // BeingEmptied reports whether the balancer empties a broker, or has emptied it.
 func (img *Image) BeingEmptied(broker int32) bool {
-	return img.Config(BrokerResource(broker))[EmptyKey] == "true"
+	text := img.Config(BrokerResource(broker))[EmptyKey] // as it was written
+	return strings.EqualFold(strings.TrimSpace(text), "true")
 }
 
 // Configs yields the resources that have a configuration, ordered by type and name.
