@@ -152,8 +152,29 @@ func (t *turn) checkFeatureUpdate(u *kmsg.UpdateFeaturesRequestFeatureUpdate, ve
 			return bad("Nodes %v have not registered with a release that supports it: upgrade and start them, or remove them.", below)
 		}
 		return nil
+	case u.Feature == protocol.FeatureELR && kind == safeDowngrade:
+		if name, ok := t.awaitedRecovery(); ok {
+			return bad("Partition %s waits for leader recovery. Without it the first replica that is back leads, even if it has lost records. "+
+				"Start the missing brokers and wait for a leader, or use an unsafe downgrade.", name)
+		}
 	}
 	return t.allSupport(u)
+}
+
+// awaitedRecovery names a partition whose leader can only be found by comparing logs. ok is false
+// if there is none.
+func (t *turn) awaitedRecovery() (name string, ok bool) {
+	if !t.recoversLeaders() {
+		return "", false
+	}
+	for topic := range t.image().Topics() {
+		for id, p := range topic.Partitions() {
+			if len(p.Replicas) > 1 && len(p.ISR) == 0 && len(p.ELR) == 0 && len(p.LastKnownELR) > 0 {
+				return fmt.Sprintf("%s-%d", topic.Name, id), true
+			}
+		}
+	}
+	return "", false
 }
 
 func supported(feature string) *protocol.Feature {
