@@ -244,13 +244,16 @@ func (o *LogOptions) config() storage.LogConfig {
 	return c
 }
 
-// raftSegmentBytes is the size of a segment of raft's log. That log is short: it holds what the
-// last snapshot but one does not cover.
-const raftSegmentBytes = 64 << 20
+// raftSegmentBytes is the size of a segment of raft's log. That log holds what the last snapshot
+// but one does not cover, and frees its space a segment at a time. An idle cluster fills one in
+// about an hour, which is the default interval of snapshots. A larger entry gets its own segment.
+const raftSegmentBytes = 1 << 20
 
-func raftLogConfig() storage.LogConfig {
+// raftConfig returns how storage keeps raft's log. Tests get smaller segments with those of the
+// metadata log.
+func (o LogOptions) raftConfig() storage.LogConfig {
 	c := ownerDeletes()
-	c.SegmentBytes = raftSegmentBytes
+	c.SegmentBytes = min(raftSegmentBytes, o.withDefaults().SegmentBytes)
 	return c
 }
 

@@ -91,7 +91,7 @@ func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) e
 			return err
 		}
 	}
-	log, err := openLog(v.o.FS, filepath.Join(dir, raftDir), raftDir, uuid.Zero, raftLogConfig(), durable, v.o.Logger)
+	log, err := openLog(v.o.FS, filepath.Join(dir, raftDir), raftDir, uuid.Zero, v.o.Log.raftConfig(), durable, v.o.Logger)
 	if err != nil {
 		return err
 	}
