@@ -44,3 +44,20 @@ func TestNoCoordinator(t *testing.T) {
 		check(0, "__consumer_offsets", kerr.CoordinatorNotAvailable)
 	})
 }
+
+// TestInvalidSettingOfCoordinatorTopic: as in Kafka, the broker's setting allows a segment size that
+// no topic may have. Consumers then retry for ever, so the log has to name the cause.
+func TestInvalidSettingOfCoordinatorTopic(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 1, 1)
+		b := w.brokers()[0]
+		b.settings = map[string]string{"offsets.topic.segment.bytes": "65536"}
+		w.startAll()
+		defer w.stopAll()
+		mustAsk[*kmsg.FindCoordinatorResponse](b, &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{"g"}})
+		if log := w.log.String(); !strings.Contains(log, "no coordinator is available") || !strings.Contains(log, "segment.bytes") {
+			t.Errorf("the log does not name the setting:\n%s", log)
+		}
+	})
+}

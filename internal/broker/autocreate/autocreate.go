@@ -109,10 +109,11 @@ func (a *Creator) notCreated(t *kmsg.CreateTopicsResponseTopic) error {
 		text = *t.ErrorMessage
 	}
 	answer := kerr.CoordinatorNotAvailable
-	if why == kerr.InvalidReplicationFactor && time.Since(a.view.Began) > othersJoin {
-		if t.Topic == records.TransactionTopic {
-			answer = why
-		}
+	tooFewBrokers := why == kerr.InvalidReplicationFactor && time.Since(a.view.Began) > othersJoin
+	if tooFewBrokers && t.Topic == records.TransactionTopic {
+		answer = why
+	}
+	if tooFewBrokers || why == kerr.InvalidConfig || why == kerr.PolicyViolation { // no retry helps
 		if last, _ := a.uncreatable.Swap(t.Topic, text); last != text { // once, and not for each client that asks
 			a.logger.Warn("no coordinator is available, because its internal topic cannot be created", "topic", t.Topic, "error", text)
 		}
