@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance
+.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation weeks mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -106,6 +106,9 @@ simulation: ## whole clusters in one process: more seeds than go test runs, and 
 	go test -count=1 -timeout 30m ./internal/controller/balancer/planner -clusters $(if $(SHORT),400,2000)
 	go test -count=1 -timeout 30m ./test/sim $(if $(SHORT),-run '$(SEEDED)' -seed 2 -seeds 4 -crashes 120,-seeds 15 -crashes 0)
 
+weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; half an hour of one core. DAYS=4 SEED=7
+	go test -count=1 -timeout 0 -v -run TestWeeks ./test/sim/system -days $(or $(DAYS),14) -seed $(or $(SEED),1)
+
 mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, an hour or more. RUN=regexp picks faults by name, SYSTEM=1 those for the whole-system test
 	go run ./test/mutants -run '$(RUN)' $(if $(SYSTEM),-system)
 
@@ -125,6 +128,7 @@ balance: ## a fourth broker joins three under load, gets its share, and goes aga
 scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made, written to, cut by retention, restarted, read; then the offsets of 10 million commits, compacted and loaded; the metadata of 100,000 partitions; a flood of 100,000 failed logins; nine brokers, 50,000 partitions, 100,000 groups, 10,000 ACLs and 100,000 schemas in a simulation, each beside a tenth; some minutes, and 8 GB of memory
 	go test -count=1 ./test/acceptance -run 'TestManyPartitions|TestOffsetsLoad|TestMetadataOfMany|TestLoginFlood' -v -timeout 1h -partitions 20000 -files 65536 -commits 10000000 -metadata.partitions 100000 -logins 50000
 	go test -count=1 ./test/sim -run '^TestSize$$' -v -timeout 1h -size 1
+	go test -count=1 ./internal/cli -run TestManySubjects -v -subjects 100000
 
 hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the script that it prints, with the fix. FOR=2h is the time of the whole-system test
 	RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')

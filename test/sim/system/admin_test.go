@@ -222,6 +222,17 @@ func (c *client) undo(s step, r *register, req kmsg.Request) {
 
 func drawQuota(d *draw) string { return fmt.Sprint("rate=", 1000+d.IntN(1000), drawUndo(d)) }
 
+// limitClients gives every client id a produce quota of "rate" bytes a second. Brokers then keep
+// the usage of each.
+func limitClients(r *run, s step) {
+	c := r.newClient()
+	defer c.close()
+	c.admin(&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id"}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: float64(s.int("rate"))}},
+	}}})
+}
+
 // setQuota gives a new client id a produce quota of "rate" bytes a second.
 func setQuota(r *run, s step) {
 	c := r.newClient()

@@ -54,6 +54,17 @@ func (d watchedDisk) Rename(from, to string) error {
 	return d.Mem.Rename(from, to)
 }
 
+// Space saves a disk without faults from adding up its files, which a node asks for each second.
+func (d watchedDisk) Space(dir string) (total, free uint64, err error) {
+	d.machine.mu.Lock()
+	sound := d.machine.faults == machineFaults{lastFull: d.machine.faults.lastFull} && d.machine.disk == d.Mem
+	d.machine.mu.Unlock()
+	if sound {
+		return 1 << 40, 1 << 40, nil
+	}
+	return d.Mem.Space(dir)
+}
+
 // sawSegment adds a committed segment to the history, if it is of one of the plan's topics. A file
 // that cannot be read counts as empty.
 func (r *run) sawSegment(node int32, disk *vfs.Mem, name string, deleted bool) {

@@ -27,6 +27,12 @@ func (r *run) audit() {
 		m.prepareAudit(c)
 		defer m.auditAtRest(c) // the elections have had each replica compare its log with the source
 	}
+	c.auditReplicas()
+}
+
+// auditReplicas has each replica lead in turn, and makes all checks that clients have left.
+func (c *client) auditReplicas() {
+	r := c.run
 	r.logf("audit")
 	states := c.awaitSettled()
 	for _, p := range r.history.livePartitions() {

@@ -42,6 +42,7 @@ var errNotSent = errors.New("not sent")
 type client struct {
 	*run
 	number       int // unique in the run
+	clientID     string
 	versions     map[kmsg.Key]int16
 	conns        map[int32]*connection
 	bootstrap    int32 // the broker that is asked for metadata
@@ -55,7 +56,8 @@ func (r *run) newClient() *client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.clients++
-	return &client{run: r, number: r.clients, versions: maps.Clone(versions), conns: map[int32]*connection{}, bootstrap: int32(1 + r.clients%r.brokers),
+	return &client{run: r, number: r.clients, clientID: fmt.Sprint("system-", r.clients), versions: maps.Clone(versions),
+		conns: map[int32]*connection{}, bootstrap: int32(1 + r.clients%r.brokers),
 		leaders: map[*partition]int32{}, epochs: map[*partition]int32{}, coordinators: map[string]int32{}}
 }
 
@@ -73,7 +75,7 @@ func call[R kmsg.Response](c *client, broker int32, req kmsg.Request) (resp R, e
 		defer cancel()
 		m := c.machine(broker)
 		process := m.currentProcess()
-		conn, err := transport.Dial(ctx, m.host+":9092", transport.ClientOptions{Dial: c.net.dialer(clientHost), ClientID: "system"})
+		conn, err := transport.Dial(ctx, m.host+":9092", transport.ClientOptions{Dial: c.net.dialer(clientHost), ClientID: c.clientID})
 		if err != nil {
 			return resp, fmt.Errorf("%w: %w", errNotSent, err)
 		}

@@ -89,6 +89,7 @@ type cluster struct {
 	store    *sharedStore
 	logins   bool       // brokers authenticate to each other
 	registry bool       // brokers serve the schema registry
+	metrics  bool       // nodes register their metrics
 	machines []*machine // by id, from 1 on
 	observer
 	running sync.WaitGroup // the goroutines of the machines
@@ -107,6 +108,7 @@ type cluster struct {
 //	defaults   failures are detected with the default settings
 //	logins  brokers authenticate to each other, on a listener of their own
 //	registry   brokers serve the schema registry
+//	metrics    nodes register their metrics, so that measure can count them
 func newCluster(spec args, net *network, store *sharedStore, o observer) *cluster {
 	c := &cluster{
 		layout: layout{spec.int("brokers"), spec.int("controllers"), spec.bool("combined"), max(spec.int("disks"), 1)},
@@ -114,6 +116,7 @@ func newCluster(spec args, net *network, store *sharedStore, o observer) *cluste
 		fsync: spec.duration("fsync"), rtt: cmp.Or(spec.duration("rtt"), localRoundTrip), store: store, logins: spec.bool("logins"), observer: o,
 	}
 	c.name, c.net, c.registry = cmp.Or(spec.text("name"), firstCluster), net, spec.bool("registry")
+	c.metrics = spec.bool("metrics")
 	c.settings[clusterIDKey] = c.name + c.settings[clusterIDKey][1:]
 	for _, prefix := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic", "rlmm.config.remote.log.metadata.topic"} {
 		c.settings[prefix+".replication.factor"] = fmt.Sprint(min(c.brokers, 3))

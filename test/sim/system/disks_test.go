@@ -51,11 +51,11 @@ func (r *run) compareMetadataLogs() {
 	}
 }
 
-// checkQuarantined is called before a file is truncated to size. If that removes batches from a
-// segment, another file on the disk must have them. Only a full disk may do without.
+// checkQuarantined is called before a segment is truncated to size. If that removes batches,
+// another file on the disk must have them. Only a full disk may do without.
 func (m *machine) checkQuarantined(disk *vfs.Mem, name string, size int64) {
 	data, err := vfs.ReadFile(disk, name)
-	if err != nil || !strings.HasSuffix(name, ".log") || size >= int64(len(data)) {
+	if err != nil || size >= int64(len(data)) {
 		return
 	}
 	removed := intactBatches(data[size:])

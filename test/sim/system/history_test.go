@@ -74,6 +74,8 @@ type entry struct {
 	sent       time.Time
 	idempotent bool
 	producer   int64        // its id, or -1
+	epoch      int16        // of the producer
+	sequence   int32        // within the epoch and the partition
 	txn        *transaction // nil outside transactions
 	origin     *entry       // that a mirror has copied as this one; nil if it was produced here
 	// offset is -1 until an acks=all response or a consumer has told it, at the time placed.
@@ -83,6 +85,7 @@ type entry struct {
 
 // A transaction's outcome is what its producer knows, or what a consumer has seen.
 type transaction struct {
+	id      string // transactional.id
 	outcome outcome
 	old     bool // its producer speaks the protocol before KIP-890
 }

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
@@ -69,6 +71,8 @@ type tripwire struct {
 type process struct {
 	ctx  context.Context // ends when the process is to stop
 	stop context.CancelFunc
+	// metrics has those of the node, if the cluster asks for them.
+	metrics *prometheus.Registry
 	// Guarded by machine.mu.
 	node   *ottlanode.Node // nil until the start has succeeded
 	killed bool
@@ -130,7 +134,7 @@ func (m *machine) supervise() {
 			m.changed.Wait()
 			continue
 		}
-		p := &process{}
+		p := &process{metrics: prometheus.NewRegistry()}
 		p.ctx, p.stop = context.WithCancel(context.Background())
 		m.process = p
 		options, disk := m.optionsLocked(p), m.disk
@@ -144,8 +148,13 @@ func (m *machine) optionsLocked(p *process) ottlanode.Options {
 	disk := m.disk
 	disk.Inject(func(op vfs.Op) error { return m.beforeDiskOp(p, disk, op) })
 	dial := m.cluster.net.dialer(m.host)
+	var registerer prometheus.Registerer
+	if m.cluster.metrics {
+		registerer = p.metrics
+	}
 	return ottlanode.Options{
-		Config: settings, FS: watchedDisk{disk, m}, FormatNew: m.newDisks, Store: newMountedStore(m, p), Logger: m.logger(p),
+		Registerer: registerer,
+		Config:     settings, FS: watchedDisk{disk, m}, FormatNew: m.newDisks, Store: newMountedStore(m, p), Logger: m.logger(p),
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
 			m.mu.Lock()
 			defer m.mu.Unlock()
@@ -338,7 +347,7 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	// A slow disk may have been full when the copy was tried, some operations before the
 	// truncation.
 	faults, err = m.proceed(p)
-	if err == nil && op.Kind == vfs.OpTruncate && faults.capacity == 0 && time.Since(faults.lastFull) > 10*delay {
+	if err == nil && op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Path, ".log") && faults.capacity == 0 && time.Since(faults.lastFull) > 10*delay {
 		m.checkQuarantined(disk.Crash(1, nil), op.Path, op.Off)
 	}
 	return err

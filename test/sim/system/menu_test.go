@@ -30,16 +30,18 @@ const (
 	damageOp
 	// A clock jump suspends the schedule: later steps keep their distance from its end.
 	clockOp
+	// A rest operation waits until all earlier steps have ended, and then suspends the schedule.
+	restOp
 	// A mirror operation is in no swarm: drawMirror gives it its place in the life of a mirror.
 	mirrorOp
 )
 
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
-	{"write", clientOp, 2, "topic for every acks", drawWrite, write},
-	{"transact", clientOp, 2, "topic also for every open old offsets abandon force", drawTransact, transact},
+	{"write", clientOp, 2, "topic for every acks sequence", drawWrite, write},
+	{"transact", clientOp, 2, "topic also for every open id old offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
-	{"share", clientOp, 1, "topic for pin rewind", drawShare, share},
+	{"share", clientOp, 1, "topic for pin rewind remove", drawShare, share},
 	{"commit", clientOp, 1, "topic for", drawConsume, commitOffsets},
 	{"group", clientOp, 1, "topic also for protocol static", drawGroup, consumeInGroup},
 	{"trim", clientOp, 2, "topic keep for", drawTrim, trim},
@@ -110,6 +112,14 @@ var menu = []operation{
 	{"replace", faultOp, 0, "node back cut for", nil, replace},
 	{"skew", faultOp, 1, "by for", drawSkew, skewProducers},
 	{"jump", clockOp, 1, "by", drawJump, jumpClock},
+
+	{"limit-clients", adminOp, 0, "rate", nil, limitClients},
+	{"preset-offset", restOp, 0, "topics to", nil, presetOffset},
+	{"preset-epoch", restOp, 0, "id to", nil, presetEpoch},
+	{"expect-overflows", restOp, 0, "", nil, expectOverflows},
+	{"review", restOp, 0, "replicas", nil, review},
+	{"measure", restOp, 0, "", nil, measure},
+	{"expect-level", restOp, 0, "", nil, expectLevel},
 
 	{"corrupt", damageOp, 6, "node topic file " + damageUsage, drawCorrupt, corrupt},
 	{"shorten", damageOp, 3, "node topic " + damageUsage, drawTopicDamage, shorten},

@@ -56,7 +56,7 @@ func (p *partition) versionOf(e *entry) *entry {
 		c := *origin
 		c.partition, c.origin, c.offset, c.placed = p, origin, -1, time.Time{}
 		if c.txn != nil { // of its own, since a failover may tear a transaction
-			c.txn = &transaction{undecided, origin.txn.old}
+			c.txn = &transaction{origin.txn.id, undecided, origin.txn.old}
 		}
 		p.mirrored.copies[origin], p.entries = &c, append(p.entries, &c)
 	}

@@ -1,8 +1,10 @@
 package system
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -40,7 +42,8 @@ type producer struct {
 	transactionalID *string
 	id              int64 // -1 for a producer that is not idempotent
 	epoch           int16
-	sequences       map[*partition]int32
+	sequences       map[*partition]int32 // of the next record in each partition, less firstSequence
+	firstSequence   int32
 }
 
 // A batch is the records of one produce request.
@@ -52,13 +55,13 @@ type batch struct {
 }
 
 func (r *run) newProducer(s step) *producer {
-	return &producer{client: r.newClient(), rng: s.rand(), id: -1, epoch: -1}
+	return &producer{client: r.newClient(), rng: s.rand(), id: -1, epoch: -1, firstSequence: int32(s.int("sequence"))}
 }
 
-// newTransactionalProducer returns a producer with a transactional id of its own.
+// newTransactionalProducer returns a producer with the transactional "id", or with one of its own.
 func (r *run) newTransactionalProducer(s step) *producer {
 	p := r.newProducer(s)
-	p.transactionalID = new(fmt.Sprint("producer-", p.number))
+	p.transactionalID = new(cmp.Or(s.text("id"), fmt.Sprint("producer-", p.number)))
 	return p
 }
 
@@ -82,12 +85,14 @@ func (p *producer) init(id int64, epoch int16) error {
 }
 
 // newBatch returns a batch of one to three records. All producers share a few keys at a time, and
-// move on to others, so that each key's last value or tombstone stays its last.
+// move on to others, so that each key's last value or tombstone stays its last. A topic with a
+// number of "keys" returns to the first after the last.
 func (p *producer) newBatch(to *partition, txn *transaction) *batch {
 	entries := make([]*entry, 1+p.rng.IntN(3))
 	for i := range entries {
 		e := &entry{partition: to, txn: txn, idempotent: p.id >= 0, timestamp: p.producerTime(), tombstone: p.rng.IntN(5) == 0}
-		e.key = fmt.Sprint(when(!e.idempotent, "loose-"), int(time.Since(p.began)/time.Second)+p.rng.IntN(6))
+		key := int(time.Since(p.began)/time.Second) + p.rng.IntN(6)
+		e.key = fmt.Sprint(when(!e.idempotent, "loose-"), key%cmp.Or(to.topic.spec.int("keys"), math.MaxInt))
 		if p.rng.IntN(20) == 0 {
 			e.due = time.Now().Add(5 * time.Second).Truncate(time.Second)
 		}
@@ -99,19 +104,22 @@ func (p *producer) newBatch(to *partition, txn *transaction) *batch {
 // batchOf adds entries of one partition and transaction to the history, and returns their batch.
 func (p *producer) batchOf(entries ...*entry) *batch {
 	to := entries[0].partition
+	sequenceOf := func(i int) int32 { return (p.firstSequence + p.sequences[to] + int32(i)) & math.MaxInt32 }
 	var options record.BatchOptions
 	if p.id >= 0 {
-		options.Producer = &record.ProducerState{ID: p.id, Epoch: p.epoch, BaseSequence: p.sequences[to]}
-		p.sequences[to] += int32(len(entries))
+		options.Producer = &record.ProducerState{ID: p.id, Epoch: p.epoch, BaseSequence: sequenceOf(0)}
 	}
 	if entries[0].txn != nil {
 		options.Flags = record.FlagTransactional
 	}
 	builder := record.NewBuilder(nil, options)
-	for _, e := range entries {
-		e.producer = p.id
+	for i, e := range entries {
+		e.producer, e.epoch, e.sequence = p.id, p.epoch, sequenceOf(i)
 		p.history.add(e)
 		builder.Append(e.record())
+	}
+	if p.id >= 0 {
+		p.sequences[to] += int32(len(entries))
 	}
 	return &batch{partition: to, entries: entries, bytes: builder.Bytes()}
 }
@@ -155,7 +163,8 @@ func drawWrite(d *draw) string {
 
 // write produces a batch to a topic "every" so often. It is idempotent, and sometimes repeats one
 // of its last batches; the audit repeats them at each replica. With acks=1 it is not idempotent
-// and does not retry: such records may be lost, and make the logs of replicas diverge.
+// and does not retry: such records may be lost, and make the logs of replicas diverge. Its first
+// record in each partition has the number "sequence".
 func write(r *run, s step) {
 	p, topic := r.newProducer(s), r.topic(s.text("topic"))
 	defer p.close()

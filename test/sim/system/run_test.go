@@ -48,6 +48,7 @@ type run struct {
 	// mirror copies another cluster into this one; nil if none does. history.mu guards the field.
 	mirror  *mirror
 	audited bool
+	samples []sample // by the operation measure
 }
 
 // execute runs a plan, audits the clusters, and fails t with the first violation.
@@ -132,9 +133,13 @@ func (x *execution) perform(steps []step) {
 			}
 			op.run(r, s)
 		}
-		if op.class == clockOp {
+		switch op.class {
+		case restOp:
+			running.Wait()
 			perform()
-		} else {
+		case clockOp:
+			perform()
+		default:
 			running.Go(perform)
 		}
 	}

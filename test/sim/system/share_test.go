@@ -44,7 +44,8 @@ func drawShare(d *draw) string {
 //
 // A broker confirms any acknowledgement below the group's start offset, as Apache's does. With
 // "pin", a record that is due in a year holds that offset back, so that confirmations also show
-// whether two members held a record at once. See shareGroup.rewind for "rewind".
+// whether two members held a record at once. See shareGroup.rewind for "rewind". With "remove", the
+// group is deleted in the end.
 func share(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
@@ -68,6 +69,27 @@ func share(r *run, s step) {
 	}
 	members.Wait()
 	r.leaveForRest(func() { g.drain(s) })
+	if s.bool("remove") {
+		r.leaveForRest(func() { g.remove(settings) })
+	}
+}
+
+// remove deletes a group whose members have ended, and its settings. Neither expires.
+func (g *shareGroup) remove(settings map[string]string) {
+	c := g.newClient()
+	defer c.close()
+	_ = c.retry("delete "+g.name, func() error {
+		_, err := callCoordinator[kmsg.Response](c, groupCoordinator, g.name, &kmsg.DeleteGroupsRequest{Groups: []string{g.name}})
+		if errors.Is(err, kerr.GroupIDNotFound) {
+			return nil
+		}
+		return err
+	})
+	req := alterConfigs(kmsg.ConfigResourceTypeGroupConfig, g.name, settings).(*kmsg.IncrementalAlterConfigsRequest)
+	for i := range req.Resources[0].Configs {
+		req.Resources[0].Configs[i].Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	c.admin(req)
 }
 
 // rewind has a group whose members have ended begin again at the log start. how is the command of

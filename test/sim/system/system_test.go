@@ -25,6 +25,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -60,6 +61,9 @@ func TestSystem(t *testing.T) {
 	testenv.Slow(t)
 	if *planFlag != "" {
 		p := readPlan(t, *planFlag)
+		if slices.ContainsFunc(p.steps, func(s step) bool { return s.verb == "measure" }) {
+			runtime.MemProfileRate = heapSampleBytes
+		}
 		synctest.Test(t, func(t *testing.T) { execute(t, p) })
 		return
 	}
@@ -141,15 +145,25 @@ var (
 // runApart runs a plan in a process of its own, so that a panic or a hang is a failure like any
 // other, and can be shrunk. It returns nil if the run passed or ctx has ended.
 func runApart(ctx context.Context, p plan) *failure {
-	// A bubble has little to do in parallel, and one thread needs half the CPU of two.
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestSystem$", "-test.v", "-test.timeout="+runLimit.String(), "-plan=-")
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
-	cmd.Stdin = strings.NewReader(p.String())
-	out, err := cmd.CombinedOutput()
+	out, err := planCommand(ctx, p, runLimit).CombinedOutput()
 	if err == nil || ctx.Err() != nil {
 		return nil
 	}
-	f := &failure{violation{"crash", err.Error()}, string(out)}
+	return failureOf(err, string(out))
+}
+
+// planCommand returns a process that runs a plan for at most limit, and prints its trace.
+func planCommand(ctx context.Context, p plan, limit time.Duration) *exec.Cmd {
+	// A bubble has little to do in parallel, and one thread needs half the CPU of two.
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestSystem$", "-test.v", "-test.timeout="+limit.String(), "-plan=-")
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
+	cmd.Stdin = strings.NewReader(p.String())
+	return cmd
+}
+
+// failureOf finds out why the process of a plan has ended with err.
+func failureOf(err error, trace string) *failure {
+	f := &failure{violation{"crash", err.Error()}, trace}
 	if m := violationLine.FindStringSubmatch(f.trace); m != nil {
 		f.kind, f.detail = m[1], m[2]
 	} else if line := crashLine.FindString(f.trace); line != "" {

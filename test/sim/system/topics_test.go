@@ -39,6 +39,7 @@ type topic struct {
 //
 //	replicas     the brokers of partition 0; those of later partitions are rotated
 //	partitions   how many, if more than one
+//	keys         how many different ones producers use, if not ever new ones
 func newTopic(r *run, spec args) *topic {
 	t := declareTopic(r, spec)
 	c := r.newClient()

@@ -43,6 +43,7 @@ func drawTransact(d *draw) string {
 // transact writes a transaction "every" so often to a topic and to the topic "also", keeps it
 // "open" for up to some time, and commits or aborts it.
 //
+//	id       the transactional id, if not a new one
 //	old      the producer speaks the protocol before KIP-890
 //	offsets  each transaction also commits an offset of a group
 //	abandon  the last transaction times out
@@ -86,7 +87,7 @@ func transact(r *run, s step) {
 
 // begin opens a transaction with one to three batches, and with an offset if it is to have one.
 func (p *transactor) begin() (txn *openTransaction, err error) {
-	txn = &openTransaction{transaction: &transaction{old: p.old}}
+	txn = &openTransaction{transaction: &transaction{id: *p.transactionalID, old: p.old}}
 	if p.id < 0 {
 		err = p.init(-1, -1)
 	}
