@@ -41,6 +41,7 @@ type ReaderOptions struct {
 	Dir      string         // whatever is in there is removed first
 	Segments *segment.Cache // of the node
 	Size     func() int64   // most bytes that Dir may have
+	TTL      time.Duration  // for which what nobody asks for stays cached; 0 or less: no limit
 	AtATime  func() int     // extents that are fetched at the same time
 	Rate     func() int64   // most bytes a second that are fetched; math.MaxInt64: as many as can be
 	// Arrived is called when there may be more to read of a partition than before. It must not
@@ -93,6 +94,16 @@ func (r *Reader) Close() {
 	r.recoveries.loading.Wait()
 	for _, p := range r.pieces.loaded() {
 		p.Drop()
+	}
+}
+
+// expire evicts what nobody has asked for within the TTL. The limits on size alone would let the
+// cache keep millions of small extents, each with its files and memory, of segments long deleted.
+func (r *Reader) expire() {
+	if r.o.TTL > 0 {
+		before := time.Now().Add(-r.o.TTL)
+		r.contents.expire(before)
+		r.pieces.expire(before)
 	}
 }
 

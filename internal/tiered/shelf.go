@@ -42,6 +42,12 @@ func (it *item[V]) isDone() bool {
 	}
 }
 
+// isEvictable reports whether an item is loaded, and no reader is still to take it. The shelf is
+// locked.
+func (it *item[V]) isEvictable() bool {
+	return it.isDone() && it.err == nil && (it.taken || time.Since(it.asked) > untaken)
+}
+
 const (
 	// untaken is how long something stays that was loaded and not taken yet. Without that, readers
 	// of more than there is room for would take it from each other, and none would get on.
@@ -107,6 +113,23 @@ func (s *shelf[K, V]) evict(key K, meant func(V) bool) {
 	s.mu.Unlock()
 	if found {
 		s.drop(it.value)
+	}
+}
+
+// expire evicts the loaded values that were last asked for before a time.
+func (s *shelf[K, V]) expire(before time.Time) {
+	var gone []V
+	s.mu.Lock()
+	for key, it := range s.mu.items {
+		if it.isEvictable() && it.asked.Before(before) {
+			delete(s.mu.items, key)
+			s.freeLocked(it)
+			gone = append(gone, it.value)
+		}
+	}
+	s.mu.Unlock()
+	for _, v := range gone {
+		s.drop(v)
 	}
 }
 
@@ -185,7 +208,7 @@ func (s *shelf[K, V]) makeRoom(size int64) error {
 // none may.
 func (s *shelf[K, V]) oldestLocked() (oldest K, it *item[V]) {
 	for key, i := range s.mu.items {
-		if i.isDone() && i.err == nil && (i.taken || time.Since(i.asked) > untaken) && (it == nil || i.asked.Before(it.asked)) {
+		if i.isEvictable() && (it == nil || i.asked.Before(it.asked)) {
 			oldest, it = key, i
 		}
 	}

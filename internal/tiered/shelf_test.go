@@ -3,6 +3,7 @@ package tiered
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -72,5 +73,32 @@ func TestShelf(t *testing.T) {
 		}
 		cancel()
 		s.loading.Wait()
+	})
+}
+
+// What nobody asks for expires, and makes room. What is asked for again stays.
+func TestShelfExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var dropped []string
+		s := newShelf[string](t.Context(), func() int { return 2 }, func() int64 { return 2 }, func(v string) { dropped = append(dropped, v) })
+		ask := func(keys ...string) {
+			for _, key := range keys {
+				it := s.get(key, 1, func(context.Context) (string, error) { return key, nil }, func() {})
+				if _, err := s.await(t.Context(), it); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		ask("idle", "busy")
+		time.Sleep(time.Hour)
+		ask("busy")
+		s.expire(time.Now().Add(-time.Minute))
+		if !slices.Equal(dropped, []string{"idle"}) {
+			t.Errorf("%v have expired", dropped)
+		}
+		ask("new")
+		if got := slices.Sorted(slices.Values(s.loaded())); !slices.Equal(got, []string{"busy", "new"}) {
+			t.Errorf("the shelf has %v", got)
+		}
 	})
 }

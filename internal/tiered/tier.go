@@ -177,6 +177,7 @@ func (t *Tier) Run(ctx context.Context) error {
 		}
 		pass.done()
 		t.forgetOthers(here)
+		t.expire()
 	}
 	return nil
 }

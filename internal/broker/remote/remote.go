@@ -84,6 +84,7 @@ func Open(o Options) (*Storage, error) {
 	reader, err := tiered.NewReader(tiered.ReaderOptions{
 		Store: store, Catalog: ledger.Catalog, FS: s.o.Dirs.FS, Dir: filepath.Join(c.LogDirs()[0], storage.RemoteCacheDir), Segments: s.o.Dirs.Segments,
 		Size:    func() int64 { return s.view.Config().Long("remote.log.index.file.cache.total.size.bytes") },
+		TTL:     c.Duration("remote.log.index.file.cache.ttl.ms"),
 		AtATime: func() int { return s.view.Config().Int("remote.log.reader.threads") },
 		Rate:    func() int64 { return s.view.Config().Long("remote.log.manager.fetch.max.bytes.per.second") },
 		Arrived: func(p topicpartition.ByID) { s.o.Replicas().RemoteArrived(p.TopicID, p.Partition) }, Logger: logger,
