@@ -56,8 +56,8 @@ var menu = []operation{
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 	{"register", clientOp, 1, "node for every http", drawSchemaClient, registerSchemas},
 	{"read-schemas", clientOp, 1, "for every http", drawSchemaClient, readSchemas},
-	{"delete-schemas", clientOp, 1, "for every http permanent", drawSchemaClient, deleteSchemas},
 	{"alias", clientOp, 1, "for every http", drawSchemaClient, writeThroughAlias},
+	{"delete-schemas", clientOp, 1, "for every http permanent version", drawSchemaClient, deleteSchemas},
 
 	{"configure", adminOp, 12, "topic", drawConfigure, configure},
 	{"delete-records", adminOp, 10, "topic keep", drawDeleteRecords, deleteRecords},

@@ -157,7 +157,7 @@ func readSchemas(r *run, s step) {
 
 // deleteSchemas registers a schema "every" so often, and deletes it: softly, and then mostly also
 // permanently; always with "permanent". It follows that with settings that fill a segment, so that
-// compaction removes the highest id.
+// compaction removes the highest id. With "version" it deletes the version, and not the subject.
 func deleteSchemas(r *run, s step) {
 	c := r.newSchemaClient(s.args)
 	defer c.close()
@@ -167,7 +167,7 @@ func deleteSchemas(r *run, s step) {
 			return false
 		}
 		permanent := s.bool("permanent") || c.rng.IntN(4) > 0
-		if c.delete(added, permanent) != nil {
+		if c.delete(added, when(s.bool("version"), "/versions/latest"), permanent) != nil {
 			return false
 		}
 		if !permanent {
@@ -319,22 +319,22 @@ func (c *schemaClient) keep(s registered) {
 	c.history.update(func() { c.schemas.kept = append(c.schemas.kept, s) })
 }
 
-// delete deletes the subject of a schema. It starts again if a registration whose response was lost
-// arrives between the soft and the permanent deletion.
-func (c *schemaClient) delete(s registered, permanent bool) error {
-	const notFound, softDeleted = 40401, 40404
+// delete deletes the subject of a schema, or a path below it. It starts again if a registration
+// whose response was lost arrives between the soft and the permanent deletion.
+func (c *schemaClient) delete(s registered, below string, permanent bool) error {
+	const notFound, noVersion, softDeleted, versionSoftDeleted = 40401, 40402, 40404, 40406
 	mayBeGone := false
 	return c.retry("delete "+s.name, func() error {
 		broker := c.anyBroker()
-		resp, err := c.request(broker, "DELETE", "/subjects/"+s.name, "")
+		resp, err := c.request(broker, "DELETE", "/subjects/"+s.name+below, "")
 		if err == nil && resp.Code == notFound && !mayBeGone {
 			c.violate("schema-lost", "node %d cannot delete schema %s: %s", broker, s.name, resp.Message)
 		}
 		if err == nil && permanent {
 			mayBeGone = true
-			resp, err = c.request(c.anyBroker(), "DELETE", "/subjects/"+s.name+"?permanent=true", "")
+			resp, err = c.request(c.anyBroker(), "DELETE", "/subjects/"+s.name+below+"?permanent=true", "")
 		}
-		if err == nil && !slices.Contains([]int{0, notFound, softDeleted}, resp.Code) {
+		if err == nil && !slices.Contains([]int{0, notFound, noVersion, softDeleted, versionSoftDeleted}, resp.Code) {
 			return errors.New(resp.Message)
 		}
 		return err
