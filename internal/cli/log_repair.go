@@ -74,6 +74,8 @@ func (f VerifyFinding) remedy() string {
 	switch {
 	case f.losesMetadata():
 		return "it is left as it is: " + corruptMetadataHint
+	case filepath.Ext(f.Path) == ".torn":
+		return "it is left as it is"
 	case f.Loss:
 		return "the corrupt bytes are moved to a .torn or .quarantine file in the same directory; all other records are kept. " +
 			"Only another replica can bring the missing ones back"

@@ -137,8 +137,8 @@ func TestLogRepair(t *testing.T) {
 	if now, err := os.ReadFile(log); err != nil || string(now) != string(b) {
 		t.Errorf("a dry run has changed the segment (%v)", err)
 	}
-	if code, _, stderr := run(t, "", "log", "repair", dir, "--yes"); code != 0 {
-		t.Errorf("code %d, %s", code, stderr)
+	if code, stdout, stderr := run(t, "", "log", "repair", dir, "--yes"); code != 0 || !strings.Contains(stdout, "offsets 0 to 1 are missing") || strings.Contains(stdout, "no records lost") {
+		t.Errorf("code %d, %s%s", code, stdout, stderr)
 	}
 	if _, stdout, _ := run(t, "", "log", "dump", log); strings.Contains(stdout, "baseOffset: 0 ") || !strings.Contains(stdout, "baseOffset: 2 ") {
 		t.Errorf("after the repair the segment holds\n%s", stdout)

@@ -166,6 +166,7 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		base, suffix, ok := segment.ParseName(e.Name())
+		gap, isGap := segment.KeptDamage(path)
 		var err error
 		switch {
 		case e.IsDir(): // raft's own log
@@ -184,6 +185,9 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 			if _, err = ReadProducerFile(v.fs, path); err == nil && base > end {
 				v.found(path, "is beyond the log end offset, %d", end)
 			}
+		case isGap:
+			reason := fmt.Sprintf("the offsets %d to %d are missing here, until the broker repairs them from another replica", gap.From, gap.To-1)
+			v.report(Finding{Path: path, Pos: -1, Offset: gap.From, Reason: reason, Loss: true})
 		case strings.HasSuffix(e.Name(), segment.TornSuffix) || strings.HasSuffix(e.Name(), asideSuffix):
 			v.found(path, "kept by an earlier recovery: records that were incomplete or out of place")
 		}
