@@ -19,7 +19,7 @@ import (
 
 // errVanished says why a vanished replica does not lead.
 var errVanished = errors.New("the partition's directory is missing, or belongs to another topic, and other replicas may have its records: waiting until one of them leads " +
-	"(if none does although all brokers run: ottla partition elect --unclean)")
+	"(if none does although all brokers run: ottla partition elect TOPIC:PARTITION --unclean)")
 
 // hasVanished reports whether a replica that was just placed has vanished. target says in which log
 // directory it was. first says that the metadata is applied for the first time: what is there of
