@@ -39,7 +39,6 @@ const (
 	ContextNotEmpty       Code = 42211
 	StoreFailed           Code = 50001
 	TimedOut              Code = 50002
-	ForwardingFailed      Code = 50003
 	NoLeader              Code = 50004
 	AliasChanged          Code = 50090 // ottla's own: a broker has authorized a write by a stale alias
 )
