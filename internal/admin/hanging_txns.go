@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/coordinators"
 	"ottla/internal/protocol/records"
 )
 
@@ -86,9 +87,9 @@ const probeTxnID = "ottla-permission-probe"
 // fails rather than miss one.
 func transactionsOf(ctx context.Context, c *Cluster, producers []int64) (kadm.DescribedTransactions, error) {
 	var ids []string
-	coordinators := 0
-	err := EachCoordinator(ctx, c.client, "list transactions", records.TransactionTopic, func(broker kmsg.Requestor) error {
-		coordinators++
+	asked := 0
+	err := coordinators.Each(ctx, c.client, records.TransactionTopic, func(broker kmsg.Requestor) error {
+		asked++
 		req := kmsg.NewPtrListTransactionsRequest()
 		req.ProducerIDFilters = producers
 		resp, err := req.RequestWith(ctx, broker)
@@ -100,8 +101,8 @@ func transactionsOf(ctx context.Context, c *Cluster, producers []int64) (kadm.De
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
-	if err != nil || coordinators == 0 {
-		return nil, err
+	if err != nil || asked == 0 {
+		return nil, CoordinatorsFailed("list transactions", err)
 	}
 	// The lists silently omit the ids that the client may not describe. The probe is refused unless
 	// it may describe ids of any name.

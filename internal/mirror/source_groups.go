@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/protocol/grouplist"
+	"ottla/internal/protocol/coordinators"
 )
 
 // A commit is a group's position in a partition.
@@ -58,7 +58,7 @@ func (s *source) groups(ctx context.Context) (groups []listedGroup, err error) {
 func (s *source) allGroups(ctx context.Context) (groups []listedGroup, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	listed, err := grouplist.AllOrUnconfirmed(ctx, s.client)
+	listed, err := coordinators.GroupsOrUnconfirmed(ctx, s.client)
 	if err != nil {
 		return nil, fmt.Errorf("list the groups: %w", explain(err, "Describe on the groups"))
 	}

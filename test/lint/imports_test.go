@@ -13,12 +13,12 @@ const module = "ottla"
 // out internal/. Every package may import those of base, and one without a row nothing else. Test
 // files may import more.
 var mayImport = map[string]string{
-	"admin":             "auth auth/acl auth/sasl config observe/health protocol protocol/mirroredacl protocol/records schema/serde",
-	"admin/backup":      "admin admin/mirrors admin/schemas protocol/grouplist protocol/records protocol/scramkeys schema/registry/state",
+	"admin":             "auth auth/acl auth/sasl config observe/health protocol protocol/coordinators protocol/mirroredacl protocol/records schema/serde",
+	"admin/backup":      "admin admin/mirrors admin/schemas protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/debugbundle": "admin admin/mirrors config",
 	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config protocol protocol/records schema schema/registry/state",
 	"admin/loadtest":    "admin protocol/records",
-	"admin/mirrors":     "admin admin/rawlog protocol protocol/grouplist record",
+	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record",
 	"admin/rawlog":      "admin record",
 	"admin/restore":     "admin admin/backup admin/schemas auth/sasl objstore protocol protocol/records protocol/scramkeys schema schema/registry/state tiered",
 	"admin/schemas":     "admin protocol schema schema/formats schema/registry/state schema/serde",
@@ -69,7 +69,7 @@ var mayImport = map[string]string{
 	"coordinator/streams":       "metadata protocol/records",
 	"coordinator/txn":           "config coordinator/runner metadata protocol protocol/records",
 	"metadata":                  "auth auth/acl protocol protocol/records",
-	"mirror":                    "auth/acl broker/errcode clientconfig config coordinator metadata node/view protocol protocol/grouplist protocol/records record replica replica/fetcher transport",
+	"mirror":                    "auth/acl broker/errcode clientconfig config coordinator metadata node/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport",
 	"metadata/replay":           "config metadata quorum",
 	"node": "auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig config controller controller/client controller/server coordinator " +
@@ -95,7 +95,7 @@ var mayImport = map[string]string{
 	"observe/clientmetrics": "config record",
 	"observe/health":        "protocol",
 	"ottla":                 "config console node node/security",
-	"protocol/grouplist":    "protocol/records",
+	"protocol/coordinators": "protocol/records",
 	"protocol/mirroredacl":  "protocol/records",
 	"protocol/scramkeys":    "auth/sasl",
 	"queue":                 "auth config coordinator/share protocol queue/state record storage",

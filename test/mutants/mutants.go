@@ -318,9 +318,9 @@ var mutants = []mutant{
 		new: "upTo = min(upTo, end-1)",
 	},
 	{
-		name: "a backup leaves out the groups of a coordinator that moves", file: "internal/protocol/grouplist/grouplist.go", tests: "test/sim/system",
-		old: "listed, err := groupsOf(ctx, client.Broker(int(id)), own)",
-		new: "listed, _ := groupsOf(ctx, client.Broker(int(id)), own)",
+		name: "a backup leaves out the groups of a coordinator that moves", file: "internal/protocol/coordinators/coordinators.go", tests: "test/sim/system",
+		old: "topic, own, ask); err != nil {",
+		new: "topic, own, ask); err != nil && false {",
 	},
 	{
 		name: "the registry replays records that are not durable", file: "internal/broker/hosting/schemas_log.go",

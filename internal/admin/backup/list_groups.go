@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"ottla/internal/admin"
-	"ottla/internal/protocol/grouplist"
+	"ottla/internal/protocol/coordinators"
 )
 
 // listGroups returns all groups by name, without their offsets. It fails rather than miss one.
 func (r *Reader) listGroups(ctx context.Context) ([]Group, error) {
-	listed, err := grouplist.All(ctx, r.client)
+	listed, err := coordinators.Groups(ctx, r.client)
 	if err != nil {
-		return nil, admin.Failed("list the groups", err, "", "try again, or see: ottla cluster health")
+		return nil, admin.CoordinatorsFailed("list the groups", err)
 	}
 	groups := map[string]Group{}
 	for _, g := range listed {

@@ -16,7 +16,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
-	"ottla/internal/protocol/grouplist"
+	"ottla/internal/protocol/coordinators"
 )
 
 // A Reversal makes the old source of a mirror that has stopped follow this cluster.
@@ -170,7 +170,7 @@ func (c *Client) listOffsets(ctx context.Context, list func(context.Context, ...
 func (c *Client) rewindGroups(ctx context.Context, cuts []Cut) error {
 	listing, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	groups, err := grouplist.AllOrUnconfirmed(listing, c.client)
+	groups, err := coordinators.GroupsOrUnconfirmed(listing, c.client)
 	if err != nil {
 		return admin.Failed("list its groups", err, "", "")
 	}
