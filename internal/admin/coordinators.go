@@ -11,8 +11,8 @@ import (
 )
 
 // offlineCoordinator returns an error if a partition of the internal topic is known to have no
-// leader. It is for listings that are only shown: unlike [coordinators.Each] it needs no permission,
-// and proves nothing by returning nil.
+// leader. It is for listings that are only shown: unlike [coordinators.Each] it needs no
+// permission, and proves nothing by returning nil.
 func offlineCoordinator(ctx context.Context, adm *kadm.Client, what, topic string) error {
 	m, _ := adm.Metadata(ctx, topic) // without it nothing is known
 	for _, p := range m.Topics[topic].Partitions.Sorted() {

@@ -45,8 +45,8 @@ func TestNoCoordinator(t *testing.T) {
 	})
 }
 
-// TestInvalidSettingOfCoordinatorTopic: as in Kafka, the broker's setting allows a segment size that
-// no topic may have. Consumers then retry for ever, so the log has to name the cause.
+// TestInvalidSettingOfCoordinatorTopic: as in Kafka, the broker's setting allows a segment size
+// that no topic may have. Consumers then retry for ever, so the log has to name the cause.
 func TestInvalidSettingOfCoordinatorTopic(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -23,10 +23,10 @@ import (
 // A leadership is the leader of a partition, or -1, with its leader epoch.
 type leadership struct{ leader, epoch int32 }
 
-// Each calls ask with each broker that leads partitions of topic, the internal topic of groups or of
-// transactions. It fails unless each partition has one leader from before that broker's call until
-// after it, so that the responses together are complete. It calls nothing if the topic does not
-// exist yet. The client needs Describe on the topic. Errors wrap those of package kerr.
+// Each calls ask with each broker that leads partitions of topic, the internal topic of groups or
+// of transactions. It fails unless each partition has one leader from before that broker's call
+// until after it, so that the responses together are complete. It calls nothing if the topic does
+// not exist yet. The client needs Describe on the topic. Errors wrap those of package kerr.
 func Each(ctx context.Context, client *kgo.Client, topic string, ask func(broker kmsg.Requestor) error) error {
 	partitions, err := leaderships(ctx, client, topic)
 	if err != nil {
