@@ -8,11 +8,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/test/testenv"
 )
 
 // TestLongRequests: a request of some megabytes that names very much is answered at once. While the
 // controller evaluates it, nobody else in the cluster is answered.
 func TestLongRequests(t *testing.T) {
+	testenv.Long(t)
 	replicas := creationOf("t")
 	replicas.Topics[0].NumPartitions, replicas.Topics[0].ReplicationFactor = -1, -1
 	assignment := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
