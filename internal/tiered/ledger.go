@@ -205,7 +205,7 @@ func (l *Ledger) follow(ctx context.Context, partitions ...int32) error {
 	return cmp.Or(startErr, endErr)
 }
 
-// update runs change under the lock. Then it wakes whoever waits for a cursor, and reports the
+// update runs change under the lock. Then it wakes the waiters for a cursor, and reports the
 // partitions for which change has called moved.
 func (l *Ledger) update(change func(moved func(topicpartition.ByID))) {
 	moved := map[topicpartition.ByID]bool{}

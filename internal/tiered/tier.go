@@ -28,7 +28,7 @@ type Tier struct {
 	troubles troubles
 	hurried  chan struct{} // one slot: the next pass is awaited
 	copying  sync.Map      // ids of the segments that this broker uploads
-	// compacting has one slot, for whoever compacts what a partition has in the store. Each round
+	// compacting has one slot, for the compaction of a partition in the store. Each round
 	// takes much memory.
 	compacting chan struct{}
 	toCompact  sync.Map // the partitions that have that slot, or wait for it
