@@ -2,6 +2,7 @@ package acceptance
 
 import (
 	_ "embed"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -69,8 +70,8 @@ func TestKafkaMetrics(t *testing.T) {
 	}
 }
 
-// compare checks that Kafka's series has the value of ottla's. What can change between two scrapes
-// is compared again.
+// compare checks that Kafka's series has the value of ottla's. A counter of the whole process may
+// never stand still, so the value may lie between those of two scrapes. Others are compared again.
 func compare(t *testing.T, b *ottla.Broker, kafkas, ottlas string) {
 	t.Helper()
 	if kafkas == ottlas {
@@ -80,12 +81,20 @@ func compare(t *testing.T, b *ottla.Broker, kafkas, ottlas string) {
 		return
 	}
 	await(t, kafkas+" is "+ottlas, func() string {
-		got, want := value(kafkaPage(t, b), kafkas), value(metrics(t, b)+page(t, b, "/metrics/partitions"), ottlas)
-		if got == "" || got != want {
+		own := func() string { return value(metrics(t, b)+page(t, b, "/metrics/partitions"), ottlas) }
+		before, got, want := own(), value(kafkaPage(t, b), kafkas), own()
+		if !isBetween(before, got, want) {
 			return kafkas + " is " + got + ", " + ottlas + " is " + want
 		}
 		return kafkas + " is " + ottlas
 	})
+}
+
+// isBetween reports whether three values are numbers, and ascend or are equal.
+func isBetween(low, middle, high string) bool {
+	var l, m, h float64
+	_, err := fmt.Sscan(low+" "+middle+" "+high, &l, &m, &h)
+	return err == nil && l <= m && m <= h
 }
 
 func kafkaPage(t *testing.T, b *ottla.Broker) string {

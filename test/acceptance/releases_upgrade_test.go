@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -149,7 +151,18 @@ func (c *rollingCluster) launch(t *testing.T, i int, build program) {
 
 func (c *rollingCluster) client(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	return clientOf(t, "", append(options, kgo.SeedBrokers(strings.Split(c.bootstrap, ",")...), kgo.MetadataMinAge(50*time.Millisecond), kgo.WithContext(t.Context()),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.RequestRetries(300), kgo.UnknownTopicRetries(-1))...)
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.RequestRetries(300), kgo.UnknownTopicRetries(-1),
+		kgo.Dialer(dialRetriably))...)
+}
+
+// dialRetriably reports a refused connection as a timeout. franz-go retries every request after
+// that, but may return a refusal by a stopped node to the application.
+func dialRetriably(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
+	}
+	return conn, err
 }
 
 func (c *rollingCluster) create(t *testing.T, topic string, partitions int32, configs map[string]*string) {
