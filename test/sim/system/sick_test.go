@@ -86,6 +86,9 @@ func sicken(r *run, s step) {
 			slack, electionSlack = 3*time.Second, 2*time.Second
 		}
 		var running sync.WaitGroup
+		// The slowest write to any partition of the healthy cluster, guarded by history.mu. A
+		// partition's own would not do, since its next leader may have longer links.
+		var healthy time.Duration
 		for _, p := range t.allPartitions() {
 			leads := states[p.partitionID].leader == m.id
 			check := func(what string, took, limit time.Duration) {
@@ -97,11 +100,13 @@ func sicken(r *run, s step) {
 				w := r.newProducer(s)
 				defer w.close()
 				w.slowestWrite(p, began.Add(-warmUp/2))
-				healthy := w.slowestWrite(p, began)
+				slowest := w.slowestWrite(p, began)
+				r.history.update(func() { healthy = max(healthy, slowest) })
 				switch {
 				case how.leader == 0:
 					w.slowestWrite(p, began.Add(settled))
-					check("a late write", w.slowestWrite(p, began.Add(duration)), 2*healthy+r.allowance(4))
+					limit := 2*get(r.history, func() time.Duration { return healthy }) + r.allowance(4)
+					check("a late write", w.slowestWrite(p, began.Add(duration)), limit)
 				case !leads:
 					check("a write", w.slowestWrite(p, began.Add(duration)), time.Second+slack)
 				case how.silent:
