@@ -79,6 +79,7 @@ func TestChanges(t *testing.T) {
 	lost.fresh = true
 	lost.start()
 	c.ottla("quorum", "remove", "1", "--yes", "--timeout", "60s")
+	c.awaitInSync() // until the node has registered its new disk, each start needs --format-new
 	c.during(lost, func() { c.ottla("quorum", "add", "1", "--timeout", "60s") })
 	c.awaitInSync()
 	step("a controller and broker got a new disk")
