@@ -18,7 +18,7 @@ import (
 )
 
 // tieredAge is the age at which a record must be in the object store only. A reader has the rest of
-// the retention, which is more than patience, to get it from there.
+// the retention, which exceeds its timeout, to get it from there.
 const tieredAge = 2 * time.Minute
 
 // The names of readers that never end.
