@@ -86,6 +86,9 @@ var ottlaKeys = []Key{
 	{Name: "ottla.metrics.max.series", Type: Int, Default: to("20000"), Rule: atLeast(0), State: Honoured,
 		Doc: "Maximum number of group series in /metrics; the rest are summed as other. The same limit applies to metrics that clients push " +
 			"(KIP-714), with a tenth of it per client."},
+	{Name: "ottla.metrics.max.topics", Type: Int, Default: to("10000"), Rule: atLeast(1), State: Honoured,
+		Doc: "Maximum number of topics that have series of their own in this broker's /metrics, up to seven each. Topics that get a replica " +
+			"here later are summed as (other)."},
 	{Name: "ottla.produce.max.decompressed.bytes", Type: Long, Default: to("1073741824"), Rule: atLeast(1), State: Honoured,
 		Doc: "Maximum size that a produced batch may have after decompression, in bytes; larger batches are rejected."},
 	{Name: "ottla.quarantine.retention.bytes", Type: Long, Default: to("-1"), Rule: atLeast(-1), Mode: ClusterWide, State: Honoured,

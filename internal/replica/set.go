@@ -86,8 +86,10 @@ type Options struct {
 	// OnDirFailure is told, once for each, that the partitions of a log directory have been taken
 	// offline.
 	OnDirFailure func(dir uuid.UUID, err error)
-	Registerer   prometheus.Registerer
-	Logger       *slog.Logger
+	// MaxMetricTopics is ottla.metrics.max.topics; 0: no limit.
+	MaxMetricTopics int
+	Registerer      prometheus.Registerer
+	Logger          *slog.Logger
 }
 
 // A Set is all replicas of this broker. Load it, then Apply the metadata, delta by delta, from one
@@ -311,7 +313,7 @@ func (s *Set) deleteTopic(id uuid.UUID, name string) {
 			s.remove(p)
 		}
 	}
-	s.metrics.forget(name)
+	s.metrics.traffic.forget(name)
 }
 
 // remove deletes a replica, which nobody finds any more.
@@ -353,7 +355,7 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 				made := s.o.Config(c.Name(), img)
 				config = &made
 			}
-			p = newPartition(s, c.Name(), c.ID(), pc.ID, s.placement.place(c, pc, first), config, s.metrics.topic(c.Name()))
+			p = newPartition(s, c.Name(), c.ID(), pc.ID, s.placement.place(c, pc, first), config, s.metrics.traffic.topic(c.Name()))
 			p.vanished = s.placement.hasVanished(p, pc.New, first)
 			partitions[pc.ID], changed = p, true
 		}

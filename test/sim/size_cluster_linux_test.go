@@ -75,6 +75,8 @@ const (
 	readsAll          = "reads-all" // has an offset in each topic, as a copy of the cluster would
 	// maxGroupSeries is ottla.metrics.max.series. It is so low that the tiny cluster reaches it.
 	maxGroupSeries = 100
+	// maxMetricTopics is ottla.metrics.max.topics, likewise.
+	maxMetricTopics = 3
 	// sizeTimeout is how long clients wait, in virtual time.
 	sizeTimeout = time.Minute
 )
@@ -138,6 +140,7 @@ func startSized(t *testing.T, of contents) *sizedCluster {
 	for _, n := range c.nodes {
 		n.settings = map[string]string{
 			"default.replication.factor": "3", "offsets.topic.num.partitions": "6", "ottla.metrics.max.series": fmt.Sprint(maxGroupSeries),
+			"ottla.metrics.max.topics": fmt.Sprint(maxMetricTopics),
 			// Brokers have no super users, so that they check each request against the ACLs.
 			"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
 		}

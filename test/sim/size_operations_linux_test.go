@@ -153,7 +153,7 @@ func (c *sizedCluster) listTopics() []kadm.TopicDetail {
 	return topics.Sorted()
 }
 
-// checkMetrics scrapes all brokers. Only the series of topics may grow without a limit.
+// checkMetrics scrapes all brokers. No kind of series may exceed its limit.
 func (c *sizedCluster) checkMetrics() {
 	const (
 		ofOthers     = 10 // series of the groups that are reported as one, at most
@@ -165,7 +165,7 @@ func (c *sizedCluster) checkMetrics() {
 		text := c.scrape(c.registries[n].summaries)
 		ofGroups, ofTopics := strings.Count(text, "\nottla_group_"), strings.Count(text, "\nottla_topic_")
 		others := strings.Count(text, "\nottla_") - ofGroups - ofTopics
-		if ofGroups > maxGroupSeries+ofOthers || ofTopics > ofEachTopic*(c.allTopics()+1) || others > otherMetrics {
+		if ofGroups > maxGroupSeries+ofOthers || ofTopics > ofEachTopic*(maxMetricTopics+1) || others > otherMetrics {
 			c.t.Errorf("node %d has %d series of groups, %d of topics, and %d others", n.id, ofGroups, ofTopics, others)
 		}
 		ofAllGroups += ofGroups

@@ -17,7 +17,7 @@ func (m topicMetrics) Collect(metrics chan<- prometheus.Metric) {
 	sizes := map[string]int64{}
 	for _, d := range m.dirs.Data() {
 		for _, l := range d.Logs() {
-			sizes[l.Topic()] += l.Size()
+			sizes[m.Replicas.MetricLabel(l.Topic())] += l.Size()
 		}
 	}
 	for topic, size := range sizes {
@@ -29,7 +29,7 @@ func (m topicMetrics) Collect(metrics chan<- prometheus.Metric) {
 	clear(sizes)
 	for r := range m.Remote.Replicas {
 		if r.Leads {
-			sizes[r.Log.Topic()] += m.Remote.Bytes(r.Log.TopicID(), r.Log.Partition())
+			sizes[m.Replicas.MetricLabel(r.Log.Topic())] += m.Remote.Bytes(r.Log.TopicID(), r.Log.Partition())
 		}
 	}
 	for topic, size := range sizes {
