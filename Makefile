@@ -55,7 +55,7 @@ cross: ## builds the product for macOS and Windows, and vets the packages that d
 	done
 
 upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
-	go test -count=1 -tags upgrade -timeout 12m -v -run 'TestRollingUpgrade|TestJournalAfterDowngrade' ./test/acceptance
+	go test -count=1 -tags upgrade -timeout 12m -v -run 'TestRollingUpgrade|AfterDowngrade' ./test/acceptance
 
 installation: ## tests the documented commands that install ottla and import it from a git URL, on a clone of the last commit
 	go test -count=1 -tags install -timeout 20m ./test/install

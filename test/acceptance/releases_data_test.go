@@ -25,6 +25,11 @@ type dataContent struct {
 
 const accessContent = "users, ACLs and quotas"
 
+var tieredSettings = []string{
+	"remote.log.storage.system.enable=true", "ottla.remote.url=file://ROOT/store", "remote.log.manager.task.interval.ms=100",
+	"rlmm.config.remote.log.metadata.topic.num.partitions=1",
+}
+
 var dataContents = []dataContent{
 	{name: "codecs", write: writeCodecs, check: checkCodecs},
 	{name: "trimmed topic", write: writeTrimmed, check: checkTrimmed, settings: []string{"log.flush.start.offset.checkpoint.interval.ms=500"}},
@@ -32,9 +37,7 @@ var dataContents = []dataContent{
 	{name: "idempotent producer", write: writeIdempotent, check: checkIdempotent},
 	{name: "compacted topic", needs: "metric /metrics ottla_log_compacted_bytes_total", write: writeCompacted, check: checkCompacted,
 		settings: []string{"log.cleaner.backoff.ms=100"}},
-	{name: "tiered topic", needs: "command ottla tier", write: writeTiered, check: checkTiered, settings: []string{
-		"remote.log.storage.system.enable=true", "ottla.remote.url=file://ROOT/store", "remote.log.manager.task.interval.ms=100",
-		"rlmm.config.remote.log.metadata.topic.num.partitions=1"}},
+	{name: "tiered topic", needs: "command ottla tier", write: writeTiered, check: checkTiered, settings: tieredSettings},
 	{name: accessContent, needs: "command ottla acl", write: writeAccess, check: checkAccess, settings: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",

@@ -24,6 +24,7 @@ import (
 	"ottla/internal/base/sleep"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 	"ottla/test/testenv"
 )
 
@@ -106,6 +107,31 @@ func TestJournalAfterDowngrade(t *testing.T) {
 	equal(t, "the records", n.readAll(t, "t", 5), "0:a0 1:b0 2:a1 3:b1 4:a2 5:b2")
 	kept, _ := filepath.Glob(filepath.Join(root, "data", "ottla-journal.*"))
 	equal(t, "quarantined journals", words(len(kept)), "1")
+}
+
+// TestTieredAfterDowngrade lets the release start on a __remote_log_metadata that begins with a
+// snapshot. It must find the segments that only the snapshot names.
+func TestTieredAfterDowngrade(t *testing.T) {
+	_, released := buildCommit(t, readRelease(t, upgradeFrom).Commit)
+	tiered := []dataContent{{settings: tieredSettings}}
+	n := writeData(t, released, []dataContent{{settings: tieredSettings, write: writeTiered}})
+	n.stop(t)
+
+	n = startDataNode(t, ottlaCommand, n.root, tiered, "log.retention.check.interval.ms=100", "ottla.remote.delete.delay.ms=0")
+	w := n.create(t, "expiring", "remote.storage.enable=true", "segment.ms=60000", "local.retention.bytes=1")
+	const segments = 80 // enough that their records make a snapshot due
+	produceHourly(w, "expiring", slices.Repeat([]string{"k=v"}, segments+1)...)
+	await(t, words(segments), func() string { return offsetsAt(w, "expiring", earliestLocalOffset) })
+	n.run(t, "topic", "trim", "expiring", "--offset", words(segments-1), "--yes")
+	await(t, "true", func() string { return words(offsetsAt(w, records.RemoteTopic, earliestOffset) != "0") })
+	n.stop(t)
+
+	for _, build := range []program{released, ottlaCommand} {
+		n = startDataNode(t, build, n.root, tiered)
+		checkTiered(t, n)
+		equal(t, "the trimmed topic", n.readAll(t, "expiring", segments), "79:k=v 80:k=v")
+		n.stop(t)
+	}
 }
 
 // A rollingCluster has three nodes in processes of their own, each broker and controller.

@@ -4,10 +4,12 @@ package interop
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/test/testenv"
@@ -15,7 +17,7 @@ import (
 
 // TestRemoteStorageExchange hands a log directory, and the objects that belong to it, from Apache
 // Kafka with Aiven's plugin to ottla, and back. Each reads what the other has copied there, and
-// goes on with it.
+// goes on with it. The first time, ottla leaves a __remote_log_metadata that begins with a snapshot.
 func TestRemoteStorageExchange(t *testing.T) {
 	dir, objects := t.TempDir(), t.TempDir()
 	settings, err := testenv.RemoteStorage(t.Context(), objects)
@@ -25,7 +27,8 @@ func TestRemoteStorageExchange(t *testing.T) {
 	settings = append(settings,
 		"remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=500", "log.retention.check.interval.ms=500",
 		"rlmm.config.remote.log.metadata.topic.replication.factor=1",
-		"rlmm.config.remote.log.metadata.topic.min.isr=1", "rlmm.config.remote.log.metadata.topic.num.partitions=3",
+		"rlmm.config.remote.log.metadata.topic.min.isr=1", "rlmm.config.remote.log.metadata.topic.num.partitions=1",
+		"ottla.remote.delete.delay.ms=0",
 	)
 	const records = 3000 // in each round, of 1 kB each
 	for round, kind := range []string{"apache", "ottla", "apache", "ottla"} {
@@ -52,9 +55,40 @@ func TestRemoteStorageExchange(t *testing.T) {
 		eventually(t, fmt.Sprintf("%s in round %d has copied most records, and given them up", kind, round), func() bool {
 			return b.localStart(t, "cold") > end-records/2
 		})
+		if round == 1 {
+			b.causeSnapshot(t)
+		}
 		b.readNumbered(t, kind, round, end)
 		b.stop(t)
 	}
+}
+
+// causeSnapshot has so many segments of another topic copied and deleted that ottla replaces all
+// records of __remote_log_metadata with a snapshot.
+func (b *broker) causeSnapshot(t *testing.T) {
+	t.Helper()
+	const segments, topic, ledger = 80, "expiring", "__remote_log_metadata"
+	offset := func(list func(context.Context, ...string) (kadm.ListedOffsets, error)) int64 {
+		listed, err := list(t.Context(), ledger)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return listed[ledger][0].Offset
+	}
+	before := offset(b.admin.ListEndOffsets)
+	b.create(t, topic, 1, "remote.storage.enable=true", "segment.ms=60000", "local.retention.bytes=1")
+	for i := range segments + 1 { // each begins a segment
+		r := &kgo.Record{Topic: topic, Timestamp: time.Now().Add(time.Duration(i-segments) * time.Hour)}
+		if err := b.client.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "the segments are copied", func() bool { return b.localStart(t, topic) == segments })
+	deleted, err := b.admin.DeleteRecords(t.Context(), kadm.OffsetsList{{Topic: topic, At: segments}}.Offsets())
+	if err := errors.Join(err, deleted.Error()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a snapshot has replaced the records about topic cold", func() bool { return offset(b.admin.ListStartOffsets) >= before })
 }
 
 // localStart returns the first offset of partition 0 that is on the broker's disk (KIP-405), or -1
