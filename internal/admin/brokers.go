@@ -28,6 +28,11 @@ type Broker struct {
 	UptimeSeconds int64  `json:"uptime_seconds" doc:"since its process started; -1 if unknown"`
 }
 
+// Cordoned reports whether the broker is known to have cordoned all its log directories.
+func (b Broker) Cordoned() bool {
+	return len(b.Dirs) > 0 && !slices.ContainsFunc(b.Dirs, func(d LogDir) bool { return !d.Cordoned })
+}
+
 // A LogDir is a log directory of a broker.
 type LogDir struct {
 	Path       string `json:"path"`

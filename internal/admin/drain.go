@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/humanize"
 )
@@ -30,12 +31,17 @@ type DrainError struct {
 	Partitions   int      // that cannot move
 	Topics       []string // of those partitions; sorted
 	Offline      bool     // they have no leader; else all other brokers have a replica already
-	OtherBrokers int      // running brokers besides Broker; set unless Offline
+	OtherBrokers int      // running brokers besides Broker and Cordoned; set unless Offline
+	Cordoned     []int32  // other running brokers, which take no new replicas; sorted
 }
 
 func (e *DrainError) Error() string {
 	cause := fmt.Sprintf("without broker %d there are only %s", e.Broker, humanize.Plural(e.OtherBrokers, "broker"))
 	remedy := "start another broker first, or lower the replication factor: ottla topic set-replication-factor TOPIC --to N"
+	if len(e.Cordoned) > 0 {
+		cause += " besides " + humanize.Plural(len(e.Cordoned), "cordoned broker")
+		remedy = fmt.Sprintf("start another broker first, or uncordon one: ottla broker drain %d --undo", e.Cordoned[0])
+	}
 	if e.Offline {
 		cause, remedy = "there is no leader to copy from", "start their brokers, and drain again; see: ottla partition list --offline"
 	}
@@ -43,19 +49,42 @@ func (e *DrainError) Error() string {
 		e.Broker, humanize.Plural(e.Partitions, "partition"), cause, strings.Join(e.Topics, ", "), remedy)
 }
 
-// PlanDrain chooses another broker for each replica of broker id. It returns a [*DrainError] if
-// there are too few brokers.
+// PlanDrain chooses another broker for each replica of broker id, and never a cordoned one. It
+// returns a [*DrainError] if there are too few brokers. The plan includes the moves away from the
+// broker that have begun, so it resumes a drain that was interrupted.
 //
 // An offline partition cannot move until it has a leader again. Set includeOffline only for a drain
 // with NoWait, which leaves such moves pending in the cluster.
 func PlanDrain(ctx context.Context, c *Cluster, id int32, includeOffline bool) (DrainPlan, error) {
+	topics, err := c.admin.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return DrainPlan{}, Failed("fetch metadata", err, "", "")
+	}
+	moving, err := c.admin.ListPartitionReassignments(ctx, topics.TopicsSet())
+	if err != nil {
+		return DrainPlan{}, Failed("list the reassignments", err, "", "")
+	}
+	brokers, err := c.Brokers(ctx)
+	if err != nil {
+		return DrainPlan{}, err
+	}
+	// Fetched last: older metadata could have both sets of replicas of a move that has just ended.
 	m, err := c.admin.Metadata(ctx)
 	if err != nil {
 		return DrainPlan{}, Failed("fetch metadata", err, "", "")
 	}
+	var cordoned []int32
+	for _, b := range brokers {
+		if b.Cordoned() && b.ID != id {
+			cordoned = append(cordoned, b.ID)
+		}
+	}
 	plan := DrainPlan{Broker: id, running: slices.Contains(m.Brokers.NodeIDs(), id)}
-	if plan.Moves, err = drained(id, m); err != nil {
+	if plan.Moves, err = drained(id, m, moving, cordoned); err != nil {
 		return DrainPlan{}, err
+	}
+	if len(plan.Moves) == 0 && !slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id }) {
+		return DrainPlan{}, Failed(fmt.Sprintf("drain broker %d", id), kerr.ResourceNotFound, "there is no such broker", "see: ottla broker list")
 	}
 	if !includeOffline {
 		plan.Moves, plan.Skipped = withoutOffline(id, plan.Moves, m)
@@ -84,7 +113,11 @@ func Uncordon(ctx context.Context, c *Cluster, id int32) error {
 // drained returns where the replicas of a broker are to go. Each goes to the broker with the fewest
 // replicas of those in a rack where the partition has no other, if there is one. It keeps its place
 // among the replicas, so the leaderships are spread as well.
-func drained(id int32, m kadm.Metadata) ([]Reassignment, error) {
+//
+// A partition that is moving counts as having arrived: its metadata lists the old and the new
+// replicas, and to keep both would raise its replication factor.
+func drained(id int32, m kadm.Metadata, moving kadm.ListPartitionReassignmentsResponses, cordoned []int32) ([]Reassignment, error) {
+	open := slices.DeleteFunc(m.Brokers.NodeIDs(), func(b int32) bool { return b == id || slices.Contains(cordoned, b) })
 	racks, replicas := map[int32]string{}, map[int32]int{}
 	for _, b := range m.Brokers {
 		if racks[b.NodeID] = fmt.Sprint(b.NodeID); b.Rack != nil {
@@ -92,7 +125,7 @@ func drained(id int32, m kadm.Metadata) ([]Reassignment, error) {
 		}
 	}
 	m.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		for _, b := range p.Replicas {
+		for _, b := range targetReplicas(p, moving) {
 			replicas[b]++
 		}
 	})
@@ -100,17 +133,21 @@ func drained(id int32, m kadm.Metadata) ([]Reassignment, error) {
 	var stuck []Reassignment // partitions that no other broker can take
 	for _, t := range m.Topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {
-			at := slices.Index(p.Replicas, id)
+			to := targetReplicas(p, moving)
+			at := slices.Index(to, id)
 			if at < 0 {
+				if slices.Contains(p.Replicas, id) { // it is leaving: wait for that
+					moves = append(moves, Reassignment{p.Topic, p.Partition, p.Replicas, to})
+				}
 				continue
 			}
 			used := map[string]bool{}
-			for _, b := range p.Replicas {
+			for _, b := range to {
 				used[racks[b]] = used[racks[b]] || b != id
 			}
 			best := int32(-1)
-			for _, b := range m.Brokers.NodeIDs() {
-				if b == id || slices.Contains(p.Replicas, b) {
+			for _, b := range open {
+				if slices.Contains(to, b) {
 					continue
 				}
 				if best < 0 || used[racks[b]] != used[racks[best]] && !used[racks[b]] || used[racks[b]] == used[racks[best]] && replicas[b] < replicas[best] {
@@ -122,7 +159,6 @@ func drained(id int32, m kadm.Metadata) ([]Reassignment, error) {
 				continue
 			}
 			replicas[best]++
-			to := slices.Clone(p.Replicas)
 			to[at] = best
 			moves = append(moves, Reassignment{p.Topic, p.Partition, p.Replicas, to})
 		}
@@ -130,8 +166,16 @@ func drained(id int32, m kadm.Metadata) ([]Reassignment, error) {
 	if len(stuck) == 0 {
 		return moves, nil
 	}
-	others := len(slices.DeleteFunc(m.Brokers.NodeIDs(), func(b int32) bool { return b == id }))
-	return nil, &DrainError{Broker: id, Partitions: len(stuck), Topics: topicsMoved(stuck), OtherBrokers: others}
+	return nil, &DrainError{Broker: id, Partitions: len(stuck), Topics: topicsMoved(stuck), OtherBrokers: len(open), Cordoned: cordoned}
+}
+
+// targetReplicas returns, in a new slice, the replicas that a partition has once it has moved.
+func targetReplicas(p kadm.PartitionDetail, moving kadm.ListPartitionReassignmentsResponses) []int32 {
+	r, isMoving := moving[p.Topic][p.Partition]
+	if !isMoving {
+		return slices.Clone(p.Replicas)
+	}
+	return slices.DeleteFunc(slices.Clone(r.Replicas), func(b int32) bool { return slices.Contains(r.RemovingReplicas, b) })
 }
 
 // withoutOffline returns the moves of partitions that have a leader, and an error that names the

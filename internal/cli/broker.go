@@ -57,7 +57,7 @@ func uptime(b admin.Broker) string {
 
 // shownState is the state for people. To them it matters that a broker gets no new replicas.
 func shownState(b admin.Broker) string {
-	if b.State == "up" && len(b.Dirs) > 0 && !slices.ContainsFunc(b.Dirs, func(d admin.LogDir) bool { return !d.Cordoned }) {
+	if b.State == "up" && b.Cordoned() {
 		return "cordoned"
 	}
 	return b.State

@@ -63,6 +63,27 @@ func TestSetReplicationFactor(t *testing.T) {
 	}
 }
 
+// TestDrainTwoBrokers: a broker that was drained gets nothing from the next drain, although it has
+// the fewest replicas.
+func TestDrainTwoBrokers(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c := startTiered(t, t.TempDir(), 3)
+	address := c.brokers[0].Addr()
+	command(t, address, "", "topic", "create", "t", "--replica-assignment", "1,2,3")
+	c.awaitLayout(1, map[int32]int{1: 1, 2: 1, 3: 1})
+	for i, id := range []string{"3", "2"} {
+		command(t, address, "", "broker", "drain", id, "--yes")
+		c.until("broker "+id+" is cordoned", func() bool {
+			return strings.Count(command(t, address, "", "broker", "list"), "cordoned") == i+1
+		})
+	}
+	c.awaitLayout(1, map[int32]int{1: 3})
+	if _, _, stderr := tryCommand(t, "", "broker", "drain", "1", "--yes", "-b", address); !strings.Contains(stderr, "ottla broker drain 2 --undo") {
+		t.Errorf("with only cordoned brokers left, a drain says %q", stderr)
+	}
+}
+
 func TestReassignmentFileWithLogDirs(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
