@@ -120,22 +120,29 @@ func (r QuorumReplica) isReplacedBy(o QuorumReplica) bool {
 // Apache's wait up to 2 s for news.
 const voterSilence = 10 * time.Second
 
+// voters returns the controllers that vote.
+func (s *QuorumStatus) voters() []QuorumReplica {
+	return slices.DeleteFunc(slices.Clone(s.Replicas), func(r QuorumReplica) bool { return r.Role == "observer" })
+}
+
+// isSilent reports whether the leader has not heard from a voter for voterSilence.
+func (s *QuorumStatus) isSilent(voter QuorumReplica) bool {
+	i := slices.IndexFunc(s.Replicas, func(r QuorumReplica) bool { return r.Role == "leader" })
+	if i < 0 || s.Replicas[i].LastFetch == nil {
+		return false
+	}
+	asked := s.Replicas[i].LastFetch // when the leader answered, by its own clock
+
+	heard := cmp.Or(voter.LastFetch, voter.LastCaughtUp) // older builds leave out the first now and then
+	return heard == nil || asked.Sub(*heard) > voterSilence
+}
+
 // problems returns those of the controllers that vote.
 func (s *QuorumStatus) problems(now time.Time) []health.Problem {
 	var f health.Facts
-	var asked *time.Time // when the leader answered, by its own clock
-	for _, r := range s.Replicas {
-		if r.Role == "leader" {
-			asked = r.LastFetch
-		}
-	}
-	for _, r := range s.Replicas {
-		if r.Role == "observer" {
-			continue
-		}
+	for _, r := range s.voters() {
 		f.Voters++
-		heard := cmp.Or(r.LastFetch, r.LastCaughtUp) // older builds leave out the first now and then
-		if asked != nil && (heard == nil || asked.Sub(*heard) > voterSilence) {
+		if s.isSilent(r) {
 			f.Missing = append(f.Missing, r.ID)
 		}
 	}
@@ -170,7 +177,7 @@ func (s *QuorumStatus) Follower(id int32) (directory uuid.UUID, err error) {
 	}
 	if directory.IsZero() {
 		if slices.ContainsFunc(s.Replicas, func(r QuorumReplica) bool { return r.ID == id && r.Role != "observer" }) {
-			return directory, errors.New("it is already a voter")
+			return directory, errAlreadyVoter
 		}
 		return directory, errors.New("no such node is an observer of the quorum")
 	}
