@@ -109,7 +109,6 @@ func (b *brokerRole) startReplicas(ctx context.Context) (service, error) {
 		configure: func(c *config.Config) {
 			b.Replicas.SetLagTimeMax(c.Duration("replica.lag.time.max.ms"))
 			b.Replicas.SetFetchers(c.Int("num.replica.fetchers"))
-			b.Replicas.Reconfigure()
 		},
 		close: func() error {
 			ctx, cancel := context.WithTimeout(context.Background(), closeWait)

@@ -237,7 +237,7 @@ func TestSettingsChangeWhileLogIsOpened(t *testing.T) {
 			if op.Kind == kind && op.Path == path {
 				once.Do(func() {
 					f.config.Log.Retention = retention
-					f.set.Reconfigure()
+					f.set.configureTopic("a", f.set.Image())
 					changed <- struct{}{}
 				})
 			}

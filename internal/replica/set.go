@@ -270,15 +270,21 @@ func (s *Set) Apply(d *metadata.Delta) {
 		s.brokerEpoch.Store(b.Epoch)
 	}
 	first := s.image.Swap(img) == metadata.Empty
-	// Settings come first. If min.insync.replicas was raised before the ISR shrank, the high
-	// watermark must not move in between.
-	s.reconfigure(d, img)
+	// One delta may change both min.insync.replicas and an ISR or a leader. In between, the higher
+	// value holds: a lower one is safe only with the ISR that the controller has judged by it.
+	var lower []func()
+	for _, topic := range s.reconfigured(d) {
+		lower = append(lower, s.configureTopic(topic, img)...)
+	}
 	for c := range d.Topics() {
 		if c.New == nil {
 			s.deleteTopic(c.ID(), c.Name())
 		} else {
 			s.changeTopic(c, img, first)
 		}
+	}
+	for _, f := range lower {
+		f()
 	}
 	for c := range d.Brokers() {
 		if c.Old != nil && (c.New == nil || c.New.Epoch != c.Old.Epoch) {
@@ -378,47 +384,51 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 	}
 }
 
-// reconfigure hands out settings that changed.
-func (s *Set) reconfigure(d *metadata.Delta, img *metadata.Image) {
-	everything := false
+// reconfigured returns the topics whose settings a delta may change.
+func (s *Set) reconfigured(d *metadata.Delta) (topics []string) {
 	for c := range d.Configs() {
-		switch c.Key.Type {
-		case metadata.TopicConfig:
-			s.configureTopic(c.Key.Name, img)
-		case metadata.BrokerConfig:
-			everything = everything || c.Key == metadata.ClusterDefaults || c.Key == metadata.BrokerResource(s.nodeID)
+		switch {
+		case c.Key.Type == metadata.TopicConfig:
+			topics = append(topics, c.Key.Name)
+		case c.Key == metadata.ClusterDefaults || c.Key == metadata.BrokerResource(s.nodeID):
+			return s.topics()
 		}
 	}
-	if everything {
-		s.Reconfigure()
-	}
+	return topics
 }
 
-// Reconfigure hands out the settings of all topics anew, after the broker's own defaults changed.
-func (s *Set) Reconfigure() {
-	img := s.Image()
+// topics returns the topics that have a replica here.
+func (s *Set) topics() (names []string) {
 	s.byID.all(func(partitions []*Partition) bool {
-		for _, p := range partitions {
-			if p != nil {
-				s.configureTopic(p.topic, img)
-				break
-			}
+		if i := slices.IndexFunc(partitions, func(p *Partition) bool { return p != nil }); i >= 0 {
+			names = append(names, partitions[i].topic)
 		}
 		return true
 	})
+	return names
 }
 
-func (s *Set) configureTopic(topic string, img *metadata.Image) {
+// configureTopic gives a topic's replicas their settings as of img. A replica keeps a higher
+// min.insync.replicas until the caller runs the returned functions.
+func (s *Set) configureTopic(topic string, img *metadata.Image) (lower []func()) {
 	partitions := s.byName.get(topic)
 	if len(partitions) == 0 {
-		return
+		return nil
 	}
 	c := s.o.Config(topic, img)
 	for _, p := range partitions {
-		if p != nil {
+		switch {
+		case p == nil:
+		case c.MinInSyncReplicas >= p.Config().MinInSyncReplicas:
 			p.configure(&c)
+		default:
+			interim := c
+			interim.MinInSyncReplicas = p.Config().MinInSyncReplicas
+			p.configure(&interim)
+			lower = append(lower, func() { p.configure(&c) })
 		}
 	}
+	return lower
 }
 
 // DirFailed takes the partitions of a log directory offline. storage.DirOptions.OnFailure calls it;

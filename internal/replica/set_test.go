@@ -334,7 +334,7 @@ func TestDeleteRecords(t *testing.T) {
 		t.Errorf("deleted all: up to %d, low watermark %d, %v", meant, low, err)
 	}
 	f.config.Log.CleanupDelete = false
-	f.set.Reconfigure()
+	f.set.configureTopic("a", f.set.Image())
 	if _, _, err := p.DeleteRecords(t.Context(), 3); !errors.Is(err, ErrNotDeletable) {
 		t.Errorf("a compacted topic: %v", err)
 	}

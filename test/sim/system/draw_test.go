@@ -76,7 +76,7 @@ func (d *draw) drawCluster() {
 		when(d.chance(35), " defaults=true") +
 		when(d.brisk, " log.cleaner.backoff.ms=250 remote.log.manager.task.interval.ms=250") +
 		when(d.chance(60), " ottla.log.journal.max.bytes="+pick(d, "65536", "524288")) +
-		when(d.chance(20), " metadata.log.max.record.bytes.between.snapshots=4000 internal.metadata.log.segment.bytes=2000"))
+		when(d.chance(20), " metadata.log.max.record.bytes.between.snapshots=4000 internal.metadata.log.segment.bytes=2000 metadata.max.retention.ms=1000"))
 }
 
 func (d *draw) drawTopic(name string) args {

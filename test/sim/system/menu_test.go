@@ -73,6 +73,7 @@ var menu = []operation{
 	{"quota", adminOp, 1, "rate undo", drawQuota, setQuota},
 	{"acl", adminOp, 1, "topic undo", drawACL, allowReading},
 	{"configure-brokers", adminOp, 1, "", drawBrokerSetting, configureBrokers},
+	{"lower-default", adminOp, 0, "topic", nil, lowerDefault},
 	{"user", adminOp, 1, "iterations undo", drawUser, setUser},
 	{"reset-group", adminOp, 2, "topic how", drawResetGroup, resetGroup},
 	{"abort", adminOp, 2, "most", drawAbort, abortTransactions},
