@@ -13,9 +13,10 @@ import (
 // A replica has vanished if its records had been on the disk, and its directory is gone. So it is
 // if its log directory was taken out of log.dirs, or if its place has another topic id that no
 // checksum vouches for: a single letter may be corrupt. It is recreated only to follow another
-// replica. If it led, the others would cut their logs to its empty one. Until another leads, the
-// controller is told that the replica's log directory is lost, so that it elects others. Where all
-// replicas have vanished, an administrator can have one lead all the same.
+// replica. If it led, the others would cut their logs to its empty one. Until another leads and
+// this one is out of the ELR, the controller is told that the replica's log directory is lost, so
+// that it elects others. Where all replicas have vanished, an administrator can have one lead all
+// the same.
 
 // errVanished says why a vanished replica does not lead.
 var errVanished = errors.New("the partition's directory is missing, or belongs to another topic, and other replicas may have its records: waiting until one of them leads " +
@@ -52,8 +53,9 @@ func (pl *placement) forgetMissing(tp topicpartition.ByName) {
 	}
 }
 
-// awaitsLeaderLocked reports whether the replica has vanished and nobody else leads. One that is
-// alone waits only if remote storage may have its records: it takes them up once it is elected.
+// awaitsLeaderLocked reports whether the replica has vanished, and nobody else leads or it could
+// still be elected: a clean shutdown leaves it in the ELR. One that is alone waits only if remote
+// storage may have its records: it takes them up once it is elected.
 func (p *Partition) awaitsLeaderLocked() bool {
 	t, img := p.mu.target, p.set.Image()
 	alone := len(t.Replicas) < 2 && !p.config.Load().Log.Remote
@@ -61,5 +63,6 @@ func (p *Partition) awaitsLeaderLocked() bool {
 		return false
 	}
 	dir, _ := t.Directory(p.set.nodeID)
-	return t.Leader < 0 || t.Leader == p.set.nodeID && dir != uuid.LostDir
+	electable := t.Leader == p.set.nodeID || slices.Contains(t.ELR, p.set.nodeID)
+	return t.Leader < 0 || electable && dir != uuid.LostDir
 }

@@ -126,6 +126,7 @@ var menu = []operation{
 	{"shorten", damageOp, 3, "node topic " + damageUsage, drawTopicDamage, shorten},
 	{"lose-segments", damageOp, 3, "node topic first files " + damageUsage, drawLoseSegments, loseSegments},
 	{"lose-partition", damageOp, 1, "node topic " + damageUsage, drawTopicDamage, losePartition},
+	{"corrupt-topic-id", damageOp, 0, "node topic " + damageUsage, nil, corruptTopicID},
 	{"empty-disk", damageOp, 2, "node " + damageUsage, drawDamage, emptyDisk},
 	{"roll-back", damageOp, 3, "node " + damageUsage, drawDamage, rollBack},
 }
