@@ -58,6 +58,7 @@ var menu = []operation{
 	{"read-schemas", clientOp, 1, "for every http", drawSchemaClient, readSchemas},
 	{"alias", clientOp, 1, "for every http", drawSchemaClient, writeThroughAlias},
 	{"delete-schemas", clientOp, 1, "for every http permanent version", drawSchemaClient, deleteSchemas},
+	{"reimport", clientOp, 1, "after moved", drawReimport, reimport},
 
 	{"configure", adminOp, 12, "topic", drawConfigure, configure},
 	{"delete-records", adminOp, 10, "topic keep", drawDeleteRecords, deleteRecords},

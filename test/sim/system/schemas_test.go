@@ -175,12 +175,16 @@ func deleteSchemas(r *run, s step) {
 			return true
 		}
 		r.history.update(func() { r.schemas.purged = append(r.schemas.purged, added) })
-		filler := fmt.Sprintf(`{"compatibilityGroup":"%0600d"}`, 0)
-		for range 2 {
-			_, _ = c.request(c.anyBroker(), "PUT", "/config/filler", filler) // nothing depends on it
-		}
+		c.fillSegment()
 		return true
 	})
+}
+
+// fillSegment writes settings that nothing depends on, so that compaction reaches earlier records.
+func (c *schemaClient) fillSegment() {
+	for range 2 {
+		_, _ = c.request(c.anyBroker(), "PUT", "/config/filler", fmt.Sprintf(`{"compatibilityGroup":"%0600d"}`, 0))
+	}
 }
 
 // A schemaClient calls the registry at random brokers.

@@ -166,7 +166,7 @@ func (s *State) purge(versions []*Version) (records []Record) {
 		if c := s.contexts[name]; c.reserved < c.highestID && !reserved[name] {
 			records, reserved[name] = append(records, Reservation(name, c.highestID)), true
 		}
-		records = append(records, s.tombstones(keyOfVersion(v.key()))...)
+		records = append(records, s.removal(v)...)
 	}
 	return records
 }

@@ -158,7 +158,7 @@ func (s *State) recordsOfNew(v *Version) (records []Record, err error) {
 	// number.
 	for _, old := range s.subjects[v.Subject] {
 		if old.Deleted && old.ID == v.ID && old.Number < v.Number && s.referrers[old.key()] == nil {
-			records = append(records, s.tombstones(keyOfVersion(old.key()))...)
+			records = append(records, s.removal(old)...)
 		}
 	}
 	return records, nil

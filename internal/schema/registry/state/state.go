@@ -9,7 +9,8 @@
 //
 //   - An id names one schema in its context, and is not assigned again after a permanent deletion:
 //     see [State.NeedsRepair]. Only an import can reuse it.
-//   - A compacted topic replays to the same state as the whole one.
+//   - A compacted topic replays to the same state as the whole one, also behind an uncompacted
+//     prefix: see removal.go.
 //   - A stored text is never printed again, since its GUID depends on it.
 //
 // Read record.go, then this file, then decide.go and register.go. query.go and draft.go only read.
@@ -164,6 +165,10 @@ func (s *State) applyTombstone(k key) {
 		s.remove(versionKey{k.Subject, k.Version})
 		delete(s.ignored, versionKey{k.Subject, k.Version})
 		delete(s.cleared, versionKey{k.Subject, k.Version})
+	case noopKey:
+		if version, ok := removedBy(k); ok {
+			s.remove(version)
+		}
 	case configKey:
 		delete(s.configs, k.Subject)
 	case modeKey:
