@@ -147,7 +147,7 @@ func (c *comparison) hasEqual(nodes []*node, n *node) bool {
 	return c.spend(len(nodes)/8) && slices.ContainsFunc(nodes, func(m *node) bool { return c.equal(m, n) })
 }
 
-// refuses reports whether n certainly refuses a value. See also [node.decidable].
+// refuses reports whether n certainly refuses a value. A vague node may refuse more.
 func (c *comparison) refuses(n *node, value any) bool {
-	return c.spend(1) && !c.validator.accepts(n, value) && !c.validator.acceptsWithFormats(n, value) && !c.exhausted()
+	return c.spend(1) && !c.validator.accepts(n, value) && !c.exhausted()
 }

@@ -1,7 +1,6 @@
 package jsonschema
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,8 +41,12 @@ func buildGraph(c *lib.Compiler, root *lib.Schema) (*node, error) {
 		}
 		n.describe()
 	}
-	b.markVague()
-	b.markTestedFormats()
+	for _, n := range b.ancestors(func(n *node) bool { return n.pattern != nil && n.pattern.unchecked() || n.hasUncheckedNames() }) {
+		n.vague = true
+	}
+	for _, n := range b.ancestors(func(n *node) bool { return n.Format != nil }) {
+		n.hasFormat = true
+	}
 	return top, nil
 }
 
@@ -229,32 +232,8 @@ func differByFormat(branches []*node) bool {
 	return candidates > 1 && format
 }
 
-func (b *graphBuilder) markVague() {
-	for n := range b.ancestors(func(n *node) bool { return n.pattern != nil && n.pattern.unchecked() || n.hasUncheckedNames() }) {
-		n.vague = true
-	}
-}
-
-// markTestedFormats makes a keyword of each format below not or if. Ignored, it would match every
-// string, and a comparison would take {"not": {"format": "email"}} to allow no value.
-func (b *graphBuilder) markTestedFormats() {
-	var tests []*node
-	for _, n := range b.order {
-		tests = append(tests, n.not, n.cond)
-	}
-	for n := range reachable(tests, func(n *node) []*node { return n.children }) {
-		if n.Format != nil {
-			n.testedFormat, n.hasKeywords = n.Format.Name, true
-			n.signature = sha256.Sum256(append(n.signature[:], n.testedFormat...))
-		}
-	}
-	for n := range b.ancestors(func(n *node) bool { return n.testedFormat != "" }) {
-		n.testsFormat = true
-	}
-}
-
 // ancestors returns the nodes that pass a test, and those that have such a descendant.
-func (b *graphBuilder) ancestors(test func(*node) bool) map[*node]bool {
+func (b *graphBuilder) ancestors(test func(*node) bool) []*node {
 	if !slices.ContainsFunc(b.order, test) {
 		return nil
 	}
@@ -271,15 +250,15 @@ func (b *graphBuilder) ancestors(test func(*node) bool) map[*node]bool {
 	return reachable(passing, func(n *node) []*node { return parents[n] })
 }
 
-// reachable returns the nodes that are not nil, and all that next leads to. It appends to nodes.
-func reachable(nodes []*node, next func(*node) []*node) map[*node]bool {
+// reachable returns some nodes and all that next leads to, each once. It appends to nodes.
+func reachable(nodes []*node, next func(*node) []*node) (all []*node) {
 	seen := map[*node]bool{}
 	for i := 0; i < len(nodes); i++ {
-		if n := nodes[i]; n != nil && !seen[n] {
-			seen[n], nodes = true, append(nodes, next(n)...)
+		if n := nodes[i]; !seen[n] {
+			seen[n], all, nodes = true, append(all, n), append(nodes, next(n)...)
 		}
 	}
-	return seen
+	return all
 }
 
 func (n *node) hasUncheckedNames() bool {

@@ -9,7 +9,7 @@
 //   - format is an annotation in every draft, as the specification permits. Clients disagree on
 //     formats, and Confluent's compatibility rules ignore them. A oneOf whose alternatives for
 //     strings have formats is therefore an anyOf. A value also passes if it is valid only with its
-//     formats checked, so a comparison counts those below not and if.
+//     formats checked; formats.go says what that means for a comparison.
 //   - A pattern that needs backtracking, such as a lookaround, is not checked. No record is refused
 //     on account of it, also below not, oneOf and if.
 //   - $dynamicRef and $recursiveRef resolve once: to the root schema's anchor if it has one, and
@@ -27,6 +27,7 @@ import (
 )
 
 type parsed struct {
+	source           schema.Source
 	root             *node
 	title            string
 	text, normalized string
@@ -40,7 +41,7 @@ func Parse(source schema.Source) (schema.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &parsed{text: printDocument(doc, false), normalized: printDocument(doc, true)}
+	s := &parsed{source: source, text: printDocument(doc, false), normalized: printDocument(doc, true)}
 	if o, ok := doc.(*object); ok {
 		s.title, _ = o.members["title"].(string)
 	}

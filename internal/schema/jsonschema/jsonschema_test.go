@@ -377,7 +377,7 @@ func FuzzSchema(f *testing.F) {
 			t.Errorf("Validate returned a %T", refusal)
 		}
 		writer, err := Parse(schema.Source{Text: writerText})
-		if err != nil || writer.(*parsed).root.vague || strings.Contains(writer.Text(false), `"format"`) {
+		if err != nil || writer.(*parsed).root.vague {
 			return
 		}
 		compatible := readsExactly(reader.(*parsed), writer.(*parsed))

@@ -44,10 +44,9 @@ type node struct {
 	hasKeywords bool              // other than type, allOf, anyOf and oneOf
 	weight      int               // the further steps that each use takes, for its long names and numbers
 	vague       bool              // it or a descendant has an unchecked pattern
-	// testedFormat is the name of its format if it is below not or if, and otherwise "". There a
-	// format is no annotation, since it decides what else applies.
-	testedFormat string
-	testsFormat  bool // it or a descendant has a testedFormat
+	hasFormat   bool              // it or a descendant
+
+	checkedFormat string // the name of its format in the graph of [parsed.withFormats], else ""
 }
 
 type patternProperty struct {
@@ -76,17 +75,19 @@ func orAnything(n *node) *node {
 
 // target follows nodes that are only a reference.
 func (n *node) target() *node {
-	for !n.hasKeywords && n.types == allTypes && len(n.children) == 1 && len(n.allOf) == 1 {
+	for n.onlyRefers() {
 		n = n.allOf[0]
 	}
 	return n
 }
 
+// onlyRefers reports whether the node is only a reference, apart from a format that is ignored.
+func (n *node) onlyRefers() bool {
+	return !n.hasKeywords && n.types == allTypes && len(n.children) == 1 && len(n.allOf) == 1
+}
+
 // onlyTypes reports whether the node accepts every value of its types.
 func (n *node) onlyTypes() bool { return !n.hasKeywords && len(n.children) == 0 }
-
-// decidable reports whether a value that validation accepts certainly satisfies the node.
-func (n *node) decidable() bool { return !n.vague && !n.testsFormat }
 
 func (n *node) acceptsAll() bool { return n.target().onlyTypes() && n.target().types == allTypes }
 

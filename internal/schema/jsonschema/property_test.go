@@ -53,7 +53,7 @@ func overlapAllowed(r, w version, value any) bool {
 }
 
 func readsExactly(reader, writer *parsed) bool {
-	return newComparison(schema.Comparison{}).reasons(reader.root, writer.root, exact) == nil
+	return reader.reads(writer, schema.Comparison{}, exact) == nil
 }
 
 type version struct {
@@ -281,4 +281,59 @@ func (g generator) value(typeName string, depth int) any {
 		return members
 	}
 	return nil
+}
+
+// TestCompatibleSchemasShareFormattedData draws formats where they decide what else applies. The
+// library has no mode that accepts what Validate does, so Validate is the judge.
+func TestCompatibleSchemasShareFormattedData(t *testing.T) {
+	var payloads []string
+	for _, a := range []string{`"::1"`, `"1.2.3.4"`, `"a"`} {
+		for _, b := range []string{`"::1"`, `"1.2.3.4"`, `"a"`} {
+			payloads = append(payloads, `{"a":`+a+`,"b":`+b+`}`, `[`+a+`,`+b+`]`)
+		}
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		g := generator{rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), rapid.Uint64().Draw(t, "stream")))}
+		first := keywords{"$schema": lib.Draft2020.String()}
+		for range 2 {
+			g.setFormatted(first)
+		}
+		second := maps.Clone(first)
+		g.setFormatted(second)
+		versions := []*parsed{mustParse(t, printDocument(first, true)), mustParse(t, printDocument(second, true))}
+		for i, w := range versions {
+			r := versions[1-i]
+			if !readsExactly(r, w) {
+				continue
+			}
+			for _, payload := range payloads {
+				if w.Validate([]byte(payload)) != nil {
+					continue
+				}
+				if err := r.Validate([]byte(payload)); err != nil {
+					t.Fatalf("writer %s\nreader %s\nvalue %s\n%v", w.text, r.text, payload, err)
+				}
+			}
+		}
+	})
+}
+
+// setFormatted sets a keyword whose subschemas may have formats.
+func (g generator) setFormatted(s keywords) {
+	text := func() any {
+		return pick(g, keywords{"format": "ipv4"}, keywords{"format": "ipv6"}, keywords{"maxLength": json.Number("3")}, keywords{"enum": []any{"::1", "a"}})
+	}
+	object := func() any { return keywords{"properties": keywords{pick(g, "a", "a", "b"): text()}} }
+	switch k := pick(g, "oneOf", "oneOf", "not", "if", "properties", "contains"); k {
+	case "oneOf":
+		s[k] = []any{object(), object(), object()}[:2+g.IntN(2)]
+	case "not":
+		s[k] = object()
+	case "if":
+		s[k], s[pick(g, "then", "else")] = object(), object()
+	case "properties":
+		s[k] = keywords{pick(g, "a", "b"): text()}
+	case "contains":
+		s[k], s["maxContains"] = text(), json.Number("1")
+	}
 }

@@ -23,7 +23,7 @@ func (s *parsed) Reads(writer schema.Schema, options schema.Comparison) []schema
 	if options.Lenient {
 		p = lenient
 	}
-	return newComparison(options).reasons(s.root, writer.(*parsed).root, p)
+	return s.reads(writer.(*parsed), options, p)
 }
 
 func (c *comparison) reasons(reader, writer *node, p policy) (reasons []schema.Incompatibility) {
@@ -184,7 +184,7 @@ func (c *comparison) compareValues(r *node, w shape) (found problems, decided bo
 	if c.exhausted() {
 		return unproven, true
 	}
-	return found, found != nil || r.decidable()
+	return found, found != nil || !r.vague
 }
 
 func (c *comparison) compareUnion(r union, w shape, p policy) problems {

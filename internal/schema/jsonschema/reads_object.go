@@ -246,7 +246,7 @@ func (c *comparison) comparePropertyNames(r *node, w objectShape) problems {
 		if part.propertyNames != nil {
 			names = append(names, part.propertyNames)
 		}
-		if !part.closed() || !r.propertyNames.decidable() {
+		if !part.closed() || r.propertyNames.vague {
 			continue
 		}
 		if !slices.ContainsFunc(sortedKeys(part.properties), func(name string) bool { return c.refuses(r.propertyNames, name) }) {

@@ -129,8 +129,8 @@ func (c *comparison) compareStrings(r *node, w shape) problems {
 		return nil
 	}
 	found := c.compareSpans("Length", stringLength(r), w.span(stringLength))
-	if r.testedFormat != "" && !slices.ContainsFunc(w.parts, func(n *node) bool { return n.testedFormat == r.testedFormat }) {
-		found = found.and(c.added("format", r.testedFormat))
+	if r.checkedFormat != "" && !slices.ContainsFunc(w.parts, func(n *node) bool { return n.checkedFormat == r.checkedFormat }) {
+		found = found.and(c.added("format", r.checkedFormat))
 	}
 	if r.pattern == nil || slices.ContainsFunc(w.parts, func(n *node) bool { return n.pattern != nil && n.pattern.source == r.pattern.source }) {
 		return found

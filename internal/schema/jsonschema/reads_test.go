@@ -103,7 +103,11 @@ var evolutions = []struct{ writer, reader, kinds string }{
 	{`{"not":{"format":"email"},"maxLength":5}`, `{"not":{"format":"email"},"maxLength":6}`, ""},
 	{`{"not":{"format":"email"},"enum":["a","b"]}`, `{"const":"a"}`, "ENUM_ARRAY_NARROWED"},
 	{`{"if":{"format":"date"},"then":{"minLength":1}}`, `{"if":{"format":"date"},"then":{"minLength":1},"else":{"maxLength":2}}`, "MAX_LENGTH_ADDED"},
-	{`{"enum":["never"]}`, `{"not":{"format":"date"}}`, "NOT_TYPE_EXTENDED"},
+	{`{"enum":["never"]}`, `{"not":{"format":"date"}}`, "ENUM_ARRAY_NARROWED"},
+	{oneOf(open(aIPv4), open(aIPv6)), oneOf(open(aIPv4), open(aIPv6)), ""},
+	{oneOf(open(aIPv4), open(aIPv6)), oneOf(open(aIPv4), open(aIPv6), open(aText)), "COMBINED_TYPE_SUBSCHEMAS_CHANGED"},
+	{oneOf(`{"type":"null"}`, open(aIPv4)), oneOf(`{"type":"null"}`, open(aIPv6)), ""},
+	{oneOf(closed(aIPv4), closed(bText, needsB)), oneOf(closed(aIPv6), closed(bText, needsB)), ""},
 
 	{closed(`"next":{"$ref":"#"}`), closed(`"next":{"$ref":"#"},` + aText), ""},
 	{closed(`"_next":{"$ref":"#"},` + aText), closed(`"_next":{"$ref":"#"},` + aNumber), "TYPE_CHANGED"},
@@ -112,6 +116,8 @@ var evolutions = []struct{ writer, reader, kinds string }{
 	{diamonds("allOf", `{"type":"number"}`), diamonds("allOf", `{"type":"integer"}`), "TYPE_NARROWED"},
 	{diamonds("oneOf", `{"type":"integer"}`), diamonds("oneOf", `{"type":"integer"}`), ""},
 }
+
+const aIPv4, aIPv6 = `"a":{"type":"string","format":"ipv4"}`, `"a":{"type":"string","format":"ipv6"}`
 
 func kinds(reasons []schema.Incompatibility) string {
 	var kinds []string

@@ -181,7 +181,9 @@ func (v *validator) copy(n *node) *lib.Schema {
 	if n == nil {
 		return nil
 	}
-	n = n.target()
+	for n.onlyRefers() && n.Format == nil {
+		n = n.allOf[0]
+	}
 	if n.Bool != nil {
 		return n.Schema
 	}
