@@ -145,12 +145,17 @@ func (r *decoder) blocks(read func()) {
 	}
 }
 
+// number prints a time as text only if that stands for the same number. A clock would wrap the TIME
+// of MySQL, which ranges over ±838 hours, and the 24:00:00 of PostgreSQL.
 func (r *decoder) number(t *node, n int64) {
 	if l, ok := timeTypes[t.logical]; ok {
-		r.Print(l.format(n))
-	} else {
-		r.Print(n)
+		text := l.format(n)
+		if back, ok := l.parse(text); ok && back == n {
+			r.Print(text)
+			return
+		}
 	}
+	r.Print(n)
 }
 
 func (r *decoder) logicalBytes(t *node, b []byte) {

@@ -325,9 +325,9 @@ func (e *encoder) union(t *node, v any, f form, depth int) *mismatch {
 	}
 	start := len(e.out)
 	var deepest *mismatch
-	for _, fallback := range []bool{false, true} {
+	for _, wanted := range []fit{natural, reinterpreted, rounded} {
 		for i, branch := range t.branches {
-			if fallback != (f != defaultForm && lastResort(branch, v)) {
+			if wanted != fitOf(branch, v, f) {
 				continue
 			}
 			e.long(int64(i))
@@ -346,21 +346,36 @@ func (e *encoder) union(t *node, v any, f form, depth int) *mismatch {
 	return deepest
 }
 
-// lastResort reports whether a union should prefer its other branches for a value, because t would
-// round it or take it for something else.
-func lastResort(t *node, v any) bool {
+// A fit says what a type would make of a value. A union tries its branches in this order.
+type fit uint8
+
+const (
+	natural       fit = iota
+	reinterpreted     // such as a text as base64, or a whole number as a time
+	rounded
+)
+
+func fitOf(t *node, v any, f form) fit {
+	if f == defaultForm { // it belongs to the first branch that takes it
+		return natural
+	}
 	switch v := v.(type) {
 	case string:
-		return t.kind == kindBytes || t.kind == kindFixed
+		if t.kind == kindBytes || t.kind == kindFixed {
+			return reinterpreted
+		}
 	case json.Number:
 		if t.kind == kindDouble || t.kind == kindFloat {
 			exact, _ := v.Float64() // out of range, the branch refuses it anyway
-			rounded, _ := strconv.ParseFloat(strconv.FormatFloat(exact, 'e', -1, floatBits(t.kind)), 64)
-			_, whole := integer(kindLong, v)
-			return whole || rounded != exact
+			if stored, _ := strconv.ParseFloat(strconv.FormatFloat(exact, 'e', -1, floatBits(t.kind)), 64); stored != exact {
+				return rounded
+			}
+			if _, whole := integer(kindLong, v); whole {
+				return reinterpreted
+			}
+		} else if _, isTime := timeTypes[t.logical]; isTime {
+			return reinterpreted
 		}
-		_, isTime := timeTypes[t.logical]
-		return isTime
 	}
-	return false
+	return natural
 }

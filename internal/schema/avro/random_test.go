@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -221,6 +222,20 @@ func TestEncodeInvertsDecode(t *testing.T) {
 		}
 		if again, _, err := s.Decode(payload); string(again) != string(printed) || err != nil {
 			t.Fatalf("%s of %s became %s, %v", printed, text, again, err)
+		}
+	})
+}
+
+// Text that is printed again as it was may still stand for another number, so this compares bytes.
+func TestTimesKeepTheirValue(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		name := rapid.SampledFrom(slices.Sorted(maps.Keys(timeTypes))).Draw(t, "type")
+		s := mustParse(t, fmt.Sprintf(`{"type":%q,"logicalType":%q}`, timeTypes[name].kind, name))
+		payload := (&generator{T: t}).payload(s)
+		printed, _, errDecode := s.Decode(payload)
+		again, errEncode := s.Encode(printed, "")
+		if err := errors.Join(errDecode, errEncode); err != nil || !slices.Equal(again, payload) {
+			t.Fatalf("%x of %s became %s, and then %x, %v", payload, name, printed, again, err)
 		}
 	})
 }
