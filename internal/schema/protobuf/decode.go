@@ -2,8 +2,10 @@ package protobuf
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/big"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +22,7 @@ func (s *Schema) Decode(payload []byte) (text []byte, name string, err error) {
 	if message == nil {
 		return nil, "", jsonout.ErrMisfit
 	}
-	r := &decoder{Printer: jsonout.New(), files: s.all}
+	r := &decoder{Printer: jsonout.New(), files: s.all, tables: s.tables}
 	r.message(message, data, 0)
 	return r.Text(), string(message.FullName()), r.Err()
 }
@@ -32,12 +34,17 @@ func (s *Schema) Decode(payload []byte) (text []byte, name string, err error) {
 type decoder struct {
 	*jsonout.Printer
 	files  *protoregistry.Files // have the types of google.protobuf.Any
+	tables func() messageTables // have the extensions
 	fields int                  // so far; see maxFields
 }
 
 // maxFields is how many fields the messages in a value may have, set or not, and each item of a
 // list counted. It bounds the time for fields that are not set, and the memory for those that are.
 const maxFields = 1_000_000
+
+// bytesPerField is how many bytes of merged messages count as a field. Each level of nested ones
+// has its own copy.
+const bytesPerField = 64
 
 // ErrTooMany is the error of Decode for a value that exceeds maxFields.
 var ErrTooMany = fmt.Errorf("its messages have more than %d fields", maxFields)
@@ -69,10 +76,35 @@ func (f fields) last(n protoreflect.FieldNumber) occurrence {
 
 func (f fields) int(n protoreflect.FieldNumber) int64 { return int64(f.last(n).number) }
 
-// split returns the fields of a message. It leaves out those that the schema does not have, or has
-// in another form, as every reader of Protobuf does.
+// single returns the value of a field that is no list. The occurrences of a message are merged.
+func (r *decoder) single(field protoreflect.FieldDescriptor, found fields) occurrence {
+	values := found[field.Number()]
+	if field.Message() == nil || len(values) < 2 {
+		return found.last(field.Number())
+	}
+	var merged occurrence
+	for _, v := range values {
+		merged.bytes = append(merged.bytes, v.bytes...)
+	}
+	r.count(len(merged.bytes) / bytesPerField)
+	return merged
+}
+
+// fieldOf returns the field or extension with a number, or nil.
+func (r *decoder) fieldOf(message protoreflect.MessageDescriptor, number protowire.Number) protoreflect.FieldDescriptor {
+	if !message.ExtensionRanges().Has(number) {
+		return message.Fields().ByNumber(number)
+	}
+	if extension := r.tables()[message].field(number); extension != nil {
+		return extension.descriptor
+	}
+	return nil
+}
+
+// split returns the fields of a message. As every reader of Protobuf does, it leaves out those that
+// the schema does not have, or has in another form, and all but the last one of a oneof.
 func (r *decoder) split(message protoreflect.MessageDescriptor, data []byte) fields {
-	found := fields{}
+	found, chosen := fields{}, map[protoreflect.OneofDescriptor]protowire.Number{}
 	r.count(message.Fields().Len())
 	for len(data) > 0 && r.Err() == nil {
 		r.count(1)
@@ -83,15 +115,20 @@ func (r *decoder) split(message protoreflect.MessageDescriptor, data []byte) fie
 		}
 		v, rest := r.consume(number, wire, data[size:])
 		data = rest
-		field := message.Fields().ByNumber(number)
+		field := r.fieldOf(message, number)
 		if field == nil {
 			continue
 		}
 		single := wireType(field.Kind())
 		v.packed = field.IsList() && wire == protowire.BytesType && single != wire
-		if wire == single || v.packed {
-			found[number] = append(found[number], v)
+		if wire != single && !v.packed {
+			continue
 		}
+		if oneof := oneofOf(field); oneof != nil && chosen[oneof] != number {
+			delete(found, chosen[oneof])
+			chosen[oneof] = number
+		}
+		found[number] = append(found[number], v)
 	}
 	return found
 }
@@ -158,7 +195,22 @@ func (r *decoder) message(message protoreflect.MessageDescriptor, data []byte, d
 		r.Raw(":")
 		r.field(field, found, depth+1)
 	}
+	if message.ExtensionRanges().Len() > 0 {
+		r.extensions(message, found, &first, depth+1)
+	}
 	r.Raw("}")
+}
+
+// extensions prints those that are set, each under its full name in brackets.
+func (r *decoder) extensions(message protoreflect.MessageDescriptor, found fields, first *bool, depth int) {
+	for _, number := range slices.Sorted(maps.Keys(found)) {
+		if field := r.fieldOf(message, number); field.IsExtension() && r.Err() == nil {
+			r.Item(first)
+			r.Print("[" + string(field.FullName()) + "]")
+			r.Raw(":")
+			r.field(field, found, depth)
+		}
+	}
 }
 
 // special prints messages that stand for something simple. It reports whether this is one.
@@ -192,9 +244,11 @@ func (r *decoder) special(message protoreflect.MessageDescriptor, found fields, 
 	case "google.type.Date":
 		r.Print(fmt.Sprintf("%04d-%02d-%02d", found.int(1), found.int(2), found.int(3)))
 	case "google.type.TimeOfDay":
-		midnight := time.Unix(0, 0).UTC()
-		r.Print(midnight.Add(time.Duration(found.int(1))*time.Hour + time.Duration(found.int(2))*time.Minute + time.Duration(found.int(3))*time.Second +
-			time.Duration(found.int(4))).Format(jsonout.ClockLayout))
+		hours, minutes, seconds, nanos := found.last(1).number, found.last(2).number, found.last(3).number, found.last(4).number
+		if hours > 23 || minutes > 59 || seconds > 59 || nanos >= 1e9 { // a clock would wrap a closing time or leap second
+			return false
+		}
+		r.Print(time.Date(1970, 1, 1, int(hours), int(minutes), int(seconds), int(nanos), time.UTC).Format(jsonout.ClockLayout))
 	default:
 		return false
 	}
@@ -239,7 +293,7 @@ func (r *decoder) field(field protoreflect.FieldDescriptor, found fields, depth 
 		}
 		r.Raw("]")
 	default:
-		r.value(field, found.last(field.Number()), depth)
+		r.value(field, r.single(field, found), depth)
 	}
 }
 
@@ -254,7 +308,7 @@ func (r *decoder) entry(field protoreflect.FieldDescriptor, v occurrence, depth 
 		r.Raw(`"`)
 	}
 	r.Raw(":")
-	r.value(field.MapValue(), entry.last(2), depth)
+	r.value(field.MapValue(), r.single(field.MapValue(), entry), depth)
 }
 
 // list prints an item of a list, or the numbers that are packed into one.

@@ -20,20 +20,22 @@ const wellKnownTypes = `syntax = "proto3"; package p;
 func TestEncode(t *testing.T) {
 	s := mustParse(t, wellKnownTypes)
 	for text, want := range map[string]string{ // "" if Decode prints the text itself
-		`{"decimal":-1.280}`:                                          "",
-		`{"decimal":128}`:                                             "",
-		`{"date":"0987-10-09"}`:                                       "",
-		`{"time":"23:59:01.5"}`:                                       "",
+		`{"decimal":-1.280}`:    "",
+		`{"decimal":128}`:       "",
+		`{"date":"0987-10-09"}`: "",
+		`{"time":"23:59:01.5"}`: "",
+		`{"time":{"hours":24,"minutes":0,"seconds":0,"nanos":0}}`:     "",
+		`{"time":{"hours":23,"minutes":59,"seconds":60,"nanos":0}}`:   "",
 		`{"any":{"@type":"x/p.L.N","value":{"f":"NaN"}}}`:             "",
 		`{"any":{"@type":"x/unknown","value":"CAE="}}`:                "",
 		`{"any":{"@type":"x/google.protobuf.Duration","value":"1s"}}`: "",
-		`{"took":"-0.5s"}`:                                            "",
-		`{"empty":{}}`:                                                "",
-		`{"mask":{"paths":["a_b.c"]}}`:                                "",
-		`{"value":null}`:                                              "",
-		`{"value":{"a":[1,null,"b"]}}`:                                "",
-		`{"at":"2026-01-02T03:04:05.000000006Z"}`:                     "",
-		`{"bigNumber":18446744073709551615}`:                          "",
+		`{"took":"-0.5s"}`:                        "",
+		`{"empty":{}}`:                            "",
+		`{"mask":{"paths":["a_b.c"]}}`:            "",
+		`{"value":null}`:                          "",
+		`{"value":{"a":[1,null,"b"]}}`:            "",
+		`{"at":"2026-01-02T03:04:05.000000006Z"}`: "",
+		`{"bigNumber":18446744073709551615}`:      "",
 		`{"list":{"byFlag":{"true":{"byFlag":{},"items":[]}},"items":[{},{}]}}`: "",
 
 		` {"big_number": "7", "at": null} `:        `{"bigNumber":7}`,
@@ -48,6 +50,16 @@ func TestEncode(t *testing.T) {
 		if got, _, _ := s.Decode(payload); err != nil || string(got) != want {
 			t.Errorf("%s: got %s, %v", text, got, err)
 		}
+	}
+}
+
+func TestEncodeExtensions(t *testing.T) {
+	s := mustParse(t, `package p; message M { optional int32 id = 1; extensions 100 to 200; }
+		extend M { optional M next = 100; repeated string tags = 101; optional bool unset = 102; }`)
+	const text = `{"id":1,"[p.next]":{"id":2},"[p.tags]":["a","b"]}`
+	payload, err := s.Encode([]byte(text), "")
+	if got, _, _ := s.Decode(payload); err != nil || string(got) != text {
+		t.Errorf("got %s, %v", got, err)
 	}
 }
 

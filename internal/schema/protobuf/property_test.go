@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -169,6 +170,30 @@ func TestRandomValues(t *testing.T) {
 			if ours == nil && theirs != nil || ours != nil && theirs == nil && !stricter(ours) {
 				t.Fatalf("%q: Validate returns %v, and Unmarshal %v", data, ours, theirs)
 			}
+		}
+	})
+}
+
+// TestDecodeMerges: concatenated messages are one message. Of a oneof the last field counts, and
+// the occurrences of a message field are merged.
+func TestDecodeMerges(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		fields := randomSchema.Draw(t, "schema")
+		for i := range fields {
+			if fields[i].shape == "map" { // Decode prints the entries as they come
+				fields[i] = randomField{"optional", "N"}
+			}
+		}
+		s := mustParse(t, randomText(randomSyntax.Draw(t, "syntax"), fields))
+		data, m := slices.Concat(randomData(t, s), randomData(t, s), randomData(t, s)), dynamicpb.NewMessage(s.file.Messages().Get(0))
+		if err := proto.Unmarshal(data, m); err != nil {
+			t.Fatal(err)
+		}
+		merged, errMarshal := proto.Marshal(m)
+		want, _, errMerged := s.Decode(append([]byte{0}, merged...))
+		got, _, errParts := s.Decode(append([]byte{0}, data...))
+		if err := errors.Join(errMarshal, errMerged, errParts); err != nil || !bytes.Equal(got, want) {
+			t.Fatalf("%q is %s, not %s: %v", data, got, want, err)
 		}
 	})
 }
