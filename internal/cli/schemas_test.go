@@ -455,6 +455,24 @@ func TestSubjectsBehindAliases(t *testing.T) {
 	to.expect(to.expect("", "export schemas", cli.ExitDone), "apply -f - --prune --dry-run", cli.ExitDone, "nothing to change")
 }
 
+// A reference names a version of its own subject, also after that has become an alias.
+func TestReferenceBehindAlias(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	n, other := startRegistry(t), startRegistry(t)
+	n.expect(`{"type":"enum","name":"Side","symbols":["BUY","SELL"]}`, "schema register old - --type avro", cli.ExitDone)
+	n.expect(`{"type":"enum","name":"Side","symbols":["SELL","BUY"]}`, "schema register new - --type avro", cli.ExitDone)
+	n.expect(`["null","Side"]`, "schema register trades-value - --type avro --reference Side=old", cli.ExitDone)
+	n.expect("", "topic create trades", cli.ExitDone)
+	n.expect(`"BUY"`, "produce trades --value-schema topic", cli.ExitDone)
+	for _, target := range []string{"new", "missing"} {
+		n.expect("", "schema config old --set alias="+target, cli.ExitDone)
+		n.expect("", "consume trades -e", cli.ExitDone, `"BUY"`)
+	}
+	other.expect(n.expect("", "export schemas", cli.ExitDone), "apply -f - --yes", cli.ExitDone)
+	other.expect("", "schema get old", cli.ExitDone, `"BUY",\s*"SELL"`)
+}
+
 // A registration under an alias would go to a subject that the files do not name there.
 func TestApplyWithAliases(t *testing.T) {
 	testenv.Slow(t)

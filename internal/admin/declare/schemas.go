@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -144,6 +146,7 @@ func (subjects) export(ctx context.Context, c *Cluster) (*yaml.Node, error) {
 		return all, err
 	}
 	live := liveVersions(snapshot)
+	addReferenced(live, snapshot)
 	for scope, config := range snapshot.Configs {
 		if state.IsContext(scope) && (config.Level != state.DefaultLevel || scope != "" && scope != schemas.GlobalScope) {
 			live[scope] = nil
@@ -176,6 +179,19 @@ func liveVersions(s *schemas.Snapshot) map[string][]schemas.Version {
 		}
 	}
 	return live
+}
+
+// addReferenced adds the own versions of each alias that a version in live references, directly or
+// not. Without them another registry would refuse the export.
+func addReferenced(live map[string][]schemas.Version, s *schemas.Snapshot) {
+	hidden := liveVersions(&schemas.Snapshot{Versions: s.Hidden})
+	for pending := slices.Concat(slices.Collect(maps.Values(live))...); len(pending) > 0; pending = pending[1:] {
+		for _, r := range pending[0].References {
+			if name := state.Qualify(r.Subject, pending[0].Subject); live[name] == nil && hidden[name] != nil {
+				live[name], pending = hidden[name], append(pending, hidden[name]...)
+			}
+		}
+	}
 }
 
 func exportVersion(v schemas.Version) (*yaml.Node, error) {

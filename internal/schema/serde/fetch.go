@@ -123,7 +123,7 @@ func (r *resolver) add(ctx context.Context, s sr.SubjectSchema) error {
 		if r.seen[ref.Name] = true; len(r.seen) > schema.MaxImports {
 			return fmt.Errorf("it refers to more than %d others", schema.MaxImports)
 		}
-		target, err := r.client.SchemaByVersion(ctx, state.Qualify(ref.Subject, s.Subject), ref.Version)
+		target, err := r.referenced(ctx, state.Qualify(ref.Subject, s.Subject), ref.Version)
 		if err != nil {
 			return fmt.Errorf("it refers to %s, version %d: %w", ref.Subject, ref.Version, explain(err))
 		}
@@ -133,6 +133,25 @@ func (r *resolver) add(ctx context.Context, s sr.SubjectSchema) error {
 		r.source.Imports = append(r.source.Imports, schema.Import{Name: ref.Name, Text: target.Schema.Schema})
 	}
 	return nil
+}
+
+// referenced returns the version that a reference names. If its subject has become an alias, the
+// registry responds with another subject's, and only a list still has the right one.
+func (r *resolver) referenced(ctx context.Context, subject string, number int) (sr.SubjectSchema, error) {
+	found, err := r.client.SchemaByVersion(ctx, subject, number)
+	if err == nil && (found.Subject == subject || found.Subject == "") || err != nil && !errors.Is(explain(err), errMissing) {
+		return found, err
+	}
+	var listed []sr.SubjectSchema
+	query := sr.RawParams(url.Values{"subjectPrefix": {subject}, "deleted": {"true"}})
+	failure := r.client.Do(sr.WithParams(ctx, query), http.MethodGet, "/schemas", nil, &listed)
+	if failure != nil && !errors.Is(explain(failure), errMissing) { // not every registry has that list
+		return found, failure
+	}
+	if i := slices.IndexFunc(listed, func(s sr.SubjectSchema) bool { return s.Subject == subject && s.Version == number }); i >= 0 {
+		return listed[i], nil
+	}
+	return found, err
 }
 
 func sizeOf(source schema.Source) int {
