@@ -500,8 +500,8 @@ func TestApplyWithAliases(t *testing.T) {
 	n.expect(levels, "apply -f - --yes", cli.ExitDone, "nothing to change")
 }
 
-// A GUID does not say in which context its references are.
-func TestConsumeByGUIDInContext(t *testing.T) {
+// A GUID does not say in which context its references are, nor a number in which it is itself.
+func TestConsumeInContext(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	n := startRegistry(t)
@@ -519,6 +519,11 @@ func TestConsumeByGUIDInContext(t *testing.T) {
 	n.expect("", "topic create orders", cli.ExitDone)
 	n.produce(&kgo.Record{Topic: "orders", Value: []byte{2, 14, 0}, Headers: []kgo.RecordHeader{{Key: schema.ValueHeader, Value: append([]byte{1}, guid[:]...)}}})
 	n.expect("", "consume orders -n 1", cli.ExitDone, `^\[\{"cents":7\}\]$`)
+
+	n.expect(strings.Replace(orderV1, `"id"`, `"refund"`, 1), "schema register :.us:refunds-value - --type avro", cli.ExitDone, "has the id 1$")
+	n.expect("", "topic create refunds", cli.ExitDone)
+	n.produce(&kgo.Record{Topic: "refunds", Value: []byte{14}, Headers: []kgo.RecordHeader{{Key: schema.ValueHeader, Value: schema.AppendNumber(nil, 1)}}})
+	n.expect("", "consume refunds -n 1", cli.ExitDone, `^\{"refund":7\}$`)
 }
 
 // TestRegistryOnOneBroker: while the registry is being switched on, a client finds the broker that

@@ -57,7 +57,7 @@ func (r *Registry) fetch(ctx context.Context, ref reference) (cached, error) {
 	if err != nil {
 		return cached{}, fmt.Errorf("it cannot be used: %w", shorten(err))
 	}
-	if ref.topic != "" && !ref.namedBy(found.Subject, source.Type, parsed) {
+	if ref.guessed && !ref.namedBy(found.Subject, source.Type, parsed) {
 		subjects, err := r.client.SubjectsByID(sr.WithParams(lookup, sr.ShowDeleted), int(ref.id.Number))
 		if err != nil {
 			return cached{}, explain(err)

@@ -39,6 +39,7 @@ const (
 type Registry struct {
 	client     *sr.Client
 	timeout    time.Duration
+	builtIn    bool        // see Over
 	discovered bool        // see Discover
 	responded  atomic.Bool // at least once, so it exists
 
@@ -51,11 +52,11 @@ type Registry struct {
 	}
 }
 
-// A reference is what a schema is looked up by. If topic is set, the schema must have a subject
-// that belongs to it.
+// A reference is what a schema is looked up by. If topic is set, its subject selects the context.
 type reference struct {
 	id            schema.ID
 	topic, suffix string // suffix is -key or -value
+	guessed       bool   // the bytes may only resemble an id, so a subject must belong to the topic
 }
 
 // A cached schema is a parsed one.
@@ -100,7 +101,9 @@ const BuiltInAddress = "http://built-in"
 // Over returns the registry of a cluster, which a transport reaches. Like one from [Open], it takes
 // all bytes that start like an id for one.
 func Over(transport http.RoundTripper) *Registry {
-	return open(BuiltInAddress, transport, builtInTimeout)
+	r := open(BuiltInAddress, transport, builtInTimeout)
+	r.builtIn = true
+	return r
 }
 
 // Discover is [Over] for a user who has not asked for decoding, so it reports no schema unless

@@ -63,11 +63,12 @@ func (r *Registry) read(ctx context.Context, data, header []byte, ref reference)
 	if !ok || data == nil {
 		return data, nil
 	}
-	if ref.id = id; !r.discovered || header != nil { // a header is no coincidence
+	ref.id, ref.guessed = id, r.discovered && header == nil // a header is no coincidence
+	if id.Number == 0 || !r.builtIn {                       // another registry may refuse a subject that lacks the id
 		ref = reference{id: id}
 	}
 	parsed, err := r.lookup(ctx, ref)
-	if err != nil && r.discovered && (!r.responded.Load() || errors.Is(err, ErrNoRegistry) || ref.topic != "" && isUnrelated(err)) {
+	if err != nil && r.discovered && (!r.responded.Load() || errors.Is(err, ErrNoRegistry) || ref.guessed && isUnrelated(err)) {
 		return data, nil
 	}
 	s := &Schema{ID: int(id.Number)}
