@@ -15,15 +15,13 @@ func drawReimport(d *draw) string {
 // broker that was away gets the import without the deletion. All must end with the imported schema.
 //
 // A request whose outcome is unknown may still take effect, so the step ends at the first failure.
+// That may be a refusal: a broker repeats a registration by itself, and the first can arrive late.
 func reimport(r *run, s step) {
 	c := r.newSchemaClient(s.args)
 	defer c.close()
 	scope := fmt.Sprintf(":.import-%d:", c.number)
 	send := func(method, uri, body string) bool {
 		resp, err := c.request(r.registryLeader().id, method, uri, body)
-		if err == nil && resp.Code != 0 {
-			c.violate("refused", "%s %s: %s", method, uri, resp.Message)
-		}
 		return err == nil && resp.Code == 0
 	}
 	add := func(subject, name string, id int) bool {
