@@ -28,21 +28,29 @@ func (c *clusterRestore) planGroups(ctx context.Context) (step, error) {
 	}
 	var missing []backup.Group
 	for _, g := range c.backup.Groups {
-		var committed kadm.OffsetResponses
+		g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o backup.Offset) bool {
+			return int(o.Partition) >= partitions[o.Topic] // its topic was deleted during the backup
+		})
 		if _, exists := listed[g.Name]; exists {
-			if committed, err = c.reader.Offsets(ctx, g); err != nil {
+			if g.Offsets, err = c.missingOffsets(ctx, g); err != nil {
 				return step{}, err
 			}
 		}
-		g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o backup.Offset) bool {
-			_, has := committed.Lookup(o.Topic, o.Partition)
-			return has || int(o.Partition) >= partitions[o.Topic] // its topic was deleted during the backup
-		})
 		if len(g.Offsets) > 0 {
 			missing = append(missing, g)
 		}
 	}
 	return step{len(missing), len(c.backup.Groups) - len(missing), func(ctx context.Context) error { return c.restoreGroups(ctx, missing) }}, nil
+}
+
+// missingOffsets returns the saved offsets of a group in the partitions where it has none now. It
+// waits until the group has a coordinator.
+func (c *clusterRestore) missingOffsets(ctx context.Context, g backup.Group) ([]backup.Offset, error) {
+	committed, err := c.reader.Offsets(ctx, g)
+	return slices.DeleteFunc(slices.Clone(g.Offsets), func(o backup.Offset) bool {
+		_, has := committed.Lookup(o.Topic, o.Partition)
+		return has
+	}), err
 }
 
 func (c *clusterRestore) restoreGroups(ctx context.Context, groups []backup.Group) error {
@@ -52,7 +60,7 @@ func (c *clusterRestore) restoreGroups(ctx context.Context, groups []backup.Grou
 			read[o.Topic] = true
 		}
 	}
-	limits := map[topicpartition.ByName]int64{}
+	limits := map[topicpartition.ByName]limit{}
 	for _, t := range c.backup.Topics {
 		if !read[t.Name] {
 			continue
@@ -68,15 +76,23 @@ func (c *clusterRestore) restoreGroups(ctx context.Context, groups []backup.Grou
 	return errors.Join(errs...)
 }
 
-// findLimits adds the offset to limits at which the restored records of each partition end. Records
-// from there on are lost, and new ones get their offsets: a group that went on beyond the limit
-// would skip those.
+// A limit has the lowest and the highest offset that a group may get in a partition.
+type limit struct {
+	// start is the log start offset. A consumer below it resets, by default to the end.
+	start int64
+	// end is where the restored records end, or start if that is higher. Records from there on are
+	// lost, and new ones get their offsets: a group that went on beyond it would skip those.
+	end int64
+}
+
+// findLimits adds those of a topic's partitions to limits.
 //
-// The end of the log will not do, since producers may have returned. The limit is the end of the
-// backup's leader epoch, as in KIP-320: a restored partition continues at a higher one. For a topic
-// that was recreated it is 0.
-func (c *clusterRestore) findLimits(ctx context.Context, t backup.Topic, limits map[topicpartition.ByName]int64) error {
-	if _, _, err := c.await(ctx, t.Name); err != nil {
+// The end of the log will not do, since producers may have returned. The restored records end with
+// the backup's leader epoch, as in KIP-320: a restored partition continues at a higher one. A topic
+// that was recreated has none.
+func (c *clusterRestore) findLimits(ctx context.Context, t backup.Topic, limits map[topicpartition.ByName]limit) error {
+	starts, _, err := c.await(ctx, t.Name)
+	if err != nil {
 		return err
 	}
 	adm := kadm.NewClient(c.Client)
@@ -84,47 +100,51 @@ func (c *clusterRestore) findLimits(ctx context.Context, t backup.Topic, limits 
 	if err = cmp.Or(err, topics[t.Name].Err); err != nil {
 		return admin.Failed("describe topic "+t.Name, err, "", "")
 	}
-	var req kadm.OffsetForLeaderEpochRequest
-	for i, epoch := range t.LeaderEpochs[:min(len(t.LeaderEpochs), len(topics[t.Name].Partitions))] {
-		limits[topicpartition.ByName{Topic: t.Name, Partition: int32(i)}] = 0
-		req.Add(t.Name, int32(i), epoch)
+	var ends kadm.OffsetsForLeaderEpochs
+	if admin.ID(topics[t.Name].ID) == t.ID {
+		var req kadm.OffsetForLeaderEpochRequest
+		for i, epoch := range t.LeaderEpochs[:min(len(t.LeaderEpochs), len(topics[t.Name].Partitions))] {
+			req.Add(t.Name, int32(i), epoch)
+		}
+		ends, err = adm.OffsetForLeaderEpoch(ctx, req)
 	}
-	if admin.ID(topics[t.Name].ID) != t.ID {
-		return nil
-	}
-	ends, err := adm.OffsetForLeaderEpoch(ctx, req)
-	for partition, end := range ends[t.Name] {
+	for partition, start := range starts[t.Name] {
+		end := ends[t.Name][partition] // its offset is 0 or -1 if there are no such records
 		err = cmp.Or(err, end.Err)
-		limits[topicpartition.ByName{Topic: t.Name, Partition: partition}] = max(end.EndOffset, 0) // -1: it has no such records
+		limits[topicpartition.ByName{Topic: t.Name, Partition: partition}] = limit{start.Offset, max(start.Offset, end.EndOffset)}
 	}
 	return admin.Failed("find the end of the restored records of "+t.Name, err, "", "")
 }
 
-// restoreGroup commits the offsets of a group, each at most its limit. They have no leader epoch,
-// by which a consumer would take the restore for a truncation.
-func (c *clusterRestore) restoreGroup(ctx context.Context, g backup.Group, limits map[topicpartition.ByName]int64) error {
+// restoreGroup commits the offsets of a group, each within its limit. They have no leader epoch, by
+// which a consumer would take the restore for a truncation.
+func (c *clusterRestore) restoreGroup(ctx context.Context, g backup.Group, limits map[topicpartition.ByName]limit) error {
+	missing, err := c.missingOffsets(ctx, g) // the plan may be hours old
+	if err != nil {
+		return err
+	}
 	var offsets kadm.Offsets
-	var lost int64
-	for _, o := range g.Offsets {
+	var deleted, lost int64
+	for _, o := range missing {
 		limit, exists := limits[topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}]
 		if !exists { // the topic was created anew, with fewer partitions
 			continue
 		}
-		restored := kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: string(o.Metadata)}
-		if o.Offset > limit {
-			lost += o.Offset - limit
-			restored.At, restored.Metadata = limit, ""
+		restored := kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: min(max(o.Offset, limit.start), limit.end), LeaderEpoch: -1}
+		if restored.At == o.Offset {
+			restored.Metadata = string(o.Metadata)
 		}
+		deleted, lost = deleted+max(0, limit.start-o.Offset), lost+max(0, o.Offset-limit.end)
 		offsets.Add(restored)
 	}
 	if len(offsets) == 0 {
 		return nil
 	}
-	if _, err := c.reader.Offsets(ctx, g); err != nil { // waits until the group has a coordinator
-		return err
-	}
 	if err := c.cluster.CommitOffsets(ctx, g.Name, g.Share, offsets); err != nil {
 		return err
+	}
+	if deleted > 0 {
+		c.note(fmt.Sprintf("group %s was %s before the restored records, and continues at their start", g.Name, humanize.Plural(deleted, "offset")))
 	}
 	if lost > 0 {
 		c.note(fmt.Sprintf("group %s was %s beyond the restored records, and continues at their end", g.Name, humanize.Plural(lost, "offset")))

@@ -254,34 +254,33 @@ func (r *Restorer) restore(ctx context.Context, p *TopicPlan) (records int64, er
 		_, err := kadm.NewClient(r.Client).DeleteTopic(ctx, p.Result.Topic)
 		return 0, errors.Join(fmt.Errorf("restore topic %s: the cluster's controllers are Apache Kafka's, which cannot create a topic with its stored id", p.Result.Topic), err)
 	}
-	records, found, err := r.await(ctx, p.Result.Topic)
+	starts, ends, err := r.await(ctx, p.Result.Topic)
+	found := false // a partition continues a stored log, even if all its records were deleted
+	ends.Each(func(end kadm.ListedOffset) {
+		start, _ := starts.Lookup(end.Topic, end.Partition)
+		records, found = records+end.Offset-start.Offset, found || end.Offset > 0
+	})
 	if err == nil && !found {
 		err = fmt.Errorf("restore topic %s: the brokers found no remote segments; check that their ottla.remote.url is %s", p.Result.Topic, r.URL)
 	}
 	return records, err
 }
 
-// await returns how many offsets the partitions of a topic have, once all of them are led. found
-// says that a partition continues a stored log, even if all its records were deleted.
-func (r *Restorer) await(ctx context.Context, topic string) (records int64, found bool, err error) {
+// await returns the start and end offsets of a topic's partitions, once all of them are led.
+func (r *Restorer) await(ctx context.Context, topic string) (starts, ends kadm.ListedOffsets, err error) {
 	adm := kadm.NewClient(r.Client)
 	for began := time.Now(); ; {
 		starts, err := adm.ListStartOffsets(ctx, topic)
 		ends, err2 := adm.ListEndOffsets(ctx, topic)
 		if err = errors.Join(err, err2, starts.Error(), ends.Error()); err == nil {
-			ends.Each(func(o kadm.ListedOffset) {
-				start, _ := starts.Lookup(topic, o.Partition)
-				records += o.Offset - start.Offset
-				found = found || o.Offset > 0
-			})
-			return records, found, nil
+			return starts, ends, nil
 		}
 		if r.Waiting != nil && time.Since(began) > time.Minute {
 			r.Waiting(topic, err)
 			began = time.Now()
 		}
 		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
-			return 0, false, err
+			return nil, nil, err
 		}
 	}
 }

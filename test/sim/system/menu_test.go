@@ -68,7 +68,7 @@ var menu = []operation{
 	{"elect-unclean", adminOp, 1, "topic ledger", drawTopic, electUnclean},
 	{"add-partition", adminOp, 1, "topic", drawTopic, addPartition},
 	{"recreate", adminOp, 1, "topic", drawTopic, recreate},
-	{"restore", adminOp, 0, "topic lost for all damage", nil, restore},
+	{"restore", adminOp, 0, "topic lost for all backup damage", nil, restore},
 	{"move-dir", adminOp, 3, "topic node dir", drawMoveDir, moveDir},
 	{"revote", adminOp, 1, "node", drawRevote, revote},
 	{"quota", adminOp, 1, "rate undo", drawQuota, setQuota},

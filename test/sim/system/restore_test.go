@@ -3,6 +3,7 @@ package system
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,20 +16,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	restores "ottla/internal/admin/restore"
 	"ottla/internal/base/uuid"
-	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/tiered"
 )
 
-// restore loses a topic of one partition, and creates it again from the object store, as `ottla
-// tier restore` does. Each replica then has to have all records that the store had at that moment,
+// restore loses a topic of one partition, and creates it again from the object store, with `ottla
+// tier restore`. Each replica then has to have all records that the store had at that moment,
 // no open transaction, and no aborted record that passes for committed. The topic's clients have to
 // end before the step, or begin after it.
 //
 //	lost     topic: it is deleted. cluster: all disks are lost, with any other topic
 //	for      how long after that it is restored
 //	all      the store has to have all records by the time of the step
+//	backup   `ottla restore` does it, with groups. No other client may write or commit meanwhile
 //	damage   marker: the store loses the segment with the first transaction marker.
 //	         manifests: every other one gets an impossible number
 func restore(r *run, s step) {
@@ -37,6 +39,11 @@ func restore(r *run, s step) {
 		before, err := c.awaitWhole(p)
 		if err != nil {
 			return
+		}
+		restoreNow := func() { c.restoreTopic(p) }
+		if s.bool("backup") {
+			b := c.backUpGroups(p, before.to)
+			restoreNow = func() { c.restoreBackup(p, b) }
 		}
 		r.history.update(func() { p.unclean = true })
 		endFault := r.beginFault()
@@ -48,7 +55,7 @@ func restore(r *run, s step) {
 		damaged := r.damageStore(p, s.text("damage"))
 		r.sleep(s.duration("for"))
 		endFault()
-		c.createRestored(p)
+		restoreNow()
 
 		stored := r.storedSegments(p)
 		want := slices.DeleteFunc(before.sightings, func(was sighting) bool {
@@ -100,28 +107,27 @@ func (r *run) loseCluster() {
 	r.settings[clusterIDKey] = uuid.Random().String()
 }
 
-// createRestored creates a partition's topic with the id and the settings that the store has.
-func (c *client) createRestored(p *partition) {
-	topics, err := tiered.StoredTopics(c.t.Context(), c.store.get())
-	i := slices.IndexFunc(topics, func(t tiered.StoredTopic) bool { return t.TopicID == p.topicID })
-	if err != nil || i < 0 {
-		c.fail("lost", "the store has nothing of %v: error %v", p, err)
-		return
-	}
-	settings, epoch, err := topics[i].Restorable(c.t.Context(), c.store.get())
-	if err != nil {
-		c.fail("lost", "%v cannot be restored: %v", p, err)
-		return
-	}
-	spec := kmsg.CreateTopicsRequestTopic{Topic: p.topicName, NumPartitions: int32(settings.Partitions), ReplicationFactor: int16(settings.Replicas)}
-	for key, value := range settings.Config {
-		spec.Configs = append(spec.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
-	}
-	protocol.SetRestored(&spec, p.topicID, epoch)
-	_ = c.retry(fmt.Sprint("restore ", p), func() error { // the brokers of a new cluster may not all be there yet
-		_, err := callAny[kmsg.Response](c, &kmsg.CreateTopicsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.CreateTopicsRequestTopic{spec}})
-		if errors.Is(err, kerr.TopicAlreadyExists) {
-			return nil
+// withRestorer calls do until it succeeds, as a user repeats a command, once all brokers are there.
+func (c *client) withRestorer(do func(context.Context, *restores.Restorer) error) error {
+	return c.retry("restore", func() error {
+		ctx, cancel := context.WithTimeout(c.ctx, requestTimeout)
+		defer cancel()
+		r := &restores.Restorer{Client: c.commandClient(c.net.dialer(clientHost)), Timeout: requestTimeout, Store: c.store.get(), Replicas: -1}
+		defer r.Client.Close()
+		if _, brokers, err := r.Owners(ctx); err != nil || brokers < c.brokers {
+			return errors.Join(err, fmt.Errorf("%d brokers are registered", brokers))
+		}
+		return do(ctx, r)
+	})
+}
+
+// restoreTopic runs `ottla tier restore` for the topic of a partition.
+func (c *client) restoreTopic(p *partition) {
+	_ = c.withRestorer(func(ctx context.Context, r *restores.Restorer) error {
+		r.Topics = []string{p.topicName}
+		plan, err := r.Plan(ctx)
+		if err = cmp.Or(err, plan.Refused); err == nil {
+			_, err = r.Apply(ctx, plan)
 		}
 		return err
 	})
