@@ -120,8 +120,8 @@ func (p *Partition) unneeded(r *Replica, floor, now int64) (found []*Segment) {
 	for _, s := range p.segments {
 		due := false
 		switch s.State {
-		case Copying: // without fencing, Apply would not save it if it was completed meanwhile
-			due = s.LastOffset < floor || isOver(s.Changed, abandonedAfter, now) && (s.CopiedIn != NoEpoch || !p.isOnlyCopy(s))
+		case Copying:
+			due = s.LastOffset < floor || isOver(s.Changed, abandonedAfter, now) && !p.mayBeReliedOn(s, r, floor)
 		case Copied:
 			due = s.LastOffset < floor || p.isReplaced(s, r, floor)
 		default:
@@ -132,6 +132,17 @@ func (p *Partition) unneeded(r *Replica, floor, now int64) (found []*Segment) {
 		}
 	}
 	return found
+}
+
+// mayBeReliedOn reports whether an unfinished copy may be complete, and all that is left of some
+// records from the floor on.
+func (p *Partition) mayBeReliedOn(s *Segment, r *Replica, floor int64) bool {
+	if s.CopiedIn == NoEpoch { // without fencing, Apply would not save it if it was completed meanwhile
+		return p.isOnlyCopy(s)
+	}
+	// The record that completed it may be lost, and the disks have given up their segments since.
+	gap := p.gap(r, max(s.BaseOffset, floor))
+	return !gap.IsEmpty() && gap.From <= s.LastOffset
 }
 
 // MayRemove reports whether the objects of a segment may be removed at time now, ms. That never

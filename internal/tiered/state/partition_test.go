@@ -94,6 +94,18 @@ func TestUnfinishedCopy(t *testing.T) {
 	}
 }
 
+// TestAbandonedCopy: an old unfinished copy is given up, unless its records are nowhere else. The
+// record that completed it may be lost.
+func TestAbandonedCopy(t *testing.T) {
+	for localStart, want := range map[int64]int{0: 1, 5: 0, 10: 0} {
+		f := newFixture(0)
+		f.begin(span(0, 9))
+		if got := len(f.Next(leaderFrom(localStart), 61*minute).Deletion.Segments); got != want {
+			t.Errorf("the disk begins at offset %d, and %d segments are to be deleted; want %d", localStart, got, want)
+		}
+	}
+}
+
 // TestLegacyRecords: records without an epoch are not fenced, and have no grace time.
 func TestLegacyRecords(t *testing.T) {
 	f := newFixture(5)
