@@ -64,6 +64,8 @@ func (t *turn) addPartitions(topic *metadata.Topic, req *kmsg.CreatePartitionsRe
 	switch {
 	case records.IsInternal(topic.Name): // (Apache allows it, except for its old tools.)
 		return refuse(kerr.InvalidPartitions, "The number of partitions of %s determines the coordinator of each group and transaction. It cannot be changed.", topic.Name)
+	case topic.Name == records.RemoteTopic:
+		return refuse(kerr.InvalidPartitions, "The number of partitions of %s determines where the remote segments of each partition are recorded. It cannot be changed.", topic.Name)
 	case more == 0:
 		return refuse(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case more < 0:
