@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
+	"ottla/internal/record"
 	"ottla/internal/storage"
 )
 
@@ -56,6 +57,51 @@ func TestRotIsNotServed(t *testing.T) {
 			r.Slice.Release()
 		}
 		f.close(true)
+	}
+}
+
+// TestCompactedUpToLostSegment: compaction has removed all between a reader and a segment that is
+// lost. A coordinator or a mirror would take an empty response for the end of the log.
+func TestCompactedUpToLostSegment(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas  []int32
+		first     record.BatchOptions
+		isolation Isolation
+	}{
+		"another replica may have it": {[]int32{1, 2}, record.BatchOptions{}, ReadUncommitted},
+		"it may have had a marker":    {[]int32{1}, record.BatchOptions{Flags: record.FlagTransactional, Producer: &record.ProducerState{ID: 7}}, ReadReplica},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem, b := vfs.NewMem(), record.NewBuilder(nil, c.first)
+			b.Append(record.Record{Timestamp: 1000, Value: []byte("value")})
+			kept := b.Bytes()
+			start := func() (*fixture, *Partition) {
+				f := newFixture(t, mem, nil, "/d")
+				f.config.Log.SegmentBytes, f.config.Log.CleanupCompact = 2*int64(len(kept)), true
+				return f, f.lead(c.replicas, []int32{1})
+			}
+			f, p := start()
+			h, err := record.ParseHeader(kept)
+			f.ok(err)
+			_, err = p.Append(kept, h, AppendOptions{LeaderEpoch: -1, Acks: -1, Unverified: true})
+			f.ok(err)
+			for range 6 { // each segment has two batches
+				f.append(p, "value")
+			}
+			f.ok(p.view.Load().log.NoteForeignCompaction())
+			f.close(true)
+			const first, second = "/d/a-0/00000000000000000000", "/d/a-0/00000000000000000002"
+			f.ok(vfs.WriteFileAtomic(mem, first+".log", kept)) // as compaction leaves it
+			f.ok(errors.Join(mem.Remove(first+".index"), mem.Remove(first+".timeindex"), mem.Remove(second+".log")))
+
+			f, p = start()
+			f.sees(p, c.isolation, "value")
+			r, err := p.Read(ReadOptions{Offset: 1, MaxBytes: 1 << 20, MinOne: true, LeaderEpoch: -1, LastFetchedEpoch: -1, Isolation: c.isolation})
+			defer r.Slice.Release()
+			if !errors.As(err, new(*storage.CorruptError)) {
+				t.Errorf("a read before the lost segment returns %d bytes and the error %v", r.Slice.Size(), err)
+			}
+		})
 	}
 }
 

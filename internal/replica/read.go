@@ -141,7 +141,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	case ReadReplica:
 		upTo = v.log.End()
 	}
-	offset := o.Offset
+	offset, visible := o.Offset, upTo.Offset
 	upTo, err := limitAtUnresolved(v.log, o.Isolation, offset, upTo)
 	if err == nil {
 		upTo, err = p.limitAtAwaitedGap(v, offset, upTo)
@@ -150,6 +150,13 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 		return ReadResult{}, err
 	}
 	slice, err := v.log.Read(offset, o.MaxBytes, upTo, o.MinOne)
+	if err == nil && slice.Size() == 0 && o.MinOne && offset < upTo.Offset && upTo.Offset < visible {
+		// Compaction has left no batch before the missing records, so the reader has reached them.
+		slice.Release()
+		atGap := *o
+		atGap.Offset = upTo.Offset
+		return p.read(v, &atGap)
+	}
 	if err == storage.ErrRemote {
 		slice, aborted, err := p.readRemote(v.log, o, upTo)
 		start := v.startFor(o.Isolation)
