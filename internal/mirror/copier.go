@@ -122,7 +122,7 @@ func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.Fetch
 	case err != nil:
 		return c.retry(err)
 	case h.BaseOffset > told.Offset: // compaction has removed it
-	case !sameBatch(c.overlap, &h) && !fills(c.overlap, &h):
+	case !sameBatch(c.overlap, &h) && !fills(c.overlap, &h) && !fills(&h, c.overlap):
 		return c.diverged("it has another batch at offset %d", told.Offset)
 	default:
 		batches = batches[min(h.Size(), len(batches)):]

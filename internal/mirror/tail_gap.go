@@ -158,8 +158,9 @@ func (c *copier) skipTo(end int64, epoch int32) fetcher.Next {
 	return c.append(at, filler, end)
 }
 
-// fills reports whether skipTo may have written own in place of the source's batch. Each replica of
-// the source compacts by itself, so its next leader may still have that.
-func fills(own, source *record.Header) bool {
-	return own.Count == 0 && own.LastOffsetDelta == 0 && own.ProducerID < 0 && own.NextOffset() == source.NextOffset()
+// fills reports whether skipTo may have written filler in place of a batch. Each replica of the
+// source compacts by itself, so its next leader may still have that. After a reversal it is the
+// source that has the filler.
+func fills(filler, batch *record.Header) bool {
+	return filler.Count == 0 && filler.LastOffsetDelta == 0 && filler.ProducerID < 0 && filler.NextOffset() == batch.NextOffset()
 }

@@ -139,3 +139,24 @@ func TestElectionsAfterGap(t *testing.T) {
 		})
 	}
 }
+
+// TestReverseAfterGap: the copy ends in a gap, but the old source's new leader has not compacted
+// that away. It has the batch in whose place the copy has one without records.
+func TestReverseAfterGap(t *testing.T) {
+	withEditedSource(t, editFetches(func(f fetched) { f.endAt(1) }), func(a, b *cluster) {
+		t := a.t
+		a.createTopic("t", 1, "cleanup.policy", "compact", "min.compaction.lag.ms", "3600000")
+		a.write("t", 0, "a")
+		a.write("t", 0, "b", "c")
+		b.mirror(a, "t")
+		b.awaitCopy(a, "t")
+		b.promote()
+		b.write("t", 0, "d")
+
+		reversal, err := b.mirrors.PlanReversal(t.Context(), "m", a.mirrors, "b:9092", nil)
+		must(t, err)
+		must(t, b.mirrors.Reverse(t.Context(), reversal))
+		a.awaitCopy(b, "t")
+		a.expect("t", 0, "0:a 1:b 2:c 3:d")
+	})
+}

@@ -132,8 +132,12 @@ func (c *comparison) compareBatch(theirs, ours *rawlog.Batch) (same bool, err er
 }
 
 // sameOrigin reports whether two batches agree in all that compaction leaves alone. A mirror gives
-// a leader epoch to a batch that has none.
+// a leader epoch to a batch that has none. It fills a gap at the source's end with a batch without
+// records or producer, where another replica of the source may still have the real one.
 func sameOrigin(theirs, ours *record.Header) bool {
+	if theirs.Count == 0 && !theirs.HasProducer() || ours.Count == 0 && !ours.HasProducer() {
+		return theirs.NextOffset() == ours.NextOffset()
+	}
 	return theirs.BaseOffset == ours.BaseOffset && theirs.LastOffsetDelta == ours.LastOffsetDelta &&
 		(theirs.LeaderEpoch == ours.LeaderEpoch || theirs.LeaderEpoch < 0) &&
 		theirs.ProducerID == ours.ProducerID && theirs.ProducerEpoch == ours.ProducerEpoch &&

@@ -28,6 +28,7 @@ type fakeLog struct {
 //	7.0:a=1    a record in a transaction of producer 7 with epoch 0
 //	7.1:commit a marker, also abort; 7.1:commit@500 has a timestamp
 //	_          an offset that compaction has removed, also within a batch
+//	filler     the batch without records by which a mirror reaches the end of a gap
 func parseLog(t *testing.T, script string) *fakeLog {
 	l := new(fakeLog)
 	for _, word := range strings.Fields(script) {
@@ -49,6 +50,8 @@ func (l *fakeLog) append(t *testing.T, word string) {
 	case "_":
 		l.end++
 		return
+	case "filler":
+		batch = record.NewBuilder(nil, o).Bytes()
 	case "commit", "abort":
 		timestamp, _ := strconv.ParseInt(at, 10, 64) // 0 if there is none
 		batch = record.AppendEndTxnBatch(nil, o.Producer.ID, o.Producer.Epoch, record.EndTxnMarker{Commit: kind == "commit"}, timestamp)
@@ -197,6 +200,9 @@ func TestVerdicts(t *testing.T) {
 		{name: "each has compacted", source: "_,b=1 a=2 b=2", here: "a=1,_ a=2 b=2", want: "equal -1"},
 		{name: "a lost value", source: "a=1 a=2 b=1", here: "a=1 _ b=1", want: "differs 1 the record is its key's latest value only at the source"},
 		{name: "a purged tombstone", source: "_ _ b=1", here: "a=1 a= b=1", want: "equal -1"},
+		{name: "a gap that the source's new leader lacks", source: "a=1 b=,c=", here: "a=1 _ filler", want: "equal -1"},
+		{name: "the same after a reversal", source: "a=1 _ filler", here: "a=1 b=,c=", want: "equal -1"},
+		{name: "a filler in place of values", source: "a=1 b=1,c=1", here: "a=1 _ filler", want: "differs 1 the record is its key's latest value only at the source"},
 		{name: "a missed tombstone", source: "_ _ b=1", here: "a=1 _ b=1", want: "differs 0 the record is its key's latest value only here"},
 		{name: "a lost tombstone", source: "a=1 a= b=1", here: "a=1 _ b=1", want: "differs 0 the record is its key's latest value only here"},
 		{name: "replaced by a record that is not copied", source: "_ b=1 a=2", here: "a=1 b=1", want: "equal -1"},
