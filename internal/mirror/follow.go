@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -25,6 +26,7 @@ type follower struct {
 	selector selector
 	turn     chan struct{} // held for a pass
 
+	renewedAt time.Time // when unchanged offsets were last committed again
 	// The source's ACLs that were last reported, and this cluster's as of before that.
 	reportedACLs []protocol.SourceACL
 	ownACLs      *acl.Set

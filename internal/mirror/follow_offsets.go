@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +20,16 @@ import (
 // The versions of the requests to this broker's group coordinator: the last that name topics.
 const listGroupsVersion, offsetFetchVersion, offsetCommitVersion = 5, 9, 9
 
+// renewals is how often an offset is committed within offsets.retention.minutes.
+const renewals = 10
+
+// An offsetsPass is what the groups share in one call of followOffsets.
+type offsetsPass struct {
+	logs   logBounds
+	final  bool // a promotion follows
+	renews bool // offsets are committed even if they are unchanged
+}
+
 // followOffsets commits the source's offsets for the groups that this broker coordinates. It notes
 // in done which those are.
 //
@@ -27,6 +38,8 @@ const listGroupsVersion, offsetFetchVersion, offsetCommitVersion = 5, 9, 9
 //   - A group with members here is left alone.
 //   - A group that has had members here only moves forward: it may have read on meanwhile. The
 //     final pass moves it back too, since it may as well have been rewound at the source.
+//   - An offset that stands still is committed again now and then. It would otherwise expire here
+//     at any time after a switch, also before its consumers have moved.
 func (f *follower) followOffsets(ctx context.Context, final bool, done *protocol.SyncMirrorResponse) error {
 	var errs errorList
 	list := f.source.groups
@@ -66,10 +79,13 @@ func (f *follower) followOffsets(ctx context.Context, final bool, done *protocol
 	if err != nil {
 		return err
 	}
-	logs := &logBounds{f: f}
+	pass := &offsetsPass{logs: logBounds{f: f}, final: final}
+	if !final && time.Since(f.renewedAt) >= f.o.View.Config().Duration("offsets.retention.minutes")/renewals {
+		pass.renews, f.renewedAt = true, time.Now()
+	}
 	for _, g := range groups {
 		if mine := own[g.Group]; len(wanted[g.Group]) > 0 && !mine.hasMembers() {
-			if err := f.followGroup(ctx, &g, &mine, wanted[g.Group], logs, final); err != nil {
+			if err := f.followGroup(ctx, &g, &mine, wanted[g.Group], pass); err != nil {
 				errs.add(fmt.Errorf("group %s: %w", g.Group, err))
 			}
 		}
@@ -118,7 +134,7 @@ func (f *follower) ownGroups(ctx context.Context) (map[string]listedGroup, error
 
 // followGroup commits those of the source's offsets that differ here. mine is zero if the group
 // does not exist here.
-func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, wanted commits, logs *logBounds, final bool) (err error) {
+func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, wanted commits, pass *offsetsPass) (err error) {
 	var have commits
 	switch {
 	case mine.Group == "":
@@ -134,24 +150,25 @@ func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, w
 	changed := commits{}
 	for tp, c := range wanted {
 		old, known := have[tp]
-		if known && old == c {
+		due := !known || pass.renews && !source.isShare() // whose offsets do not expire
+		if !due && old == c {
 			continue
 		}
-		row, err := logs.of(ctx, tp)
+		row, err := pass.logs.of(ctx, tp)
 		if err != nil {
 			errs.add(err)
 			continue
 		}
 		// A new leader does not know at once what is durable. That moves no group back.
 		end := max(row.Durable, min(old.offset, row.End))
-		if final && c.offset > end && end != row.SourceEnd {
+		if pass.final && c.offset > end && end != row.SourceEnd {
 			errs.add(fmt.Errorf("partition %d of %s is not durable here up to offset %d yet", tp.Partition, tp.Topic, c.offset))
 			continue
 		}
 		c.offset = max(min(c.offset, end), row.Start)
-		hasReadOn := known && !final && mine.ProtocolType != "" && old.offset > c.offset
+		hasReadOn := known && !pass.final && mine.ProtocolType != "" && old.offset > c.offset
 		differs := row.Problem == protocol.SourceRecreated || row.Problem == protocol.SourceTruncated
-		if !hasReadOn && !differs && (!known || old != c) {
+		if !hasReadOn && !differs && (due || old != c) {
 			changed[tp] = c
 		}
 	}

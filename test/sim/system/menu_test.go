@@ -92,6 +92,7 @@ var menu = []operation{
 	{"mirror-failover", mirrorOp, 1, stopUsage, drawCrashes, failOver},
 	{"mirror-reverse", mirrorOp, 1, "from " + crashUsage, drawCrashes, reverse},
 	{"mirror-expect", mirrorOp, 0, "topic problem", nil, expectProblem},
+	{"mirror-expect-groups", mirrorOp, 0, "topic", nil, expectGroups},
 
 	{"stop", faultOp, 5, "node for stagger", drawOutage, stop},
 	{"kill", faultOp, 6, "node for stagger ops", drawCrash, kill},

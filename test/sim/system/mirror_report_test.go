@@ -1,13 +1,14 @@
 package system
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"ottla/internal/admin/mirrors"
 )
 
-// These checks hold the report of a failover to the history.
+// These checks hold the report and the outcome of a switch to the history.
 
 // checkMissing fails the run if a failover does not report records as missing that its plan knew
 // of, or that the source had acknowledged well before it began. calm is for how long there had been
@@ -50,6 +51,19 @@ func (m *mirror) checkOffsetsWithin(c *client) {
 			c.fail("mirror-offset", "%s has offset %s in %v, whose mirrored records end at %d", o.group, value, p, p.mirrored.end)
 		}
 	}
+}
+
+// expectGroups fails the run unless the source's groups have their offsets in partition 0 of a
+// mirrored topic. A script uses it when the groups stand still.
+func expectGroups(r *run, s step) {
+	r.withMirror(func(m *mirror, c *client) {
+		p, source := r.topic(s.text("topic")).partition(0), m.source.newClient()
+		defer source.close()
+		want, err := m.groupOffsets(source, p.mirrored.from)
+		if err = errors.Join(err, m.checkGroupOffsets(c, p, want)); err != nil || len(want) == 0 {
+			r.fail("mirror-offset", "the source has the offsets %v: %v", want, err)
+		}
+	})
 }
 
 // checkTorn compares the transactions in a failover's report with those that it has aborted. One is
