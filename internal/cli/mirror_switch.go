@@ -43,6 +43,9 @@ func (a *app) mirrorPromote() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if len(plan.Older) > 0 {
+				a.note("warning: the source has %s; unless retention explains that, delete the topic here to have it copied again", olderOffsets(plan.Older))
+			}
 			partitions := humanize.Plural(plan.Partitions, "partition")
 			if a.dryRun {
 				line := fmt.Sprintf("would promote mirror %s: the source is idle; %s, %s, %s left to copy", plan.Mirror, partitions, humanize.Plural(plan.Groups, "group"), humanize.Plural(plan.Lag, "record"))
@@ -68,6 +71,16 @@ func (a *app) mirrorPromote() *cobra.Command {
 			return err
 		}),
 	})
+}
+
+// olderOffsets counts the offsets of some ranges, and names the partitions with the most.
+func olderOffsets(older []mirrors.Range) string {
+	var sum int64
+	var names []string
+	for _, r := range slices.SortedStableFunc(slices.Values(older), func(a, b mirrors.Range) int { return cmp.Compare(b.To-b.From, a.To-a.From) }) {
+		sum, names = sum+r.To-r.From, append(names, fmt.Sprintf("%s-%d", r.Topic, r.Partition))
+	}
+	return fmt.Sprintf("%s before this cluster's log start, in %s", humanize.Plural(sum, "offset"), few(names))
 }
 
 // A MirrorFailedOver is the result of a failover, or of its dry run.
@@ -226,6 +239,9 @@ func (a *app) reverseMirror(ctx context.Context, c *mirrors.Client, name string,
 	}
 	if plan.KeepsSettings {
 		a.note("topic settings do not follow on the way back, because mirror %s overrides the retention; the old source keeps its own", name)
+	}
+	if len(plan.Older) > 0 {
+		a.note("warning: the old source also deletes %s; to keep them, first leave settings out of: %s --follow", olderOffsets(plan.Older), quote.Command("ottla mirror update", "", name))
 	}
 	cuts := slices.DeleteFunc(slices.Clone(plan.Cuts), func(c mirrors.Cut) bool { return c.Offset == c.End })
 	lost := fmt.Sprintf("%s in %s of %s", humanize.Plural(plan.Lost, "offset"), humanize.Count(len(cuts)), humanize.Plural(len(plan.Cuts), "partition"))

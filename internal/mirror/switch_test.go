@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -203,6 +204,44 @@ func TestReverseKeepsRetention(t *testing.T) {
 		if got := a.setting("t", "retention.ms"); got == "30000" {
 			t.Errorf("the old source has retention.ms=%s", got)
 		}
+	})
+}
+
+// TestSwitchNamesOlderRecords: the copy has deleted a record by a retention that the mirror no
+// longer has. The source deletes it too after a reversal, unless settings stop following.
+func TestSwitchNamesOlderRecords(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		a, b := startCluster(t, network, "a", nil), startCluster(t, network, "b", map[string]string{"log.retention.check.interval.ms": "5000"})
+		a.createTopic("t", 1)
+		a.write("t", 0, "old")
+		spec := protocol.MirrorSpec{Name: "m", Source: "a:9092", Topics: "t", Settings: true, TopicConfig: []protocol.Setting{{Key: "retention.ms", Value: "5000"}}}
+		must(t, b.mirrors.Create(t.Context(), spec, false))
+		b.await("retention", func(m mirrors.Mirror) bool { return len(m.Partitions) == 1 && m.Partitions[0].Start == 1 })
+		spec.TopicConfig = nil
+		must(t, b.mirrors.Update(t.Context(), spec, false))
+		awaitSync()
+
+		want := []mirrors.Range{{Topic: "t", From: 0, To: 1}}
+		if plan, err := b.mirrors.PlanPromotion(t.Context(), "m", time.Second); err != nil || !slices.Equal(plan.Older, want) {
+			t.Errorf("the promotion names %v, with the error %v; want %v", plan.Older, err, want)
+		}
+		b.promote()
+		reversal, err := b.mirrors.PlanReversal(t.Context(), "m", a.mirrors, "b:9092", nil)
+		if err != nil || !slices.Equal(reversal.Older, want) {
+			t.Errorf("the reversal names %v, with the error %v; want %v", reversal.Older, err, want)
+		}
+
+		spec.Settings = false
+		must(t, b.mirrors.Update(t.Context(), spec, false))
+		awaitSync()
+		if reversal, err = b.mirrors.PlanReversal(t.Context(), "m", a.mirrors, "b:9092", nil); err != nil || len(reversal.Older) > 0 {
+			t.Fatalf("without settings the reversal names %v, with the error %v", reversal.Older, err)
+		}
+		must(t, b.mirrors.Reverse(t.Context(), reversal))
+		awaitSync()
+		a.expect("t", 0, "0:old")
 	})
 }
 

@@ -28,6 +28,8 @@ type Promotion struct {
 	Partitions int    `json:"partitions" doc:"at the source"`
 	Groups     int    `json:"groups" doc:"at the source, that read the topics"`
 	Lag        int64  `json:"lag" doc:"records that were left to copy when the promotion began"`
+	// Older is empty if an earlier command has stopped the mirror.
+	Older []Range `json:"older_at_source" doc:"offsets that the source has before this cluster's log start, and that are not copied"`
 	// Stopped says that an earlier command has stopped the mirror, so that only its end is awaited.
 	Stopped bool `json:"already_stopped" doc:"an earlier promote had stopped the mirror"`
 
@@ -45,7 +47,7 @@ func (e *RefusedError) Error() string { return e.What + ": " + strings.Join(e.Ob
 // PlanPromotion checks that the source's clients have stopped: for the time quiet, no offset moves,
 // no transaction is open, and no group has members. Otherwise the error is a [*RefusedError].
 func (c *Client) PlanPromotion(ctx context.Context, name string, quiet time.Duration) (Promotion, error) {
-	plan, what := Promotion{Mirror: name}, "promote mirror "+name
+	plan, what := Promotion{Mirror: name, Older: []Range{}}, "promote mirror "+name
 	m, err := c.Describe(ctx, name)
 	if err != nil {
 		return plan, err
@@ -71,6 +73,7 @@ func (c *Client) PlanPromotion(ctx context.Context, name string, quiet time.Dura
 	}
 	plan.Partitions, plan.Groups = len(plan.source.Partitions), len(plan.source.Groups)
 	plan.Lag, _ = remaining(&m, plan.source)
+	plan.Older = olderAtSource(&m, plan.source)
 	if obstacles := slices.Concat(activity(before, plan.source), halted(&m), unlisted(&m, plan.source)); len(obstacles) > 0 {
 		return plan, &RefusedError{what, obstacles}
 	}

@@ -24,6 +24,8 @@ type Reversal struct {
 	Mirror string `json:"mirror"`
 	Cuts   []Cut  `json:"partitions" doc:"those of the old source that are to follow"`
 	Lost   int64  `json:"truncated" doc:"offsets that the old source loses, in all partitions"`
+	// Older is not part of Lost, and is not quarantined.
+	Older []Range `json:"older_at_source" doc:"offsets that the old source deletes, because they are before this cluster's log start"`
 	// Begun says that an earlier command has created the reverse mirror, and nothing more is cut.
 	Begun bool `json:"already_begun" doc:"an earlier reverse had created the mirror at the old source"`
 	// KeepsSettings says that settings have followed so far, and do not on the way back.
@@ -45,7 +47,7 @@ type Cut struct {
 // the bootstrap servers and the client properties by which its brokers reach this cluster. The
 // error is a [*RefusedError] if a topic cannot follow.
 func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, source string, config []protocol.Setting) (Reversal, error) {
-	plan, what := Reversal{Mirror: name, Cuts: []Cut{}, old: old}, "reverse mirror "+name
+	plan, what := Reversal{Mirror: name, Cuts: []Cut{}, Older: []Range{}, old: old}, "reverse mirror "+name
 	m, err := c.Describe(ctx, name)
 	if err != nil {
 		return plan, err
@@ -81,6 +83,11 @@ func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, sou
 	spec.Source, spec.SourceConfig, spec.TopicConfig, spec.ReplicationFactor = source, config, nil, 0
 	if plan.KeepsSettings = spec.Settings && hasOwnRetention(&m.Spec); plan.KeepsSettings {
 		spec.Settings = false
+	}
+	if spec.Settings {
+		if plan.Older, err = r.olderAtOldSource(ctx, plan.Cuts); err != nil {
+			return plan, err
+		}
 	}
 	plan.create = protocol.AlterMirrorRequest{Op: protocol.CreateMirror, Spec: spec, ValidateOnly: true}
 	for _, cut := range plan.Cuts {
@@ -128,7 +135,7 @@ func (c *Client) Reverse(ctx context.Context, plan Reversal) error {
 
 // checkEnds fails if the old source has got records since a plan, which that does not name.
 func (c *Client) checkEnds(ctx context.Context, plan Reversal) error {
-	ends, err := c.listOffsets(ctx, c.admin.ListEndOffsets, topicsOf(plan.Cuts))
+	ends, err := c.listOffsets(ctx, oldSource, c.admin.ListEndOffsets, topicsOf(plan.Cuts))
 	if err != nil {
 		return err
 	}
@@ -151,8 +158,11 @@ func topicsOf(cuts []Cut) (topics []string) {
 	return slices.Compact(topics)
 }
 
-// listOffsets calls one of kadm's methods, and fails unless all partitions have responded.
-func (c *Client) listOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string) (kadm.ListedOffsets, error) {
+const oldSource = "the old source"
+
+// listOffsets calls one of kadm's methods, and fails unless all partitions have responded. cluster
+// is what the error calls the client's.
+func (c *Client) listOffsets(ctx context.Context, cluster string, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string) (kadm.ListedOffsets, error) {
 	if len(topics) == 0 { // kadm would list all
 		return nil, nil
 	}
@@ -162,7 +172,7 @@ func (c *Client) listOffsets(ctx context.Context, list func(context.Context, ...
 	if err == nil {
 		err = offsets.Error()
 	}
-	return offsets, admin.Failed("list the offsets of the old source", err, "", "")
+	return offsets, admin.Failed("list the offsets of "+cluster, err, "", "")
 }
 
 // rewindGroups moves the offsets of groups back that lie beyond a cut. Other records get those
@@ -313,11 +323,11 @@ func lowerToSharedEpochs(ctx context.Context, asked, other *Client, cuts []Cut, 
 
 // addEnds adds the old source's log ends to the cuts.
 func (r *reversing) addEnds(ctx context.Context, cuts []Cut) error {
-	ends, err := r.old.listOffsets(ctx, r.old.admin.ListEndOffsets, topicsOf(cuts))
+	ends, err := r.old.listOffsets(ctx, oldSource, r.old.admin.ListEndOffsets, topicsOf(cuts))
 	if err != nil {
 		return err
 	}
-	tiered, err := r.old.listOffsets(ctx, r.old.admin.ListLatestRemoteOffsets, topicsOf(cuts))
+	tiered, err := r.old.listOffsets(ctx, oldSource, r.old.admin.ListLatestRemoteOffsets, topicsOf(cuts))
 	if err != nil {
 		return err
 	}

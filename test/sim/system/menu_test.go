@@ -88,7 +88,7 @@ var menu = []operation{
 
 	{"raise-epoch", mirrorOp, 1, "topic by", drawRaiseEpoch, raiseEpoch},
 	{"mirror", mirrorOp, 1, "from replicas follow fetchers rate", drawCreateMirror, createMirror},
-	{"mirror-promote", mirrorOp, 1, stopUsage, drawCrashes, promote},
+	{"mirror-promote", mirrorOp, 1, stopUsage + " older", drawCrashes, promote},
 	{"mirror-failover", mirrorOp, 1, stopUsage, drawCrashes, failOver},
 	{"mirror-reverse", mirrorOp, 1, "from " + crashUsage, drawCrashes, reverse},
 	{"mirror-expect", mirrorOp, 0, "topic problem", nil, expectProblem},

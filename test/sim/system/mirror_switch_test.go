@@ -109,7 +109,8 @@ func (m *mirror) readSource(source *client) (s sourceState, err error) {
 
 // promote runs `ottla mirror promote` until the source's clients have stopped and it succeeds. The
 // destination then has all that the source had before that command. If the source does not continue
-// a partition, it fails over instead.
+// a partition, it fails over instead. With "older" a script says that only the source still has the
+// first records of a partition, which the command must name.
 func promote(r *run, s step) {
 	r.withMirror(func(m *mirror, c *client) {
 		sc, source := &switchCommand{run: r, step: s}, m.source.newClient()
@@ -127,6 +128,9 @@ func promote(r *run, s step) {
 			err = sc.runOnce(func(ctx context.Context, connect func(*run) *mirrors.Client) error {
 				admin := connect(r)
 				plan, err := admin.PlanPromotion(ctx, mirrorName, mirrorSync/2)
+				if err == nil && s.bool("older") && len(plan.Older) == 0 {
+					r.fail("mirror-promote", "the command does not name the older records of the source")
+				}
 				if err == nil {
 					promoted, err = admin.Promote(ctx, plan, nil)
 				}

@@ -1,0 +1,56 @@
+package mirrors
+
+import (
+	"context"
+
+	"ottla/internal/base/topicpartition"
+	"ottla/internal/protocol"
+)
+
+// A copy's log start never moves back, and may be later than its source's: by retention, or because
+// the source has taken back a deletion that the copy had followed. Neither side records which it
+// was. So a switch names those offsets, and the administrator decides.
+
+// A Range is the offsets of a partition that a source has before the log start of its copy.
+type Range struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from" doc:"the source's log start offset"`
+	To        int64  `json:"to" doc:"offset after the last one"`
+}
+
+// olderAtSource returns what a promotion leaves behind at the source.
+func olderAtSource(m *Mirror, source *protocol.ProbeMirrorResponse) []Range {
+	starts := make(map[topicpartition.ByName]int64, len(m.Partitions))
+	for _, p := range m.Partitions {
+		starts[p.key()] = p.Start
+	}
+	older := []Range{}
+	for _, s := range source.Partitions {
+		if start := starts[topicpartition.ByName{Topic: s.Topic, Partition: s.Partition}]; s.Start < start {
+			older = append(older, Range{s.Topic, s.Partition, s.Start, start})
+		}
+	}
+	return older
+}
+
+// olderAtOldSource returns what the old source deletes once it follows this cluster's log starts.
+func (r *reversing) olderAtOldSource(ctx context.Context, cuts []Cut) ([]Range, error) {
+	oldStarts, err := r.old.listOffsets(ctx, oldSource, r.old.admin.ListStartOffsets, topicsOf(cuts))
+	if err != nil {
+		return nil, err
+	}
+	ownStarts, err := r.own.listOffsets(ctx, "this cluster", r.own.admin.ListStartOffsets, topicsOf(cuts))
+	if err != nil {
+		return nil, err
+	}
+	older := []Range{}
+	for _, cut := range cuts {
+		old, _ := oldStarts.Lookup(cut.Topic, cut.Partition)
+		own, _ := ownStarts.Lookup(cut.Topic, cut.Partition)
+		if to := min(own.Offset, cut.Offset); old.Offset < to {
+			older = append(older, Range{cut.Topic, cut.Partition, old.Offset, to})
+		}
+	}
+	return older, nil
+}
