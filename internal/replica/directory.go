@@ -188,6 +188,11 @@ func (d *directory) open(p *Partition) (*storage.Log, error) {
 			return nil, fmt.Errorf("mark a former log as stray: %v", err)
 		}
 	}
+	if p.vanished {
+		if err := d.dir.MarkVanished(tp); err != nil {
+			return nil, err
+		}
+	}
 	d.forgetHighWatermark(tp)
 	log, err := d.dir.Create(p.topic, p.id, p.topicID, p.config.Load().Log)
 	if err == nil {

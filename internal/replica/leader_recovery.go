@@ -121,11 +121,12 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 
 // checkComplete finds out whether the log that the replica has just opened is incomplete.
 func (p *Partition) checkComplete(log *storage.Log) error {
-	p.foundIncomplete.Store(log.MarkedIncomplete())
-	if _, lost := log.LostTo(); lost || p.vanished || len(log.Damage()) > 0 {
+	marked := log.MarkedIncomplete()
+	p.foundIncomplete.Store(marked && !p.vanished) // else this process has just marked it
+	if _, lost := log.LostTo(); lost || len(log.Damage()) > 0 {
 		return p.markIncomplete(log)
 	}
-	p.incomplete.Store(p.foundIncomplete.Load())
+	p.incomplete.Store(marked || p.vanished)
 	return nil
 }
 

@@ -410,16 +410,7 @@ func (d *Dir) ForgetMissing(tp topicpartition.ByName) {
 // [Log.LostTo] tells. A partition must not be created twice at the same time.
 func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConfig) (*Log, error) {
 	tp := topicpartition.ByName{Topic: topic, Partition: partition}
-	if err := d.health.err(); err != nil {
-		return nil, err
-	}
-	if _, ok := parsePartitionDir(tp.String()); !ok || len(tp.String()) > maxFileName || strings.ContainsAny(topic, "/\\\x00") || topic == "." || topic == ".." {
-		return nil, fmt.Errorf("%q cannot be a partition's directory", tp.String())
-	}
-	if d.Log(tp) != nil {
-		return nil, fmt.Errorf("log directory %s already holds %s", d.o.Path, tp)
-	}
-	if err := d.checkLetterCase(tp); err != nil {
+	if err := d.checkNew(tp); err != nil {
 		return nil, err
 	}
 	d.mu.Lock()
@@ -456,6 +447,20 @@ func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConf
 	d.mu.logs[tp], d.mu.list = l, nil
 	d.mu.Unlock()
 	return l, nil
+}
+
+// checkNew returns an error if the directory cannot take a new log of a partition.
+func (d *Dir) checkNew(tp topicpartition.ByName) error {
+	if err := d.health.err(); err != nil {
+		return err
+	}
+	if _, ok := parsePartitionDir(tp.String()); !ok || len(tp.String()) > maxFileName || strings.ContainsAny(tp.Topic, "/\\\x00") || tp.Topic == "." || tp.Topic == ".." {
+		return fmt.Errorf("%q cannot be a partition's directory", tp.String())
+	}
+	if d.Log(tp) != nil {
+		return fmt.Errorf("log directory %s already holds %s", d.o.Path, tp)
+	}
+	return d.checkLetterCase(tp)
 }
 
 // openNew opens the log for Create. A deletion that has failed may have left the directory with its
