@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -123,14 +124,20 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 func (p *Partition) checkComplete(log *storage.Log) error {
 	marked := log.MarkedIncomplete()
 	p.foundIncomplete.Store(marked && !p.vanished) // else this process has just marked it
-	if _, lost := log.LostTo(); lost || len(log.Damage()) > 0 {
-		return p.markIncomplete(log)
+	if _, lost := log.LostTo(); !lost && len(log.Damage()) == 0 {
+		p.incomplete.Store(marked || p.vanished)
+		return nil
 	}
-	p.incomplete.Store(marked || p.vanished)
+	// On a full disk the log is served all the same. Its directory goes on trying to mark a lost
+	// tail, and the next start finds the damage again.
+	if err := p.markIncomplete(log); !errors.As(err, new(*storage.ExhaustedError)) {
+		return err
+	}
 	return nil
 }
 
-// markIncomplete notes that the log lacks records, or is about to.
+// markIncomplete notes that the log lacks records, or is about to. After an error it must not be
+// truncated: the next start would take the rest for intact.
 func (p *Partition) markIncomplete(log *storage.Log) error {
 	p.incomplete.Store(true)
 	return log.MarkIncomplete()

@@ -8,7 +8,6 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
-	"ottla/internal/storage/segment"
 )
 
 // incompleteFile is an empty file in the directory of a log that has lost records and has not been
@@ -16,14 +15,13 @@ import (
 // broker runs; this file outlives it. It is ours, and ignored by Apache.
 const incompleteFile = "ottla-incomplete"
 
-// MarkIncomplete durably notes that the log may lack records that it once had. On a full disk it
-// does nothing. An error means that the disk has failed.
+// MarkIncomplete durably notes that the log may lack records that it once had. Errors are
+// *ExhaustedError and *DirFailedError.
 func (l *Log) MarkIncomplete() error {
-	err := markIncomplete(l.fs, l.path)
-	if err == nil || segment.Exhausted(err) {
-		return nil
+	if err := markIncomplete(l.fs, l.path); err != nil {
+		return l.health.judge(fmt.Errorf("mark %s as incomplete: %w", l.tp, err))
 	}
-	return l.health.judge(fmt.Errorf("mark %s as incomplete: %w", l.tp, err))
+	return nil
 }
 
 // MarkVanished durably marks a partition as incomplete whose log is gone, and is about to be

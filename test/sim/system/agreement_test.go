@@ -57,8 +57,14 @@ func (d watchedDisk) Rename(from, to string) error {
 // The disk keeps the names of a directory's changes until that is synced, which a cache never is.
 // It gets copies, so that measure does not take them for the node's memory.
 
-func (d watchedDisk) Create(name string) (vfs.File, error) { return d.Mem.Create(strings.Clone(name)) }
-func (d watchedDisk) Remove(name string) error             { return d.Mem.Remove(strings.Clone(name)) }
+func (d watchedDisk) Create(name string) (vfs.File, error) {
+	if err := d.machine.createError(name); err != nil {
+		return nil, err
+	}
+	return d.Mem.Create(strings.Clone(name))
+}
+
+func (d watchedDisk) Remove(name string) error { return d.Mem.Remove(strings.Clone(name)) }
 
 // Space saves a disk without faults from adding up its files, which a node asks for each second.
 func (d watchedDisk) Space(dir string) (total, free uint64, err error) {

@@ -55,6 +55,7 @@ type machineFaults struct {
 	diskDelay    time.Duration // of each write and sync
 	capacity     uint64        // of the disk in bytes; 0 is unbounded
 	lastFull     time.Time     // when the capacity was last lifted
+	noInodeFor   string        // see denyInodes
 	store        [storeFaults]int
 	tripwire     *tripwire
 }

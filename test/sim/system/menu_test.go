@@ -106,6 +106,7 @@ var menu = []operation{
 	{"loss", faultOp, 1, "node for", drawNodeFault, losePackets},
 	{"slow-reads", faultOp, 1, "node delay for", drawSlowDisk, slowReads},
 	{"full-disk", faultOp, 2, "node free for", drawFullDisk, fillDisk},
+	{"no-inodes", faultOp, 0, "node file for", nil, denyInodes},
 	{"fail-disk", faultOp, 1, "node for", drawNodeFault, failDisk},
 	{"store", faultOp, 7, "node is for", drawStoreFault, breakStore},
 	{"power-store", faultOp, 0, "", nil, cutPowerOfStore},
