@@ -15,8 +15,8 @@ import (
 // again.
 var afterReopening = map[string]string{
 	"the options, or the files": `home path name tp topicID topicIDUnverified movedTo logger config segments start end durable recoveryPoint
-		compacted remote.marked guard.marks quarantine.listed unsynced lastSaved snapshotAt listed listOutdated begun jitter mu.damage`,
-	"Log.inherit": `binding evidence remote.start epochs doubted repairing reset quarantine.unsaved mu.producers`,
+		binding compacted remote.marked guard.marks quarantine.listed unsynced lastSaved snapshotAt listed listOutdated begun jitter mu.damage`,
+	"Log.inherit": `evidence remote.start epochs doubted repairing reset quarantine.unsaved mu.producers`,
 	"the replica": `quarantine.highWatermark mu.onDurable mu.onDamage awaited retiring`,
 	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact guard.leases`,
 	"nowhere: it is about a start, or about work in progress": `appending flushing identifying exchanging cuts guard.mu guard.purging recovering

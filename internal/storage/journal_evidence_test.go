@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"math"
 	"path/filepath"
 	"sync"
@@ -131,5 +132,29 @@ func TestRepairKeepsTheJournal(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkUndoubted(t, disk, 2)
+	})
+}
+
+// A move finds no room to save a leader epoch that only the journal confirms. The journal keeps
+// that entry for as long as the disk is full.
+func TestFailedMoveKeepsJournalEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		defer kill(t, s.dirs...)
+		s.create("t", topicID)
+		s.write(20, "t")
+		m := beginMove(t, s.dirs[0], s.logs["t"], s.dirs[1])
+		_, err := m.Copy(t.Context(), 0)
+		s.must(err)
+		b, h := build(t, record.BatchOptions{}, 1, 10, 1)
+		_, err = s.logs["t"].AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 2, Awaited: true})
+		s.must(err)
+		synctest.Wait()
+		s.fsys.Inject(failing(vfs.OpWrite, filepath.Join("t-0", epochFile), syscall.ENOSPC))
+		if l, err := m.Finish(t.Context()); l == nil || !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("got %v, %v", l, err)
+		}
+		time.Sleep(2 * sweepTime)
+		checkUndoubted(t, s.fsys.Crash(0, nil), 2)
 	})
 }

@@ -238,14 +238,17 @@ func (m *Move) copyFile(ctx context.Context, rate int64, name string) (err error
 // Finish puts the copy in the log's place, and returns it: the log is in the other directory from
 // then on. After an error it returns the log where it was before, or nil if that cannot be opened,
 // or if a disk failed so that only the next start can tell which of the two counts. The Move is
-// then to be abandoned. The log that was moved is closed in any case, so nobody should use it
+// then to be abandoned. The log that was moved may be closed even then, so nobody should use it
 // meanwhile.
 func (m *Move) Finish(ctx context.Context) (*Log, error) {
-	if err := m.l.usable(); err != nil {
-		return nil, err
+	closed, err := m.closeLog()
+	if !closed {
+		if m.l.usable() != nil {
+			return nil, err
+		}
+		return m.l, err
 	}
-	err, unsure := m.l.Close(), false
-	clean := err == nil
+	clean, unsure := err == nil, false
 	if clean {
 		unsure, err = m.putInPlace(ctx)
 	}
@@ -271,6 +274,20 @@ func (m *Move) Finish(ctx context.Context) (*Log, error) {
 		m.l.logger.Warn("the old directory of a moved partition could not be removed", "path", m.l.path, "error", err.Error())
 	}
 	return moved, nil
+}
+
+// closeLog closes the log, unless it still needs its entries in the journal: the sweep releases
+// those of a closed log. It may be closed after an error, too.
+func (m *Move) closeLog() (closed bool, err error) {
+	l := m.l
+	if err := l.lockBoth(); err != nil {
+		return false, err
+	}
+	defer l.unlockBoth()
+	if err := l.voidEntries(); err != nil {
+		return false, l.health.judge(err)
+	}
+	return true, l.closeLocked(true)
 }
 
 // putInPlace copies what is left of the log, which is closed, and gives the copy its name. After an
@@ -366,7 +383,6 @@ func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 func (l *Log) inherit(old *Log) {
 	l.evidence.inherit(&old.evidence)
 	l.remote.start.Store(old.remote.start.Load())
-	l.binding.used = old.binding.used // if Close has failed
 	l.repairing.Store(old.repairing.Load())
 	if r := old.reset.Load(); r != nil { // no file has it until a batch follows it
 		l.noteProducerReset(*r)

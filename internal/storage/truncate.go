@@ -251,6 +251,12 @@ func (l *Log) close(complete bool) error {
 	l.appending <- struct{}{}
 	l.flushing <- struct{}{}
 	defer l.unlockBoth()
+	return l.closeLocked(complete)
+}
+
+// closeLocked closes the log, and with complete set writes out everything first. Both slots are
+// held.
+func (l *Log) closeLocked(complete bool) error {
 	if l.closed.Load() {
 		return nil
 	}
