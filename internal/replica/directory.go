@@ -188,13 +188,12 @@ func (d *directory) open(p *Partition) (*storage.Log, error) {
 			return nil, fmt.Errorf("mark a former log as stray: %v", err)
 		}
 	}
-	if p.vanished {
-		if err := d.dir.MarkVanished(tp); err != nil {
-			return nil, err
-		}
-	}
 	d.forgetHighWatermark(tp)
-	log, err := d.dir.Create(p.topic, p.id, p.topicID, p.config.Load().Log)
+	create := d.dir.Create
+	if p.vanished {
+		create = d.dir.CreateIncomplete
+	}
+	log, err := create(p.topic, p.id, p.topicID, p.config.Load().Log)
 	if err == nil {
 		d.set.placement.forgetMissing(tp)
 		d.report(log)

@@ -125,7 +125,7 @@ func (p *Partition) checkComplete(log *storage.Log) error {
 	marked := log.MarkedIncomplete()
 	p.foundIncomplete.Store(marked && !p.vanished) // else this process has just marked it
 	if _, lost := log.LostTo(); !lost && len(log.Damage()) == 0 {
-		p.incomplete.Store(marked || p.vanished)
+		p.incomplete.Store(marked)
 		return nil
 	}
 	// On a full disk the log is served all the same. Its directory goes on trying to mark a lost

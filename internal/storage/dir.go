@@ -413,6 +413,33 @@ func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConf
 	if err := d.checkNew(tp); err != nil {
 		return nil, err
 	}
+	return d.create(tp, topicID, c)
+}
+
+// CreateIncomplete is Create for a partition whose log was lost. The new one is durably marked as
+// incomplete first, since its creation erases the evidence of the loss from the checkpoints.
+func (d *Dir) CreateIncomplete(topic string, partition int32, topicID uuid.UUID, c LogConfig) (*Log, error) {
+	tp := topicpartition.ByName{Topic: topic, Partition: partition}
+	if err := d.checkNew(tp); err != nil {
+		return nil, err
+	}
+	path := filepath.Join(d.o.Path, tp.String())
+	err := d.fs.MkdirAll(path, 0o755)
+	if err == nil {
+		err = markIncomplete(d.fs, path)
+	}
+	if err == nil {
+		d.parent.made.Add(1)
+		err = d.parent.sync()
+	}
+	if err != nil {
+		return nil, d.health.judge(fmt.Errorf("mark %s as incomplete: %w", tp, err))
+	}
+	return d.create(tp, topicID, c)
+}
+
+// create makes a log that checkNew has allowed.
+func (d *Dir) create(tp topicpartition.ByName, topicID uuid.UUID, c LogConfig) (*Log, error) {
 	d.mu.Lock()
 	missing, ok := d.mu.missing[tp]
 	delete(d.mu.missing, tp)

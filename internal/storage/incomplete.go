@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 )
 
@@ -20,28 +19,6 @@ const incompleteFile = "ottla-incomplete"
 func (l *Log) MarkIncomplete() error {
 	if err := markIncomplete(l.fs, l.path); err != nil {
 		return l.health.judge(fmt.Errorf("mark %s as incomplete: %w", l.tp, err))
-	}
-	return nil
-}
-
-// MarkVanished durably marks a partition as incomplete whose log is gone, and is about to be
-// created again. It has to come before [Dir.Create], which erases the evidence of the loss from the
-// checkpoints. After an *ExhaustedError it may be called again.
-func (d *Dir) MarkVanished(tp topicpartition.ByName) error {
-	if err := d.checkNew(tp); err != nil {
-		return err
-	}
-	path := filepath.Join(d.o.Path, tp.String())
-	err := d.fs.MkdirAll(path, 0o755)
-	if err == nil {
-		err = markIncomplete(d.fs, path)
-	}
-	if err == nil {
-		d.parent.made.Add(1)
-		err = d.parent.sync()
-	}
-	if err != nil {
-		return d.health.judge(fmt.Errorf("mark %s as incomplete: %w", tp, err))
 	}
 	return nil
 }
