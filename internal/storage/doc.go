@@ -6,10 +6,10 @@
 // The files in order: log.go, append.go with joining.go, read.go, flush.go with flusher.go,
 // the journal (commit.go, sweep.go, binding.go, journal_replay.go, journal_evidence.go),
 // retain.go, truncate.go; what a start does, recover.go with epochs.go, producer.go and
-// snapshot.go; then dir.go with identity.go, checkpoint.go, background.go, room.go, scrub.go,
-// setaside.go, move.go, and compact.go and mend.go with exchange.go; export.go, past.go and
-// remote.go for what goes to remote storage and comes back; last what needs no broker, inspect.go,
-// verify.go and repair.go. The rules of compaction are in the package of that name.
+// snapshot.go; then dir.go with create.go, identity.go, checkpoint.go, background.go, room.go,
+// scrub.go, setaside.go, move.go, and compact.go and mend.go with exchange.go; export.go, past.go
+// and remote.go for what goes to remote storage and comes back; last what needs no broker,
+// inspect.go, verify.go and repair.go. The rules of compaction are in the package of that name.
 //
 // Replicas append and read through a Log, the quorum keeps the metadata log and raft's entries in
 // one of its own, and the command line dumps and verifies with [DumpSegment] and [VerifyPath]. The
