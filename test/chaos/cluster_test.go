@@ -361,6 +361,7 @@ func (c *cluster) await(what string, check func(context.Context) error) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	var cause error
 	for {
 		each, over := context.WithTimeout(ctx, 5*time.Second)
 		err := check(each)
@@ -368,8 +369,11 @@ func (c *cluster) await(what string, check func(context.Context) error) {
 		if err == nil {
 			return
 		}
+		if cause == nil || ctx.Err() == nil { // an attempt that the deadline has cut short says nothing
+			cause = err
+		}
 		if pause(ctx, 50*time.Millisecond); ctx.Err() != nil {
-			c.t.Fatalf("%s: not within %v: %v", what, patience, err)
+			c.t.Fatalf("%s: not within %v: %v", what, patience, cause)
 		}
 	}
 }
