@@ -235,18 +235,29 @@ func TestPlacementInFencedRack(t *testing.T) {
 	}
 }
 
+// Without racks, a fenced broker gets a replica only if there are too few others.
+func TestPlacementAvoidsFencedBrokers(t *testing.T) {
+	for factor, active := range map[int16]int{2: 2, 3: 3, 4: 3, 5: 3} {
+		for id, p := range racked(t, "-_-_-").place(12, factor).Partitions() {
+			if len(p.Replicas) != int(factor) || hasDuplicates(p.Replicas) || len(p.ISR) != active {
+				t.Errorf("partition %d has the replicas %v and the ISR %v, want %d and %d brokers", id, p.Replicas, p.ISR, factor, active)
+			}
+		}
+	}
+}
+
 // racked returns a script with a broker for each letter, in the rack of that name. A capital is a
-// fenced broker.
+// fenced broker. '-' is a broker without a rack, and '_' a fenced one.
 func racked(t *testing.T, racks string) *script {
 	s := modelBase(t)
 	for i, letter := range racks {
 		id, rack := int32(i), string(letter)
 		req := registrationOf(id, 1)
-		if letter != '-' {
+		if letter != '-' && letter != '_' {
 			req.Rack = &rack
 		}
 		s.ask(req)
-		if strings.ToLower(rack) == rack {
+		if strings.ToLower(rack) == rack && letter != '_' {
 			s.ask(heartbeatOf(id, s.epochOf(id), s.img.Offset))
 		}
 	}

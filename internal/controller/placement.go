@@ -38,7 +38,8 @@ func (t *turn) place(count int, factor int) ([][]int32, error) {
 //
 //   - The replicas of a partition are in different racks, even if a rack only has brokers that are
 //     fenced.
-//   - Within a rack, active brokers come before others. A leader is always active.
+//   - Within a rack, and in a cluster without racks, active brokers come before others. A leader is
+//     always active.
 //   - All active brokers lead about as many partitions, and those with the same leader have
 //     different followers.
 //
@@ -47,7 +48,8 @@ func (t *turn) place(count int, factor int) ([][]int32, error) {
 type placer struct {
 	racks   []rack
 	leaders []position // of the active brokers; racks take turns
-	brokers int        // in all racks
+	spare   []int32    // the brokers that are not active, if no broker has a rack
+	brokers int        // in all racks, and spare
 }
 
 // A rack has the brokers of one rack that take new replicas.
@@ -56,8 +58,8 @@ type rack struct{ active, others []int32 }
 // A position is that of an active broker.
 type position struct{ rack, nth int }
 
-// placer returns a placer for the brokers as they are now. If no broker has a rack, each counts as
-// one of its own.
+// placer returns a placer for the brokers as they are now. If no broker has a rack, each active one
+// counts as a rack of its own.
 func (t *turn) placer() *placer {
 	p := &placer{}
 	racked := false
@@ -69,9 +71,13 @@ func (t *turn) placer() *placer {
 		if b.Cordoned() {
 			continue
 		}
+		p.brokers++
 		name := strconv.Itoa(int(b.ID))
 		if racked {
 			name = b.RackName()
+		} else if !t.active(b.ID) {
+			p.spare = append(p.spare, b.ID)
+			continue
 		}
 		i, known := at[name]
 		if !known {
@@ -83,7 +89,6 @@ func (t *turn) placer() *placer {
 		} else {
 			r.others = append(r.others, b.ID)
 		}
-		p.brokers++
 	}
 	for nth, more := 0, true; more; nth++ {
 		more = false
@@ -101,10 +106,13 @@ func (t *turn) placer() *placer {
 func (p *placer) replicas(turn, factor int) []int32 {
 	leader, round := p.leaders[turn%len(p.leaders)], turn/len(p.leaders)
 	out := append(make([]int32, 0, factor), p.racks[leader.rack].active[leader.nth])
-	for i := 0; len(out) < factor; i++ {
+	for i := 0; len(out) < min(factor, p.brokers-len(p.spare)); i++ {
 		if id, ok := p.racks[p.follower(leader.rack, round, i)].next(leader.nth+1+round, out); ok {
 			out = append(out, id)
 		}
+	}
+	for i := turn; len(out) < factor; i++ {
+		out = append(out, p.spare[i%len(p.spare)])
 	}
 	return out
 }
