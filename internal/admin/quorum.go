@@ -120,29 +120,22 @@ func (r QuorumReplica) isReplacedBy(o QuorumReplica) bool {
 // Apache's wait up to 2 s for news.
 const voterSilence = 10 * time.Second
 
-// voters returns the controllers that vote.
-func (s *QuorumStatus) voters() []QuorumReplica {
-	return slices.DeleteFunc(slices.Clone(s.Replicas), func(r QuorumReplica) bool { return r.Role == "observer" })
-}
-
-// isSilent reports whether the leader has not heard from a voter for voterSilence.
-func (s *QuorumStatus) isSilent(voter QuorumReplica) bool {
-	i := slices.IndexFunc(s.Replicas, func(r QuorumReplica) bool { return r.Role == "leader" })
-	if i < 0 || s.Replicas[i].LastFetch == nil {
-		return false
-	}
-	asked := s.Replicas[i].LastFetch // when the leader answered, by its own clock
-
-	heard := cmp.Or(voter.LastFetch, voter.LastCaughtUp) // older builds leave out the first now and then
-	return heard == nil || asked.Sub(*heard) > voterSilence
-}
-
 // problems returns those of the controllers that vote.
 func (s *QuorumStatus) problems(now time.Time) []health.Problem {
 	var f health.Facts
-	for _, r := range s.voters() {
+	var asked *time.Time // when the leader answered, by its own clock
+	for _, r := range s.Replicas {
+		if r.Role == "leader" {
+			asked = r.LastFetch
+		}
+	}
+	for _, r := range s.Replicas {
+		if r.Role == "observer" {
+			continue
+		}
 		f.Voters++
-		if s.isSilent(r) {
+		heard := cmp.Or(r.LastFetch, r.LastCaughtUp) // older builds leave out the first now and then
+		if asked != nil && (heard == nil || asked.Sub(*heard) > voterSilence) {
 			f.Missing = append(f.Missing, r.ID)
 		}
 	}

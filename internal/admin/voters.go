@@ -72,30 +72,16 @@ type VoterRemoval struct {
 	Voters      int    // before the removal
 }
 
-// PlanVoterRemoval looks up a voter. It returns an error if the controller is not one, or if too
-// few of the other voters respond to be a majority without it.
+// PlanVoterRemoval looks up a voter. It returns an error if the controller is not one.
 func PlanVoterRemoval(ctx context.Context, c *Cluster, id int32) (VoterRemoval, error) {
 	s, err := c.Quorum(ctx)
 	if err != nil {
 		return VoterRemoval{}, err
 	}
-	return s.planRemoval(id)
-}
-
-func (s *QuorumStatus) planRemoval(id int32) (VoterRemoval, error) {
-	voters := s.voters()
+	voters := slices.DeleteFunc(s.Replicas, func(r QuorumReplica) bool { return r.Role == "observer" })
 	i := slices.IndexFunc(voters, func(r QuorumReplica) bool { return r.ID == id })
 	if i < 0 {
 		return VoterRemoval{}, Failed(removingVoter(id), errors.New("it is not a voter"), "", "see: ottla quorum status")
-	}
-	// The removal itself would be committed, with the vote that it takes away. Nothing could be
-	// committed after it, not even the return of that vote.
-	others := slices.Delete(slices.Clone(voters), i, i+1)
-	absent := slices.DeleteFunc(slices.Clone(others), func(r QuorumReplica) bool { return !r.Replaced && !s.isSilent(r) })
-	if len(absent) > 0 && len(others)-len(absent) <= len(others)/2 {
-		return VoterRemoval{}, Failed(removingVoter(id),
-			fmt.Errorf("the other voters would have no majority, because controller %d does not respond or has a new disk", absent[0].ID), "",
-			fmt.Sprintf("start it, or remove it first: ottla quorum remove %d", absent[0].ID))
 	}
 	return VoterRemoval{ID: id, DirectoryID: voters[i].DirectoryID, Voters: len(voters)}, nil
 }

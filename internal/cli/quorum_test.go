@@ -88,10 +88,6 @@ func TestReplacedController(t *testing.T) {
 			t.Errorf("no %s in:\n%s", want, out)
 		}
 	}
-	testnode.Await(t, "the refusal to remove a voter that the majority needs", func() bool {
-		_, _, stderr := tryCommand(t, "", "quorum", "remove", "1", "--dry-run", "-b", address)
-		return strings.Contains(stderr, "would have no majority")
-	})
 	command(t, address, "", "quorum", "remove", "2", "--yes")
 	command(t, address, "", "quorum", "add", "2")
 	// The old disk stays an observer until it has been unresponsive for an election timeout.

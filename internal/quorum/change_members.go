@@ -59,11 +59,13 @@ func (v *Voter) AddVoter(ctx context.Context, r Replica) error {
 //
 // The error wraps ErrNotLeader if this node does not lead. A leader that is to remove itself hands
 // the leadership over first, and returns that, too. It wraps VOTER_NOT_FOUND if there is no such
-// voter, and INVALID_REQUEST if it is the last one. (KIP-853)
+// voter, and INVALID_REQUEST if it is the last one, or if too many of the others do not respond.
+// (KIP-853)
 func (v *Voter) RemoveVoter(ctx context.Context, r Replica) error {
 	m, why, proposed := member{r.NodeID, r.DirectoryID}, "", false
 	return v.change(ctx, &why, func() (done bool, err error) {
 		why = "the other voters have not confirmed it"
+		missing := slices.DeleteFunc(v.missingVoters(), func(id int32) bool { return id == m.nodeID })
 		switch {
 		case !slices.Contains(v.state.voters, m) && proposed:
 			return true, nil
@@ -71,6 +73,10 @@ func (v *Voter) RemoveVoter(ctx context.Context, r Replica) error {
 			return false, fmt.Errorf("%w: controller %d with directory %s is not a voter", kerr.VoterNotFound, m.nodeID, m.directory)
 		case len(v.state.voters) == 1:
 			return false, fmt.Errorf("%w: controller %d is the only voter: add another first", kerr.InvalidRequest, m.nodeID)
+		case 2*len(missing) >= len(v.state.voters)-1 && !proposed:
+			// The removal would be committed with the vote that it takes away, and nothing after it.
+			return false, fmt.Errorf("%w: without controller %d the voters would have no majority, because controller %d does not respond or has a new disk: start that one, or remove it first",
+				kerr.InvalidRequest, m.nodeID, missing[0])
 		case m == v.self:
 			v.transferLeadership(raft.None)
 			return false, nil
@@ -210,15 +216,19 @@ func (v *Voter) noteSilence() {
 			v.silent[m]++
 		}
 	})
-	var missing []int32
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.mu.missing = v.missingVoters()
+}
+
+// missingVoters is Missing for the driver. It returns a new slice.
+func (v *Voter) missingVoters() (missing []int32) {
 	for _, m := range v.state.voters {
 		if v.silent[m] > ticksPerElection {
 			missing = append(missing, m.nodeID)
 		}
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.mu.missing = missing
+	return missing
 }
 
 // Missing returns the voters that have not answered for longer than an election takes. Only the

@@ -171,6 +171,31 @@ func TestRemovedVoter(t *testing.T) {
 	})
 }
 
+// TestRemovalKeepsMajority: while one of three voters is down, only that one can be removed.
+func TestRemovalKeepsMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1)
+		c.propose(0)
+		leader, _ := c.leader(-1)
+		down := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != leader })]
+		gone := down.replica()
+		down.stop()
+		time.Sleep(time.Minute)
+		for _, n := range c.nodes {
+			if n == down {
+				continue
+			}
+			if err := c.remove(n.replica()); !errors.Is(err, kerr.InvalidRequest) {
+				t.Fatalf("the removal of voter %d, while %d is down: %v", n.id, down.id, err)
+			}
+		}
+		if err := c.remove(gone); err != nil {
+			t.Fatal(err)
+		}
+		c.propose(1)
+	})
+}
+
 // TestVoterCatchesUpFirst: a controller that lacks entries does not vote. So the others can go on
 // without it.
 func TestVoterCatchesUpFirst(t *testing.T) {
