@@ -58,13 +58,23 @@ func (b *Bootstrap) CheckPlacements(img *metadata.Image) error {
 				continue
 			}
 			return fmt.Errorf("node %d keeps %s-%d in log directory %s, which is none of log.dirs. If a disk is not mounted, mount it. "+
-				"If it is permanently lost, name the directory that replaces it: --format-new %s", b.view.NodeID, topic.Name, id, assigned, b.view.Static.LogDirs()[0])
+				"If it is permanently lost, name the directory that replaces it: --format-new %s", b.view.NodeID, topic.Name, id, assigned, b.replacementHint())
 		}
 	}
 	if slices.Equal(replaced, b.replaced) {
 		return nil
 	}
 	return b.noteReplaced(replaced)
+}
+
+// replacementHint returns the argument to suggest for --format-new. Of several log directories,
+// only the administrator knows which one is new.
+func (b *Bootstrap) replacementHint() string {
+	paths := b.view.Static.LogDirs()
+	if len(paths) == 1 {
+		return paths[0]
+	}
+	return "DIR, where DIR is one of " + strings.Join(paths, ", ")
 }
 
 // CheckMetadataLog refuses to begin without the metadata log where this node seems to have one, in
