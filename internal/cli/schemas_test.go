@@ -22,7 +22,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/internal/admin"
 	"ottla/internal/admin/backup"
+	"ottla/internal/admin/restore"
 	"ottla/internal/admin/schemas"
 	"ottla/internal/cli"
 	"ottla/internal/schema"
@@ -349,6 +351,35 @@ func TestDeclaredSchemas(t *testing.T) {
 
 	stray := writeFiles(t, map[string]string{"all.yaml": "version: 1\ntopics: {people: {}}", "person.json": `{"type":"object"}`})
 	to.expect("", "apply --yes -f "+stray, cli.ExitFailed, "person.json")
+}
+
+// A client registers between the plan of a restore and its lock. The restore stops, and its remedy
+// works.
+func TestRegistrationBeforeRestoreLocks(t *testing.T) {
+	t.Parallel()
+	old, n := startRegistry(t), startRegistry(t)
+	old.expect(`"int"`, "schema register saved - --type avro", cli.ExitDone)
+	file := old.expect("", "backup -", cli.ExitDone)
+	b, err := backup.Decode("backup", []byte(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	client, err := kgo.NewClient(append(admin.ClientOptions("test"), kgo.SeedBrokers(n.broker.Addr()))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	plan, err := (&restore.Restorer{Client: client, Timeout: time.Minute}).PlanCluster(t.Context(), b, nil, func(string) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.expect(`"long"`, "schema register early - --type avro", cli.ExitDone)
+	if err := plan.Apply(t.Context()); err == nil || !strings.Contains(err.Error(), "has schemas already") {
+		t.Fatalf("the restore: %v", err)
+	}
+	n.expect("", "schema delete early --permanent --yes", cli.ExitDone)
+	n.expect(file, "restore - --yes", cli.ExitDone)
+	n.expect("", "schema get saved", cli.ExitDone, "int")
 }
 
 func TestRestoreSchemas(t *testing.T) {

@@ -164,6 +164,11 @@ func (c *clusterRestore) restoreSchemas(ctx context.Context, planned schemaResto
 		}
 	}
 	rest, err := c.remainingSchemas(ctx) // a client may have registered since the plan
+	if errors.Is(err, errHasSchemas) {
+		// The remedy is to delete those, which the mode forbids. The next restore begins at step 1.
+		now := time.Now().UnixMilli()
+		return errors.Join(err, c.produceSchemas(ctx, producer, []backup.SchemaRecord{{Key: markerKey, TimeMs: now}, {Key: state.ReadOnlyEverywhere().Key, TimeMs: now}}))
+	}
 	if err != nil {
 		return err
 	}
