@@ -163,7 +163,8 @@ func TestBackupAndRestore(t *testing.T) {
 	n.expect("new 0\nnew 1\nnew 2\n", "produce orders -p 0", cli.ExitDone, "offsets 100–102")
 	n.expect("new 3\n", "produce orders -p 1", cli.ExitDone)
 	n.expect("new 4\n", "produce local -k k", cli.ExitDone)
-	n.expect("", restore, cli.ExitDone, `^topics +0 +3$`, `^groups +3 +0$`, `^users +1 +1$`, "group ahead was 4 offsets beyond", "user admin has other credentials")
+	n.expect("", restore, cli.ExitDone, `^topics +0 +3$`, `^groups +3 +0$`, `^users +1 +1$`, "group ahead was 3 offsets beyond",
+		"topic local was recreated without its records, so group ahead continues at its start", "user admin has other credentials")
 
 	for line, output := range want {
 		if got := n.expect("", line, cli.ExitDone); got != output {

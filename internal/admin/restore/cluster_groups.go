@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -83,6 +84,8 @@ type limit struct {
 	// end is where the restored records end, or start if that is higher. Records from there on are
 	// lost, and new ones get their offsets: a group that went on beyond it would skip those.
 	end int64
+	// recreated says that the topic is not the one of the backup, whose offsets mean nothing in it.
+	recreated bool
 }
 
 // findLimits adds those of a topic's partitions to limits.
@@ -101,7 +104,8 @@ func (c *clusterRestore) findLimits(ctx context.Context, t backup.Topic, limits 
 		return admin.Failed("describe topic "+t.Name, err, "", "")
 	}
 	var ends kadm.OffsetsForLeaderEpochs
-	if admin.ID(topics[t.Name].ID) == t.ID {
+	recreated := admin.ID(topics[t.Name].ID) != t.ID
+	if !recreated {
 		var req kadm.OffsetForLeaderEpochRequest
 		for i, epoch := range t.LeaderEpochs[:min(len(t.LeaderEpochs), len(topics[t.Name].Partitions))] {
 			req.Add(t.Name, int32(i), epoch)
@@ -111,7 +115,7 @@ func (c *clusterRestore) findLimits(ctx context.Context, t backup.Topic, limits 
 	for partition, start := range starts[t.Name] {
 		end := ends[t.Name][partition] // its offset is 0 or -1 if there are no such records
 		err = cmp.Or(err, end.Err)
-		limits[topicpartition.ByName{Topic: t.Name, Partition: partition}] = limit{start.Offset, max(start.Offset, end.EndOffset)}
+		limits[topicpartition.ByName{Topic: t.Name, Partition: partition}] = limit{start.Offset, max(start.Offset, end.EndOffset), recreated}
 	}
 	return admin.Failed("find the end of the restored records of "+t.Name, err, "", "")
 }
@@ -125,6 +129,7 @@ func (c *clusterRestore) restoreGroup(ctx context.Context, g backup.Group, limit
 	}
 	var offsets kadm.Offsets
 	var deleted, lost int64
+	recreated := map[string]bool{}
 	for _, o := range missing {
 		limit, exists := limits[topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}]
 		if !exists { // the topic was created anew, with fewer partitions
@@ -134,7 +139,11 @@ func (c *clusterRestore) restoreGroup(ctx context.Context, g backup.Group, limit
 		if restored.At == o.Offset {
 			restored.Metadata = string(o.Metadata)
 		}
-		deleted, lost = deleted+max(0, limit.start-o.Offset), lost+max(0, o.Offset-limit.end)
+		if limit.recreated {
+			recreated[o.Topic] = true
+		} else {
+			deleted, lost = deleted+max(0, limit.start-o.Offset), lost+max(0, o.Offset-limit.end)
+		}
 		offsets.Add(restored)
 	}
 	if len(offsets) == 0 {
@@ -142,6 +151,9 @@ func (c *clusterRestore) restoreGroup(ctx context.Context, g backup.Group, limit
 	}
 	if err := c.cluster.CommitOffsets(ctx, g.Name, g.Share, offsets); err != nil {
 		return err
+	}
+	for _, topic := range slices.Sorted(maps.Keys(recreated)) {
+		c.note(fmt.Sprintf("topic %s was recreated without its records, so group %s continues at its start", topic, g.Name))
 	}
 	if deleted > 0 {
 		c.note(fmt.Sprintf("group %s was %s before the restored records, and continues at their start", g.Name, humanize.Plural(deleted, "offset")))
