@@ -74,7 +74,7 @@ func (v *Voter) RemoveVoter(ctx context.Context, r Replica) error {
 		case len(v.state.voters) == 1:
 			return false, fmt.Errorf("%w: controller %d is the only voter: add another first", kerr.InvalidRequest, m.nodeID)
 		case 2*len(missing) >= len(v.state.voters)-1 && !proposed:
-			// The removal would be committed with the vote that it takes away, and nothing after it.
+			// The removal could be committed with this voter's help, but nothing after it.
 			return false, fmt.Errorf("%w: without controller %d the voters would have no majority, because controller %d does not respond or has a new disk: start that one, or remove it first",
 				kerr.InvalidRequest, m.nodeID, missing[0])
 		case m == v.self:

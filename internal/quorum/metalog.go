@@ -185,7 +185,7 @@ type damageError struct {
 }
 
 func (e *damageError) Error() string {
-	return fmt.Sprintf("%s is corrupt at offset %d: %s; restore it from another controller or a backup", e.dir, e.offset, e.reason)
+	return fmt.Sprintf("%s is corrupt at offset %d: %s; to repair it, see: ottla help disaster", e.dir, e.offset, e.reason)
 }
 
 // check returns a *damageError if the batch is damaged or does not begin at offset.
