@@ -17,7 +17,7 @@ import (
 
 // TestRemoteStorageExchange hands a log directory, and the objects that belong to it, from Apache
 // Kafka with Aiven's plugin to ottla, and back. Each reads what the other has copied there, and
-// goes on with it. The first time, ottla leaves a __remote_log_metadata that begins with a snapshot.
+// goes on with it. Once, ottla leaves a __remote_log_metadata that begins with a snapshot.
 func TestRemoteStorageExchange(t *testing.T) {
 	dir, objects := t.TempDir(), t.TempDir()
 	settings, err := testenv.RemoteStorage(t.Context(), objects)
