@@ -202,7 +202,7 @@ func TestVerdicts(t *testing.T) {
 		{name: "a purged tombstone", source: "_ _ b=1", here: "a=1 a= b=1", want: "equal -1"},
 		{name: "a gap that the source's new leader lacks", source: "a=1 b=,c=", here: "a=1 _ filler", want: "equal -1"},
 		{name: "the same after a reversal", source: "a=1 _ filler", here: "a=1 b=,c=", want: "equal -1"},
-		{name: "a filler in place of values", source: "a=1 b=1,c=1", here: "a=1 _ filler", want: "differs 1 the record is its key's latest value only at the source"},
+		{name: "a filler in place of a value", source: "a=1 b=1,c=", here: "a=1 _ filler", want: "differs 1 the record is its key's latest value only at the source"},
 		{name: "a missed tombstone", source: "_ _ b=1", here: "a=1 _ b=1", want: "differs 0 the record is its key's latest value only here"},
 		{name: "a lost tombstone", source: "a=1 a= b=1", here: "a=1 _ b=1", want: "differs 0 the record is its key's latest value only here"},
 		{name: "replaced by a record that is not copied", source: "_ b=1 a=2", here: "a=1 b=1", want: "equal -1"},
