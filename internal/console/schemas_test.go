@@ -119,6 +119,7 @@ func TestRightsOfSubjects(t *testing.T) {
 	s := startSecured(t)
 	s.grant("ALLOW READ TOPIC orders")
 	own := s.register("orders-value", avroRecord("Order", "buyer"))
+	s.register("salaries-value", avroRecord("Salary", "secret", "old")) // so that the next id is none of context hr
 	secret := s.register("salaries-value", avroRecord("Salary", "secret"))
 	s.register(":.hr:orders-value", avroRecord("Other", "secret"))
 	s.register(":.hr:orders-value", avroRecord("Other", "secret", "more"))
