@@ -36,8 +36,9 @@ func New(client *kgo.Client, timeout time.Duration) *Client {
 	return &Client{client: client, admin: kadm.NewClient(client), timeout: timeout}
 }
 
-// ErrUnsupported says that the brokers run Apache Kafka or an earlier release of ottla.
-var ErrUnsupported = errors.New("the cluster has no mirrors: its brokers run Apache Kafka or an earlier release of ottla")
+// ErrUnsupported says that a broker runs Apache Kafka or an earlier release of ottla. The
+// controller admits no such broker beside a mirror.
+var ErrUnsupported = errors.New("the cluster has no mirrors: a broker runs Apache Kafka or an earlier release of ottla")
 
 // IsNotFound reports whether an error says that there is no such mirror.
 func IsNotFound(err error) bool { return errors.Is(err, kerr.ResourceNotFound) }
@@ -51,8 +52,9 @@ func (c *Client) sourceTimeout() time.Duration {
 func (c *Client) failed(ctx context.Context, what string, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, min(c.timeout, admin.Wait))
 	defer cancel()
-	if brokers := c.client.DiscoveredBrokers(); len(brokers) > 0 && admin.LacksAPI(ctx, c.client, brokers[0], protocol.DescribeMirrorsKey) ||
-		admin.LacksAPI(ctx, c.client, c.client.SeedBrokers()[0], protocol.DescribeMirrorsKey) {
+	lacksMirrors := func(b *kgo.Broker) bool { return admin.LacksAPI(ctx, c.client, b, protocol.DescribeMirrorsKey) }
+	// In a mixed cluster the request may have gone to any broker.
+	if slices.ContainsFunc(append(c.client.DiscoveredBrokers(), c.client.SeedBrokers()[0]), lacksMirrors) {
 		return fmt.Errorf("%s: %w", what, ErrUnsupported)
 	}
 	return admin.Failed(what, err, "", "")

@@ -337,8 +337,10 @@ func TestMirrorAndBack(t *testing.T) {
 	b.mirror(t, "delete", "back", "--yes")
 	joining.await(t)
 	b.awaitBrokers(t, 2)
-	if out, err := b.tryMirror(t, create...); err == nil || !strings.Contains(out, "Apache Kafka") {
-		t.Errorf("create, in a cluster with a broker of Apache Kafka: %v\n%s", err, out)
+	for range 20 { // the command picks a broker at random
+		if out, err := b.tryMirror(t, create...); err == nil || !strings.Contains(out, "Apache Kafka") {
+			t.Fatalf("create, in a cluster with a broker of Apache Kafka: %v\n%s", err, out)
+		}
 	}
 	joining.stop(t)
 	source.stop(t)
