@@ -202,5 +202,6 @@ func (c *cluster) properties(m *machine) map[string]string {
 	p["node.id"], p["controller.quorum.voters"] = fmt.Sprint(m.id), strings.Join(voters, ",")
 	p["process.roles"], p["listeners"] = strings.Join(roles, ","), strings.Join(listeners, ",")
 	p["log.dirs"] = strings.Join(m.logDirs(), ",")
+	p["super.users"] = "User:ANONYMOUS" // also without an authorizer, only these can back up credentials
 	return p
 }

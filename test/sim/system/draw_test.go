@@ -67,7 +67,7 @@ func (d *draw) drawCluster() {
 		when(d.combined, " combined=true") + when(d.disks > 1, " disks=2") +
 		when(d.chance(12), " rtt="+pick(d, "20ms", "80ms", "300ms")) +
 		when(d.chance(30), " fsync="+pick(d, "1ms", "10ms")) +
-		when(d.chance(15), " "+authorizer+" allow.everyone.if.no.acl.found=true super.users=User:ANONYMOUS") +
+		when(d.chance(15), " "+authorizer+" allow.everyone.if.no.acl.found=true") +
 		when(d.chance(15), " stray=true") +
 		when(d.registry, " registry=true") +
 		when(d.tiered, " remote.log.storage.system.enable=true") +
