@@ -268,8 +268,8 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 		return nil
 	case target.Leader == p.set.nodeID:
 		err = p.prepareLeader(log, target)
-	case !p.whole || p.withdrawn.Load():
-		err = p.cutAtDamage(log, target)
+	default:
+		err = p.prepareFollower(log, target)
 	}
 	if err == nil {
 		p.whole = true
@@ -306,14 +306,24 @@ func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition) 
 	return log.InterruptTxnsOfLostTail(p.foundIncomplete.Load())
 }
 
-// cutAtDamage ends a follower's log before the first records that recovery found to be missing, or
-// for which it has withdrawn. The leader sends them again. The log stays as it is if the replica
-// may be elected, since it has to have what was acknowledged. Then only the corruption is repaired,
-// see mendSoon.
-func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) error {
+// prepareFollower is the part of prepare for a replica that is to follow. The log stays as it is if
+// the replica may be elected, since it has to have what was acknowledged. Then only corruption is
+// repaired, see mendSoon.
+func (p *Partition) prepareFollower(log *storage.Log, target *metadata.Partition) error {
 	if slices.Contains(target.ISR, p.set.nodeID) || slices.Contains(target.ELR, p.set.nodeID) {
 		return nil
 	}
+	if !p.whole || p.withdrawn.Load() {
+		if err := p.cutAtDamage(log, target); err != nil {
+			return err
+		}
+	}
+	return p.truncateCompactedTail(log, target.Mirrored)
+}
+
+// cutAtDamage ends a follower's log before the first records that recovery found to be missing, or
+// for which it has withdrawn. The leader sends them again.
+func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) error {
 	end := log.End().Offset
 	to := end
 	if !slices.Contains(target.LastKnownELR, p.set.nodeID) { // a leader recovery may need the batch
@@ -326,6 +336,16 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 		return nil
 	}
 	p.set.logger.Info("a follower's log lacks records; fetching them again from the gap on", "topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", end)
+	if err := p.refetchFrom(log, to); err != nil {
+		return err
+	}
+	log.SetRepairing(false)
+	return nil
+}
+
+// refetchFrom truncates a follower's log at an offset, although the records after it may be
+// committed.
+func (p *Partition) refetchFrom(log *storage.Log, to int64) error {
 	if err := p.markIncomplete(log); err != nil {
 		return err
 	}
@@ -336,7 +356,6 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 	if err := truncate(to); err != nil {
 		return err
 	}
-	log.SetRepairing(false)
 	p.cut(log, fully)
 	return nil
 }

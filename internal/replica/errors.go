@@ -15,9 +15,9 @@ var (
 	// waits for that. Clients see NOT_LEADER_OR_FOLLOWER (6).
 	ErrOpening = errors.New("the replica is not ready yet")
 	// ErrOffsetNotAvailable says that a new leader's high watermark has not reached the start of
-	// its epoch yet, or that it has not loaded the list of segments in remote storage. Clients see
-	// OFFSET_NOT_AVAILABLE (78).
-	ErrOffsetNotAvailable = errors.New("the leader was just elected and does not know the high watermark or the tiered segments yet; retry")
+	// its epoch yet, that it has not loaded the list of segments in remote storage, or that the
+	// start of a mirrored log is not committed. Clients see OFFSET_NOT_AVAILABLE (78).
+	ErrOffsetNotAvailable = errors.New("the leader does not know the high watermark or the tiered segments yet; retry")
 	// ErrNotDeletable says that the topic's cleanup.policy does not allow deleting records. Clients
 	// see POLICY_VIOLATION (44).
 	ErrNotDeletable = errors.New("records cannot be deleted from a topic whose cleanup.policy does not contain delete")

@@ -38,11 +38,14 @@ type ListOffsetsOptions struct {
 }
 
 // ListOffsets returns the offset of the first record that is not older than a timestamp. It finds
-// only records that Read would return at the same isolation level. Errors are those of Read,
-// ErrOffsetNotAvailable and ErrUnsupportedTimestamp. Source: Kafka's
-// Partition.fetchOffsetForTimestamp and UnifiedLog.fetchOffsetByTimestamp.
+// only records that Read would return at the same isolation level. Errors are those of Read, and
+// ErrUnsupportedTimestamp. Source: Kafka's Partition.fetchOffsetForTimestamp and
+// UnifiedLog.fetchOffsetByTimestamp.
 func (p *Partition) ListOffsets(ctx context.Context, o ListOffsetsOptions) (FoundOffset, error) {
 	v, err := p.serve(o.LeaderEpoch, !o.AnyReplica)
+	if err == nil {
+		err = p.checkStartCommitted(v, o.Isolation)
+	}
 	if err != nil {
 		return nothingFound, err
 	}

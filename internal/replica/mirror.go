@@ -64,6 +64,39 @@ func (p *Partition) prepareMirrored(log *storage.Log, m *metadata.Mirrored) erro
 	return nil
 }
 
+// truncateCompactedTail truncates a follower's log at its high watermark if the source may have
+// compacted the batches after it. A leader that was replaced can fetch them long after its
+// successor, without tombstones and markers that the successor has. Leader epochs do not show that.
+func (p *Partition) truncateCompactedTail(log *storage.Log, m *metadata.Mirrored) error {
+	hw, end := p.HighWatermark(), log.End().Offset
+	if m == nil || hw >= min(end, log.CompactionMarks().Compacted) {
+		return nil
+	}
+	p.set.logger.Info("the source may have compacted a mirrored follower's uncommitted records; fetching them from the leader",
+		"topic", p.topic, "partition", p.id, "offset", hw, "logEndOffset", end)
+	return p.refetchFrom(log, hw)
+}
+
+// checkStartCommitted returns ErrOffsetNotAvailable for a consumer of a mirrored log whose start an
+// electable replica may not have reached. [MirrorLeader.BeginAt] raises the high watermark without
+// the followers. After a failover to one of them, new records would get offsets that the consumer
+// has passed. Such a log has no committed record, so none is withheld.
+func (p *Partition) checkStartCommitted(v *view, i Isolation) error {
+	if !v.mirrored.IsReadOnly() || v.role != state.Leader || i == ReadReplica {
+		return nil
+	}
+	start := v.log.StartOffset()
+	if start == 0 || p.HighWatermark() > start {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.mu.state.IsReplicatedTo(start, v.minISR) {
+		return ErrOffsetNotAvailable
+	}
+	return nil
+}
+
 // abortForeign aborts the source's open transactions in a log that has begun a leader epoch after
 // its mirror has stopped. See [storage.ForeignCoordinatorEpoch].
 func abortForeign(log *storage.Log, target *metadata.Partition) error {

@@ -35,6 +35,26 @@ func TestTakeOverFailsWaiters(t *testing.T) {
 	}
 }
 
+// TestUncommittedStartIsHidden: after a failover to the follower, the log would go on at offset 0.
+func TestUncommittedStartIsHidden(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil, "/d")
+	f.apply(topic(topicA, "a"), partition(topicA, 1, 1, []int32{1, 2}, []int32{1, 2}))
+	leader := f.enterPhase(10, metadata.Mirrored{Phase: protocol.PhaseMirroring})
+	consumerGets := func(want error) {
+		t.Helper()
+		r, readErr := leader.Read(ReadOptions{Offset: 7, LeaderEpoch: -1, LastFetchedEpoch: -1})
+		r.Slice.Release()
+		_, listErr := leader.ListOffsets(t.Context(), ListOffsetsOptions{Timestamp: EarliestTimestamp, LeaderEpoch: -1})
+		if !errors.Is(readErr, want) || !errors.Is(listErr, want) {
+			t.Errorf("Read: %v; ListOffsets: %v; want %v", readErr, listErr, want)
+		}
+	}
+	f.ok(leader.BeginAt(7))
+	consumerGets(ErrOffsetNotAvailable)
+	f.fetch(leader.Partition, 2, 7, -1)
+	consumerGets(nil)
+}
+
 // TestFollowerOfLaterEpoch: the leader of a mirrored partition has no epoch of its own that would
 // be later than each follower's.
 func TestFollowerOfLaterEpoch(t *testing.T) {

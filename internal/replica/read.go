@@ -72,11 +72,14 @@ type ReadResult struct {
 // Read pins the batches from an offset on, up to what the isolation level lets the reader see; an
 // empty Slice says that there is nothing yet.
 //
-// Errors: ErrOpening, ErrUnknownPartition, *NotLeaderError, *LeaderEpochError, *OfflineError, and
-// those of [storage.Log.Read], of which *storage.OffsetOutOfRangeError also stands for a
-// LastFetchedEpoch that is not known here.
+// Errors: ErrOpening, ErrUnknownPartition, ErrOffsetNotAvailable, *NotLeaderError,
+// *LeaderEpochError, *OfflineError, and those of [storage.Log.Read], of which
+// *storage.OffsetOutOfRangeError also stands for a LastFetchedEpoch that is not known here.
 func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	v, err := p.serve(o.LeaderEpoch, !o.AnyReplica)
+	if err == nil {
+		err = p.checkStartCommitted(v, o.Isolation)
+	}
 	if err != nil {
 		return ReadResult{}, err
 	}

@@ -24,8 +24,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "a follower cuts its log to its high watermark (KIP-101)", file: "internal/replica/become.go",
-		old: "		err = p.cutAtDamage(log, target)\n",
-		new: "		err = log.TruncateTo(p.HighWatermark())\n		p.cut(log, false)\n",
+		old: "		err = p.prepareFollower(log, target)\n",
+		new: "		if !p.whole {\n			err = log.TruncateTo(p.HighWatermark())\n			p.cut(log, false)\n		}\n",
 	},
 	{
 		name: "a follower cuts its log to where the leader's epoch ends, and not where its own does (KIP-279)", file: epochFile,

@@ -54,6 +54,7 @@ var laterErrors = []struct {
 }{
 	{kmsg.Produce, 3, kerr.KafkaStorageError, kerr.NotLeaderForPartition},
 	{kmsg.Fetch, 5, kerr.KafkaStorageError, kerr.NotLeaderForPartition},
+	{kmsg.Fetch, 10, kerr.OffsetNotAvailable, kerr.NotLeaderForPartition},
 	{kmsg.ListOffsets, 4, kerr.OffsetNotAvailable, kerr.LeaderNotAvailable},
 }
 

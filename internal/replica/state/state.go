@@ -493,6 +493,14 @@ func (p *Partition) UnderMinISR(minISR int) bool {
 	return len(p.reg.ISR) < min(minISR, len(p.reg.Replicas))
 }
 
+// IsReplicatedTo reports whether each replica that may be elected is known to have reached an
+// offset of a leader's log. Below min.insync.replicas that is not known of the ELR.
+func (p *Partition) IsReplicatedTo(offset int64, minISR int) bool {
+	return !p.UnderMinISR(minISR) && !slices.ContainsFunc(p.followers, func(f Replica) bool {
+		return p.inMaximalISR(f.ID) && f.LogEndOffset < offset
+	})
+}
+
 // advance moves a leader's high watermark and durable offset as far as possible, and returns
 // whether one of them moved.
 func (p *Partition) advance(env *Env) bool {
