@@ -317,8 +317,9 @@ func (s *search) transactions(otherwise Torn) []Transaction {
 type trail struct {
 	txnID
 	began precedent
-	// next is a commit marker of the next epoch, until the batch before it is seen. With version 1
-	// it belongs to a later instance of the producer.
+	// next is a commit marker of the next epoch, unless a batch or marker of that epoch precedes it.
+	// Then it belongs to a later instance of the producer, with version 1. Compaction may have
+	// removed the batches that would tell.
 	next    bool
 	certain bool
 	markers []event // of the transaction's own epoch, as version 1 writes them
@@ -329,12 +330,13 @@ func (t *trail) follow(e event) bool {
 	if e.producer != t.producer {
 		return t.next || !e.marker || e.timestamp >= t.began.timestamp-clockSkew
 	}
-	if t.next && !e.marker && e.epoch == t.epoch {
+	if t.next && !e.marker && e.epoch == t.epoch && len(t.markers) == 0 {
 		t.certain = true
 		return false
 	}
-	t.next = e.commit && e.epoch-1 == t.epoch
 	switch {
+	case e.epoch > t.epoch:
+		t.next = e.commit && e.epoch-1 == t.epoch
 	case e.epoch < t.epoch:
 		if !e.marker && len(t.markers) > 0 { // with version 2, it has ended this earlier transaction
 			t.markers = t.markers[:len(t.markers)-1]

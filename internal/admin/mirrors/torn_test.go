@@ -30,10 +30,13 @@ func TestTorn(t *testing.T) {
 		{"the next one is committed", []string{"7.3:a=1 | 7.3:abort", "7.4:b=1 7.5:commit |"}, "[{7 3 no [t-0] []}] []"},
 		{"another producer's is committed", []string{"7.3:a=1 | 7.3:abort", "8.3:b=1 8.4:commit |"}, "[{7 3 no [t-0] []}] []"},
 		{"its records are compacted", []string{"7.3:a=1 | 7.3:abort", "_ 7.4:commit |"}, "[{7 3 possibly [t-0] [t-1]}] []"},
+		{"also after a marker", []string{"7.3:a=1 | 7.3:abort", "7.3:commit _ 7.4:commit |"}, "[{7 3 possibly [t-0] [t-1]}] []"},
+		{"also after older records", []string{"7.3:a=1 | 7.3:abort", "7.1:b=1 _ 7.4:commit |"}, "[{7 3 possibly [t-0] [t-1]}] []"},
 		{"version 1, torn", []string{"7.0:a=1 7.0:commit@100 7.0:a=2 | 7.0:abort", "7.0:b=1 7.0:commit@103 7.0:b=2 7.0:commit@200 |"}, "[{7 0 possibly [t-0] [t-1]}] []"},
 		{"version 1, the previous one", []string{"7.0:a=1 7.0:commit@100 7.0:a=2 | 7.0:abort", "7.0:b=1 7.0:commit@103 |"}, "[{7 0 no [t-0] []}] []"},
 		{"version 1, the first one there", []string{"7.0:a=1 7.0:commit@100 7.0:a=2 | 7.0:abort", "7.0:b=2 7.0:commit@5000 |"}, "[{7 0 possibly [t-0] [t-1]}] []"},
 		{"version 1, a later instance", []string{"7.0:a=1 | 7.0:abort", "7.1:b=1 7.1:commit@200 |"}, "[{7 0 no [t-0] []}] []"},
+		{"version 1, maybe a later instance", []string{"7.0:a=1 | 7.0:abort", "7.0:b=1 7.0:abort@100 _ 7.1:commit@200 |"}, "[{7 0 possibly [t-0] [t-1]}] []"},
 		{"a partition cannot be read", []string{"7.3:a=1 | 7.3:abort", ""}, "[{7 3 unknown [t-0] []}] [Commit markers were not searched in t-1: TOPIC_AUTHORIZATION_FAILED.]"},
 		{"the markers are gone", []string{"_ | _ a=1"}, "[] [Open transactions are unknown in t-0: retention or compaction has removed the abort markers.]"},
 	} {
