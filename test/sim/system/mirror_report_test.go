@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/admin/mirrors"
+	"ottla/internal/record"
 )
 
 // These checks hold the report and the outcome of a switch to the history.
@@ -84,6 +85,7 @@ func (m *mirror) checkTorn() *violation {
 		for origin, c := range p.mirrored.copies {
 			switch {
 			case c.txn == nil || c.offset < 0 || origin.txn.outcome == aborted:
+			case c.txn.outcome == aborted && c.mayBeCompactedAtSource(time.Now()) && !p.hadBatchAt(c.offset): // never copied
 			case c.txn.outcome == aborted:
 				cut = append(cut, c)
 			case c.txn.outcome == committed && !c.mayBeDeleted(time.Now()):
@@ -106,4 +108,12 @@ func (m *mirror) checkTorn() *violation {
 		}
 	}
 	return nil
+}
+
+// hadBatchAt reports whether a replica's disk was seen to have a batch at an offset. The history is
+// locked.
+func (p *partition) hadBatchAt(offset int64) bool {
+	return slices.ContainsFunc(p.segments, func(s committedSegment) bool {
+		return slices.ContainsFunc(s.batches, func(b record.Header) bool { return b.BaseOffset <= offset && offset < b.NextOffset() })
+	})
 }
