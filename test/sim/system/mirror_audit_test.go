@@ -210,7 +210,9 @@ func (m *mirror) checkGroupOffsets(c *client, p *partition, want map[string]int6
 			return err
 		}
 		least := min(offset, get(c.history, func() int64 { return p.mirrored.end }))
-		if got := number(value); got < least || got > max(least, start) {
+		// The start may be that of a replaced leader, or lower than a former leader's.
+		got := number(value)
+		if got < least || got > max(least, start) && !get(c.history, func() bool { return p.mirrored.from.mayStartAt(got) }) {
 			return fmt.Errorf("%w: %s has %d in %v, which starts at %d; want %d", errWrongOffset, group, got, p, start, least)
 		}
 	}

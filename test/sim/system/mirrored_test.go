@@ -168,6 +168,14 @@ func (p *partition) mayStartAfter(offset int64) bool {
 		p.unclean || p.topic.history.beyondBudget || p.mirrored != nil && p.mirrored.from.mayStartAfter(offset)
 }
 
+// mayStartAt reports whether a partition has been allowed to delete all records before an offset.
+// The history is locked.
+func (p *partition) mayStartAt(offset int64) bool {
+	return p.mayStartAfter(offset-1) && !slices.ContainsFunc(p.entries, func(e *entry) bool {
+		return e.offset >= 0 && e.offset < offset && !e.mayBeDeleted(time.Now()) && !e.mayBeCompacted(time.Now())
+	})
+}
+
 // atSource returns the origin of a copy, at the offset that the copy has.
 func (e *entry) atSource() *entry {
 	origin := *e.origin
