@@ -336,16 +336,6 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 		return nil
 	}
 	p.set.logger.Info("a follower's log lacks records; fetching them again from the gap on", "topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", end)
-	if err := p.refetchFrom(log, to); err != nil {
-		return err
-	}
-	log.SetRepairing(false)
-	return nil
-}
-
-// refetchFrom truncates a follower's log at an offset, although the records after it may be
-// committed.
-func (p *Partition) refetchFrom(log *storage.Log, to int64) error {
 	if err := p.markIncomplete(log); err != nil {
 		return err
 	}
@@ -356,6 +346,7 @@ func (p *Partition) refetchFrom(log *storage.Log, to int64) error {
 	if err := truncate(to); err != nil {
 		return err
 	}
+	log.SetRepairing(false)
 	p.cut(log, fully)
 	return nil
 }

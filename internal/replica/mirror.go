@@ -64,17 +64,26 @@ func (p *Partition) prepareMirrored(log *storage.Log, m *metadata.Mirrored) erro
 	return nil
 }
 
-// truncateCompactedTail truncates a follower's log at its high watermark if the source may have
-// compacted the batches after it. A leader that was replaced can fetch them long after its
-// successor, without tombstones and markers that the successor has. Leader epochs do not show that.
+// truncateCompactedTail removes what a replaced leader has fetched and not committed, if the source
+// may have compacted it. The successor may have fetched the same offsets long before, with
+// tombstones and markers that are missing here. Leader epochs do not show that.
+//
+// Only a leader knows what is uncommitted. A follower's high watermark lags, and so does the one
+// that a restart finds.
 func (p *Partition) truncateCompactedTail(log *storage.Log, m *metadata.Mirrored) error {
-	hw, end := p.HighWatermark(), log.End().Offset
-	if m == nil || hw >= min(end, log.CompactionMarks().Compacted) {
+	p.mu.Lock()
+	led, to := p.mu.state.Role() == state.Leader, max(p.mu.state.HighWatermark(), p.mu.state.EpochStart())
+	p.mu.Unlock()
+	if m == nil || !led || to >= min(log.End().Offset, log.CompactionMarks().Compacted) {
 		return nil
 	}
-	p.set.logger.Info("the source may have compacted a mirrored follower's uncommitted records; fetching them from the leader",
-		"topic", p.topic, "partition", p.id, "offset", hw, "logEndOffset", end)
-	return p.refetchFrom(log, hw)
+	p.set.logger.Info("a mirror's former leader truncates uncommitted records that the source may have compacted",
+		"topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", log.End().Offset)
+	if err := log.TruncateTo(to); err != nil {
+		return err
+	}
+	p.cut(log, false)
+	return nil
 }
 
 // checkStartCommitted returns ErrOffsetNotAvailable for a consumer of a mirrored log whose start an
