@@ -215,7 +215,8 @@ func (p *producer) checkRefusal(err error, to *partition, recent []*batch) {
 	if known && len(recent) == 0 && to.mirrored != nil && !p.history.isLossy(to) {
 		p.fail("refused", "%v refuses the new producer %d: %v", to, p.id, err)
 	}
-	if isRefusal(err) && !errors.Is(err, kerr.InvalidTimestamp) && len(recent) > 0 && p.mustRemember(recent[len(recent)-1]) {
+	unrelated := errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.PolicyViolation) // a reversal has begun
+	if isRefusal(err) && !unrelated && len(recent) > 0 && p.mustRemember(recent[len(recent)-1]) {
 		p.fail("sequence", "%v refuses the batch after the one at offset %d: %v", to, recent[len(recent)-1].offset, err)
 	}
 }
