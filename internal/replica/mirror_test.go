@@ -7,6 +7,7 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
 )
@@ -53,6 +54,43 @@ func TestUncommittedStartIsHidden(t *testing.T) {
 	consumerGets(ErrOffsetNotAvailable)
 	f.fetch(leader.Partition, 2, 7, -1)
 	consumerGets(nil)
+}
+
+// TestCompactedTail: offset 0 is committed, and the source has compacted the batch after it. Broker
+// 2 then leads without this replica in the ISR.
+func TestCompactedTail(t *testing.T) {
+	for name, c := range map[string]struct {
+		followsFirst bool
+		wantEnd      int64
+	}{
+		"a leader truncates it":                       {false, 1},
+		"a follower keeps it, as it may be committed": {true, 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, vfs.NewMem(), nil, "/d")
+			f.apply(topic(topicA, "a"), partition(topicA, 1, 1, []int32{1, 2, 3}, []int32{1, 2}))
+			leader := f.enterPhase(10, metadata.Mirrored{Phase: protocol.PhaseMirroring})
+			for _, offset := range []int64{0, 5} {
+				b, _ := batch(1000, "x")
+				record.SetBaseOffset(b, offset)
+				record.SetLeaderEpoch(b, 4)
+				var group AppendGroup
+				f.ok(leader.Append(SourceBatches{Bytes: b, Records: 1, End: offset + 1, SourceEnd: 6}, &group))
+				group.Release()
+			}
+			f.fetch(leader.Partition, 2, 1, -1)
+			elect := func(broker int32, isr ...int32) *Partition {
+				f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = broker, isr }))
+				return f.ready(topicA)
+			}
+			if c.followsFirst {
+				elect(3, 1, 2, 3)
+			}
+			if end := elect(2, 2, 3).LogEndOffset(); end != c.wantEnd {
+				t.Errorf("the log ends at %d, want %d", end, c.wantEnd)
+			}
+		})
+	}
 }
 
 // TestFollowerOfLaterEpoch: the leader of a mirrored partition has no epoch of its own that would
