@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -88,7 +89,7 @@ func (v *Voter) receiveRaft(m *message) error {
 		v.senseless(m, err)
 		return nil
 	}
-	if err := v.checkRollback(rm); err != nil {
+	if err := cmp.Or(v.checkRollback(rm), v.checkCommitted(m.from, rm)); err != nil {
 		return err
 	}
 	if slices.Contains(v.state.voters, m.from) {

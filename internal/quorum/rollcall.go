@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -163,4 +164,26 @@ func (v *Voter) assumeVoted(term uint64) error {
 		return err
 	}
 	return errors.Join(v.saveQuorumState(), v.noteVoting())
+}
+
+// checkCommitted returns the error that ends this voter if a leader sends another entry in the
+// place of one that is applied here. That leader was elected after a roll call had timed out. Raft
+// never replaces a committed entry, so the two would send and reject it without end.
+func (v *Voter) checkCommitted(leader member, m *pb.Message) error {
+	if m.GetType() != pb.MsgApp || m.GetTerm() < v.state.term || m.GetIndex() > v.applied.index {
+		return nil
+	}
+	last := logEnd{m.GetLogTerm(), m.GetIndex()}
+	for _, e := range m.GetEntries() {
+		if e.GetIndex() <= v.applied.index {
+			last = logEnd{e.GetTerm(), e.GetIndex()}
+		}
+	}
+	// If the entry is compacted here, raft asks for those after the commit index.
+	if own, err := v.raft.Term(last.index); err == nil && own != last.term {
+		return fmt.Errorf("controller %d leads without metadata changes that are committed here: it was elected while this controller was away, "+
+			"by one whose disk is an old copy. To give these changes up and follow it: %s, and run: ottla quorum remove %d && ottla quorum add %[3]d",
+			leader.nodeID, v.startAsNew(), v.self.nodeID)
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,6 +84,27 @@ func TestRollCallTimesOut(t *testing.T) {
 		c.propose(1)
 		if took := time.Since(began); took < rollCallTimeout || took > rollCallTimeout+5*time.Second {
 			t.Errorf("the first commit took %v", took)
+		}
+	})
+}
+
+// TestCommittedEntryIsLost: the only voter that has it returns after the roll call has timed out.
+// It can never follow the others, and says what to do.
+func TestCommittedEntryIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1)
+		absent, rolledBack, lagging := forgetCommit(c)
+		c.isolate(absent, true)
+		rolledBack.start()
+		lagging.start()
+		time.Sleep(rollCallTimeout + 5*time.Second)
+		c.isolate(absent, false)
+		time.Sleep(5 * time.Second)
+		if err := absent.failed.Load(); err == nil || !strings.Contains((*err).Error(), "leads without metadata changes that are committed here") {
+			t.Errorf("it ended with %v", err)
+		}
+		if rolledBack.failed.Load() != nil || lagging.failed.Load() != nil {
+			t.Error("a voter of the majority has ended")
 		}
 	})
 }

@@ -256,6 +256,9 @@ func (r *run) logf(format string, a ...any) {
 // warned keeps a node's warning: beyond the damage budget, loss has to be reported.
 func (r *run) warned(line string) {
 	r.history.update(func() { r.history.warnings = append(r.history.warnings, line) })
+	if strings.Contains(line, "leads without metadata changes that are committed here") {
+		r.giveUp("the quorum has lost committed metadata")
+	}
 }
 
 // fail reports a violation and ends the run. kind is one word, by which the shrinker tells whether
