@@ -80,8 +80,10 @@ func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartition
 // transaction is open in it that had ended there. own is its last stable offset. The log may
 // then lack tombstones too.
 func describeMissedMarker(row *protocol.MirrorPartition, own int64, source *sourcePartition) {
-	// The source's last stable offset says nothing of a transaction that began before its log.
-	if row.End >= source.end && source.start <= own && own < source.lastStable {
+	// The source's last stable offset says nothing of a transaction that began before its log. Here
+	// such a transaction shows as one that begins at the log start.
+	beganInLog := source.start <= own && (own > row.Start || own == 0)
+	if row.End >= source.end && beganInLog && own < source.lastStable {
 		row.Problem, row.Message = protocol.SourceDeleted, fmt.Sprintf("The source's compaction has removed the marker of the transaction at offset %d "+
 			"before it was copied, so consumers with read_committed wait there. Delete the topic here to copy it again, or fail over to abort the transaction.", own)
 	}
