@@ -180,7 +180,8 @@ func (m *mirror) checkPromoted(c, source *client, before sourceState) {
 			if err == nil {
 				err = m.checkGroupOffsets(c, p, want)
 			}
-			if errors.Is(err, errWrongOffset) {
+			// Soon after a fault, a coordinator that has been replaced may still respond.
+			if errors.Is(err, errWrongOffset) && c.calmFor() > 5*time.Second {
 				c.fail("mirror-promote", "%v", err)
 			}
 			if errors.Is(err, errTopicDeleted) {
