@@ -177,7 +177,7 @@ func (p *Partition) settle() {
 // offline.
 func (p *Partition) retryOrFail(doing string, err error) {
 	switch {
-	case errors.As(err, new(*storage.ExhaustedError)):
+	case errors.As(err, new(*storage.ExhaustedError)) && p.dir.Load().failure.Load() == nil:
 		p.set.logger.Warn("no disk space or file descriptors for a replica yet, trying again", "topic", p.topic, "partition", p.id, "error", err.Error())
 		p.settleLater()
 	case errors.Is(err, storage.ErrRemote):

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -375,6 +376,8 @@ func (m *machine) trip(p *process, wire *tripwire) {
 	}
 }
 
+var unreplayed = regexp.MustCompile(`log directory is offline.*replay journal: .*no space left`)
+
 // logger returns a logger that writes the warnings of a living process to the trace.
 func (m *machine) logger(p *process) *slog.Logger {
 	options := &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
@@ -392,6 +395,9 @@ func (m *machine) logger(p *process) *slog.Logger {
 		}
 		if bytes.Contains(line, []byte("a disk is stalled")) {
 			p.stalled.Store(true)
+		}
+		if unreplayed.Match(line) { // the administrator restarts it, as docs/howto/disks.md says
+			time.AfterFunc(time.Second, p.stop)
 		}
 		if bytes.HasPrefix(line, []byte("level=WARN")) || bytes.HasPrefix(line, []byte("level=ERROR")) {
 			m.cluster.warned(string(line))

@@ -22,7 +22,7 @@ func shrink(p plan, deadline time.Time, fails func(plan) bool) plan {
 		for i := len(p.others) - 1; i >= 0; i-- {
 			try(p.withoutCluster(i))
 		}
-		for i := len(p.topics) - 1; i >= 0; i-- {
+		for i := len(p.topics) - 1; i >= 0 && len(p.topics) > 1; i-- { // a mirror of none would be stuck
 			try(p.withoutTopic(i))
 		}
 		for size := max(len(p.steps)/2, 1); size > 0; size /= 2 {
