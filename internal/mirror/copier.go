@@ -232,7 +232,7 @@ func (c *copier) begin(tail replica.MirrorTail, offset int64, run *run, sourceEn
 		return nil
 	}
 	c.p.mu.Lock()
-	c.p.mu.began = offset
+	c.p.mu.began, c.p.mu.problem = offset, "" // the skip has solved it, even if the append fails
 	c.p.mu.Unlock()
 	return c.leader.BeginAt(start)
 }
