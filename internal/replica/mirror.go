@@ -41,6 +41,9 @@ func (p *Partition) prepareMirrored(log *storage.Log, m *metadata.Mirrored) erro
 		if err != nil || log.LatestEpoch() >= m.Epoch {
 			return err
 		}
+		if err := p.truncateAfterStop(log, m.Reset); err != nil {
+			return err
+		}
 		// The source's compaction may have raised the marks to offsets that were never copied.
 		return log.LimitCompactionMarksTo(m.Reset)
 	}
@@ -61,6 +64,20 @@ func (p *Partition) prepareMirrored(log *storage.Log, m *metadata.Mirrored) erro
 		return err
 	}
 	p.cut(log, compacted)
+	return nil
+}
+
+// truncateAfterStop removes what a replaced leader has copied beyond the offset at which the mirror
+// has stopped: it can be elected before it has followed. The log has no later leader epoch. If
+// tiered storage has that offset, the records were committed, and stay.
+func (p *Partition) truncateAfterStop(log *storage.Log, stop int64) error {
+	if log.End().Offset <= max(stop, log.LocalStart()) || log.StartOffset() < stop && stop < log.LocalStart() {
+		return nil
+	}
+	if err := log.TruncateTo(stop); err != nil {
+		return err
+	}
+	p.cut(log, false)
 	return nil
 }
 
