@@ -138,8 +138,13 @@ func (h *history) checkAgreement(p *partition) *violation {
 				return violationf("diverged", "at offset %d of %v, node %d has kept a batch of leader epoch %d, and node %d one of epoch %d",
 					b.BaseOffset, p, other.node, other.epoch, s.node, b.LeaderEpoch)
 			}
-			// A mirror that lags may get a marker's batch only after compaction has emptied it.
-			if !known && b.Attributes.Control() && (b.Count > 0 || p.mirrored == nil) {
+			// A mirror that lags may get a marker's batch only after compaction has emptied it. A
+			// marker on one node may be that of a replaced leader, whose successor has lagged.
+			counts := !known
+			if p.mirrored != nil && p.mirrored.mayMissMarkers() {
+				counts = known && other.node != s.node
+			}
+			if counts && b.Attributes.Control() && (b.Count > 0 || p.mirrored == nil) {
 				markers[b.ProducerID] = append(markers[b.ProducerID], b.BaseOffset)
 			}
 			origins[b.BaseOffset] = origin{s.node, b.LeaderEpoch}
