@@ -63,6 +63,7 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 		return errChanged
 	}
 	defer l.exchanging.Unlock()
+	filled := slices.DeleteFunc(l.Damage(), func(d Damage) bool { return d.From < s.Base || d.To > next })
 	err := l.exchange([]*segment.Segment{s}, cuts, func(a *segment.Active) error {
 		err := l.rebuild(a, s, next, fetch)
 		if err == nil && lacksMarkers {
@@ -74,7 +75,7 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 		return err
 	})
 	if err == nil {
-		err = l.resolveRepaired()
+		err = l.resolveRepaired(filled)
 	}
 	if err == nil {
 		err = l.forgetMended(s.Base, next)

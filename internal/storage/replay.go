@@ -20,6 +20,12 @@ type producerFiles struct {
 	unresolved []UnresolvedTxns
 	skipped    []skippedRange
 	resets     []ProducerReset
+	filled     []Damage // gaps whose files are outdated, see rebuildProducers
+}
+
+// isFilled reports whether a repair has just fetched the offsets [from, to) again.
+func (f *producerFiles) isFilled(from, to int64) bool {
+	return from < to && slices.ContainsFunc(f.filled, func(d Damage) bool { return d.From <= from && to <= d.To })
 }
 
 // note takes in a file's name, if it is one of these.
@@ -68,14 +74,15 @@ func (l *Log) removeAfterSnapshots(name string) error {
 	return nil
 }
 
-// rebuildProducers replaces the producer state after a repair.
-func (l *Log) rebuildProducers() error {
+// rebuildProducers replaces the producer state after a repair. filled are the gaps that it has just
+// fetched again. They may still be empty, if the other replica has compacted their records.
+func (l *Log) rebuildProducers(filled ...Damage) error {
 	if err := l.lockBoth(); err != nil {
 		return err
 	}
 	defer l.unlockBoth()
 	end := l.End().Offset
-	state, err := l.loadProducers(end)
+	state, err := l.loadProducers(end, filled...)
 	if err != nil {
 		return l.health.judge(err)
 	}
@@ -84,8 +91,9 @@ func (l *Log) rebuildProducers() error {
 	return nil
 }
 
-// loadProducers builds the producer state as of offset end. Both slots are held.
-func (l *Log) loadProducers(end int64) (*producers, error) {
+// loadProducers builds the producer state as of offset end. For filled see rebuildProducers. Both
+// slots are held.
+func (l *Log) loadProducers(end int64, filled ...Damage) (*producers, error) {
 	if err := l.saveGaps(); err != nil {
 		return nil, err
 	}
@@ -93,7 +101,7 @@ func (l *Log) loadProducers(end int64) (*producers, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list log directory: %w", err)
 	}
-	var files producerFiles
+	files := producerFiles{filled: filled}
 	for _, e := range entries {
 		files.note(e.Name())
 	}
@@ -112,7 +120,7 @@ func (l *Log) loadProducersFrom(files producerFiles, trusted, end int64) (*produ
 		switch {
 		case u.From <= (*l.segments.Load())[0].Base: // deleted with its segments
 		case u.From > end || u.From == end && u.To > end: // truncated
-		case l.isRepaired(u): // all that was derived behind the gap is derived again
+		case files.isFilled(u.From, u.To) || l.isRepaired(u): // all that was derived behind the gap is derived again
 			repaired, trusted = true, min(trusted, u.From)
 		default:
 			unresolved = append(unresolved, u)
@@ -127,6 +135,9 @@ func (l *Log) loadProducersFrom(files producerFiles, trusted, end int64) (*produ
 	replayedFrom := from
 	state.resetEpoch = l.pendingReset(from)
 	for _, gap := range l.gapsIn(from, end, unresolved) {
+		if files.isFilled(gap.From, gap.To) {
+			continue
+		}
 		if err := l.replayRange(state, from, gap.From, repaired); err != nil {
 			return nil, err
 		}

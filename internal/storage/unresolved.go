@@ -187,12 +187,13 @@ func (l *Log) isRepaired(u UnresolvedTxns) bool {
 	return err == nil && s.pin != nil && s.FirstOffset < u.To
 }
 
-// resolveRepaired rebuilds the producer state if it has unresolved transactions, after a repair.
-func (l *Log) resolveRepaired() error {
+// resolveRepaired rebuilds the producer state if it has unresolved transactions, after a repair of
+// the gaps filled.
+func (l *Log) resolveRepaired(filled []Damage) error {
 	if _, ok := l.Unresolved(); !ok {
 		return nil
 	}
-	return l.rebuildProducers()
+	return l.rebuildProducers(filled...)
 }
 
 // MissingAbortMarker returns the first offset of the first gap in which the marker of one of the

@@ -13,6 +13,11 @@ import (
 // whose marker is in a later segment. Its index entry is lost too, and is rebuilt for the part
 // behind the gap. The repair gives it back its first offset, durably.
 func TestRepairResolvesTransactions(t *testing.T) {
+	t.Run("the records return", func(t *testing.T) { testRepairResolves(t, false) })
+	t.Run("the other replica has compacted them", func(t *testing.T) { testRepairResolves(t, true) })
+}
+
+func testRepairResolves(t *testing.T, compacted bool) {
 	fsys, c := newMem(t), patientConfig()
 	c.SegmentBytes = 400
 	l := open(t, fsys, LogOptions{Config: c})
@@ -47,6 +52,9 @@ func TestRepairResolvesTransactions(t *testing.T) {
 	}
 	if p, ok := l.FirstUnstable(10); !ok || p.Offset != 0 {
 		t.Errorf("the last stable offset is %d, %t", p.Offset, ok)
+	}
+	if compacted {
+		clear(batches)
 	}
 	if err := l.Mend(l.Damage()[0], 10, func(from, to int64) ([]byte, error) { return slices.Concat(batches[from:to]...), nil }); err != nil {
 		t.Fatal(err)
