@@ -227,8 +227,10 @@ func (c *client) readWhole(p *partition) (reading, error) {
 			return reading{}, fmt.Errorf("offset %d: %w", whole.to, err)
 		case f.lastStable < f.highWatermark && !c.history.isLossy(p) && !c.history.isReadOnly(p):
 			return reading{}, fmt.Errorf("node %d has the last stable offset %d and the high watermark %d", f.leader, f.lastStable, f.highWatermark)
-		case f.to == whole.to && f.lastStable < f.highWatermark && p.mirrored != nil:
-			f.to = f.lastStable // the source may have compacted what precedes the open transaction
+		case f.to == whole.to && f.lastStable < f.highWatermark:
+			// What precedes the open transaction may be compacted: at a mirror's source, or before
+			// an unclean election took the marker.
+			f.to = f.lastStable
 		case f.to == whole.to && f.to < f.lastStable:
 			return reading{}, fmt.Errorf("node %d returns nothing at offset %d, below the last stable offset %d", f.leader, f.to, f.lastStable)
 		}
