@@ -119,7 +119,7 @@ func (c *connection) copy(p *partition, leader replica.MirrorLeader, sourceEpoch
 	state, old, seen := p.state.Load(), p.copier.Load(), c.watcher.survey()
 	t, sp, err := seen.find(p.topic, p.key.Partition, state.Mirrored)
 	if err == nil && !t.id.IsZero() { // without an id, the topic may have been recreated
-		err = checkSourceEpoch(leader, sp.epoch)
+		err = checkSourceEpoch(leader, old, sp.epoch)
 	}
 	gone := errors.Is(err, errNoTopic) || errors.Is(err, errRecreated)
 	if !gone {
@@ -185,11 +185,19 @@ func (c *connection) copy(p *partition, leader replica.MirrorLeader, sourceEpoch
 }
 
 // checkSourceEpoch fails if a survey names a source's leader that was replaced before it had the
-// log's last batch. That leader would respond as if it had been truncated.
-func checkSourceEpoch(leader replica.MirrorLeader, surveyed int32) error {
-	if tail, err := leader.Tail(); err == nil && 0 <= surveyed && surveyed < tail.Epoch {
-		return fmt.Errorf("the source's metadata has leader epoch %d, and this log has %d: a broker of the source is cut off from its controller, or the source has lost metadata",
-			surveyed, tail.Epoch)
+// log's last batch. That leader would respond as if it had been truncated. The batches of a source
+// that is a mirror itself do not show its elections, but the last copier does; it may be nil.
+func checkSourceEpoch(leader replica.MirrorLeader, last *copier, surveyed int32) error {
+	known := int32(-1)
+	if tail, err := leader.Tail(); err == nil {
+		known = tail.Epoch
+	}
+	if last != nil {
+		known = max(known, last.sourceEpoch)
+	}
+	if 0 <= surveyed && surveyed < known {
+		return fmt.Errorf("the source's metadata has leader epoch %d, after %d: a broker of the source is cut off from its controller, or the source has lost metadata",
+			surveyed, known)
 	}
 	return nil
 }
