@@ -317,8 +317,8 @@ func (s *search) transactions(otherwise Torn) []Transaction {
 type trail struct {
 	txnID
 	began precedent
-	// next is a commit marker of the next epoch, unless a batch or marker of that epoch precedes it.
-	// Then it belongs to a later instance of the producer, with version 1. Compaction may have
+	// next is a commit marker of the next epoch, unless a batch or marker of that epoch precedes
+	// it. Then it belongs to a later instance of the producer, with version 1. Compaction may have
 	// removed the batches that would tell.
 	next    bool
 	certain bool
