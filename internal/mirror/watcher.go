@@ -84,7 +84,9 @@ func (w *watcher) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.source.addOffsets(ctx, found, func(topic string, id int32) bool { return led[topicpartition.ByName{Topic: topic, Partition: id}] }, logStart, lastStable, logEnd)
+	// describeMissedMarker relies on this order: a trim or a marker that has raised the last stable
+	// offset then shows in the start or the end.
+	w.source.addOffsets(ctx, found, func(topic string, id int32) bool { return led[topicpartition.ByName{Topic: topic, Partition: id}] }, lastStable, logStart, logEnd)
 	w.latest.Store(found)
 	w.link.wake()
 	var errs errorList
