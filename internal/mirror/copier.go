@@ -34,6 +34,8 @@ type copier struct {
 	compared atomic.Int64 // the lane's generation in which the last batches were equal; 0 for none
 	ended    atomic.Pointer[ending]
 	overlap  *record.Header // the log's last batch, while it is to be compared
+	// lackedIn is the lane's generation in which the source has just lacked that batch; 0 for none.
+	lackedIn int64
 }
 
 // An ending says why a copier has ended by itself.
@@ -77,7 +79,7 @@ func (c *copier) Position() (fetcher.Position, bool) {
 	if tail.End <= c.sourceStart || c.sourceEpoch < 0 { // the source has nothing to compare that with
 		at.Offset, at.LastEpoch = max(tail.End, c.sourceStart), -1
 	}
-	if c.isCopying() || tail.End <= c.sourceStart {
+	if c.isCopying() || tail.End <= c.sourceStart || c.lackedIn == c.lane.generation.Load() {
 		c.overlap = nil
 		return at, true
 	}
@@ -97,6 +99,7 @@ func (c *copier) Position() (fetcher.Position, bool) {
 func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, _ int64) fetcher.Next {
 	c.lane.received += len(rp.RecordBatches)
 	c.lane.gaps.note(c, told, rp)
+	c.lackedIn = 0
 	switch err := kerr.ErrorForCode(rp.ErrorCode); {
 	case c.p.copier.Load() != c:
 		return fetcher.Next{Stop: true}
@@ -121,14 +124,16 @@ func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.Fetch
 	switch {
 	case err != nil:
 		return c.retry(err)
-	case h.BaseOffset > told.Offset: // compaction has removed it
+	case h.BaseOffset > told.Offset:
+		// Compaction has removed the batch, or one that replaced it. The source has compared the
+		// leader epochs only below the fetch's offset, so the next fetch begins at the log's end.
+		c.lackedIn = c.lane.generation.Load()
+		return fetcher.Next{}
 	case !sameBatch(c.overlap, &h) && !fills(c.overlap, &h) && !fills(&h, c.overlap):
 		return c.diverged("it has another batch at offset %d", told.Offset)
-	default:
-		batches = batches[min(h.Size(), len(batches)):]
 	}
 	told.Offset++
-	return c.append(told, batches, rp.HighWatermark)
+	return c.append(told, batches[min(h.Size(), len(batches)):], rp.HighWatermark)
 }
 
 func (c *copier) retry(err error) fetcher.Next {

@@ -1,0 +1,49 @@
+package mirror_test
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"ottla/internal/admin/mirrors"
+	"ottla/internal/protocol"
+	"ottla/internal/record"
+)
+
+// TestSourceLacksLastBatch: compaction has removed the source's batch at the copy's last offset.
+// Only the leader epochs show whether that was the batch which the copy has.
+func TestSourceLacksLastBatch(t *testing.T) {
+	for name, replaced := range map[string]bool{"the same": false, "replaced": true} {
+		t.Run(name, func(t *testing.T) {
+			var compacted atomic.Bool
+			withEditedSource(t, editFetches(func(f fetched) {
+				if h, err := record.ParseHeader(f.RecordBatches); err == nil && h.BaseOffset == 1 && compacted.Load() {
+					f.RecordBatches = f.RecordBatches[h.Size():]
+				}
+			}), func(a, b *cluster) {
+				t := a.t
+				a.createTopic("t", 1, "cleanup.policy", "compact")
+				a.write("t", 0, "a")
+				a.write("t", 0, "b")
+				b.mirror(a, "t")
+				b.awaitCopy(a, "t")
+				must(t, b.mirrors.Pause(t.Context(), "m"))
+
+				if replaced {
+					a.elect(b, "t", 1)
+					a.write("t", 0, "x")
+				}
+				a.write("t", 0, "c")
+				compacted.Store(true)
+				must(t, b.mirrors.Resume(t.Context(), "m", nil))
+
+				if replaced {
+					b.await("the divergence", func(m mirrors.Mirror) bool { return m.Partitions[0].Problem == protocol.SourceTruncated })
+					b.expect("t", 0, "0:a 1:b")
+				} else {
+					b.awaitCopy(a, "t")
+					b.expect("t", 0, "0:a 1:b 2:c")
+				}
+			})
+		})
+	}
+}
