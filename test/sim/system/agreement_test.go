@@ -103,11 +103,14 @@ func (r *run) sawSegment(node int32, disk *vfs.Mem, name string, deleted bool) {
 }
 
 // seeRemainingSegments adds the segments on all disks to the history. Each replica is in sync.
-func (r *run) seeRemainingSegments() {
+func (r *run) seeRemainingSegments() { r.seeSegments(func(string) bool { return true }) }
+
+// seeSegments adds the segments of some partitions to the history. wanted gets a name like "a-0".
+func (r *run) seeSegments(wanted func(partition string) bool) {
 	for _, m := range r.machines[:r.brokers] {
 		disk := m.snapshot()
 		for _, f := range filesBelow(disk, "/") {
-			if strings.HasSuffix(f.path, segment.LogSuffix) {
+			if strings.HasSuffix(f.path, segment.LogSuffix) && wanted(path.Base(path.Dir(f.path))) {
 				r.sawSegment(m.id, disk, f.path, false)
 			}
 		}

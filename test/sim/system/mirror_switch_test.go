@@ -320,7 +320,10 @@ func reverse(r *run, s step) {
 // noteReversal ends the history of the partitions that are about to be truncated.
 func (r *run) noteReversal(old *mirror, cuts []mirrors.Cut) {
 	r.logf("truncate %+v", cuts)
-	r.seeRemainingSegments() // for the comparison with their copies
+	// They are compared with their copies, and no longer with each other: a replica may be stale.
+	r.seeSegments(func(partition string) bool {
+		return slices.ContainsFunc(cuts, func(c mirrors.Cut) bool { return partition == fmt.Sprint(c.Topic, "-", c.Partition) })
+	})
 	r.history.update(func() {
 		old.deleted = true
 		for _, cut := range cuts {
