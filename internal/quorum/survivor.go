@@ -48,7 +48,7 @@ func OpenSurvivor(o VoterOptions) (*Survivor, error) {
 		return nil, fmt.Errorf("%s holds no metadata: recover on a controller that has its disk, or copy %s-0 here from a stopped broker", dir, Topic)
 	}
 	s := &Survivor{v: v}
-	if s.last, err = v.voted(); err != nil {
+	if s.last, err = v.voted(); err != nil && !errors.Is(err, errCorruptVote) {
 		return nil, err
 	}
 	if err := v.openLogs(dir, state); err != nil {

@@ -3,6 +3,7 @@ package quorum
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"path/filepath"
 	"strings"
@@ -22,6 +23,12 @@ const votedFile = "ottla-voter"
 
 const votedFormat = "# This controller has voted. Without %s-0 as it was in this term it must not vote again.\ndirectory.id=%s\nterm=%d\nvoters=%d\nchanged=%d\n"
 
+// checksumKey begins the file's last line, which has the CRC-32C of all before it. Files of 0.9.0
+// and earlier lack the line.
+const checksumKey = "crc32c="
+
+var errCorruptVote = errors.New("corrupt")
+
 // A vote is what votedFile says.
 type vote struct {
 	term    uint64 // the last one in which this voter has voted; 0 if it never has
@@ -29,7 +36,7 @@ type vote struct {
 	changed uint64 // the raft entry that made it so many: see [membership]
 }
 
-// voted returns when this voter last voted.
+// voted returns when this voter last voted. The error may wrap errCorruptVote.
 func (v *Voter) voted() (last vote, err error) {
 	path := filepath.Join(v.o.Dir, votedFile)
 	b, err := vfs.ReadFile(v.o.FS, path)
@@ -39,21 +46,33 @@ func (v *Voter) voted() (last vote, err error) {
 	if err != nil {
 		return last, err
 	}
-	_, id, _ := strings.Cut(string(b), "\ndirectory.id=")
+	text, _, hasChecksum := strings.Cut(string(b), checksumKey)
+	if hasChecksum && string(b) != withChecksum(text) {
+		return last, fmt.Errorf("%s is %w: its checksum does not match", path, errCorruptVote)
+	}
+	_, id, _ := strings.Cut(text, "\ndirectory.id=")
 	id, rest, _ := strings.Cut(id, "\n")
 	if id != v.self.directory.String() {
 		return last, nil
 	}
 	if _, err := fmt.Sscanf(rest, "term=%d\nvoters=%d\nchanged=%d", &last.term, &last.voters, &last.changed); err != nil {
-		return last, fmt.Errorf("%s cannot be used: %w", path, err)
+		return vote{}, fmt.Errorf("%s is %w: %w", path, errCorruptVote, err)
 	}
 	return last, nil
 }
 
+func withChecksum(text string) string {
+	return fmt.Sprintf("%s%s%08x\n", text, checksumKey, crc32.Checksum([]byte(text), castagnoli))
+}
+
 // noteVoting notes that this voter votes in the present term.
 func (v *Voter) noteVoting() error {
+	return v.writeVote(vote{v.state.term, len(v.state.voters), v.state.changed})
+}
+
+func (v *Voter) writeVote(last vote) error {
 	path := filepath.Join(v.o.Dir, votedFile)
-	text := fmt.Sprintf(votedFormat, Topic, v.self.directory, v.state.term, len(v.state.voters), v.state.changed)
+	text := withChecksum(fmt.Sprintf(votedFormat, Topic, v.self.directory, last.term, last.voters, last.changed))
 	if err := vfs.WriteFileAtomic(v.o.FS, path, []byte(text)); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
@@ -64,7 +83,12 @@ func (v *Voter) noteVoting() error {
 // A lone voter may go on from the metadata log that it has, for it has confirmed nothing to others.
 func (v *Voter) checkVotes(dir string, state *raftState) error {
 	last, err := v.voted()
-	switch {
+	switch corrupt := errors.Is(err, errCorruptVote); {
+	case corrupt && state != nil: // that has a checksum of its own
+		v.o.Logger.Warn("the record of this controller's last vote is corrupt: rewriting it from raft's state", "error", err.Error())
+		return v.writeVote(vote{state.term, len(state.voters), state.changed})
+	case corrupt:
+		return fmt.Errorf("%w, and the raft state in %s is gone. So this controller must not vote. %s", err, dir, v.goOnWithout())
 	case err != nil:
 		return err
 	case last.term == 0 || state != nil && state.term >= last.term && state.changed >= last.changed:
