@@ -390,6 +390,9 @@ func (p *Partition) movedLocked(w *wakes) {
 // functions that wake waiters.
 func (p *Partition) publishBoundsLocked(w *wakes) {
 	hw := p.positionLocked(p.mu.state.HighWatermark())
+	if p.view.Load().mirrored.IsReadOnly() {
+		p.mu.log.ForgetDeletedTxns()
+	}
 	lso, unstable := p.mu.log.FirstUnstable(hw.Offset)
 	if !unstable || lso.Offset > hw.Offset {
 		lso = hw

@@ -28,6 +28,7 @@ func (p *Partition) followStart(log *storage.Log, leaderStart, leaderHW int64) e
 		if _, err := log.DeleteRecordsBefore(leaderStart); err != nil {
 			return err
 		}
+		p.publishStable()
 	}
 	// Below its high watermark only can the leader have confirmed the start.
 	if claimed := log.ReadableStart(); claimed > log.StartOffset() && leaderStart < claimed && claimed <= leaderHW && !log.IsTiered() {

@@ -356,7 +356,7 @@ func (l *Log) Producers() []ProducerState {
 func (l *Log) FirstUnstable(hw int64) (p Position, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.producers.dropDeleted(l.StartOffset())
+	l.mu.producers.dropDeleted(l.StartOffset(), false)
 	p, ok = l.mu.producers.firstUnstable(hw)
 	if u, found := l.mu.producers.firstUnresolved(l.StartOffset()); found && (!ok || u.First < p.Offset) {
 		return Position{Offset: u.First, Pos: -1}, true

@@ -153,14 +153,23 @@ func (s *producers) takeOver(h *record.Header, p *producer) {
 	p.coordinatorEpoch, p.count = -1, 0
 }
 
-// dropDeleted forgets the foreign transactions that have no record from offset start on.
-func (s *producers) dropDeleted(start int64) {
+// ForgetDeletedTxns forgets the open transactions whose records are all deleted. It is for a log
+// that is being mirrored: if the source is a mirror that has stopped, they may be foreign there,
+// and no marker will come. A later batch begins the transaction again.
+func (l *Log) ForgetDeletedTxns() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.producers.dropDeleted(l.StartOffset(), true)
+}
+
+// dropDeleted forgets the foreign transactions, or all, that have no record from offset start on.
+func (s *producers) dropDeleted(start int64, all bool) {
 	s.txns = slices.DeleteFunc(s.txns, func(t txn) bool {
 		if t.last >= 0 || t.first.Offset >= start {
 			return false
 		}
 		p := s.byID[t.producerID]
-		deleted := p.foreign() && p.count > 0 && p.batches[p.count-1].lastOffset < start
+		deleted := (all || p.foreign()) && p.count > 0 && p.batches[p.count-1].lastOffset < start
 		if deleted {
 			s.forget(t.producerID)
 		}
