@@ -390,10 +390,11 @@ func (p *Partition) movedLocked(w *wakes) {
 // functions that wake waiters.
 func (p *Partition) publishBoundsLocked(w *wakes) {
 	hw := p.positionLocked(p.mu.state.HighWatermark())
+	firstUnstable := p.mu.log.FirstUnstable
 	if p.view.Load().mirrored.IsReadOnly() {
-		p.mu.log.ForgetDeletedTxns()
+		firstUnstable = p.mu.log.FirstUnstableMirrored
 	}
-	lso, unstable := p.mu.log.FirstUnstable(hw.Offset)
+	lso, unstable := firstUnstable(hw.Offset)
 	if !unstable || lso.Offset > hw.Offset {
 		lso = hw
 	}

@@ -353,12 +353,21 @@ func (l *Log) Producers() []ProducerState {
 // FirstUnstable returns where the first transaction begins that is open, unresolved, or whose
 // marker is not below the high watermark hw: the last stable offset. ok is false if there is none,
 // and the last stable offset is hw. hw must not go back.
-func (l *Log) FirstUnstable(hw int64) (p Position, ok bool) {
+func (l *Log) FirstUnstable(hw int64) (p Position, ok bool) { return l.firstUnstable(hw, false) }
+
+// FirstUnstableMirrored is [Log.FirstUnstable] for a log that is being mirrored. It passes over
+// the open transactions whose records are all deleted: if the source is a mirror that has stopped,
+// they may be foreign there, and no marker will come. See [ForeignCoordinatorEpoch].
+func (l *Log) FirstUnstableMirrored(hw int64) (p Position, ok bool) { return l.firstUnstable(hw, true) }
+
+func (l *Log) firstUnstable(hw int64, mirrored bool) (p Position, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.producers.dropDeleted(l.StartOffset(), false)
-	p, ok = l.mu.producers.firstUnstable(hw)
-	if u, found := l.mu.producers.firstUnresolved(l.StartOffset()); found && (!ok || u.First < p.Offset) {
+	s, start := l.mu.producers, l.StartOffset()
+	// A crash may lower the log start again, as far as the first segment.
+	s.dropDeleted(min(start, (*l.segments.Load())[0].Base))
+	p, ok = s.firstUnstable(hw, func(t txn) bool { return s.isDeleted(t, start) && (mirrored || s.byID[t.producerID].foreign()) })
+	if u, found := s.firstUnresolved(start); found && (!ok || u.First < p.Offset) {
 		return Position{Offset: u.First, Pos: -1}, true
 	}
 	return p, ok

@@ -289,7 +289,7 @@ func (s *producers) note(h *record.Header, m *record.EndTxnMarker, pos Position)
 
 func (s *producers) data(h *record.Header, pos Position) {
 	p := s.entry(h.ProducerID)
-	if p.foreign() {
+	if p.foreign() || p.txnFirst >= 0 && !h.Attributes.Transactional() {
 		s.takeOver(h, p)
 	}
 	if h.Attributes.Transactional() && p.plain() {
@@ -334,16 +334,18 @@ func (s *producers) marker(h *record.Header, m *record.EndTxnMarker) (aborted Ab
 }
 
 // firstUnstable returns where the first transaction begins that is open or whose marker is not
-// below hw.
-func (s *producers) firstUnstable(hw int64) (Position, bool) {
+// below hw. It leaves out those for which skip, unless it is nil, returns true.
+func (s *producers) firstUnstable(hw int64, skip func(txn) bool) (Position, bool) {
 	if len(s.txns) == 0 {
 		return Position{}, false
 	}
 	s.txns = slices.DeleteFunc(s.txns, func(t txn) bool { return t.last >= 0 && t.last < hw })
-	if len(s.txns) == 0 {
-		return Position{}, false
+	for _, t := range s.txns {
+		if skip == nil || !skip(t) {
+			return t.first, true
+		}
 	}
-	return s.txns[0].first, true
+	return Position{}, false
 }
 
 // expire forgets producers that wrote nothing for long and have no transaction open.

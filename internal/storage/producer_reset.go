@@ -144,7 +144,8 @@ func (s *producers) reset() {
 
 // takeOver prepares for a data batch with the producer id of a foreign transaction. A transactional
 // batch continues the transaction, as it must in a log that is mirrored again. Otherwise a leader
-// has accepted the batch without knowing the transaction, whose records are therefore deleted.
+// has accepted the batch without knowing the transaction, whose records are therefore deleted. That
+// also happens in a copy of this log, which has no reset to make the transaction foreign.
 func (s *producers) takeOver(h *record.Header, p *producer) {
 	if !h.Attributes.Transactional() {
 		s.txns = slices.DeleteFunc(s.txns, func(t txn) bool { return t.last < 0 && t.producerID == h.ProducerID })
@@ -153,23 +154,20 @@ func (s *producers) takeOver(h *record.Header, p *producer) {
 	p.coordinatorEpoch, p.count = -1, 0
 }
 
-// ForgetDeletedTxns forgets the open transactions whose records are all deleted. It is for a log
-// that is being mirrored: if the source is a mirror that has stopped, they may be foreign there,
-// and no marker will come. A later batch begins the transaction again.
-func (l *Log) ForgetDeletedTxns() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.producers.dropDeleted(l.StartOffset(), true)
+// isDeleted reports whether a transaction is open, and has no record from offset start on.
+func (s *producers) isDeleted(t txn, start int64) bool {
+	if t.last >= 0 || t.first.Offset >= start {
+		return false
+	}
+	p := s.byID[t.producerID]
+	return p.count > 0 && p.batches[p.count-1].lastOffset < start
 }
 
-// dropDeleted forgets the foreign transactions, or all, that have no record from offset start on.
-func (s *producers) dropDeleted(start int64, all bool) {
+// dropDeleted forgets the foreign transactions that have no record from offset start on. The
+// records must not come back: they would count as committed.
+func (s *producers) dropDeleted(start int64) {
 	s.txns = slices.DeleteFunc(s.txns, func(t txn) bool {
-		if t.last >= 0 || t.first.Offset >= start {
-			return false
-		}
-		p := s.byID[t.producerID]
-		deleted := (all || p.foreign()) && p.count > 0 && p.batches[p.count-1].lastOffset < start
+		deleted := s.isDeleted(t, start) && s.byID[t.producerID].foreign()
 		if deleted {
 			s.forget(t.producerID)
 		}

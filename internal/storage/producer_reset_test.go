@@ -185,3 +185,28 @@ func TestForeignTransaction(t *testing.T) {
 		}
 	}
 }
+
+// TestDeletedTransaction: an open transaction without records holds only a log that is not being
+// mirrored. Its state is kept, since a crash may bring the records back.
+func TestDeletedTransaction(t *testing.T) {
+	l := open(t, newMem(t), LogOptions{})
+	defer l.abandon()
+	if _, err := send(t, l, 5, 0, 2, record.FlagTransactional); err != nil {
+		t.Fatal(err)
+	}
+	b, h := build(t, record.BatchOptions{}, 1, 10, time.Now().UnixMilli())
+	if _, err := l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 20}); err != nil {
+		t.Fatal(err)
+	}
+	for _, start := range []int64{1, 2} {
+		if _, err := l.DeleteRecordsBefore(start); err != nil {
+			t.Fatal(err)
+		}
+		if _, held := l.FirstUnstableMirrored(3); held != (start < 2) {
+			t.Errorf("from offset %d on, the transaction holds a mirrored log: %t", start, held)
+		}
+		if _, held := l.FirstUnstable(3); !held {
+			t.Errorf("from offset %d on, the transaction is forgotten", start)
+		}
+	}
+}
