@@ -123,6 +123,16 @@ func (p *Partition) checkStartCommitted(v *view, i Isolation) error {
 	return nil
 }
 
+// checkMarkersCommitted returns ErrOffsetNotAvailable for a read_committed consumer of a mirrored
+// log whose last stable offset may be too high, as after a restart. A commit marker above the high
+// watermark may be truncated, and a failover would then abort records that the consumer has read.
+func (p *Partition) checkMarkersCommitted(v *view, i Isolation) error {
+	if i == ReadCommitted && v.mirrored.IsReadOnly() && v.log.MayLackUnreplicatedTxns(p.HighWatermark()) {
+		return ErrOffsetNotAvailable
+	}
+	return nil
+}
+
 // abortForeign aborts the source's open transactions in a log that has begun a leader epoch after
 // its mirror has stopped. See [storage.ForeignCoordinatorEpoch].
 func abortForeign(log *storage.Log, target *metadata.Partition) error {

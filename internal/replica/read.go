@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -78,7 +79,7 @@ type ReadResult struct {
 func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	v, err := p.serve(o.LeaderEpoch, !o.AnyReplica)
 	if err == nil {
-		err = p.checkStartCommitted(v, o.Isolation)
+		err = cmp.Or(p.checkStartCommitted(v, o.Isolation), p.checkMarkersCommitted(v, o.Isolation))
 	}
 	if err != nil {
 		return ReadResult{}, err

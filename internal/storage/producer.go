@@ -114,6 +114,8 @@ type txn struct {
 type producers struct {
 	byID map[int64]*producer
 	txns []txn // by first offset
+	// endedFrom is the offset below which txns may lack markers. See [Log.MayLackUnreplicatedTxns].
+	endedFrom int64
 	// unresolved are the transactions whose outcome was lost, by the offset of their gap.
 	unresolved []UnresolvedTxns
 	// skipped are the batches that a replay could not read.

@@ -134,6 +134,7 @@ func (l *Log) loadProducersFrom(files producerFiles, trusted, end int64) (*produ
 	}
 	replayedFrom := from
 	state.resetEpoch = l.pendingReset(from)
+	state.loadedAt(from)
 	for _, gap := range l.gapsIn(from, end, unresolved) {
 		if files.isFilled(gap.From, gap.To) {
 			continue
