@@ -3,6 +3,7 @@ package system
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"ottla/internal/record"
@@ -140,7 +141,12 @@ func markersIn(segments []committedSegment) map[int64][]int64 {
 // read. The history is locked.
 func (m *mirrored) sourceMayTruncate() bool {
 	h := m.source.history
-	return m.from.unclean || h.beyondBudget || h.lastPowerLoss.After(m.created)
+	// Recovery truncates an unsynced last batch behind a gap. Only a mirror's leader appends one.
+	cutAtGap := m.from.mirrored != nil && m.from.topic.everHadPolicy("compact") &&
+		slices.ContainsFunc(h.warnings, func(line string) bool {
+			return strings.Contains(line, "segment ends in an incomplete batch") && strings.Contains(line, "/"+m.from.String()+"/")
+		})
+	return m.from.unclean || h.beyondBudget || h.lastPowerLoss.After(m.created) || cutAtGap
 }
 
 // mayDiffer reports whether the copy may have other records than the source has acknowledged.
