@@ -288,12 +288,19 @@ func (p *Pin) endFrom(pos int64) (offset int64, ok bool) {
 	defer w.Close()
 	offset = p.s.Base
 	for {
-		h, _, err := w.Next()
+		h, at, err := w.Next()
 		if err != nil {
-			return offset, err == io.EOF
+			// An end beyond the next segment's base costs that segment, so the CRC has to confirm it.
+			return offset, err == io.EOF && (offset <= p.s.next || p.isIntact(pos))
 		}
-		offset = h.NextOffset()
+		offset, pos = h.NextOffset(), at
 	}
+}
+
+// isIntact reports whether the batch at pos can be read, and has the right CRC.
+func (p *Pin) isIntact(pos int64) bool {
+	_, bad, err := newScanner(p.log, p.log.Name(), p.s.Base, p.s.Size()).batch(pos, p.s.Base)
+	return err == nil && bad == ""
 }
 
 // LargestTimestamp returns the largest timestamp of the segment's records, ms; -1 if none has one,
