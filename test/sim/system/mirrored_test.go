@@ -239,8 +239,14 @@ func (h *history) checkSameBatches(p *partition) *violation {
 	}
 	compacted := p.topic.everHadPolicy("compact")
 	for _, s := range p.segments {
+		flipped := slices.ContainsFunc(h.flipped, func(f flippedFile) bool { return f.partition == s.file.partition && f.name == s.file.name })
 		for _, b := range s.batches {
-			same := func(o record.Header) bool { return o == b || compacted && mayBeCompactedFrom(b, o) }
+			same := func(o record.Header) bool {
+				if flipped { // after a crash nothing confirms a last batch's epoch, and followers copy it
+					o.LeaderEpoch = b.LeaderEpoch
+				}
+				return o == b || compacted && mayBeCompactedFrom(b, o)
+			}
 			versions := atSource[b.BaseOffset]
 			if b.BaseOffset < m.end && !m.mayDifferAt(b.BaseOffset) && len(versions) > 0 && !slices.Contains(h.flipped, s.file) && !slices.ContainsFunc(versions, same) {
 				return violationf("mirror-altered", "node %d has the batch %+v in %v, and the source had %+v", s.node, b, p, versions[0])

@@ -215,10 +215,14 @@ func (p *producer) checkRefusal(err error, to *partition, recent []*batch) {
 	if known && len(recent) == 0 && to.mirrored != nil && !p.history.isLossy(to) {
 		p.fail("refused", "%v refuses the new producer %d: %v", to, p.id, err)
 	}
-	unrelated := errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.PolicyViolation) // a reversal has begun
-	if isRefusal(err) && !unrelated && len(recent) > 0 && p.mustRemember(recent[len(recent)-1]) {
+	if isRefusal(err) && !ignoresSequences(err) && len(recent) > 0 && p.mustRemember(recent[len(recent)-1]) {
 		p.fail("sequence", "%v refuses the batch after the one at offset %d: %v", to, recent[len(recent)-1].offset, err)
 	}
+}
+
+// ignoresSequences reports whether a refusal is independent of the producer's earlier batches.
+func ignoresSequences(err error) bool {
+	return errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.PolicyViolation) // a reversal has begun
 }
 
 // mustRemember reports whether a partition has to know a batch: none of it may have been deleted.
@@ -238,7 +242,7 @@ func (c *client) repeat(b *batch) {
 	})
 	// As in checkOffsets: a trimmed batch may be appended again, and a replica may know the first.
 	forgotten = forgotten || err == nil && offset < get(c.history, func() int64 { return b.partition.deleteBefore })
-	if !forgotten && (isRefusal(err) || err == nil && offset != b.offset) && !errors.Is(err, kerr.InvalidTimestamp) && c.mustRemember(b) {
+	if !forgotten && (isRefusal(err) || err == nil && offset != b.offset) && !ignoresSequences(err) && c.mustRemember(b) {
 		c.fail("retry", "a retry of the batch at offset %d of %v gets offset %d, error %v", b.offset, b.partition, offset, err)
 	}
 }
