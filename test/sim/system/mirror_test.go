@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin/mirrors"
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/replica"
@@ -168,6 +169,7 @@ func (m *mirror) look(c *client) (rows map[*partition]protocol.MirrorPartition, 
 				err = errors.Join(err, m.checkTruncating(row))
 				continue
 			}
+			m.noteOrigin(row)
 			err = errors.Join(err, m.discover(c, broker.id, row.Topic, row.Partition))
 			if p := m.partition(row.Topic, row.Partition); p != nil {
 				rows[p] = row
@@ -208,6 +210,18 @@ func (m *mirror) originOf(topic string, index int32) *partition {
 		}
 	}
 	return nil
+}
+
+// noteOrigin corrects the origin of a topic that is not in the history yet. A broker of the source
+// that is cut off may have shown the mirror one that is deleted.
+func (m *mirror) noteOrigin(row protocol.MirrorPartition) {
+	m.source.history.update(func() {
+		for _, p := range m.source.history.partitions {
+			if !m.found[row.Topic] && p.deleted && !p.reversed && p.index == 0 && uuid.UUID(p.topicID).String() == row.SourceTopicID {
+				m.origins[row.Topic] = p
+			}
+		}
+	})
 }
 
 // discover adds a partition that a broker mirrors to the history, if it is the next one of its
