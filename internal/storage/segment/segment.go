@@ -290,7 +290,7 @@ func (p *Pin) endFrom(pos int64) (offset int64, ok bool) {
 	for {
 		h, at, err := w.Next()
 		if err != nil {
-			// An end beyond the next segment's base costs that segment, so the CRC has to confirm it.
+			// Recovery quarantines a segment that this one overlaps, so a CRC must confirm that.
 			return offset, err == io.EOF && (offset <= p.s.next || p.isIntact(pos))
 		}
 		offset, pos = h.NextOffset(), at
