@@ -36,6 +36,9 @@ func (c *client) fetch(p *partition, offset int64, wait time.Duration) (fetched,
 	if err != nil {
 		return fetched{}, err
 	}
+	if get(c.history, func() bool { return p.reversed }) { // while the fetch waited
+		return fetched{}, finalError{errTopicDeleted}
+	}
 	got := resp.Topics[0].Partitions[0]
 	f := fetched{reading{leader: c.leaders[p], began: began, ended: time.Now(), logStart: got.LogStartOffset, from: offset, to: offset},
 		got.HighWatermark, got.LastStableOffset}
