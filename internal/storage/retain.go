@@ -235,7 +235,7 @@ func (l *Log) retentionTime(s *segment.Segment) (int64, error) {
 // want of room, stays in the log, to be tried again.
 func (l *Log) deleteOldest(n int) error {
 	if n > 0 {
-		for _, err := range []error{l.prepareGap(), l.ensureSnapshot(n)} {
+		for _, err := range []error{l.prepareGap(), l.ensureSnapshot(n), l.ensureEpochs(n)} {
 			if err != nil && !segment.Exhausted(err) { // deleting makes room
 				return err
 			}
@@ -254,6 +254,19 @@ func (l *Log) deleteOldest(n int) error {
 			l.replaceSegments(func(now []*segment.Segment) []*segment.Segment { return slices.Insert(now, 0, s) })
 		}
 		return err
+	}
+	return nil
+}
+
+// ensureEpochs saves the leader epochs before the segments below segment i are deleted, if their
+// records stay in remote storage. Recovery could not derive them again, and they select the remote
+// segments. Both slots are held.
+func (l *Log) ensureEpochs(i int) error {
+	if (*l.segments.Load())[i].Base <= l.StartOffset() {
+		return nil
+	}
+	if err := l.syncEpochs(); err != nil {
+		return l.health.judge(err)
 	}
 	return nil
 }
