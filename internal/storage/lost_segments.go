@@ -56,7 +56,8 @@ func (r *recovery) findLostSegments() error {
 			break
 		}
 		f := foundSegment{Files: r.l.segmentFiles(base)}
-		r.noteLost(f.Files, Damage{From: max(base, r.start), To: next, Reason: lostSegmentReason})
+		// The list's start deletes no record within a segment, see verifyStart.
+		r.noteLost(f.Files, Damage{From: max(base, r.checkpointed), To: next, Reason: lostSegmentReason})
 		r.point = max(r.point, next) // it was sealed
 		if next = base; found || remote && base < first {
 			continue

@@ -62,7 +62,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.unsynced.Store(unsyncedIdentity)
 	}
 	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, recorded: o.RecoveryPoint, lastBatch: -1,
-		cleaned: o.CleanedTo, start: o.StartOffset, trusted: math.MaxInt64}
+		cleaned: o.CleanedTo, start: o.StartOffset, checkpointed: o.StartOffset, trusted: math.MaxInt64}
 	if r.thorough = o.thorough; o.Clean || r.thorough {
 		r.point = math.MaxInt64
 	}
@@ -108,7 +108,8 @@ type recovery struct {
 	segments []*segment.Segment
 	producerFiles
 	trusted      int64        // producer snapshots behind this offset are void: a marker may be lost there
-	start        int64        // the log start offset that the checkpoint's guard vouches for
+	checkpointed int64        // the log start offset that the checkpoint's guard vouches for
+	start        int64        // that, or the segment list's if it is higher
 	damage       []Damage     // that this start has found, or an earlier one
 	noted        []Damage     // the part of damage that an earlier start has found
 	lost         []Damage     // the part of damage that is lost segments, found by this start
