@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"net"
 	"strings"
@@ -28,18 +29,6 @@ func clientOf(t *testing.T, b *ottla.Broker, opts ...kgo.Opt) *kgo.Client {
 	}
 	t.Cleanup(client.Close)
 	return client
-}
-
-// afterBatches calls a function once, when so many batches have been acknowledged.
-type afterBatches struct {
-	left atomic.Int32
-	do   func()
-}
-
-func (h *afterBatches) OnProduceBatchWritten(kgo.BrokerMetadata, string, int32, kgo.ProduceBatchMetrics) {
-	if h.left.Add(-1) == 0 {
-		h.do()
-	}
 }
 
 // TestTopicCopyResumes: a copy to another cluster dies again and again in the middle of a round. In
@@ -77,23 +66,20 @@ func TestTopicCopyResumes(t *testing.T) {
 	}
 
 	var left []int64
-	for batches := range int32(3) {
+	for run := range 3 {
 		c := topiccopy.Copier{From: "a", To: "b", Source: clientOf(t, from), Destination: clientOf(t, to), Replicas: -1, Timeout: time.Minute, Patience: time.Minute}
 		c.DialProducer = func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
-			conns := new(cuttableConns)
-			hook := &afterBatches{do: conns.cut}
-			hook.left.Store(batches + 1)
-			return clientOf(t, to, append(opts, kgo.WithHooks(hook), kgo.Dialer(conns.dial), kgo.RecordRetries(1), kgo.AllowIdempotentProduceCancellation())...), nil
+			return clientOf(t, to, append(opts, kgo.Dialer(new(dyingClient).dial), kgo.RecordRetries(1), kgo.AllowIdempotentProduceCancellation())...), nil
 		}
 		plan, err := c.Plan(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if left = append(left, plan.Result.Offsets); batches > 0 && left[batches] >= left[batches-1] {
+		if left = append(left, plan.Result.Offsets); run > 0 && left[run] >= left[run-1] {
 			t.Fatalf("the offsets left to copy are %v", left)
 		}
 		if err := plan.Run(ctx); err == nil {
-			t.Fatalf("run %d was not interrupted", batches)
+			t.Fatalf("run %d was not interrupted", run)
 		}
 	}
 	code, stdout, stderr := tryCommand(t, "", "topic", "copy", "a", "b", "-b", from.Addr(), "--to-bootstrap-server", to.Addr(), "--to-property", "acks=0")
@@ -166,24 +152,28 @@ func TestTopicCopyPermissions(t *testing.T) {
 	alice.expect("", "topic copy a a --to-bootstrap-server "+startBroker(t, ottla.Config{}).Addr(), cli.ExitDone, "^copied 1 record ")
 }
 
-// cuttableConns are the connections of a client that can be cut off for good, as by kill -9.
-type cuttableConns struct{ isCut atomic.Bool }
+// A dyingClient sends one Produce request, and fails from the next on, as if it had been killed.
+// kgo awaits its first response before it sends a second request, so the broker has then appended
+// the first, and no request is in flight.
+type dyingClient struct{ produced atomic.Int32 }
 
-func (c *cuttableConns) cut() { c.isCut.Store(true) }
-
-func (c *cuttableConns) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (c *dyingClient) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
-	return cuttableConn{conn, c}, err
+	return dyingConn{conn, c}, err
 }
 
-type cuttableConn struct {
+type dyingConn struct {
 	net.Conn
-	of *cuttableConns
+	of *dyingClient
 }
 
-func (c cuttableConn) Write(p []byte) (int, error) {
-	if c.of.isCut.Load() {
+// Write takes one whole request, whose API key follows its size.
+func (c dyingConn) Write(request []byte) (int, error) {
+	if kmsg.Key(binary.BigEndian.Uint16(request[4:])) == kmsg.Produce {
+		c.of.produced.Add(1)
+	}
+	if c.of.produced.Load() > 1 {
 		return 0, net.ErrClosed
 	}
-	return c.Conn.Write(p)
+	return c.Conn.Write(request)
 }
