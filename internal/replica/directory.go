@@ -118,10 +118,17 @@ func (d *directory) work(ctx context.Context) {
 
 // holds reports whether a log of the partition was found that no replica has claimed yet.
 func (d *directory) holds(tp topicpartition.ByName, topicID uuid.UUID) bool {
+	return d.unclaimedLog(tp, topicID) != nil
+}
+
+// unclaimedLog returns the partition's log if it was found and no replica has claimed it, else nil.
+func (d *directory) unclaimedLog(tp topicpartition.ByName, topicID uuid.UUID) *storage.Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	log := d.mu.found[tp]
-	return log != nil && sameTopic(log, topicID)
+	if log := d.mu.found[tp]; log != nil && sameTopic(log, topicID) {
+		return log
+	}
+	return nil
 }
 
 // holdsOther reports whether the records where a partition's belong may be its own under a corrupt

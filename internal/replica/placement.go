@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
+	"ottla/internal/storage"
 )
 
 // placement decides which log directory holds each replica. It places new replicas, settles moves
@@ -34,19 +35,22 @@ func newPlacement(s *Set) *placement {
 
 // place chooses the directory of a new replica: the one that holds it, the one that the metadata
 // names, or else the one with the fewest replicas of those that have room and are not cordoned. If
-// two hold it, the metadata decides between them. A replica that may be in a directory that failed
-// is placed there, offline: recreated elsewhere, it would have lost its records. So is one that was
-// moving when the last process ended, as the metadata names the new directory before it is there.
+// two hold it, the metadata decides between them, and otherwise the later log end does. A replica
+// that may be in a directory that failed is placed there, offline: recreated elsewhere, it would
+// have lost its records. So is one that was moving when the last process ended, as the metadata
+// names the new directory before it is there.
 func (pl *placement) place(c metadata.TopicChange, pc metadata.PartitionChange, first bool) *directory {
 	tp := topicpartition.ByName{Topic: c.Name(), Partition: pc.ID}
 	assigned, _ := pc.New.Directory(pl.set.nodeID)
 	var holds, named, failed, fewest *directory
+	var held *storage.Log // in holds
 	for _, d := range pl.dirs {
 		if d.id == assigned {
 			named = d
 		}
-		if d.holds(tp, c.ID()) && (holds == nil || d == named) {
-			holds = d
+		log := d.unclaimedLog(tp, c.ID())
+		if log != nil && (holds == nil || d == named || holds != named && endsLater(log, held)) {
+			holds, held = d, log
 		}
 		if d.failure.Load() != nil {
 			failed = d
@@ -63,6 +67,11 @@ func (pl *placement) place(c metadata.TopicChange, pc metadata.PartitionChange, 
 	chosen := cmp.Or(holds, pl.takePreferred(tp), named, failed, fewest)
 	chosen.count.Add(1)
 	return chosen
+}
+
+// endsLater reports whether a ends in a newer leader epoch than b, or further on in the same.
+func endsLater(a, b *storage.Log) bool {
+	return cmp.Or(cmp.Compare(a.LatestEpoch(), b.LatestEpoch()), cmp.Compare(a.End().Offset, b.End().Offset)) > 0
 }
 
 func (pl *placement) dirAt(path string) (*directory, error) {

@@ -113,7 +113,8 @@ type Set struct {
 	recoveries  *recoveries
 	evictor     *evictor
 
-	leaving atomic.Bool // the broker stops; see HandOver
+	leaving        atomic.Bool // the broker stops; see HandOver
+	straysExamined atomic.Bool // SetStraysAside was called
 	// sending and fetching hold throttled replicas up.
 	sending, fetching *ratelimit.Limiter
 	// copying holds up what the last call of ThrottleCopies named.
@@ -295,6 +296,7 @@ func (s *Set) Apply(d *metadata.Delta) {
 		s.recheck()
 		break
 	}
+	s.revisitStrays(d)
 	if first {
 		s.placement.resumeMoves()
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
 	"ottla/internal/storage"
 )
@@ -15,6 +16,7 @@ import (
 // That a partition was not opened is no evidence: its disk may have failed, or the broker is
 // stopping. So it asks the metadata about each.
 func (s *Set) SetStraysAside(ctx context.Context) error {
+	s.straysExamined.Store(true)
 	done := make(chan struct{}, len(s.placement.dirs))
 	for _, d := range s.placement.dirs {
 		d.do(func() {
@@ -32,6 +34,32 @@ func (s *Set) SetStraysAside(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// revisitStrays examines again the logs that SetStraysAside has left, if a delta changes their
+// partitions. The second copy of a partition becomes a stray only once the metadata names the
+// directory of the first, or places the partition elsewhere.
+func (s *Set) revisitStrays(delta *metadata.Delta) {
+	if !s.straysExamined.Load() {
+		return
+	}
+	for _, d := range s.placement.dirs {
+		if d.holdsAnyOf(delta) {
+			d.do(func() { d.setStraysAside(s.Image()) })
+		}
+	}
+}
+
+// holdsAnyOf reports whether a delta changes the partition of an unclaimed log.
+func (d *directory) holdsAnyOf(delta *metadata.Delta) bool {
+	for c := range delta.Topics() {
+		for pc := range c.Partitions() {
+			if d.holds(topicpartition.ByName{Topic: c.Name(), Partition: pc.ID}, c.ID()) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (d *directory) setStraysAside(img *metadata.Image) {

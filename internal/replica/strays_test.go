@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
+	"ottla/internal/protocol/records"
 	"ottla/internal/storage"
 )
 
@@ -82,6 +83,46 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 	f.ok(f.set.SetStraysAside(context.Background()))
 	if got := f.partitionDirs(); len(got) != 1 || !strings.HasPrefix(got[0], "a-0.") {
 		t.Errorf("the directory now holds %v", got)
+	}
+}
+
+// A replica was removed and added again on another disk, and the process ended before the first
+// copy was deleted and before the metadata named the directory. The later log is served. The other
+// becomes a stray with the change of the metadata that decides it.
+func TestSecondCopyWithoutAssignedDirectory(t *testing.T) {
+	for name, decide := range map[string]func(*fixture, *records.PartitionChangeRecord){
+		"the directory is named": func(f *fixture, r *records.PartitionChangeRecord) {
+			r.Directories = []uuid.UUID{f.dirs[1].ID()}
+		},
+		"the replica is removed": func(_ *fixture, r *records.PartitionChangeRecord) {
+			r.Replicas, r.ISR, r.Leader, r.Directories = []int32{2}, []int32{2}, 2, []uuid.UUID{{}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := vfs.NewMem()
+				f := newFixture(t, mem, nil, "/d")
+				f.append(f.lead([]int32{1}, []int32{1}), "x")
+				f.close(true)
+				f = newFixture(t, mem, nil, "/e")
+				p := f.lead([]int32{1}, []int32{1})
+				f.append(p, "x")
+				f.append(p, "y")
+				f.close(true)
+
+				f = newFixture(t, mem, nil, "/d", "/e")
+				f.sees(f.lead([]int32{1}, []int32{1}), ReadUncommitted, "x", "y")
+				f.ok(f.set.SetStraysAside(t.Context()))
+				if got := f.partitionDirs(); len(got) != 1 || got[0] != "a-0" {
+					t.Fatalf("before the change, the directory holds %v", got)
+				}
+				f.apply(change(topicA, func(r *records.PartitionChangeRecord) { decide(f, r) }))
+				synctest.Wait()
+				if got := f.partitionDirs(); len(got) != 1 || !strings.HasSuffix(got[0], "-stray") {
+					t.Errorf("after the change, the directory holds %v", got)
+				}
+			})
+		})
 	}
 }
 
