@@ -81,9 +81,10 @@ func drawTopicDamage(d *draw) string { return drawDamage(d) + " topic=" + d.topi
 
 // corruptible are the ends of the names of the files that corrupt draws from. "any" is every file
 // of the partition and its log directory, so that a new kind of file is covered from the start.
-// "header" is a base offset or a leader epoch in a .log file, which no CRC covers.
+// "header" is a base offset or a leader epoch in a .log file, which no CRC covers. "delta" is the
+// last offset delta of a segment's last batch, which a start reads without checking the CRC.
 var corruptible = []string{".log", ".log", "header", "header", "index", ".snapshot", "leader-epoch-checkpoint", "partition.metadata",
-	"log-start-offset-checkpoint", "log-start-offset-checkpoint", "log-start-offset-checkpoint", "offset-checkpoint", "any", "any"}
+	"log-start-offset-checkpoint", "log-start-offset-checkpoint", "log-start-offset-checkpoint", "offset-checkpoint", "any", "any", "delta"}
 
 func drawCorrupt(d *draw) string { return drawTopicDamage(d) + " file=" + pick(d, corruptible...) }
 
@@ -91,7 +92,7 @@ func drawCorrupt(d *draw) string { return drawTopicDamage(d) + " file=" + pick(d
 // it turns a digit into another one, which no parser notices.
 func corrupt(r *run, s step) {
 	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
-		dir, suffix := partitionDir(m, s.text("topic")), strings.Replace(s.text("file"), "header", ".log", 1)
+		dir, suffix := partitionDir(m, s.text("topic")), strings.NewReplacer("header", ".log", "delta", ".log").Replace(s.text("file"))
 		files := slices.DeleteFunc(append(filesIn(m.disk, dir), filesIn(m.disk, path.Dir(dir))...), func(f file) bool {
 			return f.size == 0 || path.Base(f.path) == "meta.properties" || suffix != "any" && !strings.HasSuffix(f.path, suffix)
 		})
@@ -109,6 +110,10 @@ func corrupt(r *run, s step) {
 			const offsetEnd, epochEnd = 7, 15 // the lowest byte of each, where a flip is the most plausible
 			at = pick(rng, pick(rng, batches...), batches[len(batches)-1]) + pick(rng, offsetEnd, epochEnd) - pick(rng, 0, 0, rng.IntN(4))
 			bit = pick(rng, bit, 1<<rng.IntN(3))
+		}
+		if batches := batchPositions(data); s.text("file") == "delta" && len(batches) > 0 {
+			const deltaEnd = 26 // its lowest byte
+			at = batches[len(batches)-1] + deltaEnd - pick(rng, 0, rng.IntN(4))
 		}
 		if digits := digitsOf(string(data), s.text("topic")); strings.HasSuffix(name, "checkpoint") && len(digits) > 0 {
 			at = pick(rng, digits[0], pick(rng, digits...)) // a leading digit does most harm
