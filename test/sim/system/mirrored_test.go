@@ -112,9 +112,13 @@ func (h *commonHistory) settleCopies() {
 			if c.offset = origin.offset; c.txn == nil || m.mayMissMarkers() || m.mayDiffer() {
 				continue
 			}
-			c.txn.outcome = origin.txn.outcome
 			own := markers[c.producer]
-			if i, _ := slices.BinarySearch(own, c.offset); c.offset >= 0 && i < len(own) && own[i] >= m.end {
+			i, _ := slices.BinarySearch(own, c.offset)
+			if i == len(own) && m.mayKeepUnendedAt(c.offset) {
+				continue
+			}
+			c.txn.outcome = origin.txn.outcome
+			if c.offset >= 0 && i < len(own) && own[i] >= m.end {
 				c.txn.outcome = aborted
 			}
 		}
@@ -162,6 +166,14 @@ func (m *mirrored) mayDifferAt(offset int64) bool {
 // takes a lag of delete.retention.ms, which any fault causes unless the plan makes that long.
 func (m *mirrored) mayMissMarkers() bool {
 	return m.from.topic.everHadPolicy("compact") && m.from.topic.deleteRetention() < time.Hour
+}
+
+// mayKeepUnendedAt reports whether the copy may keep a record of a transaction that never gets a
+// marker: its source is a mirror that may have deleted the record before it failed over. A batch
+// with the same producer id then commits it. docs/explain/limitations.md has that.
+func (m *mirrored) mayKeepUnendedAt(offset int64) bool {
+	up := m.from.mirrored
+	return m.keepsRecords() && up != nil && up.stopped && offset < up.end && m.from.mayStartAfter(offset)
 }
 
 // mayStartAfter reports whether anything may have moved a partition's log start beyond an offset.
