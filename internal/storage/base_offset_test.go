@@ -256,3 +256,39 @@ func TestFallingEpochWithoutWitness(t *testing.T) {
 		})
 	}
 }
+
+// Two adjacent corrupt epochs must not count as a range of which the checkpoint is wrong: a leader
+// with epochs derived from them would have its followers truncate and fetch without end.
+func TestAdjacentCorruptEpochsAreRestored(t *testing.T) {
+	const epochByte, batches = 15, 5
+	for _, test := range []struct {
+		name  string
+		first int
+		to    [2]byte
+	}{
+		{"falling", 1, [2]byte{66, 18}},
+		{"rising", 1, [2]byte{18, 66}},
+		{"equal", 1, [2]byte{18, 18}},
+		{"lowered", 1, [2]byte{0, 0}},
+		{"at the start", 0, [2]byte{18, 66}},
+		{"at the end", batches - 2, [2]byte{18, 66}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			fsys := newMem(t)
+			l := open(t, fsys, LogOptions{})
+			appendInEpoch(t, l, 2, batches)
+			want, path := batchesOf(t, l), l.Segments()[0].Path
+			if err := l.Close(); err != nil {
+				t.Fatal(err)
+			}
+			for i, to := range test.to {
+				overwrite(t, fsys, path, int64(len(slices.Concat(want[:test.first+i]...))+epochByte), to)
+			}
+			l = open(t, fsys, LogOptions{RecoveryPoint: l.End().Offset})
+			defer l.abandon()
+			if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.LatestEpoch() != 2 {
+				t.Errorf("the batches are not as written, or the latest epoch is %d, not 2", l.LatestEpoch())
+			}
+		})
+	}
+}

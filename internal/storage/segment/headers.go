@@ -145,10 +145,31 @@ func (r *scanner) trueEpoch(h *record.Header, pos, base int64) (epoch int32, err
 			epoch = known
 		case !ok && (exact || epoch < before):
 			epoch = known
+		case ok && exact:
+			both, err := r.bothCorrupt(epoch, next.LeaderEpoch, pos+int64(h.Size())+int64(next.Size()))
+			if err != nil {
+				return epoch, err
+			}
+			if both {
+				epoch = known
+			}
 		}
 	}
 	r.lastEpoch, r.lastDisputed = epoch, known >= 0 && epoch != known
 	return epoch, nil
+}
+
+// bothCorrupt reports whether the leader epochs of two adjacent batches, which both contradict the
+// witness, are corrupt, and not the start of a range of which the witness is wrong. They are if the
+// witness is right about the batch after them, at pos, and the epochs fall on the way there. At the
+// end of the file they are unless they confirm each other.
+func (r *scanner) bothCorrupt(first, second int32, pos int64) (bool, error) {
+	third, ok, err := r.header(pos)
+	if !ok {
+		return first != second || first < r.lastEpoch, err
+	}
+	known, _ := r.witness(third.BaseOffset)
+	return third.LeaderEpoch == known && !slices.IsSorted([]int32{r.lastEpoch, first, second, known}), nil
 }
 
 func (r *scanner) witness(offset int64) (epoch int32, exact bool) {
