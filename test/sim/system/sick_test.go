@@ -17,10 +17,12 @@ func stallDisk(r *run, s step) {
 	r.sleep(s.duration("for"))
 }
 
+// retransmission is how long TCP takes to send a lost packet again.
+const retransmission = 200 * time.Millisecond
+
 // losePackets stands for a link that loses a fifth of its packets. TCP hides the loss, and holds
 // all later bytes back until its retransmission.
 func losePackets(r *run, s step) {
-	const retransmission = 200 * time.Millisecond
 	m, end := r.target(s), time.Now().Add(s.duration("for"))
 	var links sync.WaitGroup
 	defer links.Wait()
@@ -89,6 +91,11 @@ func sicken(r *run, s step) {
 		// The slowest write to any partition of the healthy cluster, guarded by history.mu. A
 		// partition's own would not do, since its next leader may have longer links.
 		var healthy time.Duration
+		// A follower is slow at four times its peers' latency. Where healthy writes take a good
+		// part of a retransmission, lost packets may add less than that.
+		mayGoUnnoticed := func() bool {
+			return how.name == "lossy" && get(r.history, func() bool { return 3*healthy > retransmission })
+		}
 		for _, p := range t.allPartitions() {
 			leads := states[p.partitionID].leader == m.id
 			check := func(what string, took, limit time.Duration) {
@@ -106,7 +113,9 @@ func sicken(r *run, s step) {
 				case how.leader == 0:
 					w.slowestWrite(p, began.Add(settled))
 					limit := 2*get(r.history, func() time.Duration { return healthy }) + r.allowance(4)
-					check("a late write", w.slowestWrite(p, began.Add(duration)), limit)
+					if took := w.slowestWrite(p, began.Add(duration)); !mayGoUnnoticed() {
+						check("a late write", took, limit)
+					}
 				case !leads:
 					check("a write", w.slowestWrite(p, began.Add(duration)), time.Second+slack)
 				case how.silent:
@@ -131,7 +140,9 @@ func sicken(r *run, s step) {
 			how.fault(r, step{args: strings.Fields(fmt.Sprintf("node=%d for=%v %s", m.id, duration+time.Second, how.arguments))})
 		})
 		r.sleep(duration)
-		r.checkNamedSick(m)
+		if !mayGoUnnoticed() {
+			r.checkNamedSick(m)
+		}
 		running.Wait()
 		c.awaitSettled()
 	})
