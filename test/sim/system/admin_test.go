@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -102,6 +104,7 @@ func electUnclean(r *run, s step) {
 		} else {
 			r.history.update(func() { r.history.uncleanElection = true })
 			r.running.Go(func() { r.trimPastGaps(p) })
+			r.running.Go(func() { r.electAgain(p) })
 		}
 		r.leaveForRest(func() {
 			if v := get(r.history, func() *violation { return r.history.checkNoneAborted(p) }); v != nil {
@@ -109,6 +112,25 @@ func electUnclean(r *run, s step) {
 			}
 		})
 	})
+}
+
+// electAgain repeats the unclean election of a partition that stays without a leader after one of
+// an incomplete replica, until the run ends. If that replica crashes before it is complete and
+// another has more, leader recovery leaves the choice to an administrator.
+func (r *run) electAgain(p *partition) {
+	electedIncomplete := func(line string) bool {
+		return strings.Contains(line, "has lost records was elected") && strings.Contains(line, fmt.Sprintf("topic=%s partition=%d", p.topicName, p.index))
+	}
+	for r.sleep(5 * time.Second) {
+		if r.calmFor() < 2*recoveryWaits || !get(r.history, func() bool { return slices.ContainsFunc(r.history.warnings, electedIncomplete) }) {
+			continue
+		}
+		c := r.newClient()
+		if states, err := c.metadata(c.bootstrap); err == nil && states[p.partitionID].leader < 0 {
+			c.admin(election(uncleanElection, p.topicName, p.index), kerr.ElectionNotNeeded, kerr.EligibleLeadersNotAvailable)
+		}
+		c.close()
+	}
 }
 
 // checkNoneAborted finds aborted records that were read as committed in a partition that may have
