@@ -265,11 +265,14 @@ func (l *Log) readCompactionMarks() (CompactionMarks, error) {
 	return CompactionMarks{Compacted: int64(binary.BigEndian.Uint64(b)), Purged: int64(binary.BigEndian.Uint64(b[8:]))}, nil
 }
 
-// mayBeCompacted reports whether compaction may have removed the record at offset. The settings
-// alone do not tell: after a power loss a log is opened before the node knows them again, and
-// cleanup.policy may have changed. The marks are on the disk before compaction removes anything.
-func (r *recovery) mayBeCompacted(offset int64) bool {
-	if r.l.Config().CleanupCompact {
+// mayBeCompacted reports whether compaction may have left the gap from offset to the segment at
+// next. The marks are on the disk before compaction removes anything. The settings do not tell:
+// after a power loss a log is opened before the node knows them again, and cleanup.policy may have
+// changed. They count only where another broker may have compacted, which keeps no marks. It has
+// not if ottla wrote the log last and had yet to seal the segment before the gap. Such a segment
+// is in no segment list and may have no index, so nothing else would show its loss.
+func (r *recovery) mayBeCompacted(offset, next int64) bool {
+	if r.l.Config().CleanupCompact && (next < r.point || r.epochsTrust <= unverified) {
 		return true
 	}
 	marks, _ := r.l.readCompactionMarks() // without them the gap counts as a loss, and is repaired

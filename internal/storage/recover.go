@@ -380,7 +380,7 @@ func (r *recovery) join(f foundSegment, end int64) (keep bool, err error) {
 		return true, nil
 	case end >= r.point:
 		reason = "records before it were not durable yet, and are lost"
-	case r.mayBeCompacted(end):
+	case r.mayBeCompacted(end, f.Base):
 		return true, nil
 	default:
 		r.noteLost(r.segments[len(r.segments)-1].Files, Damage{From: end, To: f.Base, Reason: lostSegmentReason})

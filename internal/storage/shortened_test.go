@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -59,5 +60,38 @@ func TestTornSegmentOfCompactedLog(t *testing.T) {
 	shorten(t, fsys, segments[1].Path, segments[1].Bytes)
 	if d := open(t, fsys, o).Damage(); len(d) != 1 || d[0].From != 2 || d[0].To != 4 {
 		t.Errorf("noted as missing is %+v", d)
+	}
+}
+
+// A segment that was not sealed yet is in no segment list, and may have no index entry. Its loss
+// shows by the compaction marks, unless another broker wrote the log last.
+func TestEmptiedUnsealedSegmentOfCompactedLog(t *testing.T) {
+	for _, foreign := range []bool{false, true} {
+		for _, point := range []int64{2, 4} {
+			fsys, o := newMem(t), LogOptions{Config: patientConfig()}
+			o.Config.SegmentBytes, o.Config.IndexInterval, o.Config.CleanupCompact = 4500, 1<<20, true
+			l := open(t, fsys, o)
+			for l.End().Offset < 5 {
+				if mustAppend(t, l, 1, 1000, 1); l.End().Offset == point {
+					if err := l.Flush(point); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			first := l.Segments()[0]
+			l.abandon()
+			shorten(t, fsys, first.Path, first.Bytes)
+			want := 1
+			if foreign { // it deletes the guards
+				if err := fsys.Remove(filepath.Join(l.path, epochFile+".tmp")); err != nil {
+					t.Fatal(err)
+				}
+				want = 0
+			}
+			o.RecoveryPoint = point
+			if d := open(t, fsys, o).Damage(); len(d) != want || want == 1 && (d[0].From != 0 || d[0].To != 4) {
+				t.Errorf("foreign %v, recovery point %d: noted as missing is %+v", foreign, point, d)
+			}
+		}
 	}
 }
