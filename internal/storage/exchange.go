@@ -185,7 +185,7 @@ func (r *recovery) interrupted(entries []fs.DirEntry) (changed bool, err error) 
 			}
 			cleaned = append(cleaned, name)
 		case deletedSuffix, ".tmp":
-			if !isGuard(name) && parseBinding(name) == 0 && (name != segmentListFile || !r.l.listsSegments) {
+			if !isGuard(name) && parseBinding(name) == 0 && (!isSegmentList(name) || !r.l.listsSegments) {
 				worthless = append(worthless, name)
 			}
 		}

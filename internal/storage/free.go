@@ -72,7 +72,7 @@ func (f *Freer) Leftovers() (found []Freeable, err error) {
 		}
 		whole := Freeable{Path: path}
 		for name, size := range sizes {
-			if whole.Bytes += size; partition && parseBinding(name) == 0 && strings.HasSuffix(name, deletedSuffix) && name != segmentListFile {
+			if whole.Bytes += size; partition && parseBinding(name) == 0 && strings.HasSuffix(name, deletedSuffix) && !isSegmentList(name) {
 				found = append(found, Freeable{Path: filepath.Join(path, name), Bytes: size})
 			}
 		}

@@ -218,7 +218,7 @@ func TestMissingFirstSegmentsDoNotVerifyTheStart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := fsys.Remove(partition + "/" + segmentListFile); err != nil { // else the loss is known
+	if _, err := writeSegmentList(fsys, partition, 0, nil); err != nil { // else the loss is known
 		t.Fatal(err)
 	}
 	for range 2 {

@@ -72,7 +72,7 @@ type home struct {
 	scans chan struct{}
 	// boundsQuarantine: no Dir applies a QuarantineConfig, so the log applies the default.
 	boundsQuarantine bool
-	// listsSegments: the logs keep a segmentListFile. A log on its own does not, and removes one.
+	// listsSegments: the logs keep a segment list. A log on its own does not, and removes one.
 	listsSegments bool
 	// Of the Dir; nil without one.
 	retract    func(tp topicpartition.ByName, offset int64) error
@@ -132,7 +132,7 @@ type Log struct {
 	queued     queuedFlush
 	snapshotAt int64 // offset of the newest producer snapshot on the disk; of who flushes
 
-	listed       []int64     // base offsets in the segmentListFile; guarded by the flush slot
+	listed       []int64     // base offsets in the segment list; guarded by the flush slot
 	listOutdated atomic.Bool // see updateSegmentList
 	newlyDamaged bool        // recovery has found records missing that no earlier start knew of
 	repairing    atomic.Bool // see SetRepairing

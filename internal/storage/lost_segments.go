@@ -16,18 +16,26 @@ import (
 // lostSegmentReason is the Reason of that Damage.
 const lostSegmentReason = "segment is missing or truncated"
 
-// loadSegmentList reads the log's segment list. One that is corrupt is removed.
-func (r *recovery) loadSegmentList() (err error) {
+// loadSegmentList reads the log's segment list, and writes it again if its copies differ.
+func (r *recovery) loadSegmentList() error {
 	l := r.l
 	if !l.listsSegments {
 		return nil
 	}
-	var start int64
-	start, l.listed, err = readSegmentList(l.fs, l.path)
-	r.start = max(r.start, start)
-	if errors.As(err, new(*CorruptError)) {
-		l.logger.Warn("the segment list is corrupt, so this start may not notice a lost segment (check the disk)", "error", err.Error())
-		_, err = writeSegmentList(l.fs, l.path, 0, nil)
+	list, err := readSegmentLists(l.fs, l.path)
+	if err != nil {
+		return err
+	}
+	r.start, l.listed = max(r.start, list.start), list.bases
+	if len(list.corrupt) == len(segmentListFiles) {
+		l.logger.Warn("both copies of the segment list are corrupt, so this start may not notice a lost segment (check the disk)",
+			"error", errors.Join(list.corrupt...).Error())
+	} else if len(list.corrupt) > 0 {
+		l.logger.Warn("a copy of the segment list is corrupt, using the other (check the disk)", "error", list.corrupt[0].Error())
+	}
+	if list.uneven {
+		// On a full disk this removes the list. l.listed still serves this start.
+		_, err = writeSegmentList(l.fs, l.path, list.start, list.bases)
 	}
 	return err
 }

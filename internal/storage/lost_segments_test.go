@@ -257,13 +257,35 @@ func TestVerifyNamesLostSegmentsAndACorruptList(t *testing.T) {
 	if got := findings(); !strings.Contains(got, "00000000000000000000.log loss=true") {
 		t.Errorf("without the first segment: %q", got)
 	}
-	corruptInPlace(t, l.mem, l.path+"/"+segmentListFile, flipBit(100))
-	if got := findings(); !strings.Contains(got, segmentListFile+" loss=false") {
-		t.Errorf("with a corrupt list: %q", got)
+	for i, name := range segmentListFiles {
+		corruptInPlace(t, l.mem, l.path+"/"+name, flipBit(100))
+		if got := findings(); !strings.Contains(got, name+" loss=false") || strings.Count(got, ".log loss=true") != 1-i {
+			t.Errorf("with %d corrupt copies of the list: %q", i+1, got)
+		}
 	}
 	l.d = loaded(t, dirOptions(l.mem))
 	l.Log = l.d.Logs()[0]
 	l.wantMissing("with a corrupt list")
+}
+
+func TestOneCopyOfTheListShowsALostFirstSegment(t *testing.T) {
+	for _, name := range segmentListFiles {
+		for harm, do := range map[string]func(l *listedLog, path string){
+			"corrupt": func(l *listedLog, path string) { corruptInPlace(t, l.mem, path, flipBit(100)) },
+			"missing": func(l *listedLog, path string) { l.ok(l.mem.Remove(path)) },
+		} {
+			l := newListedLog(t, newMem(t), patientConfig())
+			closeClean(t, l.d)
+			l.ok(l.segmentFiles(0).Remove())
+			do(l, l.path+"/"+name)
+			l.d = loaded(t, dirOptions(l.mem))
+			l.Log = l.d.Logs()[0]
+			l.wantMissing(name+" is "+harm, 0, 1, 2)
+			if list, err := readSegmentLists(l.mem, l.path); err != nil || list.uneven || len(list.bases) == 0 {
+				t.Errorf("%s was %s, and after a start the list is %+v, %v", name, harm, list, err)
+			}
+		}
+	}
 }
 
 // Segments are deleted, remote storage is switched on, and the broker is killed before its next

@@ -193,7 +193,7 @@ func (r *recovery) files() error {
 	if err != nil {
 		return fmt.Errorf("list log directory: %w", err)
 	}
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == segmentListFile }) {
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return isSegmentList(e.Name()) }) {
 		if err := r.loadSegmentList(); err != nil {
 			return err
 		}

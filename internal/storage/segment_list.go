@@ -25,15 +25,20 @@ import (
 // later. Without it, a start after a crash would look in remote storage for the records that
 // retention has deleted, if remote storage was switched on meanwhile.
 //
-// It is a checksummed file. Its payload is that offset and the rising base offsets, each an int64,
-// big endian.
-// See docs/reference/format/checksums.md.
-const segmentListFile = "ottla-segments" + deletedSuffix
+// The disk that loses a segment may corrupt the list as well, so there are two copies. Both are
+// written before a segment is removed. Either is therefore true at any time, and so is their union.
+//
+// Each is a checksummed file. Its payload is that offset and the rising base offsets, each an
+// int64, big endian. See docs/reference/format/checksums.md.
+var segmentListFiles = []string{"ottla-segments" + deletedSuffix, "ottla-segments-copy" + deletedSuffix}
 
-// readSegmentList returns the segment list of a log's directory, and an empty one if there is
-// none. The error is a *CorruptError if the list is corrupt.
-func readSegmentList(fsys vfs.FS, dir string) (start int64, bases []int64, err error) {
-	b, err := readChecksummed(fsys, filepath.Join(dir, segmentListFile))
+// isSegmentList reports whether name is that of a copy of the segment list.
+func isSegmentList(name string) bool { return slices.Contains(segmentListFiles, name) }
+
+// readSegmentList returns one copy of a segment list, and an empty one if there is no such file.
+// The error is a *CorruptError if the copy is corrupt.
+func readSegmentList(fsys vfs.FS, path string) (start int64, bases []int64, err error) {
+	b, err := readChecksummed(fsys, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil, nil
 	}
@@ -50,26 +55,71 @@ func readSegmentList(fsys vfs.FS, dir string) (start int64, bases []int64, err e
 // disk is full, it removes the list: that needs no space, and no list is never wrong. It returns
 // what the list names then.
 func writeSegmentList(fsys vfs.FS, dir string, start int64, bases []int64) (listed []int64, err error) {
-	path := filepath.Join(dir, segmentListFile)
 	if start > 0 || len(bases) > 0 {
 		b := binary.BigEndian.AppendUint64(nil, uint64(start))
 		for _, base := range bases {
 			b = binary.BigEndian.AppendUint64(b, uint64(base))
 		}
-		if err = writeChecksummed(fsys, path, b); err == nil {
+		err = changeSegmentList(fsys, dir, func(path string) error {
+			return stage(fsys, path+stagingSuffix, path, encodeChecksummed(b))
+		})
+		if err == nil {
 			return bases, nil
 		}
 		if !segment.Exhausted(err) {
 			return nil, fmt.Errorf("write the segment list: %w", err)
 		}
 	}
-	if err = fsys.Remove(path); err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = fsys.SyncDir(dir)
-	}
+	err = changeSegmentList(fsys, dir, func(path string) error {
+		if err := fsys.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, fmt.Errorf("remove the segment list: %w", err)
 	}
 	return nil, nil
+}
+
+// changeSegmentList calls change with the path of each copy, and then syncs the directory.
+func changeSegmentList(fsys vfs.FS, dir string, change func(path string) error) error {
+	for _, name := range segmentListFiles {
+		if err := change(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(dir)
+}
+
+// A segmentList is what the copies in a log's directory say together.
+type segmentList struct {
+	start int64
+	bases []int64
+	// corrupt has a *CorruptError for each copy that is left out.
+	corrupt []error
+	// uneven: a copy is corrupt, or says less than the other.
+	uneven bool
+}
+
+// readSegmentLists returns the union of the intact copies.
+func readSegmentLists(fsys vfs.FS, dir string) (list segmentList, err error) {
+	for i, name := range segmentListFiles {
+		start, bases, err := readSegmentList(fsys, filepath.Join(dir, name))
+		if errors.As(err, new(*CorruptError)) {
+			list.corrupt = append(list.corrupt, err)
+		} else if err != nil {
+			return segmentList{}, err
+		}
+		list.uneven = list.uneven || err != nil || i > 0 && (start != list.start || !slices.Equal(bases, list.bases))
+		list.start, list.bases = max(list.start, start), union(list.bases, bases)
+	}
+	return list, nil
+}
+
+// union returns the offsets of a and b, rising.
+func union(a, b []int64) []int64 {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
 // setListed makes the segment list name these base offsets. The flush slot is held.
@@ -83,8 +133,8 @@ func (l *Log) setListed(bases []int64) error {
 // writeListed is setListed that writes in any case.
 func (l *Log) writeListed(bases []int64) error {
 	listed, err := writeSegmentList(l.fs, l.path, l.VerifiedStart(), bases)
-	if err != nil { // the file may be the old one or the new one
-		l.listed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.listed, bases))))
+	if err != nil { // each copy may be the old one or the new one
+		l.listed = union(l.listed, bases)
 		l.listOutdated.Store(true)
 		return err
 	}

@@ -174,8 +174,8 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 		case e.Name() == epochFile:
 			v.guard(path)
 			err = v.epochs(path, end)
-		case e.Name() == segmentListFile:
-			err = v.segmentList(dir)
+		case isSegmentList(e.Name()):
+			_, _, err = readSegmentList(v.fs, path)
 		case e.Name() == partitionMetadataFile:
 			v.guard(path)
 			_, err = readTopicID(v.fs, dir)
@@ -200,18 +200,18 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 			return 0, err
 		}
 	}
-	return end, nil
+	return end, v.segmentList(dir)
 }
 
 // segmentList reports the segments that a partition's list names, and that are gone.
 func (v *verifier) segmentList(dir string) error {
-	_, bases, err := readSegmentList(v.fs, dir)
-	for _, base := range bases {
+	list, err := readSegmentLists(v.fs, dir)
+	for _, base := range list.bases {
 		path := segment.Files{Dir: dir, Base: base}.Path(segment.LogSuffix)
 		if !missing(v.fs, path) {
 			continue
 		}
-		if _, now, _ := readSegmentList(v.fs, dir); slices.Contains(now, base) { // else a running broker has just removed it
+		if now, _ := readSegmentLists(v.fs, dir); slices.Contains(now.bases, base) { // else a running broker has just removed it
 			v.report(Finding{Path: path, Pos: -1, Offset: base, Reason: "is missing, and the broker has not deleted it", Loss: true})
 		}
 	}

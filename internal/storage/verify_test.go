@@ -33,7 +33,9 @@ func TestVerifyFindings(t *testing.T) {
 		{"transaction index", func(p *patient) { p.write(p.file(0, segment.TxnIndexSuffix), []byte("x")) }, segment.TxnIndexSuffix, "1 bytes are not valid entries", false},
 		{"segment gone", func(p *patient) {
 			p.remove(p.file(1, segment.LogSuffix))
-			p.remove("t-0/" + segmentListFile)
+			for _, name := range segmentListFiles {
+				p.remove("t-0/" + name)
+			}
 		}, segment.LogSuffix, "the one before it ends at", true},
 		{"log ends early", func(p *patient) { p.remove(p.file(2, segment.LogSuffix)) }, "t-0", "it was on the disk up to", true},
 		{"topic id", func(p *patient) { p.write("t-0/"+partitionMetadataFile, []byte("x")) }, partitionMetadataFile, "topic_id", false},
