@@ -257,6 +257,49 @@ func TestFallingEpochWithoutWitness(t *testing.T) {
 	}
 }
 
+// Wherever the segments end, and however much of the log the checkpoint covers, one corrupt epoch
+// leaves no epochs that fall. The last batch is a case of its own: see doubtedEpoch.
+func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
+	const epochByte = 15
+	for _, epochs := range [][]int32{{2, 2, 2, 2, 2}, {2, 3, 3, 3, 3}, {2, 2, 3, 3, 4}, {2, 3, 4, 5, 6}} {
+		for perSegment := 1; perSegment <= len(epochs); perSegment++ {
+			for flushed := range 3 {
+				intact := newMem(t)
+				b, _ := batch(t, 1, 1000, 1)
+				o := LogOptions{Config: patientConfig()}
+				o.Config.SegmentBytes = int64(perSegment * len(b))
+				l := open(t, intact, o)
+				for i, epoch := range epochs {
+					if appendInEpoch(t, l, epoch, int64(i+1)); i+1 == flushed {
+						if err := l.Flush(l.End().Offset); err != nil {
+							t.Fatal(err)
+						}
+					}
+				}
+				stored := storedBatches(t, intact, l)
+				l.abandon()
+				for i, b := range stored[:len(stored)-1] {
+					for _, to := range []byte{0, 66} {
+						fsys := intact.Crash(1, nil)
+						overwrite(t, fsys, b.path, b.Pos+epochByte, to)
+						l := open(t, fsys, o)
+						var got []int32
+						for _, b := range storedBatches(t, fsys, l) {
+							got = append(got, b.Header.LeaderEpoch)
+						}
+						confirmed := i > 0 && epochs[i-1] == epochs[i+1]
+						if !slices.IsSorted(got) || l.LatestEpoch() != epochs[len(epochs)-1] || confirmed && !slices.Equal(got, epochs) {
+							t.Errorf("%v, %d to a segment, %d flushed, batch %d set to %d: the epochs are %v, the latest %d",
+								epochs, perSegment, flushed, i, to, got, l.LatestEpoch())
+						}
+						l.abandon()
+					}
+				}
+			}
+		}
+	}
+}
+
 // Two adjacent corrupt epochs must not count as a range of which the checkpoint is wrong: a leader
 // with epochs derived from them would have its followers truncate and fetch without end.
 func TestAdjacentCorruptEpochsAreRestored(t *testing.T) {

@@ -3,8 +3,10 @@ package storage
 import (
 	"fmt"
 	"math"
+	"sort"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/segment"
 )
 
 // No CRC covers the leader epoch of a batch. The log's leader epochs are its witness: their
@@ -44,6 +46,24 @@ func (r *recovery) witnessEpochs() {
 	}
 	r.l.recovering.Store(w)
 	r.l.lastSaved.Store(lastEpoch(r.savedEpochs))
+}
+
+// neighbours returns the batches around a segment that is about to be recovered. Where no flush has
+// saved the leader epochs, they are the only witnesses of its first and its last batch.
+func (r *recovery) neighbours(f foundSegment) (n segment.Neighbours, err error) {
+	if before := r.lastBatch; before.BaseOffset >= 0 && before.BaseOffset < f.Base {
+		n.Before = &before
+	}
+	for _, next := range r.found[sort.Search(len(r.found), func(i int) bool { return r.found[i].Base > f.Base }):] {
+		headers, err := next.FirstHeaders(next.size, segment.NeighboursAfter-len(n.After))
+		if err != nil {
+			return n, fmt.Errorf("read the first batches of a segment: %w", err)
+		}
+		if n.After = append(n.After, headers...); len(headers) == 0 || len(n.After) == segment.NeighboursAfter {
+			break
+		}
+	}
+	return n, nil
 }
 
 // lastEpoch returns a copy of the last entry of list, nil if it is empty.
@@ -106,7 +126,7 @@ func (r *recovery) endWitness(journaledTo int64) {
 	if len(list) > 1 {
 		before = max(before, list[len(list)-2].Epoch)
 	}
-	if last.Offset == r.lastBatch && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
+	if last.Offset == r.lastBatch.BaseOffset && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
 		l.doubted.Store(&doubtedEpoch{last, l.End().Offset, before})
 	}
 }

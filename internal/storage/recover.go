@@ -61,7 +61,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if made || !o.Clean && o.RecoveryPoint == 0 { // what was never flushed need not have a durable identity
 		l.unsynced.Store(unsyncedIdentity)
 	}
-	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, recorded: o.RecoveryPoint, lastBatch: -1,
+	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, recorded: o.RecoveryPoint, lastBatch: record.Header{BaseOffset: -1},
 		cleaned: o.CleanedTo, start: o.StartOffset, checkpointed: o.StartOffset, trusted: math.MaxInt64}
 	if r.thorough = o.thorough; o.Clean || r.thorough {
 		r.point = math.MaxInt64
@@ -107,17 +107,17 @@ type recovery struct {
 	found    []foundSegment
 	segments []*segment.Segment
 	producerFiles
-	trusted      int64        // producer snapshots behind this offset are void: a marker may be lost there
-	checkpointed int64        // the log start offset that the checkpoint's guard vouches for
-	start        int64        // that, or the segment list's if it is higher
-	damage       []Damage     // that this start has found, or an earlier one
-	noted        []Damage     // the part of damage that an earlier start has found
-	lost         []Damage     // the part of damage that is lost segments, found by this start
-	savedEpochs  []EpochStart // as the leader-epoch checkpoint has them
-	epochsTrust  trust        // of that checkpoint
-	lastBatch    int64        // base offset of the last batch that was read; -1 if none was
-	deriveEpochs bool         // from all batches
-	wrongEpochs  bool         // a batch is of an older epoch than the checkpoint says
+	trusted      int64         // producer snapshots behind this offset are void: a marker may be lost there
+	checkpointed int64         // the log start offset that the checkpoint's guard vouches for
+	start        int64         // that, or the segment list's if it is higher
+	damage       []Damage      // that this start has found, or an earlier one
+	noted        []Damage      // the part of damage that an earlier start has found
+	lost         []Damage      // the part of damage that is lost segments, found by this start
+	savedEpochs  []EpochStart  // as the leader-epoch checkpoint has them
+	epochsTrust  trust         // of that checkpoint
+	lastBatch    record.Header // the last one that was read; its base offset is -1 if none was
+	deriveEpochs bool          // from all batches
+	wrongEpochs  bool          // a batch is of an older epoch than the checkpoint says
 }
 
 // A foundSegment is a .log file in the log's directory.
@@ -283,7 +283,7 @@ func (r *recovery) epochs() error {
 }
 
 func (r *recovery) noteEpoch(h *record.Header) {
-	r.lastBatch = h.BaseOffset
+	r.lastBatch = *h
 	if known := r.l.epochs.list(); len(known) > 0 && h.BaseOffset >= known[len(known)-1].Offset && h.LeaderEpoch < known[len(known)-1].Epoch {
 		r.wrongEpochs = true // in a log they never fall
 	}
@@ -422,9 +422,13 @@ func (r *recovery) openActive(f foundSegment, next int64, missing func(from, to 
 	if r.deriveEpochs || r.thorough {
 		from = 0
 	}
+	neighbours, err := r.neighbours(f)
+	if err != nil {
+		return 0, err
+	}
 	a, end, damage, err := segment.Recover(segment.Recovery{
 		Files: f.Files, Cache: r.l.cache, Interval: r.l.Config().IndexInterval, Size: f.size, From: from, Durable: r.point, Batch: r.noteEpoch,
-		Next: next, Missing: missing,
+		Next: next, Missing: missing, Neighbours: neighbours,
 	})
 	if err != nil {
 		return 0, err

@@ -16,7 +16,8 @@ import (
 //     name, or the recovery point.
 //   - A leader epoch is fixed by the log's checksummed leader epochs, or by two neighbours of the
 //     same epoch, since epochs never fall. Failing both, one that is higher than those after it
-//     becomes the next batch's: followers cannot match a log whose epochs fall.
+//     becomes the next batch's, and one that is lower than those on both sides becomes the previous
+//     batch's: followers cannot match a log whose epochs fall.
 //
 // Every scan checks this, and so does a lookup in bytes that no scan has seen since the start.
 
@@ -27,6 +28,34 @@ type EpochWitness interface {
 	WitnessEpoch(offset int64) (epoch int32, exact bool)
 }
 
+// Neighbours are the headers of the batches on both sides of a segment, as far as they are known.
+type Neighbours struct {
+	Before *record.Header
+	After  []record.Header // in order
+}
+
+// NeighboursAfter is how many batches after a segment bear on the leader epochs in it.
+const NeighboursAfter = 2
+
+// FirstHeaders returns the headers of up to n batches at the start of a .log file of size bytes.
+// It stops at corruption. Errors are those of the disk.
+func (f Files) FirstHeaders(size int64, n int) (headers []record.Header, err error) {
+	file, err := f.FS.Open(f.Path(LogSuffix))
+	if err != nil {
+		return nil, err
+	}
+	w := Walk(file, 0, size)
+	defer w.Close()
+	for len(headers) < n {
+		h, _, err := w.Next()
+		if err != nil { // the segment's own recovery meets it too
+			break
+		}
+		headers = append(headers, h)
+	}
+	return headers, file.Close()
+}
+
 // headerEvidence is what a scanner holds batch headers against.
 type headerEvidence struct {
 	anchors anchorReader
@@ -34,6 +63,8 @@ type headerEvidence struct {
 	endsAt  int64        // an offset at which the file's batches may end; 0 if none is known
 	// missing, if set, reports whether the offsets [from, to) are known to be lost.
 	missing func(from, to int64) bool
+	// after are the batches that follow the file's last one; see [Neighbours].
+	after []record.Header
 	// segment is the one whose file is scanned. If it is nil, corrupt headers are only reported.
 	segment  *Segment
 	restored bool // a header was
@@ -94,6 +125,19 @@ func (r *scanner) header(pos int64) (h record.Header, ok bool, err error) {
 	return h, invalid == nil, nil
 }
 
+// headerAcross is header for a position that may lie beyond the file, as if the next segments
+// continued it.
+func (r *scanner) headerAcross(pos int64) (record.Header, bool, error) {
+	at := r.end
+	for _, h := range r.after {
+		if at == pos {
+			return h, true, nil
+		}
+		at += int64(h.Size())
+	}
+	return r.header(pos)
+}
+
 // trueBase returns the base offset with which the batch at pos was written, as far as is known.
 func (r *scanner) trueBase(h *record.Header, pos, due int64) (int64, error) {
 	if base, ok := r.anchors.baseOf(pos, h.CRC); ok && base >= due {
@@ -122,24 +166,30 @@ func (r *scanner) trueEpoch(h *record.Header, pos, base int64) (epoch int32, err
 	known, exact := r.witness(base)
 	epoch = h.LeaderEpoch
 	if epoch != known && epoch != -1 && (epoch != r.lastEpoch || exact && !r.lastDisputed) {
-		var next record.Header
-		var ok bool
-		if next, ok, err = r.header(pos + int64(h.Size())); err != nil {
+		header := r.headerAcross
+		if exact { // the witness suffices for a file's last batch
+			header = r.header
+		}
+		next, ok, err := header(pos + int64(h.Size()))
+		if err != nil {
 			return epoch, err
 		}
 		before, _ := r.witness(base - 1)
 		nextKnown, nextExact := r.witness(next.BaseOffset)
+		least := max(r.lastEpoch, known)
 		switch {
 		case ok && r.lastEpoch >= 0 && next.LeaderEpoch == r.lastEpoch && !(exact && !r.lastDisputed):
 			epoch = r.lastEpoch
-		case ok && !exact && max(r.lastEpoch, known, 0) <= next.LeaderEpoch && next.LeaderEpoch < epoch:
-			third, more, err := r.header(pos + int64(h.Size()) + int64(next.Size()))
+		case ok && !exact && max(least, 0) <= next.LeaderEpoch && next.LeaderEpoch < epoch:
+			third, more, err := header(pos + int64(h.Size()) + int64(next.Size()))
 			if err != nil {
 				return epoch, err
 			}
 			if !more || third.LeaderEpoch < epoch { // else the next one is the odd one
 				epoch = next.LeaderEpoch
 			}
+		case ok && !exact && r.lastEpoch >= 0 && epoch < least && least <= next.LeaderEpoch:
+			epoch = least
 		case known < 0 || r.lastDisputed:
 		case ok && (next.LeaderEpoch == nextKnown || exact && !nextExact && next.LeaderEpoch != epoch):
 			epoch = known

@@ -33,6 +33,8 @@ type Recovery struct {
 	// be missing. A last batch after a gap that nothing confirms is cut, as its base offset may be
 	// corrupt.
 	Missing func(from, to int64) bool
+	// Neighbours are the batches around the segment, by which its leader epochs are checked.
+	Neighbours Neighbours
 	// Batch is called with each batch that was read again, in order.
 	Batch func(h *record.Header)
 }
@@ -143,6 +145,9 @@ func (a *Active) check(r *Recovery, pos, due int64) (bad []rot, cut, end int64, 
 	defer p.Release()
 	start, sc := pos, newScanner(p.log, p.log.Name(), a.Base, r.Size).examine(a.Segment)
 	sc.endsAt, sc.missing, a.mu.anchors.due = r.Next, r.Missing, due
+	if sc.after = r.Neighbours.After; pos == 0 && r.Neighbours.Before != nil {
+		sc.lastEpoch = r.Neighbours.Before.LeaderEpoch
+	}
 	for pos < r.Size {
 		h, damage, err := a.nextRestored(sc, pos, due)
 		switch {
