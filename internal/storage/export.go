@@ -15,6 +15,7 @@ import (
 type Export struct {
 	pin          *segment.Pin
 	compiled     *segment.Segment // is no part of the log, and removed in the end; nil: it is one
+	size         int64            // bytes of the segment when it was exported
 	Base, Next   int64            // offsets [Base, Next)
 	MaxTimestamp int64            // ms; -1 if no record has one
 	Epochs       []EpochStart     // leader epochs of the records, the first from Base on
@@ -30,10 +31,17 @@ type Indexes struct {
 }
 
 // Size returns the bytes of the segment's records.
-func (e *Export) Size() int64 { return e.pin.Segment().Size() }
+func (e *Export) Size() int64 { return e.size }
 
-// ReadAt reads the segment's records, as they are in its file.
-func (e *Export) ReadAt(b []byte, off int64) (int, error) { return e.pin.File().ReadAt(b, off) }
+// ReadAt reads the segment's records, as they are in its file. It fails once the segment is
+// truncated, since other records may take their place.
+func (e *Export) ReadAt(b []byte, off int64) (int, error) {
+	n, err := e.pin.File().ReadAt(b, off)
+	if e.pin.Segment().Size() < e.size { // read second: a truncation lowers it before the file changes
+		return 0, fmt.Errorf("the segment at offset %d was truncated", e.Base)
+	}
+	return n, err
+}
 
 // Release lets go of the segment.
 func (e *Export) Release() {
@@ -70,7 +78,7 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 	if err != nil {
 		return nil, l.judgeCompaction(err)
 	}
-	e = &Export{compiled: s, Base: base}
+	e = &Export{compiled: s, size: s.Size(), Base: base}
 	if e.pin, err = s.Pin(); err != nil {
 		return nil, err
 	}
@@ -122,7 +130,7 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Export{pin: p, Base: s.Base, Next: next, Epochs: l.epochs.between(s.Base, next)}
+	e := &Export{pin: p, size: s.Size(), Base: s.Base, Next: next, Epochs: l.epochs.between(s.Base, next)}
 	if err := l.fill(e, segments, i); err != nil {
 		p.Release()
 		return nil, err

@@ -215,6 +215,22 @@ func filesOf(t *testing.T, disk vfs.FS, l *Log) (names []string) {
 	return names
 }
 
+func TestExportOfTruncatedSegment(t *testing.T) {
+	l := exported(t, newMem(t))
+	e, err := l.Export(0, l.End().Offset)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Release()
+	size := e.Size()
+	if err := l.TruncateTo(e.Next - 1); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := e.ReadAt(make([]byte, 1), 0); err == nil || e.Size() != size {
+		t.Errorf("after a truncation the export has %d bytes of %d, and a read returns %v", e.Size(), size, err)
+	}
+}
+
 // A topic is deleted and created again while the tier still holds its log. The old log does not
 // open the new topic's files.
 func TestExportOfDeletedLog(t *testing.T) {
