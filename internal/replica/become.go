@@ -259,7 +259,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 		//nolint:errorlint // The cause is hidden to prevent a retry: the log checks that epoch only once.
 		return fmt.Errorf("check the leader epoch of the last batch: %v", err)
 	}
-	if err := p.prepareMirrored(log, target.Mirrored); err != nil {
+	if err := p.prepareMirrored(log, target); err != nil {
 		return err
 	}
 	var err error

@@ -35,7 +35,8 @@ func (v *view) readOnly() error {
 
 // prepareMirrored does what the phase of a mirrored partition asks of every replica, before it
 // leads or follows. The following slot is held.
-func (p *Partition) prepareMirrored(log *storage.Log, m *metadata.Mirrored) error {
+func (p *Partition) prepareMirrored(log *storage.Log, target *metadata.Partition) error {
+	m := target.Mirrored
 	if m.In(protocol.PhaseStopped) {
 		err := log.SetProducerReset(storage.ProducerReset{Epoch: m.Epoch, Offset: m.Reset})
 		if err != nil || log.LatestEpoch() >= m.Epoch {
@@ -53,7 +54,15 @@ func (p *Partition) prepareMirrored(log *storage.Log, m *metadata.Mirrored) erro
 	// Nothing is appended in this phase, so the truncation can be repeated.
 	end := log.End().Offset
 	compacted := m.Cut < end && m.Cut < log.CompactionMarks().Compacted // by records that are cut
-	if log.IsTiered() && (compacted || m.Cut < min(end, max(log.CopiedTo(), log.LocalStart()))) {
+	tiered := false
+	if log.IsTiered() {
+		storedTo, err := p.storedTo(log, target)
+		if err != nil {
+			return err
+		}
+		tiered = compacted || m.Cut < storedTo
+	}
+	if p.cutIsTiered.Store(tiered); tiered {
 		return nil // MirrorLeader.Truncated reports it
 	}
 	truncate, to := log.TruncateTo, m.Cut
@@ -290,7 +299,7 @@ func (l MirrorLeader) Truncated() (waiting []int32, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.log.End().Offset > v.mirrored.Cut {
+	if l.cutIsTiered.Load() || v.log.End().Offset > v.mirrored.Cut {
 		return nil, ErrCutIsTiered
 	}
 	l.mu.Lock()

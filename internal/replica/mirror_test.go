@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
@@ -10,6 +11,7 @@ import (
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
+	"ottla/internal/storage"
 )
 
 // enterPhase gives the leader of topic a a leader epoch, in which it has the state m.
@@ -33,6 +35,47 @@ func TestTakeOverFailsWaiters(t *testing.T) {
 	}
 	if waiting, err := leader.Truncated(); err != nil || len(waiting) != 1 {
 		t.Errorf("the truncation waits for %v, %v; want broker 2", waiting, err)
+	}
+}
+
+// A copyingRemote has a copy under way, which ends at storedTo by the time that it is fenced.
+type copyingRemote struct {
+	emptyRemote
+	storedTo int64
+}
+
+func (r *copyingRemote) Fence(*storage.Log, int32) (int64, error) {
+	if !r.asked.Swap(true) {
+		return 0, storage.ErrRemote
+	}
+	return r.storedTo, nil
+}
+
+// TestCutBesideACopy: the log knows of no copy, and is to be truncated to offset 1.
+func TestCutBesideACopy(t *testing.T) {
+	for name, c := range map[string]struct {
+		end, storedTo, wantEnd int64
+		want                   error
+	}{
+		"the copy ends at the cut":             {3, 1, 1, nil},
+		"it ends beyond":                       {3, 2, 3, ErrCutIsTiered},
+		"the leader has truncated as follower": {1, 2, 1, ErrCutIsTiered},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t, vfs.NewMem(), func(o *Options) { o.Remote = &copyingRemote{storedTo: c.storedTo} }, "/d")
+				f.config.Log.Remote = true
+				f.apply(topic(topicA, "a"), partition(topicA, 1, 1, []int32{1}, []int32{1}))
+				p := f.ready(topicA)
+				for range c.end {
+					f.append(p, "x")
+				}
+				_, err := f.enterPhase(3, metadata.Mirrored{Phase: protocol.PhaseTruncating, Cut: 1}).Truncated()
+				if !errors.Is(err, c.want) || p.LogEndOffset() != c.wantEnd {
+					t.Errorf("the log ends at %d, with error %v; want %d and %v", p.LogEndOffset(), err, c.wantEnd, c.want)
+				}
+			})
+		})
 	}
 }
 

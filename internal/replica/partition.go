@@ -66,6 +66,8 @@ type Partition struct {
 	// has.
 	withdrawn atomic.Bool
 	givenUp   atomic.Pointer[givenUp]
+	// cutIsTiered: the log was not truncated for its mirror, see [ErrCutIsTiered].
+	cutIsTiered atomic.Bool
 	// lastResort is 1 plus the leader epoch for which the log was last elected as incomplete.
 	lastResort atomic.Int64
 	// following is a slot that is held to append as a follower, to truncate the log, or to change

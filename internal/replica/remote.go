@@ -39,6 +39,9 @@ type Remote interface {
 	// storage has some of them, it returns what the log needs to continue after those, and at which
 	// offset; else 0. mirrored says that a mirror copies the partition, or has copied it.
 	Recover(log *storage.Log, epoch int32, mirrored bool) (past storage.Past, next int64, err error)
+	// Fence is called before a log that is to lead in an epoch truncates committed records. It
+	// returns the offset after the last one in remote storage, where earlier leaders add no more.
+	Fence(log *storage.Log, epoch int32) (storedTo int64, err error)
 	// Trim raises the log start offset that clients see, on all replicas. The log leads in epoch.
 	Trim(ctx context.Context, log *storage.Log, epoch int32, offset int64) error
 	// Changed says that a log has a new role or new settings. It does not block.
@@ -88,6 +91,23 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 	p.cut(log, true)
 	p.set.logger.Info("restored a partition from remote storage", "topic", p.topic, "partition", p.id, "logStartOffset", past.Start, "logEndOffset", next)
 	return nil
+}
+
+// storedTo returns the offset below which remote storage has records of a log. A follower only
+// knows a lower bound. A leader fences the copies that are under way first, and until then the
+// error is storage.ErrRemote.
+func (p *Partition) storedTo(log *storage.Log, target *metadata.Partition) (int64, error) {
+	known := min(log.End().Offset, max(log.CopiedTo(), log.LocalStart()))
+	if target.Leader != p.set.nodeID || p.set.o.Remote == nil {
+		return known, nil
+	}
+	to, err := p.set.o.Remote.Fence(log, target.LeaderEpoch)
+	if err != nil && !errors.Is(err, storage.ErrRemote) {
+		p.set.logger.Warn("a partition waits for the list of its segments in remote storage: __remote_log_metadata must be writable",
+			"topic", p.topic, "partition", p.id, "error", err.Error())
+		err = storage.ErrRemote
+	}
+	return max(known, to), err
 }
 
 // abortOrphans aborts the open transactions that began in remote storage, if the log of a new

@@ -18,6 +18,7 @@ import (
 type recoveryKey struct {
 	partition topicpartition.ByID
 	epoch     int32
+	fenceOnly bool // see [Tier.Fence]
 }
 
 // A recovery is what the object store has of a log, for one that goes on behind it.
@@ -35,12 +36,33 @@ func (t *Tier) Recover(log *storage.Log, epoch int32, mirrored bool) (past stora
 	if !isEmpty(log) && !t.o.Fencing() { // other brokers write second histories, so waiting gains nothing
 		return past, 0, nil
 	}
-	found := t.recoveries.get(recoveryKey{partitionOf(log), epoch}, 1, func(ctx context.Context) (recovery, error) {
+	found := t.recoveries.get(recoveryKey{partition: partitionOf(log), epoch: epoch}, 1, func(ctx context.Context) (recovery, error) {
 		r, err := t.recover(ctx, log, epoch, mirrored)
 		return r, t.metrics.failed("recover", err)
 	}, func() {})
 	r, err := t.recoveries.take(found)
 	return r.past, r.next, err
+}
+
+// Fence fences the predecessors of a leader that is to truncate committed records, and returns the
+// offset after the last record that they have copied. No copy of theirs can be completed later. The
+// error is storage.ErrRemote while that is recorded.
+func (t *Tier) Fence(log *storage.Log, epoch int32) (storedTo int64, err error) {
+	key := partitionOf(log)
+	found := t.recoveries.get(recoveryKey{partition: key, epoch: epoch, fenceOnly: true}, 1, func(ctx context.Context) (recovery, error) {
+		err := t.fence(ctx, log, epoch)
+		return recovery{next: query(t.o.Ledger.Catalog, key, (*state.Partition).StoredTo)}, err
+	}, func() {})
+	r, err := t.recoveries.take(found)
+	return r.next, err
+}
+
+// fence reads the Ledger to its end, and records a leader that does not serve yet.
+func (t *Tier) fence(ctx context.Context, log *storage.Log, epoch int32) error {
+	if err := t.o.Ledger.Await(ctx, partitionOf(log)); err != nil {
+		return err
+	}
+	return t.writerOf(log, epoch).lead(ctx, false)
 }
 
 func isEmpty(log *storage.Log) bool { return log.End().Offset == log.StartOffset() }
@@ -49,10 +71,7 @@ func isEmpty(log *storage.Log) bool { return log.End().Offset == log.StartOffset
 // Lead record no segment is deleted until this leader serves.
 func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32, mirrored bool) (r recovery, err error) {
 	key, w := partitionOf(log), t.writerOf(log, epoch)
-	if err := t.o.Ledger.Await(ctx, key); err != nil {
-		return r, err
-	}
-	if err := w.lead(ctx, false); err != nil {
+	if err := t.fence(ctx, log, epoch); err != nil {
 		return r, err
 	}
 	defer t.publishStart(log)

@@ -126,6 +126,17 @@ func (p *Partition) Newest() (newest *Segment) {
 	return newest
 }
 
+// StoredTo returns the offset after the last record of any readable segment, whatever its history;
+// 0 if there is none.
+func (p *Partition) StoredTo() (to int64) {
+	for _, s := range p.segments {
+		if s.State == Copied {
+			to = max(to, s.LastOffset+1)
+		}
+	}
+	return to
+}
+
 // writerEpoch returns the leader epoch in which a segment was copied, or else a lower bound of it.
 func (s *Segment) writerEpoch() int32 { return max(s.CopiedIn, s.NewestEpoch()) }
 
