@@ -359,7 +359,7 @@ func (v *Voter) Close() error {
 	}
 	<-v.done
 	v.metrics.unregister(v.o.Registerer)
-	return errors.Join(v.raft.log.Close(), v.log.close())
+	return errors.Join(v.dropTransfer(), v.raft.log.Close(), v.log.close())
 }
 
 // signal wakes the driver; the caller holds mu.
