@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,6 +90,22 @@ func TestDamagedSnapshot(t *testing.T) {
 			if got := topics(t, l.voter); !slices.Equal(got, topicNames(test.want)) {
 				t.Errorf("the voter has the topics %v, want %d", got, test.want)
 			}
+		}
+	})
+}
+
+func TestCloseDuringTransfer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, 1)
+		defer c.stopAll()
+		l := newLaggard(t, c)
+		isPart := func(name string) bool { return strings.HasSuffix(name, partSuffix) }
+		l.offer(l.term, 0)
+		synctest.Wait()
+		before := l.fs.OpenFiles()
+		l.stop()
+		if after := l.fs.OpenFiles(); !slices.ContainsFunc(before, isPart) || len(after) > 0 {
+			t.Errorf("the voter had %v open, and has left %v open", before, after)
 		}
 	})
 }
