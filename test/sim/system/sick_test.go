@@ -76,7 +76,9 @@ func sicken(r *run, s step) {
 			return
 		}
 		c.awaitSettled()
-		r.sleep(time.Minute) // until the nodes have forgotten the delays of earlier faults
+		// The nodes tolerate a multiple of recent delays, and halve those every ten seconds. After
+		// one minute, an outage of 30 s would still count for more than a follower may be late.
+		r.sleep(2 * time.Minute)
 		how := sicknesses[slices.IndexFunc(sicknesses, func(k sickness) bool { return k.name == s.text("is") })]
 		t := newTopic(r, strings.Fields(fmt.Sprintf("name=sick-%d partitions=%d replicas=%s internal.segment.bytes=1000000", c.number, 2*r.brokers, r.allBrokers())))
 		offset := r.history.newGroupOffset(t.name, t.partition(0))
