@@ -64,10 +64,11 @@ func (b *Broker) fetch(ctx context.Context, r *transport.Request) (transport.Res
 	if f.session.size() > 0 { // else there is nothing to wait for
 		f.deadline = f.now.Add(time.Duration(req.MaxWaitMillis) * time.Millisecond)
 	}
-	if resp, done := f.Poll(f.now); done {
-		return resp, nil
+	if !f.collect(f.now) {
+		return nil, f
 	}
-	return nil, f
+	f.confirmOutOfRange() // Poll must not block; after a wait the consumer has to ask again
+	return f.answer(), nil
 }
 
 // A fetching is a Fetch that is being handled. It is a transport.Pending while it waits, and a
@@ -113,6 +114,8 @@ type fetchResult struct {
 	from *replica.Partition // nil if there is no replica to read
 	read replica.ReadResult
 	err  error
+	// unconfirmed is the error that replaces err if the leader is confirmed, see confirmOutOfRange.
+	unconfirmed error
 }
 
 var (
@@ -169,9 +172,17 @@ func (f *fetching) Bytes() int64 {
 	return n
 }
 
-// Poll implements transport.Pending. It reads the dirty partitions. It answers if they have enough
-// records, if one has an error, or if the time is over.
+// Poll implements transport.Pending.
 func (f *fetching) Poll(now time.Time) (transport.Response, bool) {
+	if !f.collect(now) {
+		return nil, false
+	}
+	return f.answer(), true
+}
+
+// collect reads the dirty partitions, and reports whether to respond now: if they have enough
+// records, if one has an error, or if the time is over.
+func (f *fetching) collect(now time.Time) bool {
 	if f.fetchWork == nil { // it has waited
 		f.fetchWork = fetchWorks.Get().(*fetchWork)
 	}
@@ -191,10 +202,10 @@ func (f *fetching) Poll(now time.Time) (transport.Response, bool) {
 	}
 	if f.bytes < int(f.req.MinBytes) && !f.urgent && now.Before(f.deadline) {
 		f.putBack()
-		return nil, false
+		return false
 	}
 	f.session.idle(&f.waiter)
-	return f.answer(), true
+	return true
 }
 
 // heedQuota bounds the answer by the consumer's quota. A delay alone would not do: it holds for one
@@ -379,10 +390,13 @@ func (f *fetching) read(r *fetchResult) (replica.ReadResult, error) {
 // replica that is being opened the request waits, so that the client need not look for a
 // leader that is here, and for remote storage that fails, or clients would ask again and again.
 func (f *fetching) failed(r *fetchResult, err error) {
-	if beyond := new(storage.OffsetOutOfRangeError); errors.As(err, &beyond) && beyond.Offset > beyond.End && f.broker.contact.MayBeReplaced() {
-		// A new leader may have the offset. Many consumers would begin the partition anew.
-		err = &replica.NotLeaderError{Leader: -1, LeaderEpoch: -1}
+	if f.successorMayHave(r, err) {
+		r.unconfirmed, err = err, &replica.NotLeaderError{Leader: -1, LeaderEpoch: -1}
 	}
+	f.setError(r, err)
+}
+
+func (f *fetching) setError(r *fetchResult, err error) {
 	r.err, r.ErrorCode = err, errcode.ForVersion(kmsg.Fetch, f.req.Version, err)
 	// A consumer of a follower goes back to the leader if the follower's log begins too late.
 	if missing := new(storage.OffsetOutOfRangeError); errors.As(err, &missing) {

@@ -178,6 +178,11 @@ var systemMutants = []mutant{
 		old: "return len(left) < minISR ||",
 		new: "return true ||",
 	},
+	{
+		name: "a former leader calls an offset out of range", file: "internal/broker/fetch_range.go",
+		old: "if err := asking.Wait(); err != nil {",
+		new: "if err := asking.Wait(); err != nil && false {",
+	},
 }
 
 const rebuildFile = "internal/replica/state/rebuild.go"

@@ -41,6 +41,7 @@ var menu = []operation{
 	{"write", clientOp, 2, "topic for every acks sequence", drawWrite, write},
 	{"transact", clientOp, 2, "topic also for every open id old offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
+	{"resume", clientOp, 1, "topic for", drawConsume, resume},
 	{"share", clientOp, 1, "topic for pin rewind remove", drawShare, share},
 	{"commit", clientOp, 1, "topic for", drawConsume, commitOffsets},
 	{"group", clientOp, 1, "topic also for protocol static", drawGroup, consumeInGroup},
