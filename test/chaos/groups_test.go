@@ -34,9 +34,10 @@ type member struct {
 
 // An assignment is a time for which a member has a partition.
 type assignment struct {
-	reader string // it reads without a break
-	since  time.Duration
-	begun  bool // something was read
+	reader  string // it reads without a break
+	since   time.Duration
+	fetched int64 // the committed offset that the coordinator returned
+	begun   bool  // something was read
 }
 
 // consume is a member for up to a minute. Every other one leaves without a word.
@@ -45,7 +46,7 @@ func (w *clients) consume(ctx context.Context, group string, number int32) {
 	defer cancel()
 	m := &member{clients: w, group: group, number: number, assigned: map[int32]*assignment{}}
 	m.client = w.cluster.newClient(append([]kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(w.topic), kgo.FetchMaxWait(500 * time.Millisecond),
-		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(m.assign)}, protocols[group]...)...)
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(m.assign), kgo.OnOffsetsFetched(m.noteOffsets)}, protocols[group]...)...)
 	for alive.Err() == nil {
 		spans := w.polled(m.client.PollFetches(alive), m.reader)
 		m.begin(spans)
@@ -76,6 +77,20 @@ func (m *member) assign(_ context.Context, _ *kgo.Client, added map[string][]int
 	}
 }
 
+// noteOffsets keeps the coordinator's response, which tells a lost commit from a reset position.
+func (m *member) noteOffsets(_ context.Context, _ *kgo.Client, resp *kmsg.OffsetFetchResponse) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range resp.Groups[0].Topics {
+		for _, p := range t.Partitions {
+			if a := m.assigned[p.Partition]; a != nil {
+				a.fetched = p.Offset
+			}
+		}
+	}
+	return nil
+}
+
 func (m *member) reader(partition int32) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -95,7 +110,7 @@ func (m *member) begin(spans map[int32]span) {
 		if a := m.assigned[p]; !a.begun {
 			a.begun = true
 			g := &m.clients.groups[m.group][p]
-			g.Starts = append(g.Starts, history.Start{Offset: s.begin, Assigned: a.since, Read: m.clients.cluster.now(), Member: m.String()})
+			g.Starts = append(g.Starts, history.Start{Offset: s.begin, Fetched: a.fetched, Assigned: a.since, Read: m.clients.cluster.now(), Member: m.String()})
 		}
 	}
 }

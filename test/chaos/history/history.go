@@ -184,6 +184,7 @@ func (c Commit) mayReplace(o Commit) bool {
 // A Start is the first record that a member read after a partition was assigned to it.
 type Start struct {
 	Offset         int64
+	Fetched        int64         // the committed offset that the coordinator returned
 	Assigned, Read time.Duration // since the beginning
 	Member         string        // as in a Commit
 }
@@ -226,7 +227,8 @@ func (g *Group) Check() []Anomaly {
 		case s.Offset > most:
 			found.add(CommitUnknown, "%s began at %d after %v; at most %d was committed", s.Member, s.Offset, s.Read, most)
 		case s.Offset < least.Offset && !slices.ContainsFunc(same, func(c Commit) bool { return c.mayReplace(least) }):
-			found.add(CommitLost, "%s, assigned after %v, began at %d after %v; %v; commits of that offset: %v", s.Member, s.Assigned, s.Offset, s.Read, least, same)
+			found.add(CommitLost, "%s, assigned after %v, fetched offset %d and began at %d after %v; %v; commits of that offset: %v",
+				s.Member, s.Assigned, s.Fetched, s.Offset, s.Read, least, same)
 		}
 	}
 	return found
