@@ -44,8 +44,8 @@ func (f *fetching) partitionOf(r *fetchResult) (string, *metadata.Partition) {
 // confirmOutOfRange gives the results their unconfirmed errors, if this broker still leads all
 // their partitions. It blocks for up to confirmTimeout, and only if there are such results.
 //
-// A cleanly elected successor is in the ISR, so its members are asked. Any other election needs this
-// broker to be fenced, which it has to infer from the controller's silence.
+// A cleanly elected successor is in the ISR, so its members are asked. Any other election needs
+// this broker to be fenced, which it has to infer from the controller's silence.
 func (f *fetching) confirmOutOfRange() {
 	isUnconfirmed := func(r fetchResult) bool { return r.unconfirmed != nil }
 	if !slices.ContainsFunc(f.results, isUnconfirmed) || f.broker.contact.MayBeReplaced() {
@@ -75,8 +75,8 @@ func (f *fetching) confirmOutOfRange() {
 // An epochQuery has this broker's leader epochs of some partitions, by topic name.
 type epochQuery map[string][]kmsg.OffsetForLeaderEpochRequestTopicPartition
 
-// epochQueries returns what to ask each in-sync follower about the unconfirmed results; false if the
-// metadata has another leader for one of them.
+// epochQueries returns what to ask each in-sync follower about the unconfirmed results; false if
+// the metadata has another leader for one of them.
 func (f *fetching) epochQueries() (map[int32]epochQuery, bool) {
 	queries := map[int32]epochQuery{}
 	for i := range f.results {
