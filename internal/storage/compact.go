@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -24,14 +25,22 @@ type CompactionConfig struct {
 	Rate    float64       // log.cleaner.io.max.bytes.per.second, of what is read
 }
 
-// compactionRest is how long a log is left alone that could not be compacted. By then its damage
-// may be mended, or log.cleaner.dedupe.buffer.size raised.
-const compactionRest = time.Hour
+// maxCompactionRest bounds a rest.
+const maxCompactionRest = time.Hour
+
+// A rest is a time in which a log is left alone that could not be compacted. It begins at
+// log.cleaner.backoff.ms and doubles with each failure in a row: a repair takes seconds, but to
+// raise log.cleaner.dedupe.buffer.size takes an operator.
+type rest struct {
+	until   time.Time
+	backoff sleep.Backoff
+}
 
 // compact compacts the logs that are due, pass after pass, in the steps of a [Confirmer].
 func (d *Dir) compact(ctx context.Context) {
-	resting := map[*Log]time.Time{} // until when they are left alone
+	resting := map[*Log]rest{}
 	for ctx.Err() == nil {
+		maps.DeleteFunc(resting, func(l *Log, _ rest) bool { return l.usable() != nil })
 		due := d.due(resting)
 		backOff := len(due) == 0 || d.o.Confirmer.Barrier(ctx) != nil
 		if !backOff {
@@ -46,7 +55,7 @@ func (d *Dir) compact(ctx context.Context) {
 }
 
 // compactLog compacts a log that was chosen before a barrier, and reports whether it did.
-func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]time.Time) bool {
+func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]rest) bool {
 	if ctx.Err() != nil || !chosen.basis.Holds() {
 		return false
 	}
@@ -55,6 +64,7 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]tim
 	err := chosen.compact(ctx, d.o.Compaction())
 	switch {
 	case err == nil:
+		delete(resting, l)
 		l.logger.Info("compacted", "bytes", before, "left", l.Size(), "upTo", l.compacted.Load(), "duration", time.Since(begun).String())
 	case ctx.Err() != nil, l.usable() != nil: // it is gone
 	case errors.Is(err, errChanged): // the next round will do
@@ -64,18 +74,21 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]tim
 		}
 		l.logger.Error("log cannot be compacted now; all its records stay", "error", err.Error())
 		if !segment.Exhausted(err) {
-			resting[l] = time.Now().Add(compactionRest)
+			r := resting[l]
+			r.backoff.Min, r.backoff.Max = max(d.o.Compaction().Backoff, time.Second), maxCompactionRest
+			r.until = time.Now().Add(r.backoff.Next())
+			resting[l] = r
 		}
 	}
 	return err == nil
 }
 
 // due returns the logs that are to be compacted, the one with most to gain first.
-func (d *Dir) due(resting map[*Log]time.Time) (due []dirt) {
+func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
 	hw, now := d.HighWatermarks(), time.Now()
 	for _, l := range d.Logs() {
 		basis, ok := d.o.Confirmer.Basis(l)
-		if !ok || !l.Config().CleanupCompact || now.Before(resting[l]) || l.usable() != nil {
+		if !ok || !l.Config().CleanupCompact || now.Before(resting[l].until) || l.usable() != nil {
 			continue
 		}
 		if l.IsTiered() && !l.remote.mayCompact.Load() {

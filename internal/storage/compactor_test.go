@@ -87,7 +87,7 @@ func TestCompactionAfterMend(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(compactionRest)
+		time.Sleep(2 * time.Minute)
 		if l.compacted.Load() == 0 {
 			t.Error("the log was mended, and is not compacted")
 		}
