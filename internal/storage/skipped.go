@@ -50,7 +50,7 @@ func (l *Log) isRemoteOnly(r skippedRange) bool {
 // isMissing reports whether skipped batches are still corrupt or missing. Corruption becomes known
 // as damage by this, so that its repair begins.
 func (l *Log) isMissing(r skippedRange) bool {
-	s, _ := l.Read(max(r.from, l.StartOffset()), 1, l.End(), false) // what it finds is in l.Damage
+	s, _ := l.Read(max(r.from, l.StartOffset()), 1, l.End(), true) // checks the whole batch; see l.Damage
 	s.Release()
 	return l.lacks(r.from, r.to)
 }

@@ -53,3 +53,44 @@ func TestRetryOfSkippedBatch(t *testing.T) {
 		}
 	}
 }
+
+// A replay does not believe a header with a corrupt producer id, epoch or sequence number. After
+// the repair each retry is recognised.
+func TestRetryAfterCorruptProducerField(t *testing.T) {
+	const batches, producerID, recordCount = 4, 43, 57 // the last two are positions in a header
+	batch := func(sequence int) ([]byte, record.Header) {
+		return build(t, record.BatchOptions{Producer: &record.ProducerState{ID: 1, BaseSequence: int32(sequence)}}, 1, 100, 1)
+	}
+	sample, _ := batch(0)
+	for victim := range batches - 1 { // the last one is in the active segment
+		for at := producerID; at < recordCount; at++ {
+			fsys, o := newMem(t), LogOptions{Config: DefaultLogConfig()}
+			o.Config.SegmentBytes = int64((batches - 1) * len(sample))
+			l := open(t, fsys, o)
+			var sent [][]byte
+			for i := range batches {
+				b, h := batch(i)
+				if _, err := l.AppendAsLeader(b, h, LeaderAppend{}); err != nil {
+					t.Fatal(err)
+				}
+				sent = append(sent, b)
+			}
+			if err := errors.Join(l.Close(), fsys.Remove(l.snapshotPath(batches-1)), fsys.Remove(l.snapshotPath(batches))); err != nil {
+				t.Fatal(err)
+			}
+			pos := victim*len(sample) + at
+			overwrite(t, fsys, l.segmentFiles(0).Path(segment.LogSuffix), int64(pos), sent[victim][at]^0x80)
+			o.RecoveryPoint, o.Clean = batches, true
+			l = open(t, fsys, o)
+			for _, d := range l.Damage() {
+				if err := l.Mend(d, batches, func(from, to int64) ([]byte, error) { return slices.Concat(sent[from:to]...), nil }); err != nil {
+					t.Fatal(err)
+				}
+			}
+			b, h := batch(victim)
+			if a, err := l.AppendAsLeader(b, h, LeaderAppend{}); err != nil || !a.Duplicate {
+				t.Errorf("byte %d of batch %d was corrupt; its retry gives %+v, %v", at, victim, a, err)
+			}
+		}
+	}
+}

@@ -182,7 +182,7 @@ func (l *Log) keepUnresolved(state *producers, carried, saved []UnresolvedTxns) 
 // isRepaired reports whether the log has records in the gap again. A gap that is still corrupt
 // becomes known as damage by this, so that its repair begins.
 func (l *Log) isRepaired(u UnresolvedTxns) bool {
-	s, err := l.Read(u.From, 1, l.End(), false)
+	s, err := l.Read(u.From, 1, l.End(), true) // checks the whole batch
 	defer s.Release()
 	return err == nil && s.pin != nil && s.FirstOffset < u.To
 }

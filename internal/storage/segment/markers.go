@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"slices"
 
 	"ottla/internal/base/vfs"
@@ -90,15 +91,22 @@ type ProducerBatch struct {
 }
 
 // A ProducerWalker goes over the batches of a segment to rebuild the state of their producers. It
-// reads only headers, except where a wrong one would change the outcome of a transaction: it checks
-// the CRC of markers, of the batches that open a transaction or change its epoch, and of those
-// whose length and last offset the next batch does not confirm.
+// reads only headers where their neighbours confirm them. It checks the CRC of markers, of the
+// batches that open a transaction or do not continue their producer's last one, and of those whose
+// length and last offset the next batch does not confirm.
 type ProducerWalker struct {
 	p      *Pin
 	w      Walker
 	due    int64 // the first offset behind the last batch
 	isOpen func(producerID int64) bool
-	epochs map[int64]int16 // by producer id, of the last transactional batch whose CRC was checked
+	next   map[int64]sequel // by producer id
+}
+
+// A sequel is what a header has if it continues its producer's last batch.
+type sequel struct {
+	epoch         int16
+	sequence      int32
+	transactional bool
 }
 
 // WalkProducers begins at or before the batch that holds offset from. isOpen reports whether a
@@ -116,7 +124,7 @@ func (p *Pin) WalkProducers(from int64, isOpen func(producerID int64) bool) (*Pr
 		pos, due = r.from, r.From
 	}
 	p.RestoreHeaders(pos, p.s.Size())
-	return &ProducerWalker{p: p, w: Walk(p.log, pos, p.s.Size()), due: due, isOpen: isOpen, epochs: map[int64]int16{}}, nil
+	return &ProducerWalker{p: p, w: Walk(p.log, pos, p.s.Size()), due: due, isOpen: isOpen, next: map[int64]sequel{}}, nil
 }
 
 // Close releases the walker's memory.
@@ -142,13 +150,10 @@ func (w *ProducerWalker) read() (b ProducerBatch, err error) {
 	}
 	h := &b.Header
 	mayBeMarker := h.Attributes.Control() || h.HasProducer() && h.Size() == record.EndTxnBatchSize
-	if mayBeMarker || h.Attributes.Transactional() && !w.continuesTxn(h) || !w.continuesAt(h.NextOffset()) {
+	if mayBeMarker || !w.continuesProducer(h) || !w.continuesAt(h.NextOffset()) {
 		raw, err := w.p.readBatch(h, b.Pos)
 		if err != nil {
 			return b, err
-		}
-		if h.Attributes.Transactional() {
-			w.epochs[h.ProducerID] = h.ProducerEpoch
 		}
 		if h.Attributes.Control() && h.HasProducer() {
 			if marker, ok, err := record.ParseEndTxnMarker(raw); ok && err == nil {
@@ -156,15 +161,22 @@ func (w *ProducerWalker) read() (b ProducerBatch, err error) {
 			}
 		}
 	}
+	if h.HasProducer() && !h.Attributes.Control() {
+		w.next[h.ProducerID] = sequel{h.ProducerEpoch, (h.LastSequence() + 1) & math.MaxInt32, h.Attributes.Transactional()}
+	}
 	w.due = max(w.due, h.NextOffset())
 	return b, nil
 }
 
-// continuesTxn reports whether a batch belongs to an open transaction, and has the epoch of a batch
-// that was checked.
-func (w *ProducerWalker) continuesTxn(h *record.Header) bool {
-	epoch, checked := w.epochs[h.ProducerID]
-	return checked && epoch == h.ProducerEpoch && w.isOpen(h.ProducerID)
+// continuesProducer reports whether a batch has no producer, or follows its producer's last batch
+// in the same epoch and transaction.
+func (w *ProducerWalker) continuesProducer(h *record.Header) bool {
+	transactional := h.Attributes.Transactional()
+	if h.ProducerID == record.NoProducerID {
+		return !transactional
+	}
+	next, known := w.next[h.ProducerID]
+	return known && next == sequel{h.ProducerEpoch, h.BaseSequence, transactional} && (!transactional || w.isOpen(h.ProducerID))
 }
 
 // continuesAt reports whether the batch at the walker's position begins at offset.
