@@ -134,11 +134,18 @@ func checkNoneMissing(p *partition, r reading) *violation {
 		switch s, ok := r.at(e.offset); {
 		case ok && s.entry != e:
 			return violationf("lost", "%v was replaced by record %d", e, s.id)
-		case !ok && !e.mayBeCompacted(r.ended):
+		case !ok && !e.mayBeCompacted(r.ended) && !e.mayBeBeyondRepair(r.ended):
 			return violationf("lost", "%v is missing from offsets %d to %d", e, r.from, r.to)
 		}
 	}
 	return nil
+}
+
+// mayBeBeyondRepair reports whether a replica may skip a record as corrupt that the others were
+// allowed to delete.
+func (e *entry) mayBeBeyondRepair(now time.Time) bool {
+	h := e.partition.topic.history
+	return h.damaged && e.mayBeDeleted(now) && h.reportsLoss(e.partition)
 }
 
 // checkLastValues finds keys whose last value in the log is one that was replaced or deleted. As in
