@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -305,27 +306,44 @@ func awaitCleanup(r *run, s step) {
 		if r.history.isLossy(p) || slices.ContainsFunc(p.entries, func(e *entry) bool { return e.timestamp.After(time.Now()) }) {
 			return
 		}
-		_ = r.retry(fmt.Sprint("clean up ", p), func() error {
-			whole, err := c.readWhole(p)
-			local, localErr := c.listOffset(p, earliestLocalOffset)
-			if err != nil || localErr != nil {
-				return errors.Join(err, localErr)
-			}
-			recent := whole.to - 2*segmentBytes/smallestRecord // the last segments may stay as they are
-			if tiered && local < recent && slices.ContainsFunc(whole.sightings, func(s sighting) bool { return local <= s.at && s.at < recent }) {
-				return fmt.Errorf("node %d keeps offsets %d to %d on its disk", whole.leader, local, whole.to)
-			}
-			seen := map[string]bool{}
-			for _, s := range whole.sightings {
-				if !tiered && s.at < local { // what the store keeps after tiered storage was disabled is read-only
-					continue
+		// At a long round trip each segment takes a second, so the time counts from the last
+		// progress.
+		least := int64(math.MaxInt64)
+		for progressed := true; progressed; {
+			progressed = false
+			_ = r.retry(fmt.Sprint("clean up ", p), func() error {
+				whole, err := c.readWhole(p)
+				local, localErr := c.listOffset(p, earliestLocalOffset)
+				if err != nil || localErr != nil {
+					return errors.Join(err, localErr)
 				}
-				if compacted && s.at < recent && !s.hidden && seen[s.key] {
-					return fmt.Errorf("node %d still has a record that %v has replaced", whole.leader, s.entry)
+				err = checkCleanedUp(whole, local, tiered, compacted)
+				if left := int64(len(whole.sightings)) - local; err != nil && left < least {
+					least, progressed = left, true
+					return nil
 				}
-				seen[s.key] = seen[s.key] || !s.hidden
-			}
-			return nil
-		})
+				return err
+			})
+		}
 	})
+}
+
+// checkCleanedUp returns an error if a partition, whose disk begins at offset local, has records
+// that local retention or compaction should have removed.
+func checkCleanedUp(whole reading, local int64, tiered, compacted bool) error {
+	recent := whole.to - 2*segmentBytes/smallestRecord // the last segments may stay as they are
+	if tiered && local < recent && slices.ContainsFunc(whole.sightings, func(s sighting) bool { return local <= s.at && s.at < recent }) {
+		return fmt.Errorf("node %d keeps offsets %d to %d on its disk", whole.leader, local, whole.to)
+	}
+	seen := map[string]bool{}
+	for _, s := range whole.sightings {
+		if !tiered && s.at < local { // what the store keeps after tiered storage was disabled is read-only
+			continue
+		}
+		if compacted && s.at < recent && !s.hidden && seen[s.key] {
+			return fmt.Errorf("node %d still has a record that %v has replaced", whole.leader, s.entry)
+		}
+		seen[s.key] = seen[s.key] || !s.hidden
+	}
+	return nil
 }
