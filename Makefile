@@ -151,7 +151,7 @@ generated: ## runs go generate, and fails if that changes a file
 	go generate ./...; \
 	$(CHECKSUMS) | diff $$before - || { echo 'generated files were out of date; commit the new ones'; exit 1; }
 
-bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, TRIALS, BYTES, WARM, QUICK=1: test/bench/plan.go
+bench: ## beside Apache Kafka, alternating in one run; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, TRIALS, BYTES, WARM, QUICK=1, RESUME=1: test/bench/plan.go
 	go run ./test/bench
 
 bench-registry: build ## the schema registry beside Apicurio's, its start with 100,000 versions, and what checking ids costs a producer; a few minutes. QUICK=1 only checks that it works

@@ -66,6 +66,7 @@ type options struct {
 	bytes     string // to each throughput measurement
 	warm      string // before it
 	quick     bool
+	resume    bool
 	ottla     string // the binary to measure; "": the source as it is
 	only      string // the name of a broker; "": all
 	dir       string // scratch
@@ -80,6 +81,7 @@ func run(ctx context.Context, args []string) error {
 	var o options
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.BoolVar(&o.quick, "quick", os.Getenv("QUICK") != "", "try everything out, small and once, and keep the outcome in the scratch `folder` (QUICK)")
+	f.BoolVar(&o.resume, "resume", os.Getenv("RESUME") != "", "continue the last run of the results file with the workloads that it lacks (RESUME)")
 	f.StringVar(&o.workloads, "workloads", env("WORKLOADS", "published"), "names of workloads or sets of them, separated by spaces (WORKLOADS)")
 	f.StringVar(&o.bytes, "bytes", env("BYTES", ""), "bytes to each throughput measurement (BYTES; 2GiB, quick: 32MiB)")
 	f.StringVar(&o.warm, "warm", env("WARM", ""), "bytes to warm a broker with before (WARM; 5GiB, quick: 32MiB)")
@@ -122,6 +124,9 @@ func run(ctx context.Context, args []string) error {
 	o.rounds, o.bytes, o.warm = cmp.Or(o.rounds, rounds), cmp.Or(o.bytes, size[0]), cmp.Or(o.warm, size[1])
 	o.trials = cmp.Or(o.trials, trials)
 
+	if o.resume && o.ottla != "" {
+		return errors.New("-resume cannot tell whether the binary of -ottla has changed; give only one of them")
+	}
 	chosen, err := choose(o.workloads)
 	if err != nil {
 		return err
@@ -130,7 +135,7 @@ func run(ctx context.Context, args []string) error {
 }
 
 // measure runs the workloads one after the other. Each is filed when its last round is over, so
-// that a run that is broken off keeps what it has.
+// that a run that is broken off keeps what it has, and can be resumed.
 func measure(ctx context.Context, o options, chosen []workload) error {
 	size, err := parseSize(o.bytes)
 	if err != nil {
@@ -179,6 +184,15 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 
 	r := &runner{options: o, size: size, warmth: warmth, load: load, binary: binary, work: work, raw: fresh,
 		id: time.Now().UTC().Format("2006-01-02T15:04:05Z"), log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	if o.resume {
+		filed, err := readResults(o.docs)
+		if err != nil {
+			return err
+		}
+		if r.id, chosen, err = resume(filed, r.about(ctx), chosen); err != nil {
+			return err
+		}
+	}
 	if r.scale = quick; !o.quick {
 		r.scale = full
 		release, err := holdSurplus()

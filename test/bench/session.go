@@ -467,28 +467,29 @@ func (r *runner) about(ctx context.Context) report.Line {
 	said := func(name string, args ...string) string {
 		out, err := exec.CommandContext(ctx, name, args...).Output()
 		if err != nil {
-			return "unknown"
+			return unknown
 		}
 		return strings.TrimSpace(string(out))
 	}
 	field := func(path, name string) string {
 		b, err := os.ReadFile(path)
 		if err != nil {
-			return "unknown"
+			return unknown
 		}
 		for line := range strings.Lines(string(b)) {
 			if k, v, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(k) == name {
 				return strings.TrimSpace(v)
 			}
 		}
-		return "unknown"
+		return unknown
 	}
 	kernel, _, _ := strings.Cut(said("uname", "-r"), "-")
-	memory := "unknown"
+	memory := unknown
 	if kb, err := strconv.ParseFloat(strings.TrimSuffix(field("/proc/meminfo", "MemTotal"), " kB"), 64); err == nil {
 		memory = strconv.FormatFloat(kb*1024/1e9, 'f', 0, 64)
 	}
-	return r.line(map[string]any{"cmd": "run", "run": r.id, "commit": said("git", "describe", "--always", "--dirty", "--abbrev=10"), "go": runtime.Version(),
+	return r.line(map[string]any{"cmd": "run", "run": r.id, "commit": commit(ctx, "."), "go": runtime.Version(),
 		"cores": strconv.Itoa(runtime.NumCPU()), "cpu": field("/proc/cpuinfo", "model name"), "memory_gb": memory, "kernel": kernel,
-		"filesystem": said("findmnt", "-n", "-o", "FSTYPE", "-T", r.work), "rounds": strconv.Itoa(r.rounds), "bytes": r.bytes, "warm": r.options.warm})
+		"filesystem": said("findmnt", "-n", "-o", "FSTYPE", "-T", r.work), "rounds": strconv.Itoa(r.rounds), "trials": strconv.Itoa(r.trials),
+		"bytes": r.bytes, "warm": r.options.warm})
 }
