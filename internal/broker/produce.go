@@ -19,6 +19,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/schema/validate"
+	"ottla/internal/storage"
 	"ottla/internal/transport"
 )
 
@@ -85,6 +86,7 @@ type producing struct {
 
 	group      replica.AppendGroup
 	waits      []produceWait
+	gaps       []sequenceGap
 	firstError error
 	validation *validate.Request // nil unless a topic has schema validation
 
@@ -146,6 +148,9 @@ func (p *producing) append() (waiting bool) {
 		p.validation.End()
 		p.validation = nil
 	}
+	if len(p.gaps) > 0 {
+		p.refuseGaps()
+	}
 	return waiting
 }
 
@@ -186,7 +191,11 @@ func (p *producing) appendTopic(t *kmsg.ProduceRequestTopic, outs []kmsg.Produce
 			continue
 		}
 		over, err := p.appendPartition(topic, &t.Partitions[i], out)
-		if err != nil {
+		switch {
+		case err == nil:
+		case errcode.Is[*storage.OutOfOrderSequenceError](err):
+			p.gaps = append(p.gaps, sequenceGap{topicPartition{topic, out.Partition}, err, out})
+		default:
 			p.refuse(out, err)
 		}
 		waiting = waiting || !over

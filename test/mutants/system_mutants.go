@@ -179,9 +179,14 @@ var systemMutants = []mutant{
 		new: "return true ||",
 	},
 	{
-		name: "a former leader calls an offset out of range", file: "internal/broker/fetch_range.go",
+		name: "a former leader calls an offset out of range", file: "internal/broker/confirm_leader.go",
 		old: "if err := asking.Wait(); err != nil {",
 		new: "if err := asking.Wait(); err != nil && false {",
+	},
+	{
+		name: "a former leader reports a gap in a producer's sequence", file: "internal/broker/produce_gap.go",
+		old: "if !confirmed {",
+		new: "if !confirmed && false {",
 	},
 }
 

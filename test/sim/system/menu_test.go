@@ -38,7 +38,7 @@ const (
 
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
-	{"write", clientOp, 2, "topic for every acks sequence", drawWrite, write},
+	{"write", clientOp, 2, "topic for every acks sequence stale", drawWrite, write},
 	{"transact", clientOp, 2, "topic also for every open id old offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
 	{"resume", clientOp, 1, "topic for", drawConsume, resume},

@@ -158,13 +158,15 @@ func (p *producer) send(b *batch) error {
 }
 
 func drawWrite(d *draw) string {
-	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.span(), pick(d, "50ms", "300ms")) + when(d.chance(25), " acks=1")
+	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.span(), pick(d, "50ms", "300ms")) +
+		pick(d, "", "", " acks=1", " stale=true")
 }
 
 // write produces a batch to a topic "every" so often. It is idempotent, and sometimes repeats one
 // of its last batches; the audit repeats them at each replica. With acks=1 it is not idempotent
 // and does not retry: such records may be lost, and make the logs of replicas diverge. Its first
-// record in each partition has the number "sequence".
+// record in each partition has the number "sequence". With "stale", it asks another broker for the
+// leader before each batch and ignores leader epochs, so it also writes to former leaders.
 func write(r *run, s step) {
 	p, topic := r.newProducer(s), r.topic(s.text("topic"))
 	defer p.close()
@@ -186,6 +188,10 @@ func write(r *run, s step) {
 			}
 		}
 		to := topic.anyPartition(p.rng)
+		if s.bool("stale") {
+			delete(p.leaders, to)
+			delete(p.epochs, to)
+		}
 		if len(recent[to]) > 0 && p.rng.IntN(10) == 0 {
 			p.repeat(pick(p.rng, recent[to]...))
 		}
