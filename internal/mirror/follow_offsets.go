@@ -161,11 +161,15 @@ func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, w
 		}
 		// A new leader does not know at once what is durable. That moves no group back.
 		end := max(row.Durable, min(old.offset, row.End))
+		c.offset = max(c.offset, row.Start)
 		if pass.final && c.offset > end && end != row.SourceEnd {
 			errs.add(fmt.Errorf("partition %d of %s is not durable here up to offset %d yet", tp.Partition, tp.Topic, c.offset))
 			continue
 		}
-		c.offset = max(min(c.offset, end), row.Start)
+		if row.Start > end { // the leader has skipped to the source's log start, and a follower has not yet
+			continue
+		}
+		c.offset = min(c.offset, end)
 		hasReadOn := known && !pass.final && mine.ProtocolType != "" && old.offset > c.offset
 		differs := row.Problem == protocol.SourceRecreated || row.Problem == protocol.SourceTruncated
 		if !hasReadOn && !differs && (due || old != c) {
