@@ -131,10 +131,14 @@ func (r report) compare(o report) int {
 }
 
 // contains reports whether o's log is known to be a prefix of r's. Two logs that have a batch of
-// the same leader epoch at the same offset are equal up to there (KIP-101).
+// the same leader epoch at the same offset are equal up to there (KIP-101). Below r's log start
+// offset there is nothing to compare, and nothing to lose: those records were deleted.
 func (r report) contains(o report) bool {
+	if o.EndOffset <= r.StartOffset {
+		return true
+	}
 	if len(o.Epochs) == 0 {
-		return o.EndOffset == 0
+		return false
 	}
 	last, end := o.Epochs[len(o.Epochs)-1].Epoch, r.EndOffset
 	for _, e := range slices.Backward(r.Epochs) {

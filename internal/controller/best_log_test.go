@@ -35,6 +35,8 @@ func TestBestLog(t *testing.T) {
 		{name: "only an outsider", logs: [3]string{"0@0 ..9", "", ""}, waited: time.Hour, want: waits},
 		{name: "an outsider that has diverged", logs: [3]string{"0@0 1@4 ..20", "0@0 ..9", "0@0 ..9"}, want: 2},
 		{name: "a replica that contains an old copy", logs: [3]string{"0@0 1@7 ..9", "0@0 ..5", ""}, waited: timeout, want: 1},
+		{name: "a replica that has deleted all of an old copy", logs: [3]string{"1@5 ..9", "0@0 ..5", ""}, waited: timeout, want: 1},
+		{name: "an outsider that has diverged after its log start", logs: [3]string{"1@4 ..9", "0@0 ..5", ""}, waited: timeout, want: 2},
 
 		{name: "intact before incomplete", logs: [3]string{"", "0@0 ..9 incomplete", "0@0 ..9"}, want: 3},
 		{name: "incomplete, but the longest", logs: [3]string{"", "0@0 ..9 incomplete", "0@0 ..5"}, want: 2},
@@ -81,6 +83,10 @@ func parseLogEnd(t *testing.T, text string) (log protocol.LogEnd) {
 		} else {
 			log.Incomplete, log.Corrupt = true, word == "corrupt"
 		}
+	}
+	log.StartOffset = log.EndOffset
+	if len(log.Epochs) > 0 {
+		log.StartOffset = log.Epochs[0].StartOffset
 	}
 	return log
 }

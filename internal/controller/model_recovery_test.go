@@ -26,7 +26,8 @@ func (b *broker) reportLogEnd() {
 		return
 	}
 	end := protocol.LogEnd{
-		TopicID: b.image.TopicByName(modelTopic).ID, LeaderEpoch: b.p.Registration().LeaderEpoch, EndOffset: b.disk.end(),
+		TopicID: b.image.TopicByName(modelTopic).ID, LeaderEpoch: b.p.Registration().LeaderEpoch,
+		StartOffset: b.disk.start, EndOffset: b.disk.end(),
 		Incomplete: b.disk.incomplete, DurableAcks: b.m.disks != state.NobodyWaits,
 	}
 	for i, r := range b.disk.log {

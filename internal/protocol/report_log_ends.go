@@ -22,6 +22,7 @@ type LogEnd struct {
 	Partition int32
 	// LeaderEpoch is the partition's, in which it has no leader. The log does not change within it.
 	LeaderEpoch int32
+	StartOffset int64 // the log start offset
 	EndOffset   int64 // the log end offset; NoLog if the replica's directory is missing
 	// Epochs are the last leader epochs that have batches in the log, the oldest first.
 	Epochs []LogEndEpoch

@@ -111,7 +111,7 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 	if log == nil {
 		return end
 	}
-	end.EndOffset, end.Corrupt = log.End().Offset, len(log.Damage()) > 0
+	end.StartOffset, end.EndOffset, end.Corrupt = log.StartOffset(), log.End().Offset, len(log.Damage()) > 0
 	end.Incomplete = end.Corrupt || p.incomplete.Load()
 	epochs := log.BatchEpochs()
 	for _, e := range epochs[max(0, len(epochs)-reportedEpochs):] {
