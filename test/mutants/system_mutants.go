@@ -188,6 +188,16 @@ var systemMutants = []mutant{
 		old: "if !confirmed {",
 		new: "if !confirmed && false {",
 	},
+	{
+		name: "an old copy wins against a log that has deleted its records", file: "internal/controller/best_log.go",
+		old: "if o.EndOffset <= r.StartOffset {",
+		new: "if o.EndOffset == 0 {",
+	},
+	{
+		name: "a mirror moves groups to a log start that is not durable", file: "internal/mirror/follow_offsets.go",
+		old: "end := max(row.Durable, min(old.offset, row.End))",
+		new: "end := max(row.Durable, row.Start, min(old.offset, row.End))",
+	},
 }
 
 const rebuildFile = "internal/replica/state/rebuild.go"
