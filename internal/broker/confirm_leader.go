@@ -2,7 +2,9 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,13 +29,14 @@ type topicPartition struct {
 	index int32
 }
 
-// confirmLeader reports whether this broker still leads all the partitions. It blocks for up to
-// confirmTimeout.
+// confirmLeader reports whether this broker still leads all the partitions, which are of img. It
+// blocks for up to confirmTimeout.
 //
-// A cleanly elected successor is in the ISR, so its members are asked. Any other election needs
-// this broker to be fenced, which it has to infer from the controller's silence.
-func (b *Broker) confirmLeader(ctx context.Context, partitions ...topicPartition) bool {
-	queries, leads := epochQueries(b.view.NodeID, partitions)
+// A cleanly elected successor is in the ISR, so its members must respond. The other replicas that
+// could be elected are asked too, as img may be old, but they need not respond. If the successor is
+// one of them and unreachable, only the controller's silence tells of it.
+func (b *Broker) confirmLeader(ctx context.Context, img *metadata.Image, partitions []topicPartition) bool {
+	queries, leads := epochQueries(img, b.view.NodeID, partitions)
 	if !leads || b.contact.MayBeReplaced() {
 		return false
 	}
@@ -41,35 +44,48 @@ func (b *Broker) confirmLeader(ctx context.Context, partitions ...topicPartition
 	defer cancel()
 	asking, ctx := errgroup.WithContext(ctx)
 	for follower, query := range queries {
-		asking.Go(func() error { return b.askForSuccessor(ctx, follower, query) })
+		asking.Go(func() error {
+			if err := b.askForSuccessor(ctx, follower, query); query.inSync || errors.Is(err, kerr.FencedLeaderEpoch) {
+				return err
+			}
+			return nil
+		})
 	}
 	if err := asking.Wait(); err != nil {
-		b.logger.Debug("the ISR does not confirm the leader", "error", err)
+		b.logger.Debug("the replicas do not confirm the leader", "error", err)
 		return false
 	}
 	return true
 }
 
-// An epochQuery has this broker's leader epochs of some partitions, by topic name.
-type epochQuery map[string][]kmsg.OffsetForLeaderEpochRequestTopicPartition
+// An epochQuery has this broker's leader epochs of the partitions that one other broker follows.
+type epochQuery struct {
+	byTopic map[string][]kmsg.OffsetForLeaderEpochRequestTopicPartition
+	inSync  bool // that broker is in the ISR of one of them
+}
 
-// epochQueries returns what to ask each in-sync follower about the partitions; false if the
-// metadata has another leader for one of them.
-func epochQueries(leader int32, partitions []topicPartition) (map[int32]epochQuery, bool) {
-	queries := map[int32]epochQuery{}
+// epochQueries returns what to ask each follower about the partitions; false if the metadata has
+// another leader for one of them.
+func epochQueries(img *metadata.Image, leader int32, partitions []topicPartition) (map[int32]*epochQuery, bool) {
+	queries := map[int32]*epochQuery{}
 	for _, tp := range partitions {
 		p := tp.topic.Partition(tp.index) // nil if the replica is newer than the metadata
 		if p == nil || p.Leader != leader {
 			return nil, false
 		}
-		for _, id := range p.ISR {
-			if id == leader {
+		for _, id := range p.Replicas {
+			broker, inSync := img.Broker(id), slices.Contains(p.ISR, id)
+			mayLead := inSync || slices.Contains(p.ELR, id) || broker != nil && !broker.Fenced
+			if id == leader || !mayLead {
 				continue
 			}
-			if queries[id] == nil {
-				queries[id] = epochQuery{}
+			q := queries[id]
+			if q == nil {
+				q = &epochQuery{byTopic: map[string][]kmsg.OffsetForLeaderEpochRequestTopicPartition{}}
+				queries[id] = q
 			}
-			queries[id][tp.topic.Name] = append(queries[id][tp.topic.Name], kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			q.inSync = q.inSync || inSync
+			q.byTopic[tp.topic.Name] = append(q.byTopic[tp.topic.Name], kmsg.OffsetForLeaderEpochRequestTopicPartition{
 				Partition: tp.index, CurrentLeaderEpoch: p.LeaderEpoch, LeaderEpoch: p.LeaderEpoch,
 			})
 		}
@@ -79,9 +95,9 @@ func epochQueries(leader int32, partitions []topicPartition) (map[int32]epochQue
 
 // askForSuccessor fails if a broker does not respond, or knows a later leader epoch than the query
 // has. Other error codes say that it does not lead; Apache Kafka's followers always send one.
-func (b *Broker) askForSuccessor(ctx context.Context, broker int32, query epochQuery) error {
+func (b *Broker) askForSuccessor(ctx context.Context, broker int32, query *epochQuery) error {
 	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: debugConsumerID}
-	for topic, partitions := range query {
+	for topic, partitions := range query.byTopic {
 		req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: topic, Partitions: partitions})
 	}
 	resp, err := b.peers.CallBroker(ctx, broker, "confirm leader", req)
