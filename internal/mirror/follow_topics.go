@@ -89,10 +89,31 @@ func (f *follower) followTopics(ctx context.Context, found *survey) error {
 			return err != nil
 		})
 		if len(topics) > 0 {
-			errs.add(f.link.report(ctx, &protocol.ReportMirrorRequest{MirrorVersion: f.mirror.Version, Topics: topics}))
+			errs.add(f.reportTopics(ctx, topics))
 		}
 	}
 	return errs.err()
+}
+
+// reportTopics reports at least one topic to the controller, and waits until this broker's metadata
+// has the new partitions: a client describes the mirror right after a sync. Only the first topic is
+// awaited, as the controller may leave others to the next report.
+func (f *follower) reportTopics(ctx context.Context, topics []protocol.SourceTopic) error {
+	if err := f.link.report(ctx, &protocol.ReportMirrorRequest{MirrorVersion: f.mirror.Version, Topics: topics}); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	first := &topics[0]
+	err := f.o.View.Await(ctx, func(img *metadata.Image) bool {
+		m := img.Mirror(f.mirror.Name)
+		outdated := m == nil || m.Version != f.mirror.Version || m.State != protocol.Mirroring // the report was ignored
+		return outdated || int(f.mirroredPartitions(img, first.Topic)) >= len(first.Partitions)
+	})
+	if err != nil {
+		return fmt.Errorf("wait for topic %s in this broker's metadata: %w", first.Topic, err)
+	}
+	return nil
 }
 
 // mirroredPartitions returns how many partitions of a topic the mirror has.
