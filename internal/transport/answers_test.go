@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"regexp"
 	"runtime"
 	"slices"
 	"sync"
@@ -16,6 +17,20 @@ import (
 
 	"ottla/internal/protocol"
 )
+
+// bubbleGoroutines counts the goroutines of the caller's synctest bubble. Those of the process vary:
+// earlier tests may still be exiting, and finalizers run at any time.
+func bubbleGoroutines(t *testing.T) int {
+	t.Helper()
+	stacks := make([]byte, 1<<20)
+	stacks = stacks[:runtime.Stack(stacks, true)]
+	bubbles := regexp.MustCompile(`synctest bubble \d+`).FindAllString(string(stacks), -1)
+	if len(bubbles) == 0 {
+		t.Fatalf("no goroutine names its bubble:\n%s", stacks)
+	}
+	own := bubbles[0] // the caller's stack is the first
+	return len(slices.DeleteFunc(bubbles, func(b string) bool { return b != own }))
+}
 
 // A later is a Pending that the test completes.
 type later struct {
@@ -281,10 +296,10 @@ func TestOrder(t *testing.T) {
 			send(t, c, metadataRequest(1))
 			wantID(t, c, 1)
 			synctest.Wait()
-			idle := runtime.NumGoroutine()
+			idle := bubbleGoroutines(t)
 			send(t, c, fetchRequest(2))
 			synctest.Wait()
-			if n := runtime.NumGoroutine(); n != idle {
+			if n := bubbleGoroutines(t); n != idle {
 				t.Errorf("%d goroutines, %d without a fetch that waits", n, idle)
 			}
 			wantID(t, c, 2)
