@@ -175,10 +175,12 @@ func (c *rollingCluster) launch(t *testing.T, i int, build program) {
 		"group.initial.rebalance.delay.ms=0", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0")...)
 }
 
+// client returns a client that outlasts restarts. A node may stop before its first response on a
+// connection, which franz-go by default takes for missing authentication and does not retry.
 func (c *rollingCluster) client(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	return clientOf(t, "", append(options, kgo.SeedBrokers(strings.Split(c.bootstrap, ",")...), kgo.MetadataMinAge(50*time.Millisecond), kgo.WithContext(t.Context()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.RequestRetries(300), kgo.UnknownTopicRetries(-1),
-		kgo.Dialer(dialRetriably))...)
+		kgo.Dialer(dialRetriably), kgo.AlwaysRetryEOF())...)
 }
 
 // dialRetriably reports a refused connection as a timeout. franz-go retries every request after
