@@ -18,8 +18,8 @@ import (
 	"ottla/internal/protocol"
 )
 
-// bubbleGoroutines counts the goroutines of the caller's synctest bubble. Those of the process vary:
-// earlier tests may still be exiting, and finalizers run at any time.
+// bubbleGoroutines counts the goroutines of the caller's synctest bubble. Those of the process
+// vary: earlier tests may still be exiting, and finalizers run at any time.
 func bubbleGoroutines(t *testing.T) int {
 	t.Helper()
 	stacks := make([]byte, 1<<20)
