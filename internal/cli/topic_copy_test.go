@@ -134,6 +134,33 @@ func TestTopicCopyWaitsForReplication(t *testing.T) {
 	c.expectRecords("b", 0)
 }
 
+// TestTopicCopyRefusesForeignRound: a run was killed between its checkpoint and its first write,
+// and another producer has written since. Counting that record would skip the source's first.
+func TestTopicCopyRefusesForeignRound(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	b := startBroker(t, ottla.Config{Properties: map[string]string{"offsets.topic.num.partitions": "1"}})
+	command(t, b.Addr(), "one\ntwo\n", "produce", "a", "--create")
+	c := topiccopy.Copier{From: "a", To: "b", Source: clientOf(t, b), Destination: clientOf(t, b), Replicas: -1, Timeout: time.Minute, Patience: time.Minute}
+	c.DialProducer = func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+		dying := new(dyingClient)
+		dying.produced.Store(1) // so it sends none
+		return clientOf(t, b, append(opts, kgo.Dialer(dying.dial), kgo.RecordRetries(1), kgo.AllowIdempotentProduceCancellation())...), nil
+	}
+	plan, err := c.Plan(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := plan.Run(t.Context()); err == nil {
+		t.Fatal("the run was not interrupted")
+	}
+	command(t, b.Addr(), "foreign\n", "produce", "b")
+	code, stdout, stderr := tryCommand(t, "", "topic", "copy", "a", "b", "-b", b.Addr())
+	if code != cli.ExitExists || !strings.Contains(stderr, "another producer has written to it") {
+		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
+	}
+}
+
 // TestTopicCopyPermissions: the ACLs that the manual names suffice, and another cluster gets none
 // of the source's credentials.
 func TestTopicCopyPermissions(t *testing.T) {

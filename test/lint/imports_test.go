@@ -22,7 +22,7 @@ var mayImport = map[string]string{
 	"admin/rawlog":      "admin record",
 	"admin/restore":     "admin admin/backup admin/schemas auth/sasl objstore protocol protocol/records protocol/scramkeys schema/registry/state tiered",
 	"admin/schemas":     "admin protocol schema schema/formats schema/registry/state schema/serde",
-	"admin/topiccopy":   "admin config",
+	"admin/topiccopy":   "admin admin/rawlog config",
 	"auth/acl":          "auth",
 	"auth/mskiam":       "auth/awsconfig",
 	"auth/oidc":         "auth/certs auth/sasl config",

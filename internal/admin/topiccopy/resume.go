@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/rawlog"
+	"ottla/internal/base/topicpartition"
 )
 
 // Group returns the group, in the destination's cluster, whose offsets hold the checkpoints. They
@@ -43,6 +45,7 @@ func (p *Plan) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	destination := rawlog.New(p.Destination)
 	for _, part := range p.partitions {
 		part.written, part.began = ends[part.number].Offset, ends[part.number].Offset
 		c, found := checkpoints[part.number]
@@ -56,9 +59,31 @@ func (p *Plan) resume(ctx context.Context) error {
 		if part.next, ok = c.position(part.written); !ok {
 			return p.refuse(part.number, foreignRecords)
 		}
+		if err := p.checkProducer(ctx, destination, part, c); err != nil {
+			return err
+		}
 		p.Result.Resumed = true
 	}
 	return nil
+}
+
+// checkProducer refuses a partition in which a batch beyond the checkpoint is not of its producer.
+// Counting that batch as part of the round would skip records of the source. It may come from a run
+// that was killed earlier, whose last request arrived after the next run's checkpoint.
+func (p *Plan) checkProducer(ctx context.Context, destination *rawlog.Cluster, part *partition, c checkpoint) error {
+	tp := topicpartition.ByName{Topic: p.To, Partition: part.number}
+	cursor := rawlog.Cursor{Read: destination.Log(tp), RetryFor: p.Patience}
+	foreign := p.refuse(part.number, foreignRecords)
+	_, err := cursor.Each(ctx, c.Base, part.written, func(b *rawlog.Batch) error {
+		if b.ProducerID != c.ProducerID {
+			return foreign
+		}
+		return nil
+	})
+	if errors.Is(err, foreign) {
+		return err
+	}
+	return admin.Failed(fmt.Sprintf("read the last records of %s-%d", p.To, part.number), err, "", "see: ottla cluster health")
 }
 
 const foreignRecords = "another producer has written to it, or it has lost records"
