@@ -32,6 +32,11 @@ type Slice struct {
 // Size returns the bytes of the range. The last batch may be cut off.
 func (s *Slice) Size() int { return s.size }
 
+// EndsSegment reports whether the range has the last byte of its segment.
+func (s *Slice) EndsSegment() bool {
+	return s.size > 0 && s.pos+int64(s.size) == s.pin.Segment().Size()
+}
+
 // SendRange writes n bytes from byte at of the range to w, by sendfile where file and connection
 // allow. It returns how many bytes went out.
 func (s *Slice) SendRange(w io.Writer, at, n int) (int64, error) {

@@ -14,7 +14,7 @@
 //   - a pass: tier.go and replica.go; then copy.go, delete.go and compact.go. claim.go checks that
 //     the store is this cluster's, and pass.go confirms the settings
 //   - DeleteRecords and its undoing: start.go
-//   - reading: reader.go, with contents.go, extent.go and the cache in shelf.go
+//   - reading: reader.go, with contents.go, extent.go and the cache in shelf.go and trail.go
 //   - a leader that lacks records, or a lost ledger: recover.go, rescan.go
 //
 // # Invariants

@@ -29,6 +29,7 @@ type Reader struct {
 	stop     context.CancelFunc
 	contents *shelf[uuid.UUID, *contents]
 	pieces   *shelf[pieceKey, *piece]
+	trail    trail
 	// recoveries are of partitions whose logs were lost, see Tier.Recover.
 	recoveries *shelf[recoveryKey, recovery]
 }
@@ -167,10 +168,24 @@ func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.P
 			from = end
 			continue
 		}
+		if s.EndsSegment() {
+			r.evictBehind(piece)
+		}
 		r.fetchAhead(log, c, i) // most go on, and need not wait for it then
 		return s, min(piece.next, end), err
 	}
 	return storage.Slice{}, from, nil
+}
+
+// evictBehind adds an extent that was read to its end to the trail. Short ones are left out: they
+// are cheap to keep, and each would cost a request again.
+func (r *Reader) evictBehind(p *piece) {
+	if p.Size() < extentSize {
+		return
+	}
+	if old, evict := r.trail.add(p.key, int(r.o.Size()/extentSize)); evict {
+		r.pieces.evict(func(key pieceKey, _ *item[*piece]) bool { return key == old })
+	}
 }
 
 // Aborted returns the transactions that were aborted and touch offsets [from, upTo), which Read has
@@ -259,7 +274,7 @@ func (r *Reader) isGone(p *piece, err error) bool {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
-	r.pieces.evict(p.key, func(kept *piece) bool { return kept == p })
+	r.pieces.evict(func(_ pieceKey, it *item[*piece]) bool { return it.value == p })
 	return true
 }
 

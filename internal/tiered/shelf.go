@@ -101,27 +101,12 @@ func (s *shelf[K, V]) await(ctx context.Context, it *item[V]) (v V, err error) {
 	}
 }
 
-// evict takes the value of a key off the shelf, if it is loaded and is the one that is meant.
-func (s *shelf[K, V]) evict(key K, meant func(V) bool) {
-	s.mu.Lock()
-	it := s.mu.items[key]
-	found := it != nil && it.isDone() && it.err == nil && meant(it.value)
-	if found {
-		delete(s.mu.items, key)
-		s.freeLocked(it)
-	}
-	s.mu.Unlock()
-	if found {
-		s.drop(it.value)
-	}
-}
-
-// expire evicts the loaded values that were last asked for before a time.
-func (s *shelf[K, V]) expire(before time.Time) {
+// evict evicts the loaded values for which match reports true. It calls that under the lock.
+func (s *shelf[K, V]) evict(match func(K, *item[V]) bool) {
 	var gone []V
 	s.mu.Lock()
 	for key, it := range s.mu.items {
-		if it.isEvictable() && it.asked.Before(before) {
+		if it.isDone() && it.err == nil && match(key, it) {
 			delete(s.mu.items, key)
 			s.freeLocked(it)
 			gone = append(gone, it.value)
@@ -131,6 +116,11 @@ func (s *shelf[K, V]) expire(before time.Time) {
 	for _, v := range gone {
 		s.drop(v)
 	}
+}
+
+// expire evicts the loaded values that were last asked for before a time.
+func (s *shelf[K, V]) expire(before time.Time) {
+	s.evict(func(_ K, it *item[V]) bool { return it.isEvictable() && it.asked.Before(before) })
 }
 
 // loaded returns all that is on the shelf.
