@@ -71,7 +71,8 @@ func (d *writer) cluster() {
 	d.table([]string{"fault", "Apache", "ottla"}, rows)
 	d.sick()
 
-	d.printf("### What three replicas cost\n\nBatches of 64 KiB over 12 partitions. CPU is that of all three nodes.\n\n")
+	d.printf("### What three replicas cost\n\nBatches of 64 KiB over 12 partitions. CPU is that of all three nodes.\n")
+	d.printf("A broker whose throughput with `acks=all` is near 50 MB/s or below is saturated at that rate, and its latency is mostly queueing.\n\n")
 	rows = nil
 	for _, b := range parties {
 		row := []string{b.name}
