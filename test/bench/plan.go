@@ -33,6 +33,7 @@ type workload struct {
 	limits    bool           // the machine's limits are measured, too
 	sendfile  int            // sendfile without a broker over so many connections is measured, too; 0: not
 	trials    bool           // TRIALS is its number of rounds, not ROUNDS
+	once      bool           // one call of alone measures all rounds
 	alone     func(*session) // measures without a broker, or starts its own; the rest is then empty
 	run       func(*session)
 }
@@ -140,7 +141,7 @@ var plan = []workload{
 	{name: "connections", about: "50 MB/s from 10 to 5,000 connections", minutes: 4.5, client: true, run: (*session).byConnections},
 	{name: "commit-classic", about: "1,000 groups × 4 members that commit every second, classic protocol", minutes: 3.2, settings: noDelay, run: func(s *session) { s.commits("classic") }},
 	{name: "commit-consumer", about: "the same under the protocol of KIP-848", minutes: 3.2, settings: noDelay, run: func(s *session) { s.commits("consumer") }},
-	{name: "rebalance-classic", about: "a group of 500 members: its start, and a rolling restart, classic protocol", minutes: 4, settings: noDelay, run: func(s *session) { s.rebalances("classic") }},
+	{name: "rebalance-classic", about: "a group of 500 members: its start, and a rolling restart, classic protocol. It has TRIALS rounds", minutes: 3, trials: true, settings: noDelay, run: func(s *session) { s.rebalances("classic") }},
 	{name: "rebalance-consumer", about: "the same under the protocol of KIP-848", minutes: 4, settings: noDelay, run: func(s *session) { s.rebalances("consumer") }},
 	{name: "transactions", about: "commits of 1,000 records and of one, and the same batches without transactions", minutes: 2.9, run: func(s *session) {
 		s.warm()
@@ -183,7 +184,7 @@ var noDelay = []string{"group.initial.rebalance.delay.ms=0"}
 var sets = map[string][]string{
 	"published": {
 		"bulk", "bulk16", "keyed", "keyed-xfs", "keyed-ext4", "keyed-flat-out", "keyed-unlimited", "keyed-replicated", "coordinators", "power",
-		"beside", "replicated", "failover",
+		"beside", "replicated", "failover", "rebalance-classic",
 	},
 	"throughput": {"bulk", "bulk16", "idempotent", "lz4", "small"},
 	"latency":    {"steady", "rolling", "e2e-1k", "e2e-10k", "tail"},
@@ -193,6 +194,7 @@ var sets = map[string][]string{
 	"curves":     {"partitions", "connections"},
 	"cluster":    {"replicated", "failover"},
 	"groups":     {"commit-classic", "commit-consumer", "rebalance-classic", "rebalance-consumer"},
+	"sick":       {"rebalance-classic"},
 }
 
 func init() {

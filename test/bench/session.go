@@ -91,6 +91,9 @@ func (r *runner) workload(ctx context.Context, w workload, brokers []party) (lin
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("broken off in %s; what was measured of it is in %s", w.name, filepath.Join(r.dir, "fresh.jsonl"))
 		}
+		if w.once {
+			break
+		}
 	}
 	return lines, nil
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"syscall"
 
 	"ottla/test/bench/report"
@@ -20,13 +21,13 @@ import (
 func sickWorkloads() (all []workload) {
 	for _, c := range report.Sicknesses() {
 		all = append(all, workload{name: c.Workload(), about: fmt.Sprintf("three nodes; %s: %s. It has TRIALS rounds", c.Role, c.Fault),
-			minutes: 1.7, trials: true, alone: func(s *session) { s.sick(c) }})
+			minutes: 1, trials: true, once: true, alone: func(s *session) { s.sick(c) }})
 	}
 	return all
 }
 
-// sick files how one fault affects the producers of each broker. The faults need a network and a
-// disk for each node, so a trial is a run of TestSickNode in the lab of test/chaos.
+// sick files all trials of how one fault affects the producers of each broker. The faults need a
+// network and a disk for each node, so TestSickNode measures them in the lab of test/chaos.
 func (s *session) sick(c report.Sickness) {
 	lab := filepath.Join(s.work, "chaos.test")
 	if _, err := os.Stat(lab); err != nil { // this is the run's first trial
@@ -39,34 +40,54 @@ func (s *session) sick(c report.Sickness) {
 		if s.only != "" && s.name != s.only {
 			continue
 		}
-		values, err := s.sickTrial(lab, c.Name)
-		if err != nil {
-			values = failure("sick", err)
+		for s.round = 1; s.round <= s.trials && s.ctx.Err() == nil; {
+			// Each trial of ottla gets a fresh cluster, since it treats a node that relapses differently.
+			// Apache Kafka does not, and takes long to start and to compile its code.
+			trials := 1
+			if s.name == report.Apache {
+				trials = s.trials - s.round + 1
+			}
+			results, err := s.sickTrials(lab, c.Name, trials)
+			if err != nil {
+				results = append(results, failure("sick", err))
+			}
+			for _, values := range results {
+				s.add("", values)
+				s.round++
+			}
 		}
-		s.add("", values)
 	}
 }
 
-// sickTrial runs one trial with the lab's test binary, and returns its figures.
-func (s *session) sickTrial(lab, name string) (map[string]any, error) {
+// sickTrials runs trials in one cluster with the lab's test binary. It returns the figures of those
+// that ended, and an error unless all did.
+func (s *session) sickTrials(lab, name string, trials int) (results []map[string]any, err error) {
 	binary, binaryErr := filepath.Abs(s.binary)
 	scratch, scratchErr := filepath.Abs(s.dir)
 	if err := errors.Join(binaryErr, scratchErr); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(s.ctx, lab, "-test.run=^TestSickNode$", "-test.timeout=10m", "-sick", name, "-ottla", binary)
-	if !s.quick {
-		cmd.Args = append(cmd.Args, "-hold=90s") // three times replica.lag.time.max.ms
-	}
+	cmd := exec.CommandContext(s.ctx, lab, "-test.run=^TestSickNode$", fmt.Sprintf("-test.timeout=%dm", 5+2*trials),
+		"-sick", name, "-trials", strconv.Itoa(trials), "-ottla", binary)
 	cmd.Env = append(os.Environ(), "AGAINST="+s.name, "TMPDIR="+scratch)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
-	_, figures, found := bytes.Cut(out, []byte(report.TrialPrefix))
-	if err != nil || !found {
-		const most = 2000 // bytes; the error becomes a line of the results
-		return nil, errors.Join(err, fmt.Errorf("the trial printed: %s", out[:min(len(out), most)]))
+	var rest []byte
+	for line := range bytes.Lines(out) {
+		figures, found := bytes.CutPrefix(line, []byte(report.TrialPrefix))
+		if !found {
+			rest = append(rest, line...)
+			continue
+		}
+		values := map[string]any{"cmd": "sick"}
+		if err := json.Unmarshal(figures, &values); err != nil {
+			return results, err
+		}
+		results = append(results, values)
 	}
-	values := map[string]any{"cmd": "sick"}
-	err = json.NewDecoder(bytes.NewReader(figures)).Decode(&values)
-	return values, err
+	if err != nil || len(results) < trials {
+		const most = 2000 // bytes; the error becomes a line of the results
+		return results, errors.Join(err, fmt.Errorf("the lab printed: %s", rest[max(0, len(rest)-most):]))
+	}
+	return results, nil
 }

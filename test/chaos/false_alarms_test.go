@@ -105,7 +105,7 @@ type alarmWatch struct {
 }
 
 func (w *alarmWatch) poll(ctx context.Context) error {
-	brokers, all, err := w.viewOf(ctx, 1)
+	brokers, all, err := w.viewOf(ctx, 1, faultTopic)
 	if err != nil {
 		return err
 	}

@@ -21,16 +21,25 @@ import (
 )
 
 var (
-	sickFlag = flag.String("sick", "", "`name` of the fault that TestSickNode measures, such as follower-frozen")
-	holdFlag = flag.Duration("hold", 35*time.Second, "how long TestSickNode waits for clients to recover")
+	sickFlag   = flag.String("sick", "", "`name` of the fault that TestSickNode measures, such as follower-frozen")
+	trialsFlag = flag.Int("trials", 1, "how often TestSickNode measures the fault in its cluster")
 )
 
-// phase is how long a cluster is healthy and under load before a fault. It is also how long it has
-// to adapt to a slow node, and how long latency is measured after that.
-const phase = 10 * time.Second
+const (
+	// leadIn is how long the producers write before anything is measured.
+	leadIn = 2 * time.Second
+	// phase is how long a cluster has to adapt to a slow node, and how long latency is measured
+	// after that. The healthy cluster's latency is measured for half as long.
+	phase = 10 * time.Second
+	// replaceLimit is how long a trial waits for the cluster to replace the node. Apache Kafka's
+	// slowest reaction comes after 1.5 times replica.lag.time.max.ms, which is 45 s.
+	replaceLimit = 50 * time.Second
+	// recoverLimit is how long after the fault a trial waits for the producers.
+	recoverLimit = 90 * time.Second
+)
 
-// TestSickNode is one trial of the set sick of `make bench`. It measures how one fault in a
-// fresh cluster affects two producers, and prints the figures. test/bench/README.md explains them.
+// TestSickNode measures how one fault affects two producers, and prints the figures of each trial.
+// The set sick of `make bench` runs it, and test/bench/README.md explains the figures.
 func TestSickNode(t *testing.T) {
 	sickness, f := chosenSickness(t)
 	c := startCluster(t, (*node).asDeployed, func(n *node) {
@@ -38,39 +47,42 @@ func TestSickNode(t *testing.T) {
 			n.addMetadataDisk()
 		}
 	})
-	controller := c.awaitController()
-	replicas, victim := cast(sickness.Role, controller)
-	c.createTopic(faultTopic, [][]int32{replicas}, "min.insync.replicas=2")
-	c.createTopic("background", rotations(), "min.insync.replicas=2")
-	c.awaitTopics(faultTopic, "background")
-	newLoad(t, 30, c.newClient(kgo.DefaultProduceTopic("background"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
-	tr := &trial{cluster: c, victim: victim, witness: replicas[2], figures: map[string]float64{}, loads: map[string]*load{
-		"short": newLoad(t, 100, c.newClient(shortTimeouts()...)),
-		"java":  newLoad(t, 100, c.newClient(javaDefaults()...)),
-	}}
-	tr.warm()
-	c.await("the replicas have their roles", func(ctx context.Context) error {
-		_, p, err := tr.view(ctx)
-		if err == nil && (p.Leader != replicas[0] || len(p.ISR) < nodes || c.awaitController() != controller) {
-			t.Fatalf("the cluster changed before the fault: leader %d, ISR %v, replicas %v; the active controller was %d", p.Leader, p.ISR, replicas, controller)
+	c.createTopic(faultTopic, rotations(), "min.insync.replicas=2")
+	c.awaitTopics(faultTopic)
+	newLoad(t, 30, c.newClient(kgo.DefaultProduceTopic(faultTopic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
+	for attempt, done := 0, 0; done < *trialsFlag; attempt++ {
+		if attempt > 0 {
+			c.heal()
 		}
-		return err
-	})
+		tr := c.newTrial(fmt.Sprint("measured-", attempt), sickness)
+		switch err := tr.checkRoles(); {
+		case err == nil:
+			tr.run(f)
+			done++
+		case done == 0:
+			t.Fatalf("the cluster changed before the fault: %v", err)
+		default:
+			t.Logf("the cluster is still reacting to the last fault: %v", err)
+		}
+		for _, l := range tr.loads {
+			l.stop()
+		}
+	}
+}
 
-	n := c.nodes[victim-1]
-	n.told.Store(n.apache) // it exits when its disk is full
-	for _, l := range tr.loads {
-		l.gap()
+// heal starts the nodes that are down, and waits until the cluster is as before a fault.
+func (c *cluster) heal() {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		select {
+		case <-n.exited:
+			n.start()
+		default:
+		}
 	}
-	defer f.begin(c, n)()
-	tr.faultAt = time.Now()
-	t.Logf("%s node %d: %s; replicas %v, active controller %d", tr.faultAt.Format("15:04:05.000"), victim, f.name, replicas, controller)
-	if sickness.Gradual {
-		tr.measureLatency()
-	} else {
-		tr.awaitRecovery()
-	}
-	tr.print()
+	c.awaitBrokers(nodes)
+	c.awaitInSync()
+	c.balance()
 }
 
 // chosenSickness returns the case that -sick names, and its fault.
@@ -132,10 +144,10 @@ func cast(role string, controller int32) (replicas []int32, victim int32) {
 }
 
 // shortTimeouts are the options of a producer that retries soon, as in the workload failover.
-func shortTimeouts() []kgo.Opt {
+func shortTimeouts(topic string) []kgo.Opt {
 	const timeout = 250 * time.Millisecond
 	return []kgo.Opt{
-		kgo.DefaultProduceTopic(faultTopic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
+		kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
 		kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1), kgo.MetadataMaxAge(100 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.DialTimeout(timeout), kgo.ProduceRequestTimeout(timeout), kgo.RequestTimeoutOverhead(timeout),
@@ -145,9 +157,9 @@ func shortTimeouts() []kgo.Opt {
 // javaDefaults are the options of an idempotent producer with the defaults of Kafka's
 // ProducerConfig. franz-go adds the overhead to a request's own timeout, so a Produce request has
 // the 30 s of request.timeout.ms. A Metadata request has only the overhead, unlike in Java.
-func javaDefaults() []kgo.Opt {
+func javaDefaults(topic string) []kgo.Opt {
 	return []kgo.Opt{
-		kgo.DefaultProduceTopic(faultTopic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(5 * time.Millisecond),
+		kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(5 * time.Millisecond),
 		kgo.ProducerBatchMaxBytes(16384), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(5 * time.Minute),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(50*time.Millisecond<<min(tries, 5), time.Second) }),
 		kgo.DialTimeout(10 * time.Second), kgo.ProduceRequestTimeout(29 * time.Second), kgo.RequestTimeoutOverhead(time.Second),
@@ -157,26 +169,74 @@ func javaDefaults() []kgo.Opt {
 // A trial is one fault of one node, with its figures.
 type trial struct {
 	*cluster
-	victim  int32
-	witness int32            // a healthy node
-	loads   map[string]*load // by the prefix of their figures
-	faultAt time.Time
-	figures map[string]float64
+	sickness   report.Sickness
+	topic      string  // has one partition, to which the loads write
+	replicas   []int32 // of that partition; the last one stays healthy
+	controller int32   // the active one before the fault
+	victim     int32
+	loads      map[string]*load // by the prefix of their figures
+	faultAt    time.Time
+	figures    map[string]float64
 }
 
-// warm lets the healthy cluster run for a phase, and measures latency in its second half.
-func (tr *trial) warm() {
-	began := time.Now()
-	tr.await("both producers get acknowledgements", func(context.Context) error {
-		if !tr.reached(began) {
+// newTrial creates the topic, and returns when both producers have written to it for a while. The
+// caller stops the loads.
+func (c *cluster) newTrial(topic string, sickness report.Sickness) *trial {
+	tr := &trial{cluster: c, sickness: sickness, topic: topic, controller: c.awaitController(), figures: map[string]float64{}}
+	tr.replicas, tr.victim = cast(sickness.Role, tr.controller)
+	c.createTopic(topic, [][]int32{tr.replicas}, "min.insync.replicas=2")
+	c.awaitTopics(topic)
+	tr.loads = map[string]*load{
+		"short": newLoad(c.t, 100, c.newClient(shortTimeouts(topic)...)),
+		"java":  newLoad(c.t, 100, c.newClient(javaDefaults(topic)...)),
+	}
+	warm := time.Now().Add(leadIn)
+	c.await("both producers get acknowledgements", func(context.Context) error {
+		if !tr.reached(warm) {
 			return errors.New("one gets none")
 		}
 		return nil
 	})
-	for range 2 {
-		pause(tr.t.Context(), phase/2)
+	if sickness.Gradual {
+		tr.takeP99("_healthy_p99_ms") // forgets the warm-up
+		pause(c.t.Context(), phase/2)
 		tr.takeP99("_healthy_p99_ms")
 	}
+	return tr
+}
+
+// checkRoles returns an error if the nodes no longer have the roles that newTrial found.
+func (tr *trial) checkRoles() error {
+	var p kmsg.MetadataResponseTopicPartition
+	tr.await("a node describes the partition", func(ctx context.Context) (err error) {
+		_, p, err = tr.view(ctx)
+		return err
+	})
+	if active := tr.awaitController(); p.Leader != tr.replicas[0] || len(p.ISR) < nodes || active != tr.controller {
+		return fmt.Errorf("leader %d, ISR %v, replicas %v; the active controller is %d, and was %d", p.Leader, p.ISR, tr.replicas, active, tr.controller)
+	}
+	return nil
+}
+
+// run has the fault happen to the victim, prints the figures, and ends the fault.
+func (tr *trial) run(f fault) {
+	n := tr.nodes[tr.victim-1]
+	if n.apache && f.endsApache() {
+		n.told.Store(true)
+		defer n.kill() // its shutdown may still be under way
+	}
+	for _, l := range tr.loads {
+		l.gap()
+	}
+	defer f.begin(tr.cluster, n)()
+	tr.faultAt = time.Now()
+	tr.t.Logf("%s node %d: %s; replicas %v, active controller %d", tr.faultAt.Format("15:04:05.000"), tr.victim, f.name, tr.replicas, tr.controller)
+	if tr.sickness.Gradual {
+		tr.measureLatency()
+	} else {
+		tr.awaitRecovery()
+	}
+	tr.print()
 }
 
 // reached reports whether both producers have caught up with a moment.
@@ -190,25 +250,25 @@ func (tr *trial) takeP99(suffix string) {
 	}
 }
 
-// view returns the unfenced brokers and the measured partition, as the witness knows them.
+// view returns the unfenced brokers and the measured partition, as a healthy node knows them.
 func (tr *trial) view(ctx context.Context) (brokers []kmsg.MetadataResponseBroker, p kmsg.MetadataResponseTopicPartition, err error) {
-	brokers, all, err := tr.viewOf(ctx, tr.witness)
+	brokers, all, err := tr.viewOf(ctx, tr.replicas[2], tr.topic)
 	if err != nil {
 		return nil, p, err
 	}
 	return brokers, all[0], nil
 }
 
-// viewOf returns the unfenced brokers and the partitions of faultTopic, as a node knows them.
-func (c *cluster) viewOf(ctx context.Context, id int32) ([]kmsg.MetadataResponseBroker, []kmsg.MetadataResponseTopicPartition, error) {
+// viewOf returns the unfenced brokers and the partitions of a topic, as a node knows them.
+func (c *cluster) viewOf(ctx context.Context, id int32, topic string) ([]kmsg.MetadataResponseBroker, []kmsg.MetadataResponseTopicPartition, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(faultTopic)}}
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 	m, err := req.RequestWith(ctx, c.client.SeedBrokers()[id-1])
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(m.Topics) != 1 || len(m.Topics[0].Partitions) == 0 {
-		return nil, nil, fmt.Errorf("node %d does not know topic %s", id, faultTopic)
+		return nil, nil, fmt.Errorf("node %d does not know topic %s", id, topic)
 	}
 	return m.Brokers, m.Topics[0].Partitions, nil
 }
@@ -232,13 +292,16 @@ func (tr *trial) observe() (replaced bool) {
 }
 
 // awaitRecovery waits until the victim has been replaced for a while and both producers have caught
-// up, or until -hold is over.
+// up, or until replaceLimit or recoverLimit has passed.
 func (tr *trial) awaitRecovery() {
 	const calm = 3 * time.Second // acknowledgements may stop once more
 	tr.figures["timed_out"] = 1
-	for needed := time.Now(); time.Since(tr.faultAt) < *holdFlag; {
+	for needed := time.Now(); time.Since(tr.faultAt) < recoverLimit; {
 		if !tr.observe() {
 			needed = time.Now()
+		}
+		if _, out := tr.figures["out_of_isr_s"]; !out && time.Since(tr.faultAt) > replaceLimit {
+			return
 		}
 		if tr.reached(needed.Add(calm)) {
 			tr.figures["timed_out"] = 0
@@ -261,7 +324,7 @@ func (tr *trial) print() {
 	for name, l := range tr.loads {
 		tr.figures[name+"_gap_s"] = float64(l.gap().Milliseconds()) / 1000
 		if err := l.err(); err != nil {
-			tr.t.Errorf("the producer %q gave up a record: %v", name, err)
+			tr.t.Fatalf("the producer %q gave up a record: %v", name, err)
 		}
 	}
 	line, err := json.Marshal(tr.figures)
