@@ -41,7 +41,7 @@ func (s *session) sick(c report.Sickness) {
 			continue
 		}
 		for s.round = 1; s.round <= s.trials && s.ctx.Err() == nil; {
-			// Each trial of ottla gets a fresh cluster, since it treats a node that relapses differently.
+			// ottla treats a node that relapses differently, so each trial gets a fresh cluster.
 			// Apache Kafka does not, and takes long to start and to compile its code.
 			trials := 1
 			if s.name == report.Apache {

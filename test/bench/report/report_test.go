@@ -98,7 +98,8 @@ func TestPublished(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, l := range rs {
-		if l.Run != rs[0].Run || strings.HasSuffix(l.Text["commit"], "-dirty") {
+		apart := l.About || l.ofSickness() || l.Of == GroupRestart // the set sick may have runs of its own
+		if l.Run != rs[0].Run && !apart || strings.HasSuffix(l.Text["commit"], "-dirty") {
 			t.Fatalf("the results are not of one run of a clean commit; commit, remove them, and run make bench: %s", l.raw)
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // The names that the lines have for who was measured.
@@ -133,16 +132,21 @@ func (rs Results) Merge(later Results) Results {
 	})
 }
 
-// workloadsOf returns the workloads and sets that a run has measured, as Markdown code.
+// workloadsOf returns the workloads that a run has measured, as Markdown. The faults of a sick node
+// are counted and not named.
 func (rs Results) workloadsOf(run string) (names []string) {
+	faults := map[string]bool{}
 	for _, l := range rs {
-		name := "`" + l.Of + "`"
-		if strings.HasPrefix(l.Of, Sickness{}.Workload()) {
-			name = "`sick`"
-		}
-		if l.Run == run && !l.About && !slices.Contains(names, name) {
+		switch name := "`" + l.Of + "`"; {
+		case l.Run != run || l.About:
+		case l.ofSickness():
+			faults[l.Of] = true
+		case !slices.Contains(names, name):
 			names = append(names, name)
 		}
+	}
+	if len(faults) > 0 {
+		names = append(names, fmt.Sprintf("%d of the %d faults of a sick node", len(faults), len(Sicknesses())))
 	}
 	return names
 }

@@ -1,6 +1,9 @@
 package report
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // The roles that a sick node has for the measured partition.
 const (
@@ -12,6 +15,9 @@ const (
 // TrialPrefix begins the line in which a trial of a sick node prints its figures, as JSON.
 const TrialPrefix = "figures: "
 
+// GroupRestart is the one workload of the set sick that is no [Sickness].
+const GroupRestart = "rebalance-classic"
+
 // A Sickness is a fault of one node, which has a workload of the set sick.
 type Sickness struct {
 	Name    string // for the flag -sick of test/chaos
@@ -22,6 +28,9 @@ type Sickness struct {
 
 // Workload returns the name of its workload.
 func (s Sickness) Workload() string { return "sick-" + s.Name }
+
+// ofSickness reports whether the line is of a [Sickness].
+func (l Line) ofSickness() bool { return strings.HasPrefix(l.Of, Sickness{}.Workload()) }
 
 // Sicknesses returns all cases, in the order of the document.
 func Sicknesses() (all []Sickness) {
@@ -53,6 +62,10 @@ func (d *writer) sick() {
 	d.table([]string{"fault", "", "trials", "short timeouts", "Java's defaults", "fenced"}, abrupt)
 	d.printf("The second has the p99 latency in ms, before the fault and from 10 to 20 s into it.\n\n")
 	d.table([]string{"fault", "", "trials", "short timeouts: healthy", "sick", "Java's defaults: healthy", "sick"}, gradual)
+	if trials := d.rs.Stat(Ottla, GroupRestart+"/rolling", "unowned_max_s").N; trials > 0 {
+		d.printf("The third has %d trials in which the 500 members of a classic group restart in turn, ten a second. One node has their 1,000 partitions.\n\n", trials)
+		d.compare([]comparison{{GroupRestart + "/rolling", "a rolling restart", [][2]string{{"unowned_max_s", "longest time of a partition without an owner, s"}}}})
+	}
 }
 
 func (d *writer) sickRows(gradual bool, metrics ...string) (rows [][]string) {
