@@ -198,7 +198,7 @@ func (c *cluster) newTrial(topic string, sickness report.Sickness) *trial {
 		return nil
 	})
 	if sickness.Gradual {
-		tr.takeP99("_healthy_p99_ms") // forgets the warm-up
+		tr.takeP99("_healthy_p99_ms") // discards the latencies of leadIn
 		pause(c.t.Context(), phase/2)
 		tr.takeP99("_healthy_p99_ms")
 	}
