@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -76,9 +77,13 @@ func (e *TornError) Error() string { return fmt.Sprintf("write torn after %d byt
 // Unwrap returns the error that the write fails with.
 func (e *TornError) Unwrap() error { return e.Err }
 
+// ErrDropped makes a Sync fail as it does on Linux: the file's unsynced writes can still be read,
+// but no later Sync makes them durable. It wraps EIO. Only a hook of [Mem.Inject] returns it.
+var ErrDropped = fmt.Errorf("write-back: %w", syscall.EIO)
+
 // Inject sets a hook that runs before every operation, outside of any lock; nil removes it. If the
-// hook returns an error, the operation does nothing and returns that error; but see [TornError].
-// The hook may wait, as a slow disk does.
+// hook returns an error, the operation does nothing and returns that error; but see [TornError] and
+// [ErrDropped]. The hook may wait, as a slow disk does.
 func (m *Mem) Inject(hook func(Op) error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -526,10 +531,18 @@ func (f *memFile) Truncate(size int64) error {
 }
 
 func (f *memFile) Sync() error {
-	if err := f.lock(OpSync, 0, 0, false); err != nil {
+	hookErr := f.m.hook(OpSync, f.name, 0, 0)
+	if hookErr != nil && !errors.Is(hookErr, ErrDropped) {
+		return hookErr
+	}
+	if err := f.lockQuietly(OpSync, false); err != nil {
 		return err
 	}
 	defer f.m.mu.Unlock()
+	if hookErr != nil {
+		f.n.drop()
+		return hookErr
+	}
 	f.n.sync()
 	return nil
 }

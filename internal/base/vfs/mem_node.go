@@ -28,6 +28,9 @@ type node struct {
 	synced int64 // length as of the last Sync
 	low    int64 // the shortest length since then
 	saved  map[int64][]byte
+	// dropped is like saved for the sectors that a failed Sync has given up. They reach the disk
+	// only if they are written again.
+	dropped map[int64][]byte
 }
 
 // An edit sets one entry of a directory, or removes it if n is nil. The edits of a step are atomic.
@@ -88,6 +91,11 @@ func (n *node) save(from, to int64) {
 		if _, changed := n.saved[s]; changed {
 			continue
 		}
+		if old, ok := n.dropped[s]; ok {
+			n.saved[s] = old
+			delete(n.dropped, s)
+			continue
+		}
 		start, end := s*sectorSize, min((s+1)*sectorSize, n.synced)
 		if start < end {
 			n.saved[s] = slices.Clone(n.data[start:end])
@@ -100,6 +108,14 @@ func (n *node) save(from, to int64) {
 func (n *node) sync() {
 	n.synced = int64(len(n.data))
 	n.low = n.synced
+	n.saved = nil
+}
+
+func (n *node) drop() {
+	if n.dropped == nil {
+		n.dropped = map[int64][]byte{}
+	}
+	maps.Copy(n.dropped, n.saved)
 	n.saved = nil
 }
 
@@ -198,6 +214,11 @@ func (c *crash) contents(n *node) []byte {
 	}
 	data := make([]byte, max(n.synced, int64(len(n.data))))
 	copy(data, n.data)
+	for s, old := range n.dropped {
+		sector := data[min(s*sectorSize, int64(len(data))):min((s+1)*sectorSize, int64(len(data)))]
+		clear(sector)
+		copy(sector, old)
+	}
 	for _, s := range slices.Sorted(maps.Keys(n.saved)) {
 		start := s * sectorSize
 		if start >= int64(len(data)) {
@@ -233,6 +254,7 @@ func (c clones) node(n *node) *node {
 	clone := *n
 	c[n] = &clone
 	clone.data, clone.saved = slices.Clone(n.data), maps.Clone(n.saved) // saved sectors never change
+	clone.dropped = maps.Clone(n.dropped)
 	clone.entries, clone.durable, clone.unsynced = c.entries(n.entries), c.entries(n.durable), nil
 	for _, step := range n.unsynced {
 		step = slices.Clone(step)

@@ -190,3 +190,24 @@ func TestFullDisk(t *testing.T) {
 	ok(t, m.Remove("/f"))
 	write(t, m, "/g", "0123456789")
 }
+
+// A second Sync succeeds without writing what the first has dropped, unless that is written again.
+func TestDroppedWrites(t *testing.T) {
+	m := NewMem()
+	f := write(t, m, "/f", "old")
+	ok(t, errors.Join(f.Sync(), m.SyncDir("/")))
+	_, err := f.WriteAt([]byte("newer"), 0)
+	ok(t, err)
+	m.Inject(func(Op) error { return ErrDropped })
+	is(t, f.Sync(), syscall.EIO)
+	m.Inject(nil)
+	ok(t, f.Sync())
+	holds(t, m.Kill(), "/f", "newer")
+	holds(t, m.Kill().Crash(0, nil), "/f", "old\x00\x00")
+
+	_, err = f.WriteAt([]byte("N"), 0)
+	ok(t, err)
+	holds(t, m.Crash(0, nil), "/f", "old\x00\x00")
+	ok(t, f.Sync())
+	holds(t, m.Crash(0, nil), "/f", "Newer")
+}
