@@ -77,6 +77,7 @@ func TestCompactionAfterMend(t *testing.T) {
 		overwrite(t, fsys, l.Segments()[0].Path, int64(len(l.batches[0])+100), 0xff)
 		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{l.tp: 40} })
 		time.Sleep(time.Minute)
+		synctest.Wait() // for a round that begins at this moment
 		if upTo := l.compacted.Load(); upTo > 0 {
 			t.Fatalf("a damaged log is compacted up to %d", upTo)
 		}
