@@ -89,6 +89,9 @@ func (l *Log) Unresolved() (u UnresolvedTxns, ok bool) {
 // first append: the markers may have been in the tail, and no coordinator sends them again.
 // foundIncomplete says that the log was marked as incomplete when it was opened. That mark may be
 // all that is left of a loss which an earlier start has found.
+//
+// After an *ExhaustedError it must be called again before any append. A lost tail leaves no gap, so
+// only the file of the transactions tells a later start where it was.
 func (l *Log) InterruptTxnsOfLostTail(foundIncomplete bool) error {
 	end := l.End().Offset
 	if _, open := l.FirstUnstable(end); !open {
@@ -106,10 +109,7 @@ func (l *Log) InterruptTxnsOfLostTail(foundIncomplete bool) error {
 	l.mu.Lock()
 	l.mu.producers.interrupt(end, end)
 	l.mu.Unlock()
-	if err := l.addUnresolved(nil); !segment.Exhausted(err) { // else the next snapshot saves them
-		return err
-	}
-	return nil
+	return l.addUnresolved(nil)
 }
 
 // addUnresolved adds to the log's unresolved transactions, and reports and saves all of them. Both
