@@ -318,8 +318,8 @@ func TestPowerCutAfterKilledMove(t *testing.T) {
 	})
 }
 
-// A deletion that finds no room for the new name leaves the directory with its binding. The records
-// of that topic are not replayed into the next one of its name.
+// A deletion that can neither rename nor remove the directory leaves it with its binding. The
+// records of that topic are not replayed into the next one of its name.
 func TestNoReplayAfterFailedDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newJournalScript(t)
@@ -327,7 +327,12 @@ func TestNoReplayAfterFailedDeletion(t *testing.T) {
 		for range 3 {
 			s.write(20, "t")
 		}
-		s.fsys.Inject(failing(vfs.OpRename, "t-0", syscall.ENOSPC))
+		s.fsys.Inject(func(op vfs.Op) error {
+			if op.Path == filepath.Dir(journaledSegment) && (op.Kind == vfs.OpRename || op.Kind == vfs.OpRemove) {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
 		if err := s.dirs[0].Delete(s.logs["t"]); !errors.Is(err, syscall.ENOSPC) {
 			t.Fatalf("got %v", err)
 		}

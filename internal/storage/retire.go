@@ -52,9 +52,9 @@ func (d *Dir) retire(l *Log, suffix string) (string, error) {
 	l.abandon()
 	path := filepath.Join(d.o.Path, retiredName(l.tp, suffix))
 	err := d.o.FS.Rename(l.path, path)
-	if segment.Exhausted(err) && suffix == deleteDirSuffix { // the records make room for the name
+	if segment.Exhausted(err) && suffix == deleteDirSuffix { // no room for the name, and a removal needs none
 		if err = l.removeSegments(); err == nil {
-			err = d.o.FS.Rename(l.path, path)
+			err = d.o.FS.RemoveAll(l.path)
 		}
 	}
 	if err != nil {

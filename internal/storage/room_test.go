@@ -257,8 +257,8 @@ func TestDeletePartitionOnFullDisk(t *testing.T) {
 			}
 			return nil
 		})
-		if err := d.Delete(l); (err != nil) != always || !missing(fsys, records) {
-			t.Errorf("deleted: %v; the records are gone: %v", err, missing(fsys, records))
+		if err := d.Delete(l); err != nil || !missing(fsys, l.Path()) {
+			t.Errorf("deleted: %v; the directory is gone: %v", err, missing(fsys, l.Path()))
 		}
 		fsys.Inject(nil)
 		l = created(t, d, "t", secondID, testConfig())
