@@ -437,3 +437,21 @@ func TestUnreadableJournal(t *testing.T) {
 		})
 	})
 }
+
+// A start has no room to recover, and is stopped. The next one must not take the logs for closed.
+func TestNoCleanShutdownBeforeRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, _ := journaledDisk(t)
+		disk.Inject(failing(vfs.OpWrite, journaledSegment, syscall.ENOSPC))
+		for start := range 2 {
+			d, err := OpenDir(t.Context(), DirOptions{FS: disk, Path: journalDirs[0], NodeID: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := d.Load(t.Context()); !errors.Is(err, syscall.ENOSPC) || d.Clean() {
+				t.Errorf("start %d: got %v, and the last shutdown was clean: %v", start, err, d.Clean())
+			}
+			closeClean(t, d)
+		}
+	})
+}
