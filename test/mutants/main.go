@@ -31,9 +31,9 @@ func main() {
 	systemOnly := flag.Bool("system", false, "plant only the faults that the whole-system test has to find")
 	limit := flag.Duration("for", within, "how long the whole-system test may look for a fault")
 	flag.Parse()
-	all := slices.Concat(mutants, systemMutants)
+	all := slices.Concat(mutants, scriptMutants, systemMutants)
 	if *systemOnly {
-		all = systemMutants
+		all = slices.Concat(scriptMutants, systemMutants)
 	}
 	if err := plantAll(all, *only, *limit); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
@@ -128,6 +128,9 @@ type suite struct {
 
 // suites returns those that may find a fault, the likeliest first.
 func (m *mutant) suites() []suite {
+	if m.script != "" {
+		return []suite{{m.script, []string{"-run", "^TestScripts$/^" + m.script + "$", systemTest}}}
+	}
 	dir := cmp.Or(m.tests, path.Dir(m.file))
 	if tests, _ := filepath.Glob(filepath.FromSlash(dir + "/*_test.go")); len(tests) == 0 { // the pattern is sound
 		dir = path.Dir(dir) // whose tests are the package's as well

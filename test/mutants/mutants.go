@@ -6,6 +6,7 @@ type mutant struct {
 	file     string // a slash path from the module's root
 	old, new string // old stands in the file once
 	tests    string // the package whose tests are to find it; empty: that of the file
+	script   string // if not empty, only this file in the whole-system test's testdata is to find it
 }
 
 const (

@@ -9,13 +9,16 @@ import (
 
 // TestMutantsApply: whoever changes a line that a fault replaces must adapt the fault.
 func TestMutantsApply(t *testing.T) {
-	for _, m := range slices.Concat(mutants, systemMutants) {
+	for _, m := range slices.Concat(mutants, scriptMutants, systemMutants) {
 		source, err := os.ReadFile(filepath.Join("..", "..", filepath.FromSlash(m.file)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := m.apply(string(source)); err != nil {
 			t.Error(err)
+		}
+		if _, err := os.Stat(filepath.Join("..", "..", systemTest, "testdata", m.script)); err != nil {
+			t.Errorf("%s: %v", m.name, err)
 		}
 	}
 }

@@ -8,9 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
 )
@@ -47,6 +49,13 @@ func (c *client) admin(req kmsg.Request, final ...error) result {
 	})
 	c.logf("%s: error %v%s", name, res.err, when(res.inDoubt, ", and an attempt is in doubt"))
 	return res
+}
+
+// adminCommand does what one command of the ottla binary does in a cluster.
+func (r *run) adminCommand(do func(*admin.Cluster) error) error {
+	client := r.commandClient(r.net.dialer(clientHost))
+	defer client.Close()
+	return do(admin.New(client, requestTimeout))
 }
 
 func drawReassign(d *draw) string {
@@ -110,6 +119,21 @@ func electUnclean(r *run, s step) {
 			if v := get(r.history, func() *violation { return r.history.checkNoneAborted(p) }); v != nil {
 				r.fail(v.kind, "%s", v.detail)
 			}
+		})
+	})
+}
+
+// electBest runs `ottla partition elect --unclean` for a topic. The script sees to it that a
+// running replica has all records, so none may be lost.
+func electBest(r *run, s step) {
+	_ = r.retry("elect the best log", func() error {
+		return r.adminCommand(func(c *admin.Cluster) error {
+			plan, err := admin.PlanUncleanElection(r.ctx, c, kadm.TopicsSet{s.text("topic"): {0: {}}})
+			if r.logf("the best logs are %+v, error %v", plan.Leaders, err); err != nil {
+				return err
+			}
+			result, err := admin.ElectUnclean(r.ctx, c, plan)
+			return errors.Join(err, result.RestoreErr)
 		})
 	})
 }

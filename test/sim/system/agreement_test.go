@@ -1,6 +1,7 @@
 package system
 
 import (
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -48,18 +49,25 @@ type watchedDisk struct {
 }
 
 func (d watchedDisk) Rename(from, to string) error {
+	m := d.machine
 	if strings.HasSuffix(to, segment.LogSuffix+".deleted") {
-		d.machine.cluster.sawSegment(d.machine.id, d.Mem, from, true)
+		if _, truncated := m.unquarantined.LoadAndDelete(from); !truncated {
+			m.cluster.sawSegment(m.id, d.Mem, from, true)
+		}
 	}
-	return d.Mem.Rename(strings.Clone(from), strings.Clone(to))
+	err := d.Mem.Rename(strings.Clone(from), strings.Clone(to))
+	if err != nil && storage.IsQuarantined(to) {
+		m.unquarantined.Store(from, true)
+	}
+	return err
 }
 
 // The disk keeps the names of a directory's changes until that is synced, which a cache never is.
 // It gets copies, so that measure does not take them for the node's memory.
 
 func (d watchedDisk) Create(name string) (vfs.File, error) {
-	if err := d.machine.createError(name); err != nil {
-		return nil, err
+	if err := d.machine.injectedError(d.Mem, opCreate, name); err != nil {
+		return nil, &fs.PathError{Op: string(opCreate), Path: name, Err: err}
 	}
 	return d.Mem.Create(strings.Clone(name))
 }

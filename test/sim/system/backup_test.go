@@ -132,7 +132,7 @@ func savedSetting(t *topic, key string) savedFunc {
 	}
 	return func(b *backup.Backup) (string, bool) {
 		if i := slices.IndexFunc(b.Topics, func(saved backup.Topic) bool { return saved.Name == t.name }); i >= 0 {
-			return cmp.Or(b.Topics[i].Configs[key], topicDefaults[key]), !t.wasRecreated()
+			return cmp.Or(strings.TrimSpace(b.Topics[i].Configs[key]), topicDefaults[key]), !t.wasRecreated()
 		}
 		return "missing with its topic", !t.wasRecreated()
 	}

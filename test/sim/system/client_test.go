@@ -30,7 +30,7 @@ var versions = map[kmsg.Key]int16{
 	kmsg.CreateACLs: 3, kmsg.DescribeACLs: 3, kmsg.AlterReplicaLogDirs: 2, kmsg.DescribeQuorum: 2,
 	kmsg.JoinGroup: 9, kmsg.SyncGroup: 5, kmsg.Heartbeat: 4, kmsg.LeaveGroup: 5, kmsg.ConsumerGroupHeartbeat: 1,
 	kmsg.AddPartitionsToTxn: 3, kmsg.AddOffsetsToTxn: 3, kmsg.TxnOffsetCommit: 5, kmsg.WriteTxnMarkers: 1,
-	kmsg.DeleteGroups: 2, kmsg.DeleteACLs: 3,
+	kmsg.DeleteGroups: 2, kmsg.DeleteACLs: 3, kmsg.UpdateFeatures: 1,
 }
 
 // errNotSent wraps the error of a request that has certainly not reached a broker.

@@ -106,7 +106,7 @@ type cluster struct {
 //	link    the round trip to the clusters of earlier lines
 //	stray   some requests arrive late, twice or out of order; for all clusters, in the first line
 //	defaults   failures are detected with the default settings
-//	logins  brokers authenticate to each other, on a listener of their own
+//	logins  brokers authenticate to each other, on a listener of their own; so may the guest
 //	registry   brokers serve the schema registry
 //	metrics    nodes register their metrics, so that measure can count them
 func newCluster(spec args, net *network, store *sharedStore, o observer) *cluster {
@@ -194,7 +194,7 @@ func (c *cluster) properties(m *machine) map[string]string {
 		listeners = append(listeners, "BROKERS://"+m.host+":9094")
 		p["listener.security.protocol.map"] += ",BROKERS:SASL_PLAINTEXT"
 		p["inter.broker.listener.name"], p["sasl.enabled.mechanisms"], p["sasl.mechanism.inter.broker.protocol"] = "BROKERS", "PLAIN", "PLAIN"
-		p["listener.name.brokers.plain.sasl.jaas.config"] = `org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret";`
+		p["listener.name.brokers.plain.sasl.jaas.config"] = `org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret" user_guest="secret";`
 	}
 	if c.registry && m.isBroker() {
 		p["ottla.schema.registry.listener"] = m.host + registryPort
@@ -202,6 +202,6 @@ func (c *cluster) properties(m *machine) map[string]string {
 	p["node.id"], p["controller.quorum.voters"] = fmt.Sprint(m.id), strings.Join(voters, ",")
 	p["process.roles"], p["listeners"] = strings.Join(roles, ","), strings.Join(listeners, ",")
 	p["log.dirs"] = strings.Join(m.logDirs(), ",")
-	p["super.users"] = "User:ANONYMOUS" // also without an authorizer, only these can back up credentials
+	p["super.users"] = "User:ANONYMOUS;User:node" // also without an authorizer, only these can back up credentials
 	return p
 }

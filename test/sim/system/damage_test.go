@@ -30,6 +30,7 @@ const damageUsage = "within how for others beyond"
 type damageBudget struct {
 	mu              sync.Mutex
 	brokers, voters map[*machine]int // unrepaired damage, in steps
+	closed          bool             // the cluster promises to survive no damage any more
 }
 
 // A harm says what a step damages on a node.
@@ -66,9 +67,18 @@ func (b *damageBudget) take(m *machine, h harm) (release func(), ok bool) {
 			return len(account)
 		}
 		brokers, voters := charge(b.brokers, h.replicas && m.isBroker()), charge(b.voters, h.vote && m.isVoter())
-		return brokers < m.cluster.minISR && 2*voters < m.cluster.controllers
+		return !(b.closed && h.replicas) && brokers < m.cluster.minISR && 2*voters < m.cluster.controllers
 	}
 	return func() { count(-1) }, count(1)
+}
+
+// close refuses all later damage to replicas. It does nothing and returns false while there is
+// some.
+func (b *damageBudget) close() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.closed = b.closed || len(b.brokers) == 0
+	return b.closed
 }
 
 func drawDamage(d *draw) string {

@@ -34,6 +34,11 @@ type draw struct {
 
 func drawPlan(seed uint64) plan {
 	d := &draw{Rand: rand.New(rand.NewPCG(seed, 0))}
+	if d.chance(disksChance) && !*mirrorFlag && !*registryFlag || *disksFlag {
+		d.drawDiskPlan()
+		d.sort()
+		return d.plan
+	}
 	d.length = d.between(15*time.Second, 40*time.Second)
 	d.stress = pick(d, 10, 10, 40, 90)
 	d.drawCluster()
@@ -80,7 +85,7 @@ func (d *draw) drawCluster() {
 }
 
 func (d *draw) drawTopic(name string) args {
-	text := fmt.Sprintf("name=%s replicas=%s", name, d.replicas()) + when(d.chance(20), " partitions=2")
+	text := fmt.Sprintf("name=%s replicas=%s", name, d.replicas()) + when(d.chance(20), " partitions=2") + when(d.chance(15), " padded=true")
 	policy := pick(d, "delete", "delete", "delete", "compact", "compact", "compact", "compact,delete")
 	if policy != "delete" {
 		text += " cleanup.policy=" + policy + when(d.brisk, " delete.retention.ms=200")

@@ -48,6 +48,17 @@ func cutPower(r *run, s step) {
 	})
 }
 
+// powerCycle has a machine lose the writes that are not synced, also if its process has ended
+// before. The caller holds the node down.
+func (r *run) powerCycle(m *machine, s step) {
+	rng := s.rand()
+	r.history.notePowerLoss()
+	m.update(func() {
+		m.killLocked(1, nil)
+		m.disk = m.disk.Crash(pick(rng, 0, rng.Float64()), rng)
+	})
+}
+
 // outage ends nodes at the same moment, and holds them down. They return in random order, "stagger"
 // apart. With "ops", the moment is the first node's ops-th change to its disk from now on.
 func outage(r *run, s step, end func(*machine) (beforeRestart func())) {

@@ -30,6 +30,9 @@ type history struct {
 	lastPowerLoss time.Time
 	damaged       bool          // a disk was
 	flipped       []flippedFile // by the operation corrupt
+	// deletesInPlace is set once a rename may have found no room. A crash can then leave a part of
+	// a deleted replica under its name.
+	deletesInPlace bool
 	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
 	// loss has to be reported, unless a disk was rolled back: no node can notice that.
 	beyondBudget, rolledBack bool

@@ -15,11 +15,15 @@ func drawLoseSegments(d *draw) string {
 }
 
 // loseSegments removes up to three sealed segments in a row from partition 0 of a topic: its first
-// ones if first is set. With files it removes only those of their files whose names end so.
+// ones if first is set. With files it removes only those of their files whose names end so. With
+// active it removes the last segment instead, for a script in which the journal shows that loss.
 func loseSegments(r *run, s step) {
 	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
 		dir := partitionDir(m, s.text("topic"))
 		bases := listedSegments(m.disk, dir)
+		if s.bool("active") {
+			bases = lastSegment(m.disk, dir)
+		}
 		if len(bases) == 0 {
 			return ""
 		}
@@ -36,6 +40,16 @@ func loseSegments(r *run, s step) {
 		}
 		return fmt.Sprintf("the segments %v of %s are gone", bases, dir)
 	})
+}
+
+// lastSegment returns the base offset of a partition's last segment, if it has one.
+func lastSegment(disk *vfs.Mem, dir string) (base []int64) {
+	for _, f := range filesIn(disk, dir) {
+		if digits, ok := strings.CutSuffix(path.Base(f.path), ".log"); ok {
+			base = []int64{number(digits)}
+		}
+	}
+	return base
 }
 
 // listedSegments returns the base offsets in a partition's segment list. The loss of any other

@@ -35,12 +35,16 @@ type machine struct {
 	cluster *cluster
 	id      int32
 	host    string
+	// unquarantined has the paths of truncated segments that are about to be deleted instead.
+	unquarantined sync.Map
 
 	mu       sync.Mutex
 	changed  *sync.Cond
 	disk     *vfs.Mem
 	process  *process // nil while the node is down
 	faults   machineFaults
+	failing  []*failingOps
+	probes   []*diskProbe
 	newDisks []string // log directories for --format-new, until a start succeeds
 	failures int      // processes that ended by themselves
 	lastErr  error    // why the last of them did
@@ -56,7 +60,6 @@ type machineFaults struct {
 	diskDelay    time.Duration // of each write and sync
 	capacity     uint64        // of the disk in bytes; 0 is unbounded
 	lastFull     time.Time     // when the capacity was last lifted
-	noInodeFor   string        // see denyInodes
 	store        [storeFaults]int
 	tripwire     *tripwire
 }
@@ -335,7 +338,7 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 		}
 		return nil
 	default:
-		return nil
+		return m.injectedError(disk, op.Kind, op.Path)
 	}
 	if faults.stalledDisk > 0 {
 		m.awaitDisk(p, op.Path)
@@ -348,7 +351,10 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	}
 	// A slow disk may have been full when the copy was tried, some operations before the
 	// truncation.
-	faults, err = m.proceed(p)
+	if faults, err = m.proceed(p); err == nil {
+		m.runProbes()
+		err = m.injectedError(disk, op.Kind, op.Path)
+	}
 	if err == nil && op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Path, ".log") && faults.capacity == 0 && time.Since(faults.lastFull) > 10*delay {
 		m.checkQuarantined(disk.Crash(1, nil), op.Path, op.Off)
 	}
@@ -376,7 +382,7 @@ func (m *machine) trip(p *process, wire *tripwire) {
 	}
 }
 
-var unreplayed = regexp.MustCompile(`log directory is offline.*replay journal: .*no space left`)
+var unloaded = regexp.MustCompile(`log directory is offline.*load log directory.*out of disk space or file descriptors`)
 
 // logger returns a logger that writes the warnings of a living process to the trace.
 func (m *machine) logger(p *process) *slog.Logger {
@@ -396,7 +402,7 @@ func (m *machine) logger(p *process) *slog.Logger {
 		if bytes.Contains(line, []byte("a disk is stalled")) {
 			p.stalled.Store(true)
 		}
-		if unreplayed.Match(line) { // the administrator restarts it, as docs/howto/disks.md says
+		if unloaded.Match(line) { // the administrator restarts it, as docs/howto/disks.md says
 			time.AfterFunc(time.Second, p.stop)
 		}
 		if bytes.HasPrefix(line, []byte("level=WARN")) || bytes.HasPrefix(line, []byte("level=ERROR")) {

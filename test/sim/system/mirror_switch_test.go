@@ -111,6 +111,10 @@ func (m *mirror) readSource(source *client) (s sourceState, err error) {
 // destination then has all that the source had before that command. If the source does not continue
 // a partition, it fails over instead. With "older" a script says that only the source still has the
 // first records of a partition, which the command must name.
+//
+// To read the source first is to wait for its coordinators and transactions, which the command has
+// to do by itself. So with "last" a script says that no client starts later, and the source is read
+// after the command.
 func promote(r *run, s step) {
 	r.withMirror(func(m *mirror, c *client) {
 		sc, source := &switchCommand{run: r, step: s}, m.source.newClient()
@@ -120,7 +124,7 @@ func promote(r *run, s step) {
 		var before sourceState
 		var promoted mirrors.Mirror
 		err := r.retry("promote", func() (err error) {
-			if !sc.asked.Load() {
+			if !sc.asked.Load() && !s.bool("last") {
 				if before, err = m.readSource(source); err != nil {
 					return errors.New(err.Error()) // it is not final if a topic was recreated
 				}
@@ -151,6 +155,12 @@ func promote(r *run, s step) {
 			return
 		}
 		m.noteStop(c, promoted.Partitions)
+		if s.bool("last") {
+			_ = r.retry("read the source", func() (err error) {
+				before, err = m.readSource(source)
+				return err
+			})
+		}
 		m.checkPromoted(c, source, before)
 		m.deleteIfAsked(c, s)
 	})

@@ -108,6 +108,7 @@ func (r *run) mirrorCommand(do func(*mirrors.Client) error) error {
 //	replicas   the replication factor, if not that of the internal topics
 //	follow     what follows besides records, if not settings,offsets
 //	fetchers, rate   as in the spec
+//	guest      it authenticates to the source as the guest
 func createMirror(r *run, s step) {
 	source, follow := r.runOf(s.text("from")), cmp.Or(s.text("follow"), "settings,offsets")
 	spec := protocol.MirrorSpec{
@@ -119,6 +120,9 @@ func createMirror(r *run, s step) {
 	}
 	for key, value := range s.settings() {
 		spec.TopicConfig = append(spec.TopicConfig, protocol.Setting{Key: key, Value: value})
+	}
+	if s.bool("guest") {
+		spec.Source, spec.SourceConfig = strings.Join(source.guestServers(), ","), guestProperties
 	}
 	m := newMirror(source, r, spec)
 	err := r.retry("create the mirror", func() error {
@@ -267,6 +271,7 @@ func (m *mirror) checkProblem(p *partition, row protocol.MirrorPartition) {
 var sourceKeys = []kmsg.Key{
 	kmsg.ApiVersions, kmsg.Metadata, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.DescribeConfigs, kmsg.DescribeACLs, kmsg.FindCoordinator,
 	kmsg.ListGroups, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.OffsetFetch, kmsg.DescribeShareGroupOffsets,
+	kmsg.SASLHandshake, kmsg.SASLAuthenticate,
 }
 
 // checkSourceRequest is called for each request that a node sends to another cluster.

@@ -37,8 +37,7 @@ func (h *history) judge() *violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, line := range h.warnings {
-		// foundBy is in each report of corruption. A disk that fails is unreadable indeed.
-		if !h.damaged && strings.Contains(line, "foundBy=") && !strings.Contains(line, syscall.EIO.Error()) {
+		if h.isFalseAlarm(line) {
 			return violationf("false-alarm", "no disk was damaged, but a node logs: %s", line)
 		}
 	}
@@ -63,6 +62,16 @@ func (h *history) judge() *violation {
 		}
 	}
 	return nil
+}
+
+// corruptionWords are in each report of corrupt records, and of a corrupt file that is repaired.
+var corruptionWords = regexp.MustCompile(`foundBy=|\(check the disk\)`)
+
+// isFalseAlarm reports whether a line of a node's log reports corruption that nothing explains. A
+// disk that fails is unreadable indeed. The history is locked.
+func (h *history) isFalseAlarm(line string) bool {
+	explained := h.damaged || strings.Contains(line, syscall.EIO.Error()) || h.deletesInPlace && strings.Contains(line, "segment is missing")
+	return corruptionWords.MatchString(line) && !explained
 }
 
 // excuses reports whether damage beyond the budget explains a violation.

@@ -49,7 +49,7 @@ type args []string
 // The arguments of the lines that are not steps.
 const (
 	clusterUsage = "name brokers controllers combined disks rtt link fsync stray defaults logins registry metrics"
-	topicUsage   = "name replicas partitions keys"
+	topicUsage   = "name replicas partitions keys segment padded"
 )
 
 func (s step) String() string { return fmt.Sprintf("%v %s %v", s.at, s.verb, s.args) }
@@ -111,6 +111,11 @@ func (p *plan) add(words []string) error {
 	}
 	p.steps = append(p.steps, step{at, words[1], words[2:]})
 	return args(words[2:]).check(op.usage + " at since")
+}
+
+// hasAny reports whether a step has one of some verbs.
+func (p plan) hasAny(verbs ...string) bool {
+	return slices.ContainsFunc(p.steps, func(s step) bool { return slices.Contains(verbs, s.verb) })
 }
 
 func (p *plan) sort() {

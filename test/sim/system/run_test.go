@@ -291,6 +291,7 @@ func (r *run) giveUp(why string) {
 //	follower:a      another replica of that partition
 //	controller      the active controller
 //	registry        the leader of _schemas, as last seen by a client
+//	internal:NAME   the same for another internal topic
 //	controllers, brokers, all
 func (r *run) targets(s step, key string) []*machine {
 	switch role, name, _ := strings.Cut(s.text(key), ":"); role {
@@ -304,6 +305,8 @@ func (r *run) targets(s step, key string) []*machine {
 		return []*machine{r.activeController()}
 	case "registry":
 		return []*machine{r.registryLeader()}
+	case "internal":
+		return []*machine{r.leaderOf(name)}
 	case "leader", "follower":
 		state := r.history.lastSeen(r.topic(name).partition(0))
 		candidates := state.replicasIn(role)

@@ -81,11 +81,14 @@ func (r *run) prepareRegistry() {
 	})
 }
 
-// registryLeader returns the leader of _schemas as last seen by a client, or else the first broker.
-func (r *run) registryLeader() *machine {
+func (r *run) registryLeader() *machine { return r.leaderOf(records.SchemasTopic) }
+
+// leaderOf returns the leader of a topic with one partition as last seen by a client, or else the
+// first broker.
+func (r *run) leaderOf(topic string) *machine {
 	return r.machine(get(r.history, func() int32 {
 		for id, s := range r.history.latest {
-			if id.topicName == records.SchemasTopic && s.leader > 0 {
+			if id.topicName == topic && s.leader > 0 {
 				return s.leader
 			}
 		}

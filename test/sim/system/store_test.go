@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"math/rand/v2"
+	"path"
 	"strings"
 	"sync"
 	"testing/iotest"
@@ -15,6 +16,7 @@ import (
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
+	"ottla/internal/storage"
 	"ottla/internal/tiered"
 )
 
@@ -24,13 +26,14 @@ const (
 	storeFull              // Put fails
 	storeFlaky             // calls are slow, fail before or after they act, or return bad data
 	storeUnmounted         // calls reach an empty directory under the mount point
-	storeSlowDelete        // deleting the records of a segment takes slowDeletion
+	storeSlowDelete        // deleting the records of a segment takes slowCall
+	storeSlow              // a call that begins now takes slowCall
 	storeFaults
 )
 
-var storeFaultNames = []string{storeDown: "down", storeFull: "full", storeFlaky: "flaky", storeUnmounted: "unmounted", storeSlowDelete: "slow-delete"}
+var storeFaultNames = []string{storeDown: "down", storeFull: "full", storeFlaky: "flaky", storeUnmounted: "unmounted", storeSlowDelete: "slow-delete", storeSlow: "slow"}
 
-const slowDeletion = 5 * time.Second
+const slowCall = 5 * time.Second
 
 var errStore = errors.New("injected failure of the object store")
 
@@ -63,6 +66,20 @@ func cutPowerOfStore(r *run, _ step) {
 	s.store = storeOn(s.disk)
 }
 
+func drawClearCache(d *draw) string { return when(d.tiered, "node="+d.nodeOrGroup()) }
+
+// clearCache removes the cache of remote records from running nodes, as an operator may who needs
+// the space.
+func clearCache(r *run, s step) {
+	for _, m := range r.targets(s, "node") {
+		var disk *vfs.Mem
+		m.update(func() { disk = m.disk })
+		for _, dir := range m.logDirs() {
+			_ = disk.RemoveAll(path.Join(dir, storage.RemoteCacheDir)) // the disk may have a fault
+		}
+	}
+}
+
 // A mountedStore is the cluster's object store as one process sees it.
 type mountedStore struct {
 	machine    *machine
@@ -80,6 +97,12 @@ func newMountedStore(m *machine, p *process) *mountedStore {
 // reach returns the store that a call gets to. The call is to misbehave if flaky is set.
 func (s *mountedStore) reach(ctx context.Context) (store objstore.Store, flaky bool, err error) {
 	faults, err := s.machine.proceed(s.process)
+	if err == nil && faults.store[storeSlow] > 0 {
+		if err := sleep.For(ctx, slowCall); err != nil {
+			return nil, false, err
+		}
+		faults, err = s.machine.proceed(s.process)
+	}
 	if err == nil && faults.store[storeFlaky] > 0 {
 		if sleep.For(ctx, time.Duration(1+s.intN(300))*time.Millisecond) != nil || s.intN(10) == 0 {
 			return nil, false, errStore
@@ -146,7 +169,7 @@ func (s *mountedStore) List(ctx context.Context, prefix string) iter.Seq2[objsto
 
 func (s *mountedStore) Delete(ctx context.Context, name string) error {
 	if faults, _ := s.machine.proceed(s.process); faults.store[storeSlowDelete] > 0 && strings.HasSuffix(name, tiered.LogSuffix) {
-		if err := sleep.For(ctx, slowDeletion); err != nil {
+		if err := sleep.For(ctx, slowCall); err != nil {
 			return err
 		}
 	}

@@ -25,7 +25,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -45,6 +44,8 @@ var (
 	tieredFlag   = flag.Bool("tiered", false, "draw only clusters with tiered storage; a seed then has another plan")
 	registryFlag = flag.Bool("registry", false, "draw only clusters with a schema registry; a seed then has another plan")
 	mirrorFlag   = flag.Bool("mirror", false, "give each drawn plan a mirror; a seed then has another plan")
+	disksFlag    = flag.Bool("disks", false, "draw only short plans in which file operations fail; a seed then has another plan")
+	withFlag     = flag.String("with", "", "skip the seeds whose plan has none of these `operations`, separated by commas")
 	planFlag     = flag.String("plan", "", "run the script in this `file` instead of seeds; - is stdin")
 	logFlag      = flag.Bool("log", false, "with -plan, trace all that the nodes log, and not only warnings")
 )
@@ -61,7 +62,7 @@ func TestSystem(t *testing.T) {
 	testenv.Slow(t)
 	if *planFlag != "" {
 		p := readPlan(t, *planFlag)
-		if slices.ContainsFunc(p.steps, func(s step) bool { return s.verb == "measure" }) {
+		if p.hasAny("measure") {
 			runtime.MemProfileRate = heapSampleBytes
 		}
 		synctest.Test(t, func(t *testing.T) { execute(t, p) })
@@ -83,7 +84,11 @@ func TestSystem(t *testing.T) {
 				if *forFlag == 0 && n >= seeds || *forFlag > 0 && time.Since(began) > *forFlag {
 					return
 				}
-				f := runApart(ctx, drawPlan(first+n))
+				p := drawPlan(first + n)
+				if *withFlag != "" && !p.hasAny(strings.Split(*withFlag, ",")...) {
+					continue
+				}
+				f := runApart(ctx, p)
 				if finished.Add(1); f != nil && !*allFlag {
 					cancel()
 				}

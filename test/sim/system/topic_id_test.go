@@ -18,7 +18,11 @@ func corruptTopicID(r *run, s step) {
 		}
 		name := path.Join(dir, "partition.metadata")
 		must(m.disk.Remove(name + ".tmp"))
-		must(vfs.WriteFileAtomic(m.disk, name, []byte("version: 0\ntopic_id: "+uuid.UUID{0: 1}.String())))
+		writeTopicID(m.disk, dir, uuid.UUID{0: 1})
 		return name + " has another topic id"
 	})
+}
+
+func writeTopicID(disk *vfs.Mem, dir string, id uuid.UUID) {
+	must(vfs.WriteFileAtomic(disk, path.Join(dir, "partition.metadata"), []byte("version: 0\ntopic_id: "+id.String())))
 }

@@ -41,6 +41,8 @@ type topic struct {
 //	replicas     the brokers of partition 0; those of later partitions are rotated
 //	partitions   how many, if more than one
 //	keys         how many different ones producers use, if not ever new ones
+//	segment      its size in bytes, if not segmentBytes
+//	padded       its settings have white space around them, and include min.insync.replicas
 func newTopic(r *run, spec args) *topic {
 	t := declareTopic(r, spec)
 	c := r.newClient()
@@ -128,8 +130,14 @@ func (c *client) create(t *topic, settings map[string]string) {
 		spec.ReplicaAssignment = append(spec.ReplicaAssignment,
 			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: rotated(t.spec.ids("replicas"), i)})
 	}
-	settings["internal.segment.bytes"] = cmp.Or(settings["internal.segment.bytes"], fmt.Sprint(segmentBytes))
+	settings["internal.segment.bytes"] = cmp.Or(settings["internal.segment.bytes"], fmt.Sprint(cmp.Or(t.spec.int("segment"), segmentBytes)))
+	if t.spec.bool("padded") {
+		settings["min.insync.replicas"] = fmt.Sprint(c.minISR)
+	}
 	for key, value := range settings {
+		if t.spec.bool("padded") {
+			value = " " + value + " "
+		}
 		spec.Configs = append(spec.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
 	var topicID [16]byte

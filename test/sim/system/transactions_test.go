@@ -8,7 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
 )
 
 const transactionTimeout = 10 * time.Second
@@ -83,6 +86,19 @@ func transact(r *run, s step) {
 			p.forceAbort(txn.partitions[0])
 		}
 	}
+}
+
+// commitInTransaction commits a new group's offset in a topic, by a transaction that has no records
+// and stays "open" for some time.
+func commitInTransaction(r *run, s step) {
+	p := &transactor{producer: r.newTransactionalProducer(s)}
+	defer p.close()
+	p.offset = r.history.newGroupOffset(fmt.Sprint("group-", p.number), r.topic(s.text("topic")).partition(0))
+	txn := &openTransaction{transaction: &transaction{id: *p.transactionalID}}
+	if p.init(-1, -1) == nil && p.addOffset(txn) == nil && r.sleep(s.duration("open")) {
+		_ = p.end(txn, true) // the transaction has the outcome
+	}
+	p.settleOffset(txn)
 }
 
 // begin opens a transaction with one to three batches, and with an offset if it is to have one.
@@ -206,4 +222,24 @@ func abortTransactions(r *run, s step) {
 		successor := &producer{client: c, transactionalID: &txn.TransactionalID}
 		r.logf("abort the transaction of %s: error %v", txn.TransactionalID, successor.init(-1, -1))
 	}
+}
+
+func drawAbortHanging(d *draw) string {
+	return when(drawAbort(d) != "", fmt.Sprintf("%s older=%v for=%v", drawTopic(d), transactionTimeout, d.span()))
+}
+
+// abortHanging runs `ottla txn hanging --abort` for a topic again and again, for producers that
+// have not written for the time "older". It must abort no transaction that is committed later.
+func abortHanging(r *run, s step) {
+	r.during(s, 500*time.Millisecond, func() bool {
+		err := r.adminCommand(func(c *admin.Cluster) error {
+			found, err := admin.FindHangingTxns(r.ctx, c, kadm.TopicsSet{s.text("topic"): nil}, s.duration("older"))
+			if len(found) > 0 {
+				r.logf("these transactions hang: %+v", found)
+			}
+			return errors.Join(err, admin.AbortHangingTxns(r.ctx, c, found))
+		})
+		r.logf("abort hanging transactions: error %v", err)
+		return true
+	})
 }

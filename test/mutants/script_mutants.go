@@ -1,0 +1,211 @@
+package main
+
+// scriptMutants are faults that lose or falsify records, and need steps that drawn plans seldom or
+// never bring together. Each names the script of the whole-system test that finds it, so that a
+// script which no longer reaches its fault is noticed.
+var scriptMutants = []mutant{
+	{
+		name: "bytes of a sealed segment are journaled", file: "internal/storage/commit.go",
+		old:    "a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors()",
+		new:    "a == nil || a.Base != end.SegmentBase && false || a.HasUnsyncedAnchors()",
+		script: "flush-fails-after-seal.txt",
+	},
+	{
+		name: "journal entries are voided after a failed fsync", file: "internal/storage/binding.go",
+		old:    "if err := l.health.err(); err != nil {\n\t\treturn err\n\t}\n\tif err := l.syncJournaled(); err != nil {\n\t\treturn l.health.judge(err)",
+		new:    "if err := l.health.err(); err != nil && false {\n\t\treturn err\n\t}\n\tif err := l.syncJournaled(); err != nil && false {\n\t\treturn l.health.judge(err)",
+		script: "failed-fsync.txt",
+	},
+	{
+		name: "the journal does not show a lost segment", file: "internal/storage/journal_replay.go",
+		old:    "case errors.Is(err, fs.ErrNotExist): // deleted or lost: the log's end tells which",
+		new:    "case errors.Is(err, fs.ErrNotExist):\n\t\t\tif true {\n\t\t\t\tl.end = 0\n\t\t\t}",
+		script: "lost-active-segment.txt",
+	},
+	{
+		name: "the journal is emptied before a lost tail is marked", file: "internal/storage/journal_evidence.go",
+		old:    "if err := errors.Join(errs...); err != nil ||",
+		new:    "if err := errors.Join(errs...); err != nil && false ||",
+		script: "journal-kept-until-loss-is-marked.txt",
+	},
+	{
+		name: "a checkpoint erases the evidence of a lost tail", file: "internal/storage/journal_evidence.go",
+		old:    "lost && l.lossUnmarked.Load() {",
+		new:    "lost && l.lossUnmarked.Load() && false {",
+		script: "checkpoint-before-loss-is-marked.txt",
+	},
+	{
+		name: "the journal is emptied before leader epochs are saved", file: "internal/storage/journal_evidence.go",
+		old:    "if !journaled || l.doubted",
+		new:    "if true || !journaled || l.doubted",
+		script: "second-start-after-new-epoch.txt",
+	},
+	{
+		name: "a repair empties the journal", file: "internal/storage/commit.go",
+		old:    "if c.kept.Load() {\n\t\treturn nil",
+		new:    "if c.kept.Load() && false {\n\t\treturn nil",
+		script: "repair-of-unwritten-log.txt",
+	},
+	{
+		name: "a new log keeps the token of a deleted one", file: "internal/storage/create.go",
+		old:    "l.binding.used = l.binding.token.Load() != 0",
+		new:    "l.binding.used = l.binding.token.Load() != 0 && false",
+		script: "deletion-without-room.txt",
+	},
+	{
+		name: "a token is used before it is durable", file: "internal/storage/binding.go",
+		old:    "\tif err := l.syncNames(); err != nil {\n",
+		new:    "\tif err := l.syncNames(); err != nil {\n\t\tif true {\n\t\t\tl.unsynced.And(^unsyncedNames)\n\t\t}\n",
+		script: "token-without-room.txt",
+	},
+	{
+		name: "an adoption deletes records that only the journal has", file: "internal/storage/journal_replay.go",
+		old:    "return l.end > 0, l.err",
+		new:    "return l.end > 0 && false, l.err",
+		script: "adopt-over-journal.txt",
+	},
+	{
+		name: "a repair fails on an unreadable journal", file: "internal/storage/repair.go",
+		old:    "d.replayJournal(true)",
+		new:    "d.replayJournal(false)",
+		script: "unreadable-journal.txt",
+	},
+	{
+		name: "a repair takes the first segment of a tiered log for its start", file: "internal/storage/repair.go",
+		old:    "= compacted[tp], true //",
+		new:    "= compacted[tp], false //",
+		script: "repair-tiered-log.txt",
+	},
+	{
+		name: "a directory that could not be recovered is closed cleanly", file: "internal/storage/dir.go",
+		old:    "if d.unrecovered ||",
+		new:    "if d.unrecovered && false ||",
+		script: "stop-before-recovery.txt",
+	},
+	{
+		name: "a start does not sync what a killed move has renamed", file: "internal/storage/dir.go",
+		old:    "if err == nil && !d.clean {\n\t\terr = d.syncF",
+		new:    "if err == nil && !d.clean && false {\n\t\terr = d.syncF",
+		script: "move-killed-before-sync.txt",
+	},
+	{
+		name: "a batch contradicts the saved leader epochs", file: "internal/storage/epoch_witness.go",
+		old:    "if last == nil || h.LeaderEpoch < 0",
+		new:    "if true || last == nil || h.LeaderEpoch < 0",
+		script: "append-below-dropped-epoch.txt",
+	},
+	{
+		name: "the controller reads settings as they are spelled", file: "internal/controller/turn.go",
+		old:    "if v, err := k.Canonical(text); err == nil {\n",
+		new:    "if v, err := k.Canonical(text); err == nil {\n\t\t\t\tif true {\n\t\t\t\t\treturn text\n\t\t\t\t}\n",
+		script: "padded-min-isr.txt",
+	},
+	{
+		name: "any report starts the timeout of leader recovery", file: "internal/controller/best_log.go",
+		old:    "\t\tif !slices.Contains(b.members, r.broker) {\n\t\t\tcontinue\n\t\t}\n\t\tif ofAny",
+		new:    "\t\tif !slices.Contains(b.members, r.broker) && false {\n\t\t\tcontinue\n\t\t}\n\t\tif ofAny",
+		script: "recovery-timeout-used-up.txt",
+	},
+	{
+		name: "the ELR can be switched off during a leader recovery", file: "internal/controller/update_features.go",
+		old:    "t.awaitedRecovery(); ok {",
+		new:    "t.awaitedRecovery(); ok && false {",
+		script: "elr-off-during-recovery.txt",
+	},
+	{
+		name: "a restart forgets that a lone replica has lost its tail", file: "internal/replica/become.go",
+		old:    "LostTail(p.foundIncomplete.Load())",
+		new:    "LostTail(p.foundIncomplete.Load() && false)",
+		script: "lone-replica-restarts-after-lost-marker.txt",
+	},
+	{
+		name: "a lone replica leads before its unresolved transactions are saved", file: "internal/storage/unresolved.go",
+		old:    "\treturn l.addUnresolved(nil)\n",
+		new:    "\tif err := l.addUnresolved(nil); false {\n\t\treturn err\n\t}\n\treturn nil\n",
+		script: "lost-marker-without-room.txt",
+	},
+	{
+		name: "a second attempt to lead skips the check for lost markers", file: "internal/replica/become.go",
+		old:    "\tif err == nil {\n\t\tp.whole = true",
+		new:    "\tif err == nil || true {\n\t\tp.whole = true",
+		script: "lone-tiered-replica-loses-marker.txt",
+	},
+	{
+		name: "a replaced fetcher empties the log", file: "internal/replica/start_behind.go",
+		old:    "err != nil || !stillEnds(log, told) {",
+		new:    "err != nil || !stillEnds(log, told) && false {",
+		script: "move-while-starting-behind.txt",
+	},
+	{
+		name: "a transaction hangs if its coordinator is down", file: "internal/admin/hanging_txns.go",
+		old:    "\tif err != nil || asked == 0 {\n",
+		new:    "\tif true && err != nil {\n\t\treturn nil, nil\n\t}\n\tif err != nil || asked == 0 {\n",
+		script: "hanging-without-coordinator.txt",
+	},
+	{
+		name: "an unclean election takes the first replica during a reassignment", file: "internal/admin/unclean_election.go",
+		old:    "if best.Broker < 0 ||",
+		new:    "if true && len(reassigning) > 0 || best.Broker < 0 ||",
+		script: "unclean-election-while-reassigning.txt",
+	},
+	{
+		name: "the cache of remote records is not created again", file: "internal/tiered/reader.go",
+		old:    "if errors.Is(err, fs.ErrNotExist) && r.o.FS.MkdirAll",
+		new:    "if false && errors.Is(err, fs.ErrNotExist) && r.o.FS.MkdirAll",
+		script: "remote-cache-removed.txt",
+	},
+	{
+		name: "an update of a mirror moves groups back", file: "internal/mirror/follow.go",
+		old:    "pass(ctx, true, req.Final)",
+		new:    "pass(ctx, true, req.Final || true)",
+		script: "mirror-update-keeps-offsets.txt",
+	},
+	{
+		name: "a promotion overlooks a topic that the source hides", file: "internal/admin/mirrors/promote.go",
+		old:    "if !listed[p.key()] &&",
+		new:    "if false && !listed[p.key()] &&",
+		script: "mirror-source-hides-topic.txt",
+	},
+	{
+		name: "a promotion overlooks pending offsets", file: "internal/admin/mirrors/promote.go",
+		old:    "case g.Unstable:",
+		new:    "case g.Unstable && false:",
+		script: "mirror-pending-offset.txt",
+	},
+	{
+		name: "a promotion overlooks a group's first offset while it is pending", file: "internal/mirror/source_groups.go",
+		old:    "left -= partitions; left >= 0 {",
+		new:    "left -= partitions; left >= 0 && false {",
+		script: "mirror-pending-offset.txt",
+	},
+	{
+		name: "a promotion overlooks the groups of an offline coordinator", file: "internal/protocol/coordinators/coordinators.go",
+		old:    "err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {",
+		new:    "err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && false {",
+		script: "mirror-source-coordinator-offline.txt",
+	},
+	{
+		name: "a user who may not list mirrors prunes their topics", file: "internal/admin/declare/mirrored.go",
+		old:    "\t\tall, err = c.mirrors.ListTopics(ctx)\n",
+		new:    "\t\tif all, err = c.mirrors.ListTopics(ctx); true {\n\t\t\tall = nil\n\t\t}\n",
+		script: "mirror-pruned-by-topic-owner.txt",
+	},
+	{
+		name: "a mirror takes over a topic that it has checked before asking the source", file: "internal/mirror/follow_topics.go",
+		old:    "if own == nil || f.has(own) {\n\t\t\t\treturn false",
+		new:    "if own == nil || f.has(own) || true && img.TopicByName(t.Topic) == nil {\n\t\t\t\treturn false",
+		script: "mirror-takes-over-written-topic.txt",
+	},
+	{
+		name: "an ignored schema takes its id after compaction", file: "internal/schema/registry/state/ignored.go",
+		old:    "if s.get(k) != nil {",
+		new:    "if s.get(k) != nil && false {",
+		script: "registry-race-for-id.txt",
+	},
+	{
+		name: "a cleared schema comes back after compaction", file: "internal/schema/registry/state/cleared.go",
+		old:    "\t\t\ts.cleared[v.key()] = true\n",
+		new:    "\t\t\tif false {\n\t\t\t\ts.cleared[v.key()] = true\n\t\t\t}\n",
+		script: "registry-cleared-by-confluent.txt",
+	},
+}

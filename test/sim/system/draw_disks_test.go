@@ -1,0 +1,42 @@
+package system
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// disksChance is the share of the seeds whose plans are about failing file operations, in percent.
+const disksChance = 15
+
+// drawDiskPlan draws a short plan in which file operations fail again and again, each time with
+// something on the same node that depends on them. In a swarm these seldom meet. All brokers are
+// needed for min.insync.replicas, or all but one, so that few faults are hidden by other replicas.
+func (d *draw) drawDiskPlan() {
+	d.length, d.layout = 12*time.Second, layout{brokers: pick(d, 1, 2, 2, 3), controllers: 1, disks: pick(d, 1, 2)}
+	d.minISR, d.tiered = min(d.brokers, 2), d.chance(35) || *tieredFlag
+	d.cluster = strings.Fields(fmt.Sprintf("brokers=%d controllers=1 min.insync.replicas=%d disks=%d", d.brokers, d.minISR, d.disks) +
+		" ottla.log.journal.max.bytes=65536 log.cleaner.backoff.ms=250" + when(d.chance(40), " fsync=5ms") +
+		when(d.tiered, " remote.log.storage.system.enable=true remote.log.manager.task.interval.ms=250"))
+	d.topic = strings.Fields("name=a replicas=" + "1,2,3"[:2*d.brokers-1] +
+		pick(d, "", " cleanup.policy=compact keys=4", " cleanup.policy=compact", " retention.ms=3000") +
+		when(d.tiered, " remote.storage.enable=true local.retention.ms=1000"))
+	d.topics = []args{d.topic}
+	for at := time.Duration(0); at < d.length; at += 4 * time.Second { // the earlier producers fall silent
+		d.addStep(at, "write", fmt.Sprintf("topic=a for=%v every=%s", d.between(500*time.Millisecond, 4*time.Second), pick(d, "60ms", "200ms")))
+	}
+	d.addStep(0, "write", when(d.chance(50), "topic=a for=10s every=200ms acks=1"))
+	d.addStep(0, "transact", when(d.chance(40), "topic=a for=10s every=100ms open=400ms"+when(d.chance(50), " old=true")))
+	for range 2 + d.IntN(4) {
+		at, node := d.between(0, 10*time.Second), fmt.Sprint("node=", 1+d.IntN(d.brokers))
+		d.addStep(at, "fail-ops", fmt.Sprintf("%s for=%v %s", node, d.between(500*time.Millisecond, 4*time.Second), d.failingOps()))
+		for range pick(d, 0, 1, 1, 2) {
+			verb, arguments, _ := strings.Cut(pick(d,
+				"kill for=300ms "+node, fmt.Sprintf("kill for=200ms ops=%d %s", 1+d.IntN(40), node), "stop for=300ms "+node, "power for=300ms node=all",
+				"log-repair for=200ms "+node, "move-dir topic=a dir="+pick(d, "/a ", "/b ")+node, "cut from=all for=4s "+node,
+				"delete-records topic=a keep=3", "raise-epoch topic=a by=2", "reassign topic=a replicas="+d.replicas(), "recreate topic=a",
+			), " ")
+			d.addStep(at+d.between(0, 2*time.Second), verb, arguments)
+		}
+	}
+}

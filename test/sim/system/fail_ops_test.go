@@ -1,0 +1,116 @@
+package system
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"ottla/internal/base/vfs"
+)
+
+// Under full-disk and fail-disk all operations fail alike, so a sequence of them always ends at its
+// first step. The fault here lets it fail at any step, and has the next attempt succeed.
+
+// opCreate is the part of vfs.OpOpen that needs an inode.
+const opCreate vfs.OpKind = "create"
+
+// An opError is an error of the operating system, with the operations that can return it.
+type opError struct {
+	err   error
+	kinds []vfs.OpKind
+}
+
+var opErrors = map[string]opError{
+	"ENOSPC": {syscall.ENOSPC, []vfs.OpKind{opCreate, vfs.OpWrite, vfs.OpRename, vfs.OpMkdir}},
+	"EMFILE": {syscall.EMFILE, []vfs.OpKind{vfs.OpOpen, vfs.OpReadDir, vfs.OpSyncDir}},
+	"EIO":    {vfs.ErrDropped, []vfs.OpKind{vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir, vfs.OpRename, vfs.OpRemove, vfs.OpTruncate}},
+}
+
+// failingOps are the operations that one step has fail on a machine. machine.mu guards them.
+type failingOps struct {
+	opError
+	file        string // a part of the path
+	skip, times int    // see failOps
+	matched     int
+}
+
+func (f *failingOps) hasFailed() bool { return f.matched > f.skip }
+
+// needsReboot reports whether the page cache may differ from the disk.
+func (f *failingOps) needsReboot() bool { return f.hasFailed() && errors.Is(f.err, syscall.EIO) }
+
+func drawFailOps(d *draw) string { return drawNodeFault(d) + " " + d.failingOps() }
+
+// failingOps returns the arguments of failOps that select the operations.
+func (d *draw) failingOps() string {
+	name := pick(d, "ENOSPC", "ENOSPC", "EMFILE", "EIO")
+	partition := "/" + d.topicName() + "-0"
+	return fmt.Sprintf("error=%s skip=%d times=%d", name, d.IntN(pick(d, 1, 5, 40)), pick(d, 1, 1, 3, 0)) +
+		when(d.chance(60), fmt.Sprint(" op=", pick(d, opErrors[name].kinds...))) +
+		when(d.chance(80), " file="+pick(d, partition, partition, ".log", ".snapshot", "index", "leader-epoch", "offset-checkpoint", "ottla-"))
+}
+
+// failOps has some file operations of a node fail with an "error" of opErrors.
+//
+//	op      only those of this kind
+//	file    only those whose path contains this
+//	skip    so many of them pass first
+//	times   how many fail, if not all
+//
+// Probes follow the first failure, at ever longer distances. After EIO the node stays down if it
+// ends, and is rebooted at the end of the step, since docs/howto/disks.md asks for a remount.
+func failOps(r *run, s step) {
+	m, f := r.target(s), &failingOps{opError: opErrors[s.text("error")], file: s.text("file"), skip: s.int("skip"), times: s.int("times")}
+	if f.err == nil {
+		panic(fmt.Sprintf("%v: want error=ENOSPC, error=EMFILE or error=EIO", s))
+	}
+	if kind := s.text("op"); kind != "" {
+		f.kinds = []vfs.OpKind{vfs.OpKind(kind)}
+	}
+	if s.text("error") == "ENOSPC" && slices.Contains(f.kinds, vfs.OpRename) {
+		r.history.update(func() { r.history.deletesInPlace = true })
+	}
+	changes, next := 0, 1+s.rand().IntN(4) // since the first failure
+	defer r.probe(m, func(int) bool {
+		if f.hasFailed() {
+			changes++
+		}
+		if changes < next {
+			return false
+		}
+		next *= 4
+		return true
+	})()
+	m.update(func() { m.failing = append(m.failing, f) })
+	r.sleep(s.duration("for"))
+	m.update(func() { m.failing = slices.DeleteFunc(m.failing, func(other *failingOps) bool { return other == f }) })
+	if f.needsReboot() {
+		r.powerCycle(m, s)
+		m.update(func() { m.faults.down-- })
+	}
+}
+
+// injectedError returns the error with which failOps has an operation on a disk fail, or nil.
+func (m *machine) injectedError(disk *vfs.Mem, kind vfs.OpKind, name string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, f := range m.failing {
+		if disk != m.disk || !slices.Contains(f.kinds, kind) || !strings.Contains(name, f.file) {
+			continue
+		}
+		if f.matched++; !f.hasFailed() || f.times > 0 && f.matched > f.skip+f.times {
+			continue
+		}
+		if f.needsReboot() && f.matched == f.skip+1 {
+			m.faults.down++
+		}
+		m.cluster.storageFailed.Store(true)
+		m.faults.lastFull = time.Now()
+		m.cluster.logf("node %d: %s %s fails: %v", m.id, kind, name, f.err)
+		return f.err
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package system
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"ottla/internal/protocol/records"
+	"ottla/internal/record"
+)
+
+// runOtherRegistry writes to _schemas as another registry "does", and then runs
+// `ottla schema resume` and has the topic compacted. A broker that starts after that must have the
+// same schemas as before. No other client of the registry may run meanwhile.
+//
+//	race    it gives an id that is taken to another schema, under the same subject and version
+//	clear   it removes a schema by CLEAR_SUBJECT, imports another with its id, and clears again
+func runOtherRegistry(r *run, s step) {
+	c := r.newSchemaClient(s.args)
+	defer c.close()
+	version := func(subject string, schema registered) [2]string {
+		return [2]string{
+			fmt.Sprintf(`{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`, subject),
+			fmt.Sprintf(`{"subject":%q,"version":1,"id":%d,"schema":%q}`, subject, schema.id, schemaText(schema.name)),
+		}
+	}
+	switch s.text("does") {
+	case "race":
+		first, err := c.registerNew()
+		if err != nil {
+			return
+		}
+		c.keep(first)
+		c.writeForeign(version(first.name, registered{"second", first.id}))
+	case "clear":
+		cleared, imported := [2]string{`{"keytype":"CLEAR_SUBJECT","magic":0}`, `{}`}, registered{"imported", 1000}
+		c.writeForeign(version("removed", registered{"removed", imported.id}),
+			[2]string{`{"keytype":"DELETE_SUBJECT","subject":"removed","magic":0}`, `{"version":1}`},
+			cleared, version(imported.name, imported), cleared)
+		c.keep(imported)
+	default:
+		panic(fmt.Sprintf("%v: want does=race or does=clear", s))
+	}
+	r.sleep(100 * time.Millisecond) // until the leader has replayed that
+	_ = r.retry("resume the registry", func() error {
+		_, err := c.request(r.registryLeader().id, "POST", "/ottla/resume", "")
+		return err
+	})
+	r.sleep(10 * time.Second) // for the leader's next look at its state
+	c.fillSegment()
+}
+
+// writeForeign appends records to _schemas that lack ottla's header. Each is a key and a value.
+func (c *schemaClient) writeForeign(all ...[2]string) {
+	for _, r := range all {
+		b := record.NewBuilder(nil, record.BatchOptions{})
+		b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Key: []byte(r[0]), Value: []byte(r[1])})
+		_ = c.retry("write to "+records.SchemasTopic, func() error {
+			states, err := c.metadata(c.anyBroker())
+			for id := range states {
+				if id.topicName == records.SchemasTopic {
+					_, err := c.sendOnce(&batch{partition: &partition{partitionID: id}, bytes: b.Bytes()}, nil, -1)
+					return err
+				}
+			}
+			return errors.Join(err, errors.New("the broker does not know the topic"))
+		})
+	}
+}
