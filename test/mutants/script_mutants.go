@@ -72,8 +72,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a repair takes the first segment of a tiered log for its start", file: "internal/storage/repair.go",
-		old:    "= compacted[tp], true //",
-		new:    "= compacted[tp], false //",
+		old:    "o.MayBeRemote = true",
+		new:    "o.MayBeRemote = false",
 		script: "repair-tiered-log.txt",
 	},
 	{
