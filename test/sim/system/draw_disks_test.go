@@ -1,6 +1,7 @@
 package system
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -27,14 +28,16 @@ func (d *draw) drawDiskPlan() {
 	}
 	d.addStep(0, "write", when(d.chance(50), "topic=a for=10s every=200ms acks=1"))
 	d.addStep(0, "transact", when(d.chance(40), "topic=a for=10s every=100ms open=400ms"+when(d.chance(50), " old=true")))
+	d.addStep(0, "commit", when(d.chance(30), "topic=a for=10s"))
 	for range 2 + d.IntN(4) {
-		at, node := d.between(0, 10*time.Second), fmt.Sprint("node=", 1+d.IntN(d.brokers))
+		at, node := d.between(0, 10*time.Second), "node="+cmp.Or(when(d.chance(10), "controller"), fmt.Sprint(1+d.IntN(d.brokers)))
 		d.addStep(at, "fail-ops", fmt.Sprintf("%s for=%v %s", node, d.between(500*time.Millisecond, 4*time.Second), d.failingOps()))
 		for range pick(d, 0, 1, 1, 2) {
 			verb, arguments, _ := strings.Cut(pick(d,
 				"kill for=300ms "+node, fmt.Sprintf("kill for=200ms ops=%d %s", 1+d.IntN(40), node), "stop for=300ms "+node, "power for=300ms node=all",
 				"log-repair for=200ms "+node, "move-dir topic=a dir="+pick(d, "/a ", "/b ")+node, "cut from=all for=4s "+node,
 				"delete-records topic=a keep=3", "raise-epoch topic=a by=2", "reassign topic=a replicas="+d.replicas(), "recreate topic=a",
+				"corrupt topic=a for=300ms file="+pick(d, corruptible...)+" "+node, pick(d, "shorten", "lose-segments", "lose-partition")+" topic=a for=300ms "+node,
 			), " ")
 			d.addStep(at+d.between(0, 2*time.Second), verb, arguments)
 		}
