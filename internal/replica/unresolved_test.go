@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -297,24 +298,26 @@ func TestCorruptHeaderMisleadsNoReplay(t *testing.T) {
 	}
 }
 
-// TestLostTailOnFullDisk: a lone replica that cannot save its unresolved transactions still leads.
+// TestLostTailOnFullDisk: a lone replica leads once it has saved its unresolved transactions. After
+// an append, nothing else would tell a later start of them.
 func TestLostTailOnFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newTxnLog(t, "c", 0)
+		l, fullUntil := newTxnLog(t, "c", 0), time.Now().Add(2*openRetry)
 		l.restart(true, func() {
 			f, err := l.mem.OpenReadWrite(firstSegment)
 			l.ok(err)
 			l.ok(errors.Join(f.Truncate(l.markers[0]), f.Close()))
 			l.mem.Inject(func(op vfs.Op) error {
-				if op.Kind == vfs.OpOpen && strings.Contains(op.Path, "ottla-unresolved") {
+				if op.Kind == vfs.OpOpen && strings.Contains(op.Path, "ottla-unresolved") && time.Now().Before(fullUntil) {
 					return syscall.ENOSPC
 				}
 				return nil
 			})
 		})
+		l.write(1, "c1", true)
+		l.restart(false, nil)
 		if !l.p.IsLeader() || !l.p.HasUnresolvedTxns() {
 			t.Errorf("leads: %t; has unresolved transactions: %t", l.p.IsLeader(), l.p.HasUnresolvedTxns())
 		}
-		l.mem.Inject(nil)
 	})
 }
