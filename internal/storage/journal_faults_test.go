@@ -455,3 +455,26 @@ func TestNoCleanShutdownBeforeRecovery(t *testing.T) {
 		}
 	})
 }
+
+// The old directory of a moved log cannot be renamed. It keeps its mark for the next start.
+func TestMovedLogIsNotRemovedInPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		defer kill(t, s.dirs...)
+		s.create("t", topicID)
+		s.write(20, "t")
+		old := s.logs["t"].Path()
+		m := beginMove(t, s.dirs[0], s.logs["t"], s.dirs[1])
+		s.fsys.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRename && op.Path == old {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		_, err := m.Finish(t.Context())
+		s.must(err)
+		if missing(s.fsys, filepath.Join(old, movedFile)) {
+			t.Error("the old directory has lost its mark")
+		}
+	})
+}

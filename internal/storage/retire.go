@@ -52,8 +52,13 @@ func (d *Dir) retire(l *Log, suffix string) (string, error) {
 	l.abandon()
 	path := filepath.Join(d.o.Path, retiredName(l.tp, suffix))
 	err := d.o.FS.Rename(l.path, path)
-	if segment.Exhausted(err) && suffix == deleteDirSuffix { // no room for the name, and a removal needs none
+	if segment.Exhausted(err) && suffix == deleteDirSuffix { // the records make room for the name
 		if err = l.removeSegments(); err == nil {
+			err = d.o.FS.Rename(l.path, path)
+		}
+		// A removal needs no room, but may be interrupted. What is left of a moved log would then
+		// lack its mark, and pass for the replica.
+		if segment.Exhausted(err) && missing(d.o.FS, filepath.Join(l.path, movedFile)) {
 			err = d.o.FS.RemoveAll(l.path)
 		}
 	}
