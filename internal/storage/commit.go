@@ -159,7 +159,6 @@ func (c *committer) join(g *group, l *Log) bool {
 	e, end, ok := l.unjournaled()
 	if ok && !g.batch.Fits(e) {
 		c.commit(g)
-		ok = l.usable() == nil // the journal takes nothing after a failed commit
 	}
 	if !ok || !g.batch.Fits(e) || l.copyTo(g.batch, e) != nil { // an fsync tells whether the disk has failed
 		<-l.flushing

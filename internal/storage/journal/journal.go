@@ -41,8 +41,8 @@ type Options struct {
 const MinBytes = leastExtents * blockBytes
 
 // A Journal is the open file. It may be used by many goroutines, and starts none. After any error
-// but [ErrFull] it may only be closed: the kernel may have dropped what a failed fsync was to
-// write.
+// but [ErrFull] it takes no further change, and returns that error again: the kernel may have
+// dropped what a failed fsync was to write.
 type Journal struct {
 	file    vfs.File
 	mayGrow func(bytes int64) bool
@@ -51,6 +51,7 @@ type Journal struct {
 	header header // next is the sequence number of the next commit
 	space  *space
 	size   int64 // of the file, durably
+	failed error // the first error but ErrFull
 }
 
 // Open opens the journal at path, which it empties or creates. See [Empty].
@@ -179,9 +180,25 @@ func (b *Batch) Bytes() int64 { return padded(int64(len(b.buf))) }
 // Only one commit is ever in flight. So [Read] can tell a torn last commit from a corrupt one that
 // others follow.
 func (j *Journal) Commit(b *Batch) error {
+	defer func() { b.buf = b.buf[:commitHeaderBytes] }()
+	return j.change(func() error { return j.commit(b) })
+}
+
+// change calls write with the slot held, unless an earlier one has failed.
+func (j *Journal) change(write func() error) error {
 	j.slot <- struct{}{}
 	defer func() { <-j.slot }()
-	defer func() { b.buf = b.buf[:commitHeaderBytes] }()
+	if j.failed != nil {
+		return j.failed
+	}
+	err := write()
+	if !errors.Is(err, ErrFull) {
+		j.failed = err
+	}
+	return err
+}
+
+func (j *Journal) commit(b *Batch) error {
 	commitHeader{salt: j.header.salt, bytes: len(b.buf), sequence: j.header.next, fileBytes: j.size}.seal(b.buf)
 	b.buf = append(b.buf, zeros[:int(b.Bytes())-len(b.buf)]...)
 	pos, ok := j.space.find(int64(len(b.buf)), j.header.oldest)
@@ -254,8 +271,10 @@ func (j *Journal) UsedSince(m Mark) float64 {
 // Release discards the commits before m. The caller has synced the segment files that their entries
 // are copies of. Their space is reused only once the header durably says so.
 func (j *Journal) Release(m Mark) error {
-	j.slot <- struct{}{}
-	defer func() { <-j.slot }()
+	return j.change(func() error { return j.release(m) })
+}
+
+func (j *Journal) release(m Mark) error {
 	if m.sequence <= j.header.oldest {
 		return nil
 	}

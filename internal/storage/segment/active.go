@@ -27,6 +27,7 @@ type Active struct {
 	abortedInFile, checksumsInFile int
 	indexed                        bool
 	endsAt                         int64 // see EndAt
+	syncFailed                     error // see Sync.Done
 
 	mu struct {
 		sync.Mutex
@@ -161,6 +162,9 @@ type Sync struct {
 
 // BeginSync begins a Sync, which keeps the file open until Done.
 func (a *Active) BeginSync() (Sync, error) {
+	if a.syncFailed != nil {
+		return Sync{}, a.syncFailed
+	}
 	size := a.Size()
 	p, err := a.Pin()
 	if err != nil {
@@ -170,14 +174,19 @@ func (a *Active) BeginSync() (Sync, error) {
 }
 
 // Done ends a Sync whose fsync has ended with err. It makes the transaction index and the anchors
-// durable too, and writes out entries of the other indexes if many are waiting. A failed fsync must
-// not be tried again.
+// durable too, and writes out entries of the other indexes if many are waiting. After a failed fsync
+// no Sync begins any more: it would succeed without writing what the kernel has dropped.
 func (s Sync) Done(err error) error {
 	defer s.pin.Release()
 	if err != nil {
-		return &SyncError{err}
+		err = &SyncError{err}
+	} else {
+		err = errors.Join(s.a.syncAborted(), s.a.syncAnchors(0))
 	}
-	if err := errors.Join(s.a.syncAborted(), s.a.syncAnchors(0)); err != nil {
+	if err != nil {
+		if !Exhausted(err) {
+			s.a.syncFailed = err
+		}
 		return err
 	}
 	s.a.synced.Store(s.size)
