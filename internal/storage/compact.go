@@ -23,6 +23,9 @@ type CompactionConfig struct {
 	Backoff time.Duration // log.cleaner.backoff.ms: the wait where nothing is to be compacted
 	Memory  int64         // log.cleaner.dedupe.buffer.size, bytes
 	Rate    float64       // log.cleaner.io.max.bytes.per.second, of what is read
+	// ForgetEpochs allows the removal of old leader epochs without records. All replicas must heed
+	// [CompactionMarks] for that.
+	ForgetEpochs bool
 }
 
 // maxCompactionRest bounds a rest.
@@ -182,7 +185,7 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 		return errChanged
 	}
 	defer d.l.exchanging.Unlock()
-	r, keys, all := round{dirt: d, ctx: ctx, rate: c.Rate}, compaction.NewKeys(c.Memory), *d.l.segments.Load()
+	r, keys, all := round{dirt: d, ctx: ctx, rate: c.Rate, hasBatches: map[int32]bool{}}, compaction.NewKeys(c.Memory), *d.l.segments.Load()
 	parts := r.parts()
 	if err := keys.LearnParts(parts, d.from, abortedIn(all, d.from, d.end)); err != nil {
 		return err
@@ -201,6 +204,9 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	if d.l.MayHaveCopies() {
 		r.filter.Settled, r.filter.KeepAborted = 0, true
 	}
+	if c.ForgetEpochs {
+		r.filter.OldEpochsEnd = d.l.epochs.oldEpochsEnd(min(keys.Next(), r.filter.Settled))
+	}
 	for i := 0; i < len(parts) && parts[i].Base < keys.Next(); {
 		n := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)
 		if err := r.rewrite(d.segments[i:i+n], parts[i:i+n]); err != nil {
@@ -216,6 +222,7 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 		return errChanged
 	}
 	d.l.compacted.Store(keys.Next())
+	d.l.forgetEpochs(min(r.filter.OldEpochsEnd, d.l.CompactionMarks().Purged-1), r.hasBatches)
 	return nil
 }
 
@@ -244,6 +251,8 @@ type round struct {
 	ctx    context.Context
 	rate   float64
 	filter compaction.Filter
+	// hasBatches has the leader epochs of the batches that have stayed so far.
+	hasBatches map[int32]bool
 }
 
 // parts returns the segments as the rules of compaction see them.
@@ -296,6 +305,9 @@ func (r *round) rewrite(old []*segment.Segment, parts []compaction.Part) error {
 	err := r.l.exchange(old, r.cuts, func(a *segment.Active) error {
 		r.filter.Aborted, r.filter.Purged = a.AddAborted, 0
 		err := r.filter.Rewrite(parts, func(b []byte, headers []record.Header) error {
+			for i := range headers {
+				r.hasBatches[headers[i].LeaderEpoch] = true
+			}
 			_, err := a.Append(b, headers...)
 			if err == nil {
 				err = errors.Join(a.SpillAnchors(), a.StartWriteback()) // so that the fsync finds little to do

@@ -21,8 +21,9 @@ type CompactionMarks struct {
 	// Compacted is the offset below which records may have replaced earlier ones. A log that ends
 	// below it lacks the last values of some keys.
 	Compacted int64
-	// Purged is the offset below which tombstones and transaction markers may have been removed. A
-	// follower whose log ends below it cannot learn what they deleted, committed or aborted.
+	// Purged is the offset below which tombstones, transaction markers and leader epochs may have
+	// been removed. A follower whose log ends below it cannot learn what was deleted, committed or
+	// aborted, or where its log diverges.
 	Purged int64
 }
 

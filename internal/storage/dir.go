@@ -353,7 +353,7 @@ func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved 
 		o := d.logOptions(tp, uuid.Zero, d.o.LogConfig(tp.Topic), saved[recoveryPointFile].offsets[tp], 0)
 		saved[logStartFile].setStart(&o)
 		o.highWatermark, o.journaledTo = saved[highWatermarkFile].offsets[tp], journaled[tp]
-		o.CleanedTo, o.MayBeRemote = saved[cleanerFile].offsets[tp], true // the settings known by now may be old
+		o.CleanedTo = saved[cleanerFile].offsets[tp]
 		logs[i], errs[i] = OpenLog(o)
 		if segment.Exhausted(errs[i]) && o.RecoveryPoint == 0 && saved[logStartFile].offsets[tp] == 0 {
 			// If the partition was only about to be made, Create does that once there is room.

@@ -36,10 +36,10 @@ type LogOptions struct {
 	RecoveryPoint int64 // everything below was synced; 0 if not known
 	StartOffset   int64 // log start offset known from outside; 0 if none
 	CleanedTo     int64 // below it compaction may have removed records, as Apache's cleaner noted; 0 if not known
-	// MayBeRemote says that the records between StartOffset and the first segment may be in remote
-	// storage. The caller then calls [Log.BeginLocally].
-	MayBeRemote bool
-	Logger      *slog.Logger
+	// LocalOnly says that the log cannot be tiered, and so begins with its first segment. Otherwise
+	// the records before that may be in remote storage, until [Log.BeginLocally] rules that out.
+	LocalOnly bool
+	Logger    *slog.Logger
 	// OnFailure, if set, is told of the first write or fsync that failed. It may be called by any
 	// goroutine that appends or flushes, which holds no lock but the log's own.
 	OnFailure func(error)
@@ -314,6 +314,10 @@ func (l *Log) EpochEndOffset(requested int32, leo int64) (epoch int32, end int64
 // EpochAt returns the leader epoch in which the batch at offset was written, UnknownEpoch if that
 // is not known.
 func (l *Log) EpochAt(offset int64) int32 { return l.epochs.at(offset) }
+
+// EpochsBetween returns the leader epochs of the offsets [from, to), the oldest first. The caller
+// owns the slice.
+func (l *Log) EpochsBetween(from, to int64) []EpochStart { return l.epochs.between(from, to) }
 
 // FirstAbove returns the offset at which the first leader epoch above another begins,
 // math.MaxInt64 if there is none.

@@ -77,6 +77,7 @@ func open(t testing.TB, fsys vfs.FS, o LogOptions) *Log {
 	if o.Config == (LogConfig{}) {
 		o.Config = testConfig()
 	}
+	o.LocalOnly = !o.Config.Remote
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -468,7 +468,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 		l.unsynced.Or(unsyncedNames) // a process that was killed may have made files whose names no crash survives yet
 	}
 	l.start.Store(o.StartOffset)
-	if !o.MayBeRemote {
+	if o.LocalOnly {
 		l.beginAtFirstSegment()
 	}
 	l.publish(l.active(), end, noLastBatch)

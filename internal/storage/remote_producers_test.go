@@ -26,7 +26,7 @@ func TestRestoreProducers(t *testing.T) {
 		b, h := build(t, record.BatchOptions{Flags: record.FlagTransactional, Producer: &record.ProducerState{ID: 7, BaseSequence: 140}}, 10, 10, 1)
 		return l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 2, Unverified: true})
 	}
-	o.Clean, o.MayBeRemote, o.StartOffset = true, true, past.Start
+	o.Clean, o.StartOffset = true, past.Start
 	for range 2 {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)

@@ -58,7 +58,6 @@ func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) 
 	for _, tp := range found {
 		o := d.logOptions(tp, uuid.Zero, c, points[tp], 0)
 		starts.setStart(&o)
-		o.MayBeRemote = true // only a broker knows whether the topic is tiered
 		o.CleanedTo = compacted[tp]
 		for _, o.thorough = range []bool{false, true} { // first the end, by what is known to have been on the disk
 			if err := ctx.Err(); err != nil {

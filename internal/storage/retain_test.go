@@ -431,7 +431,7 @@ func TestLocalRetention(t *testing.T) {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if l = open(t, fsys, LogOptions{Config: *l.Config(), Clean: true, StartOffset: x.start, MayBeRemote: true}); l.StartOffset() != x.start || l.LocalStart() != x.localStart {
+		if l = open(t, fsys, LogOptions{Config: *l.Config(), Clean: true, StartOffset: x.start}); l.StartOffset() != x.start || l.LocalStart() != x.localStart {
 			t.Errorf("%s: reopened, start %d, %d here", x.name, l.StartOffset(), l.LocalStart())
 		}
 	}

@@ -168,7 +168,7 @@ func (s SetAside) recover(fsys vfs.FS, dir string) error {
 	c.ProducerIDExpiration = math.MaxInt64 // that is the broker's to decide
 	l, err := OpenLog(LogOptions{
 		FS: fsys, Path: s.Path, Topic: s.Partition.Topic, Partition: s.Partition.Partition, Config: c, CleanedTo: math.MaxInt64,
-		MayBeRemote: true, keepQuarantine: true, // these are the broker's to decide too
+		keepQuarantine: true, // that is the broker's to decide too
 	})
 	if err == nil {
 		err = l.Close()

@@ -80,6 +80,16 @@ func (t *Tier) compact(ctx context.Context, replica Replica) error {
 	return nil
 }
 
+// forgetEpochs has a compacted log forget the old leader epochs that no stored segment is told by.
+// A broker that knows no fencing may compare any of them.
+func (t *Tier) forgetEpochs(r Replica) error {
+	if !r.Log.HasOldEpochs() || !t.o.Fencing() {
+		return nil
+	}
+	s := t.snapshot(r)
+	return r.Log.ForgetRemoteEpochs(query(t.o.Ledger.Catalog, partitionOf(r.Log), func(p *state.Partition) int64 { return p.EpochsNeededFrom(s) }))
+}
+
 // withoutOpenTxns returns the first segments of a path, as far as all their transactions end in the
 // store. An unclean election would abort the others, after they had replaced values.
 func (t *Tier) withoutOpenTxns(ctx context.Context, log *storage.Log, path []*Segment) ([]*Segment, error) {
@@ -203,7 +213,7 @@ func (r *round) replace(i, j int) error {
 			if began.Offset >= r.parts[i+k].Next { // the log has other records from there on
 				break
 			}
-			if n := len(e.Epochs); n == 0 || e.Epochs[n-1].Epoch < began.Epoch {
+			if n := len(e.Epochs); n == 0 || e.Epochs[n-1].Epoch < began.Epoch && !r.log.HasForgotten(began.Epoch) {
 				e.Epochs = append(e.Epochs, storage.EpochStart(began))
 			}
 		}

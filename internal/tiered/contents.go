@@ -30,8 +30,8 @@ type extent struct {
 
 const (
 	extentSize = 8 << 20
-	// maxManifest is more than a manifest has. How much that is nobody says beforehand. That of a
-	// compacted segment grows with each leader epoch, until its announcement exceeds 1 MB.
+	// maxManifest is more than a manifest has. How much that is nobody says beforehand. It lists
+	// the segment's leader epochs, as many as an announcement of 1 MB can have.
 	maxManifest = 4 << 20
 	// maxProducers is by how many bytes the indexes may be larger than their segment. Only the
 	// snapshot of the producers can be, and this is enough for five million of them.

@@ -117,7 +117,7 @@ func (t *Tier) prepare(ctx context.Context, r Replica, claimed bool) (state.Plan
 	if plan.Release {
 		return plan, r.Log.ReleaseRemote(r.Config)
 	}
-	if err := errors.Join(r.Log.MarkRemote(), t.followBounds(r), saveStart(r.Log)); err != nil {
+	if err := errors.Join(r.Log.MarkRemote(), t.followBounds(r), saveStart(r.Log), t.forgetEpochs(r)); err != nil {
 		return plan, err
 	}
 	limits := storage.RemoteLimits{MayCompact: plan.CompactDisk}

@@ -81,7 +81,7 @@ var mayImport = map[string]string{
 		"storage transport",
 	"node/localapi": "auth auth/acl broker/errcode config metadata node/logging node/security node/view protocol protocol/mirroredacl quota " +
 		"transport",
-	"node/logdirs": "config node/view storage storage/segment",
+	"node/logdirs": "config node/view protocol storage storage/segment",
 	"node/network": "config metadata node/logging node/security node/view protocol quota transport",
 	"node/security": "auth auth/acl auth/certs auth/oidc auth/sasl broker/errcode config controller metadata node/view " +
 		"observe/health protocol protocol/records transport",

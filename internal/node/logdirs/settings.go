@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/node/view"
+	"ottla/internal/protocol"
 	"ottla/internal/storage"
 )
 
@@ -42,6 +43,8 @@ func (s *Set) compaction() func() storage.CompactionConfig {
 			Backoff: max(c.Duration("log.cleaner.backoff.ms"), 10*time.Millisecond), // 0 would keep a processor busy
 			Memory:  c.Long("log.cleaner.dedupe.buffer.size") / int64(len(s.Paths())),
 			Rate:    c.Double("log.cleaner.io.max.bytes.per.second") / float64(len(s.Paths())),
+
+			ForgetEpochs: s.view.Image().Supports(protocol.OttlaVersion1),
 		}
 	}
 }

@@ -7,7 +7,7 @@ type RebuildCause string
 // The causes, as they are logged.
 const (
 	UnverifiedStart RebuildCause = "it may diverge from the leader's log before the leader's log start offset"
-	MissedPurge     RebuildCause = "the leader has removed tombstones or transaction markers that it lacks"
+	MissedPurge     RebuildCause = "the leader has removed tombstones, transaction markers or leader epochs that it lacks"
 	CompactedByLost RebuildCause = "it was compacted by records that it no longer has, or has not received"
 	CorruptEpoch    RebuildCause = "it has a corrupt leader epoch, higher than the partition's"
 )
@@ -32,7 +32,7 @@ type Continuation struct {
 	Leased bool
 
 	LeaderStart  int64
-	LeaderPurged int64 // below it the leader may have removed tombstones and markers
+	LeaderPurged int64 // below it the leader may have removed tombstones, markers and epochs
 	// LeaderCounts: the leader counts the follower among the ISR or the ELR. The follower's own
 	// metadata may be older than the leader's high watermark, and so than LeaderPurged.
 	LeaderCounts bool

@@ -36,13 +36,16 @@ type Filter struct {
 	// the log knows by it where the epoch began, and so where a follower's log diverges. Remote
 	// storage has the epochs in its metadata.
 	KeepEpochs bool
+	// OldEpochsEnd is the start of a leader epoch, or 0. KeepEpochs holds only from there on. A
+	// follower whose log ends at or before it cannot be compared once an earlier header is gone.
+	OldEpochsEnd int64
 	// KeepAborted says that the headers of aborted batches stay. A replica that copies the log
 	// knows by them where the transaction began, whose records remote storage may still have.
 	KeepAborted bool
 	// Aborted is told of each aborted transaction whose marker stays.
 	Aborted func(segment.AbortedTxn)
 	// Purged is set by the Filter: the offset after the last tombstone or marker that it has
-	// removed because its time was over.
+	// removed because its time was over, or after OldEpochsEnd if it has removed an epoch's start.
 	Purged int64
 
 	epoch int32  // of the last batch
@@ -74,8 +77,12 @@ func (f *Filter) Append(dst, batch []byte) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	keepsHeader := first && f.KeepEpochs || all && f.KeepAborted && !h.Attributes.Control()
+	beginsEpoch := first && f.KeepEpochs
+	keepsHeader := beginsEpoch && h.BaseOffset >= f.OldEpochsEnd || all && f.KeepAborted && !h.Attributes.Control()
 	if left == 0 && !keepsHeader && (!h.HasProducer() || !f.Last(&h)) {
+		if beginsEpoch {
+			f.Purged = max(f.Purged, f.OldEpochsEnd+1)
+		}
 		return dst, nil
 	}
 	horizon := record.NoTimestamp
@@ -101,7 +108,7 @@ func (f *Filter) judge(h *record.Header, batch []byte) (unneeded, all bool, err 
 		f.Aborted(*aborted)
 	}
 	if all = !needed && f.past(h); all && h.Count > 0 {
-		f.Purged = h.NextOffset()
+		f.Purged = max(f.Purged, h.NextOffset())
 	}
 	return !needed, all, err
 }
@@ -116,7 +123,7 @@ func (f *Filter) stays(h *record.Header, r *record.Summary, key keyHash) bool {
 	case f.Keys.replaced(key, r.Offset):
 		return false
 	case r.Tombstone && f.past(h):
-		f.Purged = r.Offset + 1
+		f.Purged = max(f.Purged, r.Offset+1)
 		return false
 	}
 	return true

@@ -226,7 +226,11 @@ func (r *scanner) witness(offset int64) (epoch int32, exact bool) {
 	if r.epochs == nil {
 		return -1, false
 	}
-	return r.epochs.WitnessEpoch(offset)
+	epoch, exact = r.epochs.WitnessEpoch(offset)
+	if r.segment != nil && r.segment.IsDisplaced() { // compaction may have removed its epochs since
+		return -1, false
+	}
+	return epoch, exact
 }
 
 // restoreHeader writes a base offset and a leader epoch into the batch at pos, whose header is h,

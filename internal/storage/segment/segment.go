@@ -312,6 +312,9 @@ func (s *Segment) LargestTimestamp() (int64, error) {
 	if t := s.largest.Load(); t != unknownTimestamp {
 		return t, nil
 	}
+	if s.Size() == 0 { // compaction has emptied it, and so its time index
+		return record.NoTimestamp, nil
+	}
 	p, err := s.Pin()
 	if err != nil {
 		return 0, err

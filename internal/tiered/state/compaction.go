@@ -56,6 +56,25 @@ func CleanTo(path []*Segment, log Lineage) int64 {
 	return to
 }
 
+// EpochsNeededFrom returns an offset from which on a replica needs its leader epochs to tell its
+// own segments from those of another history. A segment that is wholly compacted needs only the
+// epochs of its compaction and the later ones: see [Segment.neverIn]. Any other needs all of its
+// own, and so may one that the partition does not know yet, in a gap.
+func (p *Partition) EpochsNeededFrom(r *Replica) int64 {
+	if !r.Compact || p.BoundsIn(r) != p.bounds {
+		return 0
+	}
+	_, from := p.Path(max(p.bounds.Floor, r.First), r)
+	for _, s := range p.segments {
+		if s.CompactedTo > s.LastOffset {
+			from = min(from, r.FirstAbove(min(s.CompactedIn, s.CompactedBy)))
+		} else {
+			from = min(from, s.BaseOffset)
+		}
+	}
+	return from
+}
+
 // isReplaced reports whether better compacted segments have all offsets of one from the floor on.
 // It is not if it has other records than the log: their leader may need them.
 func (p *Partition) isReplaced(s *Segment, log Lineage, floor int64) bool {

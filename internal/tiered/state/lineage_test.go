@@ -141,3 +141,28 @@ func TestMayComplete(t *testing.T) {
 		}
 	}
 }
+
+// TestEpochsNeededFrom: only segments that are wholly compacted free the epochs before that of
+// their compaction.
+func TestEpochsNeededFrom(t *testing.T) {
+	r := &Replica{Lineage: epochs{{0, 0}, {1, 20}, {3, 70}, {4, 90}}, Settings: Settings{Compact: true}, End: 100}
+	compacted := func(base, last, to int64) Segment {
+		s := compactedSpan(base, last, to, 3)
+		s.CompactedBy = 3
+		return s
+	}
+	for want, segments := range map[int64][]Segment{
+		0:  {compacted(0, 29, 29)},
+		10: {compacted(0, 9, 30), span(10, 29)},
+		30: {compacted(0, 29, 60), compacted(40, 59, 60)},
+		90: {compacted(0, 99, 100)},
+	} {
+		f := newFixture(NoEpoch)
+		for _, s := range segments {
+			f.copied(s)
+		}
+		if got := f.EpochsNeededFrom(r); got != want {
+			t.Errorf("with %v the epochs are needed from %d, want %d", segments, got, want)
+		}
+	}
+}
