@@ -12,9 +12,7 @@ import (
 )
 
 // openMetaLog opens the metadata log of a node. What a crash damaged at or behind offset synced, it
-// repairs. Damage before that was not caused by a crash: what a repair would leave is not the
-// cluster's metadata. Then it returns an error. But if the log ends before synced, a snapshot was
-// about to replace it, or it is built again anyway.
+// repairs. Damage before that was not caused by a crash, and is left for [metaLog.findCorruption].
 func openMetaLog(fsys vfs.FS, dir string, limits LogOptions, synced int64, logger *slog.Logger) (*metaLog, error) {
 	limits = limits.withDefaults()
 	if err := makeDir(fsys, dir); err != nil {
@@ -65,18 +63,9 @@ func openLog(fsys vfs.FS, dir, topic string, id uuid.UUID, config storage.LogCon
 	if err := makeDir(fsys, dir); err != nil {
 		return nil, err
 	}
-	log, err := storage.OpenLog(storage.LogOptions{
-		FS: fsys, Path: dir, Topic: topic, TopicID: id, Config: config, RecoveryPoint: synced, Logger: logger,
+	return storage.OpenLog(storage.LogOptions{
+		FS: fsys, Path: dir, Topic: topic, TopicID: id, Config: config, RecoveryPoint: synced, LocalOnly: true, Logger: logger,
 	})
-	if err != nil {
-		return nil, err
-	}
-	for _, d := range log.Damage() {
-		if d.From < synced && log.End().Offset >= synced {
-			return nil, errors.Join(log.Close(), &damageError{dir, d.From, d.Reason})
-		}
-	}
-	return log, nil
 }
 
 // close closes the files.

@@ -95,6 +95,11 @@ func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) e
 	if err != nil {
 		return err
 	}
+	for _, d := range log.Damage() {
+		if d.From < durable && log.End().Offset >= durable {
+			return errors.Join(log.Close(), &damageError{filepath.Join(dir, raftDir), d.From, d.Reason})
+		}
+	}
 	v.state = state
 	if state == nil || !state.founded() {
 		err = v.adoptLog(log, quorum)
@@ -142,6 +147,14 @@ func (v *Voter) continueLog(log *storage.Log, quorum *quorumState) error {
 	foreign, err := v.foreignTail(quorum.LeaderEpoch)
 	if err != nil {
 		return err
+	}
+	if err := v.log.findCorruption(s.mark.offset); err != nil {
+		if foreign { // raft's log lacks what the other program has written
+			return err
+		}
+		if err := v.repair(err, quorum.LeaderEpoch); err != nil {
+			return err
+		}
 	}
 	if foreign {
 		writers, err := v.log.controllers()
@@ -247,13 +260,15 @@ func (v *Voter) foreignTail(epoch int32) (bool, error) {
 // must be built again.
 func (v *Voter) rebuild(epoch int32) error {
 	s, end := v.state, v.log.log.End().Offset
-	newest, snapshot := newestOf(v.log)
-	snapshot = snapshot && s.snapshot.index > 0 && newest == SnapshotID{EndOffset: s.snapshot.offset, Epoch: s.snapshot.epoch}
+	newest, snapshot := v.raftSnapshot()
 	switch {
 	case uint64(max(0, epoch)) > s.term:
 		return fmt.Errorf("%s ends at offset %d, although %d was on disk, and another program has written it since: bring back the directory as that left it",
 			v.log.dir, end, s.mark.offset)
 	case snapshot:
+		if err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, newest)); err != nil { // before the log gives way to it
+			return err
+		}
 		s.mark = s.snapshot
 	case s.base.index == 0:
 		s.mark, s.snapshot = s.base, raftMark{}
