@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
@@ -15,8 +16,8 @@ import (
 // records when it left the ISR, and the high watermark has not moved since. So an intact member is
 // a safe leader. But a member that has crashed cannot prove that it is intact: its disk may be an
 // old copy. A member that lost acknowledged records has a strict prefix of an intact member's log,
-// so the best of all members' logs is safe if any is. The exception is an old copy whose tail was
-// truncated later: it wins if no batch of a later epoch than that tail's has been written since.
+// so the best of all members' logs is safe if any is. An old copy may also have a tail that was
+// truncated later. If no batch of a later epoch outranks that, the [metadata.Lineage] excludes it.
 //
 // Replicas outside cannot be ranked in this way. One may have a batch of a later epoch that was
 // never committed, and lack acknowledged records of an earlier one.
@@ -33,6 +34,14 @@ type report struct {
 	brokerEpoch int64
 	since       time.Time // of the first report in this broker epoch
 	protocol.LogEnd
+}
+
+// within returns the report without the tail that a lineage excludes. l may be nil.
+func (r report) within(l *metadata.Lineage) report {
+	for n := len(r.Epochs); n > 0 && l.Excludes(r.Epochs[n-1].Epoch); n-- {
+		r.EndOffset, r.Epochs = r.Epochs[n-1].StartOffset, r.Epochs[:n-1]
+	}
+	return r
 }
 
 // loneReportFactor multiplies the timeout while too few replicas have reported to accept writes

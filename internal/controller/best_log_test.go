@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
@@ -13,11 +14,13 @@ import (
 // written as its epochs with their start offsets and then its end, such as "0@0 4@7 ..9".
 func TestBestLog(t *testing.T) {
 	const timeout, waits = 20 * time.Second, -1
+	skips1 := &metadata.Lineage{LeaderEpoch: 2, Epochs: []int32{0}}
 	for _, test := range []struct {
 		name     string
 		logs     [3]string // of brokers 1 to 3; empty if there is no report
 		waited   time.Duration
 		volatile bool // acks are not durable
+		lineage  *metadata.Lineage
 		want     int32
 	}{
 		{name: "the longest", logs: [3]string{"", "0@0 ..9", "0@0 ..5"}, want: 2},
@@ -38,6 +41,10 @@ func TestBestLog(t *testing.T) {
 		{name: "a replica that has deleted all of an old copy", logs: [3]string{"1@5 ..9", "0@0 ..5", ""}, waited: timeout, want: 1},
 		{name: "an outsider that has diverged after its log start", logs: [3]string{"1@4 ..9", "0@0 ..5", ""}, waited: timeout, want: 2},
 
+		{name: "an old copy whose tail was truncated", logs: [3]string{"", "0@0 1@4 ..6", "0@0 ..9"}, lineage: skips1, want: 3},
+		{name: "a tail that is yet to be truncated, and an old copy", logs: [3]string{"", "0@0 ..2", "0@0 1@4 ..6"}, lineage: skips1, want: 3},
+		{name: "a batch after the lineage", logs: [3]string{"", "0@0 ..9", "0@0 1@4 3@6 ..7"}, lineage: skips1, want: 3},
+
 		{name: "intact before incomplete", logs: [3]string{"", "0@0 ..9 incomplete", "0@0 ..9"}, want: 3},
 		{name: "incomplete, but the longest", logs: [3]string{"", "0@0 ..9 incomplete", "0@0 ..5"}, want: 2},
 		{name: "the longest has a hole", logs: [3]string{"", "0@0 ..9 corrupt", "0@0 ..5"}, want: 3},
@@ -54,7 +61,7 @@ func TestBestLog(t *testing.T) {
 			if log != "" {
 				r := report{broker: int32(i + 1), LogEnd: parseLogEnd(t, log)}
 				r.DurableAcks = !test.volatile
-				b.reports = append(b.reports, r)
+				b.reports = append(b.reports, r.within(test.lineage))
 			}
 		}
 		got := int32(waits)

@@ -25,7 +25,9 @@ type broker struct {
 	// spare is what the other log directory says, as disk.clean does. It never fails. See
 	// modelOptions.logDirs.
 	spare int64
-	seen  int // entries of the metadata log that it has, but for the first
+	// snapshot is an old copy of disk; nil if none was taken.
+	snapshot *disk
+	seen     int // entries of the metadata log that it has, but for the first
 	process
 }
 
@@ -40,6 +42,7 @@ type process struct {
 	image       *metadata.Image   // the metadata applied last
 	p           *state.Partition  // nil until the metadata has this process's registration
 	proposals   []*state.Proposal // for the controller, which has not answered them yet
+	lineage     *metadata.Lineage // of its leadership, until the metadata has it
 	under       [purposes]int     // number of the request under way for each purpose; 0 for none
 }
 
@@ -242,6 +245,7 @@ func (b *broker) apply(img *metadata.Image) {
 	if now.Leader == b.id {
 		b.disk.epochs.Assign(now.LeaderEpoch, b.disk.end())
 	}
+	b.followLineage(now)
 	env := b.env()
 	r := state.Registration{Replicas: now.Replicas, ISR: now.ISR, Leader: now.Leader, LeaderEpoch: now.LeaderEpoch, PartitionEpoch: now.PartitionEpoch}
 	b.p.Become(r, b.disk.end(), b.disk.synced, &env)
@@ -278,7 +282,7 @@ func (b *broker) assignDir() {
 }
 
 func (b *broker) env() state.Env {
-	return state.Env{Now: b.m.now.UnixMilli(), LagMax: modelLagMax, MinISR: b.minISR(), Disks: b.m.disks, Eligible: func(id int32, epoch int64) bool {
+	return state.Env{Now: b.m.now.UnixMilli(), LagMax: modelLagMax, MinISR: b.minISR(), Disks: b.m.disks, AwaitsLineage: b.lineage != nil, Eligible: func(id int32, epoch int64) bool {
 		other := b.image.Broker(id)
 		dir, _ := b.image.PartitionByName(modelTopic, 0).Directory(id)
 		return other != nil && !other.Fenced && !other.InControlledShutdown && (epoch < 0 || epoch == other.Epoch) && other.HasLogDir(dir)

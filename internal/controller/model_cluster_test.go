@@ -256,7 +256,10 @@ var verbs = []verb{
 	// notices, or it is replaced by an old copy.
 	{name: "corrupt", number: "lose", weight: 1, draw: upTo(8), do: func(_ *model, b *broker, lose int) { b.shorten(lose, true) }},
 	{name: "roll-back", number: "lose", weight: 1, draw: upTo(8), do: func(_ *model, b *broker, lose int) { b.shorten(lose, false) }},
-	// The broker reports the end of its log for a leader recovery.
+	// A copy is taken of the broker's disk. It later replaces the disk, while the broker is down.
+	{name: "copy-disk", weight: 3, do: func(_ *model, b *broker, _ int) { b.copyDisk() }},
+	{name: "restore-disk", weight: 3, do: func(_ *model, b *broker, _ int) { b.restoreDisk() }},
+	// The broker reports the end of its log for a leader recovery, or its lineage.
 	{name: "report", sends: true, weight: 8, do: func(_ *model, b *broker, _ int) { b.reportLogEnd() }},
 	// The controller notices that the broker's process has ended.
 	{name: "hang-up", weight: 1, do: func(m *model, b *broker, _ int) {
@@ -423,6 +426,9 @@ func (m *model) String() string {
 		text += fmt.Sprintf(", last known elr %v", p.LastKnownELR)
 	} else if len(p.LastKnownELR) > 0 {
 		text += fmt.Sprintf(", last leader %v", p.LastKnownELR)
+	}
+	if l := p.Lineage; l != nil {
+		text += fmt.Sprintf(", lineage %v before %d", l.Epochs, l.LeaderEpoch)
 	}
 	if !slices.Equal(p.Replicas, []int32{1, 2, 3}) {
 		text += fmt.Sprintf(", replicas %v", p.Replicas)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 )
@@ -20,9 +21,43 @@ func (b *broker) shorten(records int, noticed bool) {
 	b.disk.clean, b.disk.hw, b.disk.incomplete = -1, min(b.disk.hw, b.disk.end()), b.disk.incomplete || noticed
 }
 
-// reportLogEnd takes part in a leader recovery, if the broker knows of one.
+func (b *broker) copyDisk() {
+	if b.m.recovery && !b.disk.failed {
+		b.snapshot = new(b.disk)
+		b.snapshot.log = slices.Clone(b.disk.log)
+	}
+}
+
+// restoreDisk rolls the disk of a broker that is down back. Unlike after shorten, it may then have
+// records that were truncated since.
+func (b *broker) restoreDisk() {
+	if b.snapshot == nil || b.snapshot.dir != b.disk.dir || b.up || b.disk.failed || !b.m.bears(b, true) {
+		return
+	}
+	b.disk, b.snapshot = *b.snapshot, nil
+	b.disk.recover()
+	b.disk.clean, b.disk.synced = -1, b.disk.end()
+}
+
+// followLineage does what replica.Partition does before its state takes a registration.
+func (b *broker) followLineage(now *metadata.Partition) {
+	switch hw := b.p.HighWatermark(); {
+	case now.Leader != b.id || now.Lineage.IsOf(now.LeaderEpoch):
+		b.lineage = nil
+	case now.LeaderEpoch > b.p.Registration().LeaderEpoch:
+		l := &metadata.Lineage{LeaderEpoch: now.LeaderEpoch}
+		for _, r := range b.disk.log[max(hw-1-b.disk.start, 0):] {
+			l.Epochs = append(l.Epochs, r.epoch)
+		}
+		if l.Epochs, b.lineage = slices.Compact(l.Epochs), nil; b.m.recovery && hw < b.disk.end() && l.HasGap() {
+			b.lineage = l
+		}
+	}
+}
+
+// reportLogEnd takes part in a leader recovery if the broker knows of one, or reports its lineage.
 func (b *broker) reportLogEnd() {
-	if b.p == nil || b.p.Registration().Leader >= 0 || !b.m.recovery {
+	if b.p == nil || b.p.Registration().Leader >= 0 && b.lineage == nil || !b.m.recovery {
 		return
 	}
 	end := protocol.LogEnd{
@@ -34,6 +69,9 @@ func (b *broker) reportLogEnd() {
 		if i == 0 || r.epoch != b.disk.log[i-1].epoch {
 			end.Epochs = append(end.Epochs, protocol.LogEndEpoch{Epoch: r.epoch, StartOffset: b.disk.start + int64(i)})
 		}
+	}
+	if b.lineage != nil {
+		end.Epochs = slices.DeleteFunc(end.Epochs, func(e protocol.LogEndEpoch) bool { return !slices.Contains(b.lineage.Epochs, e.Epoch) })
 	}
 	req := &protocol.ReportLogEndsRequest{BrokerID: b.id, BrokerEpoch: b.epoch, Logs: []protocol.LogEnd{end}}
 	b.request(theController, forRecovery, func() func() {

@@ -46,6 +46,7 @@ func (rs recoveries) electedIntact(id topicpartition.ByID, leaderEpoch int32) bo
 func (t *turn) recoversLeaders() bool { return t.elr() && t.image().Supports(protocol.OttlaVersion1) }
 
 // reportLogEnds notes a broker's logs, and elects leaders for the partitions that can have one now.
+// It also grants withdrawals and records lineages, which need no ELR.
 func (t *turn) reportLogEnds(req *protocol.ReportLogEndsRequest) answer {
 	resp := new(protocol.ReportLogEndsResponse)
 	err := t.checkBroker(req.BrokerID, req.BrokerEpoch)
@@ -62,29 +63,40 @@ func (t *turn) reportLogEnds(req *protocol.ReportLogEndsRequest) answer {
 			continue
 		}
 		p := topic.Partition(log.Partition)
-		if p != nil && log.Withdraws && p.Leader != metadata.NoLeader && p.PartitionEpoch == log.PartitionEpoch {
-			t.withdrawReplica(topic, log.Partition, req.BrokerID)
+		switch {
+		case p == nil || p.LeaderEpoch != log.LeaderEpoch:
+		case p.Leader == metadata.NoLeader:
+			if t.recoversLeaders() && slices.Contains(p.Replicas, req.BrokerID) {
+				t.noteReport(topic, report{req.BrokerID, req.BrokerEpoch, t.now, log})
+			}
+		case log.Withdraws:
+			if p.PartitionEpoch == log.PartitionEpoch {
+				t.withdrawReplica(topic, log.Partition, req.BrokerID)
+			}
+		case p.Leader == req.BrokerID && !p.Lineage.IsOf(p.LeaderEpoch):
+			lineage := &metadata.Lineage{LeaderEpoch: p.LeaderEpoch}
+			for _, e := range log.Epochs {
+				lineage.Epochs = append(lineage.Epochs, e.Epoch)
+			}
+			t.emit(metadata.LineageRecord(topic.ID, log.Partition, lineage))
 		}
-		if !t.recoversLeaders() { // only a withdrawal needs no ELR
-			continue
-		}
-		if p == nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != log.LeaderEpoch || !slices.Contains(p.Replicas, req.BrokerID) {
-			continue
-		}
-		id := topicpartition.ByID{TopicID: topic.ID, Partition: log.Partition}
-		r := t.recoveries[id]
-		if r == nil || r.leaderEpoch != p.LeaderEpoch {
-			r = &recovery{leaderEpoch: p.LeaderEpoch, reports: map[int32]report{}}
-			t.recoveries[id] = r
-		}
-		since := t.now
-		if last, ok := r.reports[req.BrokerID]; ok && last.brokerEpoch == req.BrokerEpoch {
-			since = last.since
-		}
-		r.reports[req.BrokerID] = report{req.BrokerID, req.BrokerEpoch, since, log}
-		t.recoverLeader(topic, log.Partition, r)
 	}
 	return reply(resp)
+}
+
+// noteReport adds a report to the recovery of a partition without a leader, and counts the ballot.
+func (t *turn) noteReport(topic *metadata.Topic, latest report) {
+	id := topicpartition.ByID{TopicID: topic.ID, Partition: latest.Partition}
+	r := t.recoveries[id]
+	if r == nil || r.leaderEpoch != latest.LeaderEpoch {
+		r = &recovery{leaderEpoch: latest.LeaderEpoch, reports: map[int32]report{}}
+		t.recoveries[id] = r
+	}
+	if last, ok := r.reports[latest.broker]; ok && last.brokerEpoch == latest.brokerEpoch {
+		latest.since = last.since
+	}
+	r.reports[latest.broker] = latest.within(topic.Partition(id.Partition).Lineage)
+	t.recoverLeader(topic, id.Partition, r)
 }
 
 // recoverLeader elects the best log, unless the partition has to wait for more reports.

@@ -2,10 +2,8 @@ package metadata
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
-	"strconv"
 	"strings"
 
 	"ottla/internal/base/persistent"
@@ -166,20 +164,14 @@ func (d *Delta) setMirror(name string, value *string) error {
 	return err
 }
 
-// setMirrored ignores a partition that does not exist: Apache Kafka's controllers keep the setting
-// when they delete the topic.
 func (d *Delta) setMirrored(key string, value *string) error {
-	topic, number, _ := strings.Cut(key, "/")
-	topicID, idErr := uuid.Parse(topic)
-	id, numberErr := strconv.ParseInt(number, 10, 32)
 	m, err := decodeJSON[Mirrored](value)
-	if err := errors.Join(idErr, numberErr, err); err != nil {
+	if err != nil {
 		return err
 	}
-	if c := d.topic(topicID); c != nil && c.partition(int32(id)) != nil {
-		next := *c.partition(int32(id))
-		next.Mirrored = m
-		c.set(int32(id), &next)
-	}
-	return nil
+	return d.extendPartition(key, func(p *Partition) {
+		if p.Mirrored = m; m.Follows() { // the source may have batches of any epoch
+			p.Lineage = nil
+		}
+	})
 }

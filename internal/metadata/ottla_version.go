@@ -24,7 +24,7 @@ func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
 	return r
 }
 
-// replayConfig applies a setting, the level of ottla.version, or the state of a mirror.
+// replayConfig applies a setting, the level of ottla.version, the state of a mirror, or a lineage.
 func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
 	if name, ok := strings.CutPrefix(r.Name, mirrorPrefix); ok && resource == levelResource {
@@ -32,6 +32,9 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	}
 	if key, ok := strings.CutPrefix(r.Name, mirroredPrefix); ok && resource == levelResource {
 		return d.setMirrored(key, r.Value)
+	}
+	if key, ok := strings.CutPrefix(r.Name, lineagePrefix); ok && resource == levelResource {
+		return d.setLineage(key, r.Value)
 	}
 	if resource != levelResource || r.Name != protocol.FeatureOttla {
 		d.setConfig(resource, r.Name, r.Value)

@@ -27,6 +27,9 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 			if p.Mirrored != nil {
 				emit(MirroredRecord(t.ID, id, p.Mirrored))
 			}
+			if p.Lineage != nil {
+				emit(LineageRecord(t.ID, id, p.Lineage))
+			}
 		}
 	}
 	for m := range img.Mirrors() {

@@ -77,6 +77,7 @@ type Partition struct {
 	LeaderEpoch, PartitionEpoch int32
 	LeaderRecoveryState         RecoveryState
 	Mirrored                    *Mirrored // nil unless a mirror copies the partition, or has copied it
+	Lineage                     *Lineage  // of the last leader that needed one; nil if none did
 }
 
 // Reassigning reports whether a reassignment of the partition is under way.
@@ -102,7 +103,7 @@ func (p *Partition) Directory(broker int32) (uuid.UUID, bool) {
 // Equal reports whether two partitions are the same in every field.
 func (p *Partition) Equal(q *Partition) bool {
 	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.PartitionEpoch == q.PartitionEpoch &&
-		p.LeaderRecoveryState == q.LeaderRecoveryState && p.Mirrored.equal(q.Mirrored) &&
+		p.LeaderRecoveryState == q.LeaderRecoveryState && p.Mirrored.equal(q.Mirrored) && p.Lineage.equal(q.Lineage) &&
 		slices.Equal(p.Replicas, q.Replicas) && slices.Equal(p.Directories, q.Directories) && slices.Equal(p.ISR, q.ISR) &&
 		slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastKnownELR, q.LastKnownELR) &&
 		slices.Equal(p.Removing, q.Removing) && slices.Equal(p.Adding, q.Adding)

@@ -7,6 +7,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"ottla/internal/base/persistent"
 	"ottla/internal/base/uuid"
@@ -87,7 +89,7 @@ func (d *Delta) setPartition(r *records.PartitionRecord) error {
 		return err
 	}
 	if old := c.partition(r.PartitionID); old != nil {
-		p.Mirrored = old.Mirrored
+		p.Mirrored, p.Lineage = old.Mirrored, old.Lineage
 	}
 	c.set(r.PartitionID, p)
 	return nil
@@ -107,6 +109,24 @@ func (d *Delta) changePartition(r *records.PartitionChangeRecord) error {
 		return err
 	}
 	c.set(r.PartitionID, p)
+	return nil
+}
+
+// extendPartition has set change one of ottla's own fields in a copy of a partition. key is the
+// topic id, a slash and the partition. One that does not exist is ignored: Apache Kafka's
+// controllers keep the setting when they delete the topic.
+func (d *Delta) extendPartition(key string, set func(*Partition)) error {
+	topic, number, _ := strings.Cut(key, "/")
+	topicID, idErr := uuid.Parse(topic)
+	id, numberErr := strconv.ParseInt(number, 10, 32)
+	if err := errors.Join(idErr, numberErr); err != nil {
+		return err
+	}
+	if c := d.topic(topicID); c != nil && c.partition(int32(id)) != nil {
+		next := *c.partition(int32(id))
+		set(&next)
+		c.set(int32(id), &next)
+	}
 	return nil
 }
 

@@ -53,6 +53,8 @@ type Options struct {
 	Dial   transport.DialFunc
 	// Store is the object store for remote storage; nil for the one that ottla.remote.url names.
 	Store objstore.Store
+	// Preempt is for simulations, see [replica.Options]; nil otherwise.
+	Preempt func()
 	// FormatNew are the log directories that an administrator declares to be new disks. Without
 	// that, an empty directory is formatted only when the node starts for the first time.
 	FormatNew []string

@@ -27,7 +27,7 @@ func (b *brokerRole) replicaOptions() replica.Options {
 		LeaderRate:   func() int64 { return v.Config().Long("leader.replication.throttled.rate") },
 		FollowerRate: func() int64 { return v.Config().Long("follower.replication.throttled.rate") },
 		OnDirFailure: func(uuid.UUID, error) { b.lifecycle.Kick() }, Registerer: n.options.Registerer, Logger: n.loggers.Named("replica"),
-		MaxMetricTopics: v.Static.Int("ottla.metrics.max.topics"),
+		MaxMetricTopics: v.Static.Int("ottla.metrics.max.topics"), Preempt: n.options.Preempt,
 	}
 	if key := "num.replica.alter.log.dirs.threads"; !v.Static.IsNull(key) { // else as many as there are log directories
 		o.Moves = v.Static.Int(key)

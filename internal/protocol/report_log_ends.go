@@ -7,8 +7,9 @@ import (
 )
 
 // A ReportLogEndsRequest tells the active controller what a broker's replicas hold of partitions
-// that have no leader, so that it can elect the best log. It also withdraws corrupt replicas. It
-// needs [OttlaVersion1]. Source: the idea is KIP-966's GetReplicaLogInfo.
+// that have no leader, so that it can elect the best log. It also withdraws corrupt replicas, and
+// has the lineage of a new leader recorded. It needs [OttlaVersion1]. Source: the idea is KIP-966's
+// GetReplicaLogInfo.
 type ReportLogEndsRequest struct {
 	own
 	BrokerID    int32
@@ -21,6 +22,8 @@ type LogEnd struct {
 	TopicID   uuid.UUID
 	Partition int32
 	// LeaderEpoch is the partition's, in which it has no leader. The log does not change within it.
+	// In an epoch that the sender leads, the report is its lineage: only the epochs of Epochs
+	// count.
 	LeaderEpoch int32
 	StartOffset int64 // the log start offset
 	EndOffset   int64 // the log end offset; NoLog if the replica's directory is missing

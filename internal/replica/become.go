@@ -66,6 +66,7 @@ func (p *Partition) follow(target *metadata.Partition) {
 
 // stepLocked brings the state to target, whose log work is done, and shows it.
 func (p *Partition) stepLocked(target *metadata.Partition, w *wakes) {
+	p.followLineageLocked(target, w)
 	env := p.env()
 	was, wasLeader := p.mu.state.Registration(), p.mu.state.Role() == state.Leader
 	synced := p.mu.log.DurableOffset() // before the end, as it may move meanwhile

@@ -35,13 +35,14 @@ type recoveries struct {
 		lossy   map[*Partition]time.Time // see [Set.ElectedIncomplete], and when
 		// withdrawing has the replicas that ask to leave the ISR, and in which leader epoch.
 		withdrawing map[*Partition]int32
+		leading     map[*Partition]struct{} // they may wait for their lineage
 	}
 }
 
 func newRecoveries() *recoveries {
 	r := &recoveries{began: make(chan struct{}, 1)}
 	r.mu.waiting, r.mu.lossy = map[*Partition]struct{}{}, map[*Partition]time.Time{}
-	r.mu.withdrawing = map[*Partition]int32{}
+	r.mu.withdrawing, r.mu.leading = map[*Partition]int32{}, map[*Partition]struct{}{}
 	return r
 }
 
@@ -77,8 +78,9 @@ func (r *recoveries) wake() {
 // RecoveryBegan receives when [Set.LogEnds] may have more to return.
 func (s *Set) RecoveryBegan() <-chan struct{} { return s.recoveries.began }
 
-// LogEnds describes the logs of the replicas whose partitions wait for a leader recovery, and of
-// those that withdraw. opening is true if there are more of them, whose logs are not ready yet.
+// LogEnds describes the logs of the replicas whose partitions wait for a leader recovery, of those
+// that withdraw, and of leaders that wait for their lineage. opening is true if there are more of
+// them, whose logs are not ready yet.
 func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 	s.recoveries.mu.Lock()
 	waiting := slices.Collect(maps.Keys(s.recoveries.mu.waiting))
@@ -98,7 +100,7 @@ func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 			opening = true
 		}
 	}
-	return append(ends, s.recoveries.withdrawals()...), opening
+	return slices.Concat(s.recoveries.lineages(), ends, s.recoveries.withdrawals()), opening
 }
 
 // logEnd describes a log that takes no appends in target's leader epoch. A nil log has vanished.
@@ -113,11 +115,15 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 	}
 	end.StartOffset, end.EndOffset, end.Corrupt = log.StartOffset(), log.End().Offset, len(log.Damage()) > 0
 	end.Incomplete = end.Corrupt || p.incomplete.Load()
-	epochs := log.BatchEpochs()
-	for _, e := range epochs[max(0, len(epochs)-reportedEpochs):] {
+	for _, e := range lastEpochs(log.BatchEpochs()) {
 		end.Epochs = append(end.Epochs, protocol.LogEndEpoch{Epoch: e.Epoch, StartOffset: e.Offset})
 	}
 	return end
+}
+
+// lastEpochs returns those that the controller is told.
+func lastEpochs(all []storage.EpochStart) []storage.EpochStart {
+	return all[max(0, len(all)-reportedEpochs):]
 }
 
 // checkComplete finds out whether the log that the replica has just opened is incomplete.

@@ -87,6 +87,8 @@ type Partition struct {
 		move   *move               // to another log directory; nil if there is none
 		gone   error               // why the replica no longer serves; nil while it does
 		ready  chan struct{}       // closed when state has caught up with target; nil if it has
+		// lineage is that of this leadership, until the metadata has it; nil if it needs none.
+		lineage *metadata.Lineage
 		// leaving is closed when this leadership ends; nil unless the partition is being handed
 		// over, see HandOver.
 		leaving chan struct{}
@@ -214,6 +216,9 @@ func (p *Partition) serve(epoch int32, leaderOnly bool) (*view, error) {
 	case epoch >= 0 && epoch != v.leaderEpoch:
 		return nil, &LeaderEpochError{Requested: epoch, Known: v.leaderEpoch, Leader: v.leader}
 	case v.role == state.Leader || v.role == state.Follower && !leaderOnly:
+		if preempt := p.set.o.Preempt; preempt != nil {
+			preempt()
+		}
 		return v, nil
 	}
 	return nil, v.notLeader()
@@ -368,12 +373,14 @@ func (p *Partition) synced() {
 func (p *Partition) env() state.Env { return p.envAt(time.Now()) }
 
 // envAt goes by a clock that runs on when the system's is set. Otherwise a follower that has failed
-// would stay in sync for as long as that was set back, and acks=all would wait.
+// would stay in sync for as long as that was set back, and acks=all would wait. The caller holds
+// p.mu.
 func (p *Partition) envAt(now time.Time) state.Env {
 	c, started := p.config.Load(), p.set.started
 	return state.Env{
 		Now: started.Add(now.Sub(started)).UnixMilli(), LagMax: p.set.lagMax.Load(),
 		MinISR: c.MinInSyncReplicas, Disks: c.disks(), Eligible: p.eligible, Eviction: p.set.Eviction(),
+		AwaitsLineage: p.awaitsLineageLocked(),
 	}
 }
 

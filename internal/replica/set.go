@@ -67,8 +67,11 @@ type Options struct {
 	// Recovered is told when a replica begins to lead a partition that is recovering: its log is in
 	// order then. It is called with no lock held and must not block. nil: nobody is told.
 	Recovered func(topicID uuid.UUID, partition int32, now *metadata.Partition)
-	Fetch     FetchOptions
-	Remote    Remote // nil: there is no remote storage
+	// Preempt, if set, is called where a request has checked its view of a partition and has yet to
+	// act on it. A simulation holds the goroutine up there, as a scheduler may.
+	Preempt func()
+	Fetch   FetchOptions
+	Remote  Remote // nil: there is no remote storage
 	// Placed has the controller told that a replica is in a log directory. It must not block. It
 	// returns false if the metadata knows of no directories. nil: nobody is told.
 	Placed func(topicID uuid.UUID, partition int32, dir uuid.UUID) bool

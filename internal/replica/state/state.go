@@ -57,6 +57,8 @@ type Env struct {
 	Eligible func(broker int32, epoch int64) bool
 	// Eviction names the follower that is to stay out of the ISR; nil for none.
 	Eviction *outlier.Eviction
+	// AwaitsLineage: the leader must commit nothing until the metadata has its lineage.
+	AwaitsLineage bool
 }
 
 // A Role says what the local broker does for the partition.
@@ -505,7 +507,7 @@ func (p *Partition) IsReplicatedTo(offset int64, minISR int) bool {
 // whether one of them moved.
 func (p *Partition) advance(env *Env) bool {
 	p.timeReplicas(env)
-	if p.UnderMinISR(env.MinISR) {
+	if p.UnderMinISR(env.MinISR) || env.AwaitsLineage {
 		return false
 	}
 	hw, durable := p.leo, kept(p.leo, min(p.synced, p.leo), env)

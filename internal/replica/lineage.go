@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+)
+
+// A new leader whose uncommitted records may have a rival of a later leader epoch reports its
+// [metadata.Lineage]. Its high watermark stands still until the metadata has that. After a single
+// failover there is no such epoch, and no wait.
+
+// followLineageLocked decides at the start of a leadership whether it has to wait for its lineage,
+// and ends the wait once target has it. The state is yet to step to target.
+func (p *Partition) followLineageLocked(target *metadata.Partition, w *wakes) {
+	switch {
+	case target.Leader != p.set.nodeID || target.Lineage.IsOf(target.LeaderEpoch):
+		p.mu.lineage = nil
+	case target.LeaderEpoch > p.mu.state.Registration().LeaderEpoch:
+		if p.mu.lineage = p.neededLineageLocked(target); p.mu.lineage == nil {
+			return
+		}
+		r := p.set.recoveries
+		r.mu.Lock()
+		r.mu.leading[p] = struct{}{}
+		r.mu.Unlock()
+		w.add(r.wake)
+	}
+}
+
+// neededLineageLocked returns the lineage of the leadership that begins with target, or nil if its
+// records can be committed without one. A mirror's batches have the epochs of its source.
+func (p *Partition) neededLineageLocked(target *metadata.Partition) *metadata.Lineage {
+	hw, end := p.mu.state.HighWatermark(), p.mu.log.End().Offset
+	if hw >= end || len(target.Replicas) == 1 || target.Mirrored.Follows() || !p.set.Image().Supports(protocol.OttlaVersion1) {
+		return nil
+	}
+	// It replaces an earlier lineage, so it goes back to the last committed batch.
+	l := &metadata.Lineage{LeaderEpoch: target.LeaderEpoch}
+	for _, e := range lastEpochs(p.mu.log.EpochsBetween(hw-1, end)) {
+		if e.Epoch < target.LeaderEpoch {
+			l.Epochs = append(l.Epochs, e.Epoch)
+		}
+	}
+	if !l.HasGap() {
+		return nil
+	}
+	return l
+}
+
+// awaitsLineageLocked reports whether the high watermark has to stand still. The controller takes
+// no lineage any more once a node of Apache Kafka has registered.
+func (p *Partition) awaitsLineageLocked() bool {
+	return p.mu.lineage != nil && p.set.Image().Supports(protocol.OttlaVersion1)
+}
+
+// lineages returns the reports of the leaders that wait for their lineage, and forgets the others.
+func (r *recoveries) lineages() (reports []protocol.LogEnd) {
+	r.mu.Lock()
+	leading := slices.Collect(maps.Keys(r.mu.leading))
+	r.mu.Unlock()
+	for _, p := range leading {
+		p.mu.Lock()
+		lineage := p.mu.lineage
+		if lineage == nil || p.mu.gone != nil {
+			r.mu.Lock()
+			delete(r.mu.leading, p)
+			r.mu.Unlock()
+			lineage = nil
+		}
+		p.mu.Unlock()
+		if lineage == nil {
+			continue
+		}
+		report := protocol.LogEnd{TopicID: p.topicID, Partition: p.id, LeaderEpoch: lineage.LeaderEpoch}
+		for _, epoch := range lineage.Epochs {
+			report.Epochs = append(report.Epochs, protocol.LogEndEpoch{Epoch: epoch})
+		}
+		reports = append(reports, report)
+	}
+	return reports
+}
