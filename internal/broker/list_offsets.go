@@ -10,6 +10,7 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/broker/errcode"
+	"ottla/internal/protocol"
 	"ottla/internal/replica"
 )
 
@@ -34,15 +35,12 @@ func (b *Broker) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) 
 		for j := range t.Partitions {
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
 			rp.Partition, rp.Offset, rp.Timestamp = t.Partitions[j].Partition, -1, -1
-			var found replica.FoundOffset
 			err := error(kerr.InvalidRequest) // for a partition that the request names twice
 			if asked[topicpartition.ByName{Topic: t.Topic, Partition: t.Partitions[j].Partition}] == 1 {
-				found, err = l.listOffset(req, t.Topic, &t.Partitions[j])
+				err = l.listOffset(req, t.Topic, &t.Partitions[j], &rp)
 			}
 			if err != nil {
 				rp.ErrorCode = errcode.ForVersion(kmsg.ListOffsets, req.Version, err)
-			} else {
-				rp.Offset, rp.Timestamp, rp.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
 			}
 			out.Partitions = append(out.Partitions, rp)
 		}
@@ -56,13 +54,13 @@ var timestampSince = map[int64]int16{
 	replica.MaxTimestamp: 7, replica.EarliestLocalTimestamp: 8, replica.LatestTieredTimestamp: 9, replica.EarliestPendingTimestamp: 11,
 }
 
-func (l *lookup) listOffset(req *kmsg.ListOffsetsRequest, topic string, p *kmsg.ListOffsetsRequestTopicPartition) (replica.FoundOffset, error) {
+func (l *lookup) listOffset(req *kmsg.ListOffsetsRequest, topic string, p *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) error {
 	part, err := l.describable(topic, p.Partition)
 	if err != nil {
-		return replica.FoundOffset{}, err
+		return err
 	}
 	if req.Version < timestampSince[p.Timestamp] {
-		return replica.FoundOffset{}, kerr.UnsupportedVersion
+		return kerr.UnsupportedVersion
 	}
 	o := replica.ListOffsetsOptions{
 		Timestamp: p.Timestamp, LeaderEpoch: p.CurrentLeaderEpoch, Isolation: replica.Isolation(req.IsolationLevel),
@@ -73,7 +71,15 @@ func (l *lookup) listOffset(req *kmsg.ListOffsetsRequest, topic string, p *kmsg.
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.broker.view.Config().Duration("remote.list.offsets.request.timeout.ms")) // only remote storage may take long
 	defer cancel()
-	return part.ListOffsets(ctx, o)
+	found, err := part.ListOffsets(ctx, o)
+	if err != nil {
+		return err
+	}
+	out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
+	if protocol.AsksUndeletable(req) {
+		protocol.SetUndeletable(out, part.UndeletableOffset())
+	}
+	return nil
 }
 
 // describable returns the replica of a partition, if the client may describe the topic.

@@ -90,6 +90,7 @@ func (f *follower) pass(ctx context.Context, everything, final bool) *protocol.S
 	}{
 		{"ACLs do not follow the source", everything && f.mirror.ACLs, withTopics(f.followACLs)},
 		{"topics or their settings do not follow the source", everything, withTopics(f.followTopics)},
+		{startsDoNotFollow, final, f.watcher.followFinalStarts},
 		{"group offsets do not follow the source", f.mirror.Offsets, func(ctx context.Context) error { return f.followOffsets(ctx, final, done) }},
 	} {
 		var err error

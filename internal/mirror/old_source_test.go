@@ -1,10 +1,7 @@
 package mirror_test
 
 import (
-	"encoding/binary"
-	"io"
 	"net"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"ottla/internal/protocol"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testenv/disguise"
 )
 
 // TestOldSource: Kafka 2.1 has no topic ids, and compares no leader epochs in a fetch. The new
@@ -25,7 +22,7 @@ func TestOldSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		a := startCluster(t, network, "a", nil)
-		b := startClusterWith(t, network, "b", nil, func(conn net.Conn) net.Conn { return &oldBroker{Conn: conn} })
+		b := startClusterWith(t, network, "b", nil, disguise.Old)
 		a.createTopic("t", 1)
 		a.write("t", 0, "a")
 		a.commit("g", "t", 0, 1)
@@ -65,7 +62,7 @@ func TestOldSourceLosesSession(t *testing.T) {
 		}
 		network := memnet.New()
 		a := startCluster(t, network, "a", nil)
-		b := startClusterWith(t, network, "b", nil, func(conn net.Conn) net.Conn { return &editedBroker{Conn: &oldBroker{Conn: conn}, edit: restart} })
+		b := startClusterWith(t, network, "b", nil, func(conn net.Conn) net.Conn { return disguise.Edited(disguise.Old(conn), restart) })
 		a.createTopic("t", 1)
 		a.write("t", 0, "a")
 		b.mirror(a, "t")
@@ -82,59 +79,4 @@ func TestOldSourceLosesSession(t *testing.T) {
 		b.expect("t", 0, "0:a")
 		b.awaitProblem("t", 0, protocol.SourceTruncated)
 	})
-}
-
-// An oldBroker is a connection whose response to a first request, ApiVersions, has the versions of
-// Kafka 2.1.
-type oldBroker struct {
-	net.Conn
-	request  *kmsg.ApiVersionsRequest // nil before the first write
-	replaced bool
-	unread   []byte
-}
-
-func (c *oldBroker) Write(b []byte) (int, error) {
-	if c.request == nil {
-		c.request = &kmsg.ApiVersionsRequest{Version: int16(binary.BigEndian.Uint16(b[6:]))}
-		c.replaced = int16(binary.BigEndian.Uint16(b[4:])) != c.request.Key()
-	}
-	return c.Conn.Write(b)
-}
-
-func (c *oldBroker) Read(b []byte) (int, error) {
-	if !c.replaced {
-		c.replaced = true
-		if err := c.replaceVersions(); err != nil {
-			return 0, err
-		}
-	}
-	if len(c.unread) == 0 {
-		return c.Conn.Read(b)
-	}
-	n := copy(b, c.unread)
-	c.unread = c.unread[n:]
-	return n, nil
-}
-
-func (c *oldBroker) replaceVersions() error {
-	head := make([]byte, 8) // the size and the correlation id
-	if _, err := io.ReadFull(c.Conn, head); err != nil {
-		return err
-	}
-	body := make([]byte, binary.BigEndian.Uint32(head)-4)
-	if _, err := io.ReadFull(c.Conn, body); err != nil {
-		return err
-	}
-	resp := c.request.ResponseKind().(*kmsg.ApiVersionsResponse)
-	if err := resp.ReadFrom(body); err != nil {
-		return err
-	}
-	old := kversion.V2_1_0()
-	resp.ApiKeys = slices.DeleteFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return !old.HasKey(k.ApiKey) })
-	for i := range resp.ApiKeys {
-		resp.ApiKeys[i].MaxVersion, _ = old.LookupMaxKeyVersion(resp.ApiKeys[i].ApiKey)
-	}
-	c.unread = resp.AppendTo(head)
-	binary.BigEndian.PutUint32(c.unread, uint32(len(c.unread)-4))
-	return nil
 }

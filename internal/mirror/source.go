@@ -104,7 +104,10 @@ type sourcePartition struct {
 	epoch   int32  // -1 if the source has none
 	// These are -1 unless they were asked for.
 	start, lastStable, end int64
-	err                    error // why there is no leader, or an offset is missing
+	// undeletable is the offset down to which the source can take back its deletions. It comes with
+	// start, and is that if the source cannot.
+	undeletable int64
+	err         error // why there is no leader, or an offset is missing
 }
 
 var (
@@ -243,6 +246,10 @@ func (s *source) addOffsets(ctx context.Context, to *survey, wanted func(topic s
 func (s *source) listOffsets(ctx context.Context, to *survey, leader int32, topics map[string][]int32, b bound) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.IsolationLevel, req.TimeoutMillis = -1, int8(b.isolation), int32(requestTimeout.Milliseconds())
+	asksStart := b.timestamp == replica.EarliestTimestamp
+	if asksStart {
+		protocol.AskUndeletable(req)
+	}
 	type key struct {
 		topic     string
 		partition int32
@@ -267,6 +274,9 @@ func (s *source) listOffsets(ctx context.Context, to *survey, leader int32, topi
 					continue
 				}
 				delete(missing, key{t.Topic, rp.Partition})
+				if asksStart {
+					p.undeletable = protocol.Undeletable(&rp)
+				}
 				if *b.field(p) = rp.Offset; rp.ErrorCode != 0 {
 					p.err = fmt.Errorf("list the offsets at the source: %w", explain(kerr.ErrorForCode(rp.ErrorCode), "Read on the topic"))
 				}

@@ -72,36 +72,68 @@ func (w *watcher) run() {
 // look takes a survey, and acts on it.
 func (w *watcher) look(ctx context.Context) error {
 	partitions := w.link.partitions()
-	led, topics := map[topicpartition.ByName]bool{}, map[string]bool{}
-	for _, p := range partitions {
-		led[topicpartition.ByName{Topic: p.topic, Partition: p.key.Partition}], topics[p.topic] = true, true
-	}
-	if len(topics) == 0 {
+	if len(partitions) == 0 {
 		return nil
-	}
-	names := slices.Sorted(maps.Keys(topics))
-	found, err := w.source.survey(ctx, names)
-	if err != nil {
-		return err
 	}
 	// describeMissedMarker relies on this order: a trim or a marker that has raised the last stable
 	// offset then shows in the start or the end.
-	w.source.addOffsets(ctx, found, func(topic string, id int32) bool { return led[topicpartition.ByName{Topic: topic, Partition: id}] }, lastStable, logStart, logEnd)
+	found, names, err := w.surveyOf(ctx, partitions, lastStable, logStart, logEnd)
+	if err != nil {
+		return err
+	}
 	w.latest.Store(found)
 	w.link.wake()
-	var errs errorList
-	for _, p := range partitions {
-		if err := w.update(ctx, p, found); err != nil {
-			errs.add(fmt.Errorf("partition %d of %s: %w", p.key.Partition, p.topic, err))
-		}
-	}
-	w.link.failures.note("the log start offsets do not follow the source's", errs.err())
+	w.link.failures.note(startsDoNotFollow, w.update(ctx, partitions, found, false))
 	w.readCleanups(ctx, names)
 	return nil
 }
 
-// update takes a survey into a partition's lag, and follows the source's log start.
-func (w *watcher) update(ctx context.Context, p *partition, found *survey) error {
+const startsDoNotFollow = "the log start offsets do not follow the source's"
+
+// followFinalStarts also follows the deletions that the source can still take back. It is for a
+// promotion, after which nothing follows. Any goroutine may call it.
+func (w *watcher) followFinalStarts(ctx context.Context) error {
+	partitions := w.link.partitions()
+	if len(partitions) == 0 || !w.followsStart() {
+		return nil
+	}
+	found, _, err := w.surveyOf(ctx, partitions, logStart, logEnd)
+	if err != nil {
+		return err
+	}
+	return w.update(ctx, partitions, found, true)
+}
+
+// surveyOf returns a survey with some bounds of partitions, and the names of their topics.
+func (w *watcher) surveyOf(ctx context.Context, partitions map[topicpartition.ByID]*partition, bounds ...bound) (*survey, []string, error) {
+	led, topics := map[topicpartition.ByName]bool{}, map[string]bool{}
+	for _, p := range partitions {
+		led[topicpartition.ByName{Topic: p.topic, Partition: p.key.Partition}], topics[p.topic] = true, true
+	}
+	names := slices.Sorted(maps.Keys(topics))
+	found, err := w.source.survey(ctx, names)
+	if err != nil {
+		return nil, nil, err
+	}
+	w.source.addOffsets(ctx, found, func(topic string, id int32) bool { return led[topicpartition.ByName{Topic: topic, Partition: id}] }, bounds...)
+	return found, names, nil
+}
+
+// update calls updatePartition for each of some partitions.
+func (w *watcher) update(ctx context.Context, partitions map[topicpartition.ByID]*partition, found *survey, final bool) error {
+	var errs errorList
+	for _, p := range partitions {
+		if err := w.updatePartition(ctx, p, found, final); err != nil {
+			errs.add(fmt.Errorf("partition %d of %s: %w", p.key.Partition, p.topic, err))
+		}
+	}
+	return errs.err()
+}
+
+// updatePartition takes a survey into a partition's lag, and follows the source's log start.
+// Records cannot come back here, so unless final is set it leaves those that the source can
+// undelete.
+func (w *watcher) updatePartition(ctx context.Context, p *partition, found *survey, final bool) error {
 	_, sp, surveyErr := found.find(p.topic, p.key.Partition, p.state.Load().Mirrored)
 	leader, replicaErr := p.leader(w.o.Replicas)
 	if surveyErr != nil || replicaErr != nil || !leader.IsLeader() {
@@ -111,11 +143,15 @@ func (w *watcher) update(ctx context.Context, p *partition, found *survey) error
 	if c := p.copier.Load(); c == nil || c.leader != leader || !c.isCopying() {
 		return nil
 	}
-	start := sp.start
-	if !w.followsStart() {
-		p.mu.Lock()
-		start = min(start, p.mu.began)
-		p.mu.Unlock()
+	p.mu.Lock()
+	start := min(sp.start, p.mu.began)
+	p.mu.Unlock()
+	switch {
+	case !w.followsStart():
+	case final:
+		start = sp.start
+	default:
+		start = max(start, min(sp.start, sp.undeletable))
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -62,6 +62,16 @@ func (p *Partition) raiseStart(ctx context.Context, v *view, offset int64) (err 
 	return nil
 }
 
+// UndeletableOffset returns the lowest offset to which the log start offset can move back. The
+// records in between are hidden and kept, as within the grace time of a tiered log. It is 0 before
+// the log is open.
+func (p *Partition) UndeletableOffset() int64 {
+	if log := p.view.Load().log; log != nil {
+		return log.StartOffset()
+	}
+	return 0
+}
+
 // SaveLogStart returns when the log start offset is on the disk.
 func (p *Partition) SaveLogStart() error {
 	v, err := p.serve(-1, false)

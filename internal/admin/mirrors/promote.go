@@ -120,7 +120,7 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 		return refused
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
+		return fmt.Errorf("%s: %w%s", what, err, c.absentBrokers(ctx))
 	}
 	now, err := c.probe(ctx, name)
 	if err != nil {

@@ -3,8 +3,12 @@ package mirrors
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/sleep"
@@ -70,9 +74,36 @@ func (c *Client) stop(ctx context.Context, op protocol.MirrorOp, name string, pr
 		return left, cause, nil
 	})
 	if err != nil {
-		return m, fmt.Errorf("mirror %s has stopped copying, but %w (the brokers go on by themselves; run the command again to wait for them)", name, err)
+		return m, fmt.Errorf("mirror %s has stopped copying, but %w%s (the brokers go on by themselves; run the command again to wait for them)",
+			name, err, c.absentBrokers(ctx))
 	}
 	return m, nil
+}
+
+// absentBrokers returns a clause that names the brokers which have replicas and are not in service,
+// since a switch may be waiting for those. It is "" if there are none, or that is unknown.
+func (c *Client) absentBrokers(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.client) // of all topics
+	if err != nil {
+		return ""
+	}
+	absent := map[int32]bool{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				absent[id] = true
+			}
+		}
+	}
+	for _, b := range resp.Brokers {
+		delete(absent, b.NodeID)
+	}
+	if len(absent) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; brokers %v are not in service: start them", slices.Sorted(maps.Keys(absent)))
 }
 
 // describeWait says why a partition is not further, as far as that is known.
