@@ -246,7 +246,7 @@ func (a *app) schemaDelete() *cobra.Command {
 		},
 	}, func(ctx context.Context, r *schemas.Registry, args []string) (err error) {
 		d := DeletedSchemas{Subject: args[0], Permanent: permanent}
-		if err := r.RefuseAlias(ctx, d.Subject); err != nil {
+		if err := r.RefuseAlias(ctx, d.Subject); err != nil { // before the question
 			return err
 		}
 		if version == 0 {

@@ -163,8 +163,12 @@ func (r *Registry) Check(ctx context.Context, subject string, number int32, c Co
 }
 
 // Delete deletes a version softly, or all of a subject if number is 0. With permanent it deletes
-// them for good, softly deleted or not, and their records can no longer be decoded.
+// them for good, softly deleted or not, and their records can no longer be decoded. It refuses an
+// alias, whose target the registry would delete instead.
 func (r *Registry) Delete(ctx context.Context, subject string, number int32, permanent bool) error {
+	if err := r.RefuseAlias(ctx, subject); err != nil {
+		return err
+	}
 	if number == Latest { // after the soft deletion it would be another version
 		v, err := r.Version(ctx, subject, Latest)
 		if err != nil {

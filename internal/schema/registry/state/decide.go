@@ -83,7 +83,7 @@ func (s *State) decide(c *Command, cache *formats.Cache) ([]Record, Result, erro
 		return s.deleteMode(c)
 	case Reserve:
 		records := append(s.missingReservations(), Reservation(schema.DefaultContext, s.HighestIDs()[schema.DefaultContext]))
-		return append(records, s.clearedTombstones()...), Result{}, nil
+		return slices.Concat(records, s.clearedTombstones(), s.exposed()), Result{}, nil
 	}
 	return nil, Result{}, Errorf(BadRequest, "The leader of _schemas does not know the operation %q. Upgrade that broker.", c.Op)
 }

@@ -14,6 +14,41 @@ import (
 //
 // So the leader deletes an ignored record in these two cases. In no other, since a registry that is
 // taken over may have served it, as the same schema in another layout.
+//
+// If the other registry has deleted the first, the second may be all that its clients have left.
+// The leader then writes it again. At the end of the topic it means the same to every broker: it
+// takes the id if that is free, and is ignored otherwise.
+
+// An ignoredRecord is the last record of its key, and has not become a version.
+type ignoredRecord struct {
+	*Version
+	exposed bool // a version with its id was removed or written again since
+}
+
+// expose notes that the record of a version no longer stands in front of the ignored ones.
+func (s *State) expose(gone *Version) {
+	for _, r := range s.ignored {
+		r.exposed = r.exposed || r.ID == gone.ID && contextOf(r.Subject) == contextOf(gone.Subject)
+	}
+}
+
+// exposed returns some ignored records that are to be written again, or all if they are few.
+func (s *State) exposed() (records []Record) {
+	size := 0
+	for _, k := range slices.SortedFunc(maps.Keys(s.ignored), compareKeys) {
+		if r := s.ignored[k]; r.exposed && s.get(k) == nil {
+			again := versionRecord(r.Version)
+			if size += len(again.Value); len(records) > 0 && size > maxExposedBytes {
+				break
+			}
+			records = append(records, again)
+		}
+	}
+	return records
+}
+
+// maxExposedBytes keeps a batch of such records below the default of max.message.bytes.
+const maxExposedBytes = 256 << 10
 
 // shadowed returns the versions whose key has a later, ignored record.
 func (s *State) shadowed() (keys []versionKey) {
@@ -49,7 +84,7 @@ func (s *State) supersedeIgnored(write []Record) (records []Record) {
 		}
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(s.ignored), compareKeys) {
-		if !written[k] && !moved[contextID{contextOf(k.subject), s.ignored[k]}] {
+		if !written[k] && !moved[contextID{contextOf(k.subject), s.ignored[k].ID}] {
 			continue
 		}
 		records = append(records, s.tombstones(keyOfVersion(k))...)

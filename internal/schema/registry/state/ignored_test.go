@@ -56,6 +56,34 @@ func TestHarmlessIgnoredRecordIsKept(t *testing.T) {
 	}
 }
 
+// The other registry deletes the version in front of an ignored record. That record is kept, and
+// means the same to a broker that starts after compaction.
+func TestIgnoredRecordAfterForeignDeletion(t *testing.T) {
+	const key = `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`
+	first, second := rec(fmt.Sprintf(key, "a"), `{"id":1,"schema":"\"int\""}`), rec(fmt.Sprintf(key, "b"), `{"id":1,"schema":"\"string\""}`)
+	soft, permanent := rec(fmt.Sprintf(key, "a"), `{"id":1,"schema":"\"int\"","deleted":true}`), Record{Key: first.Key}
+	for holder, log := range map[string][]Record{
+		"a": {first, second, soft},
+		"b": {first, second, soft, permanent},
+		"c": {first, second, permanent, rec(fmt.Sprintf(key, "c"), `{"id":1,"schema":"\"long\""}`)},
+	} {
+		s := replayed(t, log)
+		repair, _, err := s.Decide(&Command{Op: Reserve}, nil)
+		if err != nil || !s.NeedsRepair() {
+			t.Fatalf("%s: the topic needs a repair: %t; error %v", holder, s.NeedsRepair(), err)
+		}
+		log = append(log, repair...)
+		tp := &topic{log: log, State: replayed(t, log)}
+		tp.checkCompaction(t, holder)
+		if got := tp.holder(contextOf(holder), 1); got == nil || got.Subject != holder {
+			t.Errorf("the id is that of %+v, want subject %s", got, holder)
+		}
+		if !slices.ContainsFunc(compact(tp.log, len(tp.log)), func(r Record) bool { return string(r.Key) == string(second.Key) && r.Value != nil }) {
+			t.Errorf("%s: the second record is lost", holder)
+		}
+	}
+}
+
 // Confluent's registry removes versions by CLEAR_SUBJECT, and leaves their records in the topic.
 func TestClearedVersionsStayRemoved(t *testing.T) {
 	version := func(subject string, number int, value string) Record {

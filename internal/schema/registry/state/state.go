@@ -81,15 +81,15 @@ type State struct {
 	// spellings has, by its canonical key, each other spelling of a key that the topic has a value
 	// for. Compaction compares bytes, so each needs its own tombstone.
 	spellings map[string][]string
-	ignored   map[versionKey]int32 // the id of each key whose last record is ignored; see ignored.go
-	cleared   map[versionKey]bool  // the removed versions that lack a tombstone; see cleared.go
+	ignored   map[versionKey]*ignoredRecord // the keys whose last record is ignored; see ignored.go
+	cleared   map[versionKey]bool           // the removed versions that lack a tombstone; see cleared.go
 }
 
 // New returns the state of an empty topic.
 func New() *State {
 	return &State{
 		subjects: map[string][]*Version{}, contexts: map[string]*context{}, referrers: map[versionKey][]versionKey{},
-		configs: map[string]Config{}, modes: map[string]Mode{}, spellings: map[string][]string{}, ignored: map[versionKey]int32{},
+		configs: map[string]Config{}, modes: map[string]Mode{}, spellings: map[string][]string{}, ignored: map[versionKey]*ignoredRecord{},
 		cleared: map[versionKey]bool{},
 	}
 }
@@ -181,7 +181,7 @@ func (s *State) applyTombstone(k key) {
 func (s *State) applyVersion(v *Version) error {
 	name := contextOf(v.Subject)
 	if known := s.holder(name, v.ID); known != nil && known.Text != v.Text {
-		s.ignored[v.key()] = v.ID
+		s.ignored[v.key()] = &ignoredRecord{Version: v}
 		return Errorf(WrongID, "It gives the id %d to version %d of subject %q, but that is the id of another schema.", v.ID, v.Number, v.Subject)
 	}
 	s.remove(v.key())
@@ -210,6 +210,7 @@ func (s *State) remove(k versionKey) {
 	removeFrom(s.subjects, k.subject, v)
 	s.versions--
 	c := s.contexts[contextOf(k.subject)]
+	s.expose(v)
 	removeFrom(c.byID, v.ID, k)
 	removeFrom(c.byGUID, v.GUID, v.ID)
 	for target := range v.targets() {
@@ -249,11 +250,11 @@ func (s *State) holder(context string, id int32) *Version {
 }
 
 // NeedsRepair reports whether compaction could remove the last trace of a context's highest id,
-// replace a version by an ignored record, or bring back a cleared one. The command [Reserve]
+// let an ignored record take effect, or bring back a cleared version. The command [Reserve]
 // prevents that, and may have to be repeated. A permanent deletion reserves by itself, so this is
 // true only after another registry has written, or after the topic has lost records.
 func (s *State) NeedsRepair() bool {
-	return len(s.missingReservations())+len(s.shadowed())+len(s.cleared) > 0
+	return len(s.missingReservations())+len(s.shadowed())+len(s.exposed())+len(s.cleared) > 0
 }
 
 func (s *State) missingReservations() (records []Record) {
