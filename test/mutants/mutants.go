@@ -55,8 +55,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "the high watermark moves while too few replicas are in sync (KIP-966)", file: stateFile,
-		old: "	if p.UnderMinISR(env.MinISR) {\n		return false\n",
-		new: "	if p.UnderMinISR(0) {\n		return false\n",
+		old: "p.UnderMinISR(env.MinISR) || env.AwaitsLineage {",
+		new: "p.UnderMinISR(0) || env.AwaitsLineage {",
 	},
 	{
 		name: "a follower joins the in-sync set before it has all committed records", file: stateFile,

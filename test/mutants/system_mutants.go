@@ -50,8 +50,8 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "a mirror with a retention of its own deletes what the source deletes", file: "internal/mirror/watcher.go",
-		old: "if !w.followsStart() {",
-		new: "if false {",
+		old: "case !w.followsStart():",
+		new: "case false:",
 	},
 	{
 		name: "a promotion does not wait for the last records", file: "internal/admin/mirrors/promote.go",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/base/vfs"
+	"ottla/test/testenv/disguise"
 )
 
 // clientHost is where all clients are in the network.
@@ -95,6 +96,8 @@ type cluster struct {
 	running sync.WaitGroup // the goroutines of the machines
 	// storageFailed is set once a disk has been full or has failed, or the object store has.
 	storageFailed atomic.Bool
+	sources       string // how the cluster's mirror sees its source: see disguiseSource
+	sourceEdit    atomic.Pointer[disguise.Edit]
 }
 
 // newCluster returns the machines that a cluster line of a plan describes, not yet switched on:
@@ -109,6 +112,7 @@ type cluster struct {
 //	logins  brokers authenticate to each other, on a listener of their own; so may the guest
 //	registry   brokers serve the schema registry
 //	metrics    nodes register their metrics, so that measure can count them
+//	sources    "old" or "edited", see disguiseSource
 func newCluster(spec args, net *network, store *sharedStore, o observer) *cluster {
 	c := &cluster{
 		layout: layout{spec.int("brokers"), spec.int("controllers"), spec.bool("combined"), max(spec.int("disks"), 1)},
@@ -116,7 +120,7 @@ func newCluster(spec args, net *network, store *sharedStore, o observer) *cluste
 		fsync: spec.duration("fsync"), rtt: cmp.Or(spec.duration("rtt"), localRoundTrip), store: store, logins: spec.bool("logins"), observer: o,
 	}
 	c.name, c.net, c.registry = cmp.Or(spec.text("name"), firstCluster), net, spec.bool("registry")
-	c.metrics = spec.bool("metrics")
+	c.metrics, c.sources = spec.bool("metrics"), spec.text("sources")
 	c.settings[clusterIDKey] = c.name + c.settings[clusterIDKey][1:]
 	for _, prefix := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic", "rlmm.config.remote.log.metadata.topic"} {
 		c.settings[prefix+".replication.factor"] = fmt.Sprint(min(c.brokers, 3))

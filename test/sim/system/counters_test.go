@@ -29,17 +29,36 @@ func presetOffset(r *run, s step) {
 		c.admin(&kmsg.FindCoordinatorRequest{CoordinatorKey: "any", CoordinatorType: kind})
 	}
 	c.awaitSettled()
+	r.presetLogs(s, func(l *storage.Log) error { return l.TruncateFullyAndStartAt(int64(s.int("to"))) })
+}
+
+// presetLeaderEpochs gives the empty logs of some "topics" an empty batch in each of so many leader
+// epochs as "count" says. They come before the topic's first "epoch".
+func presetLeaderEpochs(r *run, s step) {
+	r.presetLogs(s, func(l *storage.Log) error {
+		var batches []byte
+		for i := range s.int("count") {
+			epoch := r.topic(l.Topic()).spec.int("epoch") - s.int("count") + i
+			batches = append(batches, record.NewBuilder(nil, record.BatchOptions{BaseOffset: l.End().Offset + int64(i), LeaderEpoch: int32(epoch)}).Bytes()...)
+		}
+		_, err := l.AppendAsFollower(batches)
+		return err
+	})
+}
+
+// presetLogs calls preset with each replica of the step's "topics", while all brokers are stopped.
+func (r *run) presetLogs(s step, preset func(*storage.Log) error) {
 	r.restartBrokers(func(m *machine) {
 		for _, dir := range m.logDirs() {
-			if err := m.moveLogs(r.ctx, dir, strings.Split(s.text("topics"), ","), int64(s.int("to"))); err != nil {
+			if err := m.changeEmptyLogs(r.ctx, dir, strings.Split(s.text("topics"), ","), preset); err != nil {
 				r.fail("preset", "node %d: %v", m.id, err)
 			}
 		}
 	})
 }
 
-// moveLogs has the empty logs of some topics in a directory of a stopped node begin at an offset.
-func (m *machine) moveLogs(ctx context.Context, path string, topics []string, offset int64) error {
+// changeEmptyLogs calls change with the logs of some topics in a directory of a stopped node.
+func (m *machine) changeEmptyLogs(ctx context.Context, path string, topics []string, change func(*storage.Log) error) error {
 	dir, err := storage.OpenDir(ctx, storage.DirOptions{FS: m.disk, Path: path, NodeID: m.id, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return err
@@ -51,7 +70,7 @@ func (m *machine) moveLogs(ctx context.Context, path string, topics []string, of
 		case l.Size() > 0:
 			err = errors.Join(err, fmt.Errorf("%s is not empty", l.Path()))
 		default:
-			err = errors.Join(err, l.TruncateFullyAndStartAt(offset))
+			err = errors.Join(err, change(l))
 		}
 	}
 	return errors.Join(err, dir.Close(ctx, dir.CleanShutdownEpoch(), dir.Clean()))

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/observe/health"
+	"ottla/internal/quorum"
 	"ottla/internal/record"
 )
 
@@ -96,7 +97,12 @@ func drawTopicDamage(d *draw) string { return drawDamage(d) + " topic=" + d.topi
 var corruptible = []string{".log", ".log", "header", "header", "index", ".snapshot", "leader-epoch-checkpoint", "partition.metadata",
 	"log-start-offset-checkpoint", "log-start-offset-checkpoint", "log-start-offset-checkpoint", "offset-checkpoint", "any", "any", "delta"}
 
-func drawCorrupt(d *draw) string { return drawTopicDamage(d) + " file=" + pick(d, corruptible...) }
+func drawCorrupt(d *draw) string {
+	if d.chance(8) {
+		return drawDamage(d) + " topic=" + quorum.Topic + " file=.log"
+	}
+	return drawTopicDamage(d) + " file=" + pick(d, corruptible...)
+}
 
 // corrupt flips a bit in a file of partition 0 of a topic, or of its log directory. In a text file
 // it turns a digit into another one, which no parser notices.

@@ -97,6 +97,9 @@ func failOps(r *run, s step) {
 func (m *machine) injectedError(disk *vfs.Mem, kind vfs.OpKind, name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if kind == opCreate { // it is another file
+		m.unsynced = slices.DeleteFunc(m.unsynced, func(f failedSync) bool { return f.path == name })
+	}
 	for _, f := range m.failing {
 		if disk != m.disk || !slices.Contains(f.kinds, kind) || !strings.Contains(name, f.file) {
 			continue
@@ -107,10 +110,30 @@ func (m *machine) injectedError(disk *vfs.Mem, kind vfs.OpKind, name string) err
 		if f.needsReboot() && f.matched == f.skip+1 {
 			m.faults.down++
 		}
+		if kind == vfs.OpSync {
+			m.unsynced = append(m.unsynced, failedSync{disk, name})
+		}
 		m.cluster.storageFailed.Store(true)
 		m.faults.lastFull = time.Now()
 		m.cluster.logf("node %d: %s %s fails: %v", m.id, kind, name, f.err)
 		return f.err
 	}
 	return nil
+}
+
+// A failedSync is a file whose fsync has failed in the process that had a disk.
+type failedSync struct {
+	disk *vfs.Mem
+	path string
+}
+
+// checkNotRetried is called when a process begins a file operation. An fsync after one that has
+// failed would succeed without writing what that has dropped.
+func (m *machine) checkNotRetried(disk *vfs.Mem, op vfs.Op) {
+	m.mu.Lock()
+	retried := op.Kind == vfs.OpSync && slices.Contains(m.unsynced, failedSync{disk, op.Path})
+	m.mu.Unlock()
+	if retried {
+		m.cluster.fail("fsync-retried", "node %d syncs %s again after that has failed", m.id, op.Path)
+	}
 }

@@ -85,7 +85,8 @@ func (s sample) addMachine(m *machine) {
 // kindOfFile returns what a file in a log directory belongs to.
 func kindOfFile(name string) string {
 	top := strings.Split(name, "/")[2] // below the log directory
-	switch topic := top[:max(0, strings.LastIndexByte(top, '-'))]; {
+	topic, _, _ := strings.Cut(top, "-")
+	switch {
 	case storage.IsQuarantined(name):
 		return "quarantine"
 	case strings.Contains(top, "journal"):
@@ -98,10 +99,8 @@ func kindOfFile(name string) string {
 		return "cache of remote indexes"
 	case top == path.Base(name):
 		return "checkpoints"
-	case strings.HasPrefix(topic, "_"):
-		return topic
 	}
-	return "topics"
+	return topic
 }
 
 // addHeap adds the live heap of the nodes, by the package that allocated it.

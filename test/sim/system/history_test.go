@@ -73,6 +73,7 @@ type entry struct {
 	partition  *partition
 	key        string
 	tombstone  bool
+	valueBytes int // 0 for the usual size
 	timestamp  time.Time
 	due        time.Time // before which no share group may get it; zero for at once
 	sent       time.Time

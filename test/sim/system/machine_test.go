@@ -45,6 +45,8 @@ type machine struct {
 	faults   machineFaults
 	failing  []*failingOps
 	probes   []*diskProbe
+	preempts []*preemption
+	unsynced []failedSync
 	newDisks []string // log directories for --format-new, until a start succeeds
 	failures int      // processes that ended by themselves
 	lastErr  error    // why the last of them did
@@ -158,8 +160,8 @@ func (m *machine) optionsLocked(p *process) ottlanode.Options {
 		registerer = p.metrics
 	}
 	return ottlanode.Options{
-		Registerer: registerer,
-		Config:     settings, FS: watchedDisk{disk, m}, FormatNew: m.newDisks, Store: newMountedStore(m, p), Logger: m.logger(p),
+		Registerer: registerer, Preempt: m.preempt,
+		Config: settings, FS: watchedDisk{disk, m}, FormatNew: m.newDisks, Store: newMountedStore(m, p), Logger: m.logger(p),
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
 			m.mu.Lock()
 			defer m.mu.Unlock()
@@ -177,7 +179,7 @@ func (m *machine) optionsLocked(p *process) ottlanode.Options {
 				return nil, errors.Join(errKilled, conn.Close())
 			}
 			if err == nil && !strings.HasPrefix(address, m.cluster.hostPrefix()) {
-				conn = &tappedConn{conn, m.checkSourceRequest}
+				conn = &tappedConn{m.cluster.disguiseSource(conn), m.checkSourceRequest}
 			}
 			return conn, err
 		},
@@ -327,6 +329,7 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	if dirs := m.logDirs(); faults.failedDisk > 0 && isIn(op.Path, dirs[len(dirs)-1]) {
 		return syscall.EIO
 	}
+	m.checkNotRetried(disk, op)
 	delay := faults.diskDelay
 	switch op.Kind {
 	case vfs.OpSync, vfs.OpSyncDir:

@@ -38,7 +38,7 @@ const (
 
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
-	{"write", clientOp, 2, "topic for every acks sequence stale", drawWrite, write},
+	{"write", clientOp, 2, "topic for every acks sequence stale bytes", drawWrite, write},
 	{"transact", clientOp, 2, "topic also for every open id old offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
 	{"resume", clientOp, 1, "topic for", drawConsume, resume},
@@ -51,6 +51,8 @@ var menu = []operation{
 	{"probe", clientOp, 1, "node for ops", drawProbe, probeDisks},
 	{"commit-in-transaction", clientOp, 0, "topic open", nil, commitInTransaction},
 	{"other-registry", clientOp, 0, "does", nil, runOtherRegistry},
+	{"schema-data", clientOp, 0, "", nil, checkSchemaData},
+	{"schema-commands", clientOp, 0, "other", nil, checkSchemaCommands},
 	{"await-level", clientOp, 0, "", nil, awaitLevel},
 	{"pad-ledger", clientOp, 0, "for every", nil, padLedger},
 	{"consume-session", clientOp, 0, "topic", nil, consumeInSession},
@@ -97,13 +99,14 @@ var menu = []operation{
 
 	{"raise-epoch", mirrorOp, 1, "topic by", drawRaiseEpoch, raiseEpoch},
 	{"mirror", mirrorOp, 1, "from replicas follow fetchers rate guest", drawCreateMirror, createMirror},
-	{"mirror-promote", mirrorOp, 1, stopUsage + " older last", drawCrashes, promote},
+	{"mirror-promote", mirrorOp, 1, stopUsage + " older last trimmed", drawCrashes, promote},
 	{"mirror-failover", mirrorOp, 1, stopUsage, drawCrashes, failOver},
 	{"mirror-reverse", mirrorOp, 1, "from " + crashUsage, drawCrashes, reverse},
 	{"inherit-schemas", mirrorOp, 0, "from", nil, inheritSchemas},
 	{"mirror-update", mirrorOp, 0, "topic", nil, updateMirror},
 	{"mirror-prune", mirrorOp, 0, "", nil, pruneTopics},
 	{"mirror-race", mirrorOp, 0, "for", nil, raceMirror},
+	{"mirror-gap", mirrorOp, 0, "topic slow for", nil, endSourceInGap},
 	{"mirror-expect", mirrorOp, 0, "topic problem", nil, expectProblem},
 	{"mirror-expect-groups", mirrorOp, 0, "topic", nil, expectGroups},
 
@@ -118,6 +121,7 @@ var menu = []operation{
 	{"stall-disk", faultOp, 2, "node for", drawNodeFault, stallDisk},
 	{"loss", faultOp, 1, "node for", drawNodeFault, losePackets},
 	{"slow-reads", faultOp, 1, "node delay for", drawSlowDisk, slowReads},
+	{"preempt", faultOp, 3, "node delay every for", drawPreempt, preemptRequests},
 	{"full-disk", faultOp, 2, "node free for", drawFullDisk, fillDisk},
 	{"fail-ops", faultOp, 9, "node error op file skip times for", drawFailOps, failOps},
 	{"log-repair", faultOp, 2, "node topic for", drawLogRepair, repairLogs},
@@ -135,6 +139,7 @@ var menu = []operation{
 
 	{"limit-clients", adminOp, 0, "rate", nil, limitClients},
 	{"preset-offset", restOp, 0, "topics to", nil, presetOffset},
+	{"preset-leader-epochs", restOp, 0, "topics count", nil, presetLeaderEpochs},
 	{"preset-epoch", restOp, 0, "id to", nil, presetEpoch},
 	{"expect-overflows", restOp, 0, "", nil, expectOverflows},
 	{"review", restOp, 0, "replicas", nil, review},

@@ -92,7 +92,8 @@ func (m *mirror) checkRest(c, source *client, p *partition, row protocol.MirrorP
 	caughtUp := false
 	switch {
 	case errors.Is(err, errTopicDeleted):
-		if row.Problem != protocol.SourceRecreated {
+		hasNoTopicIDs := m.destination.sources == "old"
+		if row.Problem != protocol.SourceRecreated && !(hasNoTopicIDs && row.Problem == protocol.SourceTruncated) {
 			return errors.New("the source has recreated the topic")
 		}
 	case err != nil:

@@ -109,8 +109,9 @@ func (m *mirror) readSource(source *client) (s sourceState, err error) {
 
 // promote runs `ottla mirror promote` until the source's clients have stopped and it succeeds. The
 // destination then has all that the source had before that command. If the source does not continue
-// a partition, it fails over instead. With "older" a script says that only the source still has the
-// first records of a partition, which the command must name.
+// a partition, it fails over instead. With "older" a script says whether only the source still has
+// the first records of a partition, which the command must name. With "trimmed" it says that the
+// copy must start where the source does.
 //
 // To read the source first is to wait for its coordinators and transactions, which the command has
 // to do by itself. So with "last" a script says that no client starts later, and the source is read
@@ -132,8 +133,8 @@ func promote(r *run, s step) {
 			err = sc.runOnce(func(ctx context.Context, connect func(*run) *mirrors.Client) error {
 				admin := connect(r)
 				plan, err := admin.PlanPromotion(ctx, mirrorName, mirrorSync/2)
-				if err == nil && s.bool("older") && len(plan.Older) == 0 {
-					r.fail("mirror-promote", "the command does not name the older records of the source")
+				if err == nil && s.text("older") != "" && s.bool("older") != (len(plan.Older) > 0) {
+					r.fail("mirror-promote", "the command says that only the source has %+v; want older=%s", plan.Older, s.text("older"))
 				}
 				if err == nil {
 					promoted, err = admin.Promote(ctx, plan, nil)
@@ -162,6 +163,9 @@ func promote(r *run, s step) {
 			})
 		}
 		m.checkPromoted(c, source, before)
+		if s.bool("trimmed") {
+			m.checkStarts(c, source)
+		}
 		m.deleteIfAsked(c, s)
 	})
 }
@@ -196,6 +200,20 @@ func (m *mirror) checkPromoted(c, source *client, before sourceState) {
 			}
 			if errors.Is(err, errTopicDeleted) {
 				return nil
+			}
+			return err
+		})
+	}
+}
+
+// checkStarts fails the run unless each partition starts where its source does.
+func (m *mirror) checkStarts(c, source *client) {
+	for _, p := range m.partitions() {
+		_ = c.retry(fmt.Sprint("read the start of ", p), func() error {
+			own, err := c.listOffset(p, earliestOffset)
+			want, sourceErr := source.listOffset(p.mirrored.from, earliestOffset)
+			if err = errors.Join(err, sourceErr); err == nil && own != want {
+				c.fail("mirror-promote", "%v starts at offset %d, and its source at %d", p, own, want)
 			}
 			return err
 		})
@@ -293,6 +311,7 @@ func reverse(r *run, s step) {
 	spec.TopicConfig = nil
 	m, sc := newMirror(source, r, spec), &switchCommand{run: r, step: s}
 	defer sc.crashes.Wait()
+	var cuts []mirrors.Cut // by which the logs are truncated
 	err := r.retry("reverse", func() error {
 		m.shareDamage()
 		err := sc.runOnce(func(ctx context.Context, connect func(*run) *mirrors.Client) error {
@@ -302,7 +321,9 @@ func reverse(r *run, s step) {
 				return err
 			}
 			m.spec.Settings = m.spec.Settings && !plan.KeepsSettings
-			r.noteReversal(old, plan.Cuts)
+			if r.noteReversal(old, plan.Cuts); !plan.Begun {
+				cuts = plan.Cuts
+			}
 			sc.armed.Store(true)
 			defer sc.armed.Store(false)
 			return admin.Reverse(ctx, plan)
@@ -318,12 +339,37 @@ func reverse(r *run, s step) {
 	switch {
 	case err == nil:
 		m.begin()
+		if !m.spec.Offsets { // else they follow the other cluster's
+			r.checkRewound(cuts)
+		}
 	case sc.asked.Load() && isObstacle(err, "in tiered storage"):
 		// The tail was copied after an interrupted attempt, for which the history has given it up.
 		r.logf("the reversal is rightly refused now, so the run ends here")
 		r.end()
 	case sc.asked.Load() || !isRefusal(err):
 		r.giveUp("the mirror may or may not be reversed")
+	}
+}
+
+// checkRewound fails the run if a group is beyond the offset at which its partition was truncated,
+// and would skip the records that take its place. A commit that is in doubt may have arrived late.
+func (r *run) checkRewound(cuts []mirrors.Cut) {
+	c := r.newClient()
+	defer c.close()
+	for _, o := range get(r.history, func() []*groupOffset { return slices.Clone(r.history.offsets) }) {
+		i := slices.IndexFunc(cuts, func(cut mirrors.Cut) bool {
+			return cut.Topic == o.partition.topicName && cut.Partition == o.partition.index
+		})
+		if i < 0 || get(r.history, func() bool { return len(o.possible()) > 1 }) {
+			continue
+		}
+		_ = c.retry("read "+o.name, func() error {
+			value, err := (&groupOffset{group: o.group, partition: &partition{partitionID: o.partition.partitionID}}).fetch(c)
+			if err == nil && number(value) > cuts[i].Offset && !r.history.isBeyondBudget() {
+				r.fail("mirror-offset", "%s is %s, but the log was truncated to offset %d", o.name, value, cuts[i].Offset)
+			}
+			return err
+		})
 	}
 }
 

@@ -173,7 +173,8 @@ func (m *mirrored) mayMissMarkers() bool {
 // with the same producer id then commits it. docs/explain/limitations.md has that.
 func (m *mirrored) mayKeepUnendedAt(offset int64) bool {
 	up := m.from.mirrored
-	return m.keepsRecords() && up != nil && up.stopped && offset < up.end && m.from.mayStartAfter(offset)
+	keeps := m.keepsRecords() || m.from.topic.settings["remote.storage.enable"].everHad("true") // for the grace time
+	return keeps && up != nil && up.stopped && offset < up.end && m.from.mayStartAfter(offset)
 }
 
 // mayStartAfter reports whether anything may have moved a partition's log start beyond an offset.

@@ -3,6 +3,7 @@ package system
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"ottla/internal/protocol/records"
@@ -14,6 +15,7 @@ import (
 // same schemas as before. No other client of the registry may run meanwhile.
 //
 //	race    it gives an id that is taken to another schema, under the same subject and version
+//	delete  it does so under another subject, and then deletes the first schema softly
 //	clear   it removes a schema by CLEAR_SUBJECT, imports another with its id, and clears again
 func runOtherRegistry(r *run, s step) {
 	c := r.newSchemaClient(s.args)
@@ -32,6 +34,15 @@ func runOtherRegistry(r *run, s step) {
 		}
 		c.keep(first)
 		c.writeForeign(version(first.name, registered{"second", first.id}))
+	case "delete":
+		first, err := c.registerNew()
+		if err != nil {
+			return
+		}
+		c.keep(first)
+		deleted := version(first.name, first)
+		deleted[1] = strings.Replace(deleted[1], "{", `{"deleted":true,`, 1)
+		c.writeForeign(version("second", registered{"second", first.id}), deleted)
 	case "clear":
 		cleared, imported := [2]string{`{"keytype":"CLEAR_SUBJECT","magic":0}`, `{}`}, registered{"imported", 1000}
 		c.writeForeign(version("removed", registered{"removed", imported.id}),
@@ -39,7 +50,7 @@ func runOtherRegistry(r *run, s step) {
 			cleared, version(imported.name, imported), cleared)
 		c.keep(imported)
 	default:
-		panic(fmt.Sprintf("%v: want does=race or does=clear", s))
+		panic(fmt.Sprintf("%v: want does=race, does=delete or does=clear", s))
 	}
 	r.sleep(100 * time.Millisecond) // until the leader has replayed that
 	_ = r.retry("resume the registry", func() error {

@@ -48,8 +48,8 @@ type args []string
 
 // The arguments of the lines that are not steps.
 const (
-	clusterUsage = "name brokers controllers combined disks rtt link fsync stray defaults logins registry metrics"
-	topicUsage   = "name replicas partitions keys segment padded"
+	clusterUsage = "name brokers controllers combined disks rtt link fsync stray defaults logins registry metrics sources"
+	topicUsage   = "name replicas partitions keys segment padded epoch"
 )
 
 func (s step) String() string { return fmt.Sprintf("%v %s %v", s.at, s.verb, s.args) }

@@ -27,7 +27,7 @@ func (e *entry) record() record.Record {
 	r := record.Record{Timestamp: e.timestamp.UnixMilli(), Key: []byte(e.key),
 		Headers: []record.RecordHeader{{Key: []byte(idHeader), Value: strconv.AppendInt(nil, int64(e.id), 10)}}}
 	if !e.tombstone {
-		r.Value = fmt.Appendf(nil, "%0120d", e.id)
+		r.Value = fmt.Appendf(nil, "%0*d", max(120, e.valueBytes), e.id)
 	}
 	if !e.due.IsZero() {
 		r.Headers = append(r.Headers, record.RecordHeader{Key: []byte(protocol.DeliverAtHeader), Value: e.due.AppendFormat(nil, time.RFC3339)})
@@ -44,6 +44,7 @@ type producer struct {
 	epoch           int16
 	sequences       map[*partition]int32 // of the next record in each partition, less firstSequence
 	firstSequence   int32
+	valueBytes      int // of each record, if more than usual
 }
 
 // A batch is the records of one produce request.
@@ -55,7 +56,7 @@ type batch struct {
 }
 
 func (r *run) newProducer(s step) *producer {
-	return &producer{client: r.newClient(), rng: s.rand(), id: -1, epoch: -1, firstSequence: int32(s.int("sequence"))}
+	return &producer{client: r.newClient(), rng: s.rand(), id: -1, epoch: -1, firstSequence: int32(s.int("sequence")), valueBytes: s.int("bytes")}
 }
 
 // newTransactionalProducer returns a producer with the transactional "id", or with one of its own.
@@ -90,7 +91,7 @@ func (p *producer) init(id int64, epoch int16) error {
 func (p *producer) newBatch(to *partition, txn *transaction) *batch {
 	entries := make([]*entry, 1+p.rng.IntN(3))
 	for i := range entries {
-		e := &entry{partition: to, txn: txn, idempotent: p.id >= 0, timestamp: p.producerTime(), tombstone: p.rng.IntN(5) == 0}
+		e := &entry{partition: to, txn: txn, idempotent: p.id >= 0, timestamp: p.producerTime(), tombstone: p.rng.IntN(5) == 0, valueBytes: p.valueBytes}
 		key := int(time.Since(p.began)/time.Second) + p.rng.IntN(6)
 		e.key = fmt.Sprint(when(!e.idempotent, "loose-"), key%cmp.Or(to.topic.spec.int("keys"), math.MaxInt))
 		if p.rng.IntN(20) == 0 {
@@ -166,7 +167,8 @@ func drawWrite(d *draw) string {
 // of its last batches; the audit repeats them at each replica. With acks=1 it is not idempotent
 // and does not retry: such records may be lost, and make the logs of replicas diverge. Its first
 // record in each partition has the number "sequence". With "stale", it asks another broker for the
-// leader before each batch and ignores leader epochs, so it also writes to former leaders.
+// leader before each batch and ignores leader epochs, so it also writes to former leaders. With
+// "bytes" its values are that large, for a topic without retention.bytes.
 func write(r *run, s step) {
 	p, topic := r.newProducer(s), r.topic(s.text("topic"))
 	defer p.close()

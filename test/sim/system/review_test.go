@@ -19,6 +19,7 @@ func review(r *run, s step) {
 	defer c.close()
 	if s.bool("replicas") {
 		c.auditReplicas()
+		c.purgeAuditSchemas()
 	} else {
 		c.awaitSettled()
 		for _, p := range h.livePartitions() {
@@ -60,4 +61,21 @@ func (p *partition) forget() {
 		return !shown && time.Since(e.sent) > remembered
 	})
 	p.readings, p.segments, p.afterElection = nil, nil, nil
+}
+
+// purgeAuditSchemas deletes the schemas that audits have registered, or _schemas would grow with
+// each. It leaves the first schema, which clients read.
+func (c *client) purgeAuditSchemas() {
+	if c.schemas == nil {
+		return
+	}
+	auditor := c.newSchemaClient(nil)
+	defer auditor.close()
+	var added []registered
+	c.history.update(func() { added, c.schemas.kept = c.schemas.kept[1:], c.schemas.kept[:1:1] })
+	for _, s := range added {
+		if auditor.delete(s, "/versions/latest", true) == nil {
+			c.history.update(func() { c.schemas.purged = append(c.schemas.purged, s) })
+		}
+	}
 }

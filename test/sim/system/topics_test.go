@@ -13,6 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/uuid"
+	"ottla/internal/protocol"
 )
 
 // topicDefaults are the settings that steps change, with the values that nodeSettings give them.
@@ -43,6 +46,7 @@ type topic struct {
 //	keys         how many different ones producers use, if not ever new ones
 //	segment      its size in bytes, if not segmentBytes
 //	padded       its settings have white space around them, and include min.insync.replicas
+//	epoch        its first leader epoch, as for a topic that is restored
 func newTopic(r *run, spec args) *topic {
 	t := declareTopic(r, spec)
 	c := r.newClient()
@@ -139,6 +143,9 @@ func (c *client) create(t *topic, settings map[string]string) {
 			value = " " + value + " "
 		}
 		spec.Configs = append(spec.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
+	if epoch := t.spec.int("epoch"); epoch > 0 {
+		protocol.SetRestored(&spec, uuid.Random(), int32(epoch))
 	}
 	var topicID [16]byte
 	_ = c.retry("create topic "+t.name, func() error {
