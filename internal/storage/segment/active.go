@@ -174,8 +174,8 @@ func (a *Active) BeginSync() (Sync, error) {
 }
 
 // Done ends a Sync whose fsync has ended with err. It makes the transaction index and the anchors
-// durable too, and writes out entries of the other indexes if many are waiting. After a failed fsync
-// no Sync begins any more: it would succeed without writing what the kernel has dropped.
+// durable too, and writes out entries of the other indexes if many are waiting. After a failed
+// fsync no Sync begins any more: it would succeed without writing what the kernel has dropped.
 func (s Sync) Done(err error) error {
 	defer s.pin.Release()
 	if err != nil {

@@ -63,6 +63,8 @@ type headerEvidence struct {
 	endsAt  int64        // an offset at which the file's batches may end; 0 if none is known
 	// missing, if set, reports whether the offsets [from, to) are known to be lost.
 	missing func(from, to int64) bool
+	// unsynced, if set, reports whether a crash may have torn the batch at an offset.
+	unsynced func(offset int64) bool
 	// after are the batches that follow the file's last one; see [Neighbours].
 	after []record.Header
 	// segment is the one whose file is scanned. If it is nil, corrupt headers are only reported.
@@ -104,7 +106,9 @@ func (r *scanner) checkHeader(pos, due int64) (bad string, err error) {
 		return "", err
 	}
 	if r.segment != nil {
-		if done, err := r.segment.restoreHeader(&h, pos, base, epoch); done || err != nil {
+		// A write that lost its first sector leaves zeros in a base offset that ends that sector.
+		torn := r.unsynced != nil && r.unsynced(base) && h.BaseOffset < base && sectorSize-pos%sectorSize < lengthEnd
+		if done, err := r.segment.restoreHeader(&h, pos, base, epoch, torn); done || err != nil {
 			r.n, r.restored = 0, done // the buffer has the corrupt bytes
 			return "", err
 		}
@@ -234,8 +238,8 @@ func (r *scanner) witness(offset int64) (epoch int32, exact bool) {
 }
 
 // restoreHeader writes a base offset and a leader epoch into the batch at pos, whose header is h,
-// and reports whether it did.
-func (s *Segment) restoreHeader(h *record.Header, pos, base int64, epoch int32) (bool, error) {
+// and reports whether it did. It warns of corruption unless a crash has torn the header.
+func (s *Segment) restoreHeader(h *record.Header, pos, base int64, epoch int32, torn bool) (bool, error) {
 	corrupt := make([]byte, magicPos)
 	record.SetBaseOffset(corrupt, h.BaseOffset)
 	binary.BigEndian.PutUint32(corrupt[lengthEnd-4:], uint32(h.Size()-lengthEnd))
@@ -244,7 +248,7 @@ func (s *Segment) restoreHeader(h *record.Header, pos, base int64, epoch int32) 
 	record.SetBaseOffset(restored, base)
 	record.SetLeaderEpoch(restored, epoch)
 	done, err := s.overwrite(pos, corrupt, restored)
-	if done {
+	if done && !torn {
 		s.cache.logger.Warn("restored the corrupt header of a batch (check the disk)", "segment", s.Path(LogSuffix), "position", pos,
 			"offset", base, "leaderEpoch", epoch, "corruptOffset", h.BaseOffset, "corruptLeaderEpoch", h.LeaderEpoch)
 	}
@@ -258,7 +262,7 @@ func (p *Pin) RestoreEpoch(offset int64, epoch int32) (bool, error) {
 	if err != nil || h.LeaderEpoch == epoch {
 		return err == nil, err
 	}
-	return p.s.restoreHeader(&h, pos, h.BaseOffset, epoch)
+	return p.s.restoreHeader(&h, pos, h.BaseOffset, epoch, false)
 }
 
 // RestoreHeaders restores the corrupt base offsets and leader epochs of the batches that begin in

@@ -145,6 +145,7 @@ func (a *Active) check(r *Recovery, pos, due int64) (bad []rot, cut, end int64, 
 	defer p.Release()
 	start, sc := pos, newScanner(p.log, p.log.Name(), a.Base, r.Size).examine(a.Segment)
 	sc.endsAt, sc.missing, a.mu.anchors.due = r.Next, r.Missing, due
+	sc.unsynced = func(offset int64) bool { return offset >= r.Durable }
 	if sc.after = r.Neighbours.After; pos == 0 && r.Neighbours.Before != nil {
 		sc.lastEpoch = r.Neighbours.Before.LeaderEpoch
 	}

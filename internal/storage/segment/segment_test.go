@@ -487,6 +487,35 @@ func TestLostWrite(t *testing.T) {
 	}
 }
 
+// A base offset of zeros at the end of a sector is restored. It is corruption only if it was
+// synced.
+func TestTornBaseOffset(t *testing.T) {
+	var content []byte
+	for size := 0; len(content) != sectorSize-8; size++ {
+		content, _ = batchAt(t, 0, make([]byte, size))
+	}
+	for _, offset := range []int64{1, 2} {
+		b, _ := batchAt(t, offset, nil)
+		content = append(content, b...)
+	}
+	clear(content[sectorSize-8 : sectorSize])
+	for durable, warns := range map[int64]bool{1: false, 2: true} {
+		f, logged := Files{FS: newMem(t), Dir: dir}, new(bytes.Buffer)
+		if err := vfs.WriteFileAtomic(f.FS, f.Path(LogSuffix), content); err != nil {
+			t.Fatal(err)
+		}
+		cache := NewCache(4, slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelWarn})))
+		a, _, _, err := Recover(Recovery{Files: f, Cache: cache, Interval: 200, Size: int64(len(content)), Durable: durable, Batch: func(*record.Header) {}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		holds(t, a.Segment, 0, 3)
+		if (logged.Len() > 0) != warns {
+			t.Errorf("durable below offset %d: logged %q", durable, logged)
+		}
+	}
+}
+
 // To cut a segment needs no room in the cache: those who could make some may wait for the cut.
 func TestTruncateBesideFullCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
