@@ -89,6 +89,10 @@ func (c *Client) absentBrokers(ctx context.Context) string {
 	if err != nil {
 		return ""
 	}
+	return describeAbsent(resp)
+}
+
+func describeAbsent(resp *kmsg.MetadataResponse) string {
 	absent := map[int32]bool{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
