@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -25,6 +26,7 @@ type Cache struct {
 		sync.Mutex
 		open  []*Pin // also some that their segments have closed
 		hand  int    // where closeIdle looks next
+		kept  int    // how many add has left in open when it last removed the closed ones
 		swept time.Time
 	}
 }
@@ -132,13 +134,17 @@ func (s *Segment) mapIndex() (vfs.Mapping, error) {
 	return m, nil
 }
 
-// add takes in files that were opened, and closes others if there are too many.
+// add takes in files that were opened, and closes others if there are too many. Whenever their
+// number has doubled it forgets the closed ones, which keep their segments in memory.
 func (c *Cache) add(p *Pin) {
 	c.mu.Lock()
+	if len(c.mu.open) > 2*c.mu.kept {
+		c.mu.open = slices.DeleteFunc(c.mu.open, func(p *Pin) bool { return p.s.open.Load() != p })
+		c.mu.kept = len(c.mu.open)
+	}
 	c.mu.open = append(c.mu.open, p)
-	excess := len(c.mu.open) - c.max
 	c.mu.Unlock()
-	if excess > 0 {
+	for round := 0; round < 2 && c.Load() > 1; round++ { // the first may spare all that it looks at
 		c.closeIdle(looks, false)
 	}
 }

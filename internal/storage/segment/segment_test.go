@@ -296,6 +296,21 @@ func TestFullDisk(t *testing.T) {
 	holds(t, a.Segment, 0, 10)
 }
 
+// The cache of the metadata log is never full, and never swept.
+func TestCacheForgetsClosedSegments(t *testing.T) {
+	fsys, c := newMem(t), newCache(1000)
+	for base := range int64(100) {
+		a := create(t, fsys, c, base)
+		fill(t, a, base, base+1)
+		if _, err := a.Seal(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := len(c.mu.open); n > 2 {
+		t.Errorf("the cache keeps %d closed segments", n)
+	}
+}
+
 // However many segments are used, no more are open than the cache allows, but for those that are
 // pinned; and none that nobody uses.
 func TestCacheBound(t *testing.T) {
