@@ -168,8 +168,9 @@ type logQuarantine struct {
 }
 
 // quarantineSegments takes whole segments, which readers no longer find, out of the log. The last
-// goes first, as in discard. Both slots are held.
+// goes first, as in discard. Their files are closed after an error too. Both slots are held.
 func (l *Log) quarantineSegments(gone []*segment.Segment) error {
+	defer dropAll(gone)
 	for _, s := range slices.Backward(gone) {
 		if s.Size() > 0 {
 			path, err := s.Quarantine()

@@ -276,6 +276,7 @@ func (l *Log) ensureEpochs(i int) error {
 // that makes room. The last goes first: if the process ends meanwhile, the others have no gap, and
 // the log still begins where it did. Both slots are held.
 func (l *Log) discard(gone ...*segment.Segment) error {
+	defer dropAll(gone)
 	for _, s := range slices.Backward(gone) {
 		renamed, err := s.Rename(deletedSuffix)
 		if segment.Exhausted(err) {
@@ -284,10 +285,16 @@ func (l *Log) discard(gone ...*segment.Segment) error {
 		if err != nil {
 			return l.health.judge(fmt.Errorf("delete segment of %s: %w", l.tp, err))
 		}
-		s.Drop()
 		l.janitor.removeAfter(l.Config().FileDeleteDelay, renamed...)
 	}
 	return nil
+}
+
+// dropAll closes the files of segments that have left the log, which its Close would not find.
+func dropAll(gone []*segment.Segment) {
+	for _, s := range gone {
+		s.Drop()
+	}
 }
 
 // removeSegments removes the files of all segments at once. The log is closed.

@@ -121,6 +121,13 @@ func (m *machine) injectedError(disk *vfs.Mem, kind vfs.OpKind, name string) err
 	return nil
 }
 
+// refusesSpace reports whether failOps has made an operation fail for want of space, and goes on.
+func (m *machine) refusesSpace() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.failing, func(f *failingOps) bool { return f.times == 0 && f.hasFailed() && vfs.Full(f.err) })
+}
+
 // A failedSync is a file whose fsync has failed in the process that had a disk.
 type failedSync struct {
 	disk *vfs.Mem

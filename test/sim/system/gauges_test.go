@@ -31,7 +31,7 @@ type unit struct {
 var (
 	items     = unit{"", 8}
 	diskBytes = unit{"B", 32 << 10}
-	heapBytes = unit{"B", 256 << 10}
+	heapBytes = unit{"B", 64 << 10}
 )
 
 const (

@@ -358,7 +358,8 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 		m.runProbes()
 		err = m.injectedError(disk, op.Kind, op.Path)
 	}
-	if err == nil && op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Path, ".log") && faults.capacity == 0 && time.Since(faults.lastFull) > 10*delay {
+	if err == nil && op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Path, ".log") && faults.capacity == 0 && !m.refusesSpace() &&
+		time.Since(faults.lastFull) > 10*delay {
 		m.checkQuarantined(disk.Crash(1, nil), op.Path, op.Off)
 	}
 	return err
