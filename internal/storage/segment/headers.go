@@ -95,7 +95,7 @@ func (r *scanner) checkHeader(pos, due int64) (bad string, err error) {
 		return "", err
 	}
 	base, err := r.trueBase(&h, pos, due)
-	if err != nil {
+	if err != nil || base < due { // nothing says which leader epoch a batch at an unknown offset has
 		return "", err
 	}
 	epoch, err := r.trueEpoch(&h, pos, base)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -528,6 +529,25 @@ func TestTornBaseOffset(t *testing.T) {
 		if (logged.Len() > 0) != warns {
 			t.Errorf("durable below offset %d: logged %q", durable, logged)
 		}
+	}
+}
+
+// epochPerOffset witnesses that each offset is in the leader epoch of its number.
+type epochPerOffset struct{}
+
+func (epochPerOffset) WitnessEpoch(offset int64) (int32, bool) { return int32(offset), true }
+
+// A last batch whose base offset is lost does not get the leader epoch of offset 0.
+func TestNoEpochForUnknownOffset(t *testing.T) {
+	first, _ := batchAt(t, 0, nil)
+	torn, _ := batchAt(t, 0, nil)
+	record.SetLeaderEpoch(first, 0)
+	record.SetLeaderEpoch(torn, 1)
+	content := slices.Concat(first, torn)
+	sc := newScanner(bytes.NewReader(content), "", 0, int64(len(content)))
+	sc.epochs = epochPerOffset{}
+	if _, damage, err := sc.next(int64(len(first)), 1); err != nil || damage == nil || damage.Reason != "batch at offset 0, expected 1 or more" {
+		t.Errorf("got %+v, error %v", damage, err)
 	}
 }
 
