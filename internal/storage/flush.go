@@ -14,8 +14,9 @@ import (
 //
 // The identity of a log, its directory and whose topic it is, must be durable before its first
 // record: else the records could come up in a topic of the same name that is made later. So the
-// first append syncs it. To make many logs costs no fsync each: of those that nobody writes to, the
-// flusher syncs it after the next look at retention.
+// first append syncs it, and so does a start at another offset than 0. To make many logs costs no
+// fsync each: of those that nobody writes to, the flusher syncs it after the next look at
+// retention.
 //
 // Names and leader epochs are made durable by a flush, before the records. Below the recovery point
 // the files say what is, above it recovery reads the batches. So a leader takes over without an

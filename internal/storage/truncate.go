@@ -51,6 +51,11 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 // startAt empties the log. What is new is made first, under names that recovery removes. If there
 // is no room for it the log stays as it was, and this can be tried again.
 func (l *Log) startAt(offset int64, past *Past) error {
+	if offset > 0 { // a log that a crash takes away would begin again at 0
+		if err := l.syncIdentity(); err != nil {
+			return err
+		}
+	}
 	committed := l.committedFrom(offset)
 	files := l.segmentFiles(offset)
 	files.Mark = ".tmp"

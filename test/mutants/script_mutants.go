@@ -394,4 +394,10 @@ var scriptMutants = []mutant{
 		new:    "if a.syncFailed != nil && false {",
 		script: "fsync-fails-while-closing.txt",
 	},
+	{
+		name: "the directory of an empty replica is not durable", file: "internal/storage/truncate.go",
+		old:    "if offset > 0 { // a log that",
+		new:    "if false { // a log that",
+		script: "empty-replica-loses-power.txt",
+	},
 }
