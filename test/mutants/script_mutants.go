@@ -400,4 +400,10 @@ var scriptMutants = []mutant{
 		new:    "if false { // a log that",
 		script: "empty-replica-loses-power.txt",
 	},
+	{
+		name: "a follower is not told again what it has dropped", file: "internal/replica/fetcher/session.go",
+		old:    "if p.dropped && slices",
+		new:    "if p.dropped && false && slices",
+		script: "follower-drops-response.txt",
+	},
 }

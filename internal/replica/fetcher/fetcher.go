@@ -316,7 +316,9 @@ func (f *Fetcher) handle(ctx context.Context, resp *kmsg.FetchResponse) {
 		for j := range t.Partitions {
 			rp := &t.Partitions[j]
 			if p := f.session.partitions[topicpartition.ByID{TopicID: id, Partition: rp.Partition}]; p != nil {
-				f.session.schedule(p, p.sink.Handle(ctx, p.told, rp, syncTo.At(n, 0)), f.o.MaxBackoff)
+				next := p.sink.Handle(ctx, p.told, rp, syncTo.At(n, 0))
+				p.dropped = next.Retry && rp.ErrorCode == 0
+				f.session.schedule(p, next, f.o.MaxBackoff)
 			}
 			n++
 		}

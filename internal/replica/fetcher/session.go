@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,6 +41,8 @@ type partition struct {
 	member  bool // the broker's side of the session has it
 	touched bool
 	told    Position // what the broker was told last
+	// dropped: its sink could not use the last response, although that had no error.
+	dropped bool
 	// A partition that rests is not fetched before until, nor while hold says so.
 	until   time.Time
 	hold    func(now time.Time) time.Duration
@@ -149,6 +152,10 @@ func (s *session) wake(now time.Time) (next time.Time) {
 			continue
 		}
 		delete(s.resting, p)
+		// The broker repeats its news only for a partition that it has forgotten in between.
+		if p.dropped && slices.Contains(s.forgotten, p) {
+			s.reset()
+		}
 		s.touch(p)
 	}
 	return next
