@@ -133,21 +133,7 @@ func TestMetadataLogIsBuiltAgain(t *testing.T) {
 					n.stop()
 					removeSegmentsFrom(t, n.fs, metadataDir, x.lostFrom)
 
-					failed := n.failAt(at)
-					if n.open() == nil {
-						time.Sleep(time.Millisecond)
-						n.stop()
-					}
-					n.fs.Inject(nil)
-					n.fs = n.fs.Crash(c.rng.Float64(), c.rng)
-					n.failed.Store(nil)
-					n.start()
-					c.leader(0)
-					if got := topics(t, n.voter); !slices.Equal(got, topicNames(10)) {
-						t.Fatalf("after a power failure at operation %d: topics %v", at, got)
-					}
-					n.stop()
-					if !failed.Load() {
+					if !interruptRebuild(t, c, n, at) {
 						t.Logf("%d operations", at)
 						return
 					}
@@ -155,6 +141,27 @@ func TestMetadataLogIsBuiltAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+// interruptRebuild starts a lone voter, and has the power fail at a file operation. The next start
+// must have all ten topics. It reports whether the first start came to that operation.
+func interruptRebuild(t *testing.T, c *cluster, n *node, at int) bool {
+	t.Helper()
+	failed := n.failAt(at)
+	if n.open() == nil {
+		time.Sleep(time.Millisecond) // of the bubble: the voter does all that it can at once
+		n.stop()
+	}
+	n.fs.Inject(nil)
+	n.fs = n.fs.Crash(c.rng.Float64(), c.rng)
+	n.failed.Store(nil)
+	n.start()
+	c.leader(0)
+	if got := topics(t, n.voter); !slices.Equal(got, topicNames(10)) {
+		t.Fatalf("after a power failure at operation %d: topics %v", at, got)
+	}
+	n.stop()
+	return failed.Load()
 }
 
 // TestLoneVoterLosesItsLog: the only controller does not begin an empty cluster where there was

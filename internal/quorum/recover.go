@@ -266,7 +266,7 @@ func (v *Voter) rebuild(epoch int32) error {
 		return fmt.Errorf("%s ends at offset %d, although %d was on disk, and another program has written it since: bring back the directory as that left it",
 			v.log.dir, end, s.mark.offset)
 	case snapshot:
-		if err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, newest)); err != nil { // before the log gives way to it
+		if err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, newest)); err != nil { // before it replaces the log
 			return err
 		}
 		s.mark = s.snapshot

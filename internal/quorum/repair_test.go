@@ -3,11 +3,9 @@ package quorum
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/test/testenv"
@@ -57,21 +55,7 @@ func TestRepairIsInterrupted(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			for at, interrupted := 0, true; interrupted; at += testenv.Stride(11) {
 				c, n := corruptVoter(t, at, snapshot, false)
-				failed := n.failAt(at)
-				if n.open() == nil {
-					time.Sleep(time.Millisecond)
-					n.stop()
-				}
-				n.fs.Inject(nil)
-				n.fs = n.fs.Crash(c.rng.Float64(), c.rng)
-				n.failed.Store(nil)
-				n.start()
-				c.leader(0)
-				if got := topics(t, n.voter); !slices.Equal(got, topicNames(10)) {
-					t.Fatalf("snapshot %t, power failure at operation %d: topics %v", snapshot, at, got)
-				}
-				n.stop()
-				interrupted = failed.Load()
+				interrupted = interruptRebuild(t, c, n, at)
 			}
 		})
 	}

@@ -121,7 +121,7 @@ func (m *machine) injectedError(disk *vfs.Mem, kind vfs.OpKind, name string) err
 	return nil
 }
 
-// refusesSpace reports whether failOps has made an operation fail for want of space, and goes on.
+// refusesSpace reports whether failOps has injected ENOSPC, and keeps doing so.
 func (m *machine) refusesSpace() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
