@@ -28,6 +28,7 @@ type FetchSchemasResponse struct {
 	Reset        bool
 	Durable, End int64
 	Batches      []byte
+	Compacted    int64
 }
 
 // An AlterSchemasRequest forwards an authorized write to the leader of _schemas.

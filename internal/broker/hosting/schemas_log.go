@@ -133,7 +133,9 @@ func (l *SchemasLog) Fetch(ctx context.Context, from registry.Position, wait tim
 		return registry.Fetched{}, err
 	}
 	r := response.(*protocol.FetchSchemasResponse)
-	return registry.Fetched{TopicID: r.TopicID, Purged: r.Purged, Reset: r.Reset, Batches: r.Batches, Durable: r.Durable, End: r.End}, kerr.ErrorForCode(r.ErrorCode)
+	return registry.Fetched{
+		TopicID: r.TopicID, Compacted: r.Compacted, Purged: r.Purged, Reset: r.Reset, Batches: r.Batches, Durable: r.Durable, End: r.End,
+	}, kerr.ErrorForCode(r.ErrorCode)
 }
 
 // Forward implements [registry.Log].
@@ -237,7 +239,7 @@ func (l *SchemasLog) FetchHere(ctx context.Context, from registry.Position, wait
 	if err != nil && !outOfRange {
 		return registry.Fetched{}, err
 	}
-	f.Purged = r.Compaction.Purged
+	f.Compacted, f.Purged = r.Compaction.Compacted, r.Compaction.Purged
 	missedTombstones := f.Purged != from.Purged && from.Offset < f.Purged
 	f.Reset = from.Offset > 0 && (outOfRange || r.Diverging != nil || f.TopicID != from.TopicID || missedTombstones)
 	switch {

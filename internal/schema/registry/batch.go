@@ -14,7 +14,8 @@ import (
 // A batch is a record batch of _schemas.
 type batch struct {
 	record.Header
-	bytes []byte
+	bytes     []byte
+	compacted bool // see [state.Change]
 
 	// decode sets the rest.
 	err         error // the batch is corrupt
@@ -38,7 +39,7 @@ func durableBatches(f *Fetched, offset int64) (batches []batch, next int64, err 
 			return batches, min(h.BaseOffset, f.Durable), nil
 		}
 		if h.NextOffset() > offset {
-			batches = append(batches, batch{Header: h, bytes: b[:h.Size()]})
+			batches = append(batches, batch{Header: h, bytes: b[:h.Size()], compacted: h.BaseOffset < f.Compacted})
 		}
 		b = b[h.Size():]
 	}
@@ -64,6 +65,7 @@ func (b *batch) decode() {
 	}
 	b.err = record.Iterate(b.bytes, func(r record.Record) error {
 		change, err := state.Decode(state.Record{Key: r.Key, Value: r.Value}, r.Timestamp)
+		change.Compacted = b.compacted
 		b.changes, b.undecodable = append(b.changes, change), cmp.Or(b.undecodable, err)
 		b.foreign = !slices.ContainsFunc(r.Headers, func(h record.RecordHeader) bool { return bytes.Equal(h.Key, ownHeader.Key) })
 		return nil

@@ -75,7 +75,9 @@ type Position struct {
 // Fetched is the result of [Log.Fetch].
 type Fetched struct {
 	TopicID uuid.UUID
-	Purged  int64
+	// Compacted is the offset below which compaction may have removed the earlier records of each
+	// key, and Purged that of [Position].
+	Compacted, Purged int64
 	// Reset says that the log does not continue the position, and must be read from its start: it
 	// was truncated or recreated, or tombstones were removed that the reader has not seen.
 	Reset   bool

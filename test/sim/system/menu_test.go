@@ -50,7 +50,7 @@ var menu = []operation{
 	{"watch-store", clientOp, 1, "topic for", drawWatchStore, watchStore},
 	{"probe", clientOp, 1, "node for ops", drawProbe, probeDisks},
 	{"commit-in-transaction", clientOp, 0, "topic open", nil, commitInTransaction},
-	{"other-registry", clientOp, 0, "does", nil, runOtherRegistry},
+	{"other-registry", clientOp, 0, "does after", nil, runOtherRegistry},
 	{"schema-data", clientOp, 0, "", nil, checkSchemaData},
 	{"schema-commands", clientOp, 0, "other", nil, checkSchemaCommands},
 	{"await-level", clientOp, 0, "", nil, awaitLevel},

@@ -17,6 +17,8 @@ import (
 //	race    it gives an id that is taken to another schema, under the same subject and version
 //	delete  it does so under another subject, and then deletes the first schema softly
 //	clear   it removes a schema by CLEAR_SUBJECT, imports another with its id, and clears again
+//	import  "after" that long it deletes two schemas permanently, and imports others with their
+//	        ids: under the same subject, and under another while a third schema takes the subject
 func runOtherRegistry(r *run, s step) {
 	c := r.newSchemaClient(s.args)
 	defer c.close()
@@ -49,8 +51,18 @@ func runOtherRegistry(r *run, s step) {
 			[2]string{`{"keytype":"DELETE_SUBJECT","subject":"removed","magic":0}`, `{"version":1}`},
 			cleared, version(imported.name, imported), cleared)
 		c.keep(imported)
+	case "import":
+		stays, moves := version("stays", registered{"deleted", 1000}), version("moves", registered{"removed", 1001})
+		c.writeForeign(stays, moves)
+		r.sleep(s.duration("after"))
+		imported := []registered{{"stays", 1000}, {"moved", 1001}, {"moves", 1002}}
+		c.writeForeign([2]string{stays[0]}, [2]string{moves[0]})
+		for _, schema := range imported {
+			c.writeForeign(version(schema.name, schema))
+			c.keep(schema)
+		}
 	default:
-		panic(fmt.Sprintf("%v: want does=race, does=delete or does=clear", s))
+		panic(fmt.Sprintf("%v: want does=race, does=delete, does=clear or does=import", s))
 	}
 	r.sleep(100 * time.Millisecond) // until the leader has replayed that
 	_ = r.retry("resume the registry", func() error {
@@ -61,11 +73,16 @@ func runOtherRegistry(r *run, s step) {
 	c.fillSegment()
 }
 
-// writeForeign appends records to _schemas that lack ottla's header. Each is a key and a value.
+// writeForeign appends records to _schemas that lack ottla's header. Each is a key and a value,
+// which is empty for a tombstone.
 func (c *schemaClient) writeForeign(all ...[2]string) {
 	for _, r := range all {
 		b := record.NewBuilder(nil, record.BatchOptions{})
-		b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Key: []byte(r[0]), Value: []byte(r[1])})
+		written := record.Record{Timestamp: time.Now().UnixMilli(), Key: []byte(r[0])}
+		if r[1] != "" {
+			written.Value = []byte(r[1])
+		}
+		b.Append(written)
 		_ = c.retry("write to "+records.SchemasTopic, func() error {
 			states, err := c.metadata(c.anyBroker())
 			for id := range states {

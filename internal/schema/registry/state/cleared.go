@@ -21,6 +21,12 @@ func (s *State) clear(scope string) {
 			s.cleared[v.key()] = true
 		}
 	}
+	for k, r := range s.ignored {
+		if r.Deleted && s.get(k) == nil && inScope(k.subject, scope) {
+			delete(s.ignored, k)
+			s.cleared[k] = true
+		}
+	}
 }
 
 // clearedTombstones returns the tombstones of some cleared versions, or of all if they are few.

@@ -15,24 +15,45 @@ import (
 // So the leader deletes an ignored record in these two cases. In no other, since a registry that is
 // taken over may have served it, as the same schema in another layout.
 //
-// If the other registry has deleted the first, the second may be all that its clients have left.
-// The leader then writes it again. At the end of the topic it means the same to every broker: it
-// takes the id if that is free, and is ignored otherwise.
+// If the other registry removes the first, the second may be all that its clients have left. It
+// takes the id then, as it does in the compacted topic. If the other registry writes the first
+// again, the leader moves the second behind it.
 
 // An ignoredRecord is the last record of its key, and has not become a version.
 type ignoredRecord struct {
 	*Version
+	rank    int  // the earlier record has the lower one
 	exposed bool // a version with its id was removed or written again since
+}
+
+func (s *State) ignore(v *Version) {
+	s.ignoredSoFar++
+	s.ignored[v.key()] = &ignoredRecord{Version: v, rank: s.ignoredSoFar}
+}
+
+// admitIgnored makes versions of the ignored records whose id has become free, in their order.
+func (s *State) admitIgnored() {
+	for s.freed { // a version that is replaced frees its own id
+		s.freed = false
+		for _, r := range slices.SortedFunc(maps.Values(s.ignored), func(a, b *ignoredRecord) int { return a.rank - b.rank }) {
+			if !s.isIDTaken(r.Version) {
+				s.put(r.Version)
+			}
+		}
+	}
 }
 
 // expose notes that the record of a version no longer stands in front of the ignored ones.
 func (s *State) expose(gone *Version) {
 	for _, r := range s.ignored {
-		r.exposed = r.exposed || r.ID == gone.ID && contextOf(r.Subject) == contextOf(gone.Subject)
+		if r.ID == gone.ID && contextOf(r.Subject) == contextOf(gone.Subject) {
+			r.exposed, s.freed = true, true
+		}
 	}
 }
 
-// exposed returns some ignored records that are to be written again, or all if they are few.
+// exposed returns the records that move some exposed ones to the end, or all if they are few. The
+// tombstone returns the id in a topic whose compaction has ended just before it.
 func (s *State) exposed() (records []Record) {
 	size := 0
 	for _, k := range slices.SortedFunc(maps.Keys(s.ignored), compareKeys) {
@@ -41,7 +62,7 @@ func (s *State) exposed() (records []Record) {
 			if size += len(again.Value); len(records) > 0 && size > maxExposedBytes {
 				break
 			}
-			records = append(records, again)
+			records = append(append(records, s.tombstones(keyOfVersion(k))...), again)
 		}
 	}
 	return records

@@ -57,29 +57,34 @@ func TestHarmlessIgnoredRecordIsKept(t *testing.T) {
 }
 
 // The other registry deletes the version in front of an ignored record. That record is kept, and
-// means the same to a broker that starts after compaction.
+// means the same wherever compaction ends.
 func TestIgnoredRecordAfterForeignDeletion(t *testing.T) {
 	const key = `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`
 	first, second := rec(fmt.Sprintf(key, "a"), `{"id":1,"schema":"\"int\""}`), rec(fmt.Sprintf(key, "b"), `{"id":1,"schema":"\"string\""}`)
 	soft, permanent := rec(fmt.Sprintf(key, "a"), `{"id":1,"schema":"\"int\"","deleted":true}`), Record{Key: first.Key}
-	for holder, log := range map[string][]Record{
-		"a": {first, second, soft},
-		"b": {first, second, soft, permanent},
-		"c": {first, second, permanent, rec(fmt.Sprintf(key, "c"), `{"id":1,"schema":"\"long\""}`)},
+	third := rec(fmt.Sprintf(key, "c"), `{"id":1,"schema":"\"long\""}`)
+	for name, c := range map[string]struct {
+		log    []Record
+		holder string
+	}{
+		"softly":                {[]Record{first, second, soft}, "a"},
+		"permanently":           {[]Record{first, second, soft, permanent}, "b"},
+		"and gives the id away": {[]Record{first, second, permanent, third}, "b"},
 	} {
-		s := replayed(t, log)
-		repair, _, err := s.Decide(&Command{Op: Reserve}, nil)
-		if err != nil || !s.NeedsRepair() {
-			t.Fatalf("%s: the topic needs a repair: %t; error %v", holder, s.NeedsRepair(), err)
+		repair, _, err := replayed(t, c.log).Decide(&Command{Op: Reserve}, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-		log = append(log, repair...)
+		log := append(c.log, repair...)
 		tp := &topic{log: log, State: replayed(t, log)}
-		tp.checkCompaction(t, holder)
-		if got := tp.holder(contextOf(holder), 1); got == nil || got.Subject != holder {
-			t.Errorf("the id is that of %+v, want subject %s", got, holder)
+		tp.checkCompaction(t, name)
+		for end := range len(log) + 1 {
+			if got := replayed(t, compact(log, end)).holder(contextOf(c.holder), 1); got == nil || got.Subject != c.holder {
+				t.Errorf("%s, compacted up to %d: the id is that of %+v, want subject %s", name, end, got, c.holder)
+			}
 		}
 		if !slices.ContainsFunc(compact(tp.log, len(tp.log)), func(r Record) bool { return string(r.Key) == string(second.Key) && r.Value != nil }) {
-			t.Errorf("%s: the second record is lost", holder)
+			t.Errorf("%s: the second record is lost", name)
 		}
 	}
 }

@@ -130,6 +130,9 @@ func marshal(v any) []byte {
 
 // A Change is a decoded record. The zero value changes nothing.
 type Change struct {
+	// Compacted says that compaction may have removed the earlier records of this key.
+	Compacted bool
+
 	key      key
 	spelling string // the key's bytes, unless they are those of marshal(key)
 	value    any    // nil for a tombstone

@@ -13,6 +13,10 @@ import (
 //
 // So a removal has a second tombstone, whose key never gets a value. Its type is NOOP, which other
 // registries skip. It has the id and GUID, so only the removal of the same schema supersedes it.
+//
+// Another registry writes no such tombstone. So a record that compaction has passed removes the
+// earlier version of its key before it is applied, as compaction has done in the topic. An import
+// that was ignored meanwhile then takes its id: see ignored.go.
 
 // removalPrefix starts the subject of that key. The id, GUID, version and subject follow.
 const removalPrefix = "ottla-removed "

@@ -1,10 +1,12 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
 )
 
 // A reader has a prefix of the topic, and gets the rest after compaction, with the tombstones that
@@ -39,6 +41,71 @@ func TestReaderThatWasAway(t *testing.T) {
 			if diff := cmp.Diff(tp.visible(), replayed(t, seen).visible()); diff != "" {
 				t.Errorf("%s, away from offset %d: %s", name, left, diff)
 			}
+		}
+	}
+}
+
+// replayAway returns the state of a reader that has read a log up to left, and gets the rest after
+// compaction has passed all below end.
+func replayAway(t fataler, log []Record, left, end int) *State {
+	s := New()
+	for i, r := range log {
+		compacted := left <= i && i < end
+		if compacted && slices.ContainsFunc(log[i+1:end], func(later Record) bool { return string(later.Key) == string(r.Key) }) {
+			continue
+		}
+		change, err := Decode(r, 0)
+		if err != nil {
+			t.Fatalf("%v", err)
+		}
+		change.Compacted = compacted
+		_ = s.Apply(change) // it may be ignored
+	}
+	return s
+}
+
+func foreignVersion(subject string, id int, text string) Record {
+	return rec(fmt.Sprintf(`{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`, subject), fmt.Sprintf(`{"id":%d,"schema":"\"%s\""}`, id, text))
+}
+
+// Another registry deletes versions and gives their ids to other schemas, without a second
+// tombstone. Wherever a reader leaves and compaction ends, the reader gets the whole topic's state.
+func TestReaderThatMissedForeignDeletions(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var log []Record
+		whole := New()
+		for range 12 {
+			subject, id := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "subject"), rapid.IntRange(1, 3).Draw(t, "id")
+			r := foreignVersion(subject, id, rapid.SampledFrom([]string{"int", "long"}).Draw(t, "text"))
+			if whole.get(versionKey{subject, 1}) != nil {
+				r.Value = nil
+			}
+			if change, _ := Decode(r, 0); r.Value == nil || !whole.isIDTaken(change.value.(*Version)) {
+				_, log = whole.Apply(change), append(log, r)
+			}
+		}
+		left, end := rapid.IntRange(0, len(log)).Draw(t, "left"), rapid.IntRange(0, len(log)).Draw(t, "end")
+		away := replayAway(t, log, left, end)
+		if diff := cmp.Diff(whole.visible(), away.visible()); diff != "" || len(away.ignored) > 0 {
+			t.Fatalf("%d records are ignored; %s", len(away.ignored), diff)
+		}
+	})
+}
+
+// Confluent's registry clears a version, imports another with its id, deletes that, and clears
+// again. The second CLEAR_SUBJECT supersedes the first.
+func TestReaderThatMissedAClear(t *testing.T) {
+	deleted := func(subject string) Record {
+		return rec(fmt.Sprintf(`{"keytype":"DELETE_SUBJECT","subject":%q,"magic":0}`, subject), `{"version":1}`)
+	}
+	cleared := rec(`{"keytype":"CLEAR_SUBJECT","magic":0}`, `{}`)
+	imported := []Record{foreignVersion("a", 1, "int"), deleted("a"), cleared, foreignVersion("b", 1, "long")}
+	for name, rest := range map[string][]Record{
+		"kept": {cleared}, "deleted": {cleared, deleted("b")}, "deleted and cleared": {deleted("b"), cleared},
+	} {
+		log := slices.Concat(imported, rest)
+		if diff := cmp.Diff(replayed(t, log).visible(), replayAway(t, log, 1, len(log)).visible()); diff != "" {
+			t.Errorf("%s: %s", name, diff)
 		}
 	}
 }

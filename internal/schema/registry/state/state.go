@@ -83,6 +83,10 @@ type State struct {
 	spellings map[string][]string
 	ignored   map[versionKey]*ignoredRecord // the keys whose last record is ignored; see ignored.go
 	cleared   map[versionKey]bool           // the removed versions that lack a tombstone; see cleared.go
+	// ignoredSoFar counts the records that were ever ignored. freed says that the id of one may
+	// have become free in the change that is being applied.
+	ignoredSoFar int
+	freed        bool
 }
 
 // New returns the state of an empty topic.
@@ -120,23 +124,22 @@ func (s *State) ensureContext(name string) *context {
 // registry does, and returns an error for it.
 func (s *State) Apply(c Change) error {
 	s.noteSpelling(c)
+	defer s.admitIgnored()
 	switch value := c.value.(type) {
 	case nil:
 		s.applyTombstone(c.key)
 	case *Version:
+		if c.Compacted { // see removal.go
+			s.applyTombstone(c.key)
+			s.admitIgnored()
+		}
 		return s.applyVersion(value)
 	case Config:
 		s.configs[c.key.Subject] = value
 	case modeValue:
 		s.modes[c.key.Subject] = value.Mode
 	case deleteSubjectValue:
-		for i, v := range s.subjects[c.key.Subject] {
-			if v.Number <= value.Version {
-				deleted := *v
-				deleted.Deleted = true
-				s.subjects[c.key.Subject][i] = &deleted
-			}
-		}
+		s.applyDeleteSubject(c.key.Subject, value.Version)
 	case clearSubjectValue:
 		s.clear(c.key.Subject)
 	case contextValue:
@@ -146,6 +149,22 @@ func (s *State) Apply(c Change) error {
 		context.reserved, context.highestID = value.HighestID, max(context.highestID, value.HighestID)
 	}
 	return nil
+}
+
+// applyDeleteSubject deletes the versions up to a number softly.
+func (s *State) applyDeleteSubject(subject string, upTo int32) {
+	deleted := func(v Version) *Version {
+		v.Deleted = v.Deleted || v.Number <= upTo
+		return &v
+	}
+	for i, v := range s.subjects[subject] {
+		s.subjects[subject][i] = deleted(*v)
+	}
+	for _, r := range s.ignored {
+		if r.Subject == subject {
+			r.Version = deleted(*r.Version)
+		}
+	}
 }
 
 func (s *State) noteSpelling(c Change) {
@@ -179,25 +198,35 @@ func (s *State) applyTombstone(k key) {
 }
 
 func (s *State) applyVersion(v *Version) error {
-	name := contextOf(v.Subject)
-	if known := s.holder(name, v.ID); known != nil && known.Text != v.Text {
-		s.ignored[v.key()] = &ignoredRecord{Version: v}
+	if s.isIDTaken(v) {
+		s.ignore(v)
 		return Errorf(WrongID, "It gives the id %d to version %d of subject %q, but that is the id of another schema.", v.ID, v.Number, v.Subject)
 	}
+	s.put(v)
+	return nil
+}
+
+// isIDTaken reports whether a version's id is that of another text.
+func (s *State) isIDTaken(v *Version) bool {
+	known := s.holder(contextOf(v.Subject), v.ID)
+	return known != nil && known.Text != v.Text
+}
+
+// put adds a version to the state and its indexes, in place of the one with its key.
+func (s *State) put(v *Version) {
 	s.remove(v.key())
 	delete(s.ignored, v.key())
 	delete(s.cleared, v.key())
 	i, _ := s.search(v.key())
 	s.subjects[v.Subject] = slices.Insert(s.subjects[v.Subject], i, v)
 	s.versions++
-	c := s.ensureContext(name)
+	c := s.ensureContext(contextOf(v.Subject))
 	c.highestID = max(c.highestID, v.ID)
 	c.byID[v.ID] = append(c.byID[v.ID], v.key())
 	c.byGUID[v.GUID] = append(c.byGUID[v.GUID], v.ID)
 	for target := range v.targets() {
 		s.referrers[target] = append(s.referrers[target], v.key())
 	}
-	return nil
 }
 
 // remove removes a version from the state and its indexes, if it exists.
