@@ -286,14 +286,14 @@ func (m *metaLog) adopt(id SnapshotID) error {
 
 // clean deletes old snapshots, and the whole segments that the next snapshot covers. It does so
 // while log and snapshots are too large together, or the oldest snapshot is too old. The newest one
-// always stays.
+// and the spare ones always stay.
 //
 // Apache Kafka does this once a minute. ottla does it after each new snapshot, so at least once an
 // hour by default. Source: KafkaMetadataLog.maybeClean.
 func (m *metaLog) clean(now time.Time) error {
 	for {
 		v := m.view()
-		if len(v.snapshots) < 2 {
+		if len(v.snapshots) < 2+m.spareSnapshots {
 			return nil
 		}
 		reason, err := m.outgrown(v.snapshots, now)
@@ -369,20 +369,21 @@ func Format(fsys vfs.FS, dir string, voters []Replica, values [][]byte) error {
 	})
 }
 
-// StoredVoters returns the controllers that the newest snapshot in a log directory names. For a new
-// cluster that is the checkpoint of `kafka-storage format`, which names them if it was given
-// --standalone or --initial-controllers. It returns none if there is no snapshot, or if it names
-// none.
+// StoredVoters returns the controllers that the newest readable snapshot in a log directory names.
+// For a new cluster that is the checkpoint of `kafka-storage format`, which names them if it was
+// given --standalone or --initial-controllers. It returns none if there is no snapshot, or if it
+// names none.
 func StoredVoters(fsys vfs.FS, dir string) ([]Replica, error) {
 	dir = filepath.Join(dir, Topic+"-0")
-	newest := bootstrapID
 	ids, err := listSnapshots(fsys, dir)
-	if len(ids) > 0 {
-		newest = ids[len(ids)-1]
+	for _, id := range slices.Backward(ids) {
+		if head, err := readCheckpointHead(fsys, dir, id); err == nil { // or else opening the log repairs it, or says why not
+			return head.voters, nil
+		}
 	}
 	var head checkpointHead
 	if err == nil {
-		head, err = readCheckpointHead(fsys, dir, newest)
+		head, err = readCheckpointHead(fsys, dir, bootstrapID)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

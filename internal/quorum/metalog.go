@@ -26,6 +26,9 @@ type metaLog struct {
 	log    *storage.Log
 	limits LogOptions // none of them zero
 	logger *slog.Logger
+	// spareSnapshots is how many snapshots before the newest are kept beyond the limits. A voter
+	// cannot fetch its log again, and repairs a corrupt snapshot from the one before it.
+	spareSnapshots int
 
 	mu struct {
 		sync.Mutex
@@ -225,7 +228,7 @@ type LogOptions struct {
 	SegmentAge   time.Duration // metadata.log.segment.ms; default 7 days
 	// MaxBytes bounds the size of log and snapshots together (metadata.max.retention.bytes);
 	// default 100 MiB. The oldest are deleted first. The newest snapshot and the active segment
-	// always stay.
+	// always stay, and on a voter the snapshot before it.
 	MaxBytes int64
 	MaxAge   time.Duration // of what a snapshot covers (metadata.max.retention.ms); default 7 days
 }

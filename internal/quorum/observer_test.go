@@ -158,7 +158,7 @@ func TestObserverSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		next := 1
-		for range 2 {
+		for range 3 {
 			for range 20 {
 				c.propose(next)
 				next++
@@ -231,7 +231,7 @@ func TestObserverSavesSnapshots(t *testing.T) {
 func TestObserverSavesNoneWhileFetching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, 1)
-		for i := range 2 {
+		for i := range 3 {
 			c.propose(i)
 			saveTopics(t, c.nodes[0], i+1)
 		}
@@ -248,7 +248,7 @@ func TestObserverSavesNoneWhileFetching(t *testing.T) {
 		opened <- o
 		defer o.Close()
 		c.catchUp(o)
-		if got := topics(t, o); asked == 0 || !slices.Equal(got, topicNames(2)) {
+		if got := topics(t, o); asked == 0 || !slices.Equal(got, topicNames(3)) {
 			t.Errorf("topics %v, a snapshot was fetched: %v", got, asked > 0)
 		}
 	})
@@ -274,6 +274,8 @@ func TestStoredWhileSnapshotGoes(t *testing.T) {
 			}
 			if seen = append(seen, s.ID); len(seen) == 1 {
 				saveTopics(t, n, 2)
+				c.propose(2)
+				saveTopics(t, n, 3)
 				if err := s.Values(func([]byte) error { return nil }); !errors.Is(err, fs.ErrNotExist) {
 					t.Errorf("reading the snapshot that is gone: %v", err)
 				}

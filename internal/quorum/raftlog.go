@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -178,7 +179,7 @@ func (r *raftLog) load(index uint64, maxBytes int) ([]*pb.Entry, error) {
 	if len(entries) > 0 {
 		return entries, nil // the next call returns the error
 	}
-	return nil, err
+	return nil, cmp.Or(err, fmt.Errorf("%w: raft's log lacks entry %d", errLostEntries, index))
 }
 
 // release deletes the entries up to the base. Space becomes free a segment at a time.

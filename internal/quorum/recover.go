@@ -66,6 +66,7 @@ func (v *Voter) openLogs(dir string, state *raftState) error {
 	if v.log, err = openMetaLog(v.o.FS, dir, v.o.Log, synced, v.o.Logger); err != nil {
 		return err
 	}
+	v.log.spareSnapshots = 1
 	if err := v.recoverRaft(dir, state, quorum); err != nil {
 		return errors.Join(err, v.log.close())
 	}
@@ -95,11 +96,6 @@ func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) e
 	if err != nil {
 		return err
 	}
-	for _, d := range log.Damage() {
-		if d.From < durable && log.End().Offset >= durable {
-			return errors.Join(log.Close(), &damageError{filepath.Join(dir, raftDir), d.From, d.Reason})
-		}
-	}
 	v.state = state
 	if state == nil || !state.founded() {
 		err = v.adoptLog(log, quorum)
@@ -117,6 +113,12 @@ func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) e
 }
 
 func (v *Voter) openRaft(log *storage.Log) (err error) {
+	durable := int64(v.state.commit) + 1
+	for _, d := range log.Damage() {
+		if d.From < durable && d.To > int64(v.state.base.index)+1 && log.End().Offset >= durable {
+			return &damageError{filepath.Join(v.log.dir, raftDir), d.From, d.Reason}
+		}
+	}
 	if v.raft, err = openRaftLog(log, v.state); errors.Is(err, errLostEntries) {
 		return v.forgot("%w", err)
 	}
@@ -130,11 +132,14 @@ func (v *Voter) continueLog(log *storage.Log, quorum *quorumState) error {
 		return fmt.Errorf("the raft state in %s belongs to other controllers than node %d with directory %s: it was copied or meta.properties "+
 			"was changed; bring back what was there", v.log.dir, v.self.nodeID, v.self.directory)
 	}
-	if err := v.openRaft(log); err != nil {
-		return err
-	}
 	if quorum == nil {
 		quorum = new(quorumState)
+	}
+	if err := v.repairFromLog(log, quorum.LeaderEpoch); err != nil {
+		return err
+	}
+	if err := v.openRaft(log); err != nil {
+		return err
 	}
 	if !slices.Contains(s.voters, v.self) && s.mark.index == 0 && quorum.LeaderEpoch <= int32(s.term) {
 		v.copied = true

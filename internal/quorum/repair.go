@@ -2,10 +2,20 @@ package quorum
 
 import (
 	"errors"
+	"slices"
 
 	"ottla/internal/record"
 	"ottla/internal/storage"
 )
+
+// A voter has its recent metadata twice, so a start repairs any one corrupt file from the others:
+//
+//	corrupt                     is replaced by
+//	the metadata log            the newest snapshot and raft's log
+//	the newest snapshot         the one before it and the metadata log
+//	raft's log, up to the mark  the metadata log
+//
+// Its votes and the entries after the mark have no second copy.
 
 // findCorruption reads the log below offset synced, which was on the disk. It returns a
 // *damageError for the first batch there that is corrupt or missing. Other errors are the disk's.
@@ -56,4 +66,63 @@ func (v *Voter) raftSnapshot() (id SnapshotID, ok bool) {
 	s := v.state.snapshot
 	id, ok = newestOf(v.log)
 	return id, ok && s.index > 0 && id == SnapshotID{EndOffset: s.offset, Epoch: s.epoch}
+}
+
+// repairFromLog gives up a corrupt newest snapshot, and corrupt entries of raft's log, if the
+// metadata log has all that they had. Otherwise it changes nothing, and the start fails later.
+// epoch is that of quorum-state.
+func (v *Voter) repairFromLog(entries *storage.Log, epoch int32) error {
+	s, log := v.state, v.log.log
+	if s.mark.index == 0 || uint64(max(0, epoch)) > s.term || log.StartOffset() > s.mark.offset || log.End().Offset < s.mark.offset {
+		return nil
+	}
+	snapshots, snapshotErr := v.log.intactSnapshots()
+	entriesErr := findCorruptEntry(entries, s.base.index, s.mark.index)
+	if snapshotErr == nil && entriesErr == nil || !v.log.continues(snapshots) || v.log.findCorruption(s.mark.offset) != nil {
+		return nil
+	}
+	// A log that ends before the mark may also have lost entries after it.
+	dropsEntries := entriesErr != nil && entries.End().Offset > int64(s.mark.index)
+	if snapshotErr == nil && !dropsEntries {
+		return nil
+	}
+	if s.snapshot = (raftMark{}); dropsEntries {
+		s.base = s.mark
+		v.o.Logger.Error("raft's log is corrupt, and continues after what the metadata log has (check the disk)", "dir", v.log.dir, "error", entriesErr)
+	}
+	if err := v.saveState(); err != nil {
+		return err
+	}
+	return v.log.dropDamaged()
+}
+
+// intactSnapshots returns the snapshots up to the newest intact one, and why the newest is corrupt.
+func (m *metaLog) intactSnapshots() (ids []SnapshotID, corruption error) {
+	ids = m.view().snapshots
+	for i, id := range slices.Backward(ids) {
+		err := checkSnapshot(m.fs, checkpointPath(m.dir, id))
+		if err == nil {
+			return ids[:i+1], corruption
+		}
+		corruption = errors.Join(corruption, err)
+	}
+	return nil, corruption
+}
+
+// continues reports whether the log has all that follows some snapshots.
+func (m *metaLog) continues(ids []SnapshotID) bool {
+	return m.log.StartOffset() == 0 || len(ids) > 0 && m.log.StartOffset() <= ids[len(ids)-1].EndOffset
+}
+
+// findCorruptEntry returns why an entry of raft's log in (from, to] cannot be read; nil if all can.
+func findCorruptEntry(log *storage.Log, from, to uint64) error {
+	r := raftLog{log: log}
+	for from < to {
+		entries, err := r.load(from+1, scanBytes)
+		if err != nil {
+			return err
+		}
+		from += uint64(len(entries))
+	}
+	return nil
 }

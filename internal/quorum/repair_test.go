@@ -3,9 +3,11 @@ package quorum
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/test/testenv"
@@ -79,4 +81,148 @@ func TestNoRepairFromCorruptSnapshot(t *testing.T) {
 			corruptTopic(t, n.fs, firstSegment, 0) // fails unless the log still has it
 		})
 	}
+}
+
+// stoppedVoter returns the only voter of a cluster with ten topics, stopped. It has taken a
+// snapshot after each number of topics in saved, and keeps as few as it may.
+func stoppedVoter(t *testing.T, seed int, saved ...int) (*cluster, *node) {
+	c := newCluster(t, 1, uint64(seed))
+	c.log = LogOptions{SegmentBytes: 400, MaxBytes: 1}
+	n := c.nodes[0]
+	n.start()
+	for i := range 10 {
+		if c.propose(i); slices.Contains(saved, i+1) {
+			saveTopics(t, n, i+1)
+		}
+	}
+	n.stop()
+	return c, n
+}
+
+// filesOf returns the paths of the files in a directory whose names end in a suffix, sorted.
+func filesOf(n *node, dir, suffix string) (paths []string) {
+	entries, _ := n.fs.ReadDir(dir)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), suffix) {
+			paths = append(paths, dir+"/"+e.Name())
+		}
+	}
+	return paths
+}
+
+// TestAnyCorruptByteIsRepaired: a lone voter that has stopped keeps its topics, whichever byte of
+// its newest snapshot or of raft's log is corrupt. It also does at the start after that. Corruption
+// in the last segment can hide where raft's log ends: the voter then starts without that log.
+func TestAnyCorruptByteIsRepaired(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for _, saved := range [][]int{{5}, {2, 4, 7}} {
+		synctest.Test(t, func(t *testing.T) {
+			c, n := stoppedVoter(t, 1, saved...)
+			intact, snapshots := n.fs, filesOf(n, metadataDir, checkpointSuffix)
+			segments := filesOf(n, metadataDir+"/"+raftDir, ".log")
+			for _, path := range append(segments, snapshots[len(snapshots)-1]) {
+				content, _ := vfs.ReadFile(intact, path)
+				for at := 0; at < len(content); at += testenv.Stride(7) {
+					n.fs = intact.Crash(1, nil)
+					corrupt := slices.Clone(content)
+					corrupt[at] ^= 1 << (at % 8)
+					if err := vfs.WriteFileAtomic(n.fs, path, corrupt); err != nil {
+						t.Fatal(err)
+					}
+					for count := 11; count <= 12; count++ {
+						err := n.open()
+						if err != nil && count == 11 && path == segments[len(segments)-1] {
+							removeAll(t, n.fs, metadataDir+"/"+raftDir)
+							err = n.open()
+						}
+						if err != nil {
+							t.Fatalf("byte %d of %s: %v", at, path, err)
+						}
+						c.propose(count - 1)
+						if got := topics(t, n.voter); !slices.Equal(got, topicNames(count)) {
+							t.Errorf("byte %d of %s: topics %v", at, path, got)
+						}
+						n.stop()
+					}
+				}
+			}
+		})
+	}
+}
+
+// TestRepairFromLogIsInterrupted: both the newest snapshot and raft's log are corrupt. Wherever the
+// power fails during their repair, the next start has all records.
+func TestRepairFromLogIsInterrupted(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for at, interrupted := 0, true; interrupted; at += testenv.Stride(5) {
+			c, n := stoppedVoter(t, at, 2, 4, 7)
+			corruptTopicIn(t, n, filesOf(n, metadataDir, checkpointSuffix)[1:], 0)
+			corruptTopicIn(t, n, filesOf(n, metadataDir+"/"+raftDir, ".log"), 7)
+			interrupted = interruptRebuild(t, c, n, at)
+		}
+	})
+}
+
+// corruptTopicIn is corruptTopic for the first of some files that has the topic.
+func corruptTopicIn(t *testing.T, n *node, paths []string, number int) {
+	t.Helper()
+	for _, path := range paths {
+		if content, _ := vfs.ReadFile(n.fs, path); bytes.Contains(content, []byte(topicNames(number + 1)[number])) {
+			corruptTopic(t, n.fs, path, number)
+			return
+		}
+	}
+	t.Fatalf("none of %v has topic %d", paths, number)
+}
+
+// TestNoRepairFromCorruptLog: raft's log and the metadata log are both corrupt. Each has what the
+// other lacks, so the start gives up neither.
+func TestNoRepairFromCorruptLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, n := stoppedVoter(t, 1)
+		entries := filesOf(n, metadataDir+"/"+raftDir, ".log")
+		corruptTopicIn(t, n, entries, 3)
+		corruptTopicIn(t, n, filesOf(n, metadataDir, ".log"), 7)
+		if err := n.open(); err == nil {
+			n.stop()
+			t.Fatal("the voter has started")
+		}
+		if s, err := readState(n.fs, metadataDir); err != nil || s.base.index > 0 {
+			t.Errorf("raft's state is %+v, error %v; want all entries to count", s, err)
+		}
+		corruptTopicIn(t, n, entries, 7) // fails unless raft's log still has it
+	})
+}
+
+// TestRepairedVoterLeads: a follower needs entries that the leader has given up, and gets a
+// snapshot in their place.
+func TestRepairedVoterLeads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1)
+		defer c.stopAll()
+		repaired, behind, other := c.nodes[0], c.nodes[1], c.nodes[2]
+		c.propose(0)
+		c.converge()
+		behind.stop()
+		for i := 1; i < 10; i++ {
+			c.propose(i)
+		}
+		time.Sleep(time.Second) // until both have applied all
+		other.stop()
+		repaired.stop()
+		corruptTopicIn(t, repaired, filesOf(repaired, metadataDir+"/"+raftDir, ".log"), 5)
+		repaired.start()
+		behind.start()
+		for range 1000 {
+			if time.Sleep(100 * time.Millisecond); repaired.voter.LacksSnapshot() {
+				saveTopics(t, repaired, 10)
+			}
+		}
+		if got := topics(t, behind.voter); !slices.Equal(got, topicNames(10)) {
+			t.Errorf("the follower has the topics %v", got)
+		}
+	})
 }

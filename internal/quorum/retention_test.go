@@ -10,8 +10,8 @@ import (
 )
 
 // TestRetention: snapshots, and the segments of the log that they cover, are kept as long as
-// metadata.max.retention.bytes and .ms say, and the newest in any case. A snapshot is taken each
-// hour, five in all.
+// metadata.max.retention.bytes and .ms say, and the newest two in any case. A snapshot is taken
+// each hour, five in all.
 func TestRetention(t *testing.T) {
 	const taken = 5
 	for _, test := range []struct {
@@ -21,9 +21,9 @@ func TestRetention(t *testing.T) {
 	}{
 		{"without limits", LogOptions{MaxBytes: -1, MaxAge: -1}, taken},
 		{"defaults", LogOptions{}, taken},
-		{"by size", LogOptions{MaxBytes: 1, MaxAge: -1}, 1},
-		{"by age", LogOptions{MaxBytes: -1, MaxAge: 90 * time.Minute}, 2},
-		{"by either", LogOptions{MaxBytes: 1 << 20, MaxAge: 59 * time.Minute}, 1},
+		{"by size", LogOptions{MaxBytes: 1, MaxAge: -1}, 2},
+		{"by age", LogOptions{MaxBytes: -1, MaxAge: 150 * time.Minute}, 3},
+		{"by either", LogOptions{MaxBytes: 1 << 20, MaxAge: 59 * time.Minute}, 2},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestRetention(t *testing.T) {
 					c.propose(i)
 					saveTopics(t, n, i+1)
 				}
-				check := func(when string, restarted bool) {
+				check := func(when string) {
 					t.Helper()
 					snapshots, log := n.voter.log.view().snapshots, n.voter.log.log
 					if len(snapshots) != test.kept {
@@ -47,13 +47,6 @@ func TestRetention(t *testing.T) {
 					start := snapshots[0].EndOffset
 					if test.kept == taken {
 						start = 0
-					}
-					file := start
-					if test.kept == 1 {
-						file-- // the segment that is written to stays, with the last batch in it
-					}
-					if restarted {
-						start = file
 					}
 					entries, err := n.fs.ReadDir("/data/__cluster_metadata-0")
 					if err != nil {
@@ -67,7 +60,7 @@ func TestRetention(t *testing.T) {
 							first = e.Name()
 						}
 					}
-					if want := fmt.Sprintf("%020d.log", file); log.StartOffset() != start || first != want {
+					if want := fmt.Sprintf("%020d.log", start); log.StartOffset() != start || first != want {
 						t.Errorf("%s: the log begins at %d in %s, want %d in %s", when, log.StartOffset(), first, start, want)
 					}
 					if files != test.kept {
@@ -77,12 +70,12 @@ func TestRetention(t *testing.T) {
 						t.Errorf("%s: topics %v", when, got)
 					}
 				}
-				check("at the end", false)
+				check("at the end")
 				n.stop()
 				n.start()
 				defer n.stop()
 				c.leader(-1)
-				check("after a restart", true)
+				check("after a restart")
 			})
 		})
 	}
@@ -107,7 +100,7 @@ func TestLeaderOutlivesItsRecord(t *testing.T) {
 				leader := c.awaitAllVote()
 				_, epoch := leader.voter.Leader()
 				n := c.nodes[(leader.id+1)%3]
-				for i := range 2 {
+				for i := range 3 {
 					c.propose(i)
 					c.converge()
 					if !fetched {

@@ -244,7 +244,8 @@ func TestTamperedFiles(t *testing.T) {
 	}{
 		{"raft state garbage", "ottla-raft/state", func(t *testing.T, fs *vfs.Mem) { overwrite(t, fs, dir+"/ottla-raft/state", 20, 0xff) }},
 		{"quorum-state garbage", "quorum-state", func(t *testing.T, fs *vfs.Mem) { overwrite(t, fs, dir+"/quorum-state", 0, 'x') }},
-		{"raft's log corrupt", "corrupt", func(t *testing.T, fs *vfs.Mem) {
+		{"both logs corrupt", "corrupt", func(t *testing.T, fs *vfs.Mem) {
+			overwrite(t, fs, dir+"/00000000000000000000.log", 70, 0xff)
 			overwrite(t, fs, dir+"/ottla-raft/00000000000000000001.log", 70, 0xff)
 		}},
 		{"raft's log lost", "raft's log", func(t *testing.T, fs *vfs.Mem) {

@@ -93,13 +93,14 @@ func drawTopicDamage(d *draw) string { return drawDamage(d) + " topic=" + d.topi
 // corruptible are the ends of the names of the files that corrupt draws from. "any" is every file
 // of the partition and its log directory, so that a new kind of file is covered from the start.
 // "header" is a base offset or a leader epoch in a .log file, which no CRC covers. "delta" is the
-// last offset delta of a segment's last batch, which a start reads without checking the CRC.
+// last offset delta of a segment's last batch, which a start reads without checking the CRC. The
+// metadata log also has "raft", a .log file of raft's log.
 var corruptible = []string{".log", ".log", "header", "header", "index", ".snapshot", "leader-epoch-checkpoint", "partition.metadata",
 	"log-start-offset-checkpoint", "log-start-offset-checkpoint", "log-start-offset-checkpoint", "offset-checkpoint", "any", "any", "delta"}
 
 func drawCorrupt(d *draw) string {
 	if d.chance(8) {
-		return drawDamage(d) + " topic=" + quorum.Topic + " file=.log"
+		return drawDamage(d) + " topic=" + quorum.Topic + pick(d, " file=.log", " file=.log", " file=.checkpoint", " file=raft how=stop")
 	}
 	return drawTopicDamage(d) + " file=" + pick(d, corruptible...)
 }
@@ -109,15 +110,25 @@ func drawCorrupt(d *draw) string {
 func corrupt(r *run, s step) {
 	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
 		dir, suffix := partitionDir(m, s.text("topic")), strings.NewReplacer("header", ".log", "delta", ".log").Replace(s.text("file"))
-		files := slices.DeleteFunc(append(filesIn(m.disk, dir), filesIn(m.disk, path.Dir(dir))...), func(f file) bool {
+		if suffix == "raft" && dir != "" {
+			dir, suffix = path.Join(dir, "ottla-raft"), ".log"
+		}
+		files := filesIn(m.disk, dir)
+		if s.text("topic") != quorum.Topic {
+			files = append(files, filesIn(m.disk, path.Dir(dir))...)
+		}
+		files = slices.DeleteFunc(files, func(f file) bool {
 			return f.size == 0 || path.Base(f.path) == "meta.properties" || suffix != "any" && !strings.HasSuffix(f.path, suffix)
 		})
 		if dir == "" || len(files) == 0 {
 			return ""
 		}
 		name := pick(rng, files...).path
-		if s.text("file") == "header" {
+		switch s.text("file") {
+		case "header":
 			name = pick(rng, name, files[len(files)-1].path) // the end of a log has the fewest witnesses
+		case ".checkpoint":
+			name = files[len(files)-1].path // a start reads only the newest
 		}
 		data, err := vfs.ReadFile(m.disk, name)
 		must(err)
@@ -131,7 +142,7 @@ func corrupt(r *run, s step) {
 			const deltaEnd = 26 // its lowest byte
 			at = batches[len(batches)-1] + deltaEnd - pick(rng, 0, rng.IntN(4))
 		}
-		if digits := digitsOf(string(data), s.text("topic")); strings.HasSuffix(name, "checkpoint") && len(digits) > 0 {
+		if digits := digitsOf(string(data), s.text("topic")); strings.HasSuffix(name, "-checkpoint") && len(digits) > 0 {
 			at = pick(rng, digits[0], pick(rng, digits...)) // a leading digit does most harm
 			bit = digitFlip(data[at], rng)
 		}
