@@ -295,6 +295,9 @@ func (f *fetching) look(c candidate) {
 	}
 	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = r.read.HighWatermark, r.read.LastStableOffset, r.read.LogStartOffset
 	r.RecordsSize, r.SyncTo, r.Compaction = r.read.Slice.Size(), r.read.SyncTo, r.read.Compaction
+	if r.OpenTxns = r.read.OpenTxns; len(r.OpenTxns) > 0 && r.HighWatermark != r.sentHighWatermark {
+		f.urgent = true // a new follower may be joining the ISR by this fetch
+	}
 	if d := r.read.Diverging; d != nil {
 		r.DivergingEpoch = protocol.EpochEndOffset{Epoch: d.Epoch, EndOffset: d.Offset}
 		f.urgent = true

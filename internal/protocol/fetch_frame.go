@@ -65,6 +65,8 @@ type FetchPartition struct {
 	SyncTo int64
 	// Compaction is for a follower of a compacted partition. Only ottla's brokers know it.
 	Compaction FetchCompaction
+	// OpenTxns are for a follower of a mirrored partition. Only ottla's brokers know them.
+	OpenTxns []OpenTxn
 }
 
 // An EpochEndOffset is the end of a leader epoch, or the id of a snapshot.
@@ -250,6 +252,10 @@ func (p *FetchPartition) appendTags(b []byte) []byte {
 	if p.Compaction.Present {
 		b[count]++
 		b = p.Compaction.appendTag(b)
+	}
+	if len(p.OpenTxns) > 0 {
+		b[count]++
+		b = appendOpenTxns(b, p.OpenTxns)
 	}
 	return b
 }

@@ -59,6 +59,8 @@ type ReadResult struct {
 	SyncTo int64
 	// Compaction is what a follower has to know about the compaction of the log.
 	Compaction protocol.FetchCompaction
+	// OpenTxns are the transactions that the follower of a mirrored partition has to take over.
+	OpenTxns []protocol.OpenTxn
 	// Diverging is set if the reader's log is not a prefix of this one and must be cut first;
 	// nothing was read then.
 	Diverging *EpochEnd
@@ -243,6 +245,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 		p.followerBlocked(v, f.Replica, o.Offset, err)
 	}
 	r.SyncTo, r.Held, r.LogStartOffset = syncTo, held, v.log.VerifiedStart()
+	r.OpenTxns = v.txnsBefore(f.LogStartOffset, o.Offset)
 	return r, err
 }
 

@@ -174,6 +174,9 @@ func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.
 	if err := p.admit(g, told, rp.LogStartOffset, leader); err != nil {
 		return err
 	}
+	if err := p.inheritTxns(g.epoch, told, protocol.OpenTxnsOf(rp)); err != nil {
+		return err
+	}
 	if err := p.AppendAsFollower(g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset); err != nil {
 		return err
 	}

@@ -123,7 +123,8 @@ func (l *Log) pendingReset(offset int64) int32 {
 // that its leader knows before it stops. A replica may still have one for two reasons:
 //
 //   - An unclean election has lost the marker. The new leader must abort the transaction again.
-//   - Its records were deleted before that leader became a replica. No marker will come.
+//   - That leader lacked it, since its records were deleted and the leader's producer snapshots
+//     were corrupt. No marker will come. See also [Log.InheritTxns].
 //
 // A replica cannot tell which. So it keeps the transaction until a marker ends it, its records are
 // deleted, or a batch has its producer id. A marker with this epoch leaves no producer state, which

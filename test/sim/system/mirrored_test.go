@@ -114,9 +114,6 @@ func (h *commonHistory) settleCopies() {
 			}
 			own := markers[c.producer]
 			i, _ := slices.BinarySearch(own, c.offset)
-			if i == len(own) && m.mayKeepUnendedAt(c.offset) {
-				continue
-			}
 			c.txn.outcome = origin.txn.outcome
 			if c.offset >= 0 && i < len(own) && own[i] >= m.end {
 				c.txn.outcome = aborted
@@ -166,15 +163,6 @@ func (m *mirrored) mayDifferAt(offset int64) bool {
 // takes a lag of delete.retention.ms, which any fault causes unless the plan makes that long.
 func (m *mirrored) mayMissMarkers() bool {
 	return m.from.topic.everHadPolicy("compact") && m.from.topic.deleteRetention() < time.Hour
-}
-
-// mayKeepUnendedAt reports whether the copy may keep a record of a transaction that never gets a
-// marker: its source is a mirror that may have deleted the record before it failed over. A batch
-// with the same producer id then commits it. docs/explain/limitations.md has that.
-func (m *mirrored) mayKeepUnendedAt(offset int64) bool {
-	up := m.from.mirrored
-	keeps := m.keepsRecords() || m.from.topic.settings["remote.storage.enable"].everHad("true") // for the grace time
-	return keeps && up != nil && up.stopped && offset < up.end && m.from.mayStartAfter(offset)
 }
 
 // mayStartAfter reports whether anything may have moved a partition's log start beyond an offset.
