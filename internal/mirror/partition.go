@@ -19,7 +19,8 @@ type partition struct {
 	key    topicpartition.ByID // in this cluster
 	logger *slog.Logger
 	state  atomic.Pointer[metadata.Partition]
-	copier atomic.Pointer[copier] // nil if it has none; only the link's goroutine changes it
+	copier atomic.Pointer[copier]       // nil if it has none; only the link's goroutine changes it
+	older  atomic.Pointer[olderRecords] // nil unless the source starts earlier; the watcher sets it
 	// steppedIn is the leader epoch in which the controller has taken a step, and goneSince when
 	// the source began to lack the partition. Only the link's goroutine uses them.
 	steppedIn int32

@@ -64,11 +64,15 @@ func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartition
 				row.Start, row.End = r.LogStartOffset(), r.HighWatermark()
 				row.Durable = min(r.DurableOffset(), row.End)
 			}
-			if p := led[topicpartition.ByID{TopicID: t.ID, Partition: id}]; p != nil && leads {
+			p := led[topicpartition.ByID{TopicID: t.ID, Partition: id}]
+			if p != nil && leads {
 				p.describe(&row, m, cleanups[t.Name].lagLimit, now)
 			}
 			if _, source, surveyErr := seen.find(t.Name, id, state.Mirrored); surveyErr == nil && row.Problem == "" && row.End >= 0 && row.Phase == protocol.PhaseMirroring {
 				describeMissedMarker(&row, r.LastStableOffset(), source)
+			}
+			if p != nil && leads && row.Problem == "" && row.Phase == protocol.PhaseMirroring {
+				p.describeOlder(&row)
 			}
 			status.Partitions = append(status.Partitions, row)
 		}

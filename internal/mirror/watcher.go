@@ -85,6 +85,7 @@ func (w *watcher) look(ctx context.Context) error {
 	w.link.wake()
 	w.link.failures.note(startsDoNotFollow, w.update(ctx, partitions, found, false))
 	w.readCleanups(ctx, names)
+	w.findOlder(ctx, partitions, found)
 	return nil
 }
 

@@ -238,7 +238,8 @@ const (
 	SourceDeleted   MirrorProblem = "source_deleted" // records that were not copied, or the topic
 	MirrorBlocked   MirrorProblem = "blocked"        // by an error that has lasted for a while
 	LagNearsLimit   MirrorProblem = "lag_nears_limit"
-	LateWrites      MirrorProblem = "late_writes" // at the source, after a promotion
+	LateWrites      MirrorProblem = "late_writes"     // at the source, after a promotion
+	OlderAtSource   MirrorProblem = "older_at_source" // records before the copy's start
 )
 
 // A ProbeMirrorRequest has a broker ask a mirror's source whether its clients have stopped.

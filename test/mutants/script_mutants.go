@@ -406,4 +406,52 @@ var scriptMutants = []mutant{
 		new:    "if p.dropped && false && slices",
 		script: "follower-drops-response.txt",
 	},
+	{
+		name: "a missed deletion by another registry keeps its id", file: "internal/schema/registry/state/state.go",
+		old:    "if c.Compacted {",
+		new:    "if c.Compacted && false {",
+		script: "registry-foreign-import-while-away.txt",
+	},
+	{
+		name: "an ignored import does not take the id that has become free", file: "internal/schema/registry/state/ignored.go",
+		old:    "if !s.isIDTaken(r.Version) {",
+		new:    "if !s.isIDTaken(r.Version) && false {",
+		script: "registry-foreign-import-while-away.txt",
+	},
+	{
+		name: "a mirror's new replica does not learn of a deleted transaction", file: "internal/storage/inherited_txns.go",
+		old:    "if s.byID[t.ProducerID] != nil {",
+		new:    "if s.byID[t.ProducerID] != nil || true {",
+		script: "mirror-chain-deleted-transaction.txt",
+	},
+	{
+		name: "a crash takes what a mirror's replica has learnt of a deleted transaction", file: "internal/storage/inherited_txns.go",
+		old:    "if changed {\n\t\tl.snap",
+		new:    "if changed && false {\n\t\tl.snap",
+		script: "mirror-chain-deleted-transaction.txt",
+	},
+	{
+		name: "a voter keeps no spare snapshot", file: "internal/quorum/recover.go",
+		old:    "v.log.spareSnapshots = 1",
+		new:    "v.log.spareSnapshots = 0",
+		script: "corrupt-metadata-snapshot.txt",
+	},
+	{
+		name: "raft's corrupt log is not repaired", file: "internal/quorum/repair.go",
+		old:    "dropsEntries := entriesErr != nil &&",
+		new:    "dropsEntries := entriesErr != nil && false &&",
+		script: "corrupt-raft-log.txt",
+	},
+	{
+		name: "a mirror does not report undeleted records that it lacks", file: "internal/mirror/older.go",
+		old:    "sp.start < older.start {",
+		new:    "sp.start < older.start && false {",
+		script: "mirror-begins-before-undelete.txt",
+	},
+	{
+		name: "a mirror reports records that its retention has deleted", file: "internal/mirror/older.go",
+		old:    "if retention < 0 {",
+		new:    "if retention < 0 || true {",
+		script: "mirror-retention-ahead-of-source.txt",
+	},
 }

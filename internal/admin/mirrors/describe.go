@@ -53,7 +53,7 @@ type Partition struct {
 	LagSeconds   float64                `json:"lag_seconds" doc:"since it last had all records of the source; -1 if unknown"`
 	LimitSeconds float64                `json:"limit_seconds" doc:"the lag at which the source may delete what is not copied; -1 for none or unknown"`
 	Aborted      int64                  `json:"aborted_transactions" doc:"when it stopped; -1 before"`
-	Problem      protocol.MirrorProblem `json:"problem" doc:"empty, source_truncated, source_recreated, source_deleted, blocked, lag_nears_limit or late_writes"`
+	Problem      protocol.MirrorProblem `json:"problem" doc:"empty, source_truncated, source_recreated, source_deleted, blocked, lag_nears_limit, late_writes or older_at_source"`
 	Message      string                 `json:"message" doc:"the problem's cause and remedy"`
 
 	durable       int64

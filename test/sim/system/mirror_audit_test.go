@@ -113,15 +113,23 @@ func (m *mirror) checkRest(c, source *client, p *partition, row protocol.MirrorP
 }
 
 // checkStable returns an error unless a partition that has caught up reports a problem exactly if a
-// transaction that has ended at the source is open in it.
+// transaction that has ended at the source is open in it. A source that was a mirror must have
+// ended those whose records it has deleted too.
 func (m *mirror) checkStable(c, source *client, p *partition, row protocol.MirrorPartition) error {
 	own, err := c.fetch(p, row.End, 0)
 	other, sourceErr := source.fetch(p.mirrored.from, row.End, 0)
 	var want protocol.MirrorProblem
+	if row.Problem == protocol.OlderAtSource && other.logStart < own.logStart {
+		want = row.Problem // the source has undeleted records, or the retention was raised
+	}
 	if other.logStart <= own.lastStable && own.lastStable < other.lastStable {
 		want = protocol.SourceDeleted
 	}
-	if err != nil || sourceErr != nil || row.Problem != want {
+	unended := own.lastStable < other.lastStable && want != protocol.SourceDeleted && p.mirrored.from.mirrored != nil &&
+		get(c.history, func() bool {
+			return !p.mirrored.mayMissMarkers() && !p.mirrored.from.unclean && !m.source.history.beyondBudget
+		})
+	if err != nil || sourceErr != nil || row.Problem != want || unended {
 		return errors.Join(err, sourceErr, fmt.Errorf("the last stable offset is %d, and %d at the source", own.lastStable, other.lastStable))
 	}
 	return nil
