@@ -13,6 +13,11 @@ import (
 // SaveSnapshot implements [Quorum]. It also deletes the raft entries that the snapshot before this
 // one covers.
 func (v *Voter) SaveSnapshot(id SnapshotID, write func(emit func(value []byte)) error) error {
+	// A replay passes offsets that raft's log no longer has after a repair or a takeover.
+	tooEarly := false
+	if err := v.call(context.Background(), func() error { tooEarly = id.EndOffset < v.state.base.offset; return nil }); err != nil || tooEarly {
+		return err
+	}
 	saved, err := v.log.saveSnapshot(id, time.Now().UnixMilli(), write)
 	if err != nil || !saved {
 		return err
@@ -30,7 +35,7 @@ func (v *Voter) SaveSnapshot(id SnapshotID, write func(emit func(value []byte)) 
 
 // LacksSnapshot reports whether another node waits for a snapshot that is still to be written. So
 // it is after this voter has gone on from the log of Apache Kafka, and when the newest one is
-// damaged.
+// damaged. After a repair this voter needs one itself.
 func (v *Voter) LacksSnapshot() bool { return v.raft.lacking.Load() }
 
 // compact deletes the raft entries up to the last snapshot but one. The new snapshot, id, ends at

@@ -13,8 +13,8 @@
 //   - the metadata log: metalog.go, control.go, checkpoint.go (snapshots); who reads it, cursor.go
 //   - what a voter keeps beside it: statefile.go, raftlog.go with entry.go, voted.go. Their bytes
 //     are drawn in docs/reference/format/raft.md
-//   - a start: recover.go with openlog.go, sound.go and repair.go; takeover.go and inherit.go if
-//     Apache Kafka wrote the log, with its quorumstate.go
+//   - a start: recover.go with openlog.go, sound.go, lost_entries.go and repair.go; takeover.go and
+//     inherit.go if Apache Kafka wrote the log, with its quorumstate.go
 //   - short logs: compact.go, and transfer.go for who lacks what was deleted
 //   - nodes that do not vote: observer.go asks, with history.go; serve.go answers
 //   - when it goes wrong: stall.go logs why nothing commits; survivor.go recovers a quorum that

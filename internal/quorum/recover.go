@@ -92,6 +92,16 @@ func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) e
 			return err
 		}
 	}
+	// Raft's log counts unless another program has written since, or the state is an older copy.
+	if state != nil && state.founded() && v.leastTerm == 0 && (quorum == nil || uint64(max(0, quorum.LeaderEpoch)) <= state.term) {
+		err := checkEntriesKept(v.o.FS, filepath.Join(dir, raftDir), state.mark.index)
+		if errors.Is(err, errLostEntries) {
+			return v.forgot("%w", err)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	log, err := openLog(v.o.FS, filepath.Join(dir, raftDir), raftDir, uuid.Zero, v.o.Log.raftConfig(), durable, v.o.Logger)
 	if err != nil {
 		return err
@@ -135,12 +145,14 @@ func (v *Voter) continueLog(log *storage.Log, quorum *quorumState) error {
 	if quorum == nil {
 		quorum = new(quorumState)
 	}
-	if err := v.repairFromLog(log, quorum.LeaderEpoch); err != nil {
+	repaired, err := v.repairFromLog(log, quorum.LeaderEpoch)
+	if err != nil {
 		return err
 	}
 	if err := v.openRaft(log); err != nil {
 		return err
 	}
+	v.raft.lacking.Store(repaired) // a new snapshot is the second copy again
 	if !slices.Contains(s.voters, v.self) && s.mark.index == 0 && quorum.LeaderEpoch <= int32(s.term) {
 		v.copied = true
 		if v.raft.last > 0 { // a crash came before raft's first entries replaced it
@@ -152,6 +164,10 @@ func (v *Voter) continueLog(log *storage.Log, quorum *quorumState) error {
 	foreign, err := v.foreignTail(quorum.LeaderEpoch)
 	if err != nil {
 		return err
+	}
+	// Other controllers would have begun an epoch. So this one has applied entries that are gone.
+	if foreign && len(s.voters) > 1 && uint64(max(0, quorum.LeaderEpoch, v.log.log.LatestEpoch())) <= s.term {
+		return v.forgot("%w: %s has records that raft's log lacks", errLostEntries, v.log.dir)
 	}
 	if err := v.log.findCorruption(s.mark.offset); err != nil {
 		if foreign { // raft's log lacks what the other program has written

@@ -8,7 +8,7 @@ import (
 	"ottla/internal/storage"
 )
 
-// A voter has its recent metadata twice, so a start repairs any one corrupt file from the others:
+// A voter has its recent metadata twice, so a start repairs one corrupt file from the others:
 //
 //	corrupt                     is replaced by
 //	the metadata log            the newest snapshot and raft's log
@@ -71,29 +71,30 @@ func (v *Voter) raftSnapshot() (id SnapshotID, ok bool) {
 // repairFromLog gives up a corrupt newest snapshot, and corrupt entries of raft's log, if the
 // metadata log has all that they had. Otherwise it changes nothing, and the start fails later.
 // epoch is that of quorum-state.
-func (v *Voter) repairFromLog(entries *storage.Log, epoch int32) error {
+func (v *Voter) repairFromLog(entries *storage.Log, epoch int32) (repaired bool, err error) {
 	s, log := v.state, v.log.log
 	if s.mark.index == 0 || uint64(max(0, epoch)) > s.term || log.StartOffset() > s.mark.offset || log.End().Offset < s.mark.offset {
-		return nil
+		return false, nil
 	}
 	snapshots, snapshotErr := v.log.intactSnapshots()
 	entriesErr := findCorruptEntry(entries, s.base.index, s.mark.index)
 	if snapshotErr == nil && entriesErr == nil || !v.log.continues(snapshots) || v.log.findCorruption(s.mark.offset) != nil {
-		return nil
+		return false, nil
 	}
-	// A log that ends before the mark may also have lost entries after it.
-	dropsEntries := entriesErr != nil && entries.End().Offset > int64(s.mark.index)
+	// A log that does not span the mark may also have lost entries after it.
+	next := int64(s.mark.index) + 1
+	dropsEntries := entriesErr != nil && entries.StartOffset() <= next && next <= entries.End().Offset
 	if snapshotErr == nil && !dropsEntries {
-		return nil
+		return false, nil
 	}
 	if s.snapshot = (raftMark{}); dropsEntries {
 		s.base = s.mark
 		v.o.Logger.Error("raft's log is corrupt, and continues after what the metadata log has (check the disk)", "dir", v.log.dir, "error", entriesErr)
 	}
 	if err := v.saveState(); err != nil {
-		return err
+		return false, err
 	}
-	return v.log.dropDamaged()
+	return true, v.log.dropDamaged()
 }
 
 // intactSnapshots returns the snapshots up to the newest intact one, and why the newest is corrupt.

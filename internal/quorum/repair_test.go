@@ -226,3 +226,23 @@ func TestRepairedVoterLeads(t *testing.T) {
 		}
 	})
 }
+
+// TestSnapshotAfterRepair: a repaired voter asks for a snapshot. It skips one that its controller
+// takes while it replays entries that raft's log has given up.
+func TestSnapshotAfterRepair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, n := stoppedVoter(t, 1)
+		corruptTopicIn(t, n, filesOf(n, metadataDir+"/"+raftDir, ".log"), 3)
+		n.start()
+		defer n.stop()
+		c.leader(0)
+		early := SnapshotID{EndOffset: 5, Epoch: n.voter.log.log.EpochAt(4)}
+		if err := n.voter.SaveSnapshot(early, func(func([]byte)) error { return nil }); err != nil || !n.voter.LacksSnapshot() {
+			t.Errorf("an early snapshot: error %v; one is still lacking: %t", err, n.voter.LacksSnapshot())
+		}
+		saveTopics(t, n, 10)
+		if files := filesOf(n, metadataDir, checkpointSuffix); len(files) != 1 || n.voter.LacksSnapshot() {
+			t.Errorf("the snapshots are %v; one is still lacking: %t", files, n.voter.LacksSnapshot())
+		}
+	})
+}

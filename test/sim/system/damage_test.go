@@ -100,7 +100,10 @@ var corruptible = []string{".log", ".log", "header", "header", "index", ".snapsh
 
 func drawCorrupt(d *draw) string {
 	if d.chance(8) {
-		return drawDamage(d) + " topic=" + quorum.Topic + pick(d, " file=.log", " file=.log", " file=.checkpoint", " file=raft how=stop")
+		if d.controllers > 1 { // a controller may refuse these, and is replaced then
+			return drawDamage(d) + " topic=" + quorum.Topic + " file=" + pick(d, ".log", ".checkpoint", "raft")
+		}
+		return drawDamage(d) + " topic=" + quorum.Topic + " file=.log"
 	}
 	return drawTopicDamage(d) + " file=" + pick(d, corruptible...)
 }
@@ -108,7 +111,8 @@ func drawCorrupt(d *draw) string {
 // corrupt flips a bit in a file of partition 0 of a topic, or of its log directory. In a text file
 // it turns a digit into another one, which no parser notices.
 func corrupt(r *run, s step) {
-	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
+	mayCostVote := r.controllers > 1 && s.text("topic") == quorum.Topic && s.text("file") != ".log"
+	damage(r, s, r.target(s), harm{replicas: true, vote: mayCostVote, latent: true}, func(m *machine, rng *rand.Rand) string {
 		dir, suffix := partitionDir(m, s.text("topic")), strings.NewReplacer("header", ".log", "delta", ".log").Replace(s.text("file"))
 		if suffix == "raft" && dir != "" {
 			dir, suffix = path.Join(dir, "ottla-raft"), ".log"
