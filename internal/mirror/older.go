@@ -23,6 +23,8 @@ type olderRecords struct {
 	olderQuestion
 	at   time.Time // of the response
 	from int64     // the first offset that the copy lacks; -1 if it lacks none
+	// failed says that the source has responded with an error.
+	failed bool
 }
 
 // An olderQuestion is all that the result depends on, except the time.
@@ -55,7 +57,7 @@ func (w *watcher) questionFor(p *partition, found *survey) (q olderQuestion, due
 		return q, false
 	}
 	last := p.older.Load()
-	return q, last == nil || time.Since(last.at) >= olderInterval && (last.olderQuestion != q || last.from >= 0)
+	return q, last == nil || time.Since(last.at) >= olderInterval && (last.olderQuestion != q || last.from >= 0 || last.failed)
 }
 
 // findOlder notes which of some partitions lack records that the source has before their start.
@@ -78,10 +80,12 @@ func (w *watcher) findOlder(ctx context.Context, partitions map[topicpartition.B
 		}
 		for _, p := range asked {
 			older := olderRecords{olderQuestion: questions[p], at: time.Now(), from: -1}
-			_, sp, err := kept.find(p.topic, p.key.Partition, p.state.Load().Mirrored)
-			if err != nil {
-				older.olderQuestion = olderQuestion{} // so that it is asked again
-			} else if sp.start < older.start {
+			switch _, sp, err := kept.find(p.topic, p.key.Partition, p.state.Load().Mirrored); {
+			case err != nil: // the last result stands until the next attempt
+				if older.failed = true; p.older.Load() != nil {
+					older.from = p.older.Load().from
+				}
+			case sp.start < older.start:
 				older.from = sp.start
 			}
 			p.older.Store(&older)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -270,6 +271,9 @@ func (s *source) listOffsets(ctx context.Context, to *survey, leader int32, topi
 		for _, t := range resp.Topics {
 			for _, rp := range t.Partitions {
 				p := missing[key{t.Topic, rp.Partition}]
+				if rp.Offset < 0 && b.timestamp >= 0 { // no record is as young
+					rp.Offset = math.MaxInt64
+				}
 				if p == nil || rp.ErrorCode == 0 && rp.Offset < 0 {
 					continue
 				}
