@@ -39,7 +39,7 @@ type report struct {
 // within returns the report without the tail that a lineage excludes. l may be nil.
 func (r report) within(l *metadata.Lineage) report {
 	for n := len(r.Epochs); n > 0 && l.Excludes(r.Epochs[n-1].Epoch); n-- {
-		r.EndOffset, r.Epochs = r.Epochs[n-1].StartOffset, r.Epochs[:n-1]
+		r.EndOffset, r.Epochs, r.Doubted = r.Epochs[n-1].StartOffset, r.Epochs[:n-1], false
 	}
 	return r
 }
@@ -130,19 +130,31 @@ func (b *ballot) best(eligible func(report) bool) (best report, ok bool) {
 }
 
 // compare orders logs by the leader epoch of the last batch, then by the log end offset. A log
-// whose records were all deleted has no last batch, and goes by its end alone.
+// whose records were all deleted has no last batch, and goes by its end alone. A doubted batch only
+// breaks a tie: without durable acks it may have been acknowledged.
 func (r report) compare(o report) int {
 	byEpoch := 0
 	if len(r.Epochs) > 0 && len(o.Epochs) > 0 {
 		byEpoch = cmp.Compare(r.Epochs[len(r.Epochs)-1].Epoch, o.Epochs[len(o.Epochs)-1].Epoch)
 	}
-	return cmp.Or(byEpoch, cmp.Compare(r.EndOffset, o.EndOffset))
+	byDoubted := 0
+	switch {
+	case r.Doubted && !o.Doubted:
+		byDoubted = 1
+	case o.Doubted && !r.Doubted:
+		byDoubted = -1
+	}
+	return cmp.Or(byEpoch, cmp.Compare(r.EndOffset, o.EndOffset), byDoubted)
 }
 
 // contains reports whether o's log is known to be a prefix of r's. Two logs that have a batch of
 // the same leader epoch at the same offset are equal up to there (KIP-101). Below r's log start
-// offset there is nothing to compare, and nothing to lose: those records were deleted.
+// offset there is nothing to compare, and nothing to lose: those records were deleted. A doubted
+// batch cannot be compared, and with durable acks it was not acknowledged.
 func (r report) contains(o report) bool {
+	if o.Doubted && !o.DurableAcks {
+		return false
+	}
 	if o.EndOffset <= r.StartOffset {
 		return true
 	}

@@ -45,6 +45,11 @@ func TestBestLog(t *testing.T) {
 		{name: "a tail that is yet to be truncated, and an old copy", logs: [3]string{"", "0@0 ..2", "0@0 1@4 ..6"}, lineage: skips1, want: 3},
 		{name: "a batch after the lineage", logs: [3]string{"", "0@0 ..9", "0@0 1@4 3@6 ..7"}, lineage: skips1, want: 3},
 
+		{name: "an old copy with a doubted batch", logs: [3]string{"", "0@0 ..4 doubted", "0@0 ..5"}, want: 3},
+		{name: "a doubted batch breaks a tie", logs: [3]string{"", "0@0 ..4", "0@0 ..4 doubted"}, want: 3},
+		{name: "an outsider against a doubted batch", logs: [3]string{"0@0 ..9", "0@0 ..4 doubted", ""}, waited: timeout, want: 1},
+		{name: "the same, without durable acks", logs: [3]string{"0@0 ..9", "0@0 ..4 doubted", "0@0 ..4"}, volatile: true, want: 2},
+
 		{name: "intact before incomplete", logs: [3]string{"", "0@0 ..9 incomplete", "0@0 ..9"}, want: 3},
 		{name: "incomplete, but the longest", logs: [3]string{"", "0@0 ..9 incomplete", "0@0 ..5"}, want: 2},
 		{name: "the longest has a hole", logs: [3]string{"", "0@0 ..9 corrupt", "0@0 ..5"}, want: 3},
@@ -87,6 +92,8 @@ func parseLogEnd(t *testing.T, text string) (log protocol.LogEnd) {
 			log.Epochs = append(log.Epochs, protocol.LogEndEpoch{Epoch: int32(integer(epoch)), StartOffset: integer(start)})
 		} else if end, ok := strings.CutPrefix(word, ".."); ok {
 			log.EndOffset = integer(end)
+		} else if word == "doubted" {
+			log.Doubted = true
 		} else {
 			log.Incomplete, log.Corrupt = true, word == "corrupt"
 		}

@@ -39,6 +39,9 @@ type LogEnd struct {
 	// because it is corrupt. The request is void once the partition has left PartitionEpoch.
 	Withdraws      bool
 	PartitionEpoch int32
+	// Doubted: one more batch follows EndOffset. A crash has left nothing that confirms its leader
+	// epoch, so it says nothing of what the log has in common with another.
+	Doubted bool
 }
 
 // NoLog is the EndOffset of a replica that has no log.

@@ -114,6 +114,9 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 		return end
 	}
 	end.StartOffset, end.EndOffset, end.Corrupt = log.StartOffset(), log.End().Offset, len(log.Damage()) > 0
+	if from := log.DoubtedFrom(); from < end.EndOffset {
+		end.EndOffset, end.Doubted = from, true
+	}
 	end.Incomplete = end.Corrupt || p.incomplete.Load()
 	for _, e := range lastEpochs(log.BatchEpochs()) {
 		end.Epochs = append(end.Epochs, protocol.LogEndEpoch{Epoch: e.Epoch, StartOffset: e.Offset})

@@ -444,8 +444,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a mirror does not report undeleted records that it lacks", file: "internal/mirror/older.go",
-		old:    "sp.start < older.start {",
-		new:    "sp.start < older.start && false {",
+		old:    "case sp.start < older.start:",
+		new:    "case sp.start < older.start && false:",
 		script: "mirror-begins-before-undelete.txt",
 	},
 	{
@@ -453,5 +453,11 @@ var scriptMutants = []mutant{
 		old:    "if retention < 0 {",
 		new:    "if retention < 0 || true {",
 		script: "mirror-retention-ahead-of-source.txt",
+	},
+	{
+		name: "a doubted batch counts for the epoch before it", file: "internal/replica/leader_recovery.go",
+		old:    "from < end.EndOffset {",
+		new:    "from < end.EndOffset && false {",
+		script: "old-copy-with-one-truncated-batch.txt",
 	},
 }
