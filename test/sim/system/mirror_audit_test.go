@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/protocol"
@@ -154,6 +155,8 @@ func (m *mirror) compare(c, source *client, p *partition) {
 			switch copied, ok := own.at(s.at); {
 			case ok && (copied.origin != s.entry || exact && copied.hidden != s.hidden):
 				return violationf("mirror-differs", "offset %d has record %d, hidden %v, and at the source record %d, hidden %v", s.at, copied.id, copied.hidden, s.id, s.hidden)
+			case !ok && c.history.damaged && p.mirrored.copies[s.entry] != nil && p.mirrored.copies[s.entry].mayBeDeleted(time.Now()):
+				// It is corrupt in one replica, and the retention of the others has deleted it.
 			case !ok && own.from <= s.at && s.at < own.to && !p.topic.everHadPolicy("compact"):
 				return violationf("mirror-differs", "offset %d has no record, and at the source record %d", s.at, s.id)
 			}
