@@ -155,9 +155,11 @@ func (m *mirror) compare(c, source *client, p *partition) {
 			switch copied, ok := own.at(s.at); {
 			case ok && (copied.origin != s.entry || exact && copied.hidden != s.hidden):
 				return violationf("mirror-differs", "offset %d has record %d, hidden %v, and at the source record %d, hidden %v", s.at, copied.id, copied.hidden, s.id, s.hidden)
-			case !ok && c.history.damaged && p.mirrored.copies[s.entry] != nil && p.mirrored.copies[s.entry].mayBeDeleted(time.Now()):
-				// It is corrupt in one replica, and the retention of the others has deleted it.
 			case !ok && own.from <= s.at && s.at < own.to && !p.topic.everHadPolicy("compact"):
+				if e := p.mirrored.copies[s.entry]; c.history.damaged && e != nil && e.mayBeDeleted(time.Now()) {
+					p.mirrored.lacksCorrupt = true
+					continue
+				}
 				return violationf("mirror-differs", "offset %d has no record, and at the source record %d", s.at, s.id)
 			}
 		}
@@ -273,7 +275,8 @@ func (m *mirror) verify(c *client) {
 			// The command goes by the policy of today, which may not explain the gaps.
 			noLongerCompacted := t.everHadPolicy("compact") &&
 				slices.ContainsFunc(t.settings["cleanup.policy"].values[1:], func(a *assignment) bool { return a.value == "delete" })
-			return noLongerCompacted || p.unclean || p.mirrored.from.deleted || p.mirrored.mayDiffer() || p.mirrored.mayMissMarkers()
+			return noLongerCompacted || p.unclean || p.mirrored.from.deleted || p.mirrored.mayDiffer() || p.mirrored.mayMissMarkers() ||
+				p.mirrored.lacksCorrupt
 		}
 		if len(partitions) > 0 && !get(c.history, func() bool { return c.history.beyondBudget || slices.ContainsFunc(partitions, doubtful) }) {
 			topics = append(topics, t.name)

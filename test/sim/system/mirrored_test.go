@@ -23,6 +23,8 @@ type mirrored struct {
 	end int64
 	// caughtUp is set if the partition has followed its source to the end of the run.
 	caughtUp bool
+	// lacksCorrupt is set if it has lost a corrupt record that its other replicas had deleted.
+	lacksCorrupt bool
 }
 
 // addMirroredLocked makes the copy of a partition the topic's partition with that index.
