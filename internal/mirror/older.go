@@ -82,8 +82,9 @@ func (w *watcher) findOlder(ctx context.Context, partitions map[topicpartition.B
 			older := olderRecords{olderQuestion: questions[p], at: time.Now(), from: -1}
 			switch _, sp, err := kept.find(p.topic, p.key.Partition, p.state.Load().Mirrored); {
 			case err != nil: // the last result stands until the next attempt
-				if older.failed = true; p.older.Load() != nil {
-					older.from = p.older.Load().from
+				older.failed = true
+				if last := p.older.Load(); last != nil {
+					older.from = last.from
 				}
 			case sp.start < older.start:
 				older.from = sp.start

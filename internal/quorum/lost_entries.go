@@ -1,19 +1,33 @@
 package quorum
 
 import (
+	"errors"
 	"fmt"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 )
 
-// checkEntriesKept returns an error that wraps errLostEntries if raft's log, in dir, lacks an entry
-// after index mark that was synced. The proof is an intact entry of a later group: see
-// [openRaftLog]. Other errors are the disk's.
+// checkEntriesKept returns an error if raft's log, in dir, lacks an entry after the mark that was
+// synced. quorum is nil if there is no quorum-state.
 //
 // It must run before the log is opened. The saved commit index lags, and recovery takes corruption
 // after it for a torn write, and truncates the proof.
-func checkEntriesKept(fsys vfs.FS, dir string, mark uint64) error {
+func (v *Voter) checkEntriesKept(dir string, s *raftState, quorum *quorumState) error {
+	isOlderCopy, hasOtherWriter := v.leastTerm > 0, quorum != nil && uint64(max(0, quorum.LeaderEpoch)) > s.term
+	if !s.founded() || isOlderCopy || hasOtherWriter { // the voter continues from the metadata log
+		return nil
+	}
+	err := findHole(v.o.FS, dir, s.mark.index)
+	if errors.Is(err, errLostEntries) {
+		return v.forgot("%w", err)
+	}
+	return err
+}
+
+// findHole returns a *holeError if an entry after index mark is missing, and one of a later group
+// is intact: see [openRaftLog]. Other errors are the disk's.
+func findHole(fsys vfs.FS, dir string, mark uint64) error {
 	paths, err := logFiles(fsys, dir)
 	if err != nil {
 		return err

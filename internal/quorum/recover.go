@@ -91,14 +91,7 @@ func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) e
 		if err := v.checkEntriesThere(filepath.Join(dir, raftDir), state); err != nil {
 			return err
 		}
-	}
-	// Raft's log counts unless another program has written since, or the state is an older copy.
-	if state != nil && state.founded() && v.leastTerm == 0 && (quorum == nil || uint64(max(0, quorum.LeaderEpoch)) <= state.term) {
-		err := checkEntriesKept(v.o.FS, filepath.Join(dir, raftDir), state.mark.index)
-		if errors.Is(err, errLostEntries) {
-			return v.forgot("%w", err)
-		}
-		if err != nil {
+		if err := v.checkEntriesKept(filepath.Join(dir, raftDir), state, quorum); err != nil {
 			return err
 		}
 	}

@@ -131,7 +131,7 @@ func (v *Voter) forgot(format string, args ...any) error {
 	what := fmt.Errorf(format, args...)
 	if len(v.o.Voters) == 1 {
 		return fmt.Errorf("%w, and no other controller has a copy. Bring the disk back as it was when this node stopped. Or copy %s-0 from a broker "+
-			"of this cluster that is stopped, the one whose log is longest. For a node without brokers beside it, see: ottla help disaster", what, Topic)
+			"of this cluster that is stopped, the one whose log is longest. If this is the only node, see: ottla help disaster", what, Topic)
 	}
 	return fmt.Errorf("%w. So this controller must not vote: it could undo what was committed. %s", what, v.goOnWithout())
 }

@@ -53,7 +53,8 @@ func (s *State) expose(gone *Version) {
 }
 
 // exposed returns the records that move some exposed ones to the end, or all if they are few. The
-// tombstone returns the id in a topic whose compaction has ended just before it.
+// tombstone is for a topic whose compaction has ended just before it: the exposed record has taken
+// the id there, and gives it back.
 func (s *State) exposed() (records []Record) {
 	size := 0
 	for _, k := range slices.SortedFunc(maps.Keys(s.ignored), compareKeys) {
