@@ -191,8 +191,7 @@ func (d *directory) open(p *Partition) (*storage.Log, error) {
 	}
 	if log != nil {
 		if err := d.dir.MarkStray(log); err != nil {
-			//nolint:errorlint // The cause is hidden to prevent a retry: the log's files may be in the way.
-			return nil, fmt.Errorf("mark a former log as stray: %v", err)
+			return nil, fmt.Errorf("mark a former log as stray: %w", err)
 		}
 	}
 	d.forgetHighWatermark(tp)

@@ -144,6 +144,7 @@ type Dir struct {
 		logs           map[topicpartition.ByName]*Log
 		list           []*Log                                 // what logs holds; nil: not made since that changed
 		setAside       []string                               // names of directories; see SetAside
+		unmarked       map[topicpartition.ByName]*Log         // see finishStray
 		missing        map[topicpartition.ByName]int64        // see Missing
 		coming         map[topicpartition.ByName]*Log         // see expect
 		interrupted    map[topicpartition.ByName]string       // see Interrupted
@@ -190,7 +191,7 @@ func newDir(o DirOptions) *Dir {
 	d.metrics = newMetrics(o.Path)
 	o.Registerer.MustRegister(d.metrics.all)
 	d.home.init(d)
-	d.mu.logs = map[topicpartition.ByName]*Log{}
+	d.mu.logs, d.mu.unmarked = map[topicpartition.ByName]*Log{}, map[topicpartition.ByName]*Log{}
 	return d
 }
 

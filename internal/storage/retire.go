@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/storage/segment"
 )
 
@@ -19,7 +20,8 @@ func (d *Dir) Delete(l *Log) error {
 }
 
 // MarkStray takes a log out of the directory whose partition the cluster does not place here. Its
-// files stay under another name: see [SetAside].
+// files stay under another name: see [SetAside]. If the disk has no room for that name, the error
+// is an *ExhaustedError, and the next creation of the partition tries again.
 func (d *Dir) MarkStray(l *Log) error {
 	l.flushing <- struct{}{}
 	err := l.voidEntries() // the journal will not keep them
@@ -27,17 +29,40 @@ func (d *Dir) MarkStray(l *Log) error {
 	if err != nil {
 		return d.health.judge(err)
 	}
+	return d.renameStray(l)
+}
+
+// renameStray is MarkStray for a log without entries in the journal. It may be repeated.
+func (d *Dir) renameStray(l *Log) error {
 	path, err := d.retire(l, strayDirSuffix)
-	if err == nil {
-		// Whoever adopts it has no newer place. If this fails, the file is to be removed by hand
-		// then.
-		_ = d.o.FS.Remove(filepath.Join(path, movedFile))
-		d.mu.Lock()
-		d.mu.setAside = append(d.mu.setAside, filepath.Base(path))
-		d.mu.Unlock()
-		d.o.Logger.Info("partition is not assigned here, marking its directory as stray", "topic", l.tp.Topic, "partition", l.tp.Partition, "path", path)
+	if err != nil {
+		if l.closed.Load() && !missing(d.o.FS, l.path) {
+			d.mu.Lock()
+			d.mu.unmarked[l.tp] = l
+			d.mu.Unlock()
+		}
+		return err
 	}
-	return err
+	// Whoever adopts it has no newer place. If this fails, the file is to be removed by hand then.
+	_ = d.o.FS.Remove(filepath.Join(path, movedFile))
+	d.mu.Lock()
+	d.mu.setAside = append(d.mu.setAside, filepath.Base(path))
+	d.mu.Unlock()
+	d.o.Logger.Info("partition is not assigned here, marking its directory as stray", "topic", l.tp.Topic, "partition", l.tp.Partition, "path", path)
+	return nil
+}
+
+// finishStray renames the directory of a partition if MarkStray has closed its log, and left it in
+// the place of the next one.
+func (d *Dir) finishStray(tp topicpartition.ByName) error {
+	d.mu.Lock()
+	l := d.mu.unmarked[tp]
+	delete(d.mu.unmarked, tp)
+	d.mu.Unlock()
+	if l == nil || missing(d.o.FS, l.path) {
+		return nil
+	}
+	return d.renameStray(l)
 }
 
 // retire closes a log without writing anything more and renames its directory as Kafka does.

@@ -460,4 +460,10 @@ var scriptMutants = []mutant{
 		new:    "from < end.EndOffset && false {",
 		script: "old-copy-with-one-truncated-batch.txt",
 	},
+	{
+		name: "a stray that could not be renamed stays in the way", file: "internal/storage/retire.go",
+		old:    "if l == nil || missing(",
+		new:    "if l == nil || true || missing(",
+		script: "stray-without-room.txt",
+	},
 }
