@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"strconv"
 	"sync"
+	"time"
 
 	"ottla/internal/schema"
 )
@@ -12,6 +13,10 @@ import (
 // maxCachedBytes is the size of all sources for which a [Cache] keeps one kind of result. A printed
 // text is about as large as its source, and a parsed schema ten times as large or more.
 const maxCachedBytes = 2 * schema.MaxSourceBytes
+
+// sweepInterval is how long a result must go unused to be evicted although there is room, as that
+// of a deleted schema does.
+const sweepInterval = time.Hour
 
 // A Cache keeps results and errors by the digest of their source, so an entry is never stale. The
 // zero value is ready, and safe for concurrent use.
@@ -43,13 +48,15 @@ func (c *Cache) Print(s schema.Source, normalize bool) (string, error) {
 // A memo computes a result once for each source, until it is evicted.
 type memo[T any] struct {
 	mu      sync.Mutex
-	entries map[[sha256.Size]byte]memoEntry[T]
+	entries map[[sha256.Size]byte]*memoEntry[T]
 	bytes   int
+	swept   time.Time
 }
 
 type memoEntry[T any] struct {
 	result func() (T, error)
 	bytes  int
+	used   bool // since the last sweep
 }
 
 func (m *memo[T]) get(s schema.Source, compute func() (T, error)) (T, error) {
@@ -57,14 +64,18 @@ func (m *memo[T]) get(s schema.Source, compute func() (T, error)) (T, error) {
 	m.mu.Lock()
 	entry, ok := m.entries[key]
 	if !ok {
-		entry = memoEntry[T]{sync.OnceValues(compute), bytes}
+		entry = &memoEntry[T]{result: sync.OnceValues(compute), bytes: bytes}
 		m.addLocked(key, entry)
 	}
+	entry.used = true
 	m.mu.Unlock()
 	return entry.result()
 }
 
-func (m *memo[T]) addLocked(key [sha256.Size]byte, entry memoEntry[T]) {
+func (m *memo[T]) addLocked(key [sha256.Size]byte, entry *memoEntry[T]) {
+	if time.Since(m.swept) >= sweepInterval {
+		m.sweepLocked()
+	}
 	for other, evicted := range m.entries { // in random order
 		if m.bytes+entry.bytes <= maxCachedBytes {
 			break
@@ -73,10 +84,22 @@ func (m *memo[T]) addLocked(key [sha256.Size]byte, entry memoEntry[T]) {
 		m.bytes -= evicted.bytes
 	}
 	if m.entries == nil {
-		m.entries = map[[sha256.Size]byte]memoEntry[T]{}
+		m.entries = map[[sha256.Size]byte]*memoEntry[T]{}
 	}
 	m.entries[key] = entry
 	m.bytes += entry.bytes
+}
+
+// sweepLocked evicts the results that were not used since the last sweep.
+func (m *memo[T]) sweepLocked() {
+	m.swept = time.Now()
+	for key, entry := range m.entries {
+		if !entry.used {
+			delete(m.entries, key)
+			m.bytes -= entry.bytes
+		}
+		entry.used = false
+	}
 }
 
 // digest returns the key of a source, and the bytes that it counts for.
