@@ -130,7 +130,9 @@ func (c *sizedCluster) totals() (v [quantityCount]float64) {
 
 // liveHeap returns the reachable heap in MB.
 func liveHeap() float64 {
-	runtime.GC()
+	for range 2 { // a sync.Pool takes two collections to empty
+		runtime.GC()
+	}
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
 	return float64(memory.HeapAlloc) / 1e6
