@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -186,7 +187,7 @@ type janitor struct {
 	wake   chan struct{} // one slot; nil: the log is on its own, and nothing is delayed
 	mu     struct {
 		sync.Mutex
-		due []removal
+		due []removal // by time, so that a look at it costs no more than what it removes
 	}
 }
 
@@ -200,7 +201,7 @@ func (j *janitor) removeAfter(delay time.Duration, paths ...string) {
 	at := time.Now().Add(delay)
 	j.mu.Lock()
 	for _, path := range paths {
-		j.mu.due = append(j.mu.due, removal{path, at})
+		j.mu.due = slices.Insert(j.mu.due, j.countDueLocked(at), removal{path, at})
 	}
 	j.mu.Unlock()
 	if j.wake == nil {
@@ -213,23 +214,25 @@ func (j *janitor) removeAfter(delay time.Duration, paths ...string) {
 // remove removes what is due at now, and returns how long to wait for the next.
 func (j *janitor) remove(now time.Time) (wait time.Duration) {
 	wait = time.Hour
-	var due []string
 	j.mu.Lock()
-	j.mu.due = slices.DeleteFunc(j.mu.due, func(r removal) bool {
-		if r.at.After(now) {
-			wait = min(wait, r.at.Sub(now))
-			return false
-		}
-		due = append(due, r.path)
-		return true
-	})
+	n := j.countDueLocked(now)
+	due := slices.Clone(j.mu.due[:n])
+	clear(j.mu.due[:n])
+	if j.mu.due = j.mu.due[n:]; len(j.mu.due) > 0 {
+		wait = min(wait, j.mu.due[0].at.Sub(now))
+	}
 	j.mu.Unlock()
-	for _, path := range due {
-		if err := j.fs.RemoveAll(path); err != nil {
-			j.logger.Warn("removing deleted files", "path", path, "error", err.Error())
+	for _, r := range due {
+		if err := j.fs.RemoveAll(r.path); err != nil {
+			j.logger.Warn("removing deleted files", "path", r.path, "error", err.Error())
 		}
 	}
 	return wait
+}
+
+// countDueLocked returns how many removals are due at a time.
+func (j *janitor) countDueLocked(at time.Time) int {
+	return sort.Search(len(j.mu.due), func(i int) bool { return j.mu.due[i].at.After(at) })
 }
 
 // removeAll removes everything without its delay, for a full disk. Readers keep open what they
