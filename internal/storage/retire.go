@@ -43,7 +43,7 @@ func (d *Dir) renameStray(l *Log) error {
 		}
 		return err
 	}
-	// Whoever adopts it has no newer place. If this fails, the file is to be removed by hand then.
+	// An adopted stray must not count as moved. If this fails, the operator removes the mark.
 	_ = d.o.FS.Remove(filepath.Join(path, movedFile))
 	d.mu.Lock()
 	d.mu.setAside = append(d.mu.setAside, filepath.Base(path))
