@@ -79,8 +79,8 @@ func (d *Dir) create(tp topicpartition.ByName, topicID uuid.UUID, c LogConfig) (
 	return l, nil
 }
 
-// checkNew returns an error if the directory cannot take a new log of a partition. It renames a
-// stray that is in the way.
+// checkNew returns an error if the directory cannot take a new log of a partition. It clears away
+// a former log that is in the way.
 func (d *Dir) checkNew(tp topicpartition.ByName) error {
 	if err := d.health.err(); err != nil {
 		return err
@@ -91,7 +91,7 @@ func (d *Dir) checkNew(tp topicpartition.ByName) error {
 	if d.Log(tp) != nil {
 		return fmt.Errorf("log directory %s already holds %s", d.o.Path, tp)
 	}
-	if err := d.finishStray(tp); err != nil {
+	if err := d.finishRetirement(tp); err != nil {
 		return err
 	}
 	return d.checkLetterCase(tp)

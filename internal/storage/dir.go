@@ -142,9 +142,9 @@ type Dir struct {
 	mu struct {
 		sync.Mutex
 		logs           map[topicpartition.ByName]*Log
-		list           []*Log                                 // what logs holds; nil: not made since that changed
-		setAside       []string                               // names of directories; see SetAside
-		unmarked       map[topicpartition.ByName]*Log         // see finishStray
+		list           []*Log   // what logs holds; nil: not made since that changed
+		setAside       []string // names of directories; see SetAside
+		unretired      map[topicpartition.ByName]failedRetirement
 		missing        map[topicpartition.ByName]int64        // see Missing
 		coming         map[topicpartition.ByName]*Log         // see expect
 		interrupted    map[topicpartition.ByName]string       // see Interrupted
@@ -191,7 +191,7 @@ func newDir(o DirOptions) *Dir {
 	d.metrics = newMetrics(o.Path)
 	o.Registerer.MustRegister(d.metrics.all)
 	d.home.init(d)
-	d.mu.logs, d.mu.unmarked = map[topicpartition.ByName]*Log{}, map[topicpartition.ByName]*Log{}
+	d.mu.logs, d.mu.unretired = map[topicpartition.ByName]*Log{}, map[topicpartition.ByName]failedRetirement{}
 	return d
 }
 

@@ -9,10 +9,11 @@ import (
 )
 
 // Delete takes a log out of the directory; its files are removed after file.delete.delay.ms.
-// Readers in flight go on.
+// Readers in flight go on. If its directory stays, the next creation of the partition empties it.
 func (d *Dir) Delete(l *Log) error {
 	path, err := d.retire(l, deleteDirSuffix)
 	if err != nil {
+		d.retryAtCreation(l, (*Log).removeSegments)
 		return err
 	}
 	d.janitor.removeAfter(l.Config().FileDeleteDelay, path)
@@ -29,18 +30,16 @@ func (d *Dir) MarkStray(l *Log) error {
 	if err != nil {
 		return d.health.judge(err)
 	}
-	return d.renameStray(l)
+	if err = d.renameStray(l); err != nil {
+		d.retryAtCreation(l, d.renameStray)
+	}
+	return err
 }
 
 // renameStray is MarkStray for a log without entries in the journal. It may be repeated.
 func (d *Dir) renameStray(l *Log) error {
 	path, err := d.retire(l, strayDirSuffix)
 	if err != nil {
-		if l.closed.Load() && !missing(d.o.FS, l.path) {
-			d.mu.Lock()
-			d.mu.unmarked[l.tp] = l
-			d.mu.Unlock()
-		}
 		return err
 	}
 	// An adopted stray must not count as moved. If this fails, the operator removes the mark.
@@ -52,17 +51,35 @@ func (d *Dir) renameStray(l *Log) error {
 	return nil
 }
 
-// finishStray renames the directory of a partition if MarkStray has closed its log, and left it in
-// the place of the next one.
-func (d *Dir) finishStray(tp topicpartition.ByName) error {
-	d.mu.Lock()
-	l := d.mu.unmarked[tp]
-	delete(d.mu.unmarked, tp)
-	d.mu.Unlock()
-	if l == nil || missing(d.o.FS, l.path) {
-		return nil
+// A failedRetirement has closed a log, and left its directory in the place of the next one.
+type failedRetirement struct {
+	log   *Log
+	retry func(*Log) error
+}
+
+// retryAtCreation notes a retirement that has failed, if it has left the directory of a closed log.
+func (d *Dir) retryAtCreation(l *Log, retry func(*Log) error) {
+	if l.closed.Load() && !missing(d.o.FS, l.path) {
+		d.mu.Lock()
+		d.mu.unretired[l.tp] = failedRetirement{l, retry}
+		d.mu.Unlock()
 	}
-	return d.renameStray(l)
+}
+
+// finishRetirement repeats the failed retirement of a partition's former log, if there was one.
+func (d *Dir) finishRetirement(tp topicpartition.ByName) error {
+	d.mu.Lock()
+	failed, ok := d.mu.unretired[tp]
+	d.mu.Unlock()
+	if ok && !missing(d.o.FS, failed.log.path) {
+		if err := failed.retry(failed.log); err != nil {
+			return d.health.judge(err)
+		}
+	}
+	d.mu.Lock()
+	delete(d.mu.unretired, tp)
+	d.mu.Unlock()
+	return nil
 }
 
 // retire closes a log without writing anything more and renames its directory as Kafka does.
