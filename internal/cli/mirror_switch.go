@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -29,17 +28,18 @@ type MirrorPromoted struct {
 }
 
 func (a *app) mirrorPromote() *cobra.Command {
-	var idle time.Duration
+	var o mirrors.PromoteOptions
 	return a.leaf(leaf{
 		use: "promote NAME", short: "Switch over as planned: check that the source's clients have stopped, copy the rest, and make the topics writable.",
 		example: "ottla mirror promote old --dry-run   # exit 10 while clients use the source\nottla mirror promote old",
 		args:    cobra.ExactArgs(1), complete: a.completeMirrors, result: MirrorPromoted{},
 		flags: func(f *pflag.FlagSet) {
-			f.DurationVar(&idle, "idle", mirrors.DefaultQuiet, "for how long no offset may move at the source")
+			f.DurationVar(&o.Quiet, "idle", mirrors.DefaultQuiet, "for how long no offset may move at the source")
+			f.BoolVar(&o.SkipOlder, "skip-older", false, "promote although partitions have the problem older_at_source; those records stay at the source only")
 			a.changes(f)
 		},
 		run: a.withMirrors(func(ctx context.Context, c *mirrors.Client, args []string) error {
-			plan, err := c.PlanPromotion(ctx, args[0], idle)
+			plan, err := c.PlanPromotion(ctx, args[0], o)
 			if err != nil {
 				return err
 			}

@@ -219,9 +219,12 @@ func (c *cluster) awaitProblem(topic string, partition int32, problem protocol.M
 	})
 }
 
+// briefly has a promotion watch the source for a second.
+var briefly = mirrors.PromoteOptions{Quiet: time.Second}
+
 func (c *cluster) promote() {
 	c.t.Helper()
-	plan, err := c.mirrors.PlanPromotion(c.t.Context(), "m", time.Second)
+	plan, err := c.mirrors.PlanPromotion(c.t.Context(), "m", briefly)
 	must(c.t, err)
 	_, err = c.mirrors.Promote(c.t.Context(), plan, nil)
 	must(c.t, err)

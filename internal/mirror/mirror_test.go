@@ -46,7 +46,7 @@ func TestPromote(t *testing.T) {
 		}
 
 		open := a.beginTransaction("orders", 0, "e")
-		_, err = b.mirrors.PlanPromotion(t.Context(), "m", time.Second)
+		_, err = b.mirrors.PlanPromotion(t.Context(), "m", briefly)
 		if refused := new(mirrors.RefusedError); !errors.As(err, &refused) || !strings.Contains(err.Error(), "transactions are open at the source in orders-0") {
 			t.Errorf("promote with an open transaction: %v", err)
 		}
@@ -203,7 +203,7 @@ func TestSourceRecreatesTopic(t *testing.T) {
 			t.Errorf("the offsets of the new topic were given to the old one: %v", offsets)
 		}
 		b.expect("t", 0, "0:old")
-		if _, err := b.mirrors.PlanPromotion(t.Context(), "m", time.Second); !errors.As(err, new(*mirrors.RefusedError)) {
+		if _, err := b.mirrors.PlanPromotion(t.Context(), "m", briefly); !errors.As(err, new(*mirrors.RefusedError)) {
 			t.Errorf("promote: %v", err)
 		}
 

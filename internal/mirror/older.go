@@ -12,7 +12,7 @@ import (
 
 // A log start never moves back here, and a tiered ottla source can undelete records. So a copy that
 // began while they were deleted lacks them, as does one whose retention has deleted them too. A
-// failover would lose them.
+// failover would lose them, and a promotion is refused.
 //
 // That the source starts earlier proves nothing, since each side deletes whole segments of its own.
 // The copy lacks a record only if its retention would keep it. So the source is asked for the first
@@ -38,8 +38,8 @@ type olderQuestion struct {
 const olderInterval = time.Minute
 
 // questionFor returns what to ask the source about a partition. due is false if there is nothing
-// new to ask, or if the copy's size may explain its start.
-func (w *watcher) questionFor(p *partition, found *survey) (q olderQuestion, due bool) {
+// new to ask, or if the copy's size may explain its start. A final question is never put off.
+func (w *watcher) questionFor(p *partition, found *survey, final bool) (q olderQuestion, due bool) {
 	state := p.state.Load()
 	_, sp, surveyErr := found.find(p.topic, p.key.Partition, state.Mirrored)
 	leader, replicaErr := p.leader(w.o.Replicas)
@@ -52,19 +52,21 @@ func (w *watcher) questionFor(p *partition, found *survey) (q olderQuestion, due
 	}
 	c := log.Config()
 	q = olderQuestion{sourceStart: sp.start, start: leader.LogStartOffset(), retention: c.Retention}
-	if q.sourceStart >= q.start || !c.CleanupDelete || c.RetentionBytes >= 0 {
+	// Retention by size leaves at least that size, until compaction or tiered storage reduces it.
+	atSizeLimit := c.RetentionBytes >= 0 && (c.CleanupCompact || c.Remote || log.Size() >= c.RetentionBytes)
+	if q.sourceStart >= q.start || !c.CleanupDelete || atSizeLimit {
 		p.older.Store(nil)
 		return q, false
 	}
 	last := p.older.Load()
-	return q, last == nil || time.Since(last.at) >= olderInterval && (last.olderQuestion != q || last.from >= 0 || last.failed)
+	return q, final || last == nil || time.Since(last.at) >= olderInterval && (last.olderQuestion != q || last.from >= 0 || last.failed)
 }
 
 // findOlder notes which of some partitions lack records that the source has before their start.
-func (w *watcher) findOlder(ctx context.Context, partitions map[topicpartition.ByID]*partition, found *survey) {
+func (w *watcher) findOlder(ctx context.Context, partitions map[topicpartition.ByID]*partition, found *survey, final bool) {
 	questions, byRetention := map[*partition]olderQuestion{}, map[time.Duration]map[topicpartition.ByID]*partition{}
 	for key, p := range partitions {
-		q, due := w.questionFor(p, found)
+		q, due := w.questionFor(p, found, final)
 		if !due {
 			continue
 		}

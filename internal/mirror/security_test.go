@@ -464,7 +464,7 @@ func TestLeastRights(t *testing.T) {
 		must(t, err)
 		refused("update", asEve.Update(ctx, spec, false))
 		refused("pause", asEve.Pause(ctx, "m"))
-		_, err = asEve.PlanPromotion(ctx, "m", time.Second)
+		_, err = asEve.PlanPromotion(ctx, "m", briefly)
 		refused("probe", err)
 		resp, err := eve.Request(ctx, &protocol.SyncMirrorRequest{Mirror: "m"})
 		must(t, err)

@@ -39,13 +39,13 @@ func TestPromoteWithHiddenTopic(t *testing.T) {
 		a.createACLs(mirrorRights[:2]...)
 		must(t, b.mirrors.Create(t.Context(), a.byPassword("PLAIN", sourcePassword), false))
 		b.awaitCopy(a.cluster, "orders")
-		plan, err := b.mirrors.PlanPromotion(t.Context(), "m", time.Second)
+		plan, err := b.mirrors.PlanPromotion(t.Context(), "m", briefly)
 		must(t, err)
 
 		a.deleteACLs(mirrorRights[:2]...)
 		time.Sleep(time.Second)
 		a.write("orders", 0, "c")
-		_, err = b.mirrors.PlanPromotion(t.Context(), "m", time.Second)
+		_, err = b.mirrors.PlanPromotion(t.Context(), "m", briefly)
 		expectObstacle(t, err, "the source does not list orders-0")
 		_, err = b.mirrors.Promote(t.Context(), plan, nil)
 		expectObstacle(t, err, "the source does not list orders-0")
@@ -88,7 +88,7 @@ func testPendingOffsets(t *testing.T, first bool) {
 		must(t, err)
 		must(t, kerr.ErrorForCode(pending.Topics[0].Partitions[0].ErrorCode))
 
-		_, err = b.mirrors.PlanPromotion(t.Context(), "m", time.Second)
+		_, err = b.mirrors.PlanPromotion(t.Context(), "m", briefly)
 		expectObstacle(t, err, "transactions are open at the source in the offsets of group g")
 
 		ended, err := (&kmsg.EndTxnRequest{TransactionalID: "txn", ProducerID: id, ProducerEpoch: epoch, Commit: true}).RequestWith(t.Context(), producer)
@@ -131,7 +131,7 @@ func TestPromoteWithoutCoordinator(t *testing.T) {
 		awaitSync()
 		a.commit("g", "t", 0, 2)
 		offline.Store(true)
-		if _, err := b.mirrors.PlanPromotion(t.Context(), "m", time.Second); err == nil || !strings.Contains(err.Error(), records.GroupTopic+"-0") {
+		if _, err := b.mirrors.PlanPromotion(t.Context(), "m", briefly); err == nil || !strings.Contains(err.Error(), records.GroupTopic+"-0") {
 			t.Errorf("promote without a coordinator: %v", err)
 		}
 		offline.Store(false)
@@ -224,10 +224,19 @@ func TestSwitchNamesOlderRecords(t *testing.T) {
 		awaitSync()
 
 		want := []mirrors.Range{{Topic: "t", From: 0, To: 1}}
-		if plan, err := b.mirrors.PlanPromotion(t.Context(), "m", time.Second); err != nil || !slices.Equal(plan.Older, want) {
-			t.Errorf("the promotion names %v, with the error %v; want %v", plan.Older, err, want)
+		plan, err := b.mirrors.PlanPromotion(t.Context(), "m", briefly)
+		if err == nil { // the leader may not have asked the source since the retention changed
+			_, err = b.mirrors.Promote(t.Context(), plan, nil)
 		}
-		b.promote()
+		if !errors.As(err, new(*mirrors.RefusedError)) || !strings.Contains(err.Error(), "older records of t-0") {
+			t.Fatalf("got %v, want a refusal that names the partition", err)
+		}
+		plan, err = b.mirrors.PlanPromotion(t.Context(), "m", mirrors.PromoteOptions{Quiet: time.Second, SkipOlder: true})
+		if err != nil || !slices.Equal(plan.Older, want) {
+			t.Fatalf("the promotion names %v, with the error %v; want %v", plan.Older, err, want)
+		}
+		_, err = b.mirrors.Promote(t.Context(), plan, nil)
+		must(t, err)
 		reversal, err := b.mirrors.PlanReversal(t.Context(), "m", a.mirrors, "b:9092", nil)
 		if err != nil || !slices.Equal(reversal.Older, want) {
 			t.Errorf("the reversal names %v, with the error %v; want %v", reversal.Older, err, want)

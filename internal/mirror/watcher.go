@@ -85,22 +85,26 @@ func (w *watcher) look(ctx context.Context) error {
 	w.link.wake()
 	w.link.failures.note(startsDoNotFollow, w.update(ctx, partitions, found, false))
 	w.readCleanups(ctx, names)
-	w.findOlder(ctx, partitions, found)
+	w.findOlder(ctx, partitions, found, false)
 	return nil
 }
 
 const startsDoNotFollow = "the log start offsets do not follow the source's"
 
-// followFinalStarts also follows the deletions that the source can still take back. It is for a
-// promotion, after which nothing follows. Any goroutine may call it.
+// followFinalStarts also follows the deletions that the source can still take back, and looks for
+// older records. It is for a promotion, after which nothing follows. Any goroutine may call it.
 func (w *watcher) followFinalStarts(ctx context.Context) error {
 	partitions := w.link.partitions()
-	if len(partitions) == 0 || !w.followsStart() {
+	if len(partitions) == 0 {
 		return nil
 	}
 	found, _, err := w.surveyOf(ctx, partitions, logStart, logEnd)
 	if err != nil {
 		return err
+	}
+	w.findOlder(ctx, partitions, found, true)
+	if !w.followsStart() {
+		return nil
 	}
 	return w.update(ctx, partitions, found, true)
 }

@@ -462,8 +462,26 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a stray that could not be renamed stays in the way", file: "internal/storage/retire.go",
-		old:    "if l == nil || missing(",
-		new:    "if l == nil || true || missing(",
+		old:    "d.retryAtCreation(l, d.renameStray)",
+		new:    "",
 		script: "stray-without-room.txt",
+	},
+	{
+		name: "the records of a failed deletion stay in the way", file: "internal/storage/retire.go",
+		old:    "d.retryAtCreation(l, (*Log).removeSegments)",
+		new:    "",
+		script: "deletion-leaves-records.txt",
+	},
+	{
+		name: "a promotion goes by an old look for older records", file: "internal/mirror/watcher.go",
+		old:    "w.findOlder(ctx, partitions, found, true)",
+		new:    "",
+		script: "mirror-undelete-during-promotion.txt",
+	},
+	{
+		name: "any retention.bytes explains the start of a copy", file: "internal/mirror/older.go",
+		old:    "log.Size() >= c.RetentionBytes",
+		new:    "true",
+		script: "mirror-begins-before-undelete.txt",
 	},
 }

@@ -9,7 +9,7 @@ import (
 
 // A copy's log start never moves back, and may be later than its source's: by retention, or because
 // the source has taken back a deletion that the copy had followed. Neither side records which it
-// was. So a switch names those offsets, and the administrator decides.
+// was. So a switch names those offsets, and a promotion is refused if the copy would keep them.
 
 // A Range is the offsets of a partition that a source has before the log start of its copy.
 type Range struct {
@@ -32,6 +32,21 @@ func olderAtSource(m *Mirror, source *protocol.ProbeMirrorResponse) []Range {
 		}
 	}
 	return older
+}
+
+// lacksOlder returns the obstacle that partitions lack older records that their retention would
+// keep, if there are any and the plan does not skip them.
+func (plan *Promotion) lacksOlder(m *Mirror) []string {
+	var names []string
+	for _, p := range m.Partitions {
+		if p.Problem == protocol.OlderAtSource {
+			names = append(names, p.key().String())
+		}
+	}
+	if len(names) == 0 || plan.skipOlder {
+		return nil
+	}
+	return []string{"only the source has the older records of " + some(names) + ": delete the topic here to have it copied again, or give them up with --skip-older"}
 }
 
 // olderAtOldSource returns what the old source deletes once it follows this cluster's log starts.

@@ -33,7 +33,14 @@ type Promotion struct {
 	// Stopped says that an earlier command has stopped the mirror, so that only its end is awaited.
 	Stopped bool `json:"already_stopped" doc:"an earlier promote had stopped the mirror"`
 
-	source *protocol.ProbeMirrorResponse
+	source    *protocol.ProbeMirrorResponse
+	skipOlder bool
+}
+
+// PromoteOptions says what a promotion demands of the source and of the copy.
+type PromoteOptions struct {
+	Quiet     time.Duration // for how long no offset may move at the source
+	SkipOlder bool          // partitions may have the problem [protocol.OlderAtSource]
 }
 
 // A RefusedError says why a mirror cannot be promoted or reversed yet. Nothing was changed.
@@ -44,10 +51,11 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return e.What + ": " + strings.Join(e.Obstacles, "; ") }
 
-// PlanPromotion checks that the source's clients have stopped: for the time quiet, no offset moves,
-// no transaction is open, and no group has members. Otherwise the error is a [*RefusedError].
-func (c *Client) PlanPromotion(ctx context.Context, name string, quiet time.Duration) (Promotion, error) {
-	plan, what := Promotion{Mirror: name, Older: []Range{}}, "promote mirror "+name
+// PlanPromotion checks that the source's clients have stopped: for the time o.Quiet, no offset
+// moves, no transaction is open, and no group has members. Otherwise, or if the copy cannot get all
+// records, the error is a [*RefusedError].
+func (c *Client) PlanPromotion(ctx context.Context, name string, o PromoteOptions) (Promotion, error) {
+	plan, what := Promotion{Mirror: name, Older: []Range{}, skipOlder: o.SkipOlder}, "promote mirror "+name
 	m, err := c.Describe(ctx, name)
 	if err != nil {
 		return plan, err
@@ -63,7 +71,7 @@ func (c *Client) PlanPromotion(ctx context.Context, name string, quiet time.Dura
 	}
 	before, err := c.probe(ctx, name)
 	if err == nil {
-		err = sleep.For(ctx, quiet)
+		err = sleep.For(ctx, o.Quiet)
 	}
 	if err == nil {
 		plan.source, err = c.probe(ctx, name)
@@ -74,7 +82,7 @@ func (c *Client) PlanPromotion(ctx context.Context, name string, quiet time.Dura
 	plan.Partitions, plan.Groups = len(plan.source.Partitions), len(plan.source.Groups)
 	plan.Lag, _ = remaining(&m, plan.source)
 	plan.Older = olderAtSource(&m, plan.source)
-	if obstacles := slices.Concat(activity(before, plan.source), halted(&m), unlisted(&m, plan.source)); len(obstacles) > 0 {
+	if obstacles := slices.Concat(activity(before, plan.source), halted(&m), unlisted(&m, plan.source), plan.lacksOlder(&m)); len(obstacles) > 0 {
 		return plan, &RefusedError{what, obstacles}
 	}
 	return plan, nil
@@ -122,11 +130,14 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 	if err != nil {
 		return fmt.Errorf("%s: %w%s", what, err, c.absentBrokers(ctx))
 	}
+	if m, err = c.Describe(ctx, name); err != nil { // the final sync has looked for older records
+		return err
+	}
 	now, err := c.probe(ctx, name)
 	if err != nil {
 		return err
 	}
-	if obstacles := append(activity(plan.source, now), unlisted(&m, now)...); len(obstacles) > 0 {
+	if obstacles := slices.Concat(activity(plan.source, now), unlisted(&m, now), plan.lacksOlder(&m)); len(obstacles) > 0 {
 		return &RefusedError{what, obstacles}
 	}
 	return nil

@@ -110,8 +110,8 @@ func (m *mirror) readSource(source *client) (s sourceState, err error) {
 // promote runs `ottla mirror promote` until the source's clients have stopped and it succeeds. The
 // destination then has all that the source had before that command. If the source does not continue
 // a partition, it fails over instead. With "older" a script says whether only the source still has
-// the first records of a partition, which the command must name. With "trimmed" it says that the
-// copy must start where the source does.
+// the first records of a partition: the command must then refuse, and name them with --skip-older.
+// With "trimmed" it says that the copy must start where the source does.
 //
 // To read the source first is to wait for its coordinators and transactions, which the command has
 // to do by itself. So with "last" a script says that no client starts later, and the source is read
@@ -124,6 +124,7 @@ func promote(r *run, s step) {
 		sc.armed.Store(true)
 		var before sourceState
 		var promoted mirrors.Mirror
+		options := mirrors.PromoteOptions{Quiet: mirrorSync / 2}
 		err := r.retry("promote", func() (err error) {
 			if !sc.asked.Load() && !s.bool("last") {
 				if before, err = m.readSource(source); err != nil {
@@ -132,12 +133,12 @@ func promote(r *run, s step) {
 			}
 			err = sc.runOnce(func(ctx context.Context, connect func(*run) *mirrors.Client) error {
 				admin := connect(r)
-				plan, err := admin.PlanPromotion(ctx, mirrorName, mirrorSync/2)
-				if err == nil && s.text("older") != "" && s.bool("older") != (len(plan.Older) > 0) {
-					r.fail("mirror-promote", "the command says that only the source has %+v; want older=%s", plan.Older, s.text("older"))
-				}
+				plan, err := admin.PlanPromotion(ctx, mirrorName, options)
 				if err == nil {
 					promoted, err = admin.Promote(ctx, plan, nil)
+				}
+				if older := s.bool("older"); err == nil && s.text("older") != "" && (older != (len(plan.Older) > 0) || older != options.SkipOlder) {
+					r.fail("mirror-promote", "with %+v the command leaves %+v at the source; want older=%t", options, plan.Older, older)
 				}
 				return err
 			})
@@ -148,6 +149,8 @@ func promote(r *run, s step) {
 				c.alterMirror(protocol.ResumeMirror)
 			case isObstacle(err, "stop"):
 				r.sleep(2 * time.Second)
+			case isObstacle(err, "--skip-older"):
+				options.SkipOlder = true
 			}
 			return err
 		})
