@@ -3,6 +3,8 @@ package report
 import (
 	"strconv"
 	"strings"
+
+	"ottla/internal/base/humanize"
 )
 
 // The roles that a sick node has for the measured partition.
@@ -63,7 +65,8 @@ func (d *writer) sick() {
 	d.printf("The second has the p99 latency in ms, before the fault and from 10 to 20 s into it.\n\n")
 	d.table([]string{"fault", "", "trials", "short timeouts: healthy", "sick", "Java's defaults: healthy", "sick"}, gradual)
 	if trials := d.rs.Stat(Ottla, GroupRestart+"/rolling", "unowned_max_s").N; trials > 0 {
-		d.printf("The third has %d trials in which the 500 members of a classic group restart in turn, ten a second. One node has their 1,000 partitions.\n\n", trials)
+		d.printf("The third has %s in which the 500 members of a classic group restart in turn, ten a second. One node has their 1,000 partitions.\n\n",
+			humanize.Plural(trials, "trial"))
 		d.compare([]comparison{{GroupRestart + "/rolling", "a rolling restart", [][2]string{{"unowned_max_s", "longest time of a partition without an owner, s"}}}})
 	}
 }
