@@ -16,8 +16,9 @@ import (
 
 // An UncleanElectionPlan says which replicas an unclean election is to choose.
 //
-// The controller elects the first replica that runs. Another replica may have more records, and
-// would truncate them. So the replica with the best log is put first for the election.
+// A controller without leader recovery elects the first replica that runs. Another replica may have
+// more records, and would truncate them. So the one with the best log is put first for the
+// election.
 type UncleanElectionPlan struct {
 	Leaders []PlannedLeader // of the partitions that have none, by topic and partition
 

@@ -85,6 +85,14 @@ func (b *ballot) incompleteWinner() (best report, ok bool) {
 	return best, !slices.ContainsFunc(b.reports, func(r report) bool { return r.compare(best) > 0 })
 }
 
+// bestOfAll returns the broker with the best log for an unclean election, or nobody.
+func (b *ballot) bestOfAll() int32 {
+	if best, ok := b.best(func(report) bool { return true }); ok {
+		return best.broker
+	}
+	return nobody
+}
+
 // heard reports whether all of the brokers have reported.
 func (b *ballot) heard(brokers []int32) bool {
 	return !slices.ContainsFunc(brokers, func(id int32) bool {

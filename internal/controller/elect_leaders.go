@@ -88,6 +88,9 @@ func (t *turn) electLeader(name string, id int32, kind int8) error {
 		}
 		c.mayLead = t.active // no log is left that is known of: one begins anew
 	}
+	if kind == uncleanElection {
+		t.useReports(c)
+	}
 	r := c.record()
 	switch {
 	case r != nil && (kind == uncleanElection && r.Leader >= 0 || kind == preferredElection && r.Leader == p.PreferredLeader()):

@@ -18,7 +18,7 @@ const (
 	electOnline election = iota
 	// electPreferred elects the first replica if it is in the ISR.
 	electPreferred
-	// electUnclean elects any active replica if there is no better one.
+	// electUnclean elects an active replica that may lack records, if there is no better one.
 	electUnclean
 )
 
@@ -47,6 +47,10 @@ type change struct {
 	uncleanShutdown                 int32 // a broker that may have lost its tail, or nobody
 	emptied                         int32 // a broker whose replica was created again without its records, or nobody
 	recovered                       int32 // the broker that leader recovery has chosen, or nobody
+	// awaitsReports puts off an unclean election among several replicas, whose logs are to be
+	// compared. best is the broker with the best of them, or nobody.
+	awaitsReports bool
+	best          int32
 }
 
 // change returns a change of a partition. Active brokers whose log directory is online may lead it.
@@ -57,6 +61,7 @@ func (t *turn) change(topic *metadata.Topic, id int32) *change {
 		minISR: t.minISR(topic.Name), directory: t.directory,
 		replicas: p.Replicas, isr: p.ISR, adding: p.Adding, removing: p.Removing, elr: p.ELR, lastKnown: p.LastKnownELR,
 		recovery: p.LeaderRecoveryState, uncleanShutdown: nobody, emptied: nobody, recovered: nobody, mode: electOnline,
+		awaitsReports: t.recoversLeaders(), best: nobody,
 	}
 	c.mayLead = func(broker int32) bool {
 		return t.active(broker) && t.image().Broker(broker).HasLogDir(c.directoryOf(broker))
@@ -240,14 +245,22 @@ func (c *change) choose() (leader int32, unclean bool) {
 		len(c.isr) == 0 && len(c.elr) == 0 && last >= 0 && c.mayLead(c.lastKnown[last]) {
 		return c.lastKnown[last], true
 	}
-	if c.mode == electUnclean {
-		for _, id := range c.replicas {
-			if c.mayLead(id) {
-				return id, true
-			}
-		}
+	if c.mode != electUnclean {
+		return metadata.NoLeader, false
 	}
-	return metadata.NoLeader, false
+	switch running := c.running(); {
+	case len(running) == 0, len(running) > 1 && c.awaitsReports:
+		return metadata.NoLeader, false
+	case c.best != nobody:
+		return c.best, true
+	default:
+		return running[0], true
+	}
+}
+
+// running returns the replicas that may lead, in their order.
+func (c *change) running() []int32 {
+	return slices.DeleteFunc(slices.Clone(c.replicas), func(id int32) bool { return !c.mayLead(id) })
 }
 
 // clean reports whether a broker may lead and is known to hold everything that was acknowledged.

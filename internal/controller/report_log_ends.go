@@ -3,6 +3,7 @@ package controller
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -15,7 +16,7 @@ import (
 // as after a crash of all replicas (KIP-966's unclean recovery). The metadata is the question: a
 // broker that sees such a partition reports the end of its log, and repeats that until there is a
 // leader. So a new controller needs nothing from the old one, and no timer: each report has the
-// [ballot] counted again.
+// [ballot] counted again. An unclean election uses the same reports.
 
 // A recovery has the reports about one partition in one leader epoch.
 type recovery struct {
@@ -102,11 +103,44 @@ func (t *turn) noteReport(topic *metadata.Topic, latest report) {
 // recoverLeader elects the best log, unless the partition has to wait for more reports.
 func (t *turn) recoverLeader(topic *metadata.Topic, id int32, r *recovery) {
 	c := t.change(topic, id)
-	b := ballot{
+	b, due := t.ballot(c, r)
+	if winner, ok := b.winner(); ok && (!due || b.waited >= b.timeout) {
+		c.recovered, r.intact = winner.broker, !winner.Incomplete
+		t.emit(c.record())
+		return
+	}
+	late := slices.ContainsFunc(b.reports, func(r report) bool { return t.now.Sub(r.since) >= uncleanWait })
+	if c.mode == electUnclean && len(c.running()) > 0 && (b.heard(c.running()) || late) {
+		c.awaitsReports, c.best = false, b.bestOfAll()
+		t.emit(c.record())
+	}
+}
+
+// uncleanWait is how long an unclean election waits for the report of a replica that runs. A
+// healthy broker reports within a second, also to a new controller.
+const uncleanWait = 3 * time.Second
+
+// useReports has an unclean election that cannot wait choose by the reports that have arrived.
+// Without that of the first running replica it elects that one, as Apache Kafka does:
+// `ottla partition elect` has put the best log there.
+func (t *turn) useReports(c *change) {
+	c.awaitsReports = false
+	r, running := t.recoveries[topicpartition.ByID{TopicID: c.topicID, Partition: c.id}], c.running()
+	if r == nil || r.leaderEpoch != c.was.LeaderEpoch || len(running) == 0 {
+		return
+	}
+	if b, _ := t.ballot(c, r); b.heard(running[:1]) {
+		c.best = b.bestOfAll()
+	}
+}
+
+// ballot returns the reports about a partition that count now. due says that the report of a broker
+// in service is about to come.
+func (t *turn) ballot(c *change, r *recovery) (b ballot, due bool) {
+	b = ballot{
 		replicas: c.replicas, members: slices.Concat(c.isr, c.elr, c.lastKnown), minISR: c.minISR,
 		timeout: t.config.Duration("ottla.leader.recovery.timeout.ms"),
 	}
-	due := false // the report of a broker in service is about to come
 	for _, broker := range c.replicas {
 		// A report counts while the process that sent it is in service: only that one has the log.
 		report, ok := r.reports[broker]
@@ -118,13 +152,6 @@ func (t *turn) recoverLeader(topic *metadata.Topic, id int32, r *recovery) {
 			due = true
 		}
 	}
-	if b.waited = b.waitedAt(t.now); due && b.waited < b.timeout {
-		return
-	}
-	winner, ok := b.winner()
-	if !ok {
-		return
-	}
-	c.recovered, r.intact = winner.broker, !winner.Incomplete
-	t.emit(c.record())
+	b.waited = b.waitedAt(t.now)
+	return b, due
 }

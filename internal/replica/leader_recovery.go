@@ -31,7 +31,7 @@ type recoveries struct {
 	began chan struct{} // of one slot; see [Set.RecoveryBegan]
 	mu    struct {
 		sync.Mutex
-		waiting map[*Partition]struct{}  // their partitions have no leader, and members that crashed
+		waiting map[*Partition]struct{}  // their partitions have no leader
 		lossy   map[*Partition]time.Time // see [Set.ElectedIncomplete], and when
 		// withdrawing has the replicas that ask to leave the ISR, and in which leader epoch.
 		withdrawing map[*Partition]int32
@@ -46,10 +46,10 @@ func newRecoveries() *recoveries {
 	return r
 }
 
-// follow notes whether a replica's partition waits for a leader recovery. A nil target means that
-// the replica is gone.
+// follow notes whether a replica's partition waits for a leader recovery or an unclean election.
+// A nil target means that the replica is gone.
 func (r *recoveries) follow(p *Partition, target *metadata.Partition) {
-	waits := target != nil && target.Leader == metadata.NoLeader && len(target.LastKnownELR) > 0
+	waits := target != nil && target.Leader == metadata.NoLeader
 	r.mu.Lock()
 	if waits {
 		r.mu.waiting[p] = struct{}{}
@@ -78,7 +78,7 @@ func (r *recoveries) wake() {
 // RecoveryBegan receives when [Set.LogEnds] may have more to return.
 func (s *Set) RecoveryBegan() <-chan struct{} { return s.recoveries.began }
 
-// LogEnds describes the logs of the replicas whose partitions wait for a leader recovery, of those
+// LogEnds describes the logs of the replicas whose partitions have no leader, of those
 // that withdraw, and of leaders that wait for their lineage. opening is true if there are more of
 // them, whose logs are not ready yet.
 func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
