@@ -34,7 +34,7 @@ const (
 func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 	const key = "ottla.schema.registry.listener"
 	n := b.node
-	b.SchemasLog = &hosting.SchemasLog{View: n.view, Replicas: b.Replicas, Topics: b.Topics, Peers: n.peers}
+	b.SchemasLog = &hosting.SchemasLog{View: n.view, Replicas: b.Replicas, Topics: b.Topics, Peers: n.peers, MayBeStale: n.contact.MayBeReplaced}
 	address := n.view.Static.String(key)
 	if address == "" {
 		b.Validator = validate.New(nil)

@@ -32,7 +32,7 @@ func (l *SchemasLog) ConfirmLeader(ctx context.Context) error {
 	if p == nil {
 		return registry.ErrNoLeader
 	}
-	minISR := min(len(p.Replicas), l.View.Config().Topic(img.Config(metadata.TopicResource(records.SchemasTopic))).Int("min.insync.replicas"))
+	minISR := l.minISR(img, p)
 	left := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == l.View.NodeID })
 	confirmed := func() bool {
 		return len(left) < minISR || len(p.ISR) >= minISR && !slices.ContainsFunc(left, func(id int32) bool { return slices.Contains(p.ISR, id) })

@@ -33,6 +33,8 @@ type SchemasLog struct {
 	Replicas *replica.Set
 	Topics   *autocreate.Creator
 	Peers    *network.Peers
+	// MayBeStale reports whether the controller's silence leaves the metadata in doubt.
+	MayBeStale func() bool
 }
 
 // local returns this broker's replica of _schemas.
@@ -52,6 +54,27 @@ func (l *SchemasLog) Leadership() (epoch int32, leads bool) {
 	}
 	_, epoch, leads = part.Leadership()
 	return epoch, leads
+}
+
+// IsUnwritable implements [registry.Log].
+func (l *SchemasLog) IsUnwritable() bool {
+	if l.MayBeStale() {
+		return false
+	}
+	img := l.View.Image()
+	p := schemasPartition(img)
+	return p == nil || img.Broker(p.Leader) == nil || !l.hasRegistry(img.Broker(p.Leader)) || len(p.ISR) < l.minISR(img, p)
+}
+
+// hasRegistry reports whether a broker runs a release with a registry.
+func (l *SchemasLog) hasRegistry(b *metadata.Broker) bool {
+	level, _ := metadata.OttlaSupport(b.Features)
+	return level >= protocol.OttlaVersion1 || b.ID == l.View.NodeID
+}
+
+// minISR returns how many replicas of the partition a write needs.
+func (l *SchemasLog) minISR(img *metadata.Image, p *metadata.Partition) int {
+	return min(len(p.Replicas), l.View.Config().Topic(img.Config(metadata.TopicResource(records.SchemasTopic))).Int("min.insync.replicas"))
 }
 
 // IsMirrored implements [registry.Log].
@@ -175,7 +198,7 @@ func (l *SchemasLog) leader(ctx context.Context) (int32, error) {
 		return -1, registry.ErrNoLeader
 	}
 	leader := img.Broker(p.Leader)
-	if level, _ := metadata.OttlaSupport(leader.Features); level < protocol.OttlaVersion1 && leader.ID != l.View.NodeID {
+	if !l.hasRegistry(leader) {
 		return -1, fmt.Errorf("%w with a registry: broker %d runs Apache Kafka or an earlier release of ottla", registry.ErrNoLeader, leader.ID)
 	}
 	return leader.ID, nil

@@ -38,6 +38,8 @@ type Log interface {
 	// ConfirmLeader fails unless the leader that Fetch reads from next has every write that was
 	// acknowledged before the call. A leader that was replaced may not know that.
 	ConfirmLeader(ctx context.Context) error
+	// IsUnwritable reports whether current metadata shows that no broker can acknowledge a write.
+	IsUnwritable() bool
 	// Leadership returns this broker's leader epoch, or false if it does not lead.
 	Leadership() (epoch int32, leads bool)
 	// Append appends a batch as the leader of an epoch, and returns its base offset once it is

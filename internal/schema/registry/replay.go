@@ -88,6 +88,19 @@ func (r *Registry) Sync(ctx context.Context) error {
 	return r.refresh(ctx)
 }
 
+// SyncIfWritable is Sync, except that it succeeds while no broker can write. The state may then
+// lack the last writes from before that. It takes a second to find that out.
+func (r *Registry) SyncIfWritable(ctx context.Context) (err error) {
+	for _, timeout := range []time.Duration{time.Second, readTimeout} {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		err = r.Sync(attempt)
+		if cancel(); err == nil || r.log.IsUnwritable() {
+			return nil
+		}
+	}
+	return err
+}
+
 // refresh is Sync without the confirmation: it may read from a leader that was replaced.
 func (r *Registry) refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)

@@ -35,6 +35,7 @@ func (l *memoryLog) Append(_ context.Context, batch []byte, _ int32) (int64, err
 	return h.BaseOffset, err
 }
 
+func (*memoryLog) IsUnwritable() bool                              { return false }
 func (*memoryLog) IsMirrored(int32) bool                           { return false }
 func (*memoryLog) EndsInFailover(int32) bool                       { return false }
 func (*memoryLog) ConfirmLeader(context.Context) error             { return nil }

@@ -135,8 +135,11 @@ func TestIdleClientsBlockNobody(t *testing.T) {
 // A leaderlessLog is a memoryLog that can lose its leader.
 type leaderlessLog struct {
 	*memoryLog
-	lost bool
+	lost       bool
+	unwritable bool // and no other broker has one
 }
+
+func (l *leaderlessLog) IsUnwritable() bool { return l.unwritable }
 
 func (l *leaderlessLog) Leadership() (int32, bool) { return 0, !l.lost }
 
@@ -166,6 +169,10 @@ func TestRepeatedRegistrationAtStaleBroker(t *testing.T) {
 		expect(stale, "GET /subjects", `["s"]`)
 		expect(stale, register, `"id":2,`)
 		log.lost = true
+		if status, got := send(stale, register); status != http.StatusInternalServerError {
+			t.Errorf("while others may have a leader: %d %s", status, got)
+		}
+		log.unwritable = true
 		expect(stale, register, `"id":2,`)
 	})
 }

@@ -2,10 +2,8 @@ package rest
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"ottla/internal/auth"
 	"ottla/internal/schema"
@@ -166,7 +164,10 @@ func (r *request) register() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := r.registered(subject, &submitted)
+	v, err := r.registered(subject, &submitted)
+	if err != nil {
+		return nil, err
+	}
 	if v == nil {
 		result, err := r.Registry.Execute(r.ctx, &state.Command{Op: state.Register, Scope: subject, Named: r.scope(), Submission: submitted, Normalize: r.flag("normalize")})
 		if err != nil {
@@ -183,25 +184,25 @@ func (r *request) register() (any, error) {
 }
 
 // registered returns the version that a submission already is, or nil. Producers register at each
-// start, which must not fail without a leader. So this waits only briefly for the leader to confirm
-// that the version was not deleted. Errors are left to the leader.
-func (r *request) registered(subject string, submitted *state.Submission) *state.Version {
+// start, which must not fail without a leader. But while there is one, it has to confirm that the
+// version was not deleted. Errors of the submission are left to the leader.
+func (r *request) registered(subject string, submitted *state.Submission) (*state.Version, error) {
 	find := func() (v *state.Version) {
 		if d, err := r.draft(subject, submitted.Content, state.Live); err == nil {
 			v, _ = d.Existing(submitted.ID, submitted.Version)
 		}
 		return v
 	}
-	v := find()
-	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
-	defer cancel()
-	if v == nil || r.Registry.Sync(ctx) != nil {
-		return v
+	if find() == nil {
+		return nil, nil
+	}
+	if err := r.Registry.SyncIfWritable(r.ctx); err != nil {
+		return nil, err
 	}
 	if now, err := r.subject(auth.Write); err != nil || now != subject { // its alias has changed
-		return nil
+		return nil, err
 	}
-	return find()
+	return find(), nil
 }
 
 func (r *request) checkCompatibility() (any, error) {
