@@ -13,13 +13,14 @@ import (
 )
 
 func (a *app) schemaImport() *cobra.Command {
-	var exclude []string
+	var o schemas.ImportOptions
 	return a.leaf(leaf{
 		use: "import URL", short: "Copy another registry's schemas and settings, with their ids and versions; it only adds what is missing, and can be run again.",
 		example: "ottla schema import http://registry:8081 --dry-run\nottla schema import \"https://$KEY:$SECRET@registry\" --exclude 'test-*'",
 		args:    cobra.ExactArgs(1), result: schemas.Imported{},
 		flags: func(f *pflag.FlagSet) {
-			f.StringArrayVar(&exclude, "exclude", nil, "leave out the subjects that match this `glob`; may be repeated")
+			f.StringArrayVar(&o.Exclude, "exclude", nil, "leave out the subjects that match this `glob`; may be repeated")
+			f.StringArrayVar(&o.Configs, "config-of", nil, "also copy the config of this `subject`, which has no versions and so is not listed; may be repeated")
 			f.BoolVar(&a.dryRun, "dry-run", false, "show what would change, and change nothing")
 		},
 		run: func(ctx context.Context, args []string) error {
@@ -28,7 +29,7 @@ func (a *app) schemaImport() *cobra.Command {
 				return usagef("schema import: %s", err)
 			}
 			return a.withRegistry(ctx, "", func(to *schemas.Registry) error {
-				plan, err := schemas.PlanImport(ctx, from, to, exclude)
+				plan, err := schemas.PlanImport(ctx, from, to, o)
 				if err != nil {
 					return err
 				}

@@ -315,7 +315,7 @@ func importInto(t *testing.T, source, destination string) error {
 	if err := errors.Join(errFrom, errTo); err != nil {
 		t.Fatal(err)
 	}
-	plan, err := schemas.PlanImport(t.Context(), from, to, nil)
+	plan, err := schemas.PlanImport(t.Context(), from, to, schemas.ImportOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

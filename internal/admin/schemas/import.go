@@ -15,6 +15,9 @@ import (
 // client takes one of the ids. It restores their modes, also after an error or when ctx has ended.
 // progress is called after each version.
 func (p *ImportPlan) Apply(ctx context.Context, progress func(done int)) error {
+	if err := p.reserve(ctx); err != nil {
+		return err
+	}
 	entered, err := p.enterImport(ctx)
 	sent := 0
 	for ; err == nil && sent < len(p.versions); sent++ {

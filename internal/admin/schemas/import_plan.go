@@ -44,6 +44,8 @@ type ImportPlan struct {
 	leftover []Version // that a killed import has added, and not yet deleted
 	configs  map[string]Config
 	modes    map[string]ownMode // of the scopes that are checked
+	// reservations are the ids behind which contexts are to continue, by scope.
+	reservations map[string]int32
 }
 
 // An ownMode is the mode in force for a scope, and whether it is stored for that scope.
@@ -53,27 +55,55 @@ type ownMode struct {
 }
 
 // Complete reports whether there is nothing to import.
-func (p *ImportPlan) Complete() bool { return len(p.versions)+len(p.leftover)+len(p.configs) == 0 }
+func (p *ImportPlan) Complete() bool {
+	return len(p.versions)+len(p.leftover)+len(p.configs)+len(p.reservations) == 0
+}
 
 // maxConflicts is how many conflicts an error lists.
 const maxConflicts = 10
 
-// PlanImport compares two registries, and changes nothing. It leaves out the subjects that match a
-// pattern of exclude. It fails if the destination has another schema under an id or version of the
-// source, cannot parse one, or is read-only.
-func PlanImport(ctx context.Context, from, to *Registry, exclude []string) (*ImportPlan, error) {
-	source, err := from.Snapshot(ctx)
+// ImportOptions say which subjects an import copies.
+type ImportOptions struct {
+	Exclude []string // patterns of the subjects to leave out
+	// Configs names subjects that have only a config. No request lists those, except the aliases.
+	Configs []string
+}
+
+// readSource returns what an import is to copy, and the last id of each context.
+func (o *ImportOptions) readSource(ctx context.Context, from *Registry) (source *Snapshot, lastIDs map[string]int32, err error) {
+	aliases, err := from.aliases(ctx)
+	if err == nil {
+		source, err = from.Snapshot(ctx, slices.Concat(aliases, o.Configs)...)
+	}
+	if err == nil {
+		lastIDs, err = from.lastIDs(ctx, slices.Concat(source.Versions, source.Hidden))
+	}
 	if err != nil {
-		return nil, fmt.Errorf("read the source: %w", err)
+		return nil, nil, err
+	}
+	for _, subject := range o.Configs {
+		if _, own := source.Configs[subject]; !own {
+			return nil, nil, fmt.Errorf("it has no config for %s", subject)
+		}
 	}
 	excluded := func(subject string) bool {
-		return slices.ContainsFunc(exclude, func(pattern string) bool {
+		return slices.ContainsFunc(o.Exclude, func(pattern string) bool {
 			matches, _ := path.Match(pattern, subject) // an invalid pattern is a name
 			return matches || pattern == subject
 		})
 	}
 	source.Versions = slices.DeleteFunc(append(source.Versions, source.Hidden...), func(v Version) bool { return excluded(v.Subject) })
 	maps.DeleteFunc(source.Configs, func(scope string, _ Config) bool { return excluded(scope) })
+	return source, lastIDs, nil
+}
+
+// PlanImport compares two registries, and changes nothing. It fails if the destination has another
+// schema under an id or version of the source, cannot parse one, or is read-only.
+func PlanImport(ctx context.Context, from, to *Registry, o ImportOptions) (*ImportPlan, error) {
+	source, lastIDs, err := o.readSource(ctx, from)
+	if err != nil {
+		return nil, fmt.Errorf("read the source: %w", err)
+	}
 	destination, err := to.Snapshot(ctx)
 	if err != nil {
 		return nil, err
@@ -92,6 +122,9 @@ func PlanImport(ctx context.Context, from, to *Registry, exclude []string) (*Imp
 	}
 	p.planDeletions(model)
 	if err := p.planConfigs(ctx, model, source); err != nil {
+		return nil, err
+	}
+	if err := p.planReservations(ctx, lastIDs); err != nil {
 		return nil, err
 	}
 	return p, p.noteImportModes(ctx, source)

@@ -58,7 +58,10 @@ func (u *schemaUser) checkAliases(other *schemaUser) {
 		_, err = other.plan(exported)
 	}
 	u.expect("apply the export to another cluster", err)
-	plan, err := schemas.PlanImport(u.ctx, u.registry, other.registry, nil)
+	u.setAlias("deals-value", "trades-value")
+	purged := u.register("purged", schema.Avro, `"bytes"`)
+	u.expect("delete a schema", u.registry.Delete(u.ctx, "purged", 0, true))
+	plan, err := schemas.PlanImport(u.ctx, u.registry, other.registry, schemas.ImportOptions{})
 	if err == nil {
 		err = plan.Apply(u.ctx, func(int) {})
 	}
@@ -67,6 +70,12 @@ func (u *schemaUser) checkAliases(other *schemaUser) {
 	}
 	u.expect("import the schemas into another cluster", err)
 	other.expectPrinted(trade, `"BUY"`)
+	if v, err := other.registry.Version(u.ctx, "deals-value", 1); v.ID != trades.ID {
+		u.fail("alias", "after the import, an alias without versions of its own has the id %d, error %v; want %d", v.ID, err, trades.ID)
+	}
+	if next := other.register("next", schema.Avro, `"float"`); next.ID <= purged.ID {
+		u.fail("two-schemas", "after the import a schema gets the id %d, although the source has assigned %d", next.ID, purged.ID)
+	}
 }
 
 // checkContexts has records name schemas of a context, whose ids and subjects the default context

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -20,6 +21,8 @@ type schemaResponse struct {
 	MaxID   int32 `json:"maxId,omitempty"`
 	TimeMs  int64 `json:"ts,omitempty"`
 	Deleted bool  `json:"deleted"`
+	// Aliases are those of the subject, if a list asks for them.
+	Aliases []string `json:"aliases,omitempty"`
 }
 
 func newSchemaResponse(v *state.Version) *schemaResponse {
@@ -197,12 +200,34 @@ func (r *request) versionsOfID() (any, error) {
 	return page(r, versions, func(v *state.Version) subjectVersion { return subjectVersion{v.Subject, v.Number} })
 }
 
+// aliases returns the aliases with a prefix that the client may see, by their subjects. It returns
+// none unless the request asks for them.
+func (r *request) aliases(prefix string) (map[string][]string, error) {
+	if !r.flag("aliases") {
+		return nil, nil
+	}
+	aliases, err := read(r, func(s *state.State) (map[string][]string, error) { return s.Aliases(prefix), nil })
+	for subject, names := range aliases {
+		if aliases[subject] = slices.DeleteFunc(names, func(alias string) bool { return !r.sees(alias) }); len(aliases[subject]) == 0 {
+			delete(aliases, subject)
+		}
+	}
+	return aliases, err
+}
+
 func (r *request) listSchemas() (any, error) {
+	prefix := r.qualify(r.query.Get("subjectPrefix"))
+	aliases, err := r.aliases(prefix)
+	if err != nil {
+		return nil, err
+	}
 	versions, err := read(r, func(s *state.State) (all []*state.Version, _ error) {
 		f, latestOnly := r.filter(), r.flag("latestOnly")
-		for _, subject := range s.Subjects(r.qualify(r.query.Get("subjectPrefix")), f) {
-			versions, _ := s.Versions(subject, f) // it exists
-			if latestOnly {
+		subjects := slices.AppendSeq(s.Subjects(prefix, f), maps.Keys(aliases))
+		slices.Sort(subjects)
+		for _, subject := range slices.Compact(subjects) {
+			versions, _ := s.Versions(subject, f) // an alias may stand for a subject without any
+			if latestOnly && len(versions) > 0 {
 				versions = versions[len(versions)-1:]
 			}
 			all = append(all, versions...)
@@ -220,7 +245,11 @@ func (r *request) listSchemas() (any, error) {
 	if r.flag("summary") {
 		return page(r, r.visible(versions), newSummary)
 	}
-	return page(r, r.visible(versions), newSchemaResponse)
+	return page(r, r.visible(versions), func(v *state.Version) *schemaResponse {
+		response := newSchemaResponse(v)
+		response.Aliases = aliases[v.Subject]
+		return response
+	})
 }
 
 // A summary is a version without its content, so that one response can list all subjects. It is

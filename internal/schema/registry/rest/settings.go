@@ -128,6 +128,27 @@ func (r *request) resume() (any, error) {
 	return struct{}{}, err
 }
 
+type lastIDBody struct {
+	ID int32 `json:"id"`
+}
+
+// getLastID returns the id after which a context assigns its next one. The endpoint is ottla's own.
+func (r *request) getLastID() (any, error) {
+	return read(r, func(s *state.State) (lastIDBody, error) { return lastIDBody{s.LastID(r.scope())}, nil })
+}
+
+// raiseLastID never lowers the id, and returns what it is then.
+func (r *request) raiseLastID() (any, error) {
+	var body lastIDBody
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	if _, err := r.administer(&state.Command{Op: state.ReserveID, Scope: r.scope(), Submission: state.Submission{ID: body.ID}}); err != nil {
+		return nil, err
+	}
+	return r.getLastID()
+}
+
 func (r *request) clusterID() (any, error) {
 	clusters := map[string]string{"kafka-cluster": r.ClusterID, "schema-registry-cluster": "schema-registry"}
 	return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil

@@ -26,6 +26,8 @@ const (
 	// Reserve writes what [State.NeedsRepair] misses. It always writes a record.
 	// With Force it ends the write stop that another registry's record has caused.
 	Reserve Op = "reserve"
+	// ReserveID has a context assign no id up to that of the Submission.
+	ReserveID Op = "reserve-id"
 )
 
 // A Command asks for a change. Brokers forward it as JSON, so its names must not change.
@@ -84,6 +86,8 @@ func (s *State) decide(c *Command, cache *formats.Cache) ([]Record, Result, erro
 	case Reserve:
 		records := append(s.missingReservations(), Reservation(schema.DefaultContext, s.HighestIDs()[schema.DefaultContext]))
 		return slices.Concat(records, s.clearedTombstones(), s.exposed()), Result{}, nil
+	case ReserveID:
+		return s.reserveID(c)
 	}
 	return nil, Result{}, Errorf(BadRequest, "The leader of _schemas does not know the operation %q. Upgrade that broker.", c.Op)
 }

@@ -26,6 +26,16 @@ func (s *State) ReserveLost(copied *State, count int64) (records []Record) {
 	return records
 }
 
+// LastID returns the id after which the context of a scope assigns its next one.
+func (s *State) LastID(scope string) int32 { return s.lastID(contextOf(scope)) }
+
+func (s *State) reserveID(c *Command) ([]Record, Result, error) {
+	if err := s.checkWritable(c.Scope); err != nil || c.Submission.ID <= s.LastID(c.Scope) {
+		return nil, Result{}, err
+	}
+	return []Record{Reservation(contextOf(c.Scope), c.Submission.ID)}, Result{}, nil
+}
+
 // lastID returns the id after which a context assigns its next one. A reservation of the global
 // context holds for all.
 func (s *State) lastID(context string) (id int32) {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -42,16 +43,35 @@ func latest(versions []*Version) *Version {
 // Subjects returns the subjects with a prefix, sorted. The prefix may start with [AnyContext]. A
 // subject is deleted if all its versions are.
 func (s *State) Subjects(prefix string, f Filter) (subjects []string) {
-	prefix, anyContext := strings.CutPrefix(prefix, AnyContext)
-	prefixContext, prefix := schema.SplitSubject(prefix)
+	matches := hasPrefix(prefix)
 	for subject, versions := range s.subjects {
-		context, name := schema.SplitSubject(subject)
-		if (anyContext || context == prefixContext) && strings.HasPrefix(name, prefix) && f.accepts(latest(versions) == nil) {
+		if matches(subject) && f.accepts(latest(versions) == nil) {
 			subjects = append(subjects, subject)
 		}
 	}
 	slices.Sort(subjects)
 	return subjects
+}
+
+// Aliases returns the aliases with a prefix, sorted, by the subject that they stand for. The prefix
+// is that of [State.Subjects].
+func (s *State) Aliases(prefix string) map[string][]string {
+	matches, aliases := hasPrefix(prefix), map[string][]string{}
+	for _, scope := range slices.Sorted(maps.Keys(s.configs)) {
+		if target := s.Resolve(scope); target != scope && matches(scope) {
+			aliases[target] = append(aliases[target], scope)
+		}
+	}
+	return aliases
+}
+
+func hasPrefix(prefix string) func(subject string) bool {
+	prefix, anyContext := strings.CutPrefix(prefix, AnyContext)
+	prefixContext, prefix := schema.SplitSubject(prefix)
+	return func(subject string) bool {
+		context, name := schema.SplitSubject(subject)
+		return (anyContext || context == prefixContext) && strings.HasPrefix(name, prefix)
+	}
 }
 
 // checkExists fails unless a subject has a version that is live, or with another filter any.
