@@ -36,6 +36,7 @@ func (a *app) mirrorPromote() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			f.DurationVar(&o.Quiet, "idle", mirrors.DefaultQuiet, "for how long no offset may move at the source")
 			f.BoolVar(&o.SkipOlder, "skip-older", false, "promote although partitions have the problem older_at_source; those records stay at the source only")
+			f.BoolVar(&o.SkipGroupCheck, "skip-group-check", false, "promote although the source does not show whether all its groups were seen; some may keep outdated offsets")
 			a.changes(f)
 		},
 		run: a.withMirrors(func(ctx context.Context, c *mirrors.Client, args []string) error {

@@ -94,7 +94,7 @@ func (t *turn) takeOver(topic *metadata.Topic, mirror, sourceID string, offsets 
 	if records.IsInternal(topic.Name) || topic.Name == records.RemoteTopic {
 		return refuse(kerr.InvalidTopicException, "Topic %s is internal, and cannot be mirrored.", topic.Name)
 	}
-	if was := topic.Mirrored(); was != nil && was.Mirror != "" {
+	if was := topic.Mirrored(); was != nil && was.Mirror != "" && (was.Mirror != mirror || !was.IsClaim()) {
 		return refuse(kerr.TopicAlreadyExists, "Topic %s belongs to mirror %s. Delete that mirror, or exclude the topic.", topic.Name, was.Mirror)
 	}
 	for id, p := range topic.Partitions() {
@@ -230,6 +230,7 @@ func (t *turn) stopMirror(m *metadata.Mirror, state protocol.MirrorState) error 
 	if m.State.IsStopped() {
 		return nil
 	}
+	t.releaseAll(m.Name)
 	for topic := range t.image().MirroredTopics(m.Name) {
 		for id, p := range topic.Partitions() {
 			next := *p.Mirrored
@@ -242,6 +243,7 @@ func (t *turn) stopMirror(m *metadata.Mirror, state protocol.MirrorState) error 
 
 // deleteMirror deletes a mirror whose partitions have stopped. They keep their producer resets.
 func (t *turn) deleteMirror(m *metadata.Mirror) error {
+	t.releaseAll(m.Name)
 	for topic := range t.image().MirroredTopics(m.Name) {
 		for id, p := range topic.Partitions() {
 			if p.Mirrored == nil { // it was added after the stop

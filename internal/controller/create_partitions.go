@@ -50,7 +50,7 @@ func (t *turn) morePartitions(req *kmsg.CreatePartitionsRequestTopic, budget *in
 		return err
 	}
 	for _, p := range topic.Partitions() {
-		if p.Mirrored.IsReadOnly() {
+		if p.Mirrored.IsReadOnly() || p.Mirrored.IsClaim() {
 			return refuse(kerr.PolicyViolation, "Topic %s is a copy by mirror %s. Add the partitions at the source.", topic.Name, p.Mirrored.Mirror)
 		}
 	}

@@ -38,7 +38,8 @@ func (t *turn) reportMirror(req *protocol.ReportMirrorRequest) answer {
 			resp.Refusals = append(resp.Refusals, subject+": "+*message)
 		}
 	}
-	img := t.image() // no step changes another partition
+	t.releaseWritten(req)
+	img := t.image() // no other step changes another partition
 	stepped := map[protocol.MirrorStep]bool{}
 	for _, step := range req.Steps {
 		key := protocol.MirrorStep{TopicID: step.TopicID, Partition: step.Partition}
@@ -70,7 +71,7 @@ func (t *turn) reportMirror(req *protocol.ReportMirrorRequest) answer {
 // stepMirrored moves a partition on, if its current leader asks.
 func (t *turn) stepMirrored(topic *metadata.Topic, req *protocol.ReportMirrorRequest, s *protocol.MirrorStep) error {
 	p := topic.Partition(s.Partition)
-	if p == nil || p.Leader != req.BrokerID || p.LeaderEpoch != s.LeaderEpoch || !p.Mirrored.IsReadOnly() || p.Mirrored.Mirror != req.Mirror {
+	if !isCurrentStep(p, req, s) {
 		return nil
 	}
 	epoch, err := epochAbove(p.LeaderEpoch, s.SourceEpoch)
@@ -79,6 +80,10 @@ func (t *turn) stepMirrored(topic *metadata.Topic, req *protocol.ReportMirrorReq
 	}
 	next := *p.Mirrored
 	switch next.Phase {
+	case protocol.PhaseClaiming:
+		next.Phase, epoch = protocol.PhaseClaimed, p.LeaderEpoch+1
+	case protocol.PhaseMirroring:
+		next.Diverged = s.Diverged
 	case protocol.PhaseTruncating:
 		next.Phase, next.Cut = protocol.PhaseMirroring, 0
 	case protocol.PhaseStopping:
@@ -89,6 +94,13 @@ func (t *turn) stepMirrored(topic *metadata.Topic, req *protocol.ReportMirrorReq
 	return nil
 }
 
+// isCurrentStep reports whether a step comes from the leader of a partition that the mirror still
+// has. p may be nil.
+func isCurrentStep(p *metadata.Partition, req *protocol.ReportMirrorRequest, s *protocol.MirrorStep) bool {
+	return p != nil && p.Leader == req.BrokerID && p.LeaderEpoch == s.LeaderEpoch &&
+		p.Mirrored != nil && p.Mirrored.Mirror == req.Mirror && !p.Mirrored.In(protocol.PhaseStopped)
+}
+
 // epochAbove returns the next leader epoch of a partition whose source has the epoch source.
 func epochAbove(own, source int32) (int32, error) {
 	if source > maxSourceEpoch {
@@ -97,10 +109,25 @@ func epochAbove(own, source int32) (int32, error) {
 	return max(own+1, source+epochLead), nil
 }
 
-// followTopic makes a topic like the source's: it creates it or takes it over, adds partitions, and
-// changes its settings. A broker reports a topic that is not yet the mirror's only if that is
-// missing or empty. New partitions count against budget.
+// followTopic makes a topic like the source's. One that exists is claimed first, and changes only
+// once all its leaders have found it empty. New partitions count against budget.
 func (t *turn) followTopic(m *metadata.Mirror, s *protocol.SourceTopic, budget *int) error {
+	switch topic := t.image().TopicByName(s.Topic); {
+	case topic == nil:
+	case topic.Mirrored() == nil || topic.Mirrored().Mirror != m.Name:
+		err := t.dryIf(true).copyTopic(m, s, budget) // a claim that cannot succeed would only block writes
+		if err == nil {
+			t.claim(topic, m.Name)
+		}
+		return err
+	case topic.HasPhase(protocol.PhaseClaiming):
+		return nil
+	}
+	return t.copyTopic(m, s, budget)
+}
+
+// copyTopic creates a topic or takes it over, adds partitions, and changes its settings.
+func (t *turn) copyTopic(m *metadata.Mirror, s *protocol.SourceTopic, budget *int) error {
 	topic, settings := t.image().TopicByName(s.Topic), map[string]string{}
 	maps.Copy(settings, t.image().Config(metadata.TopicResource(s.Topic)))
 	maps.Copy(settings, settingsMap(s.Set))
@@ -119,8 +146,8 @@ func (t *turn) followTopic(m *metadata.Mirror, s *protocol.SourceTopic, budget *
 		return t.beginMirroring(m, s, 0)
 	case topic.PartitionCount() > len(s.Partitions):
 		return refuse(kerr.InvalidPartitions, "it has %d partitions here and %d at the source. Delete it here, or exclude it.", topic.PartitionCount(), len(s.Partitions))
-	case topic.Mirrored() == nil || topic.Mirrored().Mirror != m.Name:
-		// Nothing is cut. A record that came after the broker's look stops the partition.
+	case topic.Mirrored() == nil || topic.Mirrored().Mirror != m.Name || topic.Mirrored().IsClaim():
+		// Nothing is cut. A record that an unclean election brings back stops the partition.
 		err = t.takeOver(topic, m.Name, s.TopicID, func(id int32) (int64, int64) { return math.MaxInt64, s.Partitions[id].End })
 	case topic.Mirrored().SourceTopicID != s.TopicID && topic.Mirrored().SourceTopicID != "":
 		return refuse(kerr.InconsistentTopicID, "the source has recreated it.")

@@ -46,6 +46,8 @@ type Mirrored struct {
 	Skip    bool  `json:"skip,omitempty"`
 	// Cut is the log end that all replicas truncate to in the phase truncating.
 	Cut int64 `json:"cut,omitempty"`
+	// Diverged says that the source's log has differed, and has not been found equal since.
+	Diverged bool `json:"diverged,omitempty"`
 
 	// The rest is set when the partition has stopped. The mirrored records end before offset End,
 	// in LastEpoch. Abort markers follow, up to Reset, where the source's producers are forgotten.
@@ -59,8 +61,14 @@ type Mirrored struct {
 // In reports whether a partition is in a phase. m is nil for one that was never mirrored.
 func (m *Mirrored) In(phase protocol.MirrorPhase) bool { return m != nil && m.Phase == phase }
 
-// IsReadOnly reports whether a partition refuses the writes of clients. m may be nil.
-func (m *Mirrored) IsReadOnly() bool { return m != nil && m.Phase != protocol.PhaseStopped }
+// IsClaim is [protocol.MirrorPhase.IsClaim]. m may be nil.
+func (m *Mirrored) IsClaim() bool { return m != nil && m.Phase.IsClaim() }
+
+// IsReadOnly reports whether a partition is a copy, which refuses the writes of clients. m may be
+// nil.
+func (m *Mirrored) IsReadOnly() bool {
+	return m != nil && m.Phase != protocol.PhaseStopped && !m.IsClaim()
+}
 
 // Follows reports whether a partition's log has the source's leader epochs and no others. m may be
 // nil.
@@ -111,12 +119,23 @@ func (t *Topic) Mirrored() *Mirrored {
 	return nil
 }
 
+// HasPhase reports whether any partition of the topic is in a phase.
+func (t *Topic) HasPhase(phase protocol.MirrorPhase) bool {
+	for _, p := range t.Partitions() {
+		if p.Mirrored.In(phase) {
+			return true
+		}
+	}
+	return false
+}
+
 // MirrorRecord returns the record that sets a mirror, or deletes it if m is nil.
 func MirrorRecord(name string, m *Mirror) *records.ConfigRecord {
 	return jsonRecord(mirrorPrefix+name, m)
 }
 
-// MirroredRecord returns the record that sets the state of a mirrored partition.
+// MirroredRecord returns the record that sets the state of a mirrored partition, or removes it if
+// m is nil.
 func MirroredRecord(topicID uuid.UUID, partition int32, m *Mirrored) *records.ConfigRecord {
 	return jsonRecord(fmt.Sprintf("%s%s/%d", mirroredPrefix, topicID, partition), m)
 }

@@ -58,7 +58,7 @@ func newConnection(l *link, m *metadata.Mirror) *connection {
 		defer c.source.close()
 		c.watcher.run()
 	})
-	if m.State == protocol.Mirroring {
+	if !m.State.IsStopped() {
 		l.service.tasks.Go(c.follower.run)
 	}
 	return c

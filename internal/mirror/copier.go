@@ -115,6 +115,9 @@ func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.Fetch
 	}
 	batches := rp.RecordBatches
 	if c.overlap == nil {
+		if c.staysDiverged(told, rp.LogStartOffset) {
+			return c.diverged("it differed before offset %d, and has nothing left there to compare", told.Offset)
+		}
 		return c.append(told, batches, rp.HighWatermark)
 	}
 	if len(batches) < record.HeaderSize {
@@ -134,6 +137,17 @@ func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.Fetch
 	}
 	told.Offset++
 	return c.append(told, batches[min(h.Size(), len(batches)):], rp.HighWatermark)
+}
+
+// staysDiverged reports whether a fetch at the end of a log that has diverged proves nothing to the
+// contrary. The source must have compared the leader epoch of an offset that it still has. One with
+// topic ids compares epochs. A log without records cannot differ.
+func (c *copier) staysDiverged(told fetcher.Position, sourceStart int64) bool {
+	if !c.p.hasDiverged() || c.lane.key.byID && told.LastEpoch >= 0 && sourceStart < told.Offset {
+		return false
+	}
+	tail, err := c.leader.Tail() // append has the error too
+	return err == nil && tail.Start < tail.End && tail.End == told.Offset
 }
 
 func (c *copier) retry(err error) fetcher.Next {
@@ -189,7 +203,7 @@ func (c *copier) append(at fetcher.Position, batches []byte, sourceEnd int64) fe
 	}
 	end := at.Offset
 	if !run.isEmpty() {
-		run.SourceEnd = sourceEnd
+		run.SourceEnd, run.MayBeReplaced = sourceEnd, c.lane.connection.o.MayBeReplaced()
 		if err := c.leader.Append(run.SourceBatches, &c.lane.group); err != nil {
 			return c.failed(err)
 		}
@@ -198,7 +212,9 @@ func (c *copier) append(at fetcher.Position, batches []byte, sourceEnd int64) fe
 	}
 	c.overlap = nil
 	c.compared.Store(c.lane.generation.Load())
-	c.p.progress(end, sourceEnd, run.timestamp)
+	if c.p.progress(end, sourceEnd, run.timestamp); c.p.state.Load().Mirrored.Diverged {
+		c.lane.connection.link.wake() // which tells the controller
+	}
 	return fetcher.Next{}
 }
 

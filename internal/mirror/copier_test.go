@@ -47,3 +47,36 @@ func TestSourceLacksLastBatch(t *testing.T) {
 		})
 	}
 }
+
+// TestDivergenceEnds: the source has sent another batch for a while. Once the logs were found
+// equal, the mirror continues although the source has nothing left to compare.
+func TestDivergenceEnds(t *testing.T) {
+	var differs atomic.Bool
+	withEditedSource(t, editFetches(func(f fetched) {
+		if differs.Load() {
+			record.SetLeaderEpoch(f.RecordBatches, 7)
+		}
+	}), func(a, b *cluster) {
+		t := a.t
+		a.createTopic("t", 1)
+		a.write("t", 0, "a")
+		must(t, b.mirrors.Create(t.Context(), protocol.MirrorSpec{Name: "m", Source: "a:9092", Topics: "t"}, false))
+		b.awaitCopy(a, "t")
+		reconnect := func(meanwhile func()) {
+			must(t, b.mirrors.Pause(t.Context(), "m"))
+			meanwhile()
+			must(t, b.mirrors.Resume(t.Context(), "m", nil))
+		}
+		reconnect(func() { differs.Store(true) })
+		b.awaitProblem("t", 0, protocol.SourceTruncated)
+		differs.Store(false)
+		b.awaitCopy(a, "t")
+
+		reconnect(func() {
+			a.trim("t", 1)
+			a.write("t", 0, "b")
+		})
+		b.awaitCopy(a, "t")
+		b.expect("t", 0, "0:a 1:b")
+	})
+}

@@ -20,9 +20,6 @@ import (
 // The versions of the requests to this broker's group coordinator: the last that name topics.
 const listGroupsVersion, offsetFetchVersion, offsetCommitVersion = 5, 9, 9
 
-// renewals is how often an offset is committed within offsets.retention.minutes.
-const renewals = 10
-
 // An offsetsPass is what the groups share in one call of followOffsets.
 type offsetsPass struct {
 	logs   logBounds
@@ -42,11 +39,7 @@ type offsetsPass struct {
 //     at any time after a switch, also before its consumers have moved.
 func (f *follower) followOffsets(ctx context.Context, final bool, done *protocol.SyncMirrorResponse) error {
 	var errs errorList
-	list := f.source.groups
-	if final {
-		list = f.source.allGroups
-	}
-	groups, err := list(ctx)
+	groups, err := f.sourceGroups(ctx, final)
 	if errs.add(err); len(groups) == 0 {
 		return errs.err()
 	}
@@ -80,7 +73,7 @@ func (f *follower) followOffsets(ctx context.Context, final bool, done *protocol
 		return err
 	}
 	pass := &offsetsPass{logs: logBounds{f: f}, final: final}
-	if !final && time.Since(f.renewedAt) >= f.o.View.Config().Duration("offsets.retention.minutes")/renewals {
+	if !final && time.Since(f.renewedAt) >= f.renewInterval() {
 		pass.renews, f.renewedAt = true, time.Now()
 	}
 	for _, g := range groups {
@@ -91,6 +84,16 @@ func (f *follower) followOffsets(ctx context.Context, final bool, done *protocol
 		}
 	}
 	return errs.err()
+}
+
+// sourceGroups lists the source's groups. Before a promotion, a probe reports if that list cannot
+// be confirmed.
+func (f *follower) sourceGroups(ctx context.Context, final bool) ([]listedGroup, error) {
+	if !final {
+		return f.source.groups(ctx)
+	}
+	groups, _, err := f.source.allGroups(ctx)
+	return groups, err
 }
 
 // dropOutdated removes the offsets of partitions that the source has deleted or recreated. It asks
@@ -176,8 +179,7 @@ func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, w
 			changed[tp] = c
 		}
 	}
-	// Once the mirror has stopped, the offsets here are the consumers' own.
-	if m := f.o.View.Image().Mirror(f.mirror.Name); m == nil || m.State.IsStopped() {
+	if f.hasStopped() {
 		return context.Canceled
 	}
 	if len(changed) > 0 {

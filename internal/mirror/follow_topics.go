@@ -8,9 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -52,7 +49,7 @@ func (f *follower) followTopics(ctx context.Context, found *survey) error {
 				continue // its partitions report that
 			}
 		}
-		if names = append(names, name); f.mirror.Settings || !f.has(own) {
+		if names = append(names, name); f.mirror.Settings || f.mirroredPartitions(img, name) == 0 {
 			described = append(described, name)
 		}
 	}
@@ -76,20 +73,8 @@ func (f *follower) followTopics(ctx context.Context, found *survey) error {
 		}
 	}
 	for topics := range slices.Chunk(changes, topicsPerReport) {
-		// This comes last, because a topic may be created or written while the source is asked.
-		topics = slices.DeleteFunc(topics, func(t protocol.SourceTopic) bool {
-			own := f.o.View.Image().TopicByName(t.Topic)
-			if own == nil || f.has(own) {
-				return false
-			}
-			err := f.checkEmpty(ctx, own)
-			if err != nil {
-				errs.add(fmt.Errorf("topic %s: %w", t.Topic, err))
-			}
-			return err != nil
-		})
-		if len(topics) > 0 {
-			errs.add(f.reportTopics(ctx, topics))
+		if ready := f.claim(ctx, topics, &errs); len(ready) > 0 {
+			errs.add(f.reportTopics(ctx, ready))
 		}
 	}
 	return errs.err()
@@ -99,26 +84,33 @@ func (f *follower) followTopics(ctx context.Context, found *survey) error {
 // has the new partitions: a client describes the mirror right after a sync. Only the first topic is
 // awaited, as the controller may leave others to the next report.
 func (f *follower) reportTopics(ctx context.Context, topics []protocol.SourceTopic) error {
+	first := &topics[0]
+	return f.reportUntil(ctx, topics, func(img *metadata.Image) bool {
+		return int(f.mirroredPartitions(img, first.Topic)) >= len(first.Partitions)
+	})
+}
+
+// reportUntil reports at least one topic, and waits until this broker's metadata shows the effect.
+func (f *follower) reportUntil(ctx context.Context, topics []protocol.SourceTopic, shows func(*metadata.Image) bool) error {
 	if err := f.link.report(ctx, &protocol.ReportMirrorRequest{MirrorVersion: f.mirror.Version, Topics: topics}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	first := &topics[0]
 	err := f.o.View.Await(ctx, func(img *metadata.Image) bool {
 		m := img.Mirror(f.mirror.Name)
 		outdated := m == nil || m.Version != f.mirror.Version || m.State != protocol.Mirroring // the report was ignored
-		return outdated || int(f.mirroredPartitions(img, first.Topic)) >= len(first.Partitions)
+		return outdated || shows(img)
 	})
 	if err != nil {
-		return fmt.Errorf("wait for topic %s in this broker's metadata: %w", first.Topic, err)
+		return fmt.Errorf("wait for topic %s in this broker's metadata: %w", topics[0].Topic, err)
 	}
 	return nil
 }
 
-// mirroredPartitions returns how many partitions of a topic the mirror has.
+// mirroredPartitions returns how many partitions of a topic the mirror has. A claim does not count.
 func (f *follower) mirroredPartitions(img *metadata.Image, topic string) int32 {
-	if t := img.TopicByName(topic); f.has(t) {
+	if t := img.TopicByName(topic); f.has(t) && !t.Mirrored().IsClaim() {
 		return int32(t.PartitionCount())
 	}
 	return 0
@@ -194,38 +186,4 @@ func (f *follower) wantedSettings(own map[string]string, source sourceSettings, 
 		wanted[s.Key] = s.Value
 	}
 	return wanted, errs.err()
-}
-
-// checkEmpty returns an error unless a topic here has never had a record, so that the mirror may
-// take it over.
-func (f *follower) checkEmpty(ctx context.Context, topic *metadata.Topic) error {
-	if m := topic.Mirrored(); m != nil && m.Mirror != "" {
-		return fmt.Errorf("it belongs to mirror %s; exclude it from one of the two", m.Mirror)
-	}
-	// The current epoch ends where the log does. Unlike ListOffsets, this needs only ClusterAction.
-	byLeader := map[int32][]kmsg.OffsetForLeaderEpochRequestTopicPartition{}
-	for id, p := range topic.Partitions() {
-		byLeader[p.Leader] = append(byLeader[p.Leader], kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: id, CurrentLeaderEpoch: p.LeaderEpoch, LeaderEpoch: p.LeaderEpoch})
-	}
-	for leader, partitions := range byLeader {
-		req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: f.o.View.NodeID, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: topic.Name, Partitions: partitions}}}
-		resp, err := f.o.Broker(ctx, leader, req)
-		if err != nil {
-			return err
-		}
-		for _, t := range resp.(*kmsg.OffsetForLeaderEpochResponse).Topics {
-			for _, p := range t.Partitions {
-				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-					return err
-				}
-				if p.EndOffset < 0 {
-					return fmt.Errorf("the end of partition %d here is not known yet", p.Partition)
-				}
-				if p.EndOffset > 0 {
-					return fmt.Errorf("it exists here, and has had records; delete it here, or exclude it from mirror %s", f.mirror.Name)
-				}
-			}
-		}
-	}
-	return nil
 }

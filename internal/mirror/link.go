@@ -180,7 +180,7 @@ func (l *link) updatePartitions(img *metadata.Image) (led map[topicpartition.ByI
 			if p == nil {
 				p = newPartition(t.Name, key, l.logger)
 			}
-			p.state.Store(state)
+			p.follow(state)
 			led[key] = p
 		}
 	}
@@ -210,6 +210,11 @@ func (l *link) advance(c *connection, p *partition) (step *protocol.MirrorStep, 
 	step = &protocol.MirrorStep{TopicID: p.key.TopicID, Partition: p.key.Partition, LeaderEpoch: state.LeaderEpoch, SourceEpoch: -1}
 	var due bool
 	switch phase {
+	case protocol.PhaseClaiming:
+		step.End, err = leader.ClaimedEnd()
+		due, poll = err == nil, err != nil
+	case protocol.PhaseClaimed:
+		err = errAwaitsTakeOver
 	case protocol.PhaseTruncating:
 		step.SourceEpoch = c.sourceEpoch(p)
 		err = awaitTruncation(leader)
@@ -219,8 +224,9 @@ func (l *link) advance(c *connection, p *partition) (step *protocol.MirrorStep, 
 			return nil, false
 		}
 		step.SourceEpoch = c.sourceEpoch(p)
-		due = step.SourceEpoch > state.LeaderEpoch-epochMargin
 		err = c.copy(p, leader, step.SourceEpoch)
+		step.Diverged = p.hasDiverged()
+		due = step.SourceEpoch > state.LeaderEpoch-epochMargin || step.Diverged != state.Mirrored.Diverged
 		poll = errors.Is(err, replica.ErrOpening)
 	case protocol.PhaseStopping:
 		var stop replica.MirrorStop

@@ -12,7 +12,8 @@
 // What always holds:
 //
 //   - A mirrored log is a prefix of the source's. A copier compares the last batch and its leader
-//     epoch before it appends. If they differ, it stops, and removes nothing.
+//     epoch before it appends. If they differ, it stops, and removes nothing. It goes on only once
+//     it has found them equal.
 //   - A partition's leader epoch is never below that of a batch in its log.
 //   - No request to the source changes anything there.
 //   - Stopping a mirror does not wait for its source.
@@ -47,7 +48,9 @@ type Options struct {
 	Broker func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
 	// GroupTopic returns __consumer_offsets, and creates it if there is none.
 	GroupTopic func(ctx context.Context) (*metadata.Topic, error)
-	Logger     *slog.Logger
+	// MayBeReplaced reports whether others may lead this broker's partitions without its knowing.
+	MayBeReplaced func() bool
+	Logger        *slog.Logger
 }
 
 // A Service runs a broker's part of all mirrors. Without a mirror it has no goroutine. It is safe

@@ -76,7 +76,7 @@ func TestOldSourceLosesSession(t *testing.T) {
 		a.write("t", 0, "x")
 		a.write("t", 0, "y")
 		close(restarted)
-		b.expect("t", 0, "0:a")
 		b.awaitProblem("t", 0, protocol.SourceTruncated)
+		b.expect("t", 0, "0:a")
 	})
 }

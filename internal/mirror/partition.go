@@ -21,6 +21,7 @@ type partition struct {
 	state  atomic.Pointer[metadata.Partition]
 	copier atomic.Pointer[copier]       // nil if it has none; only the link's goroutine changes it
 	older  atomic.Pointer[olderRecords] // nil unless the source starts earlier; the watcher sets it
+	unsent atomic.Pointer[unsentRange]  // the latest, which may be outdated; its lane sets it
 	// steppedIn is the leader epoch in which the controller has taken a step, and goneSince when
 	// the source began to lack the partition. Only the link's goroutine uses them.
 	steppedIn int32
@@ -34,6 +35,9 @@ type partition struct {
 		// problem says why the source's log cannot be copied. It is found again after a restart.
 		problem protocol.MirrorProblem
 		message string
+		// diverged says that the logs have differed, and have not been found equal since. The link
+		// has the controller store that, since the source may delete the evidence.
+		diverged bool
 		// batchEpoch is that of a batch which waits for a later leader epoch here.
 		batchEpoch int32
 		// began is the source's log start at which the log has begun, if that was within a batch.
@@ -45,6 +49,14 @@ func newPartition(topic string, key topicpartition.ByID, logger *slog.Logger) *p
 	p := &partition{topic: topic, key: key, logger: logger, steppedIn: -1}
 	p.mu.lag.sourceEnd, p.mu.batchEpoch = -1, -1
 	return p
+}
+
+// follow takes in the partition's state in newer metadata.
+func (p *partition) follow(state *metadata.Partition) {
+	was := p.state.Swap(state)
+	if state.Mirrored.Diverged && (was == nil || !was.Mirrored.Diverged) && !p.hasDiverged() {
+		p.halt(protocol.SourceTruncated, "An earlier leader has found that the source's log was truncated or recreated. %s", recopyRemedy)
+	}
 }
 
 // leader returns the replica, in the leader epoch of the partition's state.
@@ -87,6 +99,7 @@ func (p *partition) halt(problem protocol.MirrorProblem, format string, args ...
 	p.mu.Lock()
 	was := p.mu.problem
 	p.mu.problem, p.mu.message = problem, message
+	p.mu.diverged = p.mu.diverged || problem == protocol.SourceTruncated
 	p.mu.Unlock()
 	if was != problem {
 		p.logger.Error("a mirrored partition has stopped copying", "topic", p.topic, "partition", p.key.Partition, "problem", string(problem), "reason", message)
@@ -100,12 +113,18 @@ func (p *partition) isHalted() bool {
 	return p.mu.problem != ""
 }
 
+func (p *partition) hasDiverged() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.diverged
+}
+
 // progress notes that the log continues the source's, and now ends at end. timestamp is that of
 // the last batch that was copied, ms; -1 if none was.
 func (p *partition) progress(end, sourceEnd, timestamp int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.failure, p.mu.problem = failure{}, ""
+	p.mu.failure, p.mu.problem, p.mu.diverged = failure{}, "", false
 	p.mu.lag.observe(time.Now(), end, sourceEnd)
 	p.mu.lag.copied(timestamp)
 }

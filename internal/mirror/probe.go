@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/broker/errcode"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 // This file has what administrators ask of a source through a broker, which has the credentials.
@@ -73,7 +74,7 @@ func (s *Service) Probe(ctx context.Context, mirror string) (*protocol.ProbeMirr
 	if err != nil {
 		return nil, unreachable(c.mirror.Source, err)
 	}
-	resp.Groups, err = c.source.probeGroups(ctx, found, wanted)
+	resp.Groups, resp.Doubt, err = c.source.probeGroups(ctx, found, wanted)
 	refused := errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
 	if err != nil && (c.mirror.Offsets || !refused) {
 		return nil, unreachable(c.mirror.Source, err)
@@ -99,10 +100,11 @@ func (s *source) probePartitions(ctx context.Context, found *survey) (all []prot
 	return all, errs.err()
 }
 
-func (s *source) probeGroups(ctx context.Context, found *survey, wanted func(topic string) bool) (all []protocol.ProbedGroup, err error) {
-	groups, err := s.allGroups(ctx)
+// probeGroups returns the groups that use some topics, and [protocol.ProbeMirrorResponse.Doubt].
+func (s *source) probeGroups(ctx context.Context, found *survey, wanted func(topic string) bool) (all []protocol.ProbedGroup, doubt string, err error) {
+	groups, confirmed, err := s.allGroups(ctx)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	var consumers []string
 	for _, g := range groups {
@@ -111,24 +113,30 @@ func (s *source) probeGroups(ctx context.Context, found *survey, wanted func(top
 		}
 	}
 	// In this order, a transaction that ends meanwhile shows as pending or in the offsets.
-	pending, err := s.pending(ctx, consumers, found.topics)
+	pending, complete, err := s.pending(ctx, consumers, found.topics)
 	if err != nil {
-		return nil, err
+		return nil, "", err
+	}
+	switch {
+	case !confirmed:
+		doubt = "a group coordinator of the source may be offline, and its groups missing: give the mirror's user Describe on the topic " + records.GroupTopic + " there"
+	case !complete && !s.hasNoPending(ctx):
+		doubt = "transactions with offsets are open at the source, which has too many groups and partitions to tell whose: let them end"
 	}
 	offsets, err := s.commits(ctx, groups, wanted)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	readers, err := s.readers(ctx, groups, wanted)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	for _, g := range groups {
 		if assigned, hasMembers := readers[g.Group]; assigned || pending[g.Group] || offsets[g.Group] != nil {
 			all = append(all, protocol.ProbedGroup{Group: g.Group, HasMembers: hasMembers, Unstable: pending[g.Group], OffsetsHash: offsets[g.Group].hash()})
 		}
 	}
-	return all, nil
+	return all, doubt, nil
 }
 
 // hash returns a number that does not depend on the order of the map.

@@ -72,7 +72,9 @@ func startSecuredSource(t *testing.T, network *memnet.Network, more map[string]s
 
 // The rights of a mirror without ACLs, and the one more that it needs with them.
 var (
-	mirrorRights    = []string{"allow mirror read topic literal orders", "allow mirror describeconfigs topic literal orders", "allow mirror describe group literal billing"}
+	mirrorRights = []string{"allow mirror read topic literal orders", "allow mirror describeconfigs topic literal orders", "allow mirror describe group literal billing"}
+	// describeOffsets is for a promotion.
+	describeOffsets = "allow mirror describe topic literal __consumer_offsets"
 	describeCluster = "allow mirror describe cluster literal kafka-cluster"
 )
 
@@ -236,7 +238,7 @@ func TestAuthentication(t *testing.T) {
 			"sasl.oauthbearer.expected.audience": "a", "sasl.oauthbearer.expected.issuer": "issuer",
 		})
 		b := startCluster(t, network, "b", nil)
-		a.createACLs(mirrorRights...)
+		a.createACLs(append(mirrorRights, describeOffsets)...)
 		for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 			altered, err := a.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "mirror", Mechanism: mechanism, Iterations: 4096, Password: sourcePassword}})
 			must(t, errors.Join(err, altered.Error()))
@@ -358,6 +360,7 @@ func TestACLsFollow(t *testing.T) {
 		following[0] = "allow carl read topic literal orders"
 		b.expectACLs(own, mirrorRights, following)
 
+		a.createACLs(describeOffsets)
 		b.promote()
 		a.deleteACLs(following...)
 		awaitSync()
@@ -439,7 +442,7 @@ func TestLeastRights(t *testing.T) {
 		for partition := range int32(3) { // at least two have another leader than the coordinator
 			a.commit("billing", "orders", partition, 1)
 		}
-		a.createACLs(append(mirrorRights, describeCluster)...)
+		a.createACLs(append(mirrorRights, describeOffsets, describeCluster)...)
 		before := a.state()
 		var received transcript
 		b.client = b.newClient(received.record(network))

@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/coordinators"
+	"ottla/internal/protocol/records"
 )
 
 // A commit is a group's position in a partition.
@@ -53,19 +54,19 @@ func (s *source) groups(ctx context.Context) (groups []listedGroup, err error) {
 	return groups, errs.err()
 }
 
-// allGroups is groups before a promotion. It fails if a coordinator is offline or moving, as far as
-// the source shows that to the mirror's user.
-func (s *source) allGroups(ctx context.Context) (groups []listedGroup, err error) {
+// allGroups is groups before a promotion. It fails if a coordinator is offline or moving. confirmed
+// is false if the source does not show that to the mirror's user.
+func (s *source) allGroups(ctx context.Context) (groups []listedGroup, confirmed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	listed, err := coordinators.GroupsOrUnconfirmed(ctx, s.client)
+	listed, confirmed, err := coordinators.GroupsOrUnconfirmed(ctx, s.client)
 	if err != nil {
-		return nil, fmt.Errorf("list the groups: %w", explain(err, "Describe on the groups"))
+		return nil, false, fmt.Errorf("list the groups: %w", explain(err, "Describe on the groups"))
 	}
 	for _, g := range listed {
 		groups = append(groups, listedGroup(g))
 	}
-	return groups, nil
+	return groups, confirmed, nil
 }
 
 // groupsPerRequest bounds the groups in a request to either cluster.
@@ -124,7 +125,8 @@ const maxNamed = 100_000
 // pending returns the groups with an offset that an open transaction is about to commit, in some
 // topics. A source before Kafka 2.5 shows none. A group's first offset in a partition shows only if
 // the request names that partition, which it does for as many groups as maxNamed allows.
-func (s *source) pending(ctx context.Context, groups []string, topics map[string]*sourceTopic) (map[string]bool, error) {
+// complete says that these were all.
+func (s *source) pending(ctx context.Context, groups []string, topics map[string]*sourceTopic) (_ map[string]bool, complete bool, _ error) {
 	var named []kmsg.OffsetFetchRequestGroupTopic
 	partitions := 0
 	for name, t := range topics {
@@ -147,11 +149,11 @@ func (s *source) pending(ctx context.Context, groups []string, topics map[string
 		asking, cancel := context.WithTimeout(ctx, requestTimeout)
 		resp, err := req.RequestWith(asking, s.client)
 		if cancel(); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		for _, g := range resp.Groups {
 			if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
-				return nil, fmt.Errorf("group %s: %w", g.Group, explain(err, "Describe on the group"))
+				return nil, false, fmt.Errorf("group %s: %w", g.Group, explain(err, "Describe on the group"))
 			}
 			for _, t := range g.Topics {
 				for _, p := range t.Partitions {
@@ -162,7 +164,19 @@ func (s *source) pending(ctx context.Context, groups []string, topics map[string
 			}
 		}
 	}
-	return found, nil
+	return found, left >= 0, nil
+}
+
+// hasNoPending reports whether the source shows that no open transaction has an offset of any
+// group. Such a transaction holds a last stable offset of __consumer_offsets.
+func (s *source) hasNoPending(ctx context.Context) bool {
+	found, err := s.survey(ctx, []string{records.GroupTopic})
+	if err != nil {
+		return false
+	}
+	s.addOffsets(ctx, found, func(string, int32) bool { return true }, logEnd, lastStable)
+	t := found.topics[records.GroupTopic]
+	return t != nil && t.err == nil && !slices.ContainsFunc(t.partitions, func(p sourcePartition) bool { return p.err != nil || p.lastStable < p.end })
 }
 
 // shareCommits returns the start offsets of a share group, in either cluster.

@@ -73,6 +73,7 @@ func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartition
 			}
 			if p != nil && leads && row.Problem == "" && row.Phase == protocol.PhaseMirroring {
 				p.describeOlder(&row)
+				p.describeUnsent(&row)
 			}
 			status.Partitions = append(status.Partitions, row)
 		}

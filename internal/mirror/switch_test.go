@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -36,7 +37,7 @@ func TestPromoteWithHiddenTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		a, b := startSecuredSource(t, network, nil), startCluster(t, network, "b", nil)
-		a.createACLs(mirrorRights[:2]...)
+		a.createACLs(mirrorRights[0], mirrorRights[1], describeOffsets)
 		must(t, b.mirrors.Create(t.Context(), a.byPassword("PLAIN", sourcePassword), false))
 		b.awaitCopy(a.cluster, "orders")
 		plan, err := b.mirrors.PlanPromotion(t.Context(), "m", briefly)
@@ -56,19 +57,46 @@ func TestPromoteWithHiddenTopic(t *testing.T) {
 	})
 }
 
+// TestPromoteWithHiddenCoordinators: without Describe on __consumer_offsets, nothing shows that the
+// brokers have listed all groups.
+func TestPromoteWithHiddenCoordinators(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		a, b := startSecuredSource(t, network, nil), startCluster(t, network, "b", nil)
+		a.createACLs(mirrorRights...)
+		spec := a.byPassword("PLAIN", sourcePassword)
+		must(t, b.mirrors.Create(t.Context(), spec, false))
+		b.awaitCopy(a.cluster, "orders")
+		_, err := b.mirrors.PlanPromotion(t.Context(), "m", briefly)
+		expectObstacle(t, err, "Describe on the topic __consumer_offsets")
+		_, err = b.mirrors.PlanPromotion(t.Context(), "m", mirrors.PromoteOptions{SkipGroupCheck: true})
+		must(t, err)
+
+		spec.Offsets = false
+		must(t, b.mirrors.Update(t.Context(), spec, false))
+		b.promote()
+	})
+}
+
 // TestPromoteWithPendingOffsets: a transaction has no record in a mirrored partition, or has its
 // markers there already, while its offsets still await theirs.
 func TestPromoteWithPendingOffsets(t *testing.T) {
-	t.Run("the group's first", func(t *testing.T) { testPendingOffsets(t, true) })
-	t.Run("later ones", func(t *testing.T) { testPendingOffsets(t, false) })
+	const open = "transactions are open at the source in the offsets of group g"
+	t.Run("the group's first", func(t *testing.T) { testPendingOffsets(t, true, 1, open) })
+	t.Run("later ones", func(t *testing.T) { testPendingOffsets(t, false, 1, open) })
+	t.Run("too many to name", func(t *testing.T) { testPendingOffsets(t, true, 320, "too many groups and partitions to tell whose") })
 }
 
-func testPendingOffsets(t *testing.T, first bool) {
+// testPendingOffsets has n partitions, and n other groups.
+func testPendingOffsets(t *testing.T, first bool, n int32, obstacle string) {
 	inBubble(t, func(a, b *cluster) {
 		t := a.t
-		a.createTopic("t", 1)
+		a.createTopic("t", n)
 		a.write("t", 0, "a", "b")
-		a.commit("other", "t", 0, 1)
+		for i := range n {
+			a.commit(fmt.Sprint("other-", i), "t", 0, 1)
+		}
 		if !first {
 			a.commit("g", "t", 0, 1)
 		}
@@ -89,7 +117,7 @@ func testPendingOffsets(t *testing.T, first bool) {
 		must(t, kerr.ErrorForCode(pending.Topics[0].Partitions[0].ErrorCode))
 
 		_, err = b.mirrors.PlanPromotion(t.Context(), "m", briefly)
-		expectObstacle(t, err, "transactions are open at the source in the offsets of group g")
+		expectObstacle(t, err, obstacle)
 
 		ended, err := (&kmsg.EndTxnRequest{TransactionalID: "txn", ProducerID: id, ProducerEpoch: epoch, Commit: true}).RequestWith(t.Context(), producer)
 		must(t, err)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -83,7 +84,21 @@ func (g *tailGaps) noteEmpty(ctx context.Context, revise func(topicpartition.ByI
 			} else {
 				g.doubt()
 			}
+		default: // it is more likely that the source cannot read the records
+			c.p.unsent.Store(&unsentRange{c.leader.LogEndOffset(), t.end})
 		}
+	}
+}
+
+// An unsentRange is the offsets at the end of the source's log for which that sends no batch, and
+// which cannot be shown to be a gap.
+type unsentRange struct{ from, to int64 }
+
+// describeUnsent adds a problem to a row that still lacks just such a range.
+func (p *partition) describeUnsent(row *protocol.MirrorPartition) {
+	if r := p.unsent.Load(); r != nil && row.End == r.from && row.SourceEnd == r.to {
+		row.Problem, row.Message = protocol.MirrorBlocked, fmt.Sprintf("The source sends no batch from offset %d on, although its log ends at %d. "+
+			"Check its storage. If an earlier compaction has removed the log's last batches, write a record there.", r.from, r.to)
 	}
 }
 

@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin/mirrors"
+	"ottla/internal/protocol"
 	"ottla/internal/record"
 )
 
@@ -92,6 +94,11 @@ func TestFalseGaps(t *testing.T) {
 				b.mirror(a, "t")
 				time.Sleep(40 * time.Second)
 				synctest.Wait() // for the fetches that end at this instant
+				if c.policy == "delete" {
+					if p := b.awaitProblem("t", 0, protocol.MirrorBlocked).Partitions[0]; !strings.Contains(p.Message, "no batch from offset 1 on") {
+						t.Error(p.Message)
+					}
+				}
 				released.Store(true)
 				b.awaitCopy(a, "t")
 				if c.gap {

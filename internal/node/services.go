@@ -217,6 +217,7 @@ func (b *brokerRole) startMirrors(context.Context) (service, error) {
 	n := b.node
 	b.Mirrors = mirror.New(mirror.Options{
 		View: n.view, Replicas: b.Replicas, Dial: n.peers.DialForeign, Groups: b.handlers.CallGroups, Logger: n.loggers.Named("mirror"),
+		MayBeReplaced: n.contact.MayBeReplaced,
 		Controller: func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 			return n.controllers.Attempt(ctx, "mirrors", req)
 		},

@@ -56,16 +56,22 @@ const (
 // IsStopped reports whether the mirror's topics are writable, or about to be.
 func (s MirrorState) IsStopped() bool { return s == Promoted || s == FailedOver }
 
-// A MirrorPhase says how far a mirrored partition is. It is read-only in all but the last.
+// A MirrorPhase says how far a mirrored partition is. It takes writes only in the last.
 type MirrorPhase string
 
-// The phases, in their order. Only a partition that existed before its mirror has the first.
+// The phases, in their order. Only a partition that existed before its mirror has those before
+// PhaseMirroring.
 const (
+	PhaseClaiming   MirrorPhase = "claiming"   // the leader checks that its log is still empty
+	PhaseClaimed    MirrorPhase = "claimed"    // it is, and waits for the topic's other partitions
 	PhaseTruncating MirrorPhase = "truncating" // all replicas remove what the source does not have
 	PhaseMirroring  MirrorPhase = "mirroring"
 	PhaseStopping   MirrorPhase = "stopping" // the leader aborts the open transactions
 	PhaseStopped    MirrorPhase = "stopped"
 )
+
+// IsClaim reports whether a mirror holds writes back, but has not taken the topic over yet.
+func (p MirrorPhase) IsClaim() bool { return p == PhaseClaiming || p == PhaseClaimed }
 
 // A MirrorOp is an operation of [AlterMirrorRequest].
 type MirrorOp string
@@ -152,17 +158,19 @@ type SourceACL struct {
 
 // A MirrorStep is what the leader of a mirrored partition asks for, by the partition's phase:
 //
+//   - claiming: the log ends at End, so that the topic is released unless that is 0
 //   - truncating: all replicas have truncated, so that mirroring may begin
-//   - mirroring: the leader epoch is to be above SourceEpoch
+//   - mirroring: the leader epoch is to be above SourceEpoch, and Diverged is to be stored
 //   - stopping: the log is replicated up to Reset, so that it may become writable
 type MirrorStep struct {
 	TopicID     [16]byte
 	Partition   int32
 	LeaderEpoch int32
 	SourceEpoch int32
-	// For a partition that stops. The fields are those of metadata.Mirrored.
+	// These fields are those of metadata.Mirrored.
 	End, SourceEnd, Reset int64
 	LastEpoch             int32
+	Diverged              bool
 }
 
 // A ReportMirrorResponse says why parts of a report were refused, each in a sentence.
@@ -257,6 +265,9 @@ type ProbeMirrorResponse struct {
 	// Groups have committed offsets for these topics or are assigned to them. It is empty if
 	// offsets do not follow, and the source refuses to list groups.
 	Groups []ProbedGroup
+	// Doubt says why Groups may be incomplete, and the remedy, in a clause. It is empty if they are
+	// not.
+	Doubt string
 }
 
 // A ProbedPartition has the offsets of a partition at the source.

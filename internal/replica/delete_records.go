@@ -24,7 +24,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (meant, low
 	if err != nil {
 		return 0, 0, err
 	}
-	if v.mirrored.IsReadOnly() {
+	if v.mirrored.IsReadOnly() || v.mirrored.IsClaim() {
 		return 0, 0, v.readOnly()
 	}
 	if !p.config.Load().Log.CleanupDelete {

@@ -25,9 +25,10 @@ func (e *ReadOnlyError) Error() string {
 	return fmt.Sprintf("the topic is a read-only copy by mirror %s: write to the source, or run `ottla mirror promote %[1]s`", e.Mirror)
 }
 
-// readOnly returns why a partition that is mirrored takes no write. One that stops will soon.
+// readOnly returns why a partition that is mirrored takes no write. One that stops will soon, and
+// one that is claimed may.
 func (v *view) readOnly() error {
-	if v.mirrored.In(protocol.PhaseStopping) {
+	if v.mirrored.In(protocol.PhaseStopping) || v.mirrored.IsClaim() {
 		return ErrOpening
 	}
 	return &ReadOnlyError{v.mirrored.Mirror}
@@ -91,8 +92,8 @@ func (p *Partition) truncateAfterStop(log *storage.Log, stop int64) error {
 }
 
 // truncateCompactedTail removes what a replaced leader has fetched and not committed, if the source
-// may have compacted it. The successor may have fetched the same offsets long before, with
-// tombstones and markers that are missing here. Leader epochs do not show that.
+// may have compacted it. It is for the two heartbeats before errMayBeReplaced applies, which matter
+// if the source's delete.retention.ms is even shorter.
 //
 // Only a leader knows what is uncommitted. A follower's high watermark lags, and so does the one
 // that a restart finds.
@@ -179,6 +180,15 @@ func (l MirrorLeader) serve(phase protocol.MirrorPhase) (*view, error) {
 	return v, err
 }
 
+// ClaimedEnd returns the end of a log that the mirror is claiming. No write can follow.
+func (l MirrorLeader) ClaimedEnd() (int64, error) {
+	v, err := l.serve(protocol.PhaseClaiming)
+	if err != nil {
+		return 0, err
+	}
+	return v.log.End().Offset, nil
+}
+
 // A MirrorTail is the end of a mirrored log.
 type MirrorTail struct {
 	Start, End int64
@@ -241,7 +251,13 @@ type SourceBatches struct {
 	Records   int
 	End       int64 // the offset after them
 	SourceEnd int64 // the source's high watermark
+	// MayBeReplaced says that the broker has not heard from the controller lately.
+	MayBeReplaced bool
 }
+
+// errMayBeReplaced refuses batches with gaps. A successor may have fetched the same offsets long
+// before, with tombstones and markers that are missing now. Leader epochs would not show that.
+var errMayBeReplaced = errors.New("records that the source has compacted wait until this broker has contact with the controller")
 
 // Append appends the source's batches as they are, and has all replicas sync them as for acks=all.
 // None may have a later leader epoch than l. Errors are also those of
@@ -259,6 +275,9 @@ func (l MirrorLeader) Append(b SourceBatches, group *AppendGroup) error {
 		return &NotEnoughReplicasError{ISR: v.isr, MinISR: v.minISR}
 	}
 	if _, found := findGap(b.Bytes, v.log.End().Offset); found {
+		if b.MayBeReplaced {
+			return errMayBeReplaced
+		}
 		if err := v.log.NoteSourceCompaction(b.SourceEnd, b.End); err != nil {
 			return err
 		}

@@ -262,6 +262,7 @@ func (p *Partition) Append(batch []byte, h record.Header, o AppendOptions) (Appe
 		return Appended{}, err
 	}
 	switch {
+	case v.mirrored.IsClaim(): // the topic may be released, so a marker must not be dropped either
 	case !v.mirrored.IsReadOnly():
 		return p.append(v, batch, h, o)
 	case h.Attributes.Control(): // it ends nothing here, and its coordinator would retry for ever

@@ -45,7 +45,7 @@ type Partition struct {
 	Topic        string                 `json:"topic"`
 	Partition    int32                  `json:"partition"`
 	Leader       int32                  `json:"leader" doc:"in this cluster; -1 for none"`
-	Phase        protocol.MirrorPhase   `json:"phase" doc:"truncating, mirroring, stopping or stopped; it is writable in the last"`
+	Phase        protocol.MirrorPhase   `json:"phase" doc:"claiming, claimed, truncating, mirroring, stopping or stopped; it is writable in the last"`
 	Start        int64                  `json:"start_offset" doc:"-1 if unknown, or once it has stopped"`
 	End          int64                  `json:"end_offset" doc:"after the last mirrored record; -1 if unknown"`
 	SourceEnd    int64                  `json:"source_end_offset" doc:"as last seen; -1 if unknown"`

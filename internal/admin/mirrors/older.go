@@ -43,7 +43,7 @@ func (plan *Promotion) lacksOlder(m *Mirror) []string {
 			names = append(names, p.key().String())
 		}
 	}
-	if len(names) == 0 || plan.skipOlder {
+	if len(names) == 0 || plan.options.SkipOlder {
 		return nil
 	}
 	return []string{"only the source has the older records of " + some(names) + ": delete the topic here to have it copied again, or give them up with --skip-older"}

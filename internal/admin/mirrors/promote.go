@@ -33,14 +33,16 @@ type Promotion struct {
 	// Stopped says that an earlier command has stopped the mirror, so that only its end is awaited.
 	Stopped bool `json:"already_stopped" doc:"an earlier promote had stopped the mirror"`
 
-	source    *protocol.ProbeMirrorResponse
-	skipOlder bool
+	source  *protocol.ProbeMirrorResponse
+	options PromoteOptions
 }
 
 // PromoteOptions says what a promotion demands of the source and of the copy.
 type PromoteOptions struct {
 	Quiet     time.Duration // for how long no offset may move at the source
 	SkipOlder bool          // partitions may have the problem [protocol.OlderAtSource]
+	// SkipGroupCheck allows that the source does not show whether all its groups were seen.
+	SkipGroupCheck bool
 }
 
 // A RefusedError says why a mirror cannot be promoted or reversed yet. Nothing was changed.
@@ -55,7 +57,7 @@ func (e *RefusedError) Error() string { return e.What + ": " + strings.Join(e.Ob
 // moves, no transaction is open, and no group has members. Otherwise, or if the copy cannot get all
 // records, the error is a [*RefusedError].
 func (c *Client) PlanPromotion(ctx context.Context, name string, o PromoteOptions) (Promotion, error) {
-	plan, what := Promotion{Mirror: name, Older: []Range{}, skipOlder: o.SkipOlder}, "promote mirror "+name
+	plan, what := Promotion{Mirror: name, Older: []Range{}, options: o}, "promote mirror "+name
 	m, err := c.Describe(ctx, name)
 	if err != nil {
 		return plan, err
@@ -82,7 +84,7 @@ func (c *Client) PlanPromotion(ctx context.Context, name string, o PromoteOption
 	plan.Partitions, plan.Groups = len(plan.source.Partitions), len(plan.source.Groups)
 	plan.Lag, _ = remaining(&m, plan.source)
 	plan.Older = olderAtSource(&m, plan.source)
-	if obstacles := slices.Concat(activity(before, plan.source), halted(&m), unlisted(&m, plan.source), plan.lacksOlder(&m)); len(obstacles) > 0 {
+	if obstacles := slices.Concat(activity(before, plan.source), halted(&m), unlisted(&m, plan.source), plan.lacksOlder(&m), plan.doubts(&m, plan.source)); len(obstacles) > 0 {
 		return plan, &RefusedError{what, obstacles}
 	}
 	return plan, nil
@@ -137,7 +139,7 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 	if err != nil {
 		return err
 	}
-	if obstacles := slices.Concat(activity(plan.source, now), unlisted(&m, now), plan.lacksOlder(&m)); len(obstacles) > 0 {
+	if obstacles := slices.Concat(activity(plan.source, now), unlisted(&m, now), plan.lacksOlder(&m), plan.doubts(&m, now)); len(obstacles) > 0 {
 		return &RefusedError{what, obstacles}
 	}
 	return nil
@@ -259,6 +261,15 @@ func unlisted(m *Mirror, source *protocol.ProbeMirrorResponse) []string {
 		return nil
 	}
 	return []string{"the source does not list " + some(names) + ": check that it has the topic, and that the mirror's user may read it"}
+}
+
+// doubts returns the obstacle that a probe may lack groups whose offsets are to follow, unless the
+// plan skips that check.
+func (plan *Promotion) doubts(m *Mirror, source *protocol.ProbeMirrorResponse) []string {
+	if source.Doubt == "" || !m.Spec.Offsets || plan.options.SkipGroupCheck {
+		return nil
+	}
+	return []string{source.Doubt + ", or accept outdated offsets with --skip-group-check"}
 }
 
 // activity returns the signs that clients have used the source between two probes, or still do.

@@ -180,9 +180,9 @@ func (c *Client) listOffsets(ctx context.Context, cluster string, list func(cont
 func (c *Client) rewindGroups(ctx context.Context, cuts []Cut) error {
 	listing, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	groups, err := coordinators.GroupsOrUnconfirmed(listing, c.client)
+	groups, err := coordinators.Groups(listing, c.client)
 	if err != nil {
-		return admin.Failed("list its groups", err, "", "")
+		return admin.CoordinatorsFailed("list its groups", err)
 	}
 	var errs []error
 	for _, g := range groups {

@@ -17,7 +17,7 @@ var (
 		"Longest time since a mirrored partition led here had all records of the source: a failover loses what was written since. It also grows while the source is unreachable.")
 	mirrorLagRatio = mirrorDesc("ottla_mirror_lag_limit_ratio",
 		"Largest lag of a mirrored partition led here, as a share of its retention.ms or delete.retention.ms at the source. From 0.5 it is a problem; at 1 records or tombstones may be lost.")
-	mirrorPartitions = mirrorDesc("ottla_mirror_partitions", "Mirrored partitions led here, by phase: truncating, mirroring, stopping, or stopped and so writable.", "phase")
+	mirrorPartitions = mirrorDesc("ottla_mirror_partitions", "Mirrored partitions led here, by phase: claiming, claimed, truncating, mirroring, stopping, or stopped and so writable.", "phase")
 	mirrorProblems   = mirrorDesc("ottla_mirror_problem_partitions",
 		"Mirrored partitions led here that have a problem: source_truncated, source_recreated, source_deleted, blocked, lag_nears_limit, late_writes or older_at_source.", "problem")
 	mirrorLinkProblems = mirrorDesc("ottla_mirror_link_problems", "Lasting failures of a mirror on this broker that are not those of one partition, such as an unreachable source.")
@@ -67,7 +67,9 @@ func collectMirror(metrics chan<- prometheus.Metric, m *protocol.MirrorStatus) {
 		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, append([]string{m.Spec.Name}, labels...)...)
 	}
 	states := map[protocol.MirrorState]int{protocol.Mirroring: 0, protocol.Paused: 0, protocol.Promoted: 0, protocol.FailedOver: 0}
-	phases := map[protocol.MirrorPhase]int{protocol.PhaseTruncating: 0, protocol.PhaseMirroring: 0, protocol.PhaseStopping: 0, protocol.PhaseStopped: 0}
+	phases := map[protocol.MirrorPhase]int{
+		protocol.PhaseClaiming: 0, protocol.PhaseClaimed: 0, protocol.PhaseTruncating: 0, protocol.PhaseMirroring: 0, protocol.PhaseStopping: 0, protocol.PhaseStopped: 0,
+	}
 	problems := map[protocol.MirrorProblem]int{
 		protocol.SourceTruncated: 0, protocol.SourceRecreated: 0, protocol.SourceDeleted: 0, protocol.MirrorBlocked: 0, protocol.LagNearsLimit: 0, protocol.LateWrites: 0,
 		protocol.OlderAtSource: 0,

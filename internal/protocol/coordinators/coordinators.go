@@ -118,13 +118,16 @@ func Groups(ctx context.Context, client *kgo.Client) (groups []kmsg.ListGroupsRe
 }
 
 // GroupsOrUnconfirmed is [Groups] if the cluster shows its offsets topic to the client. Otherwise
-// it returns what the brokers list, which lacks the groups without a coordinator.
-func GroupsOrUnconfirmed(ctx context.Context, client *kgo.Client) ([]kmsg.ListGroupsResponseGroup, error) {
-	groups, err := Groups(ctx, client)
-	if len(groups) > 0 || err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return groups, err
+// it returns what the brokers list, which lacks the groups without a coordinator, and confirmed is
+// false.
+func GroupsOrUnconfirmed(ctx context.Context, client *kgo.Client) (groups []kmsg.ListGroupsResponseGroup, confirmed bool, err error) {
+	groups, err = Groups(ctx, client)
+	denied := errors.Is(err, kerr.TopicAuthorizationFailed)
+	if len(groups) > 0 || err != nil && !denied {
+		return groups, err == nil, err
 	}
-	return listGroups(ctx, client)
+	groups, err = listGroups(ctx, client) // a managed service may pretend not to have the topic
+	return groups, !denied && len(groups) == 0 && err == nil, err
 }
 
 func listGroups(ctx context.Context, from kmsg.Requestor) ([]kmsg.ListGroupsResponseGroup, error) {
