@@ -180,8 +180,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a promotion overlooks the groups of an offline coordinator", file: "internal/protocol/coordinators/coordinators.go",
-		old:    "err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {",
-		new:    "err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && false {",
+		old:    "err != nil && !denied {",
+		new:    "err != nil && !denied && false {",
 		script: "mirror-source-coordinator-offline.txt",
 	},
 	{
@@ -189,12 +189,6 @@ var scriptMutants = []mutant{
 		old:    "\t\tall, err = c.mirrors.ListTopics(ctx)\n",
 		new:    "\t\tif all, err = c.mirrors.ListTopics(ctx); true {\n\t\t\tall = nil\n\t\t}\n",
 		script: "mirror-pruned-by-topic-owner.txt",
-	},
-	{
-		name: "a mirror takes over a topic that it has checked before asking the source", file: "internal/mirror/follow_topics.go",
-		old:    "if own == nil || f.has(own) {\n\t\t\t\treturn false",
-		new:    "if own == nil || f.has(own) || true && img.TopicByName(t.Topic) == nil {\n\t\t\t\treturn false",
-		script: "mirror-takes-over-written-topic.txt",
 	},
 	{
 		name: "an ignored schema takes its id after compaction", file: "internal/schema/registry/state/ignored.go",
@@ -483,5 +477,83 @@ var scriptMutants = []mutant{
 		old:    "log.Size() >= c.RetentionBytes",
 		new:    "true",
 		script: "mirror-begins-before-undelete.txt",
+	},
+	{
+		name: "a diverged copy continues with nothing to compare", file: "internal/mirror/copier.go",
+		old:    "if c.staysDiverged(told, rp.LogStartOffset) {",
+		new:    "if c.staysDiverged(told, rp.LogStartOffset) && false {",
+		script: "mirror-diverged-and-trimmed.txt",
+	},
+	{
+		name: "only one leader knows that a copy has diverged", file: "internal/controller/report_mirror.go",
+		old:    "next.Diverged = s.Diverged",
+		new:    "if s.Diverged {\n\t\t\treturn nil\n\t\t}",
+		script: "mirror-diverged-and-trimmed.txt",
+	},
+	{
+		name: "a claimed topic with records is taken over", file: "internal/controller/mirror_claim.go",
+		old:    "s.End > 0 {",
+		new:    "s.End > 0 && false {",
+		script: "mirror-topic-written-after-check.txt",
+	},
+	{
+		name: "a transaction hangs if an ACL hides its id", file: "internal/admin/hanging_txns.go",
+		old:    "probes = append(probes, r.ResourceName)",
+		new:    "",
+		script: "hanging-with-denied-id.txt",
+	},
+	{
+		name: "a promotion trusts an unconfirmed list of groups", file: "internal/mirror/probe.go",
+		old:    "case !confirmed:",
+		new:    "case !confirmed && false:",
+		script: "mirror-source-hides-coordinators.txt",
+	},
+	{
+		name: "a requested unclean election ignores the reports", file: "internal/controller/report_log_ends.go",
+		old:    "b.heard(running[:1]) {",
+		new:    "b.heard(running[:1]) && false {",
+		script: "unclean-request-while-reassigning.txt",
+	},
+	{
+		name: "an automatic unclean election does not await the reports", file: "internal/controller/election.go",
+		old:    "awaitsReports: t.recoversLeaders(),",
+		new:    "awaitsReports: false,",
+		script: "unclean-setting-while-reassigning.txt",
+	},
+	{
+		name: "a broker that is cut off answers a repeated registration", file: "internal/schema/registry/replay.go",
+		old:    "err == nil || r.log.IsUnwritable() {",
+		new:    "err == nil || r.log.IsUnwritable() || true {",
+		script: "registry-deleted-while-cut-off.txt",
+	},
+	{
+		name: "a replaced leader copies what the source has compacted", file: "internal/replica/mirror.go",
+		old:    "if b.MayBeReplaced {",
+		new:    "if b.MayBeReplaced && false {",
+		script: "mirror-replaced-leader-restarts.txt",
+	},
+	{
+		name: "an import leaves out aliases without versions", file: "internal/admin/schemas/snapshot.go",
+		old:    "names = append(names, l.Aliases...)",
+		new:    "_ = l",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "offsets expire while a mirror is paused", file: "internal/mirror/connection.go",
+		old:    "if !m.State.IsStopped() {",
+		new:    "if m.State == protocol.Mirroring {",
+		script: "mirror-offsets-expire-without-source.txt",
+	},
+	{
+		name: "offsets expire while the source is down", file: "internal/mirror/follow.go",
+		old:    ".Problems) == 0",
+		new:    ".Problems) >= 0",
+		script: "mirror-offsets-expire-without-source.txt",
+	},
+	{
+		name: "an import reserves no deleted id", file: "internal/admin/schemas/import_ids.go",
+		old:    "max(v.ID, response.MaxID)",
+		new:    "v.ID",
+		script: "schema-commands.txt",
 	},
 }

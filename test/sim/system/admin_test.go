@@ -123,9 +123,16 @@ func electUnclean(r *run, s step) {
 	})
 }
 
-// electBest runs `ottla partition elect --unclean` for a topic. The script sees to it that a
-// running replica has all records, so none may be lost.
+// electBest runs `ottla partition elect --unclean` for a topic, or with "kafka" sends the
+// request of Kafka's tools. The script sees to it that a running replica has all records, so none
+// may be lost.
 func electBest(r *run, s step) {
+	if s.bool("kafka") {
+		c := r.newClient()
+		defer c.close()
+		c.admin(election(uncleanElection, s.text("topic"), 0))
+		return
+	}
 	_ = r.retry("elect the best log", func() error {
 		return r.adminCommand(func(c *admin.Cluster) error {
 			plan, err := admin.PlanUncleanElection(r.ctx, c, kadm.TopicsSet{s.text("topic"): {0: {}}})

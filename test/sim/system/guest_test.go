@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"ottla/internal/admin"
 	"ottla/internal/protocol"
 )
 
@@ -36,7 +37,15 @@ func (r *run) guestClient() *kgo.Client {
 	return r.commandClient(dial, kgo.SASL(plain.Auth{User: "guest", Pass: "secret"}.AsMechanism()))
 }
 
-// denyGuest denies the guest all operations on a "topic", or else on the cluster, "for" some time.
+// guestCommand is adminCommand for the guest.
+func (r *run) guestCommand(do func(*admin.Cluster) error) error {
+	client := r.guestClient()
+	defer client.Close()
+	return do(admin.New(client, requestTimeout))
+}
+
+// denyGuest denies the guest all operations on a "topic", a transactional "id", or else on the
+// cluster, "for" some time.
 func denyGuest(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
@@ -46,6 +55,9 @@ func denyGuest(r *run, s step) {
 	}
 	if topic := s.text("topic"); topic != "" {
 		acl.ResourceType, acl.ResourceName = kmsg.ACLResourceTypeTopic, topic
+	}
+	if id := s.text("id"); id != "" {
+		acl.ResourceType, acl.ResourceName = kmsg.ACLResourceTypeTransactionalId, id
 	}
 	c.admin(&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{acl}})
 	r.sleep(s.duration("for"))

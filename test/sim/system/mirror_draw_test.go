@@ -11,7 +11,7 @@ import (
 const mirrorChance = 12
 
 // atDestination are the operations that a mirror's destination has besides faults and damage.
-var atDestination = strings.Fields("mirror-pause mirror-skip consume reassign elect elect-unclean move-dir revote drain throttle balance delete-records")
+var atDestination = strings.Fields("mirror-pause mirror-skip mirror-trim consume reassign elect elect-unclean move-dir revote drain throttle balance delete-records")
 
 // afterStop are those that it also has once its topics are writable.
 var afterStop = strings.Fields("write transact commit trim configure add-partition")
@@ -145,6 +145,8 @@ func drawCrashes(d *draw) string {
 }
 
 func drawRaiseEpoch(d *draw) string { return drawTopic(d) + " by=" + pick(d, "15", "50") }
+
+func drawTrimToCopy(d *draw) string { return when(d.follows, drawTopic(d)) }
 
 // drawMirrorSpan returns the argument "for" if the cluster is a mirror's destination.
 func drawMirrorSpan(d *draw) string {

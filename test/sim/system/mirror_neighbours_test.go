@@ -70,9 +70,9 @@ func pruneTopics(r *run, _ step) {
 	})
 }
 
-// raceMirror creates the plan's first topic while a new mirror is about to copy it, and writes to
-// it "for" some time. The mirror must not take it over. The step then deletes the topic, so that
-// the mirror gets it.
+// raceMirror creates the plan's first topic while a new mirror is about to copy it, and "after"
+// some time writes to it "for" some time. The mirror must neither take it over nor change its
+// settings. The step then deletes the topic, so that the mirror gets it.
 func raceMirror(r *run, s step) {
 	c, name := r.newClient(), slices.Min(slices.Collect(maps.Keys(r.topics)))
 	defer c.close()
@@ -83,13 +83,17 @@ func raceMirror(r *run, s step) {
 		return
 	}
 	own := &partition{partitionID: partitionID{name, created.Topics[0].TopicID, 0}}
+	r.sleep(s.duration("after"))
 	r.during(s, 20*time.Millisecond, func() bool {
 		b := record.NewBuilder(nil, record.BatchOptions{})
 		b.Append(record.Record{Timestamp: time.Now().UnixMilli()})
-		if _, err := c.sendOnce(&batch{partition: own, bytes: b.Bytes()}, nil, -1); errors.Is(err, kerr.PolicyViolation) {
+		if _, err = c.sendOnce(&batch{partition: own, bytes: b.Bytes()}, nil, -1); errors.Is(err, kerr.PolicyViolation) {
 			r.fail("mirror-takeover", "%v has records of its own, and is read-only: %v", own, err)
 		}
 		return true
 	})
+	if policy, readErr := c.describeConfig(name, "cleanup.policy"); err != nil || policy != "delete" {
+		r.fail("mirror-takeover", "the last write to %v has the error %v, and its cleanup.policy is %q, error %v", own, err, policy, readErr)
+	}
 	c.admin(&kmsg.DeleteTopicsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: own.topicID}}})
 }

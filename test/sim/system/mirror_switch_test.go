@@ -147,7 +147,7 @@ func promote(r *run, s step) {
 				return finalError{err}
 			case isObstacle(err, "is paused"):
 				c.alterMirror(protocol.ResumeMirror)
-			case isObstacle(err, "stop"):
+			case isObstacle(err, "stop") || isObstacle(err, "--skip-group-check"):
 				r.sleep(2 * time.Second)
 			case isObstacle(err, "--skip-older"):
 				options.SkipOlder = true

@@ -169,6 +169,9 @@ func (m *mirror) look(c *client) (rows map[*partition]protocol.MirrorPartition, 
 			continue
 		}
 		for _, row := range resp.Mirrors[0].Partitions {
+			if row.Phase.IsClaim() { // only raceMirror causes that, and the history lacks its topic
+				continue
+			}
 			if row.Phase == protocol.PhaseTruncating {
 				err = errors.Join(err, m.checkTruncating(row))
 				continue
@@ -315,17 +318,41 @@ func skipDeleted(r *run, s step) {
 }
 
 // expectProblem waits until partition 0 of a topic has a "problem", or none, and then until it has
-// all records of its source. By that a script shows that it has met the case that it is about.
+// all records of its source. By that a script shows that it has met the case that it is about. The
+// problem has to stay "for" some time.
 func expectProblem(r *run, s step) {
 	r.withMirror(func(m *mirror, c *client) {
-		_ = r.retry(fmt.Sprint(s), func() error {
+		look := func() (row protocol.MirrorPartition, ok bool, err error) {
 			rows, err := m.look(c)
-			row, ok := rows[r.topic(s.text("topic")).partition(0)]
+			row, ok = rows[r.topic(s.text("topic")).partition(0)]
+			return row, ok, err
+		}
+		_ = r.retry(fmt.Sprint(s), func() error {
+			row, ok, err := look()
 			if !ok || string(row.Problem) != s.text("problem") || row.Problem == "" && row.End != row.SourceEnd {
 				return errors.Join(err, fmt.Errorf("it is %+v", row))
 			}
 			return nil
 		})
+		for end := time.Now().Add(s.duration("for")); time.Now().Before(end) && r.sleep(mirrorSync/2); {
+			if row, ok, _ := look(); ok && string(row.Problem) != s.text("problem") {
+				r.fail("mirror-resumed", "the cause of %s has not gone, but the partition is %+v", s.text("problem"), row)
+			}
+		}
+	})
+}
+
+// trimToCopy has the source delete exactly the records that the copy has of partition 0 of a topic.
+// That leaves the mirror nothing to compare.
+func trimToCopy(r *run, s step) {
+	r.withMirror(func(m *mirror, c *client) {
+		rows, _ := m.look(c) // without the partition's row the step does nothing
+		p := m.partition(s.text("topic"), 0)
+		if row := rows[p]; row.Phase == protocol.PhaseMirroring && row.End > 0 {
+			source := m.source.newClient()
+			defer source.close()
+			_ = source.deleteBefore(p.mirrored.from, row.End) // it logs the error
+		}
 	})
 }
 

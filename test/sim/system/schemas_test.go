@@ -183,6 +183,27 @@ func deleteSchemas(r *run, s step) {
 	})
 }
 
+// registerDeleted registers a schema at a "node", and "after" some time deletes it permanently at
+// the leader. It then registers it at that node again, which must not respond with the deleted id.
+func registerDeleted(r *run, s step) {
+	c := r.newSchemaClient(s.args)
+	defer c.close()
+	c.pinned = r.target(s).id
+	added, err := c.registerNew()
+	if err != nil || !r.sleep(s.duration("after")) {
+		return
+	}
+	for _, query := range []string{"", "?permanent=true"} {
+		if resp, err := c.request(r.registryLeader().id, "DELETE", "/subjects/"+added.name+query, ""); err != nil || resp.Code != 0 {
+			r.fail("stuck", "the script cannot delete schema %s: %s, error %v", added.name, resp.body, err)
+			return
+		}
+	}
+	if again, err := c.register(added.name, added.name); err == nil && again == added {
+		c.violate("schema-lost", "node %d gives schema %s the id %d, which was deleted permanently", c.pinned, added.name, added.id)
+	}
+}
+
 // fillSegment writes settings that nothing depends on, so that compaction reaches earlier records.
 func (c *schemaClient) fillSegment() {
 	for range 2 {

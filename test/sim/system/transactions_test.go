@@ -229,10 +229,15 @@ func drawAbortHanging(d *draw) string {
 }
 
 // abortHanging runs `ottla txn hanging --abort` for a topic again and again, for producers that
-// have not written for the time "older". It must abort no transaction that is committed later.
+// have not written for the time "older". It must abort no transaction that is committed later, also
+// if it is the "guest" that runs it.
 func abortHanging(r *run, s step) {
+	command := r.adminCommand
+	if s.bool("guest") {
+		command = r.guestCommand
+	}
 	r.during(s, 500*time.Millisecond, func() bool {
-		err := r.adminCommand(func(c *admin.Cluster) error {
+		err := command(func(c *admin.Cluster) error {
 			found, err := admin.FindHangingTxns(r.ctx, c, kadm.TopicsSet{s.text("topic"): nil}, s.duration("older"))
 			if len(found) > 0 {
 				r.logf("these transactions hang: %+v", found)
