@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -104,10 +103,7 @@ func (l *Log) replace(old []*segment.Segment, cuts int64, by *segment.Segment) e
 		err = l.fs.SyncDir(l.path) // else one of them could come back beside the new one, and a deleted key with it
 	}
 	if err == nil {
-		if _, err = swapped.Rename(""); segment.Exhausted(err) { // what was deleted makes room
-			l.janitor.remove(time.Unix(math.MaxInt32, 0))
-			_, err = swapped.Rename("")
-		}
+		err = l.putInPlace(swapped)
 	}
 	if err == nil {
 		err = l.fs.SyncDir(l.path)
@@ -136,7 +132,7 @@ func (l *Log) beginSwap(list string, old []*segment.Segment, by *segment.Segment
 	}
 	// A swap without any .cleaned file would count, whatever is left of it. So the .log file, which
 	// was the first to be renamed, becomes one again.
-	undone := l.fs.Rename(swap.Path(segment.LogSuffix), cleaned.Path(segment.LogSuffix))
+	undone := l.awaitRoom(func() error { return l.fs.Rename(swap.Path(segment.LogSuffix), cleaned.Path(segment.LogSuffix)) })
 	if undone == nil || errors.Is(undone, fs.ErrNotExist) {
 		undone = errors.Join(swap.Remove(), cleaned.Remove(), l.fs.SyncDir(l.path), l.remove(list))
 	}

@@ -56,7 +56,7 @@ func (l *Log) remember(files segment.Files, epochs []EpochStart) error {
 	if err := l.syncEpochs(); err != nil && !segment.Exhausted(err) { // else the next flush does it
 		return err
 	}
-	if err := l.fs.Rename(files.Path(snapshotSuffix), l.snapshotPath(files.Base)); err != nil {
+	if err := l.awaitRoom(func() error { return l.fs.Rename(files.Path(snapshotSuffix), l.snapshotPath(files.Base)) }); err != nil {
 		return err
 	}
 	return l.fs.SyncDir(l.path)

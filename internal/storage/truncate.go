@@ -76,7 +76,7 @@ func (l *Log) startAt(offset int64, past *Past) error {
 		err = l.remember(files, epochs)
 	}
 	if err == nil {
-		_, err = s.Rename("")
+		err = l.putInPlace(s.Files)
 	}
 	if err != nil {
 		return l.health.fail(fmt.Errorf("empty %s: %w", l.tp, err))
