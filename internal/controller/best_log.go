@@ -85,12 +85,20 @@ func (b *ballot) incompleteWinner() (best report, ok bool) {
 	return best, !slices.ContainsFunc(b.reports, func(r report) bool { return r.compare(best) > 0 })
 }
 
-// bestOfAll returns the broker with the best log for an unclean election, or nobody.
-func (b *ballot) bestOfAll() int32 {
-	if best, ok := b.best(func(report) bool { return true }); ok {
-		return best.broker
+// bestOfAll returns the broker with the best log for an unclean election, and of equal logs an
+// intact one. If no report has a log, it returns one of running that may have one, or nobody.
+func (b *ballot) bestOfAll(running []int32) int32 {
+	best, ok := b.best(func(report) bool { return true })
+	if !ok {
+		if i := slices.IndexFunc(running, func(id int32) bool { return !b.heard([]int32{id}) }); i >= 0 {
+			return running[i]
+		}
+		return nobody
 	}
-	return nobody
+	if intact, ok := b.best(func(r report) bool { return !r.Incomplete }); ok && intact.compare(best) == 0 {
+		return intact.broker
+	}
+	return best.broker
 }
 
 // heard reports whether all of the brokers have reported.

@@ -111,7 +111,7 @@ func (t *turn) recoverLeader(topic *metadata.Topic, id int32, r *recovery) {
 	}
 	late := slices.ContainsFunc(b.reports, func(r report) bool { return t.now.Sub(r.since) >= uncleanWait })
 	if c.mode == electUnclean && len(c.running()) > 0 && (b.heard(c.running()) || late) {
-		c.awaitsReports, c.best = false, b.bestOfAll()
+		c.awaitsReports, c.best = false, b.bestOfAll(c.running())
 		t.emit(c.record())
 	}
 }
@@ -130,7 +130,7 @@ func (t *turn) useReports(c *change) {
 		return
 	}
 	if b, _ := t.ballot(c, r); b.heard(running[:1]) {
-		c.best = b.bestOfAll()
+		c.best = b.bestOfAll(running)
 	}
 }
 

@@ -63,3 +63,18 @@ func TestUncleanElectionComparesLogs(t *testing.T) {
 		})
 	}
 }
+
+func TestBestOfAll(t *testing.T) {
+	logOf := func(broker int32, end int64, incomplete bool) report {
+		return report{broker: broker, LogEnd: protocol.LogEnd{EndOffset: end, Incomplete: incomplete}}
+	}
+	for name, reports := range map[string][]report{
+		"the intact one of equal logs":        {logOf(2, 100, true), logOf(3, 100, false)},
+		"the longer one, although incomplete": {logOf(2, 50, false), logOf(3, 100, true)},
+		"the silent one, rather than no log":  {logOf(2, protocol.NoLog, true)},
+	} {
+		if got := (&ballot{reports: reports}).bestOfAll([]int32{2, 3}); got != 3 {
+			t.Errorf("%s: got broker %d, want 3", name, got)
+		}
+	}
+}
