@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,12 +79,16 @@ func FindHangingTxns(ctx context.Context, c *Cluster, set kadm.TopicsSet, older 
 	return unclaimed(found, known)
 }
 
-// probeTxnID is a transactional id that no producer is expected to have.
-const probeTxnID = "ottla-permission-probe"
-
 // transactionsOf describes the transactions that the coordinators have for these producer ids. It
 // fails rather than miss one.
 func transactionsOf(ctx context.Context, c *Cluster, producers []int64) (kadm.DescribedTransactions, error) {
+	// A probe would wait for a coordinator that is offline, and not name it.
+	if err := offlineCoordinator(ctx, c.admin, "list transactions", records.TransactionTopic); err != nil {
+		return nil, err
+	}
+	if err := checkSeesAllTxnIDs(ctx, c); err != nil {
+		return nil, err
+	}
 	var ids []string
 	asked := 0
 	err := coordinators.Each(ctx, c.client, records.TransactionTopic, func(broker kmsg.Requestor) error {
@@ -104,41 +107,11 @@ func transactionsOf(ctx context.Context, c *Cluster, producers []int64) (kadm.De
 	if err != nil || asked == 0 {
 		return nil, CoordinatorsFailed("list transactions", err)
 	}
-	probes, err := permissionProbes(ctx, c)
-	if err != nil {
+	if err := checkSeesAllTxnIDs(ctx, c); err != nil || len(ids) == 0 { // an ACL may have come meanwhile
 		return nil, err
 	}
-	known, err := c.admin.DescribeTransactions(ctx, slices.Compact(slices.Sorted(slices.Values(append(ids, probes...))))...)
-	for _, id := range probes {
-		if refusal := cmp.Or(err, known[id].Err); errors.Is(refusal, kerr.TransactionalIDAuthorizationFailed) {
-			return nil, Failed("describe transactions", refusal, "", "this needs Describe on all transactional ids")
-		}
-	}
+	known, err := c.admin.DescribeTransactions(ctx, ids...)
 	return known, Failed("describe transactions", err, "", "see: ottla cluster health")
-}
-
-// permissionProbes returns transactional ids that a client may all describe only if it may describe
-// any. Lists of transactions silently omit the others. Each name or prefix of an ACL stands for the
-// ids that it matches, and probeTxnID for those that none does.
-func permissionProbes(ctx context.Context, c *Cluster) ([]string, error) {
-	resp, err := (&kmsg.DescribeACLsRequest{
-		ResourceType: kmsg.ACLResourceTypeTransactionalId, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	}).RequestWith(ctx, c.client)
-	if err == nil && resp.ErrorCode != kerr.SecurityDisabled.Code {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return nil, Failed("list the ACLs, which may hide transactions", err, "", "this needs Describe on the cluster")
-	}
-	probes := []string{probeTxnID}
-	for _, r := range resp.Resources {
-		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed { // the prefix itself may have a literal ACL
-			r.ResourceName += probeTxnID
-		}
-		probes = append(probes, r.ResourceName)
-	}
-	return probes, nil
 }
 
 // withoutMirrored removes the transactions in read-only partitions. A caller that may not list the
