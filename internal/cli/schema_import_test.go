@@ -1,6 +1,10 @@
 package cli_test
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"testing"
 
 	"ottla/internal/cli"
@@ -15,11 +19,14 @@ func TestImportReservesIDs(t *testing.T) {
 	for _, line := range [][2]string{{`"int"`, "kept"}, {`"long"`, "test-a"}, {`"int"`, ":.eu:test-b"}} {
 		from.expect(line[0], "schema register "+line[1]+" - --type avro", cli.ExitDone)
 	}
+	from.expect(`"long"`, "schema register :.eu:purged - --type avro", cli.ExitDone)
+	from.expect("", "schema delete :.eu:purged --permanent --yes", cli.ExitDone)
+	from.expect("", "schema config :.eu:test-b --set alias=:.us:a", cli.ExitDone) // it does not lead to its own context
 	line := "schema import " + from.broker.SchemaRegistryURL() + " --exclude *test-*"
 	to.expect("", line, cli.ExitDone, "^the registry assigns no id up to 2", "^imported 1 version")
 	to.expect("", line, cli.ExitDone, "^nothing to import")
 	to.expect(`"float"`, "schema register next - --type avro -o json", cli.ExitDone, `"id": 3`)
-	to.expect(`"float"`, "schema register :.eu:next - --type avro -o json", cli.ExitDone, `"id": 2`)
+	to.expect(`"float"`, "schema register :.eu:next - --type avro -o json", cli.ExitDone, `"id": 3`)
 }
 
 // The list of subjects lacks those that have only a config.
@@ -35,4 +42,38 @@ func TestImportOfSubjectsWithoutVersions(t *testing.T) {
 	to.expect("", "schema import "+source+" --config-of planned", cli.ExitDone, "^imported 1 version")
 	to.expect("", "schema get :.eu:old", cli.ExitDone, "int")
 	to.expect("", "schema config planned", cli.ExitDone, "=FULL$")
+}
+
+// An import changes the meaning of nothing that the destination has, or says so.
+func TestImportBesideOwnSubjects(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	from.expect(`"string"`, "schema register other - --type avro", cli.ExitDone)
+	from.expect("", "schema config orders --set alias=other", cli.ExitDone)
+	to.expect(`"int"`, "schema register orders - --type avro", cli.ExitDone)
+	line := "schema import " + from.broker.SchemaRegistryURL()
+	to.expect("", line, cli.ExitFailed, "would hide orders version 1")
+	to.expect("", line+" --exclude other", cli.ExitDone, "alias of the excluded other", "would be decoded by orders version 1")
+	to.expect("", "schema get orders", cli.ExitDone, "int")
+}
+
+// Not every source has or allows the requests for aliases and for the highest id.
+func TestImportWithoutOptionalRequests(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	from.expect(`"int"`, "schema register s - --type avro", cli.ExitDone)
+	target, err := url.Parse(from.broker.SchemaRegistryURL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }})
+	for _, path := range []string{"/schemas", "/schemas/"} {
+		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	}
+	source := httptest.NewServer(mux)
+	defer source.Close()
+	to.expect("", "schema import "+source.URL, cli.ExitDone, "does not list them", "may be assigned again", "^imported 1 version")
 }

@@ -1,7 +1,9 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,31 +15,18 @@ import (
 // permanently. Another schema under such an id would decode them wrongly. So an import has each
 // context continue behind the highest id that the source has assigned.
 
-// lastIDs returns the highest id of each context that has versions, by its scope. A registry that
-// does not tell it is taken to have assigned none beyond those of the versions.
-func (r *Registry) lastIDs(ctx context.Context, versions []Version) (map[string]int32, error) {
-	highest := map[string]Version{}
-	for _, v := range versions {
-		if scope := contextScope(v.Subject); v.ID > highest[scope].ID {
-			highest[scope] = v
-		}
+// lastID returns the highest id that the context of a version has assigned; 0 if the registry does
+// not tell it.
+func (r *Registry) lastID(ctx context.Context, of Version) (int32, error) {
+	var response struct {
+		MaxID int32 `json:"maxId"`
 	}
-	ids := map[string]int32{}
-	for scope, v := range highest {
-		var response struct {
-			MaxID int32 `json:"maxId"`
-		}
-		query := url.Values{"fetchMaxId": {"true"}}
-		if scope != "" {
-			query.Set("subject", v.Subject)
-		}
-		req := request{what: "get the highest id of " + describe(scope), method: http.MethodGet, path: fmt.Sprintf("/schemas/ids/%d", v.ID), query: query}
-		if err := r.do(ctx, req, &response); err != nil && !IsNotFound(err) {
-			return nil, err
-		}
-		ids[scope] = max(v.ID, response.MaxID)
+	scope, query := contextScope(of.Subject), url.Values{"fetchMaxId": {"true"}}
+	if scope != "" { // the subject itself may be an alias into another context
+		query.Set("subject", scope)
 	}
-	return ids, nil
+	err := r.do(ctx, request{what: "get the highest id of " + describe(scope), method: http.MethodGet, path: fmt.Sprintf("/schemas/ids/%d", of.ID), query: query}, &response)
+	return response.MaxID, err
 }
 
 type lastIDBody struct {
@@ -46,31 +35,60 @@ type lastIDBody struct {
 
 const lastIDPath = "/ottla/last-id"
 
-// planReservations notes the contexts that would not continue behind the source's last ids.
-func (p *ImportPlan) planReservations(ctx context.Context, lastIDs map[string]int32) error {
-	p.reservations = maps.Clone(lastIDs)
-	for _, v := range p.versions {
-		if scope := contextScope(v.Subject); v.ID == lastIDs[scope] {
-			delete(p.reservations, scope)
+// planReservations notes the contexts that do not yet continue behind the source's last id.
+// versions are all of the source.
+func (p *ImportPlan) planReservations(ctx context.Context, from *Registry, versions []Version) error {
+	highest := map[string]Version{}
+	for _, v := range versions {
+		if scope := contextScope(v.Subject); v.ID > highest[scope].ID {
+			highest[scope] = v
 		}
 	}
-	for _, scope := range slices.Sorted(maps.Keys(p.reservations)) {
-		var own lastIDBody
-		if err := p.to.do(ctx, request{what: "get the last id of " + describe(scope), method: http.MethodGet, path: settingPath(lastIDPath, scope)}, &own); err != nil {
+	for _, scope := range slices.Sorted(maps.Keys(highest)) {
+		last, err := from.lastID(ctx, highest[scope])
+		if last == 0 { // not every registry has or allows that
+			p.notef("ids above %d that the source has deleted permanently may be assigned again in %s (%v)", highest[scope].ID, describe(scope), cmp.Or(err, errNoMaxID))
+		}
+		if err := p.planReservation(ctx, scope, max(last, highest[scope].ID)); err != nil {
 			return err
 		}
-		if own.ID >= lastIDs[scope] {
-			delete(p.reservations, scope)
-			continue
-		}
-		if err := p.checkWritable(ctx, scope); err != nil {
-			return err
-		}
-		p.notef("%s assigns no id up to %d, which the source has used", describe(scope), lastIDs[scope])
 	}
 	return nil
 }
 
+var errNoMaxID = errors.New("the source does not tell its highest id")
+
+func (p *ImportPlan) planReservation(ctx context.Context, scope string, last int32) error {
+	var own lastIDBody
+	err := p.to.do(ctx, request{what: "get the last id of " + describe(scope), method: http.MethodGet, path: settingPath(lastIDPath, scope)}, &own)
+	if err != nil || own.ID >= last {
+		return err
+	}
+	if !slices.ContainsFunc(p.versions, func(v Version) bool { return v.ID == last && contextScope(v.Subject) == scope }) {
+		p.notef("%s assigns no id up to %d, which the source has used", describe(scope), last)
+	}
+	p.reservations[scope] = last
+	return p.checkWritable(ctx, scope)
+}
+
+// noteClashes tells of the excluded versions whose id another schema has at the destination.
+func (p *ImportPlan) noteClashes(excluded []Version, destination *Snapshot) {
+	type idKey struct {
+		context string
+		id      int32
+	}
+	taken := map[idKey]Version{}
+	for _, v := range slices.Concat(destination.Versions, destination.Hidden) {
+		taken[idKey{contextScope(v.Subject), v.ID}] = v
+	}
+	for _, v := range excluded {
+		if own, ok := taken[idKey{contextScope(v.Subject), v.ID}]; ok && own.Text != v.Text {
+			p.notef("records of the excluded %s have the id %d, and would be decoded by %s here", v, v.ID, own)
+		}
+	}
+}
+
+// reserve comes first, so that no client takes an id after an import has failed half-way.
 func (p *ImportPlan) reserve(ctx context.Context) error {
 	for scope, id := range p.reservations {
 		req := request{what: "reserve the ids of " + describe(scope), method: http.MethodPut, path: settingPath(lastIDPath, scope), body: lastIDBody{id}}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -62,45 +61,11 @@ func (p *ImportPlan) Complete() bool {
 // maxConflicts is how many conflicts an error lists.
 const maxConflicts = 10
 
-// ImportOptions say which subjects an import copies.
-type ImportOptions struct {
-	Exclude []string // patterns of the subjects to leave out
-	// Configs names subjects that have only a config. No request lists those, except the aliases.
-	Configs []string
-}
-
-// readSource returns what an import is to copy, and the last id of each context.
-func (o *ImportOptions) readSource(ctx context.Context, from *Registry) (source *Snapshot, lastIDs map[string]int32, err error) {
-	aliases, err := from.aliases(ctx)
-	if err == nil {
-		source, err = from.Snapshot(ctx, slices.Concat(aliases, o.Configs)...)
-	}
-	if err == nil {
-		lastIDs, err = from.lastIDs(ctx, slices.Concat(source.Versions, source.Hidden))
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, subject := range o.Configs {
-		if _, own := source.Configs[subject]; !own {
-			return nil, nil, fmt.Errorf("it has no config for %s", subject)
-		}
-	}
-	excluded := func(subject string) bool {
-		return slices.ContainsFunc(o.Exclude, func(pattern string) bool {
-			matches, _ := path.Match(pattern, subject) // an invalid pattern is a name
-			return matches || pattern == subject
-		})
-	}
-	source.Versions = slices.DeleteFunc(append(source.Versions, source.Hidden...), func(v Version) bool { return excluded(v.Subject) })
-	maps.DeleteFunc(source.Configs, func(scope string, _ Config) bool { return excluded(scope) })
-	return source, lastIDs, nil
-}
-
 // PlanImport compares two registries, and changes nothing. It fails if the destination has another
 // schema under an id or version of the source, cannot parse one, or is read-only.
 func PlanImport(ctx context.Context, from, to *Registry, o ImportOptions) (*ImportPlan, error) {
-	source, lastIDs, err := o.readSource(ctx, from)
+	p := &ImportPlan{to: to, configs: map[string]Config{}, modes: map[string]ownMode{}, reservations: map[string]int32{}}
+	source, excluded, err := p.readSource(ctx, from, &o)
 	if err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
 	}
@@ -108,7 +73,10 @@ func PlanImport(ctx context.Context, from, to *Registry, o ImportOptions) (*Impo
 	if err != nil {
 		return nil, err
 	}
-	p := &ImportPlan{to: to, configs: map[string]Config{}, modes: map[string]ownMode{}}
+	if err := checkAliases(source, destination); err != nil {
+		return nil, err
+	}
+	p.noteClashes(excluded, destination)
 	p.Subjects = len(slices.CompactFunc(slices.Clone(source.Versions), func(a, b Version) bool { return a.Subject == b.Subject }))
 	model, err := NewModel(destination)
 	if err == nil {
@@ -124,7 +92,7 @@ func PlanImport(ctx context.Context, from, to *Registry, o ImportOptions) (*Impo
 	if err := p.planConfigs(ctx, model, source); err != nil {
 		return nil, err
 	}
-	if err := p.planReservations(ctx, lastIDs); err != nil {
+	if err := p.planReservations(ctx, from, slices.Concat(source.Versions, excluded)); err != nil {
 		return nil, err
 	}
 	return p, p.noteImportModes(ctx, source)

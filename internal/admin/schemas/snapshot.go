@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ottla/internal/schema"
-	"ottla/internal/schema/registry/state"
 )
 
 // GlobalScope has the settings that all contexts inherit.
@@ -103,24 +102,6 @@ func (r *Registry) hiddenVersions(ctx context.Context, prefix string) ([]Version
 		all[i].Type, all[i].Deleted = cmp.Or(v.Type, schema.Avro), !isLive // not every registry says either
 	}
 	return all, cmp.Or(errLive, errAll)
-}
-
-// aliases returns the aliases of the subjects that have versions. Unlike the list of subjects, it
-// has those without versions of their own. It is empty for a registry that does not list them.
-func (r *Registry) aliases(ctx context.Context) (names []string, err error) {
-	type listed struct {
-		Subject string   `json:"subject"`
-		Aliases []string `json:"aliases"`
-	}
-	query := url.Values{"aliases": {"true"}, "latestOnly": {"true"}, "subjectPrefix": {state.AnyContext}}
-	all, err := list(ctx, r, request{what: "list the aliases", path: "/schemas", query: query}, func(l listed) string { return l.Subject })
-	if IsNotFound(err) || hasStatus(err, http.StatusUnprocessableEntity) {
-		return nil, nil
-	}
-	for _, l := range all {
-		names = append(names, l.Aliases...)
-	}
-	return names, err
 }
 
 // scopes returns the contexts of a registry as scopes, and its subjects, sorted.
