@@ -127,6 +127,7 @@ func (t *turn) updateMirror(m *metadata.Mirror, req *protocol.AlterMirrorRequest
 		return refuse(kerr.InconsistentClusterID, "Mirror %s copies cluster %s, but %s is cluster %s. Create another mirror for that.",
 			m.Name, m.SourceClusterID, next.Source, next.SourceClusterID)
 	}
+	t.releaseAll(m.Name) // it may no longer select them
 	return t.setMirror(next)
 }
 
@@ -234,7 +235,7 @@ func (t *turn) stopMirror(m *metadata.Mirror, state protocol.MirrorState) error 
 	for topic := range t.image().MirroredTopics(m.Name) {
 		for id, p := range topic.Partitions() {
 			next := *p.Mirrored
-			next.Phase, next.Cut = protocol.PhaseStopping, 0
+			next.Phase, next.Cut, next.Diverged = protocol.PhaseStopping, 0, false
 			t.beginPhase(topic, id, p.LeaderEpoch+1, next)
 		}
 	}

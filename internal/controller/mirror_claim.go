@@ -21,10 +21,12 @@ func (t *turn) release(topic *metadata.Topic) {
 	}
 }
 
-// releaseWritten releases the claimed topics in which the steps of a report have found records.
-func (t *turn) releaseWritten(req *protocol.ReportMirrorRequest) {
+// releaseAsked releases the claimed topics in which the steps of a report have found records, or
+// have waited too long.
+func (t *turn) releaseAsked(req *protocol.ReportMirrorRequest) {
 	for _, s := range req.Steps {
-		if p := t.image().Partition(s.TopicID, s.Partition); isCurrentStep(p, req, &s) && p.Mirrored.IsClaim() && s.End > 0 {
+		p := t.image().Partition(s.TopicID, s.Partition)
+		if isCurrentStep(p, req, &s) && (p.Mirrored.In(protocol.PhaseClaiming) && s.End > 0 || p.Mirrored.In(protocol.PhaseClaimed)) {
 			t.release(t.image().Topic(s.TopicID))
 		}
 	}

@@ -56,6 +56,11 @@ func TestClaimIsReleased(t *testing.T) {
 	for name, release := range map[string]func(claimScript){
 		"a record":              func(s claimScript) { s.reportEnds(0, 1) },
 		"a record, found later": func(s claimScript) { s.reportEnds(0); s.reportEnds(0, 1) },
+		"a timeout": func(s claimScript) {
+			s.reportEnds(0)
+			s.report(protocol.ReportMirrorRequest{Steps: []protocol.MirrorStep{{TopicID: s.img.TopicByName("t").ID, LeaderEpoch: 2}}})
+		},
+		"the mirror's update":   func(s claimScript) { s.alter(protocol.UpdateMirror) },
 		"the mirror's failover": func(s claimScript) { s.alter(protocol.FailOverMirror) },
 		"the mirror's deletion": func(s claimScript) { s.alter(protocol.DeleteMirror) },
 	} {

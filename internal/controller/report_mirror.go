@@ -38,7 +38,7 @@ func (t *turn) reportMirror(req *protocol.ReportMirrorRequest) answer {
 			resp.Refusals = append(resp.Refusals, subject+": "+*message)
 		}
 	}
-	t.releaseWritten(req)
+	t.releaseAsked(req)
 	img := t.image() // no other step changes another partition
 	stepped := map[protocol.MirrorStep]bool{}
 	for _, step := range req.Steps {

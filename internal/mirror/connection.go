@@ -50,7 +50,11 @@ func newConnection(l *link, m *metadata.Mirror) *connection {
 		c.unusable = errors.New("it has failed over")
 		return c
 	}
-	if c.source, c.unusable = openSource(&m.MirrorSpec, l.o); c.unusable != nil {
+	c.source, c.unusable = openSource(&m.MirrorSpec, l.o)
+	if !m.State.IsStopped() {
+		l.service.tasks.Go(c.follower.run)
+	}
+	if c.unusable != nil {
 		l.failures.note("the client properties for the source cannot be used", c.unusable)
 		return c
 	}
@@ -58,9 +62,6 @@ func newConnection(l *link, m *metadata.Mirror) *connection {
 		defer c.source.close()
 		c.watcher.run()
 	})
-	if !m.State.IsStopped() {
-		l.service.tasks.Go(c.follower.run)
-	}
 	return c
 }
 

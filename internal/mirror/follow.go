@@ -27,7 +27,7 @@ type follower struct {
 	turn     chan struct{} // held for a pass
 
 	renewedAt time.Time // when unchanged offsets were last committed again
-	keptAt    time.Time // when offsets last followed the source or were kept; only run uses it
+	keptAt    time.Time // when keepOffsets last began; only run uses it
 	// The source's ACLs that were last reported, and this cluster's as of before that.
 	reportedACLs []protocol.SourceACL
 	ownACLs      *acl.Set
@@ -40,8 +40,8 @@ func newFollower(c *connection) *follower {
 func (f *follower) run() {
 	for {
 		if img := f.link.image.Load(); isInService(img, f.o.View.NodeID) {
-			followed := f.mirror.State == protocol.Mirroring && len(f.pass(f.ctx, f.isResponsible(img), false).Problems) == 0
-			f.link.failures.note("group offsets are not renewed", f.keepOffsetsIfDue(followed))
+			followed := f.mirror.State == protocol.Mirroring && f.source != nil && len(f.pass(f.ctx, f.isResponsible(img), false).Problems) == 0
+			f.link.failures.note("group offsets are not renewed", f.keepOffsets(f.ctx, followed))
 		}
 		if sleep.For(f.ctx, f.interval()) != nil {
 			return

@@ -15,25 +15,14 @@ func (f *follower) renewInterval() time.Duration {
 	return f.o.View.Config().Duration("offsets.retention.minutes") / renewals
 }
 
-// keepOffsetsIfDue calls keepOffsets if no pass has succeeded for a renewal interval. followed says
-// that one just has.
-func (f *follower) keepOffsetsIfDue(followed bool) error {
-	if !followed {
-		if !f.mirror.Offsets || time.Since(f.keptAt) < f.renewInterval() {
-			return nil
-		}
-		if err := f.keepOffsets(f.ctx); err != nil {
-			return err
-		}
+// keepOffsets commits offsets again as they are here, once in a renewal interval, for the groups
+// without members that this broker coordinates. It is for those that do not follow the source, and
+// would expire before a failover needs them: those of all the mirror's partitions, or only of the
+// halted ones if a pass has just succeeded. The error says why it has not begun.
+func (f *follower) keepOffsets(ctx context.Context, followed bool) error {
+	if !f.mirror.Offsets || time.Since(f.keptAt) < f.renewInterval() {
+		return nil
 	}
-	f.keptAt = time.Now()
-	return nil
-}
-
-// keepOffsets commits the offsets in the mirror's topics again as they are here, for the groups
-// without members that this broker coordinates. It is for the time in which they do not follow the
-// source: they would expire before a failover needs them.
-func (f *follower) keepOffsets(ctx context.Context) error {
 	select {
 	case f.turn <- struct{}{}: // or it could undo the commits of a sync
 		defer func() { <-f.turn }()
@@ -44,15 +33,22 @@ func (f *follower) keepOffsets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	f.keptAt = time.Now()
+	img, logs := f.link.image.Load(), logBounds{f: f}
+	skipped := func(tp topicpartition.ByName, _ commit) bool {
+		if has := f.has(img.TopicByName(tp.Topic)); !has || !followed {
+			return !has
+		}
+		row, err := logs.of(ctx, tp)
+		return err == nil && !row.Problem.Halts()
+	}
 	var errs errorList
-	img := f.link.image.Load()
 	for _, g := range groups {
 		if g.hasMembers() || g.isShare() { // their offsets do not expire
 			continue
 		}
 		offsets, err := f.ownCommits(ctx, g.Group)
-		maps.DeleteFunc(offsets, func(tp topicpartition.ByName, _ commit) bool { return !f.has(img.TopicByName(tp.Topic)) })
-		if f.hasStopped() {
+		if maps.DeleteFunc(offsets, skipped); ctx.Err() != nil || f.hasStopped() {
 			return context.Canceled
 		}
 		if len(offsets) > 0 {
@@ -62,7 +58,10 @@ func (f *follower) keepOffsets(ctx context.Context) error {
 			errs.add(fmt.Errorf("group %s: %w", g.Group, err))
 		}
 	}
-	return errs.err()
+	if err := errs.err(); err != nil {
+		f.link.logger.Warn("some offsets of a mirror's groups are not renewed this time", "error", err.Error())
+	}
+	return nil
 }
 
 // hasStopped reports whether the offsets here have become the consumers' own.

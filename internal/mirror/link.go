@@ -214,7 +214,7 @@ func (l *link) advance(c *connection, p *partition) (step *protocol.MirrorStep, 
 		step.End, err = leader.ClaimedEnd()
 		due, poll = err == nil, err != nil
 	case protocol.PhaseClaimed:
-		err = errAwaitsTakeOver
+		due, poll = time.Since(p.phaseSince) >= claimTimeout, true
 	case protocol.PhaseTruncating:
 		step.SourceEpoch = c.sourceEpoch(p)
 		err = awaitTruncation(leader)
@@ -259,6 +259,11 @@ func awaitTruncation(leader replica.MirrorLeader) error {
 	return err
 }
 
+// A refusal is the controller's sentence about one part of a report. It has taken the others.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
 // report sends a report to the controller. What that refuses is an error.
 func (l *link) report(ctx context.Context, req *protocol.ReportMirrorRequest) error {
 	self := l.image.Load().Broker(l.o.View.NodeID)
@@ -274,7 +279,7 @@ func (l *link) report(ctx context.Context, req *protocol.ReportMirrorRequest) er
 	var errs errorList
 	errs.add(kerr.ErrorForCode(resp.ErrorCode))
 	for _, text := range resp.Refusals {
-		errs.add(errors.New(text))
+		errs.add(refusal(text))
 	}
 	return errs.err()
 }

@@ -22,10 +22,11 @@ type partition struct {
 	copier atomic.Pointer[copier]       // nil if it has none; only the link's goroutine changes it
 	older  atomic.Pointer[olderRecords] // nil unless the source starts earlier; the watcher sets it
 	unsent atomic.Pointer[unsentRange]  // the latest, which may be outdated; its lane sets it
-	// steppedIn is the leader epoch in which the controller has taken a step, and goneSince when
-	// the source began to lack the partition. Only the link's goroutine uses them.
-	steppedIn int32
-	goneSince time.Time
+	// steppedIn is the leader epoch in which the controller has taken a step, goneSince when the
+	// source began to lack the partition, and phaseSince when this broker learned of its phase.
+	// Only the link's goroutine uses them.
+	steppedIn             int32
+	goneSince, phaseSince time.Time
 
 	mu struct {
 		sync.Mutex
@@ -54,6 +55,9 @@ func newPartition(topic string, key topicpartition.ByID, logger *slog.Logger) *p
 // follow takes in the partition's state in newer metadata.
 func (p *partition) follow(state *metadata.Partition) {
 	was := p.state.Swap(state)
+	if was == nil || was.Mirrored.Epoch != state.Mirrored.Epoch {
+		p.phaseSince = time.Now()
+	}
 	if state.Mirrored.Diverged && (was == nil || !was.Mirrored.Diverged) && !p.hasDiverged() {
 		p.halt(protocol.SourceTruncated, "An earlier leader has found that the source's log was truncated or recreated. %s", recopyRemedy)
 	}

@@ -19,47 +19,47 @@ import (
 // empty. If one is not, the controller releases the topic unchanged. If all are, the next report
 // takes it over.
 
-var errAwaitsTakeOver = errors.New("the topic is claimed, and takes no writes until the mirror has taken it over; resume the mirror, or delete the topic here")
+// claimTimeout is how long a claimed partition waits for that report, before it has the topic
+// released. The broker that has claimed it may have stopped, or lost the source.
+const claimTimeout = 2 * requestTimeout
 
-// claim claims those of some topics that exist here, and are not taken over. It returns the
-// topics that can be reported then, and adds an error for the others.
-func (f *follower) claim(ctx context.Context, topics []protocol.SourceTopic, errs *errorList) (ready []protocol.SourceTopic) {
+// claim claims those of some topics that exist here, and are not the mirror's. It returns the
+// topics that can be reported then, and adds an error for those that cannot be taken over.
+func (f *follower) claim(ctx context.Context, topics []protocol.SourceTopic, errs *errorList) []protocol.SourceTopic {
 	img := f.o.View.Image()
 	var empty []protocol.SourceTopic
 	for _, t := range topics {
+		if own := img.TopicByName(t.Topic); own != nil && !f.has(own) {
+			if err := f.checkEmpty(ctx, own); err != nil {
+				errs.add(fmt.Errorf("topic %s: %w", t.Topic, err))
+			} else {
+				empty = append(empty, t)
+			}
+		}
+	}
+	if len(empty) > 0 && f.reportClaims(ctx, img, empty) != nil {
+		for i := range empty { // a refusal does not say which of the others to wait for
+			if err := f.reportClaims(ctx, img, empty[i:i+1]); err != nil {
+				if errs.add(err); !errors.As(err, new(refusal)) {
+					break
+				}
+			}
+		}
+	}
+	img = f.o.View.Image()
+	return slices.DeleteFunc(topics, func(t protocol.SourceTopic) bool {
 		own := img.TopicByName(t.Topic)
-		if own == nil || f.has(own) && !own.HasPhase(protocol.PhaseClaiming) {
-			ready = append(ready, t)
-		} else if err := f.checkEmpty(ctx, own); err != nil {
-			errs.add(fmt.Errorf("topic %s: %w", t.Topic, err))
-		} else {
-			empty = append(empty, t)
-		}
-	}
-	if len(empty) == 0 {
-		return ready
-	}
-	if err := f.reportClaims(ctx, img, empty); err != nil {
-		errs.add(err)
-		return ready
-	}
-	for _, t := range empty {
-		if f.has(f.o.View.Image().TopicByName(t.Topic)) {
-			ready = append(ready, t)
-		} else {
-			errs.add(fmt.Errorf("topic %s: it is not taken over yet, and may have been written here", t.Topic))
-		}
-	}
-	return ready
+		return own != nil && (!f.has(own) || own.HasPhase(protocol.PhaseClaiming)) // a later pass tells why
+	})
 }
 
-// reportClaims reports at least one topic of the image before, and waits until the leaders have
-// checked their logs.
+// reportClaims reports at least one topic that is not the mirror's in the image before. It waits
+// until the leaders have checked their logs.
 func (f *follower) reportClaims(ctx context.Context, before *metadata.Image, topics []protocol.SourceTopic) error {
 	first := before.TopicByName(topics[0].Topic)
 	return f.reportUntil(ctx, topics, func(img *metadata.Image) bool {
 		p := img.Partition(first.ID, 0)
-		arrived := p == nil || f.has(first) || p.LeaderEpoch > first.Partition(0).LeaderEpoch // it may be released again
+		arrived := p == nil || p.LeaderEpoch > first.Partition(0).LeaderEpoch // it may be released again
 		return arrived && !slices.ContainsFunc(topics, func(t protocol.SourceTopic) bool {
 			own := img.TopicByName(t.Topic)
 			return own != nil && own.HasPhase(protocol.PhaseClaiming)
@@ -70,9 +70,6 @@ func (f *follower) reportClaims(ctx context.Context, before *metadata.Image, top
 // checkEmpty returns an error unless a topic here has never had a record, so that the mirror may
 // take it over.
 func (f *follower) checkEmpty(ctx context.Context, topic *metadata.Topic) error {
-	if f.has(topic) { // another broker has claimed it, so its leaders check
-		return nil
-	}
 	if m := topic.Mirrored(); m != nil && m.Mirror != "" {
 		return fmt.Errorf("it belongs to mirror %s; exclude it from one of the two", m.Mirror)
 	}

@@ -159,6 +159,7 @@ type SourceACL struct {
 // A MirrorStep is what the leader of a mirrored partition asks for, by the partition's phase:
 //
 //   - claiming: the log ends at End, so that the topic is released unless that is 0
+//   - claimed: no report has taken the topic over in time, so that it is released
 //   - truncating: all replicas have truncated, so that mirroring may begin
 //   - mirroring: the leader epoch is to be above SourceEpoch, and Diverged is to be stored
 //   - stopping: the log is replicated up to Reset, so that it may become writable
@@ -249,6 +250,11 @@ const (
 	LateWrites      MirrorProblem = "late_writes"     // at the source, after a promotion
 	OlderAtSource   MirrorProblem = "older_at_source" // records before the copy's start
 )
+
+// Halts reports whether a problem says that the source does not continue the partition's log.
+func (p MirrorProblem) Halts() bool {
+	return p == SourceTruncated || p == SourceRecreated || p == SourceDeleted
+}
 
 // A ProbeMirrorRequest has a broker ask a mirror's source whether its clients have stopped.
 type ProbeMirrorRequest struct {

@@ -359,9 +359,9 @@ var scriptMutants = []mutant{
 		script: "schema-commands.txt",
 	},
 	{
-		name: "an import leaves out the versions behind an alias", file: "internal/admin/schemas/import_plan.go",
-		old:    "\tsource.Versions = slices.DeleteFunc(append(",
-		new:    "\tif true {\n\t\tsource.Hidden = nil\n\t}\n\tsource.Versions = slices.DeleteFunc(append(",
+		name: "an import leaves out the versions behind an alias", file: "internal/admin/schemas/import_source.go",
+		old:    "slices.Concat(source.Versions, source.Hidden)",
+		new:    "slices.Concat(source.Versions)",
 		script: "schema-commands.txt",
 	},
 	{
@@ -492,12 +492,12 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a claimed topic with records is taken over", file: "internal/controller/mirror_claim.go",
-		old:    "s.End > 0 {",
-		new:    "s.End > 0 && false {",
+		old:    "s.End > 0 ||",
+		new:    "s.End > 0 && false ||",
 		script: "mirror-topic-written-after-check.txt",
 	},
 	{
-		name: "a transaction hangs if an ACL hides its id", file: "internal/admin/hanging_txns.go",
+		name: "a transaction hangs if an ACL hides its id", file: "internal/admin/hidden_txns.go",
 		old:    "probes = append(probes, r.ResourceName)",
 		new:    "",
 		script: "hanging-with-denied-id.txt",
@@ -533,7 +533,7 @@ var scriptMutants = []mutant{
 		script: "mirror-replaced-leader-restarts.txt",
 	},
 	{
-		name: "an import leaves out aliases without versions", file: "internal/admin/schemas/snapshot.go",
+		name: "an import leaves out aliases without versions", file: "internal/admin/schemas/import_source.go",
 		old:    "names = append(names, l.Aliases...)",
 		new:    "_ = l",
 		script: "schema-commands.txt",
@@ -552,8 +552,20 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "an import reserves no deleted id", file: "internal/admin/schemas/import_ids.go",
-		old:    "max(v.ID, response.MaxID)",
-		new:    "v.ID",
+		old:    "max(last, highest[scope].ID)",
+		new:    "highest[scope].ID",
 		script: "schema-commands.txt",
+	},
+	{
+		name: "a claim never times out", file: "internal/mirror/link.go",
+		old:    "time.Since(p.phaseSince) >= claimTimeout,",
+		new:    "false,",
+		script: "mirror-paused-during-claim.txt",
+	},
+	{
+		name: "a rename without room takes the directory offline", file: "internal/storage/await_room.go",
+		old:    "time.Now().After(deadline) {",
+		new:    "time.Now().After(deadline) || true {",
+		script: "swap-without-room.txt",
 	},
 }

@@ -66,9 +66,7 @@ func (p *Partition) key() topicpartition.ByName {
 }
 
 // IsHalted reports whether the source does not continue the partition's log.
-func (p *Partition) IsHalted() bool {
-	return p.Problem == protocol.SourceTruncated || p.Problem == protocol.SourceRecreated || p.Problem == protocol.SourceDeleted
-}
+func (p *Partition) IsHalted() bool { return p.Problem.Halts() }
 
 // Skippable returns the partitions whose source has deleted records before they were copied.
 func (m *Mirror) Skippable() []Partition {

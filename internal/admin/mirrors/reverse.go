@@ -76,8 +76,8 @@ func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, sou
 	if len(r.obstacles) > 0 {
 		return plan, &RefusedError{what, r.obstacles}
 	}
-	if plan.Begun {
-		return plan, nil
+	if _, err := old.listGroups(ctx); err != nil || plan.Begun {
+		return plan, err
 	}
 	spec := m.Spec
 	spec.Source, spec.SourceConfig, spec.TopicConfig, spec.ReplicationFactor = source, config, nil, 0
@@ -175,14 +175,24 @@ func (c *Client) listOffsets(ctx context.Context, cluster string, list func(cont
 	return offsets, admin.Failed("list the offsets of "+cluster, err, "", "")
 }
 
+// listGroups returns all groups of the old source, or fails.
+func (c *Client) listGroups(ctx context.Context) ([]kmsg.ListGroupsResponseGroup, error) {
+	const what = "list the groups of " + oldSource
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	groups, err := coordinators.Groups(ctx, c.client)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil, admin.Failed(what, err, "", "this needs Describe on its topic __consumer_offsets")
+	}
+	return groups, admin.CoordinatorsFailed(what, err)
+}
+
 // rewindGroups moves the offsets of groups back that lie beyond a cut. Other records get those
 // offsets, which a consumer would skip after the next switch.
 func (c *Client) rewindGroups(ctx context.Context, cuts []Cut) error {
-	listing, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	groups, err := coordinators.Groups(listing, c.client)
+	groups, err := c.listGroups(ctx)
 	if err != nil {
-		return admin.CoordinatorsFailed("list its groups", err)
+		return err
 	}
 	var errs []error
 	for _, g := range groups {
