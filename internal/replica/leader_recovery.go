@@ -78,9 +78,9 @@ func (r *recoveries) wake() {
 // RecoveryBegan receives when [Set.LogEnds] may have more to return.
 func (s *Set) RecoveryBegan() <-chan struct{} { return s.recoveries.began }
 
-// LogEnds describes the logs of the replicas whose partitions have no leader, of those
-// that withdraw, and of leaders that wait for their lineage. opening is true if there are more of
-// them, whose logs are not ready yet.
+// LogEnds describes the logs of the replicas whose partitions have no leader, of those that
+// withdraw, and of leaders that wait for their lineage. opening is true if there are more of them,
+// whose logs are not ready yet.
 func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 	s.recoveries.mu.Lock()
 	waiting := slices.Collect(maps.Keys(s.recoveries.mu.waiting))

@@ -24,7 +24,7 @@ const (
 )
 
 // LogEnds takes part in leader recovery until ctx ends: it tells the active controller what
-// this broker holds of partitions that have no clean candidate for leader.
+// this broker holds of partitions that have no leader.
 func LogEnds(ctx context.Context, o Options, replicas *replica.Set) error {
 	var again <-chan time.Time
 	for {
