@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"strings"
+	"sync"
 )
 
 // A Member is one node of a cluster on the loopback address, broker and controller. Its node id is
@@ -35,9 +35,13 @@ func (m Member) Settings() []string {
 // Address is where clients find the node.
 func (m Member) Address() string { return fmt.Sprint("127.0.0.1:", m.Ports[m.Index]) }
 
+// drawn has the ports that FreePorts has drawn in this process. One may still look free, because
+// its node has not started yet or is being restarted.
+var drawn sync.Map
+
 // FreePorts returns n ports of the loopback address on which nobody listens, nor on those one above
-// them. They lie below the ports that Linux gives to clients. As they are drawn at random, programs
-// that run beside one another hardly ever get the same.
+// them. They lie below the ports that Linux gives to clients. A process never gets the same twice.
+// As they are drawn at random, programs that run beside one another hardly ever do.
 func FreePorts(n int) ([]int, error) {
 	const first, pairs = 10000, 5000
 	var ports []int
@@ -45,7 +49,8 @@ func FreePorts(n int) ([]int, error) {
 		if len(ports) == n {
 			return ports, nil
 		}
-		if port := first + 2*rand.IntN(pairs); !slices.Contains(ports, port) && errors.Join(free(port), free(port+1)) == nil {
+		port := first + 2*rand.IntN(pairs)
+		if _, again := drawn.LoadOrStore(port, true); !again && errors.Join(free(port), free(port+1)) == nil {
 			ports = append(ports, port)
 		}
 	}
