@@ -231,6 +231,9 @@ type LogOptions struct {
 	// always stay, and on a voter the snapshot before it.
 	MaxBytes int64
 	MaxAge   time.Duration // of what a snapshot covers (metadata.max.retention.ms); default 7 days
+	// QuarantineAge bounds the age of the files that this log and raft's have quarantined
+	// (ottla.quarantine.retention.ms); default 7 days.
+	QuarantineAge time.Duration
 }
 
 func (o LogOptions) withDefaults() LogOptions {

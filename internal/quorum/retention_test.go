@@ -81,6 +81,40 @@ func TestRetention(t *testing.T) {
 	}
 }
 
+// TestQuarantineAge: a start removes the quarantined files of both logs that are too old.
+func TestQuarantineAge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1)
+		c.log.QuarantineAge = time.Hour
+		n := c.nodes[0]
+		n.start()
+		c.propose(0)
+		n.stop()
+		wantKept := map[string]bool{}
+		for _, dir := range []string{"/data/__cluster_metadata-0", "/data/__cluster_metadata-0/" + raftDir} {
+			for age, kept := range map[time.Duration]bool{59 * time.Minute: true, 61 * time.Minute: false} {
+				path := fmt.Sprintf("%s/%020d.log.0.%d.quarantine", dir, 0, time.Now().Add(-age).UnixMilli())
+				f, err := n.fs.Create(path)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := f.Close(); err != nil {
+					t.Fatal(err)
+				}
+				wantKept[path] = kept
+			}
+		}
+		n.start()
+		defer n.stop()
+		c.leader(-1)
+		for path, want := range wantKept {
+			if _, err := n.fs.Stat(path); (err == nil) != want {
+				t.Errorf("%s: kept is %v, want %v", path, err == nil, want)
+			}
+		}
+	})
+}
+
 // TestLeaderOutlivesItsRecord: a follower starts with a log that begins behind the record that
 // names the leader. It still learns who leads, so that its broker can register. The follower has
 // deleted the record, or it got a snapshot in its place.

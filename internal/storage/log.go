@@ -6,6 +6,7 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
@@ -43,6 +44,8 @@ type LogOptions struct {
 	// OnFailure, if set, is told of the first write or fsync that failed. It may be called by any
 	// goroutine that appends or flushes, which holds no lock but the log's own.
 	OnFailure func(error)
+	// QuarantineRetention is how long a log without a Dir keeps quarantined files; 0: the default.
+	QuarantineRetention time.Duration
 
 	home     *home // of the Dir; nil: the log is on its own
 	thorough bool  // all batches are read again, and were on the disk; see Repair
@@ -52,7 +55,7 @@ type LogOptions struct {
 	startUnverified bool
 	journaledTo     int64 // the offset up to which the journal has made the log durable; 0 if not known
 	highWatermark   int64 // of the checkpoint; recovery reports a truncation below it
-	keepQuarantine  bool  // a log on its own is not to apply the default bounds
+	keepQuarantine  bool  // a log on its own is not to bound its quarantine
 }
 
 // A home is what the logs of a directory share.
@@ -70,8 +73,8 @@ type home struct {
 	// batch is decompressed, or to check what was not read since the start. Many of them at once
 	// would take memory and the processors from others.
 	scans chan struct{}
-	// boundsQuarantine: no Dir applies a QuarantineConfig, so the log applies the default.
-	boundsQuarantine bool
+	// quarantineRetention is what a log applies itself, for lack of a Dir; 0: it deletes nothing.
+	quarantineRetention time.Duration
 	// listsSegments: the logs keep a segment list. A log on its own does not, and removes one.
 	listsSegments bool
 	// Of the Dir; nil without one.

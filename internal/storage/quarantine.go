@@ -249,16 +249,15 @@ func (l *Log) listQuarantine() *Quarantine {
 }
 
 // quarantined is called when the log may have put something in quarantine. A log without a Dir,
-// such as the metadata log, has no background work, so it applies its bounds now. They are
-// tighter: a voter rebuilds its metadata log after each crash, and a full disk frees none of this.
+// such as the metadata log, has no background work, so it applies its bounds now. Its size limit is
+// lower: a voter rebuilds its metadata log after each crash, and a full disk frees none of this.
 func (l *Log) quarantined() {
 	l.saveTruncation()
-	if l.listQuarantine() == nil || !l.boundsQuarantine {
+	if l.listQuarantine() == nil || l.quarantineRetention == 0 {
 		return
 	}
 	if total, _, err := l.fs.Space(l.path); err == nil { // else the next call does it
-		c := DefaultQuarantineConfig()
-		c.Bytes = int64(min(total/100, mostQuarantinedAlone))
+		c := QuarantineConfig{Retention: l.quarantineRetention, Bytes: int64(min(total/100, mostQuarantinedAlone))}
 		expireQuarantine(l.fs, l.path, []*Log{l}, c, false, l.logger)
 	}
 }

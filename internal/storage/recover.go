@@ -39,7 +39,9 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if o.home == nil {
 		o.home = &home{cache: segment.NewCache(0, o.Logger), scans: newScans()}
 		o.home.fs = o.home.cache.FS(o.FS)
-		o.home.boundsQuarantine = !o.keepQuarantine
+		if !o.keepQuarantine {
+			o.home.quarantineRetention = cmp.Or(o.QuarantineRetention, DefaultQuarantineConfig().Retention)
+		}
 		o.home.health.path, o.home.health.onFailure = o.Path, o.OnFailure
 		o.home.janitor.fs, o.home.janitor.logger = o.home.fs, o.Logger
 		o.home.parent.init(o.home.fs, filepath.Dir(o.Path))

@@ -71,11 +71,12 @@ func LogOptions(c *config.Config) quorum.LogOptions {
 	o := quorum.LogOptions{
 		SegmentBytes: c.Bytes("metadata.log.segment.bytes"), SegmentAge: max(c.Duration("metadata.log.segment.ms"), time.Millisecond),
 		MaxBytes: c.Bytes("metadata.max.retention.bytes"), MaxAge: c.Duration("metadata.max.retention.ms"),
+		QuarantineAge: c.Duration("ottla.quarantine.retention.ms"),
 	}
 	if !c.IsNull("internal.metadata.log.segment.bytes") {
 		o.SegmentBytes = c.Bytes("internal.metadata.log.segment.bytes")
 	}
 	// Zero is as little as can be in Kafka, and stands for the default in LogOptions.
-	o.MaxBytes, o.MaxAge = cmp.Or(o.MaxBytes, 1), cmp.Or(o.MaxAge, 1)
+	o.MaxBytes, o.MaxAge, o.QuarantineAge = cmp.Or(o.MaxBytes, 1), cmp.Or(o.MaxAge, 1), cmp.Or(o.QuarantineAge, 1)
 	return o
 }

@@ -16,18 +16,18 @@ func TestMetadataLogSettings(t *testing.T) {
 		settings map[string]string
 		want     quorum.LogOptions
 	}{
-		{nil, quorum.LogOptions{SegmentBytes: 1 << 30, SegmentAge: week, MaxBytes: 100 << 20, MaxAge: week}},
+		{nil, quorum.LogOptions{SegmentBytes: 1 << 30, SegmentAge: week, MaxBytes: 100 << 20, MaxAge: week, QuarantineAge: week}},
 		{
-			map[string]string{"metadata.log.segment.bytes": "8388608", "metadata.log.segment.ms": "1000", "metadata.max.retention.bytes": "5", "metadata.max.retention.ms": "6"},
-			quorum.LogOptions{SegmentBytes: 8 << 20, SegmentAge: time.Second, MaxBytes: 5, MaxAge: 6 * time.Millisecond},
+			map[string]string{"metadata.log.segment.bytes": "8388608", "metadata.log.segment.ms": "1000", "metadata.max.retention.bytes": "5", "metadata.max.retention.ms": "6", "ottla.quarantine.retention.ms": "7"},
+			quorum.LogOptions{SegmentBytes: 8 << 20, SegmentAge: time.Second, MaxBytes: 5, MaxAge: 6 * time.Millisecond, QuarantineAge: 7 * time.Millisecond},
 		},
 		{
 			map[string]string{"metadata.max.retention.bytes": "-1", "metadata.max.retention.ms": "-1", "internal.metadata.log.segment.bytes": "100"},
-			quorum.LogOptions{SegmentBytes: 100, SegmentAge: week, MaxBytes: -1, MaxAge: -time.Millisecond},
+			quorum.LogOptions{SegmentBytes: 100, SegmentAge: week, MaxBytes: -1, MaxAge: -time.Millisecond, QuarantineAge: week},
 		},
 		{ // nothing, which differs from the default
-			map[string]string{"metadata.max.retention.bytes": "0", "metadata.max.retention.ms": "0"},
-			quorum.LogOptions{SegmentBytes: 1 << 30, SegmentAge: week, MaxBytes: 1, MaxAge: 1},
+			map[string]string{"metadata.max.retention.bytes": "0", "metadata.max.retention.ms": "0", "ottla.quarantine.retention.ms": "0"},
+			quorum.LogOptions{SegmentBytes: 1 << 30, SegmentAge: week, MaxBytes: 1, MaxAge: 1, QuarantineAge: 1},
 		},
 	} {
 		if diff := cmp.Diff(test.want, LogOptions(parse(t, test.settings))); diff != "" {
