@@ -56,7 +56,7 @@ func (d watchedDisk) Rename(from, to string) error {
 		}
 	}
 	err := d.Mem.Rename(strings.Clone(from), strings.Clone(to))
-	if err != nil && storage.IsQuarantined(to) {
+	if err != nil && storage.IsQuarantined(path.Base(to)) {
 		m.unquarantined.Store(from, true)
 	}
 	return err

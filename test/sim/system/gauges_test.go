@@ -87,7 +87,7 @@ func kindOfFile(name string) string {
 	top := strings.Split(name, "/")[2] // below the log directory
 	topic, _, _ := strings.Cut(top, "-")
 	switch {
-	case storage.IsQuarantined(name):
+	case storage.IsQuarantined(path.Base(name)):
 		return "quarantine"
 	case strings.Contains(top, "journal"):
 		return "journal"
@@ -101,6 +101,22 @@ func kindOfFile(name string) string {
 		return "checkpoints"
 	}
 	return topic
+}
+
+func TestKindOfFile(t *testing.T) {
+	for name, want := range map[string]string{
+		"/a/plain-0/00000000000000000100.log":                                        "plain",
+		"/a/plain-0/00000000000000000100.log.0.946684800650.quarantine":              "quarantine",
+		"/a/__cluster_metadata-0/00000000000000000100.log.0.946684800650.quarantine": "quarantine",
+		"/a/__cluster_metadata-0/00000000000000000100.log":                           "metadata log",
+		"/a/__cluster_metadata-0/ottla-raft/00000000000000000100.log":                "raft's log",
+		"/a/ottla-journal":                    "journal",
+		"/a/recovery-point-offset-checkpoint": "checkpoints",
+	} {
+		if got := kindOfFile(name); got != want {
+			t.Errorf("%s counts as %q, want %q", name, got, want)
+		}
+	}
 }
 
 // addHeap adds the live heap of the nodes, by the package that allocated it.
