@@ -281,6 +281,7 @@ func (m *metaLog) saveSnapshot(id SnapshotID, now int64, write func(emit func(va
 // adopt shows a new checkpoint to the readers, and deletes what now exceeds the limits.
 func (m *metaLog) adopt(id SnapshotID) error {
 	m.update(func(v *view) { v.snapshots = append(slices.Clip(v.snapshots), id) })
+	m.log.ExpireQuarantine()
 	return m.clean(time.Now())
 }
 

@@ -56,6 +56,7 @@ func (v *Voter) compact(id SnapshotID, mark raftMark) error {
 	if err := v.raft.release(); err != nil {
 		return err
 	}
+	v.raft.log.ExpireQuarantine()
 	return v.log.adopt(id)
 }
 

@@ -81,7 +81,8 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// TestQuarantineAge: a start removes the quarantined files of both logs that are too old.
+// TestQuarantineAge: a start removes the quarantined files of both logs that are too old, and so
+// does a snapshot.
 func TestQuarantineAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 1)
@@ -110,6 +111,14 @@ func TestQuarantineAge(t *testing.T) {
 		for path, want := range wantKept {
 			if _, err := n.fs.Stat(path); (err == nil) != want {
 				t.Errorf("%s: kept is %v, want %v", path, err == nil, want)
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		c.propose(1)
+		saveTopics(t, n, 2)
+		for path := range wantKept {
+			if _, err := n.fs.Stat(path); err == nil {
+				t.Errorf("%s is kept after a snapshot", path)
 			}
 		}
 	})

@@ -248,12 +248,19 @@ func (l *Log) listQuarantine() *Quarantine {
 	}
 }
 
-// quarantined is called when the log may have put something in quarantine. A log without a Dir,
-// such as the metadata log, has no background work, so it applies its bounds now. Its size limit is
-// lower: a voter rebuilds its metadata log after each crash, and a full disk frees none of this.
+// quarantined is called when the log may have put something in quarantine.
 func (l *Log) quarantined() {
 	l.saveTruncation()
-	if l.listQuarantine() == nil || l.quarantineRetention == 0 {
+	l.listQuarantine()
+	l.ExpireQuarantine()
+}
+
+// ExpireQuarantine applies the bounds of a log without a Dir, such as the metadata log. That has no
+// background work, so its owner calls this now and then. Its size limit is lower than a Dir's: a
+// voter rebuilds its metadata log after each crash, and a full disk frees none of this. A file that
+// cannot be removed is logged, and left to the next call.
+func (l *Log) ExpireQuarantine() {
+	if l.quarantine.listed.Load() == nil || l.quarantineRetention == 0 {
 		return
 	}
 	if total, _, err := l.fs.Space(l.path); err == nil { // else the next call does it
