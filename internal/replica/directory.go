@@ -219,7 +219,7 @@ func (d *directory) report(log *storage.Log) {
 	}
 }
 
-// delete deletes a replica's log, if it was ever opened.
+// delete deletes a replica's log, or what a failed creation has left of it.
 func (d *directory) delete(p *Partition) {
 	p.mu.Lock()
 	log := p.mu.log
@@ -227,6 +227,7 @@ func (d *directory) delete(p *Partition) {
 	tp := p.topicPartition()
 	if log == nil {
 		if !d.holds(tp, p.topicID) { // a former topic's of that name stays, for the next to set aside
+			d.deleteUnfinished(tp)
 			return
 		}
 		log = d.claim(tp)
@@ -234,6 +235,12 @@ func (d *directory) delete(p *Partition) {
 	d.forgetHighWatermark(tp)
 	if err := d.dir.Delete(log); err != nil {
 		d.set.logger.Error("deleting a replica", "topic", p.topic, "partition", p.id, "error", err.Error())
+	}
+}
+
+func (d *directory) deleteUnfinished(tp topicpartition.ByName) {
+	if err := d.dir.DeleteUnfinished(tp); err != nil {
+		d.set.logger.Error("deleting a replica", "topic", tp.Topic, "partition", tp.Partition, "error", err.Error())
 	}
 }
 

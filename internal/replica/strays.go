@@ -9,7 +9,7 @@ import (
 )
 
 // SetStraysAside renames the directories of partitions that the metadata gives to other brokers, to
-// none, or to another log directory that has them. Nothing is deleted. It must only be called once
+// none, or to another log directory that has them. No record is deleted. It must only be called once
 // the first image was applied, which a quorum had committed. It waits for the disks' workers, for
 // ctx, or for the Set to close.
 //
@@ -69,6 +69,11 @@ func (d *directory) setStraysAside(img *metadata.Image) {
 	for tp := range d.dir.Missing() {
 		if !hosts(img.PartitionByName(tp.Topic, tp.Partition), d.set.nodeID) {
 			d.dir.ForgetMissing(tp)
+		}
+	}
+	for _, tp := range d.dir.Unfinished() {
+		if !hosts(img.PartitionByName(tp.Topic, tp.Partition), d.set.nodeID) {
+			d.deleteUnfinished(tp)
 		}
 	}
 	var strays []*storage.Log

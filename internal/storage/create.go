@@ -16,6 +16,7 @@ func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConf
 	if err := d.checkNew(tp); err != nil {
 		return nil, err
 	}
+	d.beginCreation(tp)
 	return d.create(tp, topicID, c)
 }
 
@@ -26,6 +27,7 @@ func (d *Dir) CreateIncomplete(topic string, partition int32, topicID uuid.UUID,
 	if err := d.checkNew(tp); err != nil {
 		return nil, err
 	}
+	d.beginCreation(tp)
 	path := filepath.Join(d.o.Path, tp.String())
 	err := d.fs.MkdirAll(path, 0o755)
 	if err == nil {
@@ -75,6 +77,7 @@ func (d *Dir) create(tp topicpartition.ByName, topicID uuid.UUID, c LogConfig) (
 	}
 	d.mu.Lock()
 	d.mu.logs[tp], d.mu.list = l, nil
+	delete(d.mu.unfinished, tp)
 	d.mu.Unlock()
 	return l, nil
 }

@@ -145,6 +145,7 @@ type Dir struct {
 		list           []*Log   // what logs holds; nil: not made since that changed
 		setAside       []string // names of directories; see SetAside
 		unretired      map[topicpartition.ByName]failedRetirement
+		unfinished     map[topicpartition.ByName]bool         // see Unfinished
 		missing        map[topicpartition.ByName]int64        // see Missing
 		coming         map[topicpartition.ByName]*Log         // see expect
 		interrupted    map[topicpartition.ByName]string       // see Interrupted
@@ -192,6 +193,7 @@ func newDir(o DirOptions) *Dir {
 	o.Registerer.MustRegister(d.metrics.all)
 	d.home.init(d)
 	d.mu.logs, d.mu.unretired = map[topicpartition.ByName]*Log{}, map[topicpartition.ByName]failedRetirement{}
+	d.mu.unfinished = map[topicpartition.ByName]bool{}
 	return d
 }
 
@@ -360,6 +362,7 @@ func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved 
 			// If the partition was only about to be made, Create does that once there is room.
 			if has, err := hasSegment(d.o.FS, o.Path); err == nil && !has {
 				errs[i] = nil
+				d.markUnfinished(tp)
 			}
 		}
 		if now, last := time.Now().UnixNano(), reported.Load(); now-last > int64(10*time.Second) && reported.CompareAndSwap(last, now) {

@@ -70,6 +70,9 @@ func (d *Dir) BeginMove(l *Log, to *Dir, path string) (*Move, error) {
 	if err := to.health.err(); err != nil {
 		return nil, err
 	}
+	if err := to.DeleteUnfinished(l.tp); err != nil { // from here on, that path may have records
+		return nil, err
+	}
 	if place := filepath.Join(to.o.Path, l.tp.String()); to.Log(l.tp) != nil || !missing(to.fs, place) {
 		return nil, fmt.Errorf("%s already exists: move it elsewhere first, if it is not needed", place)
 	}

@@ -568,4 +568,16 @@ var scriptMutants = []mutant{
 		new:    "time.Now().After(deadline) || true {",
 		script: "swap-without-room.txt",
 	},
+	{
+		name: "the directory of a failed creation outlives its replica", file: "internal/replica/directory.go",
+		old:    "d.deleteUnfinished(tp)\n\t\t\treturn",
+		new:    "return",
+		script: "creation-fails-then-removed.txt",
+	},
+	{
+		name: "a directory that a start could not open is never a stray", file: "internal/storage/dir.go",
+		old:    "d.markUnfinished(tp)",
+		new:    "",
+		script: "creation-fails-then-restart.txt",
+	},
 }
