@@ -50,4 +50,13 @@ func by[Req kmsg.Request](f func(*turn, Req) answer) handler {
 func Handles(key int16) bool { return handlers[kmsg.Key(key)] != nil }
 
 // handle evaluates a request that Handles knows.
-func (t *turn) handle(req kmsg.Request) answer { return handlers[kmsg.Key(req.Key())](t, req) }
+func (t *turn) handle(req kmsg.Request) answer {
+	recovered := t.recoversLeaders()
+	a := handlers[kmsg.Key(req.Key())](t, req)
+	// A node without leader recovery has registered, or a feature was lowered. No report will end
+	// the wait of a partition any more.
+	if recovered && !t.recoversLeaders() {
+		t.elections(departure{remove: nobody, unclean: nobody}, leaderless)
+	}
+	return a
+}

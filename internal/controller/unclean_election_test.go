@@ -15,14 +15,16 @@ import (
 func TestUncleanElectionComparesLogs(t *testing.T) {
 	for name, c := range map[string]struct {
 		bySetting, late bool
+		meanwhile       string // a command of the scripts, after the reports
 		reporting       []int32
 		want            int32
 	}{
-		"the setting, all have reported":        {bySetting: true, reporting: []int32{2, 4, 3}, want: 4},
-		"the setting, one has not":              {bySetting: true, reporting: []int32{2, 3}, want: metadata.NoLeader},
-		"the setting, one does not":             {bySetting: true, reporting: []int32{2, 3}, late: true, want: 3},
-		"a request, the first has reported":     {reporting: []int32{2, 3}, want: 3},
-		"a request, the first has not reported": {reporting: []int32{3, 4}, want: 2},
+		"the setting, all have reported":          {bySetting: true, reporting: []int32{2, 4, 3}, want: 4},
+		"the setting, one has not":                {bySetting: true, reporting: []int32{2, 3}, want: metadata.NoLeader},
+		"the setting, one does not":               {bySetting: true, reporting: []int32{2, 3}, late: true, want: 3},
+		"the setting, an Apache broker registers": {bySetting: true, reporting: []int32{2, 3}, meanwhile: "register id=5", want: 2},
+		"a request, the first has reported":       {reporting: []int32{2, 3}, want: 3},
+		"a request, the first has not reported":   {reporting: []int32{3, 4}, want: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newMirrorScript(t)
@@ -49,6 +51,9 @@ func TestUncleanElectionComparesLogs(t *testing.T) {
 			}
 			for _, broker := range c.reporting {
 				report(broker)
+			}
+			if c.meanwhile != "" {
+				s.do(c.meanwhile)
 			}
 			if c.late {
 				s.now = s.now.Add(uncleanWait)
