@@ -19,7 +19,8 @@ import (
 // OffsetCommit, TxnOffsetCommit, OffsetFetch, OffsetDelete, ListGroups, DescribeGroups,
 // ShareGroupHeartbeat, ShareGroupDescribe, AlterShareGroupOffsets, DeleteShareGroupOffsets,
 // StreamsGroupHeartbeat, StreamsGroupDescribe, StreamsGroupTopologyDescriptionUpdate,
-// DeleteGroups, ConsumerGroupHeartbeat and ConsumerGroupDescribe; another panics.
+// DeleteGroups, ConsumerGroupHeartbeat, ConsumerGroupDescribe and [ConditionalCommit]; another
+// panics.
 //
 // done is called once with the answer, by any goroutine: before Handle returns or minutes later.
 // It must not block. Handle may have to wait for the disk, also on behalf of other requests.
@@ -42,6 +43,8 @@ func (g *Groups) Handle(ctx context.Context, req kmsg.Request, done func(kmsg.Re
 		r.one(req, req.Group, auth.Read, done)
 	case *kmsg.OffsetCommitRequest:
 		r.offsetCommit(req, done)
+	case *ConditionalCommit:
+		r.conditionalCommit(req, done)
 	case *kmsg.TxnOffsetCommitRequest:
 		r.txnOffsetCommit(req, done)
 	case *kmsg.OffsetFetchRequest:

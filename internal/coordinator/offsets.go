@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/coordinator/group"
 )
 
 // The offset requests name topics: by name, or since version 10 by id. A topic that does not
@@ -30,6 +31,19 @@ func (r *request) topic(name string, id [16]byte, byID bool, op auth.Operation) 
 
 func (r *request) offsetCommit(req *kmsg.OffsetCommitRequest, done func(kmsg.Response)) {
 	r.commitOffsets(req, func(part *kmsg.OffsetCommitRequest) any { return part }, done)
+}
+
+// A ConditionalCommit commits only the offsets that are still as its sender has fetched them.
+type ConditionalCommit = group.ConditionalCommit
+
+// Committed is what a client has committed for a partition.
+type Committed = group.Committed
+
+func (r *request) conditionalCommit(req *ConditionalCommit, done func(kmsg.Response)) {
+	operation := func(part *kmsg.OffsetCommitRequest) any {
+		return &ConditionalCommit{OffsetCommitRequest: part, Expected: req.Expected}
+	}
+	r.commitOffsets(req.OffsetCommitRequest, operation, done)
 }
 
 // commitOffsets commits the offsets that the client may commit. operation makes the operation on

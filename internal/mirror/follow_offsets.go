@@ -138,7 +138,7 @@ func (f *follower) ownGroups(ctx context.Context) (map[string]listedGroup, error
 // followGroup commits those of the source's offsets that differ here. mine is zero if the group
 // does not exist here.
 func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, wanted commits, pass *offsetsPass) (err error) {
-	var have commits
+	have := commits{}
 	switch {
 	case mine.Group == "":
 	case source.isShare():
@@ -163,17 +163,17 @@ func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, w
 			continue
 		}
 		// A new leader does not know at once what is durable. That moves no group back.
-		end := max(row.Durable, min(old.offset, row.End))
-		c.offset = max(c.offset, row.Start)
-		if pass.final && c.offset > end && end != row.SourceEnd {
-			errs.add(fmt.Errorf("partition %d of %s is not durable here up to offset %d yet", tp.Partition, tp.Topic, c.offset))
+		end := max(row.Durable, min(old.Offset, row.End))
+		c.Offset = max(c.Offset, row.Start)
+		if pass.final && c.Offset > end && end != row.SourceEnd {
+			errs.add(fmt.Errorf("partition %d of %s is not durable here up to offset %d yet", tp.Partition, tp.Topic, c.Offset))
 			continue
 		}
 		if row.Start > end { // the leader has skipped to the source's log start, and a follower has not yet
 			continue
 		}
-		c.offset = min(c.offset, end)
-		hasReadOn := known && !pass.final && mine.ProtocolType != "" && old.offset > c.offset
+		c.Offset = min(c.Offset, end)
+		hasReadOn := known && !pass.final && mine.ProtocolType != "" && old.Offset > c.Offset
 		differs := row.Problem == protocol.SourceRecreated || row.Problem == protocol.SourceTruncated
 		if !hasReadOn && !differs && (due || old != c) {
 			changed[tp] = c
@@ -182,8 +182,11 @@ func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, w
 	if f.hasStopped() {
 		return context.Canceled
 	}
+	if pass.final { // the source's offsets count, whatever has happened here
+		have = nil
+	}
 	if len(changed) > 0 {
-		errs.add(f.commit(ctx, source, changed))
+		errs.add(f.commit(ctx, source, changed, have))
 	}
 	return errs.err()
 }
@@ -202,9 +205,9 @@ func (f *follower) ownCommits(ctx context.Context, group string) (commits, error
 		}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
-				c := commit{offset: p.Offset}
+				c := commit{Offset: p.Offset}
 				if p.Metadata != nil {
-					c.metadata = *p.Metadata
+					c.Metadata = *p.Metadata
 				}
 				found[topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}] = c
 			}
@@ -215,7 +218,10 @@ func (f *follower) ownCommits(ctx context.Context, group string) (commits, error
 
 // commit commits offsets for a group without members. They get no leader epoch: the source's may
 // be one in which it has no record, and which the log here therefore does not know.
-func (f *follower) commit(ctx context.Context, group *listedGroup, offsets commits) error {
+//
+// Unless fetched is nil, it has the offsets here on which the new ones rest. A consumer group's
+// offset that a client has changed since is left alone.
+func (f *follower) commit(ctx context.Context, group *listedGroup, offsets, fetched commits) error {
 	consumer := &kmsg.OffsetCommitRequest{Version: offsetCommitVersion, Group: group.Group, Generation: -1, RetentionTimeMillis: -1}
 	share := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group.Group}
 	byTopic := map[string][]topicpartition.ByName{}
@@ -226,14 +232,17 @@ func (f *follower) commit(ctx context.Context, group *listedGroup, offsets commi
 		ct, st := kmsg.OffsetCommitRequestTopic{Topic: topic}, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
 		for _, tp := range byTopic[topic] {
 			c := offsets[tp]
-			ct.Partitions = append(ct.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: tp.Partition, Offset: c.offset, Timestamp: -1, LeaderEpoch: -1, Metadata: &c.metadata})
-			st.Partitions = append(st.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: tp.Partition, StartOffset: c.offset})
+			ct.Partitions = append(ct.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: tp.Partition, Offset: c.Offset, Timestamp: -1, LeaderEpoch: -1, Metadata: &c.Metadata})
+			st.Partitions = append(st.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: tp.Partition, StartOffset: c.Offset})
 		}
 		consumer.Topics, share.Topics = append(consumer.Topics, ct), append(share.Topics, st)
 	}
 	var req kmsg.Request = consumer
-	if group.isShare() {
+	switch {
+	case group.isShare():
 		req = share
+	case fetched != nil:
+		req = &coordinator.ConditionalCommit{OffsetCommitRequest: consumer, Expected: fetched}
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

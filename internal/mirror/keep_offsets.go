@@ -52,7 +52,7 @@ func (f *follower) keepOffsets(ctx context.Context, followed bool) error {
 			return context.Canceled
 		}
 		if len(offsets) > 0 {
-			err = f.commit(ctx, &g, offsets)
+			err = f.commit(ctx, &g, offsets, offsets)
 		}
 		if err != nil {
 			errs.add(fmt.Errorf("group %s: %w", g.Group, err))

@@ -143,7 +143,7 @@ func (s *source) probeGroups(ctx context.Context, found *survey, wanted func(top
 func (c commits) hash() (sum uint64) {
 	for tp, commit := range c {
 		h := fnv.New64a()
-		h.Write(fmt.Appendf(nil, "%s %d", tp, commit.offset))
+		h.Write(fmt.Appendf(nil, "%s %d", tp, commit.Offset))
 		sum += h.Sum64()
 	}
 	return sum

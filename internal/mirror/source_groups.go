@@ -10,15 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/coordinator"
 	"ottla/internal/protocol/coordinators"
 	"ottla/internal/protocol/records"
 )
 
 // A commit is a group's position in a partition.
-type commit struct {
-	offset   int64
-	metadata string
-}
+type commit = coordinator.Committed
 
 // commits are a group's positions.
 type commits map[topicpartition.ByName]commit
@@ -97,7 +95,7 @@ func (s *source) commits(ctx context.Context, groups []listedGroup, wanted func(
 				if o.Err != nil && wanted(o.Topic) {
 					err = o.Err
 				} else if o.Err == nil && o.At >= 0 {
-					found[topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}] = commit{o.At, o.Metadata}
+					found[topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}] = commit{Offset: o.At, Metadata: o.Metadata}
 				}
 			})
 			if all[name] = found; err != nil {
@@ -192,7 +190,7 @@ func shareCommits(ctx context.Context, call Call, group string) (commits, error)
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				if errs.add(kerr.ErrorForCode(p.ErrorCode)); p.ErrorCode == 0 && p.StartOffset >= 0 {
-					found[topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}] = commit{offset: p.StartOffset}
+					found[topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}] = commit{Offset: p.StartOffset}
 				}
 			}
 		}

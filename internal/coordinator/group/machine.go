@@ -63,8 +63,8 @@ type Op struct {
 // none can be written.
 func (op Op) Writes() bool {
 	switch req := op.Request.(type) {
-	case *kmsg.OffsetCommitRequest, *TxnOffsetCommit, EndTxn, *kmsg.OffsetDeleteRequest, *kmsg.DeleteGroupsRequest, *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest,
-		*kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
+	case *kmsg.OffsetCommitRequest, *ConditionalCommit, *TxnOffsetCommit, EndTxn, *kmsg.OffsetDeleteRequest, *kmsg.DeleteGroupsRequest,
+		*kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
 		return true
 	case *kmsg.ShareGroupHeartbeatRequest:
 		return req.MemberEpoch <= 0
@@ -116,7 +116,7 @@ func New(img *metadata.Image, c *config.Config) *Machine {
 // Step implements [runner.Machine]. Requests are JoinGroup, SyncGroup, Heartbeat, LeaveGroup,
 // OffsetCommit, OffsetFetch, OffsetDelete, DescribeGroups, DeleteGroups, ListGroups,
 // ConsumerGroupHeartbeat and ConsumerGroupDescribe, each answered with its kmsg.Response, and
-// [TxnOffsetCommit], [Joined], [EndTxn], [Matched] and [Survey].
+// [ConditionalCommit], [TxnOffsetCommit], [Joined], [EndTxn], [Matched] and [Survey].
 //
 // Share groups add ShareGroupHeartbeat, ShareGroupDescribe, AlterShareGroupOffsets,
 // DeleteShareGroupOffsets, [ShareStateChanged] and [SharePartitions].
@@ -139,6 +139,8 @@ func (m *Machine) Step(now time.Time, t runner.Ticket, op Op) runner.Output {
 		m.reply(m.leaveGroup(req))
 	case *kmsg.OffsetCommitRequest:
 		m.reply(m.offsetCommit(req))
+	case *ConditionalCommit:
+		m.reply(m.conditionalCommit(req))
 	case *TxnOffsetCommit:
 		m.txnOffsetCommit(req)
 	case Joined:

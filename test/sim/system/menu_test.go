@@ -110,6 +110,7 @@ var menu = []operation{
 	{"mirror-race", mirrorOp, 0, "after for", nil, raceMirror},
 	{"mirror-gap", mirrorOp, 0, "topic slow for", nil, endSourceInGap},
 	{"mirror-expect", mirrorOp, 0, "topic problem for", nil, expectProblem},
+	{"mirror-commit-beside", mirrorOp, 0, "topic for", nil, commitBesideMirror},
 	{"mirror-expect-groups", mirrorOp, 0, "topic", nil, expectGroups},
 
 	{"stop", faultOp, 5, "node for stagger", drawOutage, stop},

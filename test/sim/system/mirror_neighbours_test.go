@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -96,4 +97,27 @@ func raceMirror(r *run, s step) {
 		r.fail("mirror-takeover", "the last write to %v has the error %v, and its cleanup.policy is %q, error %v", own, err, policy, readErr)
 	}
 	c.admin(&kmsg.DeleteTopicsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: own.topicID}}})
+}
+
+// commitBesideMirror has one group that only the destination knows commit in all partitions of a
+// mirrored topic at once, "for" some time. The mirror must undo none of that.
+func commitBesideMirror(r *run, s step) {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	for _, p := range r.topic(s.text("topic")).partitions {
+		clients.Go(func() {
+			c, o := r.newClient(), &groupOffset{group: "own", partition: p}
+			defer c.close()
+			r.during(s, time.Duration(p.index)*time.Millisecond, func() bool {
+				offset := r.history.nextOffset()
+				if _, err := callCoordinator[kmsg.Response](c, groupCoordinator, o.group, o.commitRequest(offset)); err != nil {
+					return r.sleep(100 * time.Millisecond)
+				}
+				if got, err := o.fetch(c); err == nil && got != fmt.Sprint(offset) {
+					r.fail("mirror-offset", "a client has committed offset %d in %v, and fetches %s", offset, p, got)
+				}
+				return true
+			})
+		})
+	}
 }
