@@ -203,8 +203,8 @@ func (c *copier) append(at fetcher.Position, batches []byte, sourceEnd int64) fe
 	}
 	end := at.Offset
 	if !run.isEmpty() {
-		run.SourceEnd, run.MayBeReplaced = sourceEnd, c.lane.connection.o.MayBeReplaced()
-		if err := c.leader.Append(run.SourceBatches, &c.lane.group); err != nil {
+		run.SourceEnd = sourceEnd
+		if err := c.lane.append(c.leader, run.SourceBatches); err != nil {
 			return c.failed(err)
 		}
 		end = run.End

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,8 +43,9 @@ type lane struct {
 
 	// Only the fetcher's goroutine uses the rest.
 	group    replica.AppendGroup
-	received int   // bytes of the response that is being handled
-	ceiling  int32 // of a response's bytes, which a slow link lowers
+	confirm  func() error // passes a barrier, at most once for the response that is being handled
+	received int          // bytes of the response that is being handled
+	ceiling  int32        // of a response's bytes, which a slow link lowers
 	// The log ends that the latest unreplicated bytes have brought, and those of the window before.
 	unreplicated     int
 	window, previous map[*copier]int64
@@ -125,6 +127,7 @@ func (l *lane) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchRe
 	if resp.ErrorCode != 0 || resp.ThrottleMillis > 0 { // it may be empty for that reason
 		l.gaps.doubt()
 	}
+	l.confirm = sync.OnceValue(func() error { return l.connection.o.Barrier(ctx) })
 	l.responded.Store(&now)
 	l.failure.Store(nil)
 	return resp, nil
@@ -171,6 +174,19 @@ func (l *lane) Failed(err error) {
 		l.connection.link.logger.Warn("a mirror cannot fetch from a broker of its source", "address", l.key.address, "error", err.Error())
 	}
 	l.connection.watcher.lookSoon()
+}
+
+// append appends batches of the response that is being handled, with a barrier if they need one.
+func (l *lane) append(leader replica.MirrorLeader, b replica.SourceBatches) error {
+	err := leader.Append(b, &l.group)
+	if !errors.Is(err, replica.ErrUnconfirmed) {
+		return err
+	}
+	if cause := l.confirm(); cause != nil {
+		return fmt.Errorf("%w: %w", err, cause)
+	}
+	b.Confirmed = true
+	return leader.Append(b, &l.group)
 }
 
 // appended notes that a copier's log now ends at an offset.

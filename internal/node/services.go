@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -217,7 +218,12 @@ func (b *brokerRole) startMirrors(context.Context) (service, error) {
 	n := b.node
 	b.Mirrors = mirror.New(mirror.Options{
 		View: n.view, Replicas: b.Replicas, Dial: n.peers.DialForeign, Groups: b.handlers.CallGroups, Logger: n.loggers.Named("mirror"),
-		MayBeReplaced: n.contact.MayBeReplaced,
+		Barrier: func(ctx context.Context) error {
+			if silence := n.contact.Unheard(); silence > 0 {
+				return fmt.Errorf("the active controller has not responded for %v", silence.Round(time.Second))
+			}
+			return n.dirs.Confirmer.Barrier(ctx)
+		},
 		Controller: func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 			return n.controllers.Attempt(ctx, "mirrors", req)
 		},

@@ -315,11 +315,9 @@ func (p *Partition) prepareFollower(log *storage.Log, target *metadata.Partition
 		return nil
 	}
 	if !p.whole || p.withdrawn.Load() {
-		if err := p.cutAtDamage(log, target); err != nil {
-			return err
-		}
+		return p.cutAtDamage(log, target)
 	}
-	return p.truncateCompactedTail(log, target.Mirrored)
+	return nil
 }
 
 // cutAtDamage ends a follower's log before the first records that recovery found to be missing, or

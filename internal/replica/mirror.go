@@ -91,28 +91,6 @@ func (p *Partition) truncateAfterStop(log *storage.Log, stop int64) error {
 	return nil
 }
 
-// truncateCompactedTail removes what a replaced leader has fetched and not committed, if the source
-// may have compacted it. It is for the two heartbeats before errMayBeReplaced applies, which matter
-// if the source's delete.retention.ms is even shorter.
-//
-// Only a leader knows what is uncommitted. A follower's high watermark lags, and so does the one
-// that a restart finds.
-func (p *Partition) truncateCompactedTail(log *storage.Log, m *metadata.Mirrored) error {
-	p.mu.Lock()
-	led, to := p.mu.state.Role() == state.Leader, max(p.mu.state.HighWatermark(), p.mu.state.EpochStart())
-	p.mu.Unlock()
-	if m == nil || !led || to >= min(log.End().Offset, log.CompactionMarks().Compacted) {
-		return nil
-	}
-	p.set.logger.Info("a mirror's former leader truncates uncommitted records that the source may have compacted",
-		"topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", log.End().Offset)
-	if err := log.TruncateTo(to); err != nil {
-		return err
-	}
-	p.cut(log, false)
-	return nil
-}
-
 // checkStartCommitted returns ErrOffsetNotAvailable for a consumer of a mirrored log whose start an
 // electable replica may not have reached. [MirrorLeader.BeginAt] raises the high watermark without
 // the followers. After a failover to one of them, new records would get offsets that the consumer
@@ -251,13 +229,14 @@ type SourceBatches struct {
 	Records   int
 	End       int64 // the offset after them
 	SourceEnd int64 // the source's high watermark
-	// MayBeReplaced says that the broker has not heard from the controller lately.
-	MayBeReplaced bool
+	// Confirmed says that the broker has passed a metadata barrier since they have arrived.
+	Confirmed bool
 }
 
-// errMayBeReplaced refuses batches with gaps. A successor may have fetched the same offsets long
-// before, with tombstones and markers that are missing now. Leader epochs would not show that.
-var errMayBeReplaced = errors.New("records that the source has compacted wait until this broker has contact with the controller")
+// ErrUnconfirmed refuses batches with gaps from a leader that may have been replaced. A successor
+// may have fetched the same offsets before, with tombstones and markers that are missing now. Leader
+// epochs would not show that.
+var ErrUnconfirmed = errors.New("records that the source has compacted wait until the controllers confirm this leader")
 
 // Append appends the source's batches as they are, and has all replicas sync them as for acks=all.
 // None may have a later leader epoch than l. Errors are also those of
@@ -275,8 +254,8 @@ func (l MirrorLeader) Append(b SourceBatches, group *AppendGroup) error {
 		return &NotEnoughReplicasError{ISR: v.isr, MinISR: v.minISR}
 	}
 	if _, found := findGap(b.Bytes, v.log.End().Offset); found {
-		if b.MayBeReplaced {
-			return errMayBeReplaced
+		if !b.Confirmed {
+			return ErrUnconfirmed
 		}
 		if err := v.log.NoteSourceCompaction(b.SourceEnd, b.End); err != nil {
 			return err

@@ -8,7 +8,6 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
@@ -99,40 +98,26 @@ func TestUncommittedStartIsHidden(t *testing.T) {
 	consumerGets(nil)
 }
 
-// TestCompactedTail: offset 0 is committed, and the source has compacted the batch after it. Broker
-// 2 then leads without this replica in the ISR.
-func TestCompactedTail(t *testing.T) {
-	for name, c := range map[string]struct {
-		followsFirst bool
-		wantEnd      int64
-	}{
-		"a leader truncates it":                       {false, 1},
-		"a follower keeps it, as it may be committed": {true, 6},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, vfs.NewMem(), nil, "/d")
-			f.apply(topic(topicA, "a"), partition(topicA, 1, 1, []int32{1, 2, 3}, []int32{1, 2}))
-			leader := f.enterPhase(10, metadata.Mirrored{Phase: protocol.PhaseMirroring})
-			for _, offset := range []int64{0, 5} {
-				b, _ := batch(1000, "x")
-				record.SetBaseOffset(b, offset)
-				record.SetLeaderEpoch(b, 4)
-				var group AppendGroup
-				f.ok(leader.Append(SourceBatches{Bytes: b, Records: 1, End: offset + 1, SourceEnd: 6}, &group))
-				group.Release()
-			}
-			f.fetch(leader.Partition, 2, 1, -1)
-			elect := func(broker int32, isr ...int32) *Partition {
-				f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = broker, isr }))
-				return f.ready(topicA)
-			}
-			if c.followsFirst {
-				elect(3, 1, 2, 3)
-			}
-			if end := elect(2, 2, 3).LogEndOffset(); end != c.wantEnd {
-				t.Errorf("the log ends at %d, want %d", end, c.wantEnd)
-			}
-		})
+// TestGapNeedsConfirmation: the source has compacted the offsets before 5.
+func TestGapNeedsConfirmation(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil, "/d")
+	f.apply(topic(topicA, "a"), partition(topicA, 1, 1, []int32{1, 2}, []int32{1, 2}))
+	leader := f.enterPhase(10, metadata.Mirrored{Phase: protocol.PhaseMirroring})
+	for _, step := range []struct {
+		offset    int64
+		confirmed bool
+		wantErr   error
+		wantEnd   int64
+	}{{0, false, nil, 1}, {5, false, ErrUnconfirmed, 1}, {5, true, nil, 6}} {
+		b, _ := batch(1000, "x")
+		record.SetBaseOffset(b, step.offset)
+		record.SetLeaderEpoch(b, 4)
+		var group AppendGroup
+		err := leader.Append(SourceBatches{Bytes: b, Records: 1, End: step.offset + 1, SourceEnd: 6, Confirmed: step.confirmed}, &group)
+		group.Release()
+		if end := leader.LogEndOffset(); !errors.Is(err, step.wantErr) || end != step.wantEnd {
+			t.Errorf("%+v: the error is %v, and the log ends at %d", step, err, end)
+		}
 	}
 }
 

@@ -528,9 +528,21 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a replaced leader copies what the source has compacted", file: "internal/replica/mirror.go",
-		old:    "if b.MayBeReplaced {",
-		new:    "if b.MayBeReplaced && false {",
+		old:    "if !b.Confirmed {",
+		new:    "if !b.Confirmed && false {",
 		script: "mirror-replaced-leader-restarts.txt",
+	},
+	{
+		name: "a leader that has heard the controller lately counts as confirmed", file: "internal/node/services.go",
+		old:    "return n.dirs.Confirmer.Barrier(ctx)",
+		new:    "return nil",
+		script: "mirror-replaced-leader-early.txt",
+	},
+	{
+		name: "the renewal of an offset undoes a client's commit", file: "internal/mirror/keep_offsets.go",
+		old:    "f.commit(ctx, &g, offsets, offsets)",
+		new:    "f.commit(ctx, &g, offsets, nil)",
+		script: "mirror-renews-beside-commits.txt",
 	},
 	{
 		name: "an import leaves out aliases without versions", file: "internal/admin/schemas/import_source.go",
