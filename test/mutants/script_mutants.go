@@ -575,6 +575,12 @@ var scriptMutants = []mutant{
 		script: "mirror-paused-during-claim.txt",
 	},
 	{
+		name: "partitions keep waiting when leader recovery ends", file: "internal/controller/dispatch.go",
+		old:    "if recovered && !t.recoversLeaders() {",
+		new:    "if recovered && false {",
+		script: "unclean-election-when-apache-joins.txt",
+	},
+	{
 		name: "a rename without room takes the directory offline", file: "internal/storage/await_room.go",
 		old:    "time.Now().After(deadline) {",
 		new:    "time.Now().After(deadline) || true {",

@@ -75,6 +75,7 @@ var menu = []operation{
 	{"elect-unclean", adminOp, 1, "topic ledger", drawTopic, electUnclean},
 	{"elect-best", adminOp, 0, "topic kafka", nil, electBest},
 	{"disable-elr", adminOp, 2, "for damaged", drawDisableELR, disableELR},
+	{"apache-joins", adminOp, 0, "topic node for", nil, joinApacheBroker},
 	{"add-partition", adminOp, 1, "topic", drawTopic, addPartition},
 	{"recreate", adminOp, 1, "topic", drawTopic, recreate},
 	{"restore", adminOp, 0, "topic lost for all backup damage", nil, restore},
