@@ -108,7 +108,8 @@ func commitBesideMirror(r *run, s step) {
 		clients.Go(func() {
 			c, o := r.newClient(), &groupOffset{group: "own", partition: p}
 			defer c.close()
-			r.during(s, time.Duration(p.index)*time.Millisecond, func() bool {
+			pause := time.Duration(1+p.index) * 17 * time.Millisecond // or one sync keeps them in step
+			r.during(s, pause, func() bool {
 				offset := r.history.nextOffset()
 				if _, err := callCoordinator[kmsg.Response](c, groupCoordinator, o.group, o.commitRequest(offset)); err != nil {
 					return r.sleep(100 * time.Millisecond)
