@@ -169,7 +169,10 @@ func (v *Voter) changeMembers(e *pb.Entry) error {
 	v.o.Logger.Info("the members of the metadata quorum changed", "nodeId", m.nodeID, "directory", m.directory,
 		"votes", kind == pb.ConfChangeAddNode, "follows", kind != pb.ConfChangeRemoveNode, "voters", len(v.state.voters))
 	// After a restart this voter must not go by who voted before.
-	return errors.Join(v.saveState(), v.noteVoting())
+	if err := v.saveState(); err != nil {
+		return err // a note that is ahead of the state would pass for a rollback of the disk
+	}
+	return v.noteVoting()
 }
 
 // memberChange decodes a raft entry that changes the members: whom, whether it joins the voters,

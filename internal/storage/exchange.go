@@ -122,24 +122,39 @@ func (l *Log) beginSwap(list string, old []*segment.Segment, by *segment.Segment
 	if err := vfs.WriteFileAtomic(l.fs, list, encodeReplaced(old)); err != nil {
 		return errors.Join(fmt.Errorf("write %s: %w", filepath.Base(list), err), l.remove(list))
 	}
-	cleaned, swap := by.Files, by.Files
-	swap.Mark = swapSuffix
 	if _, err = by.Rename(swapSuffix); err == nil {
 		if err = l.fs.SyncDir(l.path); err == nil {
 			by.Mark = swapSuffix
 			return nil
 		}
 	}
-	// A swap without any .cleaned file would count, whatever is left of it. So the .log file, which
-	// was the first to be renamed, becomes one again.
-	undone := l.awaitRoom(func() error { return l.fs.Rename(swap.Path(segment.LogSuffix), cleaned.Path(segment.LogSuffix)) })
-	if undone == nil || errors.Is(undone, fs.ErrNotExist) {
-		undone = errors.Join(swap.Remove(), cleaned.Remove(), l.fs.SyncDir(l.path), l.remove(list))
-	}
-	if undone != nil {
+	if undone := l.undoSwap(list, by.Files); undone != nil {
 		return l.health.fail(fmt.Errorf("roll back the compaction of %s: %w", l.tp, undone))
 	}
 	return err
+}
+
+// undoSwap removes a new segment whose files have the suffix .cleaned or .swap. It ends at the
+// first error, and leaves the rest to a start.
+//
+// That would put .swap files into place, whichever are left, unless it finds a .cleaned one. So the
+// .log file, which was the first to be renamed, becomes one again and outlasts them.
+func (l *Log) undoSwap(list string, cleaned segment.Files) error {
+	swap := cleaned
+	swap.Mark = swapSuffix
+	err := l.awaitRoom(func() error { return l.fs.Rename(swap.Path(segment.LogSuffix), cleaned.Path(segment.LogSuffix)) })
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, files := range []segment.Files{swap, cleaned} {
+		if err := files.Remove(); err != nil {
+			return err
+		}
+		if err := l.fs.SyncDir(l.path); err != nil {
+			return err
+		}
+	}
+	return l.remove(list)
 }
 
 // remove removes files that need not be there.

@@ -581,6 +581,12 @@ var scriptMutants = []mutant{
 		script: "unclean-election-when-apache-joins.txt",
 	},
 	{
+		name: "the rollback of a swap goes on after an error", file: "internal/storage/exchange.go",
+		old:    "if err := files.Remove(); err != nil {",
+		new:    "if err := files.Remove(); err != nil && false {",
+		script: "swap-rollback-fails.txt",
+	},
+	{
 		name: "a rename without room takes the directory offline", file: "internal/storage/await_room.go",
 		old:    "time.Now().After(deadline) {",
 		new:    "time.Now().After(deadline) || true {",

@@ -210,7 +210,10 @@ func (a *Active) truncate(pos int64) error {
 	x := &a.mu.index
 	x.final, x.exact = mark{}, false
 	a.size.Store(pos)
-	return errors.Join(a.truncateFile(IndexSuffix, x.inOffsets), a.truncateFile(TimeIndexSuffix, x.inTimes), a.trimAnchors(pos), a.truncateFile(LogSuffix, pos))
+	if err := errors.Join(a.truncateFile(IndexSuffix, x.inOffsets), a.truncateFile(TimeIndexSuffix, x.inTimes), a.trimAnchors(pos)); err != nil {
+		return err
+	}
+	return a.truncateFile(LogSuffix, pos)
 }
 
 // truncateFile cuts one of the segment's files to size bytes, durably. It does not wait for room in
