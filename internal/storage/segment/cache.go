@@ -64,9 +64,10 @@ func (e *SyncError) Error() string { return fmt.Sprintf("sync segment: %v", e.Er
 func (e *SyncError) Unwrap() error { return e.Err }
 
 // Exhausted reports whether err says that the disk is full, or that the process can have no more
-// descriptors or memory maps. That passes; the disk is not broken. A *SyncError never does.
+// descriptors or memory maps. That passes; the disk is not broken. A *SyncError never does, and
+// neither does an I/O error that was joined with such a cause.
 func Exhausted(err error) bool {
-	if failed := new(SyncError); errors.As(err, &failed) {
+	if failed := new(SyncError); errors.As(err, &failed) || errno.Is(err, syscall.EIO) {
 		return false
 	}
 	return vfs.Full(err) || outOfDescriptors(err)

@@ -576,3 +576,19 @@ func TestZerosInTransactionIndex(t *testing.T) {
 		t.Errorf("%d bytes of zeros are %+v, and %d bytes more", 2*abortedSize, list, rest)
 	}
 }
+
+func TestExhausted(t *testing.T) {
+	for _, c := range []struct {
+		err  error
+		want bool
+	}{
+		{syscall.ENOSPC, true},
+		{errors.Join(syscall.EMFILE, syscall.ENOSPC), true},
+		{errors.Join(syscall.ENOSPC, syscall.EIO), false},
+		{&SyncError{syscall.ENOSPC}, false},
+	} {
+		if got := Exhausted(c.err); got != c.want {
+			t.Errorf("%q: got %v", c.err, got)
+		}
+	}
+}
