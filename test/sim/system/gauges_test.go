@@ -39,7 +39,13 @@ const (
 	// second quarter. A gauge that grows steadily from 0 has the factor 2.3.
 	tolerance = 1.25
 	// heapSampleBytes is the runtime.MemProfileRate of a run that measures.
-	heapSampleBytes = 16 << 10
+	heapSampleBytes = 1 << 10
+	// tinyBlockBytes is the size of the blocks in which Go combines small objects. A profile counts
+	// a block for its first object, although the test's history may be what keeps it. If a node kept
+	// ever more of them, the larger object that refers to them would grow too.
+	tinyBlockBytes = 16
+	// metricsOwner owns the series of metrics. Those of an API begin with its first request.
+	metricsOwner = "metrics"
 	// gaugePrefix begins the lines of the trace that have the result.
 	gaugePrefix = "GAUGE "
 )
@@ -128,18 +134,20 @@ func (s sample) addHeap() {
 	profile := make([]runtime.MemProfileRecord, 2*n)
 	n, _ = runtime.MemProfile(profile, false)
 	for _, site := range profile[:n] {
-		if owner := ownerOf(site.Stack()); owner != "" {
+		size := float64(site.InUseBytes()) / float64(site.InUseObjects())
+		if owner := ownerOf(site.Stack()); owner != "" && size > tinyBlockBytes {
 			// An object is sampled with a probability that depends on its size.
-			size := float64(site.InUseBytes()) / float64(site.InUseObjects())
 			bytes := float64(site.InUseBytes()) / -math.Expm1(-size/heapSampleBytes)
-			s[gauge{"heap", heapBytes}] += bytes
+			if s[gauge{"heap", heapBytes}] += bytes; owner != metricsOwner {
+				s[gauge{"heap without metrics", heapBytes}] += bytes
+			}
 			s[gauge{"heap: " + owner, heapBytes}] += bytes
 		}
 	}
 }
 
-// ownerOf returns the innermost of ottla's packages in a stack. It returns "" for the memory of the
-// test, and of its disks and network.
+// ownerOf returns the innermost of ottla's packages in a stack, or metricsOwner. It returns "" for
+// the memory of the test, and of its disks and network.
 func ownerOf(stack []uintptr) string {
 	for frames, more := runtime.CallersFrames(stack), true; more; {
 		var frame runtime.Frame
@@ -147,6 +155,9 @@ func ownerOf(stack []uintptr) string {
 		pkg, _, _ := strings.Cut(frame.Function, ".")
 		if pkg == "ottla/test/sim/system" || pkg == "ottla/internal/base/vfs" || pkg == "ottla/internal/transport/memnet" {
 			return ""
+		}
+		if strings.HasPrefix(frame.Function, "github.com/prometheus/") {
+			return metricsOwner
 		}
 		if owner, ok := strings.CutPrefix(pkg, "ottla/internal/"); ok {
 			return owner
