@@ -583,7 +583,7 @@ var scriptMutants = []mutant{
 	{
 		name: "the rollback of a swap goes on after an error", file: "internal/storage/exchange.go",
 		old:    "if err := files.Remove(); err != nil {",
-		new:    "if err := files.Remove(); err != nil && false {",
+		new:    "if err := files.Remove(); err != nil {\n_ = errors.Join(cleaned.Remove(), l.fs.SyncDir(l.path), l.remove(list))",
 		script: "swap-rollback-fails.txt",
 	},
 	{

@@ -31,7 +31,8 @@ func (d *draw) drawDiskPlan() {
 	d.addStep(0, "commit", when(d.chance(30), "topic=a for=10s"))
 	for range 2 + d.IntN(4) {
 		at, node := d.between(0, 10*time.Second), "node="+cmp.Or(when(d.chance(10), "controller"), fmt.Sprint(1+d.IntN(d.brokers)))
-		d.addStep(at, "fail-ops", fmt.Sprintf("%s for=%v %s", node, d.between(500*time.Millisecond, 4*time.Second), d.failingOps()))
+		span, ops := d.between(500*time.Millisecond, 4*time.Second), d.failingOps()
+		d.addStep(at, "fail-ops", fmt.Sprintf("%s for=%v %s", node, span, ops)+when(d.chance(40) && !strings.Contains(ops, "EIO"), fmt.Sprint(" then=", 1+d.IntN(8))))
 		for range pick(d, 0, 1, 1, 2) {
 			verb, arguments, _ := strings.Cut(pick(d,
 				"kill for=300ms "+node, fmt.Sprintf("kill for=200ms ops=%d %s", 1+d.IntN(40), node), "stop for=300ms "+node, "power for=300ms node=all",

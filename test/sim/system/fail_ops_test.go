@@ -3,6 +3,7 @@ package system
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -35,9 +36,18 @@ type failingOps struct {
 	file        string // a part of the path
 	skip, times int    // see failOps
 	matched     int
+	firstPath   string      // of the first failure
+	after       *failingOps // if set, only the operations after its first failure count
 }
 
 func (f *failingOps) hasFailed() bool { return f.matched > f.skip }
+
+func (f *failingOps) selects(name string) bool {
+	if f.after != nil {
+		return f.after.hasFailed() && strings.HasPrefix(name, path.Dir(f.after.firstPath))
+	}
+	return strings.Contains(name, f.file)
+}
 
 // needsReboot reports whether the page cache may differ from the disk.
 func (f *failingOps) needsReboot() bool { return f.hasFailed() && errors.Is(f.err, syscall.EIO) }
@@ -59,6 +69,8 @@ func (d *draw) failingOps() string {
 //	file    only those whose path contains this
 //	skip    so many of them pass first
 //	times   how many fail, if not all
+//	then    the disk also fails while the node handles that error: this one of the next changes
+//	        in the same directory gets EIO, counted from 1
 //
 // Probes follow the first failure, at ever longer distances. After EIO the node stays down if it
 // ends, and is rebooted at the end of the step, since docs/howto/disks.md asks for a remount.
@@ -84,12 +96,20 @@ func failOps(r *run, s step) {
 		next *= 4
 		return true
 	})()
-	m.update(func() { m.failing = append(m.failing, f) })
+	all := []*failingOps{f}
+	if then := s.int("then"); then > 0 {
+		all = append(all, &failingOps{opError: opErrors["EIO"], skip: then - 1, times: 1, after: f})
+	}
+	m.update(func() { m.failing = append(m.failing, all...) })
 	r.sleep(s.duration("for"))
-	m.update(func() { m.failing = slices.DeleteFunc(m.failing, func(other *failingOps) bool { return other == f }) })
-	if f.needsReboot() {
-		r.powerCycle(m, s)
-		m.update(func() { m.faults.down-- })
+	m.update(func() {
+		m.failing = slices.DeleteFunc(m.failing, func(other *failingOps) bool { return slices.Contains(all, other) })
+	})
+	for _, f := range all {
+		if f.needsReboot() {
+			r.powerCycle(m, s)
+			m.update(func() { m.faults.down-- })
+		}
 	}
 }
 
@@ -101,7 +121,7 @@ func (m *machine) injectedError(disk *vfs.Mem, kind vfs.OpKind, name string) err
 		m.unsynced = slices.DeleteFunc(m.unsynced, func(f failedSync) bool { return f.path == name })
 	}
 	for _, f := range m.failing {
-		if disk != m.disk || !slices.Contains(f.kinds, kind) || !strings.Contains(name, f.file) {
+		if disk != m.disk || !slices.Contains(f.kinds, kind) || !f.selects(name) {
 			continue
 		}
 		if f.matched++; !f.hasFailed() || f.times > 0 && f.matched > f.skip+f.times {
@@ -109,6 +129,9 @@ func (m *machine) injectedError(disk *vfs.Mem, kind vfs.OpKind, name string) err
 		}
 		if f.needsReboot() && f.matched == f.skip+1 {
 			m.faults.down++
+		}
+		if f.firstPath == "" {
+			f.firstPath = name
 		}
 		if kind == vfs.OpSync {
 			m.unsynced = append(m.unsynced, failedSync{disk, name})
