@@ -362,7 +362,7 @@ func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved 
 			// If the partition was only about to be made, Create does that once there is room.
 			if has, err := hasSegment(d.o.FS, o.Path); err == nil && !has {
 				errs[i] = nil
-				d.markUnfinished(tp)
+				d.noteLeftOut(tp)
 			}
 		}
 		if now, last := time.Now().UnixNano(), reported.Load(); now-last > int64(10*time.Second) && reported.CompareAndSwap(last, now) {

@@ -23,6 +23,14 @@ func (d *Dir) beginCreation(tp topicpartition.ByName) {
 	}
 }
 
+// noteLeftOut notes that a partition is unfinished whose directory Load has found without a
+// segment. One with quarantined files has had records, and is left to a later start.
+func (d *Dir) noteLeftOut(tp topicpartition.ByName) {
+	if kept, err := ListQuarantine(d.o.FS, filepath.Join(d.o.Path, tp.String())); err == nil && len(kept) == 0 {
+		d.markUnfinished(tp)
+	}
+}
+
 func (d *Dir) markUnfinished(tp topicpartition.ByName) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -75,4 +77,28 @@ func TestDeleteUnfinishedKeepsRecords(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestLeftOutWithQuarantine: a start has no room for the first segments of t-0 and t-1. The records
+// of t-1 were quarantined just before a crash.
+func TestLeftOutWithQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newMem(t)
+		err := errors.Join(fsys.MkdirAll("/data/b/t-0", 0o755), fsys.MkdirAll("/data/b/t-1", 0o755),
+			vfs.WriteFileAtomic(fsys, "/data/b/t-1/00000000000000000000.log.0.946684800000.quarantine", []byte("x")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fsys.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Path, ".log") {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		d := loaded(t, DirOptions{FS: fsys, Path: "/data/b"})
+		defer closeClean(t, d)
+		if got := d.Unfinished(); len(d.Logs()) > 0 || !slices.Equal(got, []topicpartition.ByName{{Topic: "t"}}) {
+			t.Errorf("%d logs are open, and %v unfinished; want none, and t-0", len(d.Logs()), got)
+		}
+	})
 }
