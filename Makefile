@@ -106,7 +106,7 @@ simulation: ## whole clusters in one process: more seeds than go test runs, and 
 	go test -count=1 -timeout 30m ./internal/controller/balancer/planner -clusters $(if $(SHORT),400,2000)
 	go test -count=1 -timeout 30m ./test/sim $(if $(SHORT),-run '$(SEEDED)' -seed 2 -seeds 4 -crashes 120,-seeds 15 -crashes 0)
 
-weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; half an hour of one core. DAYS=4 SEED=7
+weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; 40 minutes of one core. DAYS=4 SEED=7
 	go test -count=1 -timeout 0 -v -run TestWeeks ./test/sim/system -days $(or $(DAYS),14) -seed $(or $(SEED),1)
 
 mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, an hour or more. RUN=regexp picks faults by name, SYSTEM=1 those for the whole-system test

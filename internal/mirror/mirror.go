@@ -48,8 +48,9 @@ type Options struct {
 	Broker func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
 	// GroupTopic returns __consumer_offsets, and creates it if there is none.
 	GroupTopic func(ctx context.Context) (*metadata.Topic, error)
-	// Barrier returns nil once the replicas have all metadata that was committed when it was called.
-	// It fails at once while the controller is known to be unreachable, since a lane waits for it.
+	// Barrier returns nil once the replicas have all metadata that was committed when it was
+	// called. It fails at once while the controller is known to be unreachable, since a lane waits
+	// for it.
 	Barrier func(ctx context.Context) error
 	Logger  *slog.Logger
 }

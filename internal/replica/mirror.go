@@ -234,8 +234,8 @@ type SourceBatches struct {
 }
 
 // ErrUnconfirmed refuses batches with gaps from a leader that may have been replaced. A successor
-// may have fetched the same offsets before, with tombstones and markers that are missing now. Leader
-// epochs would not show that.
+// may have fetched the same offsets before, with tombstones and markers that are missing now.
+// Leader epochs would not show that.
 var ErrUnconfirmed = errors.New("records that the source has compacted wait until the controllers confirm this leader")
 
 // Append appends the source's batches as they are, and has all replicas sync them as for acks=all.

@@ -9,9 +9,9 @@ import (
 )
 
 // SetStraysAside renames the directories of partitions that the metadata gives to other brokers, to
-// none, or to another log directory that has them. No record is deleted. It must only be called once
-// the first image was applied, which a quorum had committed. It waits for the disks' workers, for
-// ctx, or for the Set to close.
+// none, or to another log directory that has them. No record is deleted. It must only be called
+// once the first image was applied, which a quorum had committed. It waits for the disks' workers,
+// for ctx, or for the Set to close.
 //
 // That a partition was not opened is no evidence: its disk may have failed, or the broker is
 // stopping. So it asks the metadata about each.

@@ -9,7 +9,7 @@ import (
 
 // TestMutantsApply: whoever changes a line that a fault replaces must adapt the fault.
 func TestMutantsApply(t *testing.T) {
-	for _, m := range slices.Concat(mutants, scriptMutants, systemMutants) {
+	for _, m := range slices.Concat(mutants, scriptMutants, mirrorMutants, systemMutants) {
 		source, err := os.ReadFile(filepath.Join("..", "..", filepath.FromSlash(m.file)))
 		if err != nil {
 			t.Fatal(err)

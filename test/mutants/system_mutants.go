@@ -195,8 +195,8 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "a mirror moves groups to a log start that is not durable", file: "internal/mirror/follow_offsets.go",
-		old: "end := max(row.Durable, min(old.offset, row.End))",
-		new: "end := max(row.Durable, row.Start, min(old.offset, row.End))",
+		old: "end := max(row.Durable, min(old.Offset, row.End))",
+		new: "end := max(row.Durable, row.Start, min(old.Offset, row.End))",
 	},
 }
 

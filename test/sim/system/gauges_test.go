@@ -41,8 +41,8 @@ const (
 	// heapSampleBytes is the runtime.MemProfileRate of a run that measures.
 	heapSampleBytes = 1 << 10
 	// tinyBlockBytes is the size of the blocks in which Go combines small objects. A profile counts
-	// a block for its first object, although the test's history may be what keeps it. If a node kept
-	// ever more of them, the larger object that refers to them would grow too.
+	// a block for its first object, although the test's history may be what keeps it. If a node
+	// kept ever more of them, the larger object that refers to them would grow too.
 	tinyBlockBytes = 16
 	// metricsOwner owns the series of metrics. Those of an API begin with its first request.
 	metricsOwner = "metrics"

@@ -1,0 +1,173 @@
+package main
+
+// mirrorMutants are as scriptMutants, for the scripts about mirrors.
+var mirrorMutants = []mutant{
+	{
+		name: "an update of a mirror moves groups back", file: "internal/mirror/follow.go",
+		old:    "pass(ctx, true, req.Final)",
+		new:    "pass(ctx, true, req.Final || true)",
+		script: "mirror-update-keeps-offsets.txt",
+	},
+	{
+		name: "a promotion overlooks a topic that the source hides", file: "internal/admin/mirrors/promote.go",
+		old:    "if !listed[p.key()] &&",
+		new:    "if false && !listed[p.key()] &&",
+		script: "mirror-source-hides-topic.txt",
+	},
+	{
+		name: "a promotion overlooks pending offsets", file: "internal/admin/mirrors/promote.go",
+		old:    "case g.Unstable:",
+		new:    "case g.Unstable && false:",
+		script: "mirror-pending-offset.txt",
+	},
+	{
+		name: "a promotion overlooks a group's first offset while it is pending", file: "internal/mirror/source_groups.go",
+		old:    "left -= partitions; left >= 0 {",
+		new:    "left -= partitions; left >= 0 && false {",
+		script: "mirror-pending-offset.txt",
+	},
+	{
+		name: "a promotion overlooks the groups of an offline coordinator", file: "internal/protocol/coordinators/coordinators.go",
+		old:    "err != nil && !denied {",
+		new:    "err != nil && !denied && false {",
+		script: "mirror-source-coordinator-offline.txt",
+	},
+	{
+		name: "a user who may not list mirrors prunes their topics", file: "internal/admin/declare/mirrored.go",
+		old:    "\t\tall, err = c.mirrors.ListTopics(ctx)\n",
+		new:    "\t\tif all, err = c.mirrors.ListTopics(ctx); true {\n\t\t\tall = nil\n\t\t}\n",
+		script: "mirror-pruned-by-topic-owner.txt",
+	},
+	{
+		name: "a mirror follows a trim that its source can take back", file: "internal/mirror/watcher.go",
+		old:    "\tcase final:\n",
+		new:    "\tcase final || true:\n",
+		script: "mirror-source-undeletes.txt",
+	},
+	{
+		name: "a promotion leaves a recent trim behind", file: "internal/mirror/follow.go",
+		old:    "{startsDoNotFollow, final,",
+		new:    "{startsDoNotFollow, final && false,",
+		script: "mirror-source-undeletes.txt",
+	},
+	{
+		name: "a reversal moves groups back only after the truncation", file: "internal/admin/mirrors/reverse.go",
+		old:    "\t\tif err := old.rewindGroups(ctx, plan.Cuts); err != nil {\n\t\t\treturn fmt.Errorf(\"the old source is not",
+		new:    "\t\tif true {\n\t\t} else if err := old.rewindGroups(ctx, plan.Cuts); err != nil {\n\t\t\treturn fmt.Errorf(\"the old source is not",
+		script: "mirror-reverse-interrupted.txt",
+	},
+	{
+		name: "a mirror confirms only the end of a gap", file: "internal/mirror/tail_gap.go",
+		old:    "!lacks(end-1, 0) || !lacks(",
+		new:    "!lacks(end-1, 0) || false && !lacks(",
+		script: "mirror-gap-at-slow-source.txt",
+	},
+	{
+		name: "a mirror compares the batch that fills a gap", file: "internal/mirror/tail_gap.go",
+		old:    "return filler.Count == 0 &&",
+		new:    "return false && filler.Count == 0 &&",
+		script: "mirror-elections-after-gap.txt",
+	},
+	{
+		name: "a mirror goes on after a lost fetch session", file: "internal/mirror/lane.go",
+		old:    "if resp.ErrorCode != 0 { // a lost",
+		new:    "if resp.ErrorCode != 0 && false { // a lost",
+		script: "mirror-old-source-restarts.txt",
+	},
+	{
+		name: "a mirror's new replica does not learn of a deleted transaction", file: "internal/storage/inherited_txns.go",
+		old:    "if s.byID[t.ProducerID] != nil {",
+		new:    "if s.byID[t.ProducerID] != nil || true {",
+		script: "mirror-chain-deleted-transaction.txt",
+	},
+	{
+		name: "a crash takes what a mirror's replica has learnt of a deleted transaction", file: "internal/storage/inherited_txns.go",
+		old:    "if changed {\n\t\tl.snap",
+		new:    "if changed && false {\n\t\tl.snap",
+		script: "mirror-chain-deleted-transaction.txt",
+	},
+	{
+		name: "a mirror does not report undeleted records that it lacks", file: "internal/mirror/older.go",
+		old:    "case sp.start < older.start:",
+		new:    "case sp.start < older.start && false:",
+		script: "mirror-begins-before-undelete.txt",
+	},
+	{
+		name: "a mirror reports records that its retention has deleted", file: "internal/mirror/older.go",
+		old:    "if retention < 0 {",
+		new:    "if retention < 0 || true {",
+		script: "mirror-retention-ahead-of-source.txt",
+	},
+	{
+		name: "a promotion goes by an old look for older records", file: "internal/mirror/watcher.go",
+		old:    "w.findOlder(ctx, partitions, found, true)",
+		new:    "",
+		script: "mirror-undelete-during-promotion.txt",
+	},
+	{
+		name: "any retention.bytes explains the start of a copy", file: "internal/mirror/older.go",
+		old:    "log.Size() >= c.RetentionBytes",
+		new:    "true",
+		script: "mirror-begins-before-undelete.txt",
+	},
+	{
+		name: "a diverged copy continues with nothing to compare", file: "internal/mirror/copier.go",
+		old:    "if c.staysDiverged(told, rp.LogStartOffset) {",
+		new:    "if c.staysDiverged(told, rp.LogStartOffset) && false {",
+		script: "mirror-diverged-and-trimmed.txt",
+	},
+	{
+		name: "only one leader knows that a copy has diverged", file: "internal/controller/report_mirror.go",
+		old:    "next.Diverged = s.Diverged",
+		new:    "if s.Diverged {\n\t\t\treturn nil\n\t\t}",
+		script: "mirror-diverged-and-trimmed.txt",
+	},
+	{
+		name: "a claimed topic with records is taken over", file: "internal/controller/mirror_claim.go",
+		old:    "s.End > 0 ||",
+		new:    "s.End > 0 && false ||",
+		script: "mirror-topic-written-after-check.txt",
+	},
+	{
+		name: "a promotion trusts an unconfirmed list of groups", file: "internal/mirror/probe.go",
+		old:    "case !confirmed:",
+		new:    "case !confirmed && false:",
+		script: "mirror-source-hides-coordinators.txt",
+	},
+	{
+		name: "a replaced leader copies what the source has compacted", file: "internal/replica/mirror.go",
+		old:    "if !b.Confirmed {",
+		new:    "if !b.Confirmed && false {",
+		script: "mirror-replaced-leader-restarts.txt",
+	},
+	{
+		name: "a leader that has heard the controller lately counts as confirmed", file: "internal/node/services.go",
+		old:    "return n.dirs.Confirmer.Barrier(ctx)",
+		new:    "return nil",
+		script: "mirror-replaced-leader-early.txt",
+	},
+	{
+		name: "the renewal of an offset undoes a client's commit", file: "internal/mirror/keep_offsets.go",
+		old:    "f.commit(ctx, &g, offsets, offsets)",
+		new:    "f.commit(ctx, &g, offsets, nil)",
+		script: "mirror-renews-beside-commits.txt",
+	},
+	{
+		name: "offsets expire while a mirror is paused", file: "internal/mirror/connection.go",
+		old:    "if !m.State.IsStopped() {",
+		new:    "if m.State == protocol.Mirroring {",
+		script: "mirror-offsets-expire-without-source.txt",
+	},
+	{
+		name: "offsets expire while the source is down", file: "internal/mirror/follow.go",
+		old:    ".Problems) == 0",
+		new:    ".Problems) >= 0",
+		script: "mirror-offsets-expire-without-source.txt",
+	},
+	{
+		name: "a claim never times out", file: "internal/mirror/link.go",
+		old:    "time.Since(p.phaseSince) >= claimTimeout,",
+		new:    "false,",
+		script: "mirror-paused-during-claim.txt",
+	},
+}
