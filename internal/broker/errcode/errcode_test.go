@@ -39,6 +39,7 @@ var errorCodes = []struct {
 	{"replica.ErrClosed", replica.ErrClosed, kerr.NotLeaderForPartition},
 	{"replica.ReadOnlyError", &replica.ReadOnlyError{}, kerr.PolicyViolation},
 	{"replica.ErrCutIsTiered", replica.ErrCutIsTiered, kerr.UnknownServerError}, // a mirror's own; no client causes it
+	{"replica.ErrUnconfirmed", replica.ErrUnconfirmed, kerr.UnknownServerError}, // a mirror's own; no client causes it
 	{"replica.ErrUnknownDir", replica.ErrUnknownDir, kerr.LogDirNotFound},
 	{"replica.NotLeaderError", &replica.NotLeaderError{Leader: 2}, kerr.NotLeaderForPartition},
 	{"replica.LeaderEpochError", &replica.LeaderEpochError{Requested: 1, Known: 2}, kerr.FencedLeaderEpoch},
