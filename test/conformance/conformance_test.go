@@ -146,7 +146,9 @@ func (s *suite) verdict(t *testing.T, expected []expectation) {
 	}
 	out := s.run(&run{T: t, cluster: c, tests: tests})
 	// librdkafka's 0089_max_poll_interval fails about once in 660 runs with
-	// group.protocol=consumer, by a race of the client's own threads.
+	// group.protocol=consumer, by a race of the client's own threads. Its 0018_cgrp_term crashes
+	// the runner about once in 170, which fails all tests that have not ended: a commit after
+	// LeaveGroup is refused, and the revocation's callback finds the consumer closed.
 	for range *retries {
 		unlucky := slices.DeleteFunc(slices.Clone(tests), func(test string) bool { return out[test] == passed })
 		if len(unlucky) == 0 {
