@@ -2,9 +2,11 @@ package storage
 
 import (
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/storage/segment"
@@ -13,7 +15,7 @@ import (
 // A creation that lacks disk space or file descriptors may leave a partition's directory without a
 // log. The next attempt uses that directory, since it may have the mark of an incomplete log. If
 // the replica is removed first, there is no Log to delete, so the Dir remembers such partitions.
-// Their directories have never had a record.
+// Their directories have no records.
 
 // beginCreation notes that a partition is unfinished until it has a log, if it has no directory
 // yet. A directory that is there already may have records.
@@ -24,9 +26,11 @@ func (d *Dir) beginCreation(tp topicpartition.ByName) {
 }
 
 // noteLeftOut notes that a partition is unfinished whose directory Load has found without a
-// segment. One with quarantined files has had records, and is left to a later start.
+// segment. A .log file with a further suffix, such as .swap or .quarantine, may have records, so
+// its directory is left to a later start.
 func (d *Dir) noteLeftOut(tp topicpartition.ByName) {
-	if kept, err := ListQuarantine(d.o.FS, filepath.Join(d.o.Path, tp.String())); err == nil && len(kept) == 0 {
+	files, err := d.o.FS.ReadDir(filepath.Join(d.o.Path, tp.String()))
+	if err == nil && !slices.ContainsFunc(files, func(f fs.DirEntry) bool { return strings.Contains(f.Name(), segment.LogSuffix) }) {
 		d.markUnfinished(tp)
 	}
 }

@@ -79,18 +79,19 @@ func TestDeleteUnfinishedKeepsRecords(t *testing.T) {
 	}
 }
 
-// TestLeftOutWithQuarantine: a start has no room for the first segments of t-0 and t-1. The records
-// of t-1 were quarantined just before a crash.
-func TestLeftOutWithQuarantine(t *testing.T) {
+// TestLeftOutWithRecords: a start has no room for the first segments of three partitions. Just
+// before a crash, the records of t-1 were quarantined, and those of t-2 were being swapped in.
+func TestLeftOutWithRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newMem(t)
-		err := errors.Join(fsys.MkdirAll("/data/b/t-0", 0o755), fsys.MkdirAll("/data/b/t-1", 0o755),
+		err := errors.Join(fsys.MkdirAll("/data/b/t-0", 0o755), fsys.MkdirAll("/data/b/t-1", 0o755), fsys.MkdirAll("/data/b/t-2", 0o755),
+			vfs.WriteFileAtomic(fsys, "/data/b/t-2/00000000000000000000.log.swap", []byte("x")),
 			vfs.WriteFileAtomic(fsys, "/data/b/t-1/00000000000000000000.log.0.946684800000.quarantine", []byte("x")))
 		if err != nil {
 			t.Fatal(err)
 		}
 		fsys.Inject(func(op vfs.Op) error {
-			if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Path, ".log") {
+			if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Path, ".log") || op.Kind == vfs.OpRename && strings.HasSuffix(op.Path, ".swap") {
 				return syscall.ENOSPC
 			}
 			return nil
