@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -64,9 +65,10 @@ const (
 )
 
 type encoder struct {
-	out    []byte
-	budget int64
-	sawTag bool // of a union
+	out     []byte
+	budget  int64
+	sawTag  bool // of a union
+	inexact int  // how many numbers in out were rounded
 }
 
 func appendSized[T string | []byte](out []byte, b T) []byte {
@@ -100,7 +102,7 @@ func (e *encoder) value(t *node, v any, f form, depth int) *mismatch {
 		ok = e.float(t, float64(v))
 	case json.Number:
 		e.budget -= int64(len(v))
-		ok = e.number(t, v)
+		ok = e.number(t, v, f)
 	case string:
 		e.budget -= int64(len(v))
 		ok = e.string(t, v, f)
@@ -157,10 +159,13 @@ func integer(k kind, number json.Number) (int64, bool) {
 	return n, err == nil && (k == kindLong || n == int64(int32(n)))
 }
 
-func (e *encoder) number(t *node, number json.Number) bool {
+func (e *encoder) number(t *node, number json.Number, f form) bool {
 	switch t.kind {
 	case kindFloat, kindDouble:
 		x, err := strconv.ParseFloat(string(number), floatBits(t.kind))
+		if f != defaultForm && digits(string(number)) != digits(strconv.FormatFloat(x, 'e', -1, floatBits(t.kind))) {
+			e.inexact++
+		}
 		return err == nil && e.float(t, x)
 	case kindBytes, kindFixed:
 		if t.logical != "decimal" {
@@ -173,6 +178,12 @@ func (e *encoder) number(t *node, number json.Number) bool {
 	n, ok := integer(t.kind, number)
 	e.long(n)
 	return ok
+}
+
+// digits returns the significant digits of a number.
+func digits(number string) string {
+	mantissa, _, _ := strings.Cut(strings.ToLower(number), "e")
+	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "-0")
 }
 
 func floatBits(k kind) int {
@@ -313,8 +324,9 @@ func (e *encoder) record(t *node, o object, f form, depth int) *mismatch {
 	return nil
 }
 
-// union writes the branch that a tag names, or else the first one that takes the value. If none
-// does, it reports the mismatch that lies deepest in the value.
+// union writes the branch that a tag names, or else the first one that takes the value without
+// rounding a number in it, or else the first one that takes it. If none does, it reports the
+// mismatch that lies deepest in the value.
 func (e *encoder) union(t *node, v any, f form, depth int) *mismatch {
 	if o, ok := v.(object); ok && f == avroForm && len(o.keys) == 1 {
 		if i, ok := t.index[o.keys[0]]; ok {
@@ -323,7 +335,8 @@ func (e *encoder) union(t *node, v any, f form, depth int) *mismatch {
 			return e.value(t.branches[i], o.values[o.keys[0]], f, depth)
 		}
 	}
-	start := len(e.out)
+	start, inexact := len(e.out), e.inexact
+	kept := start // the end of the first branch that rounds; later ones are tried behind it
 	var deepest *mismatch
 	for _, wanted := range []fit{natural, reinterpreted, rounded} {
 		for i, branch := range t.branches {
@@ -332,13 +345,21 @@ func (e *encoder) union(t *node, v any, f form, depth int) *mismatch {
 			}
 			e.long(int64(i))
 			m := e.value(branch, v, f, depth)
-			if m == nil || e.budget < 0 {
+			switch {
+			case m == nil && e.inexact == inexact || e.budget < 0:
+				e.out = slices.Delete(e.out, start, kept)
 				return m
-			}
-			if e.out = e.out[:start]; len(m.path) > 0 && (deepest == nil || len(m.path) > len(deepest.path)) {
+			case m == nil && kept == start:
+				kept = len(e.out)
+			case m != nil && len(m.path) > 0 && (deepest == nil || len(m.path) > len(deepest.path)):
 				deepest = m
 			}
+			e.out, e.inexact = e.out[:kept], inexact
 		}
+	}
+	if kept > start {
+		e.inexact++
+		return nil
 	}
 	if deepest == nil {
 		return unexpected(t, v)
