@@ -136,8 +136,7 @@ func (d *draw) drawHour(at time.Duration, hour int, spareVeteran bool) {
 	d.addStep(at, "consume", fmt.Sprintf("topic=%s for=15s", name))
 	d.addStep(at, "commit", fmt.Sprintf("topic=%s for=2s", name))
 	d.addStep(at, "group", fmt.Sprintf("topic=%s for=12s protocol=%s static=%v", name, pick(d, "classic", "consumer", "mixed"), d.chance(25)))
-	// A deleted subject would leave a record for ever, as in Confluent's registry.
-	d.addStep(at, "delete-schemas", "for=10s every=5s permanent=true version=true http="+pick(d, "true", "false"))
+	d.addStep(at, "delete-schemas", fmt.Sprintf("for=10s every=5s permanent=true version=%v http=%s", hour%3 == 0, pick(d, "true", "false")))
 	if hour%4 == 0 {
 		d.addStep(at, "share", "topic=plain for=10s remove=true")
 	}

@@ -172,7 +172,37 @@ func (s *State) purge(versions []*Version) (records []Record) {
 		}
 		records = append(records, s.removal(v)...)
 	}
+	return append(records, s.obsoleteDeletions(versions)...)
+}
+
+// obsoleteDeletions returns the tombstones of the DELETE_SUBJECT records that delete nothing once
+// some versions are purged. Compaction would keep those for ever. The tombstones must follow those
+// of the versions, since compaction can end at any record.
+func (s *State) obsoleteDeletions(purged []*Version) (records []Record) {
+	count := map[string]int{}
+	for _, v := range purged {
+		count[v.Subject]++
+		if count[v.Subject] == len(s.subjects[v.Subject]) && s.deletions[v.Subject] && !s.hasHiddenRecord(v.Subject) {
+			records = append(records, s.tombstones(key{Type: deleteSubjectKey, Subject: v.Subject})...)
+		}
+	}
 	return records
+}
+
+// hasHiddenRecord reports whether the topic has an ignored or cleared version of a subject. Without
+// its DELETE_SUBJECT, a replay could take that for a live one.
+func (s *State) hasHiddenRecord(subject string) bool {
+	for k := range s.ignored {
+		if k.subject == subject {
+			return true
+		}
+	}
+	for k := range s.cleared {
+		if k.subject == subject {
+			return true
+		}
+	}
+	return false
 }
 
 // purgeFromSubject is purge for versions of one subject. Its settings go with its last version.

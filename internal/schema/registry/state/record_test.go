@@ -58,6 +58,7 @@ func TestRecords(t *testing.T) {
 		`{"keytype":"NOOP","subject":":.c:","magic":0} {"highestId":1}`,
 		`{"keytype":"SCHEMA","subject":":.c:<a>","version":1,"magic":1} `,
 		`{"keytype":"NOOP","subject":"ottla-removed 1 ef524ea1-b91e-7317-3d93-8ade36c1db32 1 :.c:<a>","magic":0} `,
+		`{"keytype":"DELETE_SUBJECT","subject":":.c:<a>","magic":0} `,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

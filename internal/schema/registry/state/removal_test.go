@@ -109,3 +109,43 @@ func TestReaderThatMissedAClear(t *testing.T) {
 		}
 	}
 }
+
+// However a subject's last version is purged, compaction leaves only the reservation of its id.
+func TestPurgeLeavesNoRecord(t *testing.T) {
+	soft := Command{Op: DeleteSubject, Scope: "a"}
+	version := func(n int32) Command { return Command{Op: DeleteVersion, Scope: "a", Number: n, Permanent: true} }
+	for name, commands := range map[string][]Command{
+		"subject":  {soft, {Op: DeleteSubject, Scope: "a", Permanent: true}},
+		"versions": {soft, version(1), version(2)},
+		"mode":     {soft, {Op: SetMode, Mode: Import}, {Op: DeleteMode}},
+	} {
+		tp := &topic{State: New()}
+		for _, c := range append([]Command{register("a", `"int"`), register("a", `"long"`)}, commands...) {
+			tp.mustExecute(t, c)
+		}
+		if left := compact(tp.log, len(tp.log)); !cmp.Equal(left, []Record{Reservation(".", 2)}) {
+			t.Errorf("%s: compaction leaves %s", name, left)
+		}
+	}
+}
+
+// A purge keeps a DELETE_SUBJECT that also covers a record which the state has no version for.
+func TestPurgeKeepsDeletionOfHiddenRecord(t *testing.T) {
+	deleted := rec(`{"keytype":"DELETE_SUBJECT","subject":"a","magic":0}`, `{"subject":"a","version":2}`)
+	second := rec(`{"keytype":"SCHEMA","subject":"a","version":2,"magic":1}`, `{"id":2,"schema":"\"long\""}`)
+	cleared := rec(`{"keytype":"CLEAR_SUBJECT","subject":"a","magic":0}`, `{}`)
+	for name, log := range map[string][]Record{
+		"ignored": {foreignVersion("b", 1, "string"), foreignVersion("a", 1, "int"), second, deleted},
+		"cleared": {foreignVersion("a", 1, "int"), deleted, cleared, second, deleted},
+	} {
+		records, _, err := replayed(t, log).Decide(&Command{Op: DeleteSubject, Scope: "a", Permanent: true}, &cache)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		log = append(log, records...)
+		log = append(log, rec(`{"keytype":"SCHEMA","subject":"b","version":1,"magic":1}`, "")) // frees the id
+		if live := Live.apply(replayed(t, compact(log, len(log))).subjects["a"]); len(live) > 0 {
+			t.Errorf("%s: compaction brings back %+v", name, live[0])
+		}
+	}
+}

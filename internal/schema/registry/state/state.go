@@ -83,6 +83,8 @@ type State struct {
 	spellings map[string][]string
 	ignored   map[versionKey]*ignoredRecord // the keys whose last record is ignored; see ignored.go
 	cleared   map[versionKey]bool           // the removed versions that lack a tombstone; see cleared.go
+	// deletions has the subjects with a DELETE_SUBJECT record.
+	deletions map[string]bool
 	// ignoredSoFar counts the records that were ever ignored. freed says that the id of one may
 	// have become free in the change that is being applied.
 	ignoredSoFar int
@@ -94,7 +96,7 @@ func New() *State {
 	return &State{
 		subjects: map[string][]*Version{}, contexts: map[string]*context{}, referrers: map[versionKey][]versionKey{},
 		configs: map[string]Config{}, modes: map[string]Mode{}, spellings: map[string][]string{}, ignored: map[versionKey]*ignoredRecord{},
-		cleared: map[versionKey]bool{},
+		cleared: map[versionKey]bool{}, deletions: map[string]bool{},
 	}
 }
 
@@ -153,6 +155,7 @@ func (s *State) Apply(c Change) error {
 
 // applyDeleteSubject deletes the versions up to a number softly.
 func (s *State) applyDeleteSubject(subject string, upTo int32) {
+	s.deletions[subject] = true
 	deleted := func(v Version) *Version {
 		v.Deleted = v.Deleted || v.Number <= upTo
 		return &v
@@ -192,6 +195,8 @@ func (s *State) applyTombstone(k key) {
 		delete(s.configs, k.Subject)
 	case modeKey:
 		delete(s.modes, k.Subject)
+	case deleteSubjectKey:
+		delete(s.deletions, k.Subject)
 	case contextKey:
 		s.ensureContext(k.Context).listed = false
 	}
