@@ -3,8 +3,10 @@ package quorum
 import (
 	"bytes"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ottla/internal/base/vfs"
 )
@@ -61,5 +63,34 @@ func TestCorruptVote(t *testing.T) {
 		if err := n.open(); err == nil || !strings.Contains(err.Error(), "must not vote") {
 			t.Errorf("without raft's state it opened with %v, want a refusal", err)
 		}
+	})
+}
+
+// A follower fails to save a change of the voters. Its record of the last vote must not have that
+// change, or the next start would take raft's state for an old copy.
+func TestChangeOfVotersNotSaved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1)
+		c.propose(0)
+		c.converge()
+		leader, _ := c.leader(-1)
+		follower, removed := c.nodes[(leader.id+1)%3], c.nodes[(leader.id+2)%3]
+		follower.fs.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRename && strings.Contains(op.Path, raftDir+"/"+stateFile) {
+				return syscall.EIO
+			}
+			return nil
+		})
+		if err := c.remove(removed.replica()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if follower.failed.Load() == nil {
+			t.Fatal("the follower has not failed")
+		}
+		follower.crash()
+		follower.start()
+		c.propose(1)
+		c.converge()
 	})
 }
