@@ -167,6 +167,12 @@ var scriptMutants = []mutant{
 		script: "registry-cleared-by-confluent.txt",
 	},
 	{
+		name: "a deleted subject leaves a record", file: "internal/schema/registry/state/state.go",
+		old:    "s.deletions[subject] = true",
+		new:    "s.deletions[subject] = false",
+		script: "registry-levels-off.txt",
+	},
+	{
 		name: "an old copy wins with a tail that was truncated later", file: "internal/controller/best_log.go",
 		old:    "n > 0 && l.Excludes(r.Epochs[n-1].Epoch);",
 		new:    "n > 0 && l.Excludes(r.Epochs[n-1].Epoch) && false;",

@@ -23,16 +23,20 @@ type fetched struct {
 	highWatermark, lastStable int64
 }
 
-// fetch reads from an offset with read_committed. It fails the run if the response has a record
-// that no producer sent to this partition.
-func (c *client) fetch(p *partition, offset int64, wait time.Duration) (fetched, error) {
+func fetchRequest(p *partition, offset int64, wait time.Duration) *kmsg.FetchRequest {
 	req, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.index, offset, 1<<20
 	req.ReplicaID, req.SessionEpoch, req.IsolationLevel = -1, -1, readCommitted
 	req.MinBytes, req.MaxWaitMillis = 1, int32(wait.Milliseconds())
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: p.topicID, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+	return req
+}
+
+// fetch reads from an offset with read_committed. It fails the run if the response has a record
+// that no producer sent to this partition.
+func (c *client) fetch(p *partition, offset int64, wait time.Duration) (fetched, error) {
 	began := time.Now()
-	resp, err := callLeader[*kmsg.FetchResponse](c, p, req)
+	resp, err := callLeader[*kmsg.FetchResponse](c, p, fetchRequest(p, offset, wait))
 	if err != nil {
 		return fetched{}, err
 	}

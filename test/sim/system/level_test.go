@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/protocol/records"
+	"ottla/internal/record"
 	"ottla/internal/tiered"
 )
 
@@ -42,4 +45,50 @@ func awaitLevel(r *run, _ step) {
 		}
 		return err
 	})
+}
+
+// expectPurged fails the run if compaction would keep a record of a permanently deleted subject in
+// _schemas, which must fit into one fetch.
+func expectPurged(r *run, _ step) {
+	c := r.newSchemaClient(nil)
+	defer c.close()
+	var keys map[string]bool
+	_ = c.retry("read "+records.SchemasTopic, func() (err error) {
+		keys, err = c.liveSchemaKeys()
+		return err
+	})
+	purged := get(r.history, func() []registered { return r.schemas.purged })
+	if len(keys) == 0 || len(purged) == 0 {
+		r.fail("stuck", "%s has %d keys, and %d subjects were deleted", records.SchemasTopic, len(keys), len(purged))
+	}
+	for key := range keys {
+		if slices.ContainsFunc(purged, func(s registered) bool { return strings.Contains(key, `"subject":"`+s.name+`"`) }) {
+			r.fail("growth", "%s keeps the record %s", records.SchemasTopic, key)
+		}
+	}
+}
+
+// liveSchemaKeys returns the keys of _schemas whose last record is no tombstone.
+func (c *schemaClient) liveSchemaKeys() (map[string]bool, error) {
+	p, err := c.schemasPartition()
+	if err != nil {
+		return nil, err
+	}
+	resp, err := callLeader[*kmsg.FetchResponse](c.client, p, fetchRequest(p, 0, 0))
+	if err != nil {
+		return nil, err
+	}
+	keys := map[string]bool{}
+	for rest := resp.Topics[0].Partitions[0].RecordBatches; len(rest) > 0; {
+		h, err := record.ParseHeader(rest)
+		must(err)
+		must(record.Iterate(rest[:h.Size()], func(rec record.Record) error {
+			if keys[string(rec.Key)] = true; rec.Value == nil {
+				delete(keys, string(rec.Key))
+			}
+			return nil
+		}))
+		rest = rest[h.Size():]
+	}
+	return keys, nil
 }

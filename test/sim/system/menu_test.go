@@ -54,6 +54,7 @@ var menu = []operation{
 	{"schema-data", clientOp, 0, "", nil, checkSchemaData},
 	{"schema-commands", clientOp, 0, "other", nil, checkSchemaCommands},
 	{"await-level", clientOp, 0, "", nil, awaitLevel},
+	{"expect-purged", clientOp, 0, "", nil, expectPurged},
 	{"pad-ledger", clientOp, 0, "for every", nil, padLedger},
 	{"consume-session", clientOp, 0, "topic", nil, consumeInSession},
 	{"failover", clientOp, 1, "topic node", drawFailover, failover},

@@ -1,7 +1,6 @@
 package system
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -84,14 +83,11 @@ func (c *schemaClient) writeForeign(all ...[2]string) {
 		}
 		b.Append(written)
 		_ = c.retry("write to "+records.SchemasTopic, func() error {
-			states, err := c.metadata(c.anyBroker())
-			for id := range states {
-				if id.topicName == records.SchemasTopic {
-					_, err := c.sendOnce(&batch{partition: &partition{partitionID: id}, bytes: b.Bytes()}, nil, -1)
-					return err
-				}
+			p, err := c.schemasPartition()
+			if err == nil {
+				_, err = c.sendOnce(&batch{partition: p, bytes: b.Bytes()}, nil, -1)
 			}
-			return errors.Join(err, errors.New("the broker does not know the topic"))
+			return err
 		})
 	}
 }

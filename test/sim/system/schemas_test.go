@@ -226,6 +226,17 @@ func (r *run) newSchemaClient(a args) *schemaClient {
 
 func (c *schemaClient) anyBroker() int32 { return int32(1 + c.rng.IntN(c.brokers)) }
 
+// schemasPartition looks up the partition of _schemas. The history does not have its records.
+func (c *schemaClient) schemasPartition() (*partition, error) {
+	states, err := c.metadata(c.anyBroker())
+	for id := range states {
+		if id.topicName == records.SchemasTopic {
+			return &partition{partitionID: id}, nil
+		}
+	}
+	return nil, errors.Join(err, errors.New("the broker does not know the topic"))
+}
+
 // violate fails the run, unless damage beyond the budget may have cost _schemas records.
 func (c *schemaClient) violate(kind, format string, a ...any) {
 	if !c.history.isBeyondBudget() {
