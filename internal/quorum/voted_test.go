@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"bytes"
+	"context"
 	"strings"
 	"syscall"
 	"testing"
@@ -75,8 +76,11 @@ func TestChangeOfVotersNotSaved(t *testing.T) {
 		c.converge()
 		leader, _ := c.leader(-1)
 		follower, removed := c.nodes[(leader.id+1)%3], c.nodes[(leader.id+2)%3]
+		injected, signal := context.WithTimeout(t.Context(), time.Minute)
+		defer signal()
 		follower.fs.Inject(func(op vfs.Op) error {
 			if op.Kind == vfs.OpRename && strings.Contains(op.Path, raftDir+"/"+stateFile) {
+				signal()
 				return syscall.EIO
 			}
 			return nil
@@ -84,7 +88,8 @@ func TestChangeOfVotersNotSaved(t *testing.T) {
 		if err := c.remove(removed.replica()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second)
+		<-injected.Done()
+		synctest.Wait()
 		if follower.failed.Load() == nil {
 			t.Fatal("the follower has not failed")
 		}
