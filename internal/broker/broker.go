@@ -102,7 +102,7 @@ type Broker struct {
 	sessions    *sessionCache
 	maxRanges   int          // of records that a Fetch response may have; each keeps a segment open
 	moreRanges  atomic.Int64 // of the responses to consumers, beyond the first range of each
-	rackAware   bool         // see isRackAware
+	rackAware   bool         // see IsRackAware
 	lateMarkers lateMarkers
 }
 
@@ -113,7 +113,7 @@ func New(o Options) *Broker {
 		Services: o.Services, view: o.View, authorizer: o.Authorizer, quotas: o.Quotas, local: o.Local, forwarder: o.Forwarder,
 		peers: o.Peers, dirs: o.Dirs, lifecycle: o.Lifecycle, contact: o.Contact, status: o.Status, logger: o.Logger,
 		sessions:  newSessionCache(c.Int("max.incremental.fetch.session.cache.slots"), o.View.MemoryLimit()),
-		maxRanges: o.Dirs.Segments.Share(), rackAware: isRackAware(c),
+		maxRanges: o.Dirs.Segments.Share(), rackAware: IsRackAware(c),
 	}
 }
 

@@ -17,8 +17,8 @@ import (
 // the next records bring it.
 const highWatermarkDelay = 10 * time.Millisecond
 
-// isRackAware reports whether this broker sends consumers to the closest replica.
-func isRackAware(c *config.Config) bool {
+// IsRackAware reports whether this broker sends consumers to the closest replica.
+func IsRackAware(c *config.Config) bool {
 	return c.String("replica.selector.class") == config.RackAwareReplicaSelector
 }
 

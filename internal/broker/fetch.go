@@ -86,6 +86,7 @@ type fetching struct {
 	now      time.Time
 
 	deadline  time.Time
+	syncs     fetchSyncs
 	errorCode int16
 
 	img    *metadata.Image
@@ -161,11 +162,11 @@ func (f *fetching) refuse(err error) transport.Response {
 }
 
 // Deadline implements transport.Pending.
-func (f *fetching) Deadline() time.Time { return f.deadline }
+func (f *fetching) Deadline() time.Time { return f.syncs.deadline(f.deadline) }
 
 // Bytes implements transport.Pending. The cache limits the sessions that live on.
 func (f *fetching) Bytes() int64 {
-	n := int64(unsafe.Sizeof(*f))
+	n := int64(unsafe.Sizeof(*f)) + f.syncs.bytes()
 	if !f.session.kept {
 		n += int64(f.session.room) * partitionBytes
 	}
@@ -181,10 +182,11 @@ func (f *fetching) Poll(now time.Time) (transport.Response, bool) {
 }
 
 // collect reads the dirty partitions, and reports whether to respond now: if they have enough
-// records, if one has an error, or if the time is over.
+// records, if one has an error, or if the time is over. Only an error overrides [fetchSyncs].
 func (f *fetching) collect(now time.Time) bool {
 	if f.fetchWork == nil { // it has waited
 		f.fetchWork = fetchWorks.Get().(*fetchWork)
+		f.urgent = f.syncs.prune(now)
 	}
 	f.now, f.img = now, f.broker.view.Image()
 	f.near = f.nearer()
@@ -200,7 +202,7 @@ func (f *fetching) collect(now time.Time) bool {
 		}
 		f.look(c)
 	}
-	if f.bytes < int(f.req.MinBytes) && !f.urgent && now.Before(f.deadline) {
+	if f.awaitsSyncs() || f.bytes < int(f.req.MinBytes) && !f.urgent && now.Before(f.deadline) {
 		f.putBack()
 		return false
 	}
@@ -289,9 +291,13 @@ func (f *fetching) look(c candidate) {
 		return
 	}
 	r.part.follow(r.from, f.replica >= 0) // before the read, so that no news is missed
+	pending, waits := f.pendingSync(r)
 	if r.read, err = f.read(r); err != nil {
 		f.failed(r, err)
 		return
+	}
+	if waits && r.reachesEnd() {
+		f.syncs.add(pending)
 	}
 	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = r.read.HighWatermark, r.read.LastStableOffset, r.read.LogStartOffset
 	r.RecordsSize, r.SyncTo, r.Compaction = r.read.Slice.Size(), r.read.SyncTo, r.read.Compaction

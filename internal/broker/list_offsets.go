@@ -27,24 +27,30 @@ func (b *Broker) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) 
 			asked[topicpartition.ByName{Topic: req.Topics[i].Topic, Partition: req.Topics[i].Partitions[j].Partition}]++
 		}
 	}
+	var searches []offsetSearch
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		t := &req.Topics[i]
-		out := kmsg.NewListOffsetsResponseTopic()
-		out.Topic = t.Topic
+		t, out := &req.Topics[i], &resp.Topics[i]
+		out.Topic, out.Partitions = t.Topic, make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 		for j := range t.Partitions {
-			rp := kmsg.NewListOffsetsResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.Timestamp = t.Partitions[j].Partition, -1, -1
+			s := offsetSearch{out: &out.Partitions[j]}
+			s.out.Default()
+			s.out.Partition, s.out.Offset, s.out.Timestamp = t.Partitions[j].Partition, -1, -1
 			err := error(kerr.InvalidRequest) // for a partition that the request names twice
 			if asked[topicpartition.ByName{Topic: t.Topic, Partition: t.Partitions[j].Partition}] == 1 {
-				err = l.listOffset(req, t.Topic, &t.Partitions[j], &rp)
+				err = s.prepare(&l, req, t.Topic, &t.Partitions[j])
 			}
 			if err != nil {
-				rp.ErrorCode = errcode.ForVersion(kmsg.ListOffsets, req.Version, err)
+				s.out.ErrorCode = errcode.ForVersion(kmsg.ListOffsets, req.Version, err)
+				continue
 			}
-			out.Partitions = append(out.Partitions, rp)
+			searches = append(searches, s)
 		}
-		resp.Topics[i] = out
+	}
+	for _, s := range searches {
+		if err := s.run(&l, req); err != nil {
+			s.out.ErrorCode = errcode.ForVersion(kmsg.ListOffsets, req.Version, err)
+		}
 	}
 	return resp
 }
@@ -54,30 +60,48 @@ var timestampSince = map[int64]int16{
 	replica.MaxTimestamp: 7, replica.EarliestLocalTimestamp: 8, replica.LatestTieredTimestamp: 9, replica.EarliestPendingTimestamp: 11,
 }
 
-func (l *lookup) listOffset(req *kmsg.ListOffsetsRequest, topic string, p *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) error {
-	part, err := l.describable(topic, p.Partition)
-	if err != nil {
+// An offsetSearch is one partition of a ListOffsets request.
+type offsetSearch struct {
+	part    *replica.Partition
+	options replica.ListOffsetsOptions
+	sync    replica.PendingSync
+	out     *kmsg.ListOffsetsResponseTopicPartition
+}
+
+// prepare finds the replica and starts its pending sync. All partitions of a request are prepared
+// before the first waits, so that they share a commit.
+func (s *offsetSearch) prepare(l *lookup, req *kmsg.ListOffsetsRequest, topic string, p *kmsg.ListOffsetsRequestTopicPartition) (err error) {
+	if s.part, err = l.describable(topic, p.Partition); err != nil {
 		return err
 	}
 	if req.Version < timestampSince[p.Timestamp] {
 		return kerr.UnsupportedVersion
 	}
-	o := replica.ListOffsetsOptions{
+	s.options = replica.ListOffsetsOptions{
 		Timestamp: p.Timestamp, LeaderEpoch: p.CurrentLeaderEpoch, Isolation: replica.Isolation(req.IsolationLevel),
 		AnyReplica: req.ReplicaID == debugConsumerID,
 	}
-	if req.ReplicaID >= 0 {
-		o.Isolation = replica.ReadReplica
+	switch {
+	case req.ReplicaID >= 0:
+		s.options.Isolation = replica.ReadReplica
+	case p.Timestamp >= 0, p.Timestamp == replica.LatestTimestamp, p.Timestamp == replica.MaxTimestamp:
+		s.sync = s.part.PendingSync()
 	}
+	return nil
+}
+
+// run waits for the sync, and fills in the response.
+func (s *offsetSearch) run(l *lookup, req *kmsg.ListOffsetsRequest) error {
+	s.sync.Await(l.ctx)
 	ctx, cancel := context.WithTimeout(l.ctx, l.broker.view.Config().Duration("remote.list.offsets.request.timeout.ms")) // only remote storage may take long
 	defer cancel()
-	found, err := part.ListOffsets(ctx, o)
+	found, err := s.part.ListOffsets(ctx, s.options)
 	if err != nil {
 		return err
 	}
-	out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
+	s.out.Offset, s.out.Timestamp, s.out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
 	if protocol.AsksUndeletable(req) {
-		protocol.SetUndeletable(out, part.UndeletableOffset())
+		protocol.SetUndeletable(s.out, s.part.UndeletableOffset())
 	}
 	return nil
 }

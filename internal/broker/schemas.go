@@ -23,7 +23,7 @@ func (b *Broker) fetchSchemas(ctx context.Context, req *protocol.FetchSchemasReq
 	from := registry.Position{TopicID: req.TopicID, Offset: req.Offset, LastEpoch: req.LastEpoch, Purged: req.Purged}
 	f, err := b.SchemasLog.FetchHere(ctx, from, min(time.Duration(req.WaitMs)*time.Millisecond, maxSchemasWait))
 	return &protocol.FetchSchemasResponse{
-		ErrorCode: errcode.Of(err), TopicID: f.TopicID, Purged: f.Purged, Reset: f.Reset, Durable: f.Durable, End: f.End, Batches: f.Batches,
+		ErrorCode: errcode.Of(err), TopicID: f.TopicID, Purged: f.Purged, Reset: f.Reset, HighWatermark: f.HighWatermark, End: f.End, Batches: f.Batches,
 		Compacted: f.Compacted,
 	}
 }

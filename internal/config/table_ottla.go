@@ -22,7 +22,7 @@ var remoteMetadataKeys = []Key{
 // key for the purpose.
 var ottlaKeys = []Key{
 	{Name: "ottla.acks.durable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
-		Doc: "Whether acks=all waits until the records are on the disks of all in-sync replicas. If false, it waits only until the replicas have the " +
+		Doc: "Whether acks=all and consumers wait until records are on the disks of all in-sync replicas. If false, they wait only until the replicas have the " +
 			"records in memory, as in Apache Kafka: if all replicas lose power at once, acknowledged records are lost."},
 	{Name: "ottla.autoscale.idle.ms", Type: Long, Default: to("1800000"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Time for which the load must be low enough for one broker fewer before a broker is drained, in milliseconds; see ottla.autoscale.min.brokers."},
@@ -71,7 +71,7 @@ var ottlaKeys = []Key{
 			"log among those that have returned. It waits 15 times as long while too few have returned to accept acks=all, and indefinitely if " +
 			"ottla.acks.durable=false. A starting controller waits the same time for the other controllers before it votes."},
 	{Name: "ottla.log.flush.background.ms", Type: Long, Default: to("1000"), Rule: atLeast(0), State: Honoured,
-		Doc: "Maximum time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the operating system."},
+		Doc: "Maximum time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the operating system, and to readers."},
 	{Name: "ottla.log.journal.max.bytes", Type: Long, Default: to("536870912"), Rule: atLeast(65536), State: Honoured,
 		Doc: "Maximum size of the write-ahead journal of each log directory, in bytes. It grows only as far as the load requires, and to a sixteenth " +
 			"of the disk at most. A smaller journal makes the broker sync segment files more often."},

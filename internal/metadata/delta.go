@@ -58,7 +58,7 @@ func (d *Delta) Apply(offset int64, epoch int32) *Image {
 	d.next.Offset, d.next.Epoch = offset, epoch
 	d.applyTopics()
 	if d.others || len(d.brokers) > 0 {
-		d.next.ottlaInForce = d.next.levelInForce()
+		d.next.ottlaInForce, d.next.hasApacheBroker = d.next.levelInForce(), d.next.findApacheBroker()
 	}
 	return d.next
 }

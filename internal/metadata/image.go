@@ -39,6 +39,7 @@ type Image struct {
 
 	// The finalized level of ottla.version, and the one in force: ottlaInForce ≤ ottlaVersion.
 	ottlaVersion, ottlaInForce protocol.OttlaVersion
+	hasApacheBroker            bool
 
 	features    persistent.SortedMap[string, int16]
 	brokers     persistent.SortedMap[int32, *Broker]

@@ -56,6 +56,19 @@ func (img *Image) OttlaVersion() protocol.OttlaVersion { return img.ottlaVersion
 // level is finalized, and every registered broker and controller supports it.
 func (img *Image) Supports(level protocol.OttlaVersion) bool { return img.ottlaInForce >= level }
 
+// HasApacheBroker reports whether a registered broker runs Apache Kafka.
+func (img *Image) HasApacheBroker() bool { return img.hasApacheBroker }
+
+// findApacheBroker computes HasApacheBroker.
+func (img *Image) findApacheBroker() bool {
+	for b := range img.Brokers() {
+		if _, isOttla := OttlaSupport(b.Features); !isOttla {
+			return true
+		}
+	}
+	return false
+}
+
 // NodesBelow returns the ids of the registered brokers and controllers that do not support a level
 // of ottla.version, each once.
 func (img *Image) NodesBelow(level protocol.OttlaVersion) []int32 {

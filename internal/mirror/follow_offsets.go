@@ -30,7 +30,7 @@ type offsetsPass struct {
 // followOffsets commits the source's offsets for the groups that this broker coordinates. It notes
 // in done which those are.
 //
-//   - An offset is kept within the durable records here. Beyond them, a consumer would skip the
+//   - An offset is kept within the committed records here. Beyond them, a consumer would skip the
 //     records that get those offsets after a power loss and a failover.
 //   - A group with members here is left alone.
 //   - A group that has had members here only moves forward: it may have read on meanwhile. The
@@ -162,17 +162,12 @@ func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, w
 			errs.add(err)
 			continue
 		}
-		// A new leader does not know at once what is durable. That moves no group back.
-		end := max(row.Durable, min(old.Offset, row.End))
 		c.Offset = max(c.Offset, row.Start)
-		if pass.final && c.Offset > end && end != row.SourceEnd {
-			errs.add(fmt.Errorf("partition %d of %s is not durable here up to offset %d yet", tp.Partition, tp.Topic, c.Offset))
+		if pass.final && c.Offset > row.End && row.End != row.SourceEnd {
+			errs.add(fmt.Errorf("partition %d of %s is not committed here up to offset %d yet", tp.Partition, tp.Topic, c.Offset))
 			continue
 		}
-		if row.Start > end { // the leader has skipped to the source's log start, and a follower has not yet
-			continue
-		}
-		c.Offset = min(c.Offset, end)
+		c.Offset = min(c.Offset, row.End)
 		hasReadOn := known && !pass.final && mine.ProtocolType != "" && old.Offset > c.Offset
 		differs := row.Problem == protocol.SourceRecreated || row.Problem == protocol.SourceTruncated
 		if !hasReadOn && !differs && (due || old != c) {

@@ -60,9 +60,9 @@ func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartition
 			}
 			row := storedRow(t.Name, id, state)
 			r, err := s.o.Replicas.Get(t.ID, id)
-			if leads && err == nil && r.IsLeader() && state.Mirrored.IsReadOnly() {
-				row.Start, row.End = r.LogStartOffset(), r.HighWatermark()
-				row.Durable = min(r.DurableOffset(), row.End)
+			if leads && err == nil && state.Mirrored.IsReadOnly() {
+				row.Start, row.End = r.CommittedRange()
+				row.Durable = row.End
 			}
 			p := led[topicpartition.ByID{TopicID: t.ID, Partition: id}]
 			if p != nil && leads {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/broker"
 	"ottla/internal/broker/topicconfig"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -27,7 +28,7 @@ func (b *brokerRole) replicaOptions() replica.Options {
 		LeaderRate:   func() int64 { return v.Config().Long("leader.replication.throttled.rate") },
 		FollowerRate: func() int64 { return v.Config().Long("follower.replication.throttled.rate") },
 		OnDirFailure: func(uuid.UUID, error) { b.lifecycle.Kick() }, Registerer: n.options.Registerer, Logger: n.loggers.Named("replica"),
-		MaxMetricTopics: v.Static.Int("ottla.metrics.max.topics"), Preempt: n.options.Preempt,
+		MaxMetricTopics: v.Static.Int("ottla.metrics.max.topics"), Preempt: n.options.Preempt, ReadsAtFollowers: broker.IsRackAware(v.Static),
 	}
 	if key := "num.replica.alter.log.dirs.threads"; !v.Static.IsNull(key) { // else as many as there are log directories
 		o.Moves = v.Static.Int(key)

@@ -224,8 +224,7 @@ type MirrorPartition struct {
 	Start, End int64
 	LastEpoch  int32
 	Aborted    int64
-	// Durable is the offset up to End below which the records have what acks=all promises. It is
-	// lower than before while a new leader waits for its followers, and unknown after a stop.
+	// Durable repeats End until the mirror stops. Only release 0.10.0 reads it.
 	Durable int64
 	// SourceEnd is the source's high watermark, as it was last seen. After a promotion it goes on
 	// showing late writes.

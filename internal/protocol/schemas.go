@@ -9,7 +9,7 @@ import (
 // The APIs of the schema registry. Release 0.9.0 has none of them.
 
 // A FetchSchemasRequest reads _schemas at its leader, for the registry of another broker. Unlike
-// Fetch it tells which records are durable. The fields are those of registry.Position.
+// Fetch it tells the log end offset. The fields are those of registry.Position.
 type FetchSchemasRequest struct {
 	own
 	TopicID   uuid.UUID
@@ -22,13 +22,13 @@ type FetchSchemasRequest struct {
 // A FetchSchemasResponse has the fields of registry.Fetched.
 type FetchSchemasResponse struct {
 	own
-	ErrorCode    int16
-	TopicID      uuid.UUID
-	Purged       int64
-	Reset        bool
-	Durable, End int64
-	Batches      []byte
-	Compacted    int64
+	ErrorCode          int16
+	TopicID            uuid.UUID
+	Purged             int64
+	Reset              bool
+	HighWatermark, End int64
+	Batches            []byte
+	Compacted          int64
 }
 
 // An AlterSchemasRequest forwards an authorized write to the leader of _schemas.

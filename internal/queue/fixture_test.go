@@ -36,7 +36,6 @@ type fixture struct {
 	mu      sync.Mutex // guards the rest
 	batches [][]byte
 	end     int64
-	synced  int64
 	remote  bool // the log has nothing at hand
 	epoch   int32
 	news    map[*func()]bool
@@ -135,17 +134,12 @@ func (f *fixture) coordinate(op share.Op) (r share.Result) {
 func (f *fixture) store(s share.State) {
 	f.writes.Add(1)
 	f.start = max(f.start, s.StartOffset)
-	end := f.start
 	for _, b := range s.Batches {
-		end = max(end, b.LastOffset+1)
 		for o := b.FirstOffset; o <= b.LastOffset; o++ {
 			if old := f.stored[o]; b.DeliveryCount > old.DeliveryCount || b.DeliveryCount == old.DeliveryCount && b.DeliveryState >= old.DeliveryState {
 				f.stored[o] = share.Batch{FirstOffset: o, LastOffset: o, DeliveryState: b.DeliveryState, DeliveryCount: b.DeliveryCount}
 			}
 		}
-	}
-	if end > f.synced {
-		f.Errorf("the state reaches to offset %d, but the log is synced to %d only", end, f.synced)
 	}
 }
 
@@ -218,13 +212,6 @@ func (l leadership) Size(offset int64, maxBytes int, _ bool) int {
 func (l leadership) OffsetAt(context.Context, int64) (int64, error) {
 	_, end := l.Bounds(false)
 	return end, nil
-}
-
-func (l leadership) Sync(_ context.Context, offset int64) error {
-	l.f.mu.Lock()
-	defer l.f.mu.Unlock()
-	l.f.synced = max(l.f.synced, offset)
-	return nil
 }
 
 func (l leadership) Subscribe(news func()) (stop func()) {

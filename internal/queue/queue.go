@@ -52,8 +52,6 @@ type Log interface {
 	// OffsetAt returns the first offset whose record is not older than a time, ms since 1970. If
 	// there is none, or the time is state.Never, it returns the high watermark.
 	OffsetAt(ctx context.Context, timestamp int64) (int64, error)
-	// Sync waits until the records below an offset are as safe as acks=all makes them.
-	Sync(ctx context.Context, offset int64) error
 	// Subscribe has news called, until stop is, whenever Leads, Bounds or Read may have changed.
 	Subscribe(news func()) (stop func())
 }

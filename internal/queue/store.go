@@ -127,10 +127,6 @@ func (p *partition) warn(msg string, err error) {
 func (p *partition) writeState(stateEpoch int32, c state.Changes) error {
 	ctx, cancel := context.WithTimeout(p.ctx, storeWait)
 	defer cancel()
-	// Otherwise a power loss could give the offsets of finished records to new ones.
-	if err := p.log.Sync(ctx, c.EndOffset); err != nil {
-		return err
-	}
 	s := share.State{StateEpoch: stateEpoch, StartOffset: c.StartOffset, DeliveryCompleteCount: c.DeliveryCompleteCount}
 	for _, b := range c.Batches {
 		s.Batches = append(s.Batches, share.Batch{FirstOffset: b.First, LastOffset: b.Next - 1, DeliveryState: int8(b.State), DeliveryCount: b.DeliveryCount})

@@ -74,6 +74,7 @@ func (p *Partition) stepLocked(target *metadata.Partition, w *wakes) {
 	interrupted := target.LeaderEpoch > was.LeaderEpoch+1 // another broker may have led in between
 	if p.mu.state.Role() == state.Leader && (!wasLeader || interrupted) {
 		p.mu.since = target.LeaderEpoch
+		p.readers.beginLocked(p.mu.state.EpochStart())
 	}
 	p.countISRLocked(was)
 	if p.set.leaving.Load() {
@@ -289,7 +290,7 @@ func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition) 
 		return err
 	}
 	end := log.End().Offset
-	if p.config.Load().disks() != state.NobodyWaits {
+	if p.config.Load().isDurable() {
 		log.SyncTo(end) // an earlier leader may have acknowledged it
 	}
 	if target.Mirrored.Follows() { // the source supplies epochs, markers, and a tail that was lost
@@ -315,7 +316,10 @@ func (p *Partition) prepareFollower(log *storage.Log, target *metadata.Partition
 		return nil
 	}
 	if !p.whole || p.withdrawn.Load() {
-		return p.cutAtDamage(log, target)
+		if err := p.cutAtDamage(log, target); err != nil {
+			return err
+		}
+		return p.resetEmptyLog(log, target)
 	}
 	return nil
 }
@@ -432,7 +436,7 @@ func (p *Partition) configure(c *Config) {
 	}
 	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
 		p.showLocked() // min.insync.replicas may be another
-		if p.mu.state.Role() == state.Leader && c.disks() > was.disks() {
+		if p.mu.state.Role() == state.Leader && p.set.disks(c) > p.set.disks(was) {
 			p.wantLocked(p.mu.log.End().Offset, &w) // who waits already waits for the disks from now on
 		}
 	}

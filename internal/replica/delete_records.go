@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 
 	"ottla/internal/replica/state"
@@ -15,10 +16,9 @@ import (
 // After the last of several partitions, the caller has each [Partition.SaveLogStart]. Before that a
 // crash may bring the records back.
 //
-// An offset beyond the high watermark gives a *storage.OffsetOutOfRangeError. Other errors are
-// ErrNotDeletable and those of Append. DeleteRecords waits for the disk. For a tiered log it
-// waits for [Remote.Trim] until ctx ends, and has its errors too. Source: KIP-107, Kafka's
-// Partition.deleteRecordsOnLeader.
+// Errors are ErrNotDeletable, and those of Append and of awaitDeletable. DeleteRecords waits for
+// the disk. For a tiered log it waits for [Remote.Trim] until ctx ends, and has its errors too.
+// Source: KIP-107, Kafka's Partition.deleteRecordsOnLeader.
 func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (meant, low int64, err error) {
 	v, err := p.serve(-1, true)
 	if err != nil {
@@ -30,18 +30,43 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (meant, low
 	if !p.config.Load().Log.CleanupDelete {
 		return 0, 0, ErrNotDeletable
 	}
-	hw := p.HighWatermark()
-	if offset == -1 {
-		offset = hw
-	}
-	if offset < 0 || offset > hw {
-		return 0, 0, &storage.OffsetOutOfRangeError{Offset: offset, Start: v.log.StartOffset(), End: hw}
+	if offset, err = p.awaitDeletable(ctx, v, offset); err != nil {
+		return 0, 0, err
 	}
 	if err := p.raiseStart(ctx, v, offset); err != nil {
 		return 0, 0, err
 	}
 	low, err = p.LowWatermark()
 	return offset, low, err
+}
+
+// awaitDeletable returns the offset that DeleteRecords means, once it is committed.
+//
+// If the high watermark waits for the disks, any offset up to the log end is waited for, with the
+// errors of [Partition.AwaitDurable]. For -1 a new leader returns ErrOffsetNotAvailable, as in
+// ListOffsets. Any other offset beyond the high watermark is a *storage.OffsetOutOfRangeError.
+func (p *Partition) awaitDeletable(ctx context.Context, v *view, offset int64) (int64, error) {
+	var err error
+	switch {
+	case p.set.disks(p.config.Load()) != state.EveryoneWaits:
+	case offset == -1:
+		if p.PendingSync().Await(ctx); v.lags(p, ReadUncommitted) {
+			return 0, ErrOffsetNotAvailable
+		}
+		err = v.check()
+	case p.HighWatermark() < offset && offset <= v.log.End().Offset:
+		err = cmp.Or(p.AwaitDurable(ctx, v.leaderEpoch, offset), v.check())
+	}
+	hw := p.HighWatermark()
+	switch {
+	case err != nil:
+		return 0, err
+	case offset == -1:
+		return hw, nil
+	case offset < 0 || offset > hw:
+		return 0, &storage.OffsetOutOfRangeError{Offset: offset, Start: v.log.StartOffset(), End: hw}
+	}
+	return offset, nil
 }
 
 // raiseStart raises a leader's log start offset to one that is committed.

@@ -66,7 +66,7 @@ func (f *fixture) await(p *Partition, w *Waiter, offset int64) <-chan struct{} {
 	return woken
 }
 
-// TestAcksAllWaitsForTheDisk: consumers and producers with acks=1 do not.
+// TestAcksAllWaitsForTheDisk: so do consumers.
 func TestAcksAllWaitsForTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := newStuckDisk()
@@ -74,7 +74,7 @@ func TestAcksAllWaitsForTheDisk(t *testing.T) {
 		defer f.close(false)
 		p := f.lead([]int32{1}, []int32{1})
 		f.append(p, "x")
-		f.sees(p, ReadUncommitted, "x")
+		f.sees(p, ReadUncommitted)
 		var w Waiter
 		woken := f.await(p, &w, 1)
 		synctest.Wait()
@@ -170,7 +170,7 @@ func TestAcksAllWaitsForAllDisks(t *testing.T) {
 		var w Waiter
 		woken := f.await(p, &w, a.LastOffset+1)
 		fetch(1, 0)
-		f.sees(p, ReadUncommitted, "x")
+		f.sees(p, ReadUncommitted)
 		synctest.Wait()
 		select {
 		case <-woken:

@@ -37,7 +37,7 @@ func (g *following) Position() (fetcher.Position, bool) { return g.p.position(g.
 func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) fetcher.Next {
 	f := g.source
 	f.bytes += len(rp.RecordBatches)
-	if syncTo == 0 && len(rp.RecordBatches) > 0 && g.p.config.Load().disks() == state.EveryoneWaits {
+	if syncTo == 0 && len(rp.RecordBatches) > 0 && g.p.config.Load().syncsEachBatch() {
 		f.flushing = append(f.flushing, g)
 	}
 	err := kerr.ErrorForCode(rp.ErrorCode)

@@ -10,7 +10,6 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
 
@@ -108,7 +107,7 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 	end := protocol.LogEnd{
 		TopicID: p.topicID, Partition: p.id, LeaderEpoch: target.LeaderEpoch, PartitionEpoch: target.PartitionEpoch,
 		EndOffset: protocol.NoLog, Incomplete: true,
-		DurableAcks: p.config.Load().disks() != state.NobodyWaits,
+		DurableAcks: p.config.Load().isDurable(),
 	}
 	if log == nil {
 		return end

@@ -111,6 +111,20 @@ func (p *Partition) checkStartCommitted(v *view, i Isolation) error {
 	return nil
 }
 
+// CommittedRange returns the log start offset and the high watermark, as a consumer gets them from
+// the leader. Both are -1 while a consumer would get an error.
+func (p *Partition) CommittedRange() (start, end int64) {
+	v := p.view.Load()
+	if v.err != nil || v.role != state.Leader {
+		return -1, -1
+	}
+	start, end = v.log.ReadableStart(), p.HighWatermark() // before the check, which then covers them
+	if start > end || p.checkStartCommitted(v, ReadUncommitted) != nil {
+		return -1, -1
+	}
+	return start, end
+}
+
 // checkMarkersCommitted returns ErrOffsetNotAvailable for a read_committed consumer of a mirrored
 // log whose last stable offset may be too high, as after a restart. A commit marker above the high
 // watermark may be truncated, and a failover would then abort records that the consumer has read.
@@ -268,10 +282,7 @@ func (l MirrorLeader) Append(b SourceBatches, group *AppendGroup) error {
 	}
 	l.metrics.received(len(b.Bytes), b.Records)
 	l.received.Add(int64(len(b.Bytes)))
-	awaited := l.config.Load().disks() != state.NobodyWaits
-	if awaited {
-		group.syncs = append(group.syncs, awaitedSync{v.log, a.End.Offset})
-	}
+	awaited := l.config.Load().isDurable()
 	return l.appended(l.Epoch, a.End, awaited, group)
 }
 
@@ -335,7 +346,7 @@ func (l MirrorLeader) Stop() (stop MirrorStop, done bool, err error) {
 	stop.Reset = v.log.End().Offset
 	stop.End = min(v.log.FirstAbove(v.mirrored.Epoch-1), stop.Reset)
 	stop.LastEpoch = v.log.EpochAt(stop.End - 1)
-	if done = min(l.DurableOffset(), l.HighWatermark()) >= stop.Reset; !done && v.underMinISR {
+	if done = l.DurableOffset() >= stop.Reset; !done && v.underMinISR {
 		err = &NotEnoughReplicasError{ISR: v.isr, MinISR: v.minISR}
 	}
 	return stop, done, err

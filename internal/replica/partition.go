@@ -56,6 +56,7 @@ type Partition struct {
 	config     atomic.Pointer[Config]
 	view       atomic.Pointer[view]
 	bounds     atomic.Pointer[bounds]
+	readers    readers
 	opened     atomic.Bool // bounds has valid offsets
 	incomplete atomic.Bool // the log has lost records, and was not in sync since
 	// foundIncomplete: the log had that mark already when it was opened.
@@ -160,7 +161,8 @@ func (p *Partition) IsLeader() bool {
 // refuses records with acks=all.
 func (p *Partition) UnderMinISR() bool { return p.view.Load().underMinISR }
 
-// HighWatermark returns the offset below which all records are committed.
+// HighWatermark returns the offset below which all records are committed. By default they are
+// durable too, see [state.DiskWait].
 func (p *Partition) HighWatermark() int64 { return p.bounds.Load().hw.Offset }
 
 // DurableOffset returns the offset below which a leader's records have what acks=all promises: they
@@ -279,8 +281,7 @@ func (p *Partition) append(v *view, batch []byte, h record.Header, o AppendOptio
 	if o.Acks == -1 && v.underMinISR {
 		return Appended{}, &NotEnoughReplicasError{ISR: v.isr, MinISR: v.minISR}
 	}
-	disks := p.config.Load().disks()
-	awaited := disks == state.EveryoneWaits || o.Acks == -1 && disks == state.AcksAllWaits
+	awaited := o.Acks == -1 && p.config.Load().isDurable()
 	check := v.checkClient
 	if o.Coordinator {
 		check = v.check
@@ -309,9 +310,6 @@ func (p *Partition) append(v *view, batch []byte, h record.Header, o AppendOptio
 		p.metrics.received(len(batch), int(h.Count))
 		p.received.Add(int64(len(batch)))
 	}
-	if o.Group != nil && awaited {
-		o.Group.syncs = append(o.Group.syncs, awaitedSync{v.log, a.End.Offset})
-	}
 	if err := p.appended(v.leaderEpoch, a.End, awaited, o.Group); err != nil {
 		return Appended{}, err
 	}
@@ -319,8 +317,8 @@ func (p *Partition) append(v *view, batch []byte, h record.Header, o AppendOptio
 }
 
 // appended moves the high watermark after an append. epoch is its leader epoch, and end the end
-// of the log after it. If awaited is set, somebody waits until all in-sync replicas have synced it.
-// Followers are woken at once, or by the group if there is one.
+// of the log after it. If awaited is set, the writer waits until all in-sync replicas have synced
+// it. If there is a group, that starts the sync and wakes the followers.
 func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, group *AppendGroup) error {
 	var w wakes
 	p.mu.Lock()
@@ -330,11 +328,17 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 	}
 	at := time.Now()
 	env := p.envAt(at)
-	if len(p.mu.state.Registration().Replicas) > 1 || env.Disks == state.EveryoneWaits {
+	if len(p.mu.state.Registration().Replicas) > 1 {
 		p.rememberLocked(end)
 	}
-	if awaited {
+	if awaited || env.Disks == state.EveryoneWaits && p.appendedUnawaitedLocked(end.Offset) {
 		p.mu.state.Want(end.Offset) // before the followers fetch it
+		switch log := p.mu.log; {
+		case group != nil:
+			group.syncs = append(group.syncs, awaitedSync{log, end.Offset})
+		case !awaited: // else the append has started the sync
+			w.add(func() { log.SyncTo(end.Offset) })
+		}
 	}
 	p.mu.ages.Append(end.Offset, at.Sub(p.set.started))
 	if p.mu.state.Appended(p.mu.log.End().Offset, &env) {
@@ -359,7 +363,13 @@ func (p *Partition) synced() {
 	p.mu.Lock()
 	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
 		env := p.env()
-		news := p.mu.state.Synced(p.mu.log.DurableOffset(), &env)
+		synced := p.mu.log.DurableOffset()
+		// Followers report their disks only on request. Without one after a background sync, the
+		// high watermark of a partition without readers would stand still, and so would retention.
+		if env.Disks == state.EveryoneWaits && p.mu.state.Role() == state.Leader && p.mu.state.Want(synced) {
+			p.mu.subs.fire(&w, LogEnd)
+		}
+		news := p.mu.state.Synced(synced, &env)
 		if tell = news && p.mu.state.Role() == state.Follower; news && !tell {
 			p.movedLocked(&w)
 		}
@@ -380,7 +390,7 @@ func (p *Partition) envAt(now time.Time) state.Env {
 	c, started := p.config.Load(), p.set.started
 	return state.Env{
 		Now: started.Add(now.Sub(started)).UnixMilli(), LagMax: p.set.lagMax.Load(),
-		MinISR: c.MinInSyncReplicas, Disks: c.disks(), Eligible: p.eligible, Eviction: p.set.Eviction(),
+		MinISR: c.MinInSyncReplicas, Disks: p.set.disks(c), Eligible: p.eligible, Eviction: p.set.Eviction(),
 		AwaitsLineage: p.awaitsLineageLocked(),
 	}
 }
@@ -410,6 +420,7 @@ func (p *Partition) publishBoundsLocked(w *wakes) {
 	}
 	was := p.bounds.Swap(&bounds{hw, lso, p.mu.state.DurableOffset()})
 	p.acknowledgeLocked(was.durable, w)
+	p.readers.wokenLocked(hw.Offset != was.hw.Offset)
 	p.mu.subs.fire(w, Committed)
 }
 
@@ -432,6 +443,9 @@ func (p *Partition) acknowledgeLocked(was int64, w *wakes) {
 // positionLocked returns the position of an offset, if that is one of the last log ends.
 func (p *Partition) positionLocked(offset int64) storage.Position {
 	if end := p.mu.log.End(); end.Offset == offset {
+		return end
+	}
+	if end := p.mu.log.DurableEnd(); end.Offset == offset && end.Pos >= 0 {
 		return end
 	}
 	if p.mu.ends == nil {

@@ -101,6 +101,9 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	r, err = p.read(v, &o)
 	r.LogStartOffset = v.startFor(o.Isolation)
+	if o.Isolation != ReadReplica && !r.Older {
+		p.NoteReader()
+	}
 	if o.WithMarks {
 		marks := v.log.CompactionMarks() // after the read, so that they cover what was read
 		r.Compaction = protocol.FetchCompaction{Present: true, Compacted: marks.Compacted, Purged: marks.Purged}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica/fetcher"
@@ -191,4 +192,27 @@ func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.
 		return err
 	}
 	return log.NoteForeignCompaction() // the leader is Apache Kafka, or an older ottla
+}
+
+// resetEmptyLog has a follower's log begin at offset 0 if it has neither records nor a leader
+// epoch. Its first fetch then takes it to the leader's log start offset. The replica must be in
+// neither the ISR nor the ELR.
+//
+// The leader cannot compare such a log with its own. Without durable acks, or in an earlier
+// release, a power failure may have kept a trim here and taken the trimmed records everywhere. The
+// leader has then given their offsets to other records, which this log start would delete.
+//
+// A member of a leader recovery keeps its log start, since nothing was committed without it. So
+// does a tiered log, whose start is the same for all replicas.
+func (p *Partition) resetEmptyLog(log *storage.Log, target *metadata.Partition) error {
+	start := log.StartOffset()
+	if start == 0 || start < log.End().Offset || log.LatestEpoch() != storage.UnknownEpoch ||
+		log.IsTiered() || slices.Contains(target.LastKnownELR, p.set.nodeID) {
+		return nil
+	}
+	if err := log.TruncateFullyAndStartAt(0); err != nil {
+		return err
+	}
+	p.cut(log, true)
+	return nil
 }

@@ -26,7 +26,7 @@ import (
 type Config struct {
 	Log               storage.LogConfig
 	MinInSyncReplicas int
-	// DurableAcks is ottla.acks.durable: acks=all waits for the disks of the in-sync replicas.
+	// DurableAcks is ottla.acks.durable, see [state.DiskWait].
 	DurableAcks bool
 	// Produce says what is taken from producers; its Now and NoZstd are for each request to set, in
 	// a copy.
@@ -38,11 +38,17 @@ type Config struct {
 	LeaderThrottled, FollowerThrottled func(partition, broker int32) bool
 }
 
-// disks says who waits for the disks. With flush.messages=1 consumers do as well, since an Apache
-// broker then syncs each batch before anybody sees it.
-func (c *Config) disks() state.DiskWait {
+// syncsEachBatch reports whether flush.messages is 1. An Apache broker then syncs each batch before
+// any consumer sees it.
+func (c *Config) syncsEachBatch() bool { return c.Log.FlushMessages == 1 }
+
+// isDurable reports whether acks=all waits for the disks.
+func (c *Config) isDurable() bool { return c.DurableAcks || c.syncsEachBatch() }
+
+// disks says who waits for the disks in a topic with these settings.
+func (s *Set) disks(c *Config) state.DiskWait {
 	switch {
-	case c.Log.FlushMessages == 1:
+	case c.syncsEachBatch(), c.DurableAcks && !s.Image().HasApacheBroker():
 		return state.EveryoneWaits
 	case c.DurableAcks:
 		return state.AcksAllWaits
@@ -62,6 +68,8 @@ type Options struct {
 	// AlterPartition sends an ISR change to the controller. It is called with no lock held and must
 	// not block. nil: this broker changes no ISR.
 	AlterPartition func(ISRChange)
+	// ReadsAtFollowers says that this broker sends consumers to followers (KIP-392).
+	ReadsAtFollowers bool
 	// Evicts is ottla.follower.eviction.enable; nil: false.
 	Evicts func() bool
 	// Recovered is told when a replica begins to lead a partition that is recovering: its log is in

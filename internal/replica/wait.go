@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"sync/atomic"
 
 	"ottla/internal/replica/state"
@@ -43,6 +44,23 @@ func (p *Partition) Await(w *Waiter, epoch int32, offset int64, woken func()) (o
 	return over
 }
 
+// AwaitDurable is [Partition.Await] for a caller that can block. Errors are those of [Waiter.Done]
+// and of ctx.
+func (p *Partition) AwaitDurable(ctx context.Context, epoch int32, offset int64) error {
+	var w Waiter
+	woken := make(chan struct{})
+	if !p.Await(&w, epoch, offset, func() { close(woken) }) {
+		select {
+		case <-woken:
+		case <-ctx.Done():
+			w.Cancel()
+			return ctx.Err()
+		}
+	}
+	_, err := w.Done()
+	return err
+}
+
 // LedSince returns nil if this replica leads, and no other has since a leader epoch. Errors are
 // *NotLeaderError, ErrUnknownPartition, ErrClosed and *OfflineError.
 func (p *Partition) LedSince(epoch int32) error {
@@ -64,7 +82,7 @@ func (p *Partition) ledSinceLocked(epoch int32) error {
 // wantLocked has all replicas sync their logs up to offset, if they were not asked to when the
 // records were appended: a producer may have sent them with acks=1 before.
 func (p *Partition) wantLocked(offset int64, w *wakes) {
-	if p.config.Load().disks() == state.NobodyWaits || !p.mu.state.Want(offset) {
+	if !p.config.Load().isDurable() || !p.mu.state.Want(offset) {
 		return
 	}
 	log := p.mu.log

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -140,7 +141,7 @@ func (l *Log) beginFlush(upTo int64) (f *flush, err error) {
 	}
 	if err != nil {
 		f = nil
-		return nil, l.health.judge(err)
+		return nil, l.flushFailed(err)
 	}
 	return f, nil
 }
@@ -197,11 +198,40 @@ func (f *flush) end(err error) error {
 		err = l.writeSnapshots(f.upTo.Offset)
 	}
 	if err != nil {
-		return l.health.judge(err)
+		return l.flushFailed(err)
 	}
 	wake := l.advanceDurable(f.upTo)
 	l.recoveryPoint.Store(f.upTo.Offset)
 	wake()
+	return nil
+}
+
+// flushFailed classifies the error of a flush, and returns it. The flush slot is held.
+func (l *Log) flushFailed(err error) error {
+	if segment.Exhausted(err) && l.DurableOffset() < l.recovered {
+		err = cmp.Or(l.syncRecovered(), err)
+	}
+	return l.health.judge(err)
+}
+
+// syncRecovered makes the records durable that recovery has found and verified, and needs no free
+// space for that. The flush slot is held.
+//
+// After a crash only the recovery point is known to be durable, although consumers may have read
+// further. A flush also writes indexes, epochs and snapshots, so on a full disk those records would
+// stay hidden. The next recovery can derive these files again, since the recovery point stays.
+func (l *Log) syncRecovered() error {
+	for _, s := range *l.segments.Load() {
+		if a := s.Active(); a != nil {
+			if err := a.SyncRecords(); err != nil {
+				return err
+			}
+		}
+	}
+	if err := l.syncNames(); err != nil {
+		return err
+	}
+	l.advanceDurable(&Position{Offset: l.recovered, Pos: -1})()
 	return nil
 }
 

@@ -114,6 +114,7 @@ type Log struct {
 	end           atomic.Pointer[logEnd]   // what was written
 	durable       atomic.Pointer[Position] // see DurableOffset; Pos is -1 if the journal cannot continue there
 	recoveryPoint atomic.Int64             // see RecoveryPoint
+	recovered     int64                    // see syncRecovered; guarded by the flush slot
 	binding       binding
 	compacted     atomic.Int64 // up to where compaction has come
 	cuts          atomic.Int64 // how often the log was cut before its active segment
@@ -254,6 +255,9 @@ func (l *Log) End() Position { return l.end.Load().Position }
 // DurableOffset returns the offset below which all records survive a power failure, in their
 // segment files or in the journal. They may be acknowledged.
 func (l *Log) DurableOffset() int64 { return l.durable.Load().Offset }
+
+// DurableEnd returns DurableOffset with its position, if that is known.
+func (l *Log) DurableEnd() Position { return *l.durable.Load() }
 
 // RecoveryPoint returns the offset below which the log's own files are synced. It is at most
 // DurableOffset.

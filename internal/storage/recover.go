@@ -77,6 +77,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
 	r.endWitness(o.journaledTo)
+	l.recovered = min(l.End().Offset, l.DoubtedFrom())
 	l.loadCompactionMarks(o.CleanedTo)
 	r.listQuarantine(began, o.highWatermark)
 	return l, nil

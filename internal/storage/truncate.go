@@ -230,6 +230,7 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 // has cut. The flush slot is held.
 func (l *Log) lowerCheckpoints(offset int64) error {
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), offset))
+	l.recovered = min(l.recovered, offset)
 	l.durable.Store(&Position{Offset: min(l.DurableOffset(), offset), Pos: -1})
 	l.start.Store(min(l.start.Load(), offset))
 	l.evidence.lower(offset)

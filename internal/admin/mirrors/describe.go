@@ -56,7 +56,6 @@ type Partition struct {
 	Problem      protocol.MirrorProblem `json:"problem" doc:"empty, source_truncated, source_recreated, source_deleted, blocked, lag_nears_limit, late_writes or older_at_source"`
 	Message      string                 `json:"message" doc:"the problem's cause and remedy"`
 
-	durable       int64
 	lastEpoch     int32
 	sourceTopicID string
 }
@@ -235,7 +234,7 @@ func newPartition(row *protocol.MirrorPartition) Partition {
 	p := Partition{
 		Topic: row.Topic, Partition: row.Partition, Leader: row.Leader, Phase: row.Phase, Start: row.Start, End: row.End, SourceEnd: row.SourceEnd, Lag: -1,
 		LagSeconds: seconds(row.LagMs), LimitSeconds: seconds(row.LimitMs), Aborted: row.Aborted, Problem: row.Problem, Message: row.Message,
-		durable: row.Durable, lastEpoch: row.LastEpoch, sourceTopicID: row.SourceTopicID,
+		lastEpoch: row.LastEpoch, sourceTopicID: row.SourceTopicID,
 	}
 	if p.End >= 0 && p.SourceEnd >= 0 {
 		p.Lag = max(p.SourceEnd-p.End, 0)

@@ -115,9 +115,6 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 			return 0, "", &RefusedError{what, obstacles}
 		}
 		left, cause := remaining(&m, plan.source)
-		if left == 0 {
-			left, cause = unsynced(&m)
-		}
 		return left, strings.Join(append(m.Problems, cause), " "), nil
 	})
 	if err == nil {
@@ -214,17 +211,6 @@ func remaining(m *Mirror, source *protocol.ProbeMirrorResponse) (left int64, cau
 			left, cause = left+max(s.End-s.Start, 1), key.String()+" is not mirrored"
 		case p.End != s.End || p.Phase != protocol.PhaseMirroring:
 			left, cause = left+max(s.End-max(p.End, s.Start), 1), fmt.Sprintf("%s, and the source ends at %d", p.describeWait(), s.End)
-		}
-	}
-	return left, cause
-}
-
-// unsynced returns how many offsets a power loss could still take from this cluster, and why for
-// one partition. A mirror that has stopped would not copy them again.
-func unsynced(m *Mirror) (left int64, cause string) {
-	for _, p := range m.Partitions {
-		if p.durable < p.End {
-			left, cause = left+p.End-p.durable, fmt.Sprintf("the in-sync replicas of %s have not synced it beyond offset %d", p.key(), p.durable)
 		}
 	}
 	return left, cause

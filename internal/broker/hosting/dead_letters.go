@@ -98,7 +98,7 @@ func (d *DeadLetters) produceHere(ctx context.Context, topic *metadata.Topic, pa
 	if err != nil {
 		return err
 	}
-	return awaitDurable(ctx, part, a.LeaderEpoch, a.LastOffset+1)
+	return part.AwaitDurable(ctx, a.LeaderEpoch, a.LastOffset+1)
 }
 
 // produceAtLeader does what produceHere does, for a partition that another broker leads.

@@ -39,19 +39,3 @@ func AwaitReady(ctx context.Context, part *replica.Partition, deadline time.Time
 	defer cancel()
 	_ = part.Ready(ctx)
 }
-
-// awaitDurable does what [replica.Partition.Await] does, and waits for the result.
-func awaitDurable(ctx context.Context, part *replica.Partition, epoch int32, offset int64) error {
-	var w replica.Waiter
-	woken := make(chan struct{})
-	if !part.Await(&w, epoch, offset, func() { close(woken) }) {
-		select {
-		case <-woken:
-		case <-ctx.Done():
-			w.Cancel()
-			return ctx.Err()
-		}
-	}
-	_, err := w.Done()
-	return err
-}

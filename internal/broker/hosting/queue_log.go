@@ -48,6 +48,7 @@ func (l queueLog) Leads() error { return l.LedSince(l.epoch) }
 
 // Bounds implements queue.Log.
 func (l queueLog) Bounds(committed bool) (start, end int64) {
+	l.NoteReader() // a share-partition does not read while it sees no new records
 	if committed {
 		return l.LogStartOffset(), l.LastStableOffset()
 	}
@@ -95,6 +96,7 @@ func (l queueLog) OffsetAt(ctx context.Context, timestamp int64) (int64, error) 
 	if timestamp == state.Never {
 		timestamp = replica.LatestTimestamp
 	}
+	l.PendingSync().Await(ctx)
 	for {
 		hw := l.HighWatermark() // before the search, so that no record comes between them
 		found, err := l.ListOffsets(ctx, replica.ListOffsetsOptions{Timestamp: timestamp, LeaderEpoch: -1})
@@ -108,15 +110,6 @@ func (l queueLog) OffsetAt(ctx context.Context, timestamp int64) (int64, error) 
 			return 0, kerr.NotLeaderForPartition
 		}
 	}
-}
-
-// Sync implements queue.Log. An administrator may have set a group's offset behind the log's end.
-func (l queueLog) Sync(ctx context.Context, offset int64) error {
-	err := awaitDurable(ctx, l.Partition, l.epoch, min(offset, l.HighWatermark()))
-	if errcode.Is[*replica.NotEnoughReplicasError](err) { // there were enough when the records were committed
-		return nil
-	}
-	return err
 }
 
 // Subscribe implements queue.Log.

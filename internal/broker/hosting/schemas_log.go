@@ -130,7 +130,7 @@ func (l *SchemasLog) Append(ctx context.Context, batch []byte, epoch int32) (off
 	case err != nil:
 		return 0, err
 	}
-	return end - int64(h.Count), awaitDurable(ctx, part, epoch, end)
+	return end - int64(h.Count), part.AwaitDurable(ctx, epoch, end)
 }
 
 // Fetch implements [registry.Log].
@@ -157,7 +157,7 @@ func (l *SchemasLog) Fetch(ctx context.Context, from registry.Position, wait tim
 	}
 	r := response.(*protocol.FetchSchemasResponse)
 	return registry.Fetched{
-		TopicID: r.TopicID, Compacted: r.Compacted, Purged: r.Purged, Reset: r.Reset, Batches: r.Batches, Durable: r.Durable, End: r.End,
+		TopicID: r.TopicID, Compacted: r.Compacted, Purged: r.Purged, Reset: r.Reset, Batches: r.Batches, HighWatermark: r.HighWatermark, End: r.End,
 	}, kerr.ErrorForCode(r.ErrorCode)
 }
 
@@ -248,10 +248,10 @@ func (l *SchemasLog) FetchHere(ctx context.Context, from registry.Position, wait
 	AwaitReady(ctx, part, time.Now().Add(ReadyWait))
 	// These come before the read, which fails unless this broker leads.
 	_, epoch, _ := part.Leadership()
-	f := registry.Fetched{TopicID: part.TopicID(), Durable: part.DurableOffset(), End: part.LogEndOffset()}
+	f := registry.Fetched{TopicID: part.TopicID(), End: part.LogEndOffset()}
 	o := replica.ReadOptions{
 		Offset: from.Offset, MaxBytes: schemasFetchBytes, MinOne: true, LeaderEpoch: epoch, LastFetchedEpoch: from.LastEpoch,
-		Isolation: replica.ReadReplica, WithMarks: true,
+		WithMarks: true,
 	}
 	if from.Offset == 0 {
 		o.Offset, o.LastFetchedEpoch = part.LogStartOffset(), -1
@@ -262,7 +262,7 @@ func (l *SchemasLog) FetchHere(ctx context.Context, from registry.Position, wait
 	if err != nil && !outOfRange {
 		return registry.Fetched{}, err
 	}
-	f.Compacted, f.Purged = r.Compaction.Compacted, r.Compaction.Purged
+	f.HighWatermark, f.Compacted, f.Purged = r.HighWatermark, r.Compaction.Compacted, r.Compaction.Purged
 	missedTombstones := f.Purged != from.Purged && from.Offset < f.Purged
 	f.Reset = from.Offset > 0 && (outOfRange || r.Diverging != nil || f.TopicID != from.TopicID || missedTombstones)
 	switch {
@@ -276,21 +276,28 @@ func (l *SchemasLog) FetchHere(ctx context.Context, from registry.Position, wait
 	return f, err
 }
 
-// awaitNews returns when the record at an offset may be durable, or after a time.
+// awaitNews returns when the record at an offset is committed, or after a time. That is an error
+// if the log had the record all along. The end of the leadership is an error too.
 func awaitNews(ctx context.Context, part *replica.Partition, epoch int32, offset int64, wait time.Duration) error {
-	waiting, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
+	news, appended := make(chan struct{}, 1), part.LogEndOffset() > offset
 	var s replica.Subscription
-	part.Subscribe(&s, replica.LogEnd, cancel)
+	part.Subscribe(&s, replica.Committed, func() { news <- struct{}{} })
 	defer s.Close()
-	if part.LogEndOffset() <= offset {
-		<-waiting.Done()
+	for timeout := time.After(wait); part.HighWatermark() <= offset; s.Arm() {
+		if err := part.LedSince(epoch); err != nil {
+			return err
+		}
+		part.NoteReader()
+		select {
+		case <-news:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-timeout:
+			if appended {
+				return context.DeadlineExceeded
+			}
+			return nil
+		}
 	}
-	if part.LogEndOffset() <= offset {
-		return ctx.Err()
-	}
-	// This also asks the replicas to sync, which a producer with acks=1 has not.
-	waiting, cancel = context.WithTimeout(ctx, wait)
-	defer cancel()
-	return awaitDurable(waiting, part, epoch, offset+1)
+	return nil
 }

@@ -72,7 +72,6 @@ type Partition struct {
 
 	changes     []StateBatch // since the last TakeChanges
 	storedStart int64        // the start offset as of the last TakeChanges
-	changedTo   int64        // ≥ Next of all changes
 	events      Events
 }
 

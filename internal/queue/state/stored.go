@@ -19,7 +19,7 @@ type StateBatch struct {
 // count as never delivered. It is an error if the batches overlap, are out of order, or have an
 // unknown state.
 func Restore(startOffset int64, batches []StateBatch, l Limits) (*Partition, error) {
-	p := &Partition{spans: []span{{startOffset, endless, delivery{state: unread}}}, due: Never, affordable: math.MaxInt64, storedStart: startOffset, changedTo: startOffset}
+	p := &Partition{spans: []span{{startOffset, endless, delivery{state: unread}}}, due: Never, affordable: math.MaxInt64, storedStart: startOffset}
 	behind := int64(0)
 	for _, b := range batches {
 		if b.First < behind || b.Next <= b.First || b.State < Available || b.State > Archived || b.DeliveryCount < 0 {
@@ -42,7 +42,6 @@ func Restore(startOffset int64, batches []StateBatch, l Limits) (*Partition, err
 // store puts records into a state of which the share coordinator has to know.
 func (p *Partition) store(s *span, to State) {
 	s.state, s.member, s.until = to, "", 0
-	p.changedTo = max(p.changedTo, s.next)
 	b := StateBatch{s.first, s.next, to, s.count}
 	// Any number of records may be finished behind one that is delayed or slow. They are all stored
 	// alike, so that the coordinator joins them, and its state stays small.
@@ -65,7 +64,6 @@ func appendJoined(batches []StateBatch, b StateBatch) []StateBatch {
 // Changes is the content of a WriteShareGroupState.
 type Changes struct {
 	StartOffset int64
-	EndOffset   int64 // the changes say nothing about the records from here on
 	// DeliveryCompleteCount is how many records from StartOffset on are finished (KIP-1226).
 	DeliveryCompleteCount int32
 	Batches               []StateBatch // by first offset, none below StartOffset
@@ -79,7 +77,7 @@ func (p *Partition) Changed() bool { return len(p.changes) > 0 || p.storedStart 
 func (p *Partition) TakeChanges() Changes {
 	start := p.StartOffset()
 	finished := p.endOffset() - start - p.inFlight() - p.counts[unread] - p.counts[delayed]
-	c := Changes{StartOffset: start, EndOffset: p.changedTo, DeliveryCompleteCount: int32(min(finished, math.MaxInt32))}
+	c := Changes{StartOffset: start, DeliveryCompleteCount: int32(min(finished, math.MaxInt32))}
 	slices.SortStableFunc(p.changes, func(a, b StateBatch) int { return cmp.Compare(a.First, b.First) })
 	for _, b := range p.changes {
 		if b.First = max(b.First, start); b.First < b.Next {

@@ -10,10 +10,11 @@
 //     proposed one (KIP-497). It does not pass a replica that is about to join the ISR either.
 //   - It does not move while the committed ISR is smaller than min.insync.replicas (KIP-966).
 //
-// The same holds for the durable offset, which acks=all waits for. It goes by what is on the
-// replicas' disks, where the high watermark goes by what is in their logs. A replica joins the ISR
-// only when its disk has everything below the durable offset. So each member of the ISR or the ELR
-// has all that was acknowledged, also after it has lost its power.
+// The same holds for the durable offset, below which records are on the disks of those replicas. A
+// replica joins the ISR only when its disk has everything below the durable offset. So each member
+// of the ISR or the ELR has all that was acknowledged, also after it has lost its power.
+//
+// By default the high watermark is the durable offset: see [DiskWait] and commit.go.
 //
 // Source: Kafka's Partition and Replica.
 package state
@@ -34,16 +35,6 @@ type Registration struct {
 	Leader                      int32   // -1 for none
 	LeaderEpoch, PartitionEpoch int32
 }
-
-// A DiskWait says who waits until records are on the disks of the in-sync replicas.
-type DiskWait uint8
-
-// The values of DiskWait.
-const (
-	NobodyWaits   DiskWait = iota // ottla.acks.durable=false
-	AcksAllWaits                  // producers with acks=all, and coordinators
-	EveryoneWaits                 // the high watermark too, and so consumers: flush.messages=1
-)
 
 // An Env holds the time, the settings and the state of the brokers at the moment of an event.
 type Env struct {
@@ -105,15 +96,6 @@ func (r *Replica) owe(wanted int64, env *Env) {
 	if r.SyncedOffset >= r.owed {
 		r.owed, r.owedSince = wanted, env.Now
 	}
-}
-
-// kept returns up to where a replica keeps its records, as acks=all means it. The replica's log
-// ends at leo and is on the disk up to synced.
-func kept(leo, synced int64, env *Env) int64 {
-	if env.Disks == NobodyWaits {
-		return leo
-	}
-	return synced
 }
 
 // A Proposal is an ISR that the leader asks the controller for, in AlterPartition. At
@@ -488,52 +470,6 @@ func (p *Partition) Refused(proposal *Proposal) {
 		}
 	}
 }
-
-// UnderMinISR reports whether the committed ISR is smaller than min.insync.replicas. If the
-// partition has fewer replicas than that, their number counts instead.
-func (p *Partition) UnderMinISR(minISR int) bool {
-	return len(p.reg.ISR) < min(minISR, len(p.reg.Replicas))
-}
-
-// IsReplicatedTo reports whether each replica that may be elected is known to have reached an
-// offset of a leader's log. Below min.insync.replicas that is not known of the ELR.
-func (p *Partition) IsReplicatedTo(offset int64, minISR int) bool {
-	return !p.UnderMinISR(minISR) && !slices.ContainsFunc(p.followers, func(f Replica) bool {
-		return p.inMaximalISR(f.ID) && f.LogEndOffset < offset
-	})
-}
-
-// advance moves a leader's high watermark and durable offset as far as possible, and returns
-// whether one of them moved.
-func (p *Partition) advance(env *Env) bool {
-	p.timeReplicas(env)
-	if p.UnderMinISR(env.MinISR) || env.AwaitsLineage {
-		return false
-	}
-	hw, durable := p.leo, kept(p.leo, min(p.synced, p.leo), env)
-	for i := range p.followers {
-		f := &p.followers[i]
-		if p.inMaximalISR(f.ID) || f.caughtUp(p.leo, env) && env.Eligible(f.ID, f.BrokerEpoch) && !p.isKeptOut(f, env) {
-			hw, durable = min(hw, f.LogEndOffset), min(durable, kept(f.LogEndOffset, f.SyncedOffset, env))
-		}
-	}
-	if env.Disks == EveryoneWaits {
-		hw = durable
-	}
-	if hw <= p.hw && durable <= p.durable {
-		return false
-	}
-	p.hw, p.durable = max(p.hw, hw), max(p.durable, durable)
-	return true
-}
-
-func (p *Partition) inMaximalISR(id int32) bool {
-	return slices.Contains(p.reg.ISR, id) || p.proposed != nil && slices.Contains(p.proposed.ISR, id)
-}
-
-// Recheck moves the high watermark and the durable offset if the time, the settings or the brokers'
-// states now allow it.
-func (p *Partition) Recheck(env *Env) bool { return p.role == Leader && p.advance(env) }
 
 // Followed reports that a follower's log now ends at leo, and the high watermark that its leader
 // sent. It returns whether the local high watermark moved.

@@ -24,19 +24,19 @@ type batch struct {
 	foreign     bool  // another registry wrote it
 }
 
-// durableBatches returns the whole, durable batches of a fetch that end beyond an offset. If next
-// is beyond the last of them, compaction has removed the offsets in between.
-func durableBatches(f *Fetched, offset int64) (batches []batch, next int64, err error) {
+// committedBatches returns the whole, committed batches of a fetch that end beyond an offset. If
+// next is beyond the last of them, compaction has removed the offsets in between.
+func committedBatches(f *Fetched, offset int64) (batches []batch, next int64, err error) {
 	if len(f.Batches) == 0 {
-		return nil, f.Durable, nil
+		return nil, f.HighWatermark, nil
 	}
 	for b := f.Batches; len(b) >= record.HeaderSize; {
 		h, err := record.ParseHeader(b)
 		if err != nil {
 			return nil, 0, err
 		}
-		if len(b) < h.Size() || h.NextOffset() > f.Durable {
-			return batches, min(h.BaseOffset, f.Durable), nil
+		if len(b) < h.Size() || h.NextOffset() > f.HighWatermark {
+			return batches, min(h.BaseOffset, f.HighWatermark), nil
 		}
 		if h.NextOffset() > offset {
 			batches = append(batches, batch{Header: h, bytes: b[:h.Size()], compacted: h.BaseOffset < f.Compacted})

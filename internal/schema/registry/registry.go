@@ -5,8 +5,8 @@
 //
 // What always holds:
 //
-//   - A state has only records that are as durable as acks=all promises. So no client learns an id
-//     that a failover or a power cut could take back.
+//   - A state has only records below the high watermark. So no client learns an id that
+//     a failover or a power cut could take back.
 //   - The leader decides on the state of its whole log, and appends in the same leader epoch.
 //   - A broker reports a schema as missing only after it has replayed the leader's log to its end,
 //     and the replicas have confirmed that this leader was not replaced.
@@ -84,9 +84,9 @@ type Fetched struct {
 	// was truncated or recreated, or tombstones were removed that the reader has not seen.
 	Reset   bool
 	Batches []byte // the last may be cut off
-	// Durable is the offset below which records have the guarantees of acks=all, and End the log
-	// end offset. Batches may go beyond Durable.
-	Durable, End int64
+	// End is the log end offset. Only a leader of release 0.10.0 sends batches beyond
+	// HighWatermark.
+	HighWatermark, End int64
 }
 
 const (

@@ -168,11 +168,11 @@ func (r *Registry) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// replay applies the durable batches of a fetch.
+// replay applies the committed batches of a fetch.
 func (r *Registry) replay(f *Fetched) error {
 	c := &r.cursor
 	c.TopicID, c.Purged = f.TopicID, f.Purged
-	batches, next, err := durableBatches(f, c.Offset)
+	batches, next, err := committedBatches(f, c.Offset)
 	if err != nil {
 		return err
 	}

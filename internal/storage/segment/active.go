@@ -193,6 +193,20 @@ func (s Sync) Done(err error) error {
 	return s.a.writeIndex(false)
 }
 
+// SyncRecords syncs the .log file and the anchors, from which recovery can derive all other files.
+// Its errors are those of [Sync.Done].
+func (a *Active) SyncRecords() error {
+	s, err := a.BeginSync()
+	if err != nil {
+		return err
+	}
+	if err := s.File.Sync(); err != nil {
+		return s.Done(err)
+	}
+	defer s.pin.Release()
+	return a.syncAnchors(0)
+}
+
 // Complete makes everything durable that the segment's files should hold: what a seal does, and the
 // end of a log that is closed. Nobody may append meanwhile.
 func (a *Active) Complete() error {

@@ -1,0 +1,128 @@
+package replica
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/replica/state"
+)
+
+// With [state.EveryoneWaits] a record is visible only once it is durable. A producer with acks=all
+// starts that sync, and waits for it. One with acks=1 or acks=0 does neither, so readers do both:
+//
+//   - A reader at the end of the log starts the sync of each append: [Partition.NoteReader].
+//   - A reader that arrives after the acknowledgement waits for the sync, or it would miss its own
+//     writes: [Partition.PendingSync].
+//
+// Without readers, such records wait for the leader's background sync.
+
+// syncTimeout is how long readers wait for a high watermark that stands still. After that they get
+// the durable records at once, so a stalled or full disk hides none of them.
+const syncTimeout = 2 * time.Second
+
+// readers is what a leader knows of its readers. All fields change under Partition.mu. The atomic
+// ones let most reads do without that lock.
+type readers struct {
+	// waiting says that a reader has read since the last wake, and may wait for the next append.
+	waiting atomic.Bool
+	// expected is the high watermark that a new reader may count on: the end of records that were
+	// acknowledged from memory, or that an earlier leader may have served.
+	expected atomic.Int64
+	// deadline ends all waits for expected. It is zero if none has begun since the high watermark
+	// last moved.
+	deadline time.Time
+}
+
+// beginLocked notes that a leadership begins at an offset.
+func (r *readers) beginLocked(epochStart int64) {
+	r.expected.Store(epochStart)
+	r.deadline = time.Time{}
+}
+
+// wokenLocked notes that all readers are being woken. Those that still wait will read again.
+func (r *readers) wokenLocked(highWatermarkMoved bool) {
+	r.waiting.Store(false)
+	if highWatermarkMoved {
+		r.deadline = time.Time{}
+	}
+}
+
+// appendedUnawaitedLocked notes an append that ends at an offset, and whose producer waits for no
+// disk. It reports whether to start the sync all the same.
+func (p *Partition) appendedUnawaitedLocked(end int64) (sync bool) {
+	alone := len(p.mu.state.Registration().ISR) == 1
+	// A leader does not see the readers that wait at its followers.
+	sync = p.readers.waiting.Load() || p.set.o.ReadsAtFollowers && !alone || p.config.Load().syncsEachBatch()
+	// With followers, no client can count on a record before its round of replication has ended.
+	if alone || !sync {
+		p.readers.expected.Store(max(end, p.readers.expected.Load()))
+	}
+	return sync
+}
+
+// NoteReader starts the sync of all records that a leader has, and of those that are appended until
+// subscribers are next told of [Committed]. [Partition.Read] calls it. A reader that waits without
+// having read must call it itself. It does not block.
+func (p *Partition) NoteReader() {
+	if p.readers.waiting.Load() {
+		return
+	}
+	var w wakes
+	p.mu.Lock()
+	if p.readers.waiting.Store(true); p.leadsDurablyLocked() {
+		p.wantLocked(p.readers.expected.Load(), &w)
+	}
+	p.mu.Unlock()
+	w.run()
+}
+
+// leadsDurablyLocked reports whether the replica leads, and its high watermark waits for the disks.
+func (p *Partition) leadsDurablyLocked() bool {
+	return p.IsLeader() && p.set.disks(p.config.Load()) == state.EveryoneWaits
+}
+
+// A PendingSync is a sync that a reader has to wait for. The zero value is one that has ended.
+type PendingSync struct {
+	p      *Partition
+	epoch  int32
+	offset int64
+	// Deadline is when the reader goes on without it.
+	Deadline time.Time
+}
+
+// PendingSync starts the sync of the records that a new reader expects and cannot see yet. It does
+// not block. Call it before the read.
+func (p *Partition) PendingSync() (s PendingSync) {
+	if p.readers.expected.Load() <= p.HighWatermark() {
+		return s
+	}
+	var w wakes
+	p.mu.Lock()
+	if p.leadsDurablyLocked() && !p.UnderMinISR() { // else the high watermark does not move
+		if p.readers.deadline.IsZero() {
+			p.readers.deadline = time.Now().Add(syncTimeout)
+		}
+		s = PendingSync{p, p.mu.since, p.readers.expected.Load(), p.readers.deadline}
+		p.wantLocked(s.offset, &w)
+	}
+	p.mu.Unlock()
+	w.run()
+	return s
+}
+
+// HasEnded reports whether the reader need not wait any more. Before the deadline, a subscription
+// to [Committed] fires when that changes.
+func (s PendingSync) HasEnded(now time.Time) bool {
+	return s.p == nil || s.p.HighWatermark() >= s.offset || !now.Before(s.Deadline) || !s.p.IsLeader()
+}
+
+// Await returns when the sync has ended, or ctx has.
+func (s PendingSync) Await(ctx context.Context) {
+	if s.HasEnded(time.Now()) {
+		return
+	}
+	ctx, cancel := context.WithDeadline(ctx, s.Deadline)
+	defer cancel()
+	_ = s.p.AwaitDurable(ctx, s.epoch, s.offset) // the reader gets what is durable, or its own error
+}

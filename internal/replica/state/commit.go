@@ -1,0 +1,76 @@
+package state
+
+import "slices"
+
+// A DiskWait says who waits until records are on the disks of the in-sync replicas.
+type DiskWait uint8
+
+// The values of DiskWait.
+const (
+	// NobodyWaits is ottla.acks.durable=false: the durable offset is the high watermark, which goes
+	// by the replicas' memory, as in Apache Kafka.
+	NobodyWaits DiskWait = iota
+	// AcksAllWaits is for a cluster with brokers of Apache Kafka. Only producers with acks=all and
+	// coordinators wait. Consumers would gain no guarantee, since those brokers do not sync.
+	AcksAllWaits
+	// EveryoneWaits is the default: the high watermark is the durable offset. That bounds all that
+	// Kafka bounds by the high watermark: fetches at leaders and followers, the last stable offset,
+	// ListOffsets, DeleteRecords, retention, compaction and tiered copies. None of them can see an
+	// offset that a power failure would give to another record.
+	EveryoneWaits
+)
+
+// kept returns up to where a replica keeps its records, as acks=all means it. The replica's log
+// ends at leo and is on the disk up to synced.
+func kept(leo, synced int64, env *Env) int64 {
+	if env.Disks == NobodyWaits {
+		return leo
+	}
+	return synced
+}
+
+// UnderMinISR reports whether the committed ISR is smaller than min.insync.replicas. If the
+// partition has fewer replicas than that, their number counts instead.
+func (p *Partition) UnderMinISR(minISR int) bool {
+	return len(p.reg.ISR) < min(minISR, len(p.reg.Replicas))
+}
+
+// IsReplicatedTo reports whether each replica that may be elected is known to have reached an
+// offset of a leader's log. Below min.insync.replicas that is not known of the ELR.
+func (p *Partition) IsReplicatedTo(offset int64, minISR int) bool {
+	return !p.UnderMinISR(minISR) && !slices.ContainsFunc(p.followers, func(f Replica) bool {
+		return p.inMaximalISR(f.ID) && f.LogEndOffset < offset
+	})
+}
+
+// advance moves a leader's high watermark and durable offset as far as possible, and returns
+// whether one of them moved.
+func (p *Partition) advance(env *Env) bool {
+	p.timeReplicas(env)
+	if p.UnderMinISR(env.MinISR) || env.AwaitsLineage {
+		return false
+	}
+	hw, durable := p.leo, kept(p.leo, min(p.synced, p.leo), env)
+	for i := range p.followers {
+		f := &p.followers[i]
+		if p.inMaximalISR(f.ID) || f.caughtUp(p.leo, env) && env.Eligible(f.ID, f.BrokerEpoch) && !p.isKeptOut(f, env) {
+			hw, durable = min(hw, f.LogEndOffset), min(durable, kept(f.LogEndOffset, f.SyncedOffset, env))
+		}
+	}
+	if env.Disks == EveryoneWaits {
+		hw = durable
+	}
+	if hw <= p.hw && durable <= p.durable {
+		return false
+	}
+	p.hw, p.durable = max(p.hw, hw), max(p.durable, durable)
+	return true
+}
+
+func (p *Partition) inMaximalISR(id int32) bool {
+	return slices.Contains(p.reg.ISR, id) || p.proposed != nil && slices.Contains(p.proposed.ISR, id)
+}
+
+// Recheck moves the high watermark and the durable offset if the time, the settings or the brokers'
+// states now allow it.
+func (p *Partition) Recheck(env *Env) bool { return p.role == Leader && p.advance(env) }
