@@ -73,6 +73,13 @@ func (s *Segment) nextRestored(sc *scanner, pos, due int64) (h record.Header, da
 	if h, damage, err = sc.next(pos, due); err != nil || damage == nil {
 		return h, damage, err
 	}
+	// A marker's length has one byte that is not zero. If the offset is gone too, a crash has torn
+	// the write, and may have taken the leader epoch with it.
+	if sc.unsynced != nil && sc.unsynced(due) {
+		if torn, err := sc.zeros(pos, min(pos+lengthEnd, sc.end)); torn || err != nil {
+			return h, damage, err
+		}
+	}
 	if restored, err := s.restoreMarker(sc.f, pos); err != nil || !restored {
 		return h, damage, err
 	}

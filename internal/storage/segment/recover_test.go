@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"log/slog"
 	"syscall"
 	"testing"
 
@@ -36,5 +37,26 @@ func TestTruncationEndsAtFailedIndex(t *testing.T) {
 		if log, err := vfs.ReadFile(fsys, a.Path(LogSuffix)); err != nil || int64(len(log)) != torn {
 			t.Errorf("%s: the .log file has %d bytes, want %d; error %v", suffix, len(log), torn, err)
 		}
+	}
+}
+
+// A crash takes the offset, the length and the leader epoch of an unsynced marker. Only one byte of
+// the length differs, but this is a torn write and not corruption to repair.
+func TestTornMarker(t *testing.T) {
+	var content []byte
+	for size := 0; len(content) != sectorSize-magicPos; size++ {
+		content, _ = batchAt(t, 0, make([]byte, size))
+	}
+	next, _ := batchAt(t, 2, nil)
+	content = append(record.AppendEndTxnBatch(content, 7, 0, record.EndTxnMarker{}, 1000), next...)
+	clear(content[sectorSize-magicPos : sectorSize])
+	f := Files{FS: newMem(t), Dir: dir}
+	if err := vfs.WriteFileAtomic(f.FS, f.Path(LogSuffix), content); err != nil {
+		t.Fatal(err)
+	}
+	cache := NewCache(4, slog.New(slog.DiscardHandler))
+	_, end, damage, err := Recover(Recovery{Files: f, Cache: cache, Interval: 200, Size: int64(len(content)), Durable: 1, Batch: func(*record.Header) {}})
+	if end != 1 || len(damage) > 0 || err != nil {
+		t.Errorf("the log ends at %d, with corruption %v and error %v; want 1", end, damage, err)
 	}
 }
