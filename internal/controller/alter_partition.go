@@ -58,6 +58,9 @@ func (t *turn) alterISR(req *kmsg.AlterPartitionRequest, rt *kmsg.AlterPartition
 	}
 	c := t.change(topic, rp.Partition)
 	c.isr, c.recovery = isr, metadata.RecoveryState(rp.LeaderRecoveryState)
+	if p.LeaderRecoveryState == metadata.Recovered { // the end of a recovery is not a release
+		c.awaitsRelease = false
+	}
 	if r := c.record(); r != nil {
 		t.emit(r)
 	}

@@ -75,11 +75,11 @@ func (b *ballot) winner() (best report, ok bool) {
 	return best, true
 }
 
-// incompleteWinner returns the best member where none is intact. It leads only if no replica is
-// known to have more: that one would truncate its log to the winner's.
+// incompleteWinner returns the best member where none is intact. It leads only if all replicas have
+// reported and none has more: that one would truncate its log to the winner's.
 func (b *ballot) incompleteWinner() (best report, ok bool) {
 	best, ok = b.best(func(r report) bool { return slices.Contains(b.members, r.broker) })
-	if !ok || !b.heard(b.members) || !b.heard(b.replicas) && !b.timedOut() {
+	if !ok || !b.heard(b.replicas) {
 		return report{}, false
 	}
 	return best, !slices.ContainsFunc(b.reports, func(r report) bool { return r.compare(best) > 0 })

@@ -56,7 +56,7 @@ func TestBestLog(t *testing.T) {
 		{name: "the longest has a hole, without durable acks", logs: [3]string{"", "0@0 ..9 corrupt", "0@0 ..5"}, volatile: true, want: 2},
 		{name: "incomplete, and a member is absent", logs: [3]string{"0@0 ..1", "0@0 ..9 incomplete", ""}, waited: time.Hour, want: waits},
 		{name: "all incomplete", logs: [3]string{"0@0 ..1", "0@0 ..4 incomplete", "0@0 ..5 incomplete"}, want: 3},
-		{name: "all incomplete, and an outsider is absent", logs: [3]string{"", "0@0 ..4 incomplete", "0@0 ..5 incomplete"}, want: waits},
+		{name: "all incomplete, and an outsider is absent", logs: [3]string{"", "0@0 ..4 incomplete", "0@0 ..5 incomplete"}, waited: time.Hour, want: waits},
 		{name: "all incomplete, and an outsider has more", logs: [3]string{"0@0 ..9", "0@0 ..4 incomplete", "0@0 ..5 incomplete"}, waited: time.Hour, want: waits},
 		{name: "a member has no log", logs: [3]string{"", "0@0 ..9", "..-1 incomplete"}, want: 2},
 		{name: "no member has a log", logs: [3]string{"..-1 incomplete", "..-1 incomplete", "..-1 incomplete"}, waited: time.Hour, want: waits},

@@ -29,16 +29,18 @@ const nobody int32 = -1
 // fields begin as the partition is now; the caller sets what is to change. Source: Kafka's
 // PartitionChangeBuilder; KIP-966 for the ELR.
 type change struct {
-	topicID   uuid.UUID
-	id        int32
-	was       *metadata.Partition
-	level     protocol.MetadataVersion
-	useELR    bool
-	recovers  bool // leader recovery is in force, see report_log_ends.go
-	minISR    int
-	mode      election
-	mayLead   func(broker int32) bool
-	directory func(broker int32) uuid.UUID // the log directory of a new replica
+	topicID  uuid.UUID
+	id       int32
+	was      *metadata.Partition
+	level    protocol.MetadataVersion
+	useELR   bool
+	recovers bool // leader recovery is in force, see report_log_ends.go
+	// awaitsRelease says that a leader commits alone only after it has asked to, see keepsMembers.
+	awaitsRelease bool
+	minISR        int
+	mode          election
+	mayLead       func(broker int32) bool
+	directory     func(broker int32) uuid.UUID // the log directory of a new replica
 
 	replicas, isr, adding, removing []int32
 	elr, lastKnown                  []int32
@@ -61,7 +63,7 @@ func (t *turn) change(topic *metadata.Topic, id int32) *change {
 		minISR: t.minISR(topic.Name), directory: t.directory,
 		replicas: p.Replicas, isr: p.ISR, adding: p.Adding, removing: p.Removing, elr: p.ELR, lastKnown: p.LastKnownELR,
 		recovery: p.LeaderRecoveryState, uncleanShutdown: nobody, emptied: nobody, recovered: nobody, mode: electOnline,
-		awaitsReports: t.recoversLeaders(), best: nobody,
+		awaitsReports: t.recoversLeaders(), best: nobody, awaitsRelease: t.awaitsRelease(),
 	}
 	c.mayLead = func(broker int32) bool {
 		return t.active(broker) && t.image().Broker(broker).HasLogDir(c.directoryOf(broker))
@@ -167,15 +169,15 @@ func (c *change) needs(replicas []int32) bool {
 	return len(left) < min(len(complete), c.minISR, len(without(c.replicas, replicas...)))
 }
 
-// keepELR puts replicas that leave the ISR into the ELR, while the ISR is smaller than
-// min.insync.replicas. The high watermark does not move then, so they hold everything that was
+// keepELR puts replicas that leave the ISR into the ELR, while the high watermark cannot move. They
+// hold everything that was
 // acknowledged. One that may have lost records since goes to the last known ELR instead, from which
 // only leader recovery elects.
 func (c *change) keepELR() {
 	if !c.useELR {
 		return
 	}
-	if c.enoughInSync() {
+	if !c.keepsMembers() {
 		c.elr, c.lastKnown = nil, nil
 		return
 	}
@@ -193,8 +195,16 @@ func (c *change) keepELR() {
 	c.elr, c.lastKnown = elr, without(within(known, c.replicas), c.emptied)
 }
 
-// enoughInSync reports whether the ISR is large enough for the high watermark to move.
-func (c *change) enoughInSync() bool { return len(c.isr) >= min(c.minISR, len(c.replicas)) }
+// keepsMembers reports whether the replicas that leave the ISR stay members of a leader recovery,
+// because the high watermark cannot move without them.
+//
+// That is so below min.insync.replicas. It is also so if the controller leaves one of three or more
+// replicas in the ISR, until that one releases the others with AlterPartition. After a crash of
+// all, the last in the ISR is the one that has not come back. The missing release then proves that
+// it has acknowledged nothing alone. With two replicas each failover would need a release.
+func (c *change) keepsMembers() bool {
+	return len(c.isr) < min(c.minISR, len(c.replicas)) || c.awaitsRelease && len(c.isr) == 1 && len(c.replicas) >= 3
+}
 
 // elect chooses the leader, and sets it in r if it is a new one.
 func (c *change) elect(r *records.PartitionChangeRecord) {
@@ -209,7 +219,7 @@ func (c *change) elect(r *records.PartitionChangeRecord) {
 		// before it has caught up. After a recovery they still have what was acknowledged.
 		members := slices.Concat(c.lastKnown, c.elr)
 		c.isr, c.elr, c.lastKnown = []int32{leader}, nil, nil
-		if leader == c.recovered && !c.enoughInSync() {
+		if leader == c.recovered && c.keepsMembers() {
 			c.lastKnown = without(members, leader)
 		}
 		c.recovery = metadata.Recovering

@@ -184,7 +184,7 @@ func (b *broker) register() {
 	req := registrationOf(b.id, 0)
 	req.IncarnationID, req.PreviousBrokerEpoch, req.LogDirs = b.incarnation, b.previous, [][16]byte{b.disk.dir}
 	if b.m.recovery {
-		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: protocol.FeatureOttla, MaxSupportedVersion: int16(protocol.OttlaVersion1)})
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: protocol.FeatureOttla, MaxSupportedVersion: int16(protocol.OttlaVersionLatest)})
 	}
 	if b.m.logDirs > 1 {
 		req.LogDirs = append(req.LogDirs, dir(b.id, 0))
@@ -248,6 +248,7 @@ func (b *broker) apply(img *metadata.Image) {
 	b.followLineage(now)
 	env := b.env()
 	r := state.Registration{Replicas: now.Replicas, ISR: now.ISR, Leader: now.Leader, LeaderEpoch: now.LeaderEpoch, PartitionEpoch: now.PartitionEpoch}
+	r.HasELR = len(now.ELR)+len(now.LastKnownELR) > 0 && b.image.OttlaVersion() >= protocol.OttlaVersion2
 	b.p.Become(r, b.disk.end(), b.disk.synced, &env)
 	if now != was && now.Leader == b.id && now.LeaderRecoveryState == metadata.Recovering { // nothing is left to recover
 		b.propose(&state.Proposal{ISR: now.ISR, LeaderEpoch: now.LeaderEpoch, PartitionEpoch: now.PartitionEpoch})
@@ -327,6 +328,7 @@ func (b *broker) produce(acksAll bool) {
 	}
 	env := b.env()
 	b.p.Appended(b.disk.end(), &env)
+	b.propose(b.p.Release(&env))
 }
 
 // flush syncs the log, and writes the high watermark's checkpoint.
@@ -374,6 +376,7 @@ func (b *broker) recheck() {
 	env := b.env()
 	b.p.Recheck(&env)
 	b.propose(b.p.Expand(&env))
+	b.propose(b.p.Release(&env))
 }
 
 func (b *broker) propose(p *state.Proposal) {

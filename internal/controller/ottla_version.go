@@ -8,27 +8,24 @@ import (
 	"ottla/internal/protocol/records"
 )
 
-// obsoleteControllers returns the registered controllers that have no vote and do not support the
-// latest ottla.version. They were removed from the quorum, or belonged to Apache Kafka's. Their
+// obsoleteControllers returns the registered controllers that have no vote and do not support a
+// level of ottla.version. They were removed from the quorum, or belonged to Apache Kafka's. Their
 // registrations would keep the level from being in force.
-func (t *turn) obsoleteControllers() (ids []int32) {
+func (t *turn) obsoleteControllers(level protocol.OttlaVersion) (ids []int32) {
 	if t.version < protocol.ControllerUnregistrationSince {
 		return nil
 	}
 	for c := range t.image().Controllers() {
-		if !supports(c.Features, protocol.OttlaVersionLatest) && !slices.Contains(t.voters(), c.ID) {
+		if !supports(c.Features, level) && !slices.Contains(t.voters(), c.ID) {
 			ids = append(ids, c.ID)
 		}
 	}
 	return ids
 }
 
-// dropObsoleteControllers unregisters the obsoleteControllers, once a level is finalized.
+// dropObsoleteControllers unregisters the obsoleteControllers of the finalized level.
 func (t *turn) dropObsoleteControllers() {
-	if t.image().OttlaVersion() == 0 {
-		return
-	}
-	for _, id := range t.obsoleteControllers() {
+	for _, id := range t.obsoleteControllers(t.image().OttlaVersion()) {
 		t.emit(&records.UnregisterControllerRecord{ControllerID: id})
 	}
 }
@@ -37,7 +34,7 @@ func (t *turn) dropObsoleteControllers() {
 // without a registration is one: earlier releases register only when they become active.
 func (t *turn) nodesBelow(level protocol.OttlaVersion) []int32 {
 	below := t.image().NodesBelow(level)
-	for _, id := range t.obsoleteControllers() {
+	for _, id := range t.obsoleteControllers(level) {
 		if b := t.image().Broker(id); b == nil || supports(b.Features, level) {
 			below = without(below, id)
 		}

@@ -46,6 +46,13 @@ func (rs recoveries) electedIntact(id topicpartition.ByID, leaderEpoch int32) bo
 // recoversLeaders reports whether leader recovery is in force. If not, the last leader is elected.
 func (t *turn) recoversLeaders() bool { return t.elr() && t.image().Supports(protocol.OttlaVersion1) }
 
+// awaitsRelease reports whether a partition with min.insync.replicas=1 keeps a second member, see
+// [change.keepsMembers]. Without durable acks a recovery needs all members, and would only wait for
+// one more.
+func (t *turn) awaitsRelease() bool {
+	return t.image().Supports(protocol.OttlaVersion2) && t.setting("ottla.acks.durable", metadata.ClusterDefaults) == "true"
+}
+
 // reportLogEnds notes a broker's logs, and elects leaders for the partitions that can have one now.
 // It also grants withdrawals and records lineages, which need no ELR.
 func (t *turn) reportLogEnds(req *protocol.ReportLogEndsRequest) answer {

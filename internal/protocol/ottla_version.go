@@ -14,8 +14,11 @@ const (
 	// Brokers that support it also know the fencing and the grace time of tiered storage, whether
 	// it is finalized or not.
 	OttlaVersion1 OttlaVersion = 1
+	// OttlaVersion2: a leader commits nothing while its partition has an ELR or a last known ELR.
+	// So the controller can keep those with min.insync.replicas=1 too.
+	OttlaVersion2 OttlaVersion = 2
 
-	OttlaVersionLatest = OttlaVersion1
+	OttlaVersionLatest = OttlaVersion2
 )
 
 // NodeFeatures returns what a node of ottla registers with: [Features], and then ottla.version. The

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
@@ -70,7 +71,7 @@ func (p *Partition) stepLocked(target *metadata.Partition, w *wakes) {
 	env := p.env()
 	was, wasLeader := p.mu.state.Registration(), p.mu.state.Role() == state.Leader
 	synced := p.mu.log.DurableOffset() // before the end, as it may move meanwhile
-	p.mu.state.Become(registration(target), p.mu.log.End().Offset, synced, &env)
+	p.mu.state.Become(p.registration(target), p.mu.log.End().Offset, synced, &env)
 	interrupted := target.LeaderEpoch > was.LeaderEpoch+1 // another broker may have led in between
 	if p.mu.state.Role() == state.Leader && (!wasLeader || interrupted) {
 		p.mu.since = target.LeaderEpoch
@@ -122,8 +123,13 @@ func (p *Partition) showLocked() {
 	p.view.Store(v)
 }
 
-func registration(m *metadata.Partition) state.Registration {
-	return state.Registration{Replicas: m.Replicas, ISR: m.ISR, Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch}
+// registration returns what package state needs of a partition's metadata.
+func (p *Partition) registration(m *metadata.Partition) state.Registration {
+	return state.Registration{
+		Replicas: m.Replicas, ISR: m.ISR, Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
+		// The level need not be in force: an ELR outlasts the registration of an Apache node.
+		HasELR: len(m.ELR)+len(m.LastKnownELR) > 0 && p.set.Image().OttlaVersion() >= protocol.OttlaVersion2,
+	}
 }
 
 // openRetry is how long a replica waits to be opened or prepared again for which there were no
@@ -276,6 +282,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if err == nil {
 		p.whole = true
 		p.withdrawn.Store(false)
+		p.probing.Store(p.mustProbe(log, target))
 	}
 	return err
 }
@@ -289,6 +296,7 @@ func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition) 
 	if err := log.LimitCompactionMarks(); err != nil {
 		return err
 	}
+	log.EndDoubt()
 	end := log.End().Offset
 	if p.config.Load().isDurable() {
 		log.SyncTo(end) // an earlier leader may have acknowledged it
@@ -316,10 +324,7 @@ func (p *Partition) prepareFollower(log *storage.Log, target *metadata.Partition
 		return nil
 	}
 	if !p.whole || p.withdrawn.Load() {
-		if err := p.cutAtDamage(log, target); err != nil {
-			return err
-		}
-		return p.resetEmptyLog(log, target)
+		return p.cutAtDamage(log, target)
 	}
 	return nil
 }
@@ -377,6 +382,7 @@ func (p *Partition) settled(target *metadata.Partition) bool {
 	if now.Leader == p.set.nodeID && now.LeaderRecoveryState == metadata.Recovering && p.set.o.Recovered != nil {
 		p.set.o.Recovered(p.topicID, p.id, now)
 	}
+	p.recheck() // a new leader may have to release the ELR
 	if len(log.Damage()) > 0 {
 		p.mendSoon()
 	}

@@ -21,13 +21,19 @@ func (p *Partition) next(epoch int32, err error, diverging bool) state.Action {
 }
 
 // position returns what a follower's fetch says of its log. ok is false if it does not follow in
-// the given leader epoch.
-func (p *Partition) position(epoch int32) (at fetcher.Position, ok bool) {
+// the given leader epoch. verified is that of [following].
+func (p *Partition) position(epoch int32, verified bool) (at fetcher.Position, ok bool) {
 	log, err := p.follower(epoch)
 	if err != nil {
 		return at, false
 	}
+	if p.probing.Load() {
+		return fetcher.Position{LeaderEpoch: epoch, LastEpoch: storage.UnknownEpoch}, true
+	}
 	at.LeaderEpoch, at.Synced = epoch, log.DurableOffset() // before the end, as it may move meanwhile
+	if !verified {
+		at.Synced = min(at.Synced, keptUnverified(log))
+	}
 	at.Offset, at.LogStart, at.LastEpoch = log.End().Offset, log.ReadableStart(), log.LatestEpoch()
 	if log.IsTiered() && at.LogStart > p.HighWatermark() {
 		// The log may diverge below that offset, which the leader would no longer suspect.

@@ -31,7 +31,7 @@ func (g *following) key() topicpartition.ByID {
 }
 
 // Position implements [fetcher.Sink].
-func (g *following) Position() (fetcher.Position, bool) { return g.p.position(g.epoch) }
+func (g *following) Position() (fetcher.Position, bool) { return g.p.position(g.epoch, g.verified) }
 
 // Handle implements [fetcher.Sink].
 func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) fetcher.Next {
@@ -41,7 +41,11 @@ func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 		f.flushing = append(f.flushing, g)
 	}
 	err := kerr.ErrorForCode(rp.ErrorCode)
-	switch g.p.next(g.epoch, err, rp.DivergingEpoch.EndOffset >= 0) {
+	action := g.p.next(g.epoch, err, rp.DivergingEpoch.EndOffset >= 0)
+	if g.p.probing.Load() && action != state.Rest && action != state.Stop {
+		return g.after(g.endProbe(ctx, rp))
+	}
+	switch action {
 	case state.Append:
 		err = g.p.appendFetched(g, told, rp)
 		if err == nil && syncTo > 0 {

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"ottla/internal/metadata"
 	"ottla/internal/replica/state"
 )
@@ -30,7 +32,7 @@ func (c ISRChange) Committed(answer *metadata.Partition) {
 	p.mu.Lock()
 	if p.mu.gone == nil && p.mu.ready == nil {
 		env, was := p.env(), p.mu.state.Registration()
-		moved := p.mu.state.Committed(registration(answer), &env)
+		moved := p.mu.state.Committed(p.registration(answer), &env)
 		p.countISRLocked(was)
 		p.showLocked()
 		if moved {
@@ -88,9 +90,8 @@ func (p *Partition) recheck() {
 		if p.mu.state.Recheck(&env) {
 			p.movedLocked(&w)
 		}
-		if change = p.mu.state.Expand(&env); change == nil {
-			change = p.mu.state.Evict(&env)
-		}
+		// Once one of them has made a proposal, the others make none.
+		change = cmp.Or(p.mu.state.Expand(&env), p.mu.state.Evict(&env), p.mu.state.Release(&env))
 	}
 	p.mu.Unlock()
 	w.run()

@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/storage"
 )
 
 // A new leader whose uncommitted records may have a rival of a later leader epoch reports its
@@ -39,12 +40,15 @@ func (p *Partition) neededLineageLocked(target *metadata.Partition) *metadata.Li
 	}
 	// It replaces an earlier lineage, so it goes back to the last committed batch.
 	l := &metadata.Lineage{LeaderEpoch: target.LeaderEpoch}
-	for _, e := range lastEpochs(p.mu.log.EpochsBetween(hw-1, end)) {
+	epochs := p.mu.log.EpochsBetween(hw-1, end)
+	for _, e := range lastEpochs(epochs) {
 		if e.Epoch < target.LeaderEpoch {
 			l.Epochs = append(l.Epochs, e.Epoch)
 		}
 	}
-	if !l.HasGap() {
+	// The gap that an earlier lineage leaves in this log may lie before the last epochs.
+	excluded := slices.ContainsFunc(epochs, func(e storage.EpochStart) bool { return target.Lineage.Excludes(e.Epoch) })
+	if !l.HasGap() && !excluded {
 		return nil
 	}
 	return l

@@ -50,3 +50,29 @@ func TestLeaderAwaitsLineage(t *testing.T) {
 		})
 	}
 }
+
+// A lineage excludes a batch that the leader is about to commit. It is replaced, although the last
+// epochs of the log have no gap.
+func TestLeaderReplacesLineageThatExcludesItsBatch(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil, "/d")
+	f.apply(metadata.OttlaVersionRecord(protocol.OttlaVersion1))
+	p := f.lead([]int32{1, 2}, []int32{1, 2})
+	elect := func(leader int32) {
+		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = leader }))
+		f.ready(topicA)
+	}
+	f.append(p, "in epoch 0")
+	elect(1)
+	f.append(p, "in epoch 1")
+	elect(2)
+	f.apply(metadata.LineageRecord(topicA, 0, &metadata.Lineage{LeaderEpoch: 2, Epochs: []int32{0}}))
+	for range reportedEpochs + 1 {
+		elect(1)
+		f.append(p, "later")
+	}
+	f.fetch(p, 2, p.LogEndOffset(), -1)
+	f.sees(p, ReadUncommitted)
+	if reports, _ := f.set.LogEnds(); len(reports) != 1 {
+		t.Errorf("reports %+v, want a lineage", reports)
+	}
+}

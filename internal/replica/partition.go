@@ -67,6 +67,8 @@ type Partition struct {
 	// has.
 	withdrawn atomic.Bool
 	givenUp   atomic.Pointer[givenUp]
+	// probing: the follower has yet to compare its log start with its leader's, see mustProbe.
+	probing atomic.Bool
 	// cutIsTiered: the log was not truncated for its mirror, see [ErrCutIsTiered].
 	cutIsTiered atomic.Bool
 	// lastResort is 1 plus the leader epoch for which the log was last elected as incomplete.
@@ -350,8 +352,10 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 	} else {
 		group.appended = append(group.appended, p)
 	}
+	release := p.mu.state.Release(&env)
 	p.mu.Unlock()
 	w.run()
+	p.propose(release)
 	return nil
 }
 

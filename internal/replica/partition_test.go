@@ -157,7 +157,7 @@ func TestFollowing(t *testing.T) {
 	// The next leader does not have c.
 	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = 2 }))
 	f.ready(topicA)
-	told, _ := p.position(1)
+	told, _ := p.position(1, true)
 	f.ok(p.truncate(1, told, state.EpochEnd{Epoch: 0, Offset: 2}, 0))
 	if to := p.LogEndOffset(); to != 2 {
 		t.Errorf("truncated to %d, want 2", to)

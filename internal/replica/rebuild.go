@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica/fetcher"
@@ -100,7 +99,7 @@ func (p *Partition) admit(g *following, told fetcher.Position, leaderStart int64
 	end, own := log.End().Offset, log.CompactionMarks()
 	p.copy.purged = leader.Purged
 	if end > leaderStart && end >= max(own.Compacted, leader.Compacted) { // the usual case
-		p.copy.lease, g.verified = leader.Lease, true
+		g.admitted(log, leader.Lease)
 		return nil
 	}
 	if !stillEnds(log, told) || end < leader.Purged && leader.Lease == 0 {
@@ -116,11 +115,37 @@ func (p *Partition) admit(g *following, told fetcher.Position, leaderStart int64
 		}
 		return errFetchAgain
 	}
+	if c.Electable && end < c.Compacted {
+		// The log has all committed records, so its mark is a guess that replaced a corrupt one. It
+		// would have the log discarded later, perhaps while the follower joins the ISR again.
+		if err := log.LimitCompactionMarks(); err != nil {
+			return err
+		}
+	}
 	if err := log.InheritCompactionMarks(storage.CompactionMarks{Compacted: leader.Compacted, Purged: leader.Purged}); err != nil {
 		return err
 	}
-	p.copy.lease, g.verified = leader.Lease, true
+	g.admitted(log, leader.Lease)
 	return nil
+}
+
+// admitted notes that the leader continues the log. The caller holds Partition.following.
+func (g *following) admitted(log *storage.Log, lease uint64) {
+	if !g.verified {
+		log.EndDoubt()
+	}
+	g.p.copy.lease, g.verified = lease, true
+}
+
+// keptUnverified returns the offset up to which a follower may report a log as durable that its
+// leader has not continued yet. The leader may commit by that report, or add the follower to the
+// ISR. But a leader recovery leaves a doubted batch out, and the first response may discard a log
+// that ends below its compaction mark.
+func keptUnverified(log *storage.Log) int64 {
+	if log.End().Offset < log.CompactionMarks().Compacted {
+		return 0
+	}
+	return log.DoubtedFrom()
 }
 
 // rebuild empties a follower's log, and starts it at the leader's log start offset. The caller
@@ -192,27 +217,4 @@ func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.
 		return err
 	}
 	return log.NoteForeignCompaction() // the leader is Apache Kafka, or an older ottla
-}
-
-// resetEmptyLog has a follower's log begin at offset 0 if it has neither records nor a leader
-// epoch. Its first fetch then takes it to the leader's log start offset. The replica must be in
-// neither the ISR nor the ELR.
-//
-// The leader cannot compare such a log with its own. Without durable acks, or in an earlier
-// release, a power failure may have kept a trim here and taken the trimmed records everywhere. The
-// leader has then given their offsets to other records, which this log start would delete.
-//
-// A member of a leader recovery keeps its log start, since nothing was committed without it. So
-// does a tiered log, whose start is the same for all replicas.
-func (p *Partition) resetEmptyLog(log *storage.Log, target *metadata.Partition) error {
-	start := log.StartOffset()
-	if start == 0 || start < log.End().Offset || log.LatestEpoch() != storage.UnknownEpoch ||
-		log.IsTiered() || slices.Contains(target.LastKnownELR, p.set.nodeID) {
-		return nil
-	}
-	if err := log.TruncateFullyAndStartAt(0); err != nil {
-		return err
-	}
-	p.cut(log, true)
-	return nil
 }

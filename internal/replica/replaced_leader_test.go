@@ -48,7 +48,7 @@ func sendWhileReplaced(t *testing.T, epoch int32) []byte {
 
 	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = 2 }))
 	f.ready(topicA)
-	told, _ := p.position(2)
+	told, _ := p.position(2, true)
 	f.ok(p.truncate(2, told, state.EpochEnd{Epoch: 0, Offset: 0}, 0))
 	for offset, value := range []string{"new 0", "new 1"} {
 		b, _ := batch(1000, value)

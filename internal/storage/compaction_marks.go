@@ -197,7 +197,8 @@ func (l *Log) NoteSourceCompaction(sourceEnd, batchesEnd int64) error {
 }
 
 // LimitCompactionMarks lowers the marks to the log end. A new leader calls it: the records that it
-// lacks are lost, and others get their offsets. Errors are those of a failed disk.
+// lacks are lost, and others get their offsets. So does a follower that has all committed records.
+// Errors are those of a failed disk.
 func (l *Log) LimitCompactionMarks() error { return l.LimitCompactionMarksTo(math.MaxInt64) }
 
 // LimitCompactionMarksTo is LimitCompactionMarks for a log that is about to be truncated to offset,

@@ -141,6 +141,10 @@ func (l *Log) DoubtedFrom() int64 {
 	return d.Offset
 }
 
+// EndDoubt accepts the leader epoch of the last batch. A replica calls it before the batch can be
+// committed: when it leads, or when its leader has the same epoch there.
+func (l *Log) EndDoubt() { l.doubted.Store(nil) }
+
 // LimitEpoch tells the log the highest leader epoch in which its partition can have been written.
 // If a crash has left a last batch whose epoch nothing confirms and that is higher, the field is
 // corrupt: it gets the epoch before, or newest if there is none. Errors are those of the disk.

@@ -35,10 +35,31 @@ func (p *Partition) UnderMinISR(minISR int) bool {
 	return len(p.reg.ISR) < min(minISR, len(p.reg.Replicas))
 }
 
+// mayCommit reports whether the registration lets the high watermark move: only members of the ISR
+// can be elected, and there are enough of them.
+func (p *Partition) mayCommit(minISR int) bool { return !p.UnderMinISR(minISR) && !p.reg.HasELR }
+
+// Release returns a proposal that empties the ELR and the last known ELR, or nil. It has the
+// unchanged ISR.
+//
+// With min.insync.replicas=1 a leader may commit alone. But the controller also leaves one replica
+// in the ISR when all have crashed, and it would then have to wait for that very one. So it keeps
+// the others electable until the leader releases them. The leader does that when it has records to
+// commit, or else after replica.lag.time.max.ms, so that its own restart need not wait for them.
+func (p *Partition) Release(env *Env) *Proposal {
+	if !p.reg.HasELR || p.role != Leader || p.proposed != nil || p.UnderMinISR(env.MinISR) {
+		return nil
+	}
+	if p.durable == p.leo && env.Now-p.elrSince <= env.LagMax {
+		return nil
+	}
+	return p.propose(p.reg.ISR)
+}
+
 // IsReplicatedTo reports whether each replica that may be elected is known to have reached an
-// offset of a leader's log. Below min.insync.replicas that is not known of the ELR.
+// offset of a leader's log. That is not known of the ELR.
 func (p *Partition) IsReplicatedTo(offset int64, minISR int) bool {
-	return !p.UnderMinISR(minISR) && !slices.ContainsFunc(p.followers, func(f Replica) bool {
+	return p.mayCommit(minISR) && !slices.ContainsFunc(p.followers, func(f Replica) bool {
 		return p.inMaximalISR(f.ID) && f.LogEndOffset < offset
 	})
 }
@@ -47,7 +68,7 @@ func (p *Partition) IsReplicatedTo(offset int64, minISR int) bool {
 // whether one of them moved.
 func (p *Partition) advance(env *Env) bool {
 	p.timeReplicas(env)
-	if p.UnderMinISR(env.MinISR) || env.AwaitsLineage {
+	if !p.mayCommit(env.MinISR) || env.AwaitsLineage {
 		return false
 	}
 	hw, durable := p.leo, kept(p.leo, min(p.synced, p.leo), env)

@@ -8,7 +8,8 @@
 //   - It never goes back.
 //   - It does not pass a replica of the maximal ISR, which is the committed ISR together with the
 //     proposed one (KIP-497). It does not pass a replica that is about to join the ISR either.
-//   - It does not move while the committed ISR is smaller than min.insync.replicas (KIP-966).
+//   - It does not move while the committed ISR is smaller than min.insync.replicas (KIP-966), or
+//     while a replica outside the ISR may be elected.
 //
 // The same holds for the durable offset, below which records are on the disks of those replicas. A
 // replica joins the ISR only when its disk has everything below the durable offset. So each member
@@ -34,6 +35,9 @@ type Registration struct {
 	Replicas, ISR               []int32 // broker ids; nobody changes these slices
 	Leader                      int32   // -1 for none
 	LeaderEpoch, PartitionEpoch int32
+	// HasELR says that the ELR or the last known ELR has a replica. The controller counts on that
+	// one having all committed records. See [Partition.Release].
+	HasELR bool
 }
 
 // An Env holds the time, the settings and the state of the brokers at the moment of an event.
@@ -133,6 +137,7 @@ type Partition struct {
 	wanted    int64
 	followers []Replica // of a leader: all other replicas
 	proposed  *Proposal
+	elrSince  int64 // ms; since when reg.HasELR is set
 	ownDisk   stopwatch
 	timing    bool // a stopwatch runs
 }
@@ -203,6 +208,9 @@ func (p *Partition) Become(r Registration, leo, synced int64, env *Env) bool {
 	newEpoch := r.LeaderEpoch > p.reg.LeaderEpoch
 	if r.PartitionEpoch > p.reg.PartitionEpoch {
 		p.proposed = nil
+	}
+	if !p.reg.HasELR || newEpoch {
+		p.elrSince = env.Now
 	}
 	was := p.role
 	p.reg, p.leo = r, leo
@@ -394,7 +402,7 @@ func (p *Partition) Expand(env *Env) *Proposal {
 	}
 	for i := range p.followers {
 		f := &p.followers[i]
-		if f.LogEndOffset == Unknown || f.markedAt == 0 || !f.caughtUp(p.leo, env) { // 0: not in this leader epoch
+		if !f.hasFetched || !f.caughtUp(p.leo, env) { // it may have truncated since an earlier epoch
 			continue
 		}
 		if join := p.join(f, env); join != nil {
@@ -439,13 +447,13 @@ func (p *Partition) propose(isr []int32) *Proposal {
 //
 // The answer may overtake the metadata log, and so a higher min.insync.replicas. By that the
 // controller keeps replicas eligible as leaders that are not in the ISR (KIP-966), and the high
-// watermark must not pass them. So a leader waits for the log if the ISR shrinks, or was too small
-// for the high watermark to move.
+// watermark must not pass them. So a leader waits for the log if the ISR shrinks, or if the high
+// watermark could not move.
 func (p *Partition) Committed(r Registration, env *Env) bool {
 	if p.role != Leader || r.LeaderEpoch != p.reg.LeaderEpoch || r.PartitionEpoch < p.reg.PartitionEpoch {
 		return false // the metadata log has a newer state
 	}
-	if r.PartitionEpoch > p.reg.PartitionEpoch && (len(r.ISR) < len(p.reg.ISR) || p.UnderMinISR(env.MinISR)) {
+	if r.PartitionEpoch > p.reg.PartitionEpoch && (len(r.ISR) < len(p.reg.ISR) || !p.mayCommit(env.MinISR)) {
 		return false
 	}
 	if r.PartitionEpoch > p.reg.PartitionEpoch || p.proposed != nil && p.proposed.PartitionEpoch == r.PartitionEpoch {
