@@ -60,11 +60,12 @@ type source struct {
 // A Reporter reports the health of a node. Many goroutines use it.
 type Reporter struct {
 	source
-	o     Options
-	diary health.Diary
-	disks map[*storage.Dir]*dirState // the map never changes
-	ill   atomic.Pointer[illPartitions]
-	late  atomic.Pointer[[]health.LateGroup] // nil before the first look at the groups
+	o         Options
+	diary     health.Diary
+	disks     map[*storage.Dir]*dirState // the map never changes
+	ill       perImage[[]health.Partition]
+	uncovered perImage[[]health.TopicDurability]
+	late      atomic.Pointer[[]health.LateGroup] // nil before the first look at the groups
 	// caughtUp: since the start, there was a moment at which all replicas of this broker were in
 	// sync that have a leader.
 	caughtUp atomic.Bool
@@ -100,12 +101,25 @@ type unstable struct {
 	since  time.Time
 }
 
-// illPartitions has the partitions with a problem in an image. They are kept, because one image is
-// asked about many times.
-type illPartitions struct {
+// A perImage caches a result for the last image and configuration, because one image is asked about
+// many times. The zero value is ready for many goroutines.
+type perImage[T any] struct {
+	last atomic.Pointer[imageResult[T]]
+}
+
+type imageResult[T any] struct {
 	img    *metadata.Image
 	config *config.Config
-	list   []health.Partition
+	value  T
+}
+
+func (p *perImage[T]) get(img *metadata.Image, c *config.Config, compute func(*metadata.Image, *config.Config) T) T {
+	known := p.last.Load()
+	if known == nil || known.img != img || known.config != c {
+		known = &imageResult[T]{img, c, compute(img, c)}
+		p.last.Store(known)
+	}
+	return known.value
 }
 
 // Problems returns everything that is wrong in the cluster and with this node, the worst
@@ -122,7 +136,7 @@ func (r *Reporter) facts() health.Facts {
 	f := health.Facts{
 		Node: r.view.NodeID, Failure: r.o.Failure(), Controller: r.view.Static.IsController(), Unheard: r.o.Contact.Unheard() > 0,
 		Fenced: fencedBrokers(img), Certificates: r.o.Certificates.Health(time.Now()), Partitions: slices.Values(r.illPartitions(img)),
-		Protections: protections(img),
+		Protections: protections(img), Uncovered: r.uncoveredTopics(img),
 	}
 	if r.o.Lifecycle != nil {
 		f.State = r.o.Lifecycle.State().String()
@@ -247,8 +261,9 @@ func protections(img *metadata.Image) health.Protections {
 		return health.Protections{}
 	}
 	return health.Protections{
-		NotFinalized: img.OttlaVersion() < protocol.OttlaVersionLatest || img.FeatureLevel(protocol.FeatureELR) == 0,
-		Unsupported:  img.NodesBelow(protocol.OttlaVersionLatest),
+		NotFinalized:   img.OttlaVersion() < protocol.OttlaVersionLatest || img.FeatureLevel(protocol.FeatureELR) == 0,
+		Unsupported:    img.NodesBelow(protocol.OttlaVersionLatest),
+		LeaderRecovery: img.Supports(protocol.OttlaVersion1) && img.FeatureLevel(protocol.FeatureELR) > 0,
 	}
 }
 
@@ -289,11 +304,10 @@ func fencedBrokers(img *metadata.Image) (out []health.Broker) {
 
 // illPartitions returns the partitions that lack a leader or replicas.
 func (r *Reporter) illPartitions(img *metadata.Image) []health.Partition {
-	c := r.view.Config()
-	if known := r.ill.Load(); known != nil && known.img == img && known.config == c {
-		return known.list
-	}
-	var list []health.Partition
+	return r.ill.get(img, r.view.Config(), findIllPartitions)
+}
+
+func findIllPartitions(img *metadata.Image, c *config.Config) (list []health.Partition) {
 	for t := range img.Topics() {
 		minISR := 0
 		for id, p := range t.Partitions() {
@@ -307,6 +321,5 @@ func (r *Reporter) illPartitions(img *metadata.Image) []health.Partition {
 				Replicas: len(p.Replicas), ISR: len(p.ISR), MinISR: minISR, Lacking: health.Lacking(p.Replicas, p.ISR)})
 		}
 	}
-	r.ill.Store(&illPartitions{img, c, list})
 	return list
 }

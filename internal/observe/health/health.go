@@ -59,13 +59,15 @@ const (
 	MirrorBlocked    Kind = "mirror_blocked" // by an error that may pass
 	MirrorLag        Kind = "mirror_lag"
 	MirrorLateWrites Kind = "mirror_late_writes"
+
+	OutsideFaultModel Kind = "outside_fault_model" // advice about the settings of topics
 )
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, Truncated, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, UnderReplicated, SchemaRegistry, LittleSpace, RemoteStorage, CertExpiry, SetAside, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -114,6 +116,9 @@ type Facts struct {
 	Partitions iter.Seq[Partition]
 	// Protections says which of those of acknowledged records are not on.
 	Protections Protections
+	// Uncovered are the topics that the fault model does not cover, although the cluster has enough
+	// brokers for that.
+	Uncovered []TopicDurability
 	// Behind: replicas of this node's broker have not been in sync since it started.
 	Behind bool
 	// Led are partitions led by this node's broker that have fewer replicas in sync than the
@@ -387,7 +392,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 		}
 		out = append(out, p)
 	}
-	return slices.Concat(out, f.ofPartitions(), f.Protections.problems(), f.ofTiering())
+	return slices.Concat(out, f.ofPartitions(), f.Protections.problems(), f.ofTiering(), f.ofCoverage())
 }
 
 // The console's pages.

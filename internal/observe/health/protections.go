@@ -13,6 +13,8 @@ type Protections struct {
 	NotFinalized bool
 	// Unsupported are the registered nodes that run Apache Kafka or an earlier release.
 	Unsupported []int32
+	// LeaderRecovery says that leader recovery is in force all the same.
+	LeaderRecovery bool
 }
 
 func (p Protections) problems() []Problem {
@@ -26,8 +28,12 @@ func (p Protections) problems() []Problem {
 	} else if !p.NotFinalized {
 		return nil
 	}
+	risk := "After a crash of all replicas the last leader is elected whatever its log holds. "
+	if p.LeaderRecovery {
+		risk = "After a crash of all replicas, a partition with min.insync.replicas=1 waits for the last one that was in sync. "
+	}
 	return []Problem{{Kind: ProtectionsOff, Severity: Warning, Path: brokersPage, What: "Some protections of acknowledged records are not enabled yet",
-		Means: "After a crash of all replicas the last leader is elected whatever its log holds. " + remedy}}
+		Means: risk + remedy}}
 }
 
 // TieringUnprotected is the text of the problem that [Facts].WithoutFencing causes. Like
