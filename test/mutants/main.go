@@ -91,25 +91,36 @@ func (m *mutant) find(overlay string, limit time.Duration) (bool, error) {
 // plant writes the faulty source and the overlay that puts it in place, and returns the path of
 // that.
 func (m *mutant) plant(scratch string) (overlay string, err error) {
-	source, err := os.ReadFile(filepath.FromSlash(m.file))
-	if err != nil {
-		return "", err
+	replaced := map[string]string{}
+	for edit := m; edit != nil; edit = edit.also {
+		original, err := filepath.Abs(filepath.FromSlash(edit.file))
+		if err != nil {
+			return "", err
+		}
+		replaced[original] = filepath.Join(scratch, fmt.Sprintf("faulty%d.go", len(replaced)))
+		if err := edit.write(original, replaced[original]); err != nil {
+			return "", err
+		}
 	}
-	faulty, err := m.apply(string(source))
-	if err != nil {
-		return "", err
-	}
-	original, err := filepath.Abs(filepath.FromSlash(m.file))
-	if err != nil {
-		return "", err
-	}
-	planted := filepath.Join(scratch, "faulty.go")
-	replace, err := json.Marshal(map[string]map[string]string{"Replace": {original: planted}})
+	text, err := json.Marshal(map[string]map[string]string{"Replace": replaced})
 	if err != nil {
 		return "", err
 	}
 	overlay = filepath.Join(scratch, "overlay.json")
-	return overlay, errors.Join(os.WriteFile(planted, []byte(faulty), 0o644), os.WriteFile(overlay, replace, 0o644))
+	return overlay, os.WriteFile(overlay, text, 0o644)
+}
+
+// write copies the file original to planted, with the fault in it.
+func (m *mutant) write(original, planted string) error {
+	source, err := os.ReadFile(original)
+	if err != nil {
+		return err
+	}
+	faulty, err := m.apply(string(source))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(planted, []byte(faulty), 0o644)
 }
 
 // apply returns the source with the fault in it.

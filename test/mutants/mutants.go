@@ -7,10 +7,13 @@ type mutant struct {
 	old, new string // old stands in the file once
 	tests    string // the package whose tests are to find it; empty: that of the file
 	script   string // if not empty, only this file in the whole-system test's testdata is to find it
+	// also is an edit of another file, for a fault that two rules prevent. It needs no name.
+	also *mutant
 }
 
 const (
 	epochFile   = "internal/replica/state/epoch.go"
+	commitFile  = "internal/replica/state/commit.go"
 	stateFile   = "internal/replica/state/state.go"
 	verdictFile = "internal/replica/state/verdict.go"
 
@@ -34,12 +37,12 @@ var mutants = []mutant{
 		new: "to = max(to, 0)",
 	},
 	{
-		name: "the high watermark is the leader's log end", file: stateFile,
+		name: "the high watermark is the leader's log end", file: commitFile,
 		old: "hw, durable = min(hw, f.LogEndOffset), ",
 		new: "hw, durable = hw, ",
 	},
 	{
-		name: "acks=all does not wait for the disks of the followers", file: stateFile,
+		name: "acks=all does not wait for the disks of the followers", file: commitFile,
 		old: "min(durable, kept(f.LogEndOffset, f.SyncedOffset, env))",
 		new: "min(durable, f.LogEndOffset)",
 	},
@@ -49,14 +52,19 @@ var mutants = []mutant{
 		new: "		// another broker may have led",
 	},
 	{
-		name: "the high watermark leaves out the members of a proposed in-sync set (KIP-497)", file: stateFile,
+		name: "the high watermark leaves out the members of a proposed in-sync set (KIP-497)", file: commitFile,
 		old: "return slices.Contains(p.reg.ISR, id) || p.proposed != nil && slices.Contains(p.proposed.ISR, id)",
 		new: "return slices.Contains(p.reg.ISR, id)",
 	},
 	{
-		name: "the high watermark moves while too few replicas are in sync (KIP-966)", file: stateFile,
-		old: "p.UnderMinISR(env.MinISR) || env.AwaitsLineage {",
-		new: "p.UnderMinISR(0) || env.AwaitsLineage {",
+		name: "the high watermark moves while too few replicas are in sync (KIP-966)", file: commitFile,
+		old: "!p.mayCommit(env.MinISR) || env.AwaitsLineage {",
+		new: "env.AwaitsLineage {",
+	},
+	{
+		name: "a leader commits alone before it has released the ELR", file: commitFile,
+		old: " && !p.reg.HasELR }",
+		new: " }",
 	},
 	{
 		name: "a follower joins the in-sync set before it has all committed records", file: stateFile,
@@ -325,7 +333,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "the registry replays records that are not durable", file: "internal/broker/hosting/schemas_log.go",
-		old: "Durable: part.DurableOffset(),",
-		new: "Durable: part.LogEndOffset(),",
+		old: "r, err := part.Read(o)",
+		new: "o.Isolation = replica.ReadReplica; r, err := part.Read(o); r.HighWatermark = f.End",
 	},
 }

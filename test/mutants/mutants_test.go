@@ -9,15 +9,13 @@ import (
 
 // TestMutantsApply: whoever changes a line that a fault replaces must adapt the fault.
 func TestMutantsApply(t *testing.T) {
+	scratch := t.TempDir()
+	t.Chdir(filepath.Join("..", ".."))
 	for _, m := range slices.Concat(mutants, scriptMutants, mirrorMutants, systemMutants) {
-		source, err := os.ReadFile(filepath.Join("..", "..", filepath.FromSlash(m.file)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := m.apply(string(source)); err != nil {
+		if _, err := m.plant(scratch); err != nil {
 			t.Error(err)
 		}
-		if _, err := os.Stat(filepath.Join("..", "..", systemTest, "testdata", m.script)); err != nil {
+		if _, err := os.Stat(filepath.Join(systemTest, "testdata", m.script)); err != nil {
 			t.Errorf("%s: %v", m.name, err)
 		}
 	}

@@ -4,6 +4,27 @@ package main
 // test, but here the whole-system test has to find it with seeds that were not chosen for it.
 var systemMutants = []mutant{
 	{
+		name: "consumers read records that are not durable", file: commitFile,
+		old: "if env.Disks == EveryoneWaits {",
+		new: "if false {",
+	},
+	{
+		name: "a trim of records that are not durable deletes their successors", file: "internal/replica/delete_records.go",
+		old:  "err = cmp.Or(p.AwaitDurable(ctx, v.leaderEpoch, offset), v.check())",
+		new:  "return offset, cmp.Or(v.check())",
+		also: &mutant{file: "internal/replica/empty_log.go", old: "return start > 0 &&", new: "return false &&"},
+	},
+	{
+		name: "with min.insync.replicas=1 a recovery waits for the absent replica", file: "internal/controller/election.go",
+		old: "|| c.awaitsRelease &&",
+		new: "|| false &&",
+	},
+	{
+		name: "a replica that has lost its tail wins by a timeout", file: "internal/controller/best_log.go",
+		old: "!b.heard(b.replicas) {",
+		new: "!b.heard(b.members) || !b.heard(b.replicas) && !b.timedOut() {",
+	},
+	{
 		name: "after a crash of all replicas the last one in sync leads, whatever it holds", file: "internal/controller/report_log_ends.go",
 		old: "{ return t.elr() && t.image().Supports(protocol.OttlaVersion1) }",
 		new: "{ return t.elr() && t.image().Supports(protocol.OttlaVersion1) && false }",
@@ -170,7 +191,7 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "the registry responds before its append is durable", file: "internal/broker/hosting/schemas_log.go",
-		old: "return end - int64(h.Count), awaitDurable(ctx, part, epoch, end)",
+		old: "return end - int64(h.Count), part.AwaitDurable(ctx, epoch, end)",
 		new: "return end - int64(h.Count), nil",
 	},
 	{
@@ -194,9 +215,9 @@ var systemMutants = []mutant{
 		new: "if o.EndOffset == 0 {",
 	},
 	{
-		name: "a mirror moves groups to a log start that is not durable", file: "internal/mirror/follow_offsets.go",
-		old: "end := max(row.Durable, min(old.Offset, row.End))",
-		new: "end := max(row.Durable, row.Start, min(old.Offset, row.End))",
+		name: "a mirror moves groups to a log start that is not durable", file: "internal/replica/mirror.go",
+		old: "start > end || p.checkStartCommitted(v, ReadUncommitted) != nil",
+		new: "start > end",
 	},
 }
 

@@ -131,19 +131,13 @@ func (h *history) checkAgreement(p *partition) *violation {
 	if h.beyondBudget || p.unclean || p.deleted {
 		return nil
 	}
-	// Retention does not wait for fsync, so a power loss may take back what it has deleted.
 	segments := slices.DeleteFunc(slices.Clone(p.segments), func(s committedSegment) bool {
-		return !s.seen.After(h.lastPowerLoss) || slices.Contains(h.flipped, s.file)
+		return !s.seen.After(h.lastVolatileLoss) || slices.Contains(h.flipped, s.file)
 	})
 	type origin struct{ node, epoch int32 }
 	origins, markers := map[int64]origin{}, map[int64][]int64{} // by offset, and by producer id
 	for _, s := range segments {
 		for _, b := range s.batches {
-			// A replica may also delete, by its old high watermark, records of acks=1 that the
-			// power loss has taken from its leader.
-			if s.deleted && b.ProducerID < 0 && !time.UnixMilli(b.MaxTimestamp).After(h.lastPowerLoss) {
-				continue
-			}
 			other, known := origins[b.BaseOffset]
 			if known && other.epoch != b.LeaderEpoch {
 				return violationf("diverged", "at offset %d of %v, node %d has kept a batch of leader epoch %d, and node %d one of epoch %d",

@@ -167,9 +167,13 @@ func (c *client) elect(leaders map[partitionID]int32) {
 	clear(c.leaders)
 }
 
-// auditPartition has the current leader of a partition recognise retries, take a new record and
-// return its whole log.
+// auditPartition has the current leader of a partition return its whole log, recognise retries,
+// take a new record and return its log again. The first reading comes before the retries, which
+// could append a lost tail again at the same offsets.
 func (c *client) auditPartition(p *partition) {
+	if _, err := c.auditLog(p); err != nil {
+		return
+	}
 	for _, check := range p.afterElection {
 		check(c)
 	}
@@ -184,19 +188,22 @@ func (c *client) auditPartition(p *partition) {
 			c.fail("refused", "%v refuses the new producer %d: %v", p, probe.id, err)
 		}
 	}
-	var whole reading
-	err := c.retry(fmt.Sprint("read ", p), func() (err error) {
+	if whole, err := c.auditLog(p); err == nil && len(whole.sightings) > 0 && !c.history.isLossy(p) {
+		c.auditSeek(p, whole, pick(probe.rng, whole.sightings...))
+	}
+}
+
+// auditLog reads a partition's whole log for the oracle.
+func (c *client) auditLog(p *partition) (whole reading, err error) {
+	err = c.retry(fmt.Sprint("read ", p), func() (err error) {
 		whole, err = c.readWhole(p)
 		return err
 	})
-	if err != nil {
-		return
+	if err == nil {
+		c.logf("node %d has %d records of %v in offsets %d to %d", whole.leader, len(whole.sightings), p, whole.from, whole.to)
+		c.noteReading(p, whole)
 	}
-	c.logf("node %d has %d records of %v in offsets %d to %d", whole.leader, len(whole.sightings), p, whole.from, whole.to)
-	c.noteReading(p, whole)
-	if len(whole.sightings) > 0 && !c.history.isLossy(p) {
-		c.auditSeek(p, whole, pick(probe.rng, whole.sightings...))
-	}
+	return whole, err
 }
 
 // auditSeek reads from a record in the middle of a log, and looks the record up by its timestamp.

@@ -101,8 +101,7 @@ func (r *run) commandClient(dial transport.DialFunc, opts ...kgo.Opt) *kgo.Clien
 func (cp *topicCopy) finish() {
 	defer cp.close()
 	partitions := cp.source.allPartitions()
-	// A power loss may take back what the copy has read, as for any consumer.
-	if slices.ContainsFunc(partitions, cp.history.isLossy) || cp.history.lastPowerLoss.After(cp.began) {
+	if slices.ContainsFunc(partitions, cp.history.isLossy) {
 		return
 	}
 	for _, p := range partitions {

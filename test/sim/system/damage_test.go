@@ -201,20 +201,25 @@ func digitsOf(text, topic string) (positions []int) {
 // shorten removes the tail of partition 0 of a topic, from a random byte of its last segments on.
 func shorten(r *run, s step) {
 	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
-		segments := slices.DeleteFunc(filesIn(m.disk, partitionDir(m, s.text("topic"))), func(f file) bool {
-			return f.size == 0 || !strings.HasSuffix(f.path, ".log")
-		})
-		if len(segments) == 0 {
-			return ""
-		}
-		segments = segments[max(0, len(segments)-1-rng.IntN(3)):]
-		size := rng.Int64N(segments[0].size)
-		edit(m.disk, segments[0].path, func(f vfs.File) error { return f.Truncate(size) })
-		for _, later := range segments[1:] {
-			edit(m.disk, later.path, func(f vfs.File) error { return f.Truncate(0) })
-		}
-		return fmt.Sprintf("the log ends at byte %d of %s", size, segments[0].path)
+		return shortenLog(m, s.text("topic"), rng)
 	})
+}
+
+// shortenLog is the change that shorten makes to a disk.
+func shortenLog(m *machine, topic string, rng *rand.Rand) string {
+	segments := slices.DeleteFunc(filesIn(m.disk, partitionDir(m, topic)), func(f file) bool {
+		return f.size == 0 || !strings.HasSuffix(f.path, ".log")
+	})
+	if len(segments) == 0 {
+		return ""
+	}
+	segments = segments[max(0, len(segments)-1-rng.IntN(3)):]
+	size := rng.Int64N(segments[0].size)
+	edit(m.disk, segments[0].path, func(f vfs.File) error { return f.Truncate(size) })
+	for _, later := range segments[1:] {
+		edit(m.disk, later.path, func(f vfs.File) error { return f.Truncate(0) })
+	}
+	return fmt.Sprintf("the log ends at byte %d of %s", size, segments[0].path)
 }
 
 // losePartition removes the directory of partition 0 of a topic.
@@ -262,7 +267,7 @@ func damage(r *run, s step, m *machine, h harm, change func(*machine, *rand.Rand
 		did := change(m, s.rand())
 		if did != "" {
 			r.logf("node %d: %s", m.id, did)
-			r.history.noteDamage(!ok || r.history.hasUncleanElection(), !h.undetectable)
+			r.history.noteDamageTo(r.reachOf(s), !ok || r.history.hasUncleanElection(), !h.undetectable)
 		}
 		return did != ""
 	})
@@ -272,6 +277,14 @@ func damage(r *run, s step, m *machine, h harm, change func(*machine, *rand.Rand
 	if !damaged || !h.latent {
 		release()
 	}
+}
+
+// reachOf returns the topic to whose partition 0 the damage of a step is confined, or wholeDisk.
+func (r *run) reachOf(s step) string {
+	if file := s.text("file"); r.topics[s.text("topic")] == nil || file == "any" || strings.HasSuffix(file, "offset-checkpoint") {
+		return wholeDisk
+	}
+	return s.text("topic")
 }
 
 // inflict is the part of damage during which the node is down.
@@ -336,6 +349,7 @@ func (r *run) replaceDisk(m *machine) {
 		return
 	}
 	r.logf("node %d refuses its disk, and gets a new one", m.id)
+	r.history.noteDamage(r.history.isBeyondBudget(), true)
 	m.update(func() {
 		m.killLocked(1, nil)
 		m.disk, m.newDisks, m.failures = m.blankDisk(), m.logDirs(), 0

@@ -21,6 +21,8 @@ type draw struct {
 	tiered   bool // the cluster has an object store
 	registry bool // it has a schema registry
 	beyond   bool // damage may exceed the budget
+	usual    bool // see usualChance
+	long     bool // some faults outlast ottla.leader.recovery.timeout.ms
 	length   time.Duration
 	// stress is the chance, in percent, of each condition that lasts for the whole run. It differs
 	// between seeds: with one chance for all, many conditions would hardly ever hold together.
@@ -31,6 +33,11 @@ type draw struct {
 	follows bool     // the cluster is a mirror's destination
 	verbs   []string // that a swarm may have; nil for all
 }
+
+// usualChance is the share of the plans with the usual layout, in percent of those that are not
+// about failing file operations. That makes half of all. The usual layout is three combined nodes,
+// three replicas, min.insync.replicas=2, and failure detection with the default settings.
+const usualChance = 60
 
 func drawPlan(seed uint64) plan {
 	d := &draw{Rand: rand.New(rand.NewPCG(seed, 0))}
@@ -51,6 +58,9 @@ func drawPlan(seed uint64) plan {
 	for at := d.between(0, pick(d, time.Second, 5*time.Second)); at < d.length; {
 		at += d.drawBurst(at, operations)
 	}
+	if d.chance(25) {
+		d.drawPowerFailure()
+	}
 	if d.chance(mirrorChance) || *mirrorFlag {
 		d.drawMirror()
 	}
@@ -62,8 +72,11 @@ func drawPlan(seed uint64) plan {
 func (d *draw) drawCluster() {
 	d.layout = layout{brokers: pick(d, 3, 3, 3, 4), controllers: pick(d, 1, 1, 3), disks: pick(d, 1, 1, 2)}
 	d.combined = d.controllers == 3 && d.chance(60)
-	d.minISR = pick(d, 1, 2, 2, 2, 2)
-	if d.chance(5) {
+	d.minISR, d.usual, d.long = pick(d, 1, 2, 2), d.chance(usualChance), d.chance(15)
+	switch {
+	case d.usual:
+		d.layout, d.minISR = layout{brokers: 3, controllers: 3, disks: d.disks, combined: true}, 2
+	case d.chance(10):
 		d.layout, d.minISR = layout{brokers: 1, controllers: 1, disks: d.disks, combined: true}, 1
 	}
 	d.tiered, d.beyond, d.brisk = d.chance(50) || *tieredFlag, d.chance(5), d.chance(d.stress)
@@ -78,14 +91,19 @@ func (d *draw) drawCluster() {
 		when(d.tiered, " remote.log.storage.system.enable=true") +
 		when(d.tiered && d.chance(30), " follower.fetch.last.tiered.offset.enable=true") +
 		when(d.tiered && d.chance(40), " "+graceKey+"="+pick(d, "0", "3600000")) +
-		when(d.chance(35), " defaults=true") +
+		when(d.usual || d.chance(20), " defaults=true") +
 		when(d.brisk, " log.cleaner.backoff.ms=250 remote.log.manager.task.interval.ms=250") +
 		when(d.chance(60), " ottla.log.journal.max.bytes="+pick(d, "65536", "524288")) +
 		when(d.chance(20), " metadata.log.max.record.bytes.between.snapshots=4000 internal.metadata.log.segment.bytes=2000 metadata.max.retention.ms=1000"))
 }
 
 func (d *draw) drawTopic(name string) args {
-	text := fmt.Sprintf("name=%s replicas=%s", name, d.replicas()) + when(d.chance(20), " partitions=2") + when(d.chance(15), " padded=true")
+	replicas := d.replicas()
+	if d.usual {
+		replicas = d.assignment(3)
+	}
+	text := fmt.Sprintf("name=%s replicas=%s", name, replicas) + when(d.chance(20), " partitions=2") + when(d.chance(15), " padded=true") +
+		when(d.chance(8), " segment="+pick(d, "300000", "1000000"))
 	policy := pick(d, "delete", "delete", "delete", "compact", "compact", "compact", "compact,delete")
 	if policy != "delete" {
 		text += " cleanup.policy=" + policy + when(d.brisk, " delete.retention.ms=200")
@@ -103,7 +121,10 @@ func (d *draw) drawTopic(name string) args {
 // drawClients gives each topic a writer for the whole run, and other clients at random.
 func (d *draw) drawClients() {
 	for _, d.topic = range d.topics {
-		d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.length, pick(d, "100ms", "200ms", "400ms")))
+		d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.length, pick(d, "100ms", "200ms", "400ms", "700ms inflight=5")))
+		if d.topic.int("segment") > 0 { // some of these batches bypass the journal
+			d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=1s bytes=30000", d.topicName(), d.length))
+		}
 		if d.chance(35) { // so that a leader that is cut off diverges far
 			d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=150ms acks=1", d.topicName(), d.length))
 		}
@@ -130,6 +151,17 @@ func (d *draw) drawRebalancing() {
 	for at := d.between(0, d.length/2); at < d.length; at += d.between(0, 2*time.Second) {
 		d.addStep(at, "reassign", drawReassign(d))
 	}
+}
+
+// drawPowerFailure cuts the power of all nodes while clients read, and perhaps trim, the newest
+// records of a topic.
+func (d *draw) drawPowerFailure() {
+	d.topic = pick(d, d.topics...)
+	from, lead := d.between(0, d.length/2), d.between(time.Second, 3*time.Second)
+	d.addStep(from, "write", fmt.Sprintf("topic=%s for=%v every=50ms", d.topicName(), lead)+pick(d, " acks=1", " acks=1", ""))
+	d.addStep(0, "process", fmt.Sprintf("topic=%s for=%v", d.topicName(), from+lead))
+	d.addStep(from+lead-50*time.Millisecond, "delete-records", when(d.chance(30), drawDeleteRecords(d)))
+	d.addStep(from+lead, "power", fmt.Sprintf("node=all for=%v stagger=%v", d.between(0, 2*time.Second), pick(d, 0, d.span())))
 }
 
 // A swarm is the part of the menu that a seed has switched on.
@@ -186,9 +218,12 @@ func (d *draw) addStep(at time.Duration, verb, arguments string) step {
 func (d *draw) topicName() string { return d.topic.text("name") }
 
 // replicas returns an assignment with at least min.insync.replicas brokers.
-func (d *draw) replicas() string {
+func (d *draw) replicas() string { return d.assignment(d.minISR) }
+
+// assignment returns the ids of at least some brokers, as far as there are that many.
+func (d *draw) assignment(least int) string {
 	var ids []string
-	for _, i := range d.Perm(d.brokers)[:min(max(pick(d, 1, 2, 2, 3, 3, 3, 3), d.minISR), d.brokers)] {
+	for _, i := range d.Perm(d.brokers)[:min(max(pick(d, 1, 2, 2, 3, 3, 3, 3), least), d.brokers)] {
 		ids = append(ids, fmt.Sprint(i+1))
 	}
 	return strings.Join(ids, ",")
@@ -209,8 +244,11 @@ func (d *draw) nodeOrGroup() string {
 }
 
 // span returns how long a fault lasts: less than a failover takes, a little more, or longer than
-// the topics retain records and tombstones.
+// the topics retain records and tombstones. In some plans it outlasts a leader recovery.
 func (d *draw) span() time.Duration {
+	if d.long && d.chance(30) {
+		return d.between(25*time.Second, longAbsence+20*time.Second)
+	}
 	return pick(d, d.between(0, time.Second), d.between(time.Second, 6*time.Second), d.between(6*time.Second, 16*time.Second))
 }
 

@@ -42,7 +42,7 @@ func kill(r *run, s step) {
 func cutPower(r *run, s step) {
 	outage(r, s, func(m *machine) func() {
 		reconnect, rng := r.isolate(m), s.rand()
-		r.history.notePowerLoss()
+		r.notePowerLoss()
 		m.update(func() { m.killLocked(pick(rng, 0, rng.Float64()), rng) })
 		return reconnect
 	})
@@ -52,7 +52,7 @@ func cutPower(r *run, s step) {
 // before. The caller holds the node down.
 func (r *run) powerCycle(m *machine, s step) {
 	rng := s.rand()
-	r.history.notePowerLoss()
+	r.notePowerLoss()
 	m.update(func() {
 		m.killLocked(1, nil)
 		m.disk = m.disk.Crash(pick(rng, 0, rng.Float64()), rng)

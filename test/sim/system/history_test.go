@@ -27,15 +27,18 @@ type history struct {
 	latest     map[partitionID]partitionState // with the highest leader epoch seen
 	leaders    map[leadership]int32
 
-	lastPowerLoss time.Time
-	damaged       bool          // a disk was
-	flipped       []flippedFile // by the operation corrupt
+	// lastVolatileLoss is the last power loss of a cluster with ottla.acks.durable=false, which may
+	// take back what consumers have read. Only scripts have such a cluster.
+	lastVolatileLoss time.Time
+	damaged          bool          // a disk was
+	flipped          []flippedFile // by the operation corrupt
 	// deletesInPlace is set once a rename may have found no room. A crash can then leave a part of
 	// a deleted replica under its name.
 	deletesInPlace bool
 	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
 	// loss has to be reported, unless a disk was rolled back: no node can notice that.
 	beyondBudget, rolledBack bool
+	overdrawn                []string // the topics of that damage, see noteDamageTo
 	uncleanElection          bool     // see hasUncleanElection
 	warnings                 []string // in the logs of the nodes
 }
@@ -48,13 +51,13 @@ type leadership struct {
 // A partition is the history of one partition.
 type partition struct {
 	partitionID
-	topic        *topic
-	entries      []*entry
-	readings     []reading
-	segments     []committedSegment
-	deleteBefore int64 // the highest offset that DeleteRecords was sent with
-	deleted      bool  // with its topic
-	unclean      bool  // an unclean election may have happened
+	topic    *topic
+	entries  []*entry
+	readings []reading
+	segments []committedSegment
+	trims    []*trimRequest
+	deleted  bool // with its topic
+	unclean  bool // an unclean election may have happened
 	// reversed is set with deleted if the partition is to follow its former mirror. From then on
 	// the history has it as another partition.
 	reversed bool
@@ -65,6 +68,21 @@ type partition struct {
 	// afterElection are the checks that clients have left for the audit. Each runs once for each
 	// replica, while that replica leads.
 	afterElection []func(*client)
+}
+
+// A trimRequest is a DeleteRecords request. It allows the deletion of the records below an offset
+// that were sent before it.
+type trimRequest struct {
+	offset int64
+	sent   time.Time
+}
+
+// trimmedTo returns the highest offset that DeleteRecords was sent with.
+func (p *partition) trimmedTo() (offset int64) {
+	for _, t := range p.trims {
+		offset = max(offset, t.offset)
+	}
+	return offset
 }
 
 // An entry is a record that a producer has sent, or tried to.
@@ -164,11 +182,26 @@ func (h *history) isLossy(p *partition) bool {
 	return get(h, func() bool { return h.beyondBudget || p.unclean })
 }
 
-func (h *history) notePowerLoss() { h.update(func() { h.lastPowerLoss = time.Now() }) }
+func (r *run) notePowerLoss() {
+	if r.settings["ottla.acks.durable"] == "false" {
+		r.history.update(func() { r.history.lastVolatileLoss = time.Now() })
+	}
+}
 
+// wholeDisk stands for damage that is not confined to partition 0 of one topic.
+const wholeDisk = ""
+
+// noteDamage records damage that may concern any partition.
 func (h *history) noteDamage(beyondBudget, detectable bool) {
+	h.noteDamageTo(wholeDisk, beyondBudget, detectable)
+}
+
+// noteDamageTo records damage to partition 0 of a topic, or to the wholeDisk.
+func (h *history) noteDamageTo(topic string, beyondBudget, detectable bool) {
 	h.update(func() {
-		h.damaged = true
+		if h.damaged = true; beyondBudget {
+			h.overdrawn = append(h.overdrawn, topic)
+		}
 		h.beyondBudget, h.rolledBack = h.beyondBudget || beyondBudget, h.rolledBack || !detectable
 	})
 }

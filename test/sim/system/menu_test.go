@@ -38,9 +38,10 @@ const (
 
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
-	{"write", clientOp, 2, "topic for every acks sequence stale bytes", drawWrite, write},
+	{"write", clientOp, 2, "topic for every acks sequence stale bytes inflight", drawWrite, write},
 	{"transact", clientOp, 2, "topic also for every open id old offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
+	{"process", clientOp, 2, "topic for", drawConsume, processRecords},
 	{"resume", clientOp, 1, "topic for", drawConsume, resume},
 	{"share", clientOp, 1, "topic for pin rewind remove", drawShare, share},
 	{"commit", clientOp, 1, "topic for", drawConsume, commitOffsets},
@@ -60,6 +61,8 @@ var menu = []operation{
 	{"failover", clientOp, 1, "topic node", drawFailover, failover},
 	{"stall", clientOp, 1, "node", drawStall, stall},
 	{"sicken", clientOp, 1, "node is", drawSicken, sicken},
+	{"blackout", clientOp, 3, "node older after", drawBlackout, blackout},
+	{"last-disk", clientOp, 2, "node after", drawLastDisk, loseLastDisk},
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 	{"register", clientOp, 1, "node for every http", drawSchemaClient, registerSchemas},
 	{"read-schemas", clientOp, 1, "for every http", drawSchemaClient, readSchemas},

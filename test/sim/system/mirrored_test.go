@@ -3,7 +3,6 @@ package system
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"ottla/internal/record"
@@ -33,7 +32,7 @@ func (t *topic) addMirroredLocked(m *mirror, topicID [16]byte, from *partition) 
 		mirrored: &mirrored{mirror: m, from: from, copies: map[*entry]*entry{}, end: math.MaxInt64}}
 	if int(p.index) < len(t.partitions) {
 		old := t.partitions[p.index]
-		t.partitions[p.index], p.deleteBefore = p, min(old.deleteBefore, old.cut) // a trim stays
+		t.partitions[p.index], p.trims = p, []*trimRequest{{min(old.trimmedTo(), old.cut), time.Now()}} // a trim stays
 	} else {
 		t.partitions = append(t.partitions, p)
 	}
@@ -144,12 +143,7 @@ func markersIn(segments []committedSegment) map[int64][]int64 {
 // read. The history is locked.
 func (m *mirrored) sourceMayTruncate() bool {
 	h := m.source.history
-	// Recovery truncates an unsynced last batch behind a gap. Only a mirror's leader appends one.
-	cutAtGap := m.from.mirrored != nil && m.from.topic.everHadPolicy("compact") &&
-		slices.ContainsFunc(h.warnings, func(line string) bool {
-			return strings.Contains(line, "segment ends in an incomplete batch") && strings.Contains(line, "/"+m.from.String()+"/")
-		})
-	return m.from.unclean || h.beyondBudget || h.lastPowerLoss.After(m.created) || cutAtGap
+	return m.from.unclean || h.beyondBudget || h.lastVolatileLoss.After(m.created)
 }
 
 // mayDiffer reports whether the copy may have other records than the source has acknowledged.
@@ -173,7 +167,7 @@ func (p *partition) mayStartAfter(offset int64) bool {
 		return slices.ContainsFunc(p.topic.settings[key].values, func(a *assignment) bool { return a.value != initial })
 	}
 	untiered := slices.ContainsFunc(p.topic.settings["remote.storage.enable"].values[1:], func(a *assignment) bool { return a.value == "false" })
-	return p.deleteBefore > offset || changed("retention.ms", "-1") || changed("retention.bytes", "-1") || untiered ||
+	return p.trimmedTo() > offset || changed("retention.ms", "-1") || changed("retention.bytes", "-1") || untiered ||
 		p.unclean || p.topic.history.beyondBudget || p.mirrored != nil && p.mirrored.from.mayStartAfter(offset)
 }
 
@@ -201,7 +195,7 @@ func (e *entry) mayBeDeletedAtSource(now time.Time) bool {
 	arrived := func(r reading) bool {
 		// A copy begins with a whole batch, of up to three records, and then starts within it.
 		_, ok := r.at(e.offset)
-		return ok && e.offset >= r.logStart+2 && r.ended.Before(now) && r.began.After(e.partition.topic.history.lastPowerLoss)
+		return ok && e.offset >= r.logStart+2 && r.ended.Before(now)
 	}
 	if m := e.partition.mirrored; m.keepsRecords() && !m.skipped && slices.ContainsFunc(e.partition.readings, arrived) {
 		return false

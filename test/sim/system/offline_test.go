@@ -93,7 +93,7 @@ func breakJournal(r *run, s step) {
 		}
 		at := rng.Int64N(min(info.Size(), 64<<10))
 		m.disk = m.disk.Crash(0, nil)
-		r.history.notePowerLoss()
+		r.notePowerLoss()
 		r.history.noteDamage(false, true)
 		m.disk.Inject(func(op vfs.Op) error {
 			if op.Kind == vfs.OpRead && op.Path == journal && op.Off <= at && at < op.Off+int64(op.Bytes) {

@@ -16,7 +16,7 @@ import (
 // record at its offset, once, unaltered, and hidden exactly if its transaction was aborted. A
 // record may be missing only if
 //
-//   - it lies below the log start, and DeleteRecords or a retention that was in force allowed that;
+//   - it lies below the log start, and a later DeleteRecords or a retention in force allowed that;
 //   - or its topic was compacted at some time, and it is aborted, superseded or an old tombstone.
 //
 // A mirrored partition has copies of its source's entries, and is judged like any other. What its
@@ -45,8 +45,7 @@ func (h *history) judge() *violation {
 	for _, check := range []func(*partition, reading) *violation{h.learn, checkOffsets, checkLogStart, checkNoneMissing, checkLastValues, checkMirroredEnd} {
 		for _, p := range h.partitions {
 			for _, r := range p.readings {
-				// Consumers do not wait for fsync, so a power loss may take back what they saw.
-				if !r.began.After(h.lastPowerLoss) || p.unclean || p.deleted {
+				if !r.began.After(h.lastVolatileLoss) || p.unclean || p.deleted {
 					continue
 				}
 				if v := check(p, r); v != nil && !h.excuses(p, v) {
@@ -74,13 +73,16 @@ func (h *history) isFalseAlarm(line string) bool {
 	return corruptionWords.MatchString(line) && !explained
 }
 
-// excuses reports whether damage beyond the budget explains a violation.
+// excuses reports whether damage beyond the budget explains a violation in a partition.
 func (h *history) excuses(p *partition, v *violation) bool {
-	if h.beyondBudget && v.kind == "lost" && !h.rolledBack && !h.reportsLoss(p) {
+	if !slices.Contains(h.overdrawn, wholeDisk) && (p.index > 0 || !slices.Contains(h.overdrawn, p.topicName)) {
+		return false
+	}
+	if v.kind == "lost" && !h.rolledBack && !h.reportsLoss(p) {
 		v.kind = "unreported-loss"
 		return false
 	}
-	return h.beyondBudget
+	return true
 }
 
 var lossWords = regexp.MustCompile(`lost|lack|gone|missing|corrupt|damage|incomplete batch`)
@@ -198,7 +200,8 @@ func (e *entry) isPlacedBy(t time.Time) bool { return e.offset >= 0 && !e.placed
 // mayBeDeleted reports whether anything has allowed the log start to pass a record by now.
 func (e *entry) mayBeDeleted(now time.Time) bool {
 	p, settings := e.partition, e.partition.topic.settings
-	if e.offset < p.deleteBefore || e.mayBeDeletedAtSource(now) {
+	trims := func(t *trimRequest) bool { return e.offset < t.offset && !e.sent.After(t.sent) }
+	if slices.ContainsFunc(p.trims, trims) || e.mayBeDeletedAtSource(now) {
 		return true
 	}
 	// Switching tiered storage off deletes whatever only the store has.
@@ -227,7 +230,7 @@ func (e *entry) mayBeDeleted(now time.Time) bool {
 func (e *entry) mostBytesAfter(t time.Time) (bytes int64) {
 	for _, other := range e.partition.entries {
 		if !other.sent.After(t) && (other.offset < 0 || other.offset > e.offset) {
-			bytes += largestRecord
+			bytes += largestRecord + int64(other.valueBytes)
 		}
 	}
 	return bytes

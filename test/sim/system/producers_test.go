@@ -2,10 +2,12 @@ package system
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"reflect"
 	"strconv"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 
 	"ottla/internal/protocol"
 	"ottla/internal/record"
+	"ottla/internal/transport"
 )
 
 const (
@@ -35,7 +38,7 @@ func (e *entry) record() record.Record {
 	return r
 }
 
-// A producer writes batches, one at a time, and retries each until it knows the outcome.
+// A producer writes batches, and retries each until it knows the outcome.
 type producer struct {
 	*client
 	rng             *rand.Rand
@@ -125,15 +128,19 @@ func (p *producer) batchOf(entries ...*entry) *batch {
 	return &batch{partition: to, entries: entries, bytes: builder.Bytes()}
 }
 
-// sendOnce sends a batch, and returns the offset in the response.
-func (c *client) sendOnce(b *batch, transactionalID *string, acks int16) (int64, error) {
-	resp, err := callLeader[*kmsg.ProduceResponse](c, b.partition, &kmsg.ProduceRequest{
+func (b *batch) request(transactionalID *string, acks int16) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{
 		TransactionID: transactionalID, Acks: acks, TimeoutMillis: timeoutMillis,
 		Topics: []kmsg.ProduceRequestTopic{{
 			Topic: b.partition.topicName, TopicID: b.partition.topicID,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: b.partition.index, Records: b.bytes}},
 		}},
-	})
+	}
+}
+
+// sendOnce sends a batch, and returns the offset in the response.
+func (c *client) sendOnce(b *batch, transactionalID *string, acks int16) (int64, error) {
+	resp, err := callLeader[*kmsg.ProduceResponse](c, b.partition, b.request(transactionalID, acks))
 	if err != nil {
 		return -1, finalIfRefused(err)
 	}
@@ -150,17 +157,57 @@ func (p *producer) send(b *batch) error {
 		p.logf("producer %d, epoch %d: %v", p.id, p.epoch, err)
 		return err
 	}
+	p.noteAcknowledged(b)
+	return nil
+}
+
+func (p *producer) noteAcknowledged(b *batch) {
 	p.history.update(func() {
 		for i, e := range b.entries {
 			e.offset, e.placed = b.offset+int64(i), time.Now()
 		}
 	})
-	return nil
+}
+
+// pipeline sends batches of one partition with acks=all before it reads any response, if there are
+// several and it is connected to the leader. It returns how many of the first were acknowledged.
+func (p *producer) pipeline(batches []*batch) (acknowledged int) {
+	leader := p.leaders[batches[0].partition]
+	conn := p.conns[leader]
+	if len(batches) == 1 || conn == nil {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(p.ctx, requestTimeout+time.Second)
+	defer cancel()
+	var inFlight []transport.InFlight
+	for _, b := range batches {
+		req := b.request(nil, -1)
+		req.Version = p.versions[kmsg.Produce]
+		sent, err := conn.Send(ctx, req)
+		if err != nil {
+			break
+		}
+		inFlight = append(inFlight, sent)
+	}
+	for i, sent := range inFlight {
+		resp, err := sent.Wait(ctx)
+		if err != nil || firstError(reflect.ValueOf(resp).Elem()) != nil {
+			break
+		}
+		batches[i].offset = resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
+		p.noteAcknowledged(batches[i])
+		acknowledged++
+	}
+	if acknowledged < len(batches) {
+		conn.Close()
+		delete(p.conns, leader)
+	}
+	return acknowledged
 }
 
 func drawWrite(d *draw) string {
 	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.span(), pick(d, "50ms", "300ms")) +
-		pick(d, "", "", " acks=1", " stale=true")
+		pick(d, "", "", " acks=1", " stale=true", " inflight=5")
 }
 
 // write produces a batch to a topic "every" so often. It is idempotent, and sometimes repeats one
@@ -168,7 +215,7 @@ func drawWrite(d *draw) string {
 // and does not retry: such records may be lost, and make the logs of replicas diverge. Its first
 // record in each partition has the number "sequence". With "stale", it asks another broker for the
 // leader before each batch and ignores leader epochs, so it also writes to former leaders. With
-// "bytes" its values are that large, for a topic without retention.bytes.
+// "bytes" its values are that large. With "inflight" it sends that many batches at a time.
 func write(r *run, s step) {
 	p, topic := r.newProducer(s), r.topic(s.text("topic"))
 	defer p.close()
@@ -197,13 +244,11 @@ func write(r *run, s step) {
 		if len(recent[to]) > 0 && p.rng.IntN(10) == 0 {
 			p.repeat(pick(p.rng, recent[to]...))
 		}
-		b := p.newBatch(to, nil)
-		if err := p.send(b); err != nil {
+		var err error
+		if recent[to], err = p.sendNext(to, max(s.int("inflight"), 1), recent[to]); err != nil {
 			p.checkRefusal(err, to, recent[to])
 			p.id, recent = -1, map[*partition][]*batch{}
-			return true
 		}
-		recent[to] = append(recent[to][max(0, len(recent[to])+1-retriedBatches):], b)
 		return true
 	})
 	for to, batches := range recent {
@@ -213,6 +258,28 @@ func write(r *run, s step) {
 			}
 		})
 	}
+}
+
+// sendNext sends n new batches to a partition, up to the first that is refused. It returns the last
+// acknowledged batches, which were recent before.
+func (p *producer) sendNext(to *partition, n int, recent []*batch) ([]*batch, error) {
+	batches := make([]*batch, n)
+	for i := range batches {
+		batches[i] = p.newBatch(to, nil)
+	}
+	acknowledged := p.pipeline(batches)
+	for i, b := range batches {
+		if i >= acknowledged {
+			if err := p.send(b); err != nil {
+				return recent, err
+			}
+		}
+		if last := len(recent) - 1; last >= 0 && b.offset <= recent[last].offset && p.mustRemember(recent[last]) {
+			p.fail("order", "%v puts a batch at offset %d, and the next of its producer at %d", to, recent[last].offset, b.offset)
+		}
+		recent = append(recent[max(0, len(recent)+1-retriedBatches):], b)
+	}
+	return recent, nil
 }
 
 // checkRefusal fails the run if a partition refuses the next batch of an idempotent producer,
@@ -249,7 +316,7 @@ func (c *client) repeat(b *batch) {
 		return err
 	})
 	// As in checkOffsets: a trimmed batch may be appended again, and a replica may know the first.
-	forgotten = forgotten || err == nil && offset < get(c.history, func() int64 { return b.partition.deleteBefore })
+	forgotten = forgotten || err == nil && offset < get(c.history, func() int64 { return b.partition.trimmedTo() })
 	if !forgotten && (isRefusal(err) || err == nil && offset != b.offset) && !ignoresSequences(err) && c.mustRemember(b) {
 		c.fail("retry", "a retry of the batch at offset %d of %v gets offset %d, error %v", b.offset, b.partition, offset, err)
 	}

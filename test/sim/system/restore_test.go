@@ -90,7 +90,7 @@ func (c *client) auditRestored(p *partition, want []sighting) {
 		return
 	}
 	c.noteReading(p, whole)
-	whole.from = get(c.history, func() int64 { return p.deleteBefore }) // only a trim lets it start later
+	whole.from = get(c.history, func() int64 { return p.trimmedTo() }) // only a trim lets it start later
 	if v := get(c.history, func() *violation { return cmp.Or(checkStored(want, whole), c.history.checkNoneAborted(p)) }); v != nil {
 		c.fail(v.kind, "node %d as leader of the restored %v: %s", whole.leader, p, v.detail)
 	}

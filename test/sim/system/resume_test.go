@@ -34,12 +34,9 @@ func (c *client) resumeAt(broker int32, p *partition) {
 	from.Partition, from.PartitionMaxBytes = p.index, 1
 	c.history.update(func() {
 		for _, e := range p.entries {
-			if e.placed.After(c.history.lastPowerLoss) { // else a consumer may have seen it, and no disk
-				from.FetchOffset = max(from.FetchOffset, e.offset)
-			}
+			from.FetchOffset = max(from.FetchOffset, e.offset)
 		}
 	})
-	began := time.Now()
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch = -1, -1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.topicName, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
@@ -47,7 +44,7 @@ func (c *client) resumeAt(broker int32, p *partition) {
 	if !errors.Is(err, kerr.OffsetOutOfRange) || from.FetchOffset < resp.Topics[0].Partitions[0].LogStartOffset {
 		return
 	}
-	if !c.history.isLossy(p) && !get(c.history, func() bool { return p.deleted || p.mirrored != nil || !c.history.lastPowerLoss.Before(began) }) {
+	if !c.history.isLossy(p) && !get(c.history, func() bool { return p.deleted || p.mirrored != nil }) {
 		c.fail("out-of-range", "node %d calls offset %d of %v out of range, which was acknowledged", broker, from.FetchOffset, p)
 	}
 }

@@ -105,7 +105,7 @@ func undelete(r *run, s step) {
 	withTopic(r, s, func(c *client, t *topic) {
 		p, began, before := t.partition(0), time.Now(), int64(math.MaxInt64)
 		if s.bool("trim") {
-			if start, err := c.listOffset(p, earliestOffset); err == nil && get(r.history, func() bool { return p.deleteBefore <= start }) {
+			if start, err := c.listOffset(p, earliestOffset); err == nil && get(r.history, func() bool { return p.trimmedTo() <= start }) {
 				before = start
 			}
 			c.deleteAllBut(p, 0)

@@ -102,6 +102,8 @@ func (t *topic) allPartitions() []*partition {
 	return get(t.history, func() []*partition { return slices.Clone(t.partitions) })
 }
 
+func (t *topic) segmentBytes() int64 { return int64(cmp.Or(t.spec.int("segment"), segmentBytes)) }
+
 func (t *topic) anyPartition(rng *rand.Rand) *partition { return pick(rng, t.allPartitions()...) }
 
 // addPartitionLocked adds a partition to the history.
@@ -134,7 +136,7 @@ func (c *client) create(t *topic, settings map[string]string) {
 		spec.ReplicaAssignment = append(spec.ReplicaAssignment,
 			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: rotated(t.spec.ids("replicas"), i)})
 	}
-	settings["internal.segment.bytes"] = cmp.Or(settings["internal.segment.bytes"], fmt.Sprint(cmp.Or(t.spec.int("segment"), segmentBytes)))
+	settings["internal.segment.bytes"] = cmp.Or(settings["internal.segment.bytes"], fmt.Sprint(t.segmentBytes()))
 	if t.spec.bool("padded") {
 		settings["min.insync.replicas"] = fmt.Sprint(c.minISR)
 	}
@@ -284,13 +286,13 @@ func (c *client) deleteAllBut(p *partition, keep int64) {
 
 // deleteBefore sends DeleteRecords once.
 func (c *client) deleteBefore(p *partition, offset int64) error {
-	allowed := get(c.history, func() int64 { return p.deleteBefore })
-	c.history.update(func() { p.deleteBefore = max(allowed, offset) })
+	request := &trimRequest{offset, time.Now()}
+	c.history.update(func() { p.trims = append(p.trims, request) })
 	_, err := callLeader[kmsg.Response](c, p, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.DeleteRecordsRequestTopic{{
 		Topic: p.topicName, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}}})
 	c.logf("delete the records of %v before offset %d: error %v", p, offset, err)
 	if errors.Is(err, kerr.PolicyViolation) { // the topic is only compacted
-		c.history.update(func() { p.deleteBefore = allowed })
+		c.history.update(func() { request.offset = 0 })
 	}
 	return err
 }
@@ -332,7 +334,7 @@ func awaitCleanup(r *run, s step) {
 				if err != nil || localErr != nil {
 					return errors.Join(err, localErr)
 				}
-				err = checkCleanedUp(whole, local, tiered, compacted)
+				err = t.checkCleanedUp(whole, local, tiered, compacted)
 				if left := int64(len(whole.sightings)) - local; err != nil && left < least {
 					least, progressed = left, true
 					return nil
@@ -345,8 +347,8 @@ func awaitCleanup(r *run, s step) {
 
 // checkCleanedUp returns an error if a partition, whose disk begins at offset local, has records
 // that local retention or compaction should have removed.
-func checkCleanedUp(whole reading, local int64, tiered, compacted bool) error {
-	recent := whole.to - 2*segmentBytes/smallestRecord // the last segments may stay as they are
+func (t *topic) checkCleanedUp(whole reading, local int64, tiered, compacted bool) error {
+	recent := whole.to - 2*t.segmentBytes()/smallestRecord // the last segments may stay as they are
 	if tiered && local < recent && slices.ContainsFunc(whole.sightings, func(s sighting) bool { return local <= s.at && s.at < recent }) {
 		return fmt.Errorf("node %d keeps offsets %d to %d on its disk", whole.leader, local, whole.to)
 	}
