@@ -72,18 +72,29 @@ func (d *writer) cluster() {
 	d.sick()
 
 	d.printf("### What three replicas cost\n\nBatches of 64 KiB over 12 partitions. CPU is that of all three nodes.\n")
-	d.printf("A broker whose throughput with `acks=all` is near 50 MB/s or below is saturated at that rate, and its latency is mostly queueing.\n\n")
+	d.printf("A broker whose throughput with `acks=all` is below 50 MB/s is *saturated* at that rate. Its latency would measure a growing queue, and is left out.\n" +
+		"A little above that throughput, the latency is still mostly queueing.\n\n")
 	rows = nil
 	for _, b := range parties {
 		row := []string{b.name}
-		for _, f := range [][2]string{{"acks-1", "mb_s"}, {"acks-all", "mb_s"}, {"acks-all", "broker_cpu_s_per_gb"}, {"steady", "p50_ms"}, {"steady", "p99_ms"}} {
+		for _, f := range [][2]string{{"acks-1", "mb_s"}, {"acks-all", "mb_s"}, {"acks-all", "broker_cpu_s_per_gb"}} {
 			row = append(row, d.rs.Stat(b.broker, "replicated/"+f[0], f[1]).String())
 		}
 		if d.rs.Stat(b.broker, "replicated/acks-all", "mb_s").N > 0 {
-			rows = append(rows, row)
+			rows = append(rows, append(row, d.replicatedLatency(b.broker, "p50_ms"), d.replicatedLatency(b.broker, "p99_ms")))
 		}
 	}
 	d.table([]string{"", "`acks=1`, MB/s", "`acks=all`, MB/s", cpuPerGB, "at 50 MB/s: p50, ms", "p99, ms"}, rows)
+}
+
+// replicatedLatency prints a latency of three replicas at the steady rate, unless that rate is
+// above the broker's throughput.
+func (d *writer) replicatedLatency(broker, metric string) string {
+	const steadyRate = 50 // MB/s
+	if d.rs.Stat(broker, "replicated/acks-all", "mb_s").Median < steadyRate {
+		return "saturated"
+	}
+	return d.rs.Stat(broker, "replicated/steady", metric).String()
 }
 
 func (d *writer) beside() {

@@ -133,6 +133,19 @@ func TestNothingMeasured(t *testing.T) {
 	}
 }
 
+// TestSaturated: the page has no latency at a rate that the broker does not sustain.
+func TestSaturated(t *testing.T) {
+	for throughput, want := range map[float64]string{49: "| saturated | saturated |", 51: "| 123 | 456 |"} {
+		page := string(Render(Results{
+			{Broker: Apache, Workload: "replicated/acks-all", Values: map[string]float64{"mb_s": throughput}},
+			{Broker: Apache, Workload: "replicated/steady", Values: map[string]float64{"p50_ms": 123, "p99_ms": 456}},
+		}))
+		if !strings.Contains(page, want) {
+			t.Errorf("with a throughput of %v MB/s the page lacks %q:\n%s", throughput, want, page)
+		}
+	}
+}
+
 func TestJudge(t *testing.T) {
 	line := func(broker string, value float64) Line {
 		return Line{Broker: broker, Workload: "w", Values: map[string]float64{"m": value}}

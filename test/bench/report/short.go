@@ -6,31 +6,41 @@ import (
 )
 
 // InShort returns the table of those few figures that the README shows. Both brokers have their
-// defaults.
+// defaults. Each row states its other conditions, since readers take the table without the method.
 func InShort(rs Results) string {
-	table := "| | Apache Kafka | ottla |\n| --- | --- | --- |\n"
-	for _, f := range []struct{ what, unit, metric, workload string }{
-		{"memory of an idle broker", "MB", "rss_mb", "start"},
-		{"from its start to the first record stored", "s", "first_produce_s", "start"},
-		{"one producer writes", "MB/s", "mb_s", "bulk"},
-		{"keyed records at 5 MB/s over 1,000 partitions, on a cloud disk: p50", "ms", "p50_ms", "keyed/1000"},
-		{"and p99", "ms", "p99_ms", "keyed/1000"},
-		{"three replicas, `acks=all`", "MB/s", "mb_s", "replicated/acks-all"},
-		{"three replicas at a steady 50 MB/s: p50", "ms", "p50_ms", "replicated/steady"},
-		{"and p99", "ms", "p99_ms", "replicated/steady"},
-		{"a leader is killed: the longest time without an acknowledgement", "s", "gap_s", "failover/kill-leader"},
-		{"the same, if it is also the active controller", "s", "gap_s", "failover/kill-leader-and-controller"},
-		{"a leader hangs: the longest time without an acknowledgement", "s", "gap_s", "failover/hang-leader"},
+	frozen := Sickness{Name: Leader + "-frozen"}.Workload()
+	table := "| | nodes | runs | Apache Kafka | ottla |\n| --- | --- | --- | --- | --- |\n"
+	for _, f := range []struct {
+		what                   string
+		nodes                  int
+		unit, metric, workload string
+	}{
+		{"memory of an empty, idle broker", 1, "MB", "rss_mb", "start"},
+		{"from its start to the first record stored", 1, "s", "first_produce_s", "start"},
+		{"one producer, one partition, batches of 64 KiB", 1, "MB/s", "mb_s", "bulk"},
+		{"keyed records at 5 MB/s over 1,000 partitions, 5 ms linger, a disk limited to 3,000 writes/s: p50", 1, "ms", "p50_ms", "keyed/1000"},
+		{"and p99", 1, "ms", "p99_ms", "keyed/1000"},
+		{"three replicas, 12 partitions, batches of 64 KiB", 3, "MB/s", "mb_s", "replicated/acks-all"},
+		{"a leader is killed: the longest pause of a producer with timeouts of 250 ms", 3, "s", "gap_s", "failover/kill-leader"},
+		{"the same, if it is also the active controller", 3, "s", "gap_s", "failover/kill-leader-and-controller"},
+		{"a leader hangs: the longest pause of a producer with the Java client's default timeouts", 3, "s", "java_gap_s", frozen},
+		{"the same, with timeouts of 250 ms", 3, "s", "short_gap_s", frozen},
 	} {
-		cell := func(broker string) string {
-			s := rs.highest(broker, []string{f.workload}, f.metric)
-			if s.N == 0 {
-				return "not measured"
-			}
-			rounded, _ := strconv.ParseFloat(strconv.FormatFloat(s.Median, 'g', 2, 64), 64) // it was made right before
-			return short(rounded) + " " + f.unit
+		apache, ottla := rs.Stat(Apache, f.workload, f.metric), rs.Stat(Ottla, f.workload, f.metric)
+		runs := strconv.Itoa(apache.N)
+		if ottla.N != apache.N {
+			runs += " and " + strconv.Itoa(ottla.N)
 		}
-		table += fmt.Sprintf("| %s | %s | %s |\n", f.what, cell(Apache), cell(Ottla))
+		table += fmt.Sprintf("| %s | %d | %s | %s | %s |\n", f.what, f.nodes, runs, apache.rounded(f.unit), ottla.rounded(f.unit))
 	}
 	return table
+}
+
+// rounded prints the median with two significant digits, and a unit.
+func (s Stat) rounded(unit string) string {
+	if s.N == 0 {
+		return "not measured"
+	}
+	median, _ := strconv.ParseFloat(strconv.FormatFloat(s.Median, 'g', 2, 64), 64) // it was made right before
+	return short(median) + " " + unit
 }
