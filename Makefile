@@ -131,7 +131,7 @@ scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made
 	go test -count=1 ./internal/cli -run TestManySubjects -v -subjects 100000
 
 hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the script that it prints, with the fix. FOR=2h is the time of the whole-system test
-	RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
+	RAPID_SEED=0 RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l ottla/test/rapidseed -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 	git grep -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's|(.*)/[^/]*:func (.*)|go test -run ^$$ -fuzz ^\2$$ -fuzztime $(or $(INPUTS),100000x) -fuzzminimizetime 100x ./\1|' | sh -ex
 	go test -count=1 -timeout 1h -run TestJournalPowerCuts ./internal/storage -replay-cuts 1
 	go test -count=1 -timeout 1h -run TestModel ./internal/controller -seed $$(date +%s) -seeds 200000

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"ottla/internal/metadata"
+	_ "ottla/test/rapidseed"
 )
 
 // TestInvariants runs brokers up, down and away, ISR changes, elections and reassignments in any

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
+	_ "ottla/test/rapidseed"
 )
 
 // TestHistory cuts a random valid history into deltas. After each it compares what the delta

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
+
+	_ "ottla/test/rapidseed"
 )
 
 // drawFetch returns a random response, with null and "none" in places.

@@ -1,8 +1,8 @@
 package acceptance
 
 import (
-	"crypto/rand"
 	"flag"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"syscall"
@@ -40,7 +40,7 @@ func TestDrain(t *testing.T) {
 	const size = 8 << 10
 	count := *drainBytes / size
 	value := make([]byte, size)
-	_, _ = rand.Read(value) // never fails
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
 	writer := c.dial(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range count {
 		writer.Produce(t.Context(), &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) {

@@ -6,11 +6,11 @@ package stores
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -35,7 +35,8 @@ func Acceptance(t *testing.T, s objstore.Store) {
 
 func testPutAndGet(t *testing.T, s objstore.Store) {
 	large := make([]byte, 33<<20+5) // several parts
-	rand.Read(large)
+
+	_, _ = rand.NewChaCha8([32]byte{}).Read(large) // never fails
 	put(t, s, "topic/0/large", large)
 	put(t, s, "topic/0/empty", nil)
 	put(t, s, "topic/0/small", []byte("old"))

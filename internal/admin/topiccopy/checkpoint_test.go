@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "ottla/test/rapidseed"
 )
 
 // TestCheckpoint: wherever a round is interrupted, its stored checkpoint names the first record

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"ottla/internal/auth"
+	_ "ottla/test/rapidseed"
 )
 
 // A model decides by Kafka's documented rules, one ACL after the other.

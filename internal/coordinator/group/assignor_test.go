@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
+	_ "ottla/test/rapidseed"
 )
 
 // assignedTopic is the topic of a number.

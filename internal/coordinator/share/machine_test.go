@@ -18,6 +18,7 @@ import (
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
+	_ "ottla/test/rapidseed"
 )
 
 var topicID = uuid.UUID{0: 't', 15: 1}

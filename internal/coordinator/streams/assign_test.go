@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "ottla/test/rapidseed"
 )
 
 // TestAssign checks the promises of Assign while members come and go.

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol/records"
+	_ "ottla/test/rapidseed"
 )
 
 // TestProperties runs producers that share a transactional id against one machine. They speak the

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	_ "ottla/test/rapidseed"
 )
 
 // A coordinator stores changes as the share coordinator does, but offset by offset.

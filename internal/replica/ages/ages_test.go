@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	_ "ottla/test/rapidseed"
 )
 
 // TestAccuracy: at random appends, an age is off by at most a second up to a minute, and by at

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "ottla/test/rapidseed"
 )
 
 // TestHighWatermark takes a leader through random events, beside a model of what the replicas

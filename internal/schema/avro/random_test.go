@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/schema"
 	"ottla/internal/schema/jsonout"
+	_ "ottla/test/rapidseed"
 )
 
 // A generator draws pairs of related schemas.

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"ottla/internal/schema"
+	_ "ottla/test/rapidseed"
 )
 
 // TestCompatibleSchemasShareData: if a reader reads a writer, it accepts the writer's values. The

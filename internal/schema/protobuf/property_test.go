@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"ottla/internal/schema"
+	_ "ottla/test/rapidseed"
 )
 
 // A randomField is a field of a random schema. Its number is its position.

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "ottla/test/rapidseed"
 )
 
 func TestSticky(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"ottla/internal/schema/formats"
+	_ "ottla/test/rapidseed"
 )
 
 var cache formats.Cache
