@@ -1,9 +1,10 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint cross upgrade installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation weeks mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance
+.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation weeks mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
+	@printf '\n.ci/run is the gate that a change must pass; .ci/run all adds the slower parts. See CONTRIBUTING.md.\n'
 
 build: ## the one static binary, ./ottla
 	CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o ottla ./cmd/ottla
@@ -40,7 +41,9 @@ fmt: ## formats all Go files, and wraps long comments
 tidy: ## go mod tidy in every module
 	set -e; for file in $$(git ls-files go.mod '*/go.mod'); do go -C $$(dirname $$file) mod tidy; done
 
-lint: cross ## golangci-lint, tagged tests included, and a check of go mod tidy, in every module. It needs the git history. SHORT=-short skips the modules of tools that have not changed
+lint: cross linters ## the targets cross and linters
+
+linters: ## golangci-lint, tagged tests included, and a check of go mod tidy, in every module. It needs the git history. SHORT=-short skips the modules of tools that have not changed
 	tools/lint.sh $(SHORT)
 
 # Nobody runs these binaries, so they are compiled without optimization, which is faster. vet has
@@ -56,6 +59,9 @@ cross: ## builds the product for macOS and Windows, and vets the packages that d
 
 upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
 	go test -count=1 -tags upgrade -timeout 12m -v -run 'TestRollingUpgrade|AfterDowngrade' ./test/acceptance
+
+round-trip: ## one log directory goes from ottla to Apache Kafka and back, twice. It is a test of interop, and installs only Java and Kafka
+	go -C test/e2e test -count=1 -tags interop -timeout 20m -v -run '^TestExchange$$/ottla_first' ./interop -java-only
 
 installation: ## tests the documented commands that install ottla and import it from a git URL, on a clone of the last commit
 	go test -count=1 -tags install -timeout 20m ./test/install

@@ -1,5 +1,10 @@
 name: ci
-on: [push, pull_request]
+on:
+  push: # the gate; for a tag, all parts
+  pull_request: # the gate
+  schedule: # all parts
+    - cron: "17 3 * * *"
+  workflow_dispatch: # all parts
 permissions:
   contents: read
 jobs:
@@ -13,4 +18,6 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/run # it installs packages, and makes namespaces
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run $PARTS # it installs packages, and makes namespaces
+        env:
+          PARTS: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag') && 'all' || '' }}

@@ -4,6 +4,7 @@ package interop
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,7 +23,10 @@ var (
 	modules string // of Node
 )
 
+var javaOnly = flag.Bool("java-only", false, "install only Java and Apache Kafka; -run must select tests that need no other client")
+
 func TestMain(m *testing.M) {
+	flag.Parse()
 	scratch, err := os.MkdirTemp("", "ottla-interop-")
 	if err == nil {
 		err = install(context.Background(), scratch)
@@ -50,13 +54,16 @@ func install(ctx context.Context, scratch string) (err error) {
 	if err := testenv.Run(build); err != nil {
 		return err
 	}
-	if err := testenv.Debian(ctx, "kcat", "nodejs", "npm", "python3-venv", "strace"); err != nil {
-		return err
-	}
 	if jars, err = testenv.KafkaJars(ctx); err != nil {
 		return err
 	}
 	if classes, err = testenv.Classes(ctx, "interop-java", jars, testenv.HostSource(), os.DirFS("java")); err != nil {
+		return err
+	}
+	if *javaOnly {
+		return nil
+	}
+	if err := testenv.Debian(ctx, "kcat", "nodejs", "npm", "python3-venv", "strace"); err != nil {
 		return err
 	}
 	requirements, err := filepath.Abs("python/requirements.txt")
