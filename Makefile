@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation weeks mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance
+.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation weeks mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance replay
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -111,6 +111,9 @@ simulation: ## whole clusters in one process: more seeds than go test runs, and 
 	go test -count=1 -timeout 30m -run TestModel ./internal/tiered/state $(if $(SHORT),-seed 2001 -seeds 15000,-seeds 100000)
 	go test -count=1 -timeout 30m ./internal/controller/balancer/planner -clusters $(if $(SHORT),400,2000)
 	go test -count=1 -timeout 30m ./test/sim $(if $(SHORT),-run '$(SEEDED)' -seed 2 -seeds 4 -crashes 120,-seeds 15 -crashes 0)
+
+replay: ## the trace of SEED=7 or PLAN=file in the whole-system test, identical in each run. SCHEDULE=2 is another order of goroutines. CHECK=50 compares five runs of each of 50 seeds
+	@go run ./tools/replay -seed $(or $(SEED),1) -schedule $(or $(SCHEDULE),1) $(if $(PLAN),-plan '$(PLAN)') $(if $(CHECK),-check $(CHECK)) -- $(DRAW)
 
 weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; 40 minutes of one core. DAYS=4 SEED=7
 	go test -count=1 -timeout 0 -v -run TestWeeks ./test/sim/system -days $(or $(DAYS),14) -seed $(or $(SEED),1)
