@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation weeks mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance replay
+.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation weeks mutants chaos false-alarms soak scale balance hunt generate generated bench bench-registry bench-mirror performance replay spec
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -114,6 +114,9 @@ simulation: ## whole clusters in one process: more seeds than go test runs, and 
 
 replay: ## the trace of SEED=7 or PLAN=file in the whole-system test, identical in each run. SCHEDULE=2 is another order of goroutines. CHECK=50 compares five runs of each of 50 seeds
 	@go run ./tools/replay -seed $(or $(SEED),1) -schedule $(or $(SCHEDULE),1) $(if $(PLAN),-plan '$(PLAN)') $(if $(CHECK),-check $(CHECK)) -- $(DRAW)
+
+spec: ## spin exhausts the models of the replication protocol, and finds a counterexample without each safety rule; some minutes. RUN=regexp picks models
+	go test -count=1 -tags spec -timeout 15m -v -run 'TestRules|TestModels/$(RUN)' ./test/spec
 
 weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; 40 minutes of one core. DAYS=4 SEED=7
 	go test -count=1 -timeout 0 -v -run TestWeeks ./test/sim/system -days $(or $(DAYS),14) -seed $(or $(SEED),1)
