@@ -20,8 +20,12 @@ import (
 )
 
 // copySettings make a copy keep all its records, and split a round into batches of a few records.
-var copySettings = map[string]string{
-	"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "remote.storage.enable": "false", "max.message.bytes": "600",
+// A source with large segments may have large records.
+func copySettings(source *topic) map[string]string {
+	return map[string]string{
+		"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "remote.storage.enable": "false",
+		"max.message.bytes": fmt.Sprint(max(600, source.segmentBytes()/8)),
+	}
 }
 
 // A topicCopy is what the runs of `ottla topic copy` into one destination have in common.
@@ -29,7 +33,6 @@ type topicCopy struct {
 	*client
 	source *topic
 	name   string // of the destination
-	began  time.Time
 	// inDoubt is set if a request of a run that has ended may arrive during a later one. That run
 	// may then refuse the destination, as one that another producer has written to.
 	inDoubt bool
@@ -40,7 +43,7 @@ type topicCopy struct {
 func copyTopic(r *run, s step) {
 	c, rng := r.newClient(), s.rand()
 	defer c.close()
-	cp := &topicCopy{client: c, source: r.topic(s.text("topic")), name: fmt.Sprint("copy-", c.number), began: time.Now(), inDoubt: r.net.stray != nil}
+	cp := &topicCopy{client: c, source: r.topic(s.text("topic")), name: fmt.Sprint("copy-", c.number), inDoubt: r.net.stray != nil}
 	cp.source.keepIdentity()
 	r.during(s, 2*time.Second, func() bool {
 		began := time.Now()
@@ -75,7 +78,7 @@ func (cp *topicCopy) runOnce(writes int64) error {
 		DialProducer: func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 			return cp.commandClient(dial, opts...), nil
 		},
-		Replicas: int16(len(cp.source.spec.ids("replicas"))), Settings: copySettings, Timeout: requestTimeout, Patience: requestTimeout,
+		Replicas: int16(len(cp.source.spec.ids("replicas"))), Settings: copySettings(cp.source), Timeout: requestTimeout, Patience: requestTimeout,
 	}
 	plan, err := copier.Plan(ctx)
 	if err != nil {
