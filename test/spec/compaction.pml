@@ -44,8 +44,10 @@ RULE(UnreadableMarksAreHighest, "storage.Log.loadCompactionMarks")
 RULE(CountedKeepsLog, "replica.Partition.readLeased")
 // One that is electable by its own metadata does not discard it for its own mark.
 RULE(ElectableKeepsCopy, "replica/state.Continuation.Rebuild")
-// A follower whose log ends below its own mark Compacted does not join the ISR.
-ASSUME(NoJoinBelowMark, "replica/state.Continuation.Rebuild")
+// A log that ends below its mark Compacted counts as unsynced until this leader has continued it.
+RULE(UnsyncedBelowMark, "replica.keptUnverified")
+// An electable follower lowers such a mark, which would discard its log later.
+RULE(ElectableLowersMark, "replica.Partition.admit")
 
 #define VALUE 0
 #define TOMBSTONE 2
@@ -57,6 +59,7 @@ byte leo[3], compacted[3], purged[3];
 byte members = ALL, leader = 0, epoch = 1, epochStart, hw;
 byte believers = ALL; // the replicas that are members by their own metadata
 byte leased;          // the followers whose last lease the leader still has
+byte verified;        // those whose log this leader has continued since they started
 bool faulted;
 scratch k;
 
@@ -77,6 +80,13 @@ inline truncate(r, end) {
 #define compactedByLost (leo[me] < compacted[me] && \
   !(on(ElectableKeepsCopy) && has(believers, me)))
 
+inline limitMarks() {
+  compacted[me] = min(compacted[me], leo[me]);
+  purged[me] = min(purged[me], leo[me])
+}
+
+inline restart() { leased = without(leased, me); verified = without(verified, me) }
+
 inline inheritMarks() {
   when(leo[me] == 0, compacted[me] = 0; purged[me] = 0);
   if
@@ -92,7 +102,9 @@ inline fetch() {
   :: leo[me] > 0 && !has(leased, me) && (missedPurge || compactedByLost) -> truncate(me, 0)
   :: else ->
     reached(LeaseContinuesCopy, leo[me] > 0 && missedPurge);
+    when(on(ElectableLowersMark) && has(believers, me), limitMarks());
     inheritMarks();
+    verified = with(verified, me);
     leased = with(leased, me);
     for (k : leo[me] .. leo[leader] - 1) { // the next record that the leader has
       when(has(records[leader], k), records[me] = with(records[me], k); leo[me] = k + 1; break)
@@ -127,8 +139,8 @@ inline lead() {
   epoch++;
   epochStart = leo[me];
   believers = members;
-  compacted[me] = min(compacted[me], leo[me]);
-  purged[me] = min(purged[me], leo[me]);
+  verified = 0;
+  limitMarks();
   when(on(LeaseOfOneLeader), leased = 0)
 }
 
@@ -141,7 +153,9 @@ inline repair(offset, source) {
   compacted[me] = max(compacted[me], compacted[source])
 }
 
-#define hasNext(r) (!has(members, r) || leo[r] > hw)
+#define synced(r) \
+  (on(UnsyncedBelowMark) && !has(verified, r) && leo[r] < compacted[r] -> 0 : leo[r])
+#define hasNext(r) (!has(members, r) || synced(r) > hw)
 #define isFollower (leader != me && leo[me] <= leo[leader])
 // Brokers 1 and 2 are symmetric until one of them leads, so 2 need not be the second leader.
 #define mayElect (epoch < EPOCHS && !(epoch == 1 && me == 2))
@@ -159,12 +173,11 @@ active [3] proctype broker() {
     }
   :: d_step { mayCompact -> removeValue() }
   :: d_step { mayCompact -> removeTombstone() }
-  :: d_step { has(leased, me) -> leased = without(leased, me) } // a restart
+  :: d_step { has(leased | verified, me) -> restart() }
 
   :: d_step { leader != me && members == ALL -> members = without(members, me) }
   :: d_step {
-      isFollower && !has(members, me) && leo[me] >= max(hw, epochStart) &&
-      (leo[me] >= compacted[me] || !BAD_MARKS || off(NoJoinBelowMark)) ->
+      isFollower && !has(members, me) && synced(me) >= max(hw, epochStart) ->
       members = with(members, me)
     }
   :: d_step { has(believers ^ members, me) -> believers = believers ^ only(me) }
@@ -181,10 +194,10 @@ active [3] proctype broker() {
       believers = without(believers, me);
       truncate(me, 0)
     }
-  :: d_step { // a restart
+  :: d_step {
       BAD_MARKS && !faulted && leader != me && !has(believers ^ members, me) ->
       faulted = true;
-      leased = without(leased, me);
+      restart();
       compacted[me] = (on(UnreadableMarksAreHighest) -> leo[me] : 0);
       purged[me] = compacted[me]
     }

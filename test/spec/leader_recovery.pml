@@ -31,8 +31,10 @@ RULE(MembersOnly, "controller.ballot.winner")
 RULE(OutsiderContains, "controller.report.contains")
 // The other members stay members after a recovery.
 RULE(MembersOutlastRecovery, "controller.change.elect")
-// A batch is no longer doubted once the replica has synced it for a commit.
-ASSUME(SyncEndsDoubt, "storage.Log.DoubtedFrom")
+// A follower does not report a batch as synced while it doubts it.
+RULE(DoubtedNotSynced, "replica.keptUnverified")
+// A leader stops doubting its last batch, which it may now commit.
+RULE(LeaderEndsDoubt, "replica.Partition.prepareLeader")
 REACH(OutsiderWins)
 
 CHECK(lost_tail, "-DFAULT=LOST_TAIL -DEPOCHS=3 -DREPORTED=1")
@@ -123,16 +125,13 @@ inline alterPartition(set) {
   alone = size(members) == 1 && minISR == 1
 }
 
-// The replicas of a set have synced their logs up to the high watermark.
-inline noteSynced(set) {
-  for (k : 0 .. 2) {
-    when(on(SyncEndsDoubt) && has(set, k) && leo[k] <= promisedEnd,
-      doubted = without(doubted, k))
-  }
-  skip
+inline beginEpoch() {
+  epoch++;
+  when(on(LeaderEndsDoubt), doubted = without(doubted, leader))
 }
 
-#define hasNext(r) (!has(isr, r) || leo[r] > promisedEnd && matches(r, leader))
+#define synced(r) (leo[r] - (on(DoubtedNotSynced) && r != leader && has(doubted, r)))
+#define hasNext(r) (!has(isr, r) || synced(r) > promisedEnd && matches(r, leader))
 #define losesTail (!faulted && (FAULT == LOST_TAIL || FAULT == SILENT_LOSS))
 #define mayCorrupt(o) (!faulted && FAULT == BAD_BATCH && leo[me] > o)
 
@@ -141,6 +140,7 @@ active [3] proctype broker() {
   :: always(!has(isr | elr, me) || hasPromised(me))
   :: d_step { leader == me && leo[me] < RECORDS -> append(me, epoch); endDoubt() }
   :: d_step { isFollower && (mustCut || !matches(me, leader)) -> dropLast(me); endDoubt() }
+  :: d_step { isFollower && !mustCut && matches(me, leader) -> endDoubt() } // an empty response
   :: d_step {
       isFollower && !mustCut && matches(me, leader) && leo[me] < leo[leader] ->
       append(me, at(leader, leo[me]));
@@ -149,18 +149,16 @@ active [3] proctype broker() {
   :: d_step {
       leader == me && size(isr) >= 2 && each(hasNext) ->
       k = promisedEnd + 1;
-      promise(me, k);
-      noteSynced(isr)
+      promise(me, k)
     }
   :: d_step {
-      isFollower && !has(isr, me) && !mustCut && matches(me, leader) && leo[me] >= promisedEnd ->
+      isFollower && !has(isr, me) && !mustCut && matches(me, leader) && synced(me) >= promisedEnd ->
       alterPartition(with(isr, me));
-      noteSynced(only(me));
       incomplete = without(incomplete, me)
     }
   :: d_step { isFollower -> alterPartition(without(isr, me)) } // a shrink, or the unchanged ISR
   :: d_step { has(isr, me) -> fence(me) }
-  :: d_step { epoch < EPOCHS && isCleanCandidate(me) -> electClean(me); epoch++ }
+  :: d_step { epoch < EPOCHS && isCleanCandidate(me) -> electClean(me); beginEpoch() }
 
   // Crashes.
   :: d_step { restart(); when(!hasFlag(me, MISLABELLED), endDoubt()) }
@@ -206,8 +204,7 @@ inline electWinner() {
   :: epoch < EPOCHS && (off(BadEpochOnOutsider) || !hasFlag(winner, MISLABELLED)) ->
     electRecovered(winner);
     when(off(MembersOutlastRecovery), lastKnown = 0);
-    epoch++;
-    noteSynced(only(winner));
+    beginEpoch();
     incomplete = without(incomplete, winner);
     outdated = 0
   :: else

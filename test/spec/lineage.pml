@@ -28,7 +28,7 @@ CHECK(omitted_epochs, "-DOLD_COPY=0 -DEPOCHS=5 -DREPORTED=1")
 // A lineage says nothing of the epochs before its first.
 RULE(EarlierEpochsStay, "metadata.Lineage.Excludes")
 // A leader replaces a lineage that excludes one of its own epochs, even if its own has no gap.
-ASSUME(StaleLineageReplaced, "replica.Partition.neededLineageLocked")
+RULE(StaleLineageReplaced, "replica.Partition.neededLineageLocked")
 
 #define RECORDS 2
 #define DURABLE true

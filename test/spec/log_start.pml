@@ -28,10 +28,12 @@ RULE(UncheckedStaysOut, "replica/state.Fetch.unchecked")
 RULE(UncheckedIsDiscarded, "replica/state.Continuation.Rebuild")
 
 CHECK(old_start, "-DEPOCHS=2 -DOLD_START=1 -DBAD_START=0")
-// A follower that is not a member resets an empty log without an epoch before its first fetch.
+// A follower that is not a member, with an empty log and no epoch, begins a leader epoch with a
+// probe from offset 0. It starts again at the leader's log start if that is lower.
 RULE(EmptyLogIsReset, "replica.Partition.resetEmptyLog")
-// The replica with that start is not a member. A member keeps its start.
-ASSUME(OldStartOnOutsider, "replica.Partition.resetEmptyLog")
+// The replica with that start is not a member, and does not join by its probe. A member does not
+// probe in the next epoch.
+ASSUME(OldStartOnOutsider, "replica.Partition.mustProbe")
 
 CHECK(bad_start, "-DEPOCHS=2 -DOLD_START=0 -DBAD_START=1")
 // A start that no checksum covers hides records, and deletes none.
@@ -49,7 +51,7 @@ ASSUME(ClaimIsNotChecked, "replica.Partition.position")
 byte members = ALL, leader = 0;
 byte start[3], savedStart[3];
 byte claimed[3];       // by an unverified checkpoint
-byte starting;         // the replicas with an empty log that have had no role since their start
+byte starting;         // the replicas with an empty log that have yet to probe, if they must
 byte deleted[RECORDS]; // history: the records that a request or retention has deleted
 bool ready, faulted;
 scratch k, end, common;
@@ -134,6 +136,13 @@ inline losePower() {
   fi
 }
 
+inline lead() {
+  leader = me;
+  epoch++;
+  for (k : 0 .. 2) { when(leo[k] > 0 && lastEpoch(k) == 0, starting = with(starting, k)) }
+  starting = without(starting, me)
+}
+
 #define hasNext(r) (!has(members, r) || \
   leo[r] > promisedEnd && (r == leader || isAccepted(r) && !has(starting, r)))
 #define keeps(o) (promised[o] == 0 || (o < start[me] -> deleted[o] : at(me, o)) == promised[o])
@@ -175,9 +184,7 @@ active [3] proctype broker() provided (ready) {
       members = with(members, me)
     }
   :: d_step { leader != me && members == ALL -> members = without(members, me) }
-  :: d_step {
-      epoch < EPOCHS && has(members, me) -> leader = me; epoch++; starting = without(starting, me)
-    }
+  :: d_step { epoch < EPOCHS && has(members, me) -> lead() }
   :: d_step { leader != me -> losePower() }
   :: d_step {
       leader != me && leo[me] > promisedEnd ->
@@ -186,12 +193,13 @@ active [3] proctype broker() provided (ready) {
       losePower()
     }
   :: d_step { // the leader is elected again after its power loss
-      epoch < EPOCHS && leader == me -> losePower(); epoch++; starting = without(starting, me)
+      epoch < EPOCHS && leader == me -> losePower(); lead()
     }
   :: d_step {
       has(starting, me) ->
       starting = without(starting, me);
-      when(on(EmptyLogIsReset) && !has(members, me), startAt(0))
+      when(on(EmptyLogIsReset) && !has(members, me) && start[leader] < start[me],
+        startAt(start[leader]))
     }
   :: d_step { claim(1) }
   :: d_step { claim(2) }

@@ -25,7 +25,7 @@ RULE(MarkedBeforeTruncation, "replica.Partition.cutAtDamage")
 // A follower joins only by a fetch of this leader epoch.
 RULE(JoinNeedsFetch, "replica/state.Partition.Expand")
 // That holds also for a follower that was in the ISR when the epoch began.
-ASSUME(RejoinNeedsFetch, "replica/state.Partition.Expand")
+RULE(RejoinNeedsFetch, "replica/state.Partition.Expand")
 // Only a record below the replica's own high watermark is repaired in place.
 RULE(RepairCommittedOnly, "storage.Log.Mend")
 // The source serves the repair as it serves a consumer, below its high watermark.
