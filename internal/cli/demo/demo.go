@@ -86,8 +86,6 @@ func (d *Demo) start(ctx context.Context, i int) (err error) {
 		"transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2",
 		// A node that was stopped leads again while people still watch.
 		"leader.imbalance.check.interval.seconds": "10",
-		// The data is thrown away at the end, so nobody has to wait for the disk.
-		"ottla.acks.durable": "false",
 	}})
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", i+1, err)
