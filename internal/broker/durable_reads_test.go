@@ -35,8 +35,9 @@ func startSyncingNode(t *testing.T) *syncingNode {
 		}
 		return nil
 	})
-	_, n.dial = testnode.StartInBubble(t, disk, map[string]string{"ottla.acks.durable": "true"})
-	n.Client = n.dial()
+	b, dial := testnode.StartInBubble(t, disk, nil)
+	t.Cleanup(func() { testnode.MustClose(t, b) })
+	n.Client, n.dial = dial(), dial
 	n.topic = n.CreateTopic("t", 1)
 	n.Produce(n.topic, 0, testnode.Batch(10))
 	n.syncTime.Store(int64(oneSync))

@@ -14,7 +14,7 @@ import (
 // afterReopening says for each field of a Log where its value comes from when a move opens the log
 // again.
 var afterReopening = map[string]string{
-	"the options, or the files": `home path name tp topicID topicIDUnverified movedTo logger config segments start end durable recoveryPoint
+	"the options, or the files": `home path name tp topicID topicIDUnverified movedTo logger config segments start end durable recoveryPoint recovered
 		binding compacted remote.marked guard.marks quarantine.listed unsynced lastSaved snapshotAt listed listOutdated begun jitter mu.damage`,
 	"Log.inherit": `evidence remote.start epochs doubted repairing reset quarantine.unsaved mu.producers`,
 	"the replica": `quarantine.highWatermark mu.onDurable mu.onDamage awaited retiring`,

@@ -166,10 +166,33 @@ func TestLeaderKnowsWithoutQuorum(t *testing.T) {
 	})
 }
 
+// TestHealthAdvisesOnSettings: a cluster of three names the topics that the fault model does not
+// cover, and stays healthy.
+func TestHealthAdvisesOnSettings(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := startWorld(t, 1, 1, 3)
+		broker := w.brokers()[0].process
+		w.createReplicated("covered", 3, 2)
+		if problems := broker.Problems(); len(problems) > 0 {
+			t.Errorf("problems %+v, want none", problems)
+		}
+		w.createReplicated("uncovered", 3, 1)
+		synctest.Wait()
+		problems := broker.Problems()
+		if len(problems) != 1 || !health.Healthy(problems) || !strings.Contains(problems[0].Means, "min.insync.replicas=1: uncovered (") {
+			t.Errorf("problems %+v, want advice on one topic", problems)
+		}
+	})
+}
+
+// kinds lists the problems, without the advice on settings that most tests have chosen.
 func kinds(problems []health.Problem) string {
 	var list []string
 	for p := range slices.Values(problems) {
-		list = append(list, string(p.Kind))
+		if p.Kind != health.OutsideFaultModel {
+			list = append(list, string(p.Kind))
+		}
 	}
 	return strings.Join(list, " ")
 }

@@ -81,11 +81,7 @@ func TestLostReplicaIsNotElected(t *testing.T) {
 func TestLastReplicaIsGoneAtStart(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(w *world){
-		"stopped one by one": func(w *world) {
-			for _, n := range w.brokers() {
-				n.stop()
-			}
-		},
+		"stopped":   func(w *world) { w.brokers()[2].stop() },
 		"power cut": (*world).cutPower,
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -93,7 +89,7 @@ func TestLastReplicaIsGoneAtStart(t *testing.T) {
 			topic := w.createReplicated("r", 3, 1)
 			acknowledged := w.writeTen("r", topic)
 			w.awaitInSync("r", 3)
-			time.Sleep(6 * time.Second) // the checkpoints are written
+			w.leaveLastAlone()
 			end(w)
 			last := w.brokers()[2]
 			last.loseDirectory("/data/r-0")
@@ -113,6 +109,32 @@ func TestLastReplicaIsGoneAtStart(t *testing.T) {
 	}
 }
 
+// leaveLastAlone stops two of three brokers, and waits until the third has released them and has
+// written its checkpoints.
+func (w *world) leaveLastAlone() {
+	for _, n := range w.brokers()[:2] {
+		n.stop()
+	}
+	time.Sleep(time.Minute)
+}
+
+// TestReplicaIsGoneAfterPowerCut: with min.insync.replicas=1, all replicas were in sync when the
+// power failed, and the last to return has lost its directory. That needs no administrator.
+func TestReplicaIsGoneAfterPowerCut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := startWorld(t, 1, 1, 3)
+		topic := w.createReplicated("r", 3, 1)
+		acknowledged := w.writeTen("r", topic)
+		w.awaitInSync("r", 3)
+		w.cutPower()
+		w.brokers()[2].loseDirectory("/data/r-0")
+		w.startInTurn()
+		w.awaitInSync("r", 3)
+		w.checkReplicas(w.brokers(), topic, [][]string{acknowledged})
+	})
+}
+
 // TestAllReplicasAreGoneAtStart: if all replicas of a partition are gone, an administrator can have
 // it begin anew.
 func TestAllReplicasAreGoneAtStart(t *testing.T) {
@@ -121,7 +143,7 @@ func TestAllReplicasAreGoneAtStart(t *testing.T) {
 		w := startWorld(t, 1, 1, 3)
 		topic := w.createReplicated("r", 3, 1)
 		w.write("r", topic, "x")
-		time.Sleep(6 * time.Second)
+		w.leaveLastAlone()
 		w.cutPower()
 		for _, n := range w.brokers() {
 			n.loseDirectory("/data/r-0")

@@ -119,6 +119,8 @@ func TestGapAwaitsAbsentReplica(t *testing.T) {
 		emptied.loseDirectory("/data/r-0")
 		damaged.loseSegment(1)
 		w.startThese(damaged, emptied)
+		time.Sleep(time.Minute)
+		w.electUnclean("r") // a timeout does not elect an incomplete log
 		time.Sleep(10 * time.Minute)
 		if leader := w.partitionOf("r").Leader; int(leader) != damaged.id {
 			t.Fatalf("the leader is %d", leader)

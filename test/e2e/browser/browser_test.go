@@ -40,6 +40,7 @@ func startCluster(t *testing.T) []*ottla.Broker {
 		properties := map[string]string{
 			"node.id": fmt.Sprint(id), "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:0", "controller.listener.names": "CONTROLLER",
 			"controller.quorum.bootstrap.servers": controller, "ottla.console.listener": "127.0.0.1:0", "offsets.topic.replication.factor": "3",
+			"min.insync.replicas": "2", "ottla.acks.durable": "true",
 		}
 		if id == 1 {
 			properties["process.roles"], properties["listeners"] = "broker,controller", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller

@@ -20,7 +20,7 @@ type memoryLog struct {
 }
 
 func (l *memoryLog) Fetch(_ context.Context, from registry.Position, _ time.Duration) (registry.Fetched, error) {
-	f := registry.Fetched{Durable: l.end, End: l.end}
+	f := registry.Fetched{HighWatermark: l.end, End: l.end}
 	if from.Offset < l.end {
 		f.Batches = l.batches[l.starts[from.Offset]:]
 	}
