@@ -205,10 +205,11 @@ func checkIdempotent(t *testing.T, n *dataNode) {
 	}
 }
 
+const century = "3155760000000" // ms
+
 const compactedRecords = "2:a=2 3:b 4:c=4"
 
 func writeCompacted(t *testing.T, n *dataNode) {
-	const century = "3155760000000"
 	w := n.create(t, "compacted", "cleanup.policy=compact", "segment.ms=60000", "min.cleanable.dirty.ratio=0", "delete.retention.ms="+century)
 	produceHourly(w, "compacted", "a=0", "b=1", "a=2", "b", "c=4")
 	await(t, compactedRecords, func() string { return n.readAll(t, "compacted", 4) })

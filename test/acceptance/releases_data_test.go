@@ -1,13 +1,17 @@
 package acceptance
 
 import (
+	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"ottla/internal/observe/health"
+	"ottla/test/testenv"
 )
 
 // A dataContent is one kind of state in a data directory: how a release is made to write it, and
@@ -84,6 +88,23 @@ type dataNode struct {
 
 func startDataNode(t *testing.T, build program, root string, contents []dataContent, more ...string) *dataNode {
 	t.Helper()
+	n := launchDataNode(t, build, root, contents, more...)
+	n.awaitReady(t)
+	return n
+}
+
+// launchDataNode is startDataNode, and does not wait for the node.
+func launchDataNode(t *testing.T, build program, root string, contents []dataContent, more ...string) *dataNode {
+	t.Helper()
+	inRoot := func(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
+		cmd := build(ctx, t, args...)
+		cmd.Dir = root
+		return cmd
+	}
+	rootName := filepath.ToSlash(root)
+	if runtime.GOOS == "linux" { // some files have the path, and this one is right on any machine
+		rootName = "/proc/self/cwd"
+	}
 	settings := append([]string{
 		"ottla.console.listener=127.0.0.1:0", "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
 		"log.retention.ms=-1", "offsets.retention.minutes=52560000", "log.initial.task.delay.ms=0",
@@ -91,7 +112,7 @@ func startDataNode(t *testing.T, build program, root string, contents []dataCont
 	}, more...)
 	for _, c := range contents {
 		for _, s := range c.settings {
-			settings = append(settings, strings.ReplaceAll(s, "ROOT", filepath.ToSlash(root)))
+			settings = append(settings, strings.ReplaceAll(s, "ROOT", rootName))
 		}
 	}
 	log := new(logText)
@@ -100,17 +121,18 @@ func startDataNode(t *testing.T, build program, root string, contents []dataCont
 			t.Logf("the node's log:\n%s", log)
 		}
 	})
-	n := &dataNode{launch(t, build, log, filepath.Join(root, "data"), settings...), root}
-	n.awaitReady(t)
-	return n
+	return &dataNode{launch(t, inRoot, log, filepath.Join(root, "data"), settings...), root}
 }
+
+// smallBallast keeps archives small: ottla-ballast is half of the reserve, and does not compress.
+const smallBallast = "ottla.disk.reserve.bytes=256"
 
 // writeData starts a node on new directories and writes the contents. The node is left running.
 func writeData(t *testing.T, build program, contents []dataContent) *dataNode {
 	t.Helper()
 	root := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(root, "store"), 0o755))
-	n := startDataNode(t, build, root, contents, "log.retention.check.interval.ms=100")
+	n := startDataNode(t, build, root, contents, smallBallast, "log.retention.check.interval.ms=100")
 	for _, c := range contents {
 		c.write(t, n)
 	}
@@ -129,6 +151,12 @@ func TestReleasedData(t *testing.T) {
 				t.Run(r.Version+"/"+left+" and restarted", func(t *testing.T) { checkData(t, r, left, true) })
 			}
 		}
+		for _, in := range incidentsOf(t, r) {
+			t.Run(r.Version+"/"+in.name, func(t *testing.T) {
+				testenv.Long(t)
+				in.check(t, r)
+			})
+		}
 	}
 }
 
@@ -145,6 +173,9 @@ func TestUnreleasedData(t *testing.T) {
 	contents := slices.Clone(dataContents)
 	for _, r := range recordedReleases(t) {
 		contents = slices.DeleteFunc(contents, func(c dataContent) bool { return slices.Contains(r.Contents, c.name) })
+	}
+	if len(contents) == 0 {
+		t.Skip("all contents are in a release")
 	}
 	n := writeData(t, ottlaCommand, contents)
 	n.kill()

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +30,7 @@ import (
 //	surface.txt     all that a program can rely on; see releases_surface_test.go
 //	stopped.tar.gz  a data directory and its object store, after the release's binary got SIGTERM
 //	killed.tar.gz   the same after SIGKILL; see releases_data_test.go
+//	NAME.tar.gz     the directories after a fault or a mirror; see releases_incidents_test.go
 //
 // These files never change once they are committed.
 
@@ -44,6 +46,10 @@ type release struct {
 	Version  string   `json:"-"` // the name of its directory
 	Commit   string   `json:"commit"`
 	Contents []string `json:"contents"` // names of dataContents
+
+	// Releases before 0.10.0 have neither of these.
+	Incidents []string `json:"incidents"` // names of incidents
+	Files     []string `json:"files"`     // see documentedFiles
 }
 
 func (r release) path(file string) string { return filepath.Join(releases, r.Version, file) }
@@ -79,11 +85,12 @@ func TestReleasesAreRecorded(t *testing.T) {
 }
 
 // TestRecordRelease builds the commit that -release names, and writes its directory in
-// testdata/releases. It needs git and the history.
+// testdata/releases. It needs git, the history, and Linux with strace.
 func TestRecordRelease(t *testing.T) {
 	if *releaseFlag == "" {
 		t.Skip("no -release")
 	}
+	must(t, testenv.Debian(t.Context(), "strace"))
 	r := release{Commit: strings.TrimSpace(output(t, commandIn(t, repository, "git", "rev-parse", "--verify", *releaseFlag+"^{commit}")))}
 	source, build := buildCommit(t, r.Commit)
 	r.Version = strings.TrimSpace(output(t, build(t.Context(), t, "version", "-o", "name")))
@@ -108,6 +115,13 @@ func TestRecordRelease(t *testing.T) {
 	stopped := writeData(t, build, contents)
 	stopped.stop(t)
 	pack(t, stopped.root, r.path("stopped.tar.gz"))
+
+	for _, in := range incidents {
+		t.Run(in.name, func(t *testing.T) { in.record(t, r, build) })
+		r.Incidents = append(r.Incidents, in.name)
+	}
+	r.Files = documentedFiles(t, source)
+	checkFilesRecorded(t, r)
 
 	s.addNode(t, source, busyNode(t, build, contents))
 	must(t, os.WriteFile(r.path("surface.txt"), []byte(s.String()), 0o644))
@@ -184,9 +198,15 @@ func readText(t *testing.T, path string) string {
 }
 
 // pack writes a directory to a .tar.gz. Unlike git, that keeps empty directories and the times of
-// files, and preallocated files take no space.
+// files, and preallocated files take no space. No file may contain the directory's path.
 func pack(t *testing.T, dir, archive string) {
 	t.Helper()
+	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && strings.Contains(readText(t, path), dir) {
+			return fmt.Errorf("%s contains a path of this machine", path)
+		}
+		return err
+	}))
 	f, err := os.Create(archive)
 	must(t, err)
 	compressed := gzip.NewWriter(f)
