@@ -28,9 +28,16 @@ import (
 	"ottla/test/testenv"
 )
 
-// upgradeFrom is the release that TestRollingUpgrade begins with: the last one before
-// ottla.version.
-const upgradeFrom = "0.9.0"
+// upgradeFrom is the release that TestRollingUpgrade begins with: the last one. upgradeFromLevel is
+// its highest level of ottla.version, which may be today's too.
+const (
+	upgradeFrom                            = "0.10.0"
+	upgradeFromLevel protocol.OttlaVersion = 1
+)
+
+// beforeJournal is the last release that knows neither the journal nor snapshots of
+// __remote_log_metadata.
+const beforeJournal = "0.9.0"
 
 // TestRollingUpgrade follows docs/howto/upgrade.md with a cluster of three under load: to today's
 // code, back to the release, to today's code again, and `ottla cluster upgrade`. It builds the
@@ -54,7 +61,7 @@ func TestRollingUpgrade(t *testing.T) {
 	replace(0, ottlaCommand, stop)
 	var raised any
 	_ = askJSON(t, c.bootstrap, &raised, "cluster", "upgrade", "--yes") // it may refuse, or find nothing to raise
-	equal(t, "ottla.version after an upgrade that came too early", c.level(t, 0), "0")
+	equal(t, "ottla.version after an upgrade that came too early", c.level(t, 0), words(upgradeFromLevel))
 	replace(1, ottlaCommand, stop)
 	replace(2, ottlaCommand, stop)
 
@@ -69,18 +76,24 @@ func TestRollingUpgrade(t *testing.T) {
 	replace(0, ottlaCommand, stop)
 
 	t.Log("cluster upgrade")
-	equal(t, "ottla.version before the upgrade", c.level(t, 0), "0")
-	await(t, "true", func() string { return words(c.protectionsOff(t)) })
+	equal(t, "ottla.version before the upgrade", c.level(t, 0), words(upgradeFromLevel))
+	const raises = protocol.OttlaVersionLatest > upgradeFromLevel
+	await(t, words(raises), func() string { return words(c.protectionsOff(t)) })
 	runHere(t, "cluster", "upgrade", "--yes", "-b", c.bootstrap)
 	for i := range c.nodes {
 		await(t, words(protocol.OttlaVersionLatest), func() string { return c.level(t, i) })
 	}
 	await(t, "false", func() string { return words(c.protectionsOff(t)) })
 
-	t.Log("the release no longer starts")
-	c.nodes[0].stop(t)
-	c.launch(t, 0, released)
-	c.logs[0].await(t, "the cluster uses features that this release does not have")
+	if raises {
+		t.Log("the release no longer starts")
+		c.nodes[0].stop(t)
+		c.launch(t, 0, released)
+		c.logs[0].await(t, "the cluster uses features that this release does not have")
+	} else {
+		t.Log("no level was raised, so the release still starts")
+		replace(0, released, stop)
+	}
 	replace(0, ottlaCommand, (*process).kill)
 
 	load.finish(t)
@@ -88,10 +101,10 @@ func TestRollingUpgrade(t *testing.T) {
 	c.checkReplicas(t)
 }
 
-// TestJournalAfterDowngrade kills a node while its journal has records, and lets the release use
+// TestJournalAfterDowngrade kills a node while its journal has records, and lets 0.9.0 use
 // the directory. The journal may be wrong for the segments then, so it must not be replayed.
 func TestJournalAfterDowngrade(t *testing.T) {
-	_, released := buildCommit(t, readRelease(t, upgradeFrom).Commit)
+	_, released := buildCommit(t, readRelease(t, beforeJournal).Commit)
 	root := t.TempDir()
 	for i, build := range []program{released, ottlaCommand, released} {
 		n := startDataNode(t, build, root, nil)
@@ -109,10 +122,10 @@ func TestJournalAfterDowngrade(t *testing.T) {
 	equal(t, "quarantined journals", words(len(kept)), "1")
 }
 
-// TestTieredAfterDowngrade lets the release start on a __remote_log_metadata that begins with a
+// TestTieredAfterDowngrade lets 0.9.0 start on a __remote_log_metadata that begins with a
 // snapshot. It must find the segments that only the snapshot names.
 func TestTieredAfterDowngrade(t *testing.T) {
-	_, released := buildCommit(t, readRelease(t, upgradeFrom).Commit)
+	_, released := buildCommit(t, readRelease(t, beforeJournal).Commit)
 	tiered := []dataContent{{settings: tieredSettings}}
 	n := writeData(t, released, []dataContent{{settings: tieredSettings, write: writeTiered}})
 	n.stop(t)
