@@ -120,7 +120,10 @@ func TestGapAwaitsAbsentReplica(t *testing.T) {
 		damaged.loseSegment(1)
 		w.startThese(damaged, emptied)
 		time.Sleep(time.Minute)
-		w.electUnclean("r") // a timeout does not elect an incomplete log
+		const unclean = 1
+		if err := w.tryElect(damaged, "r", unclean); err != nil { // no timeout elects an incomplete log
+			t.Fatal(err)
+		}
 		time.Sleep(10 * time.Minute)
 		if leader := w.partitionOf("r").Leader; int(leader) != damaged.id {
 			t.Fatalf("the leader is %d", leader)
