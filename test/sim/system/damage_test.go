@@ -83,7 +83,7 @@ func (b *damageBudget) close() bool {
 }
 
 func drawDamage(d *draw) string {
-	down := d.span()
+	down := d.absence()
 	return fmt.Sprintf("node=%s within=%v for=%v", d.node(), d.between(0, 4*time.Second), down) +
 		pick(d, "", " how=stop", fmt.Sprint(" others=", d.between(0, down+time.Second))) + when(d.beyond, " beyond=true")
 }

@@ -161,7 +161,7 @@ func (d *draw) drawPowerFailure() {
 	d.addStep(from, "write", fmt.Sprintf("topic=%s for=%v every=50ms", d.topicName(), lead)+pick(d, " acks=1", " acks=1", ""))
 	d.addStep(0, "process", fmt.Sprintf("topic=%s for=%v", d.topicName(), from+lead))
 	d.addStep(from+lead-50*time.Millisecond, "delete-records", when(d.chance(30), drawDeleteRecords(d)))
-	d.addStep(from+lead, "power", fmt.Sprintf("node=all for=%v stagger=%v", d.between(0, 2*time.Second), pick(d, 0, d.span())))
+	d.addStep(from+lead, "power", fmt.Sprintf("node=all for=%v stagger=%v", d.between(0, 2*time.Second), pick(d, 0, d.absence())))
 }
 
 // A swarm is the part of the menu that a seed has switched on.
@@ -244,12 +244,17 @@ func (d *draw) nodeOrGroup() string {
 }
 
 // span returns how long a fault lasts: less than a failover takes, a little more, or longer than
-// the topics retain records and tombstones. In some plans it outlasts a leader recovery.
+// the topics retain records and tombstones.
 func (d *draw) span() time.Duration {
-	if d.long && d.chance(30) {
+	return pick(d, d.between(0, time.Second), d.between(time.Second, 6*time.Second), d.between(6*time.Second, 16*time.Second))
+}
+
+// absence is span for a fault of a node. In some plans that outlasts a leader recovery.
+func (d *draw) absence() time.Duration {
+	if d.long && d.chance(40) {
 		return d.between(25*time.Second, longAbsence+20*time.Second)
 	}
-	return pick(d, d.between(0, time.Second), d.between(time.Second, 6*time.Second), d.between(6*time.Second, 16*time.Second))
+	return d.span()
 }
 
 func (d *draw) between(least, most time.Duration) time.Duration {

@@ -10,12 +10,12 @@ import (
 
 // Each fault lasts for its argument "for", and concerns the machines that "node" names.
 
-func drawNodeFault(d *draw) string { return fmt.Sprintf("node=%s for=%v", d.node(), d.span()) }
+func drawNodeFault(d *draw) string { return fmt.Sprintf("node=%s for=%v", d.node(), d.absence()) }
 
 func drawOutage(d *draw) string {
 	node := d.nodeOrGroup()
 	several := node == "all" || node == "brokers"
-	return fmt.Sprintf("node=%s for=%v", node, d.span()) + when(several && d.chance(50), fmt.Sprint(" stagger=", d.between(0, 2*time.Second)))
+	return fmt.Sprintf("node=%s for=%v", node, d.absence()) + when(several && d.chance(50), fmt.Sprint(" stagger=", d.between(0, 2*time.Second)))
 }
 
 func drawCrash(d *draw) string {

@@ -228,3 +228,31 @@ func TestPlanText(t *testing.T) {
 		}
 	}
 }
+
+// TestPlanShares: drawn plans have what users run, and the faults that users meet.
+func TestPlanShares(t *testing.T) {
+	const plans = 1000
+	counts := map[string]int{}
+	for seed := range uint64(plans) {
+		p := drawPlan(seed)
+		has := func(match func(step) bool) bool { return slices.ContainsFunc(p.steps, match) }
+		usual := strings.HasPrefix(p.cluster.String(), "brokers=3 controllers=3 min.insync.replicas=2 combined=true") && p.cluster.bool("defaults")
+		for name, holds := range map[string]bool{
+			"the usual layout":       usual,
+			"a power failure in it":  usual && has(func(s step) bool { return s.verb == "power" && s.text("node") == "all" }),
+			"a long absence":         has(func(s step) bool { return s.text("node") != "" && s.duration("for") > longAbsence }),
+			"large records":          has(func(s step) bool { return s.int("bytes") > 0 }),
+			"five batches in flight": has(func(s step) bool { return s.int("inflight") == 5 }),
+		} {
+			if holds {
+				counts[name]++
+			}
+		}
+	}
+	t.Logf("of %d plans: %v", plans, counts)
+	for name, percent := range map[string]int{"the usual layout": 47, "a power failure in it": 10, "a long absence": 4, "large records": 5, "five batches in flight": 20} {
+		if counts[name] < plans*percent/100 {
+			t.Errorf("%d of %d plans have %s, want at least %d %%", counts[name], plans, name, percent)
+		}
+	}
+}
