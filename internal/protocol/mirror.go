@@ -224,7 +224,7 @@ type MirrorPartition struct {
 	Start, End int64
 	LastEpoch  int32
 	Aborted    int64
-	// Durable repeats End until the mirror stops. Only release 0.10.0 reads it.
+	// Durable repeats End until the mirror stops. See [MirrorPartition.CommittedEnd].
 	Durable int64
 	// SourceEnd is the source's high watermark, as it was last seen. After a promotion it goes on
 	// showing late writes.
