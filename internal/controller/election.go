@@ -170,9 +170,8 @@ func (c *change) needs(replicas []int32) bool {
 }
 
 // keepELR puts replicas that leave the ISR into the ELR, while the high watermark cannot move. They
-// hold everything that was
-// acknowledged. One that may have lost records since goes to the last known ELR instead, from which
-// only leader recovery elects.
+// hold everything that was acknowledged. One that may have lost records since goes to the last
+// known ELR instead, from which only leader recovery elects.
 func (c *change) keepELR() {
 	if !c.useELR {
 		return
@@ -330,6 +329,9 @@ func (c *change) directoryOf(broker int32) uuid.UUID {
 type departure struct {
 	remove  int32 // leaves every ISR and must not lead
 	unclean int32 // may have lost its tail: leaves every ISR and ELR
+	// planned says that remove shuts down. That needs no release, see [change.keepsMembers]: the
+	// quorum may end with this node, and the last replica has to go on.
+	planned bool
 }
 
 // elections emits the changes of all partitions that concerned selects, ordered by topic name.
@@ -344,7 +346,7 @@ func (t *turn) elections(d departure, concerned func(*metadata.Partition) bool) 
 			}
 			c := t.change(topic, id)
 			c.isr = without(p.ISR, d.remove, d.unclean)
-			c.uncleanShutdown = d.unclean
+			c.uncleanShutdown, c.awaitsRelease = d.unclean, c.awaitsRelease && !d.planned
 			mayLead := c.mayLead
 			c.mayLead = func(broker int32) bool { return broker != d.remove && mayLead(broker) }
 			if r := c.record(); r != nil {
@@ -401,7 +403,7 @@ func (t *turn) unfence(id int32) {
 // shutDown emits that a broker wants to stop, and moves its leaderships away.
 func (t *turn) shutDown(id int32) {
 	t.emit(&records.BrokerRegistrationChangeRecord{BrokerID: id, BrokerEpoch: t.image().Broker(id).Epoch, InControlledShutdown: inControlledShutdown})
-	t.elections(departure{remove: id, unclean: nobody}, inISR(id))
+	t.elections(departure{remove: id, unclean: nobody, planned: true}, inISR(id))
 }
 
 // leads reports whether a broker leads any partition.

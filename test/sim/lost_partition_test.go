@@ -109,13 +109,26 @@ func TestLastReplicaIsGoneAtStart(t *testing.T) {
 	}
 }
 
-// leaveLastAlone stops two of three brokers, and waits until the third has released them and has
-// written its checkpoints.
+// leaveLastAlone stops two of three brokers, and waits until the third has written its checkpoints.
 func (w *world) leaveLastAlone() {
 	for _, n := range w.brokers()[:2] {
 		n.stop()
 	}
-	time.Sleep(time.Minute)
+	time.Sleep(6 * time.Second)
+}
+
+// TestLastReplicaNeedsNoController: with min.insync.replicas=1, the replica that is left after a
+// controlled shutdown of the others takes writes without a quorum.
+func TestLastReplicaNeedsNoController(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := startWorld(t, 1, 1, 3)
+		topic := w.createReplicated("r", 3, 1)
+		w.awaitInSync("r", 3)
+		w.leaveLastAlone()
+		w.nodes[0].kill()
+		w.write("r", topic, "x")
+	})
 }
 
 // TestReplicaIsGoneAfterPowerCut: with min.insync.replicas=1, all replicas were in sync when the

@@ -92,7 +92,7 @@ RULE(TimeoutNeedsDurableAcks, "controller.ballot.winner")
 byte incomplete, doubted; // sets of brokers
 byte outdated;            // those whose report from before the fault still counts
 bool faulted;
-bool alone; // the leader has made itself the only member
+bool alone; // the leader or a controlled shutdown has left only one member
 scratch k;
 
 // No commit relies on this replica's last batch, so it may be unsynced. With
@@ -158,6 +158,7 @@ active [3] proctype broker() {
     }
   :: d_step { isFollower -> alterPartition(without(isr, me)) } // a shrink, or the unchanged ISR
   :: d_step { has(isr, me) -> fence(me) }
+  :: d_step { minISR == 1 && size(isr) == 2 && has(isr, me) -> shutDown(me); alone = true }
   :: d_step { epoch < EPOCHS && isCleanCandidate(me) -> electClean(me); beginEpoch() }
 
   // Crashes.

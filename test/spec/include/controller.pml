@@ -38,8 +38,11 @@ inline setISR(set, crashed, byLeader) {
   when(!has(isr, leader), leader = NOBODY)
 }
 
-// A fencing for any cause, a controlled shutdown or a demotion, whether justified or not.
+// A fencing for any cause or a demotion, whether justified or not.
 inline fence(r) { setISR(without(isr, r), NOBODY, BY_CONTROLLER) }
+
+// A controlled shutdown needs no release. Above min.insync.replicas=1 it equals a fencing.
+inline shutDown(r) { setISR(without(isr, r), NOBODY, BY_LEADER) }
 
 // A registration after a crash, or a withdrawal.
 inline distrust(r) { when(has(isr | elr, r), setISR(without(isr, r), r, BY_CONTROLLER)) }
