@@ -126,3 +126,16 @@ func TestStalledDiskHidesNothingDurable(t *testing.T) {
 		}
 	})
 }
+
+// A trim of all records does not succeed with some of them left.
+func TestTrimWaitsForASlowDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startSyncingNode(t)
+		n.syncTime.Store(int64(3 * time.Second))
+		defer n.syncTime.Store(0)
+		n.produceAcks1()
+		if offset, err := n.trimTo(-1); offset != 2 || err != nil {
+			t.Errorf("the log starts at %d, error %v; want 2", offset, err)
+		}
+	})
+}

@@ -67,5 +67,12 @@ func (r *fetchResult) reachesEnd() bool {
 
 // awaitsSyncs reports whether the results that were just read have to wait.
 func (f *fetching) awaitsSyncs() bool {
-	return len(f.syncs.pending) > 0 && !slices.ContainsFunc(f.results, func(r fetchResult) bool { return r.err != nil })
+	if len(f.syncs.pending) == 0 || slices.ContainsFunc(f.results, func(r fetchResult) bool { return r.err != nil }) {
+		return false
+	}
+	// A sync that has ended since prune may have found its subscription disarmed.
+	if slices.ContainsFunc(f.syncs.pending, func(sync replica.PendingSync) bool { return sync.HasEnded(f.now) }) {
+		f.waiter.wake()
+	}
+	return true
 }

@@ -71,7 +71,7 @@ var ottlaKeys = []Key{
 			"log among those that have returned. It waits 15 times as long while too few have returned to accept acks=all, and indefinitely if " +
 			"ottla.acks.durable=false. A starting controller waits the same time for the other controllers before it votes."},
 	{Name: "ottla.log.flush.background.ms", Type: Long, Default: to("1000"), Rule: atLeast(0), State: Honoured,
-		Doc: "Maximum time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the operating system, and to readers."},
+		Doc: "Maximum time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the operating system, or with durable acks to readers and the periodic check of the ISR."},
 	{Name: "ottla.log.journal.max.bytes", Type: Long, Default: to("536870912"), Rule: atLeast(65536), State: Honoured,
 		Doc: "Maximum size of the write-ahead journal of each log directory, in bytes. It grows only as far as the load requires, and to a sixteenth " +
 			"of the disk at most. A smaller journal makes the broker sync segment files more often."},

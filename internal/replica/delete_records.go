@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 
 	"ottla/internal/replica/state"
@@ -46,27 +45,29 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (meant, low
 // errors of [Partition.AwaitDurable]. For -1 a new leader returns ErrOffsetNotAvailable, as in
 // ListOffsets. Any other offset beyond the high watermark is a *storage.OffsetOutOfRangeError.
 func (p *Partition) awaitDeletable(ctx context.Context, v *view, offset int64) (int64, error) {
-	var err error
-	switch {
-	case p.set.disks(p.config.Load()) != state.EveryoneWaits:
-	case offset == -1:
-		if p.PendingSync().Await(ctx); v.lags(p, ReadUncommitted) {
-			return 0, ErrOffsetNotAvailable
+	if p.set.disks(p.config.Load()) == state.EveryoneWaits {
+		awaited := offset
+		if offset == -1 {
+			pending := p.PendingSync()
+			if pending.Await(ctx); v.lags(p, ReadUncommitted) {
+				return 0, ErrOffsetNotAvailable
+			}
+			awaited = pending.offset // unlike a reader, a trim does not settle for less
 		}
-		err = v.check()
-	case p.HighWatermark() < offset && offset <= v.log.End().Offset:
-		err = cmp.Or(p.AwaitDurable(ctx, v.leaderEpoch, offset), v.check())
+		if p.HighWatermark() < awaited && awaited <= v.log.End().Offset {
+			if err := p.AwaitDurable(ctx, v.leaderEpoch, awaited); err != nil {
+				return 0, err
+			}
+		}
 	}
 	hw := p.HighWatermark()
-	switch {
-	case err != nil:
-		return 0, err
-	case offset == -1:
-		return hw, nil
-	case offset < 0 || offset > hw:
+	if offset == -1 {
+		offset = hw
+	}
+	if offset < 0 || offset > hw {
 		return 0, &storage.OffsetOutOfRangeError{Offset: offset, Start: v.log.StartOffset(), End: hw}
 	}
-	return offset, nil
+	return offset, v.check()
 }
 
 // raiseStart raises a leader's log start offset to one that is committed.

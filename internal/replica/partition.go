@@ -254,7 +254,7 @@ type Appended struct {
 
 // Append appends one validated batch as the leader. h is its header. Append stamps the base offset
 // and the leader epoch into batch, which the caller may reuse afterwards. If only one replica is in
-// sync the high watermark has moved when Append returns.
+// sync and consumers wait for no disk, the high watermark has moved when Append returns.
 //
 // Errors are ErrOpening, ErrHandingOver, ErrUnknownPartition, *NotLeaderError, *LeaderEpochError,
 // *NotEnoughReplicasError, *OfflineError, *ReadOnlyError, and those of
@@ -311,6 +311,9 @@ func (p *Partition) append(v *view, batch []byte, h record.Header, o AppendOptio
 	if !a.Duplicate {
 		p.metrics.received(len(batch), int(h.Count))
 		p.received.Add(int64(len(batch)))
+	}
+	if h.Attributes.Control() && v.isr == 1 {
+		p.expectMarker(v.leaderEpoch, a.End.Offset)
 	}
 	if err := p.appended(v.leaderEpoch, a.End, awaited, o.Group); err != nil {
 		return Appended{}, err

@@ -15,7 +15,8 @@ import (
 //   - A reader that arrives after the acknowledgement waits for the sync, or it would miss its own
 //     writes: [Partition.PendingSync].
 //
-// Without readers, such records wait for the leader's background sync.
+// Without readers, such records wait for the leader's background sync. If that is switched off,
+// the periodic check of the ISR starts one, or retention would never reach them.
 
 // syncTimeout is how long readers wait for a high watermark that stands still. After that they get
 // the durable records at once, so a stalled or full disk hides none of them.
@@ -40,6 +41,8 @@ func (r *readers) beginLocked(epochStart int64) {
 	r.deadline = time.Time{}
 }
 
+func (r *readers) expectLocked(offset int64) { r.expected.Store(max(offset, r.expected.Load())) }
+
 // wokenLocked notes that all readers are being woken. Those that still wait will read again.
 func (r *readers) wokenLocked(highWatermarkMoved bool) {
 	r.waiting.Store(false)
@@ -56,9 +59,19 @@ func (p *Partition) appendedUnawaitedLocked(end int64) (sync bool) {
 	sync = p.readers.waiting.Load() || p.set.o.ReadsAtFollowers && !alone || p.config.Load().syncsEachBatch()
 	// With followers, no client can count on a record before its round of replication has ended.
 	if alone || !sync {
-		p.readers.expected.Store(max(end, p.readers.expected.Load()))
+		p.readers.expectLocked(end)
 	}
 	return sync
+}
+
+// expectMarker has new readers of a lone replica wait for a transaction marker that ends at an
+// offset. EndTxn responds before its markers are durable, as acks=1 does.
+func (p *Partition) expectMarker(epoch int32, end int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ledSinceLocked(epoch) == nil {
+		p.readers.expectLocked(end)
+	}
 }
 
 // NoteReader starts the sync of all records that a leader has, and of those that are appended until
@@ -68,9 +81,20 @@ func (p *Partition) NoteReader() {
 	if p.readers.waiting.Load() {
 		return
 	}
+	p.mu.Lock()
+	p.readers.waiting.Store(true)
+	p.mu.Unlock()
+	p.syncUnawaited()
+}
+
+// syncUnawaited starts the sync of the records that no producer and no reader has waited for.
+func (p *Partition) syncUnawaited() {
+	if p.readers.expected.Load() <= p.HighWatermark() {
+		return
+	}
 	var w wakes
 	p.mu.Lock()
-	if p.readers.waiting.Store(true); p.leadsDurablyLocked() {
+	if p.leadsDurablyLocked() {
 		p.wantLocked(p.readers.expected.Load(), &w)
 	}
 	p.mu.Unlock()
@@ -99,7 +123,8 @@ func (p *Partition) PendingSync() (s PendingSync) {
 	}
 	var w wakes
 	p.mu.Lock()
-	if p.leadsDurablyLocked() && !p.UnderMinISR() { // else the high watermark does not move
+	// A deadline needs a high watermark that is still to move, since only that resets it.
+	if p.readers.expected.Load() > p.HighWatermark() && p.leadsDurablyLocked() && !p.UnderMinISR() {
 		if p.readers.deadline.IsZero() {
 			p.readers.deadline = time.Now().Add(syncTimeout)
 		}

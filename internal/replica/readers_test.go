@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/protocol/records"
+	"ottla/internal/record"
 	"ottla/internal/replica/state"
 )
 
@@ -43,6 +44,7 @@ func TestWhatStartsTheSyncOfAcks1(t *testing.T) {
 		"no reader":             {},
 		"a reader that waits":   {before: read, want: 1},
 		"a reader that arrives": {after: read, want: 1},
+		"the check of the ISR":  {after: func(f *fixture, _ *Partition) { f.set.checkISRs() }, want: 1},
 		"readers at followers":  {readsAtFollowers: true, want: 1},
 		"the background sync":   {after: func(f *fixture, p *Partition) { f.ok(p.view.Load().log.Flush(1)) }, want: 1},
 	} {
@@ -138,6 +140,25 @@ func TestFullDiskHidesNothingDurable(t *testing.T) {
 		f.sees(p, ReadCommitted, "x", "y")
 		if point := p.view.Load().log.RecoveryPoint(); point != 0 {
 			t.Errorf("the recovery point is %d: a flush has succeeded", point)
+		}
+	})
+}
+
+// A program that has committed a transaction on a single node finds its marker.
+func TestNewReaderWaitsForAMarker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := newStuckDisk()
+		f := newDurableFixture(t, disk, nil)
+		defer f.close(false)
+		p := f.lead([]int32{1}, []int32{1})
+		b := record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{}, 1000)
+		h, err := record.ParseHeader(b)
+		f.ok(err)
+		_, err = p.Append(b, h, AppendOptions{LeaderEpoch: -1, Acks: -1})
+		f.ok(err)
+		time.AfterFunc(time.Millisecond, func() { close(disk.released) })
+		if p.PendingSync().Await(t.Context()); p.LastStableOffset() != 1 {
+			t.Errorf("the last stable offset is %d, want 1", p.LastStableOffset())
 		}
 	})
 }

@@ -479,8 +479,13 @@ func (s *Set) takeOffline(d *directory, err error) {
 // shrinkLoop looks for followers that fell behind, twice in replica.lag.time.max.ms as Kafka does.
 func (s *Set) shrinkLoop() {
 	for sleep.For(s.stopped, time.Duration(s.lagMax.Load())*time.Millisecond/2) == nil {
-		for p := range s.Partitions {
-			p.shrink()
-		}
+		s.checkISRs()
+	}
+}
+
+func (s *Set) checkISRs() {
+	for p := range s.Partitions {
+		p.syncUnawaited()
+		p.shrink()
 	}
 }

@@ -10,8 +10,8 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "a trim of records that are not durable deletes their successors", file: "internal/replica/delete_records.go",
-		old:  "err = cmp.Or(p.AwaitDurable(ctx, v.leaderEpoch, offset), v.check())",
-		new:  "return offset, cmp.Or(v.check())",
+		old:  "awaited <= v.log.End().Offset {",
+		new:  "awaited <= v.log.End().Offset { return awaited, nil } else if false {",
 		also: &mutant{file: "internal/replica/empty_log.go", old: "return start > 0 &&", new: "return false &&"},
 	},
 	{

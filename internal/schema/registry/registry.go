@@ -5,8 +5,8 @@
 //
 // What always holds:
 //
-//   - A state has only records below the high watermark. So no client learns an id that
-//     a failover or a power cut could take back.
+//   - A state has only records below the high watermark. So no client learns an id that a failover
+//     or a power cut could take back, within the fault model.
 //   - The leader decides on the state of its whole log, and appends in the same leader epoch.
 //   - A broker reports a schema as missing only after it has replayed the leader's log to its end,
 //     and the replicas have confirmed that this leader was not replaced.
