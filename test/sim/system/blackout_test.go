@@ -45,7 +45,7 @@ func (p *producer) sendSingly(to *partition, n int) {
 // drawAtRest returns the argument "node" for these operations, more often with
 // min.insync.replicas=1.
 func (d *draw) drawAtRest(verb, more string) string {
-	return when(d.brokers >= 3 && !d.hasAny(verb) && (d.minISR == 1 || d.chance(8)), fmt.Sprint("node=", pick(d, 1, 1, 2, 3), more))
+	return when(d.brokers >= 3 && !d.hasAny(verb) && (d.minISR == 1 || d.chance(15)), fmt.Sprint("node=", pick(d, 1, 1, 2, 3), more))
 }
 
 func drawBlackout(d *draw) string {
@@ -58,8 +58,10 @@ func drawBlackout(d *draw) string {
 func blackout(r *run, s step) {
 	withReplicatedTopic(r, s, func(w *producer, p *partition) {
 		w.sendSingly(p, s.int("older"))
-		app := r.newApplication(p)
-		_ = r.retry("start the application", app.poll)
+		app, trims := r.newApplication(p), s.text("after") == "trim"
+		if !trims { // a reader would start the sync that the trim has to wait for
+			_ = r.retry("start the application", app.poll)
+		}
 		loose := r.newProducer(s)
 		defer loose.close()
 		var end int64
@@ -69,7 +71,8 @@ func blackout(r *run, s step) {
 				end = offset + int64(len(b.entries))
 			}
 		}
-		if s.text("after") == "trim" {
+		r.sleep(50*time.Millisecond + r.allowance(2)) // until the followers have them in memory
+		if trims {
 			_ = r.retry("trim", func() error { return finalIfRefused(loose.deleteBefore(p, end)) })
 		} else {
 			_ = r.retry("read", app.poll)
