@@ -44,7 +44,7 @@ func (t *turn) brokerHeartbeat(req *kmsg.BrokerHeartbeatRequest) answer {
 		resp.IsFenced = false
 		return t.handOver(b.ID, s, resp)
 	case t.stopsNow(b, s):
-		t.fence(b.ID)
+		t.fenceDeparting(departure{remove: b.ID, unclean: nobody, planned: true})
 		resp.ShouldShutdown = true
 	default:
 		resp.IsFenced = false

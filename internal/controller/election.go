@@ -368,8 +368,12 @@ func inISR(broker int32) func(*metadata.Partition) bool {
 func leaderless(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader }
 
 // fence emits that a broker leads nothing, and that clients are not told of it.
-func (t *turn) fence(id int32) {
-	t.elections(departure{remove: id, unclean: nobody}, inISR(id))
+func (t *turn) fence(id int32) { t.fenceDeparting(departure{remove: id, unclean: nobody}) }
+
+// fenceDeparting is fence for the broker that a departure removes.
+func (t *turn) fenceDeparting(d departure) {
+	id := d.remove
+	t.elections(d, inISR(id))
 	t.emit(&records.BrokerRegistrationChangeRecord{BrokerID: id, BrokerEpoch: t.image().Broker(id).Epoch, Fenced: fenced})
 }
 

@@ -118,17 +118,25 @@ func (w *world) leaveLastAlone() {
 }
 
 // TestLastReplicaNeedsNoController: with min.insync.replicas=1, the replica that is left after a
-// controlled shutdown of the others takes writes without a quorum.
+// controlled shutdown of the others takes writes without a quorum. The others stop as leaders, or
+// as followers.
 func TestLastReplicaNeedsNoController(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := startWorld(t, 1, 1, 3)
-		topic := w.createReplicated("r", 3, 1)
-		w.awaitInSync("r", 3)
-		w.leaveLastAlone()
-		w.nodes[0].kill()
-		w.write("r", topic, "x")
-	})
+	for last := range 3 {
+		synctest.Test(t, func(t *testing.T) {
+			w := startWorld(t, 1, 1, 3)
+			topic := w.createReplicated("r", 3, 1)
+			w.awaitInSync("r", 3)
+			for i, n := range w.brokers() {
+				if i != last {
+					n.stop()
+				}
+			}
+			time.Sleep(time.Second)
+			w.nodes[0].kill()
+			w.write("r", topic, "x")
+		})
+	}
 }
 
 // TestReplicaIsGoneAfterPowerCut: with min.insync.replicas=1, all replicas were in sync when the
