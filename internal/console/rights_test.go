@@ -46,6 +46,10 @@ func startSecured(t *testing.T) *secured {
 		}
 	}
 	awaitChanges(t, s.broker)
+	// The console's history may have sampled the groups meanwhile, and pages reuse that sample.
+	await(t, s.admin+"/api/v1/groups", func(page pages.Groups) bool {
+		return len(page.Groups) == 2 && page.Groups[0].Lag+page.Groups[1].Lag == 3
+	})
 	return s
 }
 
