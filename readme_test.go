@@ -67,6 +67,10 @@ func TestDocs(t *testing.T) {
 //   - A block that begins with "yaml file=NAME" is that file.
 //   - An sh block is not run. In docs it says what it needs besides Go and this machine, as in
 //     "sh needs Kubernetes".
+//   - An output line "…" stands for any lines. The command must then succeed.
+//   - The lines between "<!-- test" and "-->" are a console block that readers do not see: it
+//     starts a broker, prepares data, or waits. Its commands must succeed, and their output is
+//     compared only if the block has some.
 func runPage(t *testing.T, path string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -79,11 +83,14 @@ func runPage(t *testing.T, path string) string {
 	for i := 0; i < len(lines); i++ {
 		out = append(out, lines[i])
 		language, fenced := strings.CutPrefix(lines[i], "```")
-		if !fenced {
+		end, hidden := "```", lines[i] == "<!-- test"
+		if hidden {
+			language, end = "console", "-->"
+		} else if !fenced {
 			continue
 		}
 		begin := i + 1
-		for i++; i < len(lines) && lines[i] != "```"; i++ {
+		for i++; i < len(lines) && lines[i] != end; i++ {
 		}
 		if i == len(lines) {
 			t.Fatalf("line %d: the block is not closed", begin)
@@ -94,7 +101,7 @@ func runPage(t *testing.T, path string) string {
 		}
 		switch language {
 		case "console":
-			block = s.run(begin, block)
+			block = s.run(begin, block, hidden)
 		case "properties":
 			s.write("server.properties", block)
 		case "go":

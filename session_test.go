@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -74,8 +75,8 @@ func (s *session) write(name string, lines []string) {
 }
 
 // run runs the commands of a block, which begins after line at, and returns the
-// block as it should be.
-func (s *session) run(at int, block []string) (out []string) {
+// block as it should be. A hidden block need not have the output of its commands.
+func (s *session) run(at int, block []string, hidden bool) (out []string) {
 	for i := 0; i < len(block); {
 		step := block[i]
 		next := i + 1
@@ -85,6 +86,7 @@ func (s *session) run(at int, block []string) (out []string) {
 		want := block[i+1 : next]
 		out = append(out, step)
 		var got string
+		var err error
 		command, isCommand := strings.CutPrefix(step, "$ ")
 		switch {
 		case step == "^C":
@@ -94,15 +96,18 @@ func (s *session) run(at int, block []string) (out []string) {
 		case strings.HasPrefix(command, "ottla serve"):
 			got = s.serve(command)
 		case strings.HasPrefix(command, "ottla cluster start"):
-			got = s.startCluster(command)
+			got, err = s.startCluster(command)
 		case strings.HasPrefix(command, "export "):
 			s.export(command)
 		default:
-			got = s.command(command)
+			got, err = s.command(command)
+		}
+		if err != nil && (hidden || slices.Contains(want, elision)) {
+			s.t.Fatalf("line %d: %s: %v\n%s", at+i+1, command, err, got)
 		}
 		s.learn(strings.Join(want, "\n"), got)
 		got = s.shown(got)
-		if alike(got, strings.Join(want, "\n")) {
+		if hidden && len(want) == 0 || alike(got, strings.Join(want, "\n")) {
 			out = append(out, want...)
 		} else if got != "" {
 			out = append(out, strings.Split(got, "\n")...)
@@ -119,7 +124,8 @@ func (s *session) shell(command string) *exec.Cmd {
 }
 
 // command runs a command to its end, with the real addresses and ids, and returns its output.
-func (s *session) command(command string) string {
+// The error is that of its exit code.
+func (s *session) command(command string) (string, error) {
 	var real []string
 	for shown, address := range s.real {
 		real = append(real, shown, address)
@@ -130,13 +136,17 @@ func (s *session) command(command string) string {
 	if !stuck.Stop() {
 		s.t.Errorf("%s did not end: %v", command, err)
 	}
-	return string(out)
+	return string(out), err
 }
 
 // export sets a variable for the commands after it, as a shell does.
 func (s *session) export(command string) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(command, "export "), "=")
-	s.env = append(s.env, name+"="+strings.TrimSpace(s.command(command+"; printenv "+name)))
+	value, err := s.command(command + "; printenv " + name)
+	if err != nil {
+		s.t.Fatalf("%s: %v\n%s", command, err, value)
+	}
+	s.env = append(s.env, name+"="+strings.TrimSpace(value))
 }
 
 // shown replaces real addresses, ids and the directory by those that the page shows.
@@ -163,7 +173,7 @@ func (s *session) learn(shown, got string) {
 }
 
 // startCluster runs `ottla cluster start`, which takes the first free ports.
-func (s *session) startCluster(command string) string {
+func (s *session) startCluster(command string) (string, error) {
 	if !s.cluster {
 		s.cluster = true
 		unlock, err := testenv.LockPorts()
@@ -171,7 +181,7 @@ func (s *session) startCluster(command string) string {
 			s.t.Fatal(err)
 		}
 		s.t.Cleanup(unlock)
-		s.t.Cleanup(func() { s.command("ottla cluster stop") })
+		s.t.Cleanup(func() { _, _ = s.command("ottla cluster stop") }) // it may be stopped already
 	}
 	return s.command(command)
 }
@@ -287,10 +297,40 @@ var volatile = []struct {
 	{regexp.MustCompile(`[ \t]+`), " "},
 }
 
-// alike reports whether two outputs differ only in what is volatile.
-func alike(a, b string) bool {
+// elision is a line of a page that stands for any number of lines of output.
+const elision = "…"
+
+// alike reports whether an output differs from that on a page only in what is volatile or elided.
+func alike(got, want string) bool {
 	for _, v := range volatile {
-		a, b = v.pattern.ReplaceAllString(a, v.with), v.pattern.ReplaceAllString(b, v.with)
+		got, want = v.pattern.ReplaceAllString(got, v.with), v.pattern.ReplaceAllString(want, v.with)
 	}
-	return a == b
+	var pattern strings.Builder
+	for line := range strings.SplitSeq(want, "\n") {
+		if line == elision {
+			pattern.WriteString(`(?:.*\n)*`)
+		} else {
+			pattern.WriteString(regexp.QuoteMeta(line) + `\n`)
+		}
+	}
+	return regexp.MustCompile(`\A` + pattern.String() + `\z`).MatchString(got + "\n")
+}
+
+func TestAlike(t *testing.T) {
+	for _, c := range []struct {
+		got, want string
+		alike     bool
+	}{
+		{"done in 3 ms", "done in 20 ms", true},
+		{"a\nb", "a", false},
+		{"", "a", false},
+		{"a\nb\nc", "…\nc", true},
+		{"a\nc", "a\n…\nc", true},
+		{"a\nb\nc", "…\nb", false},
+		{"a b", "a …", false},
+	} {
+		if got := alike(c.got, c.want); got != c.alike {
+			t.Errorf("alike(%q, %q) = %t", c.got, c.want, got)
+		}
+	}
 }
