@@ -14,7 +14,7 @@ function access({ answer: said, open, users, configs_denied: noQuotas }) {
     .filter(u => (u.name.toLowerCase().includes(who) || u.principal === 'User:*' && u.rules.length) && (!what || u.super || u.rules.length));
   return [
     title('Access'), answer(said),
-    open && h('p.lead', 'To secure a new cluster, ', command('ottla secure init'), ' creates its certificates, its first user and its settings. For one that has clients, docs/howto/security.md says how, step by step.'),
+    open && h('p.lead', 'To secure a new cluster, ', command('ottla secure init'), ' creates its certificates, its first user and its settings. For one that has clients, docs/howto/secure-running.md says how, step by step.'),
     h('div.bar', field('who', 'Filter users', 'Filter by user'), !open && field('what', 'Filter resources', 'Filter by topic, group, …'), h('span.quiet', counted(list, 'user')),
       may('ALTER') && [!open && changing('allow', 'Add an ACL'), changing('createUser', 'Create a user')], may('ALTER_CONFIGS') && changing('limit', 'Set a quota')),
     list.length > 0 && table('access', 'Users, their ACLs and their quotas', [

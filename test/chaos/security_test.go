@@ -137,7 +137,7 @@ func (c *cluster) keepOut(a *authority.Authority) {
 	}
 }
 
-// TestClosing closes an open cluster step by step, as docs/howto/security.md says, while producers
+// TestClosing secures a cluster step by step, as docs/howto/secure-running.md says, while producers
 // and groups go on. No client sees an error, and in the end nobody gets in without a login.
 func TestClosing(t *testing.T) {
 	c := startCluster(t)
