@@ -19,6 +19,7 @@ var versioned = map[string]string{
 	"deploy/compose.yaml":              `image: "ottla:([^"]*)`,
 	"deploy/testcontainers/Dockerfile": `--from=ottla:(\S+)`,
 	"docs/howto/kubernetes.md":         `/ottla:([0-9.]+)`,
+	"docs/howto/kubernetes-upgrade.md": `/ottla:([0-9.]+)`,
 	"docs/howto/service.md":            `run ottla:([0-9.]+)`,
 }
 

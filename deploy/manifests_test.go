@@ -86,11 +86,19 @@ func renderWith(t *testing.T, chart string, flags ...string) []byte {
 // documentedValues returns Helm's flags for all examples of values in the manual.
 func documentedValues(t *testing.T) (flags []string) {
 	t.Helper()
-	page, err := os.ReadFile("../docs/howto/kubernetes.md")
+	guides, err := filepath.Glob("../docs/howto/kubernetes*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, block := range regexp.MustCompile("(?s)```yaml\n# values.yaml\n(.*?)```").FindAllSubmatch(page, -1) {
+	var pages []byte
+	for _, name := range append(guides, "../docs/reference/helm-chart.md") {
+		page, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages = append(pages, page...)
+	}
+	for _, block := range regexp.MustCompile("(?s)```yaml\n# values.yaml\n(.*?)```").FindAllSubmatch(pages, -1) {
 		file := filepath.Join(t.TempDir(), "values.yaml")
 		if err := os.WriteFile(file, block[1], 0o644); err != nil {
 			t.Fatal(err)

@@ -8,7 +8,7 @@ controllers: # always three
     limits: {memory: 512Mi}
 
 brokers:
-  count: 3 # at least 3; the minimum if autoscale.by is set. Drain the last broker before you scale down: docs/howto/kubernetes.md
+  count: 3 # at least 3; the minimum if autoscale.by is set. Drain the last broker before you scale down: docs/howto/kubernetes-scaling.md
   storage: 100Gi
   resources:
     requests: {cpu: "1", memory: 2Gi}
