@@ -283,7 +283,12 @@ func render(docs string) error {
 	if docs == published {
 		err = docgen.Write("README.md", "figures", report.InShort(rs))
 	}
-	return errors.Join(err, os.WriteFile(filepath.Join(docs, "performance.md"), report.Render(rs), 0o644))
+	page := filepath.Join(docs, "performance.md")
+	old, readErr := os.ReadFile(page)
+	if readErr != nil && !errors.Is(readErr, os.ErrNotExist) {
+		return errors.Join(err, readErr)
+	}
+	return errors.Join(err, os.WriteFile(page, report.Update(old, rs), 0o644))
 }
 
 // details writes the report for developers and its pictures into the scratch folder.

@@ -9,7 +9,7 @@ import (
 // Render writes the page for users: the workloads of the set "published". [Details] has all others.
 func Render(rs Results) []byte {
 	d := writer{rs: rs}
-	d.printf("<!-- Generated: `make bench` measures and writes this, `make performance` writes it from performance/results.jsonl again. -->\n\n" +
+	d.printf("<!-- Generated, up to Separate measurements: `make bench` measures and writes this, `make performance` writes it from performance/results.jsonl again. -->\n\n" +
 		"# Performance\n\nThroughput, latency, CPU and memory beside Apache Kafka 4.4, and how they are measured.\n\n")
 	d.method()
 	d.failures()
@@ -18,6 +18,19 @@ func Render(rs Results) []byte {
 	d.cluster()
 	d.beside()
 	return append(bytes.TrimSpace(d.Bytes()), '\n')
+}
+
+// separate is the heading of the published page after which the text is not generated.
+const separate = "\n## Separate measurements\n"
+
+// Update returns the page that [Render] writes, followed by the separate measurements of the old
+// page, which other commands than `make bench` have made. The old page may be empty.
+func Update(old []byte, rs Results) []byte {
+	page := Render(rs)
+	if i := bytes.Index(old, []byte(separate)); i >= 0 {
+		page = append(page, old[i:]...)
+	}
+	return page
 }
 
 func (d *writer) method() {

@@ -103,7 +103,8 @@ func TestPublished(t *testing.T) {
 			t.Fatalf("the results are not of one run of a clean commit; commit, remove them, and run make bench: %s", l.raw)
 		}
 	}
-	if diff := cmp.Diff(string(Render(rs)), read(t, docs, "performance.md")["performance.md"]); diff != "" {
+	page := read(t, docs, "performance.md")["performance.md"]
+	if diff := cmp.Diff(string(Update([]byte(page), rs)), page); diff != "" {
 		t.Errorf("docs/explain/performance.md is not what the results give; run make performance (-want +got):\n%s", diff)
 	}
 	docgen.Check(t, "../../../README.md", "figures", InShort(rs), *update)

@@ -58,7 +58,7 @@ func (d *writer) sick() {
 		return
 	}
 	d.printf("### A sick node\n\nTwo franz-go producers each write a record every 10 ms with `acks=all`. One has timeouts of 250 ms, the other the Java client's defaults.\n" +
-		"A *controller* is a leader that is also the active controller. [The method](../../test/bench/README.md#a-sick-node) describes the faults.\n\n" +
+		"A *controller* is a leader that is also the active controller. [The method](#the-faults-of-a-sick-node) describes the faults.\n\n" +
 		"The first table has each producer's longest time without an acknowledgement, and the time until the node is fenced, in seconds.\n" +
 		"If a trial *timed out* before the node was replaced and the producers had recovered, the times are lower bounds.\n\n")
 	d.table([]string{"fault", "", "trials", "short timeouts", "Java's defaults", "fenced"}, abrupt)
