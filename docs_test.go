@@ -5,26 +5,29 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
+	"ottla/docs"
 	"ottla/tools/docgen"
 )
 
 // TestIndex holds the lists of all pages, in docs/README.md and in llms.txt, to the pages. Each
 // begins with its title and with one line that says what it covers.
 func TestIndex(t *testing.T) {
+	sections := append(slices.Clone(docs.Guides),
+		docs.Section{Title: "Reference", Pages: pagesIn(t, "reference")},
+		docs.Section{Title: "File and wire formats", Pages: pagesIn(t, "reference/format")},
+		docs.Section{Title: "Explanations", Pages: pagesIn(t, "explain")})
 	list := func(from string) string {
 		var b strings.Builder
-		for _, part := range []struct{ folder, title string }{
-			{"start", "Start"}, {"howto", "How to"}, {"reference", "Reference"}, {"reference/format", "Formats of our own"}, {"explain", "Explanations"},
-		} {
-			fmt.Fprintf(&b, "\n## %s\n\n", part.title)
-			pages, err := filepath.Glob(filepath.Join("docs", part.folder, "*.md"))
-			if err != nil || len(pages) == 0 {
-				t.Fatalf("no pages in %s: %v", part.folder, err)
-			}
-			for _, path := range pages {
+		for _, section := range sections {
+			fmt.Fprintf(&b, "\n## %s\n\n", section.Title)
+			for _, page := range section.Pages {
+				path := "docs/" + page + ".md"
 				title, about := introduction(t, path)
 				fmt.Fprintf(&b, "- [%s](%s): %s\n", title, strings.TrimPrefix(path, from), about)
 			}
@@ -33,6 +36,32 @@ func TestIndex(t *testing.T) {
 	}
 	docgen.Check(t, "docs/README.md", "pages", list("docs/"), *updateREADME)
 	docgen.Check(t, "llms.txt", "pages", list(""), *updateREADME)
+}
+
+// TestGuides checks that each page about a task is in one section of the index.
+func TestGuides(t *testing.T) {
+	var listed []string
+	for _, section := range docs.Guides {
+		listed = append(listed, section.Pages...)
+	}
+	files := append(pagesIn(t, "howto"), pagesIn(t, "start")...)
+	slices.Sort(listed)
+	slices.Sort(files)
+	if diff := cmp.Diff(files, listed); diff != "" {
+		t.Errorf("Guides in docs/docs.go does not list each page once (-files +listed):\n%s", diff)
+	}
+}
+
+// pagesIn returns the pages in a folder of docs, as paths below docs without .md.
+func pagesIn(t *testing.T, folder string) (pages []string) {
+	files, err := filepath.Glob(filepath.Join("docs", folder, "*.md"))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no pages in %s: %v", folder, err)
+	}
+	for _, file := range files {
+		pages = append(pages, folder+"/"+strings.TrimSuffix(filepath.Base(file), ".md"))
+	}
+	return pages
 }
 
 // introduction returns the title of a page and the paragraph below it.

@@ -1,5 +1,5 @@
-// Package docs has the pages that `ottla help` prints. It holds no code but their embedding, which
-// Go allows only in a folder at or above the files.
+// Package docs has the pages that `ottla help` prints, and their order. It is here because Go
+// embeds only files in or below a package's folder.
 package docs
 
 import "embed"
@@ -8,3 +8,45 @@ import "embed"
 //
 //go:embed start/*.md howto/*.md
 var Pages embed.FS
+
+// A Section is a group of pages for readers with the same goal.
+type Section struct {
+	Title string
+	Pages []string // paths in [Pages], without .md
+}
+
+// Guides lists each of [Pages] once, in the order of the index and of `ottla help`. A page's file
+// name is a help topic, so a released one must stay.
+var Guides = []Section{
+	{"Start", []string{"start/first-steps", "start/three-nodes", "start/go-test"}},
+	{"Install", []string{
+		"howto/service", "howto/container", "howto/kubernetes", "howto/kubernetes-external",
+		"howto/racks", "howto/remote-storage", "howto/production",
+	}},
+	{"Secure", []string{
+		"howto/security", "howto/secure-running", "howto/kubernetes-security", "howto/certificates",
+		"howto/teams", "howto/limit-clients", "howto/console",
+	}},
+	{"Operate: monitor and troubleshoot", []string{
+		"howto/watch", "howto/kubernetes-monitoring", "howto/alerts", "howto/troubleshooting",
+		"howto/slow-consumer", "howto/transactions",
+	}},
+	{"Operate: change a cluster", []string{
+		"howto/upgrade", "howto/kubernetes-upgrade", "howto/resize", "howto/decommission",
+		"howto/kubernetes-scaling", "howto/controllers", "howto/one-to-three", "howto/reassign",
+		"howto/declare", "howto/switch-clusters", "howto/batch-jobs",
+	}},
+	{"Operate: back up and recover", []string{
+		"howto/disaster", "howto/disks", "howto/replace-machine", "howto/repair-controller",
+		"howto/recover-quorum", "howto/undelete", "howto/back-up", "howto/restore-cluster",
+		"howto/second-site", "howto/failover", "howto/failback",
+	}},
+	{"Migrate", []string{
+		"howto/take-over", "howto/migrate", "howto/migrate-combined", "howto/migrate-back",
+		"howto/move-in", "howto/move-schemas", "howto/kafka-dashboards", "howto/copy",
+	}},
+	{"Develop", []string{
+		"howto/clients", "howto/schemas", "howto/schema-clients", "howto/queues",
+		"howto/dead-letters", "howto/streams", "howto/pipelines", "howto/tune",
+	}},
+}
