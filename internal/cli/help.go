@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,24 +13,26 @@ import (
 
 // A helpPage is a page of the documentation that `ottla help` prints.
 type helpPage struct {
-	name, title, text string
+	name, title string
+	section     string // the title of its section of the index
+	folder      string // below docs
+	markdown    string
 }
 
-// helpPages returns the pages about tasks, the first steps first.
+// helpPages returns the pages about tasks, in the order of the index.
 func helpPages() (pages []helpPage) {
-	for _, folder := range []string{"start", "howto"} {
-		files, _ := fs.Glob(docs.Pages, folder+"/*.md") // the pattern is ours
-		for _, file := range files {
-			text, _ := fs.ReadFile(docs.Pages, file) // it is embedded
+	for _, section := range docs.Guides {
+		for _, page := range section.Pages {
+			text, _ := fs.ReadFile(docs.Pages, page+".md") // it is embedded
 			title, _, _ := strings.Cut(string(text), "\n")
-			pages = append(pages, helpPage{strings.TrimSuffix(path.Base(file), ".md"), strings.TrimPrefix(title, "# "), string(text)})
+			pages = append(pages, helpPage{
+				name: path.Base(page), title: strings.TrimPrefix(title, "# "),
+				section: section.Title, folder: path.Dir(page), markdown: string(text),
+			})
 		}
 	}
 	return pages
 }
-
-// link matches a link in Markdown. A terminal shows only its text.
-var link = regexp.MustCompile(`!?\[([^\]]*)\]\([^)]*\)`)
 
 // help prints the help of a command, or a page of the documentation.
 func (a *app) help() *cobra.Command {
@@ -58,7 +59,7 @@ func (a *app) help() *cobra.Command {
 			pages := helpPages()
 			for _, p := range pages {
 				if len(args) == 1 && args[0] == p.name {
-					_, err := a.out.WriteString(link.ReplaceAllString(p.text, "$1"))
+					_, err := a.out.WriteString(plainText(p.folder, p.markdown))
 					return err
 				}
 			}
@@ -71,8 +72,11 @@ func (a *app) help() *cobra.Command {
 				return err
 			}
 			fmt.Fprintln(a.out, "\nHow-to guides, such as `ottla help upgrade`:")
-			for _, p := range pages {
-				fmt.Fprintf(a.out, "  %-15s %s\n", p.name, p.title)
+			for i, p := range pages {
+				if i == 0 || p.section != pages[i-1].section {
+					fmt.Fprintf(a.out, "\n%s\n", p.section)
+				}
+				fmt.Fprintf(a.out, "  %-22s %s\n", p.name, p.title)
 			}
 			return nil
 		},
