@@ -103,21 +103,21 @@ func (p platform) make(folder, program string) error {
 	if err != nil {
 		return err
 	}
-	files := []targz.File{{Name: name + "/LICENSES.txt", Data: licences}}
-	texts, err := output(nil, "git", "ls-files", "README.md", "CHANGELOG.md", "SECURITY.md", "LICENSE*", "docs/*.md")
+	binary, err := os.ReadFile(program)
 	if err != nil {
 		return err
 	}
-	for _, file := range append(strings.Fields(string(texts)), program) {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		inside := targz.File{Name: name + "/" + file, Data: data}
-		if file == program {
-			inside.Name, inside.Executable = name+"/ottla", true
-		}
-		files = append(files, inside)
+	names, err := output(nil, "git", append([]string{"ls-files"}, manualFiles...)...)
+	if err != nil {
+		return err
+	}
+	texts, err := manual(os.DirFS("."), strings.Fields(string(names)))
+	if err != nil {
+		return err
+	}
+	files := []targz.File{{Name: name + "/ottla", Data: binary, Executable: true}, {Name: name + "/LICENSES.txt", Data: licences}}
+	for file, data := range texts { // the archive sorts them
+		files = append(files, targz.File{Name: name + "/" + file, Data: data})
 	}
 	if err := writeArchive(filepath.Join(folder, name+".tar.gz"), files); err != nil {
 		return err
