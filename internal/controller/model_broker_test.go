@@ -14,7 +14,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
-	"ottla/internal/storage"
+	"ottla/internal/storage/leaderepoch"
 )
 
 // A broker of a model. Its methods do what packages broker and replica do around a state.Partition.
@@ -243,7 +243,7 @@ func (b *broker) apply(img *metadata.Image) {
 	}
 	b.disk.incomplete = b.disk.incomplete && !slices.Contains(now.ISR, b.id)
 	if now.Leader == b.id {
-		b.disk.epochs.Assign(now.LeaderEpoch, b.disk.end())
+		b.disk.epochs, _ = b.disk.epochs.Assign(now.LeaderEpoch, b.disk.end())
 	}
 	b.followLineage(now)
 	env := b.env()
@@ -480,23 +480,23 @@ type disk struct {
 	hw     int64     // high watermark, as of the last flush
 	failed bool      // nobody can read it
 	clean  int64     // broker epoch of a process that was shut down cleanly, or -1
-	epochs *storage.EpochCache
+	epochs leaderepoch.Cache
 	// incomplete: the broker knows that the log has lost records, and it was not in sync since.
 	incomplete bool
 }
 
-func emptyDisk(dir uuid.UUID) disk { return disk{dir: dir, clean: -1, epochs: storage.NewEpochCache()} }
+func emptyDisk(dir uuid.UUID) disk { return disk{dir: dir, clean: -1} }
 
 func (d *disk) end() int64 { return d.start + int64(len(d.log)) }
 
 func (d *disk) append(r written) {
-	d.epochs.Assign(r.epoch, d.end())
+	d.epochs, _ = d.epochs.Assign(r.epoch, d.end())
 	d.log = append(d.log, r)
 }
 
 // truncate cuts the log to end at an offset.
 func (d *disk) truncate(to int64) {
-	d.epochs.TruncateEnd(min(to, d.end()))
+	d.epochs, _ = d.epochs.TruncateEnd(min(to, d.end()))
 	if to < d.end() {
 		d.start = min(d.start, to)
 		d.log = d.log[: to-d.start : to-d.start] // whoever holds a slice of it keeps the records
@@ -506,22 +506,22 @@ func (d *disk) truncate(to int64) {
 
 // beginAt empties the log and has it begin at an offset.
 func (d *disk) beginAt(offset int64) {
-	d.start, d.log, d.synced, d.epochs = offset, nil, offset, storage.NewEpochCache()
+	d.start, d.log, d.synced, d.epochs = offset, nil, offset, nil
 }
 
 func (d *disk) deleteBefore(offset int64) {
 	if offset > d.start {
 		d.log = d.log[offset-d.start:]
 		d.start, d.synced = offset, max(d.synced, offset)
-		d.epochs.TruncateStart(offset)
+		d.epochs, _ = d.epochs.TruncateStart(offset)
 	}
 }
 
 // recover derives the leader epochs from the log, as a start does after a crash.
 func (d *disk) recover() {
-	d.epochs = storage.NewEpochCache()
+	d.epochs = nil
 	for i, r := range d.log {
-		d.epochs.Assign(r.epoch, d.start+int64(i))
+		d.epochs, _ = d.epochs.Assign(r.epoch, d.start+int64(i))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/record"
 	"ottla/internal/storage"
+	"ottla/internal/storage/producerstate"
 )
 
 // A leader's log may have lost a transaction marker without a trace: in an unclean election, or
@@ -20,7 +21,7 @@ import (
 // abortForLostMarker aborts the transaction that lost names, and reports that. It returns nil also
 // if another marker has ended the transaction meanwhile.
 func (p *Partition) abortForLostMarker(lost *storage.LostMarkerError, o AppendOptions) error {
-	batch, h := abortMarker(lost.ProducerState)
+	batch, h := abortMarker(lost.Producer)
 	a, err := p.Append(batch, h, AppendOptions{LeaderEpoch: o.LeaderEpoch, Acks: o.Acks})
 	if a.Duplicate || errors.As(err, new(*storage.InvalidProducerEpochError)) || errors.As(err, new(*storage.CoordinatorFencedError)) {
 		return nil
@@ -51,7 +52,7 @@ func (p *Partition) abortForLostMarker(lost *storage.LostMarkerError, o AppendOp
 // neither the producer nor its coordinator.
 func abortMarker(s storage.ProducerState) ([]byte, record.Header) {
 	marker := record.EndTxnMarker{CoordinatorEpoch: s.CoordinatorEpoch}
-	if s.CoordinatorEpoch != storage.ForeignCoordinatorEpoch {
+	if s.CoordinatorEpoch != producerstate.ForeignCoordinatorEpoch {
 		marker.CoordinatorEpoch = max(s.CoordinatorEpoch, 0)
 	}
 	batch := record.AppendEndTxnBatch(nil, s.ProducerID, s.ProducerEpoch, marker, time.Now().UnixMilli())

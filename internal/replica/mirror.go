@@ -11,6 +11,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
+	"ottla/internal/storage/producerstate"
 )
 
 // The log of a mirrored partition is a prefix of the source's, on every replica. Its leader appends
@@ -136,13 +137,13 @@ func (p *Partition) checkMarkersCommitted(v *view, i Isolation) error {
 }
 
 // abortForeign aborts the source's open transactions in a log that has begun a leader epoch after
-// its mirror has stopped. See [storage.ForeignCoordinatorEpoch].
+// its mirror has stopped. See [producerstate.ForeignCoordinatorEpoch].
 func abortForeign(log *storage.Log, target *metadata.Partition) error {
 	if !target.Mirrored.In(protocol.PhaseStopped) {
 		return nil
 	}
 	for _, s := range log.Producers() {
-		if s.CurrentTxnStartOffset < 0 || s.CoordinatorEpoch != storage.ForeignCoordinatorEpoch {
+		if s.CurrentTxnStartOffset < 0 || s.CoordinatorEpoch != producerstate.ForeignCoordinatorEpoch {
 			continue
 		}
 		batch, h := abortMarker(s)

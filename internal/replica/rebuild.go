@@ -11,6 +11,7 @@ import (
 	"ottla/internal/replica/fetcher"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
+	"ottla/internal/storage/producerstate"
 )
 
 // Leader epochs show where two logs diverge, but only from the leader's log start on, and they say
@@ -172,7 +173,7 @@ func (p *Partition) missesMarker(past storage.Past, offset int64) bool {
 	p.following <- struct{}{}
 	purged := p.copy.purged
 	<-p.following
-	open, err := storage.OldestOpenTxn(past.Producers)
+	open, err := producerstate.OldestOpenTxn(past.Producers)
 	return err == nil && open < offset && offset < purged
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -78,12 +79,12 @@ func (l *Log) AppendAsLeader(b []byte, h record.Header, a LeaderAppend) (Appende
 		}
 	}
 	end := l.End()
-	duplicate, err := l.admit(&h, marker, &a)
+	earlier, duplicate, err := l.admit(&h, marker, &a)
 	if err != nil {
 		return Appended{}, err
 	}
-	if duplicate != nil {
-		return Appended{FirstOffset: duplicate.firstOffset(), LastOffset: duplicate.lastOffset, End: end, StartOffset: l.start.Load(), Duplicate: true}, nil
+	if duplicate {
+		return Appended{FirstOffset: earlier.First, LastOffset: earlier.Last, End: end, StartOffset: l.start.Load(), Duplicate: true}, nil
 	}
 	if marker == nil {
 		if err := l.claim(int64(len(b))); err != nil {
@@ -125,32 +126,33 @@ func readMarker(b []byte, h *record.Header) (*record.EndTxnMarker, error) {
 	return &marker, err
 }
 
-// admit checks an idempotent producer's batch, which marker is set for if it is one. It returns the
-// batch's earlier self if it is a duplicate. That is only valid under the append slot.
-func (l *Log) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppend) (duplicate *sentBatch, err error) {
+// admit checks the batch of an idempotent producer; marker is set if it is a transaction marker.
+// For a duplicate it returns the offsets of the first time. The append slot is held.
+func (l *Log) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppend) (earlier producerstate.Offsets, duplicate bool, err error) {
 	if !h.HasProducer() || a.Coordinator {
-		return nil, nil
+		return earlier, false, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lacksRemoteProducersLocked() {
-		return nil, ErrProducersLoading
+		return earlier, false, ErrProducersLoading
 	}
+	s := l.mu.producers
 	if marker != nil {
-		var repeated bool
-		if repeated, err = l.mu.producers.checkMarker(h, marker, a.TxnVersion); repeated {
-			duplicate = &sentBatch{lastOffset: l.End().Offset - 1} // it is somewhere before
-		}
-	} else if duplicate, err = l.mu.producers.check(h); duplicate == nil && err == nil && !a.Unverified {
-		err = l.mu.producers.checkJoined(h, a.Joined)
+		last := l.End().Offset - 1 // a repeated marker is somewhere before
+		earlier = producerstate.Offsets{First: last, Last: last}
+		duplicate, err = s.CheckMarker(h, marker, a.TxnVersion)
+		duplicate = duplicate && len(s.unresolved) == 0 // an unresolved transaction may still be open on other replicas
+	} else if earlier, duplicate, err = s.Check(h); !duplicate && err == nil && !a.Unverified {
+		err = s.CheckVerified(h, a.Joined)
 	}
-	if marker == nil && duplicate == nil && a.HasRepairSource && l.repairing.Load() && len(l.mu.producers.skipped) > 0 {
-		return nil, ErrProducersLoading // it may repeat or follow a batch that the repair brings back
+	if marker == nil && !duplicate && a.HasRepairSource && l.repairing.Load() && len(s.skipped) > 0 {
+		return earlier, false, ErrProducersLoading // it may repeat or follow a batch that the repair brings back
 	}
-	if duplicate == nil && err == nil {
-		err = l.mu.producers.checkEnded(h)
+	if !duplicate && err == nil {
+		err = s.CheckEnded(h)
 	}
-	return duplicate, err
+	return earlier, duplicate, err
 }
 
 // room returns the segment that takes a batch of size bytes, rolled if need be. Source: Kafka's
@@ -219,7 +221,7 @@ func (l *Log) snapshotProducers(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.lacksRemoteProducersLocked() {
-		l.mu.snapshots = append(l.mu.snapshots, pendingSnapshot{offset: offset, data: l.mu.producers.encode()})
+		l.mu.snapshots = append(l.mu.snapshots, pendingSnapshot{offset: offset, data: l.mu.producers.Encode()})
 	}
 }
 
@@ -253,8 +255,9 @@ func (l *Log) note(s *segment.Active, h *record.Header, marker *record.EndTxnMar
 		return
 	}
 	at := Position{Offset: h.BaseOffset, SegmentBase: s.Base, Pos: int32(pos)}
+	now := time.Now().UnixMilli()
 	l.mu.Lock()
-	aborted, ok := l.mu.producers.note(h, marker, at)
+	aborted, ok := l.mu.producers.Note(h, marker, at, now)
 	l.mu.Unlock()
 	if ok {
 		s.AddAborted(aborted)
@@ -271,7 +274,7 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 		return Appended{}, err
 	}
 	defer l.endAppend(false)
-	l.voidJoinings()
+	l.voidVerifications()
 	end := l.End().Offset
 	headers, markers, err := checkBatches(b, end)
 	if err != nil {

@@ -137,48 +137,6 @@ func (d *Dir) reportRetention(l *Log, deleted int, err error) {
 	}
 }
 
-// trimProducers makes room for new producers before MaxProducers is reached, so that in the whole
-// directory those are forgotten that have written nothing for longest, as if
-// producer.id.expiration.ms had been shorter. One that wrote lately need not fear the many that
-// somebody else makes. Where so many come at once that the bound is reached before, a new one takes
-// the place of one of its own log: see producers.forgetOne. A producer with an open transaction
-// stays.
-func (d *Dir) trimProducers() {
-	count := d.budget.count.Load()
-	if count <= d.budget.max*9/10 {
-		return
-	}
-	var times []int64
-	for _, l := range d.Logs() {
-		times = l.producerTimes(times)
-	}
-	excess := min(int(count-d.budget.max*8/10), len(times))
-	if excess <= 0 {
-		return
-	}
-	slices.Sort(times)
-	cutoff := times[excess-1]
-	for _, l := range d.Logs() {
-		l.mu.Lock()
-		l.mu.producers.expire(cutoff, 0)
-		l.mu.Unlock()
-	}
-	d.o.Logger.Warn("too many producer ids, evicting those that have been idle longest; "+
-		"raise ottla.memory.limit to keep more", "path", d.o.Path, "max", d.budget.max, "forgotten", count-d.budget.count.Load(), "lastWritten", cutoff)
-}
-
-// producerTimes appends when each producer without an open transaction wrote last, in ms.
-func (l *Log) producerTimes(times []int64) []int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, p := range l.mu.producers.byID {
-		if p.txnFirst < 0 {
-			times = append(times, p.lastWritten)
-		}
-	}
-	return times
-}
-
 // A janitor removes files and directories that were renamed, once their delay is over. What is left
 // at the end is removed at the next start, for it has the suffix of deleted things.
 type janitor struct {

@@ -97,7 +97,7 @@ func TestCorruptHeaderIsRestored(t *testing.T) {
 	for _, kind := range []string{"plain", "compacted", "copied"} {
 		for _, stop := range []string{"closed", "killed", "killed before a checkpoint"} {
 			intact, l := headerLog(t, kind)
-			want, stored, end, epochs := batchesOf(t, l), storedBatches(t, intact, l), l.End().Offset, l.epochs.list()
+			want, stored, end, epochs := batchesOf(t, l), storedBatches(t, intact, l), l.End().Offset, l.epochs.get()
 			o := LogOptions{Config: compactConfig(), Clean: stop == "closed", CleanedTo: l.CompactedTo()}
 			if stop != "killed before a checkpoint" {
 				o.RecoveryPoint = end
@@ -123,7 +123,7 @@ func TestCorruptHeaderIsRestored(t *testing.T) {
 					if got := batchesOf(t, l); !slices.EqualFunc(got, want, bytes.Equal) || l.End().Offset != end {
 						t.Fatalf("%s: the log has %d batches up to %d, want the same %d up to %d as before", name, len(got), l.End().Offset, len(want), end)
 					}
-					if got := l.epochs.list(); !slices.Equal(got, epochs) || len(l.Damage()) > 0 {
+					if got := l.epochs.get(); !slices.Equal(got, epochs) || len(l.Damage()) > 0 {
 						t.Fatalf("%s: the leader epochs are %v, want %v; corrupt is %v", name, got, epochs, l.Damage())
 					}
 					l.abandon()

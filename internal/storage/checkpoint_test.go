@@ -89,7 +89,7 @@ func TestRottenEpoch(t *testing.T) {
 			t.Fatal(err)
 		}
 		l = open(t, fsys, LogOptions{Clean: true})
-		if got, want := l.epochs.list(), []EpochStart{{1, 0}, {2, 5}}; !slices.Equal(got, want) {
+		if got, want := l.epochs.get(), []EpochStart{{Epoch: 1, Offset: 0}, {Epoch: 2, Offset: 5}}; !slices.Equal(got, want) {
 			t.Errorf("from %q come the epochs %v, want %v", rotten, got, want)
 		}
 		l.abandon()

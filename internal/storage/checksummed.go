@@ -46,3 +46,5 @@ func encodeChecksummed(payload []byte) []byte {
 	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
 	return b
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -205,7 +205,7 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 		r.filter.Settled, r.filter.KeepAborted = 0, true
 	}
 	if c.ForgetEpochs {
-		r.filter.OldEpochsEnd = d.l.epochs.oldEpochsEnd(min(keys.Next(), r.filter.Settled))
+		r.filter.OldEpochsEnd = d.l.epochs.get().OldEnd(min(keys.Next(), r.filter.Settled))
 	}
 	for i := 0; i < len(parts) && parts[i].Base < keys.Next(); {
 		n := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)
@@ -222,27 +222,8 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 		return errChanged
 	}
 	d.l.compacted.Store(keys.Next())
-	d.l.forgetEpochs(min(r.filter.OldEpochsEnd, d.l.CompactionMarks().Purged-1), r.hasBatches)
+	d.l.updateEpochs(d.l.epochs.get().Forget(min(r.filter.OldEpochsEnd, d.l.CompactionMarks().Purged-1), r.hasBatches))
 	return nil
-}
-
-// lastOfProducers returns what [compaction.Filter].Last asks for. Source: Kafka's
-// ProducerStateManager.lastRecordsOfActiveProducers. Kafka keeps only a producer's very last batch,
-// so that a replica which copies the compacted log refuses a retry of the four before it.
-func (l *Log) lastOfProducers() func(h *record.Header) bool {
-	all := map[int64]producer{}
-	l.mu.Lock()
-	for id, p := range l.mu.producers.byID {
-		all[id] = *p
-	}
-	l.mu.Unlock()
-	return func(h *record.Header) bool {
-		p, known := all[h.ProducerID]
-		if p.count > 0 {
-			return slices.ContainsFunc(p.batches[:p.count], func(b sentBatch) bool { return b.lastOffset == h.LastOffset() })
-		}
-		return known && h.Attributes.Control() && h.ProducerEpoch == p.epoch
-	}
 }
 
 // A round compacts one log once.

@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/producerstate"
 )
 
 const marksPath = "/data/t-0/" + compactionMarksFile
@@ -185,7 +186,7 @@ func TestExportKnowsWhereAbortedTransactionBegan(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer e.Release()
-	if first, err := OldestOpenTxn(e.Indexes.Producers); err != nil || first != 0 {
+	if first, err := producerstate.OldestOpenTxn(e.Indexes.Producers); err != nil || first != 0 {
 		t.Errorf("at offset %d the oldest open transaction begins at %d, %v; want 0", e.Next, first, err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/leaderepoch"
 	"ottla/internal/storage/segment"
 )
 
@@ -16,7 +17,7 @@ import (
 
 // A savedEpochs is the leader-epoch checkpoint, as the witness during recovery.
 type savedEpochs struct {
-	*EpochCache
+	leaderepoch.Cache
 	// flushed is an offset below which the checkpoint has every epoch. After it, one that no flush
 	// has covered may be missing.
 	flushed int64
@@ -25,10 +26,10 @@ type savedEpochs struct {
 // WitnessEpoch implements [segment.EpochWitness].
 func (l *Log) WitnessEpoch(offset int64) (epoch int32, exact bool) {
 	if saved := l.recovering.Load(); saved != nil {
-		epoch = saved.at(offset)
+		epoch = saved.At(offset)
 		return epoch, epoch >= 0 && offset < saved.flushed
 	}
-	epoch = l.epochs.at(offset)
+	epoch = l.EpochAt(offset)
 	if epoch < 0 || offset >= l.DurableOffset() { // read second: a truncation lowers it before the epochs change
 		return UnknownEpoch, false
 	}
@@ -37,9 +38,9 @@ func (l *Log) WitnessEpoch(offset int64) (epoch int32, exact bool) {
 
 // witnessEpochs makes the checkpoint that recovery has read the witness, if its checksum matched.
 func (r *recovery) witnessEpochs() {
-	w := &savedEpochs{EpochCache: NewEpochCache()}
+	w := new(savedEpochs)
 	if n := len(r.savedEpochs); n > 0 && r.epochsTrust != unverified {
-		w.EpochCache, w.flushed = NewEpochCache(r.savedEpochs...), max(r.point, r.savedEpochs[n-1].Offset)
+		w.Cache, w.flushed = r.savedEpochs, max(r.point, r.savedEpochs[n-1].Offset)
 		if n := len(r.snapshots); n > 0 { // a producer snapshot is written after a flush
 			w.flushed = max(w.flushed, r.snapshots[n-1])
 		}
@@ -117,12 +118,12 @@ type doubtedEpoch struct {
 // journaledTo, the journal's checksums have covered the batches.
 func (r *recovery) endWitness(journaledTo int64) {
 	l := r.l
-	saved, list := l.recovering.Swap(nil), l.epochs.list()
+	saved, list := l.recovering.Swap(nil), l.epochs.get()
 	if len(list) == 0 {
 		return
 	}
 	last := list[len(list)-1]
-	before := saved.at(last.Offset)
+	before := saved.At(last.Offset)
 	if len(list) > 1 {
 		before = max(before, list[len(list)-2].Epoch)
 	}
@@ -135,7 +136,7 @@ func (r *recovery) endWitness(journaledTo int64) {
 // math.MaxInt64.
 func (l *Log) DoubtedFrom() int64 {
 	d := l.doubted.Load()
-	if d == nil || d.before < 0 || d.end != l.End().Offset || l.epochs.at(d.Offset) != d.Epoch {
+	if d == nil || d.before < 0 || d.end != l.End().Offset || l.EpochAt(d.Offset) != d.Epoch {
 		return math.MaxInt64
 	}
 	return d.Offset
@@ -157,7 +158,7 @@ func (l *Log) LimitEpoch(newest int32) error {
 		return err
 	}
 	defer l.unlockBoth()
-	if l.doubted.Store(nil); d.end != l.End().Offset || l.epochs.Latest() != d.Epoch {
+	if l.doubted.Store(nil); d.end != l.End().Offset || l.LatestEpoch() != d.Epoch {
 		return nil
 	}
 	epoch := d.before
@@ -170,7 +171,7 @@ func (l *Log) LimitEpoch(newest int32) error {
 		return l.health.judge(err)
 	}
 	defer p.Release()
-	l.epochs.TruncateEnd(d.Offset)
+	l.epochs.update(l.epochs.get().TruncateEnd(d.Offset))
 	l.assignEpoch(epoch, d.Offset)
 	l.unsynced.Or(unsyncedEpochs)
 	if _, err := p.RestoreEpoch(d.Offset, epoch); err != nil {

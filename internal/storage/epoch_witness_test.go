@@ -63,7 +63,7 @@ func TestNoAppendBelowDroppedEpoch(t *testing.T) {
 				kill(t, s.dirs...)
 				l = restart(s, s.fsys)
 				defer kill(t, s.dirs...)
-				if got := fmt.Sprint(l.epochs.list()); got != "[{3 0} {6 1}]" {
+				if got := fmt.Sprint(l.epochs.get()); got != "[{3 0} {6 1}]" {
 					t.Errorf("the log has the epochs %s", got)
 				}
 			})

@@ -2,157 +2,126 @@ package storage
 
 import (
 	"math"
-	"sort"
 	"sync/atomic"
+
+	"ottla/internal/storage/leaderepoch"
 )
 
-// UnknownEpoch and UnknownOffset are the answer of [Log.EpochEndOffset] when nothing is known of
-// the epoch.
+// UnknownEpoch and UnknownOffset are the result of [Log.EpochEndOffset] for an unknown epoch.
 const (
-	UnknownEpoch  int32 = -1
-	UnknownOffset int64 = -1
+	UnknownEpoch  = leaderepoch.Unknown
+	UnknownOffset = leaderepoch.UnknownOffset
 )
 
 // An EpochStart says at which offset a leader epoch began.
-type EpochStart struct {
-	Epoch  int32
-	Offset int64
+type EpochStart = leaderepoch.Start
+
+// currentEpochs holds the leader epochs of a log. Readers take no lock; the append lock orders the
+// changes.
+type currentEpochs struct {
+	cache atomic.Pointer[leaderepoch.Cache]
 }
 
-// An EpochCache knows in which leader epochs a log was written: its entries have rising epochs and
-// start offsets. Readers take no lock; the log serialises changes, which replace the slice. Source:
-// Kafka's LeaderEpochFileCache.
-type EpochCache struct {
-	entries atomic.Pointer[[]EpochStart]
+func (e *currentEpochs) get() leaderepoch.Cache {
+	if c := e.cache.Load(); c != nil {
+		return *c
+	}
+	return nil
 }
 
-// NewEpochCache returns the cache of a log with these epochs.
-func NewEpochCache(entries ...EpochStart) *EpochCache {
-	c := &EpochCache{}
-	c.entries.Store(&entries)
-	return c
+func (e *currentEpochs) set(c leaderepoch.Cache) { e.cache.Store(&c) }
+
+// update takes the results of a method that changes a cache, and returns changed.
+func (e *currentEpochs) update(next leaderepoch.Cache, changed bool) bool {
+	if changed {
+		e.set(next)
+	}
+	return changed
 }
 
-// ReadEpochs returns the cache that [Indexes].Epochs has.
-func ReadEpochs(b []byte) (*EpochCache, error) {
-	entries, err := readEpochs(b)
-	if err != nil {
-		return nil, err
+// updateEpochs is [currentEpochs.update] for a change that the next flush has to save.
+func (l *Log) updateEpochs(next leaderepoch.Cache, changed bool) bool {
+	if l.epochs.update(next, changed) {
+		l.unsynced.Or(unsyncedEpochs)
 	}
-	return NewEpochCache(entries...), nil
+	return changed
 }
 
-func (c *EpochCache) list() []EpochStart { return *c.entries.Load() }
+// ReadEpochs decodes a leader-epoch checkpoint, such as [Indexes].Epochs.
+func ReadEpochs(b []byte) (leaderepoch.Cache, error) { return readEpochs(b) }
 
-// Latest returns the last epoch, or UnknownEpoch.
-func (c *EpochCache) Latest() int32 {
-	if l := c.list(); len(l) > 0 {
-		return l[len(l)-1].Epoch
-	}
-	return UnknownEpoch
+// LatestEpoch returns the newest leader epoch known, UnknownEpoch if there is none.
+func (l *Log) LatestEpoch() int32 { return l.epochs.get().Latest() }
+
+// EpochEndOffset is [leaderepoch.Cache.End] of the log's epochs.
+func (l *Log) EpochEndOffset(requested int32, leo int64) (epoch int32, end int64) {
+	return l.epochs.get().End(requested, leo)
 }
 
-// Assign adds the start of an epoch and reports whether that changed anything. Entries that
-// contradict it, being of the same or a later epoch or starting at or behind it, go.
-func (c *EpochCache) Assign(epoch int32, start int64) bool {
-	if epoch < 0 || start < 0 {
-		return false
-	}
-	old := c.list()
-	keep := len(old)
-	if keep > 0 && old[keep-1].Epoch == epoch && old[keep-1].Offset <= start {
-		return false // the first start of an epoch stands
-	}
-	for keep > 0 && (old[keep-1].Epoch >= epoch || old[keep-1].Offset >= start) {
-		keep--
-	}
-	next := append(old[:keep:keep], EpochStart{epoch, start})
-	c.entries.Store(&next)
-	return true
+// EpochAt returns the leader epoch in which the batch at offset was written, UnknownEpoch if that
+// is not known.
+func (l *Log) EpochAt(offset int64) int32 { return l.epochs.get().At(offset) }
+
+// EpochsBetween returns the leader epochs of the offsets [from, to), the oldest first. The caller
+// owns the slice.
+func (l *Log) EpochsBetween(from, to int64) []EpochStart { return l.epochs.get().Between(from, to) }
+
+// BatchEpochs returns the leader epochs of the log's batches, the oldest first. An epoch in which
+// nothing was appended is not among them. Neither is the epoch of a last batch that is unverified:
+// if that is real, no flush has covered a record of it. The caller owns the slice.
+func (l *Log) BatchEpochs() []EpochStart {
+	return l.EpochsBetween(l.StartOffset(), min(l.End().Offset, l.DoubtedFrom()))
 }
 
-// TruncateEnd forgets the epochs that began at end or behind it.
-func (c *EpochCache) TruncateEnd(end int64) bool {
-	old := c.list()
-	n := sort.Search(len(old), func(i int) bool { return old[i].Offset >= end })
-	if n == len(old) {
-		return false
+// FirstAbove returns the offset at which the first leader epoch above another begins,
+// math.MaxInt64 if there is none.
+func (l *Log) FirstAbove(epoch int32) int64 { return l.epochs.get().FirstAbove(epoch) }
+
+// Skips reports whether the log has older leader epochs than one, and not that one.
+func (l *Log) Skips(epoch int32) bool { return l.epochs.get().Skips(epoch) }
+
+// AssignEpoch notes that a leader epoch began at offset start. A new leader calls it with the log
+// end offset before its first append. It does nothing if the epoch is already known to start there
+// or earlier.
+func (l *Log) AssignEpoch(epoch int32, start int64) error {
+	if err := l.lock(); err != nil {
+		return err
 	}
-	next := old[:n:n]
-	c.entries.Store(&next)
-	return true
+	defer l.unlock()
+	if l.crossesReset(epoch) {
+		l.forgetProducers()
+	}
+	l.assignEpoch(epoch, start)
+	return nil
 }
 
-// TruncateStart forgets the epochs that ended before start; the one that start lies in begins there
-// from now on.
-func (c *EpochCache) TruncateStart(start int64) bool {
-	old := c.list()
-	n := sort.Search(len(old), func(i int) bool { return old[i].Offset > start }) - 1
-	if n < 0 || old[n].Offset == start && n == 0 {
-		return false
-	}
-	next := append([]EpochStart(nil), old[n:]...)
-	next[0].Offset = start
-	c.entries.Store(&next)
-	return true
+func (l *Log) assignEpoch(epoch int32, start int64) {
+	l.updateEpochs(l.epochs.get().Assign(epoch, start))
 }
 
-// between returns the epochs of the batches at offsets [from, to), the first as of from.
-func (c *EpochCache) between(from, to int64) (found []EpochStart) {
-	for _, e := range c.list() {
-		switch {
-		case e.Offset >= to:
-			return found
-		case e.Offset <= from:
-			found = []EpochStart{{e.Epoch, from}}
-		default:
-			found = append(found, e)
-		}
-	}
-	return found
+// A compacted log keeps its log start offset, so no retention removes its leader epochs. Each would
+// cost an entry of the checkpoint and the header of its first batch for ever. So compaction removes
+// an old epoch with its last record, as it removes a tombstone: the mark Purged passes the epoch,
+// and a follower that ends before that mark copies the log again. A tiered log forgets those before
+// its first local segment, where a follower continues after remote storage in any case.
+
+// HasOldEpochs reports whether the log has more leader epochs than it always keeps.
+func (l *Log) HasOldEpochs() bool { return len(l.epochs.get()) > leaderepoch.Recent+1 }
+
+// HasForgotten reports whether a leader epoch is old, and the log does not have it.
+func (l *Log) HasForgotten(epoch int32) bool {
+	c := l.epochs.get()
+	return c.Skips(epoch) && c.FirstAbove(epoch) <= c.OldEnd(math.MaxInt64)
 }
 
-// End returns the largest epoch up to requested and where it ends, given the log's end offset leo;
-// see [Log.EpochEndOffset].
-func (c *EpochCache) End(requested int32, leo int64) (epoch int32, end int64) {
-	l := c.list()
-	if len(l) == 0 || requested == UnknownEpoch || l[len(l)-1].Epoch < requested {
-		return UnknownEpoch, UnknownOffset
+// ForgetRemoteEpochs removes the old leader epochs that end before an offset, and before the first
+// local segment. Errors are ErrClosed and *DirFailedError.
+func (l *Log) ForgetRemoteEpochs(before int64) error {
+	if err := l.lock(); err != nil {
+		return err
 	}
-	if l[len(l)-1].Epoch == requested {
-		return requested, leo
-	}
-	i := sort.Search(len(l), func(i int) bool { return l[i].Epoch > requested })
-	if i == 0 {
-		return requested, l[0].Offset
-	}
-	return l[i-1].Epoch, l[i].Offset
-}
-
-// FirstAbove returns the offset at which the first epoch above another begins, math.MaxInt64 if
-// there is none.
-func (c *EpochCache) FirstAbove(epoch int32) int64 {
-	l := c.list()
-	if i := sort.Search(len(l), func(i int) bool { return l[i].Epoch > epoch }); i < len(l) {
-		return l[i].Offset
-	}
-	return math.MaxInt64
-}
-
-// Skips reports whether the log has older epochs than one, and not that one.
-func (c *EpochCache) Skips(epoch int32) bool {
-	l := c.list()
-	i := sort.Search(len(l), func(i int) bool { return l[i].Epoch > epoch })
-	return i > 0 && l[i-1].Epoch < epoch
-}
-
-// at returns the epoch that the batch at offset was written in, UnknownEpoch if it is before all
-// entries.
-func (c *EpochCache) at(offset int64) int32 {
-	l := c.list()
-	i := sort.Search(len(l), func(i int) bool { return l[i].Offset > offset }) - 1
-	if i < 0 {
-		return UnknownEpoch
-	}
-	return l[i].Epoch
+	defer l.unlock()
+	c := l.epochs.get()
+	l.updateEpochs(c.Forget(c.OldEnd(min(before, l.LocalStart())), nil))
+	return nil
 }

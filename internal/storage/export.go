@@ -130,7 +130,7 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Export{pin: p, size: s.Size(), Base: s.Base, Next: next, Epochs: l.epochs.between(s.Base, next)}
+	e := &Export{pin: p, size: s.Size(), Base: s.Base, Next: next, Epochs: l.EpochsBetween(s.Base, next)}
 	if err := l.fill(e, segments, i); err != nil {
 		p.Release()
 		return nil, err
@@ -153,7 +153,7 @@ func (l *Log) fill(e *Export, segments []*segment.Segment, i int) (err error) {
 		return err
 	}
 	x := &e.Indexes
-	x.Epochs = encodeEpochs(l.epochs.between(0, e.Next))
+	x.Epochs = encodeEpochs(l.EpochsBetween(0, e.Next))
 	if x.Producers, err = l.producersBehind(segments, i); err == nil && s.IsDisplaced() {
 		err = fmt.Errorf("the segment was replaced: %w", fs.ErrNotExist) // and what was read may be another's
 	}
@@ -186,32 +186,10 @@ func (l *Log) producersBehind(segments []*segment.Segment, i int) ([]byte, error
 			return nil, err
 		}
 	}
-	l.completeProducers(state, segments, end)
-	return state.encode(), nil
-}
-
-// completeProducers adds to a producer state as of offset end, which was replayed from the
-// segments, what their batches no longer show. Compaction removes the snapshots beside the
-// segments, and older segments may be in remote storage only.
-func (l *Log) completeProducers(state *producers, segments []*segment.Segment, end int64) {
+	// Compaction removes the snapshots beside the segments, and older segments may be remote only.
+	aborted := abortedIn(segments, end, end)
 	l.mu.Lock()
-	for id, p := range l.mu.producers.byID {
-		then := *p
-		for then.count > 0 && then.batches[then.count-1].lastOffset >= end {
-			then.count--
-		}
-		switch replayed := state.byID[id]; {
-		case then.count == 0 && p.count > 0: // its last batches are yet to come, and compaction keeps them
-		case replayed == nil:
-			then.txnFirst = -1 // end is not beyond the last stable offset
-			*state.entry(id) = then
-		case replayed.epoch == p.epoch:
-			replayed.batches, replayed.count = then.batches, then.count
-		}
-	}
+	state.Complete(l.mu.producers.State, aborted, end)
 	l.mu.Unlock()
-	// A replica has to know where an aborted transaction began, to hide all its records.
-	for _, t := range abortedIn(segments, end, end) {
-		state.entry(t.ProducerID).txnFirst = t.FirstOffset
-	}
+	return state.Encode(), nil
 }

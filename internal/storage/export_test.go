@@ -117,14 +117,14 @@ func checkExport(t *testing.T, l *Log, e *Export) {
 			t.Errorf("offset %d is of leader epoch %d, not %d", at, got, want)
 		}
 	}
-	if diff := cmp.Diff(l.epochs.between(e.Base, e.Next), e.Epochs); diff != "" {
+	if diff := cmp.Diff(l.EpochsBetween(e.Base, e.Next), e.Epochs); diff != "" {
 		t.Errorf("leader epochs (-want +got)\n%s", diff)
 	}
 	want, err := producersAt(l, e.Next)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(want.list(), copied.Producers(), cmpopts.IgnoreFields(ProducerState{}, "LastTimestamp")); diff != "" { // which is not in the batches
+	if diff := cmp.Diff(want.List(), copied.Producers(), cmpopts.IgnoreFields(ProducerState{}, "LastTimestamp")); diff != "" { // which is not in the batches
 		t.Errorf("producers at %d (-want +got)\n%s", e.Next, diff)
 	}
 	in := (*l.segments.Load())[segmentAt(*l.segments.Load(), e.Base)]

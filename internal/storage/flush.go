@@ -67,7 +67,7 @@ func (l *Log) syncEpochs() error {
 	if l.unsynced.And(^unsyncedEpochs)&unsyncedEpochs == 0 {
 		return nil
 	}
-	list := l.epochs.list()
+	list := l.epochs.get()
 	b := encodeEpochs(list)
 	if err := writeGuarded(l.fs, filepath.Join(l.path, epochFile), b, b); err != nil {
 		l.unsynced.Or(unsyncedEpochs)

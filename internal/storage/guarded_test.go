@@ -151,9 +151,9 @@ func TestEveryFlipOfAGuardedFileIsRepaired(t *testing.T) {
 				l := d.Log(trimmedPartition)
 				wantStarts(t, l, 150, 150, 150)
 				_, lost := l.LostTo()
-				if lost || l.TopicID() != topicID || l.CompactedTo() != 300 || !slices.Equal(l.epochs.list(), []EpochStart{{0, 150}, {1, 500}}) ||
+				if lost || l.TopicID() != topicID || l.CompactedTo() != 300 || !slices.Equal(l.epochs.get(), []EpochStart{{Epoch: 0, Offset: 150}, {Epoch: 1, Offset: 500}}) ||
 					!maps.Equal(d.HighWatermarks(), map[topicpartition.ByName]int64{trimmedPartition: 800}) || len(d.Missing()) > 0 {
-					t.Fatalf("%s, bit %d: lost %v, topic %s, compacted to %d, epochs %v, high watermarks %v", name, bit, lost, l.TopicID(), l.CompactedTo(), l.epochs.list(), d.HighWatermarks())
+					t.Fatalf("%s, bit %d: lost %v, topic %s, compacted to %d, epochs %v, high watermarks %v", name, bit, lost, l.TopicID(), l.CompactedTo(), l.epochs.get(), d.HighWatermarks())
 				}
 				closeClean(t, d)
 				if c, err := readGuarded(fsys, path); err != nil || c.trust != verified {
@@ -203,7 +203,7 @@ func TestUnverifiedStartHidesAndDeletesNothing(t *testing.T) {
 func TestDeleteRecordsOfAnotherBrokerIsVerifiedByItsEpochs(t *testing.T) {
 	fsys := trimmedDir(t, false)
 	rewriteStart(t, fsys, 650)
-	if err := vfs.WriteFileAtomic(fsys, partition+"/"+epochFile, encodeEpochs([]EpochStart{{1, 650}})); err != nil {
+	if err := vfs.WriteFileAtomic(fsys, partition+"/"+epochFile, encodeEpochs([]EpochStart{{Epoch: 1, Offset: 650}})); err != nil {
 		t.Fatal(err)
 	}
 	_, l := restarted(t, fsys)

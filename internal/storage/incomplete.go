@@ -47,10 +47,3 @@ func (l *Log) MarkComplete() error {
 	}
 	return l.health.judge(fmt.Errorf("mark %s as complete: %w", l.tp, err))
 }
-
-// BatchEpochs returns the leader epochs of the log's batches, the oldest first. An epoch in which
-// nothing was appended is not among them, nor a [doubtedEpoch]: if that is real, no flush has
-// covered a record of it. The caller owns the slice.
-func (l *Log) BatchEpochs() []EpochStart {
-	return l.epochs.between(l.StartOffset(), min(l.End().Offset, l.DoubtedFrom()))
-}

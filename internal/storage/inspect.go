@@ -119,7 +119,7 @@ func ReadProducerFile(fsys vfs.FS, path string) ([]ProducerState, error) {
 	if err != nil {
 		return nil, &CorruptError{Path: path, Reason: err.Error()}
 	}
-	return s.list(), nil
+	return s.List(), nil
 }
 
 // ReadEpochFile reads a leader-epoch-checkpoint. One that is damaged is a *CorruptError.

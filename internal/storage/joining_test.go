@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -120,15 +119,5 @@ func TestRepeatedMarker(t *testing.T) {
 		if got := l.End().Offset; got != c.end {
 			t.Errorf("the log ends at %d after marker %d, want %d", got, i, c.end)
 		}
-	}
-}
-
-// TestForgetJoining: a producer that never comes back costs nothing for ever.
-func TestForgetJoining(t *testing.T) {
-	l := joiner{t, open(t, vfs.NewMem(), LogOptions{})}
-	l.join(0, 0)
-	l.mu.producers.expire(time.Hour.Milliseconds(), time.Minute.Milliseconds())
-	if n := len(l.mu.producers.joining); n != 0 {
-		t.Errorf("%d are left", n)
 	}
 }

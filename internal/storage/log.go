@@ -14,13 +14,6 @@ import (
 	"ottla/internal/storage/segment"
 )
 
-// A Position is an offset and where in the log's files its batch starts, or would start.
-type Position struct {
-	Offset      int64
-	SegmentBase int64 // base offset of the segment; meaningless while Pos is -1
-	Pos         int32 // byte in the segment's .log file; -1 unknown
-}
-
 // LogOptions say what [OpenLog] opens.
 type LogOptions struct {
 	FS        vfs.FS
@@ -122,7 +115,7 @@ type Log struct {
 	guard         compactionGuard
 	evidence      startEvidence
 	quarantine    logQuarantine
-	epochs        *EpochCache
+	epochs        currentEpochs
 	recovering    atomic.Pointer[savedEpochs] // see WitnessEpoch; nil once the log is open
 	lastSaved     atomic.Pointer[EpochStart]  // see dropStaleEpochs; nil if there is none
 	doubted       atomic.Pointer[doubtedEpoch]
@@ -156,14 +149,9 @@ type Log struct {
 	}
 }
 
-// A pendingSnapshot is a producer snapshot that the next Flush writes.
-type pendingSnapshot struct {
-	offset int64
-	data   []byte
-}
-
 // These are what signatures here need of package segment, for those who import only this one.
 type (
+	Position     = segment.Position
 	Damage       = segment.Damage
 	CorruptError = segment.CorruptError
 	AbortedTxn   = segment.AbortedTxn
@@ -305,83 +293,6 @@ func (l *Log) Size() int64 {
 		n += s.Size()
 	}
 	return n
-}
-
-// LatestEpoch returns the newest leader epoch known, UnknownEpoch if there is none.
-func (l *Log) LatestEpoch() int32 { return l.epochs.Latest() }
-
-// EpochEndOffset answers OffsetForLeaderEpoch: the largest epoch known that is not above requested,
-// and the offset where it ends, which for the newest is leo. It is (UnknownEpoch, UnknownOffset) if
-// requested is newer than all; if it is older than all, requested itself and the start of the
-// oldest. Source: Kafka's LeaderEpochFileCache.endOffsetFor.
-func (l *Log) EpochEndOffset(requested int32, leo int64) (epoch int32, end int64) {
-	return l.epochs.End(requested, leo)
-}
-
-// EpochAt returns the leader epoch in which the batch at offset was written, UnknownEpoch if that
-// is not known.
-func (l *Log) EpochAt(offset int64) int32 { return l.epochs.at(offset) }
-
-// EpochsBetween returns the leader epochs of the offsets [from, to), the oldest first. The caller
-// owns the slice.
-func (l *Log) EpochsBetween(from, to int64) []EpochStart { return l.epochs.between(from, to) }
-
-// FirstAbove returns the offset at which the first leader epoch above another begins,
-// math.MaxInt64 if there is none.
-func (l *Log) FirstAbove(epoch int32) int64 { return l.epochs.FirstAbove(epoch) }
-
-// Skips reports whether the log has older leader epochs than one, and not that one.
-func (l *Log) Skips(epoch int32) bool { return l.epochs.Skips(epoch) }
-
-// AssignEpoch notes that a leader epoch began at offset start. A new leader calls it with the log
-// end offset before its first append. It does nothing if the epoch is already known to start there
-// or earlier.
-func (l *Log) AssignEpoch(epoch int32, start int64) error {
-	if err := l.lock(); err != nil {
-		return err
-	}
-	defer l.unlock()
-	if l.crossesReset(epoch) {
-		l.forgetProducers()
-	}
-	l.assignEpoch(epoch, start)
-	return nil
-}
-
-func (l *Log) assignEpoch(epoch int32, start int64) {
-	if l.epochs.Assign(epoch, start) {
-		l.unsynced.Or(unsyncedEpochs)
-	}
-}
-
-// Producers lists the idempotent producers known, by id.
-func (l *Log) Producers() []ProducerState {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.producers.list()
-}
-
-// FirstUnstable returns where the first transaction begins that is open, unresolved, or whose
-// marker is not below the high watermark hw: the last stable offset. ok is false if there is none,
-// and the last stable offset is hw. hw must not go back.
-func (l *Log) FirstUnstable(hw int64) (p Position, ok bool) { return l.firstUnstable(hw, false) }
-
-// FirstUnstableMirrored is [Log.FirstUnstable] for a log that is being mirrored. It passes over
-// the open transactions whose records are all deleted: if the source is a mirror that has stopped,
-// they may be foreign there, and no marker will come. See [ForeignCoordinatorEpoch].
-func (l *Log) FirstUnstableMirrored(hw int64) (p Position, ok bool) { return l.firstUnstable(hw, true) }
-
-func (l *Log) firstUnstable(hw int64, mirrored bool) (p Position, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s, start := l.mu.producers, l.StartOffset()
-	// A crash may lower the log start again, as far as the first segment.
-	s.dropDeleted(min(start, (*l.segments.Load())[0].Base))
-	p, ok = s.firstUnstable(hw, func(t txn) bool { return s.isDeleted(t, start) && (mirrored || s.byID[t.producerID].foreign()) })
-	if u, found := s.firstUnresolved(start); found && (!ok || u.First < p.Offset) {
-		return Position{Offset: u.First, Pos: -1}, true
-	}
-	return p, ok
 }
 
 // usable says why nothing can be written any more.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -47,7 +48,7 @@ func (l *Log) Mend(d Damage, hw int64, fetch func(from, to int64) ([]byte, error
 	s, next := segments[i], l.nextOffset(segments, i)
 	limit := min(hw, l.RecoveryPoint())
 	l.mu.Lock()
-	if p, ok := l.mu.producers.firstUnstable(hw, nil); ok { // not the unresolved ones, which wait for this repair
+	if p, ok := l.mu.producers.FirstUnstable(producerstate.Visibility{HighWatermark: hw}); ok { // not the unresolved ones, which wait for this repair
 		limit = min(limit, p.Offset)
 	}
 	l.mu.Unlock()

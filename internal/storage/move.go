@@ -406,7 +406,7 @@ func (l *Log) inherit(old *Log) {
 	}
 	l.doubted.Store(old.doubted.Load())
 	// Recovery drops a leader epoch that has no batch yet, but its leader goes on.
-	if epochs := old.epochs.list(); len(epochs) > 0 {
+	if epochs := old.epochs.get(); len(epochs) > 0 {
 		last := epochs[len(epochs)-1]
 		l.assignEpoch(last.Epoch, last.Offset)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/leaderepoch"
 )
 
 // writeEpochs appends a record of one key in each of some leader epochs, and compacts the log.
@@ -42,9 +43,9 @@ func TestOldEpochsLevelOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = open(t, fsys, LogOptions{Config: compactConfig(), Clean: true, RecoveryPoint: 400})
-	epochs, firstRecent := l.BatchEpochs(), int64(400-recentEpochs)
-	if len(epochs) != 2+recentEpochs || epochs[1] != (EpochStart{3, 3}) || epochs[2].Offset != firstRecent {
-		t.Errorf("the epochs are %v, want the first, epoch 3, and the last %d", epochs, recentEpochs)
+	epochs, firstRecent := l.BatchEpochs(), int64(400-leaderepoch.Recent)
+	if len(epochs) != 2+leaderepoch.Recent || epochs[1] != (EpochStart{Epoch: 3, Offset: 3}) || epochs[2].Offset != firstRecent {
+		t.Errorf("the epochs are %v, want the first, epoch 3, and the last %d", epochs, leaderepoch.Recent)
 	}
 	// The leader would take a follower that has diverged in epoch 3, up to here, for a prefix.
 	if purged := l.CompactionMarks().Purged; purged != firstRecent+1 {

@@ -51,7 +51,7 @@ func (l *Log) recollect(files segment.Files, past *Past) (*producers, []EpochSta
 // remember makes durable what recollect has read, once the log is empty. Only then the log's new
 // segment may get its name: a start that finds it relies on the rest.
 func (l *Log) remember(files segment.Files, epochs []EpochStart) error {
-	l.epochs.entries.Store(&epochs)
+	l.epochs.set(epochs)
 	l.unsynced.Or(unsyncedEpochs)
 	if err := l.syncEpochs(); err != nil && !segment.Exhausted(err) { // else the next flush does it
 		return err

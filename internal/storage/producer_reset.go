@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"slices"
 
 	"ottla/internal/record"
 )
@@ -66,7 +65,7 @@ func (l *Log) isBeforeReset(offset int64) bool {
 	if r == nil {
 		return false
 	}
-	if epoch := l.epochs.at(offset - 1); epoch != UnknownEpoch {
+	if epoch := l.EpochAt(offset - 1); epoch != UnknownEpoch {
 		return epoch < r.Epoch
 	}
 	return offset <= r.Offset
@@ -99,8 +98,8 @@ func (l *Log) crossReset(now int64) error {
 // forgetProducers forgets the producers as of the log's end. The append slot is held.
 func (l *Log) forgetProducers() {
 	l.mu.Lock()
-	known := len(l.mu.producers.byID) > 0
-	l.mu.producers.reset()
+	known := l.mu.producers.Len() > 0
+	l.mu.producers.Reset()
 	l.mu.Unlock()
 	if known { // in place of any snapshot at this offset
 		l.snapshotProducers(l.End().Offset)
@@ -114,64 +113,4 @@ func (l *Log) pendingReset(offset int64) int32 {
 		return l.reset.Load().Epoch
 	}
 	return 0
-}
-
-// ForeignCoordinatorEpoch is the coordinator epoch of a foreign transaction, and of the marker that
-// aborts it. No coordinator has it.
-//
-// A foreign transaction is one of the source's that is open at the reset. A mirror aborts those
-// that its leader knows before it stops. A replica may still have one for two reasons:
-//
-//   - An unclean election has lost the marker. The new leader must abort the transaction again.
-//   - That leader lacked it, since its records were deleted and the leader's producer snapshots
-//     were corrupt. No marker will come. See also [Log.InheritTxns].
-//
-// A replica cannot tell which. So it keeps the transaction until a marker ends it, its records are
-// deleted, or a batch has its producer id. A marker with this epoch leaves no producer state, which
-// would fence this cluster's producer of the same id.
-const ForeignCoordinatorEpoch = -2
-
-func (p *producer) foreign() bool { return p.coordinatorEpoch == ForeignCoordinatorEpoch }
-
-// reset forgets all producers, except that open transactions become foreign.
-func (s *producers) reset() {
-	for id, p := range s.byID {
-		if p.coordinatorEpoch = ForeignCoordinatorEpoch; p.txnFirst < 0 {
-			s.forget(id)
-		}
-	}
-	s.resetEpoch = 0
-}
-
-// takeOver prepares for a data batch with the producer id of a foreign transaction. A transactional
-// batch continues the transaction, as it must in a log that is mirrored again. Otherwise a leader
-// has accepted the batch without knowing the transaction, whose records are therefore deleted. That
-// also happens in a copy of this log, which has no reset to make the transaction foreign.
-func (s *producers) takeOver(h *record.Header, p *producer) {
-	if !h.Attributes.Transactional() {
-		s.txns = slices.DeleteFunc(s.txns, func(t txn) bool { return t.last < 0 && t.producerID == h.ProducerID })
-		p.txnFirst = -1
-	}
-	p.coordinatorEpoch, p.count = -1, 0
-}
-
-// isDeleted reports whether a transaction is open, and has no record from offset start on.
-func (s *producers) isDeleted(t txn, start int64) bool {
-	if t.last >= 0 || t.first.Offset >= start {
-		return false
-	}
-	p := s.byID[t.producerID]
-	return p.count > 0 && p.batches[p.count-1].lastOffset < start
-}
-
-// dropDeleted forgets the foreign transactions that have no record from offset start on. The
-// records must not come back: they would count as committed.
-func (s *producers) dropDeleted(start int64) {
-	s.txns = slices.DeleteFunc(s.txns, func(t txn) bool {
-		deleted := s.isDeleted(t, start) && s.byID[t.producerID].foreign()
-		if deleted {
-			s.forget(t.producerID)
-		}
-		return deleted
-	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/producerstate"
 )
 
 // TestProducerReset: producer 7 of the source has written three batches in producer epoch 5, and
@@ -120,7 +121,7 @@ func TestForeignTransaction(t *testing.T) {
 		return build(t, record.BatchOptions{Producer: &record.ProducerState{ID: id, BaseSequence: sequence}}, 1, 10, time.Now().UnixMilli())
 	}
 	abort := func(t *testing.T, l *Log) {
-		follow(t, l, record.AppendEndTxnBatch(nil, 7, 5, record.EndTxnMarker{CoordinatorEpoch: ForeignCoordinatorEpoch}, 1))
+		follow(t, l, record.AppendEndTxnBatch(nil, 7, 5, record.EndTxnMarker{CoordinatorEpoch: producerstate.ForeignCoordinatorEpoch}, 1))
 	}
 	trim := func(t *testing.T, l *Log, offset int64) {
 		t.Helper()

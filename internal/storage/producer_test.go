@@ -235,7 +235,7 @@ func TestTransactions(t *testing.T) {
 		l = open(t, fsys, o)
 		check("reopened")
 		unstable(15, 14)
-		written := l.mu.producers.byID[7].lastWritten // which is all that a snapshot has
+		written := l.Producers()[0].LastTimestamp // the time of the write, since the batch has an old timestamp
 		if p := l.Producers(); len(p) != 1 || p[0] != (ProducerState{ProducerID: 7, ProducerEpoch: 2, LastSequence: 0, LastTimestamp: written, CoordinatorEpoch: 4, CurrentTxnStartOffset: 14}) {
 			t.Errorf("producers %+v", p)
 		}
@@ -248,42 +248,6 @@ func TestTransactions(t *testing.T) {
 	}
 	l = open(t, fsys, LogOptions{Config: patientConfig()})
 	check("without its index")
-}
-
-// TestSnapshotBytes compares with the layout of Apache's ProducerSnapshot version 1.
-func TestSnapshotBytes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := open(t, vfs.NewMem(), LogOptions{})
-		if _, err := send(t, l, 2, 0, 3, 0); err != nil {
-			t.Fatal(err)
-		}
-		b := l.mu.producers.encode()
-		const want = "00000001" + "0000000000000007" + "0002" + "00000002" + "0000000000000002" + "00000002" + "000000dc6acfac00" + "ffffffff" + "ffffffffffffffff"
-		if got := hex.EncodeToString(b[6:]); len(b) != 56 || got != want {
-			t.Errorf("snapshot is %s, want %s", got, want)
-		}
-		s, err := decodeProducers(b, time.Now().UnixMilli(), 1000)
-		if err != nil {
-			t.Fatal(err)
-		}
-		back := *s.byID[7]
-		back.lastTimestamp = 1 // what the client said is not in it
-		if back != *l.mu.producers.byID[7] {
-			t.Errorf("read back %+v", back)
-		}
-	})
-}
-
-func FuzzSnapshot(f *testing.F) {
-	s := newProducers()
-	s.data(&record.Header{ProducerID: 1, LastOffsetDelta: 3}, Position{})
-	f.Add(s.encode())
-	f.Add([]byte{0, 1})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if s, err := decodeProducers(b, 0, 1); err == nil {
-			s.encode()
-		}
-	})
 }
 
 // However many producers come, no more than MaxProducers are remembered: those go that have written

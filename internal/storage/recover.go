@@ -16,6 +16,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/leaderepoch"
 	"ottla/internal/storage/segment"
 )
 
@@ -55,7 +56,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	l.durable.Store(&Position{Pos: -1})
 	l.compacted.Store(o.CleanedTo)
 	l.mu.producers = newProducers()
-	l.mu.producers.adopt(&l.budget)
+	l.mu.producers.Adopt(&l.budget)
 	made, err := l.makeDir()
 	if err != nil {
 		return nil, fmt.Errorf("make log directory: %w", err)
@@ -73,7 +74,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		for _, s := range r.segments {
 			s.Drop()
 		}
-		l.mu.producers.release()
+		l.mu.producers.Release()
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
 	r.endWitness(o.journaledTo)
@@ -110,17 +111,17 @@ type recovery struct {
 	found    []foundSegment
 	segments []*segment.Segment
 	producerFiles
-	trusted      int64         // producer snapshots behind this offset are void: a marker may be lost there
-	checkpointed int64         // the log start offset that the checkpoint's guard vouches for
-	start        int64         // that, or the segment list's if it is higher
-	damage       []Damage      // that this start has found, or an earlier one
-	noted        []Damage      // the part of damage that an earlier start has found
-	lost         []Damage      // the part of damage that is lost segments, found by this start
-	savedEpochs  []EpochStart  // as the leader-epoch checkpoint has them
-	epochsTrust  trust         // of that checkpoint
-	lastBatch    record.Header // the last one that was read; its base offset is -1 if none was
-	deriveEpochs bool          // from all batches
-	wrongEpochs  bool          // a batch is of an older epoch than the checkpoint says
+	trusted      int64             // producer snapshots behind this offset are void: a marker may be lost there
+	checkpointed int64             // the log start offset that the checkpoint's guard vouches for
+	start        int64             // that, or the segment list's if it is higher
+	damage       []Damage          // that this start has found, or an earlier one
+	noted        []Damage          // the part of damage that an earlier start has found
+	lost         []Damage          // the part of damage that is lost segments, found by this start
+	savedEpochs  leaderepoch.Cache // as the leader-epoch checkpoint has them
+	epochsTrust  trust             // of that checkpoint
+	lastBatch    record.Header     // the last one that was read; its base offset is -1 if none was
+	deriveEpochs bool              // from all batches
+	wrongEpochs  bool              // a batch is of an older epoch than the checkpoint says
 }
 
 // A foundSegment is a .log file in the log's directory.
@@ -258,7 +259,6 @@ func (r *recovery) files() error {
 // batches. What it says of offsets that will be read again is left to the batches there: after a
 // crash it may name an epoch that was taken back.
 func (r *recovery) epochs() error {
-	r.l.epochs = NewEpochCache()
 	c, err := readGuarded(r.l.fs, filepath.Join(r.l.path, epochFile))
 	if err != nil {
 		return fmt.Errorf("read leader epochs: %w", err)
@@ -276,22 +276,22 @@ func (r *recovery) epochs() error {
 		return nil
 	}
 	r.deriveEpochs = len(r.savedEpochs) == 0 && len(r.found) > 0 // startAt may have been about to empty the log
-	r.l.epochs = NewEpochCache(r.savedEpochs...)
 	readFrom := r.point
 	if len(r.found) > 0 {
 		readFrom = max(readFrom, r.found[0].Base) // what is before is in remote storage, if anywhere
 	}
-	r.l.epochs.TruncateEnd(readFrom)
+	trusted, _ := r.savedEpochs.TruncateEnd(readFrom)
+	r.l.epochs.set(trusted)
 	return nil
 }
 
 func (r *recovery) noteEpoch(h *record.Header) {
 	r.lastBatch = *h
-	if known := r.l.epochs.list(); len(known) > 0 && h.BaseOffset >= known[len(known)-1].Offset && h.LeaderEpoch < known[len(known)-1].Epoch {
+	if known := r.l.epochs.get(); len(known) > 0 && h.BaseOffset >= known[len(known)-1].Offset && h.LeaderEpoch < known[len(known)-1].Epoch {
 		r.wrongEpochs = true // in a log they never fall
 	}
-	if h.LeaderEpoch > r.l.epochs.Latest() {
-		r.l.epochs.Assign(h.LeaderEpoch, h.BaseOffset)
+	if h.LeaderEpoch > r.l.LatestEpoch() {
+		r.l.epochs.update(r.l.epochs.get().Assign(h.LeaderEpoch, h.BaseOffset))
 	}
 }
 
@@ -299,7 +299,7 @@ func (r *recovery) noteEpoch(h *record.Header) {
 // By wrong epochs a leader would have its followers cut their logs.
 func (r *recovery) mendEpochs() error {
 	r.l.logger.Warn("leader-epoch-checkpoint does not match the batches, deriving it from the log")
-	r.l.epochs = NewEpochCache()
+	r.l.epochs.set(nil)
 	for _, s := range r.segments {
 		p, err := s.Pin()
 		if err != nil {
@@ -486,9 +486,9 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	r.damage, r.lost = slices.DeleteFunc(r.damage, l.isMended), slices.DeleteFunc(r.lost, l.isMended)
 	l.damaged("recovery", nil, r.damage)
 	l.newlyDamaged = slices.ContainsFunc(r.damage, func(d Damage) bool { return !slices.Contains(r.noted, d) })
-	l.epochs.TruncateEnd(end)
-	l.epochs.TruncateStart(l.StartOffset())
-	if !slices.Equal(l.epochs.list(), r.savedEpochs) {
+	l.epochs.update(l.epochs.get().TruncateEnd(end))
+	l.epochs.update(l.epochs.get().TruncateStart(l.StartOffset()))
+	if !slices.Equal(l.epochs.get(), r.savedEpochs) {
 		l.unsynced.Or(unsyncedEpochs)
 	}
 	if err := r.interruptAtLostSegments(); err != nil {

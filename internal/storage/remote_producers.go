@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/producerstate"
 )
 
 // The producer state is rebuilt from a snapshot and the batches behind it. If no snapshot is intact
@@ -38,7 +39,7 @@ func (l *Log) lacksRemoteProducersLocked() bool {
 // The caller has checked that the snapshot is of this log. Errors are those of the disk, or say
 // that the snapshot is corrupt.
 func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
-	if _, err := OpenTxns(snapshot); err != nil {
+	if _, err := producerstate.OpenTxns(snapshot); err != nil {
 		return err
 	}
 	if err := l.lockBoth(); err != nil {

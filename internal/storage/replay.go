@@ -134,7 +134,7 @@ func (l *Log) loadProducersFrom(files producerFiles, trusted, end int64) (*produ
 	}
 	replayedFrom := from
 	state.resetEpoch = l.pendingReset(from)
-	state.loadedAt(from)
+	state.LoadedAt(from)
 	for _, gap := range l.gapsIn(from, end, unresolved) {
 		if files.isFilled(gap.From, gap.To) {
 			continue
@@ -148,7 +148,7 @@ func (l *Log) loadProducersFrom(files producerFiles, trusted, end int64) (*produ
 	if err := l.replayRange(state, from, end, repaired); err != nil {
 		return nil, err
 	}
-	state.expire(now, expiration)
+	state.Expire(now, expiration)
 	for _, u := range state.unresolved {
 		l.isRepaired(u) // reports corruption that only the replay has met
 	}
@@ -298,12 +298,12 @@ func (s *producers) scan(in *segment.Segment, from, end int64) (aborted []Aborte
 		return nil, err
 	}
 	defer p.Release()
-	w, err := p.WalkProducers(from, func(id int64) bool { return s.byID[id] != nil && s.byID[id].txnFirst >= 0 })
+	w, err := p.WalkProducers(from, s.HasOpenTxn)
 	if err != nil {
 		return nil, err
 	}
 	defer w.Close()
-	for {
+	for now := time.Now().UnixMilli(); ; {
 		b, err := w.Next()
 		h := &b.Header
 		switch {
@@ -319,12 +319,13 @@ func (s *producers) scan(in *segment.Segment, from, end int64) (aborted []Aborte
 			}
 		case h.LastOffset() >= from:
 			if s.resetEpoch > 0 && h.LeaderEpoch >= s.resetEpoch {
-				s.reset()
+				s.Reset()
+				s.resetEpoch = 0
 			}
 			if from = h.NextOffset(); !h.HasProducer() {
 				continue
 			}
-			if t, ok := s.note(h, b.Marker, Position{Offset: h.BaseOffset, SegmentBase: in.Base, Pos: int32(b.Pos)}); ok {
+			if t, ok := s.Note(h, b.Marker, Position{Offset: h.BaseOffset, SegmentBase: in.Base, Pos: int32(b.Pos)}, now); ok {
 				aborted = append(aborted, t)
 			}
 		}

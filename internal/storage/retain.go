@@ -39,9 +39,7 @@ func (l *Log) moveStart(offset int64) {
 		return
 	}
 	l.start.Store(offset)
-	if l.epochs.TruncateStart(offset) {
-		l.unsynced.Or(unsyncedEpochs)
-	}
+	l.updateEpochs(l.epochs.get().TruncateStart(offset))
 }
 
 // An expiry is what retention has chosen to delete of a log. It names offsets, not segments:
@@ -63,7 +61,7 @@ func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	defer l.unlock()
 	c := l.Config()
 	l.mu.Lock()
-	l.mu.producers.expire(now.UnixMilli(), c.ProducerIDExpiration.Milliseconds())
+	l.mu.producers.Expire(now.UnixMilli(), c.ProducerIDExpiration.Milliseconds())
 	l.mu.Unlock()
 	if err := l.maintainSegmentList(); err != nil {
 		return 0, err

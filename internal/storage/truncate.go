@@ -23,9 +23,7 @@ func (l *Log) TruncateTo(offset int64) error {
 	if end := l.End().Offset; offset >= end {
 		// An epoch that began here with a leader who then appended nothing is not the new leader's:
 		// batches of an older one may follow.
-		if l.epochs.TruncateEnd(end) {
-			l.unsynced.Or(unsyncedEpochs)
-		}
+		l.updateEpochs(l.epochs.get().TruncateEnd(end))
 		return nil
 	}
 	if offset < segments[0].Base {
@@ -150,7 +148,7 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 // The epochs are written at once. They may lie below the recovery point that recovery will go by,
 // and batches of older epochs that are appended next would count as theirs.
 func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
-	start, epochs := l.start.Load(), l.epochs.list()
+	start, epochs := l.start.Load(), l.epochs.get()
 	var evidence startEvidence
 	evidence.inherit(&l.evidence)
 	segments := *l.segments.Load()
@@ -166,14 +164,13 @@ func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
 	if err == nil {
 		err = l.syncNames() // else snapshots of what is cut could come back
 	}
-	if err == nil && l.epochs.TruncateEnd(known) {
-		l.unsynced.Or(unsyncedEpochs)
+	if err == nil && l.updateEpochs(l.epochs.get().TruncateEnd(known)) {
 		err = l.syncEpochs()
 	}
 	if err != nil {
 		l.start.Store(start)
 		l.evidence.inherit(&evidence)
-		l.epochs.entries.Store(&epochs)
+		l.epochs.set(epochs)
 	}
 	return producers, err
 }
@@ -278,7 +275,7 @@ func (l *Log) closeLocked(complete bool) error {
 		s.Drop()
 	}
 	l.mu.Lock()
-	l.mu.producers.release()
+	l.mu.producers.Release()
 	l.mu.Unlock()
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/leaderepoch"
 	"ottla/internal/storage/segment"
 )
 
@@ -48,15 +49,15 @@ func (l *Log) committedFrom(offset int64) *Truncation {
 	if current == nil {
 		return nil
 	}
-	return l.newTruncation(max(offset, l.StartOffset()), min((*current)(), l.End().Offset), l.epochs)
+	return l.newTruncation(max(offset, l.StartOffset()), min((*current)(), l.End().Offset), l.epochs.get())
 }
 
 // newTruncation describes the removal of the offsets [from, to); nil if there are none.
-func (l *Log) newTruncation(from, to int64, epochs *EpochCache) *Truncation {
+func (l *Log) newTruncation(from, to int64, epochs leaderepoch.Cache) *Truncation {
 	if from >= to {
 		return nil
 	}
-	return &Truncation{Dir: l.path, From: from, To: to, Epoch: epochs.at(to - 1), At: time.UnixMilli(time.Now().UnixMilli())}
+	return &Truncation{Dir: l.path, From: from, To: to, Epoch: epochs.At(to - 1), At: time.UnixMilli(time.Now().UnixMilli())}
 }
 
 // reportTruncation logs and saves t, unless it is nil. It is called before the files change, and
@@ -168,7 +169,7 @@ func (r *recovery) listQuarantine(began time.Time, hw int64) {
 		return
 	}
 	if slices.ContainsFunc(q.Files, func(f QuarantinedFile) bool { return f.At.UnixMilli() >= began.UnixMilli() }) {
-		l.reportTruncation(l.newTruncation(l.End().Offset, hw, NewEpochCache(r.savedEpochs...)))
+		l.reportTruncation(l.newTruncation(l.End().Offset, hw, r.savedEpochs))
 	}
 	l.quarantined()
 }

@@ -53,17 +53,9 @@ func (u UnresolvedTxns) String() string {
 
 // interrupt ends the open transactions at a gap of offsets [from, to), as unresolved ones.
 func (s *producers) interrupt(from, to int64) {
-	i := slices.IndexFunc(s.txns, func(t txn) bool { return t.last < 0 })
-	if i < 0 {
-		return
+	if first, ok := s.EndOpenTxns(); ok {
+		s.unresolved = append(s.unresolved, UnresolvedTxns{First: first, From: from, To: to})
 	}
-	s.unresolved = append(s.unresolved, UnresolvedTxns{First: s.txns[i].first.Offset, From: from, To: to})
-	for _, t := range s.txns {
-		if p := s.byID[t.producerID]; t.last < 0 {
-			p.txnFirst, p.coordinatorEpoch = -1, max(p.coordinatorEpoch, 0) // it stays transactional, see plain
-		}
-	}
-	s.txns = slices.DeleteFunc(s.txns, func(t txn) bool { return t.last < 0 })
 }
 
 // firstUnresolved returns the first unresolved transactions that have records from offset start on.

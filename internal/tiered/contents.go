@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/objstore"
 	"ottla/internal/storage"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -92,7 +93,7 @@ func readIndexes(ctx context.Context, store objstore.Store, s *Segment) (*stored
 	}
 	x, err := m.indexes(b)
 	if err == nil && s.Imported {
-		x.Producers, err = storage.ImportProducers(x.Producers)
+		x.Producers, err = producerstate.Import(x.Producers)
 	}
 	if err != nil {
 		return nil, err
@@ -141,7 +142,7 @@ func newContents(s *Segment, x *storage.Indexes) (*contents, error) {
 	}
 	c.aborted = aborted
 	var err error
-	c.open, err = storage.OldestOpenTxn(x.Producers)
+	c.open, err = producerstate.OldestOpenTxn(x.Producers)
 	return c, err
 }
 

@@ -10,6 +10,8 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/record"
 	"ottla/internal/storage"
+	"ottla/internal/storage/leaderepoch"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 	"ottla/internal/tiered/state"
 )
@@ -148,9 +150,9 @@ func (t *Tier) storedLog(ctx context.Context, log *storage.Log, w writer, newest
 
 // earlyEpochs are the leader epochs of a log up to the end of a segment. The log may have had any
 // later one: the newest segment need not be the last if a round of compaction was interrupted.
-type earlyEpochs struct{ *storage.EpochCache }
+type earlyEpochs struct{ leaderepoch.Cache }
 
-func (e earlyEpochs) Skips(epoch int32) bool { return epoch < e.Latest() && e.EpochCache.Skips(epoch) }
+func (e earlyEpochs) Skips(epoch int32) bool { return epoch < e.Latest() && e.Cache.Skips(epoch) }
 
 // checkRestored fails if the store has nothing at all of a topic that is being restored. Then it is
 // the wrong store, such as a directory where nothing is mounted. A log that began empty would take
@@ -211,8 +213,8 @@ func (t *Tier) orphans(ctx context.Context, path []*Segment, end int64, later []
 	if err != nil {
 		return nil, &StoreError{last.SegmentName, err}
 	}
-	open, err := storage.OpenTxns(x.Producers)
-	stillOpen, err2 := storage.OpenTxns(later)
+	open, err := producerstate.OpenTxns(x.Producers)
+	stillOpen, err2 := producerstate.OpenTxns(later)
 	return slices.DeleteFunc(open, func(p storage.ProducerState) bool {
 		same := func(q storage.ProducerState) bool { return q.CurrentTxnStartOffset == p.CurrentTxnStartOffset }
 		return p.CurrentTxnStartOffset >= end || slices.ContainsFunc(stillOpen, same)

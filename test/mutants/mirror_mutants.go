@@ -75,13 +75,13 @@ var mirrorMutants = []mutant{
 		script: "mirror-old-source-restarts.txt",
 	},
 	{
-		name: "a mirror's new replica does not learn of a deleted transaction", file: "internal/storage/inherited_txns.go",
+		name: "a mirror's new replica does not learn of a deleted transaction", file: "internal/storage/producerstate/transactions.go",
 		old:    "if s.byID[t.ProducerID] != nil {",
 		new:    "if s.byID[t.ProducerID] != nil || true {",
 		script: "mirror-chain-deleted-transaction.txt",
 	},
 	{
-		name: "a crash takes what a mirror's replica has learnt of a deleted transaction", file: "internal/storage/inherited_txns.go",
+		name: "a crash takes what a mirror's replica has learnt of a deleted transaction", file: "internal/storage/producers.go",
 		old:    "if changed {\n\t\tl.snap",
 		new:    "if changed && false {\n\t\tl.snap",
 		script: "mirror-chain-deleted-transaction.txt",

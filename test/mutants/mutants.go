@@ -137,7 +137,7 @@ var mutants = []mutant{
 		new: "	m.offsets.await(k, o, txn.ProducerID)\n	m.offsets.commit(k, o)\n",
 	},
 	{
-		name: "a batch opens a transaction that has ended while its coordinator was asked", file: "internal/storage/producer.go",
+		name: "a batch opens a transaction that has ended while its coordinator was asked", file: "internal/storage/producerstate/check.go", tests: "internal/storage",
 		old: "record.Ends(h.ProducerEpoch, version, j.epoch) {",
 		new: "false {",
 	},

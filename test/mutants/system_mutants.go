@@ -60,7 +60,7 @@ var systemMutants = []mutant{
 		new: "return len(ids) >= 0, err",
 	},
 	{
-		name: "a promoted partition remembers the source's producers", file: "internal/storage/producer_reset.go",
+		name: "a promoted partition remembers the source's producers", file: "internal/storage/producerstate/reset.go",
 		old: "if p.coordinatorEpoch = ForeignCoordinatorEpoch; p.txnFirst < 0 {",
 		new: "if p == nil {",
 	},
@@ -101,16 +101,16 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "the store has incomplete producer snapshots of compacted topics", file: "internal/storage/export.go",
-		old: "l.completeProducers(state, segments, end)",
-		new: "",
+		old: "state.Complete(l.mu.producers.State, aborted, end)",
+		new: "_ = aborted",
 	},
 	{
-		name: "compaction keeps the header of only a producer's last batch", file: "internal/storage/compact.go",
+		name: "compaction keeps the header of only a producer's last batch", file: "internal/storage/producerstate/state.go",
 		old: "slices.ContainsFunc(p.batches[:p.count],",
 		new: "slices.ContainsFunc(p.batches[p.count-1:p.count],",
 	},
 	{
-		name: "a producer snapshot restores only the last batch", file: "internal/storage/snapshot.go",
+		name: "a producer snapshot restores only the last batch", file: "internal/storage/producerstate/snapshot.go",
 		old: "earlier != nil && earlier.epoch == p.epoch && p.count > 0",
 		new: "earlier != nil && earlier.epoch == p.epoch && p.count > keptBatches",
 	},

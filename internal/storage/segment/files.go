@@ -124,3 +124,10 @@ type Damage struct {
 	Kept     string // file that holds the unreadable bytes if they were cut out; else empty
 	Reason   string
 }
+
+// A Position is an offset and where in a log's files its batch starts, or would start.
+type Position struct {
+	Offset      int64
+	SegmentBase int64 // base offset of the segment; meaningless while Pos is -1
+	Pos         int32 // byte in the segment's .log file; -1 unknown
+}

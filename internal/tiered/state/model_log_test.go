@@ -63,7 +63,7 @@ func compacted(records, by []*record, settled int64) (kept []*record, purged int
 	return kept, purged
 }
 
-// epochs is an immutable storage.EpochCache.
+// epochs stands in for a leaderepoch.Cache.
 type epochs []EpochStart
 
 func (l epochs) FirstAbove(epoch int32) int64 {

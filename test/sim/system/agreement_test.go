@@ -11,6 +11,7 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -102,7 +103,7 @@ func (r *run) sawSegment(node int32, disk *vfs.Mem, name string, deleted bool) {
 		return
 	}
 	s := committedSegment{file: fileOf(node, name), node: node, seen: time.Now(), deleted: deleted}
-	s.open, _ = storage.OpenTxns(read(strings.TrimSuffix(name, segment.LogSuffix) + segment.SnapshotSuffix)) // there need not be one
+	s.open, _ = producerstate.OpenTxns(read(strings.TrimSuffix(name, segment.LogSuffix) + segment.SnapshotSuffix)) // there need not be one
 	for _, batch := range intactBatches(read(name)) {
 		h, _ := record.ParseHeader(batch) // it is intact
 		s.batches = append(s.batches, h)

@@ -1,4 +1,4 @@
-package storage
+package producerstate
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/segment"
 )
 
 // A producer snapshot, big endian (Kafka's ProducerSnapshot, version 1): int16 version, uint32
@@ -28,8 +29,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encode returns the state as a producer snapshot.
-func (s *producers) encode() []byte {
+// Encode returns the state as a producer snapshot.
+func (s *State) Encode() []byte {
 	entries := 0
 	for _, p := range s.byID {
 		entries += max(1, int(p.count))
@@ -64,9 +65,9 @@ func (p *producer) appendEntry(b []byte, id int64, batch sentBatch, txnFirst int
 	return binary.BigEndian.AppendUint64(b, uint64(txnFirst))
 }
 
-// decodeProducers reads a snapshot. Entries that expired at now (ms) are left out; an open
+// Decode reads a snapshot. Entries that expired at now (ms) are left out; an open
 // transaction keeps its producer.
-func decodeProducers(b []byte, now, expiration int64) (*producers, error) {
+func Decode(b []byte, now, expiration int64) (*State, error) {
 	if len(b) < snapshotHeaderSize {
 		return nil, fmt.Errorf("producer snapshot of %d bytes is truncated", len(b))
 	}
@@ -80,7 +81,7 @@ func decodeProducers(b []byte, now, expiration int64) (*producers, error) {
 	if b = b[snapshotHeaderSize:]; n < 0 || len(b) != n*snapshotEntrySize {
 		return nil, fmt.Errorf("producer snapshot says %d entries in %d bytes", n, len(b))
 	}
-	s := newProducers()
+	s := New()
 	for ; len(b) > 0; b = b[snapshotEntrySize:] {
 		id, p := decodeProducer(b)
 		if earlier := s.byID[id]; earlier != nil && earlier.epoch == p.epoch && p.count > 0 {
@@ -89,10 +90,10 @@ func decodeProducers(b []byte, now, expiration int64) (*producers, error) {
 		}
 		s.byID[id] = p
 	}
-	s.expire(now, expiration)
+	s.Expire(now, expiration)
 	for id, p := range s.byID {
 		if p.txnFirst >= 0 {
-			s.txns = append(s.txns, txn{producerID: id, first: Position{Offset: p.txnFirst, Pos: -1}, last: -1})
+			s.txns = append(s.txns, txn{producerID: id, first: segment.Position{Offset: p.txnFirst, Pos: -1}, last: -1})
 		}
 	}
 	slices.SortFunc(s.txns, func(a, b txn) int { return cmp.Compare(a.first.Offset, b.first.Offset) })
@@ -102,7 +103,7 @@ func decodeProducers(b []byte, now, expiration int64) (*producers, error) {
 // OldestOpenTxn returns the first offset of the oldest transaction that is open in a producer
 // snapshot, math.MaxInt64 if none is.
 func OldestOpenTxn(snapshot []byte) (offset int64, err error) {
-	s, err := decodeProducers(snapshot, 0, math.MaxInt64)
+	s, err := Decode(snapshot, 0, math.MaxInt64)
 	if err != nil || len(s.txns) == 0 {
 		return math.MaxInt64, err
 	}
@@ -110,28 +111,28 @@ func OldestOpenTxn(snapshot []byte) (offset int64, err error) {
 }
 
 // OpenTxns returns the producers that have an open transaction in a producer snapshot.
-func OpenTxns(snapshot []byte) ([]ProducerState, error) {
-	s, err := decodeProducers(snapshot, 0, math.MaxInt64)
+func OpenTxns(snapshot []byte) ([]Producer, error) {
+	s, err := Decode(snapshot, 0, math.MaxInt64)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(s.list(), func(p ProducerState) bool { return p.CurrentTxnStartOffset < 0 }), nil
+	return slices.DeleteFunc(s.List(), func(p Producer) bool { return p.CurrentTxnStartOffset < 0 }), nil
 }
 
-// ImportProducers returns what this cluster may know of another one's producer snapshot. It gives
+// Import returns what this cluster may know of another one's producer snapshot. It gives
 // out the same producer ids, so their epochs and sequences must not count. Only the open
 // transactions stay, to be aborted. The error says that the snapshot is corrupt.
-func ImportProducers(snapshot []byte) ([]byte, error) {
+func Import(snapshot []byte) ([]byte, error) {
 	open, err := OpenTxns(snapshot)
 	if err != nil {
 		return nil, err
 	}
-	imported := newProducers()
+	imported := New()
 	for _, s := range open {
 		p := imported.entry(s.ProducerID)
 		p.epoch, p.txnFirst, p.lastTimestamp, p.lastWritten = 0, s.CurrentTxnStartOffset, s.LastTimestamp, s.LastTimestamp
 	}
-	return imported.encode(), nil
+	return imported.Encode(), nil
 }
 
 func decodeProducer(b []byte) (id int64, p *producer) {
@@ -150,13 +151,4 @@ func decodeProducer(b []byte) (id int64, p *producer) {
 		p.add(last)
 	}
 	return int64(binary.BigEndian.Uint64(b)), p
-}
-
-// setProducers replaces the producer state.
-func (l *Log) setProducers(s *producers) {
-	l.mu.Lock()
-	s.adopt(&l.budget)
-	l.mu.producers.release()
-	l.mu.producers, l.mu.snapshots = s, nil
-	l.mu.Unlock()
 }
