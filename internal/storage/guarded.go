@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // A guarded file is a text file of Kafka's that is replaced as a whole: an offset checkpoint,
@@ -89,6 +90,9 @@ func readGuarded(fsys vfs.FS, path string) (guardedContent, error) {
 // file is the old one or the new one, and trusted as that was.
 func writeGuarded(fsys vfs.FS, path string, data, vouched []byte) error {
 	old, err := readGuarded(fsys, path)
+	if segment.Exhausted(err) { // the file may be intact, and a crash would leave it with another's guard
+		return err
+	}
 	if err != nil || old.trust == repaired { // nothing vouches for what is being replaced
 		old = guardedContent{}
 	}

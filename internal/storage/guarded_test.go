@@ -2,9 +2,11 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"ottla/internal/base/topicpartition"
@@ -57,6 +59,27 @@ func TestGuardedFileSurvivesCrashes(t *testing.T) {
 			t.Errorf("the file has %q, and its guard vouches for %q", data, vouched)
 		}
 	})
+}
+
+// A lack of descriptors while the old file is read must not give it a guard that calls it corrupt.
+func TestGuardedFileWithoutDescriptors(t *testing.T) {
+	const path = "/data/file"
+	fsys := newMem(t)
+	if err := writeGuarded(fsys, path, []byte("first"), []byte("first")); err != nil {
+		t.Fatal(err)
+	}
+	fsys.Inject(func(op vfs.Op) error {
+		if op.Kind == vfs.OpOpen && op.Path == path {
+			return syscall.EMFILE
+		}
+		if c, err := readGuarded(fsys.Crash(1, nil), path); err != nil || c.trust == repaired {
+			t.Errorf("after a crash before %v the file counts as corrupt: %v", op, err)
+		}
+		return nil
+	})
+	if err := writeGuarded(fsys, path, []byte("last"), []byte("last")); !errors.Is(err, syscall.EMFILE) {
+		t.Errorf("the write returns %v", err)
+	}
 }
 
 func TestGuardedFileRewrittenByAnotherBroker(t *testing.T) {
