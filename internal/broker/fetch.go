@@ -381,7 +381,7 @@ func (f *fetching) read(r *fetchResult) (replica.ReadResult, error) {
 		Offset: r.want.offset, MaxBytes: max(0, min(int(r.want.maxBytes), f.left)), MinOne: f.bytes == 0 && !f.overQuota,
 		LeaderEpoch: r.want.leaderEpoch, LastFetchedEpoch: r.want.lastFetchedEpoch, Isolation: replica.Isolation(f.req.IsolationLevel),
 		AnyReplica: f.replica == debugConsumerID || f.replica == consumerID && f.req.Version >= 11, // KIP-392
-		Near:       f.near, WithMarks: f.replica == debugConsumerID,
+		Near:       f.near, WithMarks: f.replica == debugConsumerID, ForRepair: f.replica == debugConsumerID,
 	}
 	if f.replica < 0 {
 		return r.from.Read(o)
@@ -410,6 +410,9 @@ func (f *fetching) setError(r *fetchResult, err error) {
 	// A consumer of a follower goes back to the leader if the follower's log begins too late.
 	if missing := new(storage.OffsetOutOfRangeError); errors.As(err, &missing) {
 		r.LogStartOffset = missing.Start
+	}
+	if corrupt, ok := errors.AsType[*storage.CorruptError](err); ok && f.replica == debugConsumerID {
+		r.CorruptTo = corrupt.Next
 	}
 	if errors.Is(err, storage.ErrRemote) {
 		r.HighWatermark, r.LogStartOffset = r.from.HighWatermark(), r.from.LogStartOffset()

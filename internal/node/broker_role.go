@@ -29,9 +29,8 @@ type brokerRole struct {
 	// schemaRegistryURL is empty without a schema registry.
 	schemaRegistryURL string
 
-	started   []service // in the order of services
-	recovered bool      // the logs of the replicas were opened
-	caughtUp  bool      // the services follow the metadata; only the applier's goroutine uses it
+	started  []service // in the order of services
+	caughtUp bool      // the services follow the metadata; only the applier's goroutine uses it
 }
 
 // newBrokerRole wires the parts of a broker that the services need.

@@ -121,7 +121,7 @@ func (b *brokerRole) startReplicas(ctx context.Context) (service, error) {
 	if err := b.Replicas.Load(ctx); err != nil {
 		return s, fmt.Errorf("open the partitions in %v: %w", n.view.Static.LogDirs(), err)
 	}
-	n.dirs.StoredConfig, b.recovered = nil, true
+	n.dirs.StoredConfig = nil
 	return s, nil
 }
 

@@ -53,7 +53,7 @@ func (n *Node) openDirs(ctx context.Context) error {
 	n.tasks.onStop(func() error {
 		how := logdirs.Shutdown{BrokerEpoch: -1}
 		if n.broker != nil {
-			how.Recovered, how.BrokerEpoch = n.broker.recovered, n.broker.lifecycle.Epoch()
+			how.BrokerEpoch = n.broker.lifecycle.Epoch()
 		}
 		if n.metadata != nil {
 			how.MetadataClosed = n.metadata.closed

@@ -67,6 +67,9 @@ type FetchPartition struct {
 	Compaction FetchCompaction
 	// OpenTxns are for a follower of a mirrored partition. Only ottla's brokers know them.
 	OpenTxns []OpenTxn
+	// CorruptTo comes with CORRUPT_MESSAGE for a replica that repairs its log. It is the first
+	// offset after the corrupt records, or 0. Only ottla's brokers know it.
+	CorruptTo int64
 }
 
 // An EpochEndOffset is the end of a leader epoch, or the id of a snapshot.
@@ -256,6 +259,10 @@ func (p *FetchPartition) appendTags(b []byte) []byte {
 	if len(p.OpenTxns) > 0 {
 		b[count]++
 		b = appendOpenTxns(b, p.OpenTxns)
+	}
+	if p.CorruptTo > 0 {
+		b[count]++
+		b = appendCorruptTo(b, p.CorruptTo)
 	}
 	return b
 }

@@ -91,8 +91,7 @@ func (v *Voter) barredError(file, reason string) error {
 
 // startAsNew says how this node becomes a new member of the quorum, and keeps its partitions.
 func (v *Voter) startAsNew() string {
-	return fmt.Sprintf("move %s out of the log directory, delete the line directory.id in %s, start the node with --format-new %s",
-		filepath.Join(v.o.Dir, Topic+"-0"), filepath.Join(v.o.Dir, "meta.properties"), v.o.Dir)
+	return fmt.Sprintf("run ottla quorum forget-vote %s, start the node with --format-new %s", v.o.Dir, v.o.Dir)
 }
 
 // greetMissing has a leader say hello to the voters that do not respond, once each election

@@ -8,6 +8,27 @@ import (
 	"ottla/internal/record"
 )
 
+// errLostEntries says that raft's log lacks entries that this voter had confirmed.
+var errLostEntries = errors.New("the disk lost what it had confirmed")
+
+// A holeError says that entry want is missing. The next one that is there, got, was written in one
+// group with those from entry group on.
+type holeError struct{ want, got, group uint64 }
+
+func (e *holeError) Error() string {
+	return fmt.Sprintf("%v: raft's log has entry %d where %d was to follow", errLostEntries, e.got, e.want)
+}
+
+func (e *holeError) Unwrap() error { return errLostEntries }
+
+// isTornWrite reports whether a power failure explains the hole.
+//
+// Entries are written in groups, with one fsync for each. A power failure can tear a hole into the
+// last group, and leave later entries of it intact. Nothing of that group was confirmed. A hole
+// before the last group means that the disk has lost confirmed entries. To tell the two apart, each
+// entry names the first one of its group.
+func (e *holeError) isTornWrite() bool { return e.group <= e.want }
+
 // checkEntriesKept returns an error if raft's log, in dir, lacks an entry after the mark that was
 // synced. quorum is nil if there is no quorum-state.
 //
@@ -25,8 +46,8 @@ func (v *Voter) checkEntriesKept(dir string, s *raftState, quorum *quorumState) 
 	return err
 }
 
-// findHole returns a *holeError if an entry after index mark is missing, and one of a later group
-// is intact: see [openRaftLog]. Other errors are the disk's.
+// findHole returns a *holeError if an entry after index mark is missing, and no torn write explains
+// that. It reads the files as they are, before recovery. Other errors are the disk's.
 func findHole(fsys vfs.FS, dir string, mark uint64) error {
 	paths, err := logFiles(fsys, dir)
 	if err != nil {
@@ -44,10 +65,10 @@ func findHole(fsys vfs.FS, dir string, mark uint64) error {
 				b = b[1:]
 				continue
 			}
-			switch index, group := uint64(h.BaseOffset), uint64(h.BaseTimestamp); {
-			case group > next:
-				return fmt.Errorf("%s: %w", path, &holeError{want: next, got: index, group: group})
-			case index == next:
+			switch hole := (&holeError{want: next, got: uint64(h.BaseOffset), group: uint64(h.BaseTimestamp)}); {
+			case !hole.isTornWrite():
+				return fmt.Errorf("%s: %w", path, hole)
+			case hole.got == next:
 				next++
 			}
 			b = b[h.Size():]

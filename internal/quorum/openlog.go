@@ -118,7 +118,7 @@ func (m *metaLog) dropDamaged() error {
 // some that were not synced, and leave later ones. The leader sends them again.
 func (m *metaLog) cutAtDamage() error {
 	end := m.log.End().Offset
-	for _, d := range m.log.Damage() {
+	for _, d := range m.log.Integrity().Ranges {
 		end = min(end, d.From)
 	}
 	if end == m.log.End().Offset {

@@ -39,12 +39,8 @@ type raftLog struct {
 type termStart struct{ index, term uint64 }
 
 // openRaftLog opens raft's log and reads the entries behind state's base. It returns errLostEntries
-// if some are missing that this voter confirmed.
-//
-// Entries are written in groups, one fsync for each. A power failure can tear a hole into the last
-// group, with later entries still whole. Nothing of that group was confirmed, so it is cut off at
-// the hole. A hole before the last group means that the disk lost confirmed entries. To tell the
-// two apart, each entry names the first one of its group.
+// if some are missing that this voter confirmed, and truncates the log at a torn write: see
+// [holeError.isTornWrite].
 func openRaftLog(log *storage.Log, state *raftState) (*raftLog, error) {
 	r := &raftLog{log: log, state: state}
 	r.forget()
@@ -56,7 +52,7 @@ func openRaftLog(log *storage.Log, state *raftState) (*raftLog, error) {
 	}
 	for r.last+1 < uint64(log.End().Offset) {
 		entries, err := r.load(r.last+1, scanBytes)
-		if hole := new(holeError); errors.As(err, &hole) && hole.group <= r.last+1 {
+		if hole := new(holeError); errors.As(err, &hole) && hole.isTornWrite() {
 			err = log.TruncateTo(int64(r.last) + 1)
 		}
 		if err != nil {
@@ -69,19 +65,6 @@ func openRaftLog(log *storage.Log, state *raftState) (*raftLog, error) {
 	}
 	return r, nil
 }
-
-// errLostEntries says that raft's log lacks entries that this voter had confirmed.
-var errLostEntries = errors.New("the disk lost what it had confirmed")
-
-// A holeError says that entry want is missing. The next one that is there, got, was written in one
-// group with those from entry group on.
-type holeError struct{ want, got, group uint64 }
-
-func (e *holeError) Error() string {
-	return fmt.Sprintf("%v: raft's log has entry %d where %d was to follow", errLostEntries, e.got, e.want)
-}
-
-func (e *holeError) Unwrap() error { return errLostEntries }
 
 // restart empties the log. Its next entry is the one behind the base.
 func (r *raftLog) restart() error {

@@ -117,7 +117,7 @@ func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) e
 
 func (v *Voter) openRaft(log *storage.Log) (err error) {
 	durable := int64(v.state.commit) + 1
-	for _, d := range log.Damage() {
+	for _, d := range log.Integrity().Ranges {
 		if d.From < durable && d.To > int64(v.state.base.index)+1 && log.End().Offset >= durable {
 			return &damageError{filepath.Join(v.log.dir, raftDir), d.From, d.Reason}
 		}

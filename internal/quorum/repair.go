@@ -20,7 +20,7 @@ import (
 // findCorruption reads the log below offset synced, which was on the disk. It returns a
 // *damageError for the first batch there that is corrupt or missing. Other errors are the disk's.
 func (m *metaLog) findCorruption(synced int64) error {
-	for _, d := range m.log.Damage() {
+	for _, d := range m.log.Integrity().Ranges {
 		if d.From < synced {
 			return &damageError{m.dir, d.From, d.Reason}
 		}

@@ -10,12 +10,13 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/replica/repair"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
 
 func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *directory, c *Config, m *topicMetrics) *Partition {
-	p := &Partition{set: s, topic: topic, topicID: topicID, id: id, metrics: m, following: make(chan struct{}, 1)}
+	p := &Partition{set: s, topic: topic, topicID: topicID, id: id, metrics: m, placed: &placedAsFound, following: make(chan struct{}, 1)}
 	p.dir.Store(dir)
 	p.config.Store(c)
 	p.bounds.Store(&bounds{})
@@ -218,7 +219,7 @@ func (p *Partition) open() error {
 	if err != nil {
 		return err
 	}
-	if err := p.checkComplete(log); err != nil {
+	if err := log.CheckComplete(); err != nil {
 		return err
 	}
 	log.SetConfig(p.config.Load().Log) // it was opened by settings that may be old
@@ -230,11 +231,11 @@ func (p *Partition) open() error {
 	}
 	if log.Config().CleanupCompact && log.MayHaveCopies() && !log.IsTiered() {
 		p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
-			"or, if that is lost permanently, stop it and delete the file ottla-remote in the partition's directory", "topic", p.topic, "partition", p.id)
+			"or, if that is lost permanently, stop it and run `ottla log forget-store` on the partition's directory", "topic", p.topic, "partition", p.id)
 	}
 	hw := max(p.dir.Load().highWatermark(p.topicPartition()), log.StartOffset())
 	log.OnDurable(p.synced)
-	log.OnDamage(p.mendSoon)
+	log.OnIntegrity(p.wakeRepair)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.useLocked(log)
@@ -262,7 +263,6 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if err := log.AssignEpoch(storage.UnknownEpoch, storage.UnknownOffset); err != nil {
 		return err
 	}
-	log.SetRepairing(len(target.Replicas) > 1 && len(log.Damage()) > 0)
 	if err := log.LimitEpoch(target.LeaderEpoch); err != nil {
 		//nolint:errorlint // The cause is hidden to prevent a retry: the log checks that epoch only once.
 		return fmt.Errorf("check the leader epoch of the last batch: %v", err)
@@ -271,26 +271,29 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 		return err
 	}
 	var err error
+	lastResort := target.Leader == p.set.nodeID && target.LeaderRecoveryState == metadata.Recovering && log.Integrity().IsIncomplete()
 	switch {
 	case target.Leader < 0: // the log stays as it is, for it may be the only copy
 		return nil
 	case target.Leader == p.set.nodeID:
-		err = p.prepareLeader(log, target)
+		err = p.prepareLeader(log, target, lastResort)
 	default:
 		err = p.prepareFollower(log, target)
 	}
 	if err == nil {
-		p.whole = true
-		p.withdrawn.Store(false)
+		log.BeginRole(target.LeaderEpoch, lastResort)
 		p.probing.Store(p.mustProbe(log, target))
 	}
 	return err
 }
 
-// prepareLeader is the part of prepare for a replica that is to lead.
-func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition) error {
-	p.noteElected(log, target)
+// prepareLeader is the part of prepare for a replica that is to lead. lastResort says that a leader
+// recovery or an unclean election has chosen it although its log is incomplete.
+func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition, lastResort bool) error {
 	if err := p.recover(log, target); err != nil {
+		return err
+	}
+	if err := p.reportElection(log, target, lastResort); err != nil {
 		return err
 	}
 	if err := log.LimitCompactionMarks(); err != nil {
@@ -310,41 +313,28 @@ func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition) 
 	if err := abortForeign(log, target); err != nil {
 		return err
 	}
-	if err := p.abortOrphans(log, target); err != nil || p.whole || len(target.Replicas) > 1 {
+	if err := p.abortOrphans(log, target); err != nil || log.Integrity().Role.Begun || len(target.Replicas) > 1 {
 		return err
 	}
-	return log.InterruptTxnsOfLostTail(p.foundIncomplete.Load())
+	return log.InterruptTxnsOfLostTail()
 }
 
-// prepareFollower is the part of prepare for a replica that is to follow. The log stays as it is if
-// the replica may be elected, since it has to have what was acknowledged. Then only corruption is
-// repaired, see mendSoon.
+// prepareFollower is the part of prepare for a replica that is to follow. It truncates the log
+// where that has to be fetched again: at a range that cannot be repaired in place, or at a last
+// batch whose leader epoch is unverified, since a corrupt epoch could hide that the log diverges. A
+// replica that may be elected keeps its log, as it has to have what was acknowledged.
 func (p *Partition) prepareFollower(log *storage.Log, target *metadata.Partition) error {
-	if slices.Contains(target.ISR, p.set.nodeID) || slices.Contains(target.ELR, p.set.nodeID) {
-		return nil
+	v, end := p.repairView(log, target), log.End().Offset
+	to := repair.CopyAgainFrom(&v)
+	// A leader recovery may need the batch of a member.
+	if !v.Electable && !slices.Contains(target.LastKnownELR, p.set.nodeID) && !log.Integrity().Role.Begun {
+		to = min(to, log.DoubtedFrom())
 	}
-	if !p.whole || p.withdrawn.Load() {
-		return p.cutAtDamage(log, target)
-	}
-	return nil
-}
-
-// cutAtDamage ends a follower's log before the first records that recovery found to be missing, or
-// for which it has withdrawn. The leader sends them again.
-func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) error {
-	end := log.End().Offset
-	to := end
-	if !slices.Contains(target.LastKnownELR, p.set.nodeID) { // a leader recovery may need the batch
-		to = min(end, log.DoubtedFrom()) // a corrupt epoch could hide that the log diverges
-	}
-	for _, d := range log.Damage() {
-		to = min(to, d.From)
-	}
-	if to == end {
+	if to >= end {
 		return nil
 	}
 	p.set.logger.Info("a follower's log lacks records; fetching them again from the gap on", "topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", end)
-	if err := p.markIncomplete(log); err != nil {
+	if err := log.MarkIncomplete(); err != nil {
 		return err
 	}
 	truncate, fully := log.TruncateTo, to <= log.LocalStart()
@@ -354,7 +344,6 @@ func (p *Partition) cutAtDamage(log *storage.Log, target *metadata.Partition) er
 	if err := truncate(to); err != nil {
 		return err
 	}
-	log.SetRepairing(false)
 	p.cut(log, fully)
 	return nil
 }
@@ -383,8 +372,8 @@ func (p *Partition) settled(target *metadata.Partition) bool {
 		p.set.o.Recovered(p.topicID, p.id, now)
 	}
 	p.recheck() // a new leader may have to release the ELR
-	if len(log.Damage()) > 0 {
-		p.mendSoon()
+	if len(log.Integrity().Ranges) > 0 {
+		p.wakeRepair()
 	}
 	return true
 }

@@ -120,7 +120,7 @@ func TestOpenTransactionBehindCorruption(t *testing.T) {
 		l.restart(false, func() { l.flip(l.markers[0]-10, l.markers[0]-20) })
 		for range 2 {
 			l.restart(true, nil)
-			if damage := l.p.view.Load().log.Damage(); len(damage) == 0 || l.p.HasUnresolvedTxns() {
+			if damage := l.p.view.Load().log.Integrity().Ranges; len(damage) == 0 || l.p.HasUnresolvedTxns() {
 				t.Fatalf("damage: %v; has unresolved transactions: %t", damage, l.p.HasUnresolvedTxns())
 			}
 		}

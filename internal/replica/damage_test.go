@@ -132,7 +132,7 @@ func TestElectableReplicaIsNotCutAtDamage(t *testing.T) {
 
 	f = newFixture(t, mem, nil, "/d")
 	p = f.lead([]int32{1, 2}, []int32{1, 2})
-	if len(p.view.Load().log.Damage()) == 0 {
+	if len(p.view.Load().log.Integrity().Ranges) == 0 {
 		t.Fatal("no record is missing")
 	}
 	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = 2 }))

@@ -137,7 +137,7 @@ func (d *directory) holdsOther(tp topicpartition.ByName, topicID uuid.UUID) bool
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	log := d.mu.found[tp]
-	return log != nil && !sameTopic(log, topicID) && !log.TopicIDVerified() && log.End().Offset > 0
+	return log != nil && !sameTopic(log, topicID) && log.Integrity().Unverified.TopicID && log.End().Offset > 0
 }
 
 // sameTopic reports whether a log is of the topic with that id; one without an id is older than
@@ -196,7 +196,7 @@ func (d *directory) open(p *Partition) (*storage.Log, error) {
 	}
 	d.forgetHighWatermark(tp)
 	create := d.dir.Create
-	if p.vanished {
+	if p.placed.Recreated {
 		create = d.dir.CreateIncomplete
 	}
 	log, err := create(p.topic, p.id, p.topicID, p.config.Load().Log)
@@ -212,10 +212,6 @@ func (d *directory) report(log *storage.Log) {
 	if lost, ok := log.LostTo(); ok {
 		d.set.logger.Warn("a log has lost records at its end that were on the disk", "topic", log.Topic(), "partition", log.Partition(),
 			"logEndOffset", log.End().Offset, "was", lost)
-	}
-	for _, damage := range log.Damage() {
-		d.set.logger.Warn("records are missing from a log", "topic", log.Topic(), "partition", log.Partition(),
-			"from", damage.From, "to", damage.To, "reason", damage.Reason)
 	}
 }
 

@@ -47,7 +47,9 @@ func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 	}
 	switch action {
 	case state.Append:
-		err = g.p.appendFetched(g, told, rp)
+		if err = g.p.appendFetched(g, told, rp); err != nil {
+			err = g.requestVerification(ctx, told.Offset, len(rp.RecordBatches), err)
+		}
 		if err == nil && syncTo > 0 {
 			f.syncing = append(f.syncing, g.p.want(syncTo))
 		}

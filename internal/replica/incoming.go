@@ -43,7 +43,7 @@ func (d *directory) forgetIncoming() {
 		if p := d.set.Image().Partition(r.TopicID, r.Partition); p != nil {
 			named, _ := p.Directory(d.set.nodeID)
 			replica, err := d.set.Get(r.TopicID, r.Partition)
-			if named == d.id && err == nil && (replica.dir.Load() != d || replica.vanished) {
+			if named == d.id && err == nil && (replica.dir.Load() != d || replica.placed.Recreated) {
 				continue
 			}
 		}

@@ -1,12 +1,9 @@
 package replica
 
 import (
-	"cmp"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -15,23 +12,19 @@ import (
 
 // When no replica of a partition is known to hold all acknowledged records, the controller elects
 // the best log among those that the brokers report. This file is the replica's side: it describes
-// the log, and remembers whether that is incomplete. A log is incomplete from the moment at which
-// the broker finds that it has lost records until the replica is in the ISR again.
+// the log by its integrity. A log is incomplete from the moment at which the broker finds that it
+// has lost records until the replica is in the ISR again.
 
 // reportedEpochs is how many of a log's last leader epochs the controller is told. They let it see
 // that one log contains another although leaders have changed in between.
 const reportedEpochs = 8
-
-// lossReportedFor is how long health reports that an incomplete log was elected.
-const lossReportedFor = 24 * time.Hour
 
 // recoveries tracks the replicas that take part in a leader recovery.
 type recoveries struct {
 	began chan struct{} // of one slot; see [Set.RecoveryBegan]
 	mu    struct {
 		sync.Mutex
-		waiting map[*Partition]struct{}  // their partitions have no leader
-		lossy   map[*Partition]time.Time // see [Set.ElectedIncomplete], and when
+		waiting map[*Partition]struct{} // their partitions have no leader
 		// withdrawing has the replicas that ask to leave the ISR, and in which leader epoch.
 		withdrawing map[*Partition]int32
 		leading     map[*Partition]struct{} // they may wait for their lineage
@@ -40,7 +33,7 @@ type recoveries struct {
 
 func newRecoveries() *recoveries {
 	r := &recoveries{began: make(chan struct{}, 1)}
-	r.mu.waiting, r.mu.lossy = map[*Partition]struct{}{}, map[*Partition]time.Time{}
+	r.mu.waiting = map[*Partition]struct{}{}
 	r.mu.withdrawing, r.mu.leading = map[*Partition]int32{}, map[*Partition]struct{}{}
 	return r
 }
@@ -54,9 +47,6 @@ func (r *recoveries) follow(p *Partition, target *metadata.Partition) {
 		r.mu.waiting[p] = struct{}{}
 	} else {
 		delete(r.mu.waiting, p)
-	}
-	if target == nil {
-		delete(r.mu.lossy, p)
 	}
 	if target == nil || target.LeaderEpoch != r.mu.withdrawing[p] {
 		delete(r.mu.withdrawing, p)
@@ -112,11 +102,12 @@ func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protoco
 	if log == nil {
 		return end
 	}
-	end.StartOffset, end.EndOffset, end.Corrupt = log.StartOffset(), log.End().Offset, len(log.Damage()) > 0
+	known := log.Integrity()
+	end.StartOffset, end.EndOffset, end.Corrupt = log.StartOffset(), log.End().Offset, known.HasGaps()
 	if from := log.DoubtedFrom(); from < end.EndOffset {
 		end.EndOffset, end.Doubted = from, true
 	}
-	end.Incomplete = end.Corrupt || p.incomplete.Load()
+	end.Incomplete = known.IsIncomplete()
 	for _, e := range lastEpochs(log.BatchEpochs()) {
 		end.Epochs = append(end.Epochs, protocol.LogEndEpoch{Epoch: e.Epoch, StartOffset: e.Offset})
 	}
@@ -128,33 +119,10 @@ func lastEpochs(all []storage.EpochStart) []storage.EpochStart {
 	return all[max(0, len(all)-reportedEpochs):]
 }
 
-// checkComplete finds out whether the log that the replica has just opened is incomplete.
-func (p *Partition) checkComplete(log *storage.Log) error {
-	marked := log.MarkedIncomplete()
-	p.foundIncomplete.Store(marked && !p.vanished) // else this process has just marked it
-	if _, lost := log.LostTo(); !lost && len(log.Damage()) == 0 {
-		p.incomplete.Store(marked)
-		return nil
-	}
-	// On a full disk the log is served all the same. Its directory goes on trying to mark a lost
-	// tail, and the next start finds the damage again.
-	if err := p.markIncomplete(log); !errors.As(err, new(*storage.ExhaustedError)) {
-		return err
-	}
-	return nil
-}
-
-// markIncomplete notes that the log lacks records, or is about to. After an error it must not be
-// truncated: the next start would take the rest for intact.
-func (p *Partition) markIncomplete(log *storage.Log) error {
-	p.incomplete.Store(true)
-	return log.MarkIncomplete()
-}
-
 // completeIfInSync has markComplete called if the metadata has put an incomplete replica into the
 // ISR.
 func (p *Partition) completeIfInSync(target *metadata.Partition) {
-	if p.incomplete.Load() && slices.Contains(target.ISR, p.set.nodeID) {
+	if p.Integrity().Incomplete && slices.Contains(target.ISR, p.set.nodeID) {
 		p.dir.Load().do(p.markComplete)
 	}
 }
@@ -166,7 +134,7 @@ func (p *Partition) markComplete() {
 	p.mu.Lock()
 	target, log, ready := p.mu.target, p.mu.log, p.mu.ready == nil && p.mu.gone == nil
 	p.mu.Unlock()
-	if !ready || !slices.Contains(target.ISR, p.set.nodeID) || !p.incomplete.Swap(false) {
+	if !ready || !slices.Contains(target.ISR, p.set.nodeID) || !log.Integrity().Incomplete {
 		return
 	}
 	if err := log.MarkComplete(); err != nil {
@@ -174,29 +142,42 @@ func (p *Partition) markComplete() {
 	}
 }
 
-// noteElected reports the loss if a recovery or an unclean election makes an incomplete log lead.
-func (p *Partition) noteElected(log *storage.Log, target *metadata.Partition) {
-	if !p.incomplete.Load() && len(log.Damage()) == 0 || target.LeaderRecoveryState != metadata.Recovering {
-		return
+// reportElection reports the loss if a log leads that may lack its tail: as the last resort, or as
+// the only replica. Missing ranges need no report of their own, since their repair may follow.
+func (p *Partition) reportElection(log *storage.Log, target *metadata.Partition, lastResort bool) error {
+	known, end := log.Integrity(), log.End().Offset
+	_, lostTail := known.LostTail(end)
+	loneLoss := len(target.Replicas) == 1 && !known.Role.Begun && (lostTail || known.Recreated)
+	if !lastResort && !loneLoss {
+		return nil
 	}
-	p.set.logger.Error("a replica that has lost records was elected: acknowledged records may be missing",
-		"topic", p.topic, "partition", p.id, "logEndOffset", log.End().Offset)
-	p.lastResort.Store(int64(target.LeaderEpoch) + 1)
-	r := p.set.recoveries
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.lossy[p] = time.Now()
+	p.set.logger.Error("a replica that has lost records was elected: acknowledged records may be missing", "topic", p.topic, "partition", p.id, "logEndOffset", end)
+	if known.LacksTail {
+		log.ReportLoss(end)
+	}
+	return log.SaveIntegrity()
 }
 
-// ElectedIncomplete returns the partitions whose replica here was elected with an incomplete log,
-// or found as the leader that it had lost a transaction marker, within the last day and since this
-// broker started. They are ordered by topic and partition.
-func (s *Set) ElectedIncomplete() []*Partition {
-	r := s.recoveries
+// withdrawals returns the requests of the replicas that withdraw, and forgets those that are over.
+func (r *recoveries) withdrawals() (requests []protocol.LogEnd) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	maps.DeleteFunc(r.mu.lossy, func(_ *Partition, at time.Time) bool { return time.Since(at) > lossReportedFor })
-	return slices.SortedFunc(maps.Keys(r.mu.lossy), func(a, b *Partition) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id))
-	})
+	asking := maps.Clone(r.mu.withdrawing)
+	r.mu.Unlock()
+	for p, epoch := range asking {
+		p.mu.Lock()
+		target, log, gone := p.mu.target, p.mu.log, p.mu.gone != nil
+		p.mu.Unlock()
+		if !gone && target.LeaderEpoch == epoch && target.Leader >= 0 && len(log.Integrity().Ranges) > 0 {
+			request := p.logEnd(log, target)
+			request.Withdraws = true
+			requests = append(requests, request)
+			continue
+		}
+		r.mu.Lock()
+		if r.mu.withdrawing[p] == epoch {
+			delete(r.mu.withdrawing, p)
+		}
+		r.mu.Unlock()
+	}
+	return requests
 }

@@ -37,10 +37,9 @@ func (p *Partition) abortForLostMarker(lost *storage.LostMarkerError, o AppendOp
 		}
 		p.set.logger.Error("a transaction is aborted, since its marker was lost: if it was committed, only read_uncommitted consumers get its records",
 			"topic", p.topic, "partition", p.id, "producerId", lost.ProducerID, "firstOffset", lost.CurrentTxnStartOffset, "abortOffset", a.LastOffset)
-		r := p.set.recoveries
-		r.mu.Lock()
-		r.mu.lossy[p] = time.Now()
-		r.mu.Unlock()
+		if log := p.view.Load().log; log != nil {
+			log.ReportLoss(a.LastOffset)
+		}
 	}
 	if p.Await(w, a.LeaderEpoch, a.LastOffset+1, report) {
 		report()

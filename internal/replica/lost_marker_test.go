@@ -49,7 +49,7 @@ func TestTransactionWithLostMarker(t *testing.T) {
 			l.ok(l.p.view.Load().log.Flush(l.p.LogEndOffset()))
 			synctest.Wait()
 			l.expect(name, 0, c.want)
-			if reported := len(l.set.ElectedIncomplete()) > 0; reported != c.reported {
+			if reported := l.p.Integrity().MayHaveLostAcknowledged(0); reported != c.reported {
 				t.Errorf("%s: reported is %t", name, reported)
 			}
 			l.restart(false, nil)
@@ -68,8 +68,8 @@ func TestUncommittedAbortIsNotReported(t *testing.T) {
 		l.send(txnRecord(1, "second"))
 		l.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = 2 }))
 		synctest.Wait()
-		if end := l.p.LogEndOffset(); end != 3 || len(l.set.ElectedIncomplete()) > 0 {
-			t.Errorf("the log ends at %d, and %d partitions are reported", end, len(l.set.ElectedIncomplete()))
+		if end := l.p.LogEndOffset(); end != 3 || l.p.Integrity().MayHaveLostAcknowledged(0) {
+			t.Errorf("the log ends at %d, and has the losses %v", end, l.p.Integrity().Losses)
 		}
 	})
 }

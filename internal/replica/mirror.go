@@ -268,7 +268,7 @@ func (l MirrorLeader) Append(b SourceBatches, group *AppendGroup) error {
 	case v.underMinISR:
 		return &NotEnoughReplicasError{ISR: v.isr, MinISR: v.minISR}
 	}
-	if _, found := findGap(b.Bytes, v.log.End().Offset); found {
+	if _, found := record.FindGap(b.Bytes, v.log.End().Offset); found {
 		if !b.Confirmed {
 			return ErrUnconfirmed
 		}

@@ -38,6 +38,7 @@ import (
 	"ottla/internal/replica/ages"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
+	"ottla/internal/storage/integrity"
 )
 
 // A Partition is this broker's replica of one partition. Many goroutines may use it.
@@ -53,32 +54,21 @@ type Partition struct {
 	dir      atomic.Pointer[directory]            // its log directory
 	eligible func(broker int32, epoch int64) bool // mayJoinLocked
 
-	config     atomic.Pointer[Config]
-	view       atomic.Pointer[view]
-	bounds     atomic.Pointer[bounds]
-	readers    readers
-	opened     atomic.Bool // bounds has valid offsets
-	incomplete atomic.Bool // the log has lost records, and was not in sync since
-	// foundIncomplete: the log had that mark already when it was opened.
-	foundIncomplete atomic.Bool
-	// mending: a goroutine runs mend.
-	mending atomic.Bool
-	// withdrawn: the replica has asked to leave the ISR, and is truncated at its damage once it
-	// has.
-	withdrawn atomic.Bool
-	givenUp   atomic.Pointer[givenUp]
+	config  atomic.Pointer[Config]
+	view    atomic.Pointer[view]
+	bounds  atomic.Pointer[bounds]
+	readers readers
+	opened  atomic.Bool // bounds has valid offsets
+	// placed is the integrity of the replica until its log is open. It does not change.
+	placed *integrity.State
 	// probing: the follower has yet to compare its log start with its leader's, see mustProbe.
 	probing atomic.Bool
 	// cutIsTiered: the log was not truncated for its mirror, see [ErrCutIsTiered].
 	cutIsTiered atomic.Bool
-	// lastResort is 1 plus the leader epoch for which the log was last elected as incomplete.
-	lastResort atomic.Int64
 	// following is a slot that is held to append as a follower, to truncate the log, or to change
 	// the role, also during file calls.
 	following chan struct{}
-	whole     bool // the log is not cut at its damage any more, see cutAtDamage; guarded by following
 	copy      copyState
-	vanished  bool // see awaitsLeaderLocked
 
 	mu struct {
 		sync.Mutex

@@ -42,6 +42,8 @@ type ReadOptions struct {
 	Near func(broker int32) bool
 	// WithMarks asks for the log's compaction marks, which a replica that repairs its log needs.
 	WithMarks bool
+	// ForRepair has the batches verified first, also uncommitted ones, and skips no range.
+	ForRepair bool
 }
 
 // A ReadResult is what there is. Slice must be released.
@@ -92,6 +94,9 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	if err := v.hidden(&o); err != nil {
 		return ReadResult{}, err
+	}
+	if o.ForRepair {
+		v.log.Verify(o.Offset, o.MaxBytes)
 	}
 	if o.Near != nil && v.role == state.Leader {
 		if id := p.preferredReadReplica(&o); id >= 0 {
@@ -153,7 +158,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	offset, visible := o.Offset, upTo.Offset
 	upTo, err := limitAtUnresolved(v.log, o.Isolation, offset, upTo)
 	if err == nil {
-		upTo, err = p.limitAtAwaitedGap(v, offset, upTo)
+		upTo, err = p.limitAtMissing(v, o, upTo)
 	}
 	if err != nil {
 		return ReadResult{}, err
@@ -178,7 +183,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	// behind it.
 	for err != nil {
 		damaged := new(storage.CorruptError)
-		if !errors.As(err, &damaged) || damaged.Next <= offset || v.replicas > 1 && !p.hasGivenUp(v, damaged.Next) {
+		if !errors.As(err, &damaged) || damaged.Next <= offset || !p.skipsCorrupt(v, o, damaged.Next) {
 			break
 		}
 		offset = damaged.Next
@@ -244,8 +249,8 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 			o.MaxBytes, o.MinOne = 0, false
 		}
 	}
-	if r, err = p.readLeased(v, &o, f.Replica); err != nil {
-		p.followerBlocked(v, f.Replica, o.Offset, err)
+	if r, err = p.readLeased(v, &o, f.Replica); err != nil && len(v.log.Integrity().Ranges) > 0 {
+		p.wakeRepair() // it is evidence that the follower lacks these records
 	}
 	r.SyncTo, r.Held, r.LogStartOffset = syncTo, held, v.log.VerifiedStart()
 	r.OpenTxns = v.txnsBefore(f.LogStartOffset, o.Offset)

@@ -155,7 +155,7 @@ func (p *Partition) rebuild(log *storage.Log, leaderStart int64, cause state.Reb
 	p.set.logger.Warn("a follower's log cannot be continued, and is copied from the leader again", "topic", p.topic, "partition", p.id,
 		"cause", string(cause), "logEndOffset", log.End().Offset, "leaderLogStartOffset", leaderStart)
 	if log.End().Offset > leaderStart { // a leader recovery must not take what is left for all it had
-		if err := p.markIncomplete(log); err != nil {
+		if err := log.MarkIncomplete(); err != nil {
 			return err
 		}
 	}
@@ -177,23 +177,6 @@ func (p *Partition) missesMarker(past storage.Past, offset int64) bool {
 	return err == nil && open < offset && offset < purged
 }
 
-// findGap reports whether batches that continue a log at offset lack some offsets, as compaction
-// leaves them. A marker that compaction has emptied counts as a gap. Without one, end is the offset
-// after the batches.
-func findGap(batches []byte, offset int64) (end int64, found bool) {
-	for len(batches) >= record.HeaderSize {
-		h, err := record.ParseHeader(batches)
-		if err != nil || h.Size() > len(batches) {
-			break
-		}
-		if offset += int64(h.Count); offset < h.NextOffset() {
-			return 0, true
-		}
-		batches = batches[h.Size():]
-	}
-	return offset, false
-}
-
 // appendFetched appends the records of a leader's response, unless the log cannot be continued. See
 // admit for the errors.
 func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition) error {
@@ -210,7 +193,7 @@ func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.
 	if leader.Present || !p.config.Load().Log.CleanupCompact {
 		return nil
 	}
-	if _, found := findGap(rp.RecordBatches, told.Offset); !found {
+	if _, found := record.FindGap(rp.RecordBatches, told.Offset); !found {
 		return nil
 	}
 	log, err := p.follower(g.epoch)

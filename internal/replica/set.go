@@ -16,6 +16,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
+	"ottla/internal/replica/repair"
 	"ottla/internal/replica/state"
 	"ottla/internal/schema"
 	"ottla/internal/storage"
@@ -122,6 +123,7 @@ type Set struct {
 	placement   *placement
 	fetchers    *fetchers
 	recoveries  *recoveries
+	repairs     *repair.Service
 	evictor     *evictor
 
 	leaving        atomic.Bool // the broker stops; see HandOver
@@ -166,6 +168,10 @@ func NewSet(o Options) *Set {
 	s.sending, s.fetching = ratelimit.New(o.LeaderRate), ratelimit.New(o.FollowerRate)
 	s.copying = ratelimit.New(func() int64 { return s.copies.Load().rate })
 	s.stopped, s.stop = context.WithCancel(context.Background())
+	s.repairs = repair.NewService(repair.Options{
+		Call: s.o.Fetch.Call, Logger: s.logger,
+		Go: func(job func(context.Context)) { s.start(func() { job(s.stopped) }) },
+	})
 	return s
 }
 
@@ -375,7 +381,9 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 				config = &made
 			}
 			p = newPartition(s, c.Name(), c.ID(), pc.ID, s.placement.place(c, pc, first), config, s.metrics.traffic.topic(c.Name()))
-			p.vanished = s.placement.hasVanished(p, pc.New, first)
+			if s.placement.hasVanished(p, pc.New, first) {
+				p.placed = &placedAsMissing
+			}
 			partitions[pc.ID], changed = p, true
 		}
 		target := pc.New

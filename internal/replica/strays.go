@@ -82,7 +82,7 @@ func (d *directory) setStraysAside(img *metadata.Image) {
 			d.reportUnclaimed(log)
 			continue
 		}
-		if p, err := d.set.GetByName(log.Topic(), log.Partition()); err == nil && p.vanished && !p.opened.Load() {
+		if p, err := d.set.GetByName(log.Topic(), log.Partition()); err == nil && p.placed.Recreated && !p.opened.Load() {
 			continue // by this the next start knows that the replica has vanished
 		}
 		log.ExpectRetirement()

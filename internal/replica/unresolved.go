@@ -2,7 +2,7 @@ package replica
 
 import "ottla/internal/storage"
 
-// A log may have lost transaction markers, see [storage.UnresolvedTxns]. This file keeps readers
+// A log may have lost transaction markers, see [integrity.UnresolvedTxns]. This file keeps readers
 // from taking the records around such a gap for what they are not.
 
 // limitAtUnresolved returns up to where a reader at offset may read, at most upTo. It is a

@@ -190,14 +190,14 @@ func TestMarkerBeyondRepair(t *testing.T) {
 	})
 }
 
-// TestUnresolvedTransactionsAreAccepted: no follower copies the gap, until an operator deletes the
-// file that the error names. The transaction index still knows what was aborted.
+// TestUnresolvedTransactionsAreAccepted: no follower copies the gap, until an operator runs the
+// command that the error names. The transaction index still knows what was aborted.
 func TestUnresolvedTransactionsAreAccepted(t *testing.T) {
 	for _, fates := range []string{"acc", "cac"} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newTxnLog(t, fates, 0)
 			l.restart(false, func() { l.flip(l.markers[0]+50, l.markers[0]+69, l.markers[0]+75) })
-			if _, err := l.consume(0); err == nil || !strings.Contains(err.Error(), "ottla-unresolved-0-1-2") {
+			if _, err := l.consume(0); err == nil || !strings.Contains(err.Error(), "ottla log accept-loss") {
 				t.Fatalf("%s: %v", fates, err)
 			}
 			if !l.p.HasUnresolvedTxns() {
@@ -209,8 +209,12 @@ func TestUnresolvedTransactionsAreAccepted(t *testing.T) {
 			if _, err := l.p.Read(ReadOptions{Offset: 1, MaxBytes: 1000, LeaderEpoch: -1, LastFetchedEpoch: -1, Isolation: ReadReplica}); !errors.As(err, new(*storage.CorruptError)) {
 				t.Errorf("%s: a follower at the gap: %v", fates, err)
 			}
-			l.restart(true, func() { l.ok(l.mem.Remove("/d/a-0/ottla-unresolved-0-1-2")) })
+			losses, err := storage.ListLosses(l.mem, "/d")
+			l.ok(err)
+			l.restart(true, func() { l.ok(losses[0].Accept(l.mem)) })
 			l.expect(fates, 0, committed(fates, 0))
+			l.restart(false, nil)
+			l.expect(fates+" after a kill", 0, committed(fates, 0))
 		})
 	}
 }

@@ -134,19 +134,19 @@ func (l *Log) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppe
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.lacksRemoteProducersLocked() {
+	if l.LacksRemoteProducers() {
 		return earlier, false, ErrProducersLoading
 	}
-	s := l.mu.producers
+	s, known := l.mu.producers, l.Integrity()
 	if marker != nil {
 		last := l.End().Offset - 1 // a repeated marker is somewhere before
 		earlier = producerstate.Offsets{First: last, Last: last}
 		duplicate, err = s.CheckMarker(h, marker, a.TxnVersion)
-		duplicate = duplicate && len(s.unresolved) == 0 // an unresolved transaction may still be open on other replicas
+		duplicate = duplicate && len(known.Producers.Unresolved) == 0 // an unresolved transaction may still be open on other replicas
 	} else if earlier, duplicate, err = s.Check(h); !duplicate && err == nil && !a.Unverified {
 		err = s.CheckVerified(h, a.Joined)
 	}
-	if marker == nil && !duplicate && a.HasRepairSource && l.repairing.Load() && len(s.skipped) > 0 {
+	if marker == nil && !duplicate && a.HasRepairSource && known.AwaitsProducers() {
 		return earlier, false, ErrProducersLoading // it may repeat or follow a batch that the repair brings back
 	}
 	if !duplicate && err == nil {
@@ -216,15 +216,6 @@ func (l *Log) beginSegment(now int64) {
 	}
 }
 
-// snapshotProducers encodes the producer state as of offset, for the next Flush to write.
-func (l *Log) snapshotProducers(offset int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.lacksRemoteProducersLocked() {
-		l.mu.snapshots = append(l.mu.snapshots, pendingSnapshot{offset: offset, data: l.mu.producers.Encode()})
-	}
-}
-
 // write appends batches with the given headers to the active segment, at once, and makes them
 // visible to readers. markers says which of them are transaction markers. It returns the log's end.
 func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, markers []*record.EndTxnMarker) (Position, error) {
@@ -283,6 +274,7 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 	if err := l.claim(int64(len(b))); err != nil {
 		return Appended{}, err
 	}
+	l.noteGaps(end, headers)
 	result := Appended{FirstOffset: end, LastOffset: end - 1, End: l.End()}
 	if len(headers) > 0 {
 		result.FirstOffset = headers[0].BaseOffset

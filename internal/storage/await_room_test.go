@@ -20,12 +20,12 @@ func TestDiskFillsDuringChange(t *testing.T) {
 	for name, change := range map[string]func(*Log) error{
 		"exchange": func(l *Log) error {
 			s := (*l.segments.Load())[0]
-			return l.exchange([]*segment.Segment{s}, 0, func(a *segment.Active) error { return l.rebuild(a, s, 2, nil) })
+			return l.exchange([]*segment.Segment{s}, 0, (&segmentRepair{l: l, old: s, next: 2}).copyBatches)
 		},
 		"truncation":      func(l *Log) error { return l.TruncateTo(1) },
 		"full truncation": func(l *Log) error { return l.TruncateFullyAndStartAt(10) },
 		"start behind remote storage": func(l *Log) error {
-			return l.StartBehind(Past{Producers: newProducers().Encode(), Epochs: []byte("0\n1\n0 0\n")}, 10)
+			return l.StartBehind(Past{Producers: newReplay().Encode(), Epochs: []byte("0\n1\n0 0\n")}, 10)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -123,8 +123,8 @@ func TestCorruptHeaderIsRestored(t *testing.T) {
 					if got := batchesOf(t, l); !slices.EqualFunc(got, want, bytes.Equal) || l.End().Offset != end {
 						t.Fatalf("%s: the log has %d batches up to %d, want the same %d up to %d as before", name, len(got), l.End().Offset, len(want), end)
 					}
-					if got := l.epochs.get(); !slices.Equal(got, epochs) || len(l.Damage()) > 0 {
-						t.Fatalf("%s: the leader epochs are %v, want %v; corrupt is %v", name, got, epochs, l.Damage())
+					if got := l.epochs.get(); !slices.Equal(got, epochs) || len(l.Integrity().Ranges) > 0 {
+						t.Fatalf("%s: the leader epochs are %v, want %v; corrupt is %v", name, got, epochs, l.Integrity().Ranges)
 					}
 					l.abandon()
 				}
@@ -258,7 +258,7 @@ func TestFallingEpochWithoutWitness(t *testing.T) {
 }
 
 // Wherever the segments end, and however much of the log the checkpoint covers, one corrupt epoch
-// leaves no epochs that fall. The last batch is a case of its own: see doubtedEpoch.
+// leaves no epochs that fall. The last batch is a case of its own: see integrity.LastEpoch.
 func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
 	const epochByte = 15
 	for _, epochs := range [][]int32{{2, 2, 2, 2, 2}, {2, 3, 3, 3, 3}, {2, 2, 3, 3, 4}, {2, 3, 4, 5, 6}} {

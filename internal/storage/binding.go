@@ -86,7 +86,7 @@ func (l *Log) voidEntries() error {
 	if err := l.syncJournaled(); err != nil {
 		return l.health.judge(err)
 	}
-	if err := l.syncEpochs(); err != nil { // see doubtedEpoch
+	if err := l.syncEpochs(); err != nil { // see integrity.LastEpoch
 		return err
 	}
 	token := newToken()

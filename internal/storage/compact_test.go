@@ -306,8 +306,8 @@ func TestCompactionCrash(t *testing.T) {
 			l := open(t, after, o)
 			defer l.Close()
 			sameTable(t, l, all)
-			if l.End().Offset != o.RecoveryPoint || len(l.Damage()) > 0 {
-				t.Errorf("the log ends at %d, not at %d; damage %+v", l.End().Offset, o.RecoveryPoint, l.Damage())
+			if l.End().Offset != o.RecoveryPoint || len(l.Integrity().Ranges) > 0 {
+				t.Errorf("the log ends at %d, not at %d; damage %+v", l.End().Offset, o.RecoveryPoint, l.Integrity().Ranges)
 			}
 			entries, err := after.ReadDir(l.path)
 			if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == segment.QuarantineSuffix }) {

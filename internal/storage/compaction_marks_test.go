@@ -236,7 +236,7 @@ func TestGapOfCompactionIsNoLoss(t *testing.T) {
 	c := compactConfig()
 	c.CleanupCompact = false
 	reopened := open(t, fsys, LogOptions{Config: c, Clean: true})
-	if d := reopened.Damage(); len(d) > 0 {
+	if d := reopened.Integrity().Ranges; len(d) > 0 {
 		t.Errorf("noted as missing: %+v", d)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // compactedDir returns a directory that compacts its logs as soon as it is told of high watermarks.
@@ -45,7 +46,7 @@ func TestCompactorPassesOverUnreadableLog(t *testing.T) {
 		unreadable := (*logs["bad"].segments.Load())[0]
 		unreadable.Drop() // nobody has used it for a while
 		fsys.Inject(func(op vfs.Op) error {
-			if op.Kind == vfs.OpOpen && strings.HasPrefix(op.Path, unreadable.Dir) {
+			if op.Kind == vfs.OpOpen && op.Path == unreadable.Path(segment.LogSuffix) {
 				return syscall.EIO
 			}
 			return nil
@@ -81,10 +82,10 @@ func TestCompactionAfterMend(t *testing.T) {
 		if upTo := l.compacted.Load(); upTo > 0 {
 			t.Fatalf("a damaged log is compacted up to %d", upTo)
 		}
-		if len(l.Damage()) != 1 {
-			t.Fatalf("compaction has met corruption, and the log reports %+v", l.Damage())
+		if len(l.Integrity().Ranges) != 1 {
+			t.Fatalf("compaction has met corruption, and the log reports %+v", l.Integrity().Ranges)
 		}
-		err := l.Mend(l.Damage()[0], 40, func(from, to int64) ([]byte, error) { return slices.Concat(l.batches[from:to]...), nil })
+		err := l.RepairSegment(l.Integrity().Ranges[0], 40, func(from, to int64) ([]byte, error) { return slices.Concat(l.batches[from:to]...), nil })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -279,8 +279,8 @@ func TestKillAfterTruncation(t *testing.T) {
 		follow(2, 100)
 		follow(3, 150)
 		killed()
-		if _, lost := l.LostTo(); lost || l.End().Offset != 150 || len(l.Damage()) > 0 {
-			t.Errorf("the log ends at %d, lost %v, damage %+v", l.End().Offset, lost, l.Damage())
+		if _, lost := l.LostTo(); lost || l.End().Offset != 150 || len(l.Integrity().Ranges) > 0 {
+			t.Errorf("the log ends at %d, lost %v, damage %+v", l.End().Offset, lost, l.Integrity().Ranges)
 		}
 		for offset := range int64(150) {
 			if epoch, want := l.EpochAt(offset), int32(offset/50+1); epoch != want {
@@ -391,8 +391,8 @@ func TestKillBehindGap(t *testing.T) {
 	}
 	l.abandon()
 	l = open(t, fsys, LogOptions{Config: c})
-	if got := offsets(t, l); !slices.Equal(got, want) || len(l.Damage()) > 0 {
-		t.Errorf("after the kill there are batches at %v, damage %+v; want %v", got, l.Damage(), want)
+	if got := offsets(t, l); !slices.Equal(got, want) || len(l.Integrity().Ranges) > 0 {
+		t.Errorf("after the kill there are batches at %v, damage %+v; want %v", got, l.Integrity().Ranges, want)
 	}
 }
 
@@ -475,7 +475,7 @@ func TestFlipAmongZeros(t *testing.T) {
 			t.Fatal(err)
 		}
 		l = open(t, fsys, LogOptions{})
-		if d := l.Damage(); l.End().Offset != 20 || len(d) != 1 || d[0].From != 5 || d[0].To != 6 {
+		if d := l.Integrity().Ranges; l.End().Offset != 20 || len(d) != 1 || d[0].From != 5 || d[0].To != 6 {
 			t.Errorf("after a flip at byte %d of batch 5 the log ends at %d of 20, damage %+v", where, l.End().Offset, d)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
+	"ottla/internal/storage/integrity"
 )
 
 // Create makes the log of a partition that the directory does not hold yet. If one was missing,
@@ -31,7 +32,7 @@ func (d *Dir) CreateIncomplete(topic string, partition int32, topicID uuid.UUID,
 	path := filepath.Join(d.o.Path, tp.String())
 	err := d.fs.MkdirAll(path, 0o755)
 	if err == nil {
-		err = markIncomplete(d.fs, path)
+		err = createMarker(d.fs, path, integrity.IncompleteName)
 	}
 	if err == nil {
 		d.parent.made.Add(1)
@@ -40,7 +41,11 @@ func (d *Dir) CreateIncomplete(topic string, partition int32, topicID uuid.UUID,
 	if err != nil {
 		return nil, d.health.judge(fmt.Errorf("mark %s as incomplete: %w", tp, err))
 	}
-	return d.create(tp, topicID, c)
+	l, err := d.create(tp, topicID, c)
+	if err == nil {
+		l.integrity.update(func(s *integrity.State) { s.Recreated = true })
+	}
+	return l, err
 }
 
 // create makes a log that checkNew has allowed.
@@ -73,7 +78,7 @@ func (d *Dir) create(tp topicpartition.ByName, topicID uuid.UUID, c LogConfig) (
 		l.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
 	}
 	if ok {
-		l.lost = missing
+		l.integrity.update(func(s *integrity.State) { s.DurableTo, s.LacksTail = missing, missing > 0 || s.LacksTail })
 	}
 	d.mu.Lock()
 	d.mu.logs[tp], d.mu.list = l, nil

@@ -127,11 +127,9 @@ type Dir struct {
 	formatted  bool
 	clean      bool  // the last shutdown was
 	cleanEpoch int64 // broker epoch in the clean-shutdown marker, -1 none
-	// unrecovered says that Load has not completed the recovery that it began after a crash.
-	unrecovered bool
-	metrics     metrics
-	full        atomic.Bool // see Full
-	crowded     atomic.Bool // see Crowded
+	metrics    metrics
+	full       atomic.Bool // see Full
+	crowded    atomic.Bool // see Crowded
 	// See BeginFirstStart: whether the directory has the mark, and what it says.
 	firstStart        bool
 	firstStartCluster string
@@ -242,7 +240,6 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	if err := d.health.err(); err != nil {
 		return nil, err
 	}
-	d.unrecovered = !d.clean
 	for _, name := range offsetFiles {
 		d.written[name] = d.loadCheckpoint(name)
 	}
@@ -270,7 +267,7 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 		d.mu.logs[l.tp] = l
 		l.scheduleSync()
 		delete(points, l.tp)
-		if _, lost := l.LostTo(); lost || l.newlyDamaged {
+		if l.Integrity().HasShrunk(l.End().Offset) {
 			d.cleanEpoch = -1
 		}
 	}
@@ -284,7 +281,6 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	if err := d.startWithEvidence(journaled); err != nil {
 		return nil, err
 	}
-	d.unrecovered = false
 	return logs, nil
 }
 
@@ -464,8 +460,8 @@ func (d *Dir) Space() (total, free uint64, err error) { return d.o.FS.Space(d.o.
 // Close ends the background work, closes all logs, several at a time, and gives the lock back. If
 // clean is set and all went well it leaves the clean-shutdown marker with the broker's epoch, and
 // the next start reads nothing again; without it nothing is written, as if the process had been
-// killed. Of a directory that was not loaded only the marker is written, and not even that if Load
-// has failed after a crash.
+// killed. A directory that Load has not recovered stays as it was found: it gets the marker back
+// only if it had one, and has not failed.
 //
 // A disk that hangs holds Close up until ctx ends at most. The lock is then given back when the
 // disk answers, or the process ends.
@@ -487,11 +483,10 @@ func (d *Dir) Close(ctx context.Context, brokerEpoch int64, clean bool) error {
 
 func (d *Dir) close(ctx context.Context, brokerEpoch int64, clean bool) error {
 	d.workers.Wait()
-	if d.unrecovered || d.stop == nil && d.health.err() != nil {
-		clean = false // it was offline from the start, which was told then
-	}
+	loaded := d.stop != nil
+	clean = clean && (loaded || d.clean && d.health.err() == nil)
 	var err error
-	if clean && d.stop != nil {
+	if clean && loaded {
 		err = d.closeLogs(ctx)
 	}
 	for _, l := range d.Logs() { // before the journal, which a log's first append would open again

@@ -3,13 +3,30 @@
 // [OpenLog] (recovery) and [Dir], which owns the logs of one log directory, its checkpoints and its
 // background work. A log is made of segments, which package segment keeps.
 //
-// The files in order: log.go, append.go with joining.go, read.go, flush.go with flusher.go,
-// the journal (commit.go, sweep.go, binding.go, journal_replay.go, journal_evidence.go),
-// retain.go, truncate.go; what a start does, recover.go with epochs.go, producer.go and
-// snapshot.go; then dir.go with create.go, identity.go, checkpoint.go, background.go, room.go,
-// scrub.go, setaside.go, move.go, and compact.go and mend.go with exchange.go; export.go, past.go
-// and remote.go for what goes to remote storage and comes back; last what needs no broker,
-// inspect.go, verify.go and repair.go. The rules of compaction are in the package of that name.
+// # What a log does
+//
+//	append     append.go
+//	read       read.go; export.go for uploads to remote storage
+//	flush      flush.go, flusher.go; the journal: commit.go, sweep.go, binding.go
+//	retention  retain.go, logstart.go, compact.go; truncate.go, quarantine.go
+//	recovery   recover.go, missing_segments.go, journal_replay.go; segment_repair.go
+//
+// # Its parts
+//
+// Each has its rules in a package below this one. The files here hold the locks and do the I/O.
+//
+//	[segment]        the files of the batches: segment_list.go, exchange.go
+//	[integrity]      what is missing, corrupt or unverified: integrity.go, integrity_markers.go;
+//	                 batch_check.go and scrub.go find corruption
+//	[producerstate]  producers.go, producer_replay.go, producer_snapshots.go
+//	[leaderepoch]    epochs.go, epoch_witness.go
+//	[compaction]     compact.go, compaction_marks.go
+//
+// A Dir is dir.go, with create.go, identity.go, offsets.go, background.go, room.go, setaside.go and
+// move.go. What needs no broker is in inspect.go, verify.go, offline_repair.go, losses.go and
+// stopped_dir.go.
+//
+// # Guarantees
 //
 // Replicas append and read through a Log, the quorum keeps the metadata log and raft's entries in
 // one of its own, and the command line dumps and verifies with [DumpSegment] and [VerifyPath]. The
@@ -19,7 +36,7 @@
 // the appender nor the reverse, and keeps what it pinned although the segment is deleted; a write
 // or fsync that failed is not tried again, the directory takes nothing more; recovery yields a
 // prefix of what was appended, except where damage lies below what was known to be on the disk: it
-// reports that ([Log.Damage]) and keeps the rest. What any truncation removes is quarantined.
+// reports that ([Log.Integrity]) and keeps the rest. What any truncation removes is quarantined.
 //
 // # Segments
 //
@@ -33,7 +50,7 @@
 //     between them. Only the committed metadata says whether a topic uses it, so a start never
 //     infers a deletion from a missing segment (see remote.go and logstart.go).
 //   - What was on the disk at a start is checked for corruption at its first read, and all sealed
-//     segments are checked periodically (scrub.go). Package replica repairs what is found.
+//     segments are checked periodically (scrub.go). Package replica/repair repairs what is found.
 //   - An idle log has no open file, and its memory grows only with what is written to it.
 //
 // # Locks
@@ -46,7 +63,8 @@
 //     and their files can be closed.
 //  3. Log.flushing, to sync, seal or remove segments. A group commit holds it for many logs, and so
 //     skips a log whose lock is taken.
-//  4. Log.identifying, Dir.checkpointing or the journal's lock, each for its own files.
+//  4. Log.identifying, integrityKeeper.saving, Dir.checkpointing or the journal's lock, each for
+//     its own files.
 //
 // A lock that is waited for and held across file calls is a channel of one slot. A goroutine that
 // waits for a sync.Mutex would stop the clock of a testing/synctest bubble. The mutexes named mu

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/leaderepoch"
 	"ottla/internal/storage/segment"
 )
@@ -105,15 +106,6 @@ func (l *Log) dropStaleEpochs(h *record.Header) error {
 	return nil
 }
 
-// A doubtedEpoch is that of a log's last batch after a crash, if only that batch names it. Either
-// the epoch began just before the crash and was never durable, or the field is corrupt. Leader
-// recovery relies on that: such a batch was never acknowledged.
-type doubtedEpoch struct {
-	EpochStart
-	end    int64 // the first offset after the batch
-	before int32 // the epoch that the batch has otherwise
-}
-
 // endWitness makes the recovered epochs the witness, and notes what they cannot confirm. Below
 // journaledTo, the journal's checksums have covered the batches.
 func (r *recovery) endWitness(journaledTo int64) {
@@ -128,15 +120,16 @@ func (r *recovery) endWitness(journaledTo int64) {
 		before = max(before, list[len(list)-2].Epoch)
 	}
 	if last.Offset == r.lastBatch.BaseOffset && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
-		l.doubted.Store(&doubtedEpoch{last, l.End().Offset, before})
+		doubted := &integrity.LastEpoch{Start: last, End: l.End().Offset, Before: before}
+		l.integrity.update(func(s *integrity.State) { s.Unverified.LastEpoch = doubted })
 	}
 }
 
-// DoubtedFrom returns the offset of the last batch if its leader epoch is in doubt, and else
-// math.MaxInt64.
+// DoubtedFrom returns the offset of the last batch if its leader epoch is unverified, and else
+// math.MaxInt64. See [integrity.LastEpoch].
 func (l *Log) DoubtedFrom() int64 {
-	d := l.doubted.Load()
-	if d == nil || d.before < 0 || d.end != l.End().Offset || l.EpochAt(d.Offset) != d.Epoch {
+	d := l.Integrity().Unverified.LastEpoch
+	if !d.IsOpen(l.epochs.get(), l.End().Offset) {
 		return math.MaxInt64
 	}
 	return d.Offset
@@ -144,13 +137,17 @@ func (l *Log) DoubtedFrom() int64 {
 
 // EndDoubt accepts the leader epoch of the last batch. A replica calls it before the batch can be
 // committed: when it leads, or when its leader has the same epoch there.
-func (l *Log) EndDoubt() { l.doubted.Store(nil) }
+func (l *Log) EndDoubt() {
+	if l.Integrity().Unverified.LastEpoch != nil {
+		l.integrity.update(func(s *integrity.State) { s.Unverified.LastEpoch = nil })
+	}
+}
 
 // LimitEpoch tells the log the highest leader epoch in which its partition can have been written.
 // If a crash has left a last batch whose epoch nothing confirms and that is higher, the field is
 // corrupt: it gets the epoch before, or newest if there is none. Errors are those of the disk.
 func (l *Log) LimitEpoch(newest int32) error {
-	d := l.doubted.Load()
+	d := l.Integrity().Unverified.LastEpoch
 	if d == nil || d.Epoch <= newest {
 		return nil
 	}
@@ -158,10 +155,10 @@ func (l *Log) LimitEpoch(newest int32) error {
 		return err
 	}
 	defer l.unlockBoth()
-	if l.doubted.Store(nil); d.end != l.End().Offset || l.LatestEpoch() != d.Epoch {
+	if l.EndDoubt(); d.End != l.End().Offset || l.LatestEpoch() != d.Epoch {
 		return nil
 	}
-	epoch := d.before
+	epoch := d.Before
 	if epoch < 0 { // the batch was never flushed
 		epoch = newest
 	}

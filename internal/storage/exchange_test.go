@@ -56,7 +56,7 @@ func (x exchanged) run(t *testing.T, refused, stop int) (left *vfs.Mem) {
 	s := (*l.segments.Load())[0]
 	l.exchanging.Lock()
 	defer l.exchanging.Unlock()
-	_ = l.exchange([]*segment.Segment{s}, 0, func(a *segment.Active) error { return l.rebuild(a, s, 2, nil) })
+	_ = l.exchange([]*segment.Segment{s}, 0, (&segmentRepair{l: l, old: s, next: 2}).copyBatches)
 	return left
 }
 

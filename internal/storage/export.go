@@ -1,12 +1,11 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -106,8 +105,8 @@ func (l *Log) describe(e *Export, s *segment.Segment) (err error) {
 }
 
 // Export returns the segment that holds offset from, if that is sealed and ends at or below upTo;
-// else nil. What was not read since the log was opened is checked first. A *CorruptError says that
-// a part of the segment is rotten.
+// else nil. All its batches are checked first, since every replica will delete its own for the
+// copy. A *CorruptError says that a part of the segment is corrupt.
 func (l *Log) Export(from, upTo int64) (e *Export, err error) {
 	err = retry(func() error {
 		e, err = l.export(from, upTo)
@@ -123,7 +122,7 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	if i == len(segments)-1 || s.Active() != nil || next > upTo { // the last is sealed during a truncation
 		return nil, nil
 	}
-	if gap, ok := l.AwaitedGap(s.Base); ok && gap.From < next { // other replicas would delete their records for the copy
+	if gap, ok := l.Integrity().NextMissing(max(s.Base, l.LocalStart()), false); ok && gap.From < next { // other replicas would delete their records for the copy
 		return nil, nil
 	}
 	p, err := s.Pin()
@@ -141,10 +140,8 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 // fill completes the Export of segment i.
 func (l *Log) fill(e *Export, segments []*segment.Segment, i int) (err error) {
 	s := segments[i]
-	if !s.Checked(0, s.Size()) {
-		if err := l.check(e.pin, e.pin.File(), segments, i, 0, s.Size()); err != nil {
-			return err
-		}
+	if err := l.check(e.pin, e.pin.File(), segments, i, 0, s.Size(), integrity.Verification); err != nil {
+		return err
 	}
 	if err := s.AnyRot(); err != nil {
 		return err
@@ -158,38 +155,4 @@ func (l *Log) fill(e *Export, segments []*segment.Segment, i int) (err error) {
 		err = fmt.Errorf("the segment was replaced: %w", fs.ErrNotExist) // and what was read may be another's
 	}
 	return err
-}
-
-// producersBehind returns a snapshot of the producers as of the end of segment i. It was written
-// when the next segment began. If it is gone, it is made again from an older one and the batches
-// since then.
-func (l *Log) producersBehind(segments []*segment.Segment, i int) ([]byte, error) {
-	end, from, state := l.nextOffset(segments, i), l.StartOffset(), newProducers()
-	for at := i + 1; at >= 0; at-- {
-		b, err := vfs.ReadFile(l.fs, l.snapshotPath(segments[at].Base))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("read producer snapshot: %w", err)
-		}
-		s, err := decodeProducers(b, 0, math.MaxInt64)
-		if err != nil { // there is none, or it is damaged
-			continue
-		}
-		if at > i {
-			return b, nil
-		}
-		state, from = s, segments[at].Base
-		break
-	}
-	state.resetEpoch = l.pendingReset(from)
-	for _, s := range segments[max(0, segmentAt(segments, from)) : i+1] {
-		if err := state.replay(s, from, end); err != nil {
-			return nil, err
-		}
-	}
-	// Compaction removes the snapshots beside the segments, and older segments may be remote only.
-	aborted := abortedIn(segments, end, end)
-	l.mu.Lock()
-	state.Complete(l.mu.producers.State, aborted, end)
-	l.mu.Unlock()
-	return state.Encode(), nil
 }

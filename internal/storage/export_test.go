@@ -134,8 +134,8 @@ func checkExport(t *testing.T, l *Log, e *Export) {
 }
 
 // producersAt builds the producer state as of offset end from the batches alone.
-func producersAt(l *Log, end int64) (*producers, error) {
-	state := newProducers()
+func producersAt(l *Log, end int64) (*producerReplay, error) {
+	state := newReplay()
 	for _, s := range *l.segments.Load() {
 		if err := state.replay(s, 0, end); err != nil || s.Base >= end {
 			return state, err

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
 
@@ -258,32 +257,4 @@ func (l *Log) setSynced(to Position) {
 	}
 	l.recoveryPoint.Store(to.Offset)
 	l.durable.Store(&to)
-}
-
-// writeSnapshots writes the producer snapshots that are waiting, of offsets up to durable. Recovery
-// reads no markers before a snapshot. So the transaction indexes must have them by then.
-func (l *Log) writeSnapshots(durable int64) error {
-	for {
-		l.mu.Lock()
-		if len(l.mu.snapshots) == 0 || l.mu.snapshots[0].offset > durable {
-			l.mu.Unlock()
-			return nil
-		}
-		p := l.mu.snapshots[0]
-		l.mu.Unlock()
-		if err := l.saveGaps(); err != nil {
-			return err
-		}
-		if err := vfs.WriteFileAtomic(l.fs, l.snapshotPath(p.offset), p.data); err != nil {
-			return fmt.Errorf("write producer snapshot: %w", err)
-		}
-		l.snapshotAt = p.offset
-		l.mu.Lock()
-		l.mu.snapshots = l.mu.snapshots[1:]
-		l.mu.Unlock()
-	}
-}
-
-func (l *Log) snapshotPath(offset int64) string {
-	return l.segmentFiles(offset).Path(snapshotSuffix)
 }

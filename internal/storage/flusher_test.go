@@ -409,8 +409,8 @@ func TestRollDuringFlush(t *testing.T) {
 		}
 		durable := l.DurableOffset()
 		l = open(t, fsys.Crash(0, rand.New(rand.NewPCG(1, 1))), LogOptions{Config: c, RecoveryPoint: durable})
-		if end := l.End().Offset; end < durable || durable < 3 || len(l.Damage()) > 0 {
-			t.Errorf("rolled before operation %d: %d records were durable, %d are there, damage %+v", stop, durable, end, l.Damage())
+		if end := l.End().Offset; end < durable || durable < 3 || len(l.Integrity().Ranges) > 0 {
+			t.Errorf("rolled before operation %d: %d records were durable, %d are there, damage %+v", stop, durable, end, l.Integrity().Ranges)
 		}
 	}
 }

@@ -3,13 +3,11 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
@@ -24,31 +22,16 @@ type Freeable struct {
 }
 
 // A Freer makes space in a log directory whose broker is stopped, for when the disk is too full
-// for the metadata that confirms deletions. It writes nothing. Close releases the directory.
-type Freer struct {
-	io.Closer
-	fs  vfs.FS
-	dir string
-	// Partition is the one whose directory was named; nil if that was the log directory.
-	Partition *topicpartition.ByName
-}
+// for the metadata that confirms deletions. It writes nothing.
+type Freer struct{ *StoppedDir }
 
-// OpenFreer locks a log directory, or the one that holds the partition whose directory is path. If
-// a broker uses it, the error wraps vfs.ErrLocked.
+// OpenFreer is [OpenStopped] for a Freer.
 func OpenFreer(fsys vfs.FS, path string) (*Freer, error) {
-	f := &Freer{fs: fsys, dir: filepath.Clean(path)}
-	if _, err := fsys.Stat(filepath.Join(f.dir, metaPropertiesFile)); err != nil {
-		tp, ok := parsePartitionDir(filepath.Base(f.dir))
-		f.dir, f.Partition = filepath.Dir(f.dir), &tp
-		if _, err := fsys.Stat(filepath.Join(f.dir, metaPropertiesFile)); err != nil || !ok {
-			return nil, fmt.Errorf("%s is not a log directory, as it has no meta.properties, nor a partition in one", path)
-		}
+	d, err := OpenStopped(fsys, path)
+	if err != nil {
+		return nil, err
 	}
-	var err error
-	if f.Closer, err = fsys.Lock(filepath.Join(f.dir, lockFile)); err != nil {
-		return nil, fmt.Errorf("log directory %s is in use (stop the broker): %w", f.dir, err)
-	}
-	return f, nil
+	return &Freer{d}, nil
 }
 
 // Leftovers lists what a start would remove anyway: deleted partitions and segments, and the cache

@@ -43,7 +43,7 @@ func (d *Dir) open() (err error) {
 	}
 	if err == nil {
 		if d.meta, err = parseMetaProperties(b); err != nil {
-			return fmt.Errorf("%s is corrupt (restore it, or copy the cluster.id from another node): %w", path, err)
+			return fmt.Errorf("%s is corrupt (restore it, or write it again with ottla log restore-meta): %w", path, err)
 		}
 		if err := d.checkMeta(path); err != nil {
 			return err
@@ -88,7 +88,7 @@ func (d *Dir) Format(clusterID string, nodeID int32) error {
 		return err
 	} else if name != "" {
 		return fmt.Errorf("log directory %s holds %s but has no meta.properties, which names its cluster and node: "+
-			"restore that file, or copy another directory's without its line directory.id", d.o.Path, name)
+			"restore that file, or write it again with ottla log restore-meta", d.o.Path, name)
 	}
 	d.meta = metaProperties{clusterID: clusterID, nodeID: nodeID, directory: uuid.Random()}
 	if err := d.writeMeta(); err != nil {
@@ -100,8 +100,10 @@ func (d *Dir) Format(clusterID string, nodeID int32) error {
 
 // Holds returns the name of a partition that has records in the directory; that of the metadata log
 // if only it has, and "" if none has.
-func (d *Dir) Holds() (string, error) {
-	entries, err := d.o.FS.ReadDir(d.o.Path)
+func (d *Dir) Holds() (string, error) { return partitionWithRecords(d.o.FS, d.o.Path) }
+
+func partitionWithRecords(fsys vfs.FS, dir string) (string, error) {
+	entries, err := fsys.ReadDir(dir)
 	if err != nil {
 		return "", fmt.Errorf("list log directory: %w", err)
 	}
@@ -110,7 +112,7 @@ func (d *Dir) Holds() (string, error) {
 		if _, ok := parsePartitionDir(e.Name()); !ok || !e.IsDir() {
 			continue
 		}
-		has, err := hasSegment(d.o.FS, filepath.Join(d.o.Path, e.Name()))
+		has, err := hasSegment(fsys, filepath.Join(dir, e.Name()))
 		if err != nil || has && e.Name() != metadataDir {
 			return e.Name(), err
 		}

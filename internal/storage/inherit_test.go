@@ -14,13 +14,13 @@ import (
 // afterReopening says for each field of a Log where its value comes from when a move opens the log
 // again.
 var afterReopening = map[string]string{
-	"the options, or the files": `home path name tp topicID topicIDUnverified movedTo logger config segments start end durable recoveryPoint recovered
-		binding compacted remote.marked guard.marks quarantine.listed unsynced lastSaved snapshotAt listed listOutdated begun jitter mu.damage`,
-	"Log.inherit": `evidence remote.start epochs doubted repairing reset quarantine.unsaved mu.producers`,
-	"the replica": `quarantine.highWatermark mu.onDurable mu.onDamage awaited retiring`,
+	"the options, or the files": `home path name tp topicID movedTo logger config segments start end durable recoveryPoint recovered
+		binding compacted remote.marked guard.marks quarantine.listed unsynced lastSaved snapshotAt listed listOutdated begun jitter integrity.saved`,
+	"Log.inherit": `integrity.state remote.start epochs reset mu.producers`,
+	"the replica": `quarantine.highWatermark mu.onDurable integrity.onChange awaited retiring`,
 	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact guard.leases`,
 	"nowhere: it is about a start, or about work in progress": `appending flushing identifying exchanging cuts guard.mu guard.purging recovering
-		closed lost lossUnmarked newlyDamaged queued mu.Mutex mu.snapshots`,
+		closed integrity.saving queued mu.Mutex mu.snapshots`,
 }
 
 // TestEveryFieldIsReopened: a new field needs a decision whether Log.inherit keeps it.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -115,7 +116,7 @@ func ReadProducerFile(fsys vfs.FS, path string) ([]ProducerState, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read producer snapshot: %w", err)
 	}
-	s, err := decodeProducers(b, 0, math.MaxInt64)
+	s, err := producerstate.Decode(b, 0, math.MaxInt64)
 	if err != nil {
 		return nil, &CorruptError{Path: path, Reason: err.Error()}
 	}

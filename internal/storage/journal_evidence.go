@@ -3,7 +3,6 @@ package storage
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/topicpartition"
@@ -12,8 +11,8 @@ import (
 )
 
 // A replayed journal is still evidence. It shows that a log has lost its tail or its directory, and
-// confirms the leader epoch of a last batch (see doubtedEpoch). Leader recovery needs both after
-// another crash. So a start saves them in other files before it empties the journal.
+// confirms the leader epoch of a last batch (see integrity.LastEpoch). Leader recovery needs both
+// after another crash. So a start saves them in other files before it empties the journal.
 //
 // If the disk is full, the directory starts all the same and tries again. Until that succeeds the
 // journal takes no commits, and each log syncs its own files.
@@ -58,30 +57,21 @@ func (l *Log) saveEvidence(journaled bool) error {
 	}
 	defer l.unlockBoth()
 	if lost {
-		if err := l.markLoss(); err != nil {
+		if err := l.MarkIncomplete(); err != nil {
 			return err
 		}
 	}
-	if !journaled || l.doubted.Load() != nil { // the checkpoint would confirm the doubted epoch
+	if !journaled || l.Integrity().Unverified.LastEpoch != nil { // the checkpoint would confirm the doubted epoch
 		return nil
 	}
 	return l.syncEpochs()
 }
 
-// markLoss marks a log that has lost its tail as incomplete, and notes whether that has failed.
-func (l *Log) markLoss() error {
-	err := markIncomplete(l.fs, l.path)
-	if l.lossUnmarked.Store(err != nil); err != nil {
-		return fmt.Errorf("mark %s as incomplete: %w", l.tp, err)
-	}
-	return nil
-}
-
 // checkpointedRecoveryPoint returns the log's entry in the checkpoint of recovery points. While a
 // lost tail is not marked, the entry is the evidence of that loss.
 func (l *Log) checkpointedRecoveryPoint() int64 {
-	if to, lost := l.LostTo(); lost && l.lossUnmarked.Load() {
-		return to
+	if l.hasUnsavedLoss() {
+		return max(l.Integrity().DurableTo, l.RecoveryPoint())
 	}
 	return l.RecoveryPoint()
 }

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 )
 
 // startsWithCuts returns the disks that power cuts leave during a start, and just after it.
@@ -60,7 +61,7 @@ func TestLossOutlastsTheJournal(t *testing.T) {
 			for i, cut := range startsWithCuts(t, disk) {
 				dirs := loadJournalDirs(t, cut)
 				l := dirs[0].Log(journaledPartition)
-				if _, lost := l.LostTo(); !lost && !l.MarkedIncomplete() {
+				if _, lost := l.LostTo(); !lost && !l.Integrity().Incomplete {
 					t.Errorf("after power cut %d the log passes for intact", i)
 				}
 				kill(t, dirs...)
@@ -95,7 +96,7 @@ func startWithUnmarkedLoss(t *testing.T) (*journalScript, []*Dir) {
 	s.must(s.dirs[0].Close(t.Context(), 1, true))
 	kill(t, s.dirs[1:]...)
 	s.must(vfs.WriteFileAtomic(s.fsys, journaledSegment, nil))
-	s.fsys.Inject(failing(vfs.OpOpen, incompleteFile, syscall.ENOSPC))
+	s.fsys.Inject(failing(vfs.OpOpen, integrity.IncompleteName, syscall.ENOSPC))
 	return s, loadJournalDirs(t, s.fsys)
 }
 
@@ -106,7 +107,7 @@ func TestLossOutlastsAMove(t *testing.T) {
 		s.fsys.Inject(nil)
 		moved, err := beginMove(t, dirs[0], dirs[0].Log(journaledPartition), dirs[1]).Finish(t.Context())
 		s.must(err)
-		if !moved.MarkedIncomplete() {
+		if !moved.Integrity().Incomplete {
 			t.Error("the moved log passes for intact")
 		}
 	})
@@ -122,7 +123,7 @@ func TestLossOutlastsTheCheckpoint(t *testing.T) {
 			defer kill(t, next...)
 			l := next[0].Log(journaledPartition)
 			_, lost = l.LostTo()
-			return lost, l.MarkedIncomplete()
+			return lost, l.Integrity().Incomplete
 		}
 		if lost, _ := restart(); !lost {
 			t.Error("the log passes for intact")

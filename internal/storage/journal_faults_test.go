@@ -224,7 +224,7 @@ func TestNoReplayIntoRecoveredSegment(t *testing.T) {
 		for _, cut := range cuts {
 			dirs := loadJournalDirs(t, cut)
 			l := dirs[0].Log(journaledPartition)
-			for _, d := range l.Damage() {
+			for _, d := range l.Integrity().Ranges {
 				if d.From != 0 || d.To != 1 {
 					t.Errorf("damage %+v", d)
 				}
@@ -416,8 +416,8 @@ func TestUnreadableJournal(t *testing.T) {
 			}
 			dirs := loadJournalDirs(t, disk)
 			defer kill(t, dirs...)
-			if l := dirs[0].Log(journaledPartition); l.End().Offset != 2 || !l.MarkedIncomplete() {
-				t.Errorf("the log ends at %d, incomplete %v", l.End().Offset, l.MarkedIncomplete())
+			if l := dirs[0].Log(journaledPartition); l.End().Offset != 2 || !l.Integrity().Incomplete {
+				t.Errorf("the log ends at %d, incomplete %v", l.End().Offset, l.Integrity().Incomplete)
 			}
 		})
 	})
@@ -431,8 +431,8 @@ func TestUnreadableJournal(t *testing.T) {
 			breakSector(t, s.fsys, 0)
 			dirs := loadJournalDirs(t, s.fsys)
 			defer kill(t, dirs...)
-			if l := dirs[0].Log(journaledPartition); l.End().Offset != 1 || l.MarkedIncomplete() {
-				t.Errorf("the log ends at %d, incomplete %v", l.End().Offset, l.MarkedIncomplete())
+			if l := dirs[0].Log(journaledPartition); l.End().Offset != 1 || l.Integrity().Incomplete {
+				t.Errorf("the log ends at %d, incomplete %v", l.End().Offset, l.Integrity().Incomplete)
 			}
 		})
 	})

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/segment"
 )
@@ -250,7 +251,7 @@ func (d *Dir) markJournaledIncomplete(cause string) (found bool, err error) {
 		dir := filepath.Join(d.o.Path, entries[i].Name())
 		files, err := d.fs.ReadDir(dir)
 		if errs[i], bound[i] = err, findBinding(files) != 0; bound[i] && !d.clean { // a clean stop has synced all segments
-			errs[i] = markIncomplete(d.fs, dir)
+			errs[i] = createMarker(d.fs, dir, integrity.IncompleteName)
 		}
 	})
 	if found = slices.Contains(bound, true); found && !d.clean {

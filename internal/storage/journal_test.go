@@ -264,8 +264,8 @@ func (c powerCut) check(t *testing.T, disk vfs.FS) {
 			if l == nil || got != nil && !l.MovedTo().IsZero() {
 				continue
 			}
-			if _, lost := l.LostTo(); lost || len(l.Damage()) > 0 || l.MarkedIncomplete() {
-				t.Fatalf("%+v: %s counts as damaged: %v", c.op, topic, l.Damage())
+			if _, lost := l.LostTo(); lost || len(l.Integrity().Ranges) > 0 || l.Integrity().Incomplete {
+				t.Fatalf("%+v: %s counts as damaged: %v", c.op, topic, l.Integrity().Ranges)
 			}
 			got = contents(t, l)
 		}
@@ -394,8 +394,8 @@ func TestLostJournal(t *testing.T) {
 				for _, disk := range append(disks, disk) {
 					dirs := loadJournalDirs(t, disk)
 					l := dirs[0].Log(topicpartition.ByName{Topic: "t", Partition: 0})
-					if !l.MarkedIncomplete() || l.End().Offset != c.end || len(quarantinedJournals(t, disk)) != c.quarantined {
-						t.Errorf("incomplete %v, end %d, quarantined %v", l.MarkedIncomplete(), l.End().Offset, quarantinedJournals(t, disk))
+					if !l.Integrity().Incomplete || l.End().Offset != c.end || len(quarantinedJournals(t, disk)) != c.quarantined {
+						t.Errorf("incomplete %v, end %d, quarantined %v", l.Integrity().Incomplete, l.End().Offset, quarantinedJournals(t, disk))
 					}
 					kill(t, dirs...)
 				}
@@ -431,8 +431,8 @@ func TestJournalAfterAnotherBroker(t *testing.T) {
 		dirs := loadJournalDirs(t, disk)
 		defer kill(t, dirs...)
 		l := dirs[0].Log(topicpartition.ByName{Topic: "t", Partition: 0})
-		if got := offsets(t, l); len(got) != 1 || l.End().Offset != 7 || len(l.Damage()) > 0 || len(quarantinedJournals(t, disk)) != 1 {
-			t.Errorf("offsets %v, damage %v, quarantined %v", got, l.Damage(), quarantinedJournals(t, disk))
+		if got := offsets(t, l); len(got) != 1 || l.End().Offset != 7 || len(l.Integrity().Ranges) > 0 || len(quarantinedJournals(t, disk)) != 1 {
+			t.Errorf("offsets %v, damage %v, quarantined %v", got, l.Integrity().Ranges, quarantinedJournals(t, disk))
 		}
 	})
 }

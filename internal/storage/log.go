@@ -11,6 +11,8 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/integrity"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -81,14 +83,13 @@ type home struct {
 // take no lock.
 type Log struct {
 	*home
-	path              string
-	name              string // of its directory
-	tp                topicpartition.ByName
-	topicID           uuid.UUID
-	topicIDUnverified bool      // see TopicIDVerified
-	movedTo           uuid.UUID // see MovedTo
-	logger            *slog.Logger
-	config            atomic.Pointer[LogConfig]
+	path    string
+	name    string // of its directory
+	tp      topicpartition.ByName
+	topicID uuid.UUID
+	movedTo uuid.UUID // see MovedTo
+	logger  *slog.Logger
+	config  atomic.Pointer[LogConfig]
 
 	// Two slots, each held over file calls. Whoever appends or cuts the log holds the first,
 	// whoever flushes or seals the second. Whoever needs both takes them in this order: an append
@@ -97,7 +98,7 @@ type Log struct {
 	flushing  chan struct{}
 	// identifying is held by whoever syncs the log's identity.
 	identifying chan struct{}
-	// exchanging is held by whoever compacts or mends the log. Nobody waits for it.
+	// exchanging is held by whoever compacts or repairs the log. Nobody waits for it.
 	exchanging sync.Mutex
 
 	segments atomic.Pointer[[]*segment.Segment] // by base offset, never empty; the last takes the appends
@@ -113,27 +114,22 @@ type Log struct {
 	cuts          atomic.Int64 // how often the log was cut before its active segment
 	remote        remoteState
 	guard         compactionGuard
-	evidence      startEvidence
+	integrity     integrityKeeper
 	quarantine    logQuarantine
 	epochs        currentEpochs
-	recovering    atomic.Pointer[savedEpochs] // see WitnessEpoch; nil once the log is open
-	lastSaved     atomic.Pointer[EpochStart]  // see dropStaleEpochs; nil if there is none
-	doubted       atomic.Pointer[doubtedEpoch]
+	recovering    atomic.Pointer[savedEpochs]   // see WitnessEpoch; nil once the log is open
+	lastSaved     atomic.Pointer[EpochStart]    // see dropStaleEpochs; nil if there is none
 	reset         atomic.Pointer[ProducerReset] // the latest; nil if there is none
 	unsynced      atomic.Uint32                 // what is not durable beside the records, see unsyncedIdentity
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.
 	awaited    atomic.Int64
 	closed     atomic.Bool
 	retiring   atomic.Bool // see ExpectRetirement
-	lost       int64       // offset up to which the log once was durable, if it ends below that; else -1
 	queued     queuedFlush
 	snapshotAt int64 // offset of the newest producer snapshot on the disk; of who flushes
 
 	listed       []int64     // base offsets in the segment list; guarded by the flush slot
 	listOutdated atomic.Bool // see updateSegmentList
-	newlyDamaged bool        // recovery has found records missing that no earlier start knew of
-	repairing    atomic.Bool // see SetRepairing
-	lossUnmarked atomic.Bool // the log has lost its tail, and there was no room for the mark
 
 	// Of who holds the append slot: when the active segment was begun, and by how much it rolls
 	// earlier than segment.ms; ms.
@@ -141,18 +137,15 @@ type Log struct {
 
 	mu struct {
 		sync.Mutex
-		producers *producers
+		producers *producerstate.State
 		snapshots []pendingSnapshot
 		onDurable func()
-		onDamage  func()
-		damage    []Damage
 	}
 }
 
 // These are what signatures here need of package segment, for those who import only this one.
 type (
 	Position     = segment.Position
-	Damage       = segment.Damage
 	CorruptError = segment.CorruptError
 	AbortedTxn   = segment.AbortedTxn
 )
@@ -170,11 +163,6 @@ func (l *Log) TopicPartition() topicpartition.ByName { return l.tp }
 // is not known.
 func (l *Log) TopicID() uuid.UUID { return l.topicID }
 
-// TopicIDVerified reports whether a checksum vouches for the topic id. An id that Apache Kafka or
-// an earlier release wrote has none until AdoptTopicID confirms it. The caller excludes
-// AdoptTopicID.
-func (l *Log) TopicIDVerified() bool { return !l.topicIDUnverified }
-
 // AdoptTopicID gives the id to a log that has none: one that was made just before a crash, or by a
 // broker older than topic ids. It also confirms an id that has no checksum yet. The id is in
 // partition.metadata, with a checksum, before the next append. Nobody may ask for the topic id
@@ -186,8 +174,9 @@ func (l *Log) AdoptTopicID(id uuid.UUID) error {
 	defer l.unlock()
 	l.identifying <- struct{}{}
 	defer func() { <-l.identifying }()
-	if !id.IsZero() && (l.topicID.IsZero() || l.topicID == id && l.topicIDUnverified) {
-		l.topicID, l.topicIDUnverified = id, false
+	if !id.IsZero() && (l.topicID.IsZero() || l.topicID == id && l.Integrity().Unverified.TopicID) {
+		l.topicID = id
+		l.integrity.update(func(s *integrity.State) { s.Unverified.TopicID = false })
 		l.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
 		l.scheduleSync()
 	}
@@ -270,20 +259,6 @@ func (l *Log) OnDurable(f func()) {
 	l.mu.Lock()
 	l.mu.onDurable = f
 	l.mu.Unlock()
-}
-
-// LostTo returns the offset up to which the log was once known to be on the disk if it now ends
-// below: its tail, or all of it, is gone, and a replica that lost it must not lead before it caught
-// up. Otherwise ok is false.
-func (l *Log) LostTo() (offset int64, ok bool) { return l.lost, l.lost >= 0 && l.lost > l.End().Offset }
-
-// Damage returns the stretches of offsets that were found to be missing or unreadable, by this
-// recovery or an earlier one, by scrubbing, and before they were first read. [Log.Mend] puts those
-// of another replica in their place.
-func (l *Log) Damage() []Damage {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Clone(l.mu.damage)
 }
 
 // Size returns the bytes of all .log files.

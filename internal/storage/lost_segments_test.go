@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -73,18 +74,18 @@ func (l *listedLog) restart(clean bool, bases ...int64) {
 func (l *listedLog) wantMissing(when string, want ...int64) {
 	l.t.Helper()
 	var missing []int64
-	for _, d := range l.Damage() {
+	for _, d := range l.Integrity().Ranges {
 		missing = append(missing, offsetRange(d.From, d.To)...)
 	}
 	if slices.Sort(missing); !slices.Equal(missing, want) {
-		l.t.Fatalf("%s: the damage is %+v, want the offsets %v", when, l.Damage(), want)
+		l.t.Fatalf("%s: the damage is %+v, want the offsets %v", when, l.Integrity().Ranges, want)
 	}
 }
 
 // repair repairs the damage at an offset from an intact replica, which sends one batch at a time.
 func (l *listedLog) repair(from int64) error {
-	i := slices.IndexFunc(l.Damage(), func(d Damage) bool { return d.From == from })
-	return l.Mend(l.Damage()[i], listedEnd, func(from, _ int64) ([]byte, error) { return l.batches[from], nil })
+	i := slices.IndexFunc(l.Integrity().Ranges, func(d integrity.Range) bool { return d.From == from })
+	return l.RepairSegment(l.Integrity().Ranges[i], listedEnd, func(from, _ int64) ([]byte, error) { return l.batches[from], nil })
 }
 
 func TestLostSegmentsAreFoundAndRepaired(t *testing.T) {
@@ -112,7 +113,7 @@ func TestLostSegmentsAreFoundAndRepaired(t *testing.T) {
 					}
 					for _, base := range bases {
 						// The marker of the record before the gap is lost.
-						if u, ok := l.Unresolved(); base > 0 && (!ok || u != UnresolvedTxns{base - 1, base, base + 3}) {
+						if u, ok := l.Unresolved(); base > 0 && (!ok || u != integrity.UnresolvedTxns{First: base - 1, Span: integrity.Span{From: base, To: base + 3}}) {
 							t.Errorf("before the repair at %d, unresolved is %+v, %t", base, u, ok)
 						}
 						l.ok(l.repair(base))
@@ -168,7 +169,6 @@ func TestLostFirstSegmentDoesNotHideItsCopy(t *testing.T) {
 func TestLostSegmentIsNotExportedWhileItIsRepaired(t *testing.T) {
 	l := newListedLog(t, newMem(t), patientConfig())
 	l.restart(true, 6)
-	l.SetRepairing(true)
 	if e, err := l.Export(6, listedEnd); e != nil || err != nil {
 		t.Errorf("exported %+v, %v", e, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 	"ottla/test/testenv"
 )
@@ -22,22 +23,22 @@ func TestMend(t *testing.T) {
 	d := loaded(t, dirOptions(p.fs))
 	l := d.Logs()[0]
 	p.reads(l)
-	if damage := l.Damage(); len(damage) < 3 || !p.exists(segment.TornSuffix) {
+	if damage := l.Integrity().Ranges; len(damage) < 3 || !p.exists(segment.TornSuffix) {
 		t.Fatalf("damage is %+v", damage)
 	}
 	fetch := func(from, to int64) ([]byte, error) {
 		return slices.Concat(p.batches[from/perBatch : to/perBatch]...), nil
 	}
-	first := l.Damage()[0]
-	if err := l.Mend(first, 5, fetch); !errors.Is(err, errNotYet) {
+	first := l.Integrity().Ranges[0]
+	if err := l.RepairSegment(first, 5, fetch); !errors.Is(err, errNotYet) {
 		t.Errorf("with a high watermark before the damage: %v", err)
 	}
 	errAway := errors.New("no other replica is there")
-	if err := l.Mend(first, p.end, func(int64, int64) ([]byte, error) { return nil, errAway }); !errors.Is(err, errAway) {
+	if err := l.RepairSegment(first, p.end, func(int64, int64) ([]byte, error) { return nil, errAway }); !errors.Is(err, errAway) {
 		t.Errorf("without another replica: %v", err)
 	}
-	for len(l.Damage()) > 0 {
-		if err := l.Mend(l.Damage()[0], p.end, fetch); err != nil {
+	for len(l.Integrity().Ranges) > 0 {
+		if err := l.RepairSegment(l.Integrity().Ranges[0], p.end, fetch); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -63,7 +64,7 @@ func TestMendAtTheEnd(t *testing.T) {
 	if err := l.Flush(last.End.Offset); err != nil {
 		t.Fatal(err)
 	}
-	err := l.Mend(l.Damage()[0], last.End.Offset, func(int64, int64) ([]byte, error) { return p.batches[allBatch-3], nil })
+	err := l.RepairSegment(l.Integrity().Ranges[0], last.End.Offset, func(int64, int64) ([]byte, error) { return p.batches[allBatch-3], nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,13 +100,13 @@ func TestMendBesideCompaction(t *testing.T) {
 			l.abandon()
 			o.CleanedTo = l.compacted.Load()
 			l.Log = open(t, fsys, o)
-		} else if err := l.scrub(t.Context(), *l.segments.Load(), 0, 1<<40); err != nil {
+		} else if err := l.verifySegment(*l.segments.Load(), 0, integrity.Scrub, nil); err != nil {
 			t.Fatal(err)
 		}
-		if d := l.Damage(); len(d) != 1 || d[0].From != 1 || d[0].Kept != "" != takenOut {
+		if d := l.Integrity().Ranges; len(d) != 1 || d[0].From != 1 || d[0].Kind == integrity.Missing != takenOut {
 			t.Fatalf("damage is %+v", d)
 		}
-		err := l.Mend(l.Damage()[0], 40, func(from, to int64) ([]byte, error) {
+		err := l.RepairSegment(l.Integrity().Ranges[0], 40, func(from, to int64) ([]byte, error) {
 			if err := compactNow(l.Log, 1<<20); !errors.Is(err, errChanged) {
 				t.Errorf("compaction ends with %v", err)
 			}
@@ -142,7 +143,7 @@ func TestMendOfTombstone(t *testing.T) {
 	overwrite(t, fsys, l.Segments()[0].Path, int64(len(l.batches[0])+len(l.batches[1])-3), 0xff)
 	l.Log = open(t, fsys, o) // which takes it out
 	l.compact(t)
-	err := l.Mend(l.Damage()[0], l.End().Offset, func(from, to int64) ([]byte, error) { return slices.Concat(l.batches[from:to]...), nil })
+	err := l.RepairSegment(l.Integrity().Ranges[0], l.End().Offset, func(from, to int64) ([]byte, error) { return slices.Concat(l.batches[from:to]...), nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +163,7 @@ func TestMendOfDeletedSegment(t *testing.T) {
 	defer closeClean(t, d)
 	l := d.Logs()[0]
 	p.reads(l)
-	err := l.Mend(l.Damage()[0], p.end, func(int64, int64) ([]byte, error) {
+	err := l.RepairSegment(l.Integrity().Ranges[0], p.end, func(int64, int64) ([]byte, error) {
 		_, err := l.DeleteRecordsBefore(p.bases[1])
 		return p.batches[10], err
 	})
@@ -180,7 +181,7 @@ func TestMendOfTruncatedSegment(t *testing.T) {
 	defer closeClean(t, d)
 	l := d.Logs()[0]
 	p.reads(l)
-	err := l.Mend(l.Damage()[0], p.end, func(int64, int64) ([]byte, error) {
+	err := l.RepairSegment(l.Integrity().Ranges[0], p.end, func(int64, int64) ([]byte, error) {
 		return p.batches[28], l.TruncateTo(300)
 	})
 	if err == nil {
@@ -201,8 +202,8 @@ func TestMendCrash(t *testing.T) {
 		return slices.Concat(sick.batches[from/perBatch : to/perBatch]...), nil
 	}
 	mend := func(l *Log) (err error) {
-		for err == nil && len(l.Damage()) > 0 {
-			err = l.Mend(l.Damage()[0], sick.end, fetch)
+		for err == nil && len(l.Integrity().Ranges) > 0 {
+			err = l.RepairSegment(l.Integrity().Ranges[0], sick.end, fetch)
 		}
 		return err
 	}

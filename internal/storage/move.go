@@ -17,6 +17,8 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/integrity"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -287,9 +289,9 @@ func (m *Move) closeLog() (closed bool, err error) {
 		return false, err
 	}
 	defer l.unlockBoth()
-	if _, lost := l.LostTo(); lost && l.lossUnmarked.Load() { // the reopened log knows only the mark
-		if err := l.markLoss(); err != nil {
-			return false, l.health.judge(err)
+	if l.hasUnsavedLoss() { // after a crash the moved log would know only the mark
+		if err := l.MarkIncomplete(); err != nil {
+			return false, err
 		}
 	}
 	if err := l.voidEntries(); err != nil {
@@ -389,22 +391,16 @@ func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 // inherit takes over what the closed log old knew and recovery does not read from its files. Nobody
 // else uses l yet. TestEveryFieldIsReopened accounts for the other fields.
 func (l *Log) inherit(old *Log) {
-	l.evidence.inherit(&old.evidence)
+	sameEnd := l.End().Offset == old.End().Offset // else old knows of batches that are gone
+	l.integrity.update(func(s *integrity.State) { s.Inherit(old.Integrity(), sameEnd) })
+	_ = l.saveIntegrity(integrity.NoPart) // if the directory has failed, it has said why
 	l.remote.start.Store(old.remote.start.Load())
-	l.repairing.Store(old.repairing.Load())
 	if r := old.reset.Load(); r != nil { // no file has it until a batch follows it
 		l.noteProducerReset(*r)
 	}
-	if t := old.quarantine.unsaved.Load(); t != nil {
-		here := *t
-		here.Dir = l.path
-		l.quarantine.unsaved.Store(&here)
-		l.saveTruncation()
-	}
-	if l.End().Offset != old.End().Offset { // old knows of batches that are gone
+	if !sameEnd {
 		return
 	}
-	l.doubted.Store(old.doubted.Load())
 	// Recovery drops a leader epoch that has no batch yet, but its leader goes on.
 	if epochs := old.epochs.get(); len(epochs) > 0 {
 		last := epochs[len(epochs)-1]
@@ -412,9 +408,9 @@ func (l *Log) inherit(old *Log) {
 	}
 	old.mu.Lock()
 	producers := old.mu.producers
-	old.mu.producers = newProducers() // somebody may still look at old
+	old.mu.producers = producerstate.New() // somebody may still look at old
 	old.mu.Unlock()
-	l.setProducers(producers)
+	l.setProducers(&producerReplay{State: producers, gaps: old.Integrity().Producers})
 }
 
 // MovedTo returns the id of the log directory that the partition was moved to, if a move ended

@@ -126,8 +126,7 @@ func TestMoveOfDamagedLog(t *testing.T) {
 	defer closeClean(t, from)
 	defer closeClean(t, to)
 	l := from.Logs()[0]
-	damage := l.Damage()
-	l.SetRepairing(true)
+	damage := l.Integrity().Ranges
 	m := beginMove(t, from, l, to)
 	_, err := m.Copy(t.Context(), 0)
 	if err == nil {
@@ -136,13 +135,13 @@ func TestMoveOfDamagedLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, awaited := l.AwaitedGap(0); !awaited {
+	if _, awaited := l.Integrity().NextMissing(0, false); !awaited {
 		t.Error("readers skip the gap after the move, although it is being repaired")
 	}
-	if got := l.Damage(); len(damage) != 1 || len(got) != 1 || got[0].From != 700 || got[0].To != 710 {
+	if got := l.Integrity().Ranges; len(damage) != 1 || len(got) != 1 || got[0].From != 700 || got[0].To != 710 {
 		t.Fatalf("damage is %+v after the move, and was %+v", got, damage)
 	}
-	err = l.Mend(l.Damage()[0], p.end, func(int64, int64) ([]byte, error) { return p.batches[70], nil })
+	err = l.RepairSegment(l.Integrity().Ranges[0], p.end, func(int64, int64) ([]byte, error) { return p.batches[70], nil })
 	if err != nil {
 		t.Error(err)
 	}

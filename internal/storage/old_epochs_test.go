@@ -51,8 +51,8 @@ func TestOldEpochsLevelOff(t *testing.T) {
 	if purged := l.CompactionMarks().Purged; purged != firstRecent+1 {
 		t.Errorf("the mark Purged is %d, want %d", purged, firstRecent+1)
 	}
-	if got := contents(t, l); len(got) == 0 || got[0].offset != 3 || len(l.Damage()) > 0 {
-		t.Errorf("the records are %v, and the damage is %v", got, l.Damage())
+	if got := contents(t, l); len(got) == 0 || got[0].offset != 3 || len(l.Integrity().Ranges) > 0 {
+		t.Errorf("the records are %v, and the damage is %v", got, l.Integrity().Ranges)
 	}
 }
 

@@ -87,7 +87,7 @@ func (l *Log) resetsBetween(before, after *record.Header) bool {
 // crossReset prepares the log for the first batch behind the reset. It may be repeated. The segment
 // is begun only now, since compaction could leave a log with an empty one without its last offsets.
 func (l *Log) crossReset(now int64) error {
-	if err := l.ensureEmptyFile(l.reset.Load().fileName()); err != nil {
+	if err := createMarker(l.fs, l.path, l.reset.Load().fileName()); err != nil {
 		return l.health.judge(fmt.Errorf("record the producer reset of %s: %w", l.tp, err))
 	}
 	l.forgetProducers()

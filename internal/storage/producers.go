@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/producerstate"
 )
 
 // A log keeps its producer state in Log.mu.producers, and package producerstate has the rules. This
-// file has the log's side: the lock, the clock and the budget. replay.go rebuilds the state.
+// file has the log's side: the lock, the clock and the budget. producer_replay.go rebuilds the
+// state.
 
 // These are what signatures here need of package producerstate, for callers that import only this
 // one.
@@ -24,41 +26,14 @@ type (
 	LostMarkerError           = producerstate.LostMarkerError
 )
 
-// producers is a producer state, with what it lacks.
-type producers struct {
-	*producerstate.State
-	// unresolved are the transactions whose outcome was lost, by the offset of their gap.
-	unresolved []UnresolvedTxns
-	// skipped are the batches that a replay could not read.
-	skipped []skippedRange
-	// knownFrom is the offset below which the state has seen neither the batches nor a snapshot.
-	// See [Log.LacksRemoteProducers].
-	knownFrom int64
-	// resetEpoch is the leader epoch at which a replay forgets the producers; 0 for none. See
-	// [ProducerReset].
-	resetEpoch int32
-}
-
-func newProducers() *producers { return &producers{State: producerstate.New()} }
-
-func decodeProducers(snapshot []byte, now, expiration int64) (*producers, error) {
-	s, err := producerstate.Decode(snapshot, now, expiration)
-	return &producers{State: s}, err
-}
-
-// setProducers replaces the producer state.
-func (l *Log) setProducers(s *producers) {
+// setProducers replaces the producer state, and with it its gaps.
+func (l *Log) setProducers(r *producerReplay) {
 	l.mu.Lock()
-	s.Adopt(&l.budget)
+	defer l.mu.Unlock()
+	r.Adopt(&l.budget)
 	l.mu.producers.Release()
-	l.mu.producers, l.mu.snapshots = s, nil
-	l.mu.Unlock()
-}
-
-// A pendingSnapshot is a producer snapshot that the next Flush writes.
-type pendingSnapshot struct {
-	offset int64
-	data   []byte
+	l.mu.producers, l.mu.snapshots = r.State, nil
+	l.integrity.update(func(s *integrity.State) { s.Producers = r.gaps })
 }
 
 // Producers lists the idempotent producers known, by id.
@@ -84,7 +59,7 @@ func (l *Log) firstUnstable(hw int64, mirrored bool) (p Position, ok bool) {
 	s, start := l.mu.producers, l.StartOffset()
 	deletedTo := min(start, (*l.segments.Load())[0].Base) // a crash may lower the log start as far as the first segment
 	p, ok = s.FirstUnstable(producerstate.Visibility{HighWatermark: hw, LogStart: start, DeletedTo: deletedTo, Mirrored: mirrored})
-	if u, found := s.firstUnresolved(start); found && (!ok || u.First < p.Offset) {
+	if u, found := l.Integrity().FirstUnresolved(start); found && (!ok || u.First < p.Offset) {
 		return Position{Offset: u.First, Pos: -1}, true
 	}
 	return p, ok

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -57,7 +58,7 @@ type Quarantine struct {
 	Path        string                // of the directory
 	Partition   topicpartition.ByName // zero for raft's log
 	Files       []QuarantinedFile
-	Truncations []Truncation
+	Truncations []integrity.Truncation
 }
 
 func (q *Quarantine) empty() bool { return len(q.Files)+len(q.Truncations) == 0 }
@@ -76,7 +77,7 @@ func quarantinedAt(name string) (at time.Time, ok bool) {
 		return at, true
 	}
 	_, _, ofSegment := segment.ParseName(name)
-	_, corruptRange := segment.KeptDamage(name) // its name tells each start which records are missing
+	corruptRange := new(integrity.State).Load(name) // its name tells each start which records are missing
 	return time.Time{}, ofSegment && (strings.HasSuffix(name, asideSuffix) || strings.HasSuffix(name, segment.TornSuffix) && !corruptRange)
 }
 
@@ -89,14 +90,11 @@ func IsQuarantined(name string) bool {
 
 // quarantineOf picks what is in quarantine from the entries of a partition's directory.
 func quarantineOf(dir string, entries []fs.DirEntry) (Quarantine, error) {
-	q := Quarantine{Path: dir}
+	q := Quarantine{Path: dir, Truncations: loadIntegrity(entries).Truncations}
 	if tp, ok := parsePartitionDir(filepath.Base(dir)); ok {
 		q.Partition = tp
 	}
 	for _, e := range entries {
-		if t, ok := parseTruncation(dir, e.Name()); ok {
-			q.Truncations = append(q.Truncations, t)
-		}
 		at, ok := quarantinedAt(e.Name())
 		if !ok {
 			continue
@@ -148,7 +146,7 @@ func (q *Quarantine) Discard(fsys vfs.FS) error {
 		paths = append(paths, f.Path)
 	}
 	for _, t := range q.Truncations {
-		paths = append(paths, t.path())
+		paths = append(paths, filepath.Join(q.Path, t.Name()))
 	}
 	for _, path := range paths {
 		if err := fsys.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -161,9 +159,7 @@ func (q *Quarantine) Discard(fsys vfs.FS) error {
 // A logQuarantine is what a Log remembers of its Quarantine, so that nobody has to list the
 // directories of all partitions.
 type logQuarantine struct {
-	listed atomic.Pointer[Quarantine] // as of the last listing; nil if it was empty
-	// unsaved is a truncation whose file the disk had no room for.
-	unsaved       atomic.Pointer[Truncation]
+	listed        atomic.Pointer[Quarantine] // as of the last listing; nil if it was empty
 	highWatermark atomic.Pointer[func() int64]
 }
 
@@ -250,7 +246,7 @@ func (l *Log) listQuarantine() *Quarantine {
 
 // quarantined is called when the log may have put something in quarantine.
 func (l *Log) quarantined() {
-	l.saveTruncation()
+	_ = l.saveIntegrity(integrity.NoPart) // the directory goes offline, and says why
 	l.listQuarantine()
 	l.ExpireQuarantine()
 }
@@ -269,13 +265,13 @@ func (l *Log) ExpireQuarantine() {
 	}
 }
 
-// expireQuarantine applies the directory's QuarantineConfig.
+// expireQuarantine maintains the integrity of the logs, and applies the directory's
+// QuarantineConfig.
 func (d *Dir) expireQuarantine() {
 	var logs []*Log
 	for _, l := range d.Logs() {
-		l.saveTruncation()
-		if l.quarantine.listed.Load() != nil && l.usable() == nil {
-			l.Truncations() // removes those that are over
+		l.maintainIntegrity()
+		if (l.quarantine.listed.Load() != nil || len(l.Integrity().Truncations) > 0) && l.usable() == nil {
 			logs = append(logs, l)
 		}
 	}
@@ -296,7 +292,9 @@ func expireQuarantine(fsys vfs.FS, path string, logs []*Log, c QuarantineConfig,
 		c.Bytes = int64(total / 10)
 	}
 	for _, l := range logs {
-		l.expireTruncations(max(c.Retention, DefaultQuarantineConfig().Retention)) // no setting hides a loss
+		retention := max(c.Retention, DefaultQuarantineConfig().Retention) // no setting hides a loss
+		l.endTruncations(func(_ *integrity.State, t integrity.Truncation) bool { return time.Since(t.At) > retention })
+		_ = l.saveIntegrity(integrity.NoPart) // the directory goes offline, and says why
 	}
 	if len(expiredFiles(logs, c, full)) == 0 {
 		return
@@ -323,7 +321,7 @@ func expiredFiles(logs []*Log, c QuarantineConfig, full bool) (expired []Quarant
 	for _, l := range logs {
 		switch q := l.quarantine.listed.Load(); {
 		case q == nil:
-		case len(q.Truncations) > 0 || l.quarantine.unsaved.Load() != nil:
+		case len(l.Integrity().Truncations) > 0:
 			committed = append(committed, q.Files...)
 		default:
 			others = append(others, q.Files...)

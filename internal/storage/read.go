@@ -11,6 +11,7 @@ import (
 	"sort"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -219,7 +220,7 @@ func (r *reading) segment(i int) (Slice, error) {
 	}
 	if err != nil {
 		p.Release()
-		r.l.noteUnreadable(s, err)
+		r.l.reportUnreadable(s, integrity.Read, err)
 		return Slice{}, err
 	}
 	return out, nil
@@ -233,7 +234,7 @@ func (r *reading) check(p *segment.Pin, i int, from, to int64, damaged bool) err
 	if !damaged && r.segments[i].Checked(from, to) {
 		return nil
 	}
-	return r.l.check(p, p.File(), r.segments, i, from, to)
+	return r.l.check(p, p.File(), r.segments, i, from, to, integrity.Read)
 }
 
 // headerDamaged reports whether err says that a search met a damaged header, of which nothing was
@@ -378,11 +379,8 @@ func (l *Log) Batch(offset int64, dst []byte) ([]byte, error) {
 		dst = make([]byte, s.size)
 	}
 	dst = dst[:s.size]
-	if _, err := s.ReadInto(dst); err != nil {
+	if _, err := l.ReadIntact(&s, dst); err != nil {
 		return nil, err
-	}
-	if err := record.CheckCRC(dst); err != nil {
-		return nil, &CorruptError{Path: s.pin.File().Name(), Pos: s.pos, Reason: err.Error()}
 	}
 	return dst, nil
 }

@@ -16,7 +16,9 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/leaderepoch"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -48,14 +50,16 @@ func OpenLog(o LogOptions) (*Log, error) {
 		o.home.parent.init(o.home.fs, filepath.Dir(o.Path))
 	}
 	l := &Log{
-		home: o.home, path: o.Path, name: filepath.Base(o.Path), tp: topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}, lost: -1,
+		home: o.home, path: o.Path, name: filepath.Base(o.Path), tp: topicpartition.ByName{Topic: o.Topic, Partition: o.Partition},
 		appending: make(chan struct{}, 1), flushing: make(chan struct{}, 1), identifying: make(chan struct{}, 1),
 		logger: o.Logger.With("topic", o.Topic, "partition", o.Partition),
 	}
+	l.integrity.saving = make(chan struct{}, 1)
+	l.integrity.state.Store(&intact)
 	l.config.Store(&o.Config)
 	l.durable.Store(&Position{Pos: -1})
 	l.compacted.Store(o.CleanedTo)
-	l.mu.producers = newProducers()
+	l.mu.producers = producerstate.New()
 	l.mu.producers.Adopt(&l.budget)
 	made, err := l.makeDir()
 	if err != nil {
@@ -114,9 +118,8 @@ type recovery struct {
 	trusted      int64             // producer snapshots behind this offset are void: a marker may be lost there
 	checkpointed int64             // the log start offset that the checkpoint's guard vouches for
 	start        int64             // that, or the segment list's if it is higher
-	damage       []Damage          // that this start has found, or an earlier one
-	noted        []Damage          // the part of damage that an earlier start has found
-	lost         []Damage          // the part of damage that is lost segments, found by this start
+	ranges       []integrity.Range // that this start has found, or an earlier one
+	lost         []integrity.Span  // those among them that are lost segments, found by this start
 	savedEpochs  leaderepoch.Cache // as the leader-epoch checkpoint has them
 	epochsTrust  trust             // of that checkpoint
 	lastBatch    record.Header     // the last one that was read; its base offset is -1 if none was
@@ -145,7 +148,7 @@ func (r *recovery) run(o *LogOptions) error {
 	r.witnessEpochs()
 	end, err := r.openSegments()
 	if err == nil && r.wrongEpochs {
-		err = r.mendEpochs()
+		err = r.rebuildEpochs()
 	}
 	if err != nil {
 		return err
@@ -177,7 +180,9 @@ func (r *recovery) topicID(known uuid.UUID) error {
 		return err
 	}
 	r.l.topicID = id
-	if r.l.topicIDUnverified = trust == unverified; !r.l.topicIDUnverified { // else AdoptTopicID vouches for it
+	if trust == unverified { // until AdoptTopicID confirms it
+		r.l.integrity.update(func(s *integrity.State) { s.Unverified.TopicID = true })
+	} else {
 		r.guard(partitionMetadataFile, trust, unsyncedIdentity|unsyncedTopicID)
 	}
 	if id.IsZero() {
@@ -221,6 +226,10 @@ func (r *recovery) files() error {
 	if r.l.binding.token.Store(findBinding(entries)); r.l.committer != nil && r.l.binding.token.Load() == 0 {
 		r.l.unsynced.Or(unsyncedIdentity)
 	}
+	if err := r.loadMarkers(entries); err != nil {
+		return err
+	}
+	r.ranges = slices.Clone(r.l.Integrity().Ranges)
 	r.l.remote.marked.Store(slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == remoteFile }))
 	if err := r.findLostSegments(); err != nil {
 		return err
@@ -237,9 +246,6 @@ func (r *recovery) files() error {
 				return fmt.Errorf("remove index without a segment: %w", err)
 			}
 		default:
-			if d, ok := segment.KeptDamage(path); ok {
-				r.damage, r.noted = append(r.damage, d), append(r.noted, d)
-			}
 			if e.Name() == movedFile {
 				b, err := vfs.ReadFile(r.l.fs, path)
 				if err != nil {
@@ -295,9 +301,9 @@ func (r *recovery) noteEpoch(h *record.Header) {
 	}
 }
 
-// mendEpochs derives the leader epochs from the batches, as their unverified checkpoint is corrupt.
-// By wrong epochs a leader would have its followers cut their logs.
-func (r *recovery) mendEpochs() error {
+// rebuildEpochs derives the leader epochs from the batches, as their unverified checkpoint is
+// corrupt. By wrong epochs a leader would have its followers cut their logs.
+func (r *recovery) rebuildEpochs() error {
 	r.l.logger.Warn("leader-epoch-checkpoint does not match the batches, deriving it from the log")
 	r.l.epochs.set(nil)
 	for _, s := range r.segments {
@@ -386,7 +392,7 @@ func (r *recovery) join(f foundSegment, end int64) (keep bool, err error) {
 	case r.mayBeCompacted(end, f.Base):
 		return true, nil
 	default:
-		r.noteLost(r.segments[len(r.segments)-1].Files, Damage{From: end, To: f.Base, Reason: lostSegmentReason})
+		r.noteLost(r.segments[len(r.segments)-1].Base, end, f.Base)
 		return true, nil
 	}
 	r.l.logger.Warn("quarantining a segment", "segment", f.Path(segment.LogSuffix), "logEndOffset", end, "reason", reason)
@@ -444,9 +450,9 @@ func (r *recovery) openActive(f foundSegment, next int64, missing func(from, to 
 		r.snapshots = slices.DeleteFunc(r.snapshots, func(offset int64) bool { return offset > f.Base })
 	}
 	r.segments = append(r.segments, a.Segment)
-	r.damage = append(r.damage, damage...)
 	for _, d := range damage {
-		if d.MayHideMarker(r.l.fs) { // the replay has to see which transactions were open there
+		found := r.l.rangeOf(f.Base, d, integrity.Recovery)
+		if r.ranges = append(r.ranges, found); r.l.mayHideMarker(found) { // the replay has to see which transactions were open there
 			r.trusted = min(r.trusted, d.From)
 		}
 	}
@@ -480,12 +486,10 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 		l.setSynced(Position{Offset: r.point, Pos: -1})
 	}
 	if durable := max(o.RecoveryPoint, o.journaledTo); durable > end {
-		l.lost = durable
+		l.integrity.update(func(s *integrity.State) { s.DurableTo, s.LacksTail = durable, true })
 		l.logger.Error("log lost its tail: it ends before its recovery point", "logEndOffset", end, "recoveryPoint", durable)
 	}
-	r.damage, r.lost = slices.DeleteFunc(r.damage, l.isMended), slices.DeleteFunc(r.lost, l.isMended)
-	l.damaged("recovery", nil, r.damage)
-	l.newlyDamaged = slices.ContainsFunc(r.damage, func(d Damage) bool { return !slices.Contains(r.noted, d) })
+	r.reportRanges()
 	l.epochs.update(l.epochs.get().TruncateEnd(end))
 	l.epochs.update(l.epochs.get().TruncateStart(l.StartOffset()))
 	if !slices.Equal(l.epochs.get(), r.savedEpochs) {
@@ -494,72 +498,36 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	if err := r.interruptAtLostSegments(); err != nil {
 		return err
 	}
-	producers, err := l.loadProducersFrom(r.producerFiles, r.trusted, end)
+	producers, err := (&producerRebuild{l: l, producerFiles: r.producerFiles, end: end, trusted: min(r.trusted, end)}).run()
 	if err != nil {
 		return err
 	}
 	l.setProducers(producers)
+	l.logUnresolved()
 	l.listOutdated.Store(len(r.segments) > 1)
 	return r.saveLostSegments()
 }
 
-// damaged notes stretches of offsets that were found to be unreadable, each once. If they were
-// found in a segment that was cut or deleted meanwhile, other records may have come in their place.
-func (l *Log) damaged(by string, in *segment.Segment, found []Damage) {
-	var news []Damage
-	l.mu.Lock()
-	if in != nil && !slices.Contains(*l.segments.Load(), in) {
-		found = nil
-	}
-	for _, d := range found {
-		if i := slices.IndexFunc(l.mu.damage, func(k Damage) bool { return k.From == d.From && k.To == d.To }); i >= 0 {
-			l.mu.damage[i] = d // it may say more
+// reportRanges reports the ranges that the log really has. A marker is no proof: the log may have
+// been repaired, truncated or trimmed just before a crash, or by another broker.
+func (r *recovery) reportRanges() {
+	l := r.l
+	l.integrity.update(func(s *integrity.State) { s.Ranges = nil })
+	for _, found := range r.ranges {
+		from := max(found.From, l.StartOffset())
+		if from >= min(found.To, l.End().Offset) {
 			continue
 		}
-		l.mu.damage, news = append(l.mu.damage, d), append(news, d)
-	}
-	tell := l.mu.onDamage
-	l.mu.Unlock()
-	if len(news) > 0 && tell != nil {
-		defer tell()
-	}
-	for _, d := range news {
-		l.logger.Error("records are missing or unreadable; all others can be read", "foundBy", by, "from", d.From, "to", d.To, "reason", d.Reason, "kept", d.Kept)
-		l.health.metrics.foundRot()
-	}
-}
-
-// noteUnreadable counts a segment as damaged of which the disk could not read something, if err
-// says so. Then another replica is asked for the records. For that it is enough to know the
-// segment.
-func (l *Log) noteUnreadable(s *segment.Segment, err error) {
-	if segment.Unreadable(err) {
-		l.damaged("read", s, []Damage{{From: s.Base, To: s.Base + 1, Reason: "the segment is not readable everywhere: " + err.Error()}})
-	}
-}
-
-// forgetDamage forgets the damage behind offset, where the log was cut: other records come in its
-// place.
-func (l *Log) forgetDamage(offset int64) {
-	l.mu.Lock()
-	gone := slices.Clone(l.mu.damage)
-	l.mu.damage = slices.DeleteFunc(l.mu.damage, func(d Damage) bool { return d.From >= offset })
-	l.mu.Unlock()
-	for _, d := range gone {
-		if d.From >= offset && d.Kept != "" {
-			_ = l.fs.Remove(d.Kept) // if it stays, the next start asks isMended
+		first := l.probe(from)
+		if known, ok := l.Integrity().Find(found.Span); ok && known.Kind == integrity.Corrupt && found.FoundBy == integrity.EarlierStart {
+			continue // the read has found its batches again
+		}
+		if first > from {
+			l.report(nil, found)
+		} else if segments := *l.segments.Load(); found.To == found.From+1 && segments[segmentAt(segments, from)].Base == from {
+			// It may stand for an unreadable sector anywhere in the segment. An error is reported.
+			_ = l.verifySegment(segments, segmentAt(segments, from), integrity.Read, nil)
 		}
 	}
-}
-
-// isMended reports whether records are there again that an earlier start found damaged, or are no
-// longer to be there.
-func (l *Log) isMended(d Damage) bool {
-	from := max(d.From, l.StartOffset())
-	if from >= min(d.To, l.End().Offset) {
-		return true
-	}
-	s, err := l.Read(from, 1, l.End(), false)
-	defer s.Release()
-	return err == nil && s.pin != nil && s.FirstOffset <= from
+	r.lost = slices.DeleteFunc(r.lost, func(span integrity.Span) bool { return !l.Integrity().Lacks(span.From, span.To) })
 }

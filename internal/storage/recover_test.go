@@ -16,6 +16,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -160,7 +161,7 @@ func (p *patient) exists(suffix string) bool {
 type prognosis struct {
 	end     int64
 	missing []int // numbers of batches that are not there
-	damage  []Damage
+	damage  []integrity.Span
 	lost    bool
 }
 
@@ -197,19 +198,17 @@ func (p *patient) recovers(want prognosis) *Log {
 	return l
 }
 
-func (p *patient) damage(l *Log, want []Damage) {
+func (p *patient) damage(l *Log, want []integrity.Span) {
 	p.t.Helper()
-	got := slices.Clone(l.Damage())
-	for i := range got {
-		if got[i].Kept != "" {
-			if _, err := p.fs.Stat(got[i].Kept); err != nil {
-				p.t.Errorf("bad bytes are not kept: %v", err)
-			}
+	var got []integrity.Span
+	for _, r := range l.Integrity().Ranges {
+		if r.Kind == integrity.Missing && missing(p.fs, filepath.Join(l.path, r.File)) {
+			p.t.Errorf("bad bytes are not kept in %s", r.File)
 		}
-		got[i].Kept, got[i].Reason = "", ""
+		got = append(got, r.Span)
 	}
 	if !slices.Equal(got, want) {
-		p.t.Errorf("damage %+v, want %+v", l.Damage(), want)
+		p.t.Errorf("damage %+v, want %+v", l.Integrity().Ranges, want)
 	}
 }
 
@@ -308,12 +307,12 @@ func TestRecovery(t *testing.T) {
 	t.Run("flip mid active segment, unclean", func(t *testing.T) {
 		p := admit(t, false, 0)
 		p.flip(2, 125)
-		p.recovers(prognosis{end: all, missing: []int{125}, damage: []Damage{{From: 1250, To: 1260}}})
+		p.recovers(prognosis{end: all, missing: []int{125}, damage: []integrity.Span{{From: 1250, To: 1260}}})
 	})
 	t.Run("flip in old segment, unclean and no recovery point", func(t *testing.T) {
 		p := admit(t, false, 0)
 		p.flip(0, 20)
-		p.recovers(prognosis{end: all, missing: []int{20}, damage: []Damage{{From: 200, To: 210}}})
+		p.recovers(prognosis{end: all, missing: []int{20}, damage: []integrity.Span{{From: 200, To: 210}}})
 	})
 	t.Run("flip in old segment, clean or below recovery point", func(t *testing.T) {
 		for _, clean := range []bool{true, false} {
@@ -411,7 +410,7 @@ func TestRecovery(t *testing.T) {
 				t.Fatal(err)
 			}
 			l := logs[0]
-			p.damage(l, []Damage{{From: p.bases[1], To: p.bases[2]}})
+			p.damage(l, []integrity.Span{{From: p.bases[1], To: p.bases[2]}})
 			for i := range allBatch {
 				if got, err := l.Batch(int64(i*perBatch), nil); !slices.Contains(missing, i) && (err != nil || !bytes.Equal(got, p.batches[i])) {
 					t.Fatalf("batch %d: %v", i, err)
@@ -500,8 +499,8 @@ func TestGapInCompactedLog(t *testing.T) {
 		l.abandon()
 		shorten(t, fsys, first.Path, first.Bytes/5)
 		l = open(t, fsys, LogOptions{Config: c, CleanedTo: x.cleaned})
-		if l.End().Offset != x.end || len(l.Damage()) > 0 {
-			t.Errorf("cleaned up to %d, the log ends at %d, want %d; damage %+v", x.cleaned, l.End().Offset, x.end, l.Damage())
+		if l.End().Offset != x.end || len(l.Integrity().Ranges) > 0 {
+			t.Errorf("cleaned up to %d, the log ends at %d, want %d; damage %+v", x.cleaned, l.End().Offset, x.end, l.Integrity().Ranges)
 		}
 	}
 }
@@ -542,7 +541,7 @@ func TestLostSectorBeforeBatch(t *testing.T) {
 	mustAppend(t, l, 1, 10, 1)
 	l.abandon()
 	overwrite(t, fsys, l.Segments()[0].Path, 0, make([]byte, 512)...)
-	if l = open(t, fsys, LogOptions{}); l.End().Offset != 0 || len(l.Damage()) > 0 {
-		t.Errorf("the log ends at %d, damage %+v; nothing was durable", l.End().Offset, l.Damage())
+	if l = open(t, fsys, LogOptions{}); l.End().Offset != 0 || len(l.Integrity().Ranges) > 0 {
+		t.Errorf("the log ends at %d, damage %+v; nothing was durable", l.End().Offset, l.Integrity().Ranges)
 	}
 }

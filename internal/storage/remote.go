@@ -80,7 +80,7 @@ func (l *Log) NotCopied() (n int64) {
 func (l *Log) SetRemoteStart(offset int64, epoch int32) {
 	if l.IsTiered() {
 		l.remote.start.Store(&EpochStart{Epoch: epoch, Offset: offset})
-		l.evidence.claimed.Store(0) // the checkpoint was a cache of it
+		l.dropClaimedStart() // the checkpoint was a cache of it
 	}
 }
 
@@ -109,7 +109,7 @@ func (l *Log) ListSegments() (base int64, infos []SegmentInfo, err error) {
 		if info.Next == s.Base {
 			break
 		}
-		if info.Size > 0 || !l.lacks(s.Base, info.Next) {
+		if info.Size > 0 || !l.Integrity().Lacks(s.Base, info.Next) {
 			if info.Timestamp, err = l.retentionTime(s); err != nil {
 				return 0, nil, err
 			}

@@ -3,9 +3,9 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/producerstate"
 )
 
@@ -25,13 +25,7 @@ var ErrProducersLoading = errors.New("the producer state on the disk is incomple
 
 // LacksRemoteProducers reports whether the log needs [Log.RestoreProducers].
 func (l *Log) LacksRemoteProducers() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lacksRemoteProducersLocked()
-}
-
-func (l *Log) lacksRemoteProducersLocked() bool {
-	return l.StartOffset() < l.mu.producers.knownFrom || slices.ContainsFunc(l.mu.producers.skipped, l.isRemoteOnly)
+	return l.Integrity().Producers.NeedsStore(l.StartOffset(), l.LocalStart())
 }
 
 // RestoreProducers rebuilds the producer state from a snapshot as of offset, and the batches behind
@@ -49,21 +43,17 @@ func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
 	if offset < l.LocalStart() || offset > l.RecoveryPoint() {
 		return nil
 	}
-	if slices.ContainsFunc(l.skippedRanges(), l.isRemoteOnly) { // the snapshots that lack these batches go first
-		state, err := l.loadProducers(l.End().Offset)
-		if err != nil {
-			return l.health.judge(err)
+	if l.Integrity().Producers.HasSkipped(l.StartOffset(), l.LocalStart()) { // the snapshots that lack these batches go first
+		if err := l.reloadProducers(nil); err != nil {
+			return err
 		}
-		l.setProducers(state)
 	}
 	if err := vfs.WriteFileAtomic(l.fs, l.snapshotPath(offset), snapshot); err != nil {
 		return l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
 	}
-	state, err := l.loadProducers(l.End().Offset)
-	if err != nil {
-		return l.health.judge(err)
+	if err := l.reloadProducers(nil); err != nil {
+		return err
 	}
-	l.setProducers(state)
 	l.logger.Info("restored the producer state from remote storage", "offset", offset)
 	return nil
 }
@@ -71,10 +61,7 @@ func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
 // ForgetRemoteProducers ends the wait for [Log.RestoreProducers], when remote storage has no
 // snapshot for the log. The producers that have no batch on the disk then count as new ones.
 func (l *Log) ForgetRemoteProducers() {
-	l.mu.Lock()
-	l.mu.producers.knownFrom = 0
-	l.mu.producers.skipped = slices.DeleteFunc(slices.Clone(l.mu.producers.skipped), l.isRemoteOnly)
-	l.mu.Unlock()
+	l.integrity.update(func(s *integrity.State) { s.Producers.DoWithoutStore(l.StartOffset(), l.LocalStart()) })
 	l.logger.Warn("neither the disk nor remote storage has a producer snapshot; retries of batches before the local log start are not recognised",
 		"localLogStartOffset", l.LocalStart())
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 	"ottla/test/testenv"
 )
@@ -39,7 +40,7 @@ func TestRepair(t *testing.T) {
 			if !p.exists(segment.TornSuffix) {
 				t.Error("the rotten bytes are not kept")
 			}
-			p.recovers(prognosis{end: allBatch * perBatch, missing: []int{10, 60}, damage: []Damage{{From: 100, To: 110}, {From: 600, To: 610}}})
+			p.recovers(prognosis{end: allBatch * perBatch, missing: []int{10, 60}, damage: []integrity.Span{{From: 100, To: 110}, {From: 600, To: 610}}})
 		}
 	}
 }
@@ -52,7 +53,7 @@ func TestRepairCrash(t *testing.T) {
 	sick := admit(t, true, 600)
 	sick.flip(0, 10)
 	sick.flip(1, 60)
-	want := prognosis{end: allBatch * perBatch, missing: []int{10, 60}, damage: []Damage{{From: 100, To: 110}, {From: 600, To: 610}}}
+	want := prognosis{end: allBatch * perBatch, missing: []int{10, 60}, damage: []integrity.Span{{From: 100, To: 110}, {From: 600, To: 610}}}
 	repair := func() error { return Repair(t.Context(), sick.fs, root, slog.New(slog.DiscardHandler)) }
 	for _, c := range crashesDuring(t, sick.fs, []float64{0, 0.5, 1}, repair) {
 		t.Run(c.when, func(t *testing.T) {

@@ -167,7 +167,7 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 			continue
 		}
 		dated := n // a segment whose records are lost expires with the next one
-		for dated < len(segments)-1 && segments[dated].Size() == 0 && l.lacks(segments[dated].Base, segments[dated+1].Base) {
+		for dated < len(segments)-1 && segments[dated].Size() == 0 && l.Integrity().Lacks(segments[dated].Base, segments[dated+1].Base) {
 			dated++
 		}
 		if old, err := l.expired(segments[dated], now, age); err != nil || !old {

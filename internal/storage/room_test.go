@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -58,8 +60,8 @@ func TestFullDisk(t *testing.T) {
 		}
 		d = loaded(t, o)
 		l = d.Log(topicpartition.ByName{Topic: "t", Partition: 0})
-		if got := offsets(t, l); int64(len(got)) != appended+10 || len(l.Damage()) > 0 {
-			t.Errorf("after a restart there are %d records, want %d; damage %+v", len(got), appended+10, l.Damage())
+		if got := offsets(t, l); int64(len(got)) != appended+10 || len(l.Integrity().Ranges) > 0 {
+			t.Errorf("after a restart there are %d records, want %d; damage %+v", len(got), appended+10, l.Integrity().Ranges)
 		}
 		closeClean(t, d)
 	})
@@ -334,7 +336,7 @@ func TestRecoverOnFullDisk(t *testing.T) {
 	p := admit(t, false, 600)
 	p.flip(2, 120)
 	p.write(p.file(2, segment.LogSuffix), append(p.read(p.file(2, segment.LogSuffix)), "torn"...))
-	want := prognosis{end: allBatch * perBatch, missing: []int{120}, damage: []Damage{{From: 1200, To: 1210}}}
+	want := prognosis{end: allBatch * perBatch, missing: []int{120}, damage: []integrity.Span{{From: 1200, To: 1210}}}
 	p.fs.SetCapacity(1)
 	d := loaded(t, dirOptions(p.fs))
 	l := d.Logs()[0]
@@ -346,12 +348,13 @@ func TestRecoverOnFullDisk(t *testing.T) {
 	if err := d.Close(t.Context(), 1, false); err != nil {
 		t.Fatal(err)
 	}
-	if p.exists(segment.TornSuffix) {
+	kept := filepath.Join(l.name, l.Integrity().Ranges[0].File) // it is an empty marker so far
+	if len(p.read(kept)) > 0 {
 		t.Error("there was room for the damaged bytes")
 	}
 	p.fs.SetCapacity(0)
 	p.recovers(want)
-	if !p.exists(segment.TornSuffix) {
+	if len(p.read(kept)) == 0 {
 		t.Error("the damaged bytes were not taken out")
 	}
 }

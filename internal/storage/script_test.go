@@ -32,8 +32,8 @@ func (m *model) matches(t *testing.T, l *Log) error {
 	if start > m.start || end < m.durable || end > int64(len(m.records)) {
 		return fmt.Errorf("the log has offsets %d to %d; it began at %d, and durable were %d of %d", start, end, m.start, m.durable, len(m.records))
 	}
-	if len(l.Damage()) > 0 {
-		return fmt.Errorf("damage %+v", l.Damage())
+	if len(l.Integrity().Ranges) > 0 {
+		return fmt.Errorf("damage %+v", l.Integrity().Ranges)
 	}
 	if err := tableOf(contents(t, l), m.records[start:end]); err != nil {
 		return err

@@ -3,10 +3,8 @@ package storage
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -16,6 +14,7 @@ import (
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -71,13 +70,14 @@ func (d *Dir) scrubLog(ctx context.Context, l *Log) bool {
 		if s.Active() != nil {
 			continue
 		}
-		if err := l.scrub(ctx, segments, i, d.o.ScrubRate); err == nil {
+		paced := func(f vfs.File) io.ReaderAt { return &pacedFile{f, ctx, ratelimit.Fixed(d.o.ScrubRate)} }
+		if err := l.verifySegment(segments, i, integrity.Scrub, paced); err == nil {
 			d.metrics.scrubbed.Add(float64(s.Size()))
 		} else if ctx.Err() == nil && l.usable() == nil {
 			l.logger.Error("segment could not be read to verify its checksums", "segment", s.Path(segment.LogSuffix), "error", err.Error())
-			l.noteUnreadable(s, err)
 		}
 	}
+	_ = l.saveIntegrity(integrity.NoPart) // before the log counts as scrubbed; the directory says why it is offline
 	return true
 }
 
@@ -88,45 +88,6 @@ func (d *Dir) noteScrubbed(last map[topicpartition.ByName]int64) {
 	if err := writeOffsets(d.o.FS, filepath.Join(d.o.Path, scrubFile), last); err != nil {
 		d.o.Logger.Warn("writing the scrub checkpoint", "path", d.o.Path, "error", err.Error())
 	}
-}
-
-// scrub checks every batch of segment i, reading so many bytes a second at most.
-func (l *Log) scrub(ctx context.Context, segments []*segment.Segment, i int, rate int64) error {
-	p, err := segments[i].Pin()
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // deleted meanwhile
-	}
-	if err != nil {
-		return err
-	}
-	defer p.Release()
-	err = l.check(p, &pacedFile{p.File(), ctx, ratelimit.Fixed(rate)}, segments, i, 0, segments[i].Size())
-	return errors.Join(err, p.File().Forget())
-}
-
-// checkAround checks the batches where a reader of whole segments has met corruption. So the log
-// reports it, and its repair does not wait for the next scrub.
-func (l *Log) checkAround(corrupt *CorruptError) error {
-	segments := *l.segments.Load()
-	base, _, ok := segment.ParseName(filepath.Base(corrupt.Path))
-	i := segmentAt(segments, base)
-	if !ok || i < 0 || segments[i].Base != base {
-		return nil // deleted meanwhile
-	}
-	p, err := segments[i].Pin()
-	if err != nil {
-		return err
-	}
-	defer p.Release()
-	return l.check(p, p.File(), segments, i, corrupt.Pos, corrupt.Pos+1)
-}
-
-// check checks the batches of segment i around bytes [from, to), and has readers pass over what is
-// rotten. f reads the segment's file.
-func (l *Log) check(p *segment.Pin, f io.ReaderAt, segments []*segment.Segment, i int, from, to int64) error {
-	found, err := segments[i].Check(p, f, from, to, l.nextOffset(segments, i))
-	l.damaged("check", segments[i], found)
-	return err
 }
 
 // A pacedFile reads no faster than its limiter allows, and not at all once ctx has ended.

@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -111,12 +112,12 @@ func TestScrub(t *testing.T) {
 					p.write(p.file(0, segment.LogSuffix), b)
 					p.opened(0, func(d *Dir, l *Log) {
 						time.Sleep(5 * time.Minute)
-						p.damage(l, []Damage{{From: test.from, To: test.to}})
+						p.damage(l, []integrity.Span{{From: test.from, To: test.to}})
 						if holes := p.reads(l); len(holes) != 1 || holes[0] != [2]int64{test.from, test.to} {
 							t.Errorf("readers miss the offsets %v, want [%d %d]", holes, test.from, test.to)
 						}
 						time.Sleep(40 * time.Minute)
-						p.damage(l, []Damage{{From: test.from, To: test.to}}) // not twice
+						p.damage(l, []integrity.Span{{From: test.from, To: test.to}}) // not twice
 						// A replica with peers cuts what is rotten off and fetches it again.
 						if err := l.TruncateTo(test.from); err != nil {
 							t.Fatal(err)
@@ -171,11 +172,11 @@ func TestScrubBesideTruncation(t *testing.T) {
 				mustAppend(t, l, 1, 25, 1)
 			}
 		}
-		if err := l.check(p, &interrupted{ReaderAt: p.File(), before: meanwhile}, segments, 0, 0, segments[0].Size()); err != nil {
+		if err := l.check(p, &interrupted{ReaderAt: p.File(), before: meanwhile}, segments, 0, 0, segments[0].Size(), integrity.Scrub); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		p.Release()
-		if d := l.Damage(); len(d) > 0 {
+		if d := l.Integrity().Ranges; len(d) > 0 {
 			t.Errorf("%s: sound records are reported as damaged: %+v", name, d)
 		}
 	}
@@ -215,10 +216,10 @@ func TestRotBehindGap(t *testing.T) {
 		t.Fatal(err)
 	}
 	overwrite(t, fsys, s.Path(segment.LogSuffix), 70, 1, 2, 3)
-	if err := l.scrub(t.Context(), *l.segments.Load(), 1, 1<<40); err != nil {
+	if err := l.verifySegment(*l.segments.Load(), 1, integrity.Scrub, nil); err != nil {
 		t.Fatal(err)
 	}
-	if d := l.Damage(); len(d) != 1 || d[0].From != 20 || d[0].To != 40 {
+	if d := l.Integrity().Ranges; len(d) != 1 || d[0].From != 20 || d[0].To != 40 {
 		t.Fatalf("damage %+v", d)
 	}
 	var corrupt *CorruptError
@@ -236,7 +237,7 @@ func TestScrubPace(t *testing.T) {
 		p.flip(2, 125)
 		p.opened(10_000, func(d *Dir, l *Log) {
 			began := time.Now()
-			for len(l.Damage()) == 0 && time.Since(began) < time.Hour {
+			for len(l.Integrity().Ranges) == 0 && time.Since(began) < time.Hour {
 				time.Sleep(time.Second)
 			}
 			// After the first minute segment 0 takes 7 s, and so does segment 1.
@@ -244,12 +245,12 @@ func TestScrubPace(t *testing.T) {
 				t.Errorf("the rot in segment 1 was found after %v", took)
 			}
 			time.Sleep(5 * time.Minute)
-			if n := len(l.Damage()); n != 1 {
+			if n := len(l.Integrity().Ranges); n != 1 {
 				t.Errorf("%d stretches were found: the active segment was read", n)
 			}
 			p.flip(0, 3)
 			time.Sleep(10 * time.Minute)
-			if n := len(l.Damage()); n != 1 {
+			if n := len(l.Integrity().Ranges); n != 1 {
 				t.Error("segment 0 was read again before it was due")
 			}
 			for range 20 { // to read it does not keep the scrubber away
@@ -260,7 +261,7 @@ func TestScrubPace(t *testing.T) {
 				}
 				time.Sleep(30 * time.Second)
 			}
-			if n := len(l.Damage()); n != 2 {
+			if n := len(l.Integrity().Ranges); n != 2 {
 				t.Error("segment 0 was not read again")
 			}
 		})
@@ -323,11 +324,11 @@ func TestScrubAfterRestart(t *testing.T) {
 		p.flip(0, 10)
 		p.opened(1<<30, func(_ *Dir, l *Log) {
 			time.Sleep(10 * time.Minute)
-			if damage := l.Damage(); len(damage) > 0 {
+			if damage := l.Integrity().Ranges; len(damage) > 0 {
 				t.Errorf("the log was checked again at once: %+v", damage)
 			}
 			time.Sleep(10 * time.Minute)
-			if damage := l.Damage(); len(damage) != 1 || damage[0].From != 100 {
+			if damage := l.Integrity().Ranges; len(damage) != 1 || damage[0].From != 100 {
 				t.Errorf("after its interval the log's damage is %+v", damage)
 			}
 		})

@@ -131,8 +131,8 @@ func TestAdoptCompacted(t *testing.T) {
 	for range 2 {
 		d = loaded(t, o)
 		l := d.Log(found[0].Partition)
-		if got := contents(t, l); !slices.Equal(got, want) || len(l.Damage()) > 0 {
-			t.Errorf("%d of %d records are there, damage %+v", len(got), len(want), l.Damage())
+		if got := contents(t, l); !slices.Equal(got, want) || len(l.Integrity().Ranges) > 0 {
+			t.Errorf("%d of %d records are there, damage %+v", len(got), len(want), l.Integrity().Ranges)
 		}
 		if err := d.Close(t.Context(), 1, false); err != nil {
 			t.Fatal(err)

@@ -29,11 +29,11 @@ func TestShortenedSegmentOfCompactedLog(t *testing.T) {
 				for _, o.Clean = range []bool{clean, true} {
 					l := open(t, fsys, o)
 					var missing []int64
-					for _, d := range l.Damage() {
+					for _, d := range l.Integrity().Ranges {
 						missing = append(missing, offsetRange(d.From, d.To)...)
 					}
 					if slices.Sort(missing); !slices.Equal(slices.Compact(missing), offsetRange(2, 8)) {
-						t.Errorf("noted as missing is %+v", l.Damage())
+						t.Errorf("noted as missing is %+v", l.Integrity().Ranges)
 					}
 					if err := l.Close(); err != nil {
 						t.Fatal(err)
@@ -58,7 +58,7 @@ func TestTornSegmentOfCompactedLog(t *testing.T) {
 	segments := l.Segments()
 	shorten(t, fsys, segments[0].Path, segments[0].Bytes/2-9)
 	shorten(t, fsys, segments[1].Path, segments[1].Bytes)
-	if d := open(t, fsys, o).Damage(); len(d) != 1 || d[0].From != 2 || d[0].To != 4 {
+	if d := open(t, fsys, o).Integrity().Ranges; len(d) != 1 || d[0].From != 2 || d[0].To != 4 {
 		t.Errorf("noted as missing is %+v", d)
 	}
 }
@@ -89,7 +89,7 @@ func TestEmptiedUnsealedSegmentOfCompactedLog(t *testing.T) {
 				want = 0
 			}
 			o.RecoveryPoint = point
-			if d := open(t, fsys, o).Damage(); len(d) != want || want == 1 && (d[0].From != 0 || d[0].To != 4) {
+			if d := open(t, fsys, o).Integrity().Ranges; len(d) != want || want == 1 && (d[0].From != 0 || d[0].To != 4) {
 				t.Errorf("foreign %v, recovery point %d: noted as missing is %+v", foreign, point, d)
 			}
 		}

@@ -42,10 +42,10 @@ func TestRetryOfSkippedBatch(t *testing.T) {
 			o.Clean = true
 			l = open(t, fsys, o)
 		}
-		if len(l.Damage()) != 1 {
-			t.Fatalf("after %d restarts the damage is %+v", restarts, l.Damage())
+		if len(l.Integrity().Ranges) != 1 {
+			t.Fatalf("after %d restarts the damage is %+v", restarts, l.Integrity().Ranges)
 		}
-		if err := l.Mend(l.Damage()[0], 3, func(int64, int64) ([]byte, error) { return second, nil }); err != nil {
+		if err := l.RepairSegment(l.Integrity().Ranges[0], 3, func(int64, int64) ([]byte, error) { return second, nil }); err != nil {
 			t.Fatal(err)
 		}
 		if _, a := send(2); !a.Duplicate {
@@ -82,8 +82,8 @@ func TestRetryAfterCorruptProducerField(t *testing.T) {
 			overwrite(t, fsys, l.segmentFiles(0).Path(segment.LogSuffix), int64(pos), sent[victim][at]^0x80)
 			o.RecoveryPoint, o.Clean = batches, true
 			l = open(t, fsys, o)
-			for _, d := range l.Damage() {
-				if err := l.Mend(d, batches, func(from, to int64) ([]byte, error) { return slices.Concat(sent[from:to]...), nil }); err != nil {
+			for _, d := range l.Integrity().Ranges {
+				if err := l.RepairSegment(d, batches, func(from, to int64) ([]byte, error) { return slices.Concat(sent[from:to]...), nil }); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -7,13 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
 // TruncateTo cuts the log so that offset becomes its end, if it reaches that far; a batch that
 // offset lies in goes whole. Producer state, leader epochs and the recovery point follow. What it
-// removes is quarantined, and reported if that was committed: see [Truncation]. Source: Kafka's
-// UnifiedLog.truncateTo.
+// removes is quarantined, and reported if that was committed: see [integrity.Truncation]. Source:
+// Kafka's UnifiedLog.truncateTo.
 func (l *Log) TruncateTo(offset int64) error {
 	if err := l.lockBoth(); err != nil {
 		return err
@@ -85,10 +86,10 @@ func (l *Log) startAt(offset int64, past *Past) error {
 	if past != nil {
 		l.start.Store(past.Start)
 	}
-	l.evidence.reset(l.StartOffset())
+	l.setStartEvidence(integrity.LogStart{Verified: l.StartOffset()})
 	l.publish(s, offset, noLastBatch)
 	l.setProducers(state)
-	l.forgetDamage(0)
+	l.integrity.update(func(s *integrity.State) { s.TruncateEnd(0) })
 	l.beginSegment(time.Now().UnixMilli())
 	l.unsynced.Or(unsyncedNames)
 	if err := l.syncNames(); err != nil {
@@ -110,8 +111,8 @@ func (l *Log) startAt(offset int64, past *Past) error {
 func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 	i := segmentAt(segments, offset)
 	pos, end, err := l.truncatePos(segments, i, offset)
-	var producers *producers
-	var committed *Truncation
+	var producers *producerReplay
+	var committed *integrity.Truncation
 	if err == nil {
 		offset, committed = end, l.committedFrom(end)
 		producers, err = l.takeBack(offset, offset)
@@ -129,7 +130,8 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 	if err != nil {
 		return l.health.fail(fmt.Errorf("truncate %s to %d: %w", l.tp, offset, err))
 	}
-	l.forgetDamage(offset)
+	l.integrity.update(func(s *integrity.State) { s.TruncateEnd(offset) })
+	l.logUnresolved()
 	l.beginSegment(time.Now().UnixMilli())
 	if end < offset { // the last batches before the cut were unreadable
 		if err := l.truncate(*l.segments.Load(), end); err != nil {
@@ -147,10 +149,8 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 //
 // The epochs are written at once. They may lie below the recovery point that recovery will go by,
 // and batches of older epochs that are appended next would count as theirs.
-func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
-	start, epochs := l.start.Load(), l.epochs.get()
-	var evidence startEvidence
-	evidence.inherit(&l.evidence)
+func (l *Log) takeBack(offset, known int64) (producers *producerReplay, err error) {
+	start, evidence, epochs := l.start.Load(), l.startEvidence(), l.epochs.get()
 	segments := *l.segments.Load()
 	if err = l.voidEntries(); err == nil {
 		err = l.unlist(segments[max(0, segmentAt(segments, known))].Base, math.MaxInt64)
@@ -159,7 +159,7 @@ func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
 		err = l.lowerCheckpoints(offset)
 	}
 	if err == nil {
-		producers, err = l.loadProducers(known)
+		producers, err = l.loadProducers(known, nil)
 	}
 	if err == nil {
 		err = l.syncNames() // else snapshots of what is cut could come back
@@ -169,7 +169,7 @@ func (l *Log) takeBack(offset, known int64) (producers *producers, err error) {
 	}
 	if err != nil {
 		l.start.Store(start)
-		l.evidence.inherit(&evidence)
+		l.setStartEvidence(evidence)
 		l.epochs.set(epochs)
 	}
 	return producers, err
@@ -188,7 +188,7 @@ func (l *Log) truncatePos(segments []*segment.Segment, i int, offset int64) (pos
 		return 0, 0, err
 	}
 	defer p.Release()
-	if err := l.check(p, p.File(), segments, i, 0, s.Size()); err != nil {
+	if err := l.check(p, p.File(), segments, i, 0, s.Size(), integrity.Read); err != nil {
 		return 0, 0, err
 	}
 	return s.TruncatePos(offset)
@@ -213,7 +213,7 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 	if err != nil {
 		return 0, err
 	}
-	l.damaged("truncation", kept[last], damage)
+	l.reportDamage(kept[last], integrity.Read, damage)
 	l.publish(active, offset, noLastBatch) // damage that was taken out made the file shorter
 	l.replaceSegments(func(segments []*segment.Segment) []*segment.Segment { return append(segments[:last], active.Segment) })
 	return end, nil
@@ -230,7 +230,7 @@ func (l *Log) lowerCheckpoints(offset int64) error {
 	l.recovered = min(l.recovered, offset)
 	l.durable.Store(&Position{Offset: min(l.DurableOffset(), offset), Pos: -1})
 	l.start.Store(min(l.start.Load(), offset))
-	l.evidence.lower(offset)
+	l.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart { return s.AtMost(offset) })
 	l.compacted.Store(min(l.compacted.Load(), offset))
 	l.remote.copiedTo.Store(min(l.CopiedTo(), offset))
 	if offset < l.active().Base {
@@ -269,7 +269,9 @@ func (l *Log) closeLocked(complete bool) error {
 			err = l.health.judge(fmt.Errorf("close %s: %w", l.tp, err))
 		}
 	}
+	l.integrity.saving <- struct{}{} // its directory may be renamed once it is closed
 	l.closed.Store(true)
+	<-l.integrity.saving
 	for _, s := range *l.segments.Load() {
 		s.Displaced(true) // a topic of the same name may get their paths
 		s.Drop()
@@ -291,7 +293,7 @@ func (l *Log) complete() error {
 	}
 	err := errors.Join(l.voidEntries(), l.syncEpochs(), l.seal(*l.segments.Load()), l.active().Complete(), l.syncNames())
 	if err == nil { // else a start would go by the snapshot, and lack what could not be written
-		err = errors.Join(l.updateSegmentList(), l.writeSnapshots(end))
+		err = errors.Join(l.updateSegmentList(), l.writeSnapshots(end), l.saveIntegrity(integrity.NoPart))
 	}
 	if err != nil {
 		return err

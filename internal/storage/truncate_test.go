@@ -42,7 +42,7 @@ func TestTruncateBehindRot(t *testing.T) {
 			if end := l.End(); end.Offset != x.end || int64(end.Pos) != l.Size() || l.Size() != (x.end-int64(x.damage))*size {
 				t.Errorf("log ends at %+v and has %d bytes, want offset %d", end, l.Size(), x.end)
 			}
-			if d := l.Damage(); len(d) != x.damage || len(d) > 0 && (d[0].From != 2 || d[0].To != 3) {
+			if d := l.Integrity().Ranges; len(d) != x.damage || len(d) > 0 && (d[0].From != 2 || d[0].To != 3) {
 				t.Errorf("damage is %+v, want offset 2", d)
 			}
 		})
@@ -72,7 +72,7 @@ func TestTruncateWithinRot(t *testing.T) {
 	if err := l.TruncateTo(3); err != nil {
 		t.Fatal(err)
 	}
-	if d := l.Damage(); l.End().Offset != 2 || l.Size() != 2*size || len(d) > 0 {
+	if d := l.Integrity().Ranges; l.End().Offset != 2 || l.Size() != 2*size || len(d) > 0 {
 		t.Errorf("log ends at %+v with damage %+v, want offset 2 and none", l.End(), d)
 	}
 }
@@ -126,7 +126,7 @@ func TestDamageBeforeEmptySegment(t *testing.T) {
 	l.abandon()
 	overwrite(t, fsys, l.Segments()[0].Path, l.Size()/10*9+70, 9)
 	l = open(t, fsys, LogOptions{RecoveryPoint: 10})
-	if d := l.Damage(); l.End().Offset != 10 || len(d) != 1 || d[0].From != 9 || d[0].To != 10 {
+	if d := l.Integrity().Ranges; l.End().Offset != 10 || len(d) != 1 || d[0].From != 9 || d[0].To != 10 {
 		t.Errorf("log ends at %d with damage %+v, want offset 9", l.End().Offset, d)
 	}
 }
@@ -144,7 +144,7 @@ func TestDamageIsRemembered(t *testing.T) {
 	restarted := func(o LogOptions, damage int) {
 		t.Helper()
 		l = open(t, fsys, o)
-		if d := l.Damage(); len(d) != damage || damage > 0 && (d[0].From != 4 || d[0].To != 5) {
+		if d := l.Integrity().Ranges; len(d) != damage || damage > 0 && (d[0].From != 4 || d[0].To != 5) {
 			t.Errorf("damage is %+v, want %d stretches, at offset 4", d, damage)
 		}
 		if err := l.Close(); err != nil {
@@ -162,7 +162,7 @@ func TestDamageIsRemembered(t *testing.T) {
 	for range 6 {
 		mustAppend(t, l, 1, 10, 1)
 	}
-	if d := l.Damage(); len(d) > 0 {
+	if d := l.Integrity().Ranges; len(d) > 0 {
 		t.Errorf("the records are there again, and still there is %+v", d)
 	}
 	if err := l.Close(); err != nil {

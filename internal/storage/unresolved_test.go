@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -46,7 +47,7 @@ func testRepairResolves(t *testing.T, compacted bool) {
 	if err := l.Flush(10); err != nil {
 		t.Fatal(err)
 	}
-	want := UnresolvedTxns{First: 0, From: 1, To: 3}
+	want := integrity.UnresolvedTxns{First: 0, Span: integrity.Span{From: 1, To: 3}}
 	if u, _ := l.Unresolved(); u != want {
 		t.Fatalf("unresolved: %+v, want %+v", u, want)
 	}
@@ -56,7 +57,7 @@ func testRepairResolves(t *testing.T, compacted bool) {
 	if compacted {
 		clear(batches)
 	}
-	if err := l.Mend(l.Damage()[0], 10, func(from, to int64) ([]byte, error) { return slices.Concat(batches[from:to]...), nil }); err != nil {
+	if err := l.RepairSegment(l.Integrity().Ranges[0], 10, func(from, to int64) ([]byte, error) { return slices.Concat(batches[from:to]...), nil }); err != nil {
 		t.Fatal(err)
 	}
 	for _, when := range []string{"repaired", "after a kill"} {

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -76,6 +77,8 @@ type verifier struct {
 	fs     vfs.FS
 	report func(Finding)
 	torn   bool // the last segment read ends in damage, so what was behind is not known
+	// corruptAt are the offsets at which the current partition has corrupt batches.
+	corruptAt []int64
 }
 
 // found reports what is wrong with a whole file.
@@ -105,6 +108,7 @@ func (v *verifier) dir(path string) error {
 		}
 		v.guard(filepath.Join(path, name))
 	}
+	v.guard(filepath.Join(path, scrubFile))
 	for _, e := range entries {
 		tp, ok := parsePartitionDir(e.Name())
 		if !ok || !e.IsDir() {
@@ -153,10 +157,14 @@ func (v *verifier) compacted(partition string) bool {
 // offset, math.MaxInt64 if damage hides it.
 func (v *verifier) partition(dir string, compacted bool) (end int64, err error) {
 	v.Partitions++
+	v.corruptAt = nil
 	entries, err := v.fs.ReadDir(dir)
 	if err != nil {
 		return 0, fmt.Errorf("list partition directory: %w", err)
 	}
+	// The marks are saved before compaction removes anything, and the cleaner's checkpoint after
+	// it.
+	compacted = compacted || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == compactionMarksFile })
 	if end, err = v.segments(dir, compacted); err != nil {
 		return 0, err
 	}
@@ -166,7 +174,6 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		base, suffix, ok := segment.ParseName(e.Name())
-		gap, isGap := segment.KeptDamage(path)
 		var err error
 		switch {
 		case e.IsDir(): // raft's own log
@@ -185,14 +192,9 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 			if _, err = ReadProducerFile(v.fs, path); err == nil && base > end {
 				v.found(path, "is beyond the log end offset, %d", end)
 			}
-		case isGap:
-			reason := fmt.Sprintf("the offsets %d to %d are missing here, until the broker repairs them from another replica", gap.From, gap.To-1)
-			v.report(Finding{Path: path, Pos: -1, Offset: gap.From, Reason: reason, Loss: true})
+		case new(integrity.State).Load(e.Name()): // see v.integrity
 		case strings.HasSuffix(e.Name(), segment.TornSuffix) || strings.HasSuffix(e.Name(), asideSuffix):
 			v.found(path, "kept by an earlier recovery: records that were incomplete or out of place")
-		}
-		if u, ok := parseUnresolved(e.Name()); ok {
-			v.found(path, "%s", u)
 		}
 		if damaged := new(CorruptError); errors.As(err, &damaged) {
 			v.found(path, "%s", damaged.Reason)
@@ -200,7 +202,29 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 			return 0, err
 		}
 	}
+	v.integrity(dir, loadIntegrity(entries))
 	return end, v.segmentList(dir)
+}
+
+// integrity reports what a partition's markers say, as health does. It leaves out the ranges whose
+// corrupt batches it has just read.
+func (v *verifier) integrity(dir string, s integrity.State) {
+	for _, r := range s.Ranges {
+		if !slices.Contains(v.corruptAt, r.From) && !s.IsAccepted(r.Span) {
+			reason := fmt.Sprintf("the offsets %d to %d are missing here, until the broker repairs them from another replica", r.From, r.To-1)
+			v.report(Finding{Path: filepath.Join(dir, r.File), Pos: -1, Offset: r.From, Reason: reason, Loss: true})
+		}
+	}
+	for _, u := range s.Producers.Unresolved {
+		if !s.IsAccepted(u.Span) {
+			v.found(filepath.Join(dir, u.Name()), "%s", u)
+		}
+	}
+	for _, offset := range s.Losses {
+		if !s.IsAccepted(integrity.Span{From: offset, To: offset}) {
+			v.report(Finding{Path: dir, Pos: -1, Offset: offset, Reason: "acknowledged records may have been lost at this offset, and the log has continued", Loss: true})
+		}
+	}
 }
 
 // segmentList reports the segments that a partition's list names, and that are gone.
@@ -274,6 +298,7 @@ func (v *verifier) segment(path string, base int64, last bool) (next int64, err 
 		v.torn = b.Err != nil
 		if b.Err != nil {
 			v.report(Finding{Path: path, Pos: b.Pos, Offset: next, Reason: fmt.Sprintf("%s; %d bytes are unreadable", b.Err.Reason, b.Size), Loss: true})
+			v.corruptAt = append(v.corruptAt, next)
 			offsets.pass(b.Pos + b.Size)
 			times.damaged = true
 			return nil

@@ -40,7 +40,7 @@ func (t *Tier) snapshot(r Replica) *state.Replica {
 	return &state.Replica{
 		Lineage: log, Leads: r.Leads, Epoch: r.LeaderEpoch, HighWatermark: r.HighWatermark,
 		Decided: log.VerifiedStart(), First: log.StartOffset(), LocalStart: log.LocalStart(), End: log.End().Offset,
-		Damaged: len(log.Damage()) > 0, CompactedTo: log.CompactedTo(), Rewritten: marks.Compacted, Purged: marks.Purged,
+		Damaged: len(log.Integrity().Ranges) > 0, CompactedTo: log.CompactedTo(), Rewritten: marks.Compacted, Purged: marks.Purged,
 		Settings: state.Settings{
 			Enabled: c.Remote, CopyDisabled: c.CopyDisabled, Delete: c.CleanupDelete, Compact: c.CleanupCompact, Grace: t.grace(),
 			Total: state.Retention{Bytes: c.RetentionBytes, Age: c.Retention}, Local: state.Retention{Bytes: c.LocalRetentionBytes, Age: c.LocalRetention},

@@ -29,7 +29,7 @@ var mutants = []mutant{
 	{
 		name: "a follower cuts its log to its high watermark (KIP-101)", file: "internal/replica/become.go",
 		old: "		err = p.prepareFollower(log, target)\n",
-		new: "		if !p.whole {\n			err = log.TruncateTo(p.HighWatermark())\n			p.cut(log, false)\n		}\n",
+		new: "		if !log.Integrity().Role.Begun {\n			err = log.TruncateTo(p.HighWatermark())\n			p.cut(log, false)\n		}\n",
 	},
 	{
 		name: "a follower cuts its log to where the leader's epoch ends, and not where its own does (KIP-279)", file: epochFile,
@@ -182,14 +182,14 @@ var mutants = []mutant{
 		new: "if d.mu.missing = points; false {",
 	},
 	{
-		name: "a replica whose directory has vanished leads with an empty log", file: "internal/replica/vanished.go", tests: "test/sim",
-		old: "if !p.vanished || p.mu.log != nil",
-		new: "if !p.vanished || p.vanished || p.mu.log != nil",
+		name: "a replica whose directory has vanished leads with an empty log", file: "internal/replica/missing_directory.go", tests: "test/sim",
+		old: "if !p.placed.Recreated || p.mu.log != nil",
+		new: "if !p.placed.Recreated || p.placed.Recreated || p.mu.log != nil",
 	},
 	{
-		name: "an in-sync follower drops what lies behind a damaged record", file: "internal/replica/become.go",
-		old: "if slices.Contains(target.ISR, p.set.nodeID) || slices.Contains(target.ELR, p.set.nodeID) {",
-		new: "if slices.Contains(target.ISR, -1) {",
+		name: "an in-sync follower drops what lies behind a damaged record", file: "internal/replica/state/remedy.go", tests: "internal/replica",
+		old: "if !s.Electable && (",
+		new: "if true && (",
 	},
 	{
 		name: "two changes of a partition in one request, with one answer", file: "internal/broker/report/isr.go",

@@ -30,14 +30,14 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a checkpoint erases the evidence of a lost tail", file: "internal/storage/journal_evidence.go",
-		old:    "lost && l.lossUnmarked.Load() {",
-		new:    "lost && l.lossUnmarked.Load() && false {",
+		old:    "if l.hasUnsavedLoss() {",
+		new:    "if l.hasUnsavedLoss() && false {",
 		script: "checkpoint-before-loss-is-marked.txt",
 	},
 	{
 		name: "the journal is emptied before leader epochs are saved", file: "internal/storage/journal_evidence.go",
-		old:    "if !journaled || l.doubted",
-		new:    "if true || !journaled || l.doubted",
+		old:    "if !journaled || l.Integrity()",
+		new:    "if true || !journaled || l.Integrity()",
 		script: "second-start-after-new-epoch.txt",
 	},
 	{
@@ -65,21 +65,21 @@ var scriptMutants = []mutant{
 		script: "adopt-over-journal.txt",
 	},
 	{
-		name: "a repair fails on an unreadable journal", file: "internal/storage/repair.go",
+		name: "a repair fails on an unreadable journal", file: "internal/storage/offline_repair.go",
 		old:    "d.replayJournal(true)",
 		new:    "d.replayJournal(false)",
 		script: "unreadable-journal.txt",
 	},
 	{
-		name: "a repair takes the first segment of a tiered log for its start", file: "internal/storage/repair.go",
+		name: "a repair takes the first segment of a tiered log for its start", file: "internal/storage/offline_repair.go",
 		old:    "o.CleanedTo = compacted[tp]",
 		new:    "o.CleanedTo, o.LocalOnly = compacted[tp], true",
 		script: "repair-tiered-log.txt",
 	},
 	{
 		name: "a directory that could not be recovered is closed cleanly", file: "internal/storage/dir.go",
-		old:    "if d.unrecovered ||",
-		new:    "if d.unrecovered && false ||",
+		old:    "(loaded || d.clean &&",
+		new:    "(loaded || true &&",
 		script: "stop-before-recovery.txt",
 	},
 	{
@@ -113,21 +113,21 @@ var scriptMutants = []mutant{
 		script: "elr-off-during-recovery.txt",
 	},
 	{
-		name: "a restart forgets that a lone replica has lost its tail", file: "internal/replica/become.go",
-		old:    "LostTail(p.foundIncomplete.Load())",
-		new:    "LostTail(p.foundIncomplete.Load() && false)",
+		name: "a restart forgets that a lone replica has lost its tail", file: "internal/storage/producer_gaps.go",
+		old:    "marked := l.Integrity().LacksTail &&",
+		new:    "marked := false &&",
 		script: "lone-replica-restarts-after-lost-marker.txt",
 	},
 	{
-		name: "a lone replica leads before its unresolved transactions are saved", file: "internal/storage/unresolved.go",
-		old:    "\treturn l.addUnresolved(nil)\n",
-		new:    "\tif err := l.addUnresolved(nil); false {\n\t\treturn err\n\t}\n\treturn nil\n",
+		name: "a lone replica leads before its unresolved transactions are saved", file: "internal/storage/producer_gaps.go",
+		old:    "return l.saveIntegrity(integrity.ProducersPart)",
+		new:    "return l.saveIntegrity(integrity.NoPart)",
 		script: "lost-marker-without-room.txt",
 	},
 	{
 		name: "a second attempt to lead skips the check for lost markers", file: "internal/replica/become.go",
-		old:    "\tif err == nil {\n\t\tp.whole = true",
-		new:    "\tif err == nil || true {\n\t\tp.whole = true",
+		old:    "\tif err == nil {\n\t\tlog.BeginRole",
+		new:    "\tif err == nil || true {\n\t\tlog.BeginRole",
 		script: "lone-tiered-replica-loses-marker.txt",
 	},
 	{
@@ -204,8 +204,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a log is moved before its lost tail is marked", file: "internal/storage/move.go",
-		old:    "lost && l.lossUnmarked.Load() {",
-		new:    "lost && l.lossUnmarked.Load() && false {",
+		old:    "if l.hasUnsavedLoss() {",
+		new:    "if l.hasUnsavedLoss() && false {",
 		script: "moved-before-loss-is-marked.txt",
 	},
 	{
@@ -441,5 +441,23 @@ var scriptMutants = []mutant{
 		old:    "d.noteLeftOut(tp)",
 		new:    "",
 		script: "creation-fails-then-restart.txt",
+	},
+	{
+		name: "a follower's CRC failure stays with the follower", file: "internal/replica/following.go",
+		old:    "g.requestVerification(ctx, told.Offset, len(rp.RecordBatches), err)",
+		new:    "errors.Join(err)",
+		script: "corrupt-replicas-lagging.txt",
+	},
+	{
+		name: "a follower truncates at its own gap", file: "internal/replica/state/remedy.go",
+		old:    "s.JustOpened && !s.CanWithdraw &&",
+		new:    "s.JustOpened &&",
+		script: "corrupt-replicas-only-copy.txt",
+	},
+	{
+		name: "health does not report a range", file: "internal/node/status/health.go",
+		old:    "range known.Reported(start) {",
+		new:    "range known.Reported(start)[:0] {",
+		script: "lone-replica-is-corrupt.txt",
 	},
 }

@@ -100,8 +100,8 @@ var systemMutants = []mutant{
 		new: "c.Blank = true || open",
 	},
 	{
-		name: "the store has incomplete producer snapshots of compacted topics", file: "internal/storage/export.go",
-		old: "state.Complete(l.mu.producers.State, aborted, end)",
+		name: "the store has incomplete producer snapshots of compacted topics", file: "internal/storage/producer_snapshots.go",
+		old: "state.Complete(l.mu.producers, aborted, end)",
 		new: "_ = aborted",
 	},
 	{

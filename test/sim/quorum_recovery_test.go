@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,6 +16,7 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/node/bootstrap"
+	"ottla/internal/storage"
 )
 
 // recoverQuorum does what `ottla quorum recover` does on a node that is down.
@@ -50,9 +50,15 @@ func (n *node) startNow() {
 // forgetQuorum follows the advice to a controller that must not vote: it keeps its partitions, and
 // gets a new directory id.
 func (n *node) forgetQuorum() {
-	meta, err := vfs.ReadFile(n.fs, "/data/meta.properties")
-	meta = regexp.MustCompile("directory.id=.*\n").ReplaceAll(meta, nil)
-	if err := errors.Join(err, vfs.WriteFileAtomic(n.fs, "/data/meta.properties", meta), n.fs.RemoveAll(metadataDir)); err != nil {
+	dir, err := storage.OpenStopped(n.fs, "/data")
+	if err != nil {
+		n.w.t.Fatal(err)
+	}
+	change, err := dir.ForgetVote()
+	if err == nil {
+		err = change.Apply()
+	}
+	if err := errors.Join(err, dir.Close()); err != nil {
 		n.w.t.Fatal(err)
 	}
 	n.formatNew = []string{"/data"}

@@ -13,7 +13,9 @@
 //
 // Abstractions: commits and ISR changes are single steps, with the guarantees that
 // durable_offset.pml and alter_partition.pml check. Any record that no commit relies on may be
-// unsynced. A missing log is an empty, incomplete one. Logs start at offset 0.
+// unsynced. A missing log is an empty, incomplete one. Logs start at offset 0. A corrupt follower
+// is repaired in place, or truncates, before it joins the ISR; withdrawal.pml has one that is in
+// the ISR with its corruption.
 
 #include "include/spec.pml"
 
@@ -39,7 +41,7 @@ REACH(OutsiderWins)
 
 CHECK(lost_tail, "-DFAULT=LOST_TAIL -DEPOCHS=3 -DREPORTED=1")
 // A log that has lost records is marked, and the mark outlasts restarts.
-RULE(LossIsRemembered, "replica.Partition.checkComplete")
+RULE(LossIsRemembered, "storage.Log.CheckComplete")
 // An incomplete member does not count as intact.
 RULE(IntactFirst, "controller.ballot.winner")
 // A report counts only while the process that sent it is registered.
@@ -53,9 +55,9 @@ CHECK(bad_epoch, "-DFAULT=BAD_EPOCH -DEPOCHS=3 -DREPORTED=2")
 // A report leaves out a last batch whose epoch nothing confirms.
 RULE(DoubtedNotReported, "replica.Partition.logEnd")
 // A follower that is not a member truncates that batch, which could hide a divergence.
-RULE(DoubtedTruncated, "replica.Partition.cutAtDamage")
+RULE(DoubtedTruncated, "replica.Partition.prepareFollower")
 // The replica with the corrupt epoch is not a member, and does not lead. Those keep the batch.
-ASSUME(BadEpochOnOutsider, "replica.Partition.cutAtDamage")
+ASSUME(BadEpochOnOutsider, "replica.Partition.prepareFollower")
 
 CHECK(min_isr_1, "-DFAULT=LOST_TAIL -DEPOCHS=3 -DREPORTED=2 -DMIN_ISR=1")
 // The controller's own decisions leave two members.
@@ -133,6 +135,7 @@ inline beginEpoch() {
 #define synced(r) (leo[r] - (on(DoubtedNotSynced) && r != leader && has(doubted, r)))
 #define hasNext(r) (!has(isr, r) || synced(r) > promisedEnd && matches(r, leader))
 #define losesTail (!faulted && (FAULT == LOST_TAIL || FAULT == SILENT_LOSS))
+#define mayRepair(o) (isFollower && (at(me, o) & CORRUPT) && matches(me, leader) && promised[o])
 #define mayCorrupt(o) (!faulted && FAULT == BAD_BATCH && leo[me] > o)
 
 active [3] proctype broker() {
@@ -141,6 +144,8 @@ active [3] proctype broker() {
   :: d_step { leader == me && leo[me] < RECORDS -> append(me, epoch); endDoubt() }
   :: d_step { isFollower && (mustCut || !matches(me, leader)) -> dropLast(me); endDoubt() }
   :: d_step { isFollower && !mustCut && matches(me, leader) -> endDoubt() } // an empty response
+  :: d_step { mayRepair(0) -> at(me, 0) = at(leader, 0) }
+  :: d_step { mayRepair(1) -> at(me, 1) = at(leader, 1) }
   :: d_step {
       isFollower && !mustCut && matches(me, leader) && leo[me] < leo[leader] ->
       append(me, at(leader, leo[me]));

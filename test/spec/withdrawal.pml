@@ -11,33 +11,35 @@
 //
 // Abstractions: the two other replicas and the leader read the metadata at once. Appends are
 // synced. A corrupt replica may withdraw for any cause, and the controller may grant any request.
+// With one record, nothing follows the range for another replica to have to show.
 // A leader recovery elects any member that is not incomplete. compaction.pml has compacted logs.
 
 #include "include/spec.pml"
 
 CHECK(one_corruption, "-DRECORDS=1 -DEPOCHS=4")
 // A replica in the ISR or the ELR does not truncate at a corruption.
-RULE(ElectableKeepsLog, "replica.Partition.prepareFollower")
+RULE(ElectableKeepsLog, "replica/state.ChooseRemedy")
 // A withdrawal begins a leader epoch, so the replica does not truncate in one that it fetched in.
 RULE(WithdrawalBeginsEpoch, "controller.turn.withdrawReplica")
 // The log is marked as incomplete before it is truncated.
-RULE(MarkedBeforeTruncation, "replica.Partition.cutAtDamage")
+RULE(MarkedBeforeTruncation, "replica.Partition.prepareFollower")
 // A follower joins only by a fetch of this leader epoch.
 RULE(JoinNeedsFetch, "replica/state.Partition.Expand")
 // That holds also for a follower that was in the ISR when the epoch began.
 RULE(RejoinNeedsFetch, "replica/state.Partition.Expand")
 // Only a record below the replica's own high watermark is repaired in place.
-RULE(RepairCommittedOnly, "storage.Log.Mend")
+RULE(RepairCommittedOnly, "storage.segmentRepair.prepare")
 // The source serves the repair as it serves a consumer, below its high watermark.
-RULE(SourceCommittedOnly, "replica.mender.fetchAgainFrom")
+RULE(SourceCommittedOnly, "replica/repair.sources.fetch")
 // A follower is not served past a record that awaits its repair.
-RULE(NoFetchPastGap, "replica.Partition.limitAtAwaitedGap")
+RULE(NoFetchPastGap, "replica.Partition.limitAtMissing")
 // A leader skips a committed record only if every follower is known to lack it.
-RULE(SkipOnlyIfNobodyHas, "replica.Partition.followerBlocked")
+RULE(SkipOnlyIfNobodyHas, "replica/repair.sources.first")
 // For an uncommitted record it withdraws instead: a follower may have it without having said so.
-RULE(UncommittedWithdraws, "replica.Partition.followerBlocked")
+RULE(UncommittedWithdraws, "replica/state.ChooseRemedy")
 REACH(RepairedInPlace)
 REACH(RejoinsAfterTruncation)
+REACH(RejoinsWhileCorrupt)
 
 #include "include/controller.pml"
 #include "include/log.pml"
@@ -55,7 +57,7 @@ byte inSyncFirst; // they were in the ISR when it began
 
 // The state of BAD.
 bool faulted, corrupt, incomplete;
-bool cutDue;        // it has withdrawn or restarted since it last prepared its log for a role
+bool cutDue;        // it has withdrawn since it last prepared its log for a role
 bool requested;     // a withdrawal of the current leader epoch is on its way
 bool upToDate = true; // it has seen the current leader epoch
 
@@ -74,23 +76,16 @@ inline beginEpoch(sameLeader) {
 
 #define nobodyHas (with(known, leader) == ALL && reported == 0)
 
-// A follower's fetch has met the corrupt record at the leader.
-inline blocked() {
-  if
-  :: off(NoFetchPastGap) -> append(me, at(leader, 0) | GAP)
-  :: else ->
-    when((has(passed, leader) || off(UncommittedWithdraws)) &&
-      (nobodyHas || off(SkipOnlyIfNobodyHas)),
-      assert(at(1, 0) != at(BAD, 0) && at(2, 0) != at(BAD, 0))) // readers skip it from now on
-  fi
-}
+#define mayGiveUp (leaderServes && leader == BAD && corrupt && \
+  (has(passed, leader) || off(UncommittedWithdraws)) && (nobodyHas || off(SkipOnlyIfNobodyHas)))
 
 inline fetch() {
   known = with(known, me);
   fetched = with(fetched, me);
   reported = without(reported, me) | leo[me] << me;
   if
-  :: leo[me] < leo[leader] && leader == BAD && corrupt -> blocked()
+  :: leo[me] < leo[leader] && leader == BAD && corrupt ->
+    when(off(NoFetchPastGap), append(me, at(leader, 0) | GAP))
   :: leo[me] < leo[leader] && !(leader == BAD && corrupt) -> append(me, at(leader, 0))
   :: else
   fi;
@@ -123,7 +118,8 @@ active [3] proctype broker() {
       leaderServes && has(known & ~isr, me) && (has(reported, me) || !isRequired) &&
       (has(fetched | inSyncFirst, me) || off(JoinNeedsFetch)) ->
       setISR(with(isr, me), NOBODY, BY_LEADER);
-      reached(RejoinsAfterTruncation, me == BAD && incomplete && !corrupt && promisedEnd > 0)
+      reached(RejoinsAfterTruncation, me == BAD && incomplete && !corrupt && promisedEnd > 0);
+      reached(RejoinsWhileCorrupt, me == BAD && incomplete && corrupt)
     }
   :: d_step { has(isr, me) -> fence(me) }
   :: d_step { epoch < EPOCHS && isCleanCandidate(me) -> electClean(me); beginEpoch(false) }
@@ -139,7 +135,7 @@ active [3] proctype broker() {
       fetched = without(fetched, me);
       inSyncFirst = without(inSyncFirst, me);
       when(me == BAD,
-        upToDate = false; requested = false; cutDue = corrupt; incomplete = incomplete || corrupt)
+        upToDate = false; requested = false; cutDue = false; incomplete = incomplete || corrupt)
     }
   od
 }
@@ -167,6 +163,7 @@ inline repairFrom(source) {
 active proctype badReplica() {
   do
   :: d_step { !faulted && leo[BAD] > 0 -> faulted = true; corrupt = true }
+  :: d_step { mayGiveUp -> assert(at(1, 0) != at(BAD, 0) && at(2, 0) != at(BAD, 0)) } // readers skip it
   :: d_step { repairFrom(1) }
   :: d_step { repairFrom(2) }
   :: d_step { corrupt -> cutDue = true; requested = upToDate }

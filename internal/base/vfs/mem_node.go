@@ -273,3 +273,25 @@ func (c clones) entries(entries map[string]*node) map[string]*node {
 	}
 	return entries
 }
+
+// Flip inverts the bits of mask in one byte of a file, as a failing disk does: no hook sees it, and
+// no crash undoes it.
+func (m *Mem) Flip(name string, off int64, mask byte) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n, err := m.lookupLocked(split(name))
+	if err == nil && (off < 0 || off >= int64(len(n.data))) {
+		err = fs.ErrInvalid
+	}
+	if err != nil {
+		return m.fail(OpWrite, name, err)
+	}
+	n.data[off] ^= mask
+	for _, old := range []map[int64][]byte{n.saved, n.dropped} {
+		if b := old[off/sectorSize]; off%sectorSize < int64(len(b)) {
+			old[off/sectorSize] = slices.Clone(b)
+			old[off/sectorSize][off%sectorSize] ^= mask
+		}
+	}
+	return nil
+}

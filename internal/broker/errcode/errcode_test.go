@@ -65,9 +65,9 @@ var errorCodes = []struct {
 	{"storage.UnexpectedOffsetError", &storage.UnexpectedOffsetError{}, kerr.UnknownServerError}, // followers' own; no client causes it
 	{"storage.TooLargeError", &storage.TooLargeError{}, kerr.RecordListTooLarge},
 	{"storage.ErrProducersLoading", storage.ErrProducersLoading, kerr.NotLeaderForPartition},
-	{"storage.LostMarkerError", &storage.LostMarkerError{}, kerr.UnknownServerError},          // the partition aborts the transaction, and appends again
-	{"storage.ErrCompactedApart", storage.ErrCompactedApart, kerr.UnknownServerError},         // of a repair; no client causes it
-	{"storage.ErrBeforeFirstSegment", storage.ErrBeforeFirstSegment, kerr.UnknownServerError}, // likewise
+	{"storage.LostMarkerError", &storage.LostMarkerError{}, kerr.UnknownServerError},  // the partition aborts the transaction, and appends again
+	{"storage.ErrCompactedApart", storage.ErrCompactedApart, kerr.UnknownServerError}, // of a repair; no client causes it
+	{"storage.NoCopyError", &storage.NoCopyError{}, kerr.UnknownServerError},          // likewise
 
 	{"record.CorruptError", &record.CorruptError{}, kerr.CorruptMessage},
 	{"record.InvalidRecordError", &record.InvalidRecordError{}, kerr.InvalidRecord},

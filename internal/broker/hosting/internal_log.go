@@ -69,7 +69,7 @@ func (l internalLog) Read(offset int64, maxBytes int, buf []byte) ([]byte, error
 	}
 	defer r.Slice.Release()
 	buf = slices.Grow(buf[:0], r.Slice.Size())[:r.Slice.Size()]
-	n, err := r.Slice.ReadInto(buf)
+	n, err := l.ReadIntact(&r.Slice, buf)
 	return buf[:n], err
 }
 

@@ -1,6 +1,7 @@
 package hosting
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -74,9 +75,9 @@ func (l queueLog) Read(offset int64, maxBytes int, committed bool) ([]byte, []st
 	}
 	defer r.Slice.Release()
 	data := make([]byte, r.Slice.Size())
-	n, err := r.Slice.ReadInto(data)
+	n, err := l.ReadIntact(&r.Slice, data)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, cmp.Or(l.Leads(), err)
 	}
 	return data[:n], r.Aborted, l.Leads() // else the bytes may be those of the next leader
 }

@@ -272,7 +272,7 @@ func (l *SchemasLog) FetchHere(ctx context.Context, from registry.Position, wait
 		return registry.Fetched{}, awaitNews(ctx, part, epoch, from.Offset, wait)
 	}
 	f.Batches = make([]byte, r.Slice.Size())
-	_, err = r.Slice.ReadInto(f.Batches)
+	_, err = part.ReadIntact(&r.Slice, f.Batches)
 	return f, err
 }
 

@@ -148,11 +148,9 @@ func (s *Set) CordonedIDs() (ids []uuid.UUID) {
 
 // A Shutdown says in which state a node leaves its log directories.
 type Shutdown struct {
-	// Recovered says that the logs were opened, so the directories are marked as cleanly shut down.
-	// Otherwise they stay as they were found.
-	Recovered bool
-	// BrokerEpoch goes into that mark. It is -1 for a broker that never registered. That one
-	// appended nothing, so the mark of its predecessor still counts.
+	// BrokerEpoch goes into the mark of a clean shutdown, where [storage.Dir.Close] leaves one. It
+	// is -1 for a broker that never registered. That one appended nothing, so the mark of its
+	// predecessor still counts.
 	BrokerEpoch int64
 	// MetadataClosed is closed when the metadata log has been; nil if it was never opened.
 	MetadataClosed <-chan struct{}
@@ -175,19 +173,19 @@ func (s *Set) Close(how Shutdown) error {
 }
 
 func (s *Set) close(d *storage.Dir, how Shutdown) error {
-	clean, epoch := d.Clean() || how.Recovered, d.CleanShutdownEpoch()
-	if how.Recovered && how.BrokerEpoch >= 0 {
+	epoch := d.CleanShutdownEpoch()
+	if how.BrokerEpoch >= 0 {
 		epoch = how.BrokerEpoch
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), CloseTimeout)
 	defer cancel()
 	if how.MetadataClosed == nil || d != s.Metadata() {
-		return d.Close(ctx, epoch, clean)
+		return d.Close(ctx, epoch, true)
 	}
 	closed := make(chan error, 1)
 	go func() {
 		<-how.MetadataClosed // or another process might take the directory while the metadata log is still written to
-		closed <- d.Close(ctx, epoch, clean)
+		closed <- d.Close(ctx, epoch, true)
 	}()
 	select {
 	case err := <-closed:

@@ -27,6 +27,7 @@ import (
 	"ottla/internal/quorum"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
+	"ottla/internal/storage/integrity"
 )
 
 // lookInterval is how often a node checks itself if nobody asks. So it knows since
@@ -149,9 +150,7 @@ func (r *Reporter) facts() health.Facts {
 	if f.State == lifecycle.StateRunning.String() { // before, there may be no replicas
 		f.Behind, f.Sickness = r.behind(img), r.sickness()
 		f.Stalled, f.Mirrors = r.stalled(img, time.Now()), r.mirrors()
-		for _, p := range r.Replicas.ElectedIncomplete() {
-			f.ElectedIncomplete = append(f.ElectedIncomplete, health.Partition{Topic: p.Topic(), ID: p.ID()})
-		}
+		f.Corrupt, f.ElectedIncomplete = r.integrity()
 		if late := r.late.Load(); late != nil {
 			f.Late = *late
 		}
@@ -223,6 +222,23 @@ func (r *Reporter) stalled(img *metadata.Image, now time.Time) (out []health.Par
 	r.unstable = seen
 	slices.SortFunc(out, func(x, y health.Partition) int { return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.ID, y.ID)) })
 	return out
+}
+
+// integrity returns what the integrity of this broker's replicas says: their ranges, and those that
+// may have lost acknowledged records.
+func (r *Reporter) integrity() (ranges []health.CorruptRange, lossy []health.Partition) {
+	for p := range r.Replicas.Partitions {
+		known, start := p.Integrity(), p.LogStartOffset()
+		for _, found := range known.Reported(start) {
+			ranges = append(ranges, health.CorruptRange{Path: p.Path(), From: found.From, To: found.To, Lost: found.Status == integrity.Lost})
+		}
+		if known.MayHaveLostAcknowledged(start) {
+			lossy = append(lossy, health.Partition{Topic: p.Topic(), ID: p.ID()})
+		}
+	}
+	slices.SortStableFunc(ranges, func(x, y health.CorruptRange) int { return cmp.Compare(x.Path, y.Path) })
+	slices.SortFunc(lossy, func(x, y health.Partition) int { return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.ID, y.ID)) })
+	return ranges, lossy
 }
 
 // copyingMirror returns the mirror that keeps a partition read-only, or nil.

@@ -47,6 +47,7 @@ const (
 	LittleSpace      Kind = "little_space"
 	RemoteStorage    Kind = "remote_storage"
 	Truncated        Kind = "committed_records_truncated"
+	CorruptRecords   Kind = "corrupt_records"
 	SetAside         Kind = "set_aside"
 	HangingTxn       Kind = "hanging_transactions"
 	GroupStuck       Kind = "group_stuck"
@@ -65,7 +66,7 @@ const (
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
-var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, Truncated, NotInService, BrokerFenced, BrokerSick,
+var Kinds = []Kind{NodeFailed, NoController, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, UnderReplicated, SchemaRegistry, LittleSpace, RemoteStorage, CertExpiry, SetAside, HangingTxn,
 	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, OutsideFaultModel}
 
@@ -127,9 +128,11 @@ type Facts struct {
 	// Stalled are partitions led by this node's broker in which a transaction has been open for
 	// longer than any may be.
 	Stalled []Partition
-	// ElectedIncomplete are partitions whose replica on this node's broker was recently elected
-	// although it had lost records.
+	// ElectedIncomplete are partitions whose replica on this node's broker was elected although it
+	// had lost records.
 	ElectedIncomplete []Partition
+	// Corrupt are the ranges of the replicas on this node's broker, sorted by path.
+	Corrupt []CorruptRange
 	// Remote is why this broker's old segments do not get to remote storage; nil if they do, or
 	// need not. Waiting are the bytes of those that should be there.
 	Remote  error
@@ -203,7 +206,7 @@ const NobodyLeads = "No active controller answers"
 
 // Problems lists what is wrong by what a node knows, the worst first. Since is left to a [Diary].
 func Problems(f Facts) []Problem {
-	problems := slices.Concat(f.ofNode(), f.ofCluster(), f.ofMirrors(), f.Sickness.problems(f.Node))
+	problems := slices.Concat(f.ofNode(), f.ofCorruptRanges(), f.ofCluster(), f.ofMirrors(), f.Sickness.problems(f.Node))
 	slices.SortStableFunc(problems, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)))
 	})

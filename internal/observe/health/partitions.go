@@ -88,7 +88,8 @@ var partitionTexts = map[Kind]struct{ how, means string }{
 		"`ottla txn hanging` shows the transactions that no coordinator knows; --abort aborts them. " +
 		"If it shows none, a transaction marker was lost: the leader's log names the unresolved transactions, and what to do."},
 	IncompleteLeader: {"possibly missing acknowledged records", "The replica of %s had lost records, and was elected since no better one was known. " +
-		"Or it had lost a transaction marker, and aborted that transaction. The broker's log names the offsets. Check its disk. This is reported for a day."},
+		"Or it had lost a transaction marker, and aborted that transaction. The broker's log names the offsets. Check its disk. " +
+		"This is reported until retention has passed them, or `ottla log accept-loss` on the partition's directory accepts the loss."},
 	UnderReplicated: {"under-replicated", "Not all replicas of %s are in sync. If another broker stops, they may refuse writes or go offline."},
 }
 

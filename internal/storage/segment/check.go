@@ -8,8 +8,8 @@ import (
 
 // What rots on the disk is found before it is served: the first reader after a start has the part
 // that it reads checked, and somebody may check the whole segment now and then. Rotten batches stay
-// in the file; readers pass over them. Nothing is written down: after a restart the rot is found
-// again.
+// in the file; readers pass over them. The log's integrity remembers them; after a restart the
+// first read finds their bytes again.
 
 // A rot is a stretch of a segment's file that holds no sound batch.
 type rot struct {

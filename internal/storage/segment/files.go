@@ -38,7 +38,7 @@ const (
 	// segment; package storage writes and reads it.
 	SnapshotSuffix = ".snapshot"
 	// TornSuffix marks corrupt batches that recovery took out of the middle of a .log file: see
-	// [KeptDamage]. It is ours; Apache ignores such files.
+	// [integrity.RangeName]. It is ours; Apache ignores such files.
 	TornSuffix = ".torn"
 )
 

@@ -216,13 +216,10 @@ func (w *ProducerWalker) passOver(pos int64) (b ProducerBatch, err error) {
 	return ProducerBatch{Gap: gap, MayHideMarker: record.MayHideEndTxn(head, next-pos)}, nil
 }
 
-// MayHideMarker reports whether the missing records may have included a transaction marker. Only
-// the bytes that recovery has kept of them can rule that out.
-func (d Damage) MayHideMarker(fsys vfs.FS) bool {
-	if d.Kept == "" {
-		return true
-	}
-	f, err := fsys.Open(d.Kept)
+// TornMayHideMarker reports whether the corrupt bytes in the file at path may have included a
+// transaction marker. An empty file, or one that cannot be read, rules nothing out.
+func TornMayHideMarker(fsys vfs.FS, path string) bool {
+	f, err := fsys.Open(path)
 	if err != nil {
 		return true
 	}

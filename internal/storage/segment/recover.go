@@ -8,10 +8,10 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
-	"strings"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 )
 
 // Recovery says how [Recover] opens a segment.
@@ -235,7 +235,7 @@ func (f Files) truncateFile(suffix string, size int64) error {
 }
 
 // takeOut writes the segment's file anew without the bad stretches, and returns its new size. They
-// go to files of their own, by whose names [KeptDamage] knows them. A crash leaves the old file or
+// go to files of their own, whose names have their offsets. A crash leaves the old file or
 // the new one. If the disk is full the file stays as it is.
 func (a *Active) takeOut(bad []rot) (size int64, err error) {
 	p, err := a.Pin()
@@ -267,7 +267,7 @@ func (a *Active) copyApart(log vfs.File, bad []rot, good string) (size int64, er
 	pos := int64(0)
 	for i := range bad {
 		b := &bad[i]
-		b.Kept = fmt.Sprintf("%s.%d-%d%s", a.Path(LogSuffix), b.From, b.To, TornSuffix)
+		b.Kept = a.tornPath(b.Damage)
 		if _, err := a.copyOut(b.Kept, log, *b); err != nil {
 			return 0, err
 		}
@@ -291,16 +291,16 @@ func (a *Active) leaveIn(bad []rot) error {
 	return nil
 }
 
-// KeptDamage returns the damage that recovery took out of a segment into the file at path. ok is
-// false if that is another file.
-func KeptDamage(path string) (d Damage, ok bool) {
-	_, suffix, ok := ParseName(filepath.Base(path))
-	if !ok || !strings.Contains(suffix, TornSuffix) { // most files are others, and Sscanf is slow
-		return d, false
-	}
-	_, err := fmt.Sscanf(suffix, LogSuffix+".%d-%d"+TornSuffix, &d.From, &d.To)
-	d.Kept, d.Reason = path, "an earlier start removed them"
-	return d, err == nil
+// tornPath returns the path of the file that keeps the bytes of corrupt batches.
+func (f Files) tornPath(d Damage) string {
+	return filepath.Join(f.Dir, integrity.RangeName(f.Base, integrity.Span{From: d.From, To: d.To}))
+}
+
+// KeepCorrupt copies the bytes [from, to) of the segment's file in, which held the batches of d,
+// into the file with TornSuffix that is named after d. It does not sync the directory.
+func (s *Segment) KeepCorrupt(in vfs.File, from, to int64, d Damage) error {
+	_, err := s.copyOut(s.tornPath(d), in, rot{from: from, to: to})
+	return err
 }
 
 // copyOut writes stretches of a file to a new one, syncs it, and returns its size. After an error

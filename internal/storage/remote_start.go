@@ -30,11 +30,11 @@ func (l *Log) StartBehind(past Past, offset int64) error {
 }
 
 // recollect reads what is known of a log's past, and writes the producers of then to files.
-func (l *Log) recollect(files segment.Files, past *Past) (*producers, []EpochStart, error) {
+func (l *Log) recollect(files segment.Files, past *Past) (*producerReplay, []EpochStart, error) {
 	if past == nil {
-		return newProducers(), nil, nil
+		return newReplay(), nil, nil
 	}
-	state, err := decodeProducers(past.Producers, time.Now().UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds())
+	state, err := replayFrom(past.Producers, time.Now().UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds())
 	if err != nil {
 		return nil, nil, err
 	}

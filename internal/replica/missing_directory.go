@@ -8,6 +8,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/storage/integrity"
 )
 
 // A replica has vanished if its records had been on the disk, and its directory is gone. So it is
@@ -17,6 +18,12 @@ import (
 // this one is out of the ELR, the controller is told that the replica's log directory is lost, so
 // that it elects others. Where all replicas have vanished, an administrator can have one lead all
 // the same.
+
+// These are the integrity of a replica whose log is not open yet. They are never changed.
+var (
+	placedAsFound   integrity.State
+	placedAsMissing = integrity.State{Recreated: true}
+)
 
 // errVanished says why a vanished replica does not lead.
 var errVanished = errors.New("the partition's directory is missing, or belongs to another topic, and other replicas may have its records: waiting until one of them leads " +
@@ -59,7 +66,7 @@ func (pl *placement) forgetMissing(tp topicpartition.ByName) {
 func (p *Partition) awaitsLeaderLocked() bool {
 	t, img := p.mu.target, p.set.Image()
 	alone := len(t.Replicas) < 2 && !p.config.Load().Log.Remote
-	if !p.vanished || p.mu.log != nil || alone || img.MetadataVersion() < protocol.DirectoriesSince {
+	if !p.placed.Recreated || p.mu.log != nil || alone || img.MetadataVersion() < protocol.DirectoriesSince {
 		return false
 	}
 	dir, _ := t.Directory(p.set.nodeID)

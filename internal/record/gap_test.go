@@ -1,22 +1,20 @@
-package replica
+package record
 
 import (
 	"slices"
 	"testing"
-
-	"ottla/internal/record"
 )
 
 func TestFindGap(t *testing.T) {
 	pairAt := func(offset int64) []byte {
-		b := record.NewBuilder(nil, record.BatchOptions{})
-		b.Append(record.Record{Key: []byte("a")})
-		b.Append(record.Record{Key: []byte("b")})
+		b := NewBuilder(nil, BatchOptions{})
+		b.Append(Record{Key: []byte("a")})
+		b.Append(Record{Key: []byte("b")})
 		raw := b.Bytes()
-		record.SetBaseOffset(raw, offset)
+		SetBaseOffset(raw, offset)
 		return raw
 	}
-	thinned, err := record.AppendRemainder(nil, pairAt(10), []bool{false, true}, record.NoTimestamp)
+	thinned, err := AppendRemainder(nil, pairAt(10), []bool{false, true}, NoTimestamp)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +30,7 @@ func TestFindGap(t *testing.T) {
 		"within one":                 {thinned, true},
 		"before an incomplete batch": {slices.Concat(pairAt(10), last[:len(last)-1]), false},
 	} {
-		if _, got := findGap(c.batches, 10); got != c.want {
+		if _, got := FindGap(c.batches, 10); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}

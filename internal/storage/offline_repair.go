@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"path/filepath"
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
@@ -19,21 +18,16 @@ import (
 // .torn files. So a broker of Apache's can take the directory over. No broker may use it
 // meanwhile: that is vfs.ErrLocked.
 func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) (err error) {
-	dir, found := filepath.Clean(path), []topicpartition.ByName(nil)
-	if _, err := fsys.Stat(filepath.Join(dir, metaPropertiesFile)); err != nil {
-		tp, ok := parsePartitionDir(filepath.Base(dir))
-		if _, err := fsys.Stat(filepath.Join(filepath.Dir(dir), metaPropertiesFile)); err != nil || !ok {
-			return fmt.Errorf("%s is not a log directory, as it has no meta.properties, nor a partition in one", path)
-		}
-		dir, found = filepath.Dir(dir), []topicpartition.ByName{tp}
-	}
-	lock, err := fsys.Lock(filepath.Join(dir, lockFile))
+	stopped, err := OpenStopped(fsys, path)
 	if err != nil {
-		return fmt.Errorf("log directory %s is in use (stop the broker): %w", dir, err)
+		return err
+	}
+	defer stopped.Close()
+	dir, found := stopped.dir, []topicpartition.ByName(nil)
+	if stopped.Partition != nil {
+		found = append(found, *stopped.Partition)
 	}
 	d := newDir(DirOptions{FS: fsys, Path: dir, Logger: logger})
-	d.lock = lock
-	defer d.lock.Close()
 	if found == nil {
 		entries, err := fsys.ReadDir(dir)
 		if err != nil {

@@ -1,0 +1,66 @@
+package storage
+
+import (
+	"slices"
+
+	"ottla/internal/storage/integrity"
+)
+
+// Missing records leave gaps in the producer state, see [integrity.ProducerGaps]. This file has
+// what a log does about them between two replays.
+
+// Unresolved returns the log's first transactions whose outcome is unknown; ok is false if there
+// are none.
+func (l *Log) Unresolved() (u integrity.UnresolvedTxns, ok bool) {
+	return l.Integrity().FirstUnresolved(l.StartOffset())
+}
+
+// InterruptTxnsOfLostTail makes the open transactions unresolved, if the log has lost records at
+// its end that were once whole on the disk. It is for a log without another replica, before its
+// first append: the markers may have been in the tail, and no coordinator sends them again.
+//
+// After an *ExhaustedError it must be called again before any append. A lost tail leaves no gap, so
+// only the marker of the transactions tells a later start where it was.
+func (l *Log) InterruptTxnsOfLostTail() error {
+	end := l.End().Offset
+	if _, open := l.FirstUnstable(end); !open {
+		return nil
+	}
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	// The mark may be all that is left of a loss which an earlier start has found.
+	marked := l.Integrity().LacksTail && !l.Integrity().Recreated
+	if _, lost := l.LostTo(); !lost && !marked {
+		if corrupt, err := l.active().TailMayHideMarker(end); err != nil || !corrupt {
+			return err
+		}
+	}
+	l.mu.Lock()
+	if first, ok := l.mu.producers.EndOpenTxns(); ok {
+		l.integrity.update(func(s *integrity.State) { s.InterruptAtEnd(first, end) })
+	}
+	l.mu.Unlock()
+	l.logUnresolved()
+	return l.saveIntegrity(integrity.ProducersPart)
+}
+
+func (l *Log) logUnresolved() {
+	if u, ok := l.Unresolved(); ok {
+		l.logger.Error("read_committed consumers are stopped at unresolved transactions", "offset", u.First, "reason", u.String())
+	}
+}
+
+// MissingAbortMarker returns the first offset of the first gap in which the marker of one of the
+// aborted transactions is missing; ok is false if none is. A consumer takes all records of the
+// producer for aborted until it meets the marker or the end of the response. So a response must end
+// at that offset.
+func (l *Log) MissingAbortMarker(aborted []AbortedTxn) (offset int64, ok bool) {
+	for _, r := range l.Integrity().Ranges {
+		if slices.ContainsFunc(aborted, func(a AbortedTxn) bool { return r.Overlaps(a.LastOffset, a.LastOffset+1) }) {
+			return r.From, true
+		}
+	}
+	return 0, false
+}

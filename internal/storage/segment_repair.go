@@ -1,0 +1,329 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
+	"ottla/internal/storage/producerstate"
+	"ottla/internal/storage/segment"
+)
+
+// A repair writes a new segment with the intact batches of an old one and those that a source
+// supplies, and swaps it in as a compaction does. Package replica/repair decides when, and finds
+// the sources.
+
+var (
+	// errNotYet says that a segment cannot be repaired before more of the log is committed and on
+	// the disk.
+	errNotYet = errors.New("the surrounding records are not committed yet")
+	// errEarlierGap says that the transactions of a segment cannot be followed yet.
+	errEarlierGap = errors.New("earlier records are missing too, and have to be repaired first")
+	// errBeforeFirstSegment says that a range has no segment to be repaired in.
+	errBeforeFirstSegment = errors.New("the records are before the first segment")
+
+	// ErrCompactedApart says that another replica's records cannot fill a range, because compaction
+	// has not removed the same from both logs. Only a new copy of the log repairs it.
+	ErrCompactedApart = errors.New("compaction has removed different tombstones or transactions on the two replicas")
+)
+
+// A RepairSource returns whole batches of the offsets [from, to), in order, beginning with the
+// first that there is. It returns none only if compaction has removed all. If no intact copy of the
+// record at offset from exists, the error is a *NoCopyError.
+type RepairSource func(from, to int64) ([]byte, error)
+
+// A NoCopyError says that no replica and no object store has the records before offset Next.
+type NoCopyError struct{ Next int64 }
+
+func (e *NoCopyError) Error() string {
+	return fmt.Sprintf("there is no intact copy of the records before offset %d", e.Next)
+}
+
+// FirstSegmentBase returns the base offset of the log's first segment.
+func (l *Log) FirstSegmentBase() int64 { return (*l.segments.Load())[0].Base }
+
+// RepairSegment replaces the segment in which a range begins by one that has all its records.
+// source is asked for each part of the segment that is missing or corrupt. What has no copy stays a
+// range, and the rest is repaired all the same. After another error of source, the segment stays as
+// it is. hw is the high watermark.
+func (l *Log) RepairSegment(r integrity.Range, hw int64, source RepairSource) error {
+	p := segmentRepair{l: l, source: source, cuts: l.cuts.Load()}
+	switch first := l.FirstSegmentBase(); {
+	case r.From < first && r.To <= first && r.To > l.StartOffset():
+		return errBeforeFirstSegment
+	case r.From < first: // it was deleted with its segment
+		return l.ForgetRange(r.Span)
+	}
+	if err := p.prepare(r.From, hw); err != nil {
+		return err
+	}
+	if !l.exchanging.TryLock() {
+		return errChanged
+	}
+	defer l.exchanging.Unlock()
+	if err := l.exchange([]*segment.Segment{p.old}, p.cuts, p.write); err != nil {
+		return err
+	}
+	return p.finish()
+}
+
+// A segmentRepair is one call of [Log.RepairSegment].
+type segmentRepair struct {
+	l      *Log
+	source RepairSource
+	cuts   int64 // see [Log.exchange]
+	old    *segment.Segment
+	next   int64 // the first offset after old
+	// lacksMarkers says that transaction markers may be missing from old, and so from its index.
+	lacksMarkers bool
+	holes        []integrity.Span // of which there is no copy, in order
+}
+
+// prepare finds the segment that holds offset, and seals it. The segment has to lie below the high
+// watermark and all open transactions, since the byte positions of those must not move.
+func (p *segmentRepair) prepare(offset, hw int64) error {
+	l := p.l
+	segments := *l.segments.Load()
+	if i := segmentAt(segments, offset); i >= 0 && segments[i].Active() != nil {
+		if err := l.sealUpTo(segments[i]); err != nil {
+			return err
+		}
+		segments = *l.segments.Load()
+	}
+	i := segmentAt(segments, offset)
+	if i < 0 { // retention may have deleted segments meanwhile
+		return errChanged
+	}
+	p.old, p.next = segments[i], l.nextOffset(segments, i)
+	limit := min(hw, l.RecoveryPoint())
+	l.mu.Lock()
+	// Not the unresolved transactions, which wait for this repair.
+	if first, ok := l.mu.producers.FirstUnstable(producerstate.Visibility{HighWatermark: hw}); ok {
+		limit = min(limit, first.Offset)
+	}
+	l.mu.Unlock()
+	if p.old.Active() != nil || p.next > limit {
+		return errNotYet
+	}
+	gaps, known := l.gapsIn(l.StartOffset(), p.next, nil), l.Integrity()
+	p.lacksMarkers = len(gaps) > 0 && gaps[len(gaps)-1].From >= p.old.Base
+	comesFirst := func(gap integrity.Span) bool {
+		r, ok := known.Find(gap)
+		return ok && gap.From < p.old.Base && !known.IsGivenUp(r)
+	}
+	if p.lacksMarkers && slices.ContainsFunc(gaps, comesFirst) {
+		return errEarlierGap
+	}
+	return nil
+}
+
+// sealUpTo begins a new segment if s takes the appends, and has those before it sealed.
+func (l *Log) sealUpTo(s *segment.Segment) error {
+	if err := l.lock(); err != nil {
+		return err
+	}
+	var err error
+	if l.active() == s.Active() {
+		_, err = l.roll(l.End().Offset, time.Now().UnixMilli())
+	}
+	l.unlock()
+	if err != nil {
+		return err
+	}
+	return l.Flush(l.End().Offset)
+}
+
+// write fills the new segment.
+func (p *segmentRepair) write(a *segment.Active) error {
+	err := p.copyBatches(a)
+	if err == nil && p.lacksMarkers {
+		err = p.indexTxns(a)
+	}
+	if err == nil && len(p.holes) > 0 { // the new segment would not show them
+		err = p.l.saveIntegrity(integrity.RangesPart)
+	}
+	if err == nil { // compaction has not seen the keys of what comes back; the exchange notes that first
+		p.l.compacted.Store(min(p.l.compacted.Load(), p.old.Base))
+	}
+	return err
+}
+
+// copyBatches appends the intact batches of the old segment to a, and fetches those between them.
+func (p *segmentRepair) copyBatches(a *segment.Active) error {
+	pin, err := p.old.Pin()
+	if err != nil {
+		return errors.Join(errChanged, err)
+	}
+	defer pin.Release()
+	for _, t := range p.old.Aborted() {
+		a.AddAborted(t)
+	}
+	due, duePos := p.old.Base, int64(0) // after the last intact batch
+	fill := func(to, pos int64) error {
+		if pos == duePos && !p.l.Integrity().Lacks(due, to) {
+			return nil // there is no gap, or compaction has left it
+		}
+		gap := integrity.Span{From: due, To: to}
+		if err := p.fetch(a, gap); err != nil || pos == duePos || !slices.Contains(p.holes, gap) {
+			return err
+		}
+		return p.l.judgeCompaction(p.old.KeepCorrupt(pin.File(), duePos, pos, segment.Damage{From: due, To: to}))
+	}
+	err = p.old.Dump(segment.Overlook(pin.File()), func(b segment.DumpedBatch) error {
+		if b.Err != nil {
+			return nil
+		}
+		if err := fill(b.Header.BaseOffset, b.Pos); err != nil {
+			return err
+		}
+		due, duePos = b.Header.NextOffset(), b.Pos+b.Size
+		_, err := a.Append(b.Bytes, b.Header)
+		return p.l.judgeCompaction(err)
+	})
+	if err != nil {
+		return err
+	}
+	return fill(p.next, p.old.Size())
+}
+
+// fetch appends to a what the source has of a gap.
+func (p *segmentRepair) fetch(a *segment.Active, gap integrity.Span) error {
+	for due := gap.From; max(due, p.l.StartOffset()) < gap.To; {
+		from := max(due, p.l.StartOffset())
+		b, err := p.source(from, gap.To)
+		if none, ok := errors.AsType[*NoCopyError](err); ok && none.Next > from && !p.isUnreadable() {
+			due = min(none.Next, gap.To)
+			p.addHole(integrity.Span{From: from, To: due})
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		headers, _, err := checkBatches(b, due)
+		if err != nil || len(headers) == 0 {
+			return err
+		}
+		if due = headers[len(headers)-1].NextOffset(); due > gap.To {
+			return &UnexpectedOffsetError{Got: due, Want: gap.To}
+		}
+		if _, err := a.Append(b, headers...); err != nil {
+			return p.l.judgeCompaction(err)
+		}
+	}
+	return nil
+}
+
+// isUnreadable reports whether the disk has failed to read the old segment. Its records are then
+// not given up, since the next read may succeed.
+func (p *segmentRepair) isUnreadable() bool {
+	return slices.ContainsFunc(p.l.Integrity().Ranges, func(r integrity.Range) bool {
+		return r.Kind == integrity.Unreadable && r.From == p.old.Base
+	})
+}
+
+// addHole reports records that the new segment will lack too.
+func (p *segmentRepair) addHole(hole integrity.Span) {
+	p.holes = append(p.holes, hole)
+	p.l.report(p.old, integrity.Range{
+		Span: hole, FoundBy: integrity.Verification, Reason: "no intact copy was found", File: integrity.RangeName(p.old.Base, hole),
+	})
+}
+
+// indexTxns completes the transaction index of the new segment: the entries may have been lost with
+// the records. The transactions that are open at a hole, or at a gap after the segment, become
+// unresolved.
+func (p *segmentRepair) indexTxns(a *segment.Active) error {
+	l := p.l
+	state, err := l.producersAt(a.Base)
+	if err != nil {
+		return err
+	}
+	mayNotHide := func(hole integrity.Span) bool {
+		r, ok := l.Integrity().Find(hole)
+		return ok && !l.mayHideMarker(r)
+	}
+	gaps := slices.Concat(slices.DeleteFunc(slices.Clone(p.holes), mayNotHide), l.gapsIn(p.next, p.next+1, nil))
+	replay := func(from, to int64) error {
+		if from >= to {
+			return nil
+		}
+		return state.replay(a.Segment, from, to)
+	}
+	if err := state.replayAround(gaps, a.Base, p.next, replay); err != nil || len(gaps) == 0 {
+		return err
+	}
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	l.integrity.update(func(s *integrity.State) { s.Producers.AddUnresolved(state.gaps.Unresolved...) })
+	return l.saveIntegrity(integrity.ProducersPart)
+}
+
+// finish rebuilds the producer state if it lacks batches that are back, and then forgets the
+// ranges. In this order an error leaves them to the next repair.
+func (p *segmentRepair) finish() error {
+	l := p.l
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	isReplaced := func(r integrity.Range) bool {
+		return r.From >= p.old.Base && r.From < p.next && !slices.Contains(p.holes, r.Span)
+	}
+	var filled []integrity.Span
+	for _, r := range l.Integrity().Ranges {
+		if isReplaced(r) {
+			filled = append(filled, r.Without(p.holes)...)
+		}
+	}
+	if gaps := l.Integrity().Producers; len(gaps.Unresolved) > 0 || gaps.HasSkipped(p.old.Base, p.next) {
+		if err := l.reloadProducers(filled); err != nil {
+			return err
+		}
+		l.snapshotProducers(l.End().Offset) // in place of those that were removed
+	}
+	l.integrity.update(func(s *integrity.State) { s.Forget(isReplaced) })
+	l.logger.Info("repaired corrupt records from an intact copy", "from", p.old.Base, "to", p.next, "rangesWithoutCopy", len(p.holes))
+	return l.saveIntegrity(integrity.NoPart)
+}
+
+// AdmitRepair decides whether batches, which a replica with the marks source has from offset from
+// on, may replace corrupt records. It is for the source of [Log.RepairSegment], during which no
+// compaction runs.
+//
+// It returns ErrCompactedApart in three cases. The source may have removed a tombstone or a marker
+// that this log still needs. This log may have removed the tombstone of a value that would return.
+// Or it may have forgotten that a transaction was aborted whose records would return.
+func (l *Log) AdmitRepair(from int64, source CompactionMarks, batches []byte) error {
+	if err := l.lock(); err != nil {
+		return err
+	}
+	defer l.unlock()
+	own, segments := l.CompactionMarks(), *l.segments.Load()
+	rewritten := own.Compacted > segments[max(0, segmentAt(segments, from))].Base
+	switch {
+	case source.Purged > from || own.Purged > from || rewritten && hasTransactional(batches):
+		return ErrCompactedApart
+	case source.Compacted <= from:
+		return nil
+	case source.Compacted > l.End().Offset: // the records that replaced the missing ones are yet to come
+		return errNotYet
+	}
+	return l.saveCompactionMarks(own.union(CompactionMarks{Compacted: source.Compacted}))
+}
+
+// hasTransactional reports whether whole batches include records of a transaction.
+func hasTransactional(batches []byte) bool {
+	for len(batches) > 0 {
+		h, err := record.ParseHeader(batches)
+		if err != nil || h.Attributes.Transactional() && !h.Attributes.Control() && h.Count > 0 {
+			return true
+		}
+		batches = batches[min(h.Size(), len(batches)):]
+	}
+	return false
+}
