@@ -18,8 +18,9 @@ import (
 // The log commands work on files, not on brokers.
 
 func (a *app) logs() *cobra.Command {
-	return group("log", "Offline tools for log directories: dump, verify, repair, adopt, discard, free, quarantine.",
-		a.logDump(), a.logVerify(), a.logRepair(), a.logAdopt(), a.logDiscard(), a.logFree(), a.logQuarantine())
+	return group("log", "Offline tools for log directories: dump, verify, repair, adopt, discard, free, quarantine, and the remedies for lost data.",
+		a.logDump(), a.logVerify(), a.logRepair(), a.logAdopt(), a.logDiscard(), a.logFree(), a.logQuarantine(),
+		a.logAcceptLoss(), a.logResetStart(), a.logForgetStore(), a.logRestoreMeta())
 }
 
 // A VerifyReport counts what was read in log directories, and lists what is wrong there.

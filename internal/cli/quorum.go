@@ -14,7 +14,8 @@ import (
 )
 
 func (a *app) quorum() *cobra.Command {
-	return group("quorum", "The controller quorum (KRaft metadata quorum): status, add, remove, recover.", a.quorumStatus(), a.quorumAdd(), a.quorumRemove(), a.quorumRecover())
+	return group("quorum", "The controller quorum (KRaft metadata quorum): status, add, remove, recover, forget-vote.",
+		a.quorumStatus(), a.quorumAdd(), a.quorumRemove(), a.quorumRecover(), a.quorumForgetVote())
 }
 
 var quorumListing = listing[admin.QuorumReplica]{
