@@ -11,6 +11,7 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
@@ -31,6 +32,7 @@ type committedSegment struct {
 	deleted bool                    // else it remains at the end of the run
 	open    []storage.ProducerState // the transactions in the snapshot at its base
 	batches []record.Header
+	known   integrity.State // what the replica reported as missing: a repair replaces such a segment
 }
 
 // A flippedFile names a file of a node, in whichever of its log directories.
@@ -108,6 +110,10 @@ func (r *run) sawSegment(node int32, disk *vfs.Mem, name string, deleted bool) {
 		h, _ := record.ParseHeader(batch) // it is intact
 		s.batches = append(s.batches, h)
 	}
+	files, _ := disk.ReadDir(dir)
+	for _, f := range files {
+		s.known.Load(f.Name())
+	}
 	r.history.update(func() { partitions[i].segments = append(partitions[i].segments, s) })
 }
 
@@ -173,7 +179,8 @@ func (s committedSegment) checkMarkers(p *partition, markers map[int64][]int64) 
 	}
 	for _, b := range s.batches {
 		for id, first := range open {
-			if i := slices.IndexFunc(markers[id], func(at int64) bool { return first < at && at < b.BaseOffset }); i >= 0 {
+			isMissed := func(at int64) bool { return first < at && at < b.BaseOffset && !s.known.Lacks(at, at+1) }
+			if i := slices.IndexFunc(markers[id], isMissed); i >= 0 {
 				return violationf("marker-missed", "node %d has the transaction from offset %d of %v open at offset %d, but its marker is at offset %d",
 					s.node, first, p, b.BaseOffset, markers[id][i])
 			}

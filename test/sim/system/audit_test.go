@@ -65,9 +65,15 @@ func (c *client) auditReplicas() {
 	if len(r.history.atRest) > 0 { // a leader that their faults have replaced has yet to truncate
 		c.awaitSettled()
 	}
+	if r.history.isBeyondBudget() && r.sleep(healthLag) {
+		r.noteLossReports()
+	}
 	r.seeRemainingSegments()
 	r.compareMetadataLogs()
 }
+
+// healthLag is how long a node may take to notice a problem of its disks.
+const healthLag = 11 * time.Second
 
 // leaveCheck has the audit call check once for each replica of a partition, while it leads.
 func (r *run) leaveCheck(p *partition, check func(*client)) {

@@ -15,9 +15,12 @@ import (
 // longAbsence is more than ottla.leader.recovery.timeout.ms and a broker's session together.
 const longAbsence = 40 * time.Second
 
+// oneSegment is the setting of a topic whose log does not roll in a test.
+const oneSegment = "segment=1000000"
+
 // withReplicatedTopic has the audit call crash with a producer and the partition of a new topic,
 // unless the cluster is too small, was damaged or has had no ELR. Then each replica is read.
-func withReplicatedTopic(r *run, s step, crash func(*producer, *partition)) {
+func withReplicatedTopic(r *run, s step, settings string, crash func(*producer, *partition)) {
 	r.leaveForRest(func() {
 		if r.brokers < 3 || r.budget.closed || get(r.history, func() bool { return r.history.damaged }) {
 			return
@@ -25,7 +28,7 @@ func withReplicatedTopic(r *run, s step, crash func(*producer, *partition)) {
 		w := r.newProducer(s)
 		defer w.close()
 		w.awaitSettled()
-		p := newTopic(r, strings.Fields(fmt.Sprintf("name=%s-%d replicas=1,2,3 segment=1000000", s.verb, w.number))).partition(0)
+		p := newTopic(r, strings.Fields(fmt.Sprintf("name=%s-%d replicas=1,2,3 %s", s.verb, w.number, settings))).partition(0)
 		w.awaitSettled()
 		crash(w, p)
 		for _, id := range w.awaitSettled()[p.partitionID].replicas {
@@ -56,7 +59,7 @@ func drawBlackout(d *draw) string {
 // writes again. The partition has "older" records of acks=all, and then some of acks=1. The power
 // fails right "after" a read or a trim of these.
 func blackout(r *run, s step) {
-	withReplicatedTopic(r, s, func(w *producer, p *partition) {
+	withReplicatedTopic(r, s, oneSegment, func(w *producer, p *partition) {
 		w.sendSingly(p, s.int("older"))
 		app, trims := r.newApplication(p), s.text("after") == "trim"
 		if !trims { // a reader would start the sync that the trim has to wait for
@@ -95,7 +98,7 @@ func drawLastDisk(d *draw) string {
 // and it is back long before them. No record may be lost. With min.insync.replicas=1 the partition
 // may wait for an administrator, who elects the best log.
 func loseLastDisk(r *run, s step) {
-	withReplicatedTopic(r, s, func(w *producer, p *partition) {
+	withReplicatedTopic(r, s, oneSegment, func(w *producer, p *partition) {
 		w.sendSingly(p, 20)
 		r.sleep(longAbsence) // until the journal cannot restore the tail
 		last, endFault := r.target(s), r.beginFault()

@@ -47,7 +47,9 @@ func (c *client) fetch(p *partition, offset int64, wait time.Duration) (fetched,
 	f := fetched{reading{leader: c.leaders[p], began: began, ended: time.Now(), logStart: got.LogStartOffset, from: offset, to: offset},
 		got.HighWatermark, got.LastStableOffset}
 	if err := c.decode(p, got, &f.reading); err != nil {
-		c.fail("altered", "node %d as leader of %v, from offset %d on: %v", f.leader, p, offset, err)
+		if !c.history.mayServeCorrupt(f.leader, err) {
+			c.fail("altered", "node %d as leader of %v, from offset %d on: %v", f.leader, p, offset, err)
+		}
 		return fetched{}, err
 	}
 	if p.mirrored != nil {
@@ -115,6 +117,7 @@ func (c *client) identify(p *partition, rec record.Record) (*entry, error) {
 
 func (c *client) noteReading(p *partition, r reading) {
 	c.history.update(func() { p.readings = append(p.readings, r) })
+	c.noteLossReports()
 }
 
 func drawConsume(d *draw) string {

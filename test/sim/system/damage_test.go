@@ -371,9 +371,11 @@ func (m *machine) lastFailure() error {
 }
 
 // partitionDir returns the directory of partition 0 of a topic, or "" if the node has none.
-func partitionDir(m *machine, topic string) string {
-	for _, dir := range m.logDirs() {
-		if _, err := m.disk.Stat(path.Join(dir, topic+"-0")); err == nil {
+func partitionDir(m *machine, topic string) string { return dirIn(m.disk, m.logDirs(), topic) }
+
+func dirIn(disk *vfs.Mem, logDirs []string, topic string) string {
+	for _, dir := range logDirs {
+		if _, err := disk.Stat(path.Join(dir, topic+"-0")); err == nil {
 			return path.Join(dir, topic+"-0")
 		}
 	}

@@ -32,6 +32,7 @@ type history struct {
 	lastVolatileLoss time.Time
 	damaged          bool          // a disk was
 	flipped          []flippedFile // by the operation corrupt
+	flippedLive      []int32       // nodes that may serve a corrupt batch, see flipBatch
 	// deletesInPlace is set once a rename may have found no room. A crash can then leave a part of
 	// a deleted replica under its name.
 	deletesInPlace bool
@@ -41,6 +42,7 @@ type history struct {
 	overdrawn                []string // the topics of that damage, see noteDamageTo
 	uncleanElection          bool     // see hasUncleanElection
 	warnings                 []string // in the logs of the nodes
+	lossReports              []string // the texts of the health problems that have reported a loss
 }
 
 type leadership struct {

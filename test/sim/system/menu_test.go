@@ -63,6 +63,7 @@ var menu = []operation{
 	{"sicken", clientOp, 1, "node is", drawSicken, sicken},
 	{"blackout", clientOp, 3, "node older after", drawBlackout, blackout},
 	{"last-disk", clientOp, 2, "node after", drawLastDisk, loseLastDisk},
+	{"corrupt-replicas", clientOp, 2, "how", drawCorruptReplicas, corruptReplicas},
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 	{"register", clientOp, 1, "node for every http", drawSchemaClient, registerSchemas},
 	{"read-schemas", clientOp, 1, "for every http", drawSchemaClient, readSchemas},
@@ -155,6 +156,7 @@ var menu = []operation{
 	{"expect-level", restOp, 0, "", nil, expectLevel},
 
 	{"corrupt", damageOp, 6, "node topic file " + damageUsage, drawCorrupt, corrupt},
+	{"corrupt-live", damageOp, 4, "node topic for beyond", drawCorruptLive, corruptLive},
 	{"shorten", damageOp, 3, "node topic " + damageUsage, drawTopicDamage, shorten},
 	{"lose-segments", damageOp, 3, "node topic first active files " + damageUsage, drawLoseSegments, loseSegments},
 	{"lose-marker", damageOp, 0, "node topic after " + damageUsage, nil, loseMarker},

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ottla/internal/observe/health"
 )
 
 // The oracle knows what clients were told and what administrators have allowed. It knows nothing of
@@ -85,14 +87,29 @@ func (h *history) excuses(p *partition, v *violation) bool {
 	return true
 }
 
-var lossWords = regexp.MustCompile(`lost|lack|gone|missing|corrupt|damage|incomplete batch`)
-
-// reportsLoss reports whether a node has warned that a partition has lost records.
+// reportsLoss reports whether the health of a node has said that a partition lacks records. A log
+// line is not a report. Health names only the first few partitions of a problem.
 func (h *history) reportsLoss(p *partition) bool {
-	return slices.ContainsFunc(h.warnings, func(line string) bool {
-		named := strings.Contains(line, p.String()) || strings.Contains(line, fmt.Sprintf("topic=%s partition=%d", p.topicName, p.index))
-		return named && lossWords.MatchString(line)
-	})
+	named := regexp.MustCompile(`\b` + regexp.QuoteMeta(p.String()) + `\b| and \d+ more`)
+	return slices.ContainsFunc(h.lossReports, named.MatchString)
+}
+
+// noteLossReports keeps what the health of the nodes says about lost records, once a disk was
+// damaged. A report ends when retention has deleted the offsets, so each reading calls this.
+func (r *run) noteLossReports() {
+	if !get(r.history, func() bool { return r.history.damaged }) {
+		return
+	}
+	for _, m := range r.machines {
+		for _, p := range m.problems() {
+			isLoss := p.Kind == health.IncompleteLeader || p.Kind == health.Truncated || p.Kind == health.CorruptRecords
+			r.history.update(func() {
+				if isLoss && !slices.Contains(r.history.lossReports, p.Means) {
+					r.history.lossReports = append(r.history.lossReports, p.Means)
+				}
+			})
+		}
+	}
 }
 
 // learn takes from a reading the offsets and outcomes that producers were not told.

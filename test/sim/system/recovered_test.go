@@ -61,7 +61,7 @@ func (r *run) logConfig(name string) storage.LogConfig {
 }
 
 func (d *recoveredDisk) add(disk *vfs.Mem, l *storage.Log) {
-	found, end := recoveredLog{localStart: l.LocalStart(), incomplete: l.MarkedIncomplete()}, min(l.End().Offset, l.DoubtedFrom())
+	found, end := recoveredLog{localStart: l.LocalStart(), incomplete: l.Integrity().Incomplete}, min(l.End().Offset, l.DoubtedFrom())
 	for _, f := range filesIn(disk, l.Path()) {
 		if !strings.HasSuffix(f.path, segment.LogSuffix) {
 			continue
