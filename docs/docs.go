@@ -37,7 +37,7 @@ var Guides = []Section{
 		"howto/declare", "howto/switch-clusters", "howto/batch-jobs",
 	}},
 	{"Operate: back up and recover", []string{
-		"howto/disaster", "howto/disks", "howto/replace-machine", "howto/repair-controller",
+		"howto/disaster", "howto/disks", "howto/corruption", "howto/replace-machine", "howto/repair-controller",
 		"howto/recover-quorum", "howto/undelete", "howto/back-up", "howto/restore-cluster",
 		"howto/second-site", "howto/failover", "howto/failback",
 	}},
