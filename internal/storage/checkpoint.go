@@ -147,14 +147,14 @@ func readEpochs(b []byte) ([]EpochStart, error) {
 		return nil, err
 	}
 	starts := make([]EpochStart, len(list))
-	previous := EpochStart{-1, -1}
+	previous := EpochStart{Epoch: -1, Offset: -1}
 	for i, e := range list {
 		epoch, err1 := strconv.ParseInt(e[0], 10, 32)
 		offset, err2 := strconv.ParseInt(e[1], 10, 64)
 		if err1 != nil || err2 != nil || int32(epoch) <= previous.Epoch || offset <= previous.Offset {
 			return nil, fmt.Errorf("%q is not epoch, start offset, or does not follow %v", e, previous)
 		}
-		previous = EpochStart{int32(epoch), offset}
+		previous = EpochStart{Epoch: int32(epoch), Offset: offset}
 		starts[i] = previous
 	}
 	return starts, nil

@@ -14,11 +14,15 @@ import (
 // file has the log's side: the lock, the clock and the budget. producer_replay.go rebuilds the
 // state.
 
-// These are what signatures here need of package producerstate, for callers that import only this
-// one.
+// A ProducerState is what a log knows of one idempotent producer.
+type ProducerState = producerstate.Producer
+
+// A Joining stands for a transaction that is about to open in a log.
+type Joining = producerstate.Verification
+
+// The errors of an append that the producer state refuses, for callers that import only this
+// package.
 type (
-	ProducerState             = producerstate.Producer
-	Joining                   = producerstate.Verification
 	OutOfOrderSequenceError   = producerstate.OutOfOrderSequenceError
 	InvalidProducerEpochError = producerstate.InvalidProducerEpochError
 	InvalidTxnStateError      = producerstate.InvalidTxnStateError

@@ -219,10 +219,10 @@ func (r *reader) lastBatch(looks bool) {
 	}
 	ops := r.ops
 	p, err := l.Position(last.BaseOffset)
-	if want := (Position{last.BaseOffset, end.SegmentBase, int32(last.pos)}); err != nil || p != want || looks != (r.ops > ops) {
+	if want := (Position{Offset: last.BaseOffset, SegmentBase: end.SegmentBase, Pos: int32(last.pos)}); err != nil || p != want || looks != (r.ops > ops) {
 		t.Errorf("the last batch is at %+v, want %+v (%v), found by %d file operations", p, want, err, r.ops-ops)
 	}
-	inside := Position{last.BaseOffset + 1, p.SegmentBase, p.Pos}
+	inside := Position{Offset: last.BaseOffset + 1, SegmentBase: p.SegmentBase, Pos: p.Pos}
 	if got := r.read(last.BaseOffset, 1<<20, inside, true); got.found {
 		t.Errorf("%d bytes from offset %d are read of the last batch, which is not to be seen", len(got.bytes), got.first)
 	}

@@ -130,7 +130,7 @@ func TestLossIsReportedUntilItEnds(t *testing.T) {
 				w.t.Fatalf("the losses are %+v, %v", losses, err)
 			}
 		},
-		"trimmed": func(w *world, n *node) {
+		"trimmed": func(_ *world, n *node) {
 			req := kmsg.NewPtrDeleteRecordsRequest()
 			req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "r", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 6}}}}
 			req.TimeoutMillis = 10_000

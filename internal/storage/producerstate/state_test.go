@@ -76,8 +76,12 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add(s.Encode())
 	f.Add([]byte{0, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if s, err := Decode(b, 0, 1); err == nil {
-			s.Encode()
+		s, err := Decode(b, 0, 1)
+		if err != nil {
+			return
+		}
+		if _, err := Decode(s.Encode(), 0, 1); err != nil {
+			t.Errorf("a decoded snapshot is encoded as a corrupt one: %v", err)
 		}
 	})
 }
