@@ -381,7 +381,8 @@ func (f *fetching) read(r *fetchResult) (replica.ReadResult, error) {
 		Offset: r.want.offset, MaxBytes: max(0, min(int(r.want.maxBytes), f.left)), MinOne: f.bytes == 0 && !f.overQuota,
 		LeaderEpoch: r.want.leaderEpoch, LastFetchedEpoch: r.want.lastFetchedEpoch, Isolation: replica.Isolation(f.req.IsolationLevel),
 		AnyReplica: f.replica == debugConsumerID || f.replica == consumerID && f.req.Version >= 11, // KIP-392
-		Near:       f.near, WithMarks: f.replica == debugConsumerID, ForRepair: f.replica == debugConsumerID,
+		Near:       f.near, WithMarks: f.replica == debugConsumerID,
+		ForRepair: f.replica == debugConsumerID && f.broker.authorizer.AllowsCluster(f.ctx, auth.ClusterAction),
 	}
 	if f.replica < 0 {
 		return r.from.Read(o)

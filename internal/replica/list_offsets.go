@@ -59,9 +59,9 @@ func (p *Partition) ListOffsets(ctx context.Context, o ListOffsetsOptions) (Foun
 		}
 		return FoundOffset{p.end(v, o.Isolation), -1, v.leaderEpoch}, nil
 	case EarliestTimestamp:
-		return v.offset(v.startFor(o.Isolation)), nil
+		return v.offset(v.startFor(o.Isolation == ReadReplica)), nil
 	case EarliestLocalTimestamp:
-		return v.offset(max(v.startFor(o.Isolation), v.log.LocalStart())), nil
+		return v.offset(max(v.startFor(o.Isolation == ReadReplica), v.log.LocalStart())), nil
 	case LatestTieredTimestamp, EarliestPendingTimestamp:
 		return p.tieredOffset(v, o.Timestamp)
 	case MaxTimestamp:

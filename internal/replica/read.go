@@ -42,9 +42,13 @@ type ReadOptions struct {
 	Near func(broker int32) bool
 	// WithMarks asks for the log's compaction marks, which a replica that repairs its log needs.
 	WithMarks bool
-	// ForRepair has the batches verified first, also uncommitted ones, and skips no range.
+	// ForRepair has the batches verified first, also uncommitted ones, and skips no range. It is
+	// only for another broker, since it also gets the hidden records that a follower would copy.
 	ForRepair bool
 }
+
+// keepsCopy reports whether the reader is a replica, which has to have what clients may not read.
+func (o *ReadOptions) keepsCopy() bool { return o.Isolation == ReadReplica || o.ForRepair }
 
 // A ReadResult is what there is. Slice must be released.
 type ReadResult struct {
@@ -105,7 +109,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		}
 	}
 	r, err = p.read(v, &o)
-	r.LogStartOffset = v.startFor(o.Isolation)
+	r.LogStartOffset = v.startFor(o.keepsCopy())
 	if o.Isolation != ReadReplica && !r.Older {
 		p.NoteReader()
 	}
@@ -173,7 +177,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	}
 	if err == storage.ErrRemote {
 		slice, aborted, err := p.readRemote(v.log, o, upTo)
-		start := v.startFor(o.Isolation)
+		start := v.startFor(o.keepsCopy())
 		return ReadResult{
 			Slice: slice, HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, Older: slice.Size() > 0, Aborted: aborted,
 			More: slice.Size() == 0 && !o.MinOne && offset < upTo.Offset, // the first batch may not have fitted
@@ -192,7 +196,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	if err != nil {
 		return ReadResult{}, err
 	}
-	start := v.startFor(o.Isolation)
+	start := v.startFor(o.keepsCopy())
 	r := ReadResult{
 		Slice: slice, HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start,
 		More: slice.Size() == 0 && offset < upTo.Offset, Older: slice.Size() > 0 && slice.EndsBefore(upTo),

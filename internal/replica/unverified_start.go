@@ -39,9 +39,9 @@ func (p *Partition) followStart(log *storage.Log, leaderStart, leaderHW int64) e
 	return nil
 }
 
-// startFor returns the first offset that a reader may see at the isolation level.
-func (v *view) startFor(i Isolation) int64 {
-	if i == ReadReplica {
+// startFor returns the first offset that a replica or a client may see.
+func (v *view) startFor(replica bool) int64 {
+	if replica {
 		return v.log.StartOffset()
 	}
 	return v.log.ReadableStart()
@@ -49,7 +49,7 @@ func (v *view) startFor(i Isolation) int64 {
 
 // hidden returns a *storage.OffsetOutOfRangeError if an unverified start hides what a reader wants.
 func (v *view) hidden(o *ReadOptions) error {
-	if start := v.startFor(o.Isolation); o.Offset < start {
+	if start := v.startFor(o.keepsCopy()); o.Offset < start {
 		return &storage.OffsetOutOfRangeError{Offset: o.Offset, Start: start, End: v.log.End().Offset}
 	}
 	return nil

@@ -455,6 +455,12 @@ var scriptMutants = []mutant{
 		script: "corrupt-replicas-only-copy.txt",
 	},
 	{
+		name: "a repair gets no hidden records", file: "internal/replica/read.go",
+		old:    "ReadReplica || o.ForRepair }",
+		new:    "ReadReplica }",
+		script: "repair-of-hidden-records.txt",
+	},
+	{
 		name: "health does not report a range", file: "internal/node/status/health.go",
 		old:    "range known.Reported(start) {",
 		new:    "range known.Reported(start)[:0] {",

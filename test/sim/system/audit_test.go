@@ -40,6 +40,7 @@ func (c *client) auditReplicas() {
 			c.auditFollowers(p)
 		}
 	}
+	c.awaitRepairs()
 	for round := range r.brokers {
 		leaders := map[partitionID]int32{}
 		for id, s := range states {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/observe/health"
 	"ottla/internal/record"
 	"ottla/internal/storage/segment"
 )
@@ -83,6 +84,24 @@ func (c *client) scrub(m *machine, p *partition, offset int64) {
 			return nil
 		}
 		return err
+	})
+}
+
+// awaitRepairs waits until no node's health reports a range whose repair is pending. All nodes run,
+// so each range has an intact copy or is known to have none.
+func (c *client) awaitRepairs() {
+	if h := c.history; h.isBeyondBudget() || !get(h, func() bool { return h.damaged }) {
+		return
+	}
+	_ = c.retry("repair all ranges", func() error {
+		for _, m := range c.machines {
+			for _, p := range m.problems() {
+				if p.Kind == health.CorruptRecords && p.Severity == health.Warning {
+					return fmt.Errorf("%s: %s", p.What, p.Means)
+				}
+			}
+		}
+		return nil
 	})
 }
 
