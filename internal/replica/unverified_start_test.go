@@ -60,3 +60,19 @@ func TestLeaderSettlesAFollowersUnverifiedStart(t *testing.T) {
 		}
 	}
 }
+
+// TestRepairReadsHiddenRecords: replicas keep the records that are hidden from clients, so another
+// replica's repair needs them.
+func TestRepairReadsHiddenRecords(t *testing.T) {
+	p, _ := withUnverifiedStart(t, 2)
+	o := ReadOptions{Offset: 3, MaxBytes: 1000, LeaderEpoch: -1, LastFetchedEpoch: -1, AnyReplica: true}
+	if _, err := p.Read(o); !errors.As(err, new(*storage.OffsetOutOfRangeError)) {
+		t.Errorf("a consumer gets %v, want offset out of range", err)
+	}
+	o.ForRepair = true
+	r, err := p.Read(o)
+	defer r.Slice.Release()
+	if err != nil || r.Slice.FirstOffset != 3 || r.LogStartOffset != 0 {
+		t.Errorf("a repair gets the records from offset %d of a log that starts at %d, %v", r.Slice.FirstOffset, r.LogStartOffset, err)
+	}
+}

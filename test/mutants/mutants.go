@@ -187,6 +187,11 @@ var mutants = []mutant{
 		new: "if !p.placed.Recreated || p.placed.Recreated || p.mu.log != nil",
 	},
 	{
+		name: "a repair gets no hidden records", file: "internal/replica/read.go",
+		old: "ReadReplica || o.ForRepair }",
+		new: "ReadReplica }",
+	},
+	{
 		name: "an in-sync follower drops what lies behind a damaged record", file: "internal/replica/state/remedy.go", tests: "internal/replica",
 		old: "if !s.Electable && (",
 		new: "if true && (",

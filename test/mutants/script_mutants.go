@@ -207,6 +207,11 @@ var scriptMutants = []mutant{
 		old:    "if l.hasUnsavedLoss() {",
 		new:    "if l.hasUnsavedLoss() && false {",
 		script: "moved-before-loss-is-marked.txt",
+		also: &mutant{
+			file: "internal/storage/integrity/state.go",
+			old:  "\t*s = *old\n",
+			new:  "\told = &found\n",
+		},
 	},
 	{
 		name: "a failed move closes a log that needs the journal", file: "internal/storage/move.go",
@@ -453,12 +458,6 @@ var scriptMutants = []mutant{
 		old:    "s.JustOpened && !s.CanWithdraw &&",
 		new:    "s.JustOpened &&",
 		script: "corrupt-replicas-only-copy.txt",
-	},
-	{
-		name: "a repair gets no hidden records", file: "internal/replica/read.go",
-		old:    "ReadReplica || o.ForRepair }",
-		new:    "ReadReplica }",
-		script: "repair-of-hidden-records.txt",
 	},
 	{
 		name: "health does not report a range", file: "internal/node/status/health.go",

@@ -158,11 +158,31 @@ func corruptReplicas(r *run, s step) {
 			w.sendSingly(p, records)
 			r.flipBatch(r.machine(w.leaders[p]), p.topicName, rng, func(h record.Header) bool { return h.BaseOffset > records })
 			restart()
+			w.awaitRejoin(follower, p)
 			return
 		}
 		r.sleep(longAbsence) // until the journal cannot restore the segments
 		damageAtOnce(r, p, rng, s.text("how") == "disjoint")
 	})
+}
+
+// rejoinTime is how long a follower may take to get past a corrupt batch of its leader's. It is too
+// short to wait for the first scrub.
+const rejoinTime = 30 * time.Second
+
+// awaitRejoin waits until a follower that has just started is in the ISR of a partition.
+func (c *client) awaitRejoin(follower *machine, p *partition) {
+	began := time.Now()
+	_ = c.retry(fmt.Sprint("have node ", follower.id, " join the ISR of ", p), func() error {
+		states, err := c.metadata(follower.id)
+		if s := states[p.partitionID]; err == nil && !slices.Contains(s.isr, follower.id) {
+			err = fmt.Errorf("the partition is %+v", s)
+		}
+		return err
+	})
+	if took := time.Since(began); took > rejoinTime {
+		c.fail("stuck", "node %d took %v to join the ISR of %v", follower.id, took, p)
+	}
 }
 
 // damageAtOnce stops the replicas of a partition, damages each, and starts them again.
