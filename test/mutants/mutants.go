@@ -177,7 +177,7 @@ var mutants = []mutant{
 		new: "	} else if old != nil {\n		t.succeed(old, req)",
 	},
 	{
-		name: "a broker keeps to itself that a partition's directory has vanished", file: "internal/storage/dir.go", tests: "test/sim",
+		name: "a broker keeps to itself that a partition's directory has vanished", file: "internal/storage/dir.go",
 		old: "if d.mu.missing = points; len(points) > 0 {",
 		new: "if d.mu.missing = points; false {",
 	},
