@@ -21,7 +21,9 @@ type ProducerState = producerstate.Producer
 type Joining = producerstate.Verification
 
 // The errors of an append that the producer state refuses, for callers that import only this
-// package.
+// package. Package producerstate describes each.
+//
+//nolint:revive // an alias has the comment of its type
 type (
 	OutOfOrderSequenceError   = producerstate.OutOfOrderSequenceError
 	InvalidProducerEpochError = producerstate.InvalidProducerEpochError
