@@ -256,7 +256,14 @@ func (j *job) recordLoss(v *View, r integrity.Range) error {
 			return err
 		}
 	}
-	if v.Log.SetRangeStatus(r.Span, integrity.Lost, v.LeaderEpoch) && !v.Log.Integrity().IsAccepted(r.Span) {
+	accepted := v.Log.Integrity().IsAccepted(r.Span)
+	// A follower's copy of the gap will pass for the work of compaction, and so for a repair of
+	// this range. The report of the loss has to outlast that.
+	compacts := v.Log.Config().CleanupCompact || v.Log.CompactionMarks().Compacted > r.From
+	if v.Leads && len(v.Peers) > 0 && compacts && !accepted {
+		v.Log.ReportLoss(r.To - 1)
+	}
+	if v.Log.SetRangeStatus(r.Span, integrity.Lost, v.LeaderEpoch) && !accepted {
 		j.logger(v, r).Error("no replica has an intact copy of corrupt records; readers skip them")
 	}
 	return v.Log.SaveIntegrity()

@@ -39,8 +39,8 @@ type State struct {
 	// Truncations have removed committed records that the log does not have again.
 	Truncations []Truncation
 	// Losses are offsets at which the log continues although acknowledged records may be gone: it
-	// was elected without its tail, has lost a transaction marker, or got a gap in place of records
-	// that it had. No repair can undo that.
+	// was elected without its tail, has lost a transaction marker, got a gap in place of records
+	// that it had, or has passed a gap on to its followers. No repair can undo that.
 	Losses []int64
 	// Accepted are the losses that an operator has accepted. They are not reported, and hold up no
 	// reader.
