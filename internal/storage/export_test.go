@@ -83,6 +83,37 @@ func TestExport(t *testing.T) {
 	}
 }
 
+// TestExportedProducersOfRemoteSegments: a producer's last batch is in a segment that only the
+// object store has, and compaction has removed the snapshots. Later exports still list it.
+func TestExportedProducersOfRemoteSegments(t *testing.T) {
+	fsys, c := newMem(t), testConfig()
+	c.SegmentBytes, c.ProducerIDExpiration = 1500, math.MaxInt64
+	l := open(t, fsys, LogOptions{Config: c})
+	for o := (record.BatchOptions{Producer: &record.ProducerState{ID: 8}}); len(l.Segments()) < 3; o.Producer = nil {
+		b, h := build(t, o, 10, 10, 1)
+		if _, err := l.AppendAsLeader(b, h, LeaderAppend{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := l.Flush(l.End().Offset); err != nil {
+		t.Fatal(err)
+	}
+	local := (*l.segments.Load())[1:]
+	for _, s := range local {
+		if err := fsys.Remove(l.snapshotPath(s.Base)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	snapshot, err := l.producersBehind(local, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, err := replayFrom(snapshot, 0, math.MaxInt64)
+	if got := state.List(); err != nil || len(got) != 1 || got[0].ProducerID != 8 {
+		t.Errorf("the snapshot has the producers %+v, %v; want 8", got, err)
+	}
+}
+
 // checkExport makes a log of the Export's files, and compares it with l, cut at the same place.
 func checkExport(t *testing.T, l *Log, e *Export) {
 	t.Helper()
