@@ -120,6 +120,7 @@ var mayImport = map[string]string{
 	"schema/registry/rest":  "auth schema schema/budget schema/formats schema/registry schema/registry/state",
 	"schema/registry/state": "schema schema/budget schema/formats",
 	"schema/validate":       "auth record schema schema/budget schema/registry/state",
+	"table/rows":            "record",
 	"storage":               "record storage/compaction storage/integrity storage/iosched storage/journal storage/leaderepoch storage/producerstate storage/segment",
 	"storage/producerstate": "record storage/segment",
 	"storage/compaction":    "record storage/segment",
