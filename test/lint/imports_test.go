@@ -126,6 +126,7 @@ var mayImport = map[string]string{
 	"storage/compaction":    "record storage/segment",
 	"storage/segment":       "record storage/integrity storage/iosched",
 	"storage/integrity":     "storage/leaderepoch",
+	"table/datafile":        "objstore",
 	"tiered":                "objstore protocol/records record storage storage/compaction storage/leaderepoch storage/producerstate storage/segment tiered/state",
 	"tiered/state":          "",
 	"transport":             "auth auth/sasl observe/latency observe/usage protocol",
