@@ -43,3 +43,10 @@ type Decoder interface {
 	// Decode returns a value that lives in a, and may alias payload.
 	Decode(payload []byte, a *Arena) (Value, error)
 }
+
+// A Compiler makes decoders. The parsed schemas of all three formats are compilers.
+type Compiler interface {
+	// Compile returns a decoder for all payloads that have the same type as
+	// this one. Only a Protobuf schema has several types.
+	Compile(payload []byte) (Decoder, error)
+}
