@@ -2,7 +2,8 @@
 // that names no known draft in $schema is draft 7.
 //
 // The library santhosh-tekuri/jsonschema compiles and validates. This package bounds its work
-// (compile.go, validator.go), prints schemas (text.go) and compares them (reads.go).
+// (compile.go, validator.go), prints schemas (text.go) and compares them (reads.go). A fast path
+// accepts most valid payloads without the library (matcher.go).
 //
 // Validation departs from a strict validator in three ways:
 //

@@ -29,6 +29,9 @@ func (p *pattern) String() string            { return p.source }
 func (p *pattern) MatchString(s string) bool { return p.unchecked() || p.re.MatchString(s) }
 func (p *pattern) unchecked() bool           { return p.re == nil }
 
+// cost returns the steps for the worst case of a match.
+func (p *pattern) cost(textBytes int) int { return product(textBytes, p.instructions, 128) }
+
 // A patternSet compiles the patterns of one schema, each once.
 type patternSet struct {
 	compiled map[string]*pattern

@@ -220,7 +220,8 @@ const maxDigits = 1000
 // An extent holds what makes a JSON text expensive, apart from its length.
 type extent struct {
 	depth  int // of its brackets
-	digits int // of its longest number, counted as for maxDigits
+	digits int // of its longest number, counted as for maxDigits; fewer than 64 may count as 0
+	values int // about how many it has
 }
 
 // measure returns the extent of a text, which need not be valid JSON.
@@ -238,12 +239,22 @@ func measure(text []byte) extent {
 		case c == '{' || c == '[':
 			depth++
 			e.depth = max(e.depth, depth)
+			e.values++
+		case c == ',':
+			e.values++
 		case c == '}' || c == ']':
 			depth--
 		case '0' <= c && c <= '9':
 			start := i
+			for i+1 < len(text) && ('0' <= text[i+1] && text[i+1] <= '9' || text[i+1] == '.') {
+				i++
+			}
+			beforeExponent := i
 			for i+1 < len(text) && strings.IndexByte("0123456789.eE+-", text[i+1]) >= 0 {
 				i++
+			}
+			if i == beforeExponent && i-start < 32 {
+				continue
 			}
 			d := parseDecimal(string(text[start : i+1]))
 			padding := (i - start) / 2 // an exponent may have any number of leading zeros

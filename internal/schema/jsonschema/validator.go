@@ -44,12 +44,15 @@ func (v *validator) validate(n *node, payload []byte) error {
 	if !utf8.Valid(payload) {
 		return &schema.MismatchError{Reason: "the value is not valid UTF-8"}
 	}
+	// Long numbers make steps slower.
+	budget := (baseSteps + stepsPerByte*min(len(payload), maxSteps/stepsPerByte)) / (1 + extent.digits/64)
+	if provesValid(n, payload, extent, budget) {
+		return nil
+	}
 	value, err := lib.UnmarshalJSON(bytes.NewReader(payload))
 	if err != nil {
 		return &schema.MismatchError{Reason: fmt.Sprint("the value is ", syntaxError(payload))}
 	}
-	// Long numbers make steps slower.
-	budget := (baseSteps + stepsPerByte*min(len(payload), maxSteps/stepsPerByte)) / (1 + extent.digits/64)
 	v.steps = budget
 	if ok := v.accepts(n, value) || v.acceptsWithFormats(n, value); v.steps < 0 {
 		return &schema.MismatchError{Reason: "checking the value takes too many steps; " +
@@ -173,7 +176,7 @@ type meteredPattern struct {
 }
 
 func (p meteredPattern) MatchString(s string) bool {
-	return p.v.spend(product(len(s), p.instructions, 128)) && p.pattern.MatchString(s)
+	return p.v.spend(p.cost(len(s))) && p.pattern.MatchString(s)
 }
 
 // copy returns the validator's copy of a subschema, or nil for nil.
