@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/quote"
 	"ottla/internal/schema/registry/state"
 )
 
@@ -29,7 +30,7 @@ func (n *notes) noteSecrets(source *Snapshot) {
 		if slices.ContainsFunc(rules.Rules(), func(r state.Rule) bool { return strings.HasPrefix(r.Type, "ENCRYPT") }) {
 			encrypting = append(encrypting, scope)
 		}
-		if metadata.Property("__enc__") != "" { // set by Confluent's MetadataEncoderService
+		if metadata.IsEncrypted() {
 			encoded = append(encoded, scope)
 		} else if metadata != nil && len(metadata.Sensitive) > 0 {
 			sensitive = append(sensitive, scope)
@@ -50,4 +51,17 @@ func (n *notes) noteSecrets(source *Snapshot) {
 	note(encrypting, "the encryption rules of %s need data keys that only the source has: keep it for their clients, or their records can no longer be decrypted")
 	note(sensitive, "the sensitive properties of %s are not encrypted here")
 	note(encoded, "the sensitive properties of %s are encrypted with a metadata.encoder.secret, and are served so; import them from the registry that has the secret")
+}
+
+// noteUnparsable tells of the versions that a model has imported, and cannot parse.
+func (n *notes) noteUnparsable(model *Model, versions []Version) {
+	var unparsable []string
+	for _, v := range versions {
+		if err := model.parseError(v); err != nil {
+			unparsable = append(unparsable, fmt.Sprintf("%s (%s)", v, quote.Text(err.Error())))
+		}
+	}
+	if len(unparsable) > 0 {
+		n.notef("ottla cannot parse %s: it stores and serves such a text, from level 2 of ottla.version, but cannot validate or decode records by it", some(unparsable))
+	}
 }

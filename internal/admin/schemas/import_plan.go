@@ -64,8 +64,9 @@ func (p *ImportPlan) Complete() bool {
 const maxConflicts = 10
 
 // PlanImport compares two registries, and changes nothing. It fails if the destination has another
-// schema under an id or version of the source, cannot parse one, or is read-only. It also fails if
-// the source has versions that it does not list. Transient failures are retried, also by Apply.
+// schema under an id or version of the source, or is read-only, or a schema exceeds a limit. It
+// also fails if the source has versions that it does not list. Transient failures are retried,
+// also by Apply.
 func PlanImport(ctx context.Context, from, to *Registry, o ImportOptions) (*ImportPlan, error) {
 	from, to = from.retrying(), to.retrying()
 	p := &ImportPlan{to: to, configs: map[string]Config{}, modes: map[string]ownMode{}, reservations: map[string]int32{}}
@@ -97,6 +98,7 @@ func PlanImport(ctx context.Context, from, to *Registry, o ImportOptions) (*Impo
 	if err := p.planVersions(ctx, model, source, destination); err != nil {
 		return nil, err
 	}
+	(*notes)(&p.Notes).noteUnparsable(model, p.versions)
 	p.planDeletions(model)
 	if err := p.planConfigs(ctx, model, source); err != nil {
 		return nil, err

@@ -142,6 +142,18 @@ func runImport(t *testing.T, from, to *fake, o ImportOptions) (string, error) {
 	return strings.Join(plan.Notes, "\n"), plan.Apply(t.Context(), func(int) {})
 }
 
+func TestImportNotesUnparsableText(t *testing.T) {
+	from, to := &fake{versions: subjectsWith(1, 2)}, new(fake)
+	from.versions[1].Text = `{"type":"Missing"}`
+	notes, err := runImport(t, from, to, ImportOptions{})
+	if diff := cmp.Diff(from.versions, to.versions); err != nil || diff != "" {
+		t.Fatalf("%v, %s", err, diff)
+	}
+	if !strings.Contains(notes, "cannot parse "+from.versions[1].String()) || !strings.Contains(notes, "Missing") {
+		t.Errorf("the notes are %q", notes)
+	}
+}
+
 func TestImportUnderRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from, to, perSecond := new(fake), new(fake), map[int64]int{}

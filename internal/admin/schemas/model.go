@@ -116,7 +116,7 @@ func (m *Model) Level(scope string) Level { return m.state.ConfigInForce(scope).
 // importVersion adds a version with its id and number, as the mode IMPORT does. If the model has
 // the version, it only checks that it is the same.
 func (m *Model) importVersion(v Version, exists bool) error {
-	c := &state.Command{Op: state.Register, Scope: v.Subject, Submission: state.Submission{Content: v.Content, ID: v.ID, Version: v.Number}}
+	c := &state.Command{Op: state.Register, Scope: v.Subject, Submission: state.Submission{Content: v.Content, ID: v.ID, Version: v.Number}, AllowUnparsable: true}
 	records, _, err := m.state.Decide(c, &m.cache)
 	switch {
 	case err != nil || exists:
@@ -125,6 +125,19 @@ func (m *Model) importVersion(v Version, exists bool) error {
 		return fmt.Errorf("it would replace a softly deleted version with the id %d; delete that permanently first", v.ID)
 	}
 	return m.apply(records)
+}
+
+// parseError returns why a version cannot be parsed, or nil.
+func (m *Model) parseError(v Version) error {
+	stored, err := m.state.Version(v.Subject, v.Number, state.LiveOrDeleted)
+	if err != nil {
+		return err
+	}
+	source, err := m.state.Source(stored)
+	if err == nil {
+		_, err = m.cache.Print(source, false, nil)
+	}
+	return err
 }
 
 // Fields returns the JSON of the settings that are set, by their names in the API.

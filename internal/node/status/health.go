@@ -168,6 +168,7 @@ func (r *Reporter) facts() health.Facts {
 		}
 		if r.Schemas != nil {
 			f.SchemaRegistry = r.Schemas.Problem()
+			f.Schemas = health.StoredSchemas(r.Schemas.Findings())
 		}
 		if r.Remote != nil {
 			if ids := r.Remote.BrokersWithoutFencing(); len(ids) > 0 && r.hasTieredTopic(img) {

@@ -59,6 +59,7 @@ const (
 	ProtectionsOff   Kind = "protections_off"
 	IncompleteLeader Kind = "incomplete_leader"
 	SchemaRegistry   Kind = "schema_registry"
+	UnusableSchemas  Kind = "unusable_schemas"
 	MirrorHalted     Kind = "mirror_halted"  // partitions copy nothing until an administrator decides
 	MirrorBlocked    Kind = "mirror_blocked" // by an error that may pass
 	MirrorLag        Kind = "mirror_lag"
@@ -72,7 +73,7 @@ const (
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
-	ControllerGone, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, SetAside, HangingTxn,
+	ControllerGone, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, SetAside, UnusableSchemas, HangingTxn,
 	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
@@ -152,6 +153,8 @@ type Facts struct {
 	WithoutFencing []int32
 	// SchemaRegistry is why this broker's schema registry cannot read or write; nil if it can.
 	SchemaRegistry error
+	// Schemas is known only to the leader of _schemas.
+	Schemas StoredSchemas
 	// Late are the groups that are late, of those that this node's broker coordinates; see
 	// [Readers.Look].
 	Late     []LateGroup
@@ -254,6 +257,9 @@ func (f *Facts) ofNode() (out []Problem) {
 	}
 	if f.Remote != nil {
 		add(f.remoteStorage())
+	}
+	for _, p := range f.Schemas.problems() {
+		add(p)
 	}
 	if f.SchemaRegistry != nil {
 		add(Problem{Kind: SchemaRegistry, Severity: Critical, What: fmt.Sprintf("The schema registry of broker %d cannot register schemas", f.Node),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"ottla/internal/base/sleep"
@@ -33,8 +34,11 @@ func (c *cursor) skipTo(offset int64) {
 	}
 }
 
-// Run follows the log until ctx ends.
+// Run follows the log, and audits its versions, until ctx ends.
 func (r *Registry) Run(ctx context.Context) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { (&auditor{registry: r}).run(ctx) })
 	for ctx.Err() == nil {
 		err := r.follow(ctx)
 		if ctx.Err() == nil {

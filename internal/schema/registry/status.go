@@ -22,6 +22,8 @@ type status struct {
 	foreign atomic.Pointer[int64]
 	failure atomic.Pointer[failure] // nil while the log can be read; only Run changes it
 	skipped atomic.Int64            // batches with a record that could not be used
+
+	findings atomic.Pointer[Findings] // nil unless this broker leads, and has audited
 }
 
 type failure struct {

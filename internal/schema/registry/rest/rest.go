@@ -35,7 +35,7 @@ type Options struct {
 	// HasTopic reports whether a topic exists. It must not block.
 	HasTopic func(name string) bool
 	// MayStoreLenient reports whether all nodes can parse a schema that needs leniency: see
-	// [state.Draft.NeedsLeniency]. It must not block.
+	// [state.Draft.NeedsLeniency]. It also sets [state.Command.AllowUnparsable]. It must not block.
 	MayStoreLenient func() bool
 	ClusterID       string
 	Release         string // ottla's version

@@ -213,7 +213,8 @@ func (r *request) register() (any, error) {
 		if err := r.checkParsableByAll(subject, submitted.Content); err != nil {
 			return nil, err
 		}
-		result, err := r.execute(&state.Command{Op: state.Register, Scope: subject, Named: r.scope(), Submission: submitted, Normalize: r.flag("normalize")})
+		result, err := r.execute(&state.Command{Op: state.Register, Scope: subject, Named: r.scope(), Submission: submitted,
+			Normalize: r.flag("normalize"), AllowUnparsable: r.MayStoreLenient()})
 		if err != nil {
 			return nil, err
 		}

@@ -258,3 +258,7 @@ func (set *RuleSet) validate() error {
 	}
 	return nil
 }
+
+// IsEncrypted reports whether Confluent's MetadataEncoderService has encrypted the sensitive
+// properties. m may be nil.
+func (m *Metadata) IsEncrypted() bool { return m.Property("__enc__") != "" }

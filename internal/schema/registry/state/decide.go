@@ -45,6 +45,9 @@ type Command struct {
 	Force      bool        `json:"force,omitempty"`
 	Recursive  bool        `json:"recursive,omitempty"`
 	Principal  string      `json:"principal,omitempty"` // of the client; release 0.10.0 ignores it
+	// AllowUnparsable lets the mode [Import] store a text that cannot be parsed. It is set from
+	// level 2 of ottla.version.
+	AllowUnparsable bool `json:"allowUnparsable,omitempty"`
 
 	Done  <-chan struct{} `json:"-"` // see [Draft]
 	Lease *budget.Lease   `json:"-"` // likewise

@@ -44,6 +44,8 @@ type Draft struct {
 	printed   bool
 	parsed    schema.Schema // nil until validate has run
 	inUse     int64         // bytes, for parsed and for the schema that was parsed last
+	// unparsable says that print has failed for the text itself, and not for its type or a limit.
+	unparsable bool
 	// sources has those of the versions with references.
 	sources map[*Version]resolvedSource
 }
@@ -113,6 +115,8 @@ func (d *Draft) print() error {
 	}
 	text, err := d.cache.Print(d.source, d.normalize, d.Lease)
 	if err != nil {
+		known := slices.Contains([]schema.Type{schema.Avro, schema.Protobuf, schema.JSON}, d.content.Type)
+		d.unparsable = known && !errors.Is(err, schema.ErrTooLarge) && !errors.Is(err, budget.ErrBusy)
 		return ParseError(d.content.Type, err)
 	}
 	d.printed, d.content.Text = true, text
@@ -264,10 +268,14 @@ func (d *Draft) find(candidates []*Version, asSubmitted bool) (*Version, error) 
 	sameText := func(v *Version) bool {
 		return v.Text == d.content.Text && slices.Equal(v.References, d.content.References)
 	}
-	if v := newest(sameText); v != nil && !d.normalize {
-		return v, nil
+	verbatim := newest(sameText)
+	if verbatim != nil && !d.normalize {
+		return verbatim, nil
 	}
 	if err := d.print(); err != nil {
+		if verbatim != nil && d.unparsable { // it has no normal form
+			return verbatim, nil
+		}
 		return nil, err
 	}
 	if v := newest(sameText); v != nil {

@@ -28,10 +28,14 @@ func (s *State) register(c *Command, cache *formats.Cache) ([]Record, Result, er
 		return nil, Result{}, err
 	}
 	d.Done, d.Lease = c.Done, c.Lease
-	if v, err := d.Existing(submitted.ID, submitted.Version); v != nil || err != nil {
+	v, err := d.Existing(submitted.ID, submitted.Version)
+	if err != nil && importing && d.unparsable { // the source has accepted it, and records have its id
+		if !c.AllowUnparsable {
+			return nil, Result{}, Errorf(InvalidSchema, "%v. To import it as it is, upgrade all nodes, and run 'ottla cluster upgrade'.", err)
+		}
+	} else if v != nil || err != nil {
 		return nil, Result{Version: v}, err
 	}
-	var v *Version
 	switch err = s.checkWritable(c.Scope); {
 	case err != nil:
 	case importing:
@@ -107,9 +111,6 @@ func (s *State) idFor(v *Version) (int32, error) {
 func (s *State) importedVersion(d *Draft, submitted *Submission) (*Version, error) {
 	if submitted.ID <= 0 {
 		return nil, Errorf(NotPermitted, "Subject '%s' is in import mode, so a registration needs an id. Set the mode READWRITE to have one assigned.", d.subject)
-	}
-	if err := d.print(); err != nil {
-		return nil, err
 	}
 	v := &Version{Subject: d.subject, Number: submitted.Version, ID: submitted.ID, Content: submitted.sorted(), Adopted: true}
 	v.Type = d.content.Type
