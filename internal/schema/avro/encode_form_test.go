@@ -73,19 +73,19 @@ func TestForms(t *testing.T) {
 	}
 }
 
-// A typed is a type with a generator of the values that the library takes for it.
-type typed struct {
+// A leafType is a type with a generator of the values that the library takes for it.
+type leafType struct {
 	schema string
 	values *rapid.Generator[any]
 }
 
 // leafTypes returns each primitive and logical type of the specification.
-func leafTypes() []typed {
+func leafTypes() []leafType {
 	blob := func(least, most int) *rapid.Generator[any] { // often text, or base64 by chance
 		return rapid.OneOf(rapid.SliceOfN(rapid.Byte(), least, most), rapid.SliceOfN(rapid.ByteRange('0', '9'), least, most)).AsAny()
 	}
 	cents := rapid.Map(rapid.Int64Range(-1e10+1, 1e10-1), func(n int64) any { return big.NewRat(n, 100) })
-	types := []typed{
+	types := []leafType{
 		{`"boolean"`, rapid.Bool().AsAny()}, {`"int"`, rapid.Int32().AsAny()}, {`"long"`, rapid.Int64().AsAny()},
 		{`"float"`, rapid.Float32().AsAny()}, {`"double"`, rapid.Float64().AsAny()}, {`"string"`, rapid.String().AsAny()},
 		{`"bytes"`, blob(0, 8)}, {fixed2, blob(2, 2)}, {enumAB, rapid.SampledFrom([]any{"A", "B"})},
@@ -98,7 +98,7 @@ func leafTypes() []typed {
 	}
 	for _, unit := range []string{"millis", "micros", "nanos"} {
 		for _, zone := range []string{"", "local-"} {
-			types = append(types, typed{fmt.Sprintf(`{"type":"long","logicalType":"%stimestamp-%s"}`, zone, unit), rapid.Int64().AsAny()})
+			types = append(types, leafType{fmt.Sprintf(`{"type":"long","logicalType":"%stimestamp-%s"}`, zone, unit), rapid.Int64().AsAny()})
 		}
 	}
 	return types

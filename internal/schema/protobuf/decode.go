@@ -135,7 +135,18 @@ func (r *decoder) split(message protoreflect.MessageDescriptor, data []byte) fie
 
 // consume returns the value that data begins with, and the rest.
 func (r *decoder) consume(number protowire.Number, wire protowire.Type, data []byte) (v occurrence, rest []byte) {
-	size := -1
+	v, size := consumeValue(number, wire, data)
+	if size < 0 {
+		r.Fail(jsonout.ErrMisfit)
+		return v, nil
+	}
+	return v, data[size:]
+}
+
+// consumeValue returns the value that data begins with, and its size in bytes. That is negative if
+// the value is invalid.
+func consumeValue(number protowire.Number, wire protowire.Type, data []byte) (v occurrence, size int) {
+	size = -1
 	switch wire {
 	case protowire.VarintType:
 		v.number, size = protowire.ConsumeVarint(data)
@@ -150,11 +161,7 @@ func (r *decoder) consume(number protowire.Number, wire protowire.Type, data []b
 	case protowire.StartGroupType:
 		v.bytes, size = protowire.ConsumeGroup(number, data)
 	}
-	if size < 0 {
-		r.Fail(jsonout.ErrMisfit)
-		return v, nil
-	}
-	return v, data[size:]
+	return v, size
 }
 
 // wireType returns how single values of a kind are written.

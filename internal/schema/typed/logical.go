@@ -20,21 +20,36 @@ type Logical struct {
 // are either bytes in base64, or numbers, which [ParseDecimal] reads.
 const ConnectDecimal = "org.apache.kafka.connect.data.Decimal"
 
+const (
+	precisionParameter  = "connect.decimal.precision"
+	scaleParameter      = "scale"
+	columnTypeParameter = "__debezium.source.column.type"
+)
+
+// ConnectParameters picks the parameters that [Connect] reads from a JSON object.
+func ConnectParameters(object map[string]any) map[string]string {
+	parameters := map[string]string{}
+	for _, key := range []string{precisionParameter, scaleParameter, columnTypeParameter} {
+		parameters[key], _ = object[key].(string)
+	}
+	return parameters
+}
+
 // Connect returns the meaning of a schema of Kafka Connect that has a name and
 // parameters, whichever converter wrote it. It knows Debezium's names too. ok
 // is false if the values stay those of base.
 func Connect(name string, parameters map[string]string, base Type) (_ Logical, ok bool) {
 	switch {
 	case name == ConnectDecimal && base.Kind == Binary:
-		precision, err := strconv.Atoi(parameters["connect.decimal.precision"])
+		precision, err := strconv.Atoi(parameters[precisionParameter])
 		if err != nil {
 			precision = MaxPrecision
 		}
-		scale, err := strconv.Atoi(parameters["scale"])
+		scale, err := strconv.Atoi(parameters[scaleParameter])
 		return Unscaled(precision, scale), err == nil
 	case name == "io.debezium.data.VariableScaleDecimal":
 		return ScaledStruct(base, Type{Kind: String})
-	case base.Kind == Long && strings.HasPrefix(parameters["__debezium.source.column.type"], "BIGINT UNSIGNED"):
+	case base.Kind == Long && strings.HasPrefix(parameters[columnTypeParameter], "BIGINT UNSIGNED"):
 		// By default Debezium lets the upper half of MySQL's type wrap around.
 		return Logical{Uint64(), func(v Value, a *Arena) (Value, error) { return Uint64Value(uint64(v.Int), a), nil }}, true
 	}

@@ -29,6 +29,9 @@ func FloatValue(f float64) Value { return IntValue(int64(math.Float64bits(f))) }
 // and is not null even if b is nil.
 func BytesValue(b []byte) Value { return Value{Valid: true, Bytes: b} }
 
+// StringValue returns a String that lives in a.
+func StringValue(s string, a *Arena) Value { return BytesValue(append(a.Bytes(len(s))[:0], s...)) }
+
 // ItemsValue returns a Struct, a List or a Map. It aliases items.
 func ItemsValue(items []Value) Value { return Value{Valid: true, Items: items} }
 
@@ -49,4 +52,6 @@ type Compiler interface {
 	// Compile returns a decoder for all payloads that have the same type as
 	// this one. Only a Protobuf schema has several types.
 	Compile(payload []byte) (Decoder, error)
+	// ReadsJSON reports whether payloads are JSON texts.
+	ReadsJSON() bool
 }
