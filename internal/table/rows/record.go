@@ -1,4 +1,9 @@
-// Package rows turns a topic's records into the rows of a table.
+// Package rows turns a topic's records into the rows of a table. A [Decoder]
+// gives a key or value its type, [Evolve] makes room for that type in a table's
+// schema, and a [Projection] arranges values by that schema. A [Builder]
+// combines the three for an append table.
+//
+// docs/reference/table-columns.md has the rules as users see them.
 package rows
 
 import "ottla/internal/record"
@@ -12,4 +17,14 @@ type Record struct {
 	Key       []byte // nil for null
 	Value     []byte // nil for null
 	Headers   []record.RecordHeader
+}
+
+// header returns the value of the last header with a key, or nil.
+func (r *Record) header(key string) (value []byte) {
+	for _, h := range r.Headers {
+		if string(h.Key) == key {
+			value = h.Value
+		}
+	}
+	return value
 }

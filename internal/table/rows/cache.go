@@ -1,0 +1,24 @@
+package rows
+
+const (
+	// cacheFields bounds a cache to a few megabytes: what is compiled for a field takes
+	// some hundred bytes.
+	cacheFields = 20_000
+	// entryFields is added for each entry, which may keep a parsed schema alive.
+	entryFields = 100
+)
+
+// A cache holds what was compiled from types, bounded by the sum of their
+// fields. A full cache starts over: few topics use many schemas at one time.
+type cache[K comparable, V any] struct {
+	entries map[K]V
+	fields  int
+}
+
+func (c *cache[K, V]) put(key K, value V, fields int) {
+	fields += entryFields
+	if c.fields += fields; c.entries == nil || c.fields > cacheFields {
+		c.entries, c.fields = map[K]V{}, fields
+	}
+	c.entries[key] = value
+}
