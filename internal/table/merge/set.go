@@ -1,0 +1,131 @@
+// Package merge rewrites the data files of a table. A [Set] collects the last change of each key,
+// and [Set.Apply] applies it by copy-on-write. [Compact] merges small files.
+//
+// Both stream their files, so their memory does not depend on the table's rows. Neither needs
+// sorted or disjoint files, or statistics; these only save work. Both ignore delete files, so the
+// caller must not use them on a table that has any.
+package merge
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"ottla/internal/schema/typed"
+	"ottla/internal/table/datafile"
+)
+
+// entryBytes is about the memory of an entry beside its key and row: the struct, its slot in the
+// map, and its place in Apply's sorted list.
+const entryBytes = 160
+
+// A Set holds the last change of each key. It copies the rows that it is given. Its user bounds it,
+// by applying it when [Set.Bytes] reaches a limit. It is for one goroutine.
+//
+// The schema may evolve while a Set fills, if fields are only appended or widened.
+type Set struct {
+	key     key
+	entries map[string]*entry // by encoded key
+	bytes   int64
+	buffer  []byte
+	arena   typed.Arena
+}
+
+type entry struct {
+	row        []byte // packed; nil for a delete
+	keep       []int  // the columns of row that take their value from the stored row
+	conditions []Condition
+	replaces   bool // false if the key has only conditions
+	found      bool // whether the running Apply has met the key in a file
+}
+
+// A Condition decides whether a row is deleted. The row is null if its key has none, and may lack
+// fields at its end.
+type Condition func(row typed.Value) bool
+
+// NewSet returns an empty Set. keyIDs are the field ids of primitive, top-level columns.
+func NewSet(schema typed.Type, keyIDs []int) (*Set, error) {
+	if len(keyIDs) == 0 {
+		return nil, errors.New("the table has no key")
+	}
+	k, err := newKey(schema, keyIDs)
+	if err != nil {
+		return nil, err
+	}
+	return &Set{key: k, entries: map[string]*entry{}}, nil
+}
+
+// Bytes estimates the Set's memory.
+func (s *Set) Bytes() int64 { return s.bytes }
+
+// Upsert sets the row of a key. The columns at the positions in keep retain their previous values,
+// unless the key has no row.
+func (s *Set) Upsert(row typed.Value, keep []int) {
+	e := s.entry(row)
+	keep = slices.Clone(keep)
+	if e.replaces && len(keep) > 0 {
+		s.arena.Reset()
+		row = inherit(row, datafile.Unpack(e.row, &s.arena), keep, &s.arena)
+		keep = slices.DeleteFunc(keep, func(i int) bool { return !slices.Contains(e.keep, i) })
+	}
+	s.replace(e, s.pack(row), keep)
+}
+
+// Delete removes the row that has the key of row. The other columns do not matter.
+func (s *Set) Delete(row typed.Value) { s.replace(s.entry(row), nil, nil) }
+
+// DeleteIf is a delete whose order among the other changes of its key is unknown. Apply evaluates
+// every condition once, on the row that results from all upserts and deletes, also later ones.
+func (s *Set) DeleteIf(row typed.Value, holds Condition) {
+	e := s.entry(row)
+	e.conditions = append(e.conditions, holds)
+	s.bytes += entryBytes
+}
+
+func (s *Set) entry(row typed.Value) *entry {
+	s.buffer = s.key.encode(s.buffer[:0], row)
+	e := s.entries[string(s.buffer)]
+	if e == nil {
+		e = &entry{}
+		s.entries[string(s.buffer)] = e
+		s.bytes += int64(entryBytes + len(s.buffer))
+	}
+	return e
+}
+
+func (s *Set) pack(row typed.Value) []byte {
+	s.buffer = datafile.Pack(s.buffer[:0], row)
+	return bytes.Clone(s.buffer)
+}
+
+func (s *Set) replace(e *entry, row []byte, keep []int) {
+	s.bytes += int64(cap(row) - cap(e.row) + 8*(cap(keep)-cap(e.keep)))
+	e.row, e.keep, e.replaces = row, keep, true
+}
+
+// resolve returns the new row of e's key, given the stored one. Null stands for no row.
+func (e *entry) resolve(stored typed.Value, a *typed.Arena) typed.Value {
+	row := stored
+	if e.replaces {
+		row = inherit(datafile.Unpack(e.row, a), stored, e.keep, a)
+	}
+	result := row
+	for _, holds := range e.conditions {
+		if holds(row) {
+			result = typed.Value{}
+		}
+	}
+	return result
+}
+
+// inherit returns row, with the columns in keep from old.
+func inherit(row, old typed.Value, keep []int, a *typed.Arena) typed.Value {
+	if len(keep) == 0 || !old.Valid {
+		return row
+	}
+	items := append(a.Values(len(row.Items))[:0], row.Items...)
+	for _, i := range keep {
+		items[i] = item(old, i)
+	}
+	return typed.ItemsValue(items)
+}
