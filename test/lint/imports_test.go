@@ -126,6 +126,7 @@ var mayImport = map[string]string{
 	"storage/compaction":    "record storage/segment",
 	"storage/segment":       "record storage/integrity storage/iosched",
 	"storage/integrity":     "storage/leaderepoch",
+	"table/change":          "schema/typed table/datafile table/merge table/rows",
 	"table/datafile":        "objstore schema/typed",
 	"table/merge":           "schema/typed table/datafile",
 	"table/format":          "schema/typed table/datafile",

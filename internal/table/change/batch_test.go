@@ -1,0 +1,172 @@
+package change
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"ottla/internal/base/vfs"
+	"ottla/internal/objstore"
+	"ottla/internal/schema"
+	"ottla/internal/schema/avro"
+	"ottla/internal/schema/typed"
+	"ottla/internal/table/datafile"
+	"ottla/internal/table/rows"
+)
+
+// A harness does what the writer of a table does.
+type harness struct {
+	t      *testing.T
+	format Format
+	dir    datafile.Dir
+	files  []datafile.File
+	table  Table
+	batch  *Batch
+	offset int64
+}
+
+func newHarness(t *testing.T, format Format) *harness {
+	h := &harness{t: t, format: format, dir: datafile.Dir{Location: "s3://b/t", Store: objstore.NewDirectory(vfs.NewMem(), "/store")}}
+	h.table.Schema, h.table.LastID = NewSchema()
+	h.begin()
+	return h
+}
+
+func (h *harness) check(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h *harness) begin() {
+	var err error
+	h.batch, err = NewBatch(h.format, h.table)
+	h.check(err)
+}
+
+// try adds a record, and then overwrites it. An empty key or value is null.
+func (h *harness) try(partition int, key, value string) error {
+	h.offset++
+	r := rows.Record{Partition: int32(partition), Offset: h.offset, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)}
+	defer clear(r.Key)
+	defer clear(r.Value)
+	return h.batch.Add(h.t.Context(), &r)
+}
+
+func (h *harness) add(key, value string) {
+	h.t.Helper()
+	h.check(h.try(0, key, value))
+}
+
+func (h *harness) refuses(key, value, cause string) {
+	h.t.Helper()
+	if err := h.try(0, key, value); !errors.Is(err, ErrCannotApply) || !strings.Contains(err.Error(), cause) {
+		h.t.Errorf("%s: got %v, want %q", value, err, cause)
+	}
+}
+
+func (h *harness) commit() {
+	h.t.Helper()
+	result, err := h.batch.Apply(h.t.Context(), h.dir, h.files, datafile.Options{}, false)
+	h.check(err)
+	for _, f := range result.Removed {
+		h.files = slices.DeleteFunc(h.files, func(g datafile.File) bool { return g.Location == f.Location })
+	}
+	h.files, h.table = append(h.files, result.Added...), Table{Schema: result.Table.Schema, LastID: result.Table.LastID}
+	state, err := json.Marshal(result.Table.State)
+	h.check(errors.Join(err, json.Unmarshal(state, &h.table.State)))
+	h.begin()
+}
+
+// expect commits, and compares the rows without recordFields.
+func (h *harness) expect(want ...string) {
+	h.t.Helper()
+	h.commit()
+	var got []string
+	columns := typed.Type{Kind: typed.Struct, Fields: h.table.Schema.Fields[len(recordFields):]}
+	for _, f := range h.files {
+		h.check(datafile.Scan(h.t.Context(), h.dir, f, columns, func(row typed.Value) error {
+			got = append(got, columns.Format(row))
+			return nil
+		}))
+	}
+	slices.Sort(got)
+	if slices.Sort(want); !slices.Equal(got, want) {
+		h.t.Fatalf("the table has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+// A registry has Avro schemas, with ids from 1.
+type registry struct {
+	rows.Registry
+	texts []string
+}
+
+func (r registry) ByID(_ context.Context, id schema.ID, _ string) (schema.Schema, error) {
+	if int(id.Number) > len(r.texts) {
+		return nil, errors.New("the registry is loading")
+	}
+	return avro.Parse(schema.Source{Text: r.texts[id.Number-1]})
+}
+
+func decoder(texts ...string) *rows.Decoder {
+	return rows.NewDecoder(registry{texts: texts}, "topic", "")
+}
+
+func framed(id byte, payload string) string { return string([]byte{0, 0, 0, 0, id}) + payload }
+
+func TestLastValue(t *testing.T) {
+	h := newHarness(t, LastValue(decoder(`{"type":"record","name":"R","fields":[{"name":"n","type":"int"}]}`, `"string"`)))
+	h.expect()
+	h.add("a", "x")
+	h.add("b", "x")
+	h.add("a", "y")
+	h.expect("{_key: 0x61, _raw: 0x79}", "{_key: 0x62, _raw: 0x78}")
+	h.add("b", "")
+	h.add("a", framed(1, "\x0e"))
+	h.add("c", framed(2, "\x02z"))
+	h.refuses("", "x", "offset 7 of partition 0: the record has no key")
+	h.refuses("a", framed(1, "\xff"), "schema 1")
+	if err := h.try(0, "a", framed(3, "")); !errors.Is(err, rows.ErrUnavailable) || errors.Is(err, ErrCannotApply) {
+		t.Errorf("without the registry: %v", err)
+	}
+	h.expect("{_key: 0x61, _raw: null, n: 7, value: null}", `{_key: 0x63, _raw: null, n: null, value: "z"}`)
+}
+
+func TestDamagedTable(t *testing.T) {
+	h := newHarness(t, LastValue(decoder()))
+	h.add("a", "x")
+	h.commit()
+	h.check(h.dir.Put(t.Context(), h.files[0].Location, make([]byte, h.files[0].Bytes)))
+	h.add("a", "y")
+	if _, err := h.batch.Apply(t.Context(), h.dir, h.files, datafile.Options{}, true); !errors.Is(err, ErrCannotApply) {
+		t.Errorf("a corrupt file: %v", err)
+	}
+	h.table.Schema, _ = NewSchema()
+	if _, err := NewBatch(h.format, h.table); !errors.Is(err, ErrCannotApply) {
+		t.Errorf("a dropped key column: %v", err)
+	}
+}
+
+// FuzzAdd checks that every record which Add accepts can be written and read.
+func FuzzAdd(f *testing.F) {
+	for _, c := range connectCases {
+		f.Add(idKey(1), envelope("c", idField+`,{"field":"v",`+c.schema+`}`, `{"id":1,"v":`+c.json+`}`))
+	}
+	for _, c := range mysqlCases {
+		f.Add("", flat("UPDATE", 1, c.declaration, `[{"id":"1","v":"`+c.text+`"}]`, `[{"id":"2"}]`))
+	}
+	f.Fuzz(func(t *testing.T, key, value string) {
+		for _, format := range []Format{Debezium(decoder()), Canal("")} {
+			h := newHarness(t, format)
+			_ = h.try(0, key, value)
+			h.commit()
+			_ = h.try(0, key, value)
+			h.commit()
+		}
+	})
+}

@@ -1,0 +1,203 @@
+package change
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"ottla/internal/schema/typed"
+	"ottla/internal/table/merge"
+)
+
+// A Move is the deletion of a row's old key, after an update changed the key.
+//
+// Canal sends such an update only to the partition of the new key. So offsets do not order it among
+// the changes of the old key, which may be read before or after it. It is ordered by the time in
+// the binary log. That has whole seconds, and within one the row's values decide. A Move that has
+// met neither the row that it deletes nor a newer one waits in the table's [State].
+type Move struct {
+	Key       uint64 `json:"k,string"` // a hash of the old key
+	Row       uint64 `json:"r,string"` // a hash of the row before the update
+	Next      uint64 `json:"n,string"` // and after it
+	Micros    int64  `json:"t"`
+	Partition int64  `json:"p"`
+	Offset    int64  `json:"o"`
+	// Done says that the Move no longer waits. It is kept while there is room, since Canal may have
+	// sent the old row again after a restart.
+	Done bool `json:"d,omitempty"`
+}
+
+const (
+	// maxMoves bounds the State, which every snapshot repeats.
+	maxMoves = 256
+	// moveMicros is how long a Move waits, by the database's clock. Its row never comes if it is
+	// older than the topic.
+	moveMicros = 10 * 60 * 1_000_000
+)
+
+const onePartition = "let Canal write the table to a topic with one partition, and create a table of that"
+
+var (
+	errTooManyMoves = fmt.Errorf("%w: more than %d updates of primary keys were read before the rows that they change; %s",
+		ErrCannotApply, maxMoves, onePartition)
+	errCircularMoves = fmt.Errorf("%w: a row's primary key was changed and changed back within a second, in an unknown order; %s",
+		ErrCannotApply, onePartition)
+)
+
+// moves tracks the Moves of a Batch.
+type moves struct {
+	all     []*trackedMove
+	dormant map[uint64][]*trackedMove // by Key: those of earlier batches that the set does not have
+	newest  int64                     // the time of the newest row, in microseconds
+	plan    *plan                     // of the last row, so its schema covers all rows
+	buffer  []byte
+}
+
+type trackedMove struct {
+	Move
+	// As of the last Apply:
+	deleted bool
+	ordered bool // whether the old key is in the same partition
+}
+
+func newMoves(waiting []Move) moves {
+	m := moves{dormant: map[uint64][]*trackedMove{}}
+	for _, move := range waiting {
+		t := &trackedMove{Move: move}
+		m.all, m.dormant[t.Key] = append(m.all, t), append(m.dormant[t.Key], t)
+	}
+	return m
+}
+
+// add takes the row as it was before the update, and after it.
+func (m *moves) add(set *merge.Set, row, next typed.Value, p *plan) {
+	m.plan = p
+	t := &trackedMove{Move: Move{
+		Key: m.hashKey(row), Row: m.hashRow(row), Next: m.hashRow(next), Micros: m.field(row, timestampField),
+		Partition: m.field(row, partitionField), Offset: m.field(row, offsetField),
+	}}
+	m.all = append(m.all, t)
+	m.watch(set, row, t)
+}
+
+func (m *moves) upserted(set *merge.Set, row typed.Value, p *plan) {
+	m.plan = p
+	m.newest = max(m.newest, m.field(row, timestampField))
+	if len(m.dormant) == 0 {
+		return
+	}
+	key := m.hashKey(row)
+	for _, t := range m.dormant[key] {
+		m.watch(set, row, t)
+	}
+	delete(m.dormant, key)
+}
+
+func (m *moves) watch(set *merge.Set, key typed.Value, t *trackedMove) {
+	set.DeleteIf(key, func(row typed.Value) bool {
+		if t.ordered = row.Valid && m.field(row, partitionField) == t.Partition; t.ordered {
+			// At the same offset, the statement gave the free key to another row.
+			t.deleted = m.field(row, offsetField) < t.Offset
+		} else {
+			t.deleted, t.Done = m.decide(t.Move, row)
+		}
+		return t.deleted
+	})
+}
+
+// decide reports whether a move deletes the last known row of its key, and whether all changes of
+// the key before the move have been read.
+func (m *moves) decide(move Move, row typed.Value) (deleted, done bool) {
+	if !row.Valid {
+		return false, false
+	}
+	switch micros := m.field(row, timestampField); {
+	case micros > move.Micros:
+		return false, true
+	case m.hashRow(row) == move.Row:
+		return true, true
+	default:
+		return micros < move.Micros, false
+	}
+}
+
+// waiting returns the moves for the next batch. It gives up one that is not done only if aligned.
+func (m *moves) waiting(aligned bool) ([]Move, error) {
+	if m.circular() {
+		return nil, errCircularMoves
+	}
+	var done, open []Move
+	for _, t := range m.all {
+		switch {
+		case t.ordered, aligned && t.Micros < m.newest-moveMicros:
+		case t.Done:
+			done = append(done, t.Move)
+		default:
+			open = append(open, t.Move)
+		}
+	}
+	if len(open) > maxMoves && !aligned {
+		return nil, errTooManyMoves
+	}
+	list := slices.Concat(done, open) // The first are given up first.
+	return slices.Clone(list[max(len(list)-maxMoves, 0):]), nil
+}
+
+// circular reports whether the moves deleted a row under all of its keys. That happens if it
+// returned to a key unchanged within a second, since decide cannot tell its two visits apart.
+func (m *moves) circular() bool {
+	type version struct {
+		row    uint64
+		micros int64
+	}
+	lost, sources := map[version]bool{}, map[version][]version{}
+	for _, t := range m.all {
+		if from, to := (version{t.Row, t.Micros}), (version{t.Next, t.Micros}); t.deleted {
+			lost[from], sources[to] = true, append(sources[to], from)
+		}
+	}
+	// A deleted version is not lost if moves lead from it to one that is not deleted.
+	var safe []version
+	for to, from := range sources {
+		if !lost[to] {
+			safe = append(safe, from...)
+		}
+	}
+	for ; len(safe) > 0; safe = safe[1:] {
+		if lost[safe[0]] {
+			delete(lost, safe[0])
+			safe = append(safe, sources[safe[0]]...)
+		}
+	}
+	return len(lost) > 0
+}
+
+// field returns one of recordFields.
+func (m *moves) field(row typed.Value, i int) int64 { return row.Items[m.plan.Column(i)].Int }
+
+func (m *moves) hashKey(row typed.Value) uint64 {
+	return m.hash(row, func(i int) bool { return slices.Contains(m.plan.key, m.plan.schema.Fields[i].ID) })
+}
+
+func (m *moves) hashRow(row typed.Value) uint64 {
+	return m.hash(row, func(i int) bool {
+		return i != m.plan.Column(partitionField) && i != m.plan.Column(offsetField) && i != m.plan.Column(timestampField)
+	})
+}
+
+// hash covers the chosen columns, which are primitive. It stays the same when columns are added or
+// widened. Tables store it, so it must never change.
+func (m *moves) hash(row typed.Value, chosen func(column int) bool) uint64 {
+	b := m.buffer[:0]
+	for i, f := range m.plan.schema.Fields {
+		if i < len(row.Items) && row.Items[i].Valid && chosen(i) {
+			v := row.Items[i]
+			b = binary.AppendVarint(binary.AppendVarint(b, int64(f.ID)), v.Int)
+			b = append(binary.AppendVarint(b, int64(len(v.Bytes))), v.Bytes...)
+		}
+	}
+	m.buffer = b
+	sum := sha256.Sum256(b)
+	return binary.BigEndian.Uint64(sum[:])
+}
