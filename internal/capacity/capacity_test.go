@@ -27,7 +27,7 @@ func expect(t *testing.T, what string, got, want int64) {
 
 func TestSharesLeaveAFifth(t *testing.T) {
 	const memory = 1 << 30
-	sum := Requests.Share(memory) / 8
+	sum := Requests.Share(memory)/8 - Tables.Share(memory) // tables take theirs from that fifth
 	for k := range kinds {
 		sum += Kind(k).Share(memory)
 	}

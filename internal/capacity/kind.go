@@ -34,6 +34,7 @@ const (
 	Producers
 	Queues
 	FetchSessions
+	Tables // the buffers of their writer
 
 	stateKinds = Parsing // how many kinds are state
 )
@@ -41,6 +42,8 @@ const (
 // kinds is the division of the memory limit. With the requests of other nodes, which get an eighth
 // on top of Requests, the shares add up to four fifths. The rest is for the garbage collector,
 // stacks and buffers. Room for a failover is inside each share: see [Ledger.SetPortion].
+//
+// Tables come out of that rest, so that a broker without them gives up nothing.
 var kinds = [...]struct {
 	label, noun string
 	divisor     int64  // the kind gets this part of the memory limit
@@ -60,7 +63,11 @@ var kinds = [...]struct {
 	Producers:     {"producers", "idempotent producers", 16, ""},
 	Queues:        {"queues", "share sessions and delayed records", 16, ""},
 	FetchSessions: {"fetch_sessions", "fetch sessions", 32, ""},
+	Tables:        {"tables", "writing tables", 8, "ottla.memory.tables.bytes"},
 }
+
+// maxTablesShare caps the default for tables, in bytes: their writer has a fixed number of workers.
+const maxTablesShare = 256_000_000
 
 // String returns the kind's label in metrics, which never changes.
 func (k Kind) String() string { return kinds[k].label }
@@ -72,7 +79,12 @@ func (k Kind) Noun() string { return kinds[k].noun }
 func (k Kind) Key() string { return kinds[k].key }
 
 // Share returns the kind's default limit on a node with a memory limit. Both are in bytes.
-func (k Kind) Share(memory int64) int64 { return memory / kinds[k].divisor }
+func (k Kind) Share(memory int64) int64 {
+	if k == Tables {
+		return min(memory/kinds[k].divisor, maxTablesShare)
+	}
+	return memory / kinds[k].divisor
+}
 
 // Limit returns the kind's limit in bytes: the value of its key if that is set, or else its Share.
 func (k Kind) Limit(c *config.Config, memory int64) int64 {

@@ -28,6 +28,7 @@ func (c *Config) crossCheck() []error {
 	c.checkGroups(need)
 	c.checkLogins(need)
 	c.checkConsole(need)
+	c.checkIceberg(need)
 	c.checkSpecialValues(need)
 	need(c.Long("replica.fetch.wait.max.ms") <= c.Long("replica.socket.timeout.ms"), "replica.socket.timeout.ms",
 		"replica.socket.timeout.ms should always be at least replica.fetch.wait.max.ms to prevent unnecessary socket timeouts")

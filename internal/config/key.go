@@ -235,7 +235,7 @@ func (t *table) find(name string) *Key {
 }
 
 var (
-	brokerTable        = newTable(brokerKeys, coordinatorKeys, securityKeys, authorizerKeys, remoteMetadataKeys, ottlaKeys)
+	brokerTable        = newTable(brokerKeys, coordinatorKeys, securityKeys, authorizerKeys, remoteMetadataKeys, ottlaKeys, icebergKeys)
 	topicTable         = newTable(topicKeys, validationKeys)
 	groupTable         = newTable(groupKeys)
 	clientMetricsTable = newTable(clientMetricsKeys)

@@ -39,6 +39,7 @@ var handlers = map[kmsg.Key]handler{
 	protocol.ReportLogEndsKey:       by((*turn).reportLogEnds),
 	protocol.AlterMirrorKey:         by((*turn).alterMirror),
 	protocol.ReportMirrorKey:        by((*turn).reportMirror),
+	protocol.WriteTableKey:          by((*turn).writeTable),
 }
 
 // by makes a handler from the method for an API's requests.

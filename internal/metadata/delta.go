@@ -26,7 +26,7 @@ type Delta struct {
 	brokers map[int32]struct{}
 	configs map[Resource]struct{}
 	objects map[Object]struct{} // whose size or owner may have changed
-	others  bool                // a feature, a controller, a quota, an ACL, a credential or a mirror changed
+	others  bool                // a feature, a controller, a quota, an ACL, a credential, a mirror or a table changed
 }
 
 // NewDelta returns an empty delta to the image prev.

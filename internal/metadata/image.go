@@ -1,5 +1,6 @@
 // Package metadata holds the cluster's metadata as the metadata log defines it: features, brokers,
-// topics and partitions, configurations, producer ids, quotas, ACLs, credentials and mirrors.
+// topics and partitions, configurations, producer ids, quotas, ACLs, credentials, mirrors and
+// tables.
 //
 // An [Image] is immutable. It shares memory with the image before it, so a new one costs only what
 // changed. A [Delta] applies records to an image and says what they changed. A [Loader] makes
@@ -55,6 +56,7 @@ type Image struct {
 	scram       persistent.SortedMap[ScramUser, *records.UserScramCredentialRecord]
 	tokens      persistent.SortedMap[string, *records.DelegationTokenRecord] // by token id
 	mirrors     persistent.SortedMap[string, *Mirror]
+	tables      persistent.SortedMap[string, *protocol.Table]
 	owners      persistent.SortedMap[Object, unique.Handle[string]] // only of objects that exist
 	usage       persistent.SortedMap[account, int64]                // bytes; none is 0
 }
@@ -76,6 +78,7 @@ var Empty = &Image{
 	scram:          persistent.NewSortedMapFunc[ScramUser, *records.UserScramCredentialRecord](compareScramUsers, nil),
 	tokens:         persistent.NewSortedMap[string, *records.DelegationTokenRecord](nil),
 	mirrors:        persistent.NewSortedMap[string, *Mirror](nil),
+	tables:         persistent.NewSortedMap[string, *protocol.Table](nil),
 	owners:         persistent.NewSortedMapFunc[Object, unique.Handle[string]](compareObjects, nil),
 	usage:          persistent.NewSortedMapFunc[account, int64](compareAccounts, nil),
 }

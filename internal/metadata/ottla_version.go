@@ -24,8 +24,8 @@ func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
 	return r
 }
 
-// replayConfig applies a setting, the level of ottla.version, the state of a mirror, a lineage, or
-// an owner.
+// replayConfig applies a setting, the level of ottla.version, the state of a mirror, a table, a
+// lineage, or an owner.
 func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
 	if name, ok := strings.CutPrefix(r.Name, mirrorPrefix); ok && resource == levelResource {
@@ -33,6 +33,9 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	}
 	if key, ok := strings.CutPrefix(r.Name, mirroredPrefix); ok && resource == levelResource {
 		return d.setMirrored(key, r.Value)
+	}
+	if name, ok := strings.CutPrefix(r.Name, tablePrefix); ok && resource == levelResource {
+		return d.setTable(name, r.Value)
 	}
 	if key, ok := strings.CutPrefix(r.Name, lineagePrefix); ok && resource == levelResource {
 		return d.setLineage(key, r.Value)

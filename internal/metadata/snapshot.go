@@ -35,6 +35,9 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 	for m := range img.Mirrors() {
 		emit(MirrorRecord(m.Name, m))
 	}
+	for t := range img.Tables() {
+		emit(TableRecord(t.Spec.Name, t))
+	}
 	for r, config := range img.Configs() {
 		for _, key := range slices.Sorted(maps.Keys(config)) {
 			value := config[key]

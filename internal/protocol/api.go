@@ -199,6 +199,9 @@ var apis = []API{
 	{Key: DescribeUsageKey, Name: "DescribeUsage", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: cluster, Private: true},
 	{Key: DescribePrincipalsKey, Name: "DescribePrincipals", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: cluster, Private: true},
 	{Key: CheckNodeKey, Name: "CheckNode", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: cluster, Private: true},
+	{Key: AlterTableKey, Name: "AlterTable", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: kmsg.ACLOperationAlterConfigs, Resource: topic, Private: true},
+	{Key: WriteTableKey, Name: "WriteTable", Min: 0, Max: 0, Listeners: OnController, Built: OnController, Operation: clusterAction, Resource: cluster, Private: true},
+	{Key: DescribeTablesKey, Name: "DescribeTables", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic, Private: true},
 }
 
 // byKey has the rows of Kafka's own keys by their number.

@@ -16,7 +16,7 @@ const (
 	OttlaVersion1 OttlaVersion = 1
 	// OttlaVersion2: a leader commits nothing while its partition has an ELR or a last known ELR.
 	// So the controller can keep those with min.insync.replicas=1 too. Commits of a journal may
-	// overlap.
+	// overlap. There may be tables.
 	OttlaVersion2 OttlaVersion = 2
 
 	OttlaVersionLatest = OttlaVersion2

@@ -39,6 +39,9 @@ const (
 	DescribeUsageKey
 	DescribePrincipalsKey
 	CheckNodeKey
+	AlterTableKey
+	WriteTableKey
+	DescribeTablesKey
 	endOfOwnKeys
 )
 
@@ -70,6 +73,10 @@ var ownAPIs = map[int16]ownAPI{
 	ProbeMirrorKey:       ownRequest[ProbeMirrorRequest](),
 	SyncMirrorKey:        ownRequest[SyncMirrorRequest](),
 	FetchMirrorSourceKey: ownRequest[FetchMirrorSourceRequest](),
+
+	AlterTableKey:     ownRequest[AlterTableRequest](),
+	WriteTableKey:     ownRequest[WriteTableRequest](),
+	DescribeTablesKey: ownRequest[DescribeTablesRequest](),
 }
 
 type ownAPI struct {

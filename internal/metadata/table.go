@@ -1,0 +1,80 @@
+package metadata
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"iter"
+
+	"ottla/internal/base/persistent"
+	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
+)
+
+// tablePrefix and a name are the key of a table, which is a setting of levelResource like a mirror.
+// It is no setting of its topic, so nothing that copies a topic makes a second writer.
+const tablePrefix = "ottla.table/"
+
+// Table returns the table of that name, or nil. The caller must not change it.
+func (img *Image) Table(name string) *protocol.Table {
+	t, _ := img.tables.Get(name)
+	return t
+}
+
+// Tables yields all tables, ordered by name.
+func (img *Image) Tables() iter.Seq[*protocol.Table] { return persistent.Values(img.tables.All) }
+
+// TableCount returns the number of tables.
+func (img *Image) TableCount() int { return img.tables.Len() }
+
+// TableTopic returns the topic of a table; nil if that was deleted, also if another has its name.
+func (img *Image) TableTopic(t *protocol.Table) *Topic {
+	if topic := img.TopicByName(t.Spec.Topic); topic != nil && topic.ID.String() == t.TopicID {
+		return topic
+	}
+	return nil
+}
+
+// TableWriter returns the broker that writes a table, or -1 if none can. It uses rendezvous
+// hashing, so a broker that comes or goes moves only its own tables.
+func (img *Image) TableWriter(t *protocol.Table) int32 {
+	writer, highest := int32(-1), uint64(0)
+	for b := range img.UnfencedBrokers() {
+		level, _ := OttlaSupport(b.Features)
+		if level < protocol.OttlaVersion2 || t.Placement.Node >= 0 && t.Placement.Node != b.ID {
+			continue
+		}
+		sum := sha256.Sum256(binary.BigEndian.AppendUint32([]byte(t.ID), uint32(b.ID)))
+		if weight := binary.BigEndian.Uint64(sum[:]); weight >= highest {
+			writer, highest = b.ID, weight
+		}
+	}
+	return writer
+}
+
+// WhyNoTables returns why no table can be created, for an administrator; "" if one can.
+func (img *Image) WhyNoTables() string {
+	if below := img.NodesBelow(protocol.OttlaVersion2); len(below) > 0 {
+		return fmt.Sprintf("Nodes %v run Apache Kafka or an earlier release of ottla, which have no tables. "+
+			"Upgrade them, or unregister them if they are gone.", below)
+	}
+	if !img.Supports(protocol.OttlaVersion2) {
+		return fmt.Sprintf("Tables need level %d of %s. Run `ottla cluster upgrade`.", protocol.OttlaVersion2, protocol.FeatureOttla)
+	}
+	return ""
+}
+
+// TableRecord returns the record that sets a table, or deletes it if t is nil.
+func TableRecord(name string, t *protocol.Table) *records.ConfigRecord {
+	return jsonRecord(tablePrefix+name, t)
+}
+
+func (d *Delta) setTable(name string, value *string) error {
+	t, err := decodeJSON[protocol.Table](value)
+	if d.others = true; t == nil {
+		d.next.tables = d.next.tables.Delete(name)
+	} else {
+		d.next.tables = d.next.tables.Set(name, t)
+	}
+	return err
+}
