@@ -97,6 +97,8 @@ var handlers = map[int16]handler{
 	protocol.ProbeMirrorKey:                  answer((*Broker).probeMirror),
 	protocol.SyncMirrorKey:                   answer((*Broker).syncMirror),
 	protocol.FetchMirrorSourceKey:            answer((*Broker).fetchMirrorSource),
+	protocol.AlterTableKey:                   answer((*Broker).alterTable),
+	protocol.DescribeTablesKey:               answer((*Broker).describeTables),
 
 	int16(kmsg.StreamsGroupHeartbeat):                 (*Broker).group,
 	int16(kmsg.StreamsGroupDescribe):                  (*Broker).group,

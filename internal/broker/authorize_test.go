@@ -30,6 +30,7 @@ func TestEveryRequestIsAuthorised(t *testing.T) {
 	free := map[int16]bool{int16(kmsg.ApiVersions): true, int16(kmsg.SASLHandshake): true, int16(kmsg.SASLAuthenticate): true, int16(kmsg.DescribeCluster): true,
 		int16(kmsg.ListTransactions):   true, // it leaves out what the client may not see, and here is none
 		protocol.CallSchemaRegistryKey: true, // package rest authorizes what it carries
+		protocol.DescribeTablesKey:     true, // like ListTransactions
 		// Every client may push its own metrics (KIP-714).
 		int16(kmsg.GetTelemetrySubscriptions): true, int16(kmsg.PushTelemetry): true,
 		// Everybody who has logged in may have tokens.
@@ -84,6 +85,8 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.ProbeMirrorKey:        new(protocol.ProbeMirrorRequest),
 			protocol.SyncMirrorKey:         new(protocol.SyncMirrorRequest),
 			protocol.FetchMirrorSourceKey:  new(protocol.FetchMirrorSourceRequest),
+			protocol.AlterTableKey:         new(protocol.AlterTableRequest),
+			protocol.WriteTableKey:         new(protocol.WriteTableRequest),
 		}[api.Key]
 	}
 	fill(reflect.ValueOf(req).Elem())
@@ -95,6 +98,8 @@ func example(api *protocol.API) kmsg.Request {
 	case *kmsg.ProduceRequest:
 		req.SetVersion(12)
 		req.Acks, req.TransactionID = -1, nil
+	case *protocol.AlterTableRequest:
+		req.Op = protocol.CreateTable
 	case *kmsg.DescribeConfigsRequest:
 		req.Resources[0].ResourceType = kmsg.ConfigResourceTypeTopic
 	}

@@ -19,6 +19,7 @@ import (
 	"ottla/internal/broker/remote"
 	"ottla/internal/broker/report"
 	"ottla/internal/broker/symptoms"
+	"ottla/internal/broker/tablehost"
 	"ottla/internal/controller/client"
 	"ottla/internal/coordinator"
 	"ottla/internal/mirror"
@@ -60,6 +61,7 @@ type Services struct {
 	Schemas      *registry.Registry  // nil without a schema registry
 	SchemasAPI   *rest.Handler       // likewise
 	Mirrors      *mirror.Service
+	Tables       *tablehost.Service
 	Validator    *validate.Validator // also without a registry, to refuse what it cannot check
 }
 

@@ -37,6 +37,7 @@ import (
 	"ottla/internal/quota"
 	"ottla/internal/schema/budget"
 	"ottla/internal/storage"
+	"ottla/internal/table"
 	"ottla/internal/transport"
 )
 
@@ -53,8 +54,11 @@ type Options struct {
 	// Listen and Dial are the network; nil for the machine's own.
 	Listen func(ctx context.Context, network, address string) (net.Listener, error)
 	Dial   transport.DialFunc
-	// Store is the object store for remote storage; nil for the one that ottla.remote.url names.
+	// Store is the object store for remote storage and tables; nil for those that the settings
+	// name.
 	Store objstore.Store
+	// Tables makes the writer of Iceberg tables; nil for the one of [table.Register], if any.
+	Tables table.NewEngine
 	// Preempt is for simulations, see [replica.Options]; nil otherwise.
 	Preempt func()
 	// FormatNew are the log directories that an administrator declares to be new disks. Without

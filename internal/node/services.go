@@ -65,6 +65,7 @@ var services = []func(*brokerRole, context.Context) (service, error){
 	(*brokerRole).startUsage,
 	(*brokerRole).startSchemaRegistry,
 	(*brokerRole).startMirrors,
+	(*brokerRole).startTables,
 	(*brokerRole).startStatus,
 }
 

@@ -96,7 +96,7 @@ func (r *Reporter) Metrics() prometheus.Collector { return nodeMetrics{r} }
 // partitions have many series, and are registered apart.
 func (r *Reporter) BrokerMetrics() (summaries, partitions []prometheus.Collector) {
 	s := r.source
-	return []prometheus.Collector{queueMetrics{s}, topicMetrics{s}, usageMetrics{s}, groupMetrics{s}, transactionMetrics{s}, mirrorMetrics{s}},
+	return []prometheus.Collector{queueMetrics{s}, topicMetrics{s}, usageMetrics{s}, groupMetrics{s}, transactionMetrics{s}, mirrorMetrics{s}, tableMetrics{s}},
 		[]prometheus.Collector{partitionMetrics{s}, mirroredMetrics{s}}
 }
 
@@ -159,7 +159,7 @@ func (r *Reporter) facts() health.Facts {
 		f.Behind, f.Sickness = r.behind(img), r.sickness()
 		f.Stalled, f.Mirrors = r.stalled(img, time.Now()), r.mirrors()
 		f.Corrupt, f.ElectedIncomplete = r.integrity()
-		f.HeldUp = r.heldUp()
+		f.HeldUp, f.Tables = r.heldUp(), r.tables()
 		if late := r.late.Load(); late != nil {
 			f.Late = *late
 		}

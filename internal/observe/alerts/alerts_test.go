@@ -202,6 +202,10 @@ func TestHealth(t *testing.T) {
 		{Dirs: []health.Dir{{Truncations: []health.Truncation{{Path: "/d/a-0", To: 1}}}}},
 		{HeldUp: []health.HeldUpRecord{{Group: "a"}, {Group: "\xff"}}},
 		{Late: []health.LateGroup{{Name: "a"}, {Name: "b", Stuck: &health.Stuck{}}}},
+		{Tables: []health.Table{
+			{DescribedTable: protocol.DescribedTable{HasTopic: true, Table: protocol.Table{Pause: protocol.TablePause{Cause: protocol.TableGap}}}},
+			{DescribedTable: protocol.DescribedTable{HasTopic: true, Status: protocol.TableStatus{LagMs: 3_600_000}}},
+		}},
 		{Mirrors: []protocol.MirrorStatus{{Problems: []string{"Bad."}, Partitions: []protocol.MirrorPartition{
 			{Problem: protocol.SourceTruncated}, {Problem: protocol.SourceRecreated}, {Problem: protocol.SourceDeleted},
 			{Problem: protocol.MirrorBlocked}, {Problem: protocol.MirrorBlocked}, {Problem: protocol.LagNearsLimit}, {Problem: protocol.LateWrites},

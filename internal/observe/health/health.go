@@ -64,6 +64,8 @@ const (
 	MirrorBlocked    Kind = "mirror_blocked" // by an error that may pass
 	MirrorLag        Kind = "mirror_lag"
 	MirrorLateWrites Kind = "mirror_late_writes"
+	TablePaused      Kind = "table_paused" // by its writer
+	TableLag         Kind = "table_lag"
 
 	OutsideFaultModel Kind = "outside_fault_model" // advice about the settings of topics
 
@@ -74,7 +76,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, TablePaused, TableLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -163,6 +165,8 @@ type Facts struct {
 	HeldUp []HeldUpRecord
 	// Mirrors have the partitions that this node's broker leads.
 	Mirrors []protocol.MirrorStatus
+	// Tables are those that this node's broker writes.
+	Tables []Table
 }
 
 // A Dir is a log directory of the node.
@@ -222,7 +226,7 @@ const NobodyLeads = "No active controller answers"
 
 // Problems lists what is wrong by what a node knows, the worst first. Since is left to a [Diary].
 func Problems(f Facts) []Problem {
-	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofMirrors(), f.Sickness.problems(f.Node))
+	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofMirrors(), f.ofTables(), f.Sickness.problems(f.Node))
 	slices.SortStableFunc(problems, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)))
 	})

@@ -1,0 +1,201 @@
+package tablehost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/broker/errcode"
+	"ottla/internal/broker/hosting"
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/replica"
+	"ottla/internal/table"
+)
+
+// Replica ids of readers that are not followers.
+const (
+	consumerID      = -1
+	debugConsumerID = -2 // is told the log's compaction marks
+)
+
+// topicLog implements [table.Log].
+type topicLog struct{ o *Options }
+
+func (l topicLog) topic(t *table.Definition) (*metadata.Topic, error) {
+	if topic := l.o.View.Image().TableTopic(t); topic != nil {
+		return topic, nil
+	}
+	return nil, fmt.Errorf("topic %s was deleted", t.Spec.Topic)
+}
+
+func (l topicLog) callLeader(ctx context.Context, leader int32, req kmsg.Request) (kmsg.Response, error) {
+	if leader < 0 {
+		return nil, kerr.LeaderNotAvailable
+	}
+	return l.o.CallBroker(ctx, leader, purpose, req)
+}
+
+func (l topicLog) Fetch(ctx context.Context, t *table.Definition, from table.Position, buf []byte) (table.Fetched, error) {
+	r := &reading{topicLog: l, table: t, from: from, buf: buf}
+	fetched, err := r.nearest(ctx)
+	if isOutOfRange(err) || errcode.Is[*table.DivergedError](err) {
+		fetched, err = r.confirmed(ctx)
+	}
+	if err != nil {
+		return table.Fetched{}, fmt.Errorf("read %s-%d at offset %d: %w", t.Spec.Topic, from.Partition, from.Offset, err)
+	}
+	if t.Spec.Mode == protocol.TableAppend {
+		fetched.Purged = 0 // whichever replica was read
+	}
+	return fetched, nil
+}
+
+func isOutOfRange(err error) bool { return errcode.Of(err) == kerr.OffsetOutOfRange.Code }
+
+// A reading is one call of Fetch. With a *table.DivergedError its methods still return Purged.
+type reading struct {
+	topicLog
+	table *table.Definition
+	from  table.Position
+	buf   []byte
+	// These are set by locate.
+	topic     *metadata.Topic
+	partition *metadata.Partition
+}
+
+func (r *reading) locate() (err error) {
+	if r.topic, err = r.topicLog.topic(r.table); err != nil {
+		return err
+	}
+	if r.partition = r.topic.Partition(r.from.Partition); r.partition == nil {
+		return kerr.UnknownTopicOrPartition
+	}
+	return nil
+}
+
+// nearest reads this broker's replica if that is in sync and has records, and else the leader's.
+func (r *reading) nearest(ctx context.Context) (table.Fetched, error) {
+	if err := r.locate(); err != nil {
+		return table.Fetched{}, err
+	}
+	if self := r.o.View.NodeID; r.partition.Leader != self && slices.Contains(r.partition.ISR, self) {
+		if fetched, err := r.local(); err == nil && len(fetched.Batches) > 0 {
+			return fetched, nil
+		}
+	}
+	return r.leader(ctx)
+}
+
+// confirmed reads again after a barrier. A replaced leader lacks records, and must pause no table.
+func (r *reading) confirmed(ctx context.Context) (table.Fetched, error) {
+	if err := r.o.Barrier(ctx); err != nil {
+		return table.Fetched{}, err
+	}
+	if err := r.locate(); err != nil {
+		return table.Fetched{}, err
+	}
+	bounds := r.boundsAt(ctx, r.partition.Leader, r.topic, []int32{r.from.Partition})[0]
+	switch {
+	case bounds.Err != nil:
+		return table.Fetched{}, bounds.Err
+	case r.from.Offset < bounds.Start:
+		return table.Fetched{}, &table.GapError{Start: bounds.Start}
+	}
+	fetched, err := r.leader(ctx)
+	// Retention and compaction also remove leader epochs. Then the logs cannot be compared.
+	if isOutOfRange(err) && r.from.Offset == bounds.Start || errcode.Is[*table.DivergedError](err) && r.from.Offset <= fetched.Purged {
+		r.from.Epoch = -1
+		return r.leader(ctx)
+	}
+	if isOutOfRange(err) && r.from.Offset > bounds.End {
+		return table.Fetched{}, &table.DivergedError{End: bounds.End}
+	}
+	return fetched, err
+}
+
+func (r *reading) leader(ctx context.Context) (table.Fetched, error) {
+	if r.partition.Leader == r.o.View.NodeID {
+		return r.local()
+	}
+	return r.remote(ctx)
+}
+
+func (r *reading) local() (table.Fetched, error) {
+	part, err := hosting.Locate(r.o.Replicas, r.topic, r.from.Partition)
+	if err != nil {
+		return table.Fetched{}, err
+	}
+	read, err := part.Read(replica.ReadOptions{
+		Offset: r.from.Offset, MaxBytes: max(cap(r.buf), 1), MinOne: true, LeaderEpoch: r.partition.LeaderEpoch, LastFetchedEpoch: r.from.Epoch,
+		Isolation: replica.ReadCommitted, AnyReplica: r.partition.Leader != r.o.View.NodeID, WithMarks: true,
+	})
+	defer read.Slice.Release()
+	if err != nil {
+		return table.Fetched{}, err
+	}
+	fetched := table.Fetched{End: read.LastStableOffset, Purged: read.Compaction.Purged}
+	if read.Diverging != nil {
+		if log, _, _ := part.Leadership(); log != nil {
+			fetched.Purged = log.CompactionMarks().Purged
+		}
+		return fetched, &table.DivergedError{End: min(read.Diverging.Offset, r.from.Offset)}
+	}
+	for _, txn := range read.Aborted {
+		fetched.Aborted = append(fetched.Aborted, table.AbortedTxn{ProducerID: txn.ProducerID, FirstOffset: txn.FirstOffset})
+	}
+	if size := read.Slice.Size(); size > 0 {
+		fetched.Batches = slices.Grow(r.buf[:0], size)[:size]
+		_, err = read.Slice.ReadInto(fetched.Batches)
+	}
+	return fetched, err
+}
+
+func (r *reading) remote(ctx context.Context) (table.Fetched, error) {
+	p, err := r.send(ctx, consumerID, r.from, cap(r.buf))
+	if err != nil {
+		return table.Fetched{}, err
+	}
+	fetched := table.Fetched{Batches: p.RecordBatches, End: p.LastStableOffset}
+	for _, txn := range p.AbortedTransactions {
+		fetched.Aborted = append(fetched.Aborted, table.AbortedTxn{ProducerID: txn.ProducerID, FirstOffset: txn.FirstOffset})
+	}
+	diverged := p.DivergingEpoch.EndOffset >= 0
+	if diverged || r.table.Spec.Mode != protocol.TableAppend {
+		// This is a request of its own, because that replica id would also get hidden records.
+		marks, err := r.send(ctx, debugConsumerID, table.Position{Partition: r.from.Partition, Offset: p.HighWatermark, Epoch: -1}, 1)
+		if err != nil {
+			return table.Fetched{}, err
+		}
+		fetched.Purged = protocol.CompactionOf(marks).Purged
+	}
+	if diverged {
+		return fetched, &table.DivergedError{End: min(p.DivergingEpoch.EndOffset, r.from.Offset)}
+	}
+	return fetched, nil
+}
+
+// send fetches from the leader, by the topic's id and without a session.
+func (r *reading) send(ctx context.Context, replicaID int32, from table.Position, maxBytes int) (*kmsg.FetchResponseTopicPartition, error) {
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.Version, req.ReplicaID, req.ReplicaState.ID, req.IsolationLevel = 13, replicaID, replicaID, int8(replica.ReadCommitted)
+	req.MaxBytes = int32(min(max(maxBytes, 1), math.MaxInt32))
+	p.Partition, p.FetchOffset, p.LastFetchedEpoch = from.Partition, from.Offset, from.Epoch
+	p.CurrentLeaderEpoch, p.PartitionMaxBytes = r.partition.LeaderEpoch, req.MaxBytes
+	req.Topics = []kmsg.FetchRequestTopic{{TopicID: r.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	answer, err := r.callLeader(ctx, r.partition.Leader, req)
+	if err != nil {
+		return nil, err
+	}
+	resp := answer.(*kmsg.FetchResponse)
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, errors.Join(errors.New("the leader's response lacks the partition"), kerr.ErrorForCode(resp.ErrorCode))
+	}
+	result := &resp.Topics[0].Partitions[0]
+	return result, kerr.ErrorForCode(result.ErrorCode)
+}

@@ -1,0 +1,106 @@
+package tablehost_test
+
+import (
+	"bytes"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/protocol"
+	"ottla/internal/schema"
+	"ottla/internal/table"
+)
+
+// Of the three brokers one leads the partition, one follows, and one has no replica.
+func TestAllBrokersReadTheSame(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, ctx := newCluster(t, 3, sharedStore), t.Context()
+		c.createTopic(2, nil)
+		producer := c.client(kgo.TransactionalID("x"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for _, value := range []string{"trimmed", "aborted", "committed", "open"} { // at offsets 0, 2, 4 and 6
+			c.ok(producer.BeginTransaction())
+			c.ok(producer.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr())
+			if value != "open" {
+				c.ok(producer.EndTransaction(ctx, value != "aborted"))
+			}
+		}
+		_, err := c.admin.DeleteRecords(ctx, kadm.Offsets{"t": {0: {Topic: "t", At: 2}}})
+		c.ok(err)
+		d := c.do(protocol.CreateTable, "t")
+		for i, e := range c.engines {
+			fetch := func(offset int64, epoch int32, size int) (table.Fetched, error) {
+				return e.Host().Log.Fetch(ctx, d, table.Position{Offset: offset, Epoch: epoch}, make([]byte, size))
+			}
+			if got, err := e.Host().Log.Bounds(ctx, d); err != nil || got[0] != (table.Bounds{Start: 2, End: 6}) {
+				t.Errorf("broker %d: bounds %v, %v", i, got, err)
+			}
+			got, err := fetch(2, 0, 4096)
+			if !bytes.Contains(got.Batches, []byte("committed")) || bytes.Contains(got.Batches, []byte("open")) || got.End != 6 || len(got.Aborted) != 1 || got.Aborted[0].FirstOffset != 2 {
+				t.Errorf("broker %d reads %+v, %v", i, got, err)
+			}
+			if got, err := fetch(4, 0, 1); !bytes.Contains(got.Batches, []byte("committed")) {
+				t.Errorf("broker %d, with a small buffer: %+v, %v", i, got, err)
+			}
+			if got, err := fetch(6, 0, 4096); err != nil || len(got.Batches) > 0 {
+				t.Errorf("broker %d, at the end: %+v, %v", i, got, err)
+			}
+			for _, epoch := range []int32{-1, 0} {
+				_, err = fetch(1, epoch, 4096)
+				if gap, ok := errors.AsType[*table.GapError](err); !ok || gap.Start != 2 {
+					t.Errorf("broker %d, before the start: %v", i, err)
+				}
+				_, err = fetch(20, epoch, 4096)
+				if diverged, ok := errors.AsType[*table.DivergedError](err); !ok || diverged.End < 6 || diverged.End > 7 {
+					t.Errorf("broker %d, beyond the end: %v", i, err)
+				}
+			}
+		}
+	})
+}
+
+func TestFetchTellsOfPurgedTombstones(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, sharedStore)
+		c.createTopic(1, map[string]*string{"cleanup.policy": new("compact"), "delete.retention.ms": new("1"), "segment.ms": new("1000"), "min.cleanable.dirty.ratio": new("0")})
+		d, producer := c.do(protocol.CreateTable, "t"), c.client()
+		for key := range byte(40) {
+			c.ok(producer.ProduceSync(t.Context(), &kgo.Record{Key: []byte{key}}).FirstErr())
+			c.settle()
+		}
+		for i, e := range c.engines {
+			if got, err := e.Host().Log.Fetch(t.Context(), d, table.Position{Offset: 1}, nil); err != nil || got.Purged <= 1 {
+				t.Errorf("broker %d: purged below %d, %v", i, got.Purged, err)
+			}
+		}
+	})
+}
+
+func TestSchemas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, ctx := newCluster(t, 1, map[string]string{"ottla.schema.registry.listener": "n0:8081"}), t.Context()
+		c.createTopic(1, nil)
+		c.do(protocol.CreateTable, "t")
+		host := c.engines[0].Host()
+		if _, err := host.Schemas.Schema(ctx, schema.ID{Number: 1}, "t-value"); !errors.Is(err, table.ErrNoSchema) {
+			t.Errorf("an unknown id: %v", err)
+		}
+		resp, err := host.HTTP.Post("http://n0:8081/subjects/t-value/versions", "application/json", strings.NewReader(`{"schema":"\"long\""}`))
+		c.ok(err)
+		if c.ok(resp.Body.Close()); resp.StatusCode != http.StatusOK {
+			t.Fatal(resp.Status)
+		}
+		parsed, err := host.Schemas.Schema(ctx, schema.ID{Number: 1}, "t-value")
+		c.ok(err)
+		if text, _, err := parsed.Decode([]byte{6}); string(text) != "3" {
+			t.Errorf("decoded %s, %v", text, err)
+		}
+		if _, format, err := host.Schemas.Latest(ctx, "t-value"); err != nil || format != schema.Avro {
+			t.Errorf("the latest schema: %v, %v", format, err)
+		}
+	})
+}
