@@ -71,6 +71,8 @@ func ClientOptions(version string) []kgo.Opt {
 	v.SetMaxKeyVersion(protocol.ProbeMirrorKey, new(protocol.ProbeMirrorRequest).MaxVersion())
 	v.SetMaxKeyVersion(protocol.SyncMirrorKey, new(protocol.SyncMirrorRequest).MaxVersion())
 	v.SetMaxKeyVersion(protocol.FetchMirrorSourceKey, new(protocol.FetchMirrorSourceRequest).MaxVersion())
+	v.SetMaxKeyVersion(protocol.AlterTableKey, new(protocol.AlterTableRequest).MaxVersion())
+	v.SetMaxKeyVersion(protocol.DescribeTablesKey, new(protocol.DescribeTablesRequest).MaxVersion())
 	return []kgo.Opt{kgo.SoftwareNameAndVersion(protocol.OwnSoftware, version), kgo.MaxVersions(v)}
 }
 

@@ -19,7 +19,7 @@ import (
 
 func (a *app) export() *cobra.Command {
 	return a.leaf(leaf{
-		use: "export [KIND…]", short: "Print topics, policies, settings, schemas, ACLs, quotas, mirrors and users, without secrets, as YAML for `ottla apply`.",
+		use: "export [KIND…]", short: "Print topics, policies, settings, schemas, ACLs, quotas, mirrors, tables and users, without secrets, as YAML for `ottla apply`.",
 		example: "ottla export > cluster.yaml\nottla export topics acls",
 		args:    cobra.ArbitraryArgs, complete: func(context.Context, string) []string { return declare.Kinds() },
 		run: func(ctx context.Context, args []string) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla/internal/admin/backup"
+	"ottla/internal/admin/tables"
 	"ottla/internal/base/humanize"
 )
 
@@ -58,6 +59,9 @@ func (a *app) backup() *cobra.Command {
 			}
 			if s := b.Summary(); s.TieredTopics < s.Topics {
 				a.note("a backup has no records, and %s no tiered storage", humanize.PluralOf(s.Topics-s.TieredTopics, "topic has", "topics have"))
+			}
+			if all, _ := tables.New(client, a.timeout).List(ctx); len(all) > 0 { // the backup is complete without
+				a.note("a backup has no tables, so that a restore makes no second writer; keep `ottla export tables` beside it")
 			}
 			for _, m := range b.Mirrors {
 				a.note("a backup cannot restore mirror %s, because it lacks its credentials; keep `ottla export mirrors` beside it", m.Name)

@@ -86,6 +86,7 @@ with their schema in the registry. The cluster is real.
 
   console   %s   open it in a browser
   registry  %s   for serializers that use a schema registry
+  catalog   %s/iceberg   for query engines: the payments are an Iceberg table
 
 Try in a second terminal:
 
@@ -97,6 +98,6 @@ Try in a second terminal:
 
 Type 2 and Enter to stop node 2, and once more to start it again. Ctrl-C ends the demo.
 
-`, d.ConsoleURL(1), r.Registry, demo.OrdersTopic, server, demo.PaymentsTopic, server, demo.SlowGroup, server, demo.LogTopic, server, server)
+`, d.ConsoleURL(1), r.Registry, d.ConsoleURL(1), demo.OrdersTopic, server, demo.PaymentsTopic, server, demo.SlowGroup, server, demo.LogTopic, server, server)
 	})
 }

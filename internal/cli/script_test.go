@@ -22,13 +22,16 @@ import (
 
 	"ottla"
 	"ottla/internal/cli"
+	"ottla/internal/table"
 	"ottla/test/testenv"
+	"ottla/test/testnode"
 )
 
 var bootstrap = flag.String("bootstrap", "", "run the scripts against this broker, Apache's for instance, instead of ottla; one at a time: -run TestScript/NAME on an empty broker")
 
 func TestMain(m *testing.M) {
 	testenv.MostlyWaiting()
+	table.Register(func(h table.Host) table.Engine { return new(testnode.TableEngine).New(h) })
 	testscript.Main(m, map[string]func(){"ottla": func() { os.Exit(cli.Main()) }})
 }
 

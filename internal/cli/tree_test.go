@@ -166,7 +166,7 @@ func TestUsageErrors(t *testing.T) {
 		{"topic --under-replicated", "ottla topic has no flag --under-replicated (see: ottla topic --help)"},
 		{"group --reset-offsets --group g", "ottla group has no flag --reset-offsets; did you mean: ottla group seek?"},
 		{"config --alter --entity-type topics", "ottla config has no flag --alter; did you mean: ottla config set?"},
-		{"--list", "ottla has no flag --list; did you mean: ottla acl list, or ottla broker list, or ottla group list, or ottla log quarantine list, or ottla mirror list, or ottla partition list, or ottla policy list, or ottla profile list, or ottla quota list, or ottla schema list, or ottla tier list, or ottla topic list, or ottla txn list, or ottla user list?"},
+		{"--list", "ottla has no flag --list; did you mean: ottla acl list, or ottla broker list, or ottla group list, or ottla log quarantine list, or ottla mirror list, or ottla partition list, or ottla policy list, or ottla profile list, or ottla quota list, or ottla schema list, or ottla table list, or ottla tier list, or ottla topic list, or ottla txn list, or ottla user list?"},
 		{"topic ls", "ottla topic has no command ls; did you mean: ottla topic list?"},
 		{"topic rm a", "ottla topic has no command rm; did you mean: ottla topic delete?"},
 		{"lag g", "ottla has no command lag; did you mean: ottla group describe?"},

@@ -24,6 +24,7 @@ func api(node Node, cluster *pages.Source, clusterName string) map[string]http.H
 		"transactions":                answer(a, (*pages.Pages).Transactions),
 		"mirrors":                     answer(a, (*pages.Pages).Mirrors),
 		"mirrors/{name}":              mirror(a),
+		"tables":                      answer(a, (*pages.Pages).Tables),
 		"cluster":                     answer(a, (*pages.Pages).Overview),
 		"history":                     answer(a, (*pages.Pages).History),
 		"topics":                      answer(a, (*pages.Pages).Topics),

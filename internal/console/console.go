@@ -18,6 +18,7 @@
 //   - /debug/log has the last warnings and errors of the node's log, and /debug/pprof/… profiles of
 //     its process; see debug.go.
 //   - POST /api/v1/… changes the cluster; see changes.go.
+//   - /iceberg/v1/… is the read-only REST catalog of the tables; see catalog.go.
 //   - /sign-in and /sign-out begin and end the session of a browser; see sign_in.go.
 //   - / and the addresses in files.go are pages for people.
 //
@@ -89,6 +90,8 @@ type Options struct {
 	SchemaRegistry string
 	// SchemaBudget is the node's memory for work on schemas.
 	SchemaBudget budget.Budget
+	// TableCatalog serves the Iceberg catalog to the session in a request's context. It may be nil.
+	TableCatalog http.HandlerFunc
 	// Dial connects to brokers, TLS included; nil for net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Hosts are the names of this machine by which a browser may open the pages, beside localhost
@@ -323,6 +326,9 @@ func (s *Server) opened(o Options) http.Handler {
 	handleAutoscalers(mux, o.Node)
 	for path, h := range api(o.Node, s.cluster, o.ClusterName) {
 		mux.Handle("GET /api/v1/"+path, onlyAt(o.Hosts, h))
+	}
+	if o.TableCatalog != nil {
+		mux.Handle(catalogPath+"/", unlessRebound(o.Hosts, catalog(o.TableCatalog)))
 	}
 	handleBench(mux, &asked{o.Node, s.cluster}, o)
 	handleChanges(mux, &asked{o.Node, s.cluster}, o)

@@ -17,12 +17,13 @@ var mayImport = map[string]string{
 	"admin/backup":      "admin admin/mirrors admin/schemas protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol record",
 	"admin/debugbundle": "admin admin/mirrors config",
-	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config policy protocol protocol/records schema schema/registry/state",
+	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config policy protocol protocol/records schema schema/registry/state admin/tables",
 	"admin/loadtest":    "admin protocol/records",
 	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record",
 	"admin/rawlog":      "admin record",
 	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
 	"admin/schemas":     "admin protocol schema schema/formats schema/registry/state schema/serde",
+	"admin/tables":      "admin protocol",
 	"admin/topiccopy":   "admin admin/rawlog config",
 	"auth/acl":          "auth",
 	"auth/mskiam":       "auth/awsconfig",
@@ -31,7 +32,7 @@ var mayImport = map[string]string{
 		"broker/report config controller/client coordinator coordinator/share metadata mirror node/localapi " +
 		"node/logdirs node/network node/security node/view observe/clientmetrics observe/health observe/checklist observe/usage protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
-		"schema schema/registry/rest schema/validate storage tiered transport",
+		"schema schema/registry/rest schema/validate storage tiered transport broker/tablehost",
 	"broker/autocreate": "auth broker/errcode metadata node/view protocol/records",
 	"broker/errcode":    "protocol quorum record replica storage tiered tiered/state transport",
 	"broker/hosting": "broker/autocreate broker/errcode coordinator/runner metadata node/network node/view protocol " +
@@ -43,19 +44,20 @@ var mayImport = map[string]string{
 	"broker/report": "broker/lifecycle controller/balancer controller/client metadata node/logdirs node/view " +
 		"observe/latency protocol replica replica/state storage transport",
 	"broker/symptoms":    "metadata node/logdirs node/view protocol replica storage transport",
+	"broker/tablehost":   "auth broker/errcode broker/hosting capacity controller/client metadata node/view objstore protocol replica schema schema/budget schema/registry schema/registry/state table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
 	"cli": "admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
-		"tiered",
+		"tiered admin/tables",
 	"clientconfig":        "admin auth/certs auth/mskiam auth/oidc auth/sasl config",
 	"cli/colocate":        "observe/latency",
-	"cli/demo":            "admin admin/schemas observe/health ottla",
+	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables protocol table",
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure",
 	"console":             "admin auth console/pages console/sso observe/health observe/latency schema schema/budget",
-	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde",
+	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables",
 	"console/sso":         "auth auth/oidc config",
 	"controller":          "auth auth/acl auth/sasl capacity config metadata metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
@@ -79,7 +81,7 @@ var mayImport = map[string]string{
 		"coordinator/runner metadata metadata/replay mirror node/bootstrap node/localapi node/logdirs node/logging " +
 		"node/network node/security node/status node/view objstore observe/clientmetrics observe/health observe/usage " +
 		"protocol protocol/records queue quorum quota replica schema/budget schema/registry schema/registry/rest " +
-		"schema/registry/state schema/validate storage transport",
+		"schema/registry/state schema/validate storage transport broker/tablehost table",
 	"node/bootstrap": "config controller controller/client metadata metadata/replay node/logdirs node/view protocol quorum " +
 		"storage transport",
 	"node/localapi": "auth auth/acl broker/errcode capacity config metadata node/logging node/security node/view protocol protocol/mirroredacl quota " +
@@ -121,6 +123,7 @@ var mayImport = map[string]string{
 	"schema/registry/state": "schema schema/budget schema/formats",
 	"schema/validate":       "auth record schema schema/budget schema/registry/state",
 	"table/rows":            "record schema schema/typed",
+	"table":                 "objstore protocol schema",
 	"storage":               "record storage/compaction storage/integrity storage/iosched storage/journal storage/leaderepoch storage/producerstate storage/segment",
 	"storage/producerstate": "record storage/segment",
 	"storage/compaction":    "record storage/segment",
@@ -144,7 +147,7 @@ var mayImport = map[string]string{
 	"test/bench/registry": "test/testenv",
 	"test/stores":         "objstore",
 	"test/testenv/kafka":  "test/testenv",
-	"test/testnode":       "auth config node protocol record transport/memnet",
+	"test/testnode":       "auth config node protocol record transport/memnet table",
 	"tools/gen/protocol":  "test/testenv",
 	"tools/gen/records":   "test/testenv",
 	"tools/release":       "deploy/helm ottla",

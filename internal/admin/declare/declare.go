@@ -29,6 +29,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/admin/schemas"
+	"ottla/internal/admin/tables"
 )
 
 // A section has the declared resources of one kind.
@@ -62,6 +63,7 @@ var kinds = []kind{
 	{quotasKey, func() section { return quotas{} }},
 	{aclsKey, func() section { return acls{} }},
 	{"mirrors", func() section { return declaredMirrors{} }},
+	{"tables", func() section { return declaredTables{} }},
 	{usersKey, func() section { return users{} }},
 }
 
@@ -90,11 +92,12 @@ type Cluster struct {
 	admin    *admin.Cluster
 	registry *schemas.Registry
 	mirrors  *mirrors.Client
+	tables   *tables.Client
 }
 
 // NewCluster is like [admin.New].
 func NewCluster(client *kgo.Client, timeout time.Duration) *Cluster {
-	return &Cluster{client, kadm.NewClient(client), admin.New(client, timeout), schemas.BuiltIn(client, timeout), mirrors.New(client, timeout)}
+	return &Cluster{client, kadm.NewClient(client), admin.New(client, timeout), schemas.BuiltIn(client, timeout), mirrors.New(client, timeout), tables.New(client, timeout)}
 }
 
 func (c *Cluster) id(ctx context.Context) (string, error) {

@@ -64,6 +64,9 @@ func Start(ctx context.Context, ports Ports, log *slog.Logger) (*Demo, error) {
 	if err == nil {
 		err = d.registerPayments(ctx)
 	}
+	if err == nil {
+		err = d.createTable(ctx)
+	}
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -83,6 +86,7 @@ func (d *Demo) start(ctx context.Context, i int) (err error) {
 		"ottla.console.cluster.name":     "demo",
 		"ottla.console.listener":         local(d.ports.Consoles[i]),
 		"ottla.schema.registry.listener": local(d.ports.Registries[i]),
+		"ottla.table.store.url":          d.tableStore(),
 		"default.replication.factor":     "3", "min.insync.replicas": "2", "offsets.topic.replication.factor": "3",
 		"transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2",
 		// A node that was stopped leads again while people still watch.

@@ -45,7 +45,7 @@ func (t *Table) problem() Problem {
 	switch {
 	case !t.HasTopic && !t.Recreated: // an archive
 	case cause != "" && cause != protocol.TableByUser:
-		return Problem{Kind: TablePaused, What: fmt.Sprintf("A table is paused with the cause %s", cause), Means: details + " " + t.Table.Advice()}
+		return Problem{Kind: TablePaused, What: "A table is paused", Means: fmt.Sprintf("The cause is %s: %s %s", cause, details, t.Table.Advice())}
 	case t.Retention > 0 && lag > t.Retention/2:
 		return Problem{Kind: TableLag, What: behind,
 			Means: fmt.Sprintf("After %s the topic may delete records or tombstones that the table lacks. %s", humanize.Duration(t.Retention), details)}

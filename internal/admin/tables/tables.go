@@ -1,0 +1,92 @@
+// Package tables administers the Iceberg tables of topics, for the command line and the console.
+// The brokers write them, and choose their store and catalog.
+package tables
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/base/sleep"
+	"ottla/internal/protocol"
+)
+
+// A Client administers the tables of one cluster. It is safe for concurrent use. Errors name the
+// operation, the cause and a remedy, and wrap Kafka's error if there is one.
+type Client struct {
+	client  *kgo.Client
+	timeout time.Duration
+}
+
+// New returns a Client. The kgo client stays the caller's, and needs [admin.ClientOptions]. timeout
+// is how long a broker may take to respond.
+func New(client *kgo.Client, timeout time.Duration) *Client { return &Client{client, timeout} }
+
+// ErrUnsupported says that no broker has tables.
+var ErrUnsupported = errors.New("the cluster has no tables: it runs Apache Kafka or an earlier release of ottla")
+
+// Modes are the values of [protocol.TableMode]. The first is the default.
+var Modes = []string{string(protocol.TableAppend), string(protocol.TableLastValue), string(protocol.TableDebezium), string(protocol.TableCanal)}
+
+// Create creates a table, which a broker then fills from the log start on. With dryRun it only
+// checks; UNKNOWN_TOPIC_OR_PARTITION then means that nothing else is wrong.
+func (c *Client) Create(ctx context.Context, spec protocol.TableSpec, dryRun bool) (Table, error) {
+	const attempts = 5 // no broker may know yet of a topic that was just created
+	pause := sleep.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
+	for attempt := 1; ; attempt++ {
+		t, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: spec, ValidateOnly: dryRun})
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) || dryRun || attempt == attempts || pause.Wait(ctx) != nil {
+			return t, err
+		}
+	}
+}
+
+// Update sets a table's interval and upkeep. The rest of spec must be as it is.
+func (c *Client) Update(ctx context.Context, spec protocol.TableSpec, dryRun bool) error {
+	_, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.UpdateTable, Spec: spec, ValidateOnly: dryRun})
+	return err
+}
+
+// Pause stops the writing of a table. One that is paused keeps its cause.
+func (c *Client) Pause(ctx context.Context, name string) error {
+	_, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.PauseTable, Spec: protocol.TableSpec{Name: name}})
+	return err
+}
+
+// Resume ends a pause. A remedy, which may be empty, answers only the pause that t shows: it is
+// refused if it does not fit the cause, or if the table has paused again since.
+func (c *Client) Resume(ctx context.Context, t *Table, remedy protocol.TableRemedy, dryRun bool) error {
+	_, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.ResumeTable, Spec: t.Spec, Remedy: remedy, Version: t.version, ValidateOnly: dryRun})
+	return err
+}
+
+// Delete removes a table from the cluster and its built-in catalog, and returns it as it was last.
+// Its files stay, and so does its entry in an external catalog.
+func (c *Client) Delete(ctx context.Context, name string, dryRun bool) (Table, error) {
+	return c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.DeleteTable, Spec: protocol.TableSpec{Name: name}, ValidateOnly: dryRun})
+}
+
+// alter sends a change to the broker with the newest metadata, which knows of earlier changes.
+func (c *Client) alter(ctx context.Context, req *protocol.AlterTableRequest) (Table, error) {
+	what := fmt.Sprintf("%s table %s", req.Op, req.Spec.Name)
+	views, err := c.askBrokers(ctx, what, req.Spec.Name)
+	if err != nil {
+		return Table{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	answer, err := c.client.Broker(int(views[0].broker)).Request(ctx, req)
+	if err != nil {
+		return Table{}, admin.Failed(what, err, "", "")
+	}
+	resp := answer.(*protocol.AlterTableResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return Table{}, admin.Failed(what, err, resp.ErrorMessage, "")
+	}
+	return tableOf(&protocol.DescribedTable{Table: resp.Table, HasTopic: true, Writer: -1, Status: protocol.UnknownTableStatus()}), nil
+}
