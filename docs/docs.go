@@ -47,6 +47,6 @@ var Guides = []Section{
 	}},
 	{"Develop", []string{
 		"howto/clients", "howto/schemas", "howto/schema-clients", "howto/queues",
-		"howto/dead-letters", "howto/streams", "howto/pipelines", "howto/tune",
+		"howto/dead-letters", "howto/streams", "howto/pipelines", "howto/tables", "howto/tune",
 	}},
 }
