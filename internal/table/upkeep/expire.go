@@ -92,7 +92,9 @@ func (r Retention) ofBranch(m *format.Metadata, name string) branchRetention {
 func (b branchRetention) mark(keep map[int64]bool, m *format.Metadata, head int64, now time.Time) {
 	var newer, ageMs int64 // the age counts from when a snapshot ceased to be the head
 	for s := range m.Ancestors(head) {
-		recent := ageMs <= b.maxAgeMs && (newer < b.maxSnapshots || ageMs < b.minAgeMs)
+		// Timestamps never decrease, so they stay in the future after a clock was far ahead.
+		inUse := -b.minAgeMs < ageMs && ageMs < b.minAgeMs
+		recent := ageMs <= b.maxAgeMs && (newer < b.maxSnapshots || inUse)
 		keep[s.ID] = keep[s.ID] || recent || newer < b.minSnapshots
 		newer, ageMs = newer+1, now.UnixMilli()-s.TimestampMs
 	}

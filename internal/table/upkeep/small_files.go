@@ -23,8 +23,8 @@ const (
 )
 
 // SmallFiles returns the next files to merge into one, oldest first, or nil. They are of one day,
-// have at most targetBytes together, and come without Columns. files are those of an append table,
-// from format.Files, whose error it returns.
+// have at most targetBytes together, and come without Columns. files come from format.Files, whose
+// error it returns. That reads all current manifests, which is too much work for each commit.
 //
 // A file is small if it has less than half of targetBytes. While a day gets new files, only files
 // of similar size are merged, so a row is rewritten a logarithmic number of times. Later all of the

@@ -225,6 +225,7 @@ func TestExpired(t *testing.T) {
 		"table's age":             {Retention{MaxSnapshots: 1}, func(m *format.Metadata) { m.Properties[maxAgeKey] = "5400000" }, []int64{1}},
 		"table's count":           {short, func(m *format.Metadata) { m.Properties[minSnapshotsKey] = "3" }, []int64{1, 2}},
 		"invalid age":             {short, func(m *format.Metadata) { m.Properties[maxAgeKey] = "7d" }, nil},
+		"clock was ahead":         {Retention{MaxSnapshots: 1}, func(m *format.Metadata) { m.Snapshots[4].TimestampMs *= 2 }, []int64{1, 2, 3, 4}},
 		"gc off":                  {short, func(m *format.Metadata) { m.Properties[gcEnabledKey] = "false" }, nil},
 		"tag":                     {short, func(m *format.Metadata) { m.Refs["r"] = format.Ref{SnapshotID: 2, Type: "tag"} }, []int64{1, 3, 4}},
 		"branch":                  {short, func(m *format.Metadata) { m.Refs["r"] = format.Ref{SnapshotID: 2, Type: format.Branch} }, []int64{3, 4}},
