@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -134,13 +135,15 @@ func (h *handler) loadTable(r *http.Request, tables []Entry) (any, *errorModel) 
 	if i < 0 {
 		return nil, noSuchTable("does not exist, or you may not read its topic")
 	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
 	select {
 	case h.loads <- struct{}{}:
 		defer func() { <-h.loads }()
-	case <-r.Context().Done():
-		return nil, h.unavailable(r, r.Context().Err())
+	case <-ctx.Done():
+		return nil, h.unavailable(r, ctx.Err())
 	}
-	v, err := tables[i].Table.published(r.Context())
+	v, err := tables[i].Table.published(ctx)
 	if errors.Is(err, ErrNotFound) {
 		return nil, noSuchTable("has no commit yet")
 	}
