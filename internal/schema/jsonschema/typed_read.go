@@ -19,8 +19,9 @@ import (
 const (
 	// maxParsedValues bounds the parser's tree, in which a value takes about 100 bytes.
 	maxParsedValues = typed.MaxValueBytes / 100
-	// maxPooledBytes is the size of a payload above which its reader's memory is not kept.
-	maxPooledBytes = 256 << 10
+	// maxReaderBytes is how much text a reader parses before it is dropped. Each node of the parser
+	// keeps the largest array that it ever held, so payloads of varying shapes add up.
+	maxReaderBytes = 1 << 20
 	// maxUncheckedWork bounds brackets × bytes of a text that is parsed before its syntax is known
 	// to be valid. An error of fastjson quotes the rest of the text, and each level copies that.
 	maxUncheckedWork = 1 << 18
@@ -30,16 +31,18 @@ type typedReader struct {
 	parser  fastjson.Parser
 	scratch []byte
 	quota   typed.Quota
+	parsed  int // bytes, of all payloads
 }
 
 var typedReaders = sync.Pool{New: func() any { return new(typedReader) }}
 
 // Decode implements [typed.Decoder]. It checks only that values fit their types, and skips
-// undeclared properties. It allocates only for an error, and beyond maxPooledBytes.
+// undeclared properties. It allocates only for an error, and once for each maxReaderBytes.
 func (p *columnPlan) Decode(payload []byte, a *typed.Arena) (v typed.Value, _ error) {
 	r := typedReaders.Get().(*typedReader)
 	defer func() {
-		if r.quota = (typed.Quota{}); len(payload) <= maxPooledBytes {
+		r.quota = typed.Quota{}
+		if r.parsed += len(payload); r.parsed <= maxReaderBytes {
 			typedReaders.Put(r)
 		}
 	}()
