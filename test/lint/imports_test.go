@@ -122,7 +122,7 @@ var mayImport = map[string]string{
 	"schema/registry/rest":  "auth schema schema/budget schema/formats schema/registry schema/registry/state",
 	"schema/registry/state": "schema schema/budget schema/formats",
 	"schema/validate":       "auth record schema schema/budget schema/registry/state",
-	"table/rows":            "record schema schema/typed",
+	"table/rows":            "record schema schema/typed table",
 	"table":                 "objstore protocol schema",
 	"storage":               "record storage/compaction storage/integrity storage/iosched storage/journal storage/leaderepoch storage/producerstate storage/segment",
 	"storage/producerstate": "record storage/segment",

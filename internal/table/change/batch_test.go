@@ -13,6 +13,7 @@ import (
 	"ottla/internal/schema"
 	"ottla/internal/schema/avro"
 	"ottla/internal/schema/typed"
+	"ottla/internal/table"
 	"ottla/internal/table/datafile"
 	"ottla/internal/table/rows"
 )
@@ -102,11 +103,11 @@ func (h *harness) expect(want ...string) {
 
 // A registry has Avro schemas, with ids from 1.
 type registry struct {
-	rows.Registry
+	table.Schemas
 	texts []string
 }
 
-func (r registry) ByID(_ context.Context, id schema.ID, _ string) (schema.Schema, error) {
+func (r registry) Schema(_ context.Context, id schema.ID, _ string) (schema.Schema, error) {
 	if int(id.Number) > len(r.texts) {
 		return nil, errors.New("the registry is loading")
 	}

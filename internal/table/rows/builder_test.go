@@ -13,11 +13,13 @@ import (
 	"ottla/internal/schema/formats"
 	"ottla/internal/schema/typed"
 	"ottla/internal/schema/typed/typedtest"
+	"ottla/internal/table"
 )
 
 // A fakeRegistry numbers its schemas from 1. The last one is that of every subject.
 type fakeRegistry struct {
 	schemas []schema.Schema
+	format  schema.Type // of the last
 	err     error
 	lookups []string
 }
@@ -29,20 +31,21 @@ func newRegistry(t testing.TB, sources ...schema.Source) *fakeRegistry {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.schemas = append(r.schemas, s)
+		r.schemas, r.format = append(r.schemas, s), source.Type
 	}
 	return r
 }
 
-func (r *fakeRegistry) ByID(_ context.Context, id schema.ID, subject string) (schema.Schema, error) {
+func (r *fakeRegistry) Schema(_ context.Context, id schema.ID, subject string) (schema.Schema, error) {
 	if r.lookups = append(r.lookups, fmt.Sprint(subject, "/", id)); id.Number < 1 || int(id.Number) > len(r.schemas) {
-		return nil, ErrNoSchema
+		return nil, table.ErrNoSchema
 	}
 	return r.schemas[id.Number-1], r.err
 }
 
-func (r *fakeRegistry) Latest(context.Context, string) (schema.ID, error) {
-	return schema.ID{Number: int32(len(r.schemas))}, r.err
+func (r *fakeRegistry) Latest(_ context.Context, subject string) (schema.Schema, schema.Type, error) {
+	r.lookups = append(r.lookups, subject)
+	return r.schemas[len(r.schemas)-1], r.format, r.err
 }
 
 func avroRecord(fields string) schema.Source {
@@ -51,7 +54,7 @@ func avroRecord(fields string) schema.Source {
 
 func framed(id int32, payload string) []byte { return append(schema.AppendNumber(nil, id), payload...) }
 
-func newBuilder(r Registry, subject string) *Builder {
+func newBuilder(r table.Schemas, subject string) *Builder {
 	columns, lastID := AppendSchema()
 	return NewBuilder(NewDecoder(r, "t", subject), columns, lastID)
 }
@@ -128,7 +131,7 @@ func TestValueColumns(t *testing.T) {
 	if key, err := b.decoder.Key(t.Context(), &Record{Key: framed(3, "\x02k")}, new(typed.Arena)); err != nil || string(key.Value.Bytes) != "k" {
 		t.Errorf("the key is %+v, %v", key, err)
 	}
-	if got, want := fmt.Sprint(registry.lookups), "[t-value/1 t-value/2 t-value/3 logs/5 t-value/4 t-value/9 t-key/3]"; got != want {
+	if got, want := fmt.Sprint(registry.lookups), "[t-value/1 t-value/2 t-value/3 logs t-value/4 t-value/9 t-key/3]"; got != want {
 		t.Errorf("the lookups were %s, want %s", got, want)
 	}
 }
@@ -137,7 +140,7 @@ func TestRegistryIsWaitedFor(t *testing.T) {
 	for _, test := range []struct {
 		value []byte
 		cause error
-	}{{framed(1, "\x02"), io.EOF}, {[]byte(`{"n":1}`), io.EOF}, {[]byte(`{"n":1}`), ErrNoSchema}} {
+	}{{framed(1, "\x02"), io.EOF}, {[]byte(`{"n":1}`), io.EOF}, {[]byte(`{"n":1}`), table.ErrNoSchema}} {
 		registry, r := newRegistry(t, avroRecord(`{"name":"n","type":"int"}`)), Record{Value: test.value}
 		registry.err = test.cause
 		b := newBuilder(registry, "logs")
@@ -221,7 +224,7 @@ func FuzzRow(f *testing.F) {
 		f.Add(r.Value)
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {
-		describeRow(t, newBuilder(&fakeRegistry{schemas: registry.schemas}, "logs"), Record{Value: value}, 0)
+		describeRow(t, newBuilder(&fakeRegistry{schemas: registry.schemas, format: registry.format}, "logs"), Record{Value: value}, 0)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/schema"
 	"ottla/internal/schema/typed"
+	"ottla/internal/table"
 )
 
 var (
@@ -30,7 +31,7 @@ type Datum struct {
 // are unknown and which version of a subject is the last, so use a new one for
 // each batch of work. It is not safe for concurrent use.
 type Decoder struct {
-	registry   Registry
+	registry   table.Schemas
 	key, value part
 	schemas    cache[schemaKey, foundSchema]
 	decoders   cache[decoderKey, *compiled]
@@ -51,7 +52,7 @@ type schemaKey struct {
 type foundSchema struct {
 	schema schema.Schema
 	encode bool  // the data is plain JSON, and the schema is of another format
-	err    error // wraps ErrNoSchema
+	err    error // wraps table.ErrNoSchema
 }
 
 type decoderKey struct {
@@ -67,7 +68,7 @@ type compiled struct {
 
 // NewDecoder returns a decoder. registry is nil if it is off. Unless subject is
 // "", values without a schema id are JSON, typed by the subject's last version.
-func NewDecoder(registry Registry, topic, subject string) *Decoder {
+func NewDecoder(registry table.Schemas, topic, subject string) *Decoder {
 	return &Decoder{
 		registry: registry,
 		key:      part{header: schema.KeyHeader, subject: topic + "-key"},
@@ -142,19 +143,18 @@ func (d *Decoder) find(ctx context.Context, key schemaKey) (foundSchema, error) 
 	if d.registry == nil {
 		return found, errNoRegistry
 	}
-	id, subject, plain := key.id, key.part.subject, key.id == schema.ID{}
+	plain := key.id == schema.ID{}
 	if plain {
-		subject = key.part.plainSubject
-		id, found.err = d.registry.Latest(ctx, subject)
-	}
-	if found.err == nil {
-		found.schema, found.err = d.registry.ByID(ctx, id, subject)
+		var format schema.Type
+		found.schema, format, found.err = d.registry.Latest(ctx, key.part.plainSubject)
+		found.encode = format != schema.JSON
+	} else {
+		found.schema, found.err = d.registry.Schema(ctx, key.id, key.part.subject)
 	}
 	// A missing subject is waited for. It is no fault of the records, and would spoil them all.
-	if found.err != nil && (plain || !errors.Is(found.err, ErrNoSchema)) {
+	if found.err != nil && (plain || !errors.Is(found.err, table.ErrNoSchema)) {
 		return found, fmt.Errorf("%w: %w", ErrUnavailable, found.err)
 	}
-	found.encode = plain && !found.schema.(typed.Compiler).ReadsJSON()
 	d.schemas.put(key, found, 0)
 	return found, found.err
 }
