@@ -9,9 +9,6 @@ import (
 	"ottla/internal/schema/typed"
 )
 
-// ReadsJSON implements [typed.Compiler].
-func (s *parsed) ReadsJSON() bool { return false }
-
 // Compile implements [typed.Compiler].
 func (s *parsed) Compile([]byte) (typed.Decoder, error) {
 	return new(planner).plan(s.root), nil

@@ -8,9 +8,6 @@ import (
 	"ottla/internal/schema/typed"
 )
 
-// ReadsJSON implements [typed.Compiler].
-func (s *parsed) ReadsJSON() bool { return true }
-
 // Compile implements [typed.Compiler].
 func (s *parsed) Compile([]byte) (typed.Decoder, error) {
 	texts := map[string]string{rootURL: s.source.Text}

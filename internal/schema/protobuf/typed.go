@@ -11,9 +11,6 @@ import (
 	"ottla/internal/schema/typed"
 )
 
-// ReadsJSON implements [typed.Compiler].
-func (s *Schema) ReadsJSON() bool { return false }
-
 // Compile implements [typed.Compiler].
 func (s *Schema) Compile(payload []byte) (typed.Decoder, error) {
 	message, _ := s.messageOf(payload)

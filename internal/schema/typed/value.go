@@ -52,6 +52,4 @@ type Compiler interface {
 	// Compile returns a decoder for all payloads that have the same type as
 	// this one. Only a Protobuf schema has several types.
 	Compile(payload []byte) (Decoder, error)
-	// ReadsJSON reports whether payloads are JSON texts.
-	ReadsJSON() bool
 }
