@@ -116,7 +116,7 @@ func decimalBytes(precision int) int {
 	return int(math.Ceil((float64(precision)*math.Log2(10) + 1) / 8))
 }
 
-// SortableDecimal returns a form of a decimal's 1 to 16 bytes that sorts bytewise as the numbers do.
+// SortableDecimal returns a form of a decimal of 1 to 16 bytes that sorts bytewise by value.
 func SortableDecimal(unscaled []byte) [16]byte {
 	wide := widen(unscaled)
 	wide[0] ^= 0x80

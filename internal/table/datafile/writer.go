@@ -20,8 +20,8 @@ type Options struct {
 	// FileBytes is the size at which a file is finished. The default is 16 MiB.
 	FileBytes int64
 	// MemoryBytes bounds [Writer.Memory]: above it, the file that was used least recently is
-	// finished early. The default is FileBytes plus 16 MiB. A single open file may always reach a
-	// quarter of this size, so that a very wide schema does not give a file for each row.
+	// finished early. The default is FileBytes plus 16 MiB. A single open file may always reach
+	// half of this size, so that a very wide schema does not give a file for each row.
 	MemoryBytes int64
 	// Key has the field ids of the table's key, if any. These columns get longer bounds.
 	Key []int
@@ -97,7 +97,7 @@ func (w *Writer) write(ctx context.Context, day Day, row typed.Value) error {
 	if size >= w.opts.FileBytes {
 		return w.store(ctx, f)
 	}
-	for w.Memory() > w.opts.MemoryBytes && (len(w.open) > 1 || size >= w.opts.MemoryBytes/4) {
+	for w.Memory() > w.opts.MemoryBytes && (len(w.open) > 1 || size >= w.opts.MemoryBytes/2) {
 		if err := w.store(ctx, w.leastRecent()); err != nil {
 			return err
 		}
