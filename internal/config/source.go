@@ -64,6 +64,7 @@ func (s Sources) read() (*input, error) {
 		return nil, err
 	}
 	in.warnOfPaths()
+	in.warnOfDebezium(env)
 	return in, nil
 }
 
