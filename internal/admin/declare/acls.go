@@ -78,7 +78,7 @@ func (s acls) plan(ctx context.Context, p *planner) error {
 			continue
 		}
 		switch own++; {
-		case s[l]:
+		case s[l], p.files.strimzi.isPaused(strings.TrimPrefix(l.Principal, auth.UserType+":")):
 		case l.Principal == self:
 			spared++
 		case ofNodes.HasACL(l):

@@ -114,6 +114,9 @@ func (s quotas) plan(ctx context.Context, p *planner) error {
 	undeclared := 0
 	for _, e := range actual.sorted() {
 		if s[e].limits == nil {
+			if p.files.strimzi.isPaused(e.user) {
+				continue
+			}
 			undeclared++
 		}
 		p.planQuota(e, actual[e], s[e], slices.DeleteFunc(sortedKeys(actual[e].limits), func(key string) bool { return s[e].shown(key) != notSet }))

@@ -18,7 +18,28 @@ import (
 type strimzi struct {
 	cluster value                        // the label strimzi.io/cluster; not set if no resource has it
 	secrets map[string]map[string]string // by name and key
+	paused  []string                     // the users whose credentials, ACLs and quotas are never pruned
 }
+
+// The annotations by which Strimzi's operators leave a resource alone.
+const pauseAnnotation, managedAnnotation = "strimzi.io/pause-reconciliation", "strimzi.io/managed"
+
+func annotation(metadata mapping, key string) string {
+	return metadata.get("annotations").mapping().get(key).text()
+}
+
+// skipPaused reports whether a resource is paused, and notes that. Its section then counts as
+// declared, so that files with nothing else are no error.
+func (f *Files) skipPaused(metadata mapping, sectionKey, resource string) bool {
+	if !strings.EqualFold(annotation(metadata, pauseAnnotation), "true") {
+		return false
+	}
+	f.section(sectionKey)
+	f.notef("%s: %s is skipped, because it has the annotation %s", metadata.place(), resource, pauseAnnotation)
+	return true
+}
+
+func (s strimzi) isPaused(user string) bool { return slices.Contains(s.paused, user) }
 
 // otherStrimziKinds declare nothing that is in a cluster's metadata. A kind that is neither here
 // nor read may be a misspelt KafkaTopic, and skipping that would have its topic pruned.
@@ -74,11 +95,12 @@ func (f *Files) readKafkaTopic(metadata mapping, v value) {
 	switch {
 	case records.HasReservedName(name): // older topic operators made a resource of each topic
 		f.notef("%s: the internal topic %s is skipped", metadata.place(), name)
-	case metadata.get("annotations").mapping().get("strimzi.io/managed").text() == "false":
+	case annotation(metadata, managedAnnotation) == "false", f.skipPaused(metadata, topicsKey, "topic "+name):
 		f.unmanaged = append(f.unmanaged, quote.Glob(name))
 	default:
 		f.section(topicsKey).(topics).add(name, topic{
-			metadata.value, spec.get("partitions").count(32), spec.get("replicas").count(16), readSettings(kmsg.ConfigResourceTypeTopic, spec.get("config")),
+			metadata.value, spec.get("partitions").asKubernetes().count(32), spec.get("replicas").asKubernetes().count(16),
+			readSettings(kmsg.ConfigResourceTypeTopic, spec.get("config").entriesAsKubernetes()),
 		})
 	}
 }
@@ -87,6 +109,11 @@ func (f *Files) readKafkaTopic(metadata mapping, v value) {
 func (f *Files) readKafkaUser(metadata mapping, v value) {
 	spec := v.fields("authentication", "authorization", "quotas", "template")
 	name := metadata.get("name").required()
+	if f.skipPaused(metadata, usersKey, "user "+name) {
+		// The cluster may have the user with another authentication than the paused spec.
+		f.strimzi.paused = append(f.strimzi.paused, name, "CN="+name)
+		return
+	}
 	if authentication := spec.get("authentication").mapping(); authentication.isSet() {
 		switch authentication.get("type").oneOf("", "scram-sha-512", "tls", "tls-external") {
 		case "scram-sha-512":
@@ -104,7 +131,7 @@ func (f *Files) readKafkaUser(metadata mapping, v value) {
 			f.readACLRule(auth.UserType+":"+name, rule)
 		}
 	}
-	if q := spec.get("quotas").fields("producerByteRate", "consumerByteRate", "requestPercentage", "controllerMutationRate"); len(q.entries) > 0 {
+	if q := spec.get("quotas").entriesAsKubernetes().fields("producerByteRate", "consumerByteRate", "requestPercentage", "controllerMutationRate"); len(q.entries) > 0 {
 		f.section(quotasKey).(quotas).add(q.value, entity{user: name}, map[string]value{
 			"producer_byte_rate": q.get("producerByteRate"), "consumer_byte_rate": q.get("consumerByteRate"),
 			"request_percentage": q.get("requestPercentage"), "controller_mutation_rate": q.get("controllerMutationRate"),
@@ -129,6 +156,10 @@ func (f *Files) readACLRule(principal string, v value) {
 		Principal: principal, Permission: rule.get("type").oneOf("allow", "allow", "deny"), Host: rule.get("host").textOr(acl.Any),
 		Type: resource.get("type").oneOf("", resourceTypes...), Pattern: resource.get("patternType").oneOf("literal", "literal", "prefix"),
 	}
+	name := resource.get("name")
+	if l.Type == "cluster" { // Strimzi's SimpleAclRuleResource ignores both
+		name.node, l.Pattern = nil, "literal"
+	}
 	if l.Pattern == "prefix" {
 		l.Pattern = "prefixed"
 	}
@@ -136,7 +167,7 @@ func (f *Files) readACLRule(principal string, v value) {
 	if one := rule.get("operation"); one.isSet() { // deprecated
 		operations = append(operations, one)
 	}
-	f.section(aclsKey).(acls).add(v, l, resource.get("name"), operations)
+	f.section(aclsKey).(acls).add(v, l, name, operations)
 }
 
 // readSecret keeps the keys of a Secret for the users that name it.

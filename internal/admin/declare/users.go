@@ -83,7 +83,7 @@ func (s users) plan(ctx context.Context, p *planner) error {
 	for _, u := range existing {
 		exists[u.Name] = true
 		switch _, declared := s[u.Name]; {
-		case declared:
+		case declared, p.files.strimzi.isPaused(u.Name):
 		case u.Name != p.opts.User && !own.HasUser(u.Name):
 			undeclared++
 			step := Step{Action: Delete, Resource: "user " + u.Name, deletions: 1, run: unvalidated(func(ctx context.Context) error { return p.admin.DeleteUser(ctx, u) })}

@@ -1,0 +1,59 @@
+package declare
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const kafkaTopic = "apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic\nmetadata: {name: '1e3'}\n"
+
+func TestKubernetesScalars(t *testing.T) {
+	for written, want := range map[string]string{
+		"8.64e+07": "86400000", "1e+06": "1000000", "-1.0": "-1", "0.50": "0.5", "0x10": "16", "010": "8", "1_000": "1000",
+		"9223372036854775807": "9223372036854775807", "yes": "true", "Off": "false", "TRUE": "true",
+		"'8.64e+07'": "8.64e+07", `"no"`: "no", "!!str on": "on", "compact": "compact",
+	} {
+		f, err := load(kafkaTopic + "spec: {partitions: 1.2e+01, config: {<<: {key: " + written + "}}}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := f.sections[topicsKey].(topics)["1e3"]; got.partitions != 12 || got.settings["key"].text != want {
+			t.Errorf("%s: got %q and %d partitions, want %q and 12", written, got.settings["key"].text, got.partitions, want)
+		}
+	}
+	for spec, want := range map[string]string{"partitions: 1.5": "line 5: partitions must be a whole", "config: {retention.ms: .inf}": "line 5: retention.ms"} {
+		if _, err := load(kafkaTopic + "spec:\n  " + spec); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", spec, err, want)
+		}
+	}
+}
+
+func TestKustomization(t *testing.T) {
+	for text, unrendered := range map[string]string{
+		"resources: [./topic.yaml]\nnamespace: kafka":                 "",
+		"patches: [{path: patch.yaml, target: {kind: Kafka}}]":        "",
+		"patches: [{path: patch.yaml, target: {kind: Kafka.*}}]":      "patches",
+		"patchesStrategicMerge: [patch.yaml]":                         "patchesStrategicMerge",
+		"resources: [topic.yaml, ../base]":                            "../base",
+		"kind: Kustomization\nnamePrefix: prod-":                      "namePrefix",
+		"apiVersion: kustomize.config.k8s.io/v1beta1\nnameSuffix: -a": "nameSuffix",
+	} {
+		dir := t.TempDir()
+		for name, text := range map[string]string{"kustomization.yaml": text, "topic.yaml": kafkaTopic, "patch.yaml": "- {op: remove, path: /spec/config}"} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		f, err := Load([]string{dir}, nil)
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		err = (&planner{files: f, opts: Options{Prune: true}}).checkFiles(t.Context())
+		noted := strings.Contains(strings.Join(f.Notes, "\n"), unrendered+`" is not applied`)
+		if want := unrendered != ""; noted != want || (err != nil) != want {
+			t.Errorf("%s: the notes are %q, and pruning gets %v", text, f.Notes, err)
+		}
+	}
+}
