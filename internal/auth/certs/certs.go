@@ -44,6 +44,7 @@ type Store struct {
 	checks   bool // the name in a server's certificate
 	rules    []rule
 	warnings []string
+	heldBack bool // chain is older than the files: see [Keeper.trustFirst]
 	server   *tls.Config
 	client   *tls.Config // but for the server's name
 }

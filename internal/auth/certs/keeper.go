@@ -57,14 +57,23 @@ func (k *Keeper) Failure() error {
 func (k *Keeper) Want(settings Settings) { k.wanted.Store(&settings) }
 
 // Look loads the store again if its files or settings have changed, and reports whether it did. The
-// error says why the old one stays in force.
+// error says why the old one, or its certificate, stays in force.
 func (k *Keeper) Look() (replaced bool, err error) {
 	now, wanted := k.store.Load(), *k.wanted.Load()
 	if maps.Equal(now.settings, wanted) && now.current() {
-		k.failure.Store(nil)
-		return false, nil
+		if !now.heldBack {
+			k.failure.Store(nil)
+			return false, nil
+		}
+		if now.admits(now) == nil { // else the old certificate has expired
+			k.failure.Store(&failure{errHeldBack})
+			return false, errHeldBack
+		}
 	}
 	next, err := k.Try(wanted)
+	if errors.Is(err, errSplit) && k.trustFirst(wanted) {
+		err = errHeldBack
+	}
 	if err != nil {
 		k.failure.Store(&failure{err})
 		return false, err
@@ -72,6 +81,27 @@ func (k *Keeper) Look() (replaced bool, err error) {
 	k.store.Store(next)
 	k.failure.Store(nil)
 	return true, nil
+}
+
+var (
+	errSplit    = errors.New("nodes with the new certificates and nodes with the old ones would not talk to each other")
+	errHeldBack = errors.New("the new trust store is in force, but other nodes may not trust the CA of the new certificate yet: " +
+		"once all have that trust store, restart them one at a time")
+)
+
+// trustFirst puts a new trust store in force with the old certificate, if it trusts both that and
+// the new one, and reports whether it did. A certificate of a new CA may arrive before the trust
+// store that has the CA. Refusing both would lock out each node that restarts with them.
+func (k *Keeper) trustFirst(settings Settings) bool {
+	now := k.store.Load()
+	next, err := Load(settings)
+	if err != nil || next.chain == nil || next.admits(now) != nil || next.admits(next) != nil {
+		return false
+	}
+	next.chain, next.heldBack = now.chain, true
+	next.server.Certificates, next.client.Certificates = now.Certificates(), now.Certificates()
+	k.store.Store(next)
+	return true
 }
 
 // Try loads a store, and returns an error if it may not replace the one in force. Source: Kafka's
@@ -90,7 +120,7 @@ func (k *Keeper) Try(settings Settings) (*Store, error) {
 		}
 		if k.among && now.admits(now) == nil { // else they are out of date, and any other is better
 			if err := errors.Join(now.admits(next), next.admits(now)); err != nil {
-				return nil, fmt.Errorf("nodes with the new certificates and nodes with the old ones would not talk to each other: %w", err)
+				return nil, fmt.Errorf("%w (to change the CA, first give all nodes a trust store with both CAs, or restart all at once): %w", errSplit, err)
 			}
 		}
 	}
