@@ -1,3 +1,6 @@
+// Java accepts certificates with a negative serial number, so Kafka's clients may have them.
+//go:debug x509negativeserial=1
+
 // Command ottla is the broker and its command line in one binary; see `ottla --help`.
 package main
 

@@ -30,7 +30,7 @@ func (jksStore) keys(data []byte, password, keyPassword string) (crypto.PrivateK
 	if err != nil {
 		return nil, nil, fmt.Errorf("its private key cannot be decrypted; is ssl.key.password right? (%w)", err)
 	}
-	private, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
+	private, err := parsePKCS8(entry.PrivateKey)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -12,7 +12,6 @@ import (
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/sha512"
-	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/binary"
@@ -84,10 +83,14 @@ func unsupported(algorithm pkix.AlgorithmIdentifier) error {
 	return fmt.Errorf("it is protected with the algorithm %s, which ottla does not support; encrypt it with AES and SHA-256, the default of openssl 3 and keytool 17", algorithm.Algorithm)
 }
 
-// unmarshal parses the DER value at the start of der.
-func unmarshal(der []byte, into any) error {
-	if _, err := asn1.Unmarshal(der, into); err != nil {
-		return fmt.Errorf("it is corrupt, or not in the encoding DER (%.60w)", err)
+// unmarshal parses the value at the start of ber.
+func unmarshal(ber []byte, into any) error {
+	der, _, err := berToDER(ber, 0)
+	if err == nil {
+		_, err = asn1.Unmarshal(der, into)
+	}
+	if err != nil {
+		return fmt.Errorf("it is corrupt, or no key store (%.60w)", err)
 	}
 	return nil
 }
@@ -126,7 +129,7 @@ func decryptKey(der []byte, password secret) (crypto.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x509.ParsePKCS8PrivateKey(plain)
+	return parsePKCS8(plain)
 }
 
 // decrypt returns the DER sequence that data encrypts. The schemes have no authentication, so
@@ -144,11 +147,11 @@ func decrypt(scheme pkix.AlgorithmIdentifier, data []byte, password secret) ([]b
 	if err != nil {
 		return nil, err
 	}
-	var sequence []asn1.RawValue
-	if rest, err := asn1.Unmarshal(plain, &sequence); err != nil || len(rest) > 0 {
+	der, rest, err := berToDER(plain, 0)
+	if err != nil || len(rest) > 0 || der[0] != berConstructed|asn1.TagSequence {
 		return nil, errPassword
 	}
-	return plain, nil
+	return der, nil
 }
 
 func (c pbeCipher) decrypt(key, iv, data []byte) ([]byte, error) {

@@ -109,7 +109,7 @@ func (b block) key(password, setting string) (crypto.PrivateKey, error) {
 		}
 		return key, err
 	}
-	return x509.ParsePKCS8PrivateKey(der)
+	return parsePKCS8(der)
 }
 
 func (b block) certificate() (*x509.Certificate, error) {

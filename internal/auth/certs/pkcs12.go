@@ -125,7 +125,7 @@ func (b bag) trusted() bool { return b.attribute(oidJavaTrusted) != nil }
 
 func (b bag) privateKey(password secret) (crypto.PrivateKey, error) {
 	if b.Type.String() == oidKeyBag {
-		return x509.ParsePKCS8PrivateKey(b.Value.Bytes)
+		return parsePKCS8(b.Value.Bytes)
 	}
 	return decryptKey(b.Value.Bytes, password)
 }
@@ -221,11 +221,15 @@ func (s safe) open(password secret) (bags []bag, err error) {
 			Content struct {
 				Type   asn1.ObjectIdentifier
 				Scheme pkix.AlgorithmIdentifier
-				Data   []byte `asn1:"tag:0"`
+				Data   asn1.RawValue `asn1:"tag:0"`
 			}
 		}
-		if err = unmarshal(s.Content.Bytes, &e); err == nil {
-			der, err = decrypt(e.Content.Scheme, e.Content.Data, password)
+		if err := unmarshal(s.Content.Bytes, &e); err != nil {
+			return nil, err
+		}
+		var encrypted []byte
+		if encrypted, err = octets(e.Content.Data); err == nil {
+			der, err = decrypt(e.Content.Scheme, encrypted, password)
 		}
 	default:
 		err = unsupported(pkix.AlgorithmIdentifier{Algorithm: s.Type})

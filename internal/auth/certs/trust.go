@@ -26,9 +26,9 @@ func poolOf(certificates []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// maxSHA1Chain is the longest chain that may have a signature with SHA-1. It bounds the signatures
+// maxStandInChain is the longest chain that is verified with stand-ins. It bounds the signatures
 // that a peer can have checked. Java has this limit for all chains.
-const maxSHA1Chain = 10
+const maxStandInChain = 10
 
 // verify checks that a chain leads to a trusted certificate, and allows this usage. The chain is
 // not empty, and begins with the peer's own certificate.
@@ -37,12 +37,15 @@ const maxSHA1Chain = 10
 // below the system's. Source: "SHA1 jdkCA" in Java's jdk.certpath.disabledAlgorithms.
 func (t trustStore) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	roots := t.pool
-	if roots != nil && len(chain) <= maxSHA1Chain && slices.ContainsFunc(chain, signedWithSHA1) {
-		chain, roots = withoutSHA1(chain, t.certificates)
+	if roots != nil && len(chain) <= maxStandInChain && slices.ContainsFunc(chain, needsStandIn) {
+		chain, roots = withStandIns(chain, t.certificates)
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: poolOf(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
 	return err
 }
+
+// needsStandIn reports whether c has a signature that Java accepts and Certificate.Verify does not.
+func needsStandIn(c *x509.Certificate) bool { return signedWithSHA1(c) || unusualPSS(c) != nil }
 
 // signedWithSHA1 reports whether c depends on a signature with SHA-1. A root does not: its
 // signature is never checked.
@@ -53,17 +56,20 @@ func signedWithSHA1(c *x509.Certificate) bool {
 // signedBy reports whether c has a valid signature of the issuer's key, with SHA-1 or better. It
 // checks neither the issuer's name nor that it is an authority.
 func signedBy(c, issuer *x509.Certificate) bool {
+	if options := unusualPSS(c); options != nil {
+		return signedWithPSSBy(c, issuer, options)
+	}
 	return issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }
 
-// withoutSHA1 returns stand-ins for a chain and its possible roots, which crypto/x509 can verify.
+// withStandIns returns stand-ins for a chain and its possible roots, which crypto/x509 can verify.
 //
-// Certificate.Verify refuses SHA-1, and has no option for it. Its other checks must all still
+// Certificate.Verify has no option to accept more signatures. Its other checks must all still
 // apply: validity, basic constraints, path length, name constraints and key usage. So each
 // certificate is copied with a stand-in for its key. A copy is signed with the stand-in of its
 // issuer's key only if the real signature is valid; otherwise it has no signature. The stand-in
 // keys need not be secret, because no signature from the peer reaches Verify.
-func withoutSHA1(chain, trusted []*x509.Certificate) (standIns []*x509.Certificate, roots *x509.CertPool) {
+func withStandIns(chain, trusted []*x509.Certificate) (standIns []*x509.Certificate, roots *x509.CertPool) {
 	issuers := slices.Concat(trusted, chain)
 	for _, c := range chain {
 		s := standIn(c)

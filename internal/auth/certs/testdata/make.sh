@@ -3,11 +3,11 @@
 #
 #     cd internal/certs/testdata && sh make.sh
 #
-# All of them hold the same certificate, of broker-1.example.com, or the authority that signed it.
+# Most of them hold the same certificate, of broker-1.example.com, or the authority that signed it.
 # They are valid for a hundred years. The password is changeit, that of the key in separate.jks is
 # keypass, and that of sha512.p12 is pässwörd.
 set -eu
-rm -f -- *.jks *.p12 *.pem names.txt
+rm -f -- *.jks *.p12 *.pfx *.pem names.txt
 days=36500 pass=changeit
 
 # The authority, and the broker's certificate, made as Kafka's documentation says.
@@ -56,6 +56,22 @@ clear=-J-Dkeystore.pkcs12.certProtectionAlgorithm=NONE
 keytool $clear -importcert -noprompt -keystore trust-clear.p12 -storepass $pass -alias authority -file ca.pem
 keytool $clear -J-Dkeystore.pkcs12.macAlgorithm=NONE -importcert -noprompt -keystore trust-nomac.p12 -storepass $pass -alias authority -file ca.pem
 openssl pkcs12 -export -nokeys -in ca.pem -passout pass:$pass -out unmarked.p12
+
+# NSS writes BER. Its tools are in Debian's libnss3-tools.
+mkdir nss
+certutil -N -d nss --empty-password
+pk12util -i openssl.p12 -d nss -W $pass
+pk12util -o nss.pfx -n 'broker-1.example.com - Example' -d nss -W $pass
+rm -r nss
+
+# Other certificates, which Java accepts and Go by default does not.
+request() { openssl req -x509 -nodes -days $days "$@"; }
+request -newkey rsa:2048 -keyout pss-ca.key -subj '/O=Example/CN=Example CA' -out pss-ca.pem
+request -newkey rsa:2048 -keyout - -subj /CN=localhost -CA pss-ca.pem -CAkey pss-ca.key \
+	-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:max | cat - pss-ca.pem > pss.pem
+request -newkey rsa-pss -keyout - -subj /CN=localhost > pss-key.pem
+request -key pss-ca.key -subj /CN=negative -set_serial -4711 -out negative-serial.pem
+rm pss-ca.key
 
 # Names of X.509, as Java prints them.
 java Names.java > names.txt
