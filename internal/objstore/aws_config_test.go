@@ -108,3 +108,22 @@ func TestCABundle(t *testing.T) {
 	t.Setenv("SSL_CERT_FILE", bundle)
 	m.wantSigned(t, m.open(t, ""), "=test/")
 }
+
+// This test only computes host names; it sends no request.
+func TestUnknownRegion(t *testing.T) {
+	isolate(t)
+	const private = "bucket.vpce-1.s3.xx-new-1.vpce.amazonaws.com"
+	for query, want := range map[string]string{
+		"region=xx-new-1":                                     "does not know the region xx-new-1",
+		"endpoint=s3.xx-new-1.amazonaws.com":                  "does not know the region xx-new-1",
+		"region=xx-new-1&endpoint=" + private:                 private,
+		"region=eusc-xx-1":                                    "add endpoint=s3.eusc-xx-1.amazonaws.eu",
+		"region=eusc-xx-1&endpoint=s3.eusc-xx-1.amazonaws.eu": "s3.eusc-xx-1.amazonaws.eu <nil>",
+		"region=us-east-1":                                    "cold.s3.us-east-1.amazonaws.com",
+		"region=cn-north-1":                                   "cold.s3.cn-north-1.amazonaws.com.cn",
+	} {
+		if got := fmt.Sprintln(objstore.HostOf(t.Context(), open(t, "s3://cold?"+query))); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", query, got, want)
+		}
+	}
+}

@@ -44,6 +44,9 @@ func (s *s3Store) connect(ctx context.Context) (*minio.Core, error) {
 		}
 	}
 	region := cmp.Or(s.region, s3utils.GetRegionFromURL(*endpoint))
+	if err := checkRegionKnown(ctx, endpoint, region); err != nil {
+		return nil, err
+	}
 	client, err := s.newClient(config, transport, endpoint, cmp.Or(region, config.Region))
 	if err != nil {
 		return nil, err
@@ -52,7 +55,7 @@ func (s *s3Store) connect(ctx context.Context) (*minio.Core, error) {
 		// AWS_REGION is often the machine's region, and the bucket may be in another.
 		if client, err = s.verifyRegion(ctx, config, transport, client); err != nil {
 			transport.CloseIdleConnections()
-			return nil, s.explain(err)
+			return nil, errors.Join(s.explain(err), checkRegionKnown(ctx, endpoint, config.Region))
 		}
 	}
 	s.client.CompareAndSwap(nil, client)
@@ -105,6 +108,9 @@ func (s *s3Store) verifyRegion(ctx context.Context, config awsconfig.Config, tra
 	response := minio.ToErrorResponse(refusal)
 	if response.StatusCode == 0 || response.StatusCode >= http.StatusInternalServerError || response.Region == config.Region {
 		return nil, refusal
+	}
+	if err := checkRegionKnown(ctx, client.EndpointURL(), response.Region); err != nil {
+		return nil, err
 	}
 	other, err := s.newClient(config, transport, client.EndpointURL(), response.Region)
 	if err != nil {

@@ -167,6 +167,7 @@ func TestVersioned(t *testing.T) {
 func TestErrorsNameTheCauseButNotTheToken(t *testing.T) {
 	for code, want := range map[string]string{
 		"ContainerNotFound": "there is no container cold", "AuthorizationFailure": "AuthorizationFailure: Not allowed. RequestId:1", "": "EOF",
+		"SnapshotsPresent": "p/a has snapshots, which ottla does not delete",
 	} {
 		s := openMock(t, func(w http.ResponseWriter, _ *http.Request) {
 			if code == "" {

@@ -136,6 +136,8 @@ func (s *store) explain(name string, err error) error {
 		return fmt.Errorf("%s: %w", s.prefix+name, fs.ErrNotExist)
 	case bloberror.HasCode(err, bloberror.ContainerNotFound):
 		return fmt.Errorf("there is no container %s: create it with Azure's tools, or correct its name", s.container)
+	case bloberror.HasCode(err, bloberror.SnapshotsPresent):
+		return fmt.Errorf("%s has snapshots, which ottla does not delete: delete them, and exclude the container %s from the tool that takes them", s.prefix+name, s.container)
 	}
 	// The library's own text is a dump of many lines.
 	document := struct{ Message string }{response.RawResponse.Status}
