@@ -3,7 +3,9 @@ package storage
 import (
 	"fmt"
 	"path/filepath"
+	"syscall"
 
+	"ottla/internal/base/errno"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/storage/segment"
 )
@@ -103,6 +105,10 @@ func (d *Dir) retire(l *Log, suffix string) (string, error) {
 		if segment.Exhausted(err) && missing(d.o.FS, filepath.Join(l.path, movedFile)) {
 			err = d.o.FS.RemoveAll(l.path)
 		}
+	}
+	if errno.Is(err, syscall.EXDEV) {
+		err = fmt.Errorf("%w; the disk is intact, but overlayfs cannot rename a directory that is part of a container image: "+
+			"put the log directory on a volume, or copy it when the container starts", err)
 	}
 	if err != nil {
 		return "", d.health.judge(fmt.Errorf("delete %s: %w", l.tp, err))
