@@ -17,6 +17,7 @@ metadata:
 {{- $replicas := printf "%s.%s.ottla-replicas" .Release.Name .Release.Namespace }}
 # Without the feature gate MaxUnavailableStatefulSet, a rolling update stops the last pod even though
 # another one is down. This makes the StatefulSet controller respect the disruption budget.
+# The budget of a StatefulSet that is scaled to zero allows no disruption, and does not count.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 {{- include "ottla.policyMetadata" (dict "root" . "name" $updates) }}
@@ -38,7 +39,8 @@ spec:
   validations:
   - expression: >-
       !oldObject.metadata.ownerReferences.exists(owner, owner.name == params.metadata.name) ||
-      params.status.disruptionsAllowed > 0
+      params.status.disruptionsAllowed > 0 ||
+      has(params.status.observedGeneration) && params.status.expectedPods == 0
     message: another pod of this StatefulSet is down; this one is stopped when that one is ready again
 ---
 apiVersion: admissionregistration.k8s.io/v1
