@@ -130,6 +130,7 @@ func TestValuesRefused(t *testing.T) {
 		"auth.secret=a":                                      "auth.secret needs tls.secret",
 		"auth.superUsers={User:alice}":                       "auth.superUsers needs auth.secret",
 		"external.tlsSecret=a":                               "external.tlsSecret needs tls.secret",
+		"tls.trustBundle=a":                                  "tls.trustBundle needs tls.secret",
 		"console.host=a":                                     "console.host needs auth.secret",
 		"tls.secret=a,auth.secret=b,console.host=a":          "needs console.trustedProxies",
 		"tls.secretName=a":                                   "secretName",
@@ -150,6 +151,23 @@ func TestValuesOfPod(t *testing.T) {
 	spec := all["StatefulSet/ottla-broker"].Spec.Template.Spec
 	if got, want := fmt.Sprint(spec.SecurityContext, spec.Volumes), "map[runAsNonRoot:true] [{ottla-config} {ottla-tls} {one} {two}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestValuesOfTrustBundle: nodes, commands in their pods and Prometheus all trust the bundle, and
+// none the CA beside the certificate.
+func TestValuesOfTrustBundle(t *testing.T) {
+	manifests := render(t, "tls.secret=a", "tls.trustBundle=cas", "podMonitor.enabled=true")
+	for text, want := range map[string]int{
+		"ssl.truststore.location=/etc/ottla/trust/ca.crt":  3,
+		"{name: ottla-trust, mountPath: /etc/ottla/trust,": 2,
+		"name: cas\n": 2,
+		`ca: {configMap: {name: "cas", key: ca.crt}}`: 1,
+		"ca.crt": 4,
+	} {
+		if got := bytes.Count(manifests, []byte(text)); got != want {
+			t.Errorf("the manifests have %q %d times, want %d", text, got, want)
+		}
 	}
 }
 

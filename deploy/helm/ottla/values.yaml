@@ -30,6 +30,9 @@ tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. With it all connections use
   # TLS. The certificate is for RELEASE.NAMESPACE.svc and *.RELEASE-nodes.NAMESPACE.svc.
   secret: ""
+  # A ConfigMap whose key ca.crt has the CAs to trust, instead of the Secret's ca.crt. A CA can get a
+  # new key without an outage only with it: docs/howto/kubernetes-security.md
+  trustBundle: ""
 
 auth:
   # A Secret with admin-password and node-password, neither with " or \. With it clients and nodes

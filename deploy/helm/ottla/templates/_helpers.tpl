@@ -35,3 +35,8 @@ org.apache.kafka.common.security.plain.PlainLoginModule required
 {{- define "ottla.password" -}}
 "${dir:/etc/ottla/auth:{{ . }}-password}"
 {{- end }}
+
+{{- /* The file with the CAs that nodes and commands in their pods trust. */ -}}
+{{- define "ottla.trustStore" -}}
+/etc/ottla/{{ if (.Values.tls).trustBundle }}trust{{ else }}tls{{ end }}/ca.crt
+{{- end }}

@@ -107,6 +107,9 @@ topologySpreadConstraints:
 - {name: ottla-config, configMap: {name: {{ $.root.Release.Name }}-config}}
 - {name: ottla-tls, secret: {secretName: {{ quote . }}}}
 {{- end }}
+{{- with ($values.tls).trustBundle }}
+- {name: ottla-trust, configMap: {name: {{ quote . }}}}
+{{- end }}
 {{- with ($values.auth).secret }}
 - {name: ottla-auth, secret: {secretName: {{ quote . }}}}
 {{- end }}

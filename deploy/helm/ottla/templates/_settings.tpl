@@ -25,7 +25,7 @@ listener.security.protocol.map=CONTROLLER:{{ $protocol }},{{ include "ottla.list
 {{- end }}
 {{- if ($values.tls).secret }}
 ssl.keystore.location=/etc/ottla/tls
-ssl.truststore.location=/etc/ottla/tls/ca.crt
+ssl.truststore.location={{ include "ottla.trustStore" .root }}
 {{- end }}
 {{- if ($values.auth).secret }}
 {{- include "ottla.authSettings" . }}

@@ -10,6 +10,8 @@
 {{- fail "auth.superUsers needs auth.secret: without it nobody is authenticated, and everybody may do everything" }}
 {{- else if and $external.tlsSecret (not $tls) }}
 {{- fail "external.tlsSecret needs tls.secret: without it no listener uses TLS" }}
+{{- else if and (.Values.tls).trustBundle (not $tls) }}
+{{- fail "tls.trustBundle needs tls.secret: without it no listener uses TLS" }}
 {{- else if and $external.host $external.hosts }}
 {{- fail "external.host and external.hosts are both set: remove one" }}
 {{- else if and $external.hosts (lt (len $external.hosts) $brokers) }}

@@ -9,7 +9,7 @@ metadata:
 data:
   client.properties: |
     security.protocol={{ include "ottla.protocol" . }}
-    ssl.truststore.location=/etc/ottla/tls/ca.crt
+    ssl.truststore.location={{ include "ottla.trustStore" . }}
     {{- if (.Values.auth).secret }}
     sasl.mechanism=PLAIN
     sasl.jaas.config={{ include "ottla.plainLogin" . }} username="admin" password={{ include "ottla.password" "admin" }};

@@ -15,7 +15,11 @@ spec:
     port: https
     scheme: https
     tlsConfig:
+      {{- if .Values.tls.trustBundle }}
+      ca: {configMap: {name: {{ quote .Values.tls.trustBundle }}, key: ca.crt}}
+      {{- else }}
       ca: {secret: {name: {{ quote .Values.tls.secret }}, key: ca.crt}}
+      {{- end }}
       serverName: {{ .Release.Name }}.{{ .Release.Namespace }}.svc # Prometheus connects to a pod's address
     {{- else }}
     port: console
