@@ -33,6 +33,7 @@ func TestContainers(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Run("Compose", testCompose)
 	t.Run("Testcontainers", testTestcontainers)
+	t.Run("Modules", testModules)
 }
 
 // loopbackNetwork returns the first three numbers of addresses that other tests are unlikely to
@@ -45,12 +46,12 @@ func startContainer(t *testing.T, env []string, command ...string) *testenv.Log 
 	output := new(testenv.Log)
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = t.TempDir(), append(env, "PATH="+os.Getenv("PATH")), output, output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with the children of a script; it may have ended
 		_ = cmd.Wait()
 		if t.Failed() {
 			t.Log(output)

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"ottla"
@@ -149,15 +150,18 @@ func TestPackage(t *testing.T) {
 }
 
 // validatorDir returns a Python environment that has the validator.
-func validatorDir(t *testing.T) string {
-	venv, err := testenv.Dir("kubernetes-validate", []byte(validator), func(dir string) error {
+func validatorDir(t *testing.T) string { return pythonEnv(t, "kubernetes-validate", validator) }
+
+// pythonEnv returns a Python environment in which pip install has run with these arguments.
+func pythonEnv(t *testing.T, name string, install ...string) string {
+	venv, err := testenv.Dir(name, []byte(strings.Join(install, " ")), func(dir string) error {
 		if err := testenv.Debian(t.Context(), "python3-venv"); err != nil {
 			return err
 		}
 		if err := testenv.Run(exec.CommandContext(t.Context(), "python3", "-m", "venv", dir)); err != nil {
 			return err
 		}
-		return testenv.Run(exec.CommandContext(t.Context(), filepath.Join(dir, "bin", "pip"), "install", "-q", validator))
+		return testenv.Run(exec.CommandContext(t.Context(), filepath.Join(dir, "bin", "pip"), append([]string{"install", "-q"}, install...)...))
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -211,9 +215,8 @@ crd = yaml.safe_load(open(sys.argv[1]))["spec"]
 jsonschema.validate(it, strict(version["schema"]["openAPIV3Schema"]))
 `
 
-// checkCustomResource holds one of the manifests against the resource definition in a file of a Go
-// module. field is one that the resource has.
-func checkCustomResource(t *testing.T, manifests []byte, module, file, field string) {
+// downloadModule returns the directory with the source of a Go module.
+func downloadModule(t *testing.T, module string) string {
 	t.Helper()
 	download := exec.CommandContext(t.Context(), "go", "mod", "download", "-json", module)
 	download.Dir = t.TempDir()
@@ -222,8 +225,16 @@ func checkCustomResource(t *testing.T, manifests []byte, module, file, field str
 	if err = errors.Join(err, json.Unmarshal(out, &downloaded)); err != nil {
 		t.Fatalf("download %s: %v\n%s", module, err, out)
 	}
+	return downloaded.Dir
+}
+
+// checkCustomResource holds one of the manifests against the resource definition in a file of a Go
+// module. field is one that the resource has.
+func checkCustomResource(t *testing.T, manifests []byte, module, file, field string) {
+	t.Helper()
+	dir := downloadModule(t, module)
 	validate := func(manifests []byte) ([]byte, error) {
-		cmd := exec.CommandContext(t.Context(), filepath.Join(validatorDir(t), "bin", "python"), "-c", againstCRD, filepath.Join(downloaded.Dir, file))
+		cmd := exec.CommandContext(t.Context(), filepath.Join(validatorDir(t), "bin", "python"), "-c", againstCRD, filepath.Join(dir, file))
 		cmd.Stdin = bytes.NewReader(manifests)
 		return cmd.CombinedOutput()
 	}

@@ -41,6 +41,10 @@ type Greeting struct {
 // clients. Testcontainers' Kafka module waits for these words of Apache's log.
 const apacheReady = "the broker is ready: Transitioning from RECOVERY to RUNNING"
 
+// apacheStarted is logged with it. The module for Python waits for the first part with KRaft, and
+// otherwise for the second, with any id.
+const apacheStarted = "Kafka Server started: [KafkaServer id=%d] started"
+
 func (a *app) serve() *cobra.Command {
 	var set, formatNew []string
 	return a.leaf(leaf{
@@ -69,7 +73,7 @@ func (a *app) serve() *cobra.Command {
 				defer limitRuntime(configured)()
 			}
 			if a.env("KAFKA_PROCESS_ROLES") != "" && b.Info().Broker {
-				log.Info(apacheReady)
+				log.Info(apacheReady, "status", fmt.Sprintf(apacheStarted, b.Info().NodeID))
 			}
 			err = errors.Join(a.greet(greeting(b)), a.out.Flush())
 			if err == nil {
