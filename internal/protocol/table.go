@@ -216,9 +216,9 @@ type AlterTableRequest struct {
 	own
 	Op   TableOp
 	Spec TableSpec // only its name, except for CreateTable and UpdateTable
-	// Remedy may be set for ResumeTable. Version is then that of the table whose pause it answers.
+	// Remedy may be set for ResumeTable. TableVersion then says which pause it answers.
 	Remedy       TableRemedy
-	Version      int64
+	TableVersion int64
 	ValidateOnly bool
 }
 

@@ -61,7 +61,7 @@ func (c *Client) Pause(ctx context.Context, name string) error {
 // Resume ends a pause. A remedy, which may be empty, answers only the pause that t shows: it is
 // refused if it does not fit the cause, or if the table has paused again since.
 func (c *Client) Resume(ctx context.Context, t *Table, remedy protocol.TableRemedy, dryRun bool) error {
-	_, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.ResumeTable, Spec: t.Spec, Remedy: remedy, Version: t.version, ValidateOnly: dryRun})
+	_, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.ResumeTable, Spec: t.Spec, Remedy: remedy, TableVersion: t.version, ValidateOnly: dryRun})
 	return err
 }
 

@@ -19,7 +19,7 @@ func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (_
 	case protocol.CreateTable:
 		change.Table, err = s.define(ctx, req.Spec)
 	case protocol.UpdateTable, protocol.PauseTable, protocol.ResumeTable, protocol.DeleteTable:
-		change.Table = protocol.Table{Spec: req.Spec, Version: req.Version, Pause: protocol.TablePause{Cause: protocol.TableByUser}}
+		change.Table = protocol.Table{Spec: req.Spec, Version: req.TableVersion, Pause: protocol.TablePause{Cause: protocol.TableByUser}}
 		change.Table.ID, err = s.changeable(ctx, req.Spec.Name)
 	default:
 		err = errcode.New(kerr.InvalidRequest, "There is no operation %.50q on tables.", req.Op)

@@ -77,7 +77,7 @@ func TestRemedyAnswersOnePause(t *testing.T) {
 			return c.engines[0].Host().Controller.Pause(t.Context(), d, table.Pause{Cause: protocol.TableGap, Evidence: evidence, Message: strings.Repeat("€", 2000)})
 		}
 		resume := func(d *table.Definition, remedy protocol.TableRemedy) error {
-			return c.alter("admin", protocol.AlterTableRequest{Op: protocol.ResumeTable, Spec: d.Spec, Remedy: remedy, Version: d.Version})
+			return c.alter("admin", protocol.AlterTableRequest{Op: protocol.ResumeTable, Spec: d.Spec, Remedy: remedy, TableVersion: d.Version})
 		}
 		c.ok(resume(created, protocol.AcceptGap)) // in advance
 		c.ok(pause(created, "one"))
