@@ -60,6 +60,9 @@ func TestDemo(t *testing.T) {
 		t.Errorf("the registry at %s has %q", started.Registry, out)
 	}
 	http.DefaultClient.CloseIdleConnections()
+	if _, out, _ := run(t, "", "table", "list", "-b", started.Bootstrap); !strings.Contains(out, demo.PaymentsTopic) {
+		t.Errorf("the tables are %q", out)
+	}
 	var groups []admin.GroupDetail
 	if _, out, _ := run(t, "", "group", "describe", demo.SlowGroup, "-o", "json", "-b", started.Bootstrap); json.Unmarshal([]byte(out), &groups) != nil || groups[0].Lag <= 0 {
 		t.Errorf("the command sees no lag: %s", out)

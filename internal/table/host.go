@@ -32,9 +32,10 @@ type Log interface {
 	// Bounds returns those of each partition, by index, with two requests for each leader. They may
 	// be stale, so only the errors of Fetch are a reason to pause.
 	Bounds(ctx context.Context, t *Definition) ([]Bounds, error)
-	// Fetch reads up to cap(buf) bytes from a position, but at least one batch if there is one. It
-	// does not wait for records. The result may alias buf. A *GapError or *DivergedError is that of
-	// a leader which the controllers have just confirmed.
+	// Fetch reads up to cap(buf) bytes from a position, or one larger batch. The result may alias
+	// buf. It does not wait for new records, and only a few seconds for tiered ones, so an empty
+	// result proves nothing. A *GapError or *DivergedError is that of a leader which the
+	// controllers have just confirmed.
 	Fetch(ctx context.Context, t *Definition, from Position, buf []byte) (Fetched, error)
 }
 

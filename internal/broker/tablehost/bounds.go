@@ -71,7 +71,7 @@ func (l topicLog) listOffsets(ctx context.Context, leader int32, topic *metadata
 	var err error
 	if leader == l.o.View.NodeID {
 		resp = l.o.ListOffsets(auth.AsNode(ctx), req)
-	} else if resp, err = l.callLeader(ctx, leader, req); err != nil {
+	} else if resp, err = l.callLeader(ctx, leader, purpose, req); err != nil {
 		return nil, err
 	}
 	listed := listedOffsets{}

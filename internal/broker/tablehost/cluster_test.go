@@ -30,6 +30,7 @@ type cluster struct {
 	network  *memnet.Network
 	settings map[string]string
 	disks    []*vfs.Mem
+	store    objstore.Store
 	nodes    []*node.Node
 	engines  []*testnode.TableEngine
 	admin    *kadm.Client
@@ -40,6 +41,7 @@ var sharedStore = map[string]string{"ottla.table.store.url": "s3://lake/tables?e
 
 func newCluster(t *testing.T, brokers int, settings map[string]string) *cluster {
 	c := &cluster{t: t, network: memnet.New(), settings: settings, nodes: make([]*node.Node, brokers), engines: make([]*testnode.TableEngine, brokers)}
+	c.store = objstore.NewDirectory(vfs.NewMem(), "/store")
 	t.Cleanup(func() {
 		for i := brokers - 1; i >= 0; i-- {
 			c.stop(i)
@@ -65,7 +67,7 @@ func (c *cluster) start(i int) {
 	maps.Copy(settings, c.settings)
 	o := testnode.Options(c.t, c.disks[i], settings)
 	c.engines[i] = new(testnode.TableEngine)
-	o.Tables, o.Dial, o.Store = c.engines[i].New, c.network.Dialer(host), objstore.NewDirectory(vfs.NewMem(), "/store")
+	o.Tables, o.Dial, o.Store = c.engines[i].New, c.network.Dialer(host), c.store
 	o.Listen = func(_ context.Context, _, address string) (net.Listener, error) { return c.network.Listen(address) }
 	var err error
 	c.nodes[i], err = node.Start(c.t.Context(), o)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,6 +25,10 @@ const (
 	debugConsumerID = -2 // is told the log's compaction marks
 )
 
+// tieredWait bounds the wait for records that a replica is loading from tiered storage. Its reads
+// are empty meanwhile.
+const tieredWait = 5 * time.Second
+
 // topicLog implements [table.Log].
 type topicLog struct{ o *Options }
 
@@ -34,11 +39,11 @@ func (l topicLog) topic(t *table.Definition) (*metadata.Topic, error) {
 	return nil, fmt.Errorf("topic %s was deleted", t.Spec.Topic)
 }
 
-func (l topicLog) callLeader(ctx context.Context, leader int32, req kmsg.Request) (kmsg.Response, error) {
+func (l topicLog) callLeader(ctx context.Context, leader int32, connection string, req kmsg.Request) (kmsg.Response, error) {
 	if leader < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
-	return l.o.CallBroker(ctx, leader, purpose, req)
+	return l.o.CallBroker(ctx, leader, connection, req)
 }
 
 func (l topicLog) Fetch(ctx context.Context, t *table.Definition, from table.Position, buf []byte) (table.Fetched, error) {
@@ -85,7 +90,7 @@ func (r *reading) nearest(ctx context.Context) (table.Fetched, error) {
 		return table.Fetched{}, err
 	}
 	if self := r.o.View.NodeID; r.partition.Leader != self && slices.Contains(r.partition.ISR, self) {
-		if fetched, err := r.local(); err == nil && len(fetched.Batches) > 0 {
+		if fetched, err := r.local(ctx); err == nil && len(fetched.Batches) > 0 {
 			return fetched, nil
 		}
 	}
@@ -121,16 +126,35 @@ func (r *reading) confirmed(ctx context.Context) (table.Fetched, error) {
 
 func (r *reading) leader(ctx context.Context) (table.Fetched, error) {
 	if r.partition.Leader == r.o.View.NodeID {
-		return r.local()
+		return r.local(ctx)
 	}
 	return r.remote(ctx)
 }
 
-func (r *reading) local() (table.Fetched, error) {
+func (r *reading) local(ctx context.Context) (table.Fetched, error) {
 	part, err := hosting.Locate(r.o.Replicas, r.topic, r.from.Partition)
 	if err != nil {
 		return table.Fetched{}, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, tieredWait)
+	defer cancel()
+	for {
+		news, wake := context.WithCancel(ctx)
+		var subscription replica.Subscription
+		part.Subscribe(&subscription, replica.Committed, wake)
+		fetched, err := r.readReplica(part)
+		loading := err == nil && len(fetched.Batches) == 0 && r.from.Offset < fetched.End
+		if loading {
+			<-news.Done()
+		}
+		subscription.Close()
+		if wake(); !loading || ctx.Err() != nil {
+			return fetched, err
+		}
+	}
+}
+
+func (r *reading) readReplica(part *replica.Partition) (table.Fetched, error) {
 	read, err := part.Read(replica.ReadOptions{
 		Offset: r.from.Offset, MaxBytes: max(cap(r.buf), 1), MinOne: true, LeaderEpoch: r.partition.LeaderEpoch, LastFetchedEpoch: r.from.Epoch,
 		Isolation: replica.ReadCommitted, AnyReplica: r.partition.Leader != r.o.View.NodeID, WithMarks: true,
@@ -157,7 +181,10 @@ func (r *reading) local() (table.Fetched, error) {
 }
 
 func (r *reading) remote(ctx context.Context) (table.Fetched, error) {
-	p, err := r.send(ctx, consumerID, r.from, cap(r.buf))
+	p, err := r.send(ctx, consumerID, r.from, cap(r.buf), 0)
+	if err == nil && len(p.RecordBatches) == 0 && r.from.Offset < p.LastStableOffset {
+		p, err = r.send(ctx, consumerID, r.from, cap(r.buf), tieredWait)
+	}
 	if err != nil {
 		return table.Fetched{}, err
 	}
@@ -168,7 +195,7 @@ func (r *reading) remote(ctx context.Context) (table.Fetched, error) {
 	diverged := p.DivergingEpoch.EndOffset >= 0
 	if diverged || r.table.Spec.Mode != protocol.TableAppend {
 		// This is a request of its own, because that replica id would also get hidden records.
-		marks, err := r.send(ctx, debugConsumerID, table.Position{Partition: r.from.Partition, Offset: p.HighWatermark, Epoch: -1}, 1)
+		marks, err := r.send(ctx, debugConsumerID, table.Position{Partition: r.from.Partition, Offset: p.HighWatermark, Epoch: -1}, 1, 0)
 		if err != nil {
 			return table.Fetched{}, err
 		}
@@ -181,14 +208,18 @@ func (r *reading) remote(ctx context.Context) (table.Fetched, error) {
 }
 
 // send fetches from the leader, by the topic's id and without a session.
-func (r *reading) send(ctx context.Context, replicaID int32, from table.Position, maxBytes int) (*kmsg.FetchResponseTopicPartition, error) {
+func (r *reading) send(ctx context.Context, replicaID int32, from table.Position, maxBytes int, wait time.Duration) (*kmsg.FetchResponseTopicPartition, error) {
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.ReplicaID, req.ReplicaState.ID, req.IsolationLevel = 13, replicaID, replicaID, int8(replica.ReadCommitted)
 	req.MaxBytes = int32(min(max(maxBytes, 1), math.MaxInt32))
 	p.Partition, p.FetchOffset, p.LastFetchedEpoch = from.Partition, from.Offset, from.Epoch
 	p.CurrentLeaderEpoch, p.PartitionMaxBytes = r.partition.LeaderEpoch, req.MaxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: r.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	answer, err := r.callLeader(ctx, r.partition.Leader, req)
+	connection := purpose
+	if wait > 0 { // it must not hold up the requests of other tables
+		req.MinBytes, req.MaxWaitMillis, connection = 1, int32(wait.Milliseconds()), "tiered "+purpose
+	}
+	answer, err := r.callLeader(ctx, r.partition.Leader, connection, req)
 	if err != nil {
 		return nil, err
 	}

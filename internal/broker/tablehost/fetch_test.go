@@ -3,6 +3,7 @@ package tablehost_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -76,6 +77,38 @@ func TestFetchTellsOfPurgedTombstones(t *testing.T) {
 			if got, err := e.Host().Log.Fetch(t.Context(), d, table.Position{Offset: 1}, nil); err != nil || got.Purged <= 1 {
 				t.Errorf("broker %d: purged below %d, %v", i, got.Purged, err)
 			}
+		}
+	})
+}
+
+func TestTieredRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, map[string]string{
+			"remote.log.storage.system.enable": "true", "ottla.remote.url": "file:///cold", "log.retention.check.interval.ms": "1000",
+			"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "rlmm.config.remote.log.metadata.topic.replication.factor": "1",
+			"rlmm.config.remote.log.metadata.topic.min.isr": "1",
+		})
+		c.createTopic(1, map[string]*string{"remote.storage.enable": new("true"), "local.retention.ms": new("1000"), "segment.ms": new("1000")})
+		d, producer := c.do(protocol.CreateTable, "t"), c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for i := range 50 {
+			c.ok(producer.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf("<%d>", i))).FirstErr())
+			c.settle()
+		}
+		if local, err := c.admin.ListLocalLogStartOffsets(t.Context(), "t"); err != nil || local["t"][0].Offset <= 11 {
+			t.Fatalf("the records are still local: %+v, %v", local, err)
+		}
+		for i, e := range c.engines {
+			offset := int64(1 + 10*i) // in a segment that is not cached
+			if got, err := e.Host().Log.Fetch(t.Context(), d, table.Position{Offset: offset}, nil); !bytes.Contains(got.Batches, fmt.Appendf(nil, "<%d>", offset)) {
+				t.Errorf("broker %d reads %+v, %v", i, got, err)
+			}
+		}
+		stores := c.engines[0].Host().Stores
+		if _, prefix, err := stores.Open(d, d.Placement.Location); !strings.HasPrefix(prefix, "ottla-tables/ottla/t-") {
+			t.Errorf("the table is at %q, %v", prefix, err)
+		}
+		if _, _, err := stores.Open(d, "file:///cold/t-"+d.TopicID); err == nil {
+			t.Error("a table may be among the segments")
 		}
 	})
 }

@@ -190,9 +190,6 @@ func (s *Service) describe(img *metadata.Image, t *table.Definition) protocol.De
 		d.Status = status
 		d.Status.Problem = shorten(status.Problem)
 	}
-	if t.IsPaused() && d.HasTopic { // the writer does not look for new records meanwhile
-		d.Status.LagMs = max(d.Status.LagMs, time.Now().UnixMilli()-t.Pause.SinceMs)
-	}
 	return d
 }
 
