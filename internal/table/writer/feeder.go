@@ -1,0 +1,158 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"ottla/internal/record"
+	"ottla/internal/table"
+	"ottla/internal/table/change"
+	"ottla/internal/table/rows"
+	"ottla/internal/table/state"
+)
+
+// yieldRecords is the number of records between two looks at the clock.
+const yieldRecords = 32
+
+var errFull = errors.New("the sink is full")
+
+// A feeder passes the committed records of fetched batches to a sink. Whenever it returns, the
+// machine's position is behind exactly the records that the sink has taken.
+type feeder struct {
+	machine  *state.Turn
+	sink     sink
+	pacer    *pacer
+	maxBytes int // of decompressed records at a time
+	buf      []byte
+	record   rows.Record
+	count    int
+}
+
+// feed stops before a batch whose timestamp is after until. It returns the bytes that it has used,
+// and whether the cursor has more records.
+func (f *feeder) feed(ctx context.Context, c *cursor, fetched table.Fetched, until int64) (used int, more bool, _ error) {
+	aborted, from := newAbortFilter(fetched.Aborted), f.machine.Position(c.partition).Offset
+	for rest := fetched.Batches; len(rest) >= record.HeaderSize; rest = fetched.Batches[used:] {
+		h, err := record.ParseHeader(rest)
+		if err != nil {
+			return used, false, f.unreadable(c.partition, err)
+		}
+		if h.Size() > len(rest) {
+			break
+		}
+		if c.timestamp = max(h.MaxTimestamp, record.NoTimestamp); h.BaseOffset >= c.end || c.timestamp > until {
+			return used, h.BaseOffset < c.end, nil
+		}
+		committed, err := aborted.committed(&h, rest)
+		if err == nil && committed {
+			err = f.feedBatch(ctx, c.partition, &h, rest)
+		}
+		if errors.Is(err, errFull) {
+			return used, true, nil
+		}
+		if _, corrupt := errors.AsType[*record.CorruptError](err); corrupt {
+			err = f.unreadable(c.partition, err)
+		}
+		if err != nil {
+			return used, false, err
+		}
+		f.machine.Advance(c.partition, h.NextOffset(), h.LeaderEpoch)
+		used += h.Size()
+	}
+	next := f.machine.Position(c.partition).Offset
+	if next == from {
+		return used, false, f.unreadable(c.partition, errors.New("the fetch has returned no whole batch"))
+	}
+	return used, next < c.end, nil
+}
+
+// unreadable is waited for, because another replica may repair the batch.
+func (f *feeder) unreadable(p int32, cause error) error {
+	return partitionError{fmt.Errorf("read partition %d at offset %d: %w", p, f.machine.Position(p).Offset, cause)}
+}
+
+func (f *feeder) feedBatch(ctx context.Context, p int32, h *record.Header, batch []byte) error {
+	if h.Attributes.Codec() == record.None {
+		return f.feedRecords(ctx, p, h.LeaderEpoch, batch)
+	}
+	for {
+		part, next, err := record.Uncompressed(f.buf, batch, f.machine.Position(p).Offset, f.maxBytes)
+		if err != nil {
+			return err
+		}
+		f.buf = part
+		if err := f.feedRecords(ctx, p, h.LeaderEpoch, part); err != nil || next == h.NextOffset() {
+			return err
+		}
+		if len(part) == record.HeaderSize {
+			reason := fmt.Errorf("the record at offset %d of partition %d decompresses to more than %d bytes; raise ottla.memory.tables.bytes", next, p, f.maxBytes)
+			if err := f.machine.BadRecord(p, next, h.LeaderEpoch, reason); err != nil {
+				return err
+			}
+			f.machine.Advance(p, next+1, h.LeaderEpoch)
+		}
+		if f.pacer.yield(ctx); ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+}
+
+func (f *feeder) feedRecords(ctx context.Context, p, epoch int32, uncompressed []byte) error {
+	next := f.machine.Position(p).Offset
+	defer func() { f.machine.Advance(p, next, epoch) }()
+	return record.Iterate(uncompressed, func(r record.Record) error {
+		if r.Offset < next {
+			return nil
+		}
+		if f.sink.full() {
+			return errFull
+		}
+		if f.count++; f.count%yieldRecords == 0 {
+			f.pacer.yield(ctx)
+		}
+		f.record = rows.Record{Partition: p, Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: r.Headers}
+		err := f.sink.add(ctx, &f.record)
+		if errors.Is(err, change.ErrCannotApply) {
+			err = f.machine.BadRecord(p, r.Offset, epoch, err)
+		}
+		if err == nil {
+			next = r.Offset + 1
+		}
+		return err
+	})
+}
+
+// An abortFilter finds the committed batches of one fetch, as a consumer with read_committed does.
+type abortFilter struct {
+	pending []table.AbortedTxn // by first offset
+	open    map[int64]bool     // by producer id
+}
+
+func newAbortFilter(aborted []table.AbortedTxn) abortFilter {
+	slices.SortFunc(aborted, func(a, b table.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	return abortFilter{pending: aborted, open: map[int64]bool{}}
+}
+
+// committed checks the next batch's CRC, and reports whether it has committed records.
+func (a *abortFilter) committed(h *record.Header, batch []byte) (bool, error) {
+	if err := record.CheckCRC(batch); err != nil {
+		return false, err
+	}
+	for len(a.pending) > 0 && a.pending[0].FirstOffset <= h.LastOffset() {
+		a.open[a.pending[0].ProducerID], a.pending = true, a.pending[1:]
+	}
+	if h.Count == 0 { // Compaction has emptied it.
+		return false, nil
+	}
+	if !h.Attributes.Control() {
+		return !h.Attributes.Transactional() || !a.open[h.ProducerID], nil
+	}
+	marker, ok, err := record.ParseEndTxnMarker(batch)
+	if ok && !marker.Commit {
+		delete(a.open, h.ProducerID)
+	}
+	return false, err
+}

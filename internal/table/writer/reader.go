@@ -1,0 +1,192 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"ottla/internal/base/sleep"
+	"ottla/internal/protocol"
+	"ottla/internal/table"
+	"ottla/internal/table/state"
+)
+
+const (
+	// A partition's fetches grow from minFetchBytes, so a quiet table allocates little.
+	minFetchBytes, maxFetchBytes = 64 << 10, 1 << 20
+	// A turn reads for maxReading, or for contendedReading while another waits for a slot.
+	maxReading, contendedReading = 10 * time.Second, time.Second
+	// A fetch returns nothing while tiered storage loads its records. It is repeated after waits
+	// that double from minEmptyWait to maxEmptyWait.
+	minEmptyWait, maxEmptyWait = 5 * time.Millisecond, 3 * time.Second
+	// maxLeadMs is how far a partition may get ahead of the others in a reading by time.
+	maxLeadMs = 1000
+)
+
+// A reader chooses which partition a turn fetches next, and when the turn has read enough.
+type reader struct {
+	*job
+	pacer   *pacer
+	machine *state.Turn
+	feeder  feeder
+	// byTime merges the partitions by their timestamps, and stops if one is unavailable. Canal
+	// needs that, because a changed key crosses partitions. Otherwise the partitions take turns.
+	byTime bool
+	began  time.Time
+	buf    []byte
+
+	queue   []*cursor // the partitions with unread records, in the order of their next fetches
+	skipped error     // why the first unavailable partition was left out
+}
+
+type cursor struct {
+	partition  int32
+	end        int64 // the turn reads no batch from here on
+	timestamp  int64 // of the last batch that was seen; math.MinInt64 before the first
+	fetchBytes int
+}
+
+// A partitionError concerns one partition, and may pass with time.
+type partitionError struct{ error }
+
+func newReader(t *target, machine *state.Turn, s sink) *reader {
+	return &reader{
+		job: t.job, pacer: t.pacer, machine: machine, byTime: t.table.Spec.Mode == protocol.TableCanal, began: time.Now(),
+		feeder: feeder{machine: machine, sink: s, pacer: t.pacer, maxBytes: int(t.budget.slotBytes / 4)},
+	}
+}
+
+// read passes records to the sink, until the queue is empty or the turn has reached a limit.
+func (r *reader) read(ctx context.Context, bounds []table.Bounds, first int32) error {
+	for i := range bounds {
+		p := (first + int32(i)) % int32(len(bounds))
+		if err := r.tolerate(r.enqueue(ctx, p, bounds[p])); err != nil {
+			return err
+		}
+	}
+	for len(r.queue) > 0 && !r.enough() {
+		c := r.queue[0]
+		r.queue = r.queue[1:]
+		if err := r.tolerate(r.readOnce(ctx, c)); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (r *reader) tolerate(err error) error {
+	if _, ok := errors.AsType[partitionError](err); ok && !r.byTime {
+		r.skipped = cmp.Or(r.skipped, err)
+		return nil
+	}
+	return err
+}
+
+func (r *reader) enough() bool {
+	limit := maxReading
+	switch {
+	case r.feeder.sink.full():
+		return true
+	case r.skipped == nil && !r.machine.Commits():
+		return false
+	case r.budget.waiting.Load() > 0 && !r.keyed(): // A rewrite for few changes would save no time.
+		limit = contendedReading
+	}
+	return time.Since(r.began) >= limit
+}
+
+func (r *reader) enqueue(ctx context.Context, p int32, b table.Bounds) error {
+	if r.machine.MustCheck(p) {
+		if _, err := r.fetch(ctx, p, 1); err != nil {
+			if unavailable, ok := errors.AsType[partitionError](err); ok {
+				return unavailable.error // The turn cannot commit without it.
+			}
+			return err
+		}
+	}
+	if b.Err != nil {
+		return partitionError{b.Err}
+	}
+	// Beyond the end, a fetch tells stale bounds from a truncated log.
+	if r.machine.Position(p).Offset != b.End {
+		r.queue = append(r.queue, &cursor{partition: p, end: b.End, timestamp: math.MinInt64, fetchBytes: minFetchBytes})
+	}
+	return nil
+}
+
+// readOnce feeds one fetch to the sink, and queues the cursor again if it has more.
+func (r *reader) readOnce(ctx context.Context, c *cursor) error {
+	fetched, err := r.await(ctx, c)
+	if err != nil || len(fetched.Batches) == 0 {
+		return err
+	}
+	until := int64(math.MaxInt64)
+	if r.byTime && len(r.queue) > 0 {
+		until = min(r.queue[0].timestamp, math.MaxInt64-maxLeadMs) + maxLeadMs
+	}
+	used, more, err := r.feeder.feed(ctx, c, fetched, until)
+	if err != nil || !more {
+		return err
+	}
+	c.fetchBytes = min(max(4*used, minFetchBytes), maxFetchBytes)
+	at := len(r.queue)
+	if r.byTime {
+		at = sort.Search(at, func(i int) bool { return r.queue[i].timestamp > c.timestamp })
+	}
+	r.queue = slices.Insert(r.queue, at, c)
+	return nil
+}
+
+// await fetches until there are batches. It returns none if the turn is done with the partition.
+func (r *reader) await(ctx context.Context, c *cursor) (table.Fetched, error) {
+	for wait := minEmptyWait; ; wait *= 2 {
+		fetched, err := r.fetch(ctx, c.partition, c.fetchBytes)
+		switch offset := r.machine.Position(c.partition).Offset; {
+		case err != nil || offset >= c.end:
+			return table.Fetched{}, err
+		case len(fetched.Batches) > 0:
+			return fetched, nil
+		case wait <= maxEmptyWait:
+			r.pacer.wait(ctx, func() { _ = sleep.For(ctx, wait) })
+		default:
+			return fetched, partitionError{fmt.Errorf("partition %d has not yet returned its records at offset %d", c.partition, offset)}
+		}
+	}
+}
+
+// fetch reads at the machine's position, and again if the machine moves that after an error.
+func (r *reader) fetch(ctx context.Context, p int32, maxBytes int) (fetched table.Fetched, err error) {
+	r.buf = slices.Grow(r.buf, maxBytes)
+	for ctx.Err() == nil {
+		from := r.machine.Position(p)
+		r.pacer.request(ctx, func(ctx context.Context) {
+			fetched, err = r.host.Log.Fetch(ctx, r.table.Definition, from, r.buf[:0:maxBytes])
+		})
+		if err == nil {
+			return fetched, r.machine.Fetched(p, fetched.Purged, time.Now())
+		}
+		if err := r.reposition(p, err); err != nil {
+			return fetched, err
+		}
+		if r.machine.Position(p) == from {
+			return fetched, partitionError{err}
+		}
+	}
+	return fetched, ctx.Err()
+}
+
+// reposition tells the machine of a fetch's error, if that is about the position.
+func (r *reader) reposition(p int32, err error) error {
+	if gap, ok := errors.AsType[*table.GapError](err); ok {
+		return r.machine.Gap(p, gap.Start)
+	}
+	if diverged, ok := errors.AsType[*table.DivergedError](err); ok {
+		return r.machine.Diverged(p, diverged.End)
+	}
+	return nil
+}

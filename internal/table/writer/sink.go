@@ -1,0 +1,171 @@
+package writer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"ottla/internal/protocol"
+	"ottla/internal/schema/typed"
+	"ottla/internal/table"
+	"ottla/internal/table/change"
+	"ottla/internal/table/datafile"
+	"ottla/internal/table/format"
+	"ottla/internal/table/rows"
+)
+
+// A sink turns the records of one turn into data files, within the memory of a slot.
+type sink interface {
+	// add takes a record, and keeps no reference to it. After an error, finish either fails or has
+	// exactly the earlier records. A record that is at fault gives change.ErrCannotApply.
+	add(ctx context.Context, r *rows.Record) error
+	// full reports whether the turn should commit.
+	full() bool
+	// finish stores the files. changes is for the sink of the next turn.
+	finish(ctx context.Context) (c format.Change, changes []byte, err error)
+	// abort deletes the files that finish has not returned.
+	abort(ctx context.Context)
+	// key returns the field ids of the table's key, if it has one.
+	key() []int
+}
+
+func newSink(t *target, changes []byte) (sink, error) {
+	schema, err := t.metadata.Schema()
+	if err != nil {
+		return nil, err
+	}
+	var registry table.Schemas
+	if t.host.Schemas != nil {
+		registry = pacedSchemas{t.host.Schemas, t.pacer}
+	}
+	decoder := rows.NewDecoder(registry, t.table.Spec.Topic, t.table.Spec.Subject)
+	switch t.table.Spec.Mode {
+	case protocol.TableAppend:
+		return newAppendSink(t, schema, decoder)
+	case protocol.TableLastValue:
+		return newChangeSink(t, schema, change.LastValue(decoder), changes)
+	case protocol.TableDebezium:
+		return newChangeSink(t, schema, change.Debezium(decoder), changes)
+	case protocol.TableCanal:
+		return newChangeSink(t, schema, change.Canal(t.table.Spec.SourceTable), changes)
+	}
+	return nil, fmt.Errorf("the mode %q needs a later release of ottla", t.table.Spec.Mode)
+}
+
+// fileOptions divides a slot. An append table has most of it for open files. A current-state table
+// needs half for its changes, and its files are smaller, since one change rewrites a whole file.
+func fileOptions(j *job) datafile.Options {
+	slot := j.budget.slotBytes
+	if j.keyed() {
+		return datafile.Options{FileBytes: min(slot/4, 32<<20), MemoryBytes: slot * 3 / 8}
+	}
+	return datafile.Options{FileBytes: min(slot/2, 256<<20), MemoryBytes: slot * 3 / 4}
+}
+
+// maxTurnFiles bounds a commit of records whose timestamps are scattered over many days.
+const maxTurnFiles = 100
+
+// An appendSink writes a row for each record.
+type appendSink struct {
+	builder   *rows.Builder
+	files     *datafile.Writer
+	arena     typed.Arena
+	dayColumn int // its position, which evolution keeps
+}
+
+func newAppendSink(t *target, schema typed.Type, decoder *rows.Decoder) (sink, error) {
+	column, err := t.metadata.DayColumn()
+	if err != nil {
+		return nil, err
+	}
+	if column != rows.TimestampColumn {
+		return nil, fmt.Errorf("%w: the table is no longer partitioned by a column named %s", format.ErrUnsupported, rows.TimestampColumn)
+	}
+	return &appendSink{
+		builder: rows.NewBuilder(decoder, schema, t.metadata.LastColumnID),
+		files:   datafile.NewWriter(t.dir, schema, fileOptions(t.job)), dayColumn: schema.Index(column),
+	}, nil
+}
+
+func (s *appendSink) add(ctx context.Context, r *rows.Record) error {
+	s.arena.Reset()
+	row, evolved, err := s.builder.Row(ctx, r, &s.arena)
+	if errors.Is(err, rows.ErrUnavailable) {
+		return err
+	}
+	if err != nil {
+		return fmt.Errorf("%w: the table's schema holds no row: %w", format.ErrUnsupported, err)
+	}
+	if evolved {
+		schema, _ := s.builder.Schema()
+		if err := s.files.SetSchema(ctx, schema); err != nil {
+			return err
+		}
+	}
+	var day datafile.Day
+	if timestamp := row.Items[s.dayColumn]; timestamp.Valid {
+		day = datafile.DayOf(timestamp.Int)
+	}
+	return s.files.Write(ctx, day, row)
+}
+
+func (s *appendSink) finish(ctx context.Context) (c format.Change, _ []byte, err error) {
+	c.Schema, _ = s.builder.Schema()
+	c.Added, err = s.files.Close(ctx)
+	return c, nil, err
+}
+
+func (s *appendSink) full() bool                { return s.files.Count() >= maxTurnFiles }
+func (s *appendSink) abort(ctx context.Context) { s.files.Abort(ctx) }
+func (s *appendSink) key() []int                { return nil }
+
+// A changeSink collects the last change of each key, and rewrites the files that have these keys.
+type changeSink struct {
+	target *target
+	batch  *change.Batch
+	keyIDs []int // empty until the table has had a change
+}
+
+func newChangeSink(t *target, schema typed.Type, f change.Format, changes []byte) (sink, error) {
+	current := change.Table{Schema: schema, LastID: t.metadata.LastColumnID}
+	if changes != nil {
+		if err := json.Unmarshal(changes, &current.State); err != nil {
+			return nil, fmt.Errorf("%w: the table's progress is unreadable: %w", format.ErrUnsupported, err)
+		}
+	}
+	batch, err := change.NewBatch(f, current)
+	return &changeSink{target: t, batch: batch, keyIDs: current.State.Key}, err
+}
+
+func (s *changeSink) add(ctx context.Context, r *rows.Record) error { return s.batch.Add(ctx, r) }
+
+func (s *changeSink) finish(ctx context.Context) (format.Change, []byte, error) {
+	var files []datafile.File
+	for f, err := range format.Files(ctx, s.target.dir, s.target.metadata) {
+		if err != nil {
+			return format.Change{}, nil, err
+		}
+		// With all statistics, memory would grow with the files times the columns.
+		all := f.Columns
+		f.Columns = make(map[int]datafile.Stats, len(s.keyIDs))
+		for _, id := range s.keyIDs {
+			if stats, ok := all[id]; ok {
+				f.Columns[id] = stats
+			}
+		}
+		files = append(files, f)
+	}
+	const aligned = true // see reader.byTime
+	result, err := s.batch.Apply(ctx, s.target.dir, files, fileOptions(s.target.job), aligned)
+	if err != nil {
+		return format.Change{}, nil, err
+	}
+	s.keyIDs = result.Table.State.Key
+	changes, err := json.Marshal(result.Table.State)
+	return format.Change{Added: result.Added, Removed: result.Removed, Schema: result.Table.Schema}, changes, err
+}
+
+func (s *changeSink) full() bool            { return s.batch.Bytes() >= s.target.budget.slotBytes/2 }
+func (s *changeSink) abort(context.Context) {}
+func (s *changeSink) key() []int            { return s.keyIDs }
