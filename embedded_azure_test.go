@@ -8,7 +8,7 @@ import (
 	"ottla"
 )
 
-// Only the command links Microsoft's libraries.
+// Only the command links Microsoft's libraries, and those of tables.
 func TestAzureIsNotLinked(t *testing.T) {
 	t.Parallel()
 	for pkg, want := range map[string]bool{"ottla": false, "ottla/cmd/ottla": true} {
@@ -16,11 +16,13 @@ func TestAzureIsNotLinked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Contains(string(out), "github.com/Azure"); got != want {
-			t.Errorf("%s links Azure's SDK: %v, want %v", pkg, got, want)
+		for _, library := range []string{"github.com/Azure", "github.com/parquet-go", "github.com/apache/iceberg-go"} {
+			if got := strings.Contains(string(out), library); got != want {
+				t.Errorf("%s links %s: %v, want %v", pkg, library, got, want)
+			}
 		}
-		if strings.Contains(string(out), "github.com/apache/arrow") {
-			t.Errorf("%s links Apache Arrow: use a version of azblob that does not import it, such as v1.8.0", pkg)
+		if strings.Contains(string(out), "/arrow/ipc") { // iceberg-go needs only its types
+			t.Errorf("%s links the readers of Apache Arrow: use a version of azblob that does not import it, such as v1.8.0", pkg)
 		}
 	}
 }

@@ -10,9 +10,12 @@ import (
 	"ottla/internal/cli"
 	"ottla/internal/objstore"
 	"ottla/internal/objstore/azure"
+	"ottla/internal/table"
+	"ottla/internal/table/writer"
 )
 
 func main() {
 	objstore.RegisterAzure(azure.Open)
+	table.Register(writer.New)
 	os.Exit(cli.Main())
 }
