@@ -145,8 +145,10 @@ var mayImport = map[string]string{
 
 	// Tests and tools.
 	"test/bench":          "test/bench/report test/testenv tools/docgen",
-	"test/bench/mirror":   "test/testenv",
+	"test/bench/mirror":   "test/bench/rig test/testenv",
 	"test/bench/registry": "test/testenv",
+	"test/bench/rig":      "test/testenv",
+	"test/bench/tables":   "test/bench/rig test/testenv",
 	"test/stores":         "objstore",
 	"test/testenv/kafka":  "test/testenv",
 	"test/testnode":       "auth config node protocol record transport/memnet table",

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/test/bench/rig"
 )
 
 const (
@@ -19,14 +21,6 @@ const (
 	backlogPartitions = 100
 	valueBytes        = 1000
 )
-
-// newProducer returns a producer with the Java client's defaults for batches.
-func newProducer(b *broker, more ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(b.address), kgo.ProducerBatchMaxBytes(16 << 10), kgo.ProducerLinger(5 * time.Millisecond),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(30_000),
-	}, more...)...)
-}
 
 // value is that of every record. Nothing compresses it.
 var value = func() []byte {
@@ -45,11 +39,11 @@ func (b *bench) fill(ctx context.Context) error {
 	if err := b.startSource(ctx); err != nil || b.filled {
 		return err
 	}
-	if err := b.source.create(ctx, backlogPartitions, backlogTopic); err != nil {
+	if err := b.source.Create(ctx, backlogPartitions, backlogTopic); err != nil {
 		return err
 	}
 	// A full buffer sends the batches, so all of them are full.
-	client, err := newProducer(b.source, kgo.ProducerLinger(time.Second))
+	client, err := rig.NewProducer(b.source, kgo.ProducerLinger(time.Second))
 	if err != nil {
 		return err
 	}
@@ -71,21 +65,21 @@ func (b *bench) measureBacklog(ctx context.Context) error {
 		return err
 	}
 	for _, p := range []party{ottla, mirrorMaker} {
-		from, to, err := b.copyBacklog(ctx, p, b.source.address)
+		from, to, err := b.copyBacklog(ctx, p, b.source.Address)
 		if err != nil {
 			return err
 		}
 		gb := float64(to.records-from.records) * valueBytes / 1e9
-		own, broker := to.mirrorMaker.cpuSeconds-from.mirrorMaker.cpuSeconds, to.broker.cpuSeconds-from.broker.cpuSeconds
-		cpu, memory := own, to.mirrorMaker.peakMB
+		own, broker := to.mirrorMaker.CPUSeconds-from.mirrorMaker.CPUSeconds, to.broker.CPUSeconds-from.broker.CPUSeconds
+		cpu, memory := own, to.mirrorMaker.PeakMB
 		if p == ottla {
-			cpu, memory = broker, to.broker.peakMB
+			cpu, memory = broker, to.broker.PeakMB
 		}
 		b.add("backlog, MB/s", p, throughput(from, to))
 		b.add("CPU of the process that copies, s/GB", p, cpu/gb)
 		b.add("CPU with the destination broker, s/GB", p, (own+broker)/gb)
 		b.add("peak memory of the process that copies, MB", p, memory)
-		b.add("peak memory with the destination broker, MB", p, to.mirrorMaker.peakMB+to.broker.peakMB)
+		b.add("peak memory with the destination broker, MB", p, to.mirrorMaker.PeakMB+to.broker.PeakMB)
 	}
 	return nil
 }
@@ -94,7 +88,7 @@ func (b *bench) measureDistant(ctx context.Context) error {
 	if err := b.fill(ctx); err != nil {
 		return err
 	}
-	from, to, err := b.copyBacklog(ctx, ottla, b.source.distant)
+	from, to, err := b.copyBacklog(ctx, ottla, b.distant)
 	if err == nil {
 		b.add(fmt.Sprintf("backlog at a round trip of %d ms, MB/s", roundTrip.Milliseconds()), ottla, throughput(from, to))
 	}
@@ -105,7 +99,7 @@ func (b *bench) measureDistant(ctx context.Context) error {
 type sample struct {
 	at                  time.Time
 	records             int64 // that the destination has
-	mirrorMaker, broker usage
+	mirrorMaker, broker rig.Usage
 }
 
 // throughput returns MB/s of values.
@@ -122,7 +116,7 @@ func (b *bench) copyBacklog(ctx context.Context, p party, source string) (from, 
 		return from, to, err
 	}
 	defer c.stop()
-	if _, err := c.sampleAt(ctx, 1, patience); err != nil {
+	if _, err := c.sampleAt(ctx, 1, rig.Patience); err != nil {
 		return from, to, err
 	}
 	if from, err = c.sampleAt(ctx, b.backlog/4, b.warm); err != nil {
@@ -137,8 +131,8 @@ func (b *bench) copyBacklog(ctx context.Context, p party, source string) (from, 
 // sampleAt takes a sample when the destination has so many records, or after a time.
 func (c *copier) sampleAt(ctx context.Context, records int64, limit time.Duration) (s sample, err error) {
 	deadline := time.Now().Add(limit)
-	err = c.worker().await(ctx, "copy", func(ctx context.Context) bool {
-		s.records = c.destination.records(ctx, c.topic)
+	err = c.worker().Await(ctx, "copy", func(ctx context.Context) bool {
+		s.records = c.destination.Records(ctx, c.topic)
 		s.at = time.Now()
 		return s.records >= records || s.records > 0 && s.at.After(deadline)
 	})
@@ -146,7 +140,7 @@ func (c *copier) sampleAt(ctx context.Context, records int64, limit time.Duratio
 		return s, err
 	}
 	var brokerErr error
-	s.mirrorMaker, err = c.mirrorMaker.usage()
-	s.broker, brokerErr = c.destination.usage()
+	s.mirrorMaker, err = c.mirrorMaker.Usage()
+	s.broker, brokerErr = c.destination.Usage()
 	return s, errors.Join(err, brokerErr)
 }

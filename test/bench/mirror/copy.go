@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ottla/test/bench/rig"
 	"ottla/test/testenv"
 )
 
@@ -33,22 +34,22 @@ func (b *bench) install(ctx context.Context) (err error) {
 
 // A copier copies one topic to a new ottla broker.
 type copier struct {
-	destination *broker
-	topic       string   // at the destination
-	mirrorMaker *process // nil if the destination copies
+	destination *rig.Broker
+	topic       string       // at the destination
+	mirrorMaker *rig.Process // nil if the destination copies
 }
 
 // startCopier has a party copy a topic from the source's address.
 func (b *bench) startCopier(ctx context.Context, p party, source, topic string) (c *copier, err error) {
 	c = &copier{topic: topic}
-	if c.destination, err = b.startOttla(ctx); err != nil {
+	if c.destination, err = rig.StartOttla(ctx, b.ottla, b.dir); err != nil {
 		return nil, err
 	}
 	if p == ottla {
-		err = b.mirror(ctx, c.destination, "create", "bench", "--source", source, "--topics", topic)
+		err = c.destination.Command(ctx, "mirror", "create", "bench", "--source", source, "--topics", topic)
 	} else {
 		c.topic = "source." + topic
-		c.mirrorMaker, err = b.startMirrorMaker(ctx, source, c.destination.address, topic)
+		c.mirrorMaker, err = b.startMirrorMaker(ctx, source, c.destination.Address, topic)
 	}
 	if err != nil {
 		c.stop()
@@ -58,27 +59,21 @@ func (b *bench) startCopier(ctx context.Context, p party, source, topic string) 
 }
 
 // worker returns the process that does the copying.
-func (c *copier) worker() *process {
+func (c *copier) worker() *rig.Process {
 	if c.mirrorMaker != nil {
 		return c.mirrorMaker
 	}
-	return c.destination.process
+	return c.destination.Process
 }
 
 func (c *copier) stop() {
-	c.worker().kill()
-	c.destination.remove()
-}
-
-// mirrorMakerFlags are the flags that Kafka's connect-mirror-maker.sh gives the JVM.
-var mirrorMakerFlags = []string{
-	"-Xms256M", "-Xmx2G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
+	c.worker().Kill()
+	c.destination.Remove()
 }
 
 // startMirrorMaker starts MirrorMaker 2 in dedicated mode, with the settings that clusters of one
 // broker need.
-func (b *bench) startMirrorMaker(ctx context.Context, source, destination, topic string) (*process, error) {
+func (b *bench) startMirrorMaker(ctx context.Context, source, destination, topic string) (*rig.Process, error) {
 	settings := []string{
 		"clusters=source,destination", "source.bootstrap.servers=" + source, "destination.bootstrap.servers=" + destination,
 		"source->destination.enabled=true", "source->destination.topics=" + topic,
@@ -90,5 +85,5 @@ func (b *bench) startMirrorMaker(ctx context.Context, source, destination, topic
 	if err := os.WriteFile(file, []byte(strings.Join(settings, "\n")+"\n"), 0o644); err != nil {
 		return nil, err
 	}
-	return start(testenv.Java(ctx, b.mirrorMaker, "", mirrorMakerFlags, "org.apache.kafka.connect.mirror.MirrorMaker", file, "--clusters", "destination"))
+	return rig.Start(testenv.Java(ctx, b.mirrorMaker, "", rig.ConnectFlags, "org.apache.kafka.connect.mirror.MirrorMaker", file, "--clusters", "destination"))
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/test/bench/rig"
 )
 
 const partitionsPerTopic = 100
@@ -21,31 +23,31 @@ func (b *bench) measureFailover(ctx context.Context) error {
 	for i := range b.failedOver / partitionsPerTopic {
 		topics = append(topics, fmt.Sprint("topic-", i))
 	}
-	source, err := b.startOttla(ctx)
+	source, err := rig.StartOttla(ctx, b.ottla, b.dir)
 	if err != nil {
 		return err
 	}
-	defer source.remove()
-	if err := source.create(ctx, partitionsPerTopic, topics...); err != nil {
+	defer source.Remove()
+	if err := source.Create(ctx, partitionsPerTopic, topics...); err != nil {
 		return err
 	}
 	if err := writeToEach(ctx, source, topics, 0); err != nil {
 		return err
 	}
-	c, err := b.startCopier(ctx, ottla, source.address, "topic-.*")
+	c, err := b.startCopier(ctx, ottla, source.Address, "topic-.*")
 	if err != nil {
 		return err
 	}
 	defer c.stop()
-	err = c.destination.await(ctx, "copy", func(ctx context.Context) bool { return c.destination.records(ctx, topics...) == int64(b.failedOver) })
+	err = c.destination.Await(ctx, "copy", func(ctx context.Context) bool { return c.destination.Records(ctx, topics...) == int64(b.failedOver) })
 	if err != nil {
 		return err
 	}
-	source.kill()
+	source.Kill()
 	syscall.Sync() // a disaster rarely comes while new partitions are written back
 
 	began := time.Now()
-	if err := b.mirror(ctx, c.destination, "failover", "bench", "--yes"); err != nil {
+	if err := c.destination.Command(ctx, "mirror", "failover", "bench", "--yes"); err != nil {
 		return err
 	}
 	b.add(fmt.Sprintf("failover of %d partitions, until the command exits, s", b.failedOver), ottla, time.Since(began).Seconds())
@@ -57,8 +59,8 @@ func (b *bench) measureFailover(ctx context.Context) error {
 }
 
 // writeToEach writes a record to each partition, with acks=all. It must get the given offset.
-func writeToEach(ctx context.Context, to *broker, topics []string, offset int64) error {
-	client, err := newProducer(to, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
+func writeToEach(ctx context.Context, to *rig.Broker, topics []string, offset int64) error {
+	client, err := rig.NewProducer(to, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		return err
 	}
@@ -69,7 +71,7 @@ func writeToEach(ctx context.Context, to *broker, topics []string, offset int64)
 			records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: value})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
 	defer cancel()
 	for _, result := range client.ProduceSync(ctx, records...) {
 		switch r := result.Record; {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/test/bench/rig"
 )
 
 const steadyPartitions = 12
@@ -60,10 +62,10 @@ func (s *steadyLoad) lags(from int64) (lags []time.Duration) {
 func (b *bench) runSteady(ctx context.Context, p party) (*steadyLoad, error) {
 	total := b.recordsIn(b.warm + b.trial)
 	s := &steadyLoad{topic: fmt.Sprint("steady-", p), acknowledged: make([]time.Time, total), read: make([]time.Time, total)}
-	if err := b.source.create(ctx, steadyPartitions, s.topic); err != nil {
+	if err := b.source.Create(ctx, steadyPartitions, s.topic); err != nil {
 		return nil, err
 	}
-	producer, err := newProducer(b.source)
+	producer, err := rig.NewProducer(b.source)
 	if err != nil {
 		return nil, err
 	}
@@ -71,15 +73,15 @@ func (b *bench) runSteady(ctx context.Context, p party) (*steadyLoad, error) {
 	if err := producer.ProduceSync(ctx, &kgo.Record{Topic: s.topic}).FirstErr(); err != nil {
 		return nil, err
 	}
-	c, err := b.startCopier(ctx, p, b.source.address, s.topic)
+	c, err := b.startCopier(ctx, p, b.source.Address, s.topic)
 	if err != nil {
 		return nil, err
 	}
 	defer c.stop()
-	if _, err := c.sampleAt(ctx, 1, patience); err != nil {
+	if _, err := c.sampleAt(ctx, 1, rig.Patience); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
 	defer cancel()
 	var reading sync.WaitGroup
 	var readErr error
@@ -111,7 +113,7 @@ func (s *steadyLoad) produce(ctx context.Context, client *kgo.Client, rate int64
 
 // consume reads the copy until it has seen every record.
 func (s *steadyLoad) consume(ctx context.Context, c *copier) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.destination.address), kgo.ConsumeTopics(c.topic))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.destination.Address), kgo.ConsumeTopics(c.topic))
 	if err != nil {
 		return err
 	}

@@ -14,11 +14,12 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"ottla/test/bench/rig"
 )
 
 // A plan has the sizes of a run.
@@ -43,19 +44,10 @@ type bench struct {
 	parts       []string
 	dir         string // for data
 	mirrorMaker string // the folder of its jars
-	source      *broker
-	filled      bool // the source has the backlog
-	rows        []row
-}
-
-// A part is a measurement that can be selected.
-type part struct {
-	name    string
-	measure func(*bench, context.Context) error
-}
-
-var parts = []part{
-	{"backlog", (*bench).measureBacklog}, {"distant", (*bench).measureDistant}, {"lag", (*bench).measureLag}, {"failover", (*bench).measureFailover},
+	source      *rig.Broker
+	distant     string // the source's address behind the delay
+	filled      bool   // the source has the backlog
+	results     rig.Results
 }
 
 func main() {
@@ -76,10 +68,12 @@ func main() {
 }
 
 func (b *bench) run() (err error) {
-	for _, name := range b.parts {
-		if !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
-			return fmt.Errorf("there is no part %q; -help lists them", name)
-		}
+	parts, err := rig.Select(b.parts, []rig.Part{
+		{Name: "backlog", Measure: b.measureBacklog}, {Name: "distant", Measure: b.measureDistant},
+		{Name: "lag", Measure: b.measureLag}, {Name: "failover", Measure: b.measureFailover},
+	})
+	if err != nil {
+		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -99,51 +93,16 @@ func (b *bench) run() (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
 	defer b.stopSource()
-	defer b.print() // also the parts before one that fails
-	for _, p := range parts {
-		if !b.selects(p.name) {
-			continue
-		}
-		began := time.Now()
-		if err := p.measure(b, ctx); err != nil {
-			return fmt.Errorf("%s: %w", p.name, err)
-		}
-		fmt.Fprintf(os.Stderr, "%s took %.0f s\n", p.name, time.Since(began).Seconds())
-	}
-	return nil
+	defer b.results.Print("MirrorMaker 2", "ottla") // also the parts before one that fails
+	return rig.Measure(ctx, parts)
 }
 
 func (b *bench) selects(name string) bool { return slices.Contains(b.parts, name) }
 
-// A row has one figure of the parties for which it was measured.
-type row struct {
-	name    string
-	figures map[party]float64
-}
-
 func (b *bench) add(name string, p party, figure float64) {
-	i := slices.IndexFunc(b.rows, func(r row) bool { return r.name == name })
-	if i < 0 {
-		i, b.rows = len(b.rows), append(b.rows, row{name, map[party]float64{}})
+	if p == mirrorMaker {
+		b.results.AddBaseline(name, figure)
+	} else {
+		b.results.Add(name, figure)
 	}
-	b.rows[i].figures[p] = figure
-}
-
-// print prints Markdown. The ratio is that of ottla to MirrorMaker.
-func (b *bench) print() {
-	fmt.Printf("\n| %d cores | MirrorMaker 2 | ottla | ratio |\n| --- | --- | --- | --- |\n", runtime.NumCPU())
-	for _, r := range b.rows {
-		theirs, ratio := "", ""
-		if figure, ok := r.figures[mirrorMaker]; ok {
-			theirs, ratio = format(figure), fmt.Sprintf("%.2f", r.figures[ottla]/figure)
-		}
-		fmt.Printf("| %s | %s | %s | %s |\n", r.name, theirs, format(r.figures[ottla]), ratio)
-	}
-}
-
-func format(figure float64) string {
-	if figure >= 10 {
-		return fmt.Sprintf("%.0f", figure)
-	}
-	return fmt.Sprintf("%.1f", figure)
 }
