@@ -96,8 +96,8 @@ func (p *Process) Usage() (Usage, error) {
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
 // CompilerSeconds returns the CPU time of a JVM's just-in-time compilers, and 0 for any other
-// process. HotSpot calls their threads "C1 CompilerThread0" and so on. It ends idle ones, whose time
-// is then missing, unless it has -XX:-UseDynamicNumberOfCompilerThreads.
+// process. HotSpot calls their threads "C1 CompilerThread0" and so on. It ends idle ones, whose
+// time is then missing, unless it has -XX:-UseDynamicNumberOfCompilerThreads.
 func CompilerSeconds(pid int) (seconds float64) {
 	threads, _ := procfs.AllThreads(pid) // a process that has ended has none
 	for _, thread := range threads {

@@ -1,0 +1,72 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+)
+
+// metadata is the part of an Iceberg table's metadata that the benchmark checks.
+type metadata struct {
+	Properties map[string]string
+	Schemas    []struct{ Fields []struct{ Name string } }
+	Current    int64 `json:"current-snapshot-id"`
+	Snapshots  []struct {
+		ID      int64 `json:"snapshot-id"`
+		Summary summary
+	}
+}
+
+type summary struct {
+	Rows  int64 `json:"total-records,string"`
+	Bytes int64 `json:"total-files-size,string"`
+}
+
+// summary is that of the current snapshot, or zero.
+func (m metadata) summary() summary {
+	for _, s := range m.Snapshots {
+		if s.ID == m.Current {
+			return s.Summary
+		}
+	}
+	return summary{}
+}
+
+// check returns an error unless the table has exactly so many rows, and typed columns.
+func (m metadata) check(rows int64) error {
+	if got := m.summary().Rows; got != rows {
+		return fmt.Errorf("the table has %d rows, not %d", got, rows)
+	}
+	for _, s := range m.Schemas {
+		if slices.Contains(s.Fields, struct{ Name string }{textFields[0]}) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the table has no column %s, so the events were not decoded", textFields[0])
+}
+
+// request sends an HTTP request without a body. It decodes the response unless into is nil.
+func request(ctx context.Context, method, url string, into any) error {
+	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+	if err != nil {
+		return err
+	}
+	response, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("%s %s: %s: %s", method, url, response.Status, body)
+	}
+	if err != nil || into == nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}
