@@ -14,17 +14,17 @@ const module = "ottla"
 // files may import more.
 var mayImport = map[string]string{
 	"admin":             "auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/mirroredacl protocol/records schema/serde",
-	"admin/backup":      "admin admin/mirrors admin/schemas protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
+	"admin/backup":      "admin admin/mirrors admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol record",
 	"admin/debugbundle": "admin admin/mirrors config",
-	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config policy protocol protocol/records schema schema/registry/state admin/tables",
+	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign policy protocol protocol/records schema schema/registry/state admin/tables",
 	"admin/loadtest":    "admin protocol/records",
 	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record",
 	"admin/rawlog":      "admin record",
 	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
 	"admin/schemas":     "admin protocol schema schema/formats schema/registry/state schema/serde",
 	"admin/tables":      "admin protocol",
-	"admin/topiccopy":   "admin admin/rawlog config",
+	"admin/topiccopy":   "admin admin/rawlog config config/foreign",
 	"auth/acl":          "auth",
 	"auth/mskiam":       "auth/awsconfig",
 	"auth/oidc":         "auth/certs auth/sasl config",
@@ -56,6 +56,7 @@ var mayImport = map[string]string{
 	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables protocol table",
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
+	"config/foreign":      "config",
 	"console":             "admin auth console/pages console/sso observe/health observe/latency schema schema/budget",
 	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables",
 	"console/sso":         "auth auth/oidc config",
@@ -74,7 +75,7 @@ var mayImport = map[string]string{
 	"coordinator/streams":       "metadata protocol/records",
 	"coordinator/txn":           "capacity config coordinator/runner metadata protocol protocol/records",
 	"metadata":                  "auth auth/acl capacity protocol protocol/records",
-	"mirror":                    "auth/acl broker/errcode clientconfig config coordinator metadata node/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport",
+	"mirror":                    "auth/acl broker/errcode clientconfig config config/foreign coordinator metadata node/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport",
 	"metadata/replay":           "config metadata quorum",
 	"node": "auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller controller/client controller/server coordinator " +
