@@ -64,7 +64,7 @@ func (b *Broker) describeMirrors(ctx context.Context, req *protocol.DescribeMirr
 	if !b.authorizer.AllowsCluster(auth.Quietly(ctx), auth.ClusterAction) && !b.authorizer.AllowsCluster(ctx, auth.Describe) {
 		return &protocol.DescribeMirrorsResponse{ErrorCode: kerr.ClusterAuthorizationFailed.Code}
 	}
-	return &protocol.DescribeMirrorsResponse{MetadataOffset: b.view.Image().Offset, Mirrors: b.Mirrors.Describe(req)}
+	return &protocol.DescribeMirrorsResponse{MetadataOffset: b.view.Image().Offset, Mirrors: b.Mirrors.Describe(req), Notes: b.Mirrors.Notes(req.Mirror)}
 }
 
 // askSource calls ask within sourceTimeout, if the client may alter the cluster.

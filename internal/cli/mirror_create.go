@@ -74,7 +74,7 @@ func (s *specFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&s.exclude, "exclude", "", "regular `expression` for the whole names of topics to leave out")
 	f.StringSliceVar(&s.follow, "follow", nil, "`what` follows the source besides records: any of settings, offsets, acls and schemas, or none (a new mirror: settings,offsets)")
 	f.StringArrayVarP(&s.settings, "config", "c", nil, "topic setting `key=value` that overrides the source's in all mirrored topics; may be repeated")
-	f.Int16Var(&s.replicas, "replication-factor", 0, "replicas of each partition of a new topic (0: default.replication.factor)")
+	f.Int16Var(&s.replicas, "replication-factor", 0, "replicas of each partition of a new topic (0: default.replication.factor if that is set, else as at the source)")
 	f.StringVar(&s.throttle, "throttle", "", "limit of the copying, in `bytes` per second for all brokers together, such as 50M (0: none)")
 	f.Int32Var(&s.fetchers, "fetchers", 0, "most connections from a log directory to one broker of the source (0: by the round trip)")
 	f.DurationVar(&s.syncInterval, "sync-interval", 0, fmt.Sprintf("how often topics, settings, ACLs and offsets follow (0: %s)", protocol.DefaultMirrorSyncMs*time.Millisecond))
@@ -218,8 +218,11 @@ func (a *app) showSpecified(ctx context.Context, c *mirrors.Client, done string,
 	}
 	err = a.showLine(describedMirror(m), m.Name, fmt.Sprintf("%s mirror %s: %s, %s from %s", done, m.Name,
 		humanize.Plural(m.TopicCount, "topic"), humanize.Plural(m.PartitionCount, "partition"), m.Source))
-	for _, problem := range m.Problems {
+	for _, problem := range slices.Concat(m.Problems, m.Blocked()) {
 		a.note("warning: %s", problem)
+	}
+	for _, note := range m.Notes {
+		a.note("%s", note)
 	}
 	if m.TopicCount == 0 && len(m.Problems) == 0 {
 		a.note("warning: the source shows no topic whose whole name matches the regular expression %s; check it, and the rights of the source's user", quote.Words(spec.Topics))

@@ -85,7 +85,7 @@ type MirrorDescribed struct {
 	Exclude           string            `json:"exclude"`
 	Follow            []string          `json:"follow" doc:"any of settings, offsets, acls and schemas"`
 	Config            map[string]string `json:"config" doc:"topic settings that override the source's"`
-	ReplicationFactor int16             `json:"replication_factor" doc:"of new topics; 0 for default.replication.factor"`
+	ReplicationFactor int16             `json:"replication_factor" doc:"of new topics; 0 for default.replication.factor if that is set, else the source's"`
 	Throttle          int64             `json:"throttle" doc:"bytes per second; 0 for none"`
 	Fetchers          int32             `json:"fetchers" doc:"0 if the round trip decides"`
 	SyncMillis        int64             `json:"sync_interval_ms"`
@@ -237,8 +237,11 @@ func ifKnown[N int64 | float64](result, a, b N) N {
 // writeMirrorProblems prints each kind of problem once, with the message of its first partition.
 // With -o wide it prints every partition's.
 func (a *app) writeMirrorProblems(w io.Writer, m *mirrors.Mirror) {
-	if m.ProblemCount > 0 {
+	if m.ProblemCount+len(m.Notes) > 0 {
 		fmt.Fprintln(w)
+	}
+	for _, note := range m.Notes {
+		fmt.Fprintf(w, "note: %s\n", note)
 	}
 	for _, problem := range m.Problems {
 		fmt.Fprintf(w, "problem: %s\n", problem)

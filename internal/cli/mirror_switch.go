@@ -41,6 +41,9 @@ func (a *app) mirrorPromote() *cobra.Command {
 		},
 		run: a.withMirrors(func(ctx context.Context, c *mirrors.Client, args []string) error {
 			plan, err := c.PlanPromotion(ctx, args[0], o)
+			for _, note := range plan.Notes {
+				a.note("%s", note)
+			}
 			if err != nil {
 				return err
 			}

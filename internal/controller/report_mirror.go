@@ -24,6 +24,12 @@ const (
 	maxSourceEpoch = math.MaxInt32 / 2
 )
 
+// A reportedTopic is a topic of a mirror's source.
+type reportedTopic struct {
+	*protocol.SourceTopic
+	replicationFactor int16 // that the broker proposes for a new topic; 0 for none
+}
+
 // reportMirror takes in what a broker has found at a mirror's source, and the steps of the
 // partitions that it leads.
 func (t *turn) reportMirror(req *protocol.ReportMirrorRequest) answer {
@@ -57,7 +63,11 @@ func (t *turn) reportMirror(req *protocol.ReportMirrorRequest) answer {
 	for i := range req.Topics {
 		dry := t.dryIf(true)
 		dry.asker = auth.Anonymous // the broker that reports a topic does not own it
-		err := dry.followTopic(m, &req.Topics[i], &budget)
+		topic := reportedTopic{SourceTopic: &req.Topics[i]}
+		if i < len(req.ReplicationFactors) {
+			topic.replicationFactor = req.ReplicationFactors[i]
+		}
+		err := dry.followTopic(m, topic, &budget)
 		if note("Topic "+req.Topics[i].Topic, err); err == nil {
 			t.emitAll(dry)
 		}
@@ -114,7 +124,7 @@ func epochAbove(own, source int32) (int32, error) {
 
 // followTopic makes a topic like the source's. One that exists is claimed first, and changes only
 // once all its leaders have found it empty. New partitions count against budget.
-func (t *turn) followTopic(m *metadata.Mirror, s *protocol.SourceTopic, budget *int) error {
+func (t *turn) followTopic(m *metadata.Mirror, s reportedTopic, budget *int) error {
 	switch topic := t.image().TopicByName(s.Topic); {
 	case topic == nil:
 	case topic.Mirrored() == nil || topic.Mirrored().Mirror != m.Name:
@@ -130,7 +140,7 @@ func (t *turn) followTopic(m *metadata.Mirror, s *protocol.SourceTopic, budget *
 }
 
 // copyTopic creates a topic or takes it over, adds partitions, and changes its settings.
-func (t *turn) copyTopic(m *metadata.Mirror, s *protocol.SourceTopic, budget *int) error {
+func (t *turn) copyTopic(m *metadata.Mirror, s reportedTopic, budget *int) error {
 	topic, settings := t.image().TopicByName(s.Topic), map[string]string{}
 	maps.Copy(settings, t.image().Config(metadata.TopicResource(s.Topic)))
 	maps.Copy(settings, settingsMap(s.Set))
@@ -170,13 +180,16 @@ func (t *turn) copyTopic(m *metadata.Mirror, s *protocol.SourceTopic, budget *in
 	return t.beginMirroring(m, s, int32(have))
 }
 
-func (t *turn) createMirroredTopic(m *metadata.Mirror, s *protocol.SourceTopic) error {
+func (t *turn) createMirroredTopic(m *metadata.Mirror, s reportedTopic) error {
 	if records.IsBrokerState(s.Topic) {
 		return refuse(kerr.InvalidTopicException, "it is internal, and cannot be mirrored.")
 	}
 	req := kmsg.CreateTopicsRequestTopic{Topic: s.Topic, NumPartitions: int32(len(s.Partitions)), ReplicationFactor: -1}
-	if m.ReplicationFactor > 0 {
+	switch {
+	case m.ReplicationFactor > 0:
 		req.ReplicationFactor = m.ReplicationFactor
+	case s.replicationFactor > 0 && !t.config.IsSet("default.replication.factor"):
+		req.ReplicationFactor = int16(max(1, min(int(s.replicationFactor), t.placer().brokers)))
 	}
 	for _, c := range s.Set {
 		req.Configs = append(req.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})
@@ -185,7 +198,7 @@ func (t *turn) createMirroredTopic(m *metadata.Mirror, s *protocol.SourceTopic) 
 }
 
 // beginMirroring makes the partitions from one on mirrored ones. This turn has created them.
-func (t *turn) beginMirroring(m *metadata.Mirror, s *protocol.SourceTopic, from int32) error {
+func (t *turn) beginMirroring(m *metadata.Mirror, s reportedTopic, from int32) error {
 	topic, sourceID := t.image().TopicByName(s.Topic), s.TopicID
 	if from > 0 {
 		sourceID = topic.Mirrored().SourceTopicID

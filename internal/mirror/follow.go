@@ -24,6 +24,7 @@ type follower struct {
 	*connection
 	selector selector
 	turn     chan struct{} // held for a pass
+	notes    notes
 
 	renewedAt time.Time // when unchanged offsets were last committed again
 	keptAt    time.Time // when keepOffsets last began; only run uses it
@@ -33,7 +34,7 @@ type follower struct {
 }
 
 func newFollower(c *connection) *follower {
-	return &follower{connection: c, selector: newSelector(&c.mirror.MirrorSpec), turn: make(chan struct{}, 1)}
+	return &follower{connection: c, selector: newSelector(&c.mirror.MirrorSpec), turn: make(chan struct{}, 1), notes: notes{described: map[string]describedTopic{}}}
 }
 
 func (f *follower) run() {
@@ -102,6 +103,14 @@ func (f *follower) pass(ctx context.Context, everything, final bool) *protocol.S
 			done.Problems = append(done.Problems, sentence(part.failed, err))
 		}
 	}
+	if !everything { // another broker has newer notes
+		f.notes.published.Store(nil)
+		return done
+	}
+	if f.mirror.Offsets && !final && len(done.Problems) == 0 {
+		f.checkGroups(ctx)
+	}
+	f.publishNotes()
 	return done
 }
 

@@ -6,29 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
-
-// neverCopied has the topic settings that depend on a cluster's brokers, disks or store. An entry
-// that ends with a dot stands for all keys that begin with it.
-var neverCopied = []string{
-	"min.insync.replicas", "unclean.leader.election.enable", "leader.replication.throttled.replicas", "follower.replication.throttled.replicas",
-	"remote.", "local.retention.", "flush.", "preallocate", "file.delete.delay.ms", "internal.",
-}
-
-// copies reports whether a mirror copies a topic setting.
-func (f *follower) copies(key string) bool {
-	if strings.Contains(key, ".schema.") || strings.HasSuffix(key, ".subject.name.strategy") {
-		return f.mirror.Schemas // validation needs the same schemas
-	}
-	return !slices.ContainsFunc(neverCopied, func(never string) bool {
-		return key == never || strings.HasSuffix(never, ".") && strings.HasPrefix(key, never)
-	})
-}
 
 // topicsPerReport bounds one turn of the controller, which compares each new name with others.
 const topicsPerReport = 200
@@ -62,9 +43,8 @@ func (f *follower) followTopics(ctx context.Context, found *survey) error {
 		return taken && partition >= f.mirroredPartitions(img, topic)
 	}, logEnd)
 	var changes []protocol.SourceTopic
-	defaults := topicDefaults(f.o.View.Config())
 	for _, name := range names {
-		change, err := f.topicChange(img, name, found.topics[name], settings[name], defaults)
+		change, err := f.topicChange(img, name, found.topics[name], settings[name])
 		if err != nil {
 			errs.add(fmt.Errorf("topic %s: %w", name, err))
 		}
@@ -74,25 +54,30 @@ func (f *follower) followTopics(ctx context.Context, found *survey) error {
 	}
 	for topics := range slices.Chunk(changes, topicsPerReport) {
 		if ready := f.claim(ctx, topics, &errs); len(ready) > 0 {
-			errs.add(f.reportTopics(ctx, ready))
+			errs.add(f.reportTopics(ctx, ready, found))
 		}
 	}
+	f.noteTopics(found, names)
 	return errs.err()
 }
 
 // reportTopics reports at least one topic to the controller, and waits until this broker's metadata
 // has the new partitions: a client describes the mirror right after a sync. Only the first topic is
 // awaited, as the controller may leave others to the next report.
-func (f *follower) reportTopics(ctx context.Context, topics []protocol.SourceTopic) error {
-	first := &topics[0]
-	return f.reportUntil(ctx, topics, func(img *metadata.Image) bool {
+func (f *follower) reportTopics(ctx context.Context, topics []protocol.SourceTopic, found *survey) error {
+	first, req := &topics[0], &protocol.ReportMirrorRequest{Topics: topics}
+	for _, t := range topics {
+		req.ReplicationFactors = append(req.ReplicationFactors, int16(f.replicationFactor(f.o.View.Image(), t.Topic, found.topics[t.Topic])))
+	}
+	return f.reportUntil(ctx, req, func(img *metadata.Image) bool {
 		return int(f.mirroredPartitions(img, first.Topic)) >= len(first.Partitions)
 	})
 }
 
 // reportUntil reports at least one topic, and waits until this broker's metadata shows the effect.
-func (f *follower) reportUntil(ctx context.Context, topics []protocol.SourceTopic, shows func(*metadata.Image) bool) error {
-	if err := f.link.report(ctx, &protocol.ReportMirrorRequest{MirrorVersion: f.mirror.Version, Topics: topics}); err != nil {
+func (f *follower) reportUntil(ctx context.Context, req *protocol.ReportMirrorRequest, shows func(*metadata.Image) bool) error {
+	req.MirrorVersion = f.mirror.Version
+	if err := f.link.report(ctx, req); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -103,7 +88,7 @@ func (f *follower) reportUntil(ctx context.Context, topics []protocol.SourceTopi
 		return outdated || shows(img)
 	})
 	if err != nil {
-		return fmt.Errorf("wait for topic %s in this broker's metadata: %w", topics[0].Topic, err)
+		return fmt.Errorf("wait for topic %s in this broker's metadata: %w", req.Topics[0].Topic, err)
 	}
 	return nil
 }
@@ -116,23 +101,20 @@ func (f *follower) mirroredPartitions(img *metadata.Image, topic string) int32 {
 	return 0
 }
 
-// topicDefaults returns the settings that a topic has here if none is set on it.
-func topicDefaults(c *config.Config) map[string]string {
-	defaults := map[string]string{}
-	for _, e := range c.DescribeTopic(nil, config.Describe{}) {
-		if e.Value != nil {
-			defaults[e.Name] = *e.Value
-		}
-	}
-	return defaults
-}
-
 // topicChange returns what makes a topic here like the source's, or nil if it is. It may return a
 // change together with an error about the rest. source is zero if the settings do not follow.
-func (f *follower) topicChange(img *metadata.Image, name string, t *sourceTopic, source sourceSettings, defaults map[string]string) (*protocol.SourceTopic, error) {
+func (f *follower) topicChange(img *metadata.Image, name string, t *sourceTopic, source sourceSettings) (*protocol.SourceTopic, error) {
 	have := f.mirroredPartitions(img, name)
-	if source.err != nil && have == 0 { // with this cluster's retention it could lose records
-		return nil, source.err
+	own := img.Config(metadata.TopicResource(name))
+	wanted, notes, err := f.wantedSettings(own, source)
+	if err != nil && have == 0 { // with this cluster's retention it could lose records
+		return nil, err
+	}
+	if source.values != nil && source.err == nil {
+		f.notes.described[name] = describedTopic{notes, sourceMinISR(t, source)}
+	}
+	if have == 0 {
+		f.keepMinISR(wanted, min(sourceMinISR(t, source), f.replicationFactor(img, name, t)))
 	}
 	change := &protocol.SourceTopic{Topic: name, TopicID: t.idText(), Partitions: make([]protocol.SourcePartition, len(t.partitions))}
 	for id, p := range t.partitions {
@@ -141,8 +123,6 @@ func (f *follower) topicChange(img *metadata.Image, name string, t *sourceTopic,
 		}
 		change.Partitions[id] = protocol.SourcePartition{LeaderEpoch: p.epoch, End: p.end}
 	}
-	own := img.Config(metadata.TopicResource(name))
-	wanted, err := f.wantedSettings(own, source, defaults)
 	for _, key := range slices.Sorted(maps.Keys(wanted)) {
 		if value, set := own[key]; !set || value != wanted[key] {
 			change.Set = append(change.Set, protocol.Setting{Key: key, Value: wanted[key]})
@@ -157,33 +137,4 @@ func (f *follower) topicChange(img *metadata.Image, name string, t *sourceTopic,
 		return nil, err
 	}
 	return change, err
-}
-
-// wantedSettings returns all that is to be set on a topic that now has own. A value that the source
-// takes from its brokers is set too, if this cluster's default differs. The error names what is
-// left out.
-func (f *follower) wantedSettings(own map[string]string, source sourceSettings, defaults map[string]string) (map[string]string, error) {
-	wanted := map[string]string{}
-	maps.Copy(wanted, own)
-	var errs errorList
-	errs.add(source.err)
-	for _, key := range slices.Sorted(maps.Keys(source.values)) {
-		value := source.values[key]
-		fallback, known := defaults[key]
-		switch {
-		case !known || !f.copies(key) || slices.ContainsFunc(f.mirror.TopicConfig, func(s protocol.Setting) bool { return s.Key == key }):
-		case !source.own[key] && value == fallback:
-			delete(wanted, key)
-		case own[key] != value:
-			if err := f.o.View.Config().ValidateTopic(map[string]string{key: value}); err != nil {
-				errs.add(fmt.Errorf("%s=%s is not copied: %w", key, value, err))
-			} else {
-				wanted[key] = value
-			}
-		}
-	}
-	for _, s := range f.mirror.TopicConfig {
-		wanted[s.Key] = s.Value
-	}
-	return wanted, errs.err()
 }

@@ -16,7 +16,6 @@ import (
 
 	"ottla/internal/broker/errcode"
 	"ottla/internal/protocol"
-	"ottla/internal/protocol/records"
 )
 
 // This file has what administrators ask of a source through a broker, which has the credentials.
@@ -51,7 +50,8 @@ func (s *Service) CheckSource(ctx context.Context, spec *protocol.MirrorSpec) (c
 		return "", unreachable(spec.Source, err)
 	}
 	if version, _ := kversion.FromApiVersionsResponse(versions).LookupMaxKeyVersion(kmsg.Fetch.Int16()); version < oldestFetchVersion {
-		return "", errcode.New(kerr.UnsupportedVersion, "%s", sentence(spec.Source+" cannot be mirrored", errTooOld))
+		return "", errcode.New(kerr.UnsupportedVersion, "%s cannot be mirrored: it serves Fetch up to version %d, and a mirror needs version %d. "+
+			"Kafka before 2.1 and Azure Event Hubs lack that. Use MirrorMaker 2, which changes the offsets.", spec.Source, version, oldestFetchVersion)
 	}
 	return found.clusterID, nil
 }
@@ -119,7 +119,7 @@ func (s *source) probeGroups(ctx context.Context, found *survey, wanted func(top
 	}
 	switch {
 	case !confirmed:
-		doubt = "a group coordinator of the source may be offline, and its groups missing: give the mirror's user Describe on the topic " + records.GroupTopic + " there"
+		doubt = hiddenCoordinators
 	case !complete && !s.hasNoPending(ctx):
 		doubt = "transactions with offsets are open at the source, which has too many groups and partitions to tell whose: let them end"
 	}

@@ -89,6 +89,7 @@ type sourceTopic struct {
 	id         uuid.UUID // zero if the source has none
 	err        error
 	partitions []sourcePartition
+	replicas   int // of the partition with the fewest: one that is being moved has more
 }
 
 // idText returns the id as the metadata has it.
@@ -190,6 +191,9 @@ func newSourceTopic(t *kmsg.MetadataResponseTopic, addresses map[int32]string, h
 		topic.partitions[i] = sourcePartition{epoch: -1, start: -1, lastStable: -1, end: -1, err: noLeader}
 	}
 	for _, p := range t.Partitions {
+		if n := len(p.Replicas); n > 0 && (topic.replicas == 0 || n < topic.replicas) {
+			topic.replicas = n
+		}
 		if p.Partition < 0 || int(p.Partition) >= len(topic.partitions) || addresses[p.Leader] == "" {
 			continue
 		}

@@ -1,8 +1,11 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/topicpartition"
@@ -128,7 +131,7 @@ func (p *partition) describe(row *protocol.MirrorPartition, m *metadata.Mirror, 
 	switch {
 	case problem != "" && row.Phase == protocol.PhaseMirroring:
 		row.Problem, row.Message = problem, message
-	case failure.isProblem():
+	case failure.isProblem(), errors.Is(failure.err, kerr.TopicAuthorizationFailed): // which no election ends
 		row.Problem, row.Message = protocol.MirrorBlocked, sentence("the partition is blocked", failure.err)
 	case row.LimitMs > 0 && row.LagMs >= max(row.LimitMs/2, failureGrace.Milliseconds()):
 		row.Problem, row.Message = protocol.LagNearsLimit, fmt.Sprintf("The lag is %s, and the source may delete records or tombstones after %s. "+

@@ -57,7 +57,7 @@ func (f *follower) claim(ctx context.Context, topics []protocol.SourceTopic, err
 // until the leaders have checked their logs.
 func (f *follower) reportClaims(ctx context.Context, before *metadata.Image, topics []protocol.SourceTopic) error {
 	first := before.TopicByName(topics[0].Topic)
-	return f.reportUntil(ctx, topics, func(img *metadata.Image) bool {
+	return f.reportUntil(ctx, &protocol.ReportMirrorRequest{Topics: topics}, func(img *metadata.Image) bool {
 		p := img.Partition(first.ID, 0)
 		arrived := p == nil || p.LeaderEpoch > first.Partition(0).LeaderEpoch // it may be released again
 		return arrived && !slices.ContainsFunc(topics, func(t protocol.SourceTopic) bool {

@@ -22,7 +22,7 @@ type MirrorSpec struct {
 	Schemas  bool `json:"schemas"`
 	// TopicConfig is set on each mirrored topic, and overrides the source's settings.
 	TopicConfig       []Setting `json:"topicConfig,omitempty"`
-	ReplicationFactor int16     `json:"replicationFactor,omitempty"` // 0: default.replication.factor
+	ReplicationFactor int16     `json:"replicationFactor,omitempty"` // 0: default.replication.factor if set, else the source's
 	Rate              int64     `json:"rate,omitempty"`              // bytes a second of all brokers; 0: no limit
 	// Fetchers is the most connections from a log directory to one broker of the source, and
 	// SyncMs the interval at which topics, settings, ACLs and offsets follow. 0 is the default.
@@ -132,6 +132,8 @@ type ReportMirrorRequest struct {
 	HasACLs       bool // ACLs has all that the mirror is to have
 	ACLs          []SourceACL
 	Steps         []MirrorStep
+	// ReplicationFactors has one for each of Topics, in case that is created. Release 0.10.0 lacks it.
+	ReplicationFactors []int16 `own:"optional"`
 }
 
 // A SourceTopic is a topic of the source that is new, has more partitions, or has other settings.
@@ -199,6 +201,14 @@ type DescribeMirrorsResponse struct {
 	ErrorCode      int16
 	MetadataOffset int64 // of the last record that the broker has applied
 	Mirrors        []MirrorStatus
+	Notes          []MirrorNote `own:"optional"` // release 0.10.0 lacks it
+}
+
+// A MirrorNote is what an administrator should know before a switch, although the copying works.
+type MirrorNote struct {
+	Mirror          string
+	Text            string // a sentence
+	BlocksPromotion bool   // unless a flag of the promotion accepts it
 }
 
 // A MirrorStatus is a mirror as one broker sees it.

@@ -100,10 +100,16 @@ func (o *own) SetVersion(v int16) { o.Version = v }
 func (o *own) GetVersion() int16  { return o.Version }
 func (*own) IsFlexible() bool     { return false }
 
+// isOptional reports whether a field has the tag `own:"optional"`. That is for an array that was
+// added to the end of a released message. It is left out if it is empty, and earlier releases
+// ignore it as bytes after the message. The schema of a request lacks it, so its elements must take
+// no more memory than bytes on the wire.
+func isOptional(f reflect.StructField) bool { return f.Tag == `own:"optional"` }
+
 // ownFields returns the schema of a message or struct.
 func ownFields(t reflect.Type) (fields []field) {
 	for i := range t.NumField() {
-		if f := t.Field(i); !f.Anonymous {
+		if f := t.Field(i); !f.Anonymous && !isOptional(f) {
 			fields = append(fields, ownField(f.Name, f.Type))
 		}
 	}
@@ -162,7 +168,7 @@ func appendValue(dst []byte, v reflect.Value) []byte {
 		return dst
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if !v.Type().Field(i).Anonymous {
+			if f := v.Type().Field(i); !f.Anonymous && (!isOptional(f) || v.Field(i).Len() > 0) {
 				dst = appendValue(dst, v.Field(i))
 			}
 		}
@@ -208,7 +214,7 @@ func readValue(b *kbin.Reader, v reflect.Value) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if !v.Type().Field(i).Anonymous {
+			if f := v.Type().Field(i); !f.Anonymous && (!isOptional(f) || len(b.Src) > 0) {
 				readValue(b, v.Field(i))
 			}
 		}

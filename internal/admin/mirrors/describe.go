@@ -35,9 +35,12 @@ type Summary struct {
 type Mirror struct {
 	Summary
 	Problems   []string    `json:"problems" doc:"that are not of one partition, each a sentence"`
+	Notes      []string    `json:"notes,omitempty" doc:"how the topics differ from the source's, and what a promotion will need; each a sentence"`
 	Partitions []Partition `json:"partitions"`
 	// Spec has no client properties.
 	Spec protocol.MirrorSpec `json:"-"`
+
+	differences []string // the Notes that are about topics
 }
 
 // A Partition is a mirrored partition.
@@ -126,6 +129,7 @@ type brokerView struct {
 	broker  int32
 	offset  int64 // of its metadata
 	mirrors []protocol.MirrorStatus
+	notes   []protocol.MirrorNote
 	err     error
 }
 
@@ -137,7 +141,7 @@ func (c *Client) askBroker(ctx context.Context, broker int32, req protocol.Descr
 		return brokerView{broker: broker, err: err}
 	}
 	resp := answer.(*protocol.DescribeMirrorsResponse)
-	return brokerView{broker, resp.MetadataOffset, resp.Mirrors, kerr.ErrorForCode(resp.ErrorCode)}
+	return brokerView{broker, resp.MetadataOffset, resp.Mirrors, resp.Notes, kerr.ErrorForCode(resp.ErrorCode)}
 }
 
 // describe asks each broker for the partitions that it leads, and then the one with the newest
@@ -198,6 +202,14 @@ func merge(status *protocol.MirrorStatus, views []brokerView) Mirror {
 		for _, problem := range v.mirrors[i].Problems {
 			if !slices.Contains(m.Problems, problem) {
 				m.Problems = append(m.Problems, problem)
+			}
+		}
+		for _, n := range v.notes {
+			if n.Mirror == m.Name && !slices.Contains(m.Notes, n.Text) {
+				m.Notes = append(m.Notes, n.Text)
+				if !n.BlocksPromotion {
+					m.differences = append(m.differences, n.Text)
+				}
 			}
 		}
 		for j := range v.mirrors[i].Partitions {

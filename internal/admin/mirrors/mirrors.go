@@ -97,7 +97,8 @@ func (c *Client) Create(ctx context.Context, spec protocol.MirrorSpec, dryRun bo
 func (c *Client) AwaitTopics(ctx context.Context, name string) (Mirror, error) {
 	const attempts = 5 // a broker may not know of the change yet, or a new topic may have no leader
 	pause := sleep.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
-	for deadline, failures := time.Now().Add(c.timeout), 0; ; {
+	began := time.Now()
+	for deadline, failures := began.Add(c.timeout), 0; ; {
 		problems := c.sync(ctx, protocol.SyncMirrorRequest{Mirror: name})
 		m, err := c.Describe(ctx, name)
 		if err == nil && m.State != protocol.Mirroring {
@@ -106,7 +107,8 @@ func (c *Client) AwaitTopics(ctx context.Context, name string) (Mirror, error) {
 		if len(problems) > 0 && err == nil {
 			failures++
 		}
-		starting := slices.ContainsFunc(m.Partitions, func(p Partition) bool { return p.Lag < 0 && p.Problem == "" })
+		starting := slices.ContainsFunc(m.Partitions, func(p Partition) bool { return p.Lag < 0 && p.Problem == "" }) ||
+			time.Since(began) < firstFetchWait && slices.ContainsFunc(m.Partitions, awaitsFirstFetch)
 		if err == nil && len(problems) == 0 && !starting || failures == attempts || time.Now().After(deadline) {
 			problems = slices.DeleteFunc(problems, func(p string) bool { return slices.Contains(m.Problems, p) })
 			m.Problems, m.ProblemCount = append(m.Problems, problems...), m.ProblemCount+len(problems)

@@ -31,7 +31,8 @@ type Promotion struct {
 	// Older is empty if an earlier command has stopped the mirror.
 	Older []Range `json:"older_at_source" doc:"offsets that the source has before this cluster's log start, and that are not copied"`
 	// Stopped says that an earlier command has stopped the mirror, so that only its end is awaited.
-	Stopped bool `json:"already_stopped" doc:"an earlier promote had stopped the mirror"`
+	Stopped bool     `json:"already_stopped" doc:"an earlier promote had stopped the mirror"`
+	Notes   []string `json:"notes,omitempty" doc:"how the topics differ from the source's, each a sentence"`
 
 	source  *protocol.ProbeMirrorResponse
 	options PromoteOptions
@@ -55,7 +56,7 @@ func (e *RefusedError) Error() string { return e.What + ": " + strings.Join(e.Ob
 
 // PlanPromotion checks that the source's clients have stopped: for the time o.Quiet, no offset
 // moves, no transaction is open, and no group has members. Otherwise, or if the copy cannot get all
-// records, the error is a [*RefusedError].
+// records, settings, ACLs or offsets, the error is a [*RefusedError]. The plan then has its notes.
 func (c *Client) PlanPromotion(ctx context.Context, name string, o PromoteOptions) (Promotion, error) {
 	plan, what := Promotion{Mirror: name, Older: []Range{}, options: o}, "promote mirror "+name
 	m, err := c.Describe(ctx, name)
@@ -72,6 +73,13 @@ func (c *Client) PlanPromotion(ctx context.Context, name string, o PromoteOption
 		return plan, &RefusedError{what, []string{"it is paused: run `ottla mirror resume " + name + "`"}}
 	}
 	before, err := c.probe(ctx, name)
+	if err != nil {
+		return plan, err
+	}
+	unfollowed, err := c.unfollowed(ctx, name)
+	if err == nil {
+		m, err = c.Describe(ctx, name)
+	}
 	if err == nil {
 		err = sleep.For(ctx, o.Quiet)
 	}
@@ -84,7 +92,10 @@ func (c *Client) PlanPromotion(ctx context.Context, name string, o PromoteOption
 	plan.Partitions, plan.Groups = len(plan.source.Partitions), len(plan.source.Groups)
 	plan.Lag, _ = remaining(&m, plan.source)
 	plan.Older = olderAtSource(&m, plan.source)
-	if obstacles := slices.Concat(activity(before, plan.source), halted(&m), unlisted(&m, plan.source), plan.lacksOlder(&m), plan.doubts(&m, plan.source)); len(obstacles) > 0 {
+	plan.Notes = m.differences
+	// What stopping the clients does not cure comes first.
+	obstacles := slices.Concat(unfollowed, m.Blocked(), halted(&m), unlisted(&m, plan.source), plan.lacksOlder(&m), plan.doubts(&m, plan.source), activity(before, plan.source))
+	if len(obstacles) > 0 {
 		return plan, &RefusedError{what, obstacles}
 	}
 	return plan, nil

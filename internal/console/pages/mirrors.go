@@ -69,7 +69,7 @@ func (p *Pages) visibleMirror(m mirrors.Mirror) mirrors.Mirror {
 	if SeesAll(p.rights) {
 		return m
 	}
-	m.Spec.Topics, m.Spec.Exclude = "", ""
+	m.Spec.Topics, m.Spec.Exclude, m.Notes = "", "", nil
 	if len(m.Problems) > 0 {
 		m.Problems = []string{"The mirror cannot follow its source. " + withheld + "."}
 	}

@@ -158,6 +158,7 @@ func (r *Reporter) facts() health.Facts {
 	if f.State == lifecycle.StateRunning.String() { // before, there may be no replicas
 		f.Behind, f.Sickness = r.behind(img), r.sickness()
 		f.Stalled, f.Mirrors = r.stalled(img, time.Now()), r.mirrors()
+		f.MirrorNotes = r.Mirrors.Notes("")
 		f.Corrupt, f.ElectedIncomplete = r.integrity()
 		f.HeldUp, f.Tables = r.heldUp(), r.tables()
 		if late := r.late.Load(); late != nil {

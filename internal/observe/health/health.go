@@ -68,6 +68,7 @@ const (
 	TableLag         Kind = "table_lag"
 
 	OutsideFaultModel Kind = "outside_fault_model" // advice about the settings of topics
+	MirrorNotReady    Kind = "mirror_not_ready"    // it copies, but a promotion would be refused
 
 	NodeAuthentication Kind = "node_authentication"
 )
@@ -76,7 +77,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, TablePaused, TableLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -164,7 +165,8 @@ type Facts struct {
 	// HeldUp are in partitions that this node's broker leads, in any order.
 	HeldUp []HeldUpRecord
 	// Mirrors have the partitions that this node's broker leads.
-	Mirrors []protocol.MirrorStatus
+	Mirrors     []protocol.MirrorStatus
+	MirrorNotes []protocol.MirrorNote
 	// Tables are those that this node's broker writes.
 	Tables []Table
 }

@@ -26,13 +26,14 @@ var mirrorTexts = []struct {
 	{protocol.MirrorBlocked, MirrorBlocked, "%s blocked", "is", "are"},
 	{protocol.LagNearsLimit, MirrorLag, "%s by half of the source's retention", "lags", "lag"},
 	{protocol.LateWrites, MirrorLateWrites, "%s written at the source after the promotion", "was", "were"},
+	{protocol.OlderAtSource, MirrorNotReady, "%s older records of the source", "lacks", "lack"},
 }
 
 // ofMirrors lists the problems of the broker's part of each mirror.
 func (f *Facts) ofMirrors() (out []Problem) {
 	for i := range f.Mirrors {
 		m := &f.Mirrors[i]
-		for _, p := range append(linkProblems(m, f.Node), mirroredProblems(m, f.Node)...) {
+		for _, p := range slices.Concat(linkProblems(m, f.Node), mirroredProblems(m, f.Node), f.promotionProblems(m.Spec.Name)) {
 			p.OfNode, p.Path, p.subject = true, mirrorsPage+"/"+url.PathEscape(m.Spec.Name), m.Spec.Name+" "+p.subject
 			out = append(out, p)
 		}
@@ -45,10 +46,21 @@ func linkProblems(m *protocol.MirrorStatus, broker int32) []Problem {
 	if len(m.Problems) == 0 {
 		return nil
 	}
-	return []Problem{{Kind: MirrorBlocked, Severity: Warning,
-		What: fmt.Sprintf("Mirror %s on broker %d cannot follow its source", m.Spec.Name, broker),
-		Means: fmt.Sprintf("%s The mirror retries by itself, and a failover loses what it has not copied. If %s refuses its credentials, `%s` replaces them.",
-			strings.Join(m.Problems, " "), m.Spec.Source, quote.Command("ottla mirror update", "--source-config FILE", m.Spec.Name))}}
+	means := strings.Join(m.Problems, " ") + " The mirror retries by itself. Until it succeeds a promotion is refused, and a failover loses what it has not copied."
+	if strings.Contains(means, "SASL_AUTHENTICATION_FAILED") || strings.Contains(means, "tls:") || strings.Contains(means, "token") {
+		means += fmt.Sprintf(" If %s refuses its credentials, `%s` replaces them.", m.Spec.Source, quote.Command("ottla mirror update", "--source-config FILE", m.Spec.Name))
+	}
+	return []Problem{{Kind: MirrorBlocked, Severity: Warning, What: fmt.Sprintf("Mirror %s on broker %d cannot follow its source", m.Spec.Name, broker), Means: means}}
+}
+
+// promotionProblems returns a problem for each note about a mirror that blocks its promotion.
+func (f *Facts) promotionProblems(mirror string) (out []Problem) {
+	for _, n := range f.MirrorNotes {
+		if n.Mirror == mirror && n.BlocksPromotion {
+			out = append(out, Problem{Kind: MirrorNotReady, Severity: Warning, What: "Mirror " + mirror + " is not ready for a promotion", Means: n.Text})
+		}
+	}
+	return out
 }
 
 // mirroredProblems returns one problem for the partitions of a mirror that have the same one.

@@ -41,7 +41,7 @@ func TestMirrors(t *testing.T) {
 		"warning mirror_late_writes /mirrors/move: 1 partition of mirror move on broker 2 was written at the source after the promotion. orders-3: Cause 3. Remedy. " +
 			"Then `ottla mirror delete move` clears this problem.",
 		"warning mirror_blocked /mirrors/dr: Mirror dr on broker 2 cannot follow its source. The source does not respond: refused. " +
-			"The mirror retries by itself, and a failover loses what it has not copied. If east:9092 refuses its credentials, `ottla mirror update dr --source-config FILE` replaces them.",
+			"The mirror retries by itself. Until it succeeds a promotion is refused, and a failover loses what it has not copied.",
 		"warning mirror_lag /mirrors/dr: 1 partition of mirror dr on broker 2 lags by half of the source's retention. orders-1: Cause 1. Remedy.",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
