@@ -32,6 +32,8 @@ type checkpoint struct {
 
 	// Conflict says that another producer wrote to the destination, so the mapping is lost.
 	Conflict bool `json:"conflict,omitempty"`
+	// Suspended has the values to restore of the destination's settings: see suspend.go.
+	Suspended map[string]string `json:"suspended,omitempty"`
 }
 
 const checkpointVersion = 1

@@ -43,7 +43,10 @@ func TestCheckpoint(t *testing.T) {
 // TestCheckpointSize: a round of a sparse partition ends where its checkpoint is full.
 func TestCheckpointSize(t *testing.T) {
 	const most = math.MaxInt64
-	c := checkpoint{checkpointVersion, "4L6g3nShT-eMCtK--X86sw", most, 1 << 62, most, nil, most, math.MaxInt16, most, true}
+	c := checkpoint{checkpointVersion, "4L6g3nShT-eMCtK--X86sw", most, 1 << 62, most, nil, most, math.MaxInt16, most, true, map[string]string{}}
+	for key := range restrictions {
+		c.Suspended[key] = "9223372036854775806"
+	}
 	offsets := make([]int64, 5000)
 	for i := range offsets {
 		offsets[i] = c.From + 2*int64(i)

@@ -36,6 +36,7 @@ func (p *Plan) resume(ctx context.Context) error {
 			return p.refuse(number, "it is a copy of another topic, with the id "+c.Source)
 		}
 		checkpoints[number] = c
+		p.settings.resumeSuspended(c)
 	}
 	starts, err := p.offsets(ctx, adm.ListStartOffsets, p.To)
 	if err != nil {

@@ -26,14 +26,18 @@ func (p *Plan) Run(ctx context.Context) error {
 	if err := p.prepareDestination(ctx); err != nil {
 		return err
 	}
-	w, err := p.newWriter(ctx)
-	if err != nil {
+	w := &writer{Plan: p}
+	w.mu.conflicts = map[int32]bool{}
+	defer w.close()
+	if err := w.connect(ctx); err != nil {
 		return err
 	}
-	defer w.client.Close()
 	for p.unread() > 0 && ctx.Err() == nil {
 		if !slices.ContainsFunc(p.partitions, func(part *partition) bool { return len(part.pending) > 0 }) {
 			if err := p.fetch(ctx); err != nil {
+				return err
+			}
+			if err := w.admitPending(ctx); err != nil {
 				return err
 			}
 		}
@@ -49,14 +53,14 @@ func (p *Plan) Run(ctx context.Context) error {
 	}
 	// Checkpoints without records make any later record of another producer stand out. They also
 	// renew those that are about to expire.
-	final := map[int32]checkpoint{}
-	for _, part := range p.partitions {
-		final[part.number] = w.checkpoint(part)
-	}
-	if err := w.commit(ctx, final); err != nil {
+	if err := w.commitPositions(ctx); err != nil {
 		return err
 	}
-	return p.finishDestination(ctx)
+	if err := p.finishDestination(ctx); err != nil || len(p.settings.suspended) == 0 {
+		return err
+	}
+	clear(p.settings.suspended)
+	return w.commitPositions(ctx)
 }
 
 // A writer writes rounds to the destination.
@@ -66,6 +70,9 @@ type writer struct {
 	id       int64 // of the producer
 	epoch    int16
 	maxBatch int // bytes
+	// maxRound bounds the bytes of a partition in a round while max.message.bytes is suspended, so
+	// that only a batch of one record exceeds that. Otherwise it is 0.
+	maxRound int
 
 	mu struct {
 		sync.Mutex
@@ -77,40 +84,58 @@ type writer struct {
 // The bounds of a batch, in bytes. kgo's requests have at most 100 MiB.
 const minBatchBytes, maxBatchBytes = 512, 96 << 20
 
-func (p *Plan) newWriter(ctx context.Context) (*writer, error) {
-	limit, err := strconv.Atoi(p.settings.effective["max.message.bytes"])
-	if err != nil {
-		return nil, fmt.Errorf("max.message.bytes of topic %s: %w", p.To, err)
+// connect gives the writer a new producer, for the destination's current settings.
+func (w *writer) connect(ctx context.Context) error {
+	limit, err := strconv.Atoi(w.settings.effective[maxBytesKey])
+	if err == nil {
+		w.maxRound, err = strconv.Atoi(cmp.Or(w.settings.suspended[maxBytesKey], "0"))
 	}
-	w := &writer{Plan: p, maxBatch: min(max(limit, minBatchBytes), maxBatchBytes)}
-	w.mu.conflicts = map[int32]bool{}
+	if err != nil {
+		return fmt.Errorf("max.message.bytes of topic %s: %w", w.To, err)
+	}
+	w.close()
+	w.maxBatch = min(max(limit, minBatchBytes), maxBatchBytes)
+	for _, part := range w.partitions {
+		part.began = part.written
+	}
 	// The whole round is buffered before any of it is sent. A batch that fails then takes all later
 	// records of its partition with it, and leaves no gap.
-	w.client, err = p.DialProducer(ctx, kgo.ManualFlushing(), kgo.MaxBufferedRecords(1<<31-1), kgo.MaxBufferedBytes(0),
+	w.client, err = w.DialProducer(ctx, kgo.ManualFlushing(), kgo.MaxBufferedRecords(1<<31-1), kgo.MaxBufferedBytes(0),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected(), kgo.MetadataMinAge(retryPause),
 		kgo.ProducerBatchMaxBytesFn(func(string) int32 { return int32(w.maxBatch) }))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	err = p.retry(ctx, func() (err error) {
+	err = w.retry(ctx, func() (err error) {
 		w.id, w.epoch, err = w.client.ProducerID(ctx)
 		return err
 	})
 	if err == nil && w.id < 0 {
 		err = errors.New("the producer is not idempotent")
 	}
-	if err != nil {
+	return admin.Failed("get a producer id", err, "", "")
+}
+
+func (w *writer) close() {
+	if w.client != nil {
 		w.client.Close()
-		return nil, admin.Failed("get a producer id", err, "", "")
 	}
-	return w, nil
+}
+
+// commitPositions commits a checkpoint without records for each partition.
+func (w *writer) commitPositions(ctx context.Context) error {
+	all := map[int32]checkpoint{}
+	for _, part := range w.partitions {
+		all[part.number] = w.checkpoint(part)
+	}
+	return w.commit(ctx, all)
 }
 
 // checkpoint returns the checkpoint of a round without records.
 func (w *writer) checkpoint(part *partition) checkpoint {
 	return checkpoint{
 		Version: checkpointVersion, Source: admin.ID(w.source.ID), Base: part.written, From: part.position(), Next: part.position(),
-		ProducerID: w.id, ProducerEpoch: w.epoch, ProducerBase: part.began,
+		ProducerID: w.id, ProducerEpoch: w.epoch, ProducerBase: part.began, Suspended: w.settings.suspended,
 	}
 }
 
@@ -164,8 +189,10 @@ const batchOverhead, headerOverhead = 128, 10
 // still send the later ones.
 func (w *writer) eligible(pending []*kgo.Record) (offsets []int64) {
 	safe := min(w.maxBatch, 512<<10) // max.request.size is at least 1 MiB
+	total := 0
 	for i, r := range pending[:min(len(pending), maxRoundRecords)] {
-		large := batchOverhead+headerOverhead*len(r.Headers)+dataBytes(r) > safe
+		total += batchBytes(r)
+		large := batchBytes(r) > safe || w.maxRound > 0 && total > w.maxRound
 		if !large || i == 0 {
 			offsets = append(offsets, r.Offset)
 		}
@@ -174,6 +201,11 @@ func (w *writer) eligible(pending []*kgo.Record) (offsets []int64) {
 		}
 	}
 	return offsets
+}
+
+// batchBytes returns an upper bound for the size of a batch with only this record.
+func batchBytes(r *kgo.Record) int {
+	return batchOverhead + headerOverhead*len(r.Headers) + dataBytes(r)
 }
 
 func dataBytes(r *kgo.Record) int {
@@ -212,7 +244,9 @@ func (w *writer) failure(r *kgo.Record, err error) error {
 		hint = fmt.Sprintf("the record has %d bytes before compression; raise the limit: %s", dataBytes(r),
 			quote.Command("ottla config set topic", "", w.To, "max.message.bytes=BYTES"))
 	case errors.Is(err, kerr.InvalidRecord):
-		hint = "a compacted topic accepts only records with a key"
+		hint = "a compacted topic accepts only records with a key; switch that off for the copy: " + quote.Command("ottla config set topic", "", w.To, "cleanup.policy=")
+	case errors.Is(err, kerr.InvalidTimestamp):
+		hint = "a timestamp is too far from the broker's clock; raise the limit: " + quote.Command("ottla config set topic", "", w.To, "message.timestamp.after.max.ms=TIME")
 	}
 	return admin.Failed(fmt.Sprintf("copy %s-%d from offset %d", w.From, r.Partition, r.Offset), err, "", hint)
 }

@@ -15,27 +15,26 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/config"
+	"ottla/internal/config/foreign"
 )
-
-// decisiveKeys decide which records a topic accepts and keeps. The copy gets the source's values
-// even if those are defaults of its cluster, and the destination's cluster has others.
-var decisiveKeys = []string{
-	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
-	"max.message.bytes", "message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
-}
 
 // keepTimestamps has the settings under which a topic accepts old timestamps, and keeps them. The
 // destination has them while records are written.
 var keepTimestamps = map[string]string{
 	"message.timestamp.type": "CreateTime", "message.timestamp.before.max.ms": strconv.FormatInt(math.MaxInt64, 10),
+	"message.timestamp.difference.max.ms": strconv.FormatInt(math.MaxInt64, 10), // of a destination before Kafka 4
 }
 
 // settings are those of the destination.
 type settings struct {
 	replicas  int16             // if it is created
 	overrides map[string]string // if it is created
-	effective map[string]string // before the run
+	effective map[string]string // before the run, or as it has suspended them
+	wanted    map[string]string // by the source and the user
 	final     map[string]string // of keepTimestamps, after the run; only those that differ
+
+	suspendable map[string]bool   // the restrictions that the destination has from the source
+	suspended   map[string]string // the values to restore
 }
 
 func topic(name string) admin.Resource {
@@ -59,21 +58,22 @@ func (p *Plan) planSettings(ctx context.Context, brokers int) error {
 		return err
 	}
 	s.overrides, s.final = map[string]string{}, map[string]string{}
-	wanted := map[string]string{}
-	for _, setting := range source {
-		own, decisive := setting.Source == "topic", slices.Contains(decisiveKeys, setting.Key)
-		actual, known := s.effective[setting.Key]
+	s.suspendable, s.suspended = map[string]bool{}, map[string]string{}
+	wanted, translated := map[string]string{}, p.translate(source)
+	for _, key := range slices.Sorted(maps.Keys(translated)) {
+		setting := translated[key]
+		actual, known := s.effective[key]
 		switch {
-		case setting.Value == nil || !own && !decisive || admin.NamesReplicas(setting.Key):
-		case isValidation(setting.Key):
-			p.notef("%s is not copied: set it once the schemas are registered under the destination's subjects", setting.Key)
+		case !setting.Own && !foreign.IsDecisive(key) || admin.NamesReplicas(key):
+		case isValidation(key):
+			p.notef("%s is not copied: set it once the schemas are registered under the destination's subjects", key)
 		case known:
-			wanted[setting.Key] = *setting.Value
-			if own || actual != *setting.Value {
-				s.overrides[setting.Key] = *setting.Value
+			wanted[key] = setting.Value
+			if setting.Own || actual != setting.Value {
+				s.overrides[key] = setting.Value
 			}
-		case own:
-			p.notef("%s is not copied: the destination's cluster has no such setting", setting.Key)
+		case setting.Own:
+			p.notef("%s is not copied: the destination's cluster has no such setting", key)
 		}
 	}
 	maps.Copy(wanted, p.Settings)
@@ -83,18 +83,53 @@ func (p *Plan) planSettings(ctx context.Context, brokers int) error {
 			s.final[key] = final
 		}
 	}
-	if p.Result.Created {
+	if s.wanted = wanted; p.Result.Created {
 		s.effective, err = p.effectiveSettings(ctx, s.overrides)
-		return err
 	}
-	return p.compareSettings(wanted)
+	for key := range restrictions {
+		if _, chosen := p.Settings[key]; !chosen && s.effective[key] == wanted[key] {
+			s.suspendable[key] = true
+		}
+	}
+	return err
+}
+
+// translate returns the source's settings in the destination's terms. That may be another broker
+// than ottla too, and then keeps the foreign keys and values that it shows to have.
+func (p *Plan) translate(described []admin.Setting) foreign.Settings {
+	shared, others := foreign.Settings{}, foreign.Settings{}
+	for _, d := range described {
+		if d.Value == nil {
+			continue
+		}
+		s, k := foreign.Setting{Value: *d.Value, Own: d.Source == "topic"}, config.Find(kmsg.ConfigResourceTypeTopic, d.Key)
+		if actual, known := p.settings.effective[d.Key]; known && (k == nil || actual == s.Value && !isValid(k, actual)) {
+			shared[d.Key] = s
+		} else {
+			others[d.Key] = s
+		}
+	}
+	translated, notes := foreign.Translate(kmsg.ConfigResourceTypeTopic, others)
+	for _, n := range notes {
+		if _, chosen := p.Settings[n.Key]; !chosen {
+			p.Notes = append(p.Notes, n.Text)
+		}
+	}
+	maps.Copy(translated, shared)
+	return translated
+}
+
+func isValid(k *config.Key, value string) bool {
+	_, err := k.Canonical(value)
+	return err == nil
 }
 
 // compareSettings notes in which settings an existing destination differs. It keeps them, since its
 // owner may have chosen them, but it must not stamp or refuse the records for good.
-func (p *Plan) compareSettings(wanted map[string]string) error {
+func (p *Plan) compareSettings() error {
+	wanted := p.settings.wanted
 	for _, key := range slices.Sorted(maps.Keys(wanted)) {
-		actual := p.settings.effective[key]
+		actual := cmp.Or(p.settings.suspended[key], p.settings.effective[key])
 		switch relaxed, forTimestamps := keepTimestamps[key]; {
 		case actual == wanted[key], forTimestamps && actual == relaxed: // as an interrupted run leaves it
 		case forTimestamps:
@@ -152,10 +187,15 @@ func (p *Plan) prepareDestination(ctx context.Context) error {
 	if len(relaxed) == 0 {
 		return nil
 	}
-	if _, _, err := cluster.Alter(ctx, topic(p.To), relaxed, nil, false); err != nil {
+	return p.alterDestination(ctx, relaxed)
+}
+
+// alterDestination changes settings, and waits until the leaders have them.
+func (p *Plan) alterDestination(ctx context.Context, values map[string]string) error {
+	if _, _, err := admin.New(p.Destination, p.Timeout).Alter(ctx, topic(p.To), values, nil, false); err != nil {
 		return err
 	}
-	return admin.Failed("wait for the settings of "+p.To, p.retry(ctx, func() error { return p.checkLeaders(ctx, relaxed) }), "", "")
+	return admin.Failed("wait for the settings of "+p.To, p.retry(ctx, func() error { return p.checkLeaders(ctx, values) }), "", "")
 }
 
 // checkLeaders returns a transient error unless each leader of the destination has these settings.
@@ -189,12 +229,13 @@ func (p *Plan) checkLeaders(ctx context.Context, values map[string]string) error
 	return nil
 }
 
-// finishDestination gives the destination the settings that prepareDestination has held back.
+// finishDestination gives the destination the settings that the run has held back or suspended.
 func (p *Plan) finishDestination(ctx context.Context) error {
-	if len(p.settings.final) == 0 {
+	final := maps.Clone(p.settings.final)
+	if maps.Copy(final, p.settings.suspended); len(final) == 0 {
 		return nil
 	}
-	_, _, err := admin.New(p.Destination, p.Timeout).Alter(ctx, topic(p.To), p.settings.final, nil, false)
+	_, _, err := admin.New(p.Destination, p.Timeout).Alter(ctx, topic(p.To), final, nil, false)
 	return err
 }
 

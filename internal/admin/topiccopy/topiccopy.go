@@ -80,7 +80,8 @@ type partition struct {
 	// that the source had when the copy began.
 	next, end int64
 	pending   []*kgo.Record // fetched, and not yet written
-	// written is the end offset of the destination, and began what that was before this run.
+	// written is the end offset of the destination, and began what that was before the producer
+	// was created.
 	written, began int64
 }
 
@@ -115,7 +116,10 @@ func (c *Copier) Plan(ctx context.Context) (*Plan, error) {
 	if err := p.planSettings(ctx, len(to.Brokers)); err != nil {
 		return nil, err
 	}
-	return p, p.planPartitions(ctx)
+	if err := p.planPartitions(ctx); err != nil || !exists {
+		return p, err
+	}
+	return p, p.compareSettings()
 }
 
 // describe returns a topic, which has its own error, and the metadata of its cluster.
