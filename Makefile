@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
+.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -96,6 +96,9 @@ pipelines: ## Flink, Debezium, Canal and OpenSearch, each killed on the way, as 
 
 mirroring: ## by hand: producers, Java consumers, Kafka Streams and Flink move over by a mirror from Apache Kafka 4.4, 2.8 and 2.1, and topics go back; some minutes. RUN=regexp picks tests, such as TestMirror/2.8/flink
 	go -C test/e2e test -count=1 -tags 'interop pipelines mirroring' -timeout 1h -run '$(or $(RUN),TestMirror)' -v ./interop
+
+older-kafka: ## by hand: mirror, topic copy, export, apply and backup translate the settings of Apache Kafka 2.8 and 3.5
+	go test -count=1 -tags mirroring -timeout 30m -run TestOlderKafka ./internal/cli
 
 stores: ## the object store acceptance test, and a broker's tiered storage, on versitygw, SeaweedFS, rclone, fake-gcs-server and Azurite. It needs Linux and micromamba. RUN=regexp picks servers
 	go test -count=1 -tags stores -timeout 30m -v -run 'TestServers/$(RUN)' ./test/stores

@@ -36,9 +36,12 @@ func (a *app) export() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			text, err := declare.Export(ctx, declare.NewCluster(client, a.timeout), args)
+			text, notes, err := declare.Export(ctx, declare.NewCluster(client, a.timeout), args)
 			if len(args) == 0 && (errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)) {
 				return fmt.Errorf("%w; to export only what you may see, name the kinds, as in: ottla export topics", err)
+			}
+			for _, note := range notes {
+				a.note("%s", note)
 			}
 			if err == nil {
 				_, err = a.out.Write(text)

@@ -50,12 +50,16 @@ func (a *app) backup() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			b, err := backup.NewReader(client, a.timeout).Take(ctx, parts)
+			reader := backup.NewReader(client, a.timeout)
+			b, err := reader.Take(ctx, parts)
 			if err != nil {
 				return err
 			}
 			if err := a.saveBackup(b, args[0]); err != nil {
 				return err
+			}
+			for _, note := range reader.Notes() {
+				a.note("%s", note)
 			}
 			if s := b.Summary(); s.TieredTopics < s.Topics {
 				a.note("a backup has no records, and %s no tiered storage", humanize.PluralOf(s.Topics-s.TieredTopics, "topic has", "topics have"))

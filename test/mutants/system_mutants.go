@@ -180,7 +180,7 @@ var systemMutants = []mutant{
 		new: "return c.Next, true",
 	},
 	{
-		name: "a backup leaves out the settings of topics", file: "internal/admin/backup/take.go",
+		name: "a backup leaves out the settings of topics", file: "internal/admin/backup/foreign.go",
 		old: "&& !admin.NamesReplicas(c.Key)",
 		new: "&& admin.NamesReplicas(c.Key)",
 	},

@@ -86,7 +86,7 @@ var sizeOperations = []*sizeOperation{
 		c.expect("subjects", len(rows), c.schemas)
 	}},
 	{name: "export", run: func(c *sizedCluster) {
-		text, err := declare.Export(c.t.Context(), declare.NewCluster(c.kafka, sizeTimeout), []string{"topics", "acls"})
+		text, _, err := declare.Export(c.t.Context(), declare.NewCluster(c.kafka, sizeTimeout), []string{"topics", "acls"})
 		c.must(err)
 		c.expect("topics", strings.Count(string(text), "topic-"), c.topics)
 	}},

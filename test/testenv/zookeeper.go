@@ -2,8 +2,9 @@ package testenv
 
 import (
 	"context"
-	_ "embed"
+	"embed"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,14 +15,22 @@ import (
 //go:embed zookeeper/pom.xml
 var zooKeeperPOM string
 
+//go:embed zookeeper/*.java
+var zooKeeperSources embed.FS
+
 // A ZooKeeperKafka is an installed release of Apache Kafka that keeps its metadata in ZooKeeper.
 // Its commands run in the foreground, on the loopback address.
-type ZooKeeperKafka struct{ jars string }
+type ZooKeeperKafka struct{ version, jars string }
 
-// InstallZooKeeperKafka installs a release from 2.1 to 2.8, such as "2.8.2".
+// InstallZooKeeperKafka installs a release from 2.1 to 3.5, such as "2.8.2".
 func InstallZooKeeperKafka(ctx context.Context, version string) (ZooKeeperKafka, error) {
-	jars, err := Jars(ctx, "apache-kafka-"+version, []byte(strings.ReplaceAll(zooKeeperPOM, "KAFKA_VERSION", version)))
-	return ZooKeeperKafka{jars}, err
+	scala, zooKeeper := "2.12", "3.5.9"
+	if strings.HasPrefix(version, "3.") {
+		scala, zooKeeper = "2.13", "3.6.4"
+	}
+	pom := strings.NewReplacer("KAFKA_VERSION", version, "SCALA_VERSION", scala, "ZOOKEEPER_VERSION", zooKeeper).Replace(zooKeeperPOM)
+	jars, err := Jars(ctx, "apache-kafka-"+version, []byte(pom))
+	return ZooKeeperKafka{version, jars}, err
 }
 
 // ZooKeeper returns the command of a standalone ZooKeeper. It does not sync its files.
@@ -41,6 +50,27 @@ func (k ZooKeeperKafka) Broker(ctx context.Context, zooKeeperPort, port int, dat
 		"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
 		"group.initial.rebalance.delay.ms=0", "log.cleaner.dedupe.buffer.size=8388608",
 	}, settings))
+}
+
+// Combined returns the command of one JVM with both ZooKeeper and a broker, whose data is in dir.
+func (k ZooKeeperKafka) Combined(ctx context.Context, zooKeeperPort, port int, dir string, settings []string) (*exec.Cmd, error) {
+	sources, err := fs.Sub(zooKeeperSources, "zookeeper")
+	if err != nil {
+		return nil, err
+	}
+	classes, err := Classes(ctx, "with-zookeeper-"+k.version, k.jars, sources)
+	if err != nil {
+		return nil, err
+	}
+	zooKeeper, broker := filepath.Join(dir, "zookeeper"), filepath.Join(dir, "broker")
+	if _, err := k.ZooKeeper(ctx, zooKeeperPort, zooKeeper); err != nil { // for its properties file
+		return nil, err
+	}
+	if _, err := k.Broker(ctx, zooKeeperPort, port, broker, settings); err != nil {
+		return nil, err
+	}
+	flags := append([]string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}, quick...)
+	return Java(ctx, k.jars, classes, flags, "WithZooKeeper", zooKeeper+".properties", broker+".properties"), nil
 }
 
 // server writes the settings to a file beside the data directory.

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/mirrors"
+	"ottla/internal/config/foreign"
 	"ottla/internal/protocol/records"
 	"ottla/internal/protocol/scramkeys"
 )
@@ -26,21 +27,29 @@ type Reader struct {
 	admin   *kadm.Client
 	cluster *admin.Cluster
 	timeout time.Duration
+
+	apis       admin.APIs // set by Take and Settings
+	notes      []string
+	topicNotes foreign.Report
 }
 
 // NewReader returns a reader that uses a client, which stays the caller's. timeout is how long a
 // response may take.
 func NewReader(client *kgo.Client, timeout time.Duration) *Reader {
-	return &Reader{client, kadm.NewClient(client), admin.New(client, timeout), timeout}
+	return &Reader{client: client, admin: kadm.NewClient(client), cluster: admin.New(client, timeout), timeout: timeout, topicNotes: foreign.Report{}}
 }
 
 // Take reads all parts of a running cluster but those to skip. It reads one after the other, so the
 // backup is no snapshot of a single moment. It fails if a part cannot be read completely, for
-// example because a permission or a coordinator is missing.
+// example because a permission or a coordinator is missing. A part for which the cluster has no API
+// is left out: see [Reader.Notes].
 func (r *Reader) Take(ctx context.Context, skip []Part) (*Backup, error) {
 	m, err := r.admin.BrokerMetadata(ctx)
 	if err != nil {
 		return nil, admin.Failed("fetch the cluster id", err, "", "")
+	}
+	if r.apis, err = r.cluster.APIs(ctx); err != nil {
+		return nil, err
 	}
 	b := &Backup{ClusterID: m.Cluster, Time: time.Now().UTC(), Skipped: skip}
 	for _, step := range []struct {
@@ -58,6 +67,10 @@ func (r *Reader) Take(ctx context.Context, skip []Part) (*Backup, error) {
 		{PartTopics, func() (err error) { b.Mirrors, err = r.Mirrors(ctx); return err }},
 	} {
 		if slices.Contains(skip, step.part) {
+			continue
+		}
+		if key, ok := partAPIs[step.part]; ok && !r.apis.Has(key) {
+			r.notef("%s are left out: the cluster has no API that lists them", step.part)
 			continue
 		}
 		if err := step.read(); err != nil {
@@ -152,7 +165,10 @@ func (r *Reader) Quotas(ctx context.Context) (quotas []Quota, err error) {
 // Settings returns the dynamic settings of the cluster, of its running brokers, of groups and of
 // client metrics. It leaves out the resources that have none.
 func (r *Reader) Settings(ctx context.Context) (all []Settings, err error) {
-	resources, err := r.resources(ctx, kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics)
+	if r.apis, err = r.cluster.APIs(ctx); err != nil {
+		return nil, err
+	}
+	resources, err := r.settingsResources(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +196,7 @@ func (r *Reader) Settings(ctx context.Context) (all []Settings, err error) {
 				own.Values[s.Key] = *s.Value
 			}
 		}
-		if len(own.Values)+len(own.Secrets) > 0 {
+		if own.Values = r.translate(own); len(own.Values)+len(own.Secrets) > 0 {
 			all = append(all, own)
 		}
 	}
@@ -203,7 +219,7 @@ func (r *Reader) resources(ctx context.Context, types ...kmsg.ConfigResourceType
 
 // topics returns all topics but the internal ones, and those that are deleted meanwhile.
 func (r *Reader) topics(ctx context.Context) (topics []Topic, err error) {
-	resources, err := r.resources(ctx, kmsg.ConfigResourceTypeTopic)
+	resources, err := r.topicResources(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -239,14 +255,9 @@ func (r *Reader) describeTopics(ctx context.Context, names []string) (topics []T
 		} else if err != nil {
 			return nil, admin.Failed("describe topic "+d.Topic, err, "", "")
 		}
-		t := Topic{Name: d.Topic, ID: admin.ID(d.ID), Replicas: admin.FewestReplicas(d), Configs: map[string]string{}}
+		t := Topic{Name: d.Topic, ID: admin.ID(d.ID), Replicas: admin.FewestReplicas(d), Configs: r.topicConfigs(own)}
 		for _, p := range d.Partitions.Sorted() {
 			t.LeaderEpochs = append(t.LeaderEpochs, p.LeaderEpoch)
-		}
-		for _, c := range own.Configs {
-			if c.Source == kmsg.ConfigSourceDynamicTopicConfig && c.Value != nil && !admin.NamesReplicas(c.Key) {
-				t.Configs[c.Key] = *c.Value
-			}
 		}
 		topics = append(topics, t)
 	}
@@ -256,7 +267,7 @@ func (r *Reader) describeTopics(ctx context.Context, names []string) (topics []T
 // groups returns the groups that have offsets.
 func (r *Reader) groups(ctx context.Context) (groups []Group, err error) {
 	// Without Describe on the cluster, ListGroups leaves out what ACLs hide. This request fails.
-	if _, _, err := r.ACLs(ctx); err != nil {
+	if _, _, err := r.ACLs(ctx); err != nil && r.apis.Has(kmsg.DescribeACLs) {
 		return nil, err
 	}
 	listed, err := r.listGroups(ctx)

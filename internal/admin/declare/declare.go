@@ -30,6 +30,7 @@ import (
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/admin/schemas"
 	"ottla/internal/admin/tables"
+	"ottla/internal/config/foreign"
 )
 
 // A section has the declared resources of one kind.
@@ -93,11 +94,18 @@ type Cluster struct {
 	registry *schemas.Registry
 	mirrors  *mirrors.Client
 	tables   *tables.Client
+
+	// [Cluster.begin] sets these for one export or plan.
+	apis       admin.APIs
+	topicNotes foreign.Report
 }
 
 // NewCluster is like [admin.New].
 func NewCluster(client *kgo.Client, timeout time.Duration) *Cluster {
-	return &Cluster{client, kadm.NewClient(client), admin.New(client, timeout), schemas.BuiltIn(client, timeout), mirrors.New(client, timeout), tables.New(client, timeout)}
+	return &Cluster{
+		client: client, kadm: kadm.NewClient(client), admin: admin.New(client, timeout),
+		registry: schemas.BuiltIn(client, timeout), mirrors: mirrors.New(client, timeout), tables: tables.New(client, timeout),
+	}
 }
 
 func (c *Cluster) id(ctx context.Context) (string, error) {
@@ -106,11 +114,15 @@ func (c *Cluster) id(ctx context.Context) (string, error) {
 }
 
 // Export returns a file that declares the cluster's resources of these [Kinds], or of all if there
-// are none. It has no secrets. Applying it to the same cluster changes nothing.
-func Export(ctx context.Context, c *Cluster, only []string) ([]byte, error) {
+// are none. It has no secrets. Applying it to the same cluster changes nothing. The notes, each a
+// sentence without a full stop, say what is left out, and what would differ in ottla.
+func Export(ctx context.Context, c *Cluster, only []string) (text []byte, notes []string, err error) {
 	id, err := c.id(ctx)
+	if err == nil {
+		err = c.begin(ctx)
+	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	file := newMapping()
 	put(file, clusterIDKey, stringNode(id))
@@ -118,9 +130,13 @@ func Export(ctx context.Context, c *Cluster, only []string) ([]byte, error) {
 		if len(only) > 0 && !slices.Contains(only, k.key) {
 			continue
 		}
+		if !c.canList(k.key) {
+			notes = append(notes, k.key+" are left out: the cluster has no API that lists them")
+			continue
+		}
 		node, err := k.new().export(ctx, c)
 		if err != nil {
-			return nil, fmt.Errorf("export %s: %w", k.key, err)
+			return nil, nil, fmt.Errorf("export %s: %w", k.key, err)
 		}
 		putUnlessEmpty(file, k.key, node)
 	}
@@ -131,8 +147,8 @@ func Export(ctx context.Context, c *Cluster, only []string) ([]byte, error) {
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	if err := encoder.Encode(file); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	err = encoder.Close()
-	return []byte(out.String()), err
+	return []byte(out.String()), append(notes, c.topicNotes.Lines()...), err
 }

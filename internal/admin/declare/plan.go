@@ -110,6 +110,9 @@ type planner struct {
 // nothing. With opts.Prune it fails if the files look empty, truncated, or meant for another
 // cluster.
 func NewPlan(ctx context.Context, c *Cluster, files *Files, opts Options) (*Plan, error) {
+	if err := c.begin(ctx); err != nil {
+		return nil, err
+	}
 	p := &planner{Cluster: c, opts: opts, files: files, broker: c.anyBroker(ctx)}
 	if err := p.checkFiles(ctx); err != nil {
 		return nil, err
@@ -126,6 +129,7 @@ func NewPlan(ctx context.Context, c *Cluster, files *Files, opts Options) (*Plan
 	if err := p.checkDeletions(); err != nil {
 		return nil, err
 	}
+	p.Notes = append(p.Notes, p.topicNotes.Lines()...)
 	if p.uncompared > 0 {
 		p.notef("secrets that cannot be compared with the cluster's stay as they are: %d (--reset-secrets sets them)", p.uncompared)
 	}

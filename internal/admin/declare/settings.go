@@ -160,6 +160,7 @@ func (d described) export() *yaml.Node {
 // planSettings adds the steps for the settings of one resource: one that sets the declared values,
 // and one that prunes the others.
 func (p *planner) planSettings(actual described, declared settings) error {
+	declared = p.translateFor(actual, declared)
 	set, details, err := p.differingSettings(actual, declared)
 	if err != nil {
 		return err

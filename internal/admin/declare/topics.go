@@ -66,7 +66,7 @@ func (c *Cluster) topics(ctx context.Context) (map[string]existingTopic, error) 
 		return nil, admin.Failed("list topics", err, "", "")
 	}
 	var moving kadm.ListPartitionReassignmentsResponses
-	if len(details) > 0 {
+	if len(details) > 0 && c.apis.Has(kmsg.ListPartitionReassignments) {
 		moving, err = c.kadm.ListPartitionReassignments(ctx, details.TopicsSet())
 	}
 	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) { // the owner of a few topics may not ask
@@ -156,9 +156,9 @@ func (t topic) creation(p *planner, name string) Step {
 	if t.replicationFactor > 0 {
 		s.Details = append(s.Details, fmt.Sprint("replicationFactor: ", t.replicationFactor))
 	}
-	configs := map[string]string{}
-	for _, key := range sortedKeys(t.settings) {
-		configs[key] = t.settings[key].text
+	configs, declared := map[string]string{}, p.translate(admin.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, t.settings)
+	for _, key := range sortedKeys(declared) {
+		configs[key] = declared[key].text
 		s.Details = append(s.Details, key+": "+admin.ForPeople(kmsg.ConfigResourceTypeTopic, key, configs[key]))
 	}
 	s.run = func(ctx context.Context, dryRun bool) error {
@@ -273,6 +273,7 @@ func (topics) export(ctx context.Context, c *Cluster) (*yaml.Node, error) {
 			put(node, "replicationFactor", plainNode(strconv.Itoa(factor)))
 		}
 		putUnlessEmpty(node, "config", actual[name].export())
+		c.noteForeignTopic(actual[name])
 		put(all, name, node)
 	}
 	return all, err

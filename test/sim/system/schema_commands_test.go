@@ -53,7 +53,7 @@ func (u *schemaUser) checkAliases(other *schemaUser) {
 		u.fail("alias", "commands for old have left its target with the versions %v, error %v", numbers, err)
 	}
 
-	exported, err := declare.Export(u.ctx, declare.NewCluster(u.kafka, registryTimeout), []string{"schemas"})
+	exported, _, err := declare.Export(u.ctx, declare.NewCluster(u.kafka, registryTimeout), []string{"schemas"})
 	if err == nil {
 		_, err = other.plan(exported)
 	}

@@ -20,7 +20,8 @@ type Edit func(kmsg.Request, kmsg.Response)
 // whole request.
 func Edited(conn net.Conn, edit Edit) net.Conn { return &editedBroker{Conn: conn, edit: edit} }
 
-// Old returns a client's connection to a broker that claims the API versions of Kafka 2.1.
+// Old returns a client's connection to a broker that claims the API versions of Kafka 2.1. Each
+// write must be a whole request.
 func Old(conn net.Conn) net.Conn { return &oldBroker{Conn: conn} }
 
 // An editedBroker is a connection whose responses pass through an edit.
@@ -83,39 +84,32 @@ func (c *editedBroker) readResponse() ([]byte, error) {
 	return frame, nil
 }
 
-// An oldBroker is a connection whose response to a first request, ApiVersions, has the versions of
-// Kafka 2.1.
+// An oldBroker is a connection whose responses to ApiVersions have the versions of Kafka 2.1.
 type oldBroker struct {
 	net.Conn
-	request  *kmsg.ApiVersionsRequest // nil before the first write
-	replaced bool
+	requests sync.Map // the versions of those requests, by correlation id
 	unread   []byte
 }
 
 func (c *oldBroker) Write(b []byte) (int, error) {
-	if c.request == nil {
-		c.request = &kmsg.ApiVersionsRequest{Version: int16(binary.BigEndian.Uint16(b[6:]))}
-		c.replaced = int16(binary.BigEndian.Uint16(b[4:])) != c.request.Key()
+	if int16(binary.BigEndian.Uint16(b[4:])) == kmsg.ApiVersions.Int16() {
+		c.requests.Store(binary.BigEndian.Uint32(b[8:]), int16(binary.BigEndian.Uint16(b[6:])))
 	}
 	return c.Conn.Write(b)
 }
 
 func (c *oldBroker) Read(b []byte) (int, error) {
-	if !c.replaced {
-		c.replaced = true
-		if err := c.replaceVersions(); err != nil {
+	if len(c.unread) == 0 {
+		if err := c.readResponse(); err != nil {
 			return 0, err
 		}
-	}
-	if len(c.unread) == 0 {
-		return c.Conn.Read(b)
 	}
 	n := copy(b, c.unread)
 	c.unread = c.unread[n:]
 	return n, nil
 }
 
-func (c *oldBroker) replaceVersions() error {
+func (c *oldBroker) readResponse() error {
 	head := make([]byte, 8) // the size and the correlation id
 	if _, err := io.ReadFull(c.Conn, head); err != nil {
 		return err
@@ -124,7 +118,12 @@ func (c *oldBroker) replaceVersions() error {
 	if _, err := io.ReadFull(c.Conn, body); err != nil {
 		return err
 	}
-	resp := c.request.ResponseKind().(*kmsg.ApiVersionsResponse)
+	version, ok := c.requests.LoadAndDelete(binary.BigEndian.Uint32(head[4:]))
+	if !ok {
+		c.unread = append(head, body...)
+		return nil
+	}
+	resp := &kmsg.ApiVersionsResponse{Version: version.(int16)}
 	if err := resp.ReadFrom(body); err != nil {
 		return err
 	}
