@@ -107,7 +107,7 @@ func (f *follower) pass(ctx context.Context, everything, final bool) *protocol.S
 		f.notes.published.Store(nil)
 		return done
 	}
-	if f.mirror.Offsets && !final && len(done.Problems) == 0 {
+	if f.mirror.Offsets && !final && done.Problems == nil {
 		f.checkGroups(ctx)
 	}
 	f.publishNotes()

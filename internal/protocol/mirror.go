@@ -132,7 +132,7 @@ type ReportMirrorRequest struct {
 	HasACLs       bool // ACLs has all that the mirror is to have
 	ACLs          []SourceACL
 	Steps         []MirrorStep
-	// ReplicationFactors has one for each of Topics, in case that is created. Release 0.10.0 lacks it.
+	// ReplicationFactors has one for each of Topics, in case it is new. Release 0.10.0 lacks it.
 	ReplicationFactors []int16 `own:"optional"`
 }
 

@@ -17,7 +17,7 @@ import (
 // A source may have records that its own settings would refuse now: they were tightened later, or
 // the record was compressed. A run that meets one suspends that setting of the destination until
 // it ends. It does not do so in advance, since that takes AlterConfigs. The checkpoints have the
-// value from before it is suspended, so that the next run restores what an interrupted one has left.
+// value from before it is suspended, so that the next run restores it after an interruption.
 
 const maxBytesKey = "max.message.bytes"
 
