@@ -33,9 +33,9 @@ type Log interface {
 	// be stale, so only the errors of Fetch are a reason to pause.
 	Bounds(ctx context.Context, t *Definition) ([]Bounds, error)
 	// Fetch reads up to cap(buf) bytes from a position, or one larger batch. The result may alias
-	// buf. It does not wait for new records, and only a few seconds for tiered ones, so an empty
-	// result proves nothing. A *GapError or *DivergedError is that of a leader which the
-	// controllers have just confirmed.
+	// buf. It does not wait for new records, and fails if tiered ones take more than a few
+	// seconds. A *GapError or *DivergedError is that of a leader which the controllers
+	// have just confirmed.
 	Fetch(ctx context.Context, t *Definition, from Position, buf []byte) (Fetched, error)
 }
 

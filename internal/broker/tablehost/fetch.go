@@ -52,6 +52,9 @@ func (l topicLog) Fetch(ctx context.Context, t *table.Definition, from table.Pos
 	if isOutOfRange(err) || errcode.Is[*table.DivergedError](err) {
 		fetched, err = r.confirmed(ctx)
 	}
+	if err == nil && len(fetched.Batches) == 0 && from.Offset < fetched.End {
+		err = fmt.Errorf("no records after %v; tiered storage may be slow", tieredWait)
+	}
 	if err != nil {
 		return table.Fetched{}, fmt.Errorf("read %s-%d at offset %d: %w", t.Spec.Topic, from.Partition, from.Offset, err)
 	}
