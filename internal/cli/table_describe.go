@@ -52,7 +52,8 @@ func (a *app) tableDescribe() *cobra.Command {
 				fmt.Fprintf(w, "table %s.%s: %s\n", t.Namespace, t.Name, tableState(t))
 				writeTable(w, tableFacts(t), []bool{false, false})
 				if t.Advice != "" {
-					fmt.Fprintf(w, "\n%s\n", t.Advice)
+					fmt.Fprintln(w)
+					fmt.Fprintln(w, t.Advice)
 				}
 			})
 		}),
