@@ -86,7 +86,7 @@ with their schema in the registry. The cluster is real.
 
   console   %s   open it in a browser
   registry  %s   for serializers that use a schema registry
-  catalog   %s/iceberg   for query engines: the payments are an Iceberg table
+  catalog   %s/iceberg   for query engines, with the Iceberg table ottla.shop_payments
 
 Try in a second terminal:
 
