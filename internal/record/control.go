@@ -80,7 +80,13 @@ func AppendEndTxnBatch(dst []byte, producerID int64, producerEpoch int16, m EndT
 
 // ParseEndTxnMarker reads the only record of the control batch at the start of b. ok is false for a
 // control batch of another kind. Errors are of type *CorruptError.
+//
+// Only a transactional batch is a marker. Redpanda's logs have control batches that are not, and
+// whose keys may read like a marker's.
 func ParseEndTxnMarker(b []byte) (m EndTxnMarker, ok bool, err error) {
+	if h, err := ParseHeader(b); err == nil && !h.Attributes.Transactional() {
+		return m, false, nil
+	}
 	err = Iterate(b, func(r Record) error {
 		t, err := ParseControlKey(r.Key)
 		if err != nil {
