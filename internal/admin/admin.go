@@ -19,6 +19,7 @@ package admin
 
 import (
 	"math"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -26,6 +27,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/handshake"
 )
 
 // A Cluster is a client of one cluster, with the timeouts of its requests. It is for one goroutine.
@@ -50,30 +52,16 @@ func New(client *kgo.Client, timeout time.Duration) *Cluster {
 // timeoutMs is how long the brokers may work on a change, as requests say it.
 func (c *Cluster) timeoutMs() int32 { return int32(min(c.timeout.Milliseconds(), math.MaxInt32)) }
 
-// ClientOptions make a client one of ottla's own. Only those are told of ottla's own APIs, and only
-// by brokers of ottla. version is that of the program.
+// ClientOptions make a client one of ottla's own. Only those are told of ottla's private APIs, and
+// they send them only to brokers of ottla. Another dialer must be set by [handshake.Dialer] to keep
+// that. version is that of the program.
 func ClientOptions(version string) []kgo.Opt {
 	v := kversion.Stable()
-	v.SetMaxKeyVersion(protocol.DescribeLagKey, new(protocol.DescribeLagRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeHealthKey, new(protocol.DescribeHealthRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeBalanceKey, new(protocol.DescribeBalanceRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeReplicasKey, new(protocol.DescribeReplicasRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeQueuesKey, new(protocol.DescribeQueuesRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeDisksKey, new(protocol.DescribeDisksRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeUsageKey, new(protocol.DescribeUsageRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribePrincipalsKey, new(protocol.DescribePrincipalsRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.CheckNodeKey, new(protocol.CheckNodeRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeNodeKey, new(protocol.DescribeNodeRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.UndeleteRecordsKey, new(protocol.UndeleteRecordsRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.CallSchemaRegistryKey, new(protocol.CallSchemaRegistryRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.AlterMirrorKey, new(protocol.AlterMirrorRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeMirrorsKey, new(protocol.DescribeMirrorsRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.ProbeMirrorKey, new(protocol.ProbeMirrorRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.SyncMirrorKey, new(protocol.SyncMirrorRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.FetchMirrorSourceKey, new(protocol.FetchMirrorSourceRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.AlterTableKey, new(protocol.AlterTableRequest).MaxVersion())
-	v.SetMaxKeyVersion(protocol.DescribeTablesKey, new(protocol.DescribeTablesRequest).MaxVersion())
-	return []kgo.Opt{kgo.SoftwareNameAndVersion(protocol.OwnSoftware, version), kgo.MaxVersions(v)}
+	for _, api := range handshake.PrivateAPIs() {
+		v.SetMaxKeyVersion(api.ApiKey, api.MaxVersion)
+	}
+	dialer := &net.Dialer{Timeout: 10 * time.Second} // as franz-go's own
+	return []kgo.Opt{kgo.SoftwareNameAndVersion(protocol.OwnSoftware, version), kgo.MaxVersions(v), handshake.Dialer(dialer.DialContext)}
 }
 
 // Unheard returns for how long no active controller has answered a broker; 0 if one does. What is

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +11,7 @@ import (
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/handshake"
 )
 
 // describeNode asks a broker about its process. It returns nil and no error only if the broker
@@ -34,10 +34,10 @@ func (c *Cluster) describeNode(ctx context.Context, id int32) (*protocol.Describ
 	return resp, nil
 }
 
-// LacksAPI reports whether a broker responds, and does not advertise the API to a client.
+// LacksAPI reports whether a broker responds, and does not have the API for a client.
 func LacksAPI(ctx context.Context, client *kgo.Client, broker *kgo.Broker, key int16) bool {
 	resp, err := APIVersions(ctx, client, broker)
-	return err == nil && !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
+	return err == nil && !handshake.HasAPI(resp, key)
 }
 
 // APIVersions sends ApiVersions under a client's software name. to is that client, or one of its

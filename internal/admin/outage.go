@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/protocol/handshake"
 )
 
 // An Outage is a period in which requests fail repeatedly, because a partition has no leader
@@ -52,6 +54,9 @@ func IsUnavailable(err error) bool {
 	var k *kerr.Error
 	if errors.As(err, &k) {
 		return slices.Contains(unavailable, k)
+	}
+	if errors.As(err, new(*handshake.ThrottledError)) {
+		return true
 	}
 	var network *net.OpError
 	return errors.As(err, &network) && network.Op != "listen" || errors.Is(err, context.DeadlineExceeded)

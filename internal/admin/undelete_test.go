@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/handshake"
 	"ottla/internal/transport"
 )
 
@@ -36,7 +37,7 @@ func (l *scriptedLeader) Handle(_ context.Context, r *transport.Request) (transp
 	case *kmsg.ApiVersionsResponse:
 		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Produce.Int16()}, {ApiKey: kmsg.ApiVersions.Int16(), MaxVersion: 3}, {ApiKey: kmsg.Metadata.Int16(), MaxVersion: 9}}
 		if l.script != nil {
-			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: protocol.UndeleteRecordsKey})
+			resp.ApiKeys = append(resp.ApiKeys, handshake.PrivateAPIs()...)
 		}
 	case *kmsg.MetadataResponse:
 		resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "127.0.0.1", Port: l.port}}

@@ -15,7 +15,9 @@ import (
 	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/base/quote"
+	"ottla/internal/base/sleep"
 	"ottla/internal/clientconfig"
+	"ottla/internal/protocol/handshake"
 )
 
 // dial returns a client that is connected to a broker and set up as the flags say. Extra options
@@ -48,6 +50,8 @@ func (a *app) dialWith(ctx context.Context, c *clientconfig.Config, extra ...kgo
 	switch {
 	case err == nil, errors.Is(err, context.Canceled), errors.As(err, new(*usageError)):
 		return client, err
+	case errors.As(err, new(*handshake.ThrottledError)):
+		return nil, admin.Failed("connect to "+servers, err, "", "")
 	case exitCode(err) == ExitForbidden:
 		return nil, admin.Failed("authenticate to "+servers, err, "", "check sasl.mechanism, and the username and password in sasl.jaas.config")
 	case errors.Is(err, context.DeadlineExceeded) && slices.ContainsFunc(seeds, listens):
@@ -76,7 +80,13 @@ func connect(ctx context.Context, wait time.Duration, seeds []string, opts []kgo
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if err := client.Ping(ctx); err != nil {
+	err = client.Ping(ctx)
+	for errors.As(err, new(*handshake.ThrottledError)) && sleep.For(ctx, time.Second) == nil {
+		if again := client.Ping(ctx); !errors.Is(again, context.DeadlineExceeded) { // that would hide the cause
+			err = again
+		}
+	}
+	if err != nil {
 		client.Close()
 		return nil, err
 	}
@@ -153,12 +163,13 @@ func (a *app) producerConfig(choosesPartitions bool) (*clientconfig.Config, clie
 
 // baseOptions returns the options that --timeout and --verbose set.
 func (a *app) baseOptions() []kgo.Opt {
+	dialer := &net.Dialer{Timeout: min(a.timeout, clientconfig.DialTimeout)}
 	opts := []kgo.Opt{
-		kgo.DialTimeout(min(a.timeout, clientconfig.DialTimeout)),
+		handshake.Dialer(dialer.DialContext),
 		kgo.RetryTimeout(a.timeout), kgo.RequestTimeoutOverhead(min(max(a.timeout, 100*time.Millisecond), 15*time.Minute)), // kgo's bounds
 	}
 	if a.verbose {
 		opts = append(opts, kgo.WithLogger(kgo.BasicLogger(quote.Lines(a.err), kgo.LogLevelDebug, nil)))
 	}
-	return append(opts, admin.ClientOptions(ottla.Version)...)
+	return append(admin.ClientOptions(ottla.Version), opts...)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/auth/mskiam"
+	"ottla/internal/protocol/handshake"
 )
 
 // A DialFunc opens a connection without TLS.
@@ -47,7 +48,7 @@ func brokerOptions(properties map[string]string, dial DialFunc) ([]kgo.Opt, erro
 	if err != nil {
 		return nil, err
 	}
-	opts := append([]kgo.Opt{kgo.Dialer(dial)}, secure...)
+	opts := append([]kgo.Opt{handshake.Dialer(dial)}, secure...)
 	if c.Has("client.id") {
 		opts = append(opts, kgo.ClientID(c.values["client.id"]))
 	}

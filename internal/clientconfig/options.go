@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/config"
+	"ottla/internal/protocol/handshake"
 )
 
 const defaultClientID = "ottla-cli"
@@ -55,7 +56,7 @@ func (c *Config) securityOptions() ([]kgo.Opt, error) {
 		if err != nil {
 			return nil, err
 		}
-		opts = append(opts, kgo.Dialer(dial))
+		opts = append(opts, handshake.Dialer(dial))
 	}
 	if strings.HasPrefix(protocol, "SASL_") {
 		mechanism, err := c.mechanism()

@@ -13,13 +13,13 @@ const module = "ottla"
 // out internal/. Every package may import those of base, and one without a row nothing else. Test
 // files may import more.
 var mayImport = map[string]string{
-	"admin":             "auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/mirroredacl protocol/records schema/serde",
+	"admin":             "auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/mirroredacl protocol/records schema/serde protocol/handshake",
 	"admin/backup":      "admin admin/mirrors admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol record",
 	"admin/debugbundle": "admin admin/mirrors config",
 	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign policy protocol protocol/records schema schema/registry/state admin/tables",
 	"admin/loadtest":    "admin protocol/records",
-	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record",
+	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record protocol/mirrorscope",
 	"admin/rawlog":      "admin record",
 	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
 	"admin/schemas":     "admin protocol schema schema/formats schema/registry/state schema/serde",
@@ -37,7 +37,7 @@ var mayImport = map[string]string{
 	"broker/errcode":    "protocol quorum record replica storage tiered tiered/state transport",
 	"broker/hosting": "broker/autocreate broker/errcode coordinator/runner metadata node/network node/view protocol " +
 		"protocol/records queue queue/state record replica schema/registry storage",
-	"broker/lag":       "coordinator node/network node/view protocol replica",
+	"broker/lag":       "coordinator node/network node/view protocol replica protocol/handshake",
 	"broker/lifecycle": "config controller/client metadata node/view protocol storage",
 	"broker/remote": "broker/autocreate config metadata node/logdirs node/network node/view objstore protocol " +
 		"protocol/records replica storage tiered",
@@ -47,23 +47,23 @@ var mayImport = map[string]string{
 	"broker/tablehost":   "auth broker/errcode broker/hosting capacity controller/client metadata node/view objstore protocol replica schema schema/budget schema/registry schema/registry/state table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
-	"cli": "admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig " +
+	"cli": "admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
-	"clientconfig":        "admin auth/certs auth/mskiam auth/oidc auth/sasl config",
+	"clientconfig":        "admin auth/certs auth/mskiam auth/oidc auth/sasl config protocol/handshake",
 	"cli/colocate":        "observe/latency",
 	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables protocol table",
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
 	"console":             "admin auth console/pages console/sso observe/health observe/latency schema schema/budget",
-	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables",
+	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
 	"console/sso":         "auth auth/oidc config",
-	"controller":          "auth auth/acl auth/sasl capacity config metadata metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state",
+	"controller":          "auth auth/acl auth/sasl capacity config metadata metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
 	"controller/client":   "auth broker/errcode protocol protocol/records quorum transport",
-	"controller/server": "auth broker/errcode config controller controller/balancer controller/client metadata node/localapi " +
+	"controller/server": "auth broker/errcode config controller controller/balancer controller/client metadata node/localapi protocol/handshake " +
 		"node/logging node/network node/security node/view protocol quorum quota transport",
 	"coordinator": "auth capacity config coordinator/group coordinator/pattern coordinator/runner coordinator/share " +
 		"coordinator/txn metadata protocol protocol/records record",
@@ -75,7 +75,7 @@ var mayImport = map[string]string{
 	"coordinator/streams":       "metadata protocol/records",
 	"coordinator/txn":           "capacity config coordinator/runner metadata protocol protocol/records",
 	"metadata":                  "auth auth/acl capacity protocol protocol/records",
-	"mirror":                    "auth/acl broker/errcode clientconfig config config/foreign coordinator metadata node/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport",
+	"mirror":                    "auth/acl broker/errcode clientconfig config config/foreign coordinator metadata node/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport protocol/handshake protocol/mirrorscope",
 	"metadata/replay":           "config metadata quorum",
 	"node": "auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller controller/client controller/server coordinator " +
@@ -83,7 +83,7 @@ var mayImport = map[string]string{
 		"node/network node/security node/status node/view objstore observe/clientmetrics observe/health observe/usage " +
 		"protocol protocol/records queue quorum quota replica schema/budget schema/registry schema/registry/rest " +
 		"schema/registry/state schema/validate storage transport broker/tablehost table",
-	"node/bootstrap": "config controller controller/client metadata metadata/replay node/logdirs node/view protocol quorum " +
+	"node/bootstrap": "config controller controller/client metadata metadata/replay node/logdirs node/view protocol quorum protocol/handshake " +
 		"storage transport",
 	"node/localapi": "auth auth/acl broker/errcode capacity config metadata node/logging node/security node/view protocol protocol/mirroredacl quota " +
 		"transport",
@@ -105,6 +105,8 @@ var mayImport = map[string]string{
 	"ottla":                 "config console console/sso node node/security",
 	"policy":                "config metadata",
 	"protocol/coordinators": "protocol/records",
+	"protocol/handshake":    "protocol",
+	"protocol/mirrorscope":  "protocol protocol/records",
 	"protocol/mirroredacl":  "protocol/records",
 	"protocol/scramkeys":    "auth/sasl",
 	"queue":                 "auth config coordinator/share protocol queue/state record storage",

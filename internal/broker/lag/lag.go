@@ -16,6 +16,7 @@ import (
 	"ottla/internal/node/network"
 	"ottla/internal/node/view"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/handshake"
 	"ottla/internal/replica"
 )
 
@@ -150,7 +151,7 @@ func (l *leaderLags) ask(ctx context.Context) {
 			lag.Age = 0
 		}
 	}
-	if len(waiting) > 0 && l.isOttla(ctx) {
+	if len(waiting) > 0 && l.hasAPI(ctx, protocol.DescribeLagKey) {
 		l.askAges(ctx, waiting[:min(len(waiting), maxAgesAsked)])
 	}
 }
@@ -189,15 +190,12 @@ func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[topicp
 	return found
 }
 
-// isOttla reports whether the broker has ottla's own APIs. One of Apache Kafka would take a request
-// of them for garbage, and end the connection.
-func (l *leaderLags) isOttla(ctx context.Context) bool {
+// hasAPI reports whether the broker has one of ottla's private APIs.
+func (l *leaderLags) hasAPI(ctx context.Context, key int16) bool {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, protocol.OwnSoftware, "0"
 	answer, err := l.peers.CallBroker(ctx, l.leader, forLags, req)
-	return err == nil && slices.ContainsFunc(answer.(*kmsg.ApiVersionsResponse).ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return k.ApiKey == protocol.DescribeLagKey
-	})
+	return err == nil && handshake.HasAPI(answer.(*kmsg.ApiVersionsResponse), key)
 }
 
 func (l *leaderLags) askAges(ctx context.Context, lags []remoteLag) {
@@ -226,7 +224,7 @@ func (l *leaderLags) askAges(ctx context.Context, lags []remoteLag) {
 // Delayed returns the partitions in which a share group has delayed records, of those that another
 // broker leads. A broker that does not respond, or one of Apache Kafka, has none.
 func (m *Meter) Delayed(ctx context.Context, leader int32, group string) []protocol.DescribeQueuesResponsePartition {
-	if l := (leaderLags{peers: m.peers, leader: leader}); !l.isOttla(ctx) {
+	if l := (leaderLags{peers: m.peers, leader: leader}); !l.hasAPI(ctx, protocol.DescribeQueuesKey) {
 		return nil
 	}
 	resp, err := m.peers.CallBroker(ctx, leader, forLags, &protocol.DescribeQueuesRequest{Group: group})

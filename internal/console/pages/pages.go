@@ -25,6 +25,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/schemas"
 	"ottla/internal/observe/health"
+	"ottla/internal/protocol/handshake"
 	"ottla/internal/schema/budget"
 	"ottla/internal/schema/serde"
 )
@@ -85,7 +86,7 @@ type Served struct {
 // empty for the cluster's own. It connects when something is asked for, with dial, or net.Dialer if
 // that is nil, and logs in if login is not. The caller closes it.
 func Open(address func() string, dial dialFunc, login sasl.Mechanism, schemaRegistry string, by Served) (*Source, error) {
-	opts := append(admin.ClientOptions(by.Version), kgo.ClientID("ottla-console"), kgo.SeedBrokers(anyBroker), kgo.Dialer(dialer(address, dial)),
+	opts := append(admin.ClientOptions(by.Version), kgo.ClientID("ottla-console"), kgo.SeedBrokers(anyBroker), handshake.Dialer(dialer(address, dial)),
 		kgo.MetadataMinAge(metadataAge), kgo.RetryTimeout(patience), kgo.RequestTimeoutOverhead(patience))
 	if login != nil {
 		opts = append(opts, kgo.SASL(login))

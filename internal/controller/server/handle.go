@@ -36,6 +36,9 @@ func (s *Server) askedAsController(ctx context.Context, req kmsg.Request) (kmsg.
 		if req.Key() == protocol.RaftMessageKey { // another controller has started a moment earlier, and sends it again
 			return protocol.ErrorAnswer(req, kerr.NotController.Code), nil
 		}
+		if req.Key() == kmsg.ApiVersions.Int16() && req.GetVersion() == 0 { // another controller's check; this version has no features
+			return &kmsg.ApiVersionsResponse{ApiKeys: protocol.Advertised(protocol.OnController, "")}, nil
+		}
 		return nil, errors.New("the controller has not started yet")
 	}
 	// A client's quota holds here as in an Envelope. Brokers make their internal topics for free.

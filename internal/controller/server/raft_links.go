@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"ottla/internal/base/errno"
 	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/handshake"
 	"ottla/internal/quorum"
 	"ottla/internal/transport"
 )
@@ -41,6 +43,9 @@ type raftLink struct {
 	queue   chan []byte
 	up      atomic.Bool // there is a connection
 	refusal int16       // the last error code that was logged; only awaitResponses uses it
+	// checked says that the address may get private requests, and foreign that the contrary was
+	// logged. Only connect uses them.
+	checked, foreign bool
 }
 
 const (
@@ -129,7 +134,7 @@ func (l *raftLinks) run(ctx context.Context) error {
 func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 	used := time.Now()
 	for ctx.Err() == nil {
-		client, err := l.nodes.Connect(ctx, link.address, forRaft)
+		client, err := l.connect(ctx, link)
 		if err != nil {
 			l.logger.Debug("another controller cannot be reached", "nodeId", link.node.Load(), "address", link.address, "error", err)
 			if errno.Is(err, syscall.ECONNREFUSED) {
@@ -155,6 +160,27 @@ func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 			return
 		}
 	}
+}
+
+// connect returns the connection of a link, unless it leads to another vendor's controller.
+func (l *raftLinks) connect(ctx context.Context, link *raftLink) (*transport.Client, error) {
+	client, err := l.nodes.Connect(ctx, link.address, forRaft)
+	if err != nil || link.checked {
+		return client, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, raftTimeout)
+	defer cancel()
+	switch err = handshake.CheckController(ctx, client.Call); {
+	case err == nil:
+		link.checked = true
+		return client, nil
+	case !errors.Is(err, handshake.ErrForeignController):
+		_ = client.Close() // it returns no error
+	case !link.foreign:
+		link.foreign = true
+		l.logger.Warn("a voter gets no messages", "address", link.address, "error", err.Error())
+	}
+	return nil, err
 }
 
 // A raftInFlight is a message whose response has not been read yet.

@@ -4,16 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
 	"ottla/internal/controller/client"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/handshake"
 	"ottla/internal/quorum"
 )
 
@@ -206,7 +210,7 @@ func (b *Bootstrap) askFounders(ctx context.Context) (others []founder, missing 
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case errors.Is(err, errNodeRefused):
+			case errors.Is(err, errNodeRefused), errors.Is(err, handshake.ErrForeignController):
 				missing = append(missing, fmt.Sprintf("%s (%v)", known.Endpoints[0], err))
 			case err != nil && known.NodeID < 0:
 				missing = append(missing, known.Endpoints[0].String())
@@ -233,7 +237,14 @@ func (b *Bootstrap) askFounders(ctx context.Context) (others []founder, missing 
 var errNodeRefused = errors.New("it refuses this node, whose principal must be in its super.users")
 
 func (b *Bootstrap) askFounder(ctx context.Context, at quorum.Endpoint) (founder, error) {
-	answer, err := b.o.Controllers.Call(ctx, at.String(), forFormation, &protocol.DescribeFormationRequest{})
+	call := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return b.o.Controllers.Call(ctx, at.String(), forFormation, req)
+	}
+	// Up to release 0.10.0, a controller that has not started closes the connection on ApiVersions.
+	if err := handshake.CheckController(ctx, call); err != nil && !errors.Is(err, io.EOF) {
+		return founder{}, err
+	}
+	answer, err := call(ctx, &protocol.DescribeFormationRequest{})
 	if err != nil {
 		return founder{}, err
 	}
