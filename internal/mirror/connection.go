@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"sync/atomic"
 	"time"
 
@@ -30,9 +29,7 @@ type connection struct {
 
 	watcher  *watcher
 	follower *follower
-	lanes    map[laneKey]*lane // only the link's goroutine uses the map
-	// laneCount is the size of lanes, for the lanes themselves.
-	laneCount atomic.Int64
+	lanes    *laneSet
 	// rate is this broker's share of the mirror's throttle, bytes a second.
 	rate     atomic.Int64
 	throttle *ratelimit.Limiter
@@ -40,11 +37,11 @@ type connection struct {
 
 // newConnection starts what a mirror's state needs of the source. It does not wait for that.
 func newConnection(l *link, m *metadata.Mirror) *connection {
-	c := &connection{link: l, o: l.o, mirror: m, lanes: map[laneKey]*lane{}}
+	c := &connection{link: l, o: l.o, mirror: m}
 	c.ctx, c.cancel = context.WithCancel(l.ctx)
 	c.rate.Store(ratelimit.Unlimited)
 	c.throttle = ratelimit.New(c.rate.Load)
-	c.watcher, c.follower = newWatcher(c), newFollower(c)
+	c.watcher, c.follower, c.lanes = newWatcher(c), newFollower(c), newLaneSet(c)
 	l.failures.clear()
 	if m.State == protocol.FailedOver {
 		c.unusable = errors.New("it has failed over")
@@ -68,21 +65,6 @@ func newConnection(l *link, m *metadata.Mirror) *connection {
 // interval returns the time between two looks at the source.
 func (c *connection) interval() time.Duration {
 	return time.Duration(cmp.Or(c.mirror.SyncMs, protocol.DefaultMirrorSyncMs)) * time.Millisecond
-}
-
-// A connection carries only what fits into the source's send buffer in a round trip, and Kafka's
-// default is 100 KiB. So a distant source gets more connections.
-const (
-	nearFetchers, distantFetchers = 8, 64
-	distantRoundTrip              = 20 * time.Millisecond
-)
-
-// fetchers returns the most lanes from a log directory to one broker of the source.
-func (c *connection) fetchers() int32 {
-	if c.source.roundTrip() >= distantRoundTrip {
-		return cmp.Or(c.mirror.Fetchers, distantFetchers)
-	}
-	return cmp.Or(c.mirror.Fetchers, nearFetchers)
 }
 
 // shareThrottle gives this broker the share of the throttle that it leads of the partitions.
@@ -150,7 +132,7 @@ func (c *connection) copy(p *partition, leader replica.MirrorLeader, sourceEpoch
 		return err
 	}
 	dir, _ := state.Directory(c.o.View.NodeID)
-	key := laneKey{address: sp.address, dir: dir, byID: !t.id.IsZero(), number: c.laneNumber(p)}
+	key := c.lanes.keyFor(route{address: sp.address, dir: dir, byID: !t.id.IsZero()}, p)
 	if old != nil && old.lane.connection == c {
 		ended := old.ended.Load()
 		switch {
@@ -176,7 +158,7 @@ func (c *connection) copy(p *partition, leader replica.MirrorLeader, sourceEpoch
 		return nil
 	}
 	next := &copier{p: p, leader: leader, key: topicpartition.ByID{TopicID: cmp.Or(t.id, p.key.TopicID), Partition: p.key.Partition}, sourceEpoch: sp.epoch, sourceStart: sp.start}
-	if next.lane, err = c.lane(key); err != nil {
+	if next.lane, err = c.lanes.get(key); err != nil {
 		return err
 	}
 	p.forgetFailure()
@@ -201,32 +183,4 @@ func checkSourceEpoch(leader replica.MirrorLeader, last *copier, surveyed int32)
 			surveyed, known)
 	}
 	return nil
-}
-
-// laneNumber spreads partitions evenly over the lanes to one broker.
-func (c *connection) laneNumber(p *partition) int32 {
-	h := fnv.New32a()
-	h.Write(p.key.TopicID[:])
-	return int32((h.Sum32() + uint32(p.key.Partition)) % uint32(c.fetchers()))
-}
-
-// lane returns the lane of a key, which it starts if there is none.
-func (c *connection) lane(key laneKey) (l *lane, err error) {
-	if l = c.lanes[key]; l == nil {
-		if l, err = startLane(c, key); err == nil {
-			c.lanes[key] = l
-			c.laneCount.Add(1)
-		}
-	}
-	return l, err
-}
-
-func (c *connection) closeIdleLanes() {
-	for key, l := range c.lanes {
-		if l.copiers == 0 {
-			l.cancel()
-			delete(c.lanes, key)
-			c.laneCount.Add(-1)
-		}
-	}
 }

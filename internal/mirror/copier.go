@@ -70,6 +70,12 @@ func (c *copier) diverged(format string, args ...any) fetcher.Next {
 
 // Position implements [fetcher.Sink].
 func (c *copier) Position() (fetcher.Position, bool) {
+	c.p.copying <- struct{}{}
+	defer func() { <-c.p.copying }()
+	return c.positionLocked()
+}
+
+func (c *copier) positionLocked() (fetcher.Position, bool) {
 	tail, err := c.leader.Tail()
 	if err != nil {
 		c.end(ending{})
@@ -97,6 +103,8 @@ func (c *copier) Position() (fetcher.Position, bool) {
 
 // Handle implements [fetcher.Sink].
 func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, _ int64) fetcher.Next {
+	c.p.copying <- struct{}{}
+	defer func() { <-c.p.copying }()
 	c.lane.received += len(rp.RecordBatches)
 	c.lane.gaps.note(c, told, rp)
 	c.lackedIn = 0

@@ -12,19 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/base/uuid"
 	"ottla/internal/replica"
 	"ottla/internal/replica/fetcher"
 )
-
-// A laneKey says which partitions share a connection. Log directories have lanes of their own, so
-// that a disk that hangs holds up no other.
-type laneKey struct {
-	address string // of the source's broker
-	dir     uuid.UUID
-	byID    bool // the source has ids for the topics
-	number  int32
-}
 
 // A lane is the [fetcher.Source] of one connection to a broker of the source. It fetches as a
 // consumer does, with the isolation level read_uncommitted.
@@ -34,7 +24,16 @@ type lane struct {
 	client     *kgo.Client
 	fetcher    *fetcher.Fetcher
 	cancel     context.CancelFunc
-	copiers    int // only the link's goroutine uses it
+	// Only the link's goroutine uses these.
+	copiers int
+	phase   lanePhase
+
+	// The laneSet decides by these.
+	connected atomic.Bool  // see connect
+	carried   atomic.Int64 // bytes that were received since it last looked
+	refused   atomic.Bool  // a request has failed, and not because the link is slow
+	full      atomic.Bool  // the last response was, and the throttle had room for more
+	copiedAt  atomic.Int64 // when a response last had records and the throttle room, ns since 1970
 
 	// generation rises with each failed request, after which the copiers compare their logs again.
 	generation atomic.Int64
@@ -45,11 +44,13 @@ type lane struct {
 	group    replica.AppendGroup
 	confirm  func() error // passes a barrier, at most once for the response that is being handled
 	received int          // bytes of the response that is being handled
+	limit    int          // of that response's bytes
 	ceiling  int32        // of a response's bytes, which a slow link lowers
 	// The log ends that the latest unreplicated bytes have brought, and those of the window before.
 	unreplicated     int
 	window, previous map[*copier]int64
 	gaps             tailGaps
+	wokeAt           time.Time // when noteLoad last woke the link
 }
 
 const (
@@ -61,6 +62,9 @@ const (
 	minResponseBytes, maxResponseBytes = 1 << 20, 16 << 20
 	// allResponsesBytes is shared by the lanes of a mirror, down to minResponseBytes for each.
 	allResponsesBytes = 128 << 20
+	// sharedResponseBytes is the limit on a shared lane. It is small, so that lag shows within a few
+	// round trips, and little is fetched twice when partitions move to other lanes.
+	sharedResponseBytes = 256 << 10
 	// smallestResponse is the limit under a throttle, or on a link that takes longer than
 	// slowResponse for more.
 	smallestResponse, slowResponse = 16 << 10, 5 * time.Second
@@ -70,21 +74,38 @@ const (
 )
 
 // startLane starts a lane, which runs until it is cancelled or its connection is.
-func startLane(c *connection, key laneKey) (*lane, error) {
+func startLane(c *connection, key laneKey, phase lanePhase) (*lane, error) {
 	client, err := c.source.newClient(kgo.SeedBrokers(key.address))
 	if err != nil {
 		return nil, err
 	}
-	l := &lane{connection: c, key: key, client: client, ceiling: maxResponseBytes, window: map[*copier]int64{}, previous: map[*copier]int64{}}
+	l := &lane{connection: c, key: key, phase: phase, client: client, ceiling: maxResponseBytes, window: map[*copier]int64{}, previous: map[*copier]int64{}}
 	l.generation.Store(1)
 	l.fetcher = fetcher.New(fetcher.Options{Source: l, MaxBackoff: maxBackoff, RestartOnAdd: true})
 	ctx, cancel := context.WithCancel(c.ctx)
 	l.cancel = cancel
 	c.link.service.tasks.Go(func() {
 		defer client.Close()
+		if phase == laneConnecting {
+			l.connect(ctx)
+		}
 		l.fetcher.Run(ctx)
 	})
 	return l, nil
+}
+
+// connect opens the lane's connection by a fetch without partitions or a session, and tells the
+// link the outcome.
+func (l *lane) connect(ctx context.Context) {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.SessionEpoch = -1, -1
+	_, err := fetch(ctx, l.client.SeedBrokers()[0], req, l.key.byID)
+	if err != nil {
+		l.connection.link.logger.Debug("a mirror cannot add a connection to its source", "address", l.key.address, "error", err.Error())
+	}
+	l.refused.Store(err != nil)
+	l.connected.Store(err == nil)
+	l.connection.link.wake()
 }
 
 func (l *lane) add(c *copier) {
@@ -100,8 +121,12 @@ func (l *lane) remove(c *copier) {
 // NewRequest implements [fetcher.Source].
 func (l *lane) NewRequest() (*kmsg.FetchRequest, int32) {
 	c := l.connection
-	size := min(int64(c.source.roundTrip().Seconds()*connectionRate), allResponsesBytes/max(c.laneCount.Load(), 1))
+	size := min(int64(c.source.roundTrip().Seconds()*connectionRate), allResponsesBytes/max(c.lanes.planned.Load(), 1))
 	size = min(max(size, minResponseBytes), int64(l.ceiling), max(c.rate.Load()/int64(c.fetchers()), smallestResponse))
+	if l.key.number == sharedLane {
+		size = min(size, sharedResponseBytes)
+	}
+	l.limit = int(size)
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = -1, int32(fetchWait.Milliseconds()), 1, int32(size)
 	return req, maxResponseBytes // a session keeps this one
@@ -119,6 +144,7 @@ func (l *lane) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchRe
 		l.ceiling = min(2*l.ceiling, maxResponseBytes)
 	}
 	if err != nil {
+		l.refused.Store(now.Sub(began) <= slowResponse) // else a new lane would lack the lower ceiling
 		return nil, err
 	}
 	if resp.ErrorCode != 0 { // a lost session may be the only sign that the broker has restarted
@@ -174,6 +200,30 @@ func (l *lane) Failed(err error) {
 		l.connection.link.logger.Warn("a mirror cannot fetch from a broker of its source", "address", l.key.address, "error", err.Error())
 	}
 	l.connection.watcher.lookSoon()
+	if l.key.number != sharedLane {
+		l.connection.link.wake() // which may retire the lane
+	}
+}
+
+// holdsBack reports whether a partition that has been behind since a time would gain by another
+// lane. One whose log ends in a gap would too: only a lane without records can prove that.
+func (l *lane) holdsBack(since time.Time) bool {
+	return l.failure.Load() == nil && (l.full.Load() || l.copiedAt.Load() > since.Add(starvedAfter).UnixNano())
+}
+
+// noteLoad takes in the size of the response that was handled.
+func (l *lane) noteLoad() {
+	now := time.Now()
+	l.carried.Add(int64(l.received))
+	hasRoom := l.connection.throttle.Delay(now) == 0
+	if hasRoom && l.received > 0 {
+		l.copiedAt.Store(now.UnixNano())
+	}
+	full := hasRoom && l.received >= l.limit/2 // a source may send only whole batches
+	if l.full.Store(full); full && l.key.number == sharedLane && now.Sub(l.wokeAt) >= dialInterval {
+		l.wokeAt = now
+		l.connection.link.wake()
+	}
 }
 
 // append appends batches of the response that is being handled, with a barrier if they need one.
@@ -204,6 +254,7 @@ func (l *lane) Handled(ctx context.Context, _ <-chan struct{}, revise func(topic
 		l.gaps.noteEmpty(ctx, revise)
 	}
 	l.group.Release()
+	l.noteLoad()
 	if l.unreplicated >= windowBytes {
 		l.awaitReplication(ctx)
 		clear(l.previous)

@@ -34,6 +34,8 @@ type link struct {
 	news     chan struct{} // of one slot
 	bytes    atomic.Int64  // of the batches that were copied
 	failures failures
+	// nextLane receives when another lane may be added; nil if none waits. Only run uses it.
+	nextLane <-chan time.Time
 
 	mu struct {
 		sync.Mutex
@@ -81,6 +83,8 @@ func (l *link) run() {
 		case <-l.news:
 			poll.Reset()
 		case <-again:
+		case <-l.nextLane:
+			l.nextLane = nil
 		case <-l.ctx.Done():
 			return
 		}
@@ -92,6 +96,9 @@ func (l *link) reconcile(img *metadata.Image) (poll bool) {
 	c := l.connect(img.Mirror(l.name))
 	partitions, total := l.updatePartitions(img)
 	c.shareThrottle(len(partitions), total)
+	if c.lanes.resize(partitions) && l.nextLane == nil {
+		l.nextLane = time.After(dialInterval)
+	}
 	var steps []protocol.MirrorStep
 	for _, p := range partitions {
 		step, waits := l.advance(c, p)
@@ -99,7 +106,7 @@ func (l *link) reconcile(img *metadata.Image) (poll bool) {
 			steps = append(steps, *step)
 		}
 	}
-	c.closeIdleLanes()
+	c.lanes.closeUnused()
 	for chunk := range slices.Chunk(steps, maxSteps) {
 		err := l.report(l.ctx, &protocol.ReportMirrorRequest{Steps: chunk})
 		if l.failures.note("the controller does not move partitions to their next phase", err); err != nil {

@@ -7,7 +7,8 @@
 //
 // Read link.go, which drives the partitions that a broker leads for one mirror, then copier.go and
 // lane.go for the records. source.go asks the source for all else, and the files follow_*.go copy
-// that. Package replica has the log's side, in its mirror.go.
+// that. Package replica has the log's side, in its mirror.go. lanes.go and pacer.go decide how
+// many connections the source gets, and when.
 //
 // What always holds:
 //
@@ -53,6 +54,8 @@ type Options struct {
 	// for it.
 	Barrier func(ctx context.Context) error
 	Logger  *slog.Logger
+
+	pacer *pacer // of Dial; New sets it
 }
 
 // A Service runs a broker's part of all mirrors. Without a mirror it has no goroutine. It is safe
@@ -70,6 +73,7 @@ type Service struct {
 
 // New returns a service that has no metadata yet. The caller must Close it.
 func New(o Options) *Service {
+	o.pacer = newPacer(o.Dial)
 	s := &Service{o: o}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.links = map[string]*link{}

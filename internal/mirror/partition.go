@@ -22,6 +22,9 @@ type partition struct {
 	copier atomic.Pointer[copier]       // nil if it has none; only the link's goroutine changes it
 	older  atomic.Pointer[olderRecords] // nil unless the source starts earlier; the watcher sets it
 	unsent atomic.Pointer[unsentRange]  // the latest, which may be outdated; its lane sets it
+	// copying, of one slot, is held while a copier reads or changes the log's end. A copier that was
+	// replaced may still be appending in another lane.
+	copying chan struct{}
 	// steppedIn is the leader epoch in which the controller has taken a step, goneSince when the
 	// source began to lack the partition, and phaseSince when this broker learned of its phase.
 	// Only the link's goroutine uses them.
@@ -47,7 +50,7 @@ type partition struct {
 }
 
 func newPartition(topic string, key topicpartition.ByID, logger *slog.Logger) *partition {
-	p := &partition{topic: topic, key: key, logger: logger, steppedIn: -1}
+	p := &partition{topic: topic, key: key, logger: logger, copying: make(chan struct{}, 1), steppedIn: -1}
 	p.mu.lag.sourceEnd, p.mu.batchEpoch = -1, -1
 	return p
 }
@@ -148,6 +151,17 @@ func (p *partition) sourceEnd() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.lag.sourceEnd
+}
+
+// behindSince returns when the source was seen to have records that the log still lacks. It is zero
+// if there are none, or if an error or a problem is the cause.
+func (p *partition) behindSince() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.lag.mark == 0 || p.mu.failure.err != nil || p.mu.problem != "" {
+		return time.Time{}
+	}
+	return p.mu.lag.markedAt
 }
 
 // A lagMeter knows the last time at which the source had no record that the log lacks now. A

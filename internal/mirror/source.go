@@ -46,14 +46,14 @@ func openSource(spec *protocol.MirrorSpec, o *Options) (*source, error) {
 	for _, s := range spec.SourceConfig {
 		properties[s.Key] = s.Value
 	}
-	seeds, options, err := clientconfig.Connect(spec.Source, properties, o.Dial)
+	seeds, options, err := clientconfig.Connect(spec.Source, properties, o.pacer.dial)
 	if err != nil {
 		return nil, err
 	}
 	s := &source{clusterID: spec.SourceClusterID}
 	s.options = append([]kgo.Opt{
 		kgo.ClientID("ottla-mirror-" + spec.Name), kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(responseTimeout),
-		kgo.RetryTimeout(requestTimeout), kgo.RequestRetries(2), kgo.BrokerMaxReadBytes(256 << 20),
+		kgo.RetryTimeout(requestTimeout), kgo.RequestRetries(2), kgo.BrokerMaxReadBytes(256 << 20), kgo.WithHooks(o.pacer),
 	}, options...)
 	if s.client, err = s.newClient(kgo.SeedBrokers(seeds...)); err != nil {
 		return nil, err

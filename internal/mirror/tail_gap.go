@@ -159,8 +159,10 @@ func (s *source) epochAt(ctx context.Context, tp topicpartition.ByName, p *sourc
 
 // skipTo has the log end at the source's high watermark, before which that has no more batches.
 func (c *copier) skipTo(end int64, epoch int32) fetcher.Next {
-	at, ok := c.Position()
-	if !ok {
+	c.p.copying <- struct{}{}
+	defer func() { <-c.p.copying }()
+	at, ok := c.positionLocked()
+	if !ok || c.p.copier.Load() != c {
 		return fetcher.Next{Stop: true}
 	}
 	if c.overlap != nil { // the log's last batch is within the gap
