@@ -244,6 +244,9 @@ func (a *app) reverseMirror(ctx context.Context, c *mirrors.Client, name string,
 	if plan.KeepsSettings {
 		a.note("topic settings do not follow on the way back, because mirror %s overrides the retention; the old source keeps its own", name)
 	}
+	if plan.KeepsACLs {
+		a.note("warning: ACLs that you delete here from now on stay at the old source; delete them there too, or first run there: ottla cluster upgrade")
+	}
 	if len(plan.Older) > 0 {
 		a.note("warning: the old source also deletes %s; to keep them, first leave settings out of: %s --follow", olderOffsets(plan.Older), quote.Command("ottla mirror update", "", name))
 	}
@@ -253,6 +256,12 @@ func (a *app) reverseMirror(ctx context.Context, c *mirrors.Client, name string,
 		fmt.Fprintln(w, headline)
 		if len(cuts) > 0 {
 			cutListing.table(w, cuts, false) // all of them: this is the only record of what is lost
+		}
+		if len(plan.DeletedACLs) > 0 {
+			fmt.Fprintf(w, "the old source loses %s that this cluster lacks:\n", humanize.Plural(len(plan.DeletedACLs), "ACL"))
+		}
+		for _, l := range plan.DeletedACLs {
+			fmt.Fprintln(w, " ", l)
 		}
 	}
 	if a.dryRun {

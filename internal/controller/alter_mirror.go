@@ -62,6 +62,8 @@ func (t *turn) changeMirror(req *protocol.AlterMirrorRequest) error {
 		return t.stopMirror(m, protocol.FailedOver)
 	case protocol.DeleteMirror:
 		return t.deleteMirror(m)
+	case protocol.AdoptMirrorACLs:
+		return t.adoptACLs(m, req.Truncate)
 	}
 	return refuse(kerr.InvalidRequest, "There is no operation %q on mirrors.", req.Op)
 }
@@ -102,6 +104,9 @@ func (t *turn) takeOver(topic *metadata.Topic, mirror, sourceID string, offsets 
 		if m.Cut, m.Begin = offsets(id); m.Cut < 0 {
 			return refuse(kerr.InvalidRequest, "Partition %d of %s cannot be truncated to offset %d.", id, topic.Name, m.Cut)
 		}
+		if !p.Mirrored.IsClaim() { // a claimed partition is empty
+			m.Reversals = p.Mirrored.WithReversal(metadata.Reversal{Mirror: mirror, Cut: m.Cut, Epoch: p.LeaderEpoch + 1, BeganMs: m.SinceMs})
+		}
 		// An epoch is skipped, so that the leader forgets how far its followers were.
 		t.beginPhase(topic, id, p.LeaderEpoch+2, m)
 	}
@@ -111,6 +116,9 @@ func (t *turn) takeOver(topic *metadata.Topic, mirror, sourceID string, offsets 
 // beginPhase gives a partition a later leader epoch, in which it has the state m.
 func (t *turn) beginPhase(topic *metadata.Topic, id, epoch int32, m metadata.Mirrored) {
 	m.Epoch = epoch
+	if m.Phase != protocol.PhaseTruncating {
+		m.EndReversal(t.now)
+	}
 	t.emit(topic.Partition(id).LeaderEpochRecord(topic.ID, id, epoch))
 	t.emit(metadata.MirroredRecord(topic.ID, id, &m))
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"reflect"
 	"strings"
 
 	"ottla/internal/base/persistent"
@@ -48,6 +49,8 @@ type Mirrored struct {
 	Cut int64 `json:"cut,omitempty"`
 	// Diverged says that the source's log has differed, and has not been found equal since.
 	Diverged bool `json:"diverged,omitempty"`
+	// Reversals are the latest that the partition has had, also by other mirrors; the oldest first.
+	Reversals []Reversal `json:"reversals,omitempty"`
 
 	// The rest is set when the partition has stopped. The mirrored records end before offset End,
 	// in LastEpoch. Abort markers follow, up to Reset, where the source's producers are forgotten.
@@ -76,7 +79,7 @@ func (m *Mirrored) Follows() bool {
 	return m.In(protocol.PhaseTruncating) || m.In(protocol.PhaseMirroring)
 }
 
-func (m *Mirrored) equal(o *Mirrored) bool { return m == o || m != nil && o != nil && *m == *o }
+func (m *Mirrored) equal(o *Mirrored) bool { return m == o || reflect.DeepEqual(m, o) }
 
 // Mirror returns the mirror of that name, or nil.
 func (img *Image) Mirror(name string) *Mirror {

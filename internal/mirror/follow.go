@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"hash/fnv"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -15,7 +14,7 @@ import (
 	"ottla/internal/broker/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/protocol/records"
+	"ottla/internal/protocol/mirrorscope"
 )
 
 // A follower copies all that is not records. One broker follows the topics and the ACLs. Each
@@ -130,28 +129,9 @@ func (s *Service) Sync(ctx context.Context, req *protocol.SyncMirrorRequest) (*p
 }
 
 // A selector says which topics of the source a mirror takes.
-type selector struct {
-	topics, exclude *regexp.Regexp // nil matches no topic
-	schemas         bool
-}
+type selector struct{ selects func(topic string) bool }
 
-// newSelector returns the selector of a mirror. A pattern that is invalid matches no topic.
-func newSelector(spec *protocol.MirrorSpec) selector {
-	whole := func(pattern string) *regexp.Regexp {
-		r, _ := regexp.Compile("^(?:" + pattern + ")$")
-		return r
-	}
-	return selector{whole(spec.Topics), whole(spec.Exclude), spec.Schemas}
-}
-
-// selects reports whether the mirror takes a topic. Names that begin with two underscores are
-// those of a cluster's own topics.
-func (s selector) selects(topic string) bool {
-	if topic == records.SchemasTopic {
-		return s.schemas
-	}
-	return !records.HasReservedName(topic) && s.topics != nil && s.topics.MatchString(topic) && (s.exclude == nil || !s.exclude.MatchString(topic))
-}
+func newSelector(spec *protocol.MirrorSpec) selector { return selector{mirrorscope.Topics(spec)} }
 
 // has reports whether a topic here is one of the mirror's.
 func (c *connection) has(topic *metadata.Topic) bool {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/mirrorscope"
 )
 
 // followACLs has the controller make the mirror's ACLs those of the source: the ones that apply to
@@ -41,10 +41,10 @@ func (f *follower) followACLs(ctx context.Context, found *survey) error {
 			topics = append(topics, name)
 		}
 	}
-	slices.Sort(topics)
+	scope := mirrorscope.NewACLs(&f.mirror.MirrorSpec, topics)
 	var wanted []protocol.SourceACL
 	for _, r := range resp.Resources {
-		if !f.concerns(&r, topics) {
+		if !scope.Covers(r.ResourceType, r.ResourcePatternType, r.ResourceName) {
 			continue
 		}
 		for _, a := range r.ACLs {
@@ -62,18 +62,4 @@ func (f *follower) followACLs(ctx context.Context, found *survey) error {
 	}
 	f.reportedACLs, f.ownACLs = wanted, img.Permissions()
 	return nil
-}
-
-// concerns reports whether the ACLs on a resource follow. topics are those that the mirror has
-// or is to have, sorted.
-func (f *follower) concerns(r *kmsg.DescribeACLsResponseResource, topics []string) bool {
-	if r.ResourceType != kmsg.ACLResourceTypeTopic {
-		return r.ResourceType == kmsg.ACLResourceTypeGroup || r.ResourceType == kmsg.ACLResourceTypeTransactionalId
-	}
-	i, found := slices.BinarySearch(topics, r.ResourceName)
-	if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
-		return i < len(topics) && strings.HasPrefix(topics[i], r.ResourceName)
-	}
-	// A denial is to be there before its topic is.
-	return found || r.ResourceName == "*" || f.selector.selects(r.ResourceName)
 }

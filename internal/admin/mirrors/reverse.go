@@ -30,7 +30,11 @@ type Reversal struct {
 	Begun bool `json:"already_begun" doc:"an earlier reverse had created the mirror at the old source"`
 	// KeepsSettings says that settings have followed so far, and do not on the way back.
 	KeepsSettings bool `json:"keeps_settings" doc:"the old source keeps its topic settings and log start offsets, because this mirror has a retention of its own"`
+	// DeletedACLs and KeepsACLs are set only if ACLs follow.
+	DeletedACLs []admin.ACL `json:"deleted_acls" doc:"ACLs that the old source deletes, because this cluster lacks them"`
+	KeepsACLs   bool        `json:"keeps_acls" doc:"the old source keeps the ACLs that are deleted here later, because its ottla.version is below 2"`
 
+	adopt  *protocol.AlterMirrorRequest // nil if no ACLs are adopted
 	old    *Client
 	create protocol.AlterMirrorRequest
 }
@@ -47,7 +51,7 @@ type Cut struct {
 // the bootstrap servers and the client properties by which its brokers reach this cluster. The
 // error is a [*RefusedError] if a topic cannot follow.
 func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, source string, config []protocol.Setting) (Reversal, error) {
-	plan, what := Reversal{Mirror: name, Cuts: []Cut{}, Older: []Range{}, old: old}, "reverse mirror "+name
+	plan, what := Reversal{Mirror: name, Cuts: []Cut{}, Older: []Range{}, DeletedACLs: []admin.ACL{}, old: old}, "reverse mirror "+name
 	m, err := c.Describe(ctx, name)
 	if err != nil {
 		return plan, err
@@ -62,9 +66,10 @@ func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, sou
 	if r.oldID != m.SourceClusterID {
 		return plan, &RefusedError{what, []string{fmt.Sprintf("its source was cluster %s at %s, and the given one is %s", m.SourceClusterID, m.Source, r.oldID)}}
 	}
+	spec := m.Spec
 	switch existing, err := old.Describe(ctx, name); {
 	case err == nil && existing.SourceClusterID == r.ownID && !existing.State.IsStopped():
-		plan.Begun = true
+		plan.Begun, spec.ACLs = true, spec.ACLs && existing.Spec.ACLs
 	case err == nil:
 		return plan, &RefusedError{what, []string{"the old source has another mirror of that name: delete it there"}}
 	case !IsNotFound(err):
@@ -76,10 +81,14 @@ func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, sou
 	if len(r.obstacles) > 0 {
 		return plan, &RefusedError{what, r.obstacles}
 	}
+	if spec.ACLs {
+		if err := r.planACLs(ctx, &plan, &spec); err != nil {
+			return plan, err
+		}
+	}
 	if _, err := old.listGroups(ctx); err != nil || plan.Begun {
 		return plan, err
 	}
-	spec := m.Spec
 	spec.Source, spec.SourceConfig, spec.TopicConfig, spec.ReplicationFactor = source, config, nil, 0
 	if plan.KeepsSettings = spec.Settings && hasOwnRetention(&m.Spec); plan.KeepsSettings {
 		spec.Settings = false
@@ -110,7 +119,8 @@ func hasOwnRetention(spec *protocol.MirrorSpec) bool {
 }
 
 // Reverse moves the offsets of the old source's groups back to its cuts. It then creates the mirror
-// there, which truncates the topics, and deletes the mirror here. It does not wait for the copying.
+// there, which truncates the topics and adopts the ACLs, and deletes the mirror here.
+// It does not wait for the copying.
 func (c *Client) Reverse(ctx context.Context, plan Reversal) error {
 	old := plan.old
 	if !plan.Begun {
@@ -128,6 +138,9 @@ func (c *Client) Reverse(ctx context.Context, plan Reversal) error {
 		}
 	}
 	if err := old.rewindGroups(ctx, plan.Cuts); err != nil { // they may have committed meanwhile
+		return fmt.Errorf("the old source follows now, but %w; run the command again", err)
+	}
+	if err := old.reverseACLs(ctx, plan); err != nil {
 		return fmt.Errorf("the old source follows now, but %w; run the command again", err)
 	}
 	return c.Delete(ctx, plan.Mirror)

@@ -34,7 +34,7 @@ func (r *Reporter) WatchDisks(ctx context.Context) error {
 		watching.Go(func() {
 			for next := time.Second; sleep.For(ctx, next) == nil; next = lookInterval { // soon after the start there is more to find
 				s.look(d)
-				s.truncations.Store(new(truncations(d, r.view.Image(), r.view.NodeID)))
+				s.truncations.Store(new(truncations(d, r.view.Image, r.view.NodeID)))
 				r.Problems()
 			}
 		})
@@ -67,14 +67,19 @@ func (s *dirState) look(d *storage.Dir) {
 }
 
 // truncations returns the truncations below the high watermark in a log directory of a broker. It
-// may wait for the disk. img is to be read before the call: a replica that is in sync by then has
-// fetched all that it will get again.
-func truncations(d *storage.Dir, img *metadata.Image, broker int32) (found []health.Truncation) {
+// may wait for the disk.
+func truncations(d *storage.Dir, image func() *metadata.Image, broker int32) (found []health.Truncation) {
+	before := image() // a replica that is in sync by now has fetched all that it will get again
 	for _, q := range d.Truncations() {
-		p := img.PartitionByName(q.Partition.Topic, q.Partition.Partition)
+		p := before.PartitionByName(q.Partition.Topic, q.Partition.Partition)
 		inSync := p != nil && slices.Contains(p.ISR, broker)
+		var mirrored *metadata.Mirrored // a reversal may have begun meanwhile
+		if p := image().PartitionByName(q.Partition.Topic, q.Partition.Partition); p != nil {
+			mirrored = p.Mirrored
+		}
 		for _, t := range q.Truncations {
-			found = append(found, health.Truncation{Path: q.Path, From: t.From, To: t.To, Kept: len(q.Files) > 0, Lost: inSync})
+			found = append(found, health.Truncation{Path: q.Path, From: t.From, To: t.To, Kept: len(q.Files) > 0, Lost: inSync,
+				Mirror: mirrored.ReversedBy(t.To, t.Epoch, t.At)})
 		}
 	}
 	return found

@@ -64,7 +64,8 @@ const (
 	MirrorBlocked    Kind = "mirror_blocked" // by an error that may pass
 	MirrorLag        Kind = "mirror_lag"
 	MirrorLateWrites Kind = "mirror_late_writes"
-	TablePaused      Kind = "table_paused" // by its writer
+	MirrorReversed   Kind = "mirror_reversed" // a notice of records that were truncated on purpose
+	TablePaused      Kind = "table_paused"    // by its writer
 	TableLag         Kind = "table_lag"
 
 	OutsideFaultModel Kind = "outside_fault_model" // advice about the settings of topics
@@ -77,7 +78,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -362,9 +363,7 @@ func (d *Dir) problems(node int32) (out []Problem) {
 	if p, ok := d.saturation(where); ok {
 		out = append(out, p)
 	}
-	if p, ok := d.truncated(where); ok {
-		out = append(out, p)
-	}
+	out = append(out, d.truncated(where)...)
 	if n := len(d.SetAside); n > 0 {
 		out = append(out, Problem{Kind: SetAside, Severity: Warning, What: fmt.Sprintf("%s holds %s marked as stray", where, humanize.Plural(n, "partition")),
 			Means: fmt.Sprintf("The cluster does not place %s there. `ottla log adopt` brings a partition back, `ottla log discard` removes them.", list(d.SetAside, n))})

@@ -2,7 +2,9 @@ package health
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 
 	"ottla/internal/base/quote"
 )
@@ -16,17 +18,27 @@ type Truncation struct {
 	// Lost: the replica is in sync without the records, so its leader lacks them too. Otherwise it
 	// may still fetch them again.
 	Lost bool
+	// Mirror is the mirror for whose reversal an administrator has confirmed the truncation, or "".
+	Mirror string
 }
 
-// truncated returns the problem that the directory has with its truncations, if it has one.
-func (d *Dir) truncated(where string) (p Problem, ok bool) {
-	if len(d.Truncations) == 0 {
-		return p, false
+// truncated returns the problems that the directory has with its truncations, one for each cause.
+func (d *Dir) truncated(where string) (problems []Problem) {
+	byMirror := map[string][]Truncation{}
+	for _, t := range d.Truncations {
+		byMirror[t.Mirror] = append(byMirror[t.Mirror], t)
 	}
-	p = Problem{Kind: Truncated, Severity: Warning, What: where + " has truncated committed records"}
+	for _, mirror := range slices.Sorted(maps.Keys(byMirror)) {
+		problems = append(problems, d.truncationProblem(where, mirror, byMirror[mirror]))
+	}
+	return problems
+}
+
+func (d *Dir) truncationProblem(where, mirror string, truncations []Truncation) Problem {
+	p := Problem{Kind: Truncated, Severity: Warning, What: where + " has truncated committed records"}
 	var ranges []string
 	example := ""
-	for _, t := range d.Truncations {
+	for _, t := range truncations {
 		ranges = append(ranges, fmt.Sprintf("%s (offsets %d to %d)", filepath.Base(t.Path), t.From, t.To-1))
 		if t.Lost {
 			p.Severity = Critical
@@ -36,9 +48,13 @@ func (d *Dir) truncated(where string) (p Problem, ok bool) {
 		}
 	}
 	p.Means = fmt.Sprintf("Records below the high watermark were removed from %s. ", list(ranges, len(ranges)))
-	if p.Severity == Critical {
+	switch {
+	case mirror != "":
+		p = Problem{Kind: MirrorReversed, Severity: Warning, What: where + " was truncated for the reversal of mirror " + mirror,
+			Means: fmt.Sprintf("Nothing needs repair: `ottla mirror reverse` has removed records from %s, as was confirmed. ", list(ranges, len(ranges)))}
+	case p.Severity == Critical:
 		p.Means += "The leader lacks records among them, so acknowledged records may be lost. "
-	} else {
+	default:
 		p.Means += "This ends by itself if the leader sends the same records again. "
 	}
 	if example == "" {
@@ -48,5 +64,5 @@ func (d *Dir) truncated(where string) (p Problem, ok bool) {
 			filepath.Join(quote.Words(example), "*.quarantine"))
 	}
 	p.Means += fmt.Sprintf("`ottla log quarantine discard %s` deletes the quarantined files and clears this problem.", quote.Words(d.Path))
-	return p, true
+	return p
 }
