@@ -62,7 +62,7 @@ const (
 	minResponseBytes, maxResponseBytes = 1 << 20, 16 << 20
 	// allResponsesBytes is shared by the lanes of a mirror, down to minResponseBytes for each.
 	allResponsesBytes = 128 << 20
-	// sharedResponseBytes is the limit on a shared lane. It is small, so that lag shows within a few
+	// sharedResponseBytes is the limit on a shared lane. It is small, so that lag shows in a few
 	// round trips, and little is fetched twice when partitions move to other lanes.
 	sharedResponseBytes = 256 << 10
 	// smallestResponse is the limit under a throttle, or on a link that takes longer than

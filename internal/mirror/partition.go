@@ -22,8 +22,8 @@ type partition struct {
 	copier atomic.Pointer[copier]       // nil if it has none; only the link's goroutine changes it
 	older  atomic.Pointer[olderRecords] // nil unless the source starts earlier; the watcher sets it
 	unsent atomic.Pointer[unsentRange]  // the latest, which may be outdated; its lane sets it
-	// copying, of one slot, is held while a copier reads or changes the log's end. A copier that was
-	// replaced may still be appending in another lane.
+	// copying, of one slot, is held while a copier reads or changes the log's end. A copier that
+	// was replaced may still be appending in another lane.
 	copying chan struct{}
 	// steppedIn is the leader epoch in which the controller has taken a step, goneSince when the
 	// source began to lack the partition, and phaseSince when this broker learned of its phase.

@@ -85,8 +85,8 @@ const (
 	PromoteMirror  MirrorOp = "promote" // the caller has checked that nothing is left to copy
 	FailOverMirror MirrorOp = "failover"
 	DeleteMirror   MirrorOp = "delete"
-	// AdoptMirrorACLs makes the ACLs in a mirror's scope its own, as if it had copied them. It takes
-	// the names of the mirror's topics from Truncate. It needs [OttlaVersion2].
+	// AdoptMirrorACLs makes the ACLs in a mirror's scope its own, as if it had copied them. It
+	// takes the names of the mirror's topics from Truncate. It needs [OttlaVersion2].
 	AdoptMirrorACLs MirrorOp = "adopt-acls"
 )
 
