@@ -41,7 +41,7 @@ const usualChance = 60
 
 func drawPlan(seed uint64) plan {
 	d := &draw{Rand: rand.New(rand.NewPCG(seed, 0))}
-	if d.chance(disksChance) && !*mirrorFlag && !*registryFlag || *disksFlag {
+	if d.chance(disksChance) && !*mirrorFlag && !*registryFlag && !*tablesFlag || *disksFlag {
 		d.drawDiskPlan()
 		d.sort()
 		return d.plan
@@ -61,11 +61,14 @@ func drawPlan(seed uint64) plan {
 	if d.chance(25) {
 		d.drawPowerFailure()
 	}
-	if d.chance(mirrorChance) || *mirrorFlag {
+	if d.chance(mirrorChance) && !*tablesFlag || *mirrorFlag {
 		d.drawMirror()
 	}
 	d.drawPadding()
 	d.drawRunaway()
+	if !d.hasAny("mirror") && (seed >= firstTablesSeed && d.chance(tablesChance) || *tablesFlag) {
+		d.drawTables()
+	}
 	d.sort()
 	return d.plan
 }

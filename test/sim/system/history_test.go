@@ -27,6 +27,9 @@ type history struct {
 	latest     map[partitionID]partitionState // with the highest leader epoch seen
 	leaders    map[leadership]int32
 
+	tables       []*tableHistory
+	pausedTables []string // the names that a pause was sent for
+
 	// lastVolatileLoss is the last power loss of a cluster with ottla.acks.durable=false, which may
 	// take back what consumers have read. Only scripts have such a cluster.
 	lastVolatileLoss time.Time

@@ -63,6 +63,7 @@ type machineFaults struct {
 	capacity     uint64        // of the disk in bytes; 0 is unbounded
 	lastFull     time.Time     // when the capacity was last lifted
 	store        [storeFaults]int
+	catalog      [catalogFaults]int
 	tripwire     *tripwire
 }
 
@@ -160,7 +161,7 @@ func (m *machine) optionsLocked(p *process) ottlanode.Options {
 		registerer = p.metrics
 	}
 	return ottlanode.Options{
-		Registerer: registerer, Preempt: m.preempt,
+		Registerer: registerer, Preempt: m.preempt, Tables: m.tableEngine(p),
 		Config: settings, FS: watchedDisk{disk, m}, FormatNew: m.newDisks, Store: newMountedStore(m, p), Logger: m.logger(p),
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
 			m.mu.Lock()

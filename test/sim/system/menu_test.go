@@ -34,6 +34,8 @@ const (
 	restOp
 	// A mirror operation is in no swarm: drawMirror gives it its place in the life of a mirror.
 	mirrorOp
+	// A table operation is in no swarm either: see drawTables.
+	tableOp
 )
 
 // menu is everything that a plan can do. A new feature adds its operations here.
@@ -123,6 +125,10 @@ var menu = []operation{
 	{"mirror-expect", mirrorOp, 0, "topic problem for", nil, expectProblem},
 	{"mirror-commit-beside", mirrorOp, 0, "topic for", nil, commitBesideMirror},
 	{"mirror-expect-groups", mirrorOp, 0, "topic", nil, expectGroups},
+
+	{"table", tableOp, 1, "topic mode for every expect", drawTable, runTable},
+	{"table-pause", tableOp, 1, "topic mode for", drawTablePause, pauseTable},
+	{"catalog", tableOp, 1, "node is for", drawCatalogFault, breakCatalog},
 
 	{"stop", faultOp, 5, "node for stagger", drawOutage, stop},
 	{"kill", faultOp, 6, "node for stagger ops", drawCrash, kill},

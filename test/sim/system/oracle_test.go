@@ -62,6 +62,11 @@ func (h *history) judge() *violation {
 			return v
 		}
 	}
+	for _, t := range h.tables {
+		if v := t.judge(); v != nil {
+			return v
+		}
+	}
 	return nil
 }
 
