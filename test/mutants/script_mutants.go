@@ -477,4 +477,23 @@ var scriptMutants = []mutant{
 		new:    "range known.Reported(start)[:0] {",
 		script: "lone-replica-is-corrupt.txt",
 	},
+	{
+		name: "a table's offsets go back after a lost response", file: "internal/table/writer/turn.go",
+		old: "return t.addSnapshot(ctx, c)",
+		new: "before := t.stored().Current\n\tif err = t.addSnapshot(ctx, c); errors.Is(err, catalog.ErrUnknownOutcome) && t.load(ctx) == nil {\n" +
+			"\t\terr = t.addSnapshot(ctx, format.Change{Progress: before})\n\t}\n\treturn err",
+		script: "table-lost-responses.txt",
+	},
+	{
+		name: "a table passes deleted records without a pause", file: "internal/table/state/turn.go",
+		old:    "!t.accepts(protocol.TableGap) {",
+		new:    "!t.accepts(protocol.TableGap) && false {",
+		script: "table-trimmed-while-paused.txt",
+	},
+	{
+		name: "a table gets aborted records", file: "internal/table/writer/feeder.go",
+		old:    "|| !a.open[h.ProducerID], nil",
+		new:    "|| !a.open[h.ProducerID] || true, nil",
+		script: "table-lost-responses.txt",
+	},
 }
