@@ -86,7 +86,7 @@ func (b Builtin) install(ctx context.Context, old string, version int64, m *form
 	if len(data) > format.MaxFileBytes {
 		return fmt.Errorf("%w: the table metadata would have more than %d MiB", ErrRefused, format.MaxFileBytes>>20)
 	}
-	m.File = b.Dir.NewLocation(fmt.Sprintf("metadata/%05d-", version), publishedSuffix)
+	m.File = b.Dir.NewCheckedLocation(fmt.Sprintf("metadata/%05d-", version), publishedSuffix, data)
 	if err := b.Dir.Put(ctx, staged(m.File), data); err != nil {
 		return fmt.Errorf("write %q: %w", staged(m.File), err)
 	}

@@ -117,6 +117,10 @@ func TestDamagedMetadataFile(t *testing.T) {
 	equal(t, must(b.Load(ctx)).File, m.File)
 	equal(t, stored(ctx, b), []string{"", "1"})
 
+	flipped := strings.ReplaceAll(string(must(format.ReadFile(ctx, b.Dir, m.File))), `"1"`, `"3"`)
+	wantError(t, b.Dir.Put(ctx, m.File, []byte(flipped)), nil)
+	equal(t, must(b.Load(ctx)).Progress().Current, "1")
+
 	wantError(t, errors.Join(b.Dir.Delete(ctx, m.File), b.Dir.Delete(ctx, staged(m.File))), nil)
 	_, err := b.Load(ctx)
 	wantError(t, err, fs.ErrNotExist)

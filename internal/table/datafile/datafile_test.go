@@ -287,20 +287,18 @@ func TestReadWithNewerSchema(t *testing.T) {
 }
 
 // A rewrite deletes its source, so a damaged file must never look like a shorter or different one.
-// Only the footer has no checksum.
 func TestCorruptFile(t *testing.T) {
 	dir, schema := memoryDir(), structOf(field(1, typed.Long), field(2, typed.List, field(3, typed.String)))
 	f := write(t, dir, schema, Options{}, items(typed.IntValue(7), items(text("a"), text("b"))), items(), items(typed.IntValue(8)))[0]
 	want, err := read(t, dir, f, schema)
 	check(t, err)
 	data := contents(t, dir, f)
-	footer := bytes.Index(data, []byte("table"))
 	for i := range data {
 		damaged := slices.Clone(data)
 		damaged[i] ^= 2
 		check(t, dir.Put(t.Context(), f.Location, damaged))
 		got, err := read(t, dir, f, schema)
-		if !errors.Is(err, ErrUnreadable) && (err != nil || len(got) != len(want) || i < footer && !slices.Equal(got, want)) {
+		if !errors.Is(err, ErrUnreadable) && (err != nil || !slices.Equal(got, want)) {
 			t.Errorf("byte %d: %q, %v", i, got, err)
 		}
 	}

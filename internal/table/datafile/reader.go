@@ -52,9 +52,16 @@ func Open(ctx context.Context, dir Dir, f File, schema typed.Type) (_ *Reader, e
 		}
 		source = bytes.NewReader(whole)
 	}
+	footer, err := readFooter(source, f.Bytes)
+	if err == nil {
+		err = Verify(f.Location, footer.data)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("footer: %w", err)
+	}
 	// parquet-go keeps a pool for each size of buffer, so use only powers of two.
 	bufferBytes := max(readAheadBytes>>bits.Len(uint(countColumns(schema))), smallPageBytes)
-	file, err := parquet.OpenFile(source, f.Bytes, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
+	file, err := parquet.OpenFile(footer, f.Bytes, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
 		parquet.SkipBloomFilters(true), parquet.ReadBufferSize(bufferBytes), parquet.FileCompressionCodecs(&zstdCodec{}))
 	if err != nil {
 		return nil, fmt.Errorf("footer: %w", err)

@@ -146,7 +146,11 @@ func (w *Writer) store(ctx context.Context, f *openFile) error {
 	if err != nil {
 		return fmt.Errorf("encode a data file: %w", err)
 	}
-	file.Location, file.Day = w.dir.NewLocation("data/", ".parquet"), f.day
+	footer, err := readFooter(&f.encoder.out, file.Bytes)
+	if err != nil {
+		return fmt.Errorf("encode a data file's footer: %w", err)
+	}
+	file.Location, file.Day = w.dir.NewCheckedLocation("data/", ".parquet", footer.data), f.day
 	name, err := w.dir.Name(file.Location)
 	if err != nil {
 		return err

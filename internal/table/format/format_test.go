@@ -249,6 +249,7 @@ func TestRemovalIsChecked(t *testing.T) {
 	deletes := iceberg.NewManifestFile(2, "s3://b/t/metadata/deletes.avro", 1, 0, s.ID).Content(iceberg.ManifestContentDeletes).AddedFiles(1).Build()
 	var list strings.Builder
 	wantError(t, iceberg.WriteManifestList(2, &list, s.ID, nil, &s.SequenceNumber, 0, append(must(readList(f.ctx, f.dir, s)), deletes)), nil)
+	s.ManifestList = "s3://b/t/metadata/spark.avro"
 	wantError(t, f.dir.Put(f.ctx, s.ManifestList, []byte(list.String())), nil)
 	for range mergeFanIn + 1 { // appends and merges keep the delete files
 		f.commit(Change{Added: f.newFiles(1)})
@@ -263,8 +264,16 @@ func TestRemovalIsChecked(t *testing.T) {
 func TestTruncationIsNoticed(t *testing.T) {
 	f := newFixture(t)
 	f.commit(Change{Added: f.newFiles(1)})
-	manifest := must(readList(f.ctx, f.dir, f.Current()))[0].FilePath()
-	for _, location := range []string{f.Current().ManifestList, manifest} {
+	const manifest = "s3://b/t/metadata/spark-m0.avro" // other engines' names have no checksum
+	s := f.Current()
+	own := must(readList(f.ctx, f.dir, s))[0]
+	wantError(t, f.dir.Put(f.ctx, manifest, must(ReadFile(f.ctx, f.dir, own.FilePath()))), nil)
+	renamed := iceberg.NewManifestFile(2, manifest, own.Length(), 0, s.ID).AddedFiles(1).Build()
+	var list strings.Builder
+	wantError(t, iceberg.WriteManifestList(2, &list, s.ID, nil, &s.SequenceNumber, 0, []iceberg.ManifestFile{renamed}), nil)
+	s.ManifestList = "s3://b/t/metadata/spark.avro"
+	wantError(t, f.dir.Put(f.ctx, s.ManifestList, []byte(list.String())), nil)
+	for _, location := range []string{s.ManifestList, manifest} {
 		data := must(ReadFile(f.ctx, f.dir, location))
 		const syncBytes = 16
 		header := strings.Index(string(data), string(data[len(data)-syncBytes:])) + syncBytes
@@ -277,6 +286,18 @@ func TestTruncationIsNoticed(t *testing.T) {
 	}
 	f.Current().Summary = nil
 	equal(t, len(must(f.files())), 1)
+}
+
+func TestFlippedBitIsNoticed(t *testing.T) {
+	f := newFixture(t)
+	f.commit(Change{Added: f.newFiles(1)})
+	for _, location := range []string{must(readList(f.ctx, f.dir, f.Current()))[0].FilePath(), f.Current().ManifestList} {
+		data := must(ReadFile(f.ctx, f.dir, location))
+		data[len(data)-30] ^= 1
+		wantError(t, f.dir.Put(f.ctx, location, data), nil)
+		_, err := ReadFile(f.ctx, f.dir, location)
+		wantError(t, err, ErrCorrupt)
+	}
 }
 
 func TestHorizon(t *testing.T) {

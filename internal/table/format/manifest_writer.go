@@ -187,7 +187,7 @@ func (w manifestWriter) write(ctx context.Context, fill func(*iceberg.ManifestWr
 	if err := out.Close(); err != nil {
 		return nil, fmt.Errorf("encode a manifest: %w", err)
 	}
-	location := w.dir.NewLocation("metadata/", "-m0.avro")
+	location := w.dir.NewCheckedLocation("metadata/", "-m0.avro", b.Bytes())
 	if err := w.dir.Put(ctx, location, b.Bytes()); err != nil {
 		return nil, fmt.Errorf("write %q: %w", location, err)
 	}

@@ -112,7 +112,6 @@ func writeSnapshot(ctx context.Context, dir datafile.Dir, base *Metadata, c Chan
 		ID:             w.snapshotID,
 		SequenceNumber: base.LastSequenceNumber + 1,
 		TimestampMs:    max(time.Now().UnixMilli(), base.LastUpdatedMs),
-		ManifestList:   dir.NewLocation("metadata/snap-", ".avro"),
 		Summary:        summarize(parent, c, list),
 		SchemaID:       new(schema.ID),
 	}
@@ -123,6 +122,7 @@ func writeSnapshot(ctx context.Context, dir datafile.Dir, base *Metadata, c Chan
 	if err := iceberg.WriteManifestList(formatVersion, &b, s.ID, s.ParentID, &s.SequenceNumber, 0, list); err != nil {
 		return nil, fmt.Errorf("encode a manifest list: %w", err)
 	}
+	s.ManifestList = dir.NewCheckedLocation("metadata/snap-", ".avro", b.Bytes())
 	if err := dir.Put(ctx, s.ManifestList, b.Bytes()); err != nil {
 		return nil, fmt.Errorf("write %q: %w", s.ManifestList, err)
 	}

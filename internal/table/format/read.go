@@ -19,7 +19,7 @@ const MaxFileBytes = 64 << 20
 
 // ReadFile returns the contents of a file whose size is unknown. A store reports the end of such a
 // file and a download that was cut off alike, so the caller must check that they are complete. For
-// a missing file the error wraps io/fs.ErrNotExist.
+// a missing file the error wraps io/fs.ErrNotExist, and for a wrong checksum [ErrCorrupt].
 func ReadFile(ctx context.Context, dir datafile.Dir, location string) ([]byte, error) {
 	name, err := dir.Name(location)
 	if err != nil {
@@ -36,6 +36,9 @@ func ReadFile(ctx context.Context, dir datafile.Dir, location string) ([]byte, e
 	}
 	if len(data) > MaxFileBytes {
 		return nil, fmt.Errorf("%w: %q has more than %d MiB: expire snapshots and rewrite manifests", ErrUnsupported, location, MaxFileBytes>>20)
+	}
+	if err := datafile.Verify(location, data); err != nil {
+		return nil, corrupt(location, err)
 	}
 	return data, nil
 }

@@ -33,8 +33,8 @@ type Swept struct {
 //   - no snapshot of m references it, nor does the metadata log.
 //
 // It deletes nothing unless it has read every manifest, and found every referenced file in the
-// store. Manifests have no checksum, so a missing file may be a corrupt reference to one that looks
-// like an orphan.
+// store. Other engines' manifests have no checksum, so a missing file may be a corrupt reference to
+// one that looks like an orphan.
 //
 // It lists the whole table, and keeps a hash of each referenced name in memory.
 func Sweep(ctx context.Context, dir datafile.Dir, m *format.Metadata, grace time.Duration) (Swept, error) {
