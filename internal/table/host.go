@@ -63,7 +63,7 @@ type Fetched struct {
 	End int64
 	// Purged is the offset below which compaction may have removed tombstones or transaction
 	// markers from that replica, as of after the read. It is 0 for an append table, and if it is
-	// not known.
+	// not known. It leaves out compaction in tiered storage.
 	Purged int64
 }
 

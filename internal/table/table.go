@@ -31,8 +31,8 @@ type Assignment struct {
 	*Definition
 	// Partitions is 0 if the topic was deleted, also if another has its name now.
 	Partitions int32
-	// Compacted says that cleanup.policy includes compact. DeleteRetention is delete.retention.ms.
-	Compacted       bool
+	// Tiered is remote.storage.enable, and DeleteRetention is delete.retention.ms.
+	Tiered          bool
 	DeleteRetention time.Duration
 }
 

@@ -19,6 +19,9 @@ type progress struct {
 	Commit int64 `json:"commit"`
 	// BeganMs is when the first turn began, since 1970.
 	BeganMs int64 `json:"beganMs"`
+	// CompleteMs is the last time whose records the table has all, since 1970. It advances only for
+	// a current-state table of a tiered topic.
+	CompleteMs int64 `json:"completeMs,omitempty"`
 	// Offsets has the next offset of each partition, and Epochs the leader epoch before it.
 	Offsets []int64 `json:"offsets"`
 	Epochs  []int32 `json:"epochs"`

@@ -29,6 +29,8 @@ var ErrTruncated = errors.New("the log was truncated while it was read")
 type Turn struct {
 	table    table.Assignment
 	evidence string
+	bounds   []table.Bounds
+	began    time.Time
 	next     progress
 	first    bool           // the table has no progress yet
 	read     map[int32]bool // the partitions that Advance has moved
@@ -38,13 +40,13 @@ type Turn struct {
 	truncated bool
 }
 
-// Begin starts a turn. bounds has an element for each partition of the topic. The error is an
-// *Incident, or that of a partition whose log start offset a new table needs.
+// Begin starts a turn. bounds has an element for each partition of the topic, and was requested at
+// now. The error is an *Incident, or that of a partition whose log start offset a new table needs.
 func Begin(clusterID string, a table.Assignment, s Stored, bounds []table.Bounds, now time.Time) (*Turn, error) {
 	if s.Exists && s.Owner != Owner(clusterID, a.Definition) {
 		return nil, Incidentf(protocol.TableForeign, "the catalog has another table named %s.%s", a.Placement.Namespace, a.Spec.Name)
 	}
-	t := &Turn{table: a, evidence: s.evidence(), read: map[int32]bool{}, unchecked: map[int32]bool{}}
+	t := &Turn{table: a, evidence: s.evidence(), bounds: bounds, began: now, read: map[int32]bool{}, unchecked: map[int32]bool{}}
 	if err := t.restore(s); err != nil {
 		return nil, err
 	}
@@ -163,6 +165,22 @@ func (t *Turn) Fetched(p int32, purged int64, now time.Time) error {
 	return nil
 }
 
+// Compacted reports that a fetch at the position lacks some offsets, before its records are used.
+//
+// Tiered storage does not record which tombstones it has removed. But each stays for
+// delete.retention.ms, so a table that had all records within that time has missed none.
+func (t *Turn) Compacted(p int32, now time.Time) error {
+	offset, complete := t.next.Offsets[p], time.UnixMilli(max(t.next.BeganMs, t.next.CompleteMs))
+	if !t.keyed() || !t.table.Tiered || offset == 0 || t.untouched(p) || now.Sub(complete) < t.table.DeleteRetention {
+		return nil
+	}
+	if !t.accepts(protocol.TableMissedTombstones) {
+		return Incidentf(protocol.TableMissedTombstones, "compaction may have removed tombstones from offset %d of partition %d on before the table had them", offset, p)
+	}
+	t.next.CompleteMs = now.UnixMilli()
+	return nil
+}
+
 // Advance reports that the turn has the rows of all committed records below next. epoch is that of
 // the batch with offset next-1. Offsets without such a record need no report of their own.
 func (t *Turn) Advance(p int32, next int64, epoch int32) {
@@ -197,5 +215,9 @@ func (t *Turn) Changes() []byte { return t.next.Changes }
 func (t *Turn) Progress(changes []byte) string {
 	p := t.next
 	p.Changes = changes
+	reached := func(offset int64, b table.Bounds) bool { return b.Err == nil && offset >= b.End }
+	if t.keyed() && t.table.Tiered && slices.EqualFunc(p.Offsets, t.bounds, reached) {
+		p.CompleteMs = t.began.UnixMilli()
+	}
 	return p.encode()
 }

@@ -46,7 +46,7 @@ func (e *engine) Assign(all []table.Assignment) {
 		switch old := e.mu.tables[a.ID]; {
 		case old == nil:
 			tables[a.ID] = &assigned{a, newStatus()}
-		case old.Version == a.Version && old.Partitions == a.Partitions && old.Compacted == a.Compacted && old.DeleteRetention == a.DeleteRetention:
+		case old.Version == a.Version && old.Partitions == a.Partitions && old.Tiered == a.Tiered && old.DeleteRetention == a.DeleteRetention:
 			tables[a.ID] = old // Only the pointer may differ, and each turn loads that.
 		default:
 			tables[a.ID] = &assigned{a, old.status}

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/table"
 	"ottla/internal/table/state"
 )
@@ -167,6 +168,11 @@ func (r *reader) fetch(ctx context.Context, p int32, maxBytes int) (fetched tabl
 		r.pacer.request(ctx, func(ctx context.Context) {
 			fetched, err = r.host.Log.Fetch(ctx, r.table.Definition, from, r.buf[:0:maxBytes])
 		})
+		if err == nil && lacksOffsets(fetched.Batches, from.Offset) {
+			if err := r.machine.Compacted(p, time.Now()); err != nil {
+				return fetched, err
+			}
+		}
 		if err == nil {
 			return fetched, r.machine.Fetched(p, fetched.Purged, time.Now())
 		}
@@ -178,6 +184,17 @@ func (r *reader) fetch(ctx context.Context, p int32, maxBytes int) (fetched tabl
 		}
 	}
 	return fetched, ctx.Err()
+}
+
+// lacksOffsets reports whether compaction has removed records from the batches of a fetch at
+// offset, or before the first of them.
+func lacksOffsets(batches []byte, offset int64) bool {
+	if len(batches) < record.HeaderSize {
+		return false
+	}
+	first, err := record.ParseHeader(batches)
+	_, found := record.FindGap(batches, min(offset, first.BaseOffset))
+	return err == nil && found
 }
 
 // reposition tells the machine of a fetch's error, if that is about the position.

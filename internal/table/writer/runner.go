@@ -74,6 +74,7 @@ func (r *runner) step(ctx context.Context) error {
 	case r.table.Partitions == 0:
 		return pause(ctx, r.job, table.Pause{Cause: protocol.TableTopicDeleted, Message: "topic " + r.table.Spec.Topic + " was deleted"})
 	}
+	at := time.Now()
 	bounds, err := r.bounds(ctx)
 	if err != nil {
 		return err
@@ -81,7 +82,7 @@ func (r *runner) step(ctx context.Context) error {
 	if r.status.atEnd() && r.backoff == 0 && time.Since(r.lastUpkeep) < upkeepPeriod {
 		return nil
 	}
-	return r.budget.inSlot(ctx, r.keyed(), func() error { return r.takeTurn(ctx, bounds) })
+	return r.budget.inSlot(ctx, r.keyed(), func() error { return r.takeTurn(ctx, bounds, at) })
 }
 
 // observe keeps the status of a paused table current.
@@ -110,8 +111,8 @@ func (r *runner) bounds(ctx context.Context) ([]table.Bounds, error) {
 	return bounds, err
 }
 
-func (r *runner) takeTurn(ctx context.Context, bounds []table.Bounds) error {
-	t := turn{target: newTarget(r.job), rotation: r.rotation}
+func (r *runner) takeTurn(ctx context.Context, bounds []table.Bounds, at time.Time) error {
+	t := turn{target: newTarget(r.job), boundsAt: at, rotation: r.rotation}
 	err := t.run(ctx, bounds)
 	r.behind, r.rotation, r.advanced = t.behind, t.rotation, t.committed
 	if r.turns++; !t.sound || time.Since(r.lastUpkeep) < upkeepPeriod && (r.turns < upkeepTurns || r.behind) {

@@ -18,7 +18,8 @@ import (
 // A turn adds at most one snapshot to a table. It drives a [state.Turn].
 type turn struct {
 	*target
-	rotation int32 // the partition to read first; afterwards, that of the next turn
+	boundsAt time.Time // when the bounds were requested
+	rotation int32     // the partition to read first; afterwards, that of the next turn
 
 	// These are results.
 	committed bool
@@ -96,7 +97,7 @@ func (t *turn) begin(ctx context.Context, bounds []table.Bounds) (*state.Turn, e
 		return nil, err
 	}
 	t.publishStatus()
-	return state.Begin(t.host.ClusterID, t.table, t.stored(), bounds, time.Now())
+	return state.Begin(t.host.ClusterID, t.table, t.stored(), bounds, t.boundsAt)
 }
 
 func (t *turn) finish(ctx context.Context, machine *state.Turn, sink sink) error {

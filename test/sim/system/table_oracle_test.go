@@ -12,7 +12,7 @@ import (
 // last of each key. A table may lack a record only if
 //
 //   - compaction may have removed it by the commit that passed its offset;
-//   - or it may have been deleted by then, and that commit was the first or followed an accepted gap.
+//   - or it may have been deleted by then, and that commit came first or after an accepted gap.
 
 // A tableHistory is what a tableOperator has seen. The oracle reads it with the history locked.
 type tableHistory struct {
@@ -71,8 +71,10 @@ func (t *tableHistory) explainsPause(r *tableReading, p *partition) bool {
 		deleted := func(e *entry) bool { return unread(e) && e.mayBeDeleted(r.at) }
 		return p.unclean || p.trimmedTo() > next || slices.ContainsFunc(p.entries, deleted) && !slices.ContainsFunc(p.entries, kept)
 	case protocol.TableMissedTombstones:
+		tiered := p.topic.settings["remote.storage.enable"].everHad("true") // the writer goes by time alone
 		return keyed && p.topic.everHadPolicy("compact") && slices.ContainsFunc(p.entries, func(e *entry) bool {
-			return (e.tombstone || e.txn != nil) && (unread(e) || p.unclean) && r.at.Sub(e.sent) >= p.topic.deleteRetention()
+			expired := (e.tombstone || e.txn != nil) && r.at.Sub(e.sent) >= p.topic.deleteRetention()
+			return (unread(e) || p.unclean) && (expired || tiered && e.mayBeCompacted(r.at))
 		})
 	}
 	return false
