@@ -44,7 +44,7 @@ var (
 	tieredFlag   = flag.Bool("tiered", false, "draw only clusters with tiered storage; a seed then has another plan")
 	registryFlag = flag.Bool("registry", false, "draw only clusters with a schema registry; a seed then has another plan")
 	mirrorFlag   = flag.Bool("mirror", false, "give each drawn plan a mirror; a seed then has another plan")
-	tablesFlag   = flag.Bool("tables", false, "give each drawn plan tables; a seed then has another plan")
+	tablesFlag   = flag.Bool("tables", false, "give tables to each drawn plan that can have them; a seed then has another plan")
 	disksFlag    = flag.Bool("disks", false, "draw only short plans in which file operations fail; a seed then has another plan")
 	withFlag     = flag.String("with", "", "skip the seeds whose plan has none of these `operations`, separated by commas")
 	planFlag     = flag.String("plan", "", "run the script in this `file` instead of seeds; - is stdin")
