@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/handshake"
 )
 
 // APIs are those that a cluster serves, as one of its brokers lists them. Earlier releases of
@@ -20,7 +21,9 @@ func (c *Cluster) APIs(ctx context.Context) (APIs, error) {
 	}
 	a := APIs{map[kmsg.Key]int16{}}
 	for _, k := range resp.ApiKeys {
-		a.maxVersions[kmsg.Key(k.ApiKey)] = k.MaxVersion
+		if handshake.HasAPI(resp, k.ApiKey) {
+			a.maxVersions[kmsg.Key(k.ApiKey)] = k.MaxVersion
+		}
 	}
 	return a, nil
 }
