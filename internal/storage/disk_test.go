@@ -5,8 +5,11 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -226,6 +229,72 @@ func TestColdRead(t *testing.T) {
 	defer file.Close()
 	if old, recent := file.Cached(l.Size()-2*kept, 1), file.Cached(l.Size()-kept/2, 1); old || !recent {
 		t.Errorf("what was read long ago is cached: %v; what was read last: %v", old, recent)
+	}
+}
+
+// largeKeyedLog returns a log with a sealed segment of 12 MiB, which is not in the page cache.
+// Compaction keeps all of it.
+func largeKeyedLog(t *testing.T, fsys *vfs.Mem, d *Dir) *keyedLog {
+	t.Helper()
+	c := compactConfig()
+	c.SegmentBytes = 12<<20 + 64<<10
+	l := &keyedLog{Log: created(t, d, "t", topicID, c)}
+	for i := range 49 {
+		l.append(t, strconv.Itoa(i), make([]byte, 256<<10))
+	}
+	if err := l.Flush(l.End().Offset); err != nil {
+		t.Fatal(err)
+	}
+	fsys.DropCaches()
+	return l
+}
+
+// Compaction reads and writes each byte once, in turns, and goes on while the disk writes.
+func TestCompactionOverlapsWithTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newMem(t)
+		d := loaded(t, DirOptions{FS: fsys, Path: "/data"})
+		defer kill(t, d)
+		l := largeKeyedLog(t, fsys, d)
+		var first sync.Once
+		var began time.Time
+		var early atomic.Int64 // bytes that are appended before the first write-back ends
+		withLatency(fsys, func(op vfs.Op) {
+			if op.Kind == vfs.OpWrite && filepath.Ext(op.Path) == cleanedSuffix {
+				if first.Do(func() { began = time.Now() }); time.Since(began) == 0 {
+					early.Add(int64(op.Bytes))
+				}
+			}
+		})
+		l.compact(t)
+		if n := early.Load(); n < 4<<20 || n > 6<<20 {
+			t.Errorf("compaction was %d bytes ahead of the disk", n)
+		}
+		if n := d.Disk().Stats().Classes[iosched.Compaction].Bytes; n < 22<<20 || n > 25<<20 {
+			t.Errorf("%d bytes were moved in turns", n)
+		}
+		if !slices.Equal(contents(t, l.Log), l.all) {
+			t.Error("the records have changed")
+		}
+	})
+}
+
+func TestFailedWritebackOfCompaction(t *testing.T) {
+	fsys := newMem(t)
+	d := loaded(t, DirOptions{FS: fsys, Path: "/data"})
+	defer kill(t, d)
+	l := largeKeyedLog(t, fsys, d)
+	old := (*l.segments.Load())[0]
+	var failed atomic.Bool
+	fsys.Inject(func(op vfs.Op) error {
+		if op.Kind == vfs.OpWriteback && filepath.Ext(op.Path) == cleanedSuffix && !failed.Swap(true) {
+			return syscall.EIO
+		}
+		return nil
+	})
+	err := compactNow(l.Log, 1<<20)
+	if kept := (*l.segments.Load())[0] == old; err == nil || l.health.err() == nil || !kept {
+		t.Errorf("error %v; the directory's error %v; the old segment is kept: %v", err, l.health.err(), kept)
 	}
 }
 

@@ -71,8 +71,7 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 			_ = files.Remove()
 		}
 	}()
-	a.WriteAs(iosched.Compaction)
-	if err := write(a); err != nil {
+	if err := l.fillCompacted(a, write); err != nil {
 		return nil, err
 	}
 	s, err := a.Seal()
@@ -104,6 +103,19 @@ func (l *Log) describe(e *Export, s *segment.Segment) (err error) {
 	}
 	x.Aborted = segment.EncodeAborted(s.Aborted())
 	return nil
+}
+
+// SegmentEnd returns the offset after the segment that [Log.Export] would choose, and its largest
+// timestamp in ms. It does not check the segment's batches.
+func (l *Log) SegmentEnd(from int64) (next, maxTimestamp int64, err error) {
+	err = retry(func() error {
+		segments := *l.segments.Load()
+		i := max(0, segmentAt(segments, from))
+		next = l.nextOffset(segments, i)
+		maxTimestamp, err = segments[i].LargestTimestamp()
+		return err
+	})
+	return next, maxTimestamp, err
 }
 
 // Export returns the segment that holds offset from, if that is sealed and ends at or below upTo;
