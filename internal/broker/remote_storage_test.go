@@ -336,7 +336,16 @@ func TestRemoteCopyLag(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		early := len(n.stored()) / 3
-		time.Sleep(30 * time.Second)
+		disk := n.disk.(*vfs.Mem)
+		disk.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRead && strings.Contains(op.Path, "/t-0/") {
+				t.Errorf("%s is read before its copy is due", op.Path)
+			}
+			return nil
+		})
+		time.Sleep(5 * time.Second)
+		disk.Inject(nil)
+		time.Sleep(25 * time.Second)
 		if late := len(n.stored()) / 3; early < 6 || early > 9 || late < 12 {
 			t.Errorf("copied were %d segments, and half a minute later %d", early, late)
 		}

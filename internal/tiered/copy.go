@@ -44,27 +44,32 @@ func (t *Tier) copyDue(ctx context.Context, r Replica, from int64) error {
 
 // copyNext copies the segment that has an offset, and reports whether that was due.
 func (t *Tier) copyNext(ctx context.Context, r Replica, offset int64) (bool, error) {
+	if !isDue(r.Log, offset, time.Now()) { // first, since an export reads the whole segment
+		return false, nil
+	}
 	compactedTo := r.Log.CompactedTo() // before the export, so that it holds for that
 	e, err := r.Log.Export(offset, r.LastStable)
 	if err != nil || e == nil {
 		return false, err
 	}
 	defer e.Release()
-	if !isDue(r.Log, e, time.Now()) {
-		return false, nil
-	}
 	if !r.Config.CleanupCompact || compactedTo <= e.Base {
 		compactedTo = 0
 	}
 	return true, t.copy(ctx, r.Log, t.writerOf(r.Log, r.LeaderEpoch), e, compactedTo)
 }
 
-// isDue reports whether a segment need not wait any longer before it is copied. Source: KIP-1241.
-func isDue(log *storage.Log, e *storage.Export, now time.Time) bool {
+// isDue reports whether the segment at an offset need not wait any longer before it is copied.
+// Source: KIP-1241.
+func isDue(log *storage.Log, offset int64, now time.Time) bool {
 	c := log.Config()
-	return c.CopyLag == 0 || c.CopyLagBytes == 0 ||
-		c.CopyLag > 0 && now.UnixMilli()-e.MaxTimestamp >= c.CopyLag.Milliseconds() ||
-		c.CopyLagBytes > 0 && log.SizeFrom(e.Next) >= c.CopyLagBytes
+	if c.CopyLag == 0 || c.CopyLagBytes == 0 {
+		return true
+	}
+	next, maxTimestamp, err := log.SegmentEnd(offset)
+	return err != nil || // the export meets it too, and reports the corruption
+		c.CopyLag > 0 && now.UnixMilli()-maxTimestamp >= c.CopyLag.Milliseconds() ||
+		c.CopyLagBytes > 0 && log.SizeFrom(next) >= c.CopyLagBytes
 }
 
 // copy copies a segment of a log that this broker leads; for compactedTo see [state.Segment]. If
