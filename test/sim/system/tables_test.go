@@ -133,17 +133,18 @@ func (o *tableOperator) finish() {
 		if err != nil {
 			return err
 		}
-		if t.Pause.Cause == protocol.TableByUser || t.Pause.Cause.Remedy() != "" {
+		hasTopic := o.topic(t.Spec.Topic).partition(0).feeds(t) // else a pause keeps its first cause
+		if hasTopic && (t.Pause.Cause == protocol.TableByUser || t.Pause.Cause.Remedy() != "") {
 			return cmp.Or(o.resume(t), fmt.Errorf("it was paused: %+v", t.Pause))
 		}
 		r, err := o.record(t)
 		if err != nil || t.IsPaused() {
 			return err
 		}
+		if !hasTopic {
+			return errors.New("its topic was deleted, and it is not paused")
+		}
 		for p, end := range ends {
-			if !p.feeds(t) {
-				return errors.New("its topic was deleted, and it is not paused")
-			}
 			if r.offsets.of(p) < end {
 				return fmt.Errorf("it has the offsets %v, and %v ends at %d", r.offsets, p, end)
 			}
