@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
+.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -93,6 +93,9 @@ registry: ## the schema registry with the clients of `make interop`, and with th
 
 pipelines: ## Flink, Debezium, Canal and OpenSearch, each killed on the way, as is the broker; some minutes. AGAINST=apache runs them on Apache Kafka
 	go -C test/e2e test -count=1 -tags 'interop pipelines' -timeout 30m -run 'TestFlink|TestDebezium|TestCanal|TestSearch' -v ./interop
+
+tables: ## by hand: PyIceberg, chdb and Spark read tables through both catalogs, on a directory and on S3; tables follow Debezium and Canal while nodes are killed. It needs micromamba. RUN=regexp picks tests, SEED=7 other changes
+	go -C test/e2e test -count=1 -tags 'interop pipelines' -timeout 1h -run '$(or $(RUN),TestTable)' -v ./interop -java-only -seed $(or $(SEED),1)
 
 mirroring: ## by hand: producers, Java consumers, Kafka Streams and Flink move over by a mirror from Apache Kafka 4.4, 2.8 and 2.1, and topics go back; some minutes. RUN=regexp picks tests, such as TestMirror/2.8/flink
 	go -C test/e2e test -count=1 -tags 'interop pipelines mirroring' -timeout 1h -run '$(or $(RUN),TestMirror)' -v ./interop

@@ -66,21 +66,23 @@ func install(ctx context.Context, scratch string) (err error) {
 	if err := testenv.Debian(ctx, "kcat", "nodejs", "npm", "python3-venv", "strace"); err != nil {
 		return err
 	}
-	requirements, err := filepath.Abs("python/requirements.txt")
-	if err != nil {
+	if venv, err = pipInstall(ctx, "interop-python", "python"); err != nil {
 		return err
 	}
-	venv, err = from("interop-python", requirements, func(dir string) error {
+	modules, err = npmInstall(ctx, "interop-node", "node")
+	return err
+}
+
+// pipInstall returns the folder name of the cache, a virtual environment with a project's
+// requirements.txt.
+func pipInstall(ctx context.Context, name, project string) (string, error) {
+	requirements := filepath.Join(project, "requirements.txt")
+	return from(name, requirements, func(dir string) error {
 		if err := testenv.Run(exec.CommandContext(ctx, "python3", "-m", "venv", dir)); err != nil {
 			return err
 		}
 		return testenv.Run(exec.CommandContext(ctx, filepath.Join(dir, "bin", "pip"), "install", "-q", "--no-compile", "-r", requirements))
 	})
-	if err != nil {
-		return err
-	}
-	modules, err = npmInstall(ctx, "interop-node", "node")
-	return err
 }
 
 // npmInstall returns the folder name of the cache, with the dependencies of a project's

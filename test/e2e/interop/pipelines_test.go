@@ -359,12 +359,8 @@ type debeziumPipeline struct {
 // startDebezium starts all, and waits until the connector runs.
 func startDebezium(t *testing.T) *debeziumPipeline {
 	t.Helper()
-	main, err := os.ReadFile("java/Worker.java")
-	if err != nil {
-		t.Fatal(err)
-	}
 	d := &debeziumPipeline{shop: startShop(t), topic: "db.shop.orders"}
-	d.pipeline = startPipeline(t, "debezium", fstest.MapFS{"Worker.java": {Data: main}})
+	d.pipeline = startPipeline(t, "debezium", workerSource(t))
 	d.connect = &connect{broker: d.broker}
 	d.shop.insert(t, 1, 3000)
 	d.startWorker(t)
@@ -379,15 +375,30 @@ func (d *debeziumPipeline) startWorker(t *testing.T) {
 		"value.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable=false", "exactly.once.source.support=enabled")
 	d.worker.answers(t)
 	var created any
-	d.worker.succeeds(t, "PUT", "/connectors/orders/config", map[string]string{
+	d.worker.succeeds(t, "PUT", "/connectors/orders/config", debeziumConfig(d.shop, d.address), &created)
+	d.worker.running(t, "orders", 1)
+}
+
+// workerSource returns the source of the class Worker.
+func workerSource(t *testing.T) fs.FS {
+	t.Helper()
+	main, err := os.ReadFile("java/Worker.java")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fstest.MapFS{"Worker.java": {Data: main}}
+}
+
+// debeziumConfig configures a connector that writes a shop's orders to db.shop.orders.
+func debeziumConfig(s *shop, bootstrap string) map[string]string {
+	return map[string]string{
 		"connector.class": "io.debezium.connector.mariadb.MariaDbConnector", "tasks.max": "1", "exactly.once.support": "required",
-		"database.hostname": "127.0.0.1", "database.port": fmt.Sprint(d.shop.port), "database.user": "cdc", "database.password": "cdc",
+		"database.hostname": "127.0.0.1", "database.port": fmt.Sprint(s.port), "database.user": "cdc", "database.password": "cdc",
 		"database.server.id": "54", "database.ssl.mode": "disable", "table.include.list": "shop.orders",
 		"topic.prefix": "db", "decimal.handling.mode": "string", "poll.interval.ms": "100",
-		"schema.history.internal.kafka.bootstrap.servers": d.address, "schema.history.internal.kafka.topic": "schema-history",
+		"schema.history.internal.kafka.bootstrap.servers": bootstrap, "schema.history.internal.kafka.topic": "schema-history",
 		"topic.creation.default.partitions": "3", "topic.creation.default.replication.factor": "1",
-	}, &created)
-	d.worker.running(t, "orders", 1)
+	}
 }
 
 // same waits until the topic, replayed by key, is the table.
