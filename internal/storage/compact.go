@@ -259,8 +259,7 @@ func (r *round) each(s *segment.Segment, f func(h *record.Header, batch []byte) 
 		return err
 	}
 	defer p.Release()
-	file, stop := p.Stream(iosched.Compaction)
-	defer stop()
+	file := p.FileFor(iosched.Compaction)
 	if r.rate > 0 && r.rate < math.MaxInt64 {
 		file = &pacedFile{file, r.ctx, ratelimit.Fixed(int64(r.rate))}
 	}

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,7 +46,8 @@ func (l *Log) exchange(old []*segment.Segment, cuts int64, write func(*segment.A
 			err = errors.Join(err, files.Remove())
 		}
 	}()
-	if err := l.fillCompacted(a, write); err != nil {
+	a.WriteAs(iosched.Compaction)
+	if err := write(a); err != nil {
 		return err
 	}
 	all := *l.segments.Load()
@@ -57,13 +57,6 @@ func (l *Log) exchange(old []*segment.Segment, cuts int64, write func(*segment.A
 		return l.judgeCompaction(err)
 	}
 	return l.replace(old, cuts, by)
-}
-
-// fillCompacted has write append to a new segment, which goes to the disk meanwhile.
-func (l *Log) fillCompacted(a *segment.Active, write func(*segment.Active) error) error {
-	finish := a.WriteBehind(iosched.Compaction)
-	err := write(a)
-	return cmp.Or(l.judgeCompaction(finish()), err)
 }
 
 // replace puts a sealed segment, whose files have the suffix .cleaned, in the place of those that

@@ -71,7 +71,8 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 			_ = files.Remove()
 		}
 	}()
-	if err := l.fillCompacted(a, write); err != nil {
+	a.WriteAs(iosched.Compaction)
+	if err := write(a); err != nil {
 		return nil, err
 	}
 	s, err := a.Seal()

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/iosched"
 )
 
 // spillBytes is how much of the offset index may wait in memory for the file, the entries of 2 MiB
@@ -19,10 +20,10 @@ const spillBytes = 4 << 10
 // append, and one sync; readers use the embedded Segment beside them.
 type Active struct {
 	*Segment
-	firstTimestamp int64        // of the appender
-	id             uint64       // unique in its Cache
-	writtenOut     atomic.Int64 // bytes; see Unwritten
-	behind         *writeBehind // of the appender; nil for most segments
+	firstTimestamp int64          // of the appender
+	id             uint64         // unique in its Cache
+	writtenOut     atomic.Int64   // bytes; see Unwritten
+	writesAs       *iosched.Class // see WriteAs
 	// Of who syncs: how many entries of the transaction index are in its file, and how many of
 	// their checksums, -1 if it is corrupt; and whether the other two say all that they have,
 	// durably.

@@ -39,44 +39,6 @@ func (f *scheduledFile) ReadAt(b []byte, off int64) (int, error) {
 	return f.File.ReadAt(b, off)
 }
 
-// A streamedFile is a scheduledFile that a goroutine loads ahead of its one reader.
-type streamedFile struct {
-	scheduledFile
-	progress <-chan int64 // the goroutine's positions; closed when it ends
-	loaded   int64        // the last of those
-}
-
-// Stream is [Pin.FileFor] for one goroutine that reads a sealed segment from its start to its end.
-// The disk loads the next bytes while the reader works on the last. The caller calls stop before
-// it releases the pin.
-func (p *Pin) Stream(class iosched.Class) (file vfs.File, stop func()) {
-	const step = loadPiece * loadPieces
-	progress, stopped := make(chan int64, 1), make(chan struct{})
-	var loader sync.WaitGroup
-	loader.Go(func() {
-		defer close(progress)
-		for off := int64(0); off < p.s.Size(); off += step {
-			p.Load(class, off, step, 0)
-			select {
-			case progress <- off + step:
-			case <-stopped:
-				return
-			}
-		}
-	})
-	return &streamedFile{scheduledFile: scheduledFile{p.log.File, p, class}, progress: progress}, func() {
-		close(stopped)
-		loader.Wait()
-	}
-}
-
-func (f *streamedFile) ReadAt(b []byte, off int64) (int, error) {
-	for open := true; open && f.loaded < off+int64(len(b)); {
-		f.loaded, open = <-f.progress
-	}
-	return f.scheduledFile.ReadAt(b, off) // the pages may have been evicted again
-}
-
 // SendTo is the file's SendTo for a reader of a class, who is going to read more bytes after these.
 func (p *Pin) SendTo(class iosched.Class, w io.Writer, off, n, more int64) (int64, error) {
 	p.Load(class, off, n, more)

@@ -61,53 +61,14 @@ func (a *Active) write(p *Pin, b []byte, pos int64) error {
 	return nil
 }
 
-// behindBytes is how many unwritten bytes make the appender of [Active.WriteBehind] wait.
-const behindBytes = 4 << 20
+// WriteAs has each append write out all whole pieces, in turns of a class of background work. It is
+// for a segment that is filled as fast as it goes, and is to be called before the first append.
+func (a *Active) WriteAs(class iosched.Class) { a.writesAs = &class }
 
-// A writeBehind is the goroutine of [Active.WriteBehind].
-type writeBehind struct {
-	class iosched.Class
-	wake  chan struct{} // one slot; closed after the last append
-}
-
-// WriteBehind starts a goroutine that writes out all whole pieces beside the appends, in turns of a
-// class of background work. It is for a segment that is filled as fast as it goes. The appender
-// calls finish after its last append. That waits for the goroutine, and returns the error of
-// [Active.WriteOut].
-func (a *Active) WriteBehind(class iosched.Class) (finish func() error) {
-	wake, done := make(chan struct{}, 1), make(chan error, 1)
-	a.behind = &writeBehind{class, wake}
-	go func() {
-		var err error
-		for open := true; open && err == nil; {
-			_, open = <-wake
-			err = a.writeOutTo(class, 0)
-		}
-		done <- err
-	}()
-	return func() error {
-		a.behind = nil
-		close(wake)
-		return <-done
-	}
-}
-
-// keepUp wakes the goroutine of [Active.WriteBehind], and helps it if it is too far behind.
+// keepUp writes out what [Active.WriteAs] asks for.
 func (a *Active) keepUp() error {
-	if a.behind == nil || a.Unwritten() < a.Disk.Piece() {
-		return nil
-	}
-	select {
-	case a.behind.wake <- struct{}{}:
-	default:
-	}
-	return a.writeOutTo(a.behind.class, behindBytes)
-}
-
-// writeOutTo writes out whole pieces, and leaves at least so many bytes unwritten.
-func (a *Active) writeOutTo(class iosched.Class, bytes int64) error {
-	for a.Unwritten() >= bytes+a.Disk.Piece() {
-		if err := a.WriteOut(class); err != nil {
+	for a.writesAs != nil && a.Unwritten() >= a.Disk.Piece() {
+		if err := a.WriteOut(*a.writesAs); err != nil {
 			return err
 		}
 	}
