@@ -112,7 +112,7 @@ func (a *app) schemaList() *cobra.Command {
 		use: "list [SUBJECT…]", short: "List the subjects with their latest versions, or all versions of some subjects.",
 		example: "ottla schema list\nottla schema list orders-value --deleted",
 		args:    cobra.ArbitraryArgs, result: []schemas.Subject{},
-		flags: func(f *pflag.FlagSet) { f.BoolVar(&deleted, "deleted", false, "include what is softly deleted") },
+		flags: func(f *pflag.FlagSet) { f.BoolVar(&deleted, "deleted", false, "include what is soft-deleted") },
 	}, func(ctx context.Context, r *schemas.Registry, args []string) (err error) {
 		var rows []schemas.Subject
 		if len(args) == 0 {
@@ -236,12 +236,12 @@ func (a *app) schemaDelete() *cobra.Command {
 	var version versionFlag
 	var permanent bool
 	return a.schemaLeaf(leaf{
-		use: "delete SUBJECT", short: "Delete a subject or one of its versions; softly, so that its records can still be decoded, or permanently.",
+		use: "delete SUBJECT", short: "Soft-delete a subject or one version, so that its records can still be decoded, or delete it permanently.",
 		example: "ottla schema delete orders-value --version 3\nottla schema delete orders-value --permanent",
 		args:    cobra.ExactArgs(1), result: DeletedSchemas{},
 		flags: func(f *pflag.FlagSet) {
 			f.Var(&version, "version", "only this `version`: a number or latest")
-			f.BoolVar(&permanent, "permanent", false, "delete for good, also what is softly deleted; asks first")
+			f.BoolVar(&permanent, "permanent", false, "delete for good, also what is soft-deleted; asks first")
 			a.changes(f)
 		},
 	}, func(ctx context.Context, r *schemas.Registry, args []string) (err error) {

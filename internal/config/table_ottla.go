@@ -109,7 +109,7 @@ var ottlaKeys = []Key{
 	{Name: "ottla.memory.groups.bytes", Type: Long, Default: to("0"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Memory for the groups and committed offsets that a broker may have to coordinate, in bytes; 0 is 1/16 of ottla.memory.limit."},
 	{Name: "ottla.memory.limit", Type: Long, Default: to("0"), Rule: atLeast(0), State: Honoured,
-		Doc: "Memory that this process may use, in bytes; 0 is what the machine or the container allows. Requests, " +
+		Doc: "Memory budget of this process, in bytes, not a hard limit; 0 is what the machine or the container allows. Requests, " +
 			"sessions and each kind of state get a share, beyond which new groups, topics and the like are refused."},
 	{Name: "ottla.memory.members.bytes", Type: Long, Default: to("0"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Memory for the group members that a broker may have to coordinate, in bytes; 0 is 1/32 of ottla.memory.limit."},

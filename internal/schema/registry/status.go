@@ -85,8 +85,8 @@ func (r *Registry) Problem() error {
 }
 
 var (
-	subjectsDesc = prometheus.NewDesc("ottla_schema_registry_subjects", "Subjects in the schema registry, including softly deleted ones.", nil, nil)
-	versionsDesc = prometheus.NewDesc("ottla_schema_registry_versions", "Versions in the schema registry, including softly deleted ones.", nil, nil)
+	subjectsDesc = prometheus.NewDesc("ottla_schema_registry_subjects", "Subjects in the schema registry, including soft-deleted ones.", nil, nil)
+	versionsDesc = prometheus.NewDesc("ottla_schema_registry_versions", "Versions in the schema registry, including soft-deleted ones.", nil, nil)
 	skippedDesc  = prometheus.NewDesc("ottla_schema_registry_skipped_batches_total", "Batches of _schemas with a record that the schema registry could not use.", nil, nil)
 )
 
