@@ -188,5 +188,9 @@ bench-mirror: build ## a mirror beside MirrorMaker 2: a backlog, the same at a r
 bench-tables: build ## Iceberg tables: CPU time beside Apache's Connect sink, memory, freshness, and a producer's latency. PARTS="freshness cpu memory state latency" picks parts. QUICK=1 only checks that it works
 	go run ./test/bench/tables $(if $(PARTS),-parts '$(PARTS)') $(if $(QUICK),-quick)
 
+.PHONY: bench-zones
+bench-zones: build ## the bytes that cross zones for each byte written, with and without rack-aware clients and zstd; under a minute
+	go run ./test/bench/zones
+
 performance: ## docs/explain/performance.md and the figures of the README again, from the committed results
 	go run ./test/bench -render

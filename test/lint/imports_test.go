@@ -152,6 +152,7 @@ var mayImport = map[string]string{
 	"test/bench/registry": "test/testenv",
 	"test/bench/rig":      "test/testenv",
 	"test/bench/tables":   "test/bench/rig test/testenv",
+	"test/bench/zones":    "test/bench/rig test/testenv",
 	"test/stores":         "objstore",
 	"test/testenv/kafka":  "test/testenv",
 	"test/testnode":       "auth config node protocol record transport/memnet table",
