@@ -21,11 +21,11 @@ var Guides = []Section{
 	{"Start", []string{"start/first-steps", "start/three-nodes", "start/go-test"}},
 	{"Install", []string{
 		"howto/service", "howto/container", "howto/kubernetes", "howto/kubernetes-external",
-		"howto/racks", "howto/remote-storage", "howto/production",
+		"howto/racks", "howto/zone-traffic", "howto/remote-storage", "howto/production",
 	}},
 	{"Secure", []string{
 		"howto/security", "howto/secure-running", "howto/kubernetes-security", "howto/certificates",
-		"howto/teams", "howto/limit-clients", "howto/console",
+		"howto/kubernetes-ca", "howto/teams", "howto/limit-clients", "howto/console",
 	}},
 	{"Operate: monitor and troubleshoot", []string{
 		"howto/watch", "howto/kubernetes-monitoring", "howto/alerts", "howto/troubleshooting",
@@ -37,7 +37,8 @@ var Guides = []Section{
 		"howto/declare", "howto/switch-clusters", "howto/batch-jobs",
 	}},
 	{"Operate: back up and recover", []string{
-		"howto/disaster", "howto/disks", "howto/corruption", "howto/replace-machine", "howto/repair-controller",
+		"howto/disaster", "howto/disks", "howto/full-disk", "howto/corruption",
+		"howto/truncated-records", "howto/replace-machine", "howto/repair-controller",
 		"howto/recover-quorum", "howto/undelete", "howto/back-up", "howto/restore-cluster",
 		"howto/second-site", "howto/failover", "howto/failback",
 	}},
@@ -47,6 +48,7 @@ var Guides = []Section{
 	}},
 	{"Develop", []string{
 		"howto/clients", "howto/schemas", "howto/schema-clients", "howto/queues",
-		"howto/dead-letters", "howto/streams", "howto/pipelines", "howto/tables", "howto/tune",
+		"howto/dead-letters", "howto/streams", "howto/ship-logs", "howto/flink",
+		"howto/kafka-connect", "howto/pipelines", "howto/tables", "howto/tune",
 	}},
 }
