@@ -49,6 +49,6 @@ var Guides = []Section{
 	{"Develop", []string{
 		"howto/clients", "howto/schemas", "howto/schema-clients", "howto/queues",
 		"howto/dead-letters", "howto/streams", "howto/ship-logs", "howto/flink",
-		"howto/kafka-connect", "howto/pipelines", "howto/tables", "howto/tune",
+		"howto/kafka-connect", "howto/pipelines", "howto/iceberg", "howto/tune",
 	}},
 }

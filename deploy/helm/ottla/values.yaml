@@ -31,7 +31,7 @@ tls:
   # TLS. The certificate is for RELEASE.NAMESPACE.svc and *.RELEASE-nodes.NAMESPACE.svc.
   secret: ""
   # A ConfigMap whose key ca.crt has the CAs to trust, instead of the Secret's ca.crt. A CA can get a
-  # new key without an outage only with it: docs/howto/kubernetes-security.md
+  # new key without an outage only with it: docs/howto/kubernetes-ca.md
   trustBundle: ""
 
 auth:

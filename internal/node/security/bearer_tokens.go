@@ -35,7 +35,7 @@ func bearerToken(r *http.Request) (token string, ok bool) {
 }
 
 // errNoTokens says that no listener takes signed tokens.
-var errNoTokens = errors.New("this node accepts no bearer token; that needs a listener with OAUTHBEARER and sasl.oauthbearer.jwks.endpoint.url")
+var errNoTokens = errors.New("this node accepts no bearer token: send a user name and a password, or configure a listener with OAUTHBEARER and sasl.oauthbearer.jwks.endpoint.url")
 
 // user returns the name of a token's user. The error is a sentence for the client.
 func (b *bearerTokens) user(ctx context.Context, token string) (string, error) {
