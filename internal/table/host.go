@@ -56,7 +56,8 @@ type Position struct {
 // Fetched is a part of a partition, as a Fetch with read_committed returns it.
 type Fetched struct {
 	// Batches are as stored: they include control batches and aborted ones, and their checksums are
-	// not verified. The first may begin before the position, and the last may be incomplete.
+	// not verified. The first may begin before the position, and the last may be incomplete. There
+	// are none only if the position has reached End, or compaction has left none before End.
 	Batches []byte
 	Aborted []AbortedTxn // that overlap Batches, in no particular order
 	// End is the last stable offset of the replica that was read.

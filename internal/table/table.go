@@ -31,7 +31,8 @@ type Assignment struct {
 	*Definition
 	// Partitions is 0 if the topic was deleted, also if another has its name now.
 	Partitions int32
-	// Tiered is remote.storage.enable, and DeleteRetention is delete.retention.ms.
+	// Tiered says that the topic has tiered storage, or the setting that switching it off needs.
+	// DeleteRetention is delete.retention.ms.
 	Tiered          bool
 	DeleteRetention time.Duration
 }

@@ -3,7 +3,7 @@
 //
 //	b, err := change.NewBatch(change.Debezium(decoder), table)
 //	for b.Bytes() < limit { err = b.Add(ctx, record) }
-//	result, err := b.Apply(ctx, dir, files, options, aligned)
+//	result, err := b.Apply(ctx, dir, files, options, partitions)
 //	// Commit the result and the offsets as one snapshot.
 //
 // docs/reference/table-changes.md has the rules as users see them.
@@ -42,6 +42,8 @@ type State struct {
 	Source string `json:"source,omitempty"`
 	// ClearedMs is when the source table was last truncated or dropped before its first change.
 	ClearedMs int64 `json:"clearedMs,omitempty"`
+	// Columns are those that the source table has or had.
+	Columns []Column `json:"columns,omitempty"`
 	// Moves are the recent changes of keys whose old rows may yet be read.
 	Moves []Move `json:"moves,omitempty"`
 }
@@ -76,7 +78,8 @@ type plan struct {
 	*rows.Projection
 	schema typed.Type
 	lastID int
-	key    []int // field ids
+	key    []int          // field ids
+	ids    map[string]int // the field ids of the layout's columns
 }
 
 // NewBatch returns an empty Batch. The error wraps [ErrCannotApply].
@@ -105,26 +108,44 @@ func (b *Batch) Bytes() int64 {
 // An error wraps either [rows.ErrUnavailable] or [ErrCannotApply]. The Batch then is as before the
 // call, so the earlier records can still be applied.
 func (b *Batch) Add(ctx context.Context, r *rows.Record) error {
-	err := b.add(ctx, r)
+	return refusal(r, b.add(ctx, r, false))
+}
+
+// Accept is [Batch.Add] for a record whose [ErrAltered] a user has accepted. Older rows stay as
+// they are, and later records with the same columns are no error.
+func (b *Batch) Accept(ctx context.Context, r *rows.Record) error {
+	return refusal(r, b.add(ctx, r, true))
+}
+
+func refusal(r *rows.Record, err error) error {
 	if err == nil || errors.Is(err, rows.ErrUnavailable) {
 		return err
 	}
 	return fmt.Errorf("%w at offset %d of partition %d: %w", ErrCannotApply, r.Offset, r.Partition, err)
 }
 
-func (b *Batch) add(ctx context.Context, r *rows.Record) error {
+func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 	e := &b.event
 	e.reset(r, b.table.State)
 	if err := b.format.decode(ctx, r, e); err != nil {
 		return err
 	}
-	if len(e.changes) == 0 {
+	var p *plan
+	var err error
+	if len(e.changes) > 0 {
+		if p, err = b.plan(e.layout); err != nil {
+			return err
+		}
+		if e.layout.columns != nil && e.changes[0].op != opDelete {
+			e.compareColumns(p)
+		}
+	}
+	if e.altered != nil && !accepted {
+		return e.altered
+	}
+	if p == nil {
 		b.table.State = e.state
 		return nil
-	}
-	p, err := b.plan(e.layout)
-	if err != nil {
-		return err
 	}
 	for i := range e.changes {
 		c := &e.changes[i]
@@ -150,6 +171,7 @@ func (b *Batch) add(ctx context.Context, r *rows.Record) error {
 		remember(b.plans, e.layout, p)
 	}
 	b.table = Table{p.schema, p.lastID, e.state}
+	b.moves.sentMs = r.Timestamp
 	b.collect(e.changes, p)
 	return nil
 }
@@ -163,6 +185,9 @@ func (b *Batch) collect(changes []change, p *plan) {
 			}
 			b.set.Upsert(c.row, c.keep)
 			b.moves.upserted(b.set, c.row, p)
+		case opInsert:
+			b.set.Insert(c.row)
+			b.moves.upserted(b.set, c.row, p)
 		case opDelete:
 			b.set.Delete(c.row)
 		case opMove:
@@ -175,13 +200,16 @@ func (b *Batch) plan(l *layout) (_ *plan, err error) {
 	if p := b.plans[l]; p != nil {
 		return p, nil
 	}
-	p := &plan{}
+	p := &plan{ids: map[string]int{}}
 	incoming := typed.Type{Kind: typed.Struct, Fields: slices.Concat(recordFields, l.fields)}
 	if p.schema, p.lastID, err = rows.Evolve(b.table.Schema, incoming, b.table.LastID); err != nil {
 		return nil, err
 	}
 	if p.Projection, err = rows.Project(p.schema, incoming); err != nil {
 		return nil, err
+	}
+	for i, c := range l.columns {
+		p.ids[c.Name] = p.schema.Fields[p.Column(len(recordFields)+i)].ID
 	}
 	for _, i := range l.key {
 		if f := l.fields[i]; f.Type.Kind.Nested() {
@@ -207,11 +235,10 @@ func describe(schema typed.Type, ids []int) (columns []string) {
 // Apply writes the files that apply the Batch, as [merge.Set.Apply] does. files are all of the
 // table's data files. It may be called again, also with other files.
 //
-// aligned says that no partition has an unread record that is much older than an added one: the
-// partitions were read to their ends, or in the order of their timestamps. It matters only for
-// [Canal], whose changed keys cross partitions. Without it, too many of these are an error that
-// wraps [ErrCannotApply].
-func (b *Batch) Apply(ctx context.Context, dir datafile.Dir, files []datafile.File, opts datafile.Options, aligned bool) (_ Result, err error) {
+// partitions is the topic's number of them. It matters only for [Canal], whose changed keys cross
+// partitions: these must be read in the order of their records' timestamps. Changes of keys whose
+// order is in doubt are an error that wraps [ErrCannotApply].
+func (b *Batch) Apply(ctx context.Context, dir datafile.Dir, files []datafile.File, opts datafile.Options, partitions int) (_ Result, err error) {
 	result := Result{Table: b.table}
 	if b.set == nil {
 		return result, nil
@@ -223,7 +250,10 @@ func (b *Batch) Apply(ctx context.Context, dir datafile.Dir, files []datafile.Fi
 	if err != nil {
 		return Result{}, err
 	}
-	if result.Table.State.Moves, err = b.moves.waiting(aligned); err != nil {
+	if partitions == 1 { // Offsets have ordered all changes.
+		return result, nil
+	}
+	if result.Table.State.Moves, err = b.moves.waiting(); err != nil {
 		for _, f := range result.Added {
 			_ = dir.Delete(ctx, f.Location) // Otherwise it is removed as an orphan.
 		}

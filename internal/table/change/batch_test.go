@@ -27,6 +27,7 @@ type harness struct {
 	table  Table
 	batch  *Batch
 	offset int64
+	sentMs int64
 }
 
 func newHarness(t *testing.T, format Format) *harness {
@@ -52,7 +53,7 @@ func (h *harness) begin() {
 // try adds a record, and then overwrites it. An empty key or value is null.
 func (h *harness) try(partition int, key, value string) error {
 	h.offset++
-	r := rows.Record{Partition: int32(partition), Offset: h.offset, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)}
+	r := rows.Record{Partition: int32(partition), Offset: h.offset, Timestamp: h.sentMs, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)}
 	defer clear(r.Key)
 	defer clear(r.Value)
 	return h.batch.Add(h.t.Context(), &r)
@@ -72,7 +73,7 @@ func (h *harness) refuses(key, value, cause string) {
 
 func (h *harness) commit() {
 	h.t.Helper()
-	result, err := h.batch.Apply(h.t.Context(), h.dir, h.files, datafile.Options{}, false)
+	result, err := h.batch.Apply(h.t.Context(), h.dir, h.files, datafile.Options{}, 3)
 	h.check(err)
 	for _, f := range result.Removed {
 		h.files = slices.DeleteFunc(h.files, func(g datafile.File) bool { return g.Location == f.Location })
@@ -144,7 +145,7 @@ func TestDamagedTable(t *testing.T) {
 	h.commit()
 	h.check(h.dir.Put(t.Context(), h.files[0].Location, make([]byte, h.files[0].Bytes)))
 	h.add("a", "y")
-	if _, err := h.batch.Apply(t.Context(), h.dir, h.files, datafile.Options{}, true); !errors.Is(err, ErrCannotApply) {
+	if _, err := h.batch.Apply(t.Context(), h.dir, h.files, datafile.Options{}, 1); !errors.Is(err, ErrCannotApply) {
 		t.Errorf("a corrupt file: %v", err)
 	}
 	h.table.Schema, _ = NewSchema()

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/valyala/fastjson"
 
@@ -53,9 +54,9 @@ func (f *canal) decode(_ context.Context, r *rows.Record, e *event) error {
 	source := string(message.GetStringBytes("database")) + "." + string(message.GetStringBytes("table"))
 	ours := source == cmp.Or(f.source, e.state.Source, source)
 	switch {
-	case message.GetBool("isDdl") && ours:
-		return canalDDL(message, e)
-	case message.GetBool("isDdl"), len(message.GetArray("data")) == 0, !ours && f.source != "":
+	case message.GetBool("isDdl"):
+		return canalDDL(message, e, ours)
+	case len(message.GetArray("data")) == 0, !ours && f.source != "":
 		return nil
 	case !ours:
 		return fmt.Errorf("the topic has changes of both %.200q and %.200q; create a table for each, and name its source table", e.state.Source, source)
@@ -71,15 +72,31 @@ func (f *canal) decode(_ context.Context, r *rows.Record, e *event) error {
 	return t.decodeRows(message, e)
 }
 
-// canalDDL refuses statements that remove rows. Others show in the types of later rows.
-func canalDDL(message *fastjson.Value, e *event) error {
-	kind := string(message.GetStringBytes("type"))
-	if kind == "TRUNCATE" || kind == "ERASE" || kind == "ALTER" && partitionDDL.Match(message.GetStringBytes("sql")) {
+// maxDDLBytes bounds the memory for a statement's tokens.
+const maxDDLBytes = 256 << 10
+
+// canalDDL refuses statements that remove or fill rows. Others show in the types of later rows.
+// ours says that the message's table is the source, but a statement can name further ones.
+func canalDDL(message *fastjson.Value, e *event, ours bool) error {
+	kind, sql := string(message.GetStringBytes("type")), message.GetStringBytes("sql")
+	if len(sql) > maxDDLBytes && ours {
+		return fmt.Errorf("the statement has more than %d KiB; skip it if it changes no rows", maxDDLBytes>>10)
+	}
+	tokens := sqlTokens(sql[:min(len(sql), maxDDLBytes)])
+	named := namesTable(tokens, string(message.GetStringBytes("database")), e.state.Source)
+	switch {
+	case kind == "RENAME" && named: // Another table may have taken its place, as with gh-ost.
+		e.alter("the source table was renamed or replaced")
+	case kind == "ERASE" && (ours || named), ours && (kind == "TRUNCATE" || kind == "ALTER" && partitionDDL.Match(sql)):
 		if len(e.state.Key) > 0 {
 			return errCleared
 		}
 		// Scripts begin with DROP TABLE IF EXISTS. Another partition may still have older rows.
 		e.state.ClearedMs = max(e.state.ClearedMs, e.ms)
+	case ours && slices.Index(tokens, "alter") == 0: // kind may be that of a clause about an index.
+		for _, name := range filledColumns(tokens) {
+			e.fillColumn(columnName(name))
+		}
 	}
 	return nil
 }
@@ -98,6 +115,7 @@ func (f *canal) table(message *fastjson.Value) (*canalTable, error) {
 	t := &canalTable{byName: map[string]int{}}
 	message.GetObject("mysqlType").Visit(func(name []byte, v *fastjson.Value) {
 		column := parseMySQLType(string(v.GetStringBytes()))
+		t.columns = append(t.columns, Column{Name: columnName(strings.ToLower(string(name)))})
 		t.byName[string(name)] = len(t.fields)
 		t.fields, t.types = append(t.fields, typed.Field{Name: string(name), Type: column.typ}), append(t.types, column)
 	})
@@ -117,6 +135,7 @@ func (t *canalTable) decodeRows(message *fastjson.Value, e *event) error {
 	var old []*fastjson.Value
 	switch kind := message.GetStringBytes("type"); string(kind) {
 	case "INSERT":
+		op = opInsert
 	case "UPDATE":
 		old = message.GetArray("old")
 	case "DELETE":

@@ -35,6 +35,10 @@ func TestCanal(t *testing.T) {
 	h.add("", strings.Replace(flat("INSERT", 6, "text", `[{"id":"9","w":"1"}]`, "null"), `"mysqlType":{`, `"mysqlType":{"w":"int",`, 1))
 	h.add("", flat("DELETE", 5, "text", `[{"id":"8"}]`, "null"))
 	h.add("", otherTable(ddl("TRUNCATE", 7, "TRUNCATE orders")))
+	drop := otherTable(ddl("ERASE", 7, "DROP TABLE users, NEXT"))
+	h.add("", strings.Replace(drop, "NEXT", "archive.orders", 1))
+	h.refuses("", strings.Replace(drop, "NEXT", "`orders`", 1), "dropped")
+	h.refuses("", ddl("ALTER", 7, strings.Repeat(",", maxDDLBytes+1)), "KiB")
 	h.refuses("", ddl("TRUNCATE", 7, "TRUNCATE orders"), "truncated")
 	h.refuses("", ddl("ALTER", 7, "alter table orders drop partition p1"), "dropped")
 	h.refuses("", flat("INSERT", 4, "text", `[{"id":"4"}]`, "null"), "dropped")
@@ -162,7 +166,7 @@ func TestKeyChangedBack(t *testing.T) {
 		h.add("", flat("INSERT", 1, "int", `[{"id":"1"}]`, "null"))
 		h.check(h.try(c.partition, "", flat("UPDATE", 1, "int", `[{"id":"2"}]`, `[{"id":"1"}]`)))
 		h.add("", flat("UPDATE", c.second, "int", `[{"id":"1"}]`, `[{"id":"2"}]`))
-		if _, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, true); !errors.Is(err, c.want) {
+		if _, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, 2); !errors.Is(err, c.want) {
 			t.Errorf("%+v: %v", c, err)
 		} else if err == nil {
 			h.expect("{id: 1, v: null}")
@@ -175,14 +179,47 @@ func TestWaitingMovesAreBounded(t *testing.T) {
 	for id := 1; id <= maxMoves+1; id++ {
 		h.add("", flat("UPDATE", 1, "int", fmt.Sprintf(`[{"id":"%d"}]`, id), fmt.Sprintf(`[{"id":"%d"}]`, -id)))
 	}
-	if _, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, false); !errors.Is(err, ErrCannotApply) {
-		t.Errorf("with unread partitions: %v", err)
-	}
-	for _, want := range []int{maxMoves, 0} {
-		result, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, true)
-		if got := len(result.Table.State.Moves); err != nil || got != want {
-			t.Errorf("%d moves wait, want %d: %v", got, want, err)
-		}
+	for _, c := range []struct {
+		partitions int
+		sentMs     int64
+		want       error
+	}{{1, 0, nil}, {2, moveMs, errTooManyMoves}, {2, moveMs + 1, nil}} {
+		h.sentMs = c.sentMs
 		h.add("", flat("INSERT", 3600, "int", `[{"id":"0"}]`, "null"))
+		if result, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, c.partitions); !errors.Is(err, c.want) || len(result.Table.State.Moves) > 0 {
+			t.Errorf("%+v: %d moves wait: %v", c, len(result.Table.State.Moves), err)
+		}
+	}
+}
+
+// A row is inserted at second 1, and moved away at second 5. Its old key has one more change.
+func TestMovesInDoubt(t *testing.T) {
+	row := func(kind string, second int, v string) string {
+		return flat(kind, second, "text", `[{"id":"1","v":"`+v+`"}]`, "null")
+	}
+	for name, c := range map[string]struct {
+		first, change string
+		want          error
+	}{
+		"the same row again": {"a", row("INSERT", 5, "a"), errUnorderedMove},
+		"the same row later": {"a", row("INSERT", 6, "a"), nil},
+		"another row":        {"a", row("INSERT", 5, "b"), nil},
+		"a repeated record":  {"a", row("INSERT", 1, "a"), nil},
+		"the move waited":    {"b", row("UPDATE", 6, "a"), errUnorderedMove},
+		"the insert waited":  {"a", row("INSERT", 4, "b"), errUnorderedMove},
+	} {
+		for commits := range 4 {
+			h := newHarness(t, Canal(""))
+			for p, message := range []string{row("INSERT", 1, c.first), flat("UPDATE", 5, "text", `[{"id":"2","v":"a"}]`, `[{"id":"1"}]`)} {
+				if h.check(h.try(p, "", message)); commits>>p&1 != 0 {
+					h.commit()
+				}
+			}
+			h.sentMs = moveMs + 1
+			h.add("", c.change)
+			if _, err := h.batch.Apply(t.Context(), h.dir, h.files, datafile.Options{}, 2); !errors.Is(err, c.want) {
+				t.Errorf("%s, commits %02b: %v", name, commits, err)
+			}
+		}
 	}
 }

@@ -46,11 +46,10 @@ func (f *debezium) decode(ctx context.Context, r *rows.Record, e *event) error {
 	}
 	switch op := member(value, "op").Value.Bytes; string(op) {
 	case "c", "r", "u":
-		after := member(value, "after")
-		if !isStruct(after) {
+		if !isStruct(member(value, "after")) {
 			return errNoEnvelope
 		}
-		return f.change(ctx, r, opUpsert, after, e)
+		return f.change(ctx, r, opUpsert, value, e)
 	case "d":
 		return f.change(ctx, r, opDelete, rows.Datum{}, e)
 	case "m": // a logical decoding message
@@ -74,8 +73,12 @@ func member(d rows.Datum, name string) rows.Datum {
 	return rows.Datum{}
 }
 
-// change adds a change of the record's key. row is zero for a delete.
-func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, row rows.Datum, e *event) error {
+// change adds a change of the record's key. envelope is zero for a delete.
+func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, envelope rows.Datum, e *event) error {
+	var row rows.Datum
+	if op == opUpsert {
+		row = member(envelope, "after")
+	}
 	key, err := f.decoder.Key(ctx, r, &e.arena)
 	if err == nil && key.Type == nil && r.Key != nil {
 		key, err = f.keyJSON.decode(r.Key, &e.arena)
@@ -91,12 +94,20 @@ func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, row
 	types := [2]*typed.Type{key.Type, row.Type}
 	if e.layout = f.layouts[types]; e.layout == nil {
 		e.layout = debeziumLayout(key.Type, row.Type)
+		if op == opUpsert {
+			null := f.nullByDefault(envelope.Type)
+			for _, field := range row.Type.Fields {
+				e.layout.columns = append(e.layout.columns, Column{Name: columnName(field.Name), Filled: !null[field.Name]})
+			}
+		}
 		remember(f.layouts, types, e.layout)
 	}
 	items := e.add(op)
 	for i, v := range row.Value.Items {
 		if items[i] = v; unavailable(row.Type.Fields[i].Type.Kind, v) {
-			e.keep(i)
+			if e.keep(i); string(member(envelope, "op").Value.Bytes) == "c" {
+				e.alter("a row's key changed, and its column %.100q is only a placeholder (REPLICA IDENTITY FULL avoids that)", row.Type.Fields[i].Name)
+			}
 		}
 	}
 	for i, at := range e.layout.key {

@@ -36,10 +36,11 @@ func TestDebezium(t *testing.T) {
 	h.add(idKey(3), `{"schema":null,"payload":null}`)
 	h.add(idKey(4), envelope("c", fields, `{"id":4,"note":"d"}`))
 	wideID := strings.Replace(idField, "32", "64", 1)
-	fields = wideID + `,{"type":"boolean","field":"paid"},` + noteField
+	fields = wideID + `,{"type":"boolean","optional":true,"field":"paid"},` + noteField
 	for _, id := range []string{"1", "4"} {
 		h.add(keyOf(wideID, `{"id":`+id+`}`), envelope("u", fields, `{"id":`+id+`,"paid":true,"note":"__debezium_unavailable_value"}`))
 	}
+	h.refuses(idKey(5), envelope("c", fields, `{"id":5,"note":"`+placeholder+`"}`), "placeholder")
 	h.refuses("", envelope("t", fields, "null"), "truncated")
 	h.refuses("", envelope("c", fields, `{"id":1}`), "primary key")
 	h.refuses(idKey(1), envelope("x", fields, "null"), `"x" is unknown`)

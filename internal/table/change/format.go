@@ -35,12 +35,15 @@ var recordFields = []typed.Field{
 type layout struct {
 	fields []typed.Field
 	key    []int // positions in fields
+	// columns has the Name and Filled of the first fields, if these are those of a database table.
+	columns []Column
 }
 
 type operation int
 
 const (
 	opUpsert operation = iota
+	opInsert           // an upsert of a key that had no row in the database
 	opDelete
 	opMove // The row had another key before the preceding upsert: see Move.
 )
@@ -65,11 +68,15 @@ type event struct {
 	layout    *layout
 	changes   []change
 	arena     typed.Arena
+
+	altered     error // wraps ErrAltered
+	ownsColumns bool  // state.Columns is a copy
 }
 
 func (e *event) reset(r *rows.Record, state State) {
 	e.partition, e.offset, e.ms = r.Partition, r.Offset, r.Timestamp
 	e.state, e.layout, e.changes = state, nil, e.changes[:0]
+	e.altered, e.ownsColumns = nil, false
 	e.arena.Reset()
 }
 

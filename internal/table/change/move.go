@@ -26,14 +26,24 @@ type Move struct {
 	// Done says that the Move no longer waits. It is kept while there is room, since Canal may have
 	// sent the old row again after a restart.
 	Done bool `json:"d,omitempty"`
+	// SentMs is the timestamp of the Move's record.
+	SentMs int64 `json:"s"`
+	// MetMicros is the time of the row that the Move has met with its old values; 0 before that.
+	MetMicros int64 `json:"m,omitempty"`
+	// Guessed says that the Move has deleted a just inserted row with other values. That is right
+	// only if further changes of the key follow.
+	Guessed bool `json:"g,omitempty"`
 }
 
 const (
 	// maxMoves bounds the State, which every snapshot repeats.
 	maxMoves = 256
-	// moveMicros is how long a Move waits, by the database's clock. Its row never comes if it is
-	// older than the topic.
-	moveMicros = 10 * 60 * 1_000_000
+	// moveMs is how long a Move waits. Its row never comes if it is older than the topic. This goes
+	// by the records' timestamps: when Canal catches up, it sends hours of the binary log at once.
+	moveMs = 10 * 60 * 1000
+	// lockMicros is how much too early the binary log may date a statement that waited for a lock.
+	// innodb_lock_wait_timeout is 50 s by default.
+	lockMicros = 60 * 1_000_000
 )
 
 const onePartition = "let Canal write the table to a topic with one partition, and create a table of that"
@@ -41,6 +51,8 @@ const onePartition = "let Canal write the table to a topic with one partition, a
 var (
 	errTooManyMoves = fmt.Errorf("%w: more than %d updates of primary keys were read before the rows that they change; %s",
 		ErrCannotApply, maxMoves, onePartition)
+	errUnorderedMove = fmt.Errorf("%w: a row's primary key was changed at about the time of another change of the old key, in an unknown order; %s",
+		ErrCannotApply, onePartition)
 	errCircularMoves = fmt.Errorf("%w: a row's primary key was changed and changed back within a second, in an unknown order; %s",
 		ErrCannotApply, onePartition)
 )
@@ -49,7 +61,7 @@ var (
 type moves struct {
 	all     []*trackedMove
 	dormant map[uint64][]*trackedMove // by Key: those of earlier batches that the set does not have
-	newest  int64                     // the time of the newest row, in microseconds
+	sentMs  int64                     // the timestamp of the last record
 	plan    *plan                     // of the last row, so its schema covers all rows
 	buffer  []byte
 }
@@ -58,7 +70,7 @@ type trackedMove struct {
 	Move
 	// As of the last Apply:
 	deleted bool
-	ordered bool // whether the old key is in the same partition
+	twin    int64 // the time of a row with the old values that may precede or follow the Move, or 0
 }
 
 func newMoves(waiting []Move) moves {
@@ -75,7 +87,7 @@ func (m *moves) add(set *merge.Set, row, next typed.Value, p *plan) {
 	m.plan = p
 	t := &trackedMove{Move: Move{
 		Key: m.hashKey(row), Row: m.hashRow(row), Next: m.hashRow(next), Micros: m.field(row, timestampField),
-		Partition: m.field(row, partitionField), Offset: m.field(row, offsetField),
+		Partition: m.field(row, partitionField), Offset: m.field(row, offsetField), SentMs: m.sentMs,
 	}}
 	m.all = append(m.all, t)
 	m.watch(set, row, t)
@@ -83,7 +95,6 @@ func (m *moves) add(set *merge.Set, row, next typed.Value, p *plan) {
 
 func (m *moves) upserted(set *merge.Set, row typed.Value, p *plan) {
 	m.plan = p
-	m.newest = max(m.newest, m.field(row, timestampField))
 	if len(m.dormant) == 0 {
 		return
 	}
@@ -95,15 +106,36 @@ func (m *moves) upserted(set *merge.Set, row typed.Value, p *plan) {
 }
 
 func (m *moves) watch(set *merge.Set, key typed.Value, t *trackedMove) {
-	set.DeleteIf(key, func(row typed.Value) bool {
-		if t.ordered = row.Valid && m.field(row, partitionField) == t.Partition; t.ordered {
+	set.DeleteIf(key, func(last merge.Last) bool {
+		row := last.Row
+		t.twin, t.Guessed = 0, false
+		if row.Valid && m.field(row, partitionField) == t.Partition {
 			// At the same offset, the statement gave the free key to another row.
-			t.deleted = m.field(row, offsetField) < t.Offset
-		} else {
-			t.deleted, t.Done = m.decide(t.Move, row)
+			t.deleted, t.Done = m.field(row, offsetField) < t.Offset, true
+		} else if t.deleted, t.Done = m.decide(t.Move, row); row.Valid {
+			m.doubt(t, last)
 		}
 		return t.deleted
 	})
+}
+
+// doubt notes the signs that decide was wrong about a row.
+func (m *moves) doubt(t *trackedMove, last merge.Last) {
+	if old := last.Displaced; old.Valid && m.hashRow(old) == t.Row && m.field(old, timestampField) <= t.Micros {
+		t.MetMicros = m.field(old, timestampField)
+	}
+	switch micros := m.field(last.Row, timestampField); {
+	case m.hashRow(last.Row) != t.Row: // The insert may have waited for the move's lock.
+		t.Guessed = t.deleted && last.Inserted && t.Micros-micros <= lockMicros
+	case micros > t.Micros: // The move may have waited for the row's lock.
+		if t.MetMicros == 0 && micros-t.Micros <= lockMicros {
+			t.twin = micros
+		}
+	case last.Inserted && t.MetMicros != 0 && t.MetMicros < micros && t.Micros-micros <= lockMicros:
+		t.twin = micros // The row was inserted again.
+	default:
+		t.MetMicros = micros
+	}
 }
 
 // decide reports whether a move deletes the last known row of its key, and whether all changes of
@@ -122,22 +154,34 @@ func (m *moves) decide(move Move, row typed.Value) (deleted, done bool) {
 	}
 }
 
-// waiting returns the moves for the next batch. It gives up one that is not done only if aligned.
-func (m *moves) waiting(aligned bool) ([]Move, error) {
+// A version is a row's hash and time.
+type version struct {
+	row    uint64
+	micros int64
+}
+
+// waiting returns the moves for the next batch.
+func (m *moves) waiting() ([]Move, error) {
 	if m.circular() {
 		return nil, errCircularMoves
 	}
+	moved := map[version]bool{} // Such a twin is the row itself, which has returned to its key.
+	for _, t := range m.all {
+		moved[version{t.Next, t.Micros}] = true
+	}
 	var done, open []Move
 	for _, t := range m.all {
-		switch {
-		case t.ordered, aligned && t.Micros < m.newest-moveMicros:
+		switch expired := t.SentMs < m.sentMs-moveMs; {
+		case t.twin != 0 && !moved[version{t.Row, t.twin}], expired && t.Guessed:
+			return nil, errUnorderedMove
+		case expired:
 		case t.Done:
 			done = append(done, t.Move)
 		default:
 			open = append(open, t.Move)
 		}
 	}
-	if len(open) > maxMoves && !aligned {
+	if len(open) > maxMoves {
 		return nil, errTooManyMoves
 	}
 	list := slices.Concat(done, open) // The first are given up first.
@@ -147,10 +191,6 @@ func (m *moves) waiting(aligned bool) ([]Move, error) {
 // circular reports whether the moves deleted a row under all of its keys. That happens if it
 // returned to a key unchanged within a second, since decide cannot tell its two visits apart.
 func (m *moves) circular() bool {
-	type version struct {
-		row    uint64
-		micros int64
-	}
 	lost, sources := map[version]bool{}, map[version][]version{}
 	for _, t := range m.all {
 		if from, to := (version{t.Row, t.Micros}), (version{t.Next, t.Micros}); t.deleted {

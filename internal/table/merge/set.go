@@ -17,7 +17,7 @@ import (
 
 // entryBytes is about the memory of an entry beside its key and row: the struct, its slot in the
 // map, and its place in Apply's sorted list.
-const entryBytes = 160
+const entryBytes = 176
 
 // A Set holds the last change of each key. It copies the rows that it is given. Its user bounds it,
 // by applying it when [Set.Bytes] reaches a limit. It is for one goroutine.
@@ -35,13 +35,24 @@ type entry struct {
 	row        []byte // packed; nil for a delete
 	keep       []int  // the columns of row that take their value from the stored row
 	conditions []Condition
-	replaces   bool // false if the key has only conditions
-	found      bool // whether the running Apply has met the key in a file
+	displaced  []byte // packed; the row of the Set that an Insert has replaced
+	inserted   bool   // the last change is an Insert
+	only       bool   // there was no change before the last
+	replaces   bool   // false if the key has only conditions
+	found      bool   // whether the running Apply has met the key in a file
 }
 
-// A Condition decides whether a row is deleted. The row is null if its key has none, and may lack
-// fields at its end.
-type Condition func(row typed.Value) bool
+// A Condition decides whether a key's row is deleted.
+type Condition func(Last) bool
+
+// Last is the outcome of a key's changes. Its rows may be null, or lack fields at their ends.
+type Last struct {
+	Row typed.Value
+	// Inserted says that Row is from [Set.Insert]. Displaced then is the row that the key still
+	// had.
+	Inserted  bool
+	Displaced typed.Value
+}
 
 // NewSet returns an empty Set. keyIDs are the field ids of primitive, top-level columns.
 func NewSet(schema typed.Type, keyIDs []int) (*Set, error) {
@@ -69,6 +80,15 @@ func (s *Set) Upsert(row typed.Value, keep []int) {
 		keep = slices.DeleteFunc(keep, func(i int) bool { return !slices.Contains(e.keep, i) })
 	}
 	s.replace(e, s.pack(row), keep)
+}
+
+// Insert is an upsert of a key that should have no row. Conditions are told if it has one.
+func (s *Set) Insert(row typed.Value) {
+	e := s.entry(row)
+	displaced := e.row
+	s.replace(e, s.pack(row), nil)
+	e.inserted, e.displaced = true, displaced
+	s.bytes += int64(cap(displaced))
 }
 
 // Delete removes the row that has the key of row. The other columns do not matter.
@@ -99,7 +119,8 @@ func (s *Set) pack(row typed.Value) []byte {
 }
 
 func (s *Set) replace(e *entry, row []byte, keep []int) {
-	s.bytes += int64(cap(row) - cap(e.row) + 8*(cap(keep)-cap(e.keep)))
+	s.bytes += int64(cap(row) - cap(e.row) - cap(e.displaced) + 8*(cap(keep)-cap(e.keep)))
+	e.inserted, e.displaced, e.only = false, nil, !e.replaces
 	e.row, e.keep, e.replaces = row, keep, true
 }
 
@@ -109,9 +130,15 @@ func (e *entry) resolve(stored typed.Value, a *typed.Arena) typed.Value {
 	if e.replaces {
 		row = inherit(datafile.Unpack(e.row, a), stored, e.keep, a)
 	}
-	result := row
+	if len(e.conditions) == 0 {
+		return row
+	}
+	result, last := row, Last{Row: row, Inserted: e.inserted, Displaced: datafile.Unpack(e.displaced, a)}
+	if e.inserted && e.only {
+		last.Displaced = stored
+	}
 	for _, holds := range e.conditions {
-		if holds(row) {
+		if holds(last) {
 			result = typed.Value{}
 		}
 	}

@@ -31,6 +31,10 @@ type Datum struct {
 // are unknown and which version of a subject is the last, so use a new one for
 // each batch of work. It is not safe for concurrent use.
 type Decoder struct {
+	// Untyped says that no record of the topic is known to have had a schema. If the registry is
+	// off, data that begins like a schema id then is bytes.
+	Untyped bool
+
 	registry   table.Schemas
 	key, value part
 	schemas    cache[schemaKey, foundSchema]
@@ -87,12 +91,22 @@ func (d *Decoder) Value(ctx context.Context, r *Record, a *typed.Arena) (Datum, 
 	return d.decode(ctx, &d.value, r.Value, r.header(d.value.header), a)
 }
 
+// Source returns the schema of a [Datum]'s type, or nil if the Decoder does not have it.
+func (d *Decoder) Source(t *typed.Type) schema.Schema {
+	for key, c := range d.decoders.entries {
+		if t == &c.typ {
+			return key.schema
+		}
+	}
+	return nil
+}
+
 func (d *Decoder) decode(ctx context.Context, p *part, data, header []byte, a *typed.Arena) (Datum, error) {
 	if data == nil {
 		return Datum{}, nil
 	}
 	id, payload, hasID := split(data, header, a)
-	if !hasID && p.plainSubject == "" {
+	if (!hasID || d.registry == nil && d.Untyped) && p.plainSubject == "" {
 		return Datum{Value: typed.BytesValue(data)}, nil
 	}
 	datum, err := d.decodePayload(ctx, schemaKey{p, id}, payload, a)

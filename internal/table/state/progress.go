@@ -19,8 +19,8 @@ type progress struct {
 	Commit int64 `json:"commit"`
 	// BeganMs is when the first turn began, since 1970.
 	BeganMs int64 `json:"beganMs"`
-	// CompleteMs is the last time whose records the table has all, since 1970. It advances only for
-	// a current-state table of a tiered topic.
+	// CompleteMs is the last time whose records the table has all, since 1970. It is set only for
+	// a current-state table whose unread records may have been in tiered storage.
 	CompleteMs int64 `json:"completeMs,omitempty"`
 	// Offsets has the next offset of each partition, and Epochs the leader epoch before it.
 	Offsets []int64 `json:"offsets"`

@@ -16,6 +16,7 @@ func TestGapInTieredTopic(t *testing.T) {
 		minute, readTo, end int64
 		pauses              bool
 	}{{0, 5, 10, false}, {50, 20, 20, false}, {109, 25, 30, false}, {110, 30, 30, true}} {
+		a.Tiered = step.minute < 100 // Switching it off brings no tombstone back.
 		now := time.Unix(60*step.minute, 0)
 		turn, err := Begin("cluster", a, stored, []table.Bounds{{End: step.end}}, now)
 		if err != nil {

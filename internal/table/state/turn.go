@@ -171,7 +171,8 @@ func (t *Turn) Fetched(p int32, purged int64, now time.Time) error {
 // delete.retention.ms, so a table that had all records within that time has missed none.
 func (t *Turn) Compacted(p int32, now time.Time) error {
 	offset, complete := t.next.Offsets[p], time.UnixMilli(max(t.next.BeganMs, t.next.CompleteMs))
-	if !t.keyed() || !t.table.Tiered || offset == 0 || t.untouched(p) || now.Sub(complete) < t.table.DeleteRetention {
+	tiered := t.table.Tiered || t.next.CompleteMs != 0
+	if !t.keyed() || !tiered || offset == 0 || t.untouched(p) || now.Sub(complete) < t.table.DeleteRetention {
 		return nil
 	}
 	if !t.accepts(protocol.TableMissedTombstones) {
@@ -216,8 +217,13 @@ func (t *Turn) Progress(changes []byte) string {
 	p := t.next
 	p.Changes = changes
 	reached := func(offset int64, b table.Bounds) bool { return b.Err == nil && offset >= b.End }
-	if t.keyed() && t.table.Tiered && slices.EqualFunc(p.Offsets, t.bounds, reached) {
+	switch tiered, complete := t.keyed() && t.table.Tiered, slices.EqualFunc(p.Offsets, t.bounds, reached); {
+	case tiered && complete:
 		p.CompleteMs = t.began.UnixMilli()
+	case tiered:
+		p.CompleteMs = max(p.CompleteMs, p.BeganMs)
+	case complete:
+		p.CompleteMs = 0
 	}
 	return p.encode()
 }

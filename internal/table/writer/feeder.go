@@ -115,6 +115,9 @@ func (f *feeder) feedRecords(ctx context.Context, p, epoch int32, uncompressed [
 		}
 		f.record = rows.Record{Partition: p, Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: r.Headers}
 		err := f.sink.add(ctx, &f.record)
+		if errors.Is(err, change.ErrAltered) && f.machine.BadRecord(p, r.Offset, epoch, err) == nil {
+			err = f.sink.accept(ctx, &f.record)
+		}
 		if errors.Is(err, change.ErrCannotApply) {
 			err = f.machine.BadRecord(p, r.Offset, epoch, err)
 		}

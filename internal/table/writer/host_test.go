@@ -43,6 +43,7 @@ type cluster struct {
 	t              *testing.T
 	log            fakeLog
 	memory         int64
+	noRegistry     bool
 	fault          atomic.Pointer[fault]
 
 	mu           sync.Mutex
@@ -80,8 +81,12 @@ func (c *cluster) define(name string, mode protocol.TableMode) {
 
 // start runs an engine, and returns the function that stops it.
 func (c *cluster) start() (stop func()) {
+	var schemas table.Schemas
+	if !c.noRegistry {
+		schemas = c
+	}
 	e := New(table.Host{
-		ClusterID: "cluster", Memory: c.memory, Log: &c.log, Schemas: c, Controller: c, Stores: c,
+		ClusterID: "cluster", Memory: c.memory, Log: &c.log, Schemas: schemas, Controller: c, Stores: c,
 		HTTP: &http.Client{Transport: c}, Logger: slog.New(slog.NewTextHandler(c.t.Output(), nil)),
 	})
 	c.alter(func(*table.Definition) { c.engines = append(c.engines, e) })

@@ -23,7 +23,6 @@ type fakePartition struct {
 	start, end, purged int64
 	epoch              int32
 	down               bool
-	loading            int // fetches that return nothing, as with tiered storage
 }
 
 type fakeBatch struct {
@@ -100,9 +99,6 @@ func (l *fakeLog) Fetch(_ context.Context, _ *table.Definition, from table.Posit
 		return f, &table.GapError{Start: p.start}
 	case from.Offset > epochEnd:
 		return f, &table.DivergedError{End: epochEnd}
-	case p.loading > 0:
-		p.loading--
-		return f, nil
 	}
 	for _, b := range p.batches {
 		if len(f.Batches) > 0 {

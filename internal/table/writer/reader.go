@@ -10,7 +10,6 @@ import (
 	"sort"
 	"time"
 
-	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/table"
@@ -22,9 +21,6 @@ const (
 	minFetchBytes, maxFetchBytes = 64 << 10, 1 << 20
 	// A turn reads for maxReading, or for contendedReading while another waits for a slot.
 	maxReading, contendedReading = 10 * time.Second, time.Second
-	// A fetch returns nothing while tiered storage loads its records. It is repeated after waits
-	// that double from minEmptyWait to maxEmptyWait.
-	minEmptyWait, maxEmptyWait = 5 * time.Millisecond, 3 * time.Second
 	// maxLeadMs is how far a partition may get ahead of the others in a reading by time.
 	maxLeadMs = 1000
 )
@@ -122,9 +118,15 @@ func (r *reader) enqueue(ctx context.Context, p int32, b table.Bounds) error {
 
 // readOnce feeds one fetch to the sink, and queues the cursor again if it has more.
 func (r *reader) readOnce(ctx context.Context, c *cursor) error {
-	fetched, err := r.await(ctx, c)
-	if err != nil || len(fetched.Batches) == 0 {
+	fetched, err := r.fetch(ctx, c.partition, c.fetchBytes)
+	switch offset := r.machine.Position(c.partition).Offset; {
+	case err != nil || offset >= c.end:
 		return err
+	case len(fetched.Batches) == 0 && fetched.End < c.end:
+		return partitionError{fmt.Errorf("partition %d has not yet returned its records at offset %d", c.partition, offset)}
+	case len(fetched.Batches) == 0: // The position stays: only a batch proves what precedes it.
+		r.status.sawEmptyTail(c.partition, offset, c.end)
+		return nil
 	}
 	until := int64(math.MaxInt64)
 	if r.byTime && len(r.queue) > 0 {
@@ -141,23 +143,6 @@ func (r *reader) readOnce(ctx context.Context, c *cursor) error {
 	}
 	r.queue = slices.Insert(r.queue, at, c)
 	return nil
-}
-
-// await fetches until there are batches. It returns none if the turn is done with the partition.
-func (r *reader) await(ctx context.Context, c *cursor) (table.Fetched, error) {
-	for wait := minEmptyWait; ; wait *= 2 {
-		fetched, err := r.fetch(ctx, c.partition, c.fetchBytes)
-		switch offset := r.machine.Position(c.partition).Offset; {
-		case err != nil || offset >= c.end:
-			return table.Fetched{}, err
-		case len(fetched.Batches) > 0:
-			return fetched, nil
-		case wait <= maxEmptyWait:
-			r.pacer.wait(ctx, func() { _ = sleep.For(ctx, wait) })
-		default:
-			return fetched, partitionError{fmt.Errorf("partition %d has not yet returned its records at offset %d", c.partition, offset)}
-		}
-	}
 }
 
 // fetch reads at the machine's position, and again if the machine moves that after an error.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ottla/internal/protocol"
 	"ottla/internal/schema/typed"
@@ -20,6 +21,8 @@ type sink interface {
 	// add takes a record, and keeps no reference to it. After an error, finish either fails or has
 	// exactly the earlier records. A record that is at fault gives change.ErrCannotApply.
 	add(ctx context.Context, r *rows.Record) error
+	// accept adds a record in spite of its change.ErrAltered.
+	accept(ctx context.Context, r *rows.Record) error
 	// full reports whether the turn should commit.
 	full() bool
 	// finish stores the files. changes is for the sink of the next turn.
@@ -30,7 +33,7 @@ type sink interface {
 	key() []int
 }
 
-func newSink(t *target, changes []byte) (sink, error) {
+func newSink(t *target, changes []byte, partitions int) (sink, error) {
 	schema, err := t.metadata.Schema()
 	if err != nil {
 		return nil, err
@@ -40,17 +43,24 @@ func newSink(t *target, changes []byte) (sink, error) {
 		registry = pacedSchemas{t.host.Schemas, t.pacer}
 	}
 	decoder := rows.NewDecoder(registry, t.table.Spec.Topic, t.table.Spec.Subject)
+	decoder.Untyped = t.table.Spec.Mode != protocol.TableDebezium && !hasTypedColumns(schema)
 	switch t.table.Spec.Mode {
 	case protocol.TableAppend:
 		return newAppendSink(t, schema, decoder)
 	case protocol.TableLastValue:
-		return newChangeSink(t, schema, change.LastValue(decoder), changes)
+		return newChangeSink(t, schema, change.LastValue(decoder), changes, partitions)
 	case protocol.TableDebezium:
-		return newChangeSink(t, schema, change.Debezium(decoder), changes)
+		return newChangeSink(t, schema, change.Debezium(decoder), changes, partitions)
 	case protocol.TableCanal:
-		return newChangeSink(t, schema, change.Canal(t.table.Spec.SourceTable), changes)
+		return newChangeSink(t, schema, change.Canal(t.table.Spec.SourceTable), changes, partitions)
 	}
 	return nil, fmt.Errorf("the mode %q needs a later release of ottla", t.table.Spec.Mode)
+}
+
+// hasTypedColumns reports whether a table has more columns than records without a schema need.
+func hasTypedColumns(schema typed.Type) bool {
+	plain, _ := rows.AppendSchema()
+	return slices.ContainsFunc(schema.Fields, func(f typed.Field) bool { return plain.Index(f.Name) < 0 })
 }
 
 // fileOptions divides a slot. An append table has most of it for open files. A current-state table
@@ -110,6 +120,8 @@ func (s *appendSink) add(ctx context.Context, r *rows.Record) error {
 	return s.files.Write(ctx, day, row)
 }
 
+func (s *appendSink) accept(ctx context.Context, r *rows.Record) error { return s.add(ctx, r) }
+
 func (s *appendSink) finish(ctx context.Context) (c format.Change, _ []byte, err error) {
 	c.Schema, _ = s.builder.Schema()
 	c.Added, err = s.files.Close(ctx)
@@ -122,12 +134,13 @@ func (s *appendSink) key() []int                { return nil }
 
 // A changeSink collects the last change of each key, and rewrites the files that have these keys.
 type changeSink struct {
-	target *target
-	batch  *change.Batch
-	keyIDs []int // empty until the table has had a change
+	target     *target
+	batch      *change.Batch
+	partitions int
+	keyIDs     []int // empty until the table has had a change
 }
 
-func newChangeSink(t *target, schema typed.Type, f change.Format, changes []byte) (sink, error) {
+func newChangeSink(t *target, schema typed.Type, f change.Format, changes []byte, partitions int) (sink, error) {
 	current := change.Table{Schema: schema, LastID: t.metadata.LastColumnID}
 	if changes != nil {
 		if err := json.Unmarshal(changes, &current.State); err != nil {
@@ -135,10 +148,12 @@ func newChangeSink(t *target, schema typed.Type, f change.Format, changes []byte
 		}
 	}
 	batch, err := change.NewBatch(f, current)
-	return &changeSink{target: t, batch: batch, keyIDs: current.State.Key}, err
+	return &changeSink{target: t, batch: batch, partitions: partitions, keyIDs: current.State.Key}, err
 }
 
 func (s *changeSink) add(ctx context.Context, r *rows.Record) error { return s.batch.Add(ctx, r) }
+
+func (s *changeSink) accept(ctx context.Context, r *rows.Record) error { return s.batch.Accept(ctx, r) }
 
 func (s *changeSink) finish(ctx context.Context) (format.Change, []byte, error) {
 	var files []datafile.File
@@ -156,8 +171,7 @@ func (s *changeSink) finish(ctx context.Context) (format.Change, []byte, error) 
 		}
 		files = append(files, f)
 	}
-	const aligned = true // see reader.byTime
-	result, err := s.batch.Apply(ctx, s.target.dir, files, fileOptions(s.target.job), aligned)
+	result, err := s.batch.Apply(ctx, s.target.dir, files, fileOptions(s.target.job), s.partitions)
 	if err != nil {
 		return format.Change{}, nil, err
 	}

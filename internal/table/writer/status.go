@@ -23,6 +23,9 @@ type status struct {
 	goal sighting
 	// complete is a time whose records the table has all, or else when it was assigned.
 	complete time.Time
+	// emptyTails are the last offsets of partitions, if compaction has left no batch there. They
+	// are no lag.
+	emptyTails map[int32]table.Bounds
 }
 
 // A sighting is the bounds of all partitions at one time.
@@ -46,13 +49,20 @@ func (s sighting) lag(offsets []int64) (records int64, none bool) {
 }
 
 func newStatus() *status {
-	return &status{known: protocol.UnknownTableStatus(), complete: time.Now()}
+	return &status{known: protocol.UnknownTableStatus(), complete: time.Now(), emptyTails: map[int32]table.Bounds{}}
 }
 
 func (s *status) sawTopic(bounds []table.Bounds, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.latest = sighting{bounds, at}
+	s.latest = sighting{slices.Clone(bounds), at}
+	s.advanceLocked()
+}
+
+func (s *status) sawEmptyTail(p int32, start, end int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.emptyTails[p] = table.Bounds{Start: start, End: end}
 	s.advanceLocked()
 }
 
@@ -69,6 +79,11 @@ func (s *status) sawTable(m *format.Metadata) {
 }
 
 func (s *status) advanceLocked() {
+	for p, tail := range s.emptyTails {
+		if int(p) < len(s.latest.bounds) && s.latest.bounds[p].End == tail.End {
+			s.latest.bounds[p].End = tail.Start
+		}
+	}
 	for _, seen := range []sighting{s.goal, s.latest} {
 		if _, none := seen.lag(s.offsets); none && s.offsets != nil {
 			s.complete, s.goal = seen.at, sighting{}

@@ -36,7 +36,7 @@ func TestOnlyCommittedRecordsBecomeRows(t *testing.T) {
 			p.end += 10 // compacted
 			p.epoch++
 			end(1, true)
-			p.start, p.loading = 1, 5
+			p.start = 1
 		})
 		c.start()
 		c.expect("_offset:_key", "1:a", "3:b", "6:c")
@@ -218,4 +218,48 @@ func TestUpkeep(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestWithoutRegistry(t *testing.T) {
+	for _, mode := range []protocol.TableMode{protocol.TableAppend, protocol.TableLastValue} {
+		inCluster(t, mode, 1, func(c *cluster) {
+			value := avroValue(1, 5)
+			for i, want := range [][]string{{value}, {value, ""}, {value, ""}} {
+				c.noRegistry = i != 1
+				stop := c.start()
+				c.produce(0, fmt.Sprint(i, "=", value))
+				c.wait()
+				s, _ := c.engines[i].Status("t")
+				if c.expectRows("_raw", want...); (s.Problem != "") != (i == 2) { // Only a typed table waits.
+					t.Errorf("%s, step %d: %+v", mode, i, s)
+				}
+				stop()
+			}
+		})
+	}
+}
+
+func TestEmptyTailIsNoLag(t *testing.T) {
+	inCluster(t, protocol.TableAppend, 1, func(c *cluster) {
+		c.produce(0, "a")
+		c.log.edit(0, func(p *fakePartition) { p.end += 5 })
+		c.start()
+		if c.expect("_raw", "a"); c.status().Problem != "" || c.status().LagMs != 0 {
+			t.Errorf("status %+v", c.status())
+		}
+		c.produce(0, "b")
+		c.expect("_raw", "a", "b")
+	})
+}
+
+func TestAcceptedAlterationLosesNoRecord(t *testing.T) {
+	inCluster(t, protocol.TableCanal, 1, func(c *cluster) {
+		const message = `{"data":[{"id":"%d","v":"7"}],"database":"d","isDdl":false,"mysqlType":{"id":"int","v":%q},"pkNames":["id"],"table":"t","type":"INSERT"}`
+		c.produce(0, fmt.Sprintf(message, 1, "int"), fmt.Sprintf(message, 2, "text"), fmt.Sprintf(message, 3, "text"))
+		c.start()
+		c.expectPause(protocol.TableBadRecord)
+		c.expectRows("id", "1")
+		c.accept()
+		c.expect("id:v__2", "1:", "2:7", "3:7")
+	})
 }

@@ -1,0 +1,106 @@
+package change
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"ottla/internal/table/rows"
+)
+
+// alters adds a record of a second, and accepts its ErrAltered. An empty cause expects none.
+func (h *harness) alters(second int, key, value, cause string) {
+	h.t.Helper()
+	r := &rows.Record{Timestamp: int64(second) * 1000, Key: []byte(key), Value: []byte(value)}
+	if cause == "" {
+		h.check(h.batch.Add(h.t.Context(), r))
+		h.commit()
+		return
+	}
+	for range 2 { // A refusal leaves no trace in the state.
+		if err := h.batch.Add(h.t.Context(), r); !errors.Is(err, ErrAltered) || !strings.Contains(err.Error(), cause) {
+			h.t.Fatalf("%s: got %v, want %q", value, err, cause)
+		}
+		h.commit()
+	}
+	h.check(h.batch.Accept(h.t.Context(), r))
+	h.commit()
+}
+
+func TestAlteredColumns(t *testing.T) {
+	const (
+		plain    = `,{"field":"v","type":"int32","optional":true}`
+		wide     = `,{"field":"v","type":"int64","optional":true}`
+		text     = `,{"field":"v","type":"string","optional":true}`
+		filled   = `,{"field":"v","type":"int32","optional":true,"default":7}`
+		required = `,{"field":"v","type":"int32","optional":false}`
+		other    = `,{"field":"w","type":"int32","optional":true}`
+	)
+	for name, steps := range map[string][]struct {
+		second        int
+		fields, cause string
+	}{
+		"added and widened":      {{1, "", ""}, {3, plain, ""}, {2, "", ""}, {5, wide, ""}, {4, plain, ""}},
+		"default":                {{1, "", ""}, {3, filled, "default"}, {2, "", ""}, {4, filled, ""}},
+		"not null":               {{1, "", ""}, {2, required, "default"}},
+		"default, read first":    {{3, filled, ""}, {1, "", "default"}, {2, "", ""}, {4, filled, ""}},
+		"other type":             {{1, plain, ""}, {3, text, "type"}, {2, plain, ""}, {4, text, ""}, {5, plain, "type"}},
+		"other type, read first": {{3, text, ""}, {1, plain, "type"}, {4, text, ""}, {2, plain, ""}},
+		"renamed":                {{1, plain, ""}, {3, other, "renamed"}, {2, plain, ""}, {4, other, ""}},
+		"dropped":                {{1, filled, ""}, {3, "", ""}, {2, filled, ""}, {4, other, ""}, {5, other + plain, "again"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, Debezium(decoder()))
+			for i, s := range steps {
+				h.alters(s.second, idKey(i), envelope("c", idField+s.fields, "{}"), s.cause)
+			}
+		})
+	}
+}
+
+func TestAddedAvroColumn(t *testing.T) {
+	const envelope = `{"type":"record","name":"E","fields":[{"name":"before","type":["null",{"type":"record","name":"V","fields":[
+		{"name":"id","type":"int"}%s]}]},{"name":"after","type":["null","V"]},{"name":"op","type":"string"}]}`
+	for _, c := range []struct{ field, value, cause string }{
+		{`["null","int"],"default":null`, "\x00", ""}, {`["int","null"],"default":7`, "\x02", "default"}, {`"int"`, "\x00", "default"},
+	} {
+		h := newHarness(t, Debezium(decoder(fmt.Sprintf(envelope, ""), fmt.Sprintf(envelope, `,{"name":"v","type":`+c.field+`}`))))
+		h.alters(1, idKey(1), framed(1, "\x00\x02\x02\x02c"), "")
+		h.alters(2, idKey(2), framed(2, "\x00\x02\x04"+c.value+"\x02c"), c.cause)
+	}
+}
+
+// Canal sends DDL to one partition, so the rows around it are read in any order.
+func TestCanalDDL(t *testing.T) {
+	old := flat("INSERT", 1, "int", `[{"id":"1"}]`, "null")
+	messages := map[rune]string{
+		'o': old, 'n': strings.Replace(old, `"mysqlType":{`, `"mysqlType":{"W":"int",`, 1),
+		'a': ddl("ALTER", 1, "ALTER TABLE orders ADD w int DEFAULT 7"),
+		'r': strings.Replace(ddl("RENAME", 1, "RENAME TABLE `orders` TO gone, ghost TO `orders`"), `"table":"orders"`, `"table":"gone"`, 1),
+		'x': otherTable(ddl("RENAME", 1, "RENAME TABLE users TO gone")),
+	}
+	for order, pausesAt := range map[string]int{"oan": 1, "ona": 2, "aon": 1, "ano": 2, "nao": 2, "noa": 2, "ana": -1, "nan": -1, "roxr": 3} {
+		t.Run(order, func(t *testing.T) {
+			h := newHarness(t, Canal(""))
+			for i, m := range order {
+				h.alters(1, "", messages[m], map[int]string{pausesAt: "older rows"}[i])
+			}
+		})
+	}
+}
+
+func TestFilledColumns(t *testing.T) {
+	for clauses, want := range map[string]string{
+		"ADD coupon VARCHAR(20) AFTER customer, MODIFY quantity BIGINT NOT NULL, MODIFY price DECIMAL(20,2)": "",
+		"ADD a int DEFAULT NULL COMMENT 'it''s not null' /* default 1 */, ADD `default` int -- as x":         "",
+		"ADD CONSTRAINT c CHECK (a IS NOT NULL), ALTER a SET DEFAULT 1, ADD, ADD (":                          "",
+		"ADD COLUMN IF NOT EXISTS a int, ADD COLUMN `B` decimal(9,2) DEFAULT 0, ADD 名 int NOT NULL":          "b 名",
+		"ADD (a enum('x,',')') DEFAULT ')', b int, c int AS (b+1)), ADD d int /*!50100 DEFAULT 1 */":         "a c d",
+	} {
+		if got := strings.Join(filledColumns(sqlTokens([]byte("ALTER TABLE t "+clauses))), " "); got != want {
+			t.Errorf("%s: got %q, want %s", clauses, got, cmp.Or(want, "none"))
+		}
+	}
+}

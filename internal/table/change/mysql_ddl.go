@@ -1,0 +1,95 @@
+package change
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	// sqlToken matches a comment, or else captures a token. MySQL executes what is in /*! */.
+	sqlToken = regexp.MustCompile(`(?s)/\*!\d*|/\*.*?\*/|\*/|(?:#|--\s)[^\n]*|` +
+		"(`(?:[^`]|``)*`|" + `'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|[\w$[:^ascii:]]+|\S)`)
+
+	// notColumns are the other things that ALTER TABLE can add.
+	notColumns = []string{"index", "key", "unique", "primary", "foreign", "fulltext", "spatial", "constraint", "check", "partition"}
+)
+
+// sqlTokens returns the tokens of a statement in lower case, with their quotes.
+func sqlTokens(sql []byte) (tokens []string) {
+	for _, match := range sqlToken.FindAllStringSubmatch(strings.ToLower(string(sql)), -1) {
+		if match[1] != "" {
+			tokens = append(tokens, match[1])
+		}
+	}
+	return tokens
+}
+
+func unquote(token string) string { return strings.Trim(token, "`\"") }
+
+// namesTable reports whether a statement in a database mentions source, which is database.table.
+func namesTable(tokens []string, database, source string) bool {
+	for i, token := range tokens {
+		qualifier := database
+		if i >= 2 && tokens[i-1] == "." {
+			qualifier = unquote(tokens[i-2])
+		}
+		name, isQualifier := unquote(token), i+1 < len(tokens) && tokens[i+1] == "."
+		if !isQualifier && len(qualifier)+1+len(name) == len(source) && strings.EqualFold(qualifier+"."+name, source) {
+			return true
+		}
+	}
+	return false
+}
+
+// splitList splits tokens at their commas, up to a parenthesis that they have not opened.
+func splitList(tokens []string) (items [][]string) {
+	depth, start := 0, 0
+	for i, token := range tokens {
+		switch {
+		case token == "(":
+			depth++
+		case token == ")" && depth == 0:
+			return append(items, tokens[start:i])
+		case token == ")":
+			depth--
+		case token == "," && depth == 0:
+			items, start = append(items, tokens[start:i]), i+1
+		}
+	}
+	return append(items, tokens[start:])
+}
+
+// filledColumns returns the columns that an ALTER TABLE adds with other values than NULL.
+func filledColumns(tokens []string) (names []string) {
+	for _, clause := range splitList(tokens) {
+		at := slices.Index(clause, "add")
+		if at < 0 {
+			continue
+		}
+		clause = clause[at+1:]
+		for len(clause) > 0 && slices.Contains([]string{"column", "if", "not", "exists"}, clause[0]) {
+			clause = clause[1:]
+		}
+		if len(clause) > 0 && clause[0] == "(" {
+			clause = clause[1:]
+		}
+		for _, column := range splitList(clause) {
+			if len(column) > 0 && !slices.Contains(notColumns, column[0]) && fills(column[1:]) {
+				names = append(names, unquote(column[0]))
+			}
+		}
+	}
+	return names
+}
+
+// fills reports whether a column's definition has a default, also an implicit or generated one.
+func fills(definition []string) bool {
+	for i, token := range definition {
+		null := i+1 < len(definition) && definition[i+1] == "null"
+		if token == "default" && !null || token == "not" && null || slices.Contains([]string{"as", "auto_increment", "serial", "primary"}, token) {
+			return true
+		}
+	}
+	return false
+}
