@@ -27,6 +27,11 @@ func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (_
 	if err != nil {
 		return protocol.Table{}, err
 	}
+	if req.Op == protocol.CreateTable && !req.ValidateOnly && change.Table.TopicID != "" {
+		if err := s.stores.mark(ctx, &change.Table.Placement); err != nil {
+			return protocol.Table{}, errcode.New(kerr.InvalidConfig, "The directory of ottla.table.store.url cannot be written: %v.", err)
+		}
+	}
 	return s.controller.write(ctx, change, s.o.Controllers.Forward)
 }
 

@@ -66,7 +66,7 @@ func (l topicLog) listOffsets(ctx context.Context, leader int32, topic *metadata
 	for _, id := range partitions {
 		asked.Partitions = append(asked.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: id, CurrentLeaderEpoch: topic.Partition(id).LeaderEpoch, Timestamp: timestamp})
 	}
-	req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: consumerID, IsolationLevel: int8(replica.ReadCommitted), Topics: []kmsg.ListOffsetsRequestTopic{asked}}
+	req := &kmsg.ListOffsetsRequest{Version: 8, ReplicaID: consumerID, IsolationLevel: int8(replica.ReadCommitted), Topics: []kmsg.ListOffsetsRequestTopic{asked}}
 	var resp kmsg.Response
 	var err error
 	if leader == l.o.View.NodeID {

@@ -26,14 +26,15 @@ import (
 
 // A cluster runs in a bubble. Its first node is the controller.
 type cluster struct {
-	t        *testing.T
-	network  *memnet.Network
-	settings map[string]string
-	disks    []*vfs.Mem
-	store    objstore.Store
-	nodes    []*node.Node
-	engines  []*testnode.TableEngine
-	admin    *kadm.Client
+	t         *testing.T
+	network   *memnet.Network
+	settings  map[string]string
+	disks     []*vfs.Mem
+	store     objstore.Store
+	storeDisk *vfs.Mem
+	nodes     []*node.Node
+	engines   []*testnode.TableEngine
+	admin     *kadm.Client
 }
 
 // sharedStore names a store that start replaces by one in memory.
@@ -41,7 +42,8 @@ var sharedStore = map[string]string{"ottla.table.store.url": "s3://lake/tables?e
 
 func newCluster(t *testing.T, brokers int, settings map[string]string) *cluster {
 	c := &cluster{t: t, network: memnet.New(), settings: settings, nodes: make([]*node.Node, brokers), engines: make([]*testnode.TableEngine, brokers)}
-	c.store = objstore.NewDirectory(vfs.NewMem(), "/store")
+	c.storeDisk = vfs.NewMem()
+	c.store = objstore.NewDirectory(c.storeDisk, "/store")
 	t.Cleanup(func() {
 		for i := brokers - 1; i >= 0; i-- {
 			c.stop(i)

@@ -52,7 +52,7 @@ func (l topicLog) Fetch(ctx context.Context, t *table.Definition, from table.Pos
 	if isOutOfRange(err) || errcode.Is[*table.DivergedError](err) {
 		fetched, err = r.confirmed(ctx)
 	}
-	if err == nil && len(fetched.Batches) == 0 && from.Offset < fetched.End {
+	if err == nil && len(fetched.Batches) == 0 && from.Offset < fetched.End && !r.emptyTail {
 		err = fmt.Errorf("no records after %v; tiered storage may be slow", tieredWait)
 	}
 	if err != nil {
@@ -75,6 +75,8 @@ type reading struct {
 	// These are set by locate.
 	topic     *metadata.Topic
 	partition *metadata.Partition
+	// emptyTail says that the last read was empty because compaction has left no batch to read.
+	emptyTail bool
 }
 
 func (r *reading) locate() (err error) {
@@ -146,7 +148,7 @@ func (r *reading) local(ctx context.Context) (table.Fetched, error) {
 		var subscription replica.Subscription
 		part.Subscribe(&subscription, replica.Committed, wake)
 		fetched, err := r.readReplica(part)
-		loading := err == nil && len(fetched.Batches) == 0 && r.from.Offset < fetched.End
+		loading := err == nil && len(fetched.Batches) == 0 && r.from.Offset < fetched.End && !r.emptyTail
 		if loading {
 			<-news.Done()
 		}
@@ -167,6 +169,7 @@ func (r *reading) readReplica(part *replica.Partition) (table.Fetched, error) {
 		return table.Fetched{}, err
 	}
 	fetched := table.Fetched{End: read.LastStableOffset, Purged: read.Compaction.Purged}
+	r.emptyTail = read.More && read.Compaction.Compacted > r.from.Offset
 	if read.Diverging != nil {
 		if log, _, _ := part.Leadership(); log != nil {
 			fetched.Purged = log.CompactionMarks().Purged
@@ -185,7 +188,8 @@ func (r *reading) readReplica(part *replica.Partition) (table.Fetched, error) {
 
 func (r *reading) remote(ctx context.Context) (table.Fetched, error) {
 	p, err := r.send(ctx, consumerID, r.from, cap(r.buf), 0)
-	if err == nil && len(p.RecordBatches) == 0 && r.from.Offset < p.LastStableOffset {
+	empty := err == nil && len(p.RecordBatches) == 0 && r.from.Offset < p.LastStableOffset
+	if r.emptyTail = empty && r.isCompactedOnDisk(ctx, p); empty && !r.emptyTail {
 		p, err = r.send(ctx, consumerID, r.from, cap(r.buf), tieredWait)
 	}
 	if err != nil {
@@ -197,17 +201,37 @@ func (r *reading) remote(ctx context.Context) (table.Fetched, error) {
 	}
 	diverged := p.DivergingEpoch.EndOffset >= 0
 	if diverged || r.table.Spec.Mode != protocol.TableAppend {
-		// This is a request of its own, because that replica id would also get hidden records.
-		marks, err := r.send(ctx, debugConsumerID, table.Position{Partition: r.from.Partition, Offset: p.HighWatermark, Epoch: -1}, 1, 0)
+		marks, err := r.marks(ctx, p)
 		if err != nil {
 			return table.Fetched{}, err
 		}
-		fetched.Purged = protocol.CompactionOf(marks).Purged
+		fetched.Purged = marks.Purged
 	}
 	if diverged {
 		return fetched, &table.DivergedError{End: min(p.DivergingEpoch.EndOffset, r.from.Offset)}
 	}
 	return fetched, nil
+}
+
+// marks returns the leader's compaction marks after a fetch. This is a request of its own, because
+// its replica id would also get hidden records.
+func (r *reading) marks(ctx context.Context, after *kmsg.FetchResponseTopicPartition) (protocol.FetchCompaction, error) {
+	p, err := r.send(ctx, debugConsumerID, table.Position{Partition: r.from.Partition, Offset: after.HighWatermark, Epoch: -1}, 1, 0)
+	if err != nil {
+		return protocol.FetchCompaction{}, err
+	}
+	return protocol.CompactionOf(p), nil
+}
+
+// isCompactedOnDisk reports whether the leader is known to have compacted all that an empty fetch
+// has asked for, and to need no tiered storage for it.
+func (r *reading) isCompactedOnDisk(ctx context.Context, empty *kmsg.FetchResponseTopicPartition) bool {
+	if marks, err := r.marks(ctx, empty); err != nil || marks.Compacted < empty.LastStableOffset || empty.DivergingEpoch.EndOffset >= 0 {
+		return false
+	}
+	starts, err := r.listOffsets(ctx, r.partition.Leader, r.topic, []int32{r.from.Partition}, replica.EarliestLocalTimestamp)
+	start := starts[r.from.Partition]
+	return err == nil && start.ErrorCode == 0 && start.Offset <= r.from.Offset
 }
 
 // send fetches from the leader, by the topic's id and without a session.

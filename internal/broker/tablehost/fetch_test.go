@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -81,6 +82,30 @@ func TestFetchTellsOfPurgedTombstones(t *testing.T) {
 	})
 }
 
+func TestEmptyTailIsNoError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, sharedStore)
+		c.createTopic(1, map[string]*string{"segment.ms": new("1000")})
+		d, producer := c.do(protocol.CreateTable, "t"), c.client(kgo.DisableIdempotentWrite())
+		c.ok(producer.ProduceSync(t.Context(), kgo.KeyStringRecord("a", "x")).FirstErr())
+		c.ok(producer.ProduceSync(t.Context(), kgo.StringRecord("no key")).FirstErr())
+		_, err := c.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "t")
+		c.ok(err)
+		c.settle()
+		open := c.client(kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute)) // rolls the segment, and stays unreadable
+		c.ok(open.BeginTransaction())
+		c.ok(open.ProduceSync(t.Context(), kgo.KeyStringRecord("c", "x")).FirstErr())
+		for range 60 {
+			c.settle()
+		}
+		for i, e := range c.engines {
+			if got, err := e.Host().Log.Fetch(t.Context(), d, table.Position{Offset: 1}, nil); err != nil || len(got.Batches) > 0 || got.End != 2 {
+				t.Errorf("broker %d reads %+v, %v", i, got, err)
+			}
+		}
+	})
+}
+
 func TestTieredRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, map[string]string{
@@ -109,6 +134,12 @@ func TestTieredRecords(t *testing.T) {
 		}
 		if _, _, err := stores.Open(d, "file:///cold/t-"+d.TopicID); err == nil {
 			t.Error("a table may be among the segments")
+		}
+		_, err := c.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("false")}, {Name: "remote.log.delete.on.disable", Value: new("true")}}, "t")
+		c.ok(err)
+		c.settle()
+		if a := c.engines[c.nodes[0].View().Image().TableWriter(d)].Assigned(); !a[0].Tiered {
+			t.Error("the writer is not told that the topic was tiered")
 		}
 	})
 }

@@ -144,7 +144,8 @@ func (s *Service) assignments(img *metadata.Image) (all []table.Assignment) {
 		if topic := img.TableTopic(t); topic != nil {
 			c := s.o.View.Config().Topic(img.Config(metadata.TopicResource(topic.Name)))
 			a.Partitions = int32(topic.PartitionCount())
-			a.Tiered, a.DeleteRetention = c.Bool("remote.storage.enable"), c.Duration("delete.retention.ms")
+			a.Tiered = c.Bool("remote.storage.enable") || c.Bool("remote.log.delete.on.disable")
+			a.DeleteRetention = c.Duration("delete.retention.ms")
 		}
 		all = append(all, a)
 	}

@@ -130,6 +130,9 @@ func (s *stores) Open(t *table.Definition, location string) (objstore.Store, str
 		return nil, "", fmt.Errorf("the catalog has the table at %q, which is outside %s: set ottla.table.store.url to the catalog's warehouse, and create the table again", location, allowed)
 	}
 	store, err := s.open(&t.Placement)
+	if err == nil && mayBeUnmounted(&t.Placement) {
+		store = mountedStore{store, s.o}
+	}
 	return store, strings.TrimPrefix(location, root+"/"), err
 }
 

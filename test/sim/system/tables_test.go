@@ -21,9 +21,6 @@ const (
 
 // drawTables adds tables to a complete plan, whose other steps stay as they are.
 func (d *draw) drawTables() {
-	if slices.ContainsFunc(d.steps, func(s step) bool { return s.text("is") == "unmounted" }) {
-		return // a new table cannot tell an empty mount point from its store
-	}
 	d.cluster = append(d.cluster, "ottla.table.store.url=file:///cold")
 	for _, d.topic = range d.topics {
 		for _, mode := range pick(d, []string{"append"}, []string{"last-value"}, []string{"append", "last-value"}) {
