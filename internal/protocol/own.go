@@ -102,15 +102,16 @@ func (*own) IsFlexible() bool     { return false }
 
 // isOptional reports whether a field has the tag `own:"optional"`. That is for an array that was
 // added to the end of a released message. It is left out if it is empty, and earlier releases
-// ignore it as bytes after the message. The schema of a request lacks it, so its elements must take
-// no more memory than bytes on the wire.
+// ignore it as bytes after the message.
 func isOptional(f reflect.StructField) bool { return f.Tag == `own:"optional"` }
 
 // ownFields returns the schema of a message or struct.
 func ownFields(t reflect.Type) (fields []field) {
 	for i := range t.NumField() {
-		if f := t.Field(i); !f.Anonymous && !isOptional(f) {
-			fields = append(fields, ownField(f.Name, f.Type))
+		if f := t.Field(i); !f.Anonymous {
+			described := ownField(f.Name, f.Type)
+			described.optional = isOptional(f)
+			fields = append(fields, described)
 		}
 	}
 	return fields

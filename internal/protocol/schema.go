@@ -33,6 +33,7 @@ type field struct {
 	name     string
 	kind     kind
 	elem     kind  // of an array
+	optional bool  // see isOptional
 	wire     int32 // bytes on the wire of a fixedKind field or element
 	memory   int32 // bytes of an array element, or of what a pointer points to, in kmsg's structs
 	in       versions
@@ -167,7 +168,7 @@ func (w *walker) length(flexible bool) int {
 func (w *walker) fields(fields []field, version int16, flexible bool) {
 	for i := range fields {
 		f := &fields[i]
-		if f.tag >= 0 || !f.in.has(version) {
+		if f.tag >= 0 || !f.in.has(version) || f.optional && len(w.rest) == 0 {
 			continue
 		}
 		w.value(f, f.kind, version, flexible)
