@@ -129,7 +129,7 @@ var tableRemedies = map[protocol.TableRemedy]string{
 	protocol.AcceptDivergence: "keep the rows of records that the topic has lost, and continue",
 	protocol.AcceptRollback:   "write the records after the table's current snapshot again",
 	protocol.AcceptPartitions: "read the new partitions, although keys may have moved",
-	protocol.SkipRecord:       "continue without the one record that cannot be applied",
+	protocol.SkipRecord:       "skip the record that cannot be applied, or accept an altered column",
 }
 
 func (a *app) tableResume() *cobra.Command {

@@ -54,7 +54,7 @@ func (f *canal) decode(_ context.Context, r *rows.Record, e *event) error {
 	source := string(message.GetStringBytes("database")) + "." + string(message.GetStringBytes("table"))
 	ours := source == cmp.Or(f.source, e.state.Source, source)
 	switch {
-	case message.GetBool("isDdl"):
+	case message.GetBool("isDdl"), string(message.GetStringBytes("type")) == "QUERY": // as for DROP DATABASE
 		return canalDDL(message, e, ours)
 	case len(message.GetArray("data")) == 0, !ours && f.source != "":
 		return nil
@@ -79,7 +79,7 @@ const maxDDLBytes = 256 << 10
 // ours says that the message's table is the source, but a statement can name further ones.
 func canalDDL(message *fastjson.Value, e *event, ours bool) error {
 	kind, sql := string(message.GetStringBytes("type")), message.GetStringBytes("sql")
-	if len(sql) > maxDDLBytes && ours {
+	if len(sql) > maxDDLBytes && ours && kind != "QUERY" {
 		return fmt.Errorf("the statement has more than %d KiB; skip it if it changes no rows", maxDDLBytes>>10)
 	}
 	tokens := sqlTokens(sql[:min(len(sql), maxDDLBytes)])
@@ -87,7 +87,8 @@ func canalDDL(message *fastjson.Value, e *event, ours bool) error {
 	switch {
 	case kind == "RENAME" && named: // Another table may have taken its place, as with gh-ost.
 		e.alter("the source table was renamed or replaced")
-	case kind == "ERASE" && (ours || named), ours && (kind == "TRUNCATE" || kind == "ALTER" && partitionDDL.Match(sql)):
+	case kind == "ERASE" && (ours || named), ours && replacesTable(tokens), dropsDatabase(tokens, e.state.Source),
+		ours && (kind == "TRUNCATE" || kind == "ALTER" && partitionDDL.Match(sql)):
 		if len(e.state.Key) > 0 {
 			return errCleared
 		}

@@ -42,6 +42,20 @@ func namesTable(tokens []string, database, source string) bool {
 	return false
 }
 
+// replacesTable reports whether a statement is MariaDB's CREATE OR REPLACE TABLE.
+func replacesTable(tokens []string) bool {
+	return len(tokens) > 4 && slices.Equal(tokens[:4], []string{"create", "or", "replace", "table"})
+}
+
+// dropsDatabase reports whether a statement drops the database of source, which is database.table.
+func dropsDatabase(tokens []string, source string) bool {
+	if len(tokens) < 3 || tokens[0] != "drop" || tokens[1] != "database" && tokens[1] != "schema" {
+		return false
+	}
+	database, _, _ := strings.Cut(source, ".")
+	return slices.ContainsFunc(tokens[2:], func(token string) bool { return strings.EqualFold(unquote(token), database) })
+}
+
 // splitList splits tokens at their commas, up to a parenthesis that they have not opened.
 func splitList(tokens []string) (items [][]string) {
 	depth, start := 0, 0
