@@ -45,7 +45,11 @@ func maintain(ctx context.Context, t *target, key []int) (more bool, _ error) {
 func mergeSmallFiles(ctx context.Context, t *target, key []int) (merge.Result, error) {
 	options := fileOptions(t.job)
 	options.Key = key
-	small, err := upkeep.SmallFiles(format.Files(ctx, t.dir, t.metadata), options.FileBytes, time.Now())
+	targetBytes := options.FileBytes
+	if t.keyed() { // A merge of files that a full turn has written would only make changes dearer.
+		targetBytes /= 2
+	}
+	small, err := upkeep.SmallFiles(format.Files(ctx, t.dir, t.metadata), targetBytes, time.Now())
 	if errors.Is(err, format.ErrDeleteFiles) || errors.Is(err, format.ErrUnsupported) {
 		return merge.Result{}, nil // Only the engine that wrote such files can merge them.
 	}
