@@ -20,8 +20,9 @@ type Section struct {
 var Guides = []Section{
 	{"Start", []string{"start/first-steps", "start/three-nodes", "start/go-test"}},
 	{"Install", []string{
-		"howto/service", "howto/container", "howto/kubernetes", "howto/kubernetes-external",
-		"howto/racks", "howto/zone-traffic", "howto/remote-storage", "howto/production",
+		"howto/service", "howto/container", "howto/compose", "howto/kubernetes",
+		"howto/kubernetes-external", "howto/racks", "howto/zone-traffic", "howto/remote-storage",
+		"howto/production",
 	}},
 	{"Secure", []string{
 		"howto/security", "howto/secure-running", "howto/kubernetes-security", "howto/certificates",
@@ -29,12 +30,13 @@ var Guides = []Section{
 	}},
 	{"Operate: monitor and troubleshoot", []string{
 		"howto/watch", "howto/kubernetes-monitoring", "howto/alerts", "howto/troubleshooting",
-		"howto/slow-consumer", "howto/transactions",
+		"howto/slow-consumer", "howto/skip-record", "howto/transactions",
 	}},
 	{"Operate: change a cluster", []string{
 		"howto/upgrade", "howto/kubernetes-upgrade", "howto/resize", "howto/decommission",
-		"howto/kubernetes-scaling", "howto/controllers", "howto/one-to-three", "howto/reassign",
-		"howto/declare", "howto/switch-clusters", "howto/batch-jobs",
+		"howto/kubernetes-scaling", "howto/kubernetes-autoscaling", "howto/controllers",
+		"howto/one-to-three", "howto/reassign", "howto/replication-factor", "howto/declare",
+		"howto/prune", "howto/switch-clusters", "howto/batch-jobs",
 	}},
 	{"Operate: back up and recover", []string{
 		"howto/disaster", "howto/disks", "howto/full-disk", "howto/corruption",
@@ -44,11 +46,13 @@ var Guides = []Section{
 	}},
 	{"Migrate", []string{
 		"howto/take-over", "howto/migrate", "howto/migrate-combined", "howto/migrate-back",
-		"howto/move-in", "howto/move-schemas", "howto/kafka-dashboards", "howto/copy",
+		"howto/move-in", "howto/move-schemas", "howto/strimzi", "howto/kafka-dashboards",
+		"howto/copy",
 	}},
 	{"Develop", []string{
-		"howto/clients", "howto/schemas", "howto/schema-clients", "howto/queues",
-		"howto/dead-letters", "howto/streams", "howto/ship-logs", "howto/flink",
-		"howto/kafka-connect", "howto/pipelines", "howto/iceberg", "howto/tune",
+		"howto/clients", "howto/schemas", "howto/evolve-schema", "howto/validate-records",
+		"howto/schema-clients", "howto/queues", "howto/dead-letters", "howto/streams",
+		"howto/ship-logs", "howto/flink", "howto/kafka-connect", "howto/pipelines", "howto/iceberg",
+		"howto/tune", "howto/testcontainers",
 	}},
 }
