@@ -167,6 +167,12 @@ func TestControllerKilledWhileItJoins(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			isSecond := func(r kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+				return int(r.ReplicaID) == second.id
+			}
+			for i := 0; i < 1000 && !slices.ContainsFunc(w.describeQuorum(broker).Observers, isSecond); i++ {
+				time.Sleep(time.Millisecond) // its start does not wait for its first fetch
+			}
 			var joining sync.WaitGroup
 			joining.Go(func() { w.addVoter(broker, second) })
 			time.Sleep(after)
