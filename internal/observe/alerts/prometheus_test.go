@@ -176,6 +176,7 @@ func TestAlertsFire(t *testing.T) {
 		{"a log that lost its tail is elected", series{problem("incomplete_leader", "warning"): from5}, firing{5: "", 6: "OttlaIncompleteLeader"}},
 		{"a broker is slow", series{problem("broker_sick", "warning"): from5}, firing{9: "", 10: "OttlaBrokerSick"}},
 		{"committed records are truncated", series{problem("committed_records_truncated", "warning"): from5}, firing{9: "", 10: "OttlaCommittedRecordsTruncated"}},
+		{"a disk is the limit", series{problem("disk_saturated", "warning"): from5}, firing{34: "", 35: "OttlaDiskSaturated"}},
 		{"records are lost", series{problem("corrupt_records", "critical"): from5}, firing{9: "", 10: "OttlaCorruptRecords"}},
 		{"a node starts for long", series{problem("not_in_service", "critical"): from5}, firing{9: "", 10: "OttlaNodeNotInService"}},
 		{"a node cannot go on", series{problem("node_failed", "critical"): from5}, firing{9: "", 10: "OttlaNodeNotInService"}},
