@@ -196,7 +196,7 @@ func TestWhatJavaCannotRead(t *testing.T) {
 		{"lz4", compressed(LZ4, frame(magic+"\x60\x40\x82"), 1), true},
 		{"lz4 whose blocks may refer to earlier ones", compressed(LZ4, frame(magic+"\x40\x40\xc0"), 1), false}, // Python's default
 		{"lz4 behind a frame to be skipped", compressed(LZ4, frame(skippable+magic+"\x60\x40\x82"), 1), false},
-		{"s2 for snappy", compressed(Snappy, s2.Encode(nil, one), 1), false},
+		{"s2 for snappy", compressed(Snappy, s2.Encode(nil, one), 1), false}, //nolint:staticcheck // S2 is the wrong format that is tested.
 		{"a length in more bytes than an int32 has", of(1, long).bytes(), false},
 	} {
 		if _, err := produce().Validate(tt.in); (err == nil) != tt.ok {

@@ -24,7 +24,7 @@ const (
 type encoder struct {
 	root      *shredder
 	batch     batch
-	parquet   *parquet.Writer
+	parquet   *parquet.GenericWriter[any]
 	out       chunks
 	pageBytes int
 	rows      int64
@@ -58,7 +58,7 @@ func newEncoder(schema typed.Type, opts Options, codec *zstdCodec) *encoder {
 			options = append(options, parquet.SkipPageBounds(path...))
 		}
 	}
-	e.parquet = parquet.NewWriter(&e.out, options...)
+	e.parquet = parquet.NewGenericWriter[any](&e.out, options...)
 	return e
 }
 
