@@ -512,8 +512,11 @@ func (c *trio) wrong(t *testing.T) {
 			}
 			return "late: " + strings.Join(said, ", ")
 		}
-		var late []string
-		for _, m := range regexp.MustCompile(`(?m)^ottla_late_groups\{group="(.*)",problem="group_(.*)"\} 1$`).FindAllStringSubmatch(metrics(t, c.brokers[0]), -1) {
+		var late, scraped []string
+		for _, b := range c.brokers { // any of them may coordinate the group by now
+			scraped = append(scraped, metrics(t, b))
+		}
+		for _, m := range regexp.MustCompile(`(?m)^ottla_late_groups\{group="(.*)",problem="group_(.*)"\} 1$`).FindAllStringSubmatch(strings.Join(scraped, "\n"), -1) {
 			late = append(late, fmt.Sprintf("Group %s is %s", m[1], m[2]))
 		}
 		metric := "late: " + strings.Join(late, ", ")
