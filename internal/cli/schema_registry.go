@@ -241,7 +241,7 @@ func (a *app) schemaDelete() *cobra.Command {
 		args:    cobra.ExactArgs(1), result: DeletedSchemas{},
 		flags: func(f *pflag.FlagSet) {
 			f.Var(&version, "version", "only this `version`: a number or latest")
-			f.BoolVar(&permanent, "permanent", false, "delete for good, also what is soft-deleted; asks first")
+			f.BoolVar(&permanent, "permanent", false, "delete permanently, also what is soft-deleted; asks first")
 			a.changes(f)
 		},
 	}, func(ctx context.Context, r *schemas.Registry, args []string) (err error) {

@@ -183,7 +183,7 @@ func (a *app) resumeTable(ctx context.Context, c *tables.Client, t *tables.Table
 
 func (a *app) tableDelete() *cobra.Command {
 	return a.leaf(leaf{
-		use: "delete NAME", short: "Stop writing a table for good, and remove it from the built-in catalog; its files stay.", example: "ottla table delete events",
+		use: "delete NAME", short: "Stop writing a table, and remove it from the built-in catalog; its files stay.", example: "ottla table delete events",
 		args: cobra.ExactArgs(1), complete: a.completeTables, result: TableChanged{}, flags: a.changes,
 		run: a.withTable(func(ctx context.Context, c *tables.Client, t *tables.Table) error {
 			if agreed, err := a.confirm("delete table " + t.Name + " of topic " + t.Topic); err != nil || !agreed {

@@ -13,7 +13,7 @@ import (
 )
 
 // An export has the settings as its cluster names them, so that it can be applied there again.
-// Settings are translated when they are applied to ottla, whoever has written the file.
+// Settings are translated when they are applied to ottla, regardless of the file's origin.
 
 // begin prepares an export or a plan: it asks which APIs the cluster serves.
 func (c *Cluster) begin(ctx context.Context) (err error) {

@@ -11,7 +11,7 @@ import (
 )
 
 // Table metadata, manifests and Parquet footers have no checksum of their own. Each commit copies
-// from them, so one corrupt read would damage the table for good. ottla therefore puts a CRC-32
+// from them, so one corrupt read would stay in the table forever. ottla therefore puts a CRC-32
 // into the name of each file, where other engines ignore it.
 
 var checkedName = regexp.MustCompile(`ottla-\d{13}-[0-9a-f]{24}(-crc[0-9a-f]{8})[.-]`)
