@@ -74,7 +74,7 @@ func (v visibleSeries) shows(s *dto.Metric) bool {
 		switch l.GetName() {
 		case "topic":
 			visible = v.rights.May(auth.Describe, auth.Topic, l.GetValue())
-		case "prefix": // it sums topics, and may be the whole name of one
+		case "prefix", "table": // each reveals a topic's name, but does not identify one topic
 			visible = v.rights.MayAll(auth.Describe, auth.Topic)
 		case "group", "consumergroup":
 			visible = v.rights.May(auth.Describe, auth.Group, l.GetValue())

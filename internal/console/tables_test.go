@@ -45,6 +45,8 @@ func TestTables(t *testing.T) {
 		t.Errorf("the catalog without a password: status %d", resp.StatusCode)
 	}
 	shows(s.vera+page, "wages", false)
+	s.grant("ALLOW DESCRIBE CLUSTER")
+	shows(s.vera+"/metrics", "wages", false)
 	s.grant("ALLOW DESCRIBE TOPIC wages")
 	shows(s.vera+page, "wages", true)
 	shows(s.vera+page, "salary", false)
@@ -52,4 +54,6 @@ func TestTables(t *testing.T) {
 	s.grant("ALLOW READ TOPIC wages")
 	shows(s.vera+page, "salary", true)
 	shows(s.vera+catalog, "wages", true)
+	s.grant("ALLOW DESCRIBE TOPIC *")
+	shows(s.vera+"/metrics", `table="wages"`, true)
 }
