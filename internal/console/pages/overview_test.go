@@ -36,6 +36,7 @@ func TestVisibleProblems(t *testing.T) {
 	}{
 		{offline("orders"), 1, "orders-0"}, {offline("secret"), 1, "1 partition"}, {offline("orders", "secret"), 1, "2 partitions"},
 		{health.Problems(health.Facts{Dirs: []health.Dir{{Path: "/d", SetAside: []string{"secret-0.x-stray"}}}}), 1, "stray"},
+		{health.Problems(health.Facts{HeldUp: []health.HeldUpRecord{{Group: "a", Topic: "secret"}}}), 1, "group a"},
 		{[]health.Problem{{What: "Group secret is stuck", Path: "/groups/secret"}}, 0, ""},
 		{[]health.Problem{{What: "Group a is stuck", Means: "It is in partition 0 of secret.", Path: "/groups/a"}}, 1, "Group a"},
 	} {

@@ -47,6 +47,6 @@ func (r *HeldUpRecord) problem() Problem {
 		why = "for a retry, and fill share.partition.max.record.locks. Find out why the workers fail. Lowering the group's ottla.share.retry.backoff.ms then shortens the wait."
 	}
 	return Problem{Kind: QueueHeldUp, Severity: Warning, OfNode: true, Path: groupsPage + "/" + url.PathEscape(r.Group), Group: r.Group, Groups: 1, subject: r.Group,
-		What:  fmt.Sprintf("Delayed jobs of group %s in %s-%d hold up due ones", r.Group, r.Topic, r.Partition),
-		Means: fmt.Sprintf("Offset %d is due, and is not delivered. It is behind %s waiting %s", r.Offset, humanize.Plural(r.Waiting, "job"), why)}
+		What:  fmt.Sprintf("Delayed jobs of group %s hold up due ones", r.Group),
+		Means: fmt.Sprintf("Offset %d is due in %s-%d, and is not delivered. It is behind %s waiting %s", r.Offset, r.Topic, r.Partition, humanize.Plural(r.Waiting, "job"), why)}
 }
