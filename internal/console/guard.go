@@ -130,12 +130,17 @@ func onlyWhoMayChange(readOnly bool, next http.Handler) http.Handler {
 }
 
 // onlyFromHere refuses requests that pages of other sites have a browser send. A browser names the
-// site in the header Origin, and lets no page forge that.
+// site in the header Origin, and lets no page forge that. A page at http://HOST has the host of
+// https://HOST, and a proxy may hide which of them the console is. Sec-Fetch-Site tells them apart.
 func onlyFromHere(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		origin := r.Header.Get("Origin")
 		if site, err := url.Parse(origin); err != nil || site.Host == "" || !strings.EqualFold(site.Host, r.Host) {
 			refuse(w, http.StatusForbidden, fmt.Errorf("a change has to come from the console's own pages, so its header Origin has to name %s; it is %q. Scripts use the command line", r.Host, origin))
+			return
+		}
+		if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {
+			refuse(w, http.StatusForbidden, fmt.Errorf("a change has to come from the console's own pages, and the browser reports that %s is another origin", origin))
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -33,6 +33,26 @@ func TestOnlyWhoMayChange(t *testing.T) {
 	}
 }
 
+// TestOnlyFromHere: a page at http://HOST cannot make changes at https://HOST, to which the browser
+// sends its user's certificate or password.
+func TestOnlyFromHere(t *testing.T) {
+	for _, test := range []struct {
+		origin, site string
+		want         int
+	}{
+		{"https://kafka.example", "same-origin", http.StatusOK}, {"https://kafka.example", "", http.StatusOK},
+		{"http://kafka.example", "cross-site", http.StatusForbidden}, {"http://kafka.example", "same-site", http.StatusForbidden},
+	} {
+		r, w := httptest.NewRequest(http.MethodPost, "https://kafka.example/", nil), httptest.NewRecorder()
+		r.Header.Set("Origin", test.origin)
+		r.Header.Set("Sec-Fetch-Site", test.site)
+		onlyFromHere(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r)
+		if w.Code != test.want {
+			t.Errorf("%+v: status %d", test, w.Code)
+		}
+	}
+}
+
 // TestSize: the pages stay small enough to read as they are written, and to load at once.
 func TestSize(t *testing.T) {
 	const budget = 120_000 // bytes
