@@ -10,6 +10,10 @@ import (
 	"strings"
 )
 
+// maxFieldSteps is the depth limit of a filter. Each step parses the rest of a value again, and
+// holds a copy of it.
+const maxFieldSteps = 32
+
 // A FieldFilter selects JSON values by one field. The zero value selects everything.
 type FieldFilter struct {
 	path   []fieldStep
@@ -34,6 +38,9 @@ func ParseFieldFilter(text string) (FieldFilter, error) {
 		if value, ok := strings.CutPrefix(rest, "="); ok && len(f.path) > 0 {
 			f.equals = new(strings.TrimSpace(value))
 			break
+		}
+		if len(f.path) == maxFieldSteps {
+			return f, fmt.Errorf("the field filter is more than %d levels deep; search for text in the value instead", maxFieldSteps)
 		}
 		step, length := parseFieldStep(rest)
 		if length == 0 {

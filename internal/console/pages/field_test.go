@@ -1,6 +1,9 @@
 package pages
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestFieldFilter(t *testing.T) {
 	const value = `{"id": 9007199254740993, "buyer":{"id":7,"city":"K\u00f6ln"}, "a.b":true, "a":{"b":null}, "items":[{"n":1},{"n":2}], "q":"x=y", "e":""}`
@@ -21,6 +24,15 @@ func TestFieldFilter(t *testing.T) {
 	for _, filter := range []string{"=1", "a..b", "a[", "a[x]", "a[-1]", `["\x"]`, "a.", `"a"`} {
 		if _, err := ParseFieldFilter(filter); err == nil {
 			t.Errorf("%s is accepted", filter)
+		}
+	}
+}
+
+// TestFieldFilterDepth: a filter cannot make a search hold thousands of copies of a nested record.
+func TestFieldFilterDepth(t *testing.T) {
+	for steps, want := range map[int]bool{32: true, 33: false, 9000: false} {
+		if _, err := ParseFieldFilter(strings.Repeat("[*]", steps) + "=1"); (err == nil) != want {
+			t.Errorf("%d steps: %v", steps, err)
 		}
 	}
 }
