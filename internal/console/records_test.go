@@ -156,6 +156,38 @@ func TestSearch(t *testing.T) {
 	}
 }
 
+// TestHighlyCompressedRecords: the batches of one small fetch are not all decompressed at once, and
+// none is missed.
+func TestHighlyCompressedRecords(t *testing.T) {
+	const count, size = 32, 512 << 10 // a batch has room for one
+	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0"})
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("blanks"), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	check(t, err)
+	defer client.Close()
+	for range count {
+		check(t, client.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, size)}).FirstErr())
+	}
+	url := b.ConsoleURL() + "/api/v1/topics/blanks/records?key=none"
+	tail, leave := open(t, url, "0:0")
+	defer leave()
+	for read := int64(0); read != count; {
+		batch := tail.next()
+		if read += batch.Read; batch.Read > count/2 || read > count || len(batch.Silent) > 0 {
+			t.Fatalf("after %d records of a live view: %+v", read, batch)
+		}
+	}
+	search, leave := open(t, url+"&since=0", "")
+	defer leave()
+	var read int64
+	for done := false; !done; {
+		batch := search.next()
+		read, done = read+batch.Read, batch.Done
+	}
+	if read != count {
+		t.Errorf("a search has read %d records of %d", read, count)
+	}
+}
+
 // TestSchemas: what the serialisers of a schema registry wrote is shown and found as text. If there
 // is no such schema, the page says so, and shows the bytes.
 func TestSchemas(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -33,6 +34,9 @@ const (
 	fetchBytes, partitionBytes = 1 << 20, 256 << 10
 	// largestBatch is how much a compressed batch may hold. A small one can hold very much.
 	largestBatch = 128 << 20
+	// decompressedBytes is after how many bytes a fetch decompresses no further batch of a
+	// partition. A response can have thousands.
+	decompressedBytes = 4 << 20
 )
 
 // A Query says which records of a topic are wanted. Keys and values are compared as they are shown.
@@ -83,7 +87,7 @@ func (b *Batch) widen(t time.Time) {
 
 // add adds a record that a tail has found.
 func (b *Batch) add(r *kgo.Record) {
-	record := admin.RecordOf(r, serde.Schemas{})
+	record := *detached(admin.RecordOf(r, serde.Schemas{}))
 	b.Found++
 	b.Records = append(b.Records, record)
 	if b.size += sizeOf(&record); len(b.Records) > 2*batchRecords || b.size > 2*batchBytes {
@@ -248,26 +252,42 @@ type read struct {
 }
 
 // fetch reads once from each of the partitions, at the offsets given, and does not wait for more.
-func (r *reader) fetch(ctx context.Context, at Position) map[int32]read {
-	out := map[int32]read{}
+// It decompresses one partition at a time, so the caller must not retain the records of several.
+func (r *reader) fetch(ctx context.Context, at Position) iter.Seq2[int32, read] {
 	byLeader := map[int32][]int32{}
 	for partition := range at {
 		leader := r.topic.Partitions[partition].Leader
 		byLeader[leader] = append(byLeader[leader], partition)
 	}
-	for leader, partitions := range byLeader {
-		answers, err := r.fetchFrom(ctx, leader, partitions, at)
-		for _, partition := range partitions {
-			out[partition] = read{next: at[partition], err: cmp.Or(err, error(kerr.LeaderNotAvailable))}
-		}
-		for i := range answers {
-			a := &answers[i]
-			got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: at[a.Partition], IsolationLevel: kgo.ReadCommitted(), Topic: r.query.Topic, Partition: a.Partition},
-				a, decompressor{}, nil)
-			out[a.Partition] = read{got.Records, max(next, at[a.Partition]), got.LastStableOffset, got.Err}
+	return func(yield func(int32, read) bool) {
+		for leader, partitions := range byLeader {
+			answers, err := r.fetchFrom(ctx, leader, partitions, at)
+			byPartition := make(map[int32]*kmsg.FetchResponseTopicPartition, len(answers))
+			for i := range answers {
+				byPartition[answers[i].Partition] = &answers[i]
+			}
+			for _, partition := range partitions {
+				got := read{next: at[partition], err: cmp.Or(err, error(kerr.LeaderNotAvailable))}
+				if a := byPartition[partition]; a != nil {
+					got = r.decode(a, at[partition])
+				}
+				if !yield(partition, got) {
+					return
+				}
+			}
 		}
 	}
-	return out
+}
+
+// decode returns the committed records of a response, from an offset on. It leaves the batches
+// beyond decompressedBytes to the next fetch.
+func (r *reader) decode(a *kmsg.FetchResponseTopicPartition, offset int64) read {
+	var d decompressor
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: r.query.Topic, Partition: a.Partition}, a, &d, nil)
+	if d.stopped { // kgo keeps the error if all earlier batches were aborted
+		got.Err = nil
+	}
+	return read{got.Records, max(next, offset), got.LastStableOffset, got.Err}
 }
 
 func (r *reader) fetchFrom(ctx context.Context, leader int32, partitions []int32, at Position) ([]kmsg.FetchResponseTopicPartition, error) {
@@ -298,9 +318,18 @@ func (r *reader) fetchFrom(ctx context.Context, leader int32, partitions []int32
 	return resp.Topics[0].Partitions, nil
 }
 
-// A decompressor takes little memory even for a batch that was made to take much.
-type decompressor struct{}
+// A decompressor bounds the memory for the batches of one partition in one fetch.
+type decompressor struct {
+	size    int  // of its output so far, in bytes
+	stopped bool // it has refused a batch because of that
+}
 
-func (decompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	return record.Decompress(record.Codec(codec), src, largestBatch)
+// Decompress implements kgo.Decompressor.
+func (d *decompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if d.stopped = d.size >= decompressedBytes; d.stopped {
+		return nil, errors.New("the batch is left to the next fetch")
+	}
+	out, err := record.Decompress(record.Codec(codec), src, largestBatch)
+	d.size += len(out)
+	return out, err
 }

@@ -2,6 +2,7 @@ package pages
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -176,7 +177,7 @@ func (w *window) stepsDown() (steps []scanStep) {
 // It returns false if the partition cannot be read.
 func (sc *scan) each(ctx context.Context, low, high int64, visit func(*kgo.Record) bool) (readable bool, err error) {
 	for at, tries := low, 0; at < high; {
-		got := sc.fetch(ctx, Position{sc.partition: at})[sc.partition]
+		got := maps.Collect(sc.fetch(ctx, Position{sc.partition: at}))[sc.partition]
 		if got.err != nil || got.next == at {
 			if start := sc.offsets(ctx, sc.admin().ListStartOffsets)[sc.partition]; start > at { // retention was quicker
 				at = start
