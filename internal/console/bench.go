@@ -40,7 +40,7 @@ func handleBench(mux *http.ServeMux, a *asked, o Options) {
 		case err != nil:
 			refuse(w, statusOfQuery(err), err)
 		default:
-			o.Logger.Info("a console user started a bench", "records", order.Records, "size", order.Size, "user", visitOf(r).user, "client", r.RemoteAddr)
+			o.Logger.Info("a console user started a bench", "records", order.Records, "size", order.Size, "user", visitOf(r).user, "client", senderOf(r).address)
 			sendNew(w, http.StatusAccepted, struct{}{})
 		}
 	}))))
