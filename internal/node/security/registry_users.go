@@ -37,20 +37,7 @@ func (u *RegistryUsers) Secure(l net.Listener) (_ net.Listener, scheme string) {
 	if u.keeper == nil {
 		return l, "http"
 	}
-	return tlsListener{l, u.keeper}, "https"
-}
-
-type tlsListener struct {
-	net.Listener
-	keeper *certs.Keeper
-}
-
-func (l tlsListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return l.keeper.Store().Server(conn), nil
+	return u.keeper.Listen(l), "https"
 }
 
 // required reports whether any listener of the broker authenticates its clients.
