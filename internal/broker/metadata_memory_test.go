@@ -62,7 +62,9 @@ func TestListingsReserveTheirMemory(t *testing.T) {
 			configs.Resources = append(configs.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 		}
 		commit := testnode.CommitRequest("wide", 1)
+		named := kmsg.OffsetFetchRequestTopic{Topic: "t"}
 		for id := int32(1); id < 300; id++ {
+			named.Partitions = append(named.Partitions, id)
 			commit.Topics[0].Partitions = append(commit.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: id})
 		}
 		testnode.Ask[kmsg.Response](c, commit)
@@ -72,6 +74,9 @@ func TestListingsReserveTheirMemory(t *testing.T) {
 			configs, &brokerConfigs, &kmsg.ListConfigResourcesRequest{Version: 1},
 			&kmsg.DescribeACLsRequest{Version: 3, ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}, // any
 			&kmsg.DescribeUserSCRAMCredentialsRequest{}, &kmsg.ListGroupsRequest{Version: 5}, &kmsg.OffsetFetchRequest{Version: 7, Group: "wide"},
+			&kmsg.OffsetFetchRequest{Version: 7, Group: "wide", Topics: []kmsg.OffsetFetchRequestTopic{named}},
+			&kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{
+				{Group: "wide", Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: named.Partitions}}}}},
 		} {
 			frame := protocol.AppendRequest(nil, req, 1, nil)
 			encoded := int64(len(c.Exchange(frame)))
@@ -87,6 +92,11 @@ func TestListingsReserveTheirMemory(t *testing.T) {
 			if encoded < 1000 || reserved < 2*encoded || reserved < allocated/4 {
 				t.Errorf("%T lists nothing, or reserves too little", req)
 			}
+		}
+		named.Partitions = named.Partitions[:100]
+		consumer := &kmsg.OffsetFetchRequest{Version: 7, Group: "wide", Topics: []kmsg.OffsetFetchRequestTopic{named}}
+		if reserved := localapi.ResponseMemory(b.View(), consumer); reserved != 0 {
+			t.Errorf("an ordinary consumer waits for %d bytes", reserved)
 		}
 	})
 }

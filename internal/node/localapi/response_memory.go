@@ -118,22 +118,38 @@ func configsMemory(img *metadata.Image, req *kmsg.DescribeConfigsRequest) (bytes
 	return bytes
 }
 
-// offsetsMemory counts only the groups of which all offsets are wanted. A consumer names its
-// partitions, and must not wait behind listings.
+// consumerPartitions is how many partitions an OffsetFetch may name without a reservation, so that
+// an ordinary consumer does not wait behind listings. By default their metadata has up to 1 MiB.
+const consumerPartitions = 256
+
+// offsetsMemory assumes that each offset has the longest metadata, as far as the groups' charges
+// allow. A named partition has an entry in the response even if it has no offset.
 func offsetsMemory(v *view.View, req *kmsg.OffsetFetchRequest) int64 {
-	var whole int64
+	whole, named := wantedOffsets(req)
+	if whole == 0 && named <= consumerPartitions {
+		return 0
+	}
+	img, metadataBytes := v.Image(), v.Config().Bytes("offset.metadata.max.bytes")
+	ofGroup := allTopicsMemory(img) + int64(img.PartitionCount())*metadataBytes
+	stored := min(whole*ofGroup+named*metadataBytes, offsetsFactor*v.Ledgers[capacity.Groups].Usage().Used)
+	return stored + named*partitionEntryBytes
+}
+
+// wantedOffsets counts the groups of which all offsets are wanted, and the named partitions.
+func wantedOffsets(req *kmsg.OffsetFetchRequest) (whole, named int64) {
 	if req.Version < 8 && req.Topics == nil {
 		whole++
 	}
-	for i := range req.Groups {
-		if req.Groups[i].Topics == nil {
+	for _, t := range req.Topics {
+		named += int64(len(t.Partitions))
+	}
+	for _, g := range req.Groups {
+		if g.Topics == nil {
 			whole++
 		}
+		for _, t := range g.Topics {
+			named += int64(len(t.Partitions))
+		}
 	}
-	if whole == 0 {
-		return 0
-	}
-	img := v.Image()
-	ofGroup := allTopicsMemory(img) + int64(img.PartitionCount())*v.Config().Bytes("offset.metadata.max.bytes")
-	return min(whole*ofGroup, offsetsFactor*v.Ledgers[capacity.Groups].Usage().Used)
+	return whole, named
 }
