@@ -125,7 +125,15 @@ func (v *Voter) openRaft(log *storage.Log) (err error) {
 	if v.raft, err = openRaftLog(log, v.state); errors.Is(err, errLostEntries) {
 		return v.forgot("%w", err)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	// Raft acknowledges the entries and the vote that it starts with, and asks for no write. A
+	// killed process may have left them in the page cache only.
+	if err := log.Flush(log.End().Offset); err != nil {
+		return fmt.Errorf("flush raft's log: %w", err)
+	}
+	return v.o.FS.SyncDir(filepath.Join(v.log.dir, raftDir))
 }
 
 // continueLog goes on from a state file and raft's log.
