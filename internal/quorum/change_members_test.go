@@ -287,3 +287,24 @@ func TestMembersAtRandom(t *testing.T) {
 		})
 	}
 }
+
+// TestLoneVoterCrashesAfterChange: the start has changes of the members to apply again, and no
+// other controller is left. The voter leads.
+func TestLoneVoterCrashesAfterChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1)
+		n := c.addNode()
+		n.start()
+		c.propose(0)
+		c.converge()
+		n.stop()
+		time.Sleep(observerSession + time.Minute)
+		lone, epoch := c.leader(-1)
+		lone.crash()
+		lone.start()
+		c.leader(epoch)
+		if got := topics(t, lone.voter); !slices.Equal(got, topicNames(1)) {
+			t.Errorf("the voter has the topics %v", got)
+		}
+	})
+}

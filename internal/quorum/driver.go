@@ -52,8 +52,10 @@ func (v *Voter) drive() (err error) {
 		} else { // nobody else can lead
 			lease.Stop()
 		}
-		if others := !v.state.isAlone(v.self); others != ticks { // alone, it has nobody to time
-			if ticks = others; ticks {
+		// A lone leader has nothing to time. A lone voter may need ticks to get elected: raft
+		// refuses to campaign at a start that has changes of the members to apply.
+		if needed := !v.state.isAlone(v.self) || v.leading == 0; needed != ticks {
+			if ticks = needed; ticks {
 				ticker.Reset(tick)
 			} else {
 				ticker.Stop()

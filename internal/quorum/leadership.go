@@ -145,5 +145,5 @@ func (v *Voter) giveUpLapsed() error {
 	if err := v.startRaft(); err != nil {
 		return err
 	}
-	return v.settle() // a voter that is alone gets no tick that would carry on its election
+	return v.settle()
 }
