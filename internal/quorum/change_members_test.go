@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/base/vfs"
 	"ottla/test/testenv"
 )
 
@@ -306,5 +307,33 @@ func TestLoneVoterCrashesAfterChange(t *testing.T) {
 		if got := topics(t, lone.voter); !slices.Equal(got, topicNames(1)) {
 			t.Errorf("the voter has the topics %v", got)
 		}
+	})
+}
+
+// TestCrashWithTwoChangesUnapplied: a voter stores two changes of the voters, and crashes before it
+// saves the commit index. A majority of the old voters must not elect it beside the leader.
+func TestCrashWithTwoChangesUnapplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1)
+		c.propose(0)
+		added := c.addNode()
+		added.start()
+		c.converge()
+		leader, _ := c.leader(-1)
+		kept, removed := c.nodes[(leader.id+1)%3], c.nodes[(leader.id+2)%3]
+		c.isolate(removed, true)
+		if err := errors.Join(c.add(added), c.remove(removed.replica())); err != nil {
+			t.Fatal(err)
+		}
+		removed.killBefore(vfs.OpOpen, stateFile+".tmp", func() { c.isolate(removed, false) })
+		c.isolate(kept, true)
+		c.isolate(removed, true)
+		c.link(kept.id, removed.id, true)
+		removed.start()
+		c.propose(1)
+		time.Sleep(2 * rollCallTimeout)
+		c.isolate(kept, false)
+		c.isolate(removed, false)
+		c.converge()
 	})
 }

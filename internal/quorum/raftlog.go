@@ -41,6 +41,10 @@ type termStart struct{ index, term uint64 }
 // openRaftLog opens raft's log and reads the entries behind state's base. It returns errLostEntries
 // if some are missing that this voter confirmed, and truncates the log at a torn write: see
 // [holeError.isTornWrite].
+//
+// It raises state's commit index to the last change of the members but one: a leader proposes a
+// change only after the previous one is committed. The saved index may lag, and a voter that is two
+// changes behind its log could be elected by a majority that is disjoint from the current one.
 func openRaftLog(log *storage.Log, state *raftState) (*raftLog, error) {
 	r := &raftLog{log: log, state: state}
 	r.forget()
@@ -50,6 +54,7 @@ func openRaftLog(log *storage.Log, state *raftState) (*raftLog, error) {
 			return nil, err
 		}
 	}
+	var lastChange logEnd // the last entry so far that changes the members
 	for r.last+1 < uint64(log.End().Offset) {
 		entries, err := r.load(r.last+1, scanBytes)
 		if hole := new(holeError); errors.As(err, &hole) && hole.isTornWrite() {
@@ -59,6 +64,12 @@ func openRaftLog(log *storage.Log, state *raftState) (*raftLog, error) {
 			return nil, err
 		}
 		r.remember(entries)
+		for _, e := range entries {
+			if e.GetType() != pb.EntryNormal {
+				state.commitTo(lastChange)
+				lastChange = logEnd{e.GetTerm(), e.GetIndex()}
+			}
+		}
 	}
 	if r.last < state.commit {
 		return nil, fmt.Errorf("%w: raft's log ends at entry %d, but %d entries were committed", errLostEntries, r.last, state.commit)

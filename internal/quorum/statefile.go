@@ -129,6 +129,17 @@ func (s *raftState) check() error {
 	return nil
 }
 
+// commitTo raises the commit index to an entry, and the term to that entry's if a crash came before
+// it was saved. Otherwise raft would acknowledge the entry's index to a leader of an earlier term.
+func (s *raftState) commitTo(entry logEnd) {
+	if entry.index <= s.commit {
+		return
+	}
+	if s.commit = entry.index; entry.term > s.term {
+		s.term, s.vote = entry.term, 0
+	}
+}
+
 // saveState writes the state file. The commit index in it is that of an entry that is on disk.
 func (v *Voter) saveState() error { return v.saveStateIn(v.log.dir) }
 
