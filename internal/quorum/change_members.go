@@ -162,6 +162,11 @@ func (v *Voter) changeMembers(e *pb.Entry) error {
 		return err
 	}
 	kind := change.GetChanges()[0].GetType()
+	if kind == pb.ConfChangeRemoveNode && m == v.self {
+		// This learner was absent, and the leader adds it again. Until then it stays in its own
+		// state, which a start would otherwise refuse as that of another controller.
+		return nil
+	}
 	v.state.membership = v.state.membership.after(e.GetIndex(), kind, m, joins)
 	v.node.ApplyConfChange(change)
 	delete(v.silent, m)

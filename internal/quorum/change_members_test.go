@@ -337,3 +337,26 @@ func TestCrashWithTwoChangesUnapplied(t *testing.T) {
 		c.converge()
 	})
 }
+
+// TestForgottenLearnerIsInterrupted: a learner that catches up passes the entry that dropped it. It
+// starts again if it is killed there.
+func TestForgottenLearnerIsInterrupted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1)
+		n := c.addNode()
+		n.start()
+		c.propose(0)
+		c.converge()
+		n.stop()
+		time.Sleep(observerSession + time.Minute)
+		c.propose(1)
+		c.isolate(n, true)
+		n.start()
+		n.killBefore(vfs.OpSyncDir, "/data", func() { // that of votedFile, after a change is saved
+			c.isolate(n, false)
+			time.Sleep(5 * time.Second)
+		})
+		n.start()
+		c.converge()
+	})
+}
