@@ -123,6 +123,20 @@ func (m *metaLog) batches(from int64, upTo storage.Position, maxBytes int) ([]by
 	return b, nil
 }
 
+// verifiedBatches is [metaLog.batches], and returns a *damageError if a batch is corrupt or
+// missing.
+func (m *metaLog) verifiedBatches(from int64, upTo storage.Position, maxBytes int) ([]byte, error) {
+	b, err := m.batches(from, upTo, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	return b, eachBatch(b, func(h record.Header, batch []byte) error {
+		base := min(from, h.BaseOffset) // from may be within the first batch
+		from = h.NextOffset()
+		return m.check(&h, batch, base)
+	})
+}
+
 // readBatches returns whole record batches of a log, as [metaLog.batches] does.
 func readBatches(log *storage.Log, from int64, upTo storage.Position, maxBytes int) ([]byte, error) {
 	slice, err := log.Read(from, maxBytes, upTo, true)

@@ -246,3 +246,44 @@ func TestSnapshotAfterRepair(t *testing.T) {
 		}
 	})
 }
+
+// TestObserverPassesCorruptBatch: the metadata log becomes corrupt under a running leader. An
+// observer that needs the batch gets a new snapshot instead.
+func TestObserverPassesCorruptBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 5
+		c := startCluster(t, 3, 1)
+		for i := range count {
+			c.propose(i)
+		}
+		c.converge()
+		c.stopAll() // so that the batches are not served from memory
+		c.startAll()
+		leader, epoch := c.leader(-1)
+		content, err := vfs.ReadFile(leader.fs, firstSegment)
+		if err != nil {
+			t.Fatal(err)
+		}
+		overwrite(t, leader.fs, firstSegment, int64(bytes.Index(content, []byte("topic-2"))), 'x')
+		o := c.observe(vfs.NewMem())
+		defer func() { _ = o.Close() }()
+		time.Sleep(time.Second)
+		if !leader.voter.LacksSnapshot() {
+			t.Error("the leader does not ask for a snapshot")
+		}
+		err = leader.voter.SaveSnapshot(SnapshotID{EndOffset: leader.voter.HighWatermark(), Epoch: epoch}, func(emit func([]byte)) error {
+			for i := range count {
+				emit(topicRecord(i))
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.propose(count)
+		c.catchUp(o)
+		if got := topics(t, o); !slices.Equal(got, topicNames(count+1)) {
+			t.Errorf("the observer has the topics %v", got)
+		}
+	})
+}

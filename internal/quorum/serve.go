@@ -91,9 +91,16 @@ func (v *Voter) fetch(req *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition
 	if p.FetchOffset >= view.end.Offset {
 		return a, p.HighWatermark < view.end.Offset
 	}
-	b, err := v.log.batches(p.FetchOffset, view.end, fetchBytes(req.MaxBytes))
+	b, err := v.log.verifiedBatches(p.FetchOffset, view.end, fetchBytes(req.MaxBytes))
 	if err != nil {
 		v.o.Logger.Error("an observer's fetch could not be served", "offset", p.FetchOffset, "error", err)
+		// Only a start repairs the log, and only the leader serves it. A snapshot is written from
+		// memory, and takes the observer past the corruption.
+		if id, _ := view.newestSnapshot(); id.EndOffset > p.FetchOffset {
+			a.SnapshotID.EndOffset, a.SnapshotID.Epoch = id.EndOffset, id.Epoch
+			return a, true
+		}
+		v.raft.lacking.Store(true)
 		a.ErrorCode = kerr.UnknownServerError.Code
 		return a, true
 	}
