@@ -268,6 +268,13 @@ func (p *Pin) scan(start, end, offset, landing int64) (record.Header, int64, err
 		if header.LastOffset() >= offset {
 			return header, pos, nil
 		}
+		// A batch with fewer offsets than records may hold the offset all the same. The reader
+		// would not see its CRC.
+		if header.LastOffsetDelta < header.Count-1 {
+			if _, err := p.readBatch(&header, pos); err != nil {
+				return header, pos, err
+			}
+		}
 	}
 }
 
