@@ -45,8 +45,8 @@
 //     its end. So recovery trusts a segment that lies wholly below the recovery point, and finishes
 //     the seals that a crash interrupted.
 //   - Compaction and repair write a new segment beside the old ones, and swap it in (exchange.go).
-//     Both stay below open transactions and the high watermark, so the byte positions of those
-//     offsets do not move.
+//     Both stay below the high watermark, and compaction also below open transactions. Batches
+//     move, so a read finds its bound in such a segment by the offset.
 //   - The log start offset is not the first offset on the disk: remote storage may have the records
 //     between them. Only the committed metadata says whether a topic uses it, so a start never
 //     infers a deletion from a missing segment (see remote.go and logstart.go).

@@ -91,8 +91,8 @@ type producerRebuild struct {
 	// filled are the ranges that a repair has just fetched. They may still have no batch, if the
 	// source has compacted their records.
 	filled []integrity.Span
-	// resolved says that a gap with unresolved transactions is repaired. All that was derived after
-	// it is derived again, also the transaction indexes.
+	// resolved says that a gap is repaired, in which transactions may have begun or ended. All that
+	// was derived after it is derived again, also the transaction indexes.
 	resolved bool
 }
 
@@ -129,6 +129,7 @@ func (b *producerRebuild) run() (*producerReplay, error) {
 		state.gaps.Skip(span)
 	}
 	state.gaps.AddUnresolved(carried.Unresolved...)
+	state.gaps.Filled = b.resolved
 	return state, nil
 }
 
@@ -154,7 +155,7 @@ func (b *producerRebuild) remainingGaps() (left integrity.ProducerGaps) {
 		l.probe(from)
 		isBack := slices.ContainsFunc(b.filled, func(f integrity.Span) bool { return f.Overlaps(span.From, span.To) })
 		if from < l.LocalStart() || isBack || !l.Integrity().Lacks(span.From, span.To) {
-			b.trusted = min(b.trusted, span.From)
+			b.resolved, b.trusted = true, min(b.trusted, span.From)
 		} else {
 			left.Skip(span)
 		}

@@ -297,9 +297,10 @@ func (r *reading) limit(p *segment.Pin) (int64, error) {
 	if r.endsIn(p) {
 		size = min(size, int64(end.Pos))
 	}
+	if p.Segment().Compacted && upTo.SegmentBase == base {
+		upTo.Pos = -1 // it may be a position in the segment that this one has replaced
+	}
 	switch {
-	case p.Segment().Compacted && upTo.Pos >= 0 && upTo.SegmentBase == base:
-		return size, nil // it lay below what everybody may read before it was compacted
 	case upTo.Pos >= 0 && upTo.SegmentBase == base:
 		return min(size, int64(upTo.Pos)), nil
 	case upTo.Pos >= 0 && upTo.SegmentBase > base || upTo.Offset == end.Offset:

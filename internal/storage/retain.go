@@ -119,7 +119,9 @@ func (l *Log) countExpired(now time.Time, hw int64) (n, ended int, err error) {
 	c, ended := l.Config(), l.belowStart()
 	switch n = ended; {
 	case c.Remote:
-		n, err = l.past(ended, now, min(hw, l.CopiedTo()), c.LocalRetentionBytes, c.LocalRetention)
+		// Only the repair of skipped batches corrects the transaction indexes of later segments.
+		upTo := min(hw, l.CopiedTo(), l.Integrity().FirstAwaited(l.FirstSegmentBase()))
+		n, err = l.past(ended, now, upTo, c.LocalRetentionBytes, c.LocalRetention)
 	case c.CleanupDelete && !l.IsTiered():
 		n, err = l.past(ended, now, hw, c.RetentionBytes, c.Retention)
 		ended = n

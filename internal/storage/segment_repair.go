@@ -8,7 +8,6 @@ import (
 
 	"ottla/internal/record"
 	"ottla/internal/storage/integrity"
-	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -83,7 +82,8 @@ type segmentRepair struct {
 }
 
 // prepare finds the segment that holds offset, and seals it. The segment has to lie below the high
-// watermark and all open transactions, since the byte positions of those must not move.
+// watermark. It may have open transactions: their markers may wait for this repair, as those of a
+// group coordinator that cannot load its partition.
 func (p *segmentRepair) prepare(offset, hw int64) error {
 	l := p.l
 	segments := *l.segments.Load()
@@ -98,14 +98,7 @@ func (p *segmentRepair) prepare(offset, hw int64) error {
 		return errChanged
 	}
 	p.old, p.next = segments[i], l.nextOffset(segments, i)
-	limit := min(hw, l.RecoveryPoint())
-	l.mu.Lock()
-	// Not the unresolved transactions, which wait for this repair.
-	if first, ok := l.mu.producers.FirstUnstable(producerstate.Visibility{HighWatermark: hw}); ok {
-		limit = min(limit, first.Offset)
-	}
-	l.mu.Unlock()
-	if p.old.Active() != nil || p.next > limit {
+	if p.old.Active() != nil || p.next > min(hw, l.RecoveryPoint()) {
 		return errNotYet
 	}
 	gaps, known := l.gapsIn(l.StartOffset(), p.next, nil), l.Integrity()
@@ -271,6 +264,9 @@ func (p *segmentRepair) finish() error {
 		return err
 	}
 	defer l.unlockBoth()
+	l.mu.Lock()
+	l.mu.producers.ForgetPositions(p.old.Base) // the state outlives a move to another disk
+	l.mu.Unlock()
 	isReplaced := func(r integrity.Range) bool {
 		return r.From >= p.old.Base && r.From < p.next && !slices.Contains(p.holes, r.Span)
 	}

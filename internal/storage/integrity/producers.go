@@ -3,6 +3,7 @@ package integrity
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 )
 
@@ -12,11 +13,15 @@ type ProducerGaps struct {
 	// Unresolved are ordered by their gaps.
 	Unresolved []UnresolvedTxns
 	// Skipped are the batches that the rebuild could not read. The state lacks them, and so does
-	// every snapshot of it: a retry of one would be appended again. So the state is rebuilt from
-	// before them as soon as a repair or the object store supplies them.
+	// every snapshot of it: a retry of one would be appended again, and an abort marker would not
+	// cover it. So the state is rebuilt from before them as soon as a repair or the object store
+	// supplies them.
 	Skipped []Span
 	// KnownFrom is the offset below which the state has seen neither the batches nor a snapshot.
 	KnownFrom int64
+	// Filled says that the state has batches that its predecessor lacked. They may have opened a
+	// transaction below a last stable offset that was computed earlier. It is not saved.
+	Filled bool
 }
 
 // UnresolvedTxns are the transactions that were open where records are missing from a log.
@@ -100,5 +105,16 @@ func (s *State) InterruptAtEnd(first, end int64) {
 // AwaitsProducers reports whether a repair may still bring back batches that the producer state has
 // skipped.
 func (s *State) AwaitsProducers() bool {
-	return slices.ContainsFunc(s.Ranges, func(r Range) bool { return !s.IsGivenUp(r) && s.Producers.HasSkipped(r.From, r.To) })
+	return s.FirstAwaited(0) < math.MaxInt64
+}
+
+// FirstAwaited returns where the first range of such batches begins at or after offset from;
+// math.MaxInt64 if there is none.
+func (s *State) FirstAwaited(from int64) int64 {
+	for _, r := range s.Ranges {
+		if r.From >= from && !s.IsGivenUp(r) && s.Producers.HasSkipped(r.From, r.To) {
+			return r.From
+		}
+	}
+	return math.MaxInt64
 }

@@ -184,9 +184,13 @@ func (s *State) MaySkipTo(next int64) bool {
 
 // NextMissing returns the first missing range that ends after offset. Unless all is set, it leaves
 // out those that are given up.
+//
+// Corrupt batches that the producer state has skipped count as missing. A repair makes them
+// readable before it is known whether their transactions are open or aborted.
 func (s *State) NextMissing(offset int64, all bool) (Range, bool) {
 	for _, r := range s.Ranges {
-		if r.Kind == Missing && r.To > offset && (all || !s.IsGivenUp(r)) {
+		isMissing := r.Kind == Missing || r.Kind == Corrupt && s.Producers.HasSkipped(r.From, r.To)
+		if isMissing && r.To > offset && (all || !s.IsGivenUp(r)) {
 			return r, true
 		}
 	}

@@ -76,6 +76,16 @@ func (s *State) FirstUnstable(v Visibility) (first segment.Position, ok bool) {
 	return first, false
 }
 
+// ForgetPositions drops the byte positions of the transactions that begin in a segment whose
+// batches have moved.
+func (s *State) ForgetPositions(segmentBase int64) {
+	for i := range s.txns {
+		if first := &s.txns[i].first; first.SegmentBase == segmentBase {
+			first.Pos = -1
+		}
+	}
+}
+
 // HasOpenTxn reports whether a producer has an open transaction.
 func (s *State) HasOpenTxn(producerID int64) bool {
 	p := s.byID[producerID]

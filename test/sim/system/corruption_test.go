@@ -135,16 +135,29 @@ func corruptLive(r *run, s step) {
 }
 
 func drawCorruptReplicas(d *draw) string {
-	return when(d.brokers >= 3 && !d.hasAny("corrupt-replicas"), "how="+pick(d, "lagging", "disjoint", "disjoint", "only-copy"))
+	return when(d.brokers >= 3 && !d.hasAny("corrupt-replicas"), "how="+pick(d, "lagging", "disjoint", "disjoint", "only-copy", "aborted", "coordinator"))
 }
 
 // corruptReplicas damages the replicas of a new topic, at rest, such that each record keeps an
 // intact copy. No record may be lost, and no command helps. The argument "how" is one of:
 //
-//	lagging    a batch that a follower has yet to fetch becomes corrupt on the running leader
-//	disjoint   one replica loses segments, and the others have different corrupt batches in them
-//	only-copy  one replica loses segments, and has the only intact copy of a later batch
+//	lagging      a batch that a follower has yet to fetch becomes corrupt on the running leader
+//	disjoint     one replica loses segments, and the others have different corrupt batches in them
+//	only-copy    one replica loses segments, and has the only intact copy of a later batch
+//	aborted      see corruptAborted
+//	coordinator  see corruptCoordinator
 func corruptReplicas(r *run, s step) {
+	if damage := transactionDamage[s.text("how")]; damage != nil {
+		withReplicatedTopic(r, s, oneSegment, func(w *producer, p *partition) {
+			t := &transactor{producer: r.newTransactionalProducer(s)}
+			defer t.close()
+			if t.init(-1, -1) == nil {
+				r.history.noteDamage(false, true)
+				damage(w, t, p)
+			}
+		})
+		return
+	}
 	const records = 40
 	withReplicatedTopic(r, s, "segment=1000", func(w *producer, p *partition) {
 		rng := s.rand()
