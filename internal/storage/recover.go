@@ -302,6 +302,16 @@ func (r *recovery) noteEpoch(h *record.Header) {
 	}
 }
 
+// keepEpochsOfRanges takes the leader epochs that began among missing batches from the verified
+// checkpoint. The batches show a later start, up to which a follower would keep diverging records.
+func (r *recovery) keepEpochsOfRanges() {
+	for _, gap := range r.l.Integrity().Ranges {
+		for _, e := range r.l.recovering.Load().Between(gap.From, gap.To) {
+			r.l.epochs.update(r.l.epochs.get().Insert(e, gap.To))
+		}
+	}
+}
+
 // rebuildEpochs derives the leader epochs from the batches, as their unverified checkpoint is
 // corrupt. By wrong epochs a leader would have its followers cut their logs.
 func (r *recovery) rebuildEpochs() error {
@@ -491,6 +501,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 		l.logger.Error("log lost its tail: it ends before its recovery point", "logEndOffset", end, "recoveryPoint", durable)
 	}
 	r.reportRanges()
+	r.keepEpochsOfRanges()
 	l.epochs.update(l.epochs.get().TruncateEnd(end))
 	l.epochs.update(l.epochs.get().TruncateStart(l.StartOffset()))
 	if !slices.Equal(l.epochs.get(), r.savedEpochs) {

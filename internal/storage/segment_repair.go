@@ -205,8 +205,28 @@ func (p *segmentRepair) fetch(a *segment.Active, gap integrity.Span) error {
 		if _, err := a.Append(b, headers...); err != nil {
 			return p.l.judgeCompaction(err)
 		}
+		if err := p.saveEpochs(headers, gap.To); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// saveEpochs durably adds the leader epochs that begin among the fetched batches of a gap. Recovery
+// has not seen them if the crash came before their checkpoint.
+func (p *segmentRepair) saveEpochs(fetched []record.Header, gapEnd int64) error {
+	l := p.l
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	if l.cuts.Load() != p.cuts {
+		return errChanged
+	}
+	for _, h := range fetched {
+		l.updateEpochs(l.epochs.get().Insert(EpochStart{Epoch: h.LeaderEpoch, Offset: max(h.BaseOffset, l.StartOffset())}, gapEnd))
+	}
+	return l.judgeCompaction(l.syncEpochs())
 }
 
 // isUnreadable reports whether the disk has failed to read the old segment. Its records are then

@@ -112,6 +112,17 @@ func (c Cache) Assign(epoch int32, start int64) (next Cache, changed bool) {
 	return append(c[:keep:keep], Start{epoch, start}), true
 }
 
+// Insert adds a start that lies among missing batches, which end at offset gapEnd. It replaces a
+// later start of the same epoch. It does nothing unless the epoch fits between those around it.
+func (c Cache) Insert(e Start, gapEnd int64) (next Cache, changed bool) {
+	n := c.countUpTo(e.Offset)
+	if n == len(c) || e.Epoch <= c[:n].Latest() || e.Epoch > c[n].Epoch || c[n].Offset > gapEnd {
+		return c, false
+	}
+	before, _ := c[:n].Assign(e.Epoch, e.Offset)
+	return slices.Concat(before, c[c.indexAbove(e.Epoch):]), true
+}
+
 // TruncateEnd drops the epochs that began at or after offset end.
 func (c Cache) TruncateEnd(end int64) (next Cache, changed bool) {
 	n := sort.Search(len(c), func(i int) bool { return c[i].Offset >= end })
