@@ -60,6 +60,10 @@ func (b *broker) reportLogEnd() {
 	if b.p == nil || b.p.Registration().Leader >= 0 && b.lineage == nil || !b.m.recovery {
 		return
 	}
+	if p := b.image.PartitionByName(modelTopic, 0); b.lineage == nil && b.m.disks != state.NobodyWaits &&
+		(b.disk.incomplete || !slices.Contains(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), b.id)) {
+		b.disk.synced = b.disk.end() // see replica.Partition.mustSyncToReport
+	}
 	end := protocol.LogEnd{
 		TopicID: b.image.TopicByName(modelTopic).ID, LeaderEpoch: b.p.Registration().LeaderEpoch,
 		StartOffset: b.disk.start, EndOffset: b.disk.end(),

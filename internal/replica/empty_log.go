@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,7 +23,7 @@ import (
 func (p *Partition) mustProbe(log *storage.Log, target *metadata.Partition) bool {
 	start := log.StartOffset()
 	return start > 0 && start == log.End().Offset && log.LatestEpoch() == storage.UnknownEpoch && !log.IsTiered() &&
-		!slices.Contains(slices.Concat(target.ISR, target.ELR, target.LastKnownELR), p.set.nodeID)
+		!p.isMember(target)
 }
 
 // endProbe handles the response to a probe. It returns errFetchAgain if that has succeeded.

@@ -69,7 +69,7 @@ func (s *Set) RecoveryBegan() <-chan struct{} { return s.recoveries.began }
 
 // LogEnds describes the logs of the replicas whose partitions have no leader, of those that
 // withdraw, and of leaders that wait for their lineage. opening is true if there are more of them,
-// whose logs are not ready yet.
+// whose logs are not ready or not synced yet. It does not block.
 func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 	s.recoveries.mu.Lock()
 	waiting := slices.Collect(maps.Keys(s.recoveries.mu.waiting))
@@ -83,6 +83,9 @@ func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 		case offline || target.Leader != metadata.NoLeader:
 		case vanished:
 			ends = append(ends, p.logEnd(nil, target))
+		case ready && p.mustSyncToReport(log, target):
+			log.SyncTo(log.End().Offset)
+			opening = true
 		case ready:
 			ends = append(ends, p.logEnd(log, target))
 		default:
@@ -90,6 +93,21 @@ func (s *Set) LogEnds() (ends []protocol.LogEnd, opening bool) {
 		}
 	}
 	return slices.Concat(s.recoveries.lineages(), ends, s.recoveries.withdrawals()), opening
+}
+
+// mustSyncToReport reports whether a log has to be synced before it takes part in a leader
+// recovery. The winner becomes an intact member, which is trusted to keep all acknowledged records
+// through a power failure. A replica that is not one yet may have them only in its page cache.
+func (p *Partition) mustSyncToReport(log *storage.Log, target *metadata.Partition) bool {
+	if !p.config.Load().isDurable() || p.isMember(target) && !log.Integrity().IsIncomplete() {
+		return false
+	}
+	return log.DurableOffset() < min(log.End().Offset, log.DoubtedFrom())
+}
+
+// isMember reports whether target has the replica in the ISR, the ELR or the last known ELR.
+func (p *Partition) isMember(target *metadata.Partition) bool {
+	return slices.Contains(slices.Concat(target.ISR, target.ELR, target.LastKnownELR), p.set.nodeID)
 }
 
 // logEnd describes a log that takes no appends in target's leader epoch. A nil log has vanished.

@@ -37,6 +37,8 @@ RULE(MembersOutlastRecovery, "controller.change.elect")
 RULE(DoubtedNotSynced, "replica.keptUnverified")
 // A leader stops doubting its last batch, which it may now commit.
 RULE(LeaderEndsDoubt, "replica.Partition.prepareLeader")
+// A replica that is not an intact member syncs its log before it reports.
+RULE(ReportedIsSynced, "replica.Partition.mustSyncToReport")
 REACH(OutsiderWins)
 
 CHECK(lost_tail, "-DFAULT=LOST_TAIL -DEPOCHS=3 -DREPORTED=1")
@@ -93,6 +95,7 @@ RULE(TimeoutNeedsDurableAcks, "controller.ballot.winner")
 
 byte incomplete, doubted; // sets of brokers
 byte outdated;            // those whose report from before the fault still counts
+byte unsyncedWinner;      // one that has won a ballot with a log that is not on its disk
 bool faulted;
 bool alone; // the leader or a controlled shutdown has left only one member
 scratch k;
@@ -124,6 +127,7 @@ inline restartDamaged() {
 
 inline alterPartition(set) {
   setISR(set, NOBODY, BY_LEADER);
+  unsyncedWinner = 0;
   alone = size(members) == 1 && minISR == 1
 }
 
@@ -170,6 +174,7 @@ active [3] proctype broker() {
   :: d_step { restart(); when(!hasFlag(me, MISLABELLED), endDoubt()) }
   :: d_step { mayBeUnsynced -> restart(); dropLast(me); endDoubt() }
   :: d_step { mayBeUnsynced && beginsEpoch -> restart(); doubted = with(doubted, me) }
+  :: d_step { has(unsyncedWinner, me) -> restart(); truncate(me, 0); unsyncedWinner = 0 }
 
   // The fault.
   :: d_step { losesTail && leo[me] > 1 -> restartDamaged(); truncate(me, 1) }
@@ -208,6 +213,7 @@ inline electWinner() {
   reached(IncompleteWins, has(incomplete, winner));
   if
   :: epoch < EPOCHS && (off(BadEpochOnOutsider) || !hasFlag(winner, MISLABELLED)) ->
+    when(off(ReportedIsSynced), unsyncedWinner = only(winner) & (~members | incomplete));
     electRecovered(winner);
     when(off(MembersOutlastRecovery), lastKnown = 0);
     beginEpoch();
