@@ -26,6 +26,9 @@ func TestDemotion(t *testing.T) {
 		accused   = "heartbeat id=2 silent=1; heartbeat id=3 silent=1"
 		slow      = "heartbeat id=2 slow=1; heartbeat id=3 slow=1"
 		blocked   = "advance 5s; heartbeat id=2; heartbeat id=3; heartbeat id=1 full metadata; "
+		shrunk    = "isr t:0 isr=1; "
+		minISR2   = "min.insync.replicas=2"
+		alone     = "leader 1, ISR [1]"
 		unchanged = "leader 1, ISR [1 2 3]"
 		moved     = "leader 2, ISR [2 3]"
 		fenced    = moved + ", fenced"
@@ -49,6 +52,10 @@ func TestDemotion(t *testing.T) {
 		"silent, an ISR needs it":     {steps: "create u assign=2,1; advance 3s; " + accused, want: moved},
 		"blocked, an ISR needs it":    {steps: "create u assign=2,1; " + blocked + blocked + "balance", want: moved},
 		"blocked for a session":       {steps: "create u assign=2,1; " + blocked + blocked + blocked + "balance", want: fenced},
+		"cut off":                     {steps: shrunk + accused + "; heartbeat id=1", setting: minISR2, want: "leader 2, ISR [2]"},
+		"cut off, one is eligible":    {steps: "isr t:0 isr=1,3; " + shrunk + accused + "; heartbeat id=1", setting: minISR2, want: "leader 3, ISR [3]"},
+		"cut off from one":            {steps: shrunk + "heartbeat id=2 silent=1; heartbeat id=1", setting: minISR2, want: alone},
+		"cut off, commits alone":      {steps: shrunk + accused + "; heartbeat id=1", want: alone},
 		"slow":                        {steps: slow, want: moved},
 		"slow to one leader":          {steps: "heartbeat id=2 slow=1", want: unchanged},
 		"slow after an allowed pause": {steps: "heartbeat id=1 keeps-session; advance 8s; heartbeat id=1 keeps-session; " + slow, want: unchanged},
