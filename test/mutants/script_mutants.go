@@ -370,6 +370,12 @@ var scriptMutants = []mutant{
 		script: "corrupt-raft-log.txt",
 	},
 	{
+		name: "an unsynced log takes part in a leader recovery", file: "internal/replica/leader_recovery.go",
+		old:    "case ready && p.mustSyncToReport(log, target):",
+		new:    "case false:",
+		script: "unsynced-outsider.txt",
+	},
+	{
 		name: "a doubted batch counts for the epoch before it", file: "internal/replica/leader_recovery.go",
 		old:    "from < end.EndOffset {",
 		new:    "from < end.EndOffset && false {",
