@@ -19,6 +19,7 @@ import (
 	"ottla/internal/coordinator/runner/memlog"
 	"ottla/internal/coordinator/txn"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -151,6 +152,36 @@ func TestMarkersAreWrittenBeforeTheNextTransaction(t *testing.T) {
 				case <-time.After(time.Minute):
 				}
 				want(t, "epochs", fmt.Sprint(epochs), x.epochs)
+			})
+		})
+	}
+}
+
+// TestDeposedTransactionCoordinator: before KIP-890, a request of a later transaction looks like a
+// retry to a coordinator that has a successor. It acknowledges none without its replicas.
+func TestDeposedTransactionCoordinator(t *testing.T) {
+	for _, req := range []kmsg.Request{
+		&kmsg.AddPartitionsToTxnRequest{Version: 3, TransactionalID: "a", ProducerID: 7,
+			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}}},
+		&kmsg.EndTxnRequest{Version: 3, TransactionalID: "a", ProducerID: 7, Commit: true},
+	} {
+		t.Run(kmsg.NameForKey(req.Key()), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newTxnBroker(t)
+				b.init("a")
+				b.begin("a")
+				if req.Key() == kmsg.EndTxn.Int16() {
+					b.commit("a")
+					<-b.markers
+					want(t, "a retry", ask[*kmsg.EndTxnResponse](b, req).ErrorCode, 0)
+					want(t, "state", b.state("a"), "CompleteCommit")
+				}
+				b.log.Set(func() { b.log.HoldHW = true })
+				responses := make(chan kmsg.Response, 1)
+				b.txns.Handle(t.Context(), req, func(resp kmsg.Response) { responses <- resp })
+				if resp := <-responses; !protocol.HasCode(resp, kerr.CoordinatorNotAvailable.Code) {
+					t.Errorf("got %+v, want COORDINATOR_NOT_AVAILABLE", resp)
+				}
 			})
 		})
 	}

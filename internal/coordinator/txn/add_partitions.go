@@ -66,7 +66,8 @@ func (m *Machine) add(t *transaction, req *AddPartitions) {
 		}
 	}
 	begins := t.state() != ongoing
-	if !begins && len(all) == before {
+	// Below version 2 the request may be of a later transaction, so it always writes; see endOld.
+	if !begins && len(all) == before && req.Version >= 2 {
 		return
 	}
 	v := t.next(ongoing)

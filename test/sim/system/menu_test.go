@@ -41,7 +41,7 @@ const (
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
 	{"write", clientOp, 2, "topic for every acks sequence stale bytes inflight", drawWrite, write},
-	{"transact", clientOp, 2, "topic also for every open id old offsets abandon force", drawTransact, transact},
+	{"transact", clientOp, 2, "topic also for every open id old refresh offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
 	{"process", clientOp, 2, "topic for", drawConsume, processRecords},
 	{"resume", clientOp, 1, "topic for", drawConsume, resume},

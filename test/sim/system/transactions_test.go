@@ -38,9 +38,11 @@ type openTransaction struct {
 }
 
 func drawTransact(d *draw) string {
-	return fmt.Sprintf("topic=%s also=%s for=%v every=%s open=%s", d.topicName(), pick(d, d.topics...).text("name"),
-		d.between(time.Second, d.length*3/4), pick(d, "50ms", "500ms"), pick(d, "20ms", "500ms", "3s")) +
-		when(d.chance(50), " abandon=true"+when(d.chance(30), " force=true")) + when(d.chance(35), " old=true") + when(d.chance(35), " offsets=true")
+	args := fmt.Sprintf("topic=%s also=%s for=%v", d.topicName(), pick(d, d.topics...).text("name"), d.between(time.Second, d.length*3/4))
+	every := pick(d, "50ms", "500ms")
+	return args + " every=" + every + " open=" + pick(d, "20ms", "500ms", "3s") +
+		when(d.chance(50), " abandon=true"+when(d.chance(30), " force=true")) +
+		when(d.chance(35), " old=true"+when(every == "500ms", " refresh=true")) + when(d.chance(35), " offsets=true")
 }
 
 // transact writes a transaction "every" so often to a topic and to the topic "also", keeps it
@@ -48,6 +50,7 @@ func drawTransact(d *draw) string {
 //
 //	id       the transactional id, if not a new one
 //	old      the producer speaks the protocol before KIP-890
+//	refresh  it refreshes its metadata from broker 2 before it begins, and from 1 before it ends
 //	offsets  each transaction also commits an offset of a group
 //	abandon  the last transaction times out
 //	force    before it does, an administrator aborts it as `ottla txn hanging --abort` would
@@ -65,11 +68,20 @@ func transact(r *run, s step) {
 		p.offset = r.history.newGroupOffset(fmt.Sprint("group-", p.number), p.topics[0].partition(0))
 		p.offset.awaitsMarkers = true
 	}
+	refreshFrom := func(broker int32) {
+		if s.bool("refresh") {
+			clear(p.leaders)
+			clear(p.coordinators)
+			p.bootstrap = min(broker, int32(r.brokers))
+		}
+	}
 	r.during(s, s.duration("every"), func() bool {
 		timeouts := p.timeouts
+		refreshFrom(2)
 		txn, err := p.begin()
 		r.sleep(upTo(p.rng, s.duration("open")))
 		if err == nil {
+			refreshFrom(1)
 			err = p.end(txn, p.rng.IntN(3) > 0)
 		}
 		p.settleOffset(txn)
