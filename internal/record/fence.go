@@ -29,13 +29,16 @@ func Ends(markerEpoch int16, version int8, epoch int16) bool {
 
 // Judge judges the marker of a transaction. markerEpoch is the producer epoch of the marker, and
 // version as in [Ends].
+//
+// Below version 2 no marker is Repeated, because a producer's transactions have equal markers. A
+// deposed leader would acknowledge, without its replicas, that of a transaction at its successor.
 func (f Fence) Judge(markerEpoch int16, m EndTxnMarker, version int8) Verdict {
 	switch {
 	case markerEpoch < f.ProducerEpoch, f.Open && !Ends(markerEpoch, version, f.ProducerEpoch):
 		return StaleProducer
 	case m.CoordinatorEpoch < f.CoordinatorEpoch:
 		return StaleCoordinator
-	case markerEpoch == f.ProducerEpoch && m.CoordinatorEpoch == f.CoordinatorEpoch && !f.Open:
+	case version >= 2 && markerEpoch == f.ProducerEpoch && m.CoordinatorEpoch == f.CoordinatorEpoch && !f.Open:
 		return Repeated
 	}
 	return Fresh

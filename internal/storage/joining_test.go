@@ -99,21 +99,27 @@ func TestJoiningEndsWithTheLeadership(t *testing.T) {
 	}
 }
 
-// TestRepeatedMarker: a marker that comes again is not written again, but for the one of another
-// transaction.
+// TestRepeatedMarker: a marker that comes again is not written again, unless it may be of another
+// transaction. Before KIP-890 any may be.
 func TestRepeatedMarker(t *testing.T) {
 	l := joiner{t, open(t, vfs.NewMem(), LogOptions{})}
 	for i, c := range []struct {
 		epoch       int16
 		coordinator int32
+		version     int8
 		end         int64
-	}{{1, 3, 2}, {1, 3, 2}, {1, 4, 3}, {2, 4, 4}, {2, 4, 4}} {
+	}{{1, 3, 2, 2}, {1, 3, 2, 2}, {1, 4, 2, 3}, {2, 4, 2, 4}, {2, 4, 2, 4}, {2, 4, 0, 5}} {
 		if i == 0 {
 			if err := l.send(0, 0, l.join(0, 0)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := endTxn(t, l.Log, c.epoch, c.coordinator, true); err != nil {
+		b := record.AppendEndTxnBatch(nil, 7, c.epoch, record.EndTxnMarker{Commit: true, CoordinatorEpoch: c.coordinator}, 1)
+		h, err := record.ParseHeader(b)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: 1, TxnVersion: c.version}); err != nil {
 			t.Errorf("marker %d: %v", i, err)
 		}
 		if got := l.End().Offset; got != c.end {

@@ -153,6 +153,7 @@ func TestLateMarkers(t *testing.T) {
 	begin(2)
 	want("that of an old coordinator", w.end(7, 2, 3, true, 0), "TRANSACTION_COORDINATOR_FENCED 0")
 	want("the right one", w.end(7, 2, 4, true, 0), "ok 1")
+	want("an equal one, which may be of the next transaction", w.end(7, 2, 4, true, 0), "ok 1")
 
 	w.advance(2 * fenceMemory)
 	if n := len(w.machine.offsets.fences); n != 0 {
