@@ -3,6 +3,8 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/topicpartition"
 )
 
 // offsetDelete deletes offsets of topics that no member reads (KIP-496).
@@ -20,11 +22,18 @@ func (m *Machine) offsetDelete(req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDelete
 		resp.ErrorCode = err.Code
 		return resp
 	}
+	// A request may repeat a partition in 4 bytes, and a tombstone takes up to 32 KiB.
+	deleted := map[topicpartition.ByName]bool{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		rt := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			code := codeOf(m.deleteUnread(g, offsetKey{req.Group, t.Topic, p.Partition}))
+			var code int16
+			if tp := (topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}); !deleted[tp] {
+				if code = codeOf(m.deleteUnread(g, offsetKey{req.Group, t.Topic, p.Partition})); code == 0 {
+					deleted[tp] = true
+				}
+			}
 			rt.Partitions = append(rt.Partitions, kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
 		}
 		resp.Topics = append(resp.Topics, rt)
