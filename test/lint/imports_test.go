@@ -43,7 +43,7 @@ var mayImport = map[string]string{
 		"protocol/records replica storage tiered",
 	"broker/report": "broker/lifecycle controller/balancer controller/client metadata node/logdirs node/view " +
 		"observe/latency protocol replica replica/state storage transport",
-	"broker/symptoms":    "metadata node/logdirs node/view protocol replica storage transport",
+	"broker/symptoms":    "metadata node/logdirs node/view protocol replica storage storage/iosched transport",
 	"broker/tablehost":   "auth broker/errcode broker/hosting capacity controller/client metadata node/view objstore protocol replica schema schema/budget schema/registry schema/registry/state table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
+	"ottla/internal/storage/iosched"
 )
 
 const (
@@ -26,7 +27,8 @@ type disk struct {
 	logger  *slog.Logger
 	probing atomic.Bool
 
-	progress vfs.Progress // at the last check
+	turns    iosched.Stats // at the last check
+	progress vfs.Progress  // at the last check
 	// stuck is how long there has been none. It is counted in checks and not by the clock, so that
 	// a pause of the process does not count.
 	stuck time.Duration
@@ -36,6 +38,7 @@ func (d *disk) isStalled() bool { return d.stuck >= stalledAfter }
 
 // check is called once every interval. It does not wait for the disk.
 func (d *disk) check() {
+	d.checkTurns()
 	was := d.progress
 	if d.progress = d.files.Progress(); !d.progress.IsStuckSince(was) || d.dir.Err() != nil {
 		if d.isStalled() {
@@ -47,6 +50,20 @@ func (d *disk) check() {
 	if d.stuck += interval; d.stuck == stalledAfter {
 		d.logger.Warn("a disk is stalled: it completes no write (check the device, and what else uses it)", "path", d.dir.Path(), "for", d.stuck.String())
 	}
+	d.probe()
+}
+
+// checkTurns probes the disk if its scheduler stands still. Writes then wait in its queues, where
+// files does not see them: the turns may be held by reads, or by another log directory.
+func (d *disk) checkTurns() {
+	was := d.turns
+	if d.turns = d.dir.Disk().Stats(); d.turns.IsStuckSince(was) && d.dir.Err() == nil {
+		d.probe()
+	}
+}
+
+// probe starts a write that takes no turn, unless one is in flight.
+func (d *disk) probe() {
 	if !d.probing.Swap(true) {
 		d.probes.Go(func() {
 			defer d.probing.Store(false)

@@ -61,6 +61,14 @@ type Stats struct {
 	Congested time.Duration
 	// Window is how many bytes of background work may be in flight.
 	Window int64
+	// Waiting is how many operations are queued.
+	Waiting int
+}
+
+// IsStuckSince reports whether operations have been queued since an earlier moment, and none has
+// ended or left its queue.
+func (s Stats) IsStuckSince(earlier Stats) bool {
+	return earlier.Waiting > 0 && s.Waiting >= earlier.Waiting && s.Classes == earlier.Classes
 }
 
 // ClassStats are the totals of one class.
@@ -143,6 +151,9 @@ func (m *Machine) Stats(now time.Duration) Stats {
 	s := m.stats
 	if s.Window = m.limits.window(now); m.waitingClients > 0 {
 		s.Congested += now - m.congestedSince
+	}
+	for _, queue := range m.queues {
+		s.Waiting += len(queue)
 	}
 	return s
 }

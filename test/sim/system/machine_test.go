@@ -57,7 +57,8 @@ type machine struct {
 type machineFaults struct {
 	down, paused int
 	failedDisk   int           // the last log directory returns EIO
-	stalledDisk  int           // changes to the last log directory wait
+	stalledDisk  int           // changes to the last log directory wait, and so do uncached reads
+	cachedWrites int           // the page cache takes the writes to a stalled disk
 	readDelay    time.Duration // of each read
 	diskDelay    time.Duration // of each write and sync
 	capacity     uint64        // of the disk in bytes; 0 is unbounded
@@ -340,6 +341,9 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 		delay += m.cluster.fsync
 	case vfs.OpWrite, vfs.OpWriteback, vfs.OpRename, vfs.OpRemove, vfs.OpTruncate:
 	case vfs.OpRead, vfs.OpPrefetch:
+		if op.Kind == vfs.OpPrefetch && faults.stalledDisk > 0 {
+			m.awaitDisk(p, op.Path)
+		}
 		if faults.readDelay > 0 {
 			_ = sleep.For(context.Background(), faults.readDelay) // this context does not end
 		}
@@ -347,7 +351,7 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	default:
 		return m.injectedError(disk, op.Kind, op.Path)
 	}
-	if faults.stalledDisk > 0 {
+	if faults.stalledDisk > 0 && (op.Kind != vfs.OpWrite || faults.cachedWrites == 0) {
 		m.awaitDisk(p, op.Path)
 	}
 	if delay > 0 {

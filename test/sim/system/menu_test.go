@@ -64,6 +64,7 @@ var menu = []operation{
 	{"consume-session", clientOp, 0, "topic", nil, consumeInSession},
 	{"failover", clientOp, 1, "topic node", drawFailover, failover},
 	{"stall", clientOp, 1, "node", drawStall, stall},
+	{"stall-in-read", clientOp, 0, "", nil, stallInRead},
 	{"sicken", clientOp, 1, "node is", drawSicken, sicken},
 	{"blackout", clientOp, 3, "node older after", drawBlackout, blackout},
 	{"last-disk", clientOp, 2, "node after", drawLastDisk, loseLastDisk},

@@ -2,6 +2,7 @@ package system
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -10,11 +11,76 @@ import (
 	"ottla/internal/observe/health"
 )
 
-// stallDisk blocks all changes to a node's last log directory.
+// stallDisk blocks all changes to a node's last log directory, and its uncached reads.
 func stallDisk(r *run, s step) {
 	m := r.target(s)
 	defer m.count(&m.faults.stalledDisk)()
 	r.sleep(s.duration("for"))
+}
+
+// stallInRead stalls the second disk of a broker while only consumers of old records use it. They
+// fill the window of its scheduler, so a large batch causes no write that could be seen to hang.
+// Another broker has to take over in time.
+func stallInRead(r *run, s step) {
+	const batchBytes, consumers = 16 << 10, 8
+	r.leaveForRest(func() {
+		w := r.newProducer(s)
+		defer w.close()
+		t := newTopic(r, strings.Fields(fmt.Sprintf("name=cold-%d partitions=%d replicas=%s internal.segment.bytes=1000000", w.number, 4*r.brokers, r.allBrokers())))
+		states := w.awaitSettled()
+		i := slices.IndexFunc(t.allPartitions(), func(p *partition) bool {
+			m := r.machine(states[p.partitionID].leader)
+			_, err := m.snapshot().Stat(path.Join(m.logDirs()[1], p.String()))
+			return err == nil
+		})
+		if i < 0 {
+			r.fail("sick", "no broker leads a partition on its second disk")
+			return
+		}
+		p := t.allPartitions()[i]
+		m := r.machine(states[p.partitionID].leader)
+		write := func() bool {
+			b := w.batchOf(&entry{partition: p, key: "large", timestamp: w.producerTime(), valueBytes: batchBytes})
+			_, err := w.sendOnce(b, nil, -1)
+			return err == nil
+		}
+		for range 16 {
+			write()
+		}
+		r.sleep(2 * time.Minute) // until all checkpoints are written
+		m.update(func() { m.disk.DropCaches() })
+		defer m.count(&m.faults.cachedWrites)()
+		var running sync.WaitGroup
+		running.Go(func() { stallDisk(r, step{args: strings.Fields(fmt.Sprintf("node=%d for=1m", m.id))}) })
+		r.sleep(time.Millisecond)
+		for range consumers {
+			running.Go(func() {
+				c := r.newClient()
+				defer c.close()
+				_, _ = c.fetch(p, 0, 0) // it waits for the disk
+			})
+		}
+		r.sleep(100 * time.Millisecond)
+		began := time.Now()
+		check := func(what string, limit time.Duration) {
+			took := time.Since(began)
+			if r.logf("%s of %v takes %v of at most %v", what, p, took, limit); took > limit {
+				r.fail("sick", "a disk of node %d stalls in a read, and %s of %v takes %v; want at most %v", m.id, what, p, took, limit)
+			}
+		}
+		running.Go(func() {
+			r.awaitReplacement(r.machine(m.id%int32(r.brokers)+1), m, p)
+			check("the election", 2*time.Second)
+		})
+		for time.Since(began) < patience {
+			if write() || !r.sleep(100*time.Millisecond) {
+				break
+			}
+		}
+		check("a write", 35*time.Second) // the new leader may wait replica.lag.time.max.ms for m
+		running.Wait()
+		w.awaitSettled()
+	})
 }
 
 // retransmission is how long TCP takes to send a lost packet again.
