@@ -82,10 +82,11 @@ func (p *Partition) timeReplicas(env *Env) {
 	}
 }
 
-// isTimed reports whether a follower is expected to keep up. One that is catching up is not. An
-// evicted one has to show that it is well.
+// isTimed reports whether a follower is expected to keep up. One that is catching up is not. One
+// that has caught up holds up the high watermark, even if its disk keeps it from joining the ISR.
+// An evicted one has to show that it is well.
 func (p *Partition) isTimed(f *Replica, env *Env) bool {
-	return p.inMaximalISR(f.ID) || f.hasFetched && env.evicts(f.ID) && f.caughtUp(p.leo, env) && env.Eligible(f.ID, f.BrokerEpoch)
+	return p.inMaximalISR(f.ID) || f.hasFetched && f.caughtUp(p.leo, env) && env.Eligible(f.ID, f.BrokerEpoch)
 }
 
 // IsTiming reports whether an append is being timed, so that [Partition.Observe] will have news.

@@ -77,7 +77,7 @@ func stallInRead(r *run, s step) {
 				break
 			}
 		}
-		check("a write", 35*time.Second) // the new leader may wait replica.lag.time.max.ms for m
+		check("a write", 3*time.Second)
 		running.Wait()
 		w.awaitSettled()
 	})
