@@ -46,6 +46,8 @@ type State struct {
 	Columns []Column `json:"columns,omitempty"`
 	// Moves are the recent changes of keys whose old rows may yet be read.
 	Moves []Move `json:"moves,omitempty"`
+	// Reuses are the last keys that got a new row after a Move.
+	Reuses []Reuse `json:"reuses,omitempty"`
 }
 
 // A Result must be committed as one snapshot. It may have no files and yet a new State.
@@ -84,12 +86,13 @@ type plan struct {
 
 // NewBatch returns an empty Batch. The error wraps [ErrCannotApply].
 func NewBatch(format Format, table Table) (*Batch, error) {
-	b := &Batch{format: format, table: table, plans: map[*layout]*plan{}, moves: newMoves(table.State.Moves)}
+	b := &Batch{format: format, table: table, plans: map[*layout]*plan{}, moves: newMoves(table.State)}
 	if len(table.State.Key) > 0 {
 		var err error
 		if b.set, err = merge.NewSet(table.Schema, table.State.Key); err != nil {
 			return nil, fmt.Errorf("%w: %w; another program has altered the table, so create it again", ErrCannotApply, err)
 		}
+		b.set.Displaced = b.moves.displaced
 	}
 	return b, nil
 }
@@ -99,7 +102,7 @@ func (b *Batch) Bytes() int64 {
 	if b.set == nil {
 		return 0
 	}
-	return b.set.Bytes()
+	return b.set.Bytes() + reuseBytes*int64(len(b.moves.reuses.all))
 }
 
 // Add adds the changes of a record, and keeps no reference to it. The records of a partition must
@@ -160,7 +163,7 @@ func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 		if b.set, err = merge.NewSet(p.schema, p.key); err != nil {
 			return err
 		}
-		e.state.Key = p.key
+		e.state.Key, b.set.Displaced = p.key, b.moves.displaced
 	}
 
 	// Nothing fails from here on.
@@ -171,7 +174,7 @@ func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 		remember(b.plans, e.layout, p)
 	}
 	b.table = Table{p.schema, p.lastID, e.state}
-	b.moves.sentMs = r.Timestamp
+	b.moves.sentMs, b.moves.plan = r.Timestamp, p
 	b.collect(e.changes, p)
 	return nil
 }
@@ -184,15 +187,15 @@ func (b *Batch) collect(changes []change, p *plan) {
 				c.keep[i] = p.Column(field)
 			}
 			b.set.Upsert(c.row, c.keep)
-			b.moves.upserted(b.set, c.row, p)
 		case opInsert:
 			b.set.Insert(c.row)
-			b.moves.upserted(b.set, c.row, p)
 		case opDelete:
 			b.set.Delete(c.row)
 		case opMove:
-			b.moves.add(b.set, c.row, changes[n-1].row, p)
+			b.moves.add(b.set, c.row, changes[n-1].row)
+			continue
 		}
+		b.moves.changed(b.set, c.row, c.op)
 	}
 }
 
@@ -253,7 +256,10 @@ func (b *Batch) Apply(ctx context.Context, dir datafile.Dir, files []datafile.Fi
 	if partitions == 1 { // Offsets have ordered all changes.
 		return result, nil
 	}
-	if result.Table.State.Moves, err = b.moves.waiting(); err != nil {
+	if result.Table.State.Moves, err = b.moves.waiting(); err == nil {
+		result.Table.State.Reuses, err = b.moves.reuses.kept()
+	}
+	if err != nil {
 		for _, f := range result.Added {
 			_ = dir.Delete(ctx, f.Location) // Otherwise it is removed as an orphan.
 		}

@@ -153,6 +153,7 @@ func (t *canalTable) decodeRows(message *fastjson.Value, e *event) error {
 			return err
 		}
 		if len(old) > 0 && t.keyChanged(old[i], row) {
+			e.changes[len(e.changes)-1].op = opInsert
 			before := e.add(opMove)
 			copy(before, after)
 			if err := t.decodeColumns(old[i], before, &e.arena); err != nil {

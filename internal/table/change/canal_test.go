@@ -194,35 +194,3 @@ func TestWaitingMovesAreBounded(t *testing.T) {
 		}
 	}
 }
-
-// A row is inserted at second 1, and moved away at second 5. Its old key has one more change.
-func TestMovesInDoubt(t *testing.T) {
-	row := func(kind string, second int, v string) string {
-		return flat(kind, second, "text", `[{"id":"1","v":"`+v+`"}]`, "null")
-	}
-	for name, c := range map[string]struct {
-		first, change string
-		want          error
-	}{
-		"the same row again": {"a", row("INSERT", 5, "a"), errUnorderedMove},
-		"the same row later": {"a", row("INSERT", 6, "a"), nil},
-		"another row":        {"a", row("INSERT", 5, "b"), nil},
-		"a repeated record":  {"a", row("INSERT", 1, "a"), nil},
-		"the move waited":    {"b", row("UPDATE", 6, "a"), errUnorderedMove},
-		"the insert waited":  {"a", row("INSERT", 4, "b"), errUnorderedMove},
-	} {
-		for commits := range 4 {
-			h := newHarness(t, Canal(""))
-			for p, message := range []string{row("INSERT", 1, c.first), flat("UPDATE", 5, "text", `[{"id":"2","v":"a"}]`, `[{"id":"1"}]`)} {
-				if h.check(h.try(p, "", message)); commits>>p&1 != 0 {
-					h.commit()
-				}
-			}
-			h.sentMs = moveMs + 1
-			h.add("", c.change)
-			if _, err := h.batch.Apply(t.Context(), h.dir, h.files, datafile.Options{}, 2); !errors.Is(err, c.want) {
-				t.Errorf("%s, commits %02b: %v", name, commits, err)
-			}
-		}
-	}
-}

@@ -45,7 +45,7 @@ const (
 	opUpsert operation = iota
 	opInsert           // an upsert of a key that had no row in the database
 	opDelete
-	opMove // The row had another key before the preceding upsert: see Move.
+	opMove // The row had another key before the preceding insert: see Move.
 )
 
 type change struct {

@@ -15,7 +15,8 @@ import (
 // Canal sends such an update only to the partition of the new key. So offsets do not order it among
 // the changes of the old key, which may be read before or after it. It is ordered by the time in
 // the binary log. That has whole seconds, and within one the row's values decide. A Move that has
-// met neither the row that it deletes nor a newer one waits in the table's [State].
+// met neither the row that it deletes nor a newer one waits in the table's [State]. A [Reuse]
+// overrides both times and values.
 type Move struct {
 	Key       uint64 `json:"k,string"` // a hash of the old key
 	Row       uint64 `json:"r,string"` // a hash of the row before the update
@@ -30,8 +31,12 @@ type Move struct {
 	SentMs int64 `json:"s"`
 	// MetMicros is the time of the row that the Move has met with its old values; 0 before that.
 	MetMicros int64 `json:"m,omitempty"`
-	// Guessed says that the Move has deleted a just inserted row with other values. That is right
-	// only if further changes of the key follow.
+	// LastRow and LastMicros are the hash and the time of the row that the Move has deleted, until
+	// the key's next change is read. They are 0 otherwise.
+	LastRow    uint64 `json:"l,string,omitempty"`
+	LastMicros int64  `json:"u,omitempty"`
+	// Guessed says that the Move has deleted a recent row with other values. That is right only if
+	// further changes of the key follow.
 	Guessed bool `json:"g,omitempty"`
 }
 
@@ -59,46 +64,70 @@ var (
 
 // moves tracks the Moves of a Batch.
 type moves struct {
-	all     []*trackedMove
-	dormant map[uint64][]*trackedMove // by Key: those of earlier batches that the set does not have
-	sentMs  int64                     // the timestamp of the last record
-	plan    *plan                     // of the last row, so its schema covers all rows
-	buffer  []byte
+	all      []*trackedMove
+	dormant  map[uint64][]*trackedMove // by Key: those of earlier batches that the set does not have
+	deleters map[uint64][]*trackedMove // by Key: those of earlier batches that have a LastRow
+	reuses   reuses
+	sentMs   int64 // the timestamp of the last record
+	plan     *plan // of the last row, so its schema covers all rows
+	buffer   []byte
 }
 
 type trackedMove struct {
 	Move
 	// As of the last Apply:
-	deleted bool
+	deleted bool  // or it would have, but for a Reuse
 	twin    int64 // the time of a row with the old values that may precede or follow the Move, or 0
 }
 
-func newMoves(waiting []Move) moves {
-	m := moves{dormant: map[uint64][]*trackedMove{}}
-	for _, move := range waiting {
+func newMoves(s State) moves {
+	m := moves{dormant: map[uint64][]*trackedMove{}, deleters: map[uint64][]*trackedMove{}, reuses: newReuses(s.Reuses)}
+	for _, move := range s.Moves {
 		t := &trackedMove{Move: move}
 		m.all, m.dormant[t.Key] = append(m.all, t), append(m.dormant[t.Key], t)
+		if m.reuses.addMove(move); t.LastMicros != 0 {
+			m.deleters[t.Key] = append(m.deleters[t.Key], t)
+		}
 	}
 	return m
 }
 
 // add takes the row as it was before the update, and after it.
-func (m *moves) add(set *merge.Set, row, next typed.Value, p *plan) {
-	m.plan = p
+func (m *moves) add(set *merge.Set, row, next typed.Value) {
 	t := &trackedMove{Move: Move{
 		Key: m.hashKey(row), Row: m.hashRow(row), Next: m.hashRow(next), Micros: m.field(row, timestampField),
 		Partition: m.field(row, partitionField), Offset: m.field(row, offsetField), SentMs: m.sentMs,
 	}}
 	m.all = append(m.all, t)
 	m.watch(set, row, t)
+	if m.reuses.addMove(t.Move); m.reuses.has(t.Row) { // It may take a Reuse from a later Move.
+		m.wake(set, row, t.Key)
+	}
 }
 
-func (m *moves) upserted(set *merge.Set, row typed.Value, p *plan) {
-	m.plan = p
-	if len(m.dormant) == 0 {
+// changed takes a change from the partition of its key.
+func (m *moves) changed(set *merge.Set, row typed.Value, op operation) {
+	if len(m.dormant)+len(m.deleters) == 0 {
 		return
 	}
 	key := m.hashKey(row)
+	for _, t := range m.deleters[key] {
+		if op == opInsert {
+			m.reuses.add(version{t.LastRow, t.LastMicros}, m.version(row))
+		}
+		t.LastRow, t.LastMicros = 0, 0
+	}
+	if delete(m.deleters, key); op != opDelete {
+		m.wake(set, row, key)
+	}
+}
+
+// displaced is [merge.Set.Displaced].
+func (m *moves) displaced(old, inserted typed.Value) {
+	m.reuses.add(m.version(old), m.version(inserted))
+}
+
+func (m *moves) wake(set *merge.Set, row typed.Value, key uint64) {
 	for _, t := range m.dormant[key] {
 		m.watch(set, row, t)
 	}
@@ -106,35 +135,38 @@ func (m *moves) upserted(set *merge.Set, row typed.Value, p *plan) {
 }
 
 func (m *moves) watch(set *merge.Set, key typed.Value, t *trackedMove) {
-	set.DeleteIf(key, func(last merge.Last) bool {
-		row := last.Row
+	set.DeleteIf(key, func(row typed.Value) bool {
 		t.twin, t.Guessed = 0, false
-		if row.Valid && m.field(row, partitionField) == t.Partition {
+		if t.deleted, t.Done = m.decide(t.Move, row); !row.Valid {
+			return false
+		}
+		last := m.version(row)
+		switch {
+		case m.field(row, partitionField) == t.Partition:
 			// At the same offset, the statement gave the free key to another row.
 			t.deleted, t.Done = m.field(row, offsetField) < t.Offset, true
-		} else if t.deleted, t.Done = m.decide(t.Move, row); row.Valid {
-			m.doubt(t, last)
+		case m.reuses.precedes(t.Move, last.micros):
+			t.Done = true
+			return false
+		default:
+			t.doubt(last)
+		}
+		if t.deleted {
+			t.LastRow, t.LastMicros = last.row, last.micros
 		}
 		return t.deleted
 	})
 }
 
 // doubt notes the signs that decide was wrong about a row.
-func (m *moves) doubt(t *trackedMove, last merge.Last) {
-	if old := last.Displaced; old.Valid && m.hashRow(old) == t.Row && m.field(old, timestampField) <= t.Micros {
-		t.MetMicros = m.field(old, timestampField)
-	}
-	switch micros := m.field(last.Row, timestampField); {
-	case m.hashRow(last.Row) != t.Row: // The insert may have waited for the move's lock.
-		t.Guessed = t.deleted && last.Inserted && t.Micros-micros <= lockMicros
-	case micros > t.Micros: // The move may have waited for the row's lock.
-		if t.MetMicros == 0 && micros-t.Micros <= lockMicros {
-			t.twin = micros
-		}
-	case last.Inserted && t.MetMicros != 0 && t.MetMicros < micros && t.Micros-micros <= lockMicros:
-		t.twin = micros // The row was inserted again.
-	default:
-		t.MetMicros = micros
+func (t *trackedMove) doubt(last version) {
+	switch {
+	case last.row != t.Row: // Its insert may have waited for the move's lock.
+		t.Guessed = t.deleted && t.Micros-last.micros <= lockMicros
+	case last.micros <= t.Micros:
+		t.MetMicros = last.micros
+	case t.MetMicros == 0 && last.micros-t.Micros <= lockMicros: // The move may have waited for its lock.
+		t.twin = last.micros
 	}
 }
 
@@ -158,6 +190,10 @@ func (m *moves) decide(move Move, row typed.Value) (deleted, done bool) {
 type version struct {
 	row    uint64
 	micros int64
+}
+
+func (m *moves) version(row typed.Value) version {
+	return version{m.hashRow(row), m.field(row, timestampField)}
 }
 
 // waiting returns the moves for the next batch.

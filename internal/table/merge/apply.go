@@ -106,6 +106,9 @@ func (s *Set) emit(ctx context.Context, e *entry, stored typed.Value, w *datafil
 	}
 	e.found = true
 	s.arena.Reset()
+	if e.first != nil && stored.Valid && s.Displaced != nil {
+		s.Displaced(stored, datafile.Unpack(e.first, &s.arena))
+	}
 	row := e.resolve(stored, &s.arena)
 	if !row.Valid {
 		return nil

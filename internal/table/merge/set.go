@@ -24,6 +24,10 @@ const entryBytes = 176
 //
 // The schema may evolve while a Set fills, if fields are only appended or widened.
 type Set struct {
+	// Displaced, if set, is called for each [Set.Insert] of a key that has a row. For a stored row,
+	// each Apply calls it before the key's conditions. It must not keep the rows.
+	Displaced func(old, inserted typed.Value)
+
 	key     key
 	entries map[string]*entry // by encoded key
 	bytes   int64
@@ -35,24 +39,15 @@ type entry struct {
 	row        []byte // packed; nil for a delete
 	keep       []int  // the columns of row that take their value from the stored row
 	conditions []Condition
-	displaced  []byte // packed; the row of the Set that an Insert has replaced
-	inserted   bool   // the last change is an Insert
-	only       bool   // there was no change before the last
+	first      []byte // packed; the row of the first change, if that is an Insert
+	only       bool   // row is still first
 	replaces   bool   // false if the key has only conditions
 	found      bool   // whether the running Apply has met the key in a file
 }
 
-// A Condition decides whether a key's row is deleted.
-type Condition func(Last) bool
-
-// Last is the outcome of a key's changes. Its rows may be null, or lack fields at their ends.
-type Last struct {
-	Row typed.Value
-	// Inserted says that Row is from [Set.Insert]. Displaced then is the row that the key still
-	// had.
-	Inserted  bool
-	Displaced typed.Value
-}
+// A Condition decides whether a key's row is deleted. The row may be null, or lack fields at its
+// end.
+type Condition func(row typed.Value) bool
 
 // NewSet returns an empty Set. keyIDs are the field ids of primitive, top-level columns.
 func NewSet(schema typed.Type, keyIDs []int) (*Set, error) {
@@ -82,13 +77,17 @@ func (s *Set) Upsert(row typed.Value, keep []int) {
 	s.replace(e, s.pack(row), keep)
 }
 
-// Insert is an upsert of a key that should have no row. Conditions are told if it has one.
+// Insert is an upsert of a key that should have no row. See [Set.Displaced].
 func (s *Set) Insert(row typed.Value) {
 	e := s.entry(row)
-	displaced := e.row
-	s.replace(e, s.pack(row), nil)
-	e.inserted, e.displaced = true, displaced
-	s.bytes += int64(cap(displaced))
+	if e.row != nil && s.Displaced != nil {
+		s.arena.Reset()
+		s.Displaced(datafile.Unpack(e.row, &s.arena), row)
+	}
+	first := !e.replaces
+	if s.replace(e, s.pack(row), nil); first {
+		e.first, e.only = e.row, true
+	}
 }
 
 // Delete removes the row that has the key of row. The other columns do not matter.
@@ -119,8 +118,10 @@ func (s *Set) pack(row typed.Value) []byte {
 }
 
 func (s *Set) replace(e *entry, row []byte, keep []int) {
-	s.bytes += int64(cap(row) - cap(e.row) - cap(e.displaced) + 8*(cap(keep)-cap(e.keep)))
-	e.inserted, e.displaced, e.only = false, nil, !e.replaces
+	s.bytes += int64(cap(row) - cap(e.row) + 8*(cap(keep)-cap(e.keep)))
+	if e.only {
+		s.bytes, e.only = s.bytes+int64(cap(e.first)), false
+	}
 	e.row, e.keep, e.replaces = row, keep, true
 }
 
@@ -130,15 +131,9 @@ func (e *entry) resolve(stored typed.Value, a *typed.Arena) typed.Value {
 	if e.replaces {
 		row = inherit(datafile.Unpack(e.row, a), stored, e.keep, a)
 	}
-	if len(e.conditions) == 0 {
-		return row
-	}
-	result, last := row, Last{Row: row, Inserted: e.inserted, Displaced: datafile.Unpack(e.displaced, a)}
-	if e.inserted && e.only {
-		last.Displaced = stored
-	}
+	result := row
 	for _, holds := range e.conditions {
-		if holds(last) {
+		if holds(row) {
 			result = typed.Value{}
 		}
 	}
