@@ -78,10 +78,10 @@ type Batch struct {
 // A plan fits the rows of one layout into the table.
 type plan struct {
 	*rows.Projection
-	schema typed.Type
-	lastID int
-	key    []int          // field ids
-	ids    map[string]int // the field ids of the layout's columns
+	schema  typed.Type
+	lastID  int
+	key     []int             // field ids
+	columns map[string]Column // those of the layout by name, with their IDs
 }
 
 // NewBatch returns an empty Batch. The error wraps [ErrCannotApply].
@@ -203,7 +203,7 @@ func (b *Batch) plan(l *layout) (_ *plan, err error) {
 	if p := b.plans[l]; p != nil {
 		return p, nil
 	}
-	p := &plan{ids: map[string]int{}}
+	p := &plan{columns: map[string]Column{}}
 	incoming := typed.Type{Kind: typed.Struct, Fields: slices.Concat(recordFields, l.fields)}
 	if p.schema, p.lastID, err = rows.Evolve(b.table.Schema, incoming, b.table.LastID); err != nil {
 		return nil, err
@@ -212,7 +212,8 @@ func (b *Batch) plan(l *layout) (_ *plan, err error) {
 		return nil, err
 	}
 	for i, c := range l.columns {
-		p.ids[c.Name] = p.schema.Fields[p.Column(len(recordFields)+i)].ID
+		c.ID = p.schema.Fields[p.Column(len(recordFields)+i)].ID
+		p.columns[c.Name] = c
 	}
 	for _, i := range l.key {
 		if f := l.fields[i]; f.Type.Kind.Nested() {

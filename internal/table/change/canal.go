@@ -95,7 +95,11 @@ func canalDDL(message *fastjson.Value, e *event, ours bool) error {
 		// Scripts begin with DROP TABLE IF EXISTS. Another partition may still have older rows.
 		e.state.ClearedMs = max(e.state.ClearedMs, e.ms)
 	case ours && slices.Index(tokens, "alter") == 0: // kind may be that of a clause about an index.
-		for _, name := range filledColumns(tokens) {
+		filled, null := addedColumns(tokens)
+		for _, name := range null {
+			e.clearColumn(columnName(name))
+		}
+		for _, name := range filled {
 			e.fillColumn(columnName(name))
 		}
 	}
@@ -116,7 +120,7 @@ func (f *canal) table(message *fastjson.Value) (*canalTable, error) {
 	t := &canalTable{byName: map[string]int{}}
 	message.GetObject("mysqlType").Visit(func(name []byte, v *fastjson.Value) {
 		column := parseMySQLType(string(v.GetStringBytes()))
-		t.columns = append(t.columns, Column{Name: columnName(strings.ToLower(string(name)))})
+		t.columns = append(t.columns, Column{Name: columnName(strings.ToLower(string(name))), Form: column.form})
 		t.byName[string(name)] = len(t.fields)
 		t.fields, t.types = append(t.fields, typed.Field{Name: string(name), Type: column.typ}), append(t.types, column)
 	})

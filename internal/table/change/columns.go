@@ -26,7 +26,22 @@ type Column struct {
 	Filled bool `json:"f,omitempty"`
 	// Partial says that the table has taken a row without the column.
 	Partial bool `json:"p,omitempty"`
+	// Form is that of the newest rows, and FormMs the time of one of them, if later than SinceMs.
+	Form   Form  `json:"o,omitzero"`
+	FormMs int64 `json:"t,omitempty"`
+	// Converted says that a user has accepted a change of the Form.
+	Converted bool `json:"c,omitempty"`
 }
+
+// A Form tells apart the types of a database that share a column of the table.
+type Form struct {
+	Kind string `json:"k,omitempty"`
+	// Precision orders the types of a Kind. A lower one rounds or trims values.
+	Precision int `json:"p,omitempty"`
+}
+
+// holds reports whether a column keeps its values when its form changes from old to f.
+func (f Form) holds(old Form) bool { return f.Kind == old.Kind && f.Precision >= old.Precision }
 
 // columnName bounds a name, since every snapshot repeats the State.
 func columnName(name string) string { return fmt.Sprintf("%.128s", string([]rune(name))) }
@@ -35,7 +50,10 @@ func hasRows(known []Column) bool {
 	return slices.ContainsFunc(known, func(c Column) bool { return c.ID != 0 })
 }
 
-const addedWithValues = "the column %q was added, and may have a default"
+const (
+	addedWithValues = "the column %q was added, and may have a default"
+	addedAgain      = "the column %q was dropped and added again"
+)
 
 // alter notes the first reason for [ErrAltered].
 func (e *event) alter(format string, args ...any) {
@@ -60,9 +78,9 @@ func (e *event) compareColumns(p *plan) {
 	known, matched, vanished := e.state.Columns, 0, ""
 	hadRows := hasRows(known)
 	for i, c := range known {
-		if id, ok := p.ids[c.Name]; ok {
+		if seen, ok := p.columns[c.Name]; ok {
 			matched++
-			e.setColumn(i, e.withColumn(c, id))
+			e.setColumn(i, e.withColumn(c, seen))
 			continue
 		}
 		if c.ID != 0 && c.DroppedMs == 0 {
@@ -70,7 +88,7 @@ func (e *event) compareColumns(p *plan) {
 		}
 		e.setColumn(i, e.withoutColumn(c))
 	}
-	if matched == len(p.ids) {
+	if matched == len(p.columns) {
 		return
 	}
 	for _, c := range e.layout.columns {
@@ -82,28 +100,45 @@ func (e *event) compareColumns(p *plan) {
 		case hadRows && c.Filled:
 			e.alter(addedWithValues, c.Name)
 		}
-		c.ID, c.SinceMs, c.Partial = p.ids[c.Name], e.ms, hadRows
+		c.ID, c.SinceMs, c.Partial = p.columns[c.Name].ID, e.ms, hadRows
 		e.setColumn(len(e.state.Columns), c)
 	}
 }
 
-// withColumn returns c after a row that has it in the table's column id.
-func (e *event) withColumn(c Column, id int) Column {
+// withColumn returns c after a row that has it with the ID and the Form of seen.
+func (e *event) withColumn(c, seen Column) Column {
 	switch {
 	case c.ID == 0:
-	case c.ID != id && c.Partial && e.ms <= c.SinceMs: // an older row, after the change was accepted
+	case c.ID != seen.ID && c.Partial && e.ms <= c.SinceMs: // an older row, after the change was accepted
 		return c
-	case c.ID != id:
+	case c.ID != seen.ID:
 		e.alter("the column %q has changed its type, and continues under a name such as %q", c.Name, c.Name+"__2")
 		if c.Partial = true; e.ms < c.SinceMs {
 			return c
 		}
 	case c.DroppedMs != 0 && e.ms > c.DroppedMs:
-		e.alter("the column %q was dropped and added again", c.Name)
+		e.alter(addedAgain, c.Name)
+	case c.Form != seen.Form:
+		return e.withForm(c, seen.Form)
 	default:
 		return c
 	}
-	c.ID, c.SinceMs, c.DroppedMs = id, e.ms, 0
+	c.ID, c.Form, c.SinceMs, c.DroppedMs = seen.ID, seen.Form, e.ms, 0
+	return c
+}
+
+// withForm returns c after a row that has it in another form.
+func (e *event) withForm(c Column, f Form) Column {
+	var converted bool
+	if since := max(c.SinceMs, c.FormMs); e.ms > since || e.ms == since && !c.Converted && f.holds(c.Form) {
+		converted, c.Form, c.FormMs = !f.holds(c.Form), f, e.ms
+	} else {
+		converted = !c.Converted && !c.Form.holds(f)
+	}
+	if converted {
+		e.alter("the column %q has changed its type, and its values may have been converted", c.Name)
+		c.Converted = true
+	}
 	return c
 }
 
@@ -119,6 +154,18 @@ func (e *event) withoutColumn(c Column) Column {
 		c.DroppedMs = e.ms
 	}
 	return c
+}
+
+// clearColumn takes a statement that adds a column without values. If an earlier row has the
+// column and no row lacks it, only the statement shows that it was dropped.
+func (e *event) clearColumn(name string) {
+	for i, c := range e.state.Columns {
+		if c.Name == name && c.ID != 0 && c.DroppedMs == 0 && c.SinceMs < e.ms {
+			e.alter(addedAgain, name)
+			c.SinceMs = e.ms
+			e.setColumn(i, c)
+		}
+	}
 }
 
 // fillColumn takes a statement that adds a column with values. Later rows may have been read.

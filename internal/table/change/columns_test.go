@@ -99,8 +99,56 @@ func TestFilledColumns(t *testing.T) {
 		"ADD COLUMN IF NOT EXISTS a int, ADD COLUMN `B` decimal(9,2) DEFAULT 0, ADD 名 int NOT NULL":          "b 名",
 		"ADD (a enum('x,',')') DEFAULT ')', b int, c int AS (b+1)), ADD d int /*!50100 DEFAULT 1 */":         "a c d",
 	} {
-		if got := strings.Join(filledColumns(sqlTokens([]byte("ALTER TABLE t "+clauses))), " "); got != want {
+		filled, _ := addedColumns(sqlTokens([]byte("ALTER TABLE t " + clauses)))
+		if got := strings.Join(filled, " "); got != want {
 			t.Errorf("%s: got %q, want %s", clauses, got, cmp.Or(want, "none"))
 		}
 	}
+}
+
+func TestConvertedColumns(t *testing.T) {
+	const millis, micros = `"type":"int64","name":"io.debezium.time.Timestamp"`, `"type":"int64","name":"io.debezium.time.MicroTimestamp"`
+	for _, c := range []struct{ from, to, cause string }{
+		{"datetime(6)", "datetime", "converted"}, {"datetime", "DATETIME(3)", ""}, {"datetime", "timestamp", "converted"},
+		{"time(3)", "time(1)", "converted"}, {"time", "bigint", "converted"}, {"int(11)", "BIGINT", ""},
+		{"double", "float", "converted"}, {"float", "double", ""}, {"double", "double(9,2)", "converted"},
+		{"decimal(65,30)", "decimal(65,2)", "converted"}, {"decimal(10,2)", "NUMERIC(20, 2)", ""},
+		{"varchar(9)", "char(9)", "converted"}, {"char(9)", "text", ""}, {"text", "json", "converted"},
+		{"binary(2)", "binary(4)", "converted"}, {"enum('a')", "enum('a','b')", ""},
+		{micros, millis, "converted"}, {millis, micros, ""}, {`"type":"double"`, `"type":"float"`, "converted"},
+	} {
+		for _, seconds := range [][]int{{1, 3, 2, 4}, {3, 1, 4, 2}} { // The statement follows second 2.
+			t.Run(fmt.Sprint(c, seconds), func(t *testing.T) {
+				format := Canal("")
+				message := func(second int, v string) string { return flat("INSERT", second, v, `[{"id":"1"}]`, "null") }
+				if c.from[0] == '"' {
+					format = Debezium(decoder())
+					message = func(_ int, v string) string { return envelope("c", idField+`,{"field":"v",`+v+`}`, "{}") }
+				}
+				h := newHarness(t, format)
+				for i, second := range seconds {
+					h.alters(second, idKey(1), message(second, []string{c.from, c.to}[second/3]), map[int]string{1: c.cause}[i])
+				}
+			})
+		}
+	}
+}
+
+func TestConvertedAvroColumn(t *testing.T) {
+	const envelope = `{"type":"record","name":"E","fields":[{"name":"after","type":["null",{"type":"record","name":"V","fields":[
+		{"name":"v","type":["null",{"type":"long","connect.name":"io.debezium.time.%s"}]}]}]},{"name":"op","type":"string"}]}`
+	h := newHarness(t, Debezium(decoder(fmt.Sprintf(envelope, "MicroTimestamp"), fmt.Sprintf(envelope, "Timestamp"))))
+	h.alters(1, idKey(1), framed(1, "\x02\x00\x02c"), "")
+	h.alters(2, idKey(2), framed(2, "\x02\x00\x02c"), "converted")
+}
+
+// No row lacks the column, so only the statement shows that its values are gone.
+func TestColumnIsAddedAgainAtOnce(t *testing.T) {
+	h := newHarness(t, Canal(""))
+	h.alters(2, "", flat("INSERT", 2, "int", `[{"id":"1","v":"7"}]`, "null"), "")
+	h.alters(2, "", ddl("ALTER", 2, "ALTER TABLE orders ADD v int"), "") // from another partition
+	h.alters(3, "", ddl("ALTER", 3, "ALTER TABLE orders ADD IF NOT EXISTS v int"), "")
+	again := ddl("ALTER", 4, "ALTER TABLE orders DROP v, ADD v int")
+	h.alters(4, "", again, "added again")
+	h.alters(4, "", again, "") // repeated
 }

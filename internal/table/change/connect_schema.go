@@ -30,7 +30,7 @@ type connectSchema struct {
 	parts   []*connectSchema // one for each of base.Fields
 	byName  map[string]int   // positions in parts
 
-	nullByDefault bool
+	declared declaration
 }
 
 // compileConnect leaves out the fields of a struct that are not in only, unless that is nil.
@@ -69,7 +69,7 @@ func compileConnect(schema *fastjson.Value, only []string, depth int) (*connectS
 
 	name, parameters := string(schema.GetStringBytes("name")), map[string]string{}
 	schema.GetObject("parameters").Visit(func(key []byte, v *fastjson.Value) { parameters[string(key)] = string(v.GetStringBytes()) })
-	s.typ, s.nullByDefault = s.base, schema.GetBool("optional") && isNull(schema.Get("default"))
+	s.typ, s.declared = s.base, declaration{name, schema.GetBool("optional") && isNull(schema.Get("default"))}
 	if logical, ok := typed.Connect(name, parameters, s.base); ok {
 		s.typ, s.convert, s.decimal = logical.Type, logical.Convert, name == typed.ConnectDecimal
 	}

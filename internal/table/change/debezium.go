@@ -95,9 +95,9 @@ func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, env
 	if e.layout = f.layouts[types]; e.layout == nil {
 		e.layout = debeziumLayout(key.Type, row.Type)
 		if op == opUpsert {
-			null := f.nullByDefault(envelope.Type)
+			declared := f.declarations(envelope.Type)
 			for _, field := range row.Type.Fields {
-				e.layout.columns = append(e.layout.columns, Column{Name: columnName(field.Name), Filled: !null[field.Name]})
+				e.layout.columns = append(e.layout.columns, declared[field.Name].column(field))
 			}
 		}
 		remember(f.layouts, types, e.layout)

@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/valyala/fastjson"
@@ -8,24 +9,38 @@ import (
 	"ottla/internal/schema/typed"
 )
 
-// nullByDefault returns the columns that an envelope's schema declares as optional and without a
-// default. It finds none in Protobuf and JSON Schema.
-func (f *debezium) nullByDefault(envelope *typed.Type) map[string]bool {
-	if s := f.decoder.Source(envelope); s != nil {
-		return avroNullByDefault(s.Text(false))
+// A declaration is what a schema says of a column, beside its type in the table.
+type declaration struct {
+	logical       string // Kafka Connect's name of the type
+	nullByDefault bool   // it is optional, and has no default
+}
+
+func (d declaration) column(f typed.Field) Column {
+	c := Column{Name: columnName(f.Name), Filled: !d.nullByDefault}
+	if f.Type.Kind == typed.Float || d.logical == "io.debezium.time.Timestamp" || d.logical == "io.debezium.time.Time" {
+		c.Form.Precision = -1 // beside a double, or microseconds
 	}
-	names := map[string]bool{}
+	return c
+}
+
+// declarations returns those of an envelope's columns, by name. It finds none in Protobuf and JSON
+// Schema.
+func (f *debezium) declarations(envelope *typed.Type) map[string]declaration {
+	if s := f.decoder.Source(envelope); s != nil {
+		return avroDeclarations(s.Text(false))
+	}
+	names := map[string]declaration{}
 	if s := f.valueJSON.last; s != nil && envelope == &s.typ {
 		row := s.parts[s.byName["after"]]
 		for name, i := range row.byName {
-			names[name] = row.parts[i].nullByDefault
+			names[name] = row.parts[i].declared
 		}
 	}
 	return names
 }
 
-func avroNullByDefault(text string) map[string]bool {
-	names := map[string]bool{}
+func avroDeclarations(text string) map[string]declaration {
+	names := map[string]declaration{}
 	envelope, _ := fastjson.Parse(text) // nil, which has no fields, unless it is JSON
 	for _, image := range envelope.GetArray("fields") {
 		if name := string(image.GetStringBytes("name")); name != "before" && name != "after" {
@@ -34,7 +49,11 @@ func avroNullByDefault(text string) map[string]bool {
 		for _, row := range image.GetArray("type") { // The first image defines the type of both.
 			for _, column := range row.GetArray("fields") {
 				optional := slices.ContainsFunc(column.GetArray("type"), func(v *fastjson.Value) bool { return string(v.GetStringBytes()) == "null" })
-				names[string(column.GetStringBytes("name"))] = optional && isNull(column.Get("default"))
+				logical := string(column.GetStringBytes("type", "connect.name"))
+				for _, branch := range column.GetArray("type") {
+					logical = cmp.Or(logical, string(branch.GetStringBytes("connect.name")))
+				}
+				names[string(column.GetStringBytes("name"))] = declaration{logical, optional && isNull(column.Get("default"))}
 			}
 		}
 	}

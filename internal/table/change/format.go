@@ -35,7 +35,7 @@ var recordFields = []typed.Field{
 type layout struct {
 	fields []typed.Field
 	key    []int // positions in fields
-	// columns has the Name and Filled of the first fields, if these are those of a database table.
+	// columns has the Name, Filled and Form of the first fields, if these are a database table's.
 	columns []Column
 }
 

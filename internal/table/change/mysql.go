@@ -15,6 +15,7 @@ import (
 type mysqlType struct {
 	declaration string
 	typ         typed.Type
+	form        Form
 	name        string   // in lower case, without parameters
 	labels      []string // of an enum or a set
 }
@@ -69,7 +70,33 @@ func parseMySQLType(declaration string) mysqlType {
 			t.labels = append(t.labels, labelEscapes.Replace(label[1]))
 		}
 	}
+	t.form = t.formOf(length, scale, match[3] != "")
 	return t
+}
+
+// formOf covers the conversions that MySQL makes even in strict mode. There it refuses a type that
+// is too short for a value, so most lengths do not matter.
+func (t *mysqlType) formOf(length, scale int, hasScale bool) (f Form) {
+	switch t.name {
+	case "datetime", "timestamp", "time":
+		return Form{Kind: t.name, Precision: length}
+	case "json", "year":
+		f.Kind = t.name
+	case "binary": // It is padded with zeros.
+		f.Kind = t.name + strconv.Itoa(max(length, 1))
+	case "char", "character", "nchar", "enum", "set": // They drop trailing spaces.
+		f.Precision = -1
+	case "decimal", "numeric", "dec", "fixed":
+		f.Kind = "scale" + strconv.Itoa(scale)
+	case "float", "double", "real":
+		if hasScale {
+			f.Kind = "scale" + strconv.Itoa(scale)
+		}
+		if t.typ.Kind == typed.Float {
+			f.Precision = -1
+		}
+	}
+	return f
 }
 
 // parse returns a value that may alias text.

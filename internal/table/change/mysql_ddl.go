@@ -74,14 +74,16 @@ func splitList(tokens []string) (items [][]string) {
 	return append(items, tokens[start:])
 }
 
-// filledColumns returns the columns that an ALTER TABLE adds with other values than NULL.
-func filledColumns(tokens []string) (names []string) {
+// addedColumns returns the columns that an ALTER TABLE may add with other values than NULL, and
+// those that it certainly adds with NULL.
+func addedColumns(tokens []string) (filled, null []string) {
 	for _, clause := range splitList(tokens) {
 		at := slices.Index(clause, "add")
 		if at < 0 {
 			continue
 		}
 		clause = clause[at+1:]
+		certain := !slices.Contains(clause, "exists")
 		for len(clause) > 0 && slices.Contains([]string{"column", "if", "not", "exists"}, clause[0]) {
 			clause = clause[1:]
 		}
@@ -89,12 +91,16 @@ func filledColumns(tokens []string) (names []string) {
 			clause = clause[1:]
 		}
 		for _, column := range splitList(clause) {
-			if len(column) > 0 && !slices.Contains(notColumns, column[0]) && fills(column[1:]) {
-				names = append(names, unquote(column[0]))
+			switch {
+			case len(column) == 0 || slices.Contains(notColumns, column[0]):
+			case fills(column[1:]):
+				filled = append(filled, unquote(column[0]))
+			case certain:
+				null = append(null, unquote(column[0]))
 			}
 		}
 	}
-	return names
+	return filled, null
 }
 
 // fills reports whether a column's definition has a default, also an implicit or generated one.
