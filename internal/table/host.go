@@ -71,11 +71,23 @@ type Fetched struct {
 // An AbortedTxn has a producer's batches from FirstOffset up to its next abort marker.
 type AbortedTxn struct{ ProducerID, FirstOffset int64 }
 
-// A GapError says that a position is below the log start offset.
-type GapError struct{ Start int64 }
+// A GapError says that the records from a position up to Start are gone.
+type GapError struct {
+	Start int64
+	// Corrupt says that no replica has an intact copy. Otherwise Start is the log start offset.
+	Corrupt bool
+}
 
 func (e *GapError) Error() string {
-	return fmt.Sprintf("the records before offset %d were deleted", e.Start)
+	return fmt.Sprintf("the records before offset %d were %s", e.Start, e.Cause())
+}
+
+// Cause completes "the records were".
+func (e *GapError) Cause() string {
+	if e.Corrupt {
+		return "lost to corruption"
+	}
+	return "deleted"
 }
 
 // A DivergedError says that the log no longer has the records before a position, as after an

@@ -15,14 +15,16 @@ import (
 	"ottla/internal/broker/hosting"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/storage"
 	"ottla/internal/table"
 )
 
 // Replica ids of readers that are not followers.
 const (
 	consumerID      = -1
-	debugConsumerID = -2 // is told the log's compaction marks
+	debugConsumerID = -2 // is told the log's compaction marks and corrupt records
 )
 
 // tieredWait bounds the wait for records that a replica is loading from tiered storage. Its reads
@@ -49,7 +51,7 @@ func (l topicLog) callLeader(ctx context.Context, leader int32, connection strin
 func (l topicLog) Fetch(ctx context.Context, t *table.Definition, from table.Position, buf []byte) (table.Fetched, error) {
 	r := &reading{topicLog: l, table: t, from: from, buf: buf}
 	fetched, err := r.nearest(ctx)
-	if isOutOfRange(err) || errcode.Is[*table.DivergedError](err) {
+	if isOutOfRange(err) || errcode.Is[*table.DivergedError](err) || errcode.Is[*table.GapError](err) {
 		fetched, err = r.confirmed(ctx)
 	}
 	if err == nil && len(fetched.Batches) == 0 && from.Offset < fetched.End && !r.emptyTail {
@@ -160,10 +162,11 @@ func (r *reading) local(ctx context.Context) (table.Fetched, error) {
 }
 
 func (r *reading) readReplica(part *replica.Partition) (table.Fetched, error) {
-	read, err := part.Read(replica.ReadOptions{
+	options := replica.ReadOptions{
 		Offset: r.from.Offset, MaxBytes: max(cap(r.buf), 1), MinOne: true, LeaderEpoch: r.partition.LeaderEpoch, LastFetchedEpoch: r.from.Epoch,
 		Isolation: replica.ReadCommitted, AnyReplica: r.partition.Leader != r.o.View.NodeID, WithMarks: true,
-	})
+	}
+	read, err := part.Read(options)
 	defer read.Slice.Release()
 	if err != nil {
 		return table.Fetched{}, err
@@ -183,7 +186,41 @@ func (r *reading) readReplica(part *replica.Partition) (table.Fetched, error) {
 		fetched.Batches = slices.Grow(r.buf[:0], size)[:size]
 		_, err = read.Slice.ReadInto(fetched.Batches)
 	}
-	return fetched, err
+	if err != nil {
+		return table.Fetched{}, err
+	}
+	return fetched, r.checkStart(fetched, func() (int64, error) {
+		options.MaxBytes, options.ForRepair = 1, true
+		verified, err := part.Read(options)
+		verified.Slice.Release()
+		if corrupt, ok := errors.AsType[*storage.CorruptError](err); ok {
+			return corrupt.Next, err
+		}
+		return 0, err
+	})
+}
+
+// checkStart calls verify unless a fetch begins with an intact batch at the position. verify reads
+// that batch from the same replica as a repair does, and returns the end of any corrupt records.
+//
+// So the replica learns of a corrupt batch, and repairs it. And the lost records that a consumer's
+// read skips are told from the gaps of compaction. A read skips them only at its start.
+func (r *reading) checkStart(fetched table.Fetched, verify func() (corruptTo int64, _ error)) error {
+	start, intact := fetched.End, true
+	if len(fetched.Batches) > 0 {
+		h, err := record.ParseHeader(fetched.Batches)
+		if start, intact = h.BaseOffset, err == nil && record.CheckCRC(fetched.Batches) == nil; !intact {
+			start = r.from.Offset
+		}
+	}
+	if intact && start <= r.from.Offset {
+		return nil
+	}
+	corruptTo, err := verify()
+	if r.from.Offset < corruptTo && corruptTo <= start {
+		return &table.GapError{Start: corruptTo, Corrupt: true}
+	}
+	return err
 }
 
 func (r *reading) remote(ctx context.Context) (table.Fetched, error) {
@@ -210,7 +247,13 @@ func (r *reading) remote(ctx context.Context) (table.Fetched, error) {
 	if diverged {
 		return fetched, &table.DivergedError{End: min(p.DivergingEpoch.EndOffset, r.from.Offset)}
 	}
-	return fetched, nil
+	return fetched, r.checkStart(fetched, func() (int64, error) {
+		verified, err := r.send(ctx, debugConsumerID, r.from, 1, 0)
+		if verified == nil {
+			return 0, err
+		}
+		return protocol.CorruptToOf(verified), err
+	})
 }
 
 // marks returns the leader's compaction marks after a fetch. This is a request of its own, because

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/schema"
 	"ottla/internal/table"
 )
@@ -167,4 +168,48 @@ func TestSchemas(t *testing.T) {
 			t.Errorf("the latest schema: %v, %v", format, err)
 		}
 	})
+}
+
+// The second of three batches becomes corrupt under running brokers. Each broker reads in its turn:
+// the leader, the follower, and one without a replica.
+func TestCorruptBatch(t *testing.T) {
+	for _, copies := range []int{1, 2} {
+		for role := range 3 {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3, sharedStore)
+				c.createTopic(2, nil)
+				d, producer := c.do(protocol.CreateTable, "t"), c.client()
+				for range 3 {
+					c.ok(producer.ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr())
+				}
+				c.settle()
+				replicas := c.nodes[0].View().Image().TableTopic(d).Partition(0).Replicas
+				log := c.engines[[]int32{replicas[0], replicas[1], 3 - replicas[0] - replicas[1]}[role]].Host().Log
+				got, err := log.Fetch(t.Context(), d, table.Position{Epoch: -1}, nil)
+				c.ok(err)
+				for i := range copies { // first the replica that is read
+					c.ok(c.disks[replicas[(role+i)%2]].Flip("/data/t-0/00000000000000000000.log", int64(2*len(got.Batches)-2), 1))
+				}
+				for range 60 {
+					c.settle()
+					got, err = log.Fetch(t.Context(), d, table.Position{Offset: 1}, nil)
+					if h, _ := record.ParseHeader(got.Batches); err == nil && h.BaseOffset != 1 {
+						t.Fatalf("role %d, %d corrupt copies: the batch is skipped", role, copies)
+					}
+					if copies == 1 && errors.As(err, new(*table.GapError)) {
+						t.Fatalf("role %d: a batch that can be repaired: %v", role, err)
+					}
+				}
+				if err == nil {
+					err = record.CheckCRC(got.Batches)
+				}
+				if gap, ok := errors.AsType[*table.GapError](err); copies == 1 && err != nil || copies == 2 && (!ok || gap.Start != 2) {
+					t.Errorf("role %d, %d corrupt copies: %v", role, copies, err)
+				}
+				if got, err := log.Fetch(t.Context(), d, table.Position{Offset: 2, Epoch: -1}, nil); len(got.Batches) == 0 {
+					t.Errorf("role %d, %d corrupt copies: after the batch: %v", role, copies, err)
+				}
+			})
+		}
+	}
 }

@@ -101,7 +101,7 @@ func (s *script) report(turn *Turn, words []string) error {
 	const epoch = 7
 	switch p, offset := int32(number(words[1])), number(words[2]); words[0] {
 	case "gap":
-		return turn.Gap(p, offset)
+		return turn.Gap(p, &table.GapError{Start: offset})
 	case "diverged":
 		return turn.Diverged(p, offset)
 	case "purged":

@@ -122,12 +122,12 @@ func (t *Turn) Position(p int32) table.Position {
 // incident often hits many partitions, and its remedy ends with the commit.
 func (t *Turn) MustCheck(p int32) bool { return t.unchecked[p] }
 
-// Gap reports that the position is below the log start offset. Without an error it has moved there.
-func (t *Turn) Gap(p int32, start int64) error {
-	if !t.untouched(p) && !t.accepts(protocol.TableGap) {
-		return Incidentf(protocol.TableGap, "offsets %d to %d of partition %d were deleted before the table had them", t.next.Offsets[p], start-1, p)
+// Gap reports that the records at the position are gone. Without an error it has moved past them.
+func (t *Turn) Gap(p int32, gap *table.GapError) error {
+	if (gap.Corrupt || !t.untouched(p)) && !t.accepts(protocol.TableGap) {
+		return Incidentf(protocol.TableGap, "offsets %d to %d of partition %d were %s before the table had them", t.next.Offsets[p], gap.Start-1, p, gap.Cause())
 	}
-	t.move(p, start, noEpoch)
+	t.move(p, gap.Start, noEpoch)
 	return nil
 }
 

@@ -185,7 +185,7 @@ func lacksOffsets(batches []byte, offset int64) bool {
 // reposition tells the machine of a fetch's error, if that is about the position.
 func (r *reader) reposition(p int32, err error) error {
 	if gap, ok := errors.AsType[*table.GapError](err); ok {
-		return r.machine.Gap(p, gap.Start)
+		return r.machine.Gap(p, gap)
 	}
 	if diverged, ok := errors.AsType[*table.DivergedError](err); ok {
 		return r.machine.Diverged(p, diverged.End)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"ottla/internal/protocol"
 )
@@ -69,7 +70,8 @@ func (t *tableHistory) explainsPause(r *tableReading, p *partition) bool {
 	case protocol.TableGap:
 		kept := func(e *entry) bool { return e.offset == next && !e.mayBeDeleted(r.at) && !e.mayBeCompacted(r.at) }
 		deleted := func(e *entry) bool { return unread(e) && e.mayBeDeleted(r.at) }
-		return p.unclean || p.trimmedTo() > next || slices.ContainsFunc(p.entries, deleted) && !slices.ContainsFunc(p.entries, kept)
+		lost := t.history.damaged && strings.Contains(r.Pause.Message, "corruption") && slices.ContainsFunc(p.entries, deleted)
+		return lost || p.unclean || p.trimmedTo() > next || slices.ContainsFunc(p.entries, deleted) && !slices.ContainsFunc(p.entries, kept)
 	case protocol.TableMissedTombstones:
 		tiered := p.topic.settings["remote.storage.enable"].everHad("true") // the writer goes by time alone
 		return keyed && p.topic.everHadPolicy("compact") && slices.ContainsFunc(p.entries, func(e *entry) bool {
