@@ -69,7 +69,8 @@ func (c *cluster) start(i int) {
 	maps.Copy(settings, c.settings)
 	o := testnode.Options(c.t, c.disks[i], settings)
 	c.engines[i] = new(testnode.TableEngine)
-	o.Tables, o.Dial, o.Store = c.engines[i].New, c.network.Dialer(host), c.store
+	o.Tables = func(h table.Host) table.Engine { return waitingEngine{c.engines[i].New(h)} }
+	o.Dial, o.Store = c.network.Dialer(host), c.store
 	o.Listen = func(_ context.Context, _, address string) (net.Listener, error) { return c.network.Listen(address) }
 	var err error
 	c.nodes[i], err = node.Start(c.t.Context(), o)
@@ -133,3 +134,12 @@ func (c *cluster) do(op protocol.TableOp, name string) *table.Definition {
 }
 
 func (c *cluster) table(name string) *table.Definition { return c.nodes[0].View().Image().Table(name) }
+
+// A waitingEngine reports storeError for each table.
+type waitingEngine struct{ table.Engine }
+
+const storeError = "the role lake-writer may not write"
+
+func (waitingEngine) Status(string) (table.Status, bool) {
+	return table.Status{Problem: storeError}, true
+}

@@ -55,6 +55,7 @@ const (
 	purpose        = "tables"    // of connections to other nodes
 	catalogTimeout = time.Minute // of a request to an external catalog, and of an idle connection
 	noEngine       = "this broker is embedded in a program that has no table writer; tables need the ottla command"
+	withheld       = "its writer has an error, which only users with READ and ALTER_CONFIGS on the topic see"
 )
 
 // A Service is the tables of one broker. It is safe for concurrent use.
@@ -163,6 +164,9 @@ func (s *Service) Describe(ctx context.Context, req *protocol.DescribeTablesRequ
 		d := s.describe(img, t)
 		if s.authorize(auth.Quietly(ctx), img, t, auth.Read) != nil {
 			d.Table.Pause.Message = "" // it may quote a record
+		}
+		if d.Status.Problem != "" && s.authorize(auth.Quietly(ctx), img, t, auth.Read, auth.AlterConfigs) != nil {
+			d.Status.Problem = withheld // a store's error can name the broker's credentials
 		}
 		resp.Tables = append(resp.Tables, d)
 	}

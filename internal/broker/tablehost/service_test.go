@@ -137,6 +137,12 @@ func TestAccess(t *testing.T) {
 		sees("reader", true, true)
 		sees("tuner", true, false)
 		sees("stranger", false, false)
+		for _, user := range []string{"owner", "reader", "tuner"} {
+			d := c.nodes[0].Broker().Tables.Describe(testnode.As(t, user), new(protocol.DescribeTablesRequest)).Tables[0]
+			if d.Status.Problem == "" || d.Status.Problem == storeError != (user == "owner") {
+				t.Errorf("%s sees the problem %q", user, d.Status.Problem)
+			}
+		}
 
 		_, err := c.admin.DeleteTopic(t.Context(), "t")
 		c.ok(err)
