@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"math/rand/v2"
 	"path"
 	"path/filepath"
 	"slices"
@@ -20,6 +21,9 @@ import (
 
 // unfinished ends the name of a file that is being written. Listings leave it out.
 const unfinished = ".unfinished"
+
+// attemptDigits is the length of the random part of an unfinished file's name.
+const attemptDigits = 16
 
 // copySize is how much is copied to a file at a time.
 const copySize = 1 << 20
@@ -65,11 +69,14 @@ func (d *Directory) put(ctx context.Context, file string, data io.ReaderAt, size
 	if err := d.fs.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
-	if err := d.write(ctx, file+unfinished, data, size); err != nil {
-		_ = d.fs.Remove(file + unfinished) // it may not even have been made
-		return err
+	// Other brokers may write the same object, so each attempt has a file of its own.
+	temporary := fmt.Sprintf("%s.%0*x%s", file, attemptDigits, rand.Uint64(), unfinished)
+	err := d.write(ctx, temporary, data, size)
+	if err == nil {
+		err = d.fs.Rename(temporary, file)
 	}
-	if err := d.fs.Rename(file+unfinished, file); err != nil {
+	if err != nil {
+		_ = d.fs.Remove(temporary) // it may not even have been made
 		return err
 	}
 	for at := filepath.Dir(file); ; at = filepath.Dir(at) { // any of them may be new
@@ -194,23 +201,43 @@ func (d *Directory) list(ctx context.Context, dir, prefix string, yield func(Obj
 	return true
 }
 
-// Delete implements [Store]. It also removes what a Put has left whose process ended, and
-// directories that are empty then. The removal is durable: nothing would delete the object again.
+// Delete implements [Store]. If the object is missing, it removes what interrupted Puts have left.
+// It also removes directories that are empty then. The removal is durable: nothing would delete the
+// object again.
 func (d *Directory) Delete(ctx context.Context, name string) error {
 	file, err := d.path(name)
 	if err != nil {
 		return err
 	}
-	for _, path := range []string{file, file + unfinished} {
-		if err := d.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	if err = d.fs.Remove(file); errors.Is(err, fs.ErrNotExist) {
+		err = d.removeUnfinished(file)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	dir := filepath.Dir(file)
 	for dir != d.root && d.fs.Remove(dir) == nil {
 		dir = filepath.Dir(dir)
 	}
 	return cmp.Or(d.syncNearest(dir), ctx.Err())
+}
+
+// removeUnfinished removes the unfinished files of an object. Up to release 0.10.0 their names have
+// no random part.
+func (d *Directory) removeUnfinished(file string) error {
+	dir := filepath.Dir(file)
+	entries, err := d.fs.ReadDir(dir)
+	for _, e := range entries {
+		rest, ok := strings.CutPrefix(e.Name(), filepath.Base(file))
+		attempt, isUnfinished := strings.CutSuffix(rest, unfinished)
+		if !ok || !isUnfinished || attempt != "" && (attempt[0] != '.' || len(attempt) != 1+attemptDigits) {
+			continue
+		}
+		if err := d.fs.Remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return err
 }
 
 // syncNearest syncs a directory of the store, or if that is removed, the nearest one above it.

@@ -160,3 +160,36 @@ func TestAnswerStalls(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+// An interruptedReader calls a function before each read.
+type interruptedReader struct {
+	io.ReaderAt
+	before func()
+}
+
+func (r interruptedReader) ReadAt(p []byte, off int64) (int, error) {
+	r.before()
+	return r.ReaderAt.ReadAt(p, off)
+}
+
+func TestOverlappingPutsLeaveWholeObjects(t *testing.T) {
+	disk := vfs.NewMem()
+	one, other := objstore.NewDirectory(disk, "/cold"), objstore.NewDirectory(disk, "/cold")
+	reads := 0
+	data := interruptedReader{strings.NewReader("11"), func() {
+		if reads++; reads == 1 {
+			if err := other.Put(t.Context(), "a", strings.NewReader("2222"), 4); err != nil {
+				t.Error(err)
+			}
+		}
+		if got, err := get(t.Context(), other, "a", 0, 4); string(got) != "2222" {
+			t.Errorf("during a Put the object is %q, %v", got, err)
+		}
+	}}
+	if err := one.Put(t.Context(), "a", data, 2); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := get(t.Context(), other, "a", 0, 2); string(got) != "11" {
+		t.Errorf("after the Put the object is %q, %v", got, err)
+	}
+}

@@ -36,8 +36,7 @@ type Pointer interface {
 // So each .metadata.json file in the store was committed, and no two have the same V. Without the
 // pointer, the table is the one with the highest V. A lost race leaves only a staged file.
 //
-// The staged file stays until the next commit. A directory store can tear a file that two brokers
-// publish at once, and Load then publishes it again.
+// The staged file stays until the next commit, so Load can also replace a corrupt published file.
 type Builtin struct {
 	Dir     datafile.Dir
 	Pointer Pointer
