@@ -497,7 +497,7 @@ var scriptMutants = []mutant{
 		script: "table-trimmed-while-paused.txt",
 	},
 	{
-		name: "a table gets aborted records", file: "internal/table/writer/feeder.go",
+		name: "a table gets aborted records", file: "internal/record/abort_filter.go",
 		old:    "|| !a.open[h.ProducerID], nil",
 		new:    "|| !a.open[h.ProducerID] || true, nil",
 		script: "table-lost-responses.txt",

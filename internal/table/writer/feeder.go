@@ -1,11 +1,9 @@
 package writer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"ottla/internal/record"
 	"ottla/internal/table"
@@ -34,7 +32,7 @@ type feeder struct {
 // feed stops before a batch whose timestamp is after until. It returns the bytes that it has used,
 // and whether the cursor has more records.
 func (f *feeder) feed(ctx context.Context, c *cursor, fetched table.Fetched, until int64) (used int, more bool, _ error) {
-	aborted, from := newAbortFilter(fetched.Aborted), f.machine.Position(c.partition).Offset
+	aborted, from := record.NewAbortFilter(fetched.Aborted), f.machine.Position(c.partition).Offset
 	for rest := fetched.Batches; len(rest) >= record.HeaderSize; rest = fetched.Batches[used:] {
 		h, err := record.ParseHeader(rest)
 		if err != nil {
@@ -46,7 +44,7 @@ func (f *feeder) feed(ctx context.Context, c *cursor, fetched table.Fetched, unt
 		if c.timestamp = max(h.MaxTimestamp, record.NoTimestamp); h.BaseOffset >= c.end || c.timestamp > until {
 			return used, h.BaseOffset < c.end, nil
 		}
-		committed, err := aborted.committed(&h, rest)
+		committed, err := aborted.Committed(&h, rest)
 		if err == nil && committed {
 			err = f.feedBatch(ctx, c.partition, &h, rest)
 		}
@@ -126,36 +124,4 @@ func (f *feeder) feedRecords(ctx context.Context, p, epoch int32, uncompressed [
 		}
 		return err
 	})
-}
-
-// An abortFilter finds the committed batches of one fetch, as a consumer with read_committed does.
-type abortFilter struct {
-	pending []table.AbortedTxn // by first offset
-	open    map[int64]bool     // by producer id
-}
-
-func newAbortFilter(aborted []table.AbortedTxn) abortFilter {
-	slices.SortFunc(aborted, func(a, b table.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	return abortFilter{pending: aborted, open: map[int64]bool{}}
-}
-
-// committed checks the next batch's CRC, and reports whether it has committed records.
-func (a *abortFilter) committed(h *record.Header, batch []byte) (bool, error) {
-	if err := record.CheckCRC(batch); err != nil {
-		return false, err
-	}
-	for len(a.pending) > 0 && a.pending[0].FirstOffset <= h.LastOffset() {
-		a.open[a.pending[0].ProducerID], a.pending = true, a.pending[1:]
-	}
-	if h.Count == 0 { // Compaction has emptied it.
-		return false, nil
-	}
-	if !h.Attributes.Control() {
-		return !h.Attributes.Transactional() || !a.open[h.ProducerID], nil
-	}
-	marker, ok, err := record.ParseEndTxnMarker(batch)
-	if ok && !marker.Commit {
-		delete(a.open, h.ProducerID)
-	}
-	return false, err
 }
