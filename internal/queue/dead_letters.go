@@ -114,8 +114,8 @@ func (b *letterBatch) addBare(below int64) {
 	}
 }
 
-// addCopies adds the letters of one chunk, with key and value. Those of records that are damaged,
-// or that compaction has removed, have none.
+// addCopies adds the letters of one chunk, with key and value. Those of records that are damaged
+// or too large, or that compaction has removed, have none.
 func (b *letterBatch) addCopies(withHeaders bool) error {
 	c, err := readChunk(b.part.log, b.letters[0].Offset, b.part.key.Group, Settings{})
 	if err != nil {
@@ -126,7 +126,7 @@ func (b *letterBatch) addCopies(withHeaders bool) error {
 	}
 	for _, from := range c.batches {
 		if b.wants(from.NextOffset()) && record.CheckCRC(from.data) == nil {
-			_ = record.Iterate(from.data, func(r record.Record) error {
+			_ = record.IterateWithin(from.data, b.letters[0].Offset, b.decodeLimit(from.Size()), func(r record.Record, _ bool) error {
 				if !withHeaders {
 					r.Headers = nil
 				}
@@ -139,6 +139,13 @@ func (b *letterBatch) addCopies(withHeaders bool) error {
 		b.addBare(from.NextOffset())
 	}
 	return nil
+}
+
+// decodeLimit returns the bytes of memory for one record of a batch of so many bytes. That covers
+// any record that fits into a letter, unless max.message.bytes is large for the node's memory.
+func (b *letterBatch) decodeLimit(batchBytes int) int {
+	const expansion = 1 + record.HeaderMemory/headerFraming
+	return int(min(expansion*int64(b.maxBytes), int64(batchBytes)+b.part.set.o.Memory))
 }
 
 // add adds the next letter with a copy of r, if it fits. One that fits into no batch has nothing of

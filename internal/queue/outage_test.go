@@ -2,6 +2,7 @@ package queue
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -139,5 +140,23 @@ func TestHeldUpByBackoffs(t *testing.T) {
 		f.equal("release", c.say(state.Release, got), nil)
 		pass(lookInterval + time.Second)
 		f.equal("after it has failed", f.Standings()[0].HoldUp, HoldUp{state.ByBackoffs, 10})
+	})
+}
+
+// TestDeadLetterOfHugeRecord: a record that fits into no letter is not decoded.
+func TestDeadLetterOfHugeRecord(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.configure(func(s *Settings) { s.DeadLetters, s.CopyRecords = true, true })
+		f.produce(record.Gzip, record.Record{Value: make([]byte, 8<<20)}, job())
+		c := f.join(1)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		f.equal("reject", c.say(state.Reject, c.fetch(2)), nil)
+		pass(time.Second)
+		runtime.ReadMemStats(&after)
+		f.equal("letters", f.letters, "[0:0 1:3]")
+		if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 4<<20 {
+			f.Errorf("the letters took %d bytes", bytes)
+		}
 	})
 }

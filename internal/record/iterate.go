@@ -14,7 +14,7 @@ var headerScratch = sync.Pool{New: func() any { return new([]RecordHeader) }}
 // Iterate does not check the CRC. Call [CheckCRC] first, unless the bytes were checked since they
 // were read. Malformed records give a *CorruptError or an *UnsupportedCodecError. Iterate needs as
 // much memory as the largest record takes, more for its headers, and at least a window of 64 KiB.
-// Use [Scan] for what clients have written, unless the records themselves are needed.
+// In a node, use [Scan] or [IterateWithin] for what clients have written.
 func Iterate(b []byte, f func(Record) error) error {
 	h, r, err := openBatch(b)
 	if err != nil {
@@ -50,6 +50,59 @@ func Iterate(b []byte, f func(Record) error) error {
 		}
 	}
 	return r.finish(&h)
+}
+
+// HeaderMemory is about the bytes that a decoded record header takes beside its key and value. An
+// encoded one may take two.
+const HeaderMemory = 64
+
+// IterateWithin is [Iterate] in bounded memory, for the records from offset from on. A record is
+// too large if its encoded size and [HeaderMemory] for each header exceed limit bytes. f then gets
+// only its offset and timestamp.
+func IterateWithin(b []byte, from int64, limit int, f func(r Record, tooLarge bool) error) error {
+	h, r, err := openBatch(b)
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	var scratch []RecordHeader
+	for i := range h.Count {
+		size, timestampDelta, offsetDelta, ok, err := r.recordStart()
+		rec := Record{Offset: h.BaseOffset + offsetDelta, Timestamp: h.timestamp(timestampDelta)}
+		tooLarge := size > int64(limit)
+		switch {
+		case err != nil || !ok:
+		case rec.Offset < from || tooLarge:
+			ok, err = r.skip(size)
+		default:
+			var body []byte
+			body, ok, err = r.bytes(size)
+			if tooLarge = headerCount(body) > (int64(limit)-size)/HeaderMemory; ok && !tooLarge {
+				rec, ok = parseRecord(&h, body, &scratch)
+			}
+		}
+		if err == nil && !ok {
+			err = corrupt("record %d does not fit its length of %d bytes", i, size)
+		}
+		if err == nil && rec.Offset >= from {
+			err = f(rec, tooLarge)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.finish(&h)
+}
+
+// headerCount returns how many headers a record without its length declares, or 0 if it ends early.
+func headerCount(b []byte) int64 {
+	p := parser{b: b, ok: true}
+	p.take(1)    // attributes
+	p.varint()   // timestamp delta
+	p.varint()   // offset delta
+	p.nullable() // key
+	p.nullable() // value
+	return p.varint()
 }
 
 // parseRecord reads a record without its length. ok is false unless b is exactly one record.

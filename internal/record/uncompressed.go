@@ -20,7 +20,7 @@ func Uncompressed(buf, b []byte, from int64, limit int) (part []byte, next int64
 	defer r.close()
 	out, count := bytes.NewBuffer(append(buf[:0], b[:HeaderSize]...)), uint32(0)
 	for i := range h.Count {
-		size, delta, ok, err := r.recordStart()
+		size, _, delta, ok, err := r.recordStart()
 		switch offset := h.BaseOffset + delta; {
 		case err != nil || !ok:
 		case offset < from:
@@ -42,17 +42,17 @@ func Uncompressed(buf, b []byte, from int64, limit int) (part []byte, next int64
 	return sealUncompressed(out.Bytes(), &h, count), h.NextOffset(), r.finish(&h)
 }
 
-// recordStart reads a record's length, and peeks at its offset delta.
-func (r *reader) recordStart() (size, offsetDelta int64, ok bool, err error) {
+// recordStart reads a record's length, and peeks at its deltas.
+func (r *reader) recordStart() (size, timestampDelta, offsetDelta int64, ok bool, err error) {
 	if size, ok, err = r.varint(); err != nil || !ok || size < 0 {
-		return size, 0, false, err
+		return size, 0, 0, false, err
 	}
 	err = r.fill(1 + 2*binary.MaxVarintLen64)
 	p := parser{b: r.buf[r.pos:], ok: true}
-	p.take(1)  // attributes
-	p.varint() // timestamp delta
+	p.take(1) // attributes
+	timestampDelta = p.varint()
 	offsetDelta = p.varint()
-	return size, offsetDelta, p.ok, err
+	return size, timestampDelta, offsetDelta, p.ok, err
 }
 
 func sealUncompressed(batch []byte, h *Header, count uint32) []byte {
