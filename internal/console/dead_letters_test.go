@@ -51,4 +51,7 @@ func TestReplayDeadLetters(t *testing.T) {
 	if end := ends["orders"][0].Offset; err != nil || end != 2 {
 		t.Errorf("orders ends at %d: %v", end, err)
 	}
+
+	check(t, s.client.ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.workers", Headers: make([]kgo.RecordHeader, 200_000)}).FirstErr())
+	refused(t, s.vera+path, `{}`, http.StatusBadRequest, "of memory")
 }

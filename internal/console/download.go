@@ -49,6 +49,9 @@ func download(a *asked, running *streams) http.Handler {
 			if len(b.Silent) > 0 {
 				return fmt.Errorf("partition %d of %s cannot be read now; retry later, or download the other partitions one by one", b.Silent[0], q.Topic)
 			}
+			if b.Omitted > 0 {
+				return fmt.Errorf("the record at %s is too large for the console; read %s with ottla consume", b.OmittedAt, q.Topic)
+			}
 			return out.send(func(w io.Writer) error {
 				_, err := io.WriteString(w, f.head)
 				f.head = ""

@@ -24,7 +24,7 @@ function begin(name) {
   end();
   const w = wanted(), since = w.when === 'date' ? Date.parse(w.date) : w.when > 0 ? Math.round(Date.now() - w.when * 1000) : 0;
   job = { ...w, address: location.pathname + location.search, name, since, live: w.when === 'live', began: now(), records: [], waiting: [], open: new Set(), last: '', ends: null,
-    read: 0, found: 0, skipped: 0, left: null, until: null, oldest: null, newest: null, silent: [], limit: pageSize, done: false, stopped: false, error: null };
+    read: 0, found: 0, skipped: 0, omitted: 0, omittedAt: '', left: null, until: null, oldest: null, newest: null, silent: [], limit: pageSize, done: false, stopped: false, error: null };
   if (isNaN(since)) job.error = `“${w.date}” is not a date, such as 2026-01-02T15:04.`;
   else listen(job);
 }
@@ -53,6 +53,7 @@ function end() { job?.source?.close(); job = null; }
 function take(j, batch) {
   const came = batch.records || [];
   j.read += batch.read; j.found += batch.found; j.skipped += batch.skipped; j.silent = batch.silent || [];
+  j.omitted += batch.omitted || 0; j.omittedAt ||= batch.omitted_at;
   if (j.live) {
     for (const r of came) r.at = unix(r.timestamp);
     came.sort((a, b) => b.at - a.at || b.partition - a.partition || b.offset - a.offset);
@@ -167,7 +168,9 @@ function choice(name, label, options, chosen) {
 
 // progress says what was read, and what was not.
 function progress(j) {
-  const silent = j.silent.length > 0 && h('span.critical', icon('critical'), `${plural(j.silent.length, 'partition')} cannot be read now: ${j.silent.slice(0, 5).join(', ')}${j.silent.length > 5 ? ' …' : ''}.`);
+  const unread = j.silent.length > 0 && h('span.critical', icon('critical'), `${plural(j.silent.length, 'partition')} cannot be read now: ${j.silent.slice(0, 5).join(', ')}${j.silent.length > 5 ? ' …' : ''}.`);
+  const omitted = j.omitted > 0 && h('span.warning', icon('warning'), `${plural(j.omitted, 'record is', 'records are')} too large for the console: see ${j.omittedAt} with ottla consume. `);
+  const silent = omitted ? h('span', omitted, unread) : unread;
   const stop = !j.done && h('button', { type: 'button', 'data-do': 'stop' }, j.stopped ? 'Resume' : 'Stop');
   if (j.when === 'around') return h('div.progress', h('p', h('strong', `Offset ${count(+j.offset)} of partition ${j.partition || 0}`), '. Two records on each side are shown too. ', silent));
   return j.live ? tailProgress(j, silent, stop) : searchProgress(j, silent, stop);

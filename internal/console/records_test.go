@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -185,6 +186,44 @@ func TestHighlyCompressedRecords(t *testing.T) {
 	}
 	if read != count {
 		t.Errorf("a search has read %d records of %d", read, count)
+	}
+}
+
+// TestHugeRecords: only the record that would take too much memory is left out.
+func TestHugeRecords(t *testing.T) {
+	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0"})
+	writer, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(32<<20), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	check(t, err)
+	defer writer.Close()
+	for topic, huge := range map[string]*kgo.Record{
+		"value":   {Value: []byte(strings.Repeat("x", 9<<20))},
+		"headers": {Headers: make([]kgo.RecordHeader, 200_000)},
+		"escapes": {Value: make([]byte, 2<<20)},
+	} {
+		t.Run(topic, func(t *testing.T) {
+			huge.Topic = topic
+			check(t, writer.ProduceSync(t.Context(), &kgo.Record{Topic: topic}, huge, &kgo.Record{Topic: topic}).FirstErr())
+			url := b.ConsoleURL() + "/api/v1/topics/" + topic
+			for _, query := range []string{"after=0:0", "since=0", "since=0&order=oldest", "offset=1"} {
+				events, leave := open(t, url+"/records?"+query, "")
+				defer leave()
+				shown := 0
+				for read := int64(0); read < 3; {
+					batch := events.next()
+					read, shown = read+batch.Read, shown+len(batch.Records)
+				}
+				if shown != 2 {
+					t.Errorf("%s: %d records are shown", query, shown)
+				}
+			}
+			resp, err := client.Get(url + "/download")
+			check(t, err)
+			defer func() { _ = resp.Body.Close() }()
+			// The connection breaks instead, if a part has been sent.
+			if body, err := io.ReadAll(resp.Body); err == nil && !strings.Contains(string(body), "offset 1 of partition 0") {
+				t.Errorf("a download gets %d: %.200s", resp.StatusCode, body)
+			}
+		})
 	}
 }
 

@@ -2,7 +2,9 @@ package deadletters
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"math"
 	"strconv"
 	"strings"
 
@@ -23,6 +25,8 @@ type letter struct {
 	key, value []byte
 	headers    []kgo.RecordHeader // the job's own, without those that a replay sets
 	bytes      int                // about the memory of these three
+
+	tooLarge bool // for Options.MaxLetterBytes; only its offset is known
 }
 
 func parseLetter(r record.Record) letter {
@@ -47,7 +51,9 @@ func parseLetter(r record.Record) letter {
 }
 
 // isEmpty reports whether the letter has no copy of its job.
-func (l *letter) isEmpty() bool { return l.key == nil && l.value == nil && len(l.headers) == 0 }
+func (l *letter) isEmpty() bool {
+	return !l.tooLarge && l.key == nil && l.value == nil && len(l.headers) == 0
+}
 
 // job returns the record that replays the letter. It gets a new timestamp, or retention might
 // delete it at once.
@@ -63,11 +69,13 @@ type span struct {
 	first, next int64
 }
 
-// eachLetter calls f for the group's letters in a span, and returns its first error.
+// eachLetter calls f for the group's letters in a span, and returns its first error. A letter that
+// is too large may be the group's.
 func (p *Plan) eachLetter(ctx context.Context, s span, f func(letter) error) error {
 	_, err := p.cursor(s.partition).Each(ctx, s.first, s.next, func(b *rawlog.Batch) error {
-		return record.Iterate(b.Bytes, func(r record.Record) error {
-			if l := parseLetter(r); l.group == p.Group && s.first <= l.offset && l.offset < s.next {
+		return record.IterateWithin(b.Bytes, s.first, cmp.Or(p.MaxLetterBytes, math.MaxInt), func(r record.Record, tooLarge bool) error {
+			if l := parseLetter(r); (tooLarge || l.group == p.Group) && l.offset < s.next {
+				l.tooLarge = tooLarge
 				return f(l)
 			}
 			return nil

@@ -71,6 +71,8 @@ type Options struct {
 	From    string // the dead-letter topic; see [TopicOf]
 	To      string // the topic for all jobs; empty for the one that each came from
 	Limit   int64  // the most jobs to replay; 0 for all
+	// MaxLetterBytes is the most memory for one letter, or 0 for any. A larger one is refused.
+	MaxLetterBytes int
 	// AuthorizeWrite is for a caller whose client has more rights than its user. It is called once
 	// for each topic that gets jobs, and its error fails the plan. It may be nil.
 	AuthorizeWrite func(topic string) error
@@ -181,6 +183,9 @@ func (p *Plan) position(partition int32, offset int64) string {
 // errLimit ends the plan of a partition at Options.Limit.
 var errLimit = errors.New("the limit is reached")
 
+// errTooLarge ends it at Options.MaxLetterBytes.
+var errTooLarge = errors.New("the letter is too large")
+
 // addPartition plans a partition of the dead-letter topic from its committed offset on.
 func (p *Plan) addPartition(ctx context.Context, partition int32, committed int64) error {
 	log := p.cursor(partition)
@@ -199,6 +204,10 @@ func (p *Plan) addPartition(ctx context.Context, partition int32, committed int6
 	switch {
 	case errors.Is(err, errLimit):
 		s.next, p.Preview.More = last, true
+	case errors.Is(err, errTooLarge):
+		s.next, p.Preview.More = last, true
+		p.Refusal = errors.Join(p.Refusal, refuse("the replay stops at %s, which needs more than %s of memory; in a terminal, run: %s",
+			p.position(partition, last), humanize.Bytes(p.MaxLetterBytes), quote.Command("ottla group replay", "", p.Group)))
 	case errors.As(err, new(*RefusedError)):
 		s.next, p.Preview.More = last, true
 		skip := quote.Command("ottla group seek", fmt.Sprint("--to-offset=", last+1), ProgressGroup(p.Group), fmt.Sprintf("%s:%d", p.From, partition))
@@ -214,6 +223,9 @@ func (p *Plan) addPartition(ctx context.Context, partition int32, committed int6
 func (p *Plan) addLetter(ctx context.Context, partition int32, l letter) error {
 	if p.Limit > 0 && p.Preview.Jobs == p.Limit {
 		return errLimit
+	}
+	if l.tooLarge {
+		return errTooLarge
 	}
 	if l.isEmpty() {
 		p.Preview.Empty++

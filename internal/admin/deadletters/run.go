@@ -71,7 +71,7 @@ func (w *writer) replay(ctx context.Context, s span) error {
 		case l.isEmpty():
 			w.done.Empty++
 			return nil
-		case w.targetOf(l) == nil:
+		case l.tooLarge || w.targetOf(l) == nil:
 			return fmt.Errorf("%s has changed during the replay; run it again", w.position(s.partition, l.offset))
 		}
 		w.round, w.bytes = append(w.round, l), w.bytes+l.bytes

@@ -17,11 +17,20 @@ const (
 	replayTimeout = 15 * time.Second
 )
 
+// runningReplays is how many replays hold records at a time. The others wait their turn.
+const runningReplays = 4
+
 // ReplayDeadLetters gives a share group the jobs in its dead-letter topic again.
 func (p *Pages) ReplayDeadLetters(ctx context.Context, group string, _ struct{}, dryRun bool) (Change, error) {
 	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 	defer cancel()
 	c := newChange(dryRun, quote.Command("ottla group replay", "", group))
+	select {
+	case p.replayTurns <- struct{}{}:
+		defer func() { <-p.replayTurns }()
+	case <-ctx.Done():
+		return c, fmt.Errorf("this node is busy with other replays; in a terminal, run: %s", c.Command)
+	}
 	plan, err := p.planReplay(ctx, group)
 	switch {
 	case errors.As(err, new(*deadletters.RefusedError)):
@@ -62,7 +71,8 @@ func (p *Pages) planReplay(ctx context.Context, group string) (*deadletters.Plan
 		return nil, err
 	}
 	plan, err := deadletters.NewPlan(ctx, deadletters.Options{
-		Client: p.client, Timeout: patience, Group: group, From: from, Limit: maxReplayJobs, AuthorizeWrite: p.authorizeWrite,
+		Client: p.client, Timeout: patience, Group: group, From: from, Limit: maxReplayJobs,
+		MaxLetterBytes: maxRecordBytes(), AuthorizeWrite: p.authorizeWrite,
 	})
 	switch {
 	case err != nil || plan.Preview.Jobs+plan.Preview.Empty > 0:

@@ -51,8 +51,9 @@ type Source struct {
 	readers health.Readers
 	bench   benches
 
-	tailTurns  chan struct{} // has an entry for each tail that is reading
-	encodeTurn chan struct{} // full while a record is encoded
+	tailTurns   chan struct{} // has an entry for each tail that is reading
+	replayTurns chan struct{} // likewise for replays of dead letters
+	encodeTurn  chan struct{} // full while a record is encoded
 }
 
 // A registry is the schema registry that the pages show, and decode records by.
@@ -100,7 +101,8 @@ func Open(address func() string, dial dialFunc, login sasl.Mechanism, schemaRegi
 		client.Close()
 		return nil, fmt.Errorf("ottla.console.schema.registry.url: %w", err)
 	}
-	return &Source{client: client, address: address, registry: registry, served: by, tailTurns: make(chan struct{}, readingTails), encodeTurn: make(chan struct{}, 1)}, nil
+	return &Source{client: client, address: address, registry: registry, served: by,
+		replayTurns: make(chan struct{}, runningReplays), tailTurns: make(chan struct{}, readingTails), encodeTurn: make(chan struct{}, 1)}, nil
 }
 
 // SetSchemaBudget has the pages parse and compare schemas within the node's budget. It must precede

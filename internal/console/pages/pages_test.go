@@ -11,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"ottla/internal/admin"
 	"ottla/internal/observe/health"
 )
@@ -190,7 +188,7 @@ func TestStuck(t *testing.T) {
 func TestBatch(t *testing.T) {
 	var b Batch
 	for i := range 5000 {
-		b.add(&kgo.Record{Offset: int64(i), Timestamp: time.UnixMilli(int64(i * 7 % 5000)), Value: make([]byte, 10_000)})
+		b.add(&admin.Record{Offset: int64(i), Timestamp: time.UnixMilli(int64(i * 7 % 5000)), ValueBytes: make([]byte, 10_000)})
 	}
 	b.trim()
 	if b.Found != 5000 || len(b.Records) != batchBytes/10_000 || !b.Records[0].Timestamp.Equal(time.UnixMilli(4999)) || !b.Records[len(b.Records)-1].Timestamp.Equal(time.UnixMilli(int64(5000-len(b.Records)))) {

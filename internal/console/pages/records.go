@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,11 +33,6 @@ const (
 	// fetchBytes is the most that is read at once from a broker, partitionBytes from a partition.
 	// A record that is larger comes nevertheless.
 	fetchBytes, partitionBytes = 1 << 20, 256 << 10
-	// largestBatch is how much a compressed batch may hold. A small one can hold very much.
-	largestBatch = 128 << 20
-	// decompressedBytes is after how many bytes a fetch decompresses no further batch of a
-	// partition. A response can have thousands.
-	decompressedBytes = 4 << 20
 )
 
 // A Query says which records of a topic are wanted. Keys and values are compared as they are shown.
@@ -69,6 +65,9 @@ type Batch struct {
 	Silent  []int32        `json:"silent" doc:"partitions that cannot be read now"`
 	Done    bool           `json:"done" doc:"it is the last; a search that has offsets left has reached its limit"`
 
+	Omitted   int64  `json:"omitted,omitempty" doc:"records that may match, and are too large for the node's memory"`
+	OmittedAt string `json:"omitted_at,omitempty" doc:"where the first of these is, in words"`
+
 	// Next is where to go on if the connection breaks behind this batch.
 	Next Position `json:"-"`
 
@@ -85,12 +84,18 @@ func (b *Batch) widen(t time.Time) {
 	}
 }
 
+// omit counts a record that is too large to be sent.
+func (b *Batch) omit(r *admin.Record) {
+	if b.Omitted++; b.Omitted == 1 {
+		b.OmittedAt = fmt.Sprintf("offset %d of partition %d", r.Offset, r.Partition)
+	}
+}
+
 // add adds a record that a tail has found.
-func (b *Batch) add(r *kgo.Record) {
-	record := *detached(admin.RecordOf(r, serde.Schemas{}))
+func (b *Batch) add(record *admin.Record) {
 	b.Found++
-	b.Records = append(b.Records, record)
-	if b.size += sizeOf(&record); len(b.Records) > 2*batchRecords || b.size > 2*batchBytes {
+	b.Records = append(b.Records, *record)
+	if b.size += sizeOf(record); len(b.Records) > 2*batchRecords || b.size > 2*batchBytes {
 		b.trim()
 	}
 }
@@ -109,11 +114,22 @@ func (b *Batch) trim() {
 	}
 }
 
-// sizeOf returns what a record holds, in bytes.
+// sizeOf returns about the bytes that a record takes in memory or as JSON, whichever is more.
 func sizeOf(r *admin.Record) int {
-	n := len(text(r.Key)) + len(r.KeyBytes) + len(text(r.Value)) + len(r.ValueBytes)
+	n := escapedSize(text(r.Key)) + len(r.KeyBytes) + escapedSize(text(r.Value)) + len(r.ValueBytes)
 	for _, h := range r.Headers {
-		n += len(h.Name) + len(text(h.Value)) + len(h.ValueBytes)
+		n += record.HeaderMemory + escapedSize(h.Name) + escapedSize(text(h.Value)) + len(h.ValueBytes)
+	}
+	return n
+}
+
+// escapedSize returns the length of s with the long escapes of package json, such as \u0000.
+func escapedSize(s string) int {
+	n := len(s)
+	for _, c := range s {
+		if c < ' ' && c != '\n' && c != '\r' && c != '\t' || c == '<' || c == '>' || c == '&' || c == utf8.RuneError {
+			n += len(`\u0000`) - 1
+		}
 	}
 	return n
 }
@@ -154,6 +170,8 @@ type reader struct {
 	query Query
 	topic kadm.TopicDetail
 	guard *schemaGuard
+
+	maxRecord int // see maxRecordBytes
 }
 
 // newReader returns a reader of the query's topic. The error is a [NotFoundError] if there is none.
@@ -166,7 +184,7 @@ func (p *Pages) newReader(ctx context.Context, q Query) (*reader, error) {
 
 // locate is newReader without the authorization.
 func (p *Pages) locate(ctx context.Context, q Query) (*reader, error) {
-	r := &reader{Pages: p, query: q, guard: p.newSchemaGuard(q.Topic)}
+	r := &reader{Pages: p, query: q, guard: p.newSchemaGuard(q.Topic), maxRecord: maxRecordBytes()}
 	if err := r.refresh(ctx); err != nil {
 		return nil, err
 	}
@@ -191,13 +209,17 @@ func (r *reader) refresh(ctx context.Context) error {
 }
 
 // take adds a record to a batch if it matches.
-func (r *reader) take(ctx context.Context, b *Batch, record *kgo.Record) {
-	if r.query.filters() { // else it need not be readable yet: few have room in the batch
-		if readable, _ := r.guard.readable(ctx, record); !r.query.matches(readable) {
+func (r *reader) take(ctx context.Context, b *Batch, record fetchedRecord) {
+	if r.query.filters() && !record.tooLarge { // else it need not be readable yet: few have room in the batch
+		if readable, _ := r.guard.readable(ctx, record.Record); !r.query.matches(readable) {
 			return
 		}
 	}
-	b.add(record)
+	if shown := new(admin.RecordOf(record.Record, serde.Schemas{})); record.tooLarge || sizeOf(shown) > r.maxRecord {
+		b.omit(shown)
+	} else {
+		b.add(shown)
+	}
 }
 
 // finish leaves the newest records in a batch, and makes them readable. It then leaves out those
@@ -211,7 +233,11 @@ func (r *reader) finish(ctx context.Context, b *Batch) {
 		shown.Key, shown.KeyBytes = admin.TextOrBytes(readable.Key)
 		shown.Value, shown.ValueBytes = admin.TextOrBytes(readable.Value)
 		shown.KeySchema, shown.ValueSchema = by.Key, by.Value
-		if b.size += sizeOf(shown); i > 0 && b.size > batchBytes {
+		size := sizeOf(shown)
+		if size > r.maxRecord {
+			b.omit(shown)
+		}
+		if b.size += size; size > r.maxRecord || i > 0 && b.size > batchBytes {
 			b.Records = slices.Delete(b.Records, i, len(b.Records))
 			return
 		}
@@ -243,14 +269,6 @@ func (r *reader) offsets(ctx context.Context, list func(ctx context.Context, top
 	return at
 }
 
-// A read is what a fetch brought from a partition.
-type read struct {
-	records []*kgo.Record
-	next    int64 // offset to go on from
-	end     int64 // of what consumers may read
-	err     error
-}
-
 // fetch reads once from each of the partitions, at the offsets given, and does not wait for more.
 // It decompresses one partition at a time, so the caller must not retain the records of several.
 func (r *reader) fetch(ctx context.Context, at Position) iter.Seq2[int32, read] {
@@ -279,17 +297,6 @@ func (r *reader) fetch(ctx context.Context, at Position) iter.Seq2[int32, read] 
 	}
 }
 
-// decode returns the committed records of a response, from an offset on. It leaves the batches
-// beyond decompressedBytes to the next fetch.
-func (r *reader) decode(a *kmsg.FetchResponseTopicPartition, offset int64) read {
-	var d decompressor
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: r.query.Topic, Partition: a.Partition}, a, &d, nil)
-	if d.stopped { // kgo keeps the error if all earlier batches were aborted
-		got.Err = nil
-	}
-	return read{got.Records, max(next, offset), got.LastStableOffset, got.Err}
-}
-
 func (r *reader) fetchFrom(ctx context.Context, leader int32, partitions []int32, at Position) ([]kmsg.FetchResponseTopicPartition, error) {
 	if leader < 0 {
 		return nil, kerr.LeaderNotAvailable
@@ -316,20 +323,4 @@ func (r *reader) fetchFrom(ctx context.Context, leader int32, partitions []int32
 		return nil, err
 	}
 	return resp.Topics[0].Partitions, nil
-}
-
-// A decompressor bounds the memory for the batches of one partition in one fetch.
-type decompressor struct {
-	size    int  // of its output so far, in bytes
-	stopped bool // it has refused a batch because of that
-}
-
-// Decompress implements kgo.Decompressor.
-func (d *decompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if d.stopped = d.size >= decompressedBytes; d.stopped {
-		return nil, errors.New("the batch is left to the next fetch")
-	}
-	out, err := record.Decompress(record.Codec(codec), src, largestBatch)
-	d.size += len(out)
-	return out, err
 }

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"ottla/internal/admin"
 	"ottla/internal/base/sleep"
 )
@@ -40,10 +38,11 @@ type scan struct {
 
 // A scanStep passes records, of which only the last may match.
 type scanStep struct {
-	record *admin.Record // nil if none matches
-	time   time.Time     // of the last record
-	read   int64         // number of records
-	at     int64         // of the scan, behind the step
+	record  *admin.Record // nil if none matches
+	time    time.Time     // of the last record
+	read    int64         // number of records
+	at      int64         // of the scan, behind the step
+	omitted bool          // the record is too large, and has only its position and time
 }
 
 // left returns the number of offsets that are left.
@@ -79,8 +78,9 @@ type window struct {
 
 // A match is the nth record of a window, from 1.
 type match struct {
-	record *admin.Record
-	n      int64
+	record  *admin.Record
+	n       int64
+	omitted bool // see scanStep
 }
 
 // read reads the next window into steps, and widens the times of b. It returns false if the
@@ -90,7 +90,7 @@ func (sc *scan) read(ctx context.Context, b *Batch) (readable bool, err error) {
 	if sc.oldestFirst {
 		w.low, w.high = sc.at, sc.at+min(sc.window, sc.left())
 	}
-	readable, err = sc.each(ctx, w.low, w.high, func(r *kgo.Record) bool {
+	readable, err = sc.each(ctx, w.low, w.high, func(r fetchedRecord) bool {
 		b.widen(r.Timestamp)
 		sc.collect(ctx, w, r)
 		return !w.full || !sc.oldestFirst
@@ -118,17 +118,21 @@ func (sc *scan) read(ctx context.Context, b *Batch) (readable bool, err error) {
 
 // collect adds a record to a window. Of the matches it keeps those that are sent first, as far as
 // there is memory, and at least one.
-func (sc *scan) collect(ctx context.Context, w *window, r *kgo.Record) {
+func (sc *scan) collect(ctx context.Context, w *window, r fetchedRecord) {
 	if w.read++; w.read == 1 {
 		w.first = r.Timestamp
 	}
 	w.last = r.Timestamp
-	readable, by := sc.guard.readable(ctx, r)
-	if !sc.query.matches(readable) {
+	readable, by := sc.guard.readable(ctx, r.Record)
+	if !r.tooLarge && !sc.query.matches(readable) {
 		return
 	}
-	record := detached(admin.RecordOf(readable, by))
-	w.matches, w.size = append(w.matches, match{record, w.read}), w.size+sizeOf(record)+stepBytes
+	record := new(admin.RecordOf(readable, by))
+	omitted := r.tooLarge || sizeOf(record) > sc.maxRecord
+	if omitted {
+		record = &admin.Record{Partition: r.Partition, Offset: r.Offset, Timestamp: record.Timestamp}
+	}
+	w.matches, w.size = append(w.matches, match{record, w.read, omitted}), w.size+sizeOf(record)+stepBytes
 	for w.size > sc.memory && len(w.matches) > 1 {
 		var dropped match
 		if last := len(w.matches) - 1; sc.oldestFirst {
@@ -140,42 +144,33 @@ func (sc *scan) collect(ctx context.Context, w *window, r *kgo.Record) {
 	}
 }
 
-// detached returns a record that shares no memory with the response that it came in.
-func detached(r admin.Record) *admin.Record {
-	r.KeyBytes, r.ValueBytes = slices.Clone(r.KeyBytes), slices.Clone(r.ValueBytes)
-	for i := range r.Headers {
-		r.Headers[i].ValueBytes = slices.Clone(r.Headers[i].ValueBytes)
-	}
-	return &r
-}
-
 // stepsUp returns the steps from low to high, or to the last match if the window is full.
 func (w *window) stepsUp() (steps []scanStep) {
 	passed := int64(0)
 	for _, m := range w.matches {
-		steps, passed = append(steps, scanStep{m.record, m.record.Timestamp, m.n - passed, m.record.Offset + 1}), m.n
+		steps, passed = append(steps, scanStep{m.record, m.record.Timestamp, m.n - passed, m.record.Offset + 1, m.omitted}), m.n
 	}
 	if w.full {
 		return steps
 	}
-	return append(steps, scanStep{nil, w.last, w.read - passed, w.high})
+	return append(steps, scanStep{nil, w.last, w.read - passed, w.high, false})
 }
 
 // stepsDown is stepsUp from high to low.
 func (w *window) stepsDown() (steps []scanStep) {
 	left := w.read
 	for _, m := range slices.Backward(w.matches) {
-		steps, left = append(steps, scanStep{m.record, m.record.Timestamp, left - m.n + 1, m.record.Offset}), m.n-1
+		steps, left = append(steps, scanStep{m.record, m.record.Timestamp, left - m.n + 1, m.record.Offset, m.omitted}), m.n-1
 	}
 	if w.full {
 		return steps
 	}
-	return append(steps, scanStep{nil, w.first, left, w.low})
+	return append(steps, scanStep{nil, w.first, left, w.low, false})
 }
 
 // each calls visit for the committed records from offset low to before high, while it returns true.
 // It returns false if the partition cannot be read.
-func (sc *scan) each(ctx context.Context, low, high int64, visit func(*kgo.Record) bool) (readable bool, err error) {
+func (sc *scan) each(ctx context.Context, low, high int64, visit func(fetchedRecord) bool) (readable bool, err error) {
 	for at, tries := low, 0; at < high; {
 		got := maps.Collect(sc.fetch(ctx, Position{sc.partition: at}))[sc.partition]
 		if got.err != nil || got.next == at {

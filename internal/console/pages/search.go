@@ -161,7 +161,9 @@ func (s *search) add(b *Batch, st scanStep) {
 	if b.Read += st.read; st.read > 0 {
 		s.until = st.time
 	}
-	if st.record != nil {
+	if st.omitted {
+		b.omit(st.record)
+	} else if st.record != nil {
 		s.found++
 		b.Found++
 		b.Records, b.size = append(b.Records, *st.record), b.size+sizeOf(st.record)
