@@ -1,6 +1,8 @@
 package group
 
 import (
+	"encoding/binary"
+
 	"ottla/internal/capacity"
 	"ottla/internal/protocol/records"
 )
@@ -90,9 +92,38 @@ func namesBytes(names []string) (n int64) {
 	return n
 }
 
-// protocolBytes counts the metadata twice, because the group also keeps the topics in it.
-func protocolBytes(name string, metadata []byte) int64 {
-	return nameBytes + int64(len(name)+2*len(metadata))
+// A protocolsSize adds up the protocols of a member of the classic protocol.
+type protocolsSize struct{ held, topics int64 }
+
+// add counts the metadata twice, because the group also keeps the topics in it.
+func (s *protocolsSize) add(name string, metadata []byte) {
+	s.held += nameBytes + int64(len(name)+2*len(metadata))
+	s.topics = max(s.topics, subscribedBytes(metadata))
+}
+
+// bytes includes room for three assignors and a little user data. A group's record has only the
+// chosen assignor, so a consumer would otherwise grow when it rejoins after a failover. The room
+// follows from the topics alone, so using it does not earn a member more.
+func (s *protocolsSize) bytes() int64 {
+	const assignors = 3
+	return max(s.held, (2*assignors+1)*s.topics)
+}
+
+// subscribedBytes returns the encoded size of the topics in a consumer's subscription, or 0 if the
+// metadata is not one. Source: Kafka's ConsumerProtocolSubscription.
+func subscribedBytes(metadata []byte) int64 {
+	const countAt, topicsAt = 2, 6
+	if len(metadata) < topicsAt {
+		return 0
+	}
+	left, end := binary.BigEndian.Uint32(metadata[countAt:]), topicsAt
+	for ; left > 0 && end+2 <= len(metadata); left-- {
+		end += 2 + int(binary.BigEndian.Uint16(metadata[end:]))
+	}
+	if left > 0 || end > len(metadata) {
+		return 0
+	}
+	return int64(end - topicsAt)
 }
 
 func topologyBytes(v *records.StreamsGroupTopologyValue) int64 {
@@ -115,10 +146,11 @@ func (mem *classicMember) bytes() int64 {
 		return 0
 	}
 	n := classicMemberBytes + textBytes(&mem.id, mem.instanceID, &mem.clientID)
+	var protocols protocolsSize
 	for _, p := range mem.protocols {
-		n += protocolBytes(p.name, p.metadata)
+		protocols.add(p.name, p.metadata)
 	}
-	return n
+	return n + protocols.bytes()
 }
 
 func (mem *consumerMember) bytes() int64 {
@@ -127,9 +159,11 @@ func (mem *consumerMember) bytes() int64 {
 	}
 	n := modernMemberBytes + textBytes(&mem.id, mem.instanceID, mem.rackID, &mem.clientID, &mem.regex) + namesBytes(mem.topics)
 	if mem.classic != nil {
+		var protocols protocolsSize
 		for _, p := range mem.classic.protocols {
-			n += protocolBytes(p.Name, p.Metadata)
+			protocols.add(p.Name, p.Metadata)
 		}
+		n += protocols.bytes()
 	}
 	return n
 }

@@ -234,6 +234,40 @@ func TestMemberRestartsBeyondTheLimit(t *testing.T) {
 	}
 }
 
+// TestLargeMemberRejoinsBeyondTheLimit: the log has only the chosen one of a member's assignors.
+func TestLargeMemberRejoinsBeyondTheLimit(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		w := newLimitedWorld(t, 1)
+		member := ""
+		join := func(topics, assignors int) int16 {
+			var subscription kmsg.ConsumerMemberMetadata
+			for i := range topics {
+				subscription.Topics = append(subscription.Topics, fmt.Sprintf("%030d", i))
+			}
+			req := &kmsg.JoinGroupRequest{Version: 3, Group: "g", MemberID: member, SessionTimeoutMillis: 30000, RebalanceTimeoutMillis: 1000, ProtocolType: consumerProtocol}
+			for i := range assignors {
+				subscription.UserData = make([]byte, 4*i)
+				req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: fmt.Sprint("assignor-", i), Metadata: subscription.AppendTo(nil)})
+			}
+			joined := w.as("User:a", req).(*kmsg.JoinGroupResponse)
+			member = joined.MemberID
+			w.as("User:a", &kmsg.SyncGroupRequest{Group: "g", Generation: joined.Generation, MemberID: member})
+			return joined.ErrorCode
+		}
+		join(100, 3)
+		if w.load(1 << 40); upgraded {
+			w.consumerBeat("User:a", "g", "modern", 0)
+		}
+		for range 2 {
+			w.load(1)
+			refused := kerr.PolicyViolation.Code
+			if got := [...]int16{join(200, 1), join(100, 9), join(100, 3)}; got != [...]int16{refused, refused, 0} {
+				t.Errorf("upgraded %v: more topics, more assignors and the same request get the errors %v", upgraded, got)
+			}
+		}
+	}
+}
+
 func TestOnlyNewOffsetsAreRefused(t *testing.T) {
 	w := newLimitedWorld(t, 2)
 	w.as("", w.commitOf("g", ""))
