@@ -20,6 +20,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"ottla/internal/schema"
 )
@@ -63,9 +64,10 @@ func compareVersions(a, b *Version) int { return compareKeys(a.key(), b.key()) }
 
 // A context has its own ids.
 type context struct {
-	listed    bool  // it has a CONTEXT record
-	highestID int32 // that any record had
-	reserved  int32 // by the context's last reservation record
+	owner     string // of its first record; see [State.Usage]
+	listed    bool   // it has a CONTEXT record
+	highestID int32  // that any record had
+	reserved  int32  // by the context's last reservation record
 	byID      map[int32][]versionKey
 	byGUID    map[schema.GUID][]int32
 }
@@ -93,6 +95,7 @@ type State struct {
 
 	usage         map[string]int64  // bytes by principal; see usage.go
 	configCharges map[string]charge // by the keys of configs
+	modeCharges   map[string]charge // by the keys of modes
 }
 
 // New returns the state of an empty topic.
@@ -101,6 +104,7 @@ func New() *State {
 		subjects: map[string][]*Version{}, contexts: map[string]*context{}, referrers: map[versionKey][]versionKey{},
 		configs: map[string]Config{}, modes: map[string]Mode{}, spellings: map[string][]string{}, ignored: map[versionKey]*ignoredRecord{},
 		cleared: map[versionKey]bool{}, deletions: map[string]bool{}, usage: map[string]int64{}, configCharges: map[string]charge{},
+		modeCharges: map[string]charge{},
 	}
 }
 
@@ -109,7 +113,7 @@ func New() *State {
 func (s *State) Successor() *State {
 	next := New()
 	for name, c := range s.contexts {
-		next.ensureContext(name).highestID = c.highestID
+		next.ensureContext(name, c.owner).highestID = c.highestID
 	}
 	return next
 }
@@ -117,11 +121,13 @@ func (s *State) Successor() *State {
 // Size returns the numbers of subjects and versions, including those that are softly deleted.
 func (s *State) Size() (subjects, versions int) { return len(s.subjects), s.versions }
 
-func (s *State) ensureContext(name string) *context {
+// ensureContext charges a new context to owner. It is never removed, since it has the highest id.
+func (s *State) ensureContext(name, owner string) *context {
 	c := s.contexts[name]
 	if c == nil {
-		c = &context{byID: map[int32][]versionKey{}, byGUID: map[schema.GUID][]int32{}}
-		s.contexts[name] = c
+		s.charge(owner, s.contextGrowth(name))
+		c = &context{owner: owner, byID: map[int32][]versionKey{}, byGUID: map[schema.GUID][]int32{}}
+		s.contexts[strings.Clone(name)] = c // name may be a part of a long subject
 	}
 	return c
 }
@@ -144,15 +150,15 @@ func (s *State) Apply(c Change) error {
 	case Config:
 		s.putConfig(c.key.Subject, value, c.Owner)
 	case modeValue:
-		s.modes[c.key.Subject] = value.Mode
+		s.putMode(c.key.Subject, value.Mode, c.Owner)
 	case deleteSubjectValue:
 		s.applyDeleteSubject(c.key.Subject, value.Version)
 	case clearSubjectValue:
 		s.clear(c.key.Subject)
 	case contextValue:
-		s.ensureContext(c.key.Context).listed = true
+		s.ensureContext(c.key.Context, c.Owner).listed = true
 	case reservationValue:
-		context := s.ensureContext(contextOf(c.key.Subject))
+		context := s.ensureContext(contextOf(c.key.Subject), c.Owner)
 		context.reserved, context.highestID = value.HighestID, max(context.highestID, value.HighestID)
 	}
 	return nil
@@ -199,11 +205,13 @@ func (s *State) applyTombstone(k key) {
 	case configKey:
 		s.removeConfig(k.Subject)
 	case modeKey:
-		delete(s.modes, k.Subject)
+		s.removeMode(k.Subject)
 	case deleteSubjectKey:
 		delete(s.deletions, k.Subject)
 	case contextKey:
-		s.ensureContext(k.Context).listed = false
+		if c := s.contexts[k.Context]; c != nil {
+			c.listed = false
+		}
 	}
 }
 
@@ -231,7 +239,7 @@ func (s *State) put(v *Version) {
 	s.subjects[v.Subject] = slices.Insert(s.subjects[v.Subject], i, v)
 	s.versions++
 	s.charge(v.Owner, v.bytes())
-	c := s.ensureContext(contextOf(v.Subject))
+	c := s.ensureContext(contextOf(v.Subject), v.Owner)
 	c.highestID = max(c.highestID, v.ID)
 	c.byID[v.ID] = append(c.byID[v.ID], v.key())
 	c.byGUID[v.GUID] = append(c.byGUID[v.GUID], v.ID)
@@ -254,6 +262,9 @@ func (s *State) remove(k versionKey) {
 	s.expose(v)
 	removeFrom(c.byID, v.ID, k)
 	removeFrom(c.byGUID, v.GUID, v.ID)
+	if len(c.byID) == 0 { // a map keeps the memory of deleted entries
+		c.byID, c.byGUID = map[int32][]versionKey{}, map[schema.GUID][]int32{}
+	}
 	for target := range v.targets() {
 		removeFrom(s.referrers, target, k)
 	}

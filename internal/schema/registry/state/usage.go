@@ -1,20 +1,25 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 	"maps"
+
+	"ottla/internal/schema"
 )
 
 // The estimates of live heap besides that of texts, in bytes. TestUsageFollowsHeap checks them.
 const (
 	versionBytes = 512 // with its entries in the indexes
 	configBytes  = 384
-	objectBytes  = 512 // of metadata or a rule, with a small map
-	entryBytes   = 64  // of a map or list
+	modeBytes    = 192
+	contextBytes = 1024 // with the smallest maps
+	objectBytes  = 512  // of metadata or a rule, with a small map
+	entryBytes   = 64   // of a map or list
 )
 
-// Usage returns the bytes that the versions and configs of each principal take. The principal is ""
-// for records that name none.
+// Usage returns the bytes that the versions, configs, modes and contexts of each principal take.
+// The principal is "" for records that name none.
 func (s *State) Usage() iter.Seq2[string, int64] { return maps.All(s.usage) }
 
 // Growth returns the bytes that the records of a command add to the state, given its result.
@@ -22,7 +27,11 @@ func (s *State) Usage() iter.Seq2[string, int64] { return maps.All(s.usage) }
 func (s *State) Growth(c *Command, result Result) (bytes int64, existing bool) {
 	switch c.Op {
 	case Register:
-		bytes = result.Version.bytes()
+		bytes = result.Version.bytes() + s.contextGrowth(contextOf(c.Scope))
+	case ReserveID:
+		bytes = s.contextGrowth(contextOf(c.Scope))
+	case SetMode:
+		bytes = bytesOfMode(c.Scope) - s.modeCharges[c.Scope].bytes
 	case SetConfig:
 		bytes = result.Config.bytes(c.Scope) - s.configCharges[c.Scope].bytes
 	}
@@ -30,14 +39,37 @@ func (s *State) Growth(c *Command, result Result) (bytes int64, existing bool) {
 }
 
 // OwnerOf returns the principal to store with a record that writer causes. A version keeps its
-// owner when it is written again, as for a soft deletion.
+// owner when it is written again, as for a soft deletion. A context keeps its owner in the
+// records that outlast its versions.
 func (s *State) OwnerOf(r Record, writer string) string {
-	if k, _, err := decodeKey(r.Key); err == nil && k.Type == schemaKey {
+	switch k, _, err := decodeKey(r.Key); {
+	case err != nil:
+	case k.Type == schemaKey:
 		if v := s.get(versionKey{k.Subject, k.Version}); v != nil {
 			return v.Owner
 		}
+	case k.Type == contextKey, k.Type == noopKey && r.Value != nil:
+		if c := s.contexts[cmp.Or(k.Context, contextOf(k.Subject))]; c != nil {
+			return c.owner
+		}
 	}
 	return writer
+}
+
+// contextGrowth returns the bytes that the first record of a context adds, or 0 if it exists.
+func (s *State) contextGrowth(name string) int64 {
+	if s.contexts[name] != nil || name == schema.DefaultContext {
+		return 0
+	}
+	return contextBytes + int64(len(name))
+}
+
+// bytesOfMode is 0 for the default context, so that a full registry can be made read-only.
+func bytesOfMode(scope string) int64 {
+	if scope == "" {
+		return 0
+	}
+	return modeBytes + int64(len(scope))
 }
 
 // A charge is memory that counts for a principal.
@@ -64,6 +96,20 @@ func (s *State) removeConfig(scope string) {
 	s.charge(old.owner, -old.bytes)
 	delete(s.configs, scope)
 	delete(s.configCharges, scope)
+}
+
+func (s *State) putMode(scope string, mode Mode, owner string) {
+	s.removeMode(scope)
+	bytes := bytesOfMode(scope)
+	s.modes[scope], s.modeCharges[scope] = mode, charge{owner, bytes}
+	s.charge(owner, bytes)
+}
+
+func (s *State) removeMode(scope string) {
+	old := s.modeCharges[scope]
+	s.charge(old.owner, -old.bytes)
+	delete(s.modes, scope)
+	delete(s.modeCharges, scope)
 }
 
 func (v *Version) bytes() int64 { return versionBytes + int64(len(v.Subject)) + v.Size() }

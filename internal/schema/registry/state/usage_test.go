@@ -54,3 +54,47 @@ func TestUsageFollowsHeap(t *testing.T) {
 		}
 	}
 }
+
+// TestLeftoversAreCharged: a command claims what it adds, and memory that stays is still charged.
+func TestLeftoversAreCharged(t *testing.T) {
+	s := New()
+	run := func(principal string, c Command) (charged int64) {
+		t.Helper()
+		records, result, err := s.Decide(&c, &cache)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := s.usage["User:a"]
+		claimed, _ := s.Growth(&c, result)
+		for _, r := range records {
+			change, err := Decode(r, 0)
+			change.Owner = s.OwnerOf(r, principal)
+			if err := errors.Join(err, s.Apply(change)); err != nil {
+				t.Fatal(err)
+			}
+			if _, reserves := change.value.(reservationValue); reserves && change.Owner != "User:a" {
+				t.Errorf("after compaction the context belongs to %s", change.Owner)
+			}
+		}
+		if charged = s.usage["User:a"] - before; claimed != max(charged, 0) {
+			t.Errorf("%s claims %d bytes, and is charged %d", c.Op, claimed, charged)
+		}
+		return charged
+	}
+	mode := Command{Op: SetMode, Scope: "s", Mode: ReadOnly}
+	if first, again := run("User:a", mode), run("User:a", mode); first == 0 || again != 0 {
+		t.Errorf("a mode is charged %d bytes, and its change %d", first, again)
+	}
+	run("User:a", Command{Op: DeleteMode, Scope: "s"})
+	run("User:a", Command{Op: DeleteContext, Scope: ":.missing:"})
+	if len(s.usage)+len(s.contexts) > 0 {
+		t.Errorf("deletions leave the charges %v and the contexts %v", s.usage, s.contextNames())
+	}
+	run("User:a", Command{Op: Register, Scope: ":.c:s", Submission: Submission{Content: Content{Text: `"int"`}}})
+	run("User:admin", Command{Op: DeleteSubject, Scope: ":.c:s"})
+	run("User:admin", Command{Op: DeleteSubject, Scope: ":.c:s", Permanent: true})
+	run("User:admin", Command{Op: DeleteContext, Scope: ":.c:"})
+	if s.usage["User:a"] == 0 || run("User:a", Command{Op: ReserveID, Scope: ":.d:", Submission: Submission{ID: 7}}) == 0 {
+		t.Error("a context without versions is not charged")
+	}
+}
