@@ -48,7 +48,7 @@ func (t *turn) createTopics(req *kmsg.CreateTopicsRequest) answer {
 // tooManyPartitions returns an error if a request would create more partitions than one request
 // may.
 func (t *turn) tooManyPartitions(req *kmsg.CreateTopicsRequest) error {
-	total := 0
+	total, byDefault := 0, t.brokerSetting("num.partitions")
 	for i := range req.Topics {
 		topic := &req.Topics[i]
 		switch {
@@ -57,7 +57,7 @@ func (t *turn) tooManyPartitions(req *kmsg.CreateTopicsRequest) error {
 		case topic.NumPartitions > 0:
 			total += int(topic.NumPartitions)
 		default:
-			total += t.config.Int("num.partitions")
+			total += byDefault
 		}
 	}
 	if total > maxPartitionsPerRequest {

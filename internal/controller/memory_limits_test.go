@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
@@ -12,6 +13,7 @@ import (
 	"ottla/internal/capacity"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 func (a admission) as(user string) admission {
@@ -106,4 +108,12 @@ func TestOwnersAwaitTheirLevel(t *testing.T) {
 	}
 	a.world.memory.own.Topics = 2 * a.img.Used(metadata.Pool{Kind: capacity.Topics})
 	a.refuses("create u", "(unknown) holds")
+}
+
+func TestDynamicDefaultCountsForPartitionsOfRequest(t *testing.T) {
+	a := newAdmission(t)
+	a.script.do(func(turn *turn) { // only metadata that Apache Kafka has written can have it
+		turn.emit(&records.ConfigRecord{ResourceType: int8(metadata.ClusterDefaults.Type), Name: "num.partitions", Value: new("10001")})
+	})
+	a.fails("create t partitions=-1 factor=1", kerr.PolicyViolation, "number of partitions per request")
 }
