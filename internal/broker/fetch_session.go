@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -161,6 +163,7 @@ type session struct {
 		epoch  int32                        // of the next request
 		parts  map[fetchKey]*fetchPartition // nil after close
 		size   int                          // of parts
+		peak   int                          // the most entries that parts has had room for
 		queue  []*fetchPartition            // dirty ones, in the order in which they were marked
 		waiter *fetchWaiter                 // nil if no request waits
 	}
@@ -182,6 +185,7 @@ func newSession(req *kmsg.FetchRequest) *session {
 		s.room += len(t.Partitions) * sizeWith(t.Topic)
 	}
 	s.mu.parts = make(map[fetchKey]*fetchPartition, partitions)
+	s.mu.peak = partitions
 	s.mu.queue = make([]*fetchPartition, 0, partitions)
 	s.updateLocked(req) // no other goroutine has the session yet
 	return s
@@ -223,7 +227,19 @@ func (s *session) updateLocked(req *kmsg.FetchRequest) (forgotten []*fetchPartit
 			s.queueLocked(p)
 		}
 	}
+	s.shrinkLocked()
 	return forgotten
+}
+
+// shrinkLocked frees the memory of forgotten and repeated partitions, which the cache does not
+// count. A map never shrinks by itself.
+func (s *session) shrinkLocked() {
+	n := len(s.mu.parts)
+	if s.mu.peak = max(s.mu.peak, n); n >= s.mu.peak/2 {
+		return
+	}
+	dirty := slices.DeleteFunc(s.mu.queue, func(p *fetchPartition) bool { return p.gone })
+	s.mu.parts, s.mu.queue, s.mu.peak = maps.Collect(maps.All(s.mu.parts)), append([]*fetchPartition(nil), dirty...), n
 }
 
 func (s *session) queueLocked(p *fetchPartition) {

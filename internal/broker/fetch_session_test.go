@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
+	"ottla/test/testenv"
 )
 
 // roomy is a memory limit under which no session is refused.
@@ -236,5 +238,46 @@ func TestSessionMarks(t *testing.T) {
 	s.mark(part(2))
 	if woken != 6 {
 		t.Errorf("woken %d times, want once more", woken)
+	}
+}
+
+// TestSessionsHoldWhatIsCounted: a session of one partition is small, whatever it has had before.
+func TestSessionsHoldWhatIsCounted(t *testing.T) {
+	const sessions, partitions = 10, 10_000
+	c := newSessionCache(2*sessions, roomy)
+	resolve := func(req *kmsg.FetchRequest) int32 {
+		s, err := c.resolve(auth.Principal{}, req, began)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.id
+	}
+	for name, open := range map[string]func(){
+		"repeated": func() {
+			resolve(fetchRequest(0, initialEpoch, slices.Repeat([]fetchWant{from(uuid.Metadata, 0, 0)}, partitions)...))
+		},
+		"forgotten": func() {
+			forgotten := kmsg.FetchRequestForgottenTopic{TopicID: uuid.Metadata}
+			for p := int32(1); p < partitions; p++ {
+				forgotten.Partitions = append(forgotten.Partitions, p)
+			}
+			req := fetchRequest(resolve(full(partitions, false)), 1)
+			req.ForgottenTopics = append(req.ForgottenTopics, forgotten)
+			resolve(req)
+		},
+	} {
+		bytes := testenv.RetainedBy(func() {
+			for range sessions {
+				open()
+			}
+		})
+		if bytes > 1<<20 {
+			t.Errorf("%s: %d sessions of one partition hold %d bytes", name, sessions, bytes)
+		}
+	}
+	for _, s := range c.mu.sessions {
+		if dirty := s.take(nil, nil); len(dirty) != 1 || len(s.mu.parts) != 1 {
+			t.Errorf("a session has %d partitions, and %d dirty ones", len(s.mu.parts), len(dirty))
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,7 @@ type Session struct {
 	// Guarded by set.mu.
 	epoch    int32 // of the next request
 	entries  map[topicpartition.ByID]*entry
+	peak     int // the most that entries has had
 	settings keptSettings
 	unbind   func() bool // keeps the end of the connection from closing the session
 }
@@ -95,8 +97,12 @@ func (s *Set) Session(conn context.Context, m Member, epoch int32, add, forget [
 		se.entries[tp] = new(entry)
 		s.mu.entries++
 	}
+	se.peak = max(se.peak, len(se.entries))
 	for _, tp := range forget {
 		se.forgetLocked(tp)
+	}
+	if len(se.entries) < se.peak/2 { // a map keeps the memory of deleted entries
+		se.entries, se.peak = maps.Collect(maps.All(se.entries)), len(se.entries)
 	}
 	return se, nil
 }

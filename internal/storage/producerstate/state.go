@@ -10,6 +10,7 @@ package producerstate
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"ottla/internal/record"
@@ -19,6 +20,7 @@ import (
 // A State is the producer state of one partition. Its owner serialises the calls.
 type State struct {
 	byID map[int64]*producer
+	peak int   // the most producers that Expire has seen in byID
 	txns []txn // by first offset
 	// endedFrom is the offset below which txns may lack markers, see MayLackUnreplicatedTxns.
 	endedFrom int64
@@ -163,10 +165,14 @@ func (s *State) marker(h *record.Header, m *record.EndTxnMarker, now int64) (abo
 
 // Expire forgets the producers without an open transaction that wrote nothing for after ms.
 func (s *State) Expire(now, after int64) {
+	s.peak = max(s.peak, len(s.byID))
 	for id, p := range s.byID {
 		if p.txnFirst < 0 && now-p.lastWritten >= after {
 			s.forget(id)
 		}
+	}
+	if len(s.byID) < s.peak/2 { // a map keeps the memory of deleted entries
+		s.byID, s.peak = maps.Collect(maps.All(s.byID)), len(s.byID)
 	}
 	for id, j := range s.verifying {
 		if now-j.since >= after {

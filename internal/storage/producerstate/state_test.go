@@ -9,6 +9,7 @@ import (
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 	"ottla/internal/storage/segment"
+	"ottla/test/testenv"
 )
 
 // TestSnapshotBytes compares with the layout of Apache's ProducerSnapshot version 1.
@@ -84,4 +85,18 @@ func FuzzSnapshot(f *testing.F) {
 			t.Errorf("a decoded snapshot is encoded as a corrupt one: %v", err)
 		}
 	})
+}
+
+func TestExpiredProducersFreeMemory(t *testing.T) {
+	const producers = 100_000
+	s := New()
+	bytes := testenv.RetainedBy(func() {
+		for id := range int64(producers) {
+			s.Note(&record.Header{ProducerID: id}, nil, segment.Position{}, id)
+		}
+		s.Expire(producers, 2)
+	})
+	if s.Len() != 1 || bytes > 256<<10 {
+		t.Errorf("%d producers hold %d bytes", s.Len(), bytes)
+	}
 }
