@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"net/http"
+	"strings"
 
 	"ottla/internal/auth"
 )
@@ -18,4 +19,18 @@ func catalog(next http.Handler) http.Handler {
 		session.Principal.Name = cmp.Or(visitOf(r).user, session.Principal.Name)
 		next.ServeHTTP(w, r.WithContext(auth.With(r.Context(), session)))
 	}))
+}
+
+// refuseVisitor is refuse, but gives the catalog's clients the error format that they parse.
+// Source: IcebergErrorResponse of the REST catalog specification.
+func refuseVisitor(w http.ResponseWriter, r *http.Request, status int, err error) {
+	if !strings.HasPrefix(r.URL.Path, catalogPath+"/") {
+		refuse(w, status, err)
+		return
+	}
+	kind := strings.ReplaceAll(http.StatusText(status), " ", "") + "Exception"
+	if status == http.StatusUnauthorized {
+		kind = "NotAuthorizedException"
+	}
+	sendNew(w, status, map[string]any{"error": map[string]any{"message": err.Error(), "type": kind, "code": status}})
 }

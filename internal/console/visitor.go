@@ -90,9 +90,9 @@ func onlyConfidential(next http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch from := senderOf(r); {
 		case !from.address.IsValid(): // ACLs could not deny it by its host
-			refuse(w, http.StatusForbidden, errors.New("the client's address is unknown; have the proxy append it to X-Forwarded-For"))
+			refuseVisitor(w, r, http.StatusForbidden, errors.New("the client's address is unknown; have the proxy append it to X-Forwarded-For"))
 		case !from.confidential:
-			refuse(w, http.StatusForbidden, fmt.Errorf("this cluster requires authentication, and a password would travel in clear text; open the address of ottla.console.tls.listener by https. "+
+			refuseVisitor(w, r, http.StatusForbidden, fmt.Errorf("this cluster requires authentication, and a password would travel in clear text; open the address of ottla.console.tls.listener by https. "+
 				"A proxy that ends TLS must send X-Forwarded-Proto: https, and ottla.console.trusted.proxies must have its address, %s", hostOf(r.RemoteAddr)))
 		default:
 			next(w, r)
@@ -110,7 +110,7 @@ func (g *gate) admit(w http.ResponseWriter, r *http.Request, next http.Handler) 
 	}
 	visitor := g.users.Visitor(user, senderOf(r).address.String())
 	if visitor.Pending() {
-		refuse(w, http.StatusServiceUnavailable, errors.New("the node is starting, and admits only super users until it has loaded the ACLs"))
+		refuseVisitor(w, r, http.StatusServiceUnavailable, errors.New("the node is starting, and admits only super users until it has loaded the ACLs"))
 		return
 	}
 	ctx, stop := whileKnown(context.WithValue(r.Context(), visitKey{}, visit{user, visitor, canSignOut}), func(ctx context.Context) bool {
@@ -152,7 +152,7 @@ const basicChallenge = `Basic realm="ottla", charset="UTF-8"`
 func (g *gate) challenge(w http.ResponseWriter, r *http.Request, why error) {
 	if !isBrowser(r) || g.sso == nil && !hasSignedOut(r) {
 		w.Header().Set("WWW-Authenticate", basicChallenge)
-		refuse(w, http.StatusUnauthorized, why)
+		refuseVisitor(w, r, http.StatusUnauthorized, why)
 		return
 	}
 	if errors.Is(why, errNoCredentials) {
@@ -165,7 +165,7 @@ func (g *gate) challenge(w http.ResponseWriter, r *http.Request, why error) {
 	case strings.Contains(r.Header.Get("Accept"), "text/html"):
 		g.showSignIn(w, http.StatusUnauthorized, localPath(r.URL.RequestURI()), why.Error())
 	default:
-		refuse(w, http.StatusUnauthorized, why)
+		refuseVisitor(w, r, http.StatusUnauthorized, why)
 	}
 }
 
