@@ -76,12 +76,26 @@ func ParseDecimal(text []byte, t Type, a *Arena) (Value, error) {
 
 // ParseLong parses an integer of 64 bits in any notation, such as 100, 100.0 or 1e2.
 func ParseLong(text []byte) (int64, bool) {
+	if n, ok := parseDigits(text); ok {
+		return n, true
+	}
 	n, valid := splitNumber(text)
 	u, fits := n.scaled(19, 0)
 	if n.negative {
 		return -int64(u.lo), valid && fits && u.lo <= 1<<63
 	}
 	return int64(u.lo), valid && fits && u.lo < 1<<63
+}
+
+// parseDigits parses the usual integer: only digits, and too few to overflow.
+func parseDigits(text []byte) (n int64, ok bool) {
+	for _, c := range text {
+		if c-'0' > 9 {
+			return 0, false
+		}
+		n = 10*n + int64(c-'0')
+	}
+	return n, 0 < len(text) && len(text) <= 18
 }
 
 // A number is the text of a decimal number, in parts.

@@ -104,7 +104,11 @@ func (s *shredder) absent(rep, def int, b *batch) {
 	b.values += len(s.columns)
 	for _, c := range s.columns {
 		c.stats.nulls++
-		c.pending = append(c.pending, parquet.Value{}.Level(rep, def, 0))
+		if rep == 0 && def == 0 { // The usual null needs no call of Level, which is slow.
+			c.pending = append(c.pending, parquet.Value{})
+		} else {
+			c.pending = append(c.pending, parquet.Value{}.Level(rep, def, 0))
+		}
 	}
 }
 

@@ -47,6 +47,9 @@ func (c *collector) addFloat(v typed.Value) {
 func sortableFloat(bits int64) int64 { return bits ^ (bits >> 63 & math.MaxInt64) }
 
 func (c *collector) addBytes(b []byte) {
+	if len(b) > 0 && len(c.minBytes) > 0 && c.minBytes[0] < b[0] && b[0] < c.maxBytes[0] {
+		return
+	}
 	b = b[:min(len(b), c.limit+1)]
 	if !c.bounded || bytes.Compare(b, c.minBytes) < 0 {
 		c.minBytes = append(c.minBytes[:0], b...)

@@ -132,7 +132,7 @@ func (b *Builder) Row(ctx context.Context, r *Record, a *typed.Arena) (row typed
 }
 
 func (b *Builder) build(r *Record, d Datum, reason error, a *typed.Arena) (typed.Value, error) {
-	p, ok := b.plans.entries[d.Type]
+	p, ok := b.plans.get(d.Type)
 	if !ok {
 		incoming := rowType(d.Type)
 		p.projection, p.err = b.evolve(incoming)

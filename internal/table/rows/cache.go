@@ -13,6 +13,18 @@ const (
 type cache[K comparable, V any] struct {
 	entries map[K]V
 	fields  int
+	// The last hit saves hashing its key: successive records mostly have the same schema.
+	hasLast   bool
+	lastKey   K
+	lastValue V
+}
+
+func (c *cache[K, V]) get(key K) (V, bool) {
+	if !c.hasLast || key != c.lastKey {
+		c.lastKey = key
+		c.lastValue, c.hasLast = c.entries[key]
+	}
+	return c.lastValue, c.hasLast
 }
 
 func (c *cache[K, V]) put(key K, value V, fields int) {
@@ -20,5 +32,5 @@ func (c *cache[K, V]) put(key K, value V, fields int) {
 	if c.fields += fields; c.entries == nil || c.fields > cacheFields {
 		c.entries, c.fields = map[K]V{}, fields
 	}
-	c.entries[key] = value
+	c.entries[key], c.hasLast = value, false
 }

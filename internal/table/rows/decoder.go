@@ -150,7 +150,7 @@ func (d *Decoder) decodePayload(ctx context.Context, key schemaKey, payload []by
 }
 
 func (d *Decoder) find(ctx context.Context, key schemaKey) (foundSchema, error) {
-	found, ok := d.schemas.entries[key]
+	found, ok := d.schemas.get(key)
 	if ok {
 		return found, found.err
 	}
@@ -179,7 +179,7 @@ func (d *Decoder) compile(s schema.Schema, payload []byte) (*compiled, error) {
 		return nil, err
 	}
 	key := decoderKey{s, message}
-	if c := d.decoders.entries[key]; c != nil {
+	if c, ok := d.decoders.get(key); ok {
 		return c, c.err
 	}
 	c := new(compiled)
