@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/table"
 	"ottla/internal/table/format"
 )
@@ -188,6 +189,11 @@ func TestPauses(t *testing.T) {
 		}, "a b", "a b c"},
 		{protocol.TableBadRecord, protocol.TableLastValue, func(c *cluster) { c.produce(0, "c=x", "no key", "d=x") }, "a b c", "a b c d"},
 		{protocol.TableBadRecord, protocol.TableAppend, func(c *cluster) { c.produce(0, "c=x", strings.Repeat("x", 2<<20), "d=x") }, "a b c", "a b c d"},
+		{protocol.TableBadRecord, protocol.TableAppend, func(c *cluster) {
+			headers := slices.Repeat([]record.RecordHeader{{Key: []byte{}}}, 100_000)
+			c.log.edit(0, func(p *fakePartition) { p.write(record.BatchOptions{}, record.Record{Headers: headers}) })
+			c.produce(0, "c=x")
+		}, "a b", "a b c"},
 		{protocol.TablePartitionsChanged, protocol.TableLastValue, func(c *cluster) { c.log.grow(1); c.produce(2, "c=x") }, "a b", "a b c"},
 		{protocol.TableRolledBack, protocol.TableAppend, func(c *cluster) {
 			c.rewrite(func(m *format.Metadata) { m.CurrentSnapshotID = *m.Current().ParentID })

@@ -86,8 +86,7 @@ func (f *feeder) feedBatch(ctx context.Context, p int32, h *record.Header, batch
 			return err
 		}
 		if len(part) == record.HeaderSize {
-			reason := fmt.Errorf("the record at offset %d of partition %d decompresses to more than %d bytes; raise ottla.memory.tables.bytes", next, p, f.maxBytes)
-			if err := f.machine.BadRecord(p, next, h.LeaderEpoch, reason); err != nil {
+			if err := f.tooLarge(p, next, h.LeaderEpoch); err != nil {
 				return err
 			}
 			f.machine.Advance(p, next+1, h.LeaderEpoch)
@@ -98,30 +97,43 @@ func (f *feeder) feedBatch(ctx context.Context, p int32, h *record.Header, batch
 	}
 }
 
+// tooLarge pauses the table at a record. It returns nil if the record is to be skipped.
+func (f *feeder) tooLarge(p int32, offset int64, epoch int32) error {
+	reason := fmt.Errorf("the record at offset %d of partition %d needs more than %d bytes of memory; raise ottla.memory.tables.bytes", offset, p, f.maxBytes)
+	return f.machine.BadRecord(p, offset, epoch, reason)
+}
+
 func (f *feeder) feedRecords(ctx context.Context, p, epoch int32, uncompressed []byte) error {
 	next := f.machine.Position(p).Offset
 	defer func() { f.machine.Advance(p, next, epoch) }()
-	return record.Iterate(uncompressed, func(r record.Record) error {
-		if r.Offset < next {
-			return nil
-		}
+	// The batch is in memory already, so only the decoded headers can make a record too large.
+	return record.IterateWithin(uncompressed, next, len(uncompressed)+f.maxBytes, func(r record.Record, tooLarge bool) (err error) {
 		if f.sink.full() {
 			return errFull
 		}
 		if f.count++; f.count%yieldRecords == 0 {
 			f.pacer.yield(ctx)
 		}
-		f.record = rows.Record{Partition: p, Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: r.Headers}
-		err := f.sink.add(ctx, &f.record)
-		if errors.Is(err, change.ErrAltered) && f.machine.BadRecord(p, r.Offset, epoch, err) == nil {
-			err = f.sink.accept(ctx, &f.record)
-		}
-		if errors.Is(err, change.ErrCannotApply) {
-			err = f.machine.BadRecord(p, r.Offset, epoch, err)
+		if tooLarge {
+			err = f.tooLarge(p, r.Offset, epoch)
+		} else {
+			err = f.feedRecord(ctx, p, epoch, &r)
 		}
 		if err == nil {
 			next = r.Offset + 1
 		}
 		return err
 	})
+}
+
+func (f *feeder) feedRecord(ctx context.Context, p, epoch int32, r *record.Record) error {
+	f.record = rows.Record{Partition: p, Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: r.Headers}
+	err := f.sink.add(ctx, &f.record)
+	if errors.Is(err, change.ErrAltered) && f.machine.BadRecord(p, r.Offset, epoch, err) == nil {
+		err = f.sink.accept(ctx, &f.record)
+	}
+	if errors.Is(err, change.ErrCannotApply) {
+		return f.machine.BadRecord(p, r.Offset, epoch, err)
+	}
+	return err
 }
