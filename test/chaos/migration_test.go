@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/test/authority"
 	"ottla/test/chaos/history"
@@ -135,6 +136,7 @@ func replace(nodes ...*node) {
 // again within the limit.
 func (m *migration) step(what string, limit time.Duration, change func()) {
 	m.t.Helper()
+	m.awaitProducerIDs()
 	m.clients.awaitAnswers()
 	m.clients.longestWait()
 	from := m.now()
@@ -156,6 +158,22 @@ func (m *migration) step(what string, limit time.Duration, change func()) {
 		m.t.Errorf("%s: a partition acknowledged nothing for %v", what, longest)
 	}
 	m.kept.check()
+}
+
+// awaitProducerIDs has each broker hand out a producer id. A broker asks the controllers for a
+// block of ids only when it first needs one. Without a block, a new client would wait for as long
+// as the controllers take to start.
+func (m *migration) awaitProducerIDs() {
+	m.t.Helper()
+	for _, n := range m.nodes {
+		m.await("each broker has producer ids", func(ctx context.Context) error {
+			resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, m.client.Broker(int(n.host)))
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.ErrorCode)
+		})
+	}
 }
 
 // finish stops the clients and checks what they saw.
