@@ -44,7 +44,7 @@ var mayImport = map[string]string{
 	"broker/report": "broker/lifecycle controller/balancer controller/client metadata node/logdirs node/view " +
 		"observe/latency protocol replica replica/state storage transport",
 	"broker/symptoms":    "metadata node/logdirs node/view protocol replica storage storage/iosched transport",
-	"broker/tablehost":   "auth broker/errcode broker/hosting capacity controller/client metadata node/view objstore protocol replica schema schema/budget schema/registry schema/registry/state table",
+	"broker/tablehost":   "auth broker/errcode broker/hosting capacity controller/client metadata node/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
 	"cli": "admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
