@@ -209,7 +209,19 @@ func makeDisk(dir, size string) error {
 	return errors.Join(os.MkdirAll(dir, 0o755), run("mke2fs -q -t ext4 %s %s", image(dir), size))
 }
 
-func image(dir string) string { return dir + ".ext4" }
+// replaceDisk gives a node that has not run yet another disk, with xfs or with ext4 and its
+// journal.
+func (n *node) replaceDisk(fileSystem, size string) {
+	mkfs, ok := map[string]string{"ext4": "mke2fs -q -t ext4 -j %s %s", "xfs": "mkfs.xfs -q -d file,name=%s,size=%s"}[fileSystem]
+	if !ok {
+		n.t.Fatalf("the file system is %q, want xfs or ext4", fileSystem)
+	}
+	if err := errors.Join(run("umount %s", n.dir), os.Remove(image(n.dir)), run(mkfs, image(n.dir), size), mount(n.dir)); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func image(dir string) string { return dir + ".img" }
 
 func mount(dir string) error { return run("mount -o loop %s %s", image(dir), dir) }
 

@@ -155,7 +155,7 @@ func (c *cluster) menu() []fault {
 		c.t.Logf("packet loss is left out: %v", noRelay)
 	}
 	menu := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
-		return !selected.MatchString(f.name) || f.name == "packet loss" && noRelay != nil || againstApache() && f.endsApache()
+		return !selected.MatchString(f.name) || f.name == "packet loss" && noRelay != nil || againstApache() && f.fillsDisk()
 	})
 	if len(menu) == 0 {
 		c.t.Fatalf("-faults %s selects no fault", *faultsFlag)
@@ -163,8 +163,8 @@ func (c *cluster) menu() []fault {
 	return menu
 }
 
-// endsApache reports whether a node of Apache Kafka exits on the fault.
-func (f fault) endsApache() bool { return f.name == "full disk" || f.name == "full metadata disk" }
+// fillsDisk reports whether the fault is a full disk. A node of Apache Kafka exits on that.
+func (f fault) fillsDisk() bool { return f.name == "full disk" || f.name == "full metadata disk" }
 
 // endsProcess reports whether the fault ends the process of a node.
 func (f fault) endsProcess() bool {

@@ -5,6 +5,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -64,6 +65,9 @@ func startLab() int {
 	}
 	if err == nil {
 		_, err = testenv.RemoteStorage(context.Background(), "")
+	}
+	if flag.Parse(); err == nil && *verdictFlag != "" {
+		err = installJudges(context.Background())
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "chaos:", err)

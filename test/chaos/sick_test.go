@@ -221,7 +221,7 @@ func (tr *trial) checkRoles() error {
 // run has the fault happen to the victim, prints the figures, and ends the fault.
 func (tr *trial) run(f fault) {
 	n := tr.nodes[tr.victim-1]
-	if n.apache && f.endsApache() {
+	if n.apache && f.fillsDisk() {
 		n.told.Store(true)
 		defer n.kill() // its shutdown may still be under way
 	}

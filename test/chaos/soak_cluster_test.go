@@ -116,11 +116,7 @@ func aliceProperties(t *testing.T, a *authority.Authority) string {
 
 // shrinkDisk gives a node that has not run yet a disk of 512 MiB. Its image is in memory, and in a
 // long run each of its blocks gets written.
-func (n *node) shrinkDisk() {
-	if err := errors.Join(run("umount %s", n.dir), os.Remove(image(n.dir)), makeDisk(n.dir, "512m"), mount(n.dir)); err != nil {
-		n.t.Fatal(err)
-	}
-}
+func (n *node) shrinkDisk() { n.replaceDisk("ext4", "512m") }
 
 // limitDisk holds the process to the writes of a cloud disk, if the node has a limit. The disk may
 // have another loop device after each power cut.
