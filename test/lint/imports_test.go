@@ -156,6 +156,7 @@ var mayImport = map[string]string{
 	"test/stores":         "objstore",
 	"test/testenv/kafka":  "test/testenv",
 	"test/testnode":       "auth config node protocol record transport/memnet table",
+	"test/verdict":        "test/verdict/tally",
 	"tools/gen/protocol":  "test/testenv",
 	"tools/gen/records":   "test/testenv",
 	"tools/release":       "deploy/helm ottla",

@@ -25,6 +25,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,7 @@ import (
 	"time"
 
 	"ottla/test/testenv"
+	"ottla/test/verdict/tally"
 )
 
 var (
@@ -48,11 +50,13 @@ var (
 	disksFlag    = flag.Bool("disks", false, "draw only short plans in which file operations fail; a seed then has another plan")
 	withFlag     = flag.String("with", "", "skip the seeds whose plan has none of these `operations`, separated by commas")
 	planFlag     = flag.String("plan", "", "run the script in this `file` instead of seeds; - is stdin")
+	tallyFlag    = flag.String("tally", "", "append the result of each seed to this `file`, for make verdict")
 	logFlag      = flag.Bool("log", false, "with -plan, trace all that the nodes log, and not only warnings")
 )
 
 const (
 	violationPrefix = "VIOLATION "
+	gaveUpSuffix    = ", so the run ends here" // of the line that run.giveUp traces
 	// runLimit is the real time after which a run counts as hung. A bubble's clock stands still
 	// while a goroutine spins or waits for a mutex.
 	runLimit = 3 * time.Minute
@@ -89,7 +93,12 @@ func TestSystem(t *testing.T) {
 				if *withFlag != "" && !p.hasAny(strings.Split(*withFlag, ",")...) {
 					continue
 				}
-				f := runApart(ctx, p)
+				f, trace := traceApart(ctx, p)
+				if ctx.Err() == nil {
+					if err := tally.Append(*tallyFlag, tallyOf(first+n, p, f, trace)); err != nil {
+						t.Error(err)
+					}
+				}
 				if finished.Add(1); f != nil && !*allFlag {
 					cancel()
 				}
@@ -101,6 +110,35 @@ func TestSystem(t *testing.T) {
 	}
 	workers.Wait()
 	t.Logf("%d seeds from %d on in %v", finished.Load(), first, time.Since(began).Round(time.Second))
+}
+
+// tallyOf returns the result of a seed whose plan has run. f is nil if it has not failed.
+func tallyOf(seed uint64, p plan, f *failure, trace string) tally.Tally {
+	if f == nil && strings.Contains(trace, gaveUpSuffix) {
+		return tally.Tally{Counts: map[string]int64{tally.Abandoned: 1}}
+	}
+	result := tally.Tally{Counts: map[string]int64{tally.Seeds: 1}}
+	for kind, holds := range map[string]bool{
+		tally.Usual:   hasUsualLayout(p),
+		tally.Tiered:  slices.ContainsFunc(p.topics, func(topic args) bool { return topic.bool("remote.storage.enable") }),
+		tally.Mirrors: p.hasAny("mirror"),
+		tally.Tables:  p.hasAny("table"),
+	} {
+		if holds {
+			result.Counts[kind] = 1
+		}
+	}
+	if f != nil {
+		result.Violations = []string{fmt.Sprintf("seed %d: %s: %.300s", seed, f.kind, f.detail)}
+	}
+	return result
+}
+
+// hasUsualLayout reports whether a plan starts with the layout that [usualChance] describes.
+func hasUsualLayout(p plan) bool {
+	c := p.cluster
+	return c.int("brokers") == 3 && c.int("controllers") == 3 && c.bool("combined") && c.int("min.insync.replicas") == 2 && c.bool("defaults") &&
+		!slices.ContainsFunc(p.topics, func(topic args) bool { return len(topic.ids("replicas")) != 3 })
 }
 
 // TestScripts runs the plans in testdata, each of which has shown a fault. With -short it runs
@@ -151,11 +189,17 @@ var (
 // runApart runs a plan in a process of its own, so that a panic or a hang is a failure like any
 // other, and can be shrunk. It returns nil if the run passed or ctx has ended.
 func runApart(ctx context.Context, p plan) *failure {
+	f, _ := traceApart(ctx, p)
+	return f
+}
+
+// traceApart is runApart, and also returns the trace.
+func traceApart(ctx context.Context, p plan) (*failure, string) {
 	out, err := planCommand(ctx, p, runLimit).CombinedOutput()
 	if err == nil || ctx.Err() != nil {
-		return nil
+		return nil, string(out)
 	}
-	return failureOf(err, string(out))
+	return failureOf(err, string(out)), string(out)
 }
 
 // planCommand returns a process that runs a plan for at most limit, and prints its trace.
