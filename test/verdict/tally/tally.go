@@ -18,7 +18,7 @@ const (
 	Mirrors = "with mirrors"
 	Tables  = "with tables"
 
-	Abandoned = "ended beyond the fault model, not counted"
+	Abandoned = "ended before the audit, not counted"
 )
 
 // The counts of a batch of faults on real processes.
