@@ -61,8 +61,10 @@ func (m *Machine) joined(r Joined) {
 	}
 	delete(m.joining, r.TxnOffsetCommit)
 	m.ticket, m.sender = j.ticket, j.sender
-	switch {
+	switch f := m.offsets.fences[r.ProducerID]; {
 	case r.Code != 0:
+	case f != nil && r.ProducerEpoch < f.ProducerEpoch: // as if the marker had come first
+		r.Code = kerr.InvalidProducerEpoch.Code
 	case j.over:
 		r.Code = kerr.InvalidTxnState.Code
 	case !m.writable:

@@ -121,6 +121,14 @@ func TestTransactionEndsMeanwhile(t *testing.T) {
 	want("answer", w.joined(0), "ok")
 }
 
+// A client recovers from being fenced, but INVALID_TXN_STATE is fatal to it.
+func TestTransactionTimesOutMeanwhile(t *testing.T) {
+	w, want := newTxnWorld(t)
+	want("commit", w.commit(7, 0, 5), "waits")
+	want("marker of the timeout", w.end(7, 1, 3, false, 2), "ok 1")
+	want("response of the coordinator, from before", w.joined(0), "INVALID_PRODUCER_EPOCH")
+}
+
 // TestAnswerToAnEarlierMachine: the partition is loaded again while the coordinator of a
 // transaction is asked. Its answer is not taken for that about a commit that came since.
 func TestAnswerToAnEarlierMachine(t *testing.T) {

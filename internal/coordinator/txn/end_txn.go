@@ -58,6 +58,10 @@ func (m *Machine) endNew(t *transaction, op Op, req *kmsg.EndTxnRequest) {
 		m.replyEnded(t, req)
 	case repeated && t.state() == prepared(req.Commit):
 		m.wait(t, op)
+	case repeated && req.Commit:
+		// A timeout or a new producer has aborted it. Kafka Streams recovers from this error, and
+		// shuts down at INVALID_TXN_STATE. Source: KAFKA-20785.
+		m.refuse(op, kerr.ProducerFenced)
 	case repeated:
 		m.refuse(op, kerr.InvalidTxnState)
 	case !t.isCurrent(req.ProducerID, req.ProducerEpoch):
