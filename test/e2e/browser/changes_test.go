@@ -50,7 +50,9 @@ func inspect(t *testing.T, ctx context.Context, name string) {
 		do(t, ctx, chromedp.EmulateViewport(width, 900), chromedp.Evaluate[chromedp.Void](twoFrames, chromedp.EvalAwaitPromise))
 		tooWide, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`[document.documentElement, ...document.querySelectorAll('dialog[open]')].some(e => e.scrollWidth > e.clientWidth)`))
 		if err != nil || tooWide {
-			t.Errorf("%s is wider than a screen of %d pixels: %v", name, width, err)
+			const overflowing = `[...document.querySelectorAll('main *, header *, dialog *')].filter(e => e.getBoundingClientRect().right > innerWidth).slice(0, 5).map(e => e.localName + ': ' + e.textContent.slice(0, 200))`
+			elements, _ := chromedp.Run(ctx, chromedp.Evaluate[[]string](overflowing)) // only for the message
+			t.Errorf("%s is wider than a screen of %d pixels: %q, %v", name, width, elements, err)
 		}
 		for _, theme := range []string{"light", "dark"} {
 			media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: theme}}}
