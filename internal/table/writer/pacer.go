@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// timeSlice is how long a goroutine computes before it offers its core to others.
-	timeSlice = 5 * time.Millisecond
+	// timeSlice is how long a goroutine computes before it offers its core to others. On a small
+	// machine a request can wait that long, so it shows in the p99 of producers.
+	timeSlice = time.Millisecond
 	// Timers are too coarse for less than minRest. maxRest is for a process that was suspended.
 	minRest, maxRest = time.Millisecond, 5 * time.Second
 )
