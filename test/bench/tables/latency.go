@@ -41,21 +41,28 @@ func (b *bench) measureLatency(ctx context.Context) error {
 		}
 		return ctx.Err()
 	}
-	idle := func() error {
-		_, err := s.awaitIdle(ctx)
-		return err
-	}
 	t := table{s, eventsTopic}
-	create := func() error { return t.create(ctx, "append", 0) }
 	backfill := func() error {
 		_, err := t.await(ctx, b.events)
 		return err
 	}
-	var without, during, ignored []time.Duration
+	// The producer rests meanwhile: on a slow machine, it alone keeps the broker from being idle.
+	idle := func() error {
+		_, err := s.awaitIdle(ctx)
+		return err
+	}
+	create := func() error { return t.create(ctx, "append", 0) }
+	if err := client.ProduceSync(ctx, kgo.SliceRecord(make([]byte, smallBytes))).FirstErr(); err != nil { // connects
+		return err
+	}
+	var without, during []time.Duration
 	for _, phase := range []struct {
-		work      func() error
-		latencies *[]time.Duration
-	}{{idle, &ignored}, {wait, &without}, {create, &ignored}, {backfill, &during}, {idle, &ignored}, {wait, &without}} {
+		prepare, work func() error
+		latencies     *[]time.Duration
+	}{{idle, wait, &without}, {create, backfill, &during}, {idle, wait, &without}} {
+		if err := phase.prepare(); err != nil {
+			return err
+		}
 		latencies, err := produceDuring(ctx, client, phase.work)
 		if err != nil {
 			return err
