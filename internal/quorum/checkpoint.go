@@ -44,8 +44,18 @@ func parseSnapshotID(name string) (SnapshotID, bool) {
 	return SnapshotID{EndOffset: end, Epoch: int32(e)}, err1 == nil && err2 == nil && end >= 0 && e >= 0
 }
 
-// listSnapshots returns the checkpoints in dir, in ascending order and without bootstrapID. It
-// removes files that a writer left unfinished.
+// removeUnfinished removes the checkpoints that a writer has left unfinished. No writer may be running.
+func removeUnfinished(fsys vfs.FS, dir string) error {
+	entries, err := fsys.ReadDir(dir)
+	for _, e := range entries {
+		if err == nil && strings.HasSuffix(e.Name(), checkpointSuffix+partSuffix) {
+			err = fsys.Remove(filepath.Join(dir, e.Name()))
+		}
+	}
+	return err
+}
+
+// listSnapshots returns the checkpoints in dir, in ascending order and without bootstrapID.
 func listSnapshots(fsys vfs.FS, dir string) ([]SnapshotID, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -53,12 +63,6 @@ func listSnapshots(fsys vfs.FS, dir string) ([]SnapshotID, error) {
 	}
 	var ids []SnapshotID
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), checkpointSuffix+partSuffix) {
-			if err := fsys.Remove(filepath.Join(dir, e.Name())); err != nil {
-				return nil, err
-			}
-			continue
-		}
 		if !strings.HasSuffix(e.Name(), checkpointSuffix) {
 			continue
 		}

@@ -18,6 +18,9 @@ func openMetaLog(fsys vfs.FS, dir string, limits LogOptions, synced int64, logge
 	if err := makeDir(fsys, dir); err != nil {
 		return nil, err
 	}
+	if err := removeUnfinished(fsys, dir); err != nil {
+		return nil, err
+	}
 	snapshots, err := listSnapshots(fsys, dir)
 	if err != nil {
 		return nil, err
