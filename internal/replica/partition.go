@@ -215,12 +215,17 @@ func (p *Partition) serve(epoch int32, leaderOnly bool) (*view, error) {
 	case epoch >= 0 && epoch != v.leaderEpoch:
 		return nil, &LeaderEpochError{Requested: epoch, Known: v.leaderEpoch, Leader: v.leader}
 	case v.role == state.Leader || v.role == state.Follower && !leaderOnly:
-		if preempt := p.set.o.Preempt; preempt != nil {
-			preempt()
-		}
+		p.preempt()
 		return v, nil
 	}
 	return nil, v.notLeader()
+}
+
+// preempt calls [Options.Preempt], if it is set.
+func (p *Partition) preempt() {
+	if preempt := p.set.o.Preempt; preempt != nil {
+		preempt()
+	}
 }
 
 // AppendOptions are the parameters of an append.

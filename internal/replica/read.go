@@ -247,6 +247,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 	if err := p.confirmStart(v.log, f.LogStartOffset); err != nil {
 		return ReadResult{}, err
 	}
+	p.preempt()
 	var held time.Duration
 	if p.throttledTo(f.Replica) {
 		if held = holdFor(p.set.sending, time.Now()); held > 0 {
@@ -259,6 +260,12 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 	r.Slice.ForFollower()
 	r.SyncTo, r.Held, r.LogStartOffset = syncTo, held, v.log.VerifiedStart()
 	r.OpenTxns = v.txnsBefore(f.LogStartOffset, o.Offset)
+	// The logs were compared in v's leadership. After it, this replica may have truncated, and have
+	// another leader's records and high watermark, which do not continue the follower's log.
+	if ended := v.check(); ended != nil {
+		r.Slice.Release()
+		return ReadResult{}, ended
+	}
 	return r, err
 }
 
