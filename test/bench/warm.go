@@ -5,12 +5,10 @@ package main
 import (
 	"runtime"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"ottla/test/bench/report"
+	"ottla/test/bench/rig"
 )
 
 // mostSlices is after how many slices of load a JVM that is still compiling gets no figure.
@@ -47,16 +45,10 @@ func (s *session) warm() {
 	})
 }
 
-// compilerSeconds returns the CPU time of the just-in-time compilers of all nodes. HotSpot calls
-// their threads "C1 CompilerThread0" and so on.
+// compilerSeconds returns the CPU time of the just-in-time compilers of all nodes.
 func (c cluster) compilerSeconds() (seconds float64) {
 	for _, n := range c {
-		threads, _ := procfs.AllThreads(n.process.Process.Pid) // a node that has ended has none
-		for _, thread := range threads {
-			if stat, err := thread.Stat(); err == nil && strings.Contains(stat.Comm, "CompilerThre") {
-				seconds += stat.CPUTime()
-			}
-		}
+		seconds += rig.CompilerSeconds(n.process.Process.Pid)
 	}
 	return seconds
 }

@@ -5,8 +5,10 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"ottla/test/bench/report"
 	"ottla/test/bench/rig"
 )
 
@@ -90,8 +92,8 @@ func (b *bench) costOfSink(ctx context.Context) (cost, error) {
 	return b.costOf(ctx, sink, s, b.warm)
 }
 
-// costOf measures a writer after a warm-up with so many events. The writer is paused while the
-// trial's events are produced, so the trial has none of that work.
+// costOf measures a writer after a warm-up with so many events. It repeats the trial until a JVM's
+// compilers are idle in one: a pause takes it through new code, and it then compiles much again.
 func (b *bench) costOf(ctx context.Context, w writer, s *source, warm int64) (cost, error) {
 	if err := s.fill(ctx, eventsTopic, warm); err != nil {
 		return cost{}, err
@@ -99,6 +101,18 @@ func (b *bench) costOf(ctx context.Context, w writer, s *source, warm int64) (co
 	if _, err := w.await(ctx, warm); err != nil {
 		return cost{}, err
 	}
+	for n := int64(1); ; n++ {
+		c, err := b.trial(ctx, w, s, warm+n*b.events)
+		if err != nil || c.compilers <= report.IdleCompilers || n == b.trials {
+			return c, err
+		}
+		fmt.Printf("trial %d: %.0f s/GB, and the compilers still take %.0f %% of a core\n", n, c.secondsPerGB, 100*c.compilers)
+	}
+}
+
+// trial measures a writer until its table has so many rows. The writer is paused while the trial's
+// events are produced, so the trial has none of that work.
+func (b *bench) trial(ctx context.Context, w writer, s *source, rows int64) (cost, error) {
 	if err := errors.Join(w.pause(ctx), s.fill(ctx, eventsTopic, b.events)); err != nil {
 		return cost{}, err
 	}
@@ -108,7 +122,7 @@ func (b *bench) costOf(ctx context.Context, w writer, s *source, warm int64) (co
 	if err := errors.Join(err, w.resume(ctx)); err != nil {
 		return cost{}, err
 	}
-	m, err := w.await(ctx, warm+b.events)
+	m, err := w.await(ctx, rows)
 	if err != nil {
 		return cost{}, err
 	}

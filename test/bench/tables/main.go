@@ -25,6 +25,7 @@ import (
 type plan struct {
 	events    int64         // of a trial
 	warm      int64         // events of the sink's warm-up
+	trials    int64         // of the sink, at most
 	tables    int           // for memory; its other trial has ten times as many partitions
 	stateRows int64         // of the smaller current-state table
 	rounds    int           // of updates
@@ -34,8 +35,8 @@ type plan struct {
 }
 
 var (
-	full  = plan{events: 1_000_000, warm: 1_000_000, tables: 100, stateRows: 1_000_000, rounds: 8, baseline: 10 * time.Second, trickle: 5 * time.Minute}
-	quick = plan{events: 5000, warm: 1000, tables: 5, stateRows: 2000, rounds: 2, baseline: time.Second, trickle: 5 * time.Second, interval: 3 * time.Second}
+	full  = plan{events: 1_000_000, warm: 1_000_000, trials: 8, tables: 100, stateRows: 1_000_000, rounds: 8, baseline: 10 * time.Second, trickle: 5 * time.Minute}
+	quick = plan{events: 5000, warm: 1000, trials: 1, tables: 5, stateRows: 2000, rounds: 2, baseline: time.Second, trickle: 5 * time.Second, interval: 3 * time.Second}
 )
 
 // A bench is one run.
