@@ -58,6 +58,7 @@ func (t *turn) heartbeatFenced(req *kmsg.BrokerHeartbeatRequest, resp *kmsg.Brok
 	case req.WantShutdown:
 		resp.ShouldShutdown = true
 	case t.sessions.of[req.BrokerID].symptoms.BlocksMetadata(): // it would not learn what it leads
+	case t.now.Before(t.sessions.of[req.BrokerID].fencedUntil):
 	case !req.WantFence && resp.IsCaughtUp:
 		t.unfence(req.BrokerID)
 		resp.IsFenced = false

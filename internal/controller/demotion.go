@@ -85,7 +85,7 @@ func (t *turn) reviewSymptoms(sender int32) {
 		t.fence(sender)
 		t.demotion = diskDemotion(sender, t.sessions.of[sender].symptoms.Dirs[0])
 	}
-	t.replaceIfCutOff(sender)
+	t.replaceIfStranded(sender)
 	sick := t.sickBrokers()
 	if id := t.demotion.BrokerID; t.isDemoted(id) {
 		switch i := slices.IndexFunc(sick, func(d protocol.Demotion) bool { return d.BrokerID == id }); {
@@ -223,33 +223,6 @@ func (t *turn) silenceReporters(leader int32) (reporters []int32) {
 		}
 	}
 	return reporters
-}
-
-// replaceIfCutOff elects from the ELR where a leader reaches the controller but not its followers,
-// and has shrunk the ISR below min.insync.replicas. Such a partition commits nothing, so no overdue
-// heartbeat is needed as evidence. Those followers must be enough to commit without the leader.
-func (t *turn) replaceIfCutOff(leader int32) {
-	reporters := t.silenceReporters(leader)
-	if len(reporters) == 0 || !supports(t.image().Broker(leader).Features, protocol.OttlaVersion1) {
-		return
-	}
-	var changes []*change
-	for topic := range t.image().Topics() {
-		for id, p := range topic.Partitions() {
-			if p.Leader != leader || len(p.ELR) == 0 {
-				continue
-			}
-			c := t.change(topic, id)
-			others := within(without(c.running(), p.ISR...), reporters)
-			if len(p.ISR) < c.minISR && len(others) >= c.minISR && slices.ContainsFunc(others, c.clean) {
-				c.mode, c.mayLead = electOnline, func(id int32) bool { return slices.Contains(others, id) }
-				changes = append(changes, c)
-			}
-		}
-	}
-	for _, c := range changes {
-		t.emit(c.record())
-	}
 }
 
 // isSilentToFollowers reports whether most of a leader's in-sync followers get no response from it.

@@ -27,6 +27,9 @@ func TestDemotion(t *testing.T) {
 		slow      = "heartbeat id=2 slow=1; heartbeat id=3 slow=1"
 		blocked   = "advance 5s; heartbeat id=2; heartbeat id=3; heartbeat id=1 full metadata; "
 		shrunk    = "isr t:0 isr=1; "
+		crashed   = shrunk + "heartbeat id=2 fence; heartbeat id=3 fence; register id=2 ottla incarnation=2; register id=3 ottla incarnation=2; heartbeat id=2; heartbeat id=3; "
+		cutOff    = "advance 5s; " + accused + "; heartbeat id=1; "
+		well      = "advance 5s; heartbeat id=2; heartbeat id=3; heartbeat id=1; "
 		minISR2   = "min.insync.replicas=2"
 		alone     = "leader 1, ISR [1]"
 		unchanged = "leader 1, ISR [1 2 3]"
@@ -56,6 +59,13 @@ func TestDemotion(t *testing.T) {
 		"cut off, one is eligible":    {steps: "isr t:0 isr=1,3; " + shrunk + accused + "; heartbeat id=1", setting: minISR2, want: "leader 3, ISR [3]"},
 		"cut off from one":            {steps: shrunk + "heartbeat id=2 silent=1; heartbeat id=1", setting: minISR2, want: alone},
 		"cut off, commits alone":      {steps: shrunk + accused + "; heartbeat id=1", want: alone},
+		"cut off from crashed ones":   {steps: crashed + strings.Repeat(cutOff, 3) + strings.Repeat(well, 5) + "balance", setting: minISR2, want: "leader -1, ISR [], fenced"},
+		"cut off, none is recovered":  {steps: crashed + strings.Repeat(cutOff, 3) + strings.Repeat(well, 6) + "balance", setting: minISR2, want: alone},
+		"cut off now and then":        {steps: crashed + cutOff + cutOff + well + cutOff + "balance", setting: minISR2, want: alone},
+		"cut off, recovery is slow":   {steps: crashed + strings.Repeat(cutOff, 3) + "balance", setting: minISR2 + " ottla.leader.recovery.timeout.ms=3600000", want: alone},
+		"stalled alone":               {steps: shrunk + "heartbeat id=1 stalled=9000", setting: minISR2, want: "leader 2, ISR [2]"},
+		"stalled alone, briefly":      {steps: shrunk + "heartbeat id=1 stalled=5000", setting: minISR2, want: alone},
+		"stalled alone, one is full":  {steps: shrunk + "heartbeat id=3 full; heartbeat id=1 stalled=9000", setting: minISR2, want: alone},
 		"slow":                        {steps: slow, want: moved},
 		"slow to one leader":          {steps: "heartbeat id=2 slow=1", want: unchanged},
 		"slow after an allowed pause": {steps: "heartbeat id=1 keeps-session; advance 8s; heartbeat id=1 keeps-session; " + slow, want: unchanged},

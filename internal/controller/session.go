@@ -23,6 +23,8 @@ type session struct {
 	symptoms       protocol.Symptoms // of its last heartbeat
 	excusedUntil   time.Time         // see catchUpTime
 	blockedSince   time.Time         // if its symptoms say that it cannot follow the metadata
+	// See [turn.replaceIfStranded]. Both are usually zero.
+	strandedSince, fencedUntil time.Time
 }
 
 // sessions are the sessions of all registered brokers. Source: Kafka's BrokerHeartbeatManager.

@@ -156,13 +156,12 @@ func (f *fetchers) leave(p *Partition) {
 	}
 }
 
-// SilentLeaders returns the unfenced brokers that do not respond to this one's fetches, sorted. A
-// fetch that catches up does not count, since it may wait for the leader's disk.
+// SilentLeaders returns the unfenced brokers that do not respond to this one's fetches, sorted.
 func (s *Set) SilentLeaders() (silent []int32) {
 	s.fetchers.mu.Lock()
 	defer s.fetchers.mu.Unlock()
 	for l, f := range s.fetchers.mu.lanes {
-		if b := s.Image().Broker(l.leader); b != nil && !b.Fenced && l.kind != catchUpLane && f.isSilent() {
+		if b := s.Image().Broker(l.leader); b != nil && !b.Fenced && f.isSilent() {
 			silent = append(silent, l.leader)
 		}
 	}

@@ -54,12 +54,16 @@ func (f *leaderSource) interrupt(ctx context.Context) error {
 	return err
 }
 
-// silentAfter is how long a response may be overdue before the leader counts as silent.
-const silentAfter = time.Second
+// silentAfter is how long a response may be overdue before the leader counts as silent. A fetch
+// that catches up gets longer, since it may wait for the leader's disk.
+const silentAfter, silentInCatchUpAfter = time.Second, 15 * time.Second
 
 func (f *leaderSource) isSilent() bool {
-	since := f.fetcher.WaitingSince()
-	return !since.IsZero() && time.Since(since) >= f.set.o.Fetch.MaxWait+silentAfter
+	since, patience := f.fetcher.WaitingSince(), silentAfter
+	if f.kind == catchUpLane {
+		patience = silentInCatchUpAfter
+	}
+	return !since.IsZero() && time.Since(since) >= f.set.o.Fetch.MaxWait+patience
 }
 
 // NewRequest implements [fetcher.Source].

@@ -58,6 +58,7 @@ type machineFaults struct {
 	down, paused int
 	failedDisk   int           // the last log directory returns EIO
 	stalledDisk  int           // changes to the last log directory wait, and so do uncached reads
+	stalledReads int           // a stalled disk blocks all reads, as if none were cached
 	cachedWrites int           // the page cache takes the writes to a stalled disk
 	readDelay    time.Duration // of each read
 	diskDelay    time.Duration // of each write and sync
@@ -341,7 +342,7 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 		delay += m.cluster.fsync
 	case vfs.OpWrite, vfs.OpWriteback, vfs.OpRename, vfs.OpRemove, vfs.OpTruncate:
 	case vfs.OpRead, vfs.OpPrefetch:
-		if op.Kind == vfs.OpPrefetch && faults.stalledDisk > 0 {
+		if (op.Kind == vfs.OpPrefetch || faults.stalledReads > 0) && faults.stalledDisk > 0 {
 			m.awaitDisk(p, op.Path)
 		}
 		if faults.readDelay > 0 {

@@ -3,6 +3,7 @@ package system
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"ottla/internal/base/vfs"
 )
@@ -34,17 +35,47 @@ func stallSyncs(r *run, s step) {
 }
 
 func drawCutLeader(d *draw) string {
-	return d.drawOnce("cut-leader", when(d.brokers >= 3 && !d.combined && d.minISR == 2, fmt.Sprint("older=", pick(d, 1, 5))))
+	arguments := fmt.Sprint("older=", pick(d, 1, 5), when(d.chance(70), " followers="+pick(d, "stop", "kill")+when(d.disks > 1 && d.chance(50), " by=disk")))
+	return d.drawOnce("cut-leader", when(d.brokers >= 3 && !d.combined && d.minISR == 2, arguments))
 }
 
 // cutLeader cuts the leader of a partition with "older" records off from both followers, until the
 // partition has taken writes again. The controllers and the clients still reach all three.
+//
+// With "followers", these are down when the fault begins, after a stop or a kill. With by=disk, the
+// leader's second disk stalls instead, and has the partition.
 func cutLeader(r *run, s step) {
 	withReplicatedTopic(r, s, oneSegment, func(w *producer, p *partition) {
+		leader, followers := r.machine(1), r.machines[1:3]
 		w.sendSingly(p, s.int("older"))
-		leader := r.machine(1).host
-		for _, follower := range r.machines[1:3] {
-			defer r.net.cut([]link{{leader, follower.host}, {follower.host, leader}})()
+		if s.text("by") == "disk" {
+			moveDir(r, step{args: strings.Fields(fmt.Sprintf("node=1 topic=%s dir=%s", p.topicName, leader.logDirs()[1]))})
+			r.sleep(longAbsence)
+		}
+		var restarts []func()
+		if end := map[string]func(*machine){"stop": (*machine).stop, "kill": (*machine).kill}[s.text("followers")]; end != nil {
+			for _, m := range followers {
+				restarts = append(restarts, m.count(&m.faults.down))
+				end(m)
+			}
+			r.sleep(longAbsence)
+		}
+		if s.text("by") == "disk" {
+			// A follower has to read these records before it joins in the leader's next epoch.
+			loose := r.newProducer(s)
+			defer loose.close()
+			_, _ = loose.sendOnce(loose.newBatch(p, nil), nil, 1) // the history has the outcome
+			leader.stop()
+			r.sleep(longAbsence)
+			defer leader.count(&leader.faults.stalledReads)()
+			defer leader.count(&leader.faults.stalledDisk)()
+		} else {
+			for _, m := range followers {
+				defer r.net.cut([]link{{leader.host, m.host}, {m.host, leader.host}})()
+			}
+		}
+		for _, restart := range restarts {
+			restart()
 		}
 		w.sendSingly(p, 5) // no fault counts now, so the run fails unless this succeeds
 	})
