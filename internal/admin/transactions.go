@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/protocol/idletxns"
 	"ottla/internal/protocol/records"
 )
 
@@ -45,40 +46,95 @@ type TxnQuery struct {
 	// Required are selected ids that must exist. Any other id is left out if it has expired since
 	// it was listed.
 	Required []string
+
+	// SkipIdle lets brokers leave ids without an open or ending transaction out of their lists.
+	// There can be millions.
+	SkipIdle bool
 }
 
 // Txns describes the selected transactional ids, in the order of the selection. If some
 // coordinators are missing, it returns the transactions of the others, and an error. An error of
 // q.Select is returned as it is.
 func Txns(ctx context.Context, c *Cluster, q TxnQuery) ([]Txn, error) {
-	listed, err := c.admin.ListTransactions(ctx, nil, nil)
-	incomplete := Failed("list transactions", err, "", "see: ottla cluster health")
-	if incomplete == nil {
-		incomplete = offlineCoordinator(ctx, c.admin, "list transactions", records.TransactionTopic)
+	maxIdle := AllIdleTxns
+	if q.SkipIdle {
+		maxIdle = suggestedTxns
 	}
-	ids, err := q.Select(listed.TransactionalIDs())
-	if err != nil || len(ids) == 0 {
-		return nil, cmp.Or(err, incomplete)
+	listed, incomplete := ListTxns(ctx, c, maxIdle)
+	ids, err := q.Select(listed.IDs)
+	if err != nil {
+		return nil, err
 	}
-	rows, err := describeTxns(ctx, c.admin, ids, q.Required, listed.TransactionalIDs())
+	rows, err := describeTxns(ctx, c.admin, ids, q.Required, listed.IDs)
 	return rows, cmp.Or(err, incomplete)
 }
 
-// describeTxns describes transactional ids. For a missing required id, it suggests one of all.
-func describeTxns(ctx context.Context, adm *kadm.Client, ids, required, all []string) ([]Txn, error) {
-	described, err := adm.DescribeTransactions(ctx, ids...)
-	var rows []Txn
-	for _, id := range ids {
-		d, ok := described[id]
-		if !ok || errors.Is(d.Err, kerr.TransactionalIDNotFound) && !slices.Contains(required, id) {
+const (
+	// AllIdleTxns makes [ListTxns] list every transactional id.
+	AllIdleTxns int32 = idletxns.All
+	// suggestedTxns is how many idle ids are compared with a mistyped one.
+	suggestedTxns = 5000
+	// txnsPerRequest keeps DescribeTransactions within the memory that a small broker gives a request.
+	txnsPerRequest = 5000
+)
+
+// A TxnListing has the transactional ids of a cluster.
+type TxnListing struct {
+	IDs       []string // sorted
+	Truncated bool     // some idle ids are omitted
+}
+
+// ListTxns lists all transactional ids with an open or ending transaction, and about maxIdle others
+// at most. Apache Kafka lists all. If some coordinators are missing, it returns the ids of the
+// others, and an error.
+func ListTxns(ctx context.Context, c *Cluster, maxIdle int32) (TxnListing, error) {
+	req := kmsg.NewPtrListTransactionsRequest()
+	idletxns.SetLimit(req, maxIdle)
+	var listed TxnListing
+	var err error
+	for _, shard := range c.client.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			err = cmp.Or(err, shard.Err)
 			continue
 		}
-		if d.Err != nil {
-			return nil, Failed("transaction "+id, d.Err, "", txnHint(id, all, d.Err))
+		resp := shard.Resp.(*kmsg.ListTransactionsResponse)
+		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		listed.Truncated = listed.Truncated || idletxns.Truncated(resp)
+		for _, t := range resp.TransactionStates {
+			listed.IDs = append(listed.IDs, t.TransactionalID)
 		}
-		rows = append(rows, txnOf(d))
 	}
-	return rows, Failed("describe transactions", err, "", "see: ottla cluster health")
+	slices.Sort(listed.IDs)
+	listed.IDs = slices.Compact(listed.IDs) // two brokers list an id whose coordinator moves
+	if err != nil {
+		return listed, Failed("list transactions", err, "", "see: ottla cluster health")
+	}
+	return listed, offlineCoordinator(ctx, c.admin, "list transactions", records.TransactionTopic)
+}
+
+// DescribeTxns describes those of the transactional ids that exist, in their order. If some
+// coordinators are missing, it returns the transactions of the others, and an error.
+func DescribeTxns(ctx context.Context, c *Cluster, ids []string) ([]Txn, error) {
+	return describeTxns(ctx, c.admin, ids, nil, nil)
+}
+
+// describeTxns describes transactional ids. For a missing required id, it suggests one of all.
+func describeTxns(ctx context.Context, adm *kadm.Client, ids, required, all []string) (rows []Txn, incomplete error) {
+	for batch := range slices.Chunk(ids, txnsPerRequest) {
+		described, err := adm.DescribeTransactions(ctx, batch...)
+		incomplete = cmp.Or(incomplete, err)
+		for _, id := range batch {
+			d, ok := described[id]
+			if !ok || errors.Is(d.Err, kerr.TransactionalIDNotFound) && !slices.Contains(required, id) {
+				continue
+			}
+			if d.Err != nil {
+				return nil, Failed("transaction "+id, d.Err, "", txnHint(id, all, d.Err))
+			}
+			rows = append(rows, txnOf(d))
+		}
+	}
+	return rows, Failed("describe transactions", incomplete, "", "see: ottla cluster health")
 }
 
 func txnHint(id string, all []string, err error) string {

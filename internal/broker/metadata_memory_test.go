@@ -61,6 +61,7 @@ func TestListingsReserveTheirMemory(t *testing.T) {
 			createOneOfEach(c, name)
 			configs.Resources = append(configs.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 		}
+		createTransactionalIDs(t, c, 500)
 		commit := testnode.CommitRequest("wide", 1)
 		named := kmsg.OffsetFetchRequestTopic{Topic: "t"}
 		for id := int32(1); id < 300; id++ {
@@ -73,6 +74,7 @@ func TestListingsReserveTheirMemory(t *testing.T) {
 			&kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 2000}, &kmsg.DescribeLogDirsRequest{Version: 4},
 			configs, &brokerConfigs, &kmsg.ListConfigResourcesRequest{Version: 1},
 			&kmsg.DescribeACLsRequest{Version: 3, ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}, // any
+			&kmsg.ListTransactionsRequest{DurationFilterMillis: -1},
 			&kmsg.DescribeUserSCRAMCredentialsRequest{}, &kmsg.ListGroupsRequest{Version: 5}, &kmsg.OffsetFetchRequest{Version: 7, Group: "wide"},
 			&kmsg.OffsetFetchRequest{Version: 7, Group: "wide", Topics: []kmsg.OffsetFetchRequestTopic{named}},
 			&kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{
@@ -111,6 +113,17 @@ func createOneOfEach(c *testnode.Client, name string) {
 	testnode.Ask[kmsg.Response](c, &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
 		Name: name, Mechanism: 1, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: []byte("salted"),
 	}}})
+}
+
+func createTransactionalIDs(t *testing.T, c *testnode.Client, n int) {
+	testnode.Ask[kmsg.Response](c, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "job", CoordinatorType: 1})
+	time.Sleep(time.Second) // of the bubble, in which the coordinator loads
+	for i := range n {
+		req := &kmsg.InitProducerIDRequest{TransactionalID: new(fmt.Sprint("job-", i)), TransactionTimeoutMillis: 1000}
+		if code := testnode.Ask[*kmsg.InitProducerIDResponse](c, req).ErrorCode; code != 0 {
+			t.Fatalf("InitProducerId: error code %d", code)
+		}
+	}
 }
 
 // Listings that nobody reads hold up further ones, but no producer.

@@ -25,13 +25,13 @@ func expect(t *testing.T, what string, got, want int64) {
 	}
 }
 
-func TestSharesLeaveAFifth(t *testing.T) {
+func TestSharesLeaveASixth(t *testing.T) {
 	const memory = 1 << 30
-	sum := Requests.Share(memory)/8 - Tables.Share(memory) // tables take theirs from that fifth
+	sum := Requests.Share(memory)/8 - Tables.Share(memory) // tables take theirs from that sixth
 	for k := range kinds {
 		sum += Kind(k).Share(memory)
 	}
-	if sum > memory*4/5 {
+	if sum > memory*5/6 {
 		t.Errorf("the shares add up to %d of %d bytes", sum, memory)
 	}
 }

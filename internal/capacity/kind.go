@@ -40,7 +40,7 @@ const (
 )
 
 // kinds is the division of the memory limit. With the requests of other nodes, which get an eighth
-// on top of Requests, the shares add up to four fifths. The rest is for the garbage collector,
+// on top of Requests, the shares add up to five sixths. The rest is for the garbage collector,
 // stacks and buffers. Room for a failover is inside each share: see [Ledger.SetPortion].
 //
 // Tables come out of that rest, so that a broker without them gives up nothing.
@@ -51,7 +51,7 @@ var kinds = [...]struct {
 }{
 	Groups:        {"groups", "groups and their offsets", 16, "ottla.memory.groups.bytes"},
 	Members:       {"members", "group members", 32, "ottla.memory.members.bytes"},
-	Transactions:  {"transactions", "transactional ids", 32, "ottla.memory.transactions.bytes"},
+	Transactions:  {"transactions", "transactional ids", 16, "ottla.memory.transactions.bytes"},
 	ShareState:    {"share_state", "the state of share groups", 64, "ottla.memory.share.state.bytes"},
 	Topics:        {"topics", "topics", 32, "ottla.memory.topics.bytes"},
 	Partitions:    {"partitions", "partitions", 12, "ottla.memory.partitions.bytes"},

@@ -60,7 +60,8 @@ func (a *app) txnList() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			all, incomplete := matchTxns(ctx, a.ask(client), args, regex)
+			idle := longer <= 0 && (among(states, "Empty") || among(states, "CompleteCommit") || among(states, "CompleteAbort"))
+			all, incomplete := matchTxns(ctx, a.ask(client), args, regex, idle)
 			var rows []admin.Txn
 			for _, t := range all {
 				if among(states, t.State) && (longer <= 0 || t.Started != nil && time.Since(*t.Started) > longer) {
@@ -77,11 +78,13 @@ func (a *app) txnList() *cobra.Command {
 
 // matchTxns returns the transactional ids that match one of the patterns, or all. An id without
 // wildcards that does not exist is an error. If some brokers do not answer, it returns what the
-// others know, and an error.
-func matchTxns(ctx context.Context, c *admin.Cluster, patterns []string, regex bool) ([]admin.Txn, error) {
+// others know, and an error. Without idle, a wildcard may miss ids whose transactions have ended.
+func matchTxns(ctx context.Context, c *admin.Cluster, patterns []string, regex, idle bool) ([]admin.Txn, error) {
+	exact := exactNames(patterns, regex)
 	return admin.Txns(ctx, c, admin.TxnQuery{
 		Select:   func(all []string) ([]string, error) { return matchNames(all, patterns, regex) },
-		Required: exactNames(patterns, regex),
+		Required: exact,
+		SkipIdle: !idle || len(exact) > 0 && len(exact) == len(patterns),
 	})
 }
 
@@ -96,7 +99,7 @@ func (a *app) txnDescribe() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			rows, err := matchTxns(ctx, a.ask(client), []string{args[0]}, false)
+			rows, err := matchTxns(ctx, a.ask(client), []string{args[0]}, false, true)
 			if len(rows) != 1 {
 				return cmp.Or(err, usagef("txn describe: %s matches %s; name one (see: ottla txn list)", args[0], humanize.Plural(len(rows), "transactional id")))
 			}
@@ -131,7 +134,7 @@ func (a *app) txnAbort() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			all, err := matchTxns(ctx, a.ask(client), args, false)
+			all, err := matchTxns(ctx, a.ask(client), args, false, false)
 			if err != nil {
 				return err
 			}

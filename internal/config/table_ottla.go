@@ -124,7 +124,7 @@ var ottlaKeys = []Key{
 	{Name: "ottla.memory.topics.bytes", Type: Long, Default: to("0"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Memory for the metadata of topics on each node, in bytes; 0 is 1/32 of ottla.memory.limit."},
 	{Name: "ottla.memory.transactions.bytes", Type: Long, Default: to("0"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
-		Doc: "Memory for the transactional ids that a broker may have to coordinate, in bytes; 0 is 1/32 of ottla.memory.limit."},
+		Doc: "Memory for the transactional ids that a broker may have to coordinate, in bytes; 0 is 1/16 of ottla.memory.limit."},
 	{Name: "ottla.memory.users.bytes", Type: Long, Default: to("0"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Memory for users on each node, in bytes; 0 is 1/256 of ottla.memory.limit."},
 	{Name: "ottla.metrics.max.series", Type: Int, Default: to("20000"), Rule: atLeast(0), State: Honoured,

@@ -3,7 +3,7 @@
 
 const transactionsView = () => ({ title: 'Transactions', path: '/transactions', draw: transactions, cli: 'ottla txn list' });
 
-function transactions({ answer: said, transactions: every }) {
+function transactions({ answer: said, transactions: every, truncated }) {
   const wanted = word('transactions').trim();
   const list = every.filter(t => [t.id, ...t.partitions.map(p => p.topic)].some(name => name.toLowerCase().includes(wanted)));
   const states = { Ongoing: 'open', PrepareCommit: 'committing', PrepareAbort: 'aborting', CompleteCommit: 'committed', CompleteAbort: 'aborted', Empty: 'none yet' };
@@ -18,6 +18,7 @@ function transactions({ answer: said, transactions: every }) {
       ['Coordinator', t => `Broker ${t.coordinator}`, { less: true }], ['Partitions', t => t.partitions.length ? h('ul.readers', written(t)) : '–', { wide: true }],
     ], list, { key: t => t.id, limit: maxRows, className: 'list.stack.access' }),
     !list.length && h('p.empty', every.length ? 'No transactional id matches.' : 'There is no transactional id to show.'),
+    truncated && h('p.note', 'All open transactions are listed, but only some of the idle ids. To list all: ', command('ottla txn list')),
     h('p.note', 'Consumers with read_committed cannot read past an open transaction. Its coordinator aborts it after the timeout. A hanging transaction has no coordinator, so it is not listed here: ', command('ottla txn hanging')),
   ];
 }

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/coordinator/txn"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/idletxns"
 	"ottla/internal/protocol/records"
 )
 
@@ -286,7 +287,7 @@ func (r *txnRequest) list(req *kmsg.ListTransactionsRequest, done func(kmsg.Resp
 	}
 	answer := func(parts []kmsg.Response) {
 		resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
-		resp.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{}
+		var lists [][]kmsg.ListTransactionsResponseTransactionState
 		for _, name := range req.StateFilters {
 			if !txn.IsState(name) {
 				resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
@@ -298,12 +299,14 @@ func (r *txnRequest) list(req *kmsg.ListTransactionsRequest, done func(kmsg.Resp
 				done(protocol.ErrorAnswer(req, part.ErrorCode))
 				return
 			}
-			for _, s := range part.TransactionStates {
-				if r.may(auth.Describe, s.TransactionalID) && matches(s.TransactionalID) {
-					resp.TransactionStates = append(resp.TransactionStates, s)
-				}
+			if idletxns.Truncated(part) {
+				idletxns.SetTruncated(resp)
 			}
+			lists = append(lists, slices.DeleteFunc(part.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
+				return !r.may(auth.Describe, s.TransactionalID) || !matches(s.TransactionalID)
+			}))
 		}
+		resp.TransactionStates = slices.Concat(lists...)
 		done(resp)
 	}
 	gather(len(partitions), ask, func(parts []kmsg.Response) {

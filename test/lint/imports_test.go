@@ -13,7 +13,7 @@ const module = "ottla"
 // out internal/. Every package may import those of base, and one without a row nothing else. Test
 // files may import more.
 var mayImport = map[string]string{
-	"admin":             "auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/mirroredacl protocol/records schema/serde protocol/handshake",
+	"admin":             "auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
 	"admin/backup":      "admin admin/mirrors admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol record",
 	"admin/debugbundle": "admin admin/mirrors config",
@@ -66,14 +66,14 @@ var mayImport = map[string]string{
 	"controller/server": "auth broker/errcode config controller controller/balancer controller/client metadata node/localapi protocol/handshake " +
 		"node/logging node/network node/security node/view protocol quorum quota transport",
 	"coordinator": "auth capacity config coordinator/group coordinator/pattern coordinator/runner coordinator/share " +
-		"coordinator/txn metadata protocol protocol/records record",
+		"coordinator/txn metadata protocol protocol/idletxns protocol/records record",
 	"coordinator/group": "capacity config coordinator/pattern coordinator/runner coordinator/share coordinator/streams metadata " +
 		"protocol/records record",
 	"coordinator/runner":        "capacity config metadata protocol/records record",
 	"coordinator/runner/memlog": "coordinator/runner record",
 	"coordinator/share":         "config coordinator/runner metadata protocol/records",
 	"coordinator/streams":       "metadata protocol/records",
-	"coordinator/txn":           "capacity config coordinator/runner metadata protocol protocol/records",
+	"coordinator/txn":           "capacity config coordinator/runner metadata protocol protocol/idletxns protocol/records",
 	"metadata":                  "auth auth/acl capacity protocol protocol/records",
 	"mirror":                    "auth/acl broker/errcode clientconfig config config/foreign coordinator metadata node/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport protocol/handshake protocol/mirrorscope",
 	"metadata/replay":           "config metadata quorum",

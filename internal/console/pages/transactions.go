@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 type Transactions struct {
 	Answer       Answer        `json:"answer"`
 	Transactions []Transaction `json:"transactions" doc:"open and ending ones first, the oldest first; then by id"`
+	Truncated    bool          `json:"truncated" doc:"some ids without an open or ending transaction are omitted, to save the node's memory"`
 }
 
 // A Transaction is a transactional id with its last transaction.
@@ -26,23 +28,30 @@ type Transaction struct {
 	Operations []string `json:"operations" doc:"that the visitor may do to it"`
 }
 
-// A txnList has all transactional ids.
+// memoryPerTxn is for how many bytes of Go's memory limit the console describes one idle
+// transactional id.
+const memoryPerTxn = 32 << 10
+
+// A txnList has the transactional ids of all visitors.
 type txnList struct {
-	txns    []admin.Txn
-	missing bool // those of brokers that do not answer
+	txns      []admin.Txn
+	missing   bool // those of brokers that do not answer
+	truncated bool
 }
 
 // Transactions lists the transactional ids that the visitor may describe, with the partitions of
 // the topics that the visitor may describe.
 func (p *Pages) Transactions(ctx context.Context) (Transactions, error) {
 	all, err := remember(ctx, &p.memory, "transactions", func(ctx context.Context) (txnList, error) {
-		txns, err := admin.Txns(ctx, p.ask(), admin.TxnQuery{Select: func(all []string) ([]string, error) { return all, nil }})
-		return txnList{txns, err != nil}, nil // the error may name any id
+		maxIdle := min(debug.SetMemoryLimit(-1)/memoryPerTxn, int64(admin.AllIdleTxns))
+		listed, incomplete := admin.ListTxns(ctx, p.ask(), int32(maxIdle))
+		txns, err := admin.DescribeTxns(ctx, p.ask(), listed.IDs)
+		return txnList{txns, cmp.Or(incomplete, err) != nil, listed.Truncated}, nil // an error may name any id
 	})
 	if err != nil {
 		return Transactions{}, err
 	}
-	page := Transactions{Transactions: []Transaction{}}
+	page := Transactions{Transactions: []Transaction{}, Truncated: all.truncated}
 	for _, t := range all.txns {
 		if p.rights.May(auth.Describe, auth.TransactionalID, t.ID) {
 			page.Transactions = append(page.Transactions, Transaction{p.visibleTxn(t), p.operations(auth.TransactionalID, t.ID, auth.Write)})
@@ -90,7 +99,7 @@ func (p *Pages) AbortTransaction(ctx context.Context, id string, typed Typed, dr
 		return Change{}, err
 	}
 	c := newChange(dryRun, quote.Command("ottla txn abort", "", quote.Glob(id)))
-	txns, err := admin.Txns(ctx, p.ask(), admin.TxnQuery{Select: func([]string) ([]string, error) { return []string{id}, nil }})
+	txns, err := admin.DescribeTxns(ctx, p.ask(), []string{id})
 	switch {
 	case len(txns) == 0:
 		return c, cmp.Or[error](err, &NotFoundError{"transactional id", id})

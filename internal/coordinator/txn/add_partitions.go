@@ -30,7 +30,7 @@ func (a *AddPartitions) answer(code int16) []int16 {
 
 // addPartitions adds partitions to the open transaction, or begins one with them.
 func (m *Machine) addPartitions(op Op, req *AddPartitions) {
-	t := m.transactions[req.TransactionalID]
+	t := m.ids.use(req.TransactionalID)
 	switch {
 	case t == nil || !t.isCurrent(req.ProducerID, req.ProducerEpoch):
 		m.refuseOther(t, op, req.ProducerID)

@@ -1,11 +1,13 @@
 package txn
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/protocol/idletxns"
+	"ottla/internal/protocol/records"
 )
 
 // describeTransactions tells of transactional ids of this partition (KIP-664).
@@ -14,7 +16,7 @@ func (m *Machine) describeTransactions(req *kmsg.DescribeTransactionsRequest) *k
 	for _, id := range req.TransactionalIDs {
 		s := kmsg.NewDescribeTransactionsResponseTransactionState()
 		s.TransactionalID = id
-		if t := m.transactions[id]; t == nil {
+		if t := m.ids.peek(id); t == nil {
 			s.ErrorCode = kerr.TransactionalIDNotFound.Code
 		} else {
 			s.State, s.TimeoutMillis, s.StartTimestamp = t.state().String(), t.last.TransactionTimeoutMs, t.last.TransactionStartTimestampMs
@@ -33,19 +35,33 @@ func (m *Machine) describeTransactions(req *kmsg.DescribeTransactionsRequest) *k
 func (m *Machine) listTransactions(req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
 	producers, states := setOf(req.ProducerIDFilters), setOf(req.StateFilters)
-	for _, id := range slices.Sorted(maps.Keys(m.transactions)) {
-		t := m.transactions[id]
+	idle := m.shareOf(idletxns.Limit(req))
+	for t := range m.ids.all() {
 		switch age := m.now.UnixMilli() - t.last.TransactionStartTimestampMs; {
 		case len(producers) > 0 && !producers[t.last.ProducerID],
 			len(states) > 0 && !states[t.state().String()],
 			req.DurationFilterMillis >= 0 && age <= req.DurationFilterMillis:
 			continue
+		case t.packable() && idle == 0:
+			idletxns.SetTruncated(resp)
+			return resp // only packed ids follow
+		case t.packable():
+			idle--
 		}
 		s := kmsg.NewListTransactionsResponseTransactionState()
-		s.TransactionalID, s.ProducerID, s.TransactionState = id, t.last.ProducerID, t.state().String()
+		s.TransactionalID, s.ProducerID, s.TransactionState = t.id, t.last.ProducerID, t.state().String()
 		resp.TransactionStates = append(resp.TransactionStates, s)
 	}
 	return resp
+}
+
+// shareOf returns this partition's part of a number for the cluster, rounded up.
+func (m *Machine) shareOf(n int32) int64 {
+	partitions := int64(1)
+	if t := m.image.TopicByName(records.TransactionTopic); t != nil {
+		partitions = max(int64(t.PartitionCount()), 1)
+	}
+	return (int64(n) + partitions - 1) / partitions
 }
 
 func setOf[T comparable](all []T) map[T]bool {
@@ -72,7 +88,7 @@ type Status struct {
 
 func (m *Machine) survey() Status {
 	var s Status
-	for _, t := range m.transactions {
+	for _, t := range m.ids.active {
 		if t.idle() {
 			continue
 		}

@@ -13,7 +13,7 @@ const epochBumpSince = 5
 
 // endTxn commits or aborts a transaction.
 func (m *Machine) endTxn(op Op, req *kmsg.EndTxnRequest) {
-	t := m.transactions[req.TransactionalID]
+	t := m.ids.use(req.TransactionalID)
 	switch {
 	case t == nil:
 		m.refuseOther(t, op, req.ProducerID)

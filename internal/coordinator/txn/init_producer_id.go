@@ -14,7 +14,7 @@ import (
 // another producer has come since.
 func (m *Machine) initProducerID(op Op, req *kmsg.InitProducerIDRequest) {
 	id := *req.TransactionalID
-	t := m.transactions[id]
+	t := m.ids.use(id)
 	if t == nil {
 		if !m.admit(op, id) {
 			return

@@ -25,8 +25,7 @@ package txn
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,12 +67,12 @@ type NeedProducerID struct{}
 
 // A Machine is the transactional ids of one partition. It implements [runner.Machine].
 type Machine struct {
-	settings     settings
-	image        *metadata.Image
-	transactions map[string]*transaction // by transactional id
-	account      *capacity.Account
-	timers       runner.Timers[timer]
-	writable     bool // see SetWritable
+	settings settings
+	image    *metadata.Image
+	ids      idTable
+	account  *capacity.Account
+	timers   runner.Timers[timer]
+	writable bool // see SetWritable
 
 	// The rest is of the running step.
 	now       time.Time
@@ -107,7 +106,7 @@ type timer struct {
 
 // New returns a machine that knows no transactional id. A nil account sets no limit.
 func New(img *metadata.Image, c *config.Config, account *capacity.Account) *Machine {
-	m := &Machine{image: img, account: account, transactions: map[string]*transaction{}, writable: true}
+	m := &Machine{image: img, account: account, ids: idTable{active: map[string]*transaction{}}, writable: true}
 	m.Configure(c)
 	return m
 }
@@ -161,7 +160,7 @@ func (m *Machine) Tick(now time.Time) runner.Output {
 			m.timers.Set(timer, now.Add(runner.PutOff))
 			continue
 		}
-		switch t := m.transactions[timer.id]; timer.kind {
+		switch t := m.ids.use(timer.id); timer.kind {
 		case timeoutTimer:
 			m.abort(t, TimedOut)
 		case waitTimer:
@@ -177,8 +176,8 @@ func (m *Machine) Tick(now time.Time) runner.Output {
 // Loaded implements [runner.Machine]. It goes on with what an earlier coordinator left undone.
 func (m *Machine) Loaded(now time.Time) runner.Output {
 	m.now = now
-	for _, id := range slices.Sorted(maps.Keys(m.transactions)) {
-		switch t := m.transactions[id]; t.state() {
+	for _, t := range m.ids.sortedActive() {
+		switch t.state() {
 		case ongoing:
 			m.startTimeout(t)
 		case prepareCommit, prepareAbort:
@@ -212,23 +211,24 @@ func (m *Machine) Replay(r runner.Record) {
 	if key, ok := r.Key.(*records.TransactionLogKey); ok {
 		v, _ := r.Value.(*records.TransactionLogValue)
 		m.replay(key.TransactionalID, r.Owner(m.ownerOf(key.TransactionalID)), v, parseLastEpoch(r.Headers))
+		m.ids.settle()
 	}
 }
 
 // replay applies a record, while the log is loaded and while the machine runs. A nil value is a
 // tombstone.
 func (m *Machine) replay(id, owner string, v *records.TransactionLogValue, lastEpoch int16) {
-	t := m.transactions[id]
+	t := m.ids.use(id)
 	if t != nil {
 		m.account.Charge(capacity.Transactions, t.owner, -t.bytes())
 	}
 	if v == nil {
-		delete(m.transactions, id)
+		m.ids.remove(id)
 		return
 	}
 	if t == nil {
 		t = &transaction{id: id}
-		m.transactions[id] = t
+		m.ids.add(t)
 	}
 	t.set(v)
 	t.lastEpoch, t.owner = lastEpoch, owner
@@ -259,22 +259,38 @@ func (m *Machine) reply(response any) {
 	m.out.Answers = append(m.out.Answers, runner.Answer{Ticket: m.ticket, Response: response})
 }
 
-// take returns the output of the running step.
+// take ends the running step, and returns its output.
 func (m *Machine) take() runner.Output {
+	m.ids.settle()
 	out := m.out
 	m.out = runner.Output{}
 	return out
 }
 
+// A partition expires at most expiryBatch ids in each expiryPause. The tombstone of an id takes more
+// memory than the id, and all those of a runaway are due at once.
+const (
+	expiryBatch = 2000
+	expiryPause = time.Second
+)
+
 // expire forgets the transactional ids that have not been used for transactional.id.expiration.ms,
 // unless a transaction of theirs has not ended.
 func (m *Machine) expire() {
-	latest := m.now.Add(-m.settings.Expiration).UnixMilli()
-	for _, id := range slices.Sorted(maps.Keys(m.transactions)) {
-		if t := m.transactions[id]; t.idle() && t.last.TransactionLastUpdateTimestampMs <= latest {
-			m.out.Records = append(m.out.Records, runner.Record{Key: &records.TransactionLogKey{TransactionalID: id}})
-			m.replay(id, t.owner, nil, noEpoch)
+	latest, next := m.now.Add(-m.settings.Expiration).UnixMilli(), m.settings.ExpiryChecked
+	var expired []string
+	for t := range m.ids.all() {
+		if len(expired) == expiryBatch {
+			next = min(next, expiryPause)
+			break
+		}
+		if t.idle() && t.last.TransactionLastUpdateTimestampMs <= latest {
+			expired = append(expired, strings.Clone(t.id))
 		}
 	}
-	m.timers.Set(timer{kind: expiryTimer}, m.now.Add(m.settings.ExpiryChecked))
+	for _, id := range expired {
+		m.out.Records = append(m.out.Records, runner.Record{Key: &records.TransactionLogKey{TransactionalID: id}})
+		m.replay(id, capacity.Unowned, nil, noEpoch)
+	}
+	m.timers.Set(timer{kind: expiryTimer}, m.now.Add(next))
 }

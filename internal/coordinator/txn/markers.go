@@ -48,7 +48,7 @@ func (m *Machine) writeMarkers(t *transaction, why Cause) {
 
 // markersWritten completes a transaction, once the log takes records.
 func (m *Machine) markersWritten(w MarkersWritten) {
-	t := m.transactions[w.TransactionalID]
+	t := m.ids.use(w.TransactionalID)
 	switch {
 	case t == nil || t.markers != w.WriteMarkers:
 	case m.writable:

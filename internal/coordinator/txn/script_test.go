@@ -106,8 +106,8 @@ type durableState struct {
 
 func durable(m *Machine) map[string]durableState {
 	out := map[string]durableState{}
-	for id, t := range m.transactions {
-		out[id] = durableState{*t.last, t.lastEpoch}
+	for t := range m.ids.all() {
+		out[t.id] = durableState{*t.last, t.lastEpoch}
 	}
 	return out
 }
@@ -283,7 +283,7 @@ func (w *world) command(d *datadriven.TestData) string {
 
 // setEpoch raises the epoch of an id, as many transactions would.
 func (w *world) setEpoch(id string, epoch int16) string {
-	v := *w.machine.transactions[id].last
+	v := *w.machine.ids.peek(id).last
 	v.ProducerEpoch = epoch
 	w.machine.now = w.now
 	w.machine.write(id, &v, noEpoch)

@@ -21,10 +21,11 @@ const (
 )
 
 // A listing takes at most so many times the memory that its state is charged with. Committed
-// offsets are stored more compactly than other state.
+// offsets and idle transactional ids are stored more compactly than other state.
 const (
-	listingFactor = 2
-	offsetsFactor = 6
+	listingFactor      = 2
+	offsetsFactor      = 6
+	transactionsFactor = 5
 )
 
 // ResponseMemory estimates the bytes that a request takes because of the node's state, for
@@ -69,10 +70,11 @@ func ResponseMemory(v *view.View, req kmsg.Request) int64 {
 	case *kmsg.DescribeTransactionsRequest:
 		return min(int64(len(req.TransactionalIDs))*allTopicsMemory(img), listingMemory(v, capacity.Transactions))
 	case *kmsg.ListTransactionsRequest:
+		bytes := transactionsFactor * v.Ledgers[capacity.Transactions].Usage().Used
 		if req.TransactionalIDPattern != nil {
-			return listingMemory(v, capacity.Transactions) + patternBytes
+			bytes += patternBytes
 		}
-		return listingMemory(v, capacity.Transactions)
+		return bytes
 	}
 	return 0
 }
