@@ -74,7 +74,8 @@ const (
 	AllIdleTxns int32 = idletxns.All
 	// suggestedTxns is how many idle ids are compared with a mistyped one.
 	suggestedTxns = 5000
-	// txnsPerRequest keeps DescribeTransactions within the memory that a small broker gives a request.
+	// txnsPerRequest keeps DescribeTransactions within the memory that a small broker gives a
+	// request.
 	txnsPerRequest = 5000
 )
 

@@ -14,8 +14,8 @@ import (
 // followers to commit without it cannot join: they get no response, or its disk stalls. Such a
 // partition commits nothing, so no overdue heartbeat is needed as evidence.
 
-// maxStrandedRecovery is the longest ottla.leader.recovery.timeout.ms for which a stranded leader is
-// fenced. The fault may end at any moment, and the fence would then outlast it.
+// maxStrandedRecovery is the longest ottla.leader.recovery.timeout.ms for which a stranded leader
+// is fenced. The fault may end at any moment, and the fence would then outlast it.
 const maxStrandedRecovery = time.Minute
 
 // replaceIfStranded elects from the ELR where a leader is stranded.
@@ -74,7 +74,8 @@ func (t *turn) strandedPartitions(leader int32) (changes []*change) {
 	return changes
 }
 
-// longStalledDirs returns a broker's log directories that have made no progress for a session's time.
+// longStalledDirs returns a broker's log directories that have made no progress for a session's
+// time.
 func (t *turn) longStalledDirs(broker int32) (dirs []uuid.UUID) {
 	for _, d := range t.sessions.of[broker].symptoms.Dirs {
 		if d.StalledMs >= t.sessions.timeout.Milliseconds() {

@@ -44,7 +44,8 @@ func parseSnapshotID(name string) (SnapshotID, bool) {
 	return SnapshotID{EndOffset: end, Epoch: int32(e)}, err1 == nil && err2 == nil && end >= 0 && e >= 0
 }
 
-// removeUnfinished removes the checkpoints that a writer has left unfinished. No writer may be running.
+// removeUnfinished removes the checkpoints that a writer has left unfinished. No writer may be
+// running.
 func removeUnfinished(fsys vfs.FS, dir string) error {
 	entries, err := fsys.ReadDir(dir)
 	for _, e := range entries {

@@ -27,8 +27,8 @@ func TestFetchOfEarlierEpoch(t *testing.T) {
 	}
 }
 
-// TestFetchOutlastsLeadership: a fetch stands still at each point where it can, until another broker
-// leads. Whatever the log has by then must not reach the follower as this leader's.
+// TestFetchOutlastsLeadership: a fetch stands still at each point where it can, until another
+// broker leads. Whatever the log has by then must not reach the follower as this leader's.
 func TestFetchOutlastsLeadership(t *testing.T) {
 	for _, point := range []int{1, 2} {
 		preempt := func() {}

@@ -147,11 +147,11 @@ var mayImport = map[string]string{
 	"schema/typed/typedtest": "schema/typed",
 
 	// Tests and tools.
-	"test/bench":          "test/bench/report test/testenv tools/docgen",
+	"test/bench":          "test/bench/rig test/bench/report test/testenv tools/docgen",
 	"test/bench/mirror":   "test/bench/rig test/testenv",
 	"test/bench/registry": "test/testenv",
 	"test/bench/rig":      "test/testenv",
-	"test/bench/tables":   "test/bench/rig test/testenv",
+	"test/bench/tables":   "test/bench/report test/bench/rig test/testenv",
 	"test/bench/zones":    "test/bench/rig test/testenv",
 	"test/stores":         "objstore",
 	"test/testenv/kafka":  "test/testenv",

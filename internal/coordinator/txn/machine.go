@@ -267,8 +267,8 @@ func (m *Machine) take() runner.Output {
 	return out
 }
 
-// A partition expires at most expiryBatch ids in each expiryPause. The tombstone of an id takes more
-// memory than the id, and all those of a runaway are due at once.
+// A partition expires at most expiryBatch ids in each expiryPause. The tombstone of an id takes
+// more memory than the id, and all those of a runaway are due at once.
 const (
 	expiryBatch = 2000
 	expiryPause = time.Second

@@ -1,5 +1,6 @@
 // Package idletxns has the tagged fields by which a ListTransactions request bounds the idle
-// transactional ids in its response. Kafka's listing has no pages, and Flink leaves millions of ids.
+// transactional ids in its response. Kafka's listing has no pages, and Flink leaves millions of
+// ids.
 //
 // An id is idle if it has no open or ending transaction. A broker that does not know the fields
 // lists all ids.
