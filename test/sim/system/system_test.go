@@ -224,6 +224,9 @@ func failureOf(err error, trace string) *failure {
 
 // report shrinks the plan of a seed that failed, and fails t with the script and its trace.
 func report(t *testing.T, seed uint64, f *failure) {
+	if *tallyFlag != "" { // make verdict may end this process at any time, and a failure may not recur
+		t.Logf("seed %d before it is shrunk:\n%v\nIts trace:\n%s", seed, drawPlan(seed), f.trace)
+	}
 	small := shrink(drawPlan(seed), time.Now().Add(*shrinkFlag), func(p plan) bool {
 		again := runApart(t.Context(), p)
 		if again == nil || again.kind != f.kind {
