@@ -20,6 +20,10 @@ import (
 // jobBackoff is the first backoff of a failingQueue.
 const jobBackoff = time.Second
 
+// kgo holds a mutex while it asks for a producer id. If the leader moves meanwhile, a second
+// goroutine waits for that mutex, and the bubble's clock stops for good. A job may come twice.
+var withoutProducerID = kgo.DisableIdempotentWrite()
+
 // A failingQueue is a topic and a share group of one name, whose jobs succeed only when replayed.
 type failingQueue struct {
 	*run
@@ -40,7 +44,7 @@ func failJobs(r *run, s step) {
 		return
 	}
 	defer q.startWorkers()()
-	producer, jobs := r.commandClient(r.net.dialer(clientHost)), 0
+	producer, jobs := r.commandClient(r.net.dialer(clientHost), withoutProducerID), 0
 	defer producer.Close()
 	r.during(s, 2*time.Second, func() bool {
 		jobs++
@@ -138,7 +142,7 @@ func (q *failingQueue) isJudged() bool {
 func (q *failingQueue) replay(writes int64) {
 	ctx, kill := context.WithCancel(q.ctx)
 	defer kill()
-	client := q.commandClient(q.killingDialer(writes, kill))
+	client := q.commandClient(q.killingDialer(writes, kill), withoutProducerID)
 	defer client.Close()
 	var done deadletters.Replay
 	plan, err := deadletters.NewPlan(ctx, deadletters.Options{Client: client, Timeout: requestTimeout, Group: q.name, From: q.deadLetterTopic()})
