@@ -25,8 +25,9 @@ const unfinished = ".unfinished"
 // attemptDigits is the length of the random part of an unfinished file's name.
 const attemptDigits = 16
 
-// copySize is how much is copied to a file at a time.
-const copySize = 1 << 20
+// copySize is how much is copied to a file, and written to its disk, at a time. The directory may
+// share a disk with the logs, whose commits would wait behind the sync of a whole object.
+const copySize = 256 << 10
 
 // A Directory is a [Store] in the files of a directory. It is made when the first object is.
 type Directory struct {
@@ -115,6 +116,11 @@ func (d *Directory) write(ctx context.Context, file string, data io.ReaderAt, si
 		}
 		if _, err := f.WriteAt(buf, off); err != nil {
 			return err
+		}
+		if off+copySize < size { // Sync writes the last piece
+			if err := f.WriteOut(off, copySize); err != nil {
+				return err
+			}
 		}
 	}
 	return f.Sync()

@@ -98,6 +98,31 @@ func TestPutWithoutRoom(t *testing.T) {
 	}
 }
 
+// The commits of a log on the same disk never wait behind more than a piece of an object.
+func TestPutWritesOutInPieces(t *testing.T) {
+	disk, dirty, most := vfs.NewMem(), 0, 0
+	disk.Inject(func(op vfs.Op) error {
+		switch op.Kind {
+		case vfs.OpWrite:
+			dirty += op.Bytes
+			most = max(most, dirty)
+		case vfs.OpWriteback:
+			dirty -= op.Bytes
+		}
+		return nil
+	})
+	s, object := objstore.NewDirectory(disk, "/cold"), strings.Repeat("0123456789", 300_000)
+	if err := s.Put(t.Context(), "a", strings.NewReader(object), int64(len(object))); err != nil {
+		t.Fatal(err)
+	}
+	if most > 256<<10 {
+		t.Errorf("%d bytes were dirty at once", most)
+	}
+	if got, err := get(t.Context(), s, "a", 0, int64(len(object))); err != nil || string(got) != object {
+		t.Errorf("read %d bytes of %d, with error %v", len(got), len(object), err)
+	}
+}
+
 func TestDirectoryRefusesNames(t *testing.T) {
 	s := objstore.NewDirectory(vfs.NewMem(), "/cold")
 	for _, name := range []string{"", ".", "../b", "/a", "a//b"} {
