@@ -418,6 +418,14 @@ func TestWriterMemory(t *testing.T) {
 	}
 }
 
+func TestWriterYieldsForEachPage(t *testing.T) {
+	yields, schema := 0, structOf(field(1, typed.Binary), field(2, typed.Binary), field(3, typed.Binary))
+	write(t, memoryDir(), schema, Options{Yield: func() { yields++ }}, items(text("a"), text("b"), text("c")))
+	if yields < len(schema.Fields) {
+		t.Errorf("%d yields for the pages of %d columns", yields, len(schema.Fields))
+	}
+}
+
 func TestDir(t *testing.T) {
 	for _, c := range []struct{ table, location, want string }{
 		{"s3://b/t", "s3://b/t/data/x", "p/data/x"},

@@ -25,6 +25,9 @@ type Options struct {
 	MemoryBytes int64
 	// Key has the field ids of the table's key, if any. These columns get longer bounds.
 	Key []int
+	// Yield, if set, is called before a page is compressed, and may rest. One row can complete a
+	// page of each column, which takes milliseconds.
+	Yield func()
 }
 
 // A Writer writes rows of one schema to new data files. It has one open file for each day, in
@@ -60,7 +63,7 @@ const openFileBytes = 4 << 10
 func NewWriter(dir Dir, schema typed.Type, opts Options) *Writer {
 	opts.FileBytes = cmp.Or(opts.FileBytes, 16<<20)
 	opts.MemoryBytes = cmp.Or(opts.MemoryBytes, opts.FileBytes+16<<20)
-	return &Writer{dir: dir, schema: schema, opts: opts, open: map[Day]*openFile{}}
+	return &Writer{dir: dir, schema: schema, opts: opts, codec: zstdCodec{yield: opts.Yield}, open: map[Day]*openFile{}}
 }
 
 // Write adds a row to the file of a day, and stores the files that are then due. It keeps no

@@ -18,6 +18,7 @@ const codecBytes = 1 << 20
 type zstdCodec struct {
 	encoder *zstd.Encoder
 	decoder *zstd.Decoder
+	yield   func() // see [Options.Yield]
 }
 
 func (*zstdCodec) String() string { return "ZSTD" }
@@ -25,6 +26,9 @@ func (*zstdCodec) String() string { return "ZSTD" }
 func (*zstdCodec) CompressionCodec() format.CompressionCodec { return format.Zstd }
 
 func (c *zstdCodec) Encode(dst, src []byte) (_ []byte, err error) {
+	if c.yield != nil {
+		c.yield()
+	}
 	if c.encoder == nil {
 		c.encoder, err = zstd.NewWriter(nil,
 			zstd.WithEncoderConcurrency(1),

@@ -33,7 +33,7 @@ type sink interface {
 	key() []int
 }
 
-func newSink(t *target, changes []byte, partitions int) (sink, error) {
+func newSink(ctx context.Context, t *target, changes []byte, partitions int) (sink, error) {
 	schema, err := t.metadata.Schema()
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func newSink(t *target, changes []byte, partitions int) (sink, error) {
 	decoder.Untyped = t.table.Spec.Mode != protocol.TableDebezium && !hasTypedColumns(schema)
 	switch t.table.Spec.Mode {
 	case protocol.TableAppend:
-		return newAppendSink(t, schema, decoder)
+		return newAppendSink(ctx, t, schema, decoder)
 	case protocol.TableLastValue:
 		return newChangeSink(t, schema, change.LastValue(decoder), changes, partitions)
 	case protocol.TableDebezium:
@@ -65,12 +65,12 @@ func hasTypedColumns(schema typed.Type) bool {
 
 // fileOptions divides a slot. An append table has most of it for open files. A current-state table
 // needs half for its changes, and its files are smaller, since one change rewrites a whole file.
-func fileOptions(j *job) datafile.Options {
-	slot := j.budget.slotBytes
-	if j.keyed() {
-		return datafile.Options{FileBytes: min(slot/4, 32<<20), MemoryBytes: slot * 3 / 8}
+func fileOptions(ctx context.Context, t *target) datafile.Options {
+	slot, yield := t.budget.slotBytes, func() { t.pacer.yield(ctx) }
+	if t.keyed() {
+		return datafile.Options{FileBytes: min(slot/4, 32<<20), MemoryBytes: slot * 3 / 8, Yield: yield}
 	}
-	return datafile.Options{FileBytes: min(slot/2, 256<<20), MemoryBytes: slot * 3 / 4}
+	return datafile.Options{FileBytes: min(slot/2, 256<<20), MemoryBytes: slot * 3 / 4, Yield: yield}
 }
 
 // maxTurnFiles bounds a commit of records whose timestamps are scattered over many days.
@@ -84,7 +84,7 @@ type appendSink struct {
 	dayColumn int // its position, which evolution keeps
 }
 
-func newAppendSink(t *target, schema typed.Type, decoder *rows.Decoder) (sink, error) {
+func newAppendSink(ctx context.Context, t *target, schema typed.Type, decoder *rows.Decoder) (sink, error) {
 	column, err := t.metadata.DayColumn()
 	if err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func newAppendSink(t *target, schema typed.Type, decoder *rows.Decoder) (sink, e
 	}
 	return &appendSink{
 		builder: rows.NewBuilder(decoder, schema, t.metadata.LastColumnID),
-		files:   datafile.NewWriter(t.dir, schema, fileOptions(t.job)), dayColumn: schema.Index(column),
+		files:   datafile.NewWriter(t.dir, schema, fileOptions(ctx, t)), dayColumn: schema.Index(column),
 	}, nil
 }
 
@@ -171,7 +171,7 @@ func (s *changeSink) finish(ctx context.Context) (format.Change, []byte, error) 
 		}
 		files = append(files, f)
 	}
-	result, err := s.batch.Apply(ctx, s.target.dir, files, fileOptions(s.target.job), s.partitions)
+	result, err := s.batch.Apply(ctx, s.target.dir, files, fileOptions(ctx, s.target), s.partitions)
 	if err != nil {
 		return format.Change{}, nil, err
 	}

@@ -66,7 +66,7 @@ func (t *turn) write(ctx context.Context, bounds []table.Bounds) error {
 	if err != nil {
 		return err
 	}
-	sink, err := newSink(t.target, machine.Changes(), len(bounds))
+	sink, err := newSink(ctx, t.target, machine.Changes(), len(bounds))
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func maintain(ctx context.Context, t *target, key []int) (more bool, _ error) {
 }
 
 func mergeSmallFiles(ctx context.Context, t *target, key []int) (merge.Result, error) {
-	options := fileOptions(t.job)
+	options := fileOptions(ctx, t)
 	options.Key = key
 	targetBytes := options.FileBytes
 	if t.keyed() { // A merge of files that a full turn has written would only make changes dearer.
