@@ -217,7 +217,10 @@ func checkSnapshot(fsys vfs.FS, path string) error {
 	return eachValue(fsys, path, func([]byte) error { return nil })
 }
 
-// eachCheckpointBatch calls visit with each batch of a checkpoint, its CRC checked.
+var errCorruptSnapshot = errors.New("corrupt")
+
+// eachCheckpointBatch calls visit with each batch of a checkpoint, its CRC checked. The error wraps
+// errCorruptSnapshot if that check fails.
 func eachCheckpointBatch(fsys vfs.FS, path string, visit func(record.Header, []byte) error) error {
 	file, err := fsys.Open(path)
 	if err != nil {
@@ -226,7 +229,7 @@ func eachCheckpointBatch(fsys vfs.FS, path string, visit func(record.Header, []b
 	defer file.Close()
 	end, reason, err := walkFile(file, visit)
 	if err == nil && reason != nil {
-		err = fmt.Errorf("snapshot %s is corrupt at byte %d: %w", path, end, reason)
+		err = fmt.Errorf("snapshot %s is %w at byte %d: %w", path, errCorruptSnapshot, end, reason)
 	}
 	return err
 }

@@ -82,17 +82,16 @@ func openObserverLog(o *ObserverOptions) (*metaLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := m.dropDamaged(); err != nil {
-		return nil, err
+	for _, step := range []func() error{m.dropDamaged, m.cutAtDamage, m.prepareToFollow} {
+		if err := step(); err != nil {
+			return nil, errors.Join(err, m.close())
+		}
 	}
-	if err := m.cutAtDamage(); err != nil {
-		return nil, err
-	}
-	return m, m.prepareToFollow()
+	return m, nil
 }
 
-// dropDamaged removes the newest snapshot if it is damaged, then the next, and so on, as long as
-// the log says what they say. It returns an error if it does not.
+// dropDamaged removes an observer's newest snapshot if it is corrupt, then the next, and so on. If
+// the log cannot stand in for it, the log is quarantined, and the leader sends everything again.
 func (m *metaLog) dropDamaged() error {
 	for {
 		v := m.view()
@@ -105,8 +104,16 @@ func (m *metaLog) dropDamaged() error {
 			before = older[len(older)-1]
 		}
 		err := checkSnapshot(m.fs, path)
-		if err == nil || m.log.StartOffset() > before.EndOffset {
-			return err
+		if err == nil {
+			return nil
+		}
+		if m.log.StartOffset() > before.EndOffset {
+			if !errors.Is(err, errCorruptSnapshot) { // the next start may be able to read it
+				return err
+			}
+			if err := m.log.TruncateFullyAndStartAt(before.EndOffset); err != nil {
+				return fmt.Errorf("empty %s: %w", m.dir, err)
+			}
 		}
 		m.logger.Warn("a metadata snapshot is corrupt, continuing from the state before it", "error", err)
 		if err := m.fs.Remove(path); err != nil {

@@ -2,9 +2,12 @@ package quorum
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -284,6 +287,68 @@ func TestObserverPassesCorruptBatch(t *testing.T) {
 		c.catchUp(o)
 		if got := topics(t, o); !slices.Equal(got, topicNames(count+1)) {
 			t.Errorf("the observer has the topics %v", got)
+		}
+	})
+}
+
+// observerBehindSnapshot returns the disk of an observer whose log begins behind its only snapshot,
+// and that snapshot's path. The cluster then has count topics.
+func observerBehindSnapshot(t *testing.T, c *cluster, count int) (*vfs.Mem, string) {
+	disk := vfs.NewMem()
+	o := c.observeWith(ObserverOptions{FS: disk, Call: c.call, Log: LogOptions{SegmentBytes: 100, MaxBytes: 1}})
+	for i := range count {
+		c.propose(i)
+		if c.catchUp(o); i < count-1 {
+			saveSnapshot(t, o, o.log)
+		}
+	}
+	v := o.log.view()
+	if err := o.Close(); err != nil || len(v.snapshots) != 1 || o.log.log.StartOffset() == 0 {
+		t.Fatalf("the snapshots are %v, and the log begins at %d; error %v", v.snapshots, o.log.log.StartOffset(), err)
+	}
+	return disk, checkpointPath(o.log.dir, v.snapshots[0])
+}
+
+// TestObserverLosesOnlySnapshot: the observer fetches everything again, wherever the power fails.
+func TestObserverLosesOnlySnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 6
+		c := startCluster(t, 1, 1)
+		disk, snapshot := observerBehindSnapshot(t, c, count)
+		overwrite(t, disk, snapshot, 70, 0xff)
+		var disks []*vfs.Mem
+		disk.Inject(func(vfs.Op) error {
+			disks = append(disks, disk.Crash(0, nil), disk.Crash(1, nil))
+			return nil
+		})
+		m, err := openObserverLog(&ObserverOptions{FS: disk, Dir: "/data", Logger: slog.New(slog.DiscardHandler)})
+		if disk.Inject(nil); err != nil || m.close() != nil {
+			t.Fatalf("open the log: %v", err)
+		}
+		for i, disk := range append(disks, disk) {
+			o := c.observe(disk)
+			c.catchUp(o)
+			if got := topics(t, o); o.Close() != nil || !slices.Equal(got, topicNames(count)) {
+				t.Fatalf("disk %d: the observer has the topics %v", i, got)
+			}
+		}
+	})
+}
+
+// TestObserverKeepsUnreadableSnapshot: an error is no proof of corruption. The start fails, and
+// leaves no file open.
+func TestObserverKeepsUnreadableSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, snapshot := observerBehindSnapshot(t, startCluster(t, 1, 1), 6)
+		disk.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRead && op.Path == snapshot {
+				return syscall.EIO
+			}
+			return nil
+		})
+		_, err := openObserverLog(&ObserverOptions{FS: disk, Dir: "/data", Logger: slog.New(slog.DiscardHandler)})
+		if _, gone := disk.Stat(snapshot); !errors.Is(err, syscall.EIO) || gone != nil || len(disk.OpenFiles()) > 0 {
+			t.Errorf("error %v; the snapshot: %v; open files: %v", err, gone, disk.OpenFiles())
 		}
 	})
 }
