@@ -224,6 +224,31 @@ var systemMutants = []mutant{
 		old: "start > end || p.checkStartCommitted(v, ReadUncommitted) != nil",
 		new: "start > end",
 	},
+	{
+		name: "a voter acknowledges an entry that a killed process has not synced", file: "internal/quorum/recover.go",
+		old: "if err := log.Flush(log.End().Offset); err != nil {",
+		new: "if err := error(nil); err != nil {",
+	},
+	{
+		name: "a voter campaigns two changes of the voters behind its log", file: "internal/quorum/raftlog.go",
+		old: "state.commitTo(lastChange)",
+		new: "_ = lastChange",
+	},
+	{
+		name: "a lone voter that could not campaign at its start never does", file: "internal/quorum/driver.go",
+		old: " || v.leading == 0; needed",
+		new: "; needed",
+	},
+	{
+		name: "a dropped learner saves a state without itself", file: "internal/quorum/change_members.go",
+		old: "if kind == pb.ConfChangeRemoveNode && m == v.self {",
+		new: "if false {",
+	},
+	{
+		name: "the active controller sends brokers a corrupt batch", file: "internal/quorum/serve.go",
+		old: "v.log.verifiedBatches(p.FetchOffset",
+		new: "v.log.batches(p.FetchOffset",
+	},
 }
 
 const rebuildFile = "internal/replica/state/rebuild.go"

@@ -92,7 +92,7 @@ func (c *client) awaitSettled() (states map[partitionID]partitionState) {
 	_ = c.retry("settle", func() (err error) {
 		for _, m := range c.machines {
 			if m.node() == nil {
-				return fmt.Errorf("node %d is down: %w", m.id, m.lastFailure())
+				return errors.Join(fmt.Errorf("node %d is down", m.id), m.lastFailure())
 			}
 			if err := errors.Join(c.restoreVote(m), c.checkInSync(m)); err != nil {
 				return err

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"ottla/internal/base/vfs"
 )
 
 // Each fault lasts for its argument "for", and concerns the machines that "node" names.
@@ -83,12 +85,7 @@ func outage(r *run, s step, end func(*machine) (beforeRestart func())) {
 
 // haltAt waits until a node is about to make its n-th change to the disk, or for three seconds.
 func (r *run) haltAt(m *machine, n int) {
-	wire := &tripwire{left: n, tripped: make(chan struct{})}
-	m.update(func() { m.faults.tripwire = wire })
-	select {
-	case <-wire.tripped:
-	case <-time.After(3 * time.Second):
-	}
+	m.setTripwire(n, func(vfs.Op) bool { return true }).await(3 * time.Second)
 }
 
 // isolate cuts all links of a machine, those to the clients included.

@@ -73,7 +73,23 @@ type machineFaults struct {
 // the middle of a sequence of file operations.
 type tripwire struct {
 	left    int // changes that still pass
+	counts  func(vfs.Op) bool
 	tripped chan struct{}
+}
+
+// setTripwire halts the process at the n-th of its next changes for which counts is true.
+func (m *machine) setTripwire(n int, counts func(vfs.Op) bool) *tripwire {
+	wire := &tripwire{left: n, counts: counts, tripped: make(chan struct{})}
+	m.update(func() { m.faults.tripwire = wire })
+	return wire
+}
+
+// await waits until the process has halted, or for at most limit.
+func (w *tripwire) await(limit time.Duration) {
+	select {
+	case <-w.tripped:
+	case <-time.After(limit):
+	}
 }
 
 // A process is one life of a node. A goroutine cannot be killed, so a killed process loses its
@@ -359,7 +375,7 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 		_ = sleep.For(context.Background(), delay) // this context does not end
 	}
 	if faults.tripwire != nil {
-		m.trip(p, faults.tripwire)
+		m.trip(p, faults.tripwire, op)
 	}
 	// A slow disk may have been full when the copy was tried, some operations before the
 	// truncation.
@@ -384,11 +400,13 @@ func (m *machine) awaitDisk(p *process, name string) {
 }
 
 // trip counts a change to the disk. From the last one on, it blocks until the wire is removed.
-func (m *machine) trip(p *process, wire *tripwire) {
+func (m *machine) trip(p *process, wire *tripwire, op vfs.Op) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if wire.left--; wire.left == 0 {
-		close(wire.tripped)
+	if wire.counts(op) {
+		if wire.left--; wire.left == 0 {
+			close(wire.tripped)
+		}
 	}
 	for wire.left <= 0 && m.faults.tripwire == wire && !p.killed {
 		m.changed.Wait()

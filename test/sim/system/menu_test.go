@@ -69,6 +69,7 @@ var menu = []operation{
 	{"blackout", clientOp, 3, "node older after", drawBlackout, blackout},
 	{"last-disk", clientOp, 2, "node after", drawLastDisk, loseLastDisk},
 	{"cut-leader", clientOp, 1, "older followers by", drawCutLeader, cutLeader},
+	{"break-voter", clientOp, 4, "how", drawBreakVoter, breakVoter},
 	{"corrupt-replicas", clientOp, 2, "how", drawCorruptReplicas, corruptReplicas},
 	{"runaway", clientOp, 0, "topic of for", nil, runAway},
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},

@@ -70,9 +70,7 @@ func cutLeader(r *run, s step) {
 			defer leader.count(&leader.faults.stalledReads)()
 			defer leader.count(&leader.faults.stalledDisk)()
 		} else {
-			for _, m := range followers {
-				defer r.net.cut([]link{{leader.host, m.host}, {m.host, leader.host}})()
-			}
+			defer r.sever(leader, followers...)()
 		}
 		for _, restart := range restarts {
 			restart()
