@@ -136,8 +136,10 @@ func TestBrowserSignIn(t *testing.T) {
 	// An open page notices that another tab has signed out.
 	do(t, ctx, chromedp.Evaluate[chromedp.Void](`void fetch('/sign-out', { method: 'POST' })`), waitFor("You have signed out."))
 
-	// A password of the cluster works beside the provider.
-	do(t, ctx, chromedp.Navigate(strings.Replace(site, "//", "//ops:secret@", 1)+"/sign-in?with=browser&next=/icon.svg"), chromedp.Navigate(site), waitFor("Signed in as ops"))
+	// A password of the cluster works beside the provider. Navigate can return at the end of the
+	// page's own reload, and a second one would then cancel the sign-in.
+	do(t, ctx, chromedp.Navigate(strings.Replace(site, "//", "//ops:secret@", 1)+"/sign-in?with=browser&next=/icon.svg"),
+		waitUntil("redirect", `location.pathname === '/icon.svg'`), chromedp.Navigate(site), waitFor("Signed in as ops"))
 }
 
 // TestProviderTokens: the registry and the metrics take the access tokens of an independent
