@@ -57,7 +57,7 @@ func (c *client) auditReplicas() {
 				c.auditPartition(p)
 			}
 		}
-		c.auditRegisters()
+		c.auditRegisters(r.history.registers)
 		c.auditSchemas()
 	}
 	for _, check := range r.history.atRest {
@@ -266,8 +266,8 @@ const metadataLag = 5 * time.Second
 
 // auditRegisters checks that the cluster has kept the settings, offsets and credentials that it
 // acknowledged.
-func (c *client) auditRegisters() {
-	for _, register := range c.history.registers {
+func (c *client) auditRegisters(registers []*register) {
+	for _, register := range registers {
 		value, began := "", time.Now()
 		err := c.retry("read "+register.name, func() (err error) {
 			if value, err = register.read(c); errors.Is(err, errTopicDeleted) {

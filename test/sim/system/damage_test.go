@@ -73,6 +73,13 @@ func (b *damageBudget) take(m *machine, h harm) (release func(), ok bool) {
 	return func() { count(-1) }, count(1)
 }
 
+// hasIntactVoters reports whether no voter has unrepaired damage.
+func (b *damageBudget) hasIntactVoters() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.voters) == 0
+}
+
 // close refuses all later damage to replicas. It does nothing and returns false while there is
 // some.
 func (b *damageBudget) close() bool {

@@ -25,7 +25,7 @@ func review(r *run, s step) {
 		for _, p := range h.livePartitions() {
 			c.auditPartition(p)
 		}
-		c.auditRegisters()
+		c.auditRegisters(r.history.registers)
 		for _, check := range h.atRest {
 			check()
 		}

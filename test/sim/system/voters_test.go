@@ -33,20 +33,20 @@ func drawBreakVoter(d *draw) string {
 }
 
 // breakVoter runs one of voterFaults on three controllers that are no brokers. Then all three must
-// vote again, and each acknowledged change of the metadata must be there.
+// vote again, and its acknowledged changes of the metadata must be there.
 func breakVoter(r *run, s step) {
 	r.leaveForRest(func() {
-		if r.budget.closed || get(r.history, func() bool { return r.history.damaged }) {
+		if r.history.isBeyondBudget() || !r.budget.hasIntactVoters() {
 			return
 		}
 		c := r.newClient()
 		defer c.close()
 		c.awaitSettled()
-		leader := r.activeController()
+		leader, earlier := r.activeController(), len(r.history.registers)
 		followers := slices.DeleteFunc(slices.Clone(r.voters()), func(m *machine) bool { return m == leader })
 		voterFaults[s.text("how")](&voterTrio{c, s, leader, followers[0], followers[1]})
 		c.awaitSettled()
-		c.auditRegisters()
+		c.auditRegisters(r.history.registers[earlier:])
 	})
 }
 
