@@ -117,7 +117,10 @@ func TestSourceRefusesMoreConnections(t *testing.T) {
 		began := time.Now()
 		b.mirror(a, "t")
 		b.awaitCopy(a, "t")
-		if n, took := link.dials.Load(), time.Since(began); n > 10+int64(took.Seconds()) {
+		// A refusal is followed by a pause. Until it is known, up to three lanes start, and the
+		// client of each dials twice. Without the pause the pacer would allow 40 in that time.
+		const pause, dialsPerPause = 4 * time.Second, 3 * 2
+		if n, took := link.dials.Load(), time.Since(began); n > 10+dialsPerPause*int64(took/pause) {
 			a.t.Errorf("%d attempts to connect in %v", n, took)
 		}
 	})
