@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -145,15 +144,13 @@ func electBest(r *run, s step) {
 	})
 }
 
-// electAgain repeats the unclean election of a partition that stays without a leader after one of
-// an incomplete replica, until the run ends. If that replica crashes before it is complete and
-// another has more, leader recovery leaves the choice to an administrator.
+// electAgain repeats the unclean election of a partition that stays without a leader after damage
+// to a disk, until the run ends. The elected replica may have been incomplete. If it crashes before
+// it is complete and another has more, leader recovery leaves the choice to an administrator. No
+// log need show that: the replica may have crashed before it learned of its election.
 func (r *run) electAgain(p *partition) {
-	electedIncomplete := func(line string) bool {
-		return strings.Contains(line, "has lost records was elected") && strings.Contains(line, fmt.Sprintf("topic=%s partition=%d", p.topicName, p.index))
-	}
 	for r.sleep(5 * time.Second) {
-		if r.calmFor() < 2*recoveryWaits || !get(r.history, func() bool { return slices.ContainsFunc(r.history.warnings, electedIncomplete) }) {
+		if r.calmFor() < 2*recoveryWaits || !get(r.history, func() bool { return r.history.damaged }) {
 			continue
 		}
 		c := r.newClient()
