@@ -102,8 +102,9 @@ var ottlaKeys = []Key{
 	{Name: "ottla.log.scrub.bytes.per.second", Type: Long, Default: to("10485760"), Rule: atLeast(0), State: Honoured,
 		Doc: "Rate at which each log directory's rolled segments are scrubbed for corruption, in bytes per second. Each is read once in two days; 0 disables scrubbing."},
 	{Name: "ottla.max.producer.ids", Type: Long, Default: to("0"), Rule: atLeast(0), State: Honoured,
-		Doc: "Maximum number of idempotent producers whose state this node keeps, counted once for each partition they wrote to. Beyond it, the " +
-			"longest idle producers expire, as after producer.id.expiration.ms; 0 is as many as fit into a sixteenth of ottla.memory.limit."},
+		Doc: "Maximum number of idempotent producers whose state this node keeps, counted once for each partition they wrote to, " +
+			"and twice if they went on under a new leader. Beyond it, the longest idle producers expire, as after producer.id.expiration.ms; " +
+			"0 is as many as fit into a sixteenth of ottla.memory.limit."},
 	{Name: "ottla.memory.acls.bytes", Type: Long, Default: to("0"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Memory for ACLs on each node, in bytes; 0 is 1/128 of ottla.memory.limit."},
 	{Name: "ottla.memory.groups.bytes", Type: Long, Default: to("0"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,

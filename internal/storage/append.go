@@ -40,8 +40,8 @@ type Appended struct {
 	FirstOffset, LastOffset int64
 	End                     Position // of the log, after it
 	StartOffset             int64    // log start offset
-	// Duplicate says that nothing was written: the batch is one of its producer's last five, and
-	// the offsets are those it got then.
+	// Duplicate says that nothing was written: the batch is a retry, and the offsets are those it
+	// got the first time.
 	Duplicate bool
 }
 

@@ -106,8 +106,13 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "compaction keeps the header of only a producer's last batch", file: "internal/storage/producerstate/state.go",
-		old: "slices.ContainsFunc(p.batches[:p.count],",
-		new: "slices.ContainsFunc(p.batches[p.count-1:p.count],",
+		old: "slices.ContainsFunc(p.batches,",
+		new: "slices.ContainsFunc(p.batches[len(p.batches)-1:],",
+	},
+	{
+		name: "a new leader forgets the batches that were in flight to the old one", file: "internal/storage/producerstate/retries.go",
+		old: "oldest.lastOffset < s.leaderEpochStart",
+		new: "oldest.lastOffset < 0",
 	},
 	{
 		name: "a producer snapshot restores only the last batch", file: "internal/storage/producerstate/snapshot.go",

@@ -24,9 +24,9 @@ type Filter struct {
 	Transactions    *Transactions
 	Now             time.Time
 	DeleteRetention time.Duration // delete.retention.ms
-	// Last reports whether a batch is one of the last five of a producer that the log still
-	// remembers. Its header stays, with the sequence numbers that a retry is recognised by, or the
-	// epoch that the producer goes on from.
+	// Last reports whether a batch is one that a producer may still retry. Its header stays, with
+	// the sequence numbers that a retry is recognised by, or the epoch that the producer goes on
+	// from.
 	Last func(h *record.Header) bool
 	// Settled is the first offset whose record may delete others that the round does not see: those
 	// that only remote storage or a lagging follower has. From there on tombstones and markers

@@ -18,19 +18,16 @@ func (s *State) Check(h *record.Header) (earlier Offsets, duplicate bool, err er
 	if h.Attributes.Transactional() && p.plain() {
 		return earlier, false, nil // the coordinator has confirmed the epoch
 	}
-	first, last := h.BaseSequence, h.LastSequence()
 	if p.epoch == h.ProducerEpoch {
-		for i := range p.batches[:p.count] {
-			if b := &p.batches[i]; b.lastSequence == last && b.firstSequence() == first {
-				return Offsets{b.firstOffset(), b.lastOffset}, true, nil
-			}
+		if b := s.findRetry(p, h); b != nil {
+			return Offsets{b.firstOffset(), b.lastOffset}, true, nil
 		}
 	}
 	if h.ProducerEpoch < p.epoch {
 		return earlier, false, &InvalidProducerEpochError{ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Current: p.epoch}
 	}
-	if p.epoch != record.NoProducerEpoch && !p.follows(h.ProducerEpoch, first) {
-		return earlier, false, &OutOfOrderSequenceError{ProducerID: h.ProducerID, Sequence: first, Last: p.lastSequence()}
+	if p.epoch != record.NoProducerEpoch && !p.follows(h.ProducerEpoch, h.BaseSequence) {
+		return earlier, false, &OutOfOrderSequenceError{ProducerID: h.ProducerID, Sequence: h.BaseSequence, Last: p.lastSequence()}
 	}
 	if !p.plain() && !h.Attributes.Transactional() {
 		return earlier, false, &InvalidTxnStateError{ProducerID: h.ProducerID}

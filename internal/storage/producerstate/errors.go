@@ -4,7 +4,7 @@ import "fmt"
 
 // An OutOfOrderSequenceError says that an idempotent producer's batch does not follow its last one.
 // Clients see it as OUT_OF_ORDER_SEQUENCE_NUMBER (error code 45); so do they see a duplicate of a
-// batch older than the last five.
+// batch that is no longer known.
 type OutOfOrderSequenceError struct {
 	ProducerID int64
 	Sequence   int32 // of the batch's first record

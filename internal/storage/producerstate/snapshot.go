@@ -17,10 +17,10 @@ import (
 // sequence, int64 last offset, int32 offset delta, int64 timestamp, int32 coordinator epoch, int64
 // first offset of the open transaction.
 //
-// Apache Kafka writes one entry for each producer, with its last batch. A producer may retry any of
-// its last five, so ottla writes one entry for each of them, the oldest first. Apache Kafka loads
-// the entries into a map by producer id (ProducerStateManager.loadProducerEntry). It keeps the last
-// one, which is the one that it would have written.
+// Apache Kafka writes one entry for each producer, with its last batch. ottla writes one for each
+// batch that the producer may retry, the oldest first. Apache Kafka loads the entries into a map by
+// producer id (ProducerStateManager.loadProducerEntry). It keeps the last one, which is the one
+// that it would have written.
 const (
 	snapshotVersion    = 1
 	snapshotHeaderSize = 10
@@ -32,8 +32,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Encode returns the state as a producer snapshot.
 func (s *State) Encode() []byte {
 	entries := 0
-	for _, p := range s.byID {
-		entries += max(1, int(p.count))
+	for id, p := range s.byID {
+		entries += len(s.overtakenOf(id, p)) + max(1, int(p.count))
 	}
 	b := make([]byte, 0, snapshotHeaderSize+entries*snapshotEntrySize)
 	b = binary.BigEndian.AppendUint16(b, snapshotVersion)
@@ -41,6 +41,9 @@ func (s *State) Encode() []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(entries))
 	for id, p := range s.byID {
 		last := sentBatch{lastOffset: -1, lastSequence: record.NoSequence}
+		for _, overtaken := range s.overtakenOf(id, p) {
+			b = p.appendEntry(b, id, overtaken, -1)
+		}
 		if p.count > 0 {
 			for _, earlier := range p.batches[:p.count-1] {
 				b = p.appendEntry(b, id, earlier, -1) // a reader must meet the open transaction only once
@@ -84,10 +87,11 @@ func Decode(b []byte, now, expiration int64) (*State, error) {
 	s := New()
 	for ; len(b) > 0; b = b[snapshotEntrySize:] {
 		id, p := decodeProducer(b)
+		batches := p.batches[:p.count]
 		if earlier := s.byID[id]; earlier != nil && earlier.epoch == p.epoch && p.count > 0 {
-			earlier.add(p.batches[0])
-			p.batches, p.count = earlier.batches, earlier.count
+			batches = append(s.retriable(id, earlier), batches...)
 		}
+		s.setRetriable(id, p, batches)
 		s.byID[id] = p
 	}
 	s.Expire(now, expiration)

@@ -26,7 +26,13 @@ type State struct {
 	endedFrom int64
 	// verifying are the transactions that are about to open here, by producer id.
 	verifying map[int64]*Verification
-	budget    Budget // that byID counts in; nil while no log has this state
+	budget    Budget // that byID and overtaken count in; nil while no log has this state
+
+	// overtaken has batches that were in flight to an earlier leader, by producer id and the oldest
+	// first. See retries.go.
+	overtaken        map[int64][]sentBatch
+	leaderEpoch      int32 // of the last data batch
+	leaderEpochStart int64 // the offset of the first data batch in that epoch
 }
 
 // A Budget bounds the number of producers that several states remember together.
@@ -43,13 +49,13 @@ func New() *State { return &State{byID: map[int64]*producer{}} }
 // Adopt makes the state count in a budget.
 func (s *State) Adopt(b Budget) {
 	s.budget = b
-	b.Add(int64(len(s.byID)))
+	b.Add(int64(len(s.byID) + len(s.overtaken)))
 }
 
 // Release takes a state that is no longer used out of its budget.
 func (s *State) Release() {
 	if s.budget != nil {
-		s.budget.Add(-int64(len(s.byID)))
+		s.budget.Add(-int64(len(s.byID) + len(s.overtaken)))
 		s.budget = nil
 	}
 }
@@ -75,6 +81,7 @@ func (s *State) entry(id int64) *producer {
 
 func (s *State) forget(id int64) {
 	delete(s.byID, id)
+	s.setOvertaken(id, nil)
 	if s.budget != nil {
 		s.budget.Add(-1)
 	}
@@ -127,7 +134,8 @@ func (s *State) data(h *record.Header, pos segment.Position, now int64) {
 	}
 	p.setEpoch(h.ProducerEpoch)
 	p.lastTimestamp, p.lastWritten = h.MaxTimestamp, now
-	p.add(sentBatch{
+	s.noteLeaderEpoch(h)
+	s.addBatch(h.ProducerID, p, sentBatch{
 		lastOffset: h.LastOffset(), offsetDelta: h.LastOffsetDelta,
 		lastSequence: h.LastSequence(),
 	})
@@ -173,6 +181,7 @@ func (s *State) Expire(now, after int64) {
 	}
 	if len(s.byID) < s.peak/2 { // a map keeps the memory of deleted entries
 		s.byID, s.peak = maps.Collect(maps.All(s.byID)), len(s.byID)
+		s.overtaken = maps.Collect(maps.All(s.overtaken))
 	}
 	for id, j := range s.verifying {
 		if now-j.since >= after {
@@ -201,20 +210,24 @@ func (s *State) AppendIdleTimes(times []int64) []int64 {
 	return times
 }
 
-// LastBatches returns a function that reports whether a batch is among the last of its producer
+// LastBatches returns a function that reports whether a retry of a batch would be recognised
 // now, so that compaction must keep its header. The function does not use s.
 //
 // Source: Kafka's ProducerStateManager.lastRecordsOfActiveProducers. Kafka keeps only a producer's
 // very last batch, so a replica that copies the compacted log refuses a retry of the four before.
 func (s *State) LastBatches() func(h *record.Header) bool {
-	all := map[int64]producer{}
+	type last struct {
+		batches []sentBatch
+		epoch   int16
+	}
+	all := map[int64]last{}
 	for id, p := range s.byID {
-		all[id] = *p
+		all[id] = last{s.retriable(id, p), p.epoch}
 	}
 	return func(h *record.Header) bool {
 		p, known := all[h.ProducerID]
-		if p.count > 0 {
-			return slices.ContainsFunc(p.batches[:p.count], func(b sentBatch) bool { return b.lastOffset == h.LastOffset() })
+		if len(p.batches) > 0 {
+			return slices.ContainsFunc(p.batches, func(b sentBatch) bool { return b.lastOffset == h.LastOffset() })
 		}
 		return known && h.Attributes.Control() && h.ProducerEpoch == p.epoch
 	}
@@ -234,8 +247,9 @@ func (s *State) Complete(live *State, aborted []segment.AbortedTxn, end int64) {
 		case replayed == nil:
 			then.txnFirst = -1
 			*s.entry(id) = then
+			s.setRetriable(id, s.byID[id], live.retriable(id, &then))
 		case replayed.epoch == p.epoch:
-			replayed.batches, replayed.count = then.batches, then.count
+			s.setRetriable(id, replayed, live.retriable(id, &then))
 		}
 	}
 	// A replica has to know where an aborted transaction began, to hide all its records.

@@ -56,6 +56,7 @@ type batch struct {
 	entries   []*entry
 	bytes     []byte
 	offset    int64 // once acknowledged
+	leader    int32 // that acknowledged it
 }
 
 func (r *run) newProducer(s step) *producer {
@@ -162,6 +163,7 @@ func (p *producer) send(b *batch) error {
 }
 
 func (p *producer) noteAcknowledged(b *batch) {
+	b.leader = p.leaders[b.partition]
 	p.history.update(func() {
 		for i, e := range b.entries {
 			e.offset, e.placed = b.offset+int64(i), time.Now()
@@ -215,7 +217,8 @@ func drawWrite(d *draw) string {
 // and does not retry: such records may be lost, and make the logs of replicas diverge. Its first
 // record in each partition has the number "sequence". With "stale", it asks another broker for the
 // leader before each batch and ignores leader epochs, so it also writes to former leaders. With
-// "bytes" its values are that large. With "inflight" it sends that many batches at a time.
+// "bytes" its values are that large. With "inflight" it sends that many batches at a time. Without,
+// it also repeats a batch of a former leader: see overtaking.
 func write(r *run, s step) {
 	p, topic := r.newProducer(s), r.topic(s.text("topic"))
 	defer p.close()
@@ -226,7 +229,7 @@ func write(r *run, s step) {
 		})
 		return
 	}
-	recent := map[*partition][]*batch{}
+	recent, late := map[*partition][]*batch{}, overtaking{}
 	r.during(s, s.duration("every"), func() bool {
 		if p.id < 0 {
 			if p.init(-1, -1) != nil {
@@ -247,7 +250,9 @@ func write(r *run, s step) {
 		var err error
 		if recent[to], err = p.sendNext(to, max(s.int("inflight"), 1), recent[to]); err != nil {
 			p.checkRefusal(err, to, recent[to])
-			p.id, recent = -1, map[*partition][]*batch{}
+			p.id, recent, late = -1, map[*partition][]*batch{}, overtaking{}
+		} else if s.int("inflight") <= 1 {
+			late.follow(p, recent[to])
 		}
 		return true
 	})
@@ -258,6 +263,26 @@ func write(r *run, s step) {
 			}
 		})
 	}
+}
+
+// overtaking has the last batches that a producer has sent to each partition, one at a time. The
+// Java client writes on to a new leader while its requests to the old one hang, and retries those
+// later. overtaking makes such a retry, of a batch that is older than the last five.
+type overtaking map[*partition][]*batch
+
+// follow takes the recent batches of a partition after each new one.
+func (o overtaking) follow(p *producer, recent []*batch) {
+	last := recent[len(recent)-1]
+	sent := append(o[last.partition], last)
+	if len(sent) > 2*retriedBatches {
+		// The old leader may also have written the first batch that the new one acknowledged. So
+		// only four before that are surely among its last five.
+		if first := retriedBatches - 1; sent[first].leader != sent[first-1].leader {
+			p.repeat(sent[0])
+		}
+		sent = sent[1:]
+	}
+	o[last.partition] = sent
 }
 
 // sendNext sends n new batches to a partition, up to the first that is refused. It returns the last
