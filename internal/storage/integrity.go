@@ -156,9 +156,13 @@ func (l *Log) ReportLoss(offset int64) {
 }
 
 // ForgetRange forgets a range that needs no repair, since the object store has its records.
+// The store also has the outcome of the transactions that ended there, so they are resolved.
 // Errors are ErrClosed and *DirFailedError.
 func (l *Log) ForgetRange(span integrity.Span) error {
-	l.integrity.update(func(s *integrity.State) { s.Forget(func(r integrity.Range) bool { return r.Span == span }) })
+	l.integrity.update(func(s *integrity.State) {
+		s.Forget(func(r integrity.Range) bool { return r.Span == span })
+		s.Producers.Resolve(span)
+	})
 	return l.saveIntegrity(integrity.NoPart)
 }
 

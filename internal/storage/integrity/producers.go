@@ -35,9 +35,9 @@ type ProducerGaps struct {
 //   - No follower copies the log across the gap, since it could not tell that anything is missing.
 //   - Transactions after the gap are tracked as usual.
 //
-// It is resolved when the gap is repaired, when the log is truncated below it, or when the log
-// start offset reaches it. An operator may also accept the loss. Then it counts as committed,
-// unless the transaction index lists it as aborted.
+// It is resolved when the gap is repaired or left to the object store, when the log is truncated
+// below it, or when the log start offset reaches it. An operator may also accept the loss. Then it
+// counts as committed, unless the transaction index lists it as aborted.
 type UnresolvedTxns struct {
 	First int64 // the first offset of the oldest one
 	Span        // the missing offsets; empty if the log's tail was lost and other records follow
@@ -57,6 +57,11 @@ func (g *ProducerGaps) AddUnresolved(more ...UnresolvedTxns) {
 		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.First, b.First), cmp.Compare(a.To, b.To))
 	})
 	g.Unresolved = slices.Compact(all)
+}
+
+// Resolve forgets the transactions that were interrupted by a gap.
+func (g *ProducerGaps) Resolve(gap Span) {
+	g.Unresolved = without(g.Unresolved, func(u UnresolvedTxns) bool { return u.Span == gap })
 }
 
 // Skip notes that the producer state has not seen the batches of a span.
