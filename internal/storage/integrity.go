@@ -155,13 +155,13 @@ func (l *Log) ReportLoss(offset int64) {
 	l.integrity.update(func(s *integrity.State) { s.AddLoss(offset) })
 }
 
-// ForgetRange forgets a range that needs no repair, since the object store has its records.
-// The store also has the outcome of the transactions that ended there, so they are resolved.
+// ForgetRange forgets a range before the first segment, and the transactions that it interrupted.
+// It needs no repair, since its records are deleted or the object store has them.
 // Errors are ErrClosed and *DirFailedError.
 func (l *Log) ForgetRange(span integrity.Span) error {
 	l.integrity.update(func(s *integrity.State) {
 		s.Forget(func(r integrity.Range) bool { return r.Span == span })
-		s.Producers.Resolve(span)
+		s.Producers.ResolveDeleted(l.FirstSegmentBase())
 	})
 	return l.saveIntegrity(integrity.NoPart)
 }

@@ -137,9 +137,9 @@ func (b *producerRebuild) run() (*producerReplay, error) {
 // be had again, it lowers b.trusted.
 func (b *producerRebuild) remainingGaps() (left integrity.ProducerGaps) {
 	l, known := b.l, b.l.Integrity().Producers
+	known.ResolveDeleted(l.FirstSegmentBase())
 	for _, u := range known.Unresolved {
 		switch {
-		case u.From <= (*l.segments.Load())[0].Base: // deleted with its segments
 		case u.From > b.end || u.From == b.end && u.To > b.end: // truncated
 		case b.isFilled(u.Span) || l.probe(u.From) < u.To:
 			b.resolved, b.trusted = true, min(b.trusted, u.From)

@@ -59,9 +59,10 @@ func (g *ProducerGaps) AddUnresolved(more ...UnresolvedTxns) {
 	g.Unresolved = slices.Compact(all)
 }
 
-// Resolve forgets the transactions that were interrupted by a gap.
-func (g *ProducerGaps) Resolve(gap Span) {
-	g.Unresolved = without(g.Unresolved, func(u UnresolvedTxns) bool { return u.Span == gap })
+// ResolveDeleted forgets the transactions that have no record from offset firstSegment on, where
+// the local log begins. They are deleted, or the object store has them and their outcome.
+func (g *ProducerGaps) ResolveDeleted(firstSegment int64) {
+	g.Unresolved = without(g.Unresolved, func(u UnresolvedTxns) bool { return u.From <= firstSegment })
 }
 
 // Skip notes that the producer state has not seen the batches of a span.
