@@ -30,9 +30,11 @@
 package conformance
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -181,9 +183,24 @@ func (r *run) command(most time.Duration, cmd *exec.Cmd) string {
 	defer time.AfterFunc(most, func() { cmd.Process.Kill() }).Stop()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		r.Logf("%s: %v\n%s", filepath.Base(cmd.Path), err, out[max(0, len(out)-2000):])
+		r.Logf("%s: %v; its output is in %s, and ends with:\n%s", filepath.Base(cmd.Path), err, r.keep(out), out[max(0, len(out)-2000):])
 	}
 	return string(out)
+}
+
+// keep writes a program's output to a file that outlives the test, and returns its name. It is the
+// only evidence of a failure that does not recur in the next run.
+func (r *run) keep(out []byte) string {
+	f, err := os.CreateTemp("", "ottla-conformance-*.log")
+	if err == nil {
+		_, err = f.Write(out)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		r.Errorf("keep the output: %v", err)
+		return "no file"
+	}
+	return f.Name()
 }
 
 // parse reads a report, in which line matches each test that ended; its groups are "test" and
