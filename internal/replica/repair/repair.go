@@ -258,9 +258,10 @@ func (j *job) recordLoss(v *View, r integrity.Range) error {
 	}
 	accepted := v.Log.Integrity().IsAccepted(r.Span)
 	// A follower's copy of the gap will pass for the work of compaction, and so for a repair of
-	// this range. The report of the loss has to outlast that.
+	// this range. The report of the loss has to outlast that, also if a reassignment adds the first
+	// follower later.
 	compacts := v.Log.Config().CleanupCompact || v.Log.CompactionMarks().Compacted > r.From
-	if v.Leads && len(v.Peers) > 0 && compacts && !accepted {
+	if v.Leads && compacts && !accepted {
 		v.Log.ReportLoss(r.To - 1)
 	}
 	if v.Log.SetRangeStatus(r.Span, integrity.Lost, v.LeaderEpoch) && !accepted {
