@@ -66,6 +66,7 @@ func drawReassign(d *draw) string {
 func reassign(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
+	r.history.update(func() { r.history.reassignments = append(r.history.reassignments, s) })
 	c.admin(reassignment(s.text("topic"), 0, s.ids("replicas")))
 	if s.text("cancel") != "" && r.sleep(s.duration("cancel")) {
 		c.admin(reassignment(s.text("topic"), 0, nil))

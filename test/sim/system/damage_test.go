@@ -42,7 +42,13 @@ type harm struct {
 	// undetectable damage leaves a disk that looks intact. Its replicas may be elected if the
 	// others stay away for longer than recoveryWaits, which is beyond what ottla promises.
 	undetectable bool
+	// tail damage removes a log's last records. A start empties the journal, so until its first
+	// checkpoint nothing says that they were durable, and their loss looks like a torn write.
+	tail bool
 }
+
+// firstCheckpoint is the longest time from a start to the checkpoint of the recovery points.
+const firstCheckpoint = 5 * time.Second
 
 // recoveryWaits is a little less than ottla.leader.recovery.timeout.ms.
 const recoveryWaits = 15 * time.Second
@@ -207,7 +213,7 @@ func digitsOf(text, topic string) (positions []int) {
 
 // shorten removes the tail of partition 0 of a topic, from a random byte of its last segments on.
 func shorten(r *run, s step) {
-	damage(r, s, r.target(s), harm{replicas: true, latent: true}, func(m *machine, rng *rand.Rand) string {
+	damage(r, s, r.target(s), harm{replicas: true, latent: true, tail: true}, func(m *machine, rng *rand.Rand) string {
 		return shortenLog(m, s.text("topic"), rng)
 	})
 }
@@ -274,7 +280,9 @@ func damage(r *run, s step, m *machine, h harm, change func(*machine, *rand.Rand
 		did := change(m, s.rand())
 		if did != "" {
 			r.logf("node %d: %s", m.id, did)
-			r.history.noteDamageTo(r.reachOf(s), !ok || r.history.hasUncleanElection(), !h.undetectable)
+			hidden := h.undetectable || h.tail && m.uptime <= firstCheckpoint
+			r.history.noteDamageTo(r.reachOf(s), !ok || r.history.hasUncleanElection(), !hidden)
+			r.history.update(func() { r.history.damagedNodes = append(r.history.damagedNodes, m.id) })
 		}
 		return did != ""
 	})

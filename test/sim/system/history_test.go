@@ -34,18 +34,20 @@ type history struct {
 	// take back what consumers have read. Only scripts have such a cluster.
 	lastVolatileLoss time.Time
 	damaged          bool          // a disk was
+	damagedNodes     []int32       // by [damage]
+	reassignments    []step        // that have begun
 	flipped          []flippedFile // by the operation corrupt
 	flippedLive      []int32       // nodes that may serve a corrupt batch, see flipBatch
 	// deletesInPlace is set once a rename may have found no room. A crash can then leave a part of
 	// a deleted replica under its name.
 	deletesInPlace bool
 	// beyondBudget is set once damage has exceeded the budget. Records may then be lost, but the
-	// loss has to be reported, unless a disk was rolled back: no node can notice that.
-	beyondBudget, rolledBack bool
-	overdrawn                []string // the topics of that damage, see noteDamageTo
-	uncleanElection          bool     // see hasUncleanElection
-	warnings                 []string // in the logs of the nodes
-	lossReports              []string // the texts of the health problems that have reported a loss
+	// loss has to be reported, unless some damage was such that no node can notice it.
+	beyondBudget, undetectable bool
+	overdrawn                  []string // the topics of that damage, see noteDamageTo
+	uncleanElection            bool     // see hasUncleanElection
+	warnings                   []string // in the logs of the nodes
+	lossReports                []string // the texts of the health problems that have reported a loss
 }
 
 type leadership struct {
@@ -207,7 +209,7 @@ func (h *history) noteDamageTo(topic string, beyondBudget, detectable bool) {
 		if h.damaged = true; beyondBudget {
 			h.overdrawn = append(h.overdrawn, topic)
 		}
-		h.beyondBudget, h.rolledBack = h.beyondBudget || beyondBudget, h.rolledBack || !detectable
+		h.beyondBudget, h.undetectable = h.beyondBudget || beyondBudget, h.undetectable || !detectable
 	})
 }
 

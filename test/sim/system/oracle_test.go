@@ -85,7 +85,7 @@ func (h *history) excuses(p *partition, v *violation) bool {
 	if !slices.Contains(h.overdrawn, wholeDisk) && (p.index > 0 || !slices.Contains(h.overdrawn, p.topicName)) {
 		return false
 	}
-	if v.kind == "lost" && !h.rolledBack && !h.reportsLoss(p) {
+	if v.kind == "lost" && !h.undetectable && !h.reportsLoss(p) && !h.removesDamagedReplica(p) {
 		v.kind = "unreported-loss"
 		return false
 	}
@@ -97,6 +97,15 @@ func (h *history) excuses(p *partition, v *violation) bool {
 func (h *history) reportsLoss(p *partition) bool {
 	named := regexp.MustCompile(`\b` + regexp.QuoteMeta(p.String()) + `\b| and \d+ more`)
 	return slices.ContainsFunc(h.lossReports, named.MatchString)
+}
+
+// removesDamagedReplica reports whether a reassignment of a partition has left out a node whose disk
+// was damaged. The report of a loss is deleted with the replica that has found it.
+func (h *history) removesDamagedReplica(p *partition) bool {
+	return slices.ContainsFunc(h.reassignments, func(s step) bool {
+		isLeftOut := func(id int32) bool { return !slices.Contains(s.ids("replicas"), id) }
+		return s.text("topic") == p.topicName && slices.ContainsFunc(h.damagedNodes, isLeftOut)
+	})
 }
 
 // noteLossReports keeps what the health of the nodes says about lost records, once a disk was
