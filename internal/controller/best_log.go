@@ -26,6 +26,10 @@ type ballot struct {
 	reports           []report // of the replicas that have reported, in the order of replicas
 	minISR            int
 	waited, timeout   time.Duration // see waitedAt; ottla.leader.recovery.timeout.ms
+	// reversing says that the replicas are being truncated for a mirror. A member may have emptied
+	// its log, to copy the committed records again. So it no longer shows where an outsider has
+	// diverged from them.
+	reversing bool
 }
 
 // A report is the end of one broker's log.
@@ -64,7 +68,7 @@ func (b *ballot) winner() (best report, ok bool) {
 	// When all replicas crash at once, the controller takes them out of the ISR one by one, and the
 	// first to go is no member. If its log contains the member's, it is at least as safe.
 	best, _ = b.best(func(r report) bool {
-		return r.broker == intact.broker || !r.Incomplete && r.contains(intact) && r.compare(intact) > 0
+		return r.broker == intact.broker || !b.reversing && !r.Incomplete && r.contains(intact) && r.compare(intact) > 0
 	})
 	// A member that has lost its tail may still have the most. One with a hole does not contain the
 	// others' logs, and with durable acks an intact one has all that was acknowledged.

@@ -20,6 +20,7 @@ func TestBestLog(t *testing.T) {
 		logs     [3]string // of brokers 1 to 3; empty if there is no report
 		waited   time.Duration
 		volatile bool // acks are not durable
+		reverses bool // a mirror has the replicas truncated
 		lineage  *metadata.Lineage
 		want     int32
 	}{
@@ -40,6 +41,8 @@ func TestBestLog(t *testing.T) {
 		{name: "a replica that contains an old copy", logs: [3]string{"0@0 1@7 ..9", "0@0 ..5", ""}, waited: timeout, want: 1},
 		{name: "a replica that has deleted all of an old copy", logs: [3]string{"1@5 ..9", "0@0 ..5", ""}, waited: timeout, want: 1},
 		{name: "an outsider that has diverged after its log start", logs: [3]string{"1@4 ..9", "0@0 ..5", ""}, waited: timeout, want: 2},
+		{name: "an outsider against empty logs", logs: [3]string{"0@0 ..9", "..0", "..0"}, want: 1},
+		{name: "the same, if a reversal has emptied them", logs: [3]string{"0@0 ..9", "..0", "..0"}, reverses: true, want: 2},
 
 		{name: "an old copy whose tail was truncated", logs: [3]string{"", "0@0 1@4 ..6", "0@0 ..9"}, lineage: skips1, want: 3},
 		{name: "a tail that is yet to be truncated, and an old copy", logs: [3]string{"", "0@0 ..2", "0@0 1@4 ..6"}, lineage: skips1, want: 3},
@@ -61,7 +64,7 @@ func TestBestLog(t *testing.T) {
 		{name: "a member has no log", logs: [3]string{"", "0@0 ..9", "..-1 incomplete"}, want: 2},
 		{name: "no member has a log", logs: [3]string{"..-1 incomplete", "..-1 incomplete", "..-1 incomplete"}, waited: time.Hour, want: waits},
 	} {
-		b := ballot{replicas: []int32{1, 2, 3}, members: []int32{2, 3}, minISR: 2, waited: test.waited, timeout: timeout}
+		b := ballot{replicas: []int32{1, 2, 3}, members: []int32{2, 3}, minISR: 2, waited: test.waited, timeout: timeout, reversing: test.reverses}
 		for i, log := range test.logs {
 			if log != "" {
 				r := report{broker: int32(i + 1), LogEnd: parseLogEnd(t, log)}
