@@ -67,6 +67,18 @@ func (d *draw) drawMirror() {
 	if d.chance(50) {
 		a.drawStop(at+d.between(0, 8*time.Second), "mirror-reverse", true)
 	}
+	if d.chance(40) {
+		a.drawLateLeader(at)
+	}
+}
+
+// drawLateLeader cuts an early leader off with an uncommitted tail. A reversal at the time given
+// waits for it, and it returns during a power failure, so it takes part in the leader recovery.
+func (d *draw) drawLateLeader(reversal time.Duration) {
+	const outage = 20 * time.Second
+	back := max(reversal, d.length) + outage*3/4 // a reversal also waits for the writers to end
+	d.addStep(d.between(time.Second, 2*time.Second), "cut", fmt.Sprintf("node=leader:%s for=%v from=brokers", d.topicName(), back))
+	d.addStep(reversal+time.Second, "power", fmt.Sprintf("node=all for=%v since=mirror-reverse", outage))
 }
 
 // drawDestination draws a cluster with a mirror of another one, and what happens to it meanwhile.
