@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"io/fs"
+	"math"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/integrity"
@@ -15,7 +16,7 @@ import (
 type Export struct {
 	pin          *segment.Pin
 	compiled     *segment.Segment // is no part of the log, and removed in the end; nil: it is one
-	size         int64            // bytes of the segment when it was exported
+	records      *stableReader    // the segment's file as it was checked
 	Base, Next   int64            // offsets [Base, Next)
 	MaxTimestamp int64            // ms; -1 if no record has one
 	Epochs       []EpochStart     // leader epochs of the records, the first from Base on
@@ -30,14 +31,19 @@ type Indexes struct {
 	Epochs         []byte // checkpoint of all leader epochs up to there
 }
 
-// Size returns the bytes of the segment's records.
-func (e *Export) Size() int64 { return e.size }
+// recordsOf returns the reader for an Export of the first size bytes of a pinned segment.
+func recordsOf(p *segment.Pin, size int64) *stableReader {
+	return newStableReader(p.FileFor(iosched.Upload), size)
+}
 
-// ReadAt reads the segment's records, as they are in its file. It fails once the segment is
-// truncated, since other records may take their place.
+// Size returns the bytes of the segment's records.
+func (e *Export) Size() int64 { return e.records.size }
+
+// ReadAt reads the segment's records. It fails if they differ from those that were checked, and
+// once the segment is truncated.
 func (e *Export) ReadAt(b []byte, off int64) (int, error) {
-	n, err := e.pin.FileFor(iosched.Upload).ReadAt(b, off)
-	if e.pin.Segment().Size() < e.size { // read second: a truncation lowers it before the file changes
+	n, err := e.records.ReadAt(b, off)
+	if e.pin.Segment().Size() < e.Size() { // read second: a truncation lowers it before the file changes
 		return 0, fmt.Errorf("the segment at offset %d was truncated", e.Base)
 	}
 	return n, err
@@ -61,6 +67,7 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 	}
 	files := l.segmentFiles(base)
 	files.Mark = ".compiled.tmp" // a start removes what is called so
+	files.Epochs = nil           // the log may have forgotten those of these batches
 	a, err := segment.Create(files, l.cache, l.Config().IndexInterval)
 	if err != nil {
 		return nil, l.judgeCompaction(err)
@@ -79,19 +86,26 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 	if err != nil {
 		return nil, l.judgeCompaction(err)
 	}
-	e = &Export{compiled: s, size: s.Size(), Base: base}
-	if e.pin, err = s.Pin(); err != nil {
+	p, err := s.Pin()
+	if err != nil {
 		return nil, err
 	}
-	if err := l.describe(e, s); err != nil {
-		e.pin.Release()
+	e = &Export{pin: p, compiled: s, records: recordsOf(p, s.Size()), Base: base}
+	if _, err = s.Check(p, e.records, 0, e.Size(), math.MaxInt64); err == nil {
+		err = l.describe(e, s)
+	}
+	if err != nil {
+		p.Release()
 		return nil, err
 	}
 	return e, nil
 }
 
-// describe adds to an Export what a segment itself knows.
+// describe adds to an Export what a checked segment itself knows. It fails if that is corrupt.
 func (l *Log) describe(e *Export, s *segment.Segment) (err error) {
+	if err := s.AnyRot(); err != nil {
+		return err
+	}
 	if e.MaxTimestamp, err = s.LargestTimestamp(); err != nil {
 		return err
 	}
@@ -144,7 +158,7 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Export{pin: p, size: s.Size(), Base: s.Base, Next: next, Epochs: l.EpochsBetween(s.Base, next)}
+	e := &Export{pin: p, records: recordsOf(p, s.Size()), Base: s.Base, Next: next, Epochs: l.EpochsBetween(s.Base, next)}
 	if err := l.fill(e, segments, i); err != nil {
 		p.Release()
 		return nil, err
@@ -158,16 +172,13 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 func (l *Log) checkExport(e *Export, segments []*segment.Segment, i int) error {
 	l.exporting <- struct{}{}
 	defer func() { <-l.exporting }()
-	return l.check(e.pin, e.pin.FileFor(iosched.Upload), segments, i, 0, segments[i].Size(), integrity.Verification)
+	return l.check(e.pin, e.records, segments, i, 0, e.Size(), integrity.Verification)
 }
 
 // fill completes the Export of segment i.
 func (l *Log) fill(e *Export, segments []*segment.Segment, i int) (err error) {
 	s := segments[i]
 	if err := l.checkExport(e, segments, i); err != nil {
-		return err
-	}
-	if err := s.AnyRot(); err != nil {
 		return err
 	}
 	if err := l.describe(e, s); err != nil {

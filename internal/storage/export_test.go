@@ -195,6 +195,42 @@ func TestExportOfRottenSegment(t *testing.T) {
 	}
 }
 
+// An upload reads the segment again after its check, however much later.
+func TestExportCorruptedAfterItsCheck(t *testing.T) {
+	fsys := newMem(t)
+	l := exported(t, fsys)
+	e, err := l.Export(0, l.End().Offset)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Release()
+	if err := fsys.Flip(l.Segments()[0].Path, e.Size()-3, 1); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := e.ReadAt(make([]byte, e.Size()), 0); !errors.Is(err, errBytesChanged) {
+		t.Errorf("a read of the corrupt bytes returns %v", err)
+	}
+	if _, err := l.Export(0, l.End().Offset); !errors.As(err, new(*CorruptError)) {
+		t.Errorf("the next export returns %v", err)
+	}
+}
+
+func TestCompileOfCorruptBatch(t *testing.T) {
+	l := exported(t, newMem(t))
+	_, err := l.Compile(0, 1000, func(a *segment.Active) error {
+		raw, _ := keyedBatch(rand.New(rand.NewPCG(1, 1)), record.BatchOptions{}, 0, nil)
+		raw[len(raw)-1] ^= 1
+		h, err := record.ParseHeader(raw)
+		if err == nil {
+			_, err = a.Append(raw, h)
+		}
+		return err
+	})
+	if !errors.As(err, new(*CorruptError)) {
+		t.Errorf("Compile returns %v, want a CorruptError", err)
+	}
+}
+
 // TestCompile: an Export of records from elsewhere leaves no file behind when it is released, nor
 // if it could not be written. After a crash the next start removes its files, and the log is as it
 // was.
@@ -218,8 +254,11 @@ func TestCompile(t *testing.T) {
 		t.Errorf("after an error there are other files: %s", diff)
 	}
 	e, err := l.Compile(0, 1000, write)
-	if err != nil || e.Size() == 0 || len(filesOf(t, disk, l)) <= len(all) {
-		t.Fatalf("%d bytes (%v) in files %v", e.Size(), err, filesOf(t, disk, l))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if e.Size() == 0 || len(filesOf(t, disk, l)) <= len(all) {
+		t.Fatalf("%d bytes in files %v", e.Size(), filesOf(t, disk, l))
 	}
 	l.abandon()
 	again, err := OpenLog(LogOptions{FS: disk, Path: l.Path(), Topic: l.Topic(), Config: *l.Config(), RecoveryPoint: l.DurableOffset(), Logger: l.logger})

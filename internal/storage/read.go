@@ -436,10 +436,11 @@ func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32
 // disk.
 func newScans() chan struct{} { return make(chan struct{}, 4+runtime.GOMAXPROCS(0)) }
 
-// retry calls f again if it fails because a segment was deleted or compacted meanwhile.
+// retry calls f again if it fails because a segment was deleted, compacted or corrected
+// meanwhile.
 func retry(f func() error) (err error) {
 	for range readRetries {
-		if err = f(); !errors.Is(err, fs.ErrNotExist) {
+		if err = f(); !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errBytesChanged) {
 			break
 		}
 	}

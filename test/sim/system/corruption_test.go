@@ -106,11 +106,16 @@ func (c *client) awaitRepairs() {
 }
 
 func drawCorruptLive(d *draw) string {
-	return fmt.Sprintf("node=%s topic=%s for=%v", d.node(), d.topicName(), d.between(0, 10*time.Second)) + when(d.beyond, " beyond=true")
+	topic, node, upload := d.topicName(), d.node(), d.topic.bool("remote.storage.enable") && d.chance(50)
+	if upload {
+		node = "leader:" + topic
+	}
+	return fmt.Sprintf("node=%s topic=%s for=%v", node, topic, d.between(0, 10*time.Second)) + when(upload, " upload=true") + when(d.beyond, " beyond=true")
 }
 
 // corruptLive flips a bit in a batch of partition 0 of a topic, under a running node. If nothing
-// has met the batch after the time "for", the scrub does.
+// has met the batch after the time "for", the scrub does. With upload=true the object store is
+// slow, and the batch is in the segment that the node is likely to be uploading.
 func corruptLive(r *run, s step) {
 	m, p := r.target(s), r.topic(s.text("topic")).partition(0)
 	release, within := r.budget.take(m, harm{replicas: true, latent: true})
@@ -120,7 +125,11 @@ func corruptLive(r *run, s step) {
 		return
 	}
 	endFault := r.beginFault()
-	offset, ok := r.flipBatch(m, p.topicName, s.rand(), func(record.Header) bool { return true })
+	wanted := func(record.Header) bool { return true }
+	if s.bool("upload") {
+		wanted = r.delayUpload(m, p)
+	}
+	offset, ok := r.flipBatch(m, p.topicName, s.rand(), wanted)
 	if ok {
 		r.history.noteDamageTo(p.topicName, !within || r.history.hasUncleanElection(), true)
 		r.sleep(s.duration("for"))
@@ -132,6 +141,16 @@ func corruptLive(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
 	c.scrub(m, p, offset)
+}
+
+// delayUpload has a node's next upload wait for the store, after its segment has been checked. The
+// result reports whether a batch is the node's oldest of p, which retention has had to leave.
+func (r *run) delayUpload(m *machine, p *partition) func(record.Header) bool {
+	defer m.count(&m.faults.store[storeSlow])()
+	r.sleep(slowCall - time.Second)
+	disk := m.snapshot()
+	batches := storedBatches(disk, dirIn(disk, m.logDirs(), p.topicName))
+	return func(h record.Header) bool { return len(batches) > 0 && h == batches[0].Header }
 }
 
 func drawCorruptReplicas(d *draw) string {
