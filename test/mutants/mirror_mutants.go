@@ -9,6 +9,12 @@ var mirrorMutants = []mutant{
 		script: "mirror-update-keeps-offsets.txt",
 	},
 	{
+		name: "a replica that has missed a reversal wins against the logs that it has emptied", file: "internal/controller/best_log.go",
+		old:    "!b.reversing &&",
+		new:    "",
+		script: "mirror-reverse-outsider.txt",
+	},
+	{
 		name: "a promotion overlooks a topic that the source hides", file: "internal/admin/mirrors/promote.go",
 		old:    "if !listed[p.key()] &&",
 		new:    "if false && !listed[p.key()] &&",

@@ -67,17 +67,21 @@ func (d *draw) drawMirror() {
 	if d.chance(50) {
 		a.drawStop(at+d.between(0, 8*time.Second), "mirror-reverse", true)
 	}
-	if d.chance(40) {
+	if slices.Contains(d.topics[0], "cleanup.policy=compact") && d.chance(70) { // the reversal may empty such a log
 		a.drawLateLeader(at)
 	}
 }
 
-// drawLateLeader cuts an early leader off with an uncommitted tail. A reversal at the time given
-// waits for it, and it returns during a power failure, so it takes part in the leader recovery.
+// drawLateLeader kills the first topic's leader, with an uncommitted tail. A reversal at the time
+// given waits for it, and it returns during a power failure, so it takes part in the leader
+// recovery.
 func (d *draw) drawLateLeader(reversal time.Duration) {
 	const outage = 20 * time.Second
 	back := max(reversal, d.length) + outage*3/4 // a reversal also waits for the writers to end
-	d.addStep(d.between(time.Second, 2*time.Second), "cut", fmt.Sprintf("node=leader:%s for=%v from=brokers", d.topicName(), back))
+	at, topic := d.between(500*time.Millisecond, time.Second), d.topics[0].text("name")
+	d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=50ms acks=1", topic, at+500*time.Millisecond))
+	d.addStep(at, "cut", fmt.Sprintf("node=leader:%s for=1s from=brokers", topic))
+	d.addStep(at+400*time.Millisecond, "kill", fmt.Sprintf("node=leader:%s for=%v", topic, back))
 	d.addStep(reversal+time.Second, "power", fmt.Sprintf("node=all for=%v since=mirror-reverse", outage))
 }
 

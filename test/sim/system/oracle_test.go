@@ -99,8 +99,8 @@ func (h *history) reportsLoss(p *partition) bool {
 	return slices.ContainsFunc(h.lossReports, named.MatchString)
 }
 
-// removesDamagedReplica reports whether a reassignment of a partition has left out a node whose disk
-// was damaged. The report of a loss is deleted with the replica that has found it.
+// removesDamagedReplica reports whether a reassignment of a partition has left out a node whose
+// disk was damaged. The report of a loss is deleted with the replica that has found it.
 func (h *history) removesDamagedReplica(p *partition) bool {
 	return slices.ContainsFunc(h.reassignments, func(s step) bool {
 		isLeftOut := func(id int32) bool { return !slices.Contains(s.ids("replicas"), id) }
