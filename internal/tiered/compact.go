@@ -168,24 +168,12 @@ func (r *round) each(s *Segment, from, to int64, f func(*record.Header, []byte) 
 	if err != nil {
 		return err
 	}
-	for i := range c.extents {
-		err := r.readExtent(r.ctx, c, i, func(b []byte, headers []record.Header) error {
-			for i := range headers {
-				h := &headers[i]
-				if from <= h.BaseOffset && h.BaseOffset < to && h.LastOffset() >= r.floor {
-					if err := f(h, b[:h.Size()]); err != nil {
-						return err
-					}
-				}
-				b = b[h.Size():]
-			}
-			return nil
-		})
-		if err != nil {
-			return err
+	return r.eachIntact(r.ctx, c, func(h *record.Header, batch []byte) error {
+		if from <= h.BaseOffset && h.BaseOffset < to && h.LastOffset() >= r.floor {
+			return f(h, batch)
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // replace copies to the store what is left of the segments [i, j), as one. The next pass

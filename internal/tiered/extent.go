@@ -95,6 +95,31 @@ func (r *Reader) readExtent(ctx context.Context, c *contents, i int, f func(b []
 	return nil
 }
 
+// eachIntact calls f with each batch of a segment, and stops at one whose own CRC is wrong. It is
+// for a caller that gives the records a new CRC. The checksum of an extent says only that it is as
+// it was uploaded, and releases up to 0.10.0 could upload a corrupt batch.
+func (r *Reader) eachIntact(ctx context.Context, c *contents, f func(*record.Header, []byte) error) error {
+	for i := range c.extents {
+		err := r.readExtent(ctx, c, i, func(b []byte, headers []record.Header) error {
+			for i := range headers {
+				h := &headers[i]
+				if err := record.CheckCRC(b); err != nil {
+					return fmt.Errorf("%s%s, offset %d: %w", c, LogSuffix, h.BaseOffset, err)
+				}
+				if err := f(h, b[:h.Size()]); err != nil {
+					return err
+				}
+				b = b[h.Size():]
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // A chunk is a run of whole batches in memory.
 type chunk struct {
 	bytes   []byte

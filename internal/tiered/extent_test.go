@@ -2,6 +2,7 @@ package tiered
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -61,6 +62,20 @@ func TestReadExtent(t *testing.T) {
 		if _, _, err := read(); err == nil || !strings.Contains(err.Error(), "incomplete") {
 			t.Errorf("an extent ends within a batch: %v", err)
 		}
+	}
+}
+
+func TestBatchWasCorruptWhenUploaded(t *testing.T) {
+	r, c, object := storedExtent(t, 100, 100)
+	object[len(object)-2] ^= 1
+	c.sums[0] = crc32.Checksum(object, castagnoli)
+	if err := r.o.Store.Put(t.Context(), c.String()+LogSuffix, bytes.NewReader(object), c.Size); err != nil {
+		t.Fatal(err)
+	}
+	batches := 0
+	err := r.eachIntact(t.Context(), c, func(*record.Header, []byte) error { batches++; return nil })
+	if batches != 1 || !errors.As(err, new(*record.CorruptError)) {
+		t.Errorf("got %d batches and %v, want the intact one and a CorruptError", batches, err)
 	}
 }
 
