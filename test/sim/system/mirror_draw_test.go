@@ -31,7 +31,12 @@ func (d *draw) drawMirror() {
 			d.topics[i] = append(t, "delete.retention.ms=86400000")
 		}
 	}
-	if d.topic = d.topics[0]; d.chance(20) {
+	d.topic = d.topics[0]
+	if d.usual && d.topic.text("cleanup.policy") == "compact" && d.chance(25) {
+		d.drawLateLeader()
+		return
+	}
+	if d.chance(20) {
 		d.addStep(d.between(0, d.length/2), "raise-epoch", drawRaiseEpoch(d))
 	}
 	b := d.drawDestination("B", firstCluster)
@@ -67,22 +72,23 @@ func (d *draw) drawMirror() {
 	if d.chance(50) {
 		a.drawStop(at+d.between(0, 8*time.Second), "mirror-reverse", true)
 	}
-	if slices.Contains(d.topics[0], "cleanup.policy=compact") && d.chance(70) { // the reversal may empty such a log
-		a.drawLateLeader(at)
-	}
 }
 
-// drawLateLeader kills the first topic's leader, with an uncommitted tail. A reversal at the time
-// given waits for it, and it returns during a power failure, so it takes part in the leader
-// recovery.
-func (d *draw) drawLateLeader(reversal time.Duration) {
+// drawLateLeader draws a reversal that may empty the compacted logs of the first topic. It waits
+// for a former leader with an uncommitted tail, which returns during a power failure and takes part
+// in the leader recovery. Other faults would upset that order, so only the writers stay.
+func (d *draw) drawLateLeader() {
 	const outage = 20 * time.Second
-	back := max(reversal, d.length) + outage*3/4 // a reversal also waits for the writers to end
-	at, topic := d.between(500*time.Millisecond, time.Second), d.topics[0].text("name")
-	d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=50ms acks=1", topic, at+500*time.Millisecond))
-	d.addStep(at, "cut", fmt.Sprintf("node=leader:%s for=1s from=brokers", topic))
-	d.addStep(at+400*time.Millisecond, "kill", fmt.Sprintf("node=leader:%s for=%v", topic, back))
-	d.addStep(reversal+time.Second, "power", fmt.Sprintf("node=all for=%v since=mirror-reverse", outage))
+	d.steps = slices.DeleteFunc(d.steps, func(s step) bool { return s.verb != "write" && s.verb != "transact" })
+	d.others = append(d.others, strings.Fields("name=B brokers=2 controllers=1 combined=true min.insync.replicas=2"))
+	cut, reversal := d.between(500*time.Millisecond, 2*time.Second), d.length+d.between(5*time.Second, 20*time.Second)
+	d.addStep(0, "mirror", "at=B from="+firstCluster)
+	d.addStep(0, "write", fmt.Sprintf("topic=%s for=%v every=50ms acks=1", d.topicName(), cut+500*time.Millisecond))
+	d.addStep(cut, "cut", fmt.Sprintf("node=leader:%s for=1s from=brokers", d.topicName()))
+	d.addStep(cut+400*time.Millisecond, "kill", fmt.Sprintf("node=leader:%s for=%v", d.topicName(), reversal+outage*3/4))
+	d.addStep(d.between(d.length/3, d.length*2/3), "mirror-failover", "at=B")
+	d.addStep(reversal, "mirror-reverse", "from=B")
+	d.addStep(reversal+d.between(time.Second, 4*time.Second), "power", fmt.Sprintf("node=all for=%v", outage))
 }
 
 // drawDestination draws a cluster with a mirror of another one, and what happens to it meanwhile.
