@@ -155,6 +155,9 @@ func sicken(r *run, s step) {
 		if m == r.activeController() {
 			slack, electionSlack = 3*time.Second, 2*time.Second
 		}
+		// A heartbeat may be late by four times the controller's slowest recent commit, which can
+		// have waited for the fsyncs of the new topic's logs.
+		electionSlack += 4 * r.allowance(15)
 		var running sync.WaitGroup
 		// The slowest write to any partition of the healthy cluster, guarded by history.mu. A
 		// partition's own would not do, since its next leader may have longer links.
