@@ -72,7 +72,8 @@ var tools = []tool{
 	{"quota-describe", `producer_byte_rate=1048576\.0`, userCommand + "--entity-type clients --entity-name c --describe"},
 	{"quota-ip-alter", `Completed`, ipCommand + "--alter --add-config connection_creation_rate=10"},
 	{"quota-ip-describe", `connection_creation_rate=10\.0`, ipCommand + "--describe"},
-	{"login-consumer", `(?m)^v1000$`, "consumer.ConsoleConsumer --bootstrap-server LOGINS --command-config DIR/login.properties --topic TOPIC --from-beginning --max-messages 4000 --timeout-ms 30000"},
+	// It reads all that delete-records has left, since the partitions come in any order.
+	{"login-consumer", `(?m)^v1000$`, "consumer.ConsoleConsumer --bootstrap-server LOGINS --command-config DIR/login.properties --topic TOPIC --from-beginning --max-messages 4995 --timeout-ms 30000"},
 	{"token-create", `Created delegation token`, tokenCommand + "--create --max-life-time-period -1 --renewer-principal User:alice"},
 	{"token-describe", `User:admin +User:admin +\[User:alice\]`, tokenCommand + "--describe --owner-principal User:admin"},
 	{"connect-file", `500 lines`, ""},
