@@ -151,6 +151,11 @@ func (s *suite) verdict(t *testing.T, expected []expectation) {
 	// group.protocol=consumer, by a race of the client's own threads. Its 0018_cgrp_term crashes
 	// the runner about once in 170, which fails all tests that have not ended: a commit after
 	// LeaveGroup is refused, and the revocation's callback finds the consumer closed.
+	// Its 0113_cooperative_rebalance destroys consumers without closing them. With
+	// group.protocol=consumer, one that has just got an assignment then waits forever for its
+	// callback. 0055_producer_latency and 0127_fetch_queue_backoff allow some 60 and 100 ms, which
+	// a busy machine can exceed. Apache Kafka's testComplexShareConsumer allows 45 s for 2,000
+	// durable writes, one after another.
 	for range *retries {
 		unlucky := slices.DeleteFunc(slices.Clone(tests), func(test string) bool { return out[test] == passed })
 		if len(unlucky) == 0 {
