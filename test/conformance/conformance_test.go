@@ -155,7 +155,8 @@ func (s *suite) verdict(t *testing.T, expected []expectation) {
 	// group.protocol=consumer, one that has just got an assignment then waits forever for its
 	// callback. 0055_producer_latency and 0127_fetch_queue_backoff allow some 60 and 100 ms, which
 	// a busy machine can exceed. Apache Kafka's testComplexShareConsumer allows 45 s for 2,000
-	// durable writes, one after another.
+	// durable writes, one after another, and its tests of session timeouts allow 100 ms between
+	// polls.
 	for range *retries {
 		unlucky := slices.DeleteFunc(slices.Clone(tests), func(test string) bool { return out[test] == passed })
 		if len(unlucky) == 0 {
