@@ -42,7 +42,7 @@ func (r *recovery) witnessEpochs() {
 	w := new(savedEpochs)
 	if n := len(r.savedEpochs); n > 0 && r.epochsTrust != unverified {
 		w.Cache, w.flushed = r.savedEpochs, max(r.point, r.savedEpochs[n-1].Offset)
-		if n := len(r.snapshots); n > 0 { // a producer snapshot is written after a flush
+		if n := len(r.snapshots); n > 0 { // a producer snapshot is written after the epochs below it
 			w.flushed = max(w.flushed, r.snapshots[n-1])
 		}
 	}

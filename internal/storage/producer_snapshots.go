@@ -74,6 +74,9 @@ func (l *Log) ensureSnapshot(i int) error {
 	if segments[i].Base <= l.StartOffset() || !missing(l.fs, path) || l.LacksRemoteProducers() {
 		return nil
 	}
+	if err := l.syncEpochs(); err != nil { // a snapshot vouches for their checkpoint, see witnessEpochs
+		return l.health.judge(err)
+	}
 	snapshot, err := l.producersBehind(segments, i-1)
 	if err != nil {
 		return err

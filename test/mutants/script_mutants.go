@@ -5,6 +5,12 @@ package main
 // script which no longer reaches its fault is noticed.
 var scriptMutants = []mutant{
 	{
+		name: "a producer snapshot is written before the leader epochs", file: "internal/storage/producer_snapshots.go",
+		old:    "err := l.syncEpochs(); err != nil {",
+		new:    "err := l.syncEpochs(); false {",
+		script: "snapshot-before-leader-epochs.txt",
+	},
+	{
 		name: "bytes of a sealed segment are journaled", file: "internal/storage/commit.go",
 		old:    "a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors()",
 		new:    "a == nil || a.Base != end.SegmentBase && false || a.HasUnsyncedAnchors()",
