@@ -42,13 +42,10 @@ type harm struct {
 	// undetectable damage leaves a disk that looks intact. Its replicas may be elected if the
 	// others stay away for longer than recoveryWaits, which is beyond what ottla promises.
 	undetectable bool
-	// tail damage removes a log's last records. A start empties the journal, so until its first
-	// checkpoint nothing says that they were durable, and their loss looks like a torn write.
+	// tail damage removes a log's last records. After a crash nothing may say that they were
+	// durable, as a start and a roll end the journal's entries. Their loss looks like a torn write.
 	tail bool
 }
-
-// firstCheckpoint is the longest time from a start to the checkpoint of the recovery points.
-const firstCheckpoint = 5 * time.Second
 
 // recoveryWaits is a little less than ottla.leader.recovery.timeout.ms.
 const recoveryWaits = 15 * time.Second
@@ -280,7 +277,7 @@ func damage(r *run, s step, m *machine, h harm, change func(*machine, *rand.Rand
 		did := change(m, s.rand())
 		if did != "" {
 			r.logf("node %d: %s", m.id, did)
-			hidden := h.undetectable || h.tail && m.uptime <= firstCheckpoint
+			hidden := h.undetectable || h.tail && !m.stoppedCleanly
 			r.history.noteDamageTo(r.reachOf(s), !ok || r.history.hasUncleanElection(), !hidden)
 			r.history.update(func() { r.history.damagedNodes = append(r.history.damagedNodes, m.id) })
 		}

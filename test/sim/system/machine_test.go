@@ -51,8 +51,8 @@ type machine struct {
 	failures int      // processes that ended by themselves
 	lastErr  error    // why the last of them did
 	off      bool     // the run is over
-	// uptime is how long the last process ran after its start had succeeded.
-	uptime time.Duration
+	// stoppedCleanly is set if the last process has shut down without an error.
+	stoppedCleanly bool
 }
 
 // machineFaults are what steps currently do to a machine. The counts are of steps.
@@ -102,9 +102,8 @@ type process struct {
 	// metrics has those of the node, if the cluster asks for them.
 	metrics *prometheus.Registry
 	// Guarded by machine.mu.
-	node    *ottlanode.Node // nil until the start has succeeded
-	started time.Time       // when it has
-	killed  bool
+	node   *ottlanode.Node // nil until the start has succeeded
+	killed bool
 	// stalled is set once it has warned of a stalled disk. Then it may disconnect clients.
 	stalled atomic.Bool
 }
@@ -214,7 +213,7 @@ func (m *machine) live(p *process, options ottlanode.Options, disk *vfs.Mem) {
 	node, err := ottlanode.Start(p.ctx, options)
 	if err == nil {
 		m.update(func() {
-			if p.node, p.started = node, time.Now(); !p.killed {
+			if p.node = node; !p.killed {
 				m.newDisks = nil
 			}
 		})
@@ -233,6 +232,7 @@ func (m *machine) live(p *process, options ottlanode.Options, disk *vfs.Mem) {
 	m.update(func() {
 		if m.process == p {
 			m.killLocked(1, nil) // whatever the process has left open
+			m.stoppedCleanly = err == nil
 		}
 	})
 }
@@ -257,9 +257,7 @@ func (m *machine) killLocked(keep float64, rng *rand.Rand) {
 	if p == nil {
 		return
 	}
-	if p.killed, m.uptime = true, 0; p.node != nil {
-		m.uptime = time.Since(p.started)
-	}
+	p.killed, m.stoppedCleanly = true, false
 	m.cluster.net.Crash(m.host)
 	if m.process = nil; keep < 1 {
 		m.disk = m.disk.Crash(keep, rng)

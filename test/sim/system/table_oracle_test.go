@@ -71,7 +71,9 @@ func (t *tableHistory) explainsPause(r *tableReading, p *partition) bool {
 		kept := func(e *entry) bool { return e.offset == next && !e.mayBeDeleted(r.at) && !e.mayBeCompacted(r.at) }
 		deleted := func(e *entry) bool { return unread(e) && e.mayBeDeleted(r.at) }
 		lost := t.history.damaged && strings.Contains(r.Pause.Message, "corruption") && slices.ContainsFunc(p.entries, deleted)
-		return lost || p.unclean || p.trimmedTo() > next || slices.ContainsFunc(p.entries, deleted) && !slices.ContainsFunc(p.entries, kept)
+		// Retention deletes a segment by the records that compaction has left in it.
+		mayMoveStart := func(e *entry) bool { return deleted(e) || p.topic.everHadPolicy("compact") && e.mayBeDeleted(r.at) }
+		return lost || p.unclean || p.trimmedTo() > next || slices.ContainsFunc(p.entries, mayMoveStart) && !slices.ContainsFunc(p.entries, kept)
 	case protocol.TableMissedTombstones:
 		tiered := p.topic.settings["remote.storage.enable"].everHad("true") // the writer goes by time alone
 		return keyed && p.topic.everHadPolicy("compact") && slices.ContainsFunc(p.entries, func(e *entry) bool {
