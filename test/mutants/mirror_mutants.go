@@ -15,6 +15,12 @@ var mirrorMutants = []mutant{
 		script: "mirror-reverse-outsider.txt",
 	},
 	{
+		name: "a promotion waits for an end that the copy has passed", file: "internal/admin/mirrors/promote.go",
+		old:    "if isAhead(&m, plan.source) {",
+		new:    "if false {",
+		script: "mirror-source-moves-during-promotion.txt",
+	},
+	{
 		name: "a promotion overlooks a topic that the source hides", file: "internal/admin/mirrors/promote.go",
 		old:    "if !listed[p.key()] &&",
 		new:    "if false && !listed[p.key()] &&",

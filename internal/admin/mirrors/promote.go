@@ -125,6 +125,15 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 		if obstacles := halted(&m); len(obstacles) > 0 {
 			return 0, "", &RefusedError{what, obstacles}
 		}
+		if isAhead(&m, plan.source) { // the ends will not meet, if the source has moved since the plan
+			now, err := c.probe(ctx, name)
+			if err != nil {
+				return unknown, err.Error(), nil
+			}
+			if obstacles := activity(plan.source, now); len(obstacles) > 0 {
+				return 0, "", &RefusedError{what, obstacles}
+			}
+		}
 		left, cause := remaining(&m, plan.source)
 		return left, strings.Join(append(m.Problems, cause), " "), nil
 	})
@@ -225,6 +234,18 @@ func remaining(m *Mirror, source *protocol.ProbeMirrorResponse) (left int64, cau
 		}
 	}
 	return left, cause
+}
+
+// isAhead reports whether a partition here has records beyond its end in a probe of the source.
+func isAhead(m *Mirror, source *protocol.ProbeMirrorResponse) bool {
+	ends := make(map[topicpartition.ByName]int64, len(source.Partitions))
+	for _, p := range source.Partitions {
+		ends[topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}] = p.End
+	}
+	return slices.ContainsFunc(m.Partitions, func(p Partition) bool {
+		end, listed := ends[p.key()]
+		return listed && p.End > end
+	})
 }
 
 // halted returns the obstacle that partitions cannot be copied, if there are any.
