@@ -150,13 +150,15 @@ func (s *suite) verdict(t *testing.T, expected []expectation) {
 	// librdkafka's 0089_max_poll_interval fails about once in 660 runs with
 	// group.protocol=consumer, by a race of the client's own threads. Its 0018_cgrp_term crashes
 	// the runner about once in 170, which fails all tests that have not ended: a commit after
-	// LeaveGroup is refused, and the revocation's callback finds the consumer closed.
-	// Its 0113_cooperative_rebalance destroys consumers without closing them. With
+	// LeaveGroup is refused, and the revocation's callback finds the consumer closed. Its
+	// 0113_cooperative_rebalance destroys consumers without closing them. With
 	// group.protocol=consumer, one that has just got an assignment then waits forever for its
 	// callback. 0055_producer_latency and 0127_fetch_queue_backoff allow some 60 and 100 ms, which
 	// a busy machine can exceed. Apache Kafka's testComplexShareConsumer allows 45 s for 2,000
 	// durable writes, one after another, and its tests of session timeouts allow 100 ms between
-	// polls.
+	// polls. librdkafka's 0091_max_poll_interval_timeout counts one rebalance too many if a
+	// heartbeat falls between the closing of its two consumers. 0115_producer_auth fails if its
+	// producer refreshes the metadata in the second after the denying ACL.
 	for range *retries {
 		unlucky := slices.DeleteFunc(slices.Clone(tests), func(test string) bool { return out[test] == passed })
 		if len(unlucky) == 0 {
