@@ -5,6 +5,12 @@ package main
 // script which no longer reaches its fault is noticed.
 var scriptMutants = []mutant{
 	{
+		name: "an upload sends bytes that have become corrupt since their check", file: "internal/storage/stable_reader.go",
+		old:    "&& first.Load() != sum {",
+		new:    "&& false {",
+		script: "corrupt-during-upload.txt",
+	},
+	{
 		name: "a producer snapshot is written before the leader epochs", file: "internal/storage/producer_snapshots.go",
 		old:    "err := l.syncEpochs(); err != nil {",
 		new:    "err := l.syncEpochs(); false {",

@@ -35,11 +35,6 @@ var systemMutants = []mutant{
 		new: "if pos >= 0 {",
 	},
 	{
-		name: "an upload sends bytes that have become corrupt since their check", file: "internal/storage/stable_reader.go",
-		old: "&& first.Load() != sum {",
-		new: "&& false {",
-	},
-	{
 		name: "a corrupt checkpoint passes for verified", file: "internal/storage/guarded.go",
 		old: "return guardedContent{repaired, vouched, vouched}, nil",
 		new: "return guardedContent{verified, data, data}, nil",
