@@ -126,7 +126,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       containers:
       - name: ottla
-        image: "ottla:0.11.0"
+        image: "ottla:0.12.0"
         args:
         - serve
         - --format-new=/data/log # without its volume a pod does not start, so an empty one is new
@@ -237,7 +237,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       containers:
       - name: ottla
-        image: "ottla:0.11.0"
+        image: "ottla:0.12.0"
         args:
         - serve
         - --format-new=/data/log # without its volume a pod does not start, so an empty one is new
