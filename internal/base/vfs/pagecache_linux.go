@@ -3,7 +3,6 @@ package vfs
 import (
 	"errors"
 	"os"
-	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -71,26 +70,22 @@ func probeEnds(fd int, off, n int64) error {
 // one of them woken, which then finds nothing else to do.
 func watchNetwork() { go func() {}() }
 
-// prefetchBuffers are as large as the largest request of most cloud volumes.
-var prefetchBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
-
 // Prefetch implements [File].
-func (o *osFile) Prefetch(off, n int64) {
-	buf := prefetchBuffers.Get().(*[256 << 10]byte)
-	defer prefetchBuffers.Put(buf)
+func (o *osFile) Prefetch(b []byte, off int64) (n int) {
 	watchNetwork()
-	_ = o.raw.Control(func(fd uintptr) { // the caller's own read meets any error
-		for end := off + n; off < end; {
-			read, err := unix.Pread(int(fd), buf[:min(end-off, int64(len(buf)))], off)
+	_ = o.raw.Control(func(fd uintptr) { // the caller's next read meets any error
+		for n < len(b) {
+			read, err := unix.Pread(int(fd), b[n:], off+int64(n))
 			if err != nil || read == 0 {
 				return
 			}
-			off += int64(read)
+			n += read
 		}
-		if n > 0 && countCached(int(fd), off-1, 1) != nil { // as on overlayfs and ZFS
+		if n > 0 && countCached(int(fd), off+int64(n)-1, 1) != nil { // as on overlayfs and ZFS
 			o.uncounted.Store(true)
 		}
 	})
+	return n
 }
 
 // overwriteDirectly implements Overwrite by one write that bypasses the page cache, so that

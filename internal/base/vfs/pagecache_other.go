@@ -20,6 +20,9 @@ func (*osFile) Forget(_, _ int64) {}
 func (*osFile) Cached(_, _ int64) bool { return true }
 
 // Prefetch implements [File].
-func (*osFile) Prefetch(_, _ int64) {}
+func (o *osFile) Prefetch(b []byte, off int64) int {
+	n, _ := o.f.ReadAt(b, off) // the caller's next read meets any error
+	return n
+}
 
 func (*osFile) overwriteDirectly([]byte, int64) error { return errors.ErrUnsupported }

@@ -143,7 +143,11 @@ func TestPrefetch(t *testing.T) {
 		ok(t, f.Sync())
 		f.DisableReadAhead()
 		f.Forget(0, 0)
-		if f.Prefetch(5000, 300_000); !f.Cached(5000, 300_000) {
+		b := make([]byte, 300_000)
+		if n := f.Prefetch(b, 5000); string(b[:n]) != strings.Repeat("-", len(b)) {
+			t.Errorf("Prefetch has read %d of %d bytes, or other bytes than the file has", n, len(b))
+		}
+		if !f.Cached(5000, 300_000) {
 			t.Error("a range is not cached after Prefetch")
 		}
 		if _, isMem := fsys.(*Mem); isMem && f.Cached(5000, 400_000) {

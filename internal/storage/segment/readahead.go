@@ -24,6 +24,8 @@ const (
 	tailBytes = 128 << 10
 )
 
+var pieceBuffers = sync.Pool{New: func() any { return new([loadPiece]byte) }}
+
 // A scheduledFile is a segment's .log file, whose reads are those of a class.
 type scheduledFile struct {
 	vfs.File
@@ -82,7 +84,9 @@ func (p *Pin) loadMissing(class iosched.Class, off, n int64) {
 		return
 	}
 	turn := p.s.Disk.Begin(class, n)
-	p.log.Prefetch(off, n)
+	buf := pieceBuffers.Get().(*[loadPiece]byte)
+	p.log.Prefetch(buf[:n], off)
+	pieceBuffers.Put(buf)
 	turn.End(n)
 	p.s.cache.loaded.add(loadedRange{p, off, n})
 }
