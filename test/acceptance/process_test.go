@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"ottla/internal/cli"
+	tables "ottla/internal/table"
+	tablewriter "ottla/internal/table/writer"
 	"ottla/test/testenv"
 )
 
@@ -23,6 +25,7 @@ const asOttla = "TEST_AS_OTTLA"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asOttla) != "" {
+		tables.Register(tablewriter.New)
 		os.Exit(cli.Main())
 	}
 	testenv.MostlyWaiting()

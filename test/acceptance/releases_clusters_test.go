@@ -1,17 +1,23 @@
 package acceptance
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
-	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"ottla/test/testenv"
 )
 
-// clusterIncidents are those that involve an object store, another cluster or other controllers.
+// clusterIncidents are those that involve an object store, another cluster, other controllers or a
+// user.
 var clusterIncidents = []incident{
 	{"remote-compaction", []string{"data/t-0/*.compiled.tmp", "data/remote-log-index-cache/*.tmp", "data/ottla-store"},
 		writeRemoteCompaction, checks{"it is repeated": checkRemoteCompaction, "an empty store is refused": checkStoreClaim}},
@@ -27,6 +33,9 @@ var clusterIncidents = []incident{
 			checkBarred(t, s, 2, "is gone. So this controller must not vote")
 		},
 	}},
+	{"table-stores", []string{"data-tables/ottla/beside-*", "lake/ottla/shared-*", "lake/ottla-table-clusters/*"},
+		writeTableStores, checks{"both tables continue": checkTableStores}},
+	{"owners", nil, writeOwners, checks{"memory counts for the creator": checkOwners}},
 }
 
 func (s site) tiered() site {
@@ -53,9 +62,7 @@ func checkRemoteCompaction(t *testing.T, s site) {
 }
 
 func checkStoreClaim(t *testing.T, s site) {
-	if runtime.GOOS != "linux" {
-		t.Skip("the recorded URL of the store needs /proc")
-	}
+	skipWithoutPortableRoot(t)
 	s.lose(t, "store/*")
 	s.tiered().start(t).log.await(t, "this broker has used it before")
 	equal(t, "objects in the empty mount point", words(s.find(t, "store/*")), "[]")
@@ -194,4 +201,26 @@ func checkBarred(t *testing.T, s site, id int, reason string) {
 			t.Errorf("node %d ends with %s, want an error that says %q", id, end, reason)
 		}
 	}
+}
+
+// writeOwners leaves a topic that a user has created.
+func writeOwners(t *testing.T, s site) {
+	n := s.with(scramSettings...).start(t)
+	altered, err := kadm.NewClient(clientOf(t, n.address)).AlterUserSCRAMs(t.Context(), nil,
+		[]kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "a"}})
+	must(t, errors.Join(err, altered.Error()))
+	n.create(t, "anonymous") // then the broker has applied the password too
+	_, address, _ := strings.Cut(n.greeting.Listeners[1], "://")
+	alice := kadm.NewClient(clientOf(t, address, kgo.SASL(scram.Auth{User: "alice", Pass: "a"}.AsSha256Mechanism())))
+	_, err = alice.CreateTopic(t.Context(), 1, 1, nil, "t")
+	must(t, err)
+	n.stop(t)
+}
+
+func checkOwners(t *testing.T, s site) {
+	n := s.start(t)
+	await(t, "true", func() string {
+		_, page := n.request(t, http.MethodGet, "/metrics")
+		return words(strings.Contains(page, `ottla_memory_principal_bytes{kind="topics",principal="User:alice"}`))
+	})
 }

@@ -17,11 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"ottla/internal/queue/state"
 	"ottla/test/sample"
 )
 
-// This file has the write and check functions of dataContents.
+// This file has the write and check functions of dataContents, except for queues and tables.
 
 // run runs a command of today's against the node. The command must succeed.
 func (n *dataNode) run(t *testing.T, args ...string) {
@@ -338,58 +337,6 @@ func checkStreamsGroup(t *testing.T, n *dataNode) {
 	awaitGroup(t, n, "streams", "streams Stable [{map[streams:[0]]}] [{streams 2}]")
 }
 
-// acquire opens a share session for the member of share group "g", and returns when it has acquired
-// records.
-func acquire(t *testing.T, n *dataNode) (w *worker, acquired string) {
-	t.Helper()
-	w = &worker{wire: dial(t, n.address), id: "m"}
-	w.topic = metadataOf(w.wire, "queue").TopicID
-	await(t, "acquired", func() string {
-		w.epoch = 0
-		req := w.request()
-		req.MinBytes, req.MaxWaitMillis = 1, 500
-		if acquired = w.fetch(req); strings.Contains(acquired, "x") {
-			return "acquired"
-		}
-		return acquired
-	})
-	return w, acquired
-}
-
-// writeShareGroup leaves four records that were accepted, released, rejected and accepted.
-func writeShareGroup(t *testing.T, n *dataNode) {
-	w := n.create(t, "queue")
-	w.produce("queue", newBatch("a", "b", "c", "d").bytes())
-	n.run(t, "config", "set", "group", "g", "share.auto.offset.reset=earliest")
-	await(t, "[{earliest}]", func() string {
-		var settings []struct{ Value string }
-		must(t, askJSON(t, n.address, &settings, "config", "get", "group", "g", "share.auto.offset.reset"))
-		return words(settings)
-	})
-	beat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{"queue"}}
-	await(t, "NONE true", func() string {
-		resp := call[*kmsg.ShareGroupHeartbeatResponse](w, beat)
-		beat.MemberEpoch = resp.MemberEpoch
-		return words(errorName(resp.ErrorCode), resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0)
-	})
-	member, acquired := acquire(t, n)
-	equal(t, "acquired", acquired, "0-3x1")
-	acknowledged := call[*kmsg.ShareAcknowledgeResponse](member.wire, &kmsg.ShareAcknowledgeRequest{
-		Version: 2, GroupID: &beat.GroupID, MemberID: &member.id, ShareSessionEpoch: member.epoch,
-		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: member.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
-			AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
-				{LastOffset: 3, AcknowledgeTypes: []int8{state.Accept, state.Release, state.Reject, state.Accept}}},
-		}}}},
-	})
-	equal(t, "acknowledge", errorName(acknowledged.ErrorCode)+" "+errorName(acknowledged.Topics[0].Partitions[0].ErrorCode), "NONE NONE")
-}
-
-func checkShareGroup(t *testing.T, n *dataNode) {
-	awaitGroup(t, n, "g", "share Stable [{map[queue:[0]]}] [{queue 1}]")
-	_, acquired := acquire(t, n)
-	equal(t, "the released record, delivered for the second time", acquired, "1-1x2")
-}
-
 // writeTransactions leaves a committed, an aborted and an open transaction. Each has a record whose
 // value is its name, and commits an offset for group "txn".
 func writeTransactions(t *testing.T, n *dataNode) {
@@ -481,4 +428,37 @@ func checkSchemas(t *testing.T, n *dataNode) {
 			t.Errorf("ottla schema %s lacks %s:\n%s", command, want, got)
 		}
 	}
+}
+
+// writePolicies leaves rules for all topics and for a prefix, and an older topic that violates one.
+func writePolicies(t *testing.T, n *dataNode) {
+	n.run(t, "topic", "create", "shop.old", "-p", "3")
+	n.run(t, "policy", "set", "partitions=..100")
+	n.run(t, "policy", "set", "--prefix", "shop.", "partitions=..2", "total.partitions=4", "segment.ms=1h..30d", "compression.type=producer,zstd")
+}
+
+func checkPolicies(t *testing.T, n *dataNode) {
+	w := dial(t, n.address)
+	w.awaitLeader("shop.old")
+	for _, c := range []struct {
+		topic      string
+		partitions int32
+		key, value string
+		want       string // in the refusal
+	}{
+		{"wide", 101, "segment.ms", "60000", "at most 100"},
+		{"shop.wide", 3, "compression.type", "zstd", "at most 2"},
+		{"shop.many", 2, "compression.type", "zstd", "at most 4"},
+		{"shop.short", 1, "segment.ms", "60000", "segment.ms"},
+		{"shop.gzip", 1, "compression.type", "gzip", "compression.type"},
+	} {
+		topic := with(newTopic(c.topic), topicConfig(c.key, c.value))
+		topic.NumPartitions = c.partitions
+		got := call[*kmsg.CreateTopicsResponse](w, createTopicsOf(topic)).Topics[0]
+		equal(t, c.topic, errorName(got.ErrorCode), "POLICY_VIOLATION")
+		if got.ErrorMessage != nil && !strings.Contains(*got.ErrorMessage, c.want) {
+			t.Errorf("the refusal of %s lacks %q: %s", c.topic, c.want, *got.ErrorMessage)
+		}
+	}
+	n.create(t, "shop.new", "compression.type=zstd")
 }

@@ -1,11 +1,13 @@
 package acceptance
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +41,11 @@ var corruptionIncidents = []incident{
 		"the segment list":        func(t *testing.T, s site) { checkSegmentList(t, s, "ottla-segments-copy.deleted") },
 		"the segment list's copy": func(t *testing.T, s site) { checkSegmentList(t, s, "ottla-segments.deleted") },
 	}},
+	{"overlapping-commits", []string{"data/ottla-journal"}, writeOverlap, checks{"the journal is replayed": checkOverlap}},
+	{"losses", []string{
+		"data/tail-0/ottla-loss-2", "data/gap-0/*.log.1-2.torn",
+		"data/accepted-tail-0/ottla-loss-2", "data/accepted-tail-0/ottla-accepted-2-2", "data/accepted-gap-0/ottla-accepted-1-2",
+	}, writeLosses, checks{"they are reported unless they were accepted": checkLosses}},
 }
 
 // segmentFile names a file of a segment of a topic's partition 0.
@@ -104,6 +111,48 @@ func checkPowerFailure(t *testing.T, s site) {
 	})
 }
 
+// journalBlockBytes is the size of a block in ottla-journal. The first two have the header.
+const journalBlockBytes = 4096
+
+// writeOverlap leaves three acknowledged records that only the journal has, in commits that were in
+// flight together. Commits overlap only on a slow disk, and once the release has measured that.
+func writeOverlap(t *testing.T, s site) {
+	const journal, versionPos, inFlightPos = "data/ottla-journal", 11, 12
+	n := s.traced("-P", s.path(journal), "-e", "inject=/^pwrite:delay_enter=300ms").start(t)
+	w := n.create(t, "measured")
+	await(t, "2", func() string {
+		w.produce("measured", newBatch("a").bytes())
+		return words(readText(t, s.path(journal))[versionPos])
+	})
+	n.create(t, "t")
+	segment := s.path(segmentFile("t", 0, ".log"))
+	var waiting []*wire
+	for _, value := range []string{"first", "second", "third"} {
+		w := dial(t, n.address)
+		w.send(produceOf("t", newBatch(value).bytes()))
+		await(t, "true", func() string { return words(strings.Contains(readText(t, segment), value)) })
+		waiting = append(waiting, w)
+	}
+	for _, w := range waiting {
+		resp, err := w.receive(produceOf("t", nil))
+		must(t, err)
+		equal(t, "produce", errorName(produceCode(resp.(*kmsg.ProduceResponse))), none)
+	}
+	n.kill()
+	must(t, os.Truncate(segment, 0))
+	for block := range slices.Chunk([]byte(readText(t, s.path(journal)))[2*journalBlockBytes:], journalBlockBytes) {
+		if block[inFlightPos] > 0 && bytes.Contains(block, []byte("third")) {
+			return
+		}
+	}
+	t.Fatal("the last commit has overlapped no other")
+}
+
+func checkOverlap(t *testing.T, s site) {
+	equal(t, "the recorded segment", readText(t, s.path(segmentFile("t", 0, ".log"))), "")
+	s.eachStart(t, func(n *dataNode) { equal(t, "records", n.readAll(t, "t", 2), "0:=first 1:=second 2:=third") })
+}
+
 // writeAborted creates a topic with one record of a transaction, and the marker that aborts it. It
 // returns the marker's position in the segment.
 func writeAborted(t *testing.T, n *dataNode, topic string) (markerPos int64) {
@@ -142,9 +191,9 @@ func writeCorruptJournal(t *testing.T, s site) {
 	markerPos := writeAborted(t, n, "t")
 	n.kill()
 	must(t, os.Truncate(s.path(segmentFile("t", 0, ".log")), markerPos))
-	const blockBytes, crcPos = 4096, 4
+	const crcPos = 4
 	s.flip(t, "data/ottla-journal", crcPos) // of both headers
-	s.flip(t, "data/ottla-journal", blockBytes+crcPos)
+	s.flip(t, "data/ottla-journal", journalBlockBytes+crcPos)
 	s.killedAt("open", "data/t-0/partition.metadata").launch(t).awaitKill(t)
 }
 
@@ -242,6 +291,49 @@ func checkUnresolved(t *testing.T, s site) {
 		n.awaitCommitted(t, "txn", "CORRUPT_MESSAGE []")
 		equal(t, "records for read_uncommitted", n.readAll(t, "txn", 1), "0:=aborted 1:=later")
 	})
+}
+
+// writeLosses leaves two logs that have lost their last record and have continued at its offset,
+// and two that have lost their second segment. An operator has accepted one loss of each kind.
+func writeLosses(t *testing.T, s site) {
+	n := s.start(t)
+	for _, topic := range []string{"tail", "gap", "accepted-tail", "accepted-gap"} {
+		writeThree(t, n, topic, "segment.ms=60000")
+	}
+	n.stop(t)
+	for _, prefix := range []string{"", "accepted-"} {
+		must(t, os.Truncate(s.path(segmentFile(prefix+"tail", 2, ".log")), 0))
+		s.lose(t, segmentFile(prefix+"gap", 1, ".*"))
+	}
+	n = s.start(t)
+	w := dial(t, n.address)
+	for _, topic := range []string{"tail", "accepted-tail"} {
+		w.awaitLeader(topic)
+		produceHourly(w, topic, "d=later")
+	}
+	await(t, "[]", func() string { return words(s.find(t, "data/*/ottla-incomplete")) }) // all are elected
+	output(t, s.build(t.Context(), t, "log", "accept-loss", s.path("data/accepted-tail-0"), s.path("data/accepted-gap-0"), "--yes"))
+	n.stop(t)
+}
+
+func checkLosses(t *testing.T, s site) {
+	partition := regexp.MustCompile(`[a-z-]*(tail|gap)-0`)
+	awaitReported := func(n *dataNode, want string) {
+		await(t, want, func() string {
+			named := partition.FindAllString(words(problems(t, n.address, "")), -1)
+			slices.Sort(named)
+			return words(slices.Compact(named))
+		})
+	}
+	s.eachStart(t, func(n *dataNode) {
+		for _, prefix := range []string{"", "accepted-"} {
+			equal(t, prefix+"tail", n.readAll(t, prefix+"tail", 2), "0:a=first 1:b=second 2:d=later")
+			equal(t, prefix+"gap", n.readAll(t, prefix+"gap", 2), "0:a=first 2:c=third")
+		}
+		awaitReported(n, "[gap-0 tail-0]")
+	}).stop(t)
+	runHere(t, "log", "accept-loss", s.path("data"), "--yes")
+	awaitReported(s.start(t), "[]")
 }
 
 // writeSkipped leaves a producer snapshot that lacks the batch at offset 1, which was corrupt at

@@ -34,6 +34,12 @@ var tieredSettings = []string{
 	"rlmm.config.remote.log.metadata.topic.num.partitions=1",
 }
 
+// scramSettings add a second listener for clients, at which users log in.
+var scramSettings = []string{
+	"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
+}
+
 var dataContents = []dataContent{
 	{name: "codecs", write: writeCodecs, check: checkCodecs},
 	{name: "trimmed topic", write: writeTrimmed, check: checkTrimmed, settings: []string{"log.flush.start.offset.checkpoint.interval.ms=500"}},
@@ -42,21 +48,21 @@ var dataContents = []dataContent{
 	{name: "compacted topic", needs: "metric /metrics ottla_log_compacted_bytes_total", write: writeCompacted, check: checkCompacted,
 		settings: []string{"log.cleaner.backoff.ms=100"}},
 	{name: "tiered topic", needs: "command ottla tier", write: writeTiered, check: checkTiered, settings: tieredSettings},
-	{name: accessContent, needs: "command ottla acl", write: writeAccess, check: checkAccess, settings: []string{
-		"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}},
+	{name: accessContent, needs: "command ottla acl", write: writeAccess, check: checkAccess, settings: slices.Concat(scramSettings, []string{
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"})},
 	{name: "classic group", write: writeClassicGroup, check: checkClassicGroup},
 	{name: "consumer group", write: writeConsumerGroup, check: checkConsumerGroup,
 		settings: []string{"group.consumer.session.timeout.ms=600000", "group.consumer.max.session.timeout.ms=600000"}},
-	{name: "share group", needs: "metric /metrics ottla_share_sessions", write: writeShareGroup, check: checkShareGroup, settings: []string{
-		"share.coordinator.state.topic.num.partitions=1", "group.share.session.timeout.ms=600000", "group.share.max.session.timeout.ms=600000"}},
+	{name: "share group", needs: "metric /metrics ottla_share_sessions", write: writeShareGroup, check: checkShareGroup, settings: shareSettings},
 	{name: "streams group", needs: "json ottla group describe $[].members[].tasks", write: writeStreamsGroup, check: checkStreamsGroup,
 		settings: []string{"group.streams.initial.rebalance.delay.ms=0", "group.streams.session.timeout.ms=600000", "group.streams.max.session.timeout.ms=600000"}},
 	{name: "transactions", needs: "command ottla txn", write: writeTransactions, check: checkTransactions,
 		settings: []string{"transaction.state.log.num.partitions=1"}},
 	{name: "schemas", needs: "command ottla schema register", write: writeSchemas, check: checkSchemas,
 		settings: []string{"ottla.schema.registry.listener=127.0.0.1:0"}},
+	{name: "topic policies", needs: "command ottla policy", write: writePolicies, check: checkPolicies},
+	{name: "dead letters", needs: "command ottla group replay", write: writeDeadLetters, check: checkDeadLetters, settings: shareSettings},
+	{name: "tables", needs: "command ottla table", write: writeTables, check: checkTables, settings: tieredSettings},
 }
 
 // contentsFor returns the contents that a build with this surface can write.
@@ -93,6 +99,18 @@ func startDataNode(t *testing.T, build program, root string, contents []dataCont
 	return n
 }
 
+// portableRoot is how a dataNode on Linux names its root. Some files have that path, and this one
+// is right on any machine.
+const portableRoot = "/proc/self/cwd"
+
+// skipWithoutPortableRoot skips a check that follows a recorded path.
+func skipWithoutPortableRoot(t *testing.T) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("the recorded URL of the store needs /proc")
+	}
+}
+
 // launchDataNode is startDataNode, and does not wait for the node.
 func launchDataNode(t *testing.T, build program, root string, contents []dataContent, more ...string) *dataNode {
 	t.Helper()
@@ -102,8 +120,8 @@ func launchDataNode(t *testing.T, build program, root string, contents []dataCon
 		return cmd
 	}
 	rootName := filepath.ToSlash(root)
-	if runtime.GOOS == "linux" { // some files have the path, and this one is right on any machine
-		rootName = "/proc/self/cwd"
+	if runtime.GOOS == "linux" {
+		rootName = portableRoot
 	}
 	settings := append([]string{
 		"ottla.console.listener=127.0.0.1:0", "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
@@ -145,18 +163,25 @@ func writeData(t *testing.T, build program, contents []dataContent) *dataNode {
 func TestReleasedData(t *testing.T) {
 	t.Parallel()
 	for _, r := range recordedReleases(t) {
-		for _, left := range []string{"stopped", "killed"} {
-			t.Run(r.Version+"/"+left, func(t *testing.T) { checkData(t, r, left, false) })
-			if !testing.Short() {
-				t.Run(r.Version+"/"+left+" and restarted", func(t *testing.T) { checkData(t, r, left, true) })
-			}
+		t.Run(r.Version, func(t *testing.T) {
+			t.Parallel()
+			checkRelease(t, r)
+		})
+	}
+}
+
+func checkRelease(t *testing.T, r release) {
+	for _, left := range []string{"stopped", "killed"} {
+		t.Run(left, func(t *testing.T) { checkData(t, r, left, false) })
+		if !testing.Short() {
+			t.Run(left+" and restarted", func(t *testing.T) { checkData(t, r, left, true) })
 		}
-		for _, in := range incidentsOf(t, r) {
-			t.Run(r.Version+"/"+in.name, func(t *testing.T) {
-				testenv.Long(t)
-				in.check(t, r)
-			})
-		}
+	}
+	for _, in := range incidentsOf(t, r) {
+		t.Run(in.name, func(t *testing.T) {
+			testenv.Long(t)
+			in.check(t, r)
+		})
 	}
 }
 

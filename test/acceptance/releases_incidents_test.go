@@ -80,14 +80,18 @@ func (s site) eachStart(t *testing.T, check func(n *dataNode)) *dataNode {
 // file; "" is any file. call is a pattern for the start of the call's name. more are further
 // arguments of strace.
 func (s site) killedAt(call, file string, more ...string) site {
-	build := s.build
 	if file != "" {
 		more = append(more, "-P", s.path(file))
 	}
+	return s.traced(append([]string{"-e", "inject=/^" + call + ":error=EIO:signal=KILL"}, more...)...)
+}
+
+// traced returns a site whose processes run under strace with some options.
+func (s site) traced(options ...string) site {
+	build := s.build
 	s.build = func(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
 		// With -D the test's child is ottla, and not strace.
-		inject := []string{"-D", "-f", "-o", os.DevNull, "-e", "inject=/^" + call + ":error=EIO:signal=KILL"}
-		return exec.CommandContext(ctx, "strace", slices.Concat(inject, more, build(ctx, t, args...).Args)...)
+		return exec.CommandContext(ctx, "strace", slices.Concat([]string{"-D", "-f", "-o", os.DevNull}, options, build(ctx, t, args...).Args)...)
 	}
 	return s
 }
