@@ -48,6 +48,7 @@ type space struct {
 	left atomic.Pointer[atomic.Int64]
 	// essential is the same for the records of logs that are Essential.
 	essential atomic.Pointer[atomic.Int64]
+	cache     atomic.Pointer[CacheSpace] // nil: none
 }
 
 // bound sets how many bytes the records of clients, and of Essential logs, may take, if there is a
@@ -68,6 +69,9 @@ func (s *space) bound(left, essential int64, bounded bool) {
 // claim takes n bytes of the disk for records that are appended. If they are not there, that is a
 // full disk, and the error an *ExhaustedError.
 func (l *Log) claim(n int64) error {
+	if cache := l.space.cache.Load(); cache != nil {
+		cache.yield(n)
+	}
 	left := l.space.left.Load()
 	if l.Config().Essential {
 		left = l.space.essential.Load()
@@ -82,6 +86,9 @@ func (l *Log) claim(n int64) error {
 // wait. If there is no room for it, it takes nothing from those who append, and the disk does not
 // count as full.
 func (s *space) claimForCopy(l *Log, n int64) error {
+	if cache := s.cache.Load(); cache != nil {
+		cache.yieldToCopy(n)
+	}
 	left := s.left.Load()
 	if l.Config().Essential || left == nil {
 		return nil
@@ -111,8 +118,8 @@ func (s *space) claimSpare(n int64) bool {
 // the last seconds.
 func (d *Dir) Full() bool { return d.full.Load() || d.health.refused.Load() != nil }
 
-// Crowded reports whether more than 85 % of the disk are used. The cluster's balance fills no
-// broker beyond that.
+// Crowded reports whether more than 85 % of the disk are used, not counting the cache of remote
+// reads. The cluster's balance fills no broker beyond that.
 func (d *Dir) Crowded() bool { return d.crowded.Load() }
 
 // A spaceWatch looks every second how much room the disk of a Dir has.
@@ -124,12 +131,22 @@ type spaceWatch struct {
 
 func (w *spaceWatch) look() {
 	c, refused := w.o.Space(), w.health.refused.Swap(nil)
+	cache := w.space.cache.Load()
+	if cache != nil {
+		cache.evicting <- struct{}{}
+		defer func() { <-cache.evicting }()
+	}
 	total, free, err := w.Space()
 	if err != nil {
 		return // a disk that does not even tell this fails the next write
 	}
-	w.crowded.Store(free < total/100*15)
 	reserve := c.reserve(total)
+	var evicted, cached int64
+	if cache != nil { // it goes before any segment
+		evicted, cached = cache.measured(int64(free)-reserve, refused != nil)
+	}
+	free += uint64(evicted)
+	w.crowded.Store(free+uint64(cached) < total/100*15)
 	left, margin := int64(free)-reserve, reserve/4
 	if w.full.Load() && left < margin {
 		left = 0 // else it would be full again at once
