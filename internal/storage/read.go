@@ -334,7 +334,8 @@ func (r *reading) locate(p *segment.Pin, limit int64) (base, pos, size int64, er
 }
 
 // SliceOf is [Log.Read] for a segment that is no log's, and that nobody appends to. It reads no
-// batch that begins at offset upTo or behind it; math.MaxInt64: all may be read.
+// batch that begins at offset upTo or behind it; math.MaxInt64: all may be read. A file with
+// checksums of its own has verified the range.
 func SliceOf(s *segment.Segment, from, upTo int64, maxBytes int, minOne bool) (Slice, error) {
 	p, err := s.Pin()
 	if err != nil {
@@ -356,6 +357,10 @@ func SliceOf(s *segment.Segment, from, upTo int64, maxBytes int, minOne bool) (S
 		if n = 0; minOne {
 			n = int64(h.Size())
 		}
+	}
+	if err := p.SelfVerify(pos, n); err != nil {
+		p.Release()
+		return Slice{}, err
 	}
 	return Slice{pin: p, segments: []*segment.Segment{s}, pos: pos, size: int(n), FirstOffset: h.BaseOffset}, nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -125,8 +126,13 @@ type pluginTopic struct {
 	reader  *Reader
 }
 
-// openPluginTopic returns the topic with a cache in the directory /cache of a disk.
+// openPluginTopic returns the topic with a cache in the log directory /data of a disk.
 func openPluginTopic(t *testing.T, disk vfs.FS) pluginTopic {
+	return openPluginTopicIn(t, disk, 0, openLogDir(t, disk, "/data"))
+}
+
+// openPluginTopicIn returns the topic with a cache in log directories, and in bytes of memory.
+func openPluginTopicIn(t *testing.T, disk vfs.FS, memory int64, dirs ...*storage.Dir) pluginTopic {
 	c := apacheCatalog(t)
 	var s *Segment
 	for _, p := range c.keys() {
@@ -151,14 +157,12 @@ func openPluginTopic(t *testing.T, disk vfs.FS) pluginTopic {
 		t.Fatal(err)
 	}
 	unbounded := func() int64 { return math.MaxInt64 }
-	r, err := NewReader(ReaderOptions{
-		Store: store, Catalog: c, FS: disk, Dir: "/cache", Segments: segment.NewCache(10, slog.New(slog.DiscardHandler)), Size: unbounded, AtATime: func() int { return 2 },
+	r := NewReader(ReaderOptions{
+		Store: store, Catalog: c, FS: disk, Dirs: dirs, Memory: memory, Segments: segment.NewCache(10, slog.New(slog.DiscardHandler)), Size: unbounded, AtATime: func() int { return 2 },
 		Rate: unbounded, Arrived: func(topicpartition.ByID) {}, Logger: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	t.Cleanup(r.Close)
+	time.Sleep(2 * time.Second) // until the directories have measured the space for the cache
 	return pluginTopic{s, log, r}
 }
 

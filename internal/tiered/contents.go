@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"ottla/internal/objstore"
 	"ottla/internal/storage"
@@ -20,6 +21,9 @@ type contents struct {
 	sums    []uint32             // of the extents, see readSums; nil: there are none
 	aborted []storage.AbortedTxn // by markers in the segment
 	open    int64                // first offset of the oldest transaction that goes on behind the segment; math.MaxInt64 if none does
+	// ends has, by their index, the first offset after the extents that were downloaded. The indexes
+	// do not tell it, so a read at the start of an extent would need the one before in the cache.
+	ends sync.Map
 }
 
 // An extent is a run of whole batches, some 8 MiB of them, that is fetched at once.
@@ -154,6 +158,15 @@ func (c *contents) at(offset int64) int {
 	}
 	return i
 }
+
+// endsBefore reports whether an extent is known to have nothing from an offset on.
+func (c *contents) endsBefore(i int, offset int64) bool {
+	end, known := c.ends.Load(i)
+	return known && end.(int64) <= offset
+}
+
+// sizeOf returns the bytes of an extent.
+func (c *contents) sizeOf(i int) int64 { return c.end(i) - c.extents[i].pos }
 
 // end returns the byte at which an extent ends.
 func (c *contents) end(i int) int64 {

@@ -62,22 +62,21 @@ func readSums(object []byte, indexes int64) (sums []uint32, err error) {
 }
 
 // readExtent calls f with the batches of an extent, some at a time, which are valid during the
-// call. What f has got counts only if there is no error in the end.
-func (r *Reader) readExtent(ctx context.Context, c *contents, i int, f func(b []byte, headers []record.Header) error) error {
+// call, and after one that fails. What f has got counts only if there is no error in the end.
+func (r *Reader) readExtent(ctx context.Context, c *contents, i int, f func(*chunk) error) error {
 	pos, end := c.extents[i].pos, c.end(i)
 	in := openObject(ctx, r.o.Store, c.String()+LogSuffix, pos, end-pos)
 	defer in.Close()
 	ch := chunkPool.Get().(*chunk)
-	defer chunkPool.Put(ch)
-	sum, next := uint32(0), c.BaseOffset
+	ch.sum = 0
+	next := c.BaseOffset
 	for left := end - pos; left > 0; {
 		err := ch.read(in, left, c.sums == nil)
-		if left -= int64(len(ch.bytes)); c.sums != nil {
-			sum = crc32.Update(sum, castagnoli, ch.bytes)
-		}
+		left -= int64(len(ch.bytes))
+		ch.sum = crc32.Update(ch.sum, castagnoli, ch.bytes)
 		switch {
 		case err != nil:
-		case left == 0 && c.sums != nil && sum != c.sums[i]:
+		case left == 0 && c.sums != nil && ch.sum != c.sums[i]:
 			err = errors.New("checksum mismatch")
 		case ch.headers[0].BaseOffset < next || ch.headers[len(ch.headers)-1].LastOffset() > c.LastOffset:
 			err = errors.New("the offsets are outside of the segment's range")
@@ -87,11 +86,12 @@ func (r *Reader) readExtent(ctx context.Context, c *contents, i int, f func(b []
 		if err != nil {
 			return fmt.Errorf("%s%s, bytes %d to %d: %w", c, LogSuffix, pos, end, err)
 		}
-		if err := f(ch.bytes, ch.headers); err != nil {
+		if err := f(ch); err != nil {
 			return err
 		}
 		next = ch.headers[len(ch.headers)-1].NextOffset()
 	}
+	chunkPool.Put(ch) // not after an error: a write that has timed out may still read it
 	return nil
 }
 
@@ -100,9 +100,10 @@ func (r *Reader) readExtent(ctx context.Context, c *contents, i int, f func(b []
 // it was uploaded, and releases up to 0.10.0 could upload a corrupt batch.
 func (r *Reader) eachIntact(ctx context.Context, c *contents, f func(*record.Header, []byte) error) error {
 	for i := range c.extents {
-		err := r.readExtent(ctx, c, i, func(b []byte, headers []record.Header) error {
-			for i := range headers {
-				h := &headers[i]
+		err := r.readExtent(ctx, c, i, func(ch *chunk) error {
+			b := ch.bytes
+			for i := range ch.headers {
+				h := &ch.headers[i]
 				if err := record.CheckCRC(b); err != nil {
 					return fmt.Errorf("%s%s, offset %d: %w", c, LogSuffix, h.BaseOffset, err)
 				}
@@ -124,6 +125,7 @@ func (r *Reader) eachIntact(ctx context.Context, c *contents, f func(*record.Hea
 type chunk struct {
 	bytes   []byte
 	headers []record.Header
+	sum     uint32 // CRC-32C of the extent up to the chunk's end
 }
 
 // minChunk is how many bytes a chunk has at least, unless it is the last of its extent.

@@ -40,7 +40,8 @@ func TestReadExtent(t *testing.T) {
 	for _, short := range []int{-1, 0, 1, record.HeaderSize, record.HeaderSize + 1} { // the first batch is, of a chunk
 		r, c, object := storedExtent(t, minChunk-overhead-short, 100, 2*minChunk, 100)
 		read := func() (got []byte, batches int, err error) {
-			err = r.readExtent(t.Context(), c, 0, func(b []byte, headers []record.Header) error {
+			err = r.readExtent(t.Context(), c, 0, func(ch *chunk) error {
+				b, headers := ch.bytes, ch.headers
 				got, batches = append(got, b...), batches+len(headers)
 				return nil
 			})
@@ -86,7 +87,7 @@ func BenchmarkReadExtent(b *testing.B) {
 			b.SetBytes(c.Size)
 			b.ReportAllocs()
 			for b.Loop() {
-				if err := r.readExtent(b.Context(), c, 0, func([]byte, []record.Header) error { return nil }); err != nil {
+				if err := r.readExtent(b.Context(), c, 0, func(*chunk) error { return nil }); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -2,9 +2,7 @@ package tiered
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"math"
 	"time"
@@ -20,13 +18,14 @@ import (
 )
 
 // A Reader gives the records that only the object store has. It fetches them in extents, and keeps
-// each on the disk as a small segment, from which many consumers may be served as from a log's own.
+// each in a cache as a small segment, from which many consumers may be served as from a log's own.
 // It may be used by many goroutines.
 type Reader struct {
 	o        ReaderOptions
 	limiter  *ratelimit.Limiter // of o.Rate
 	metrics  *metrics
 	stop     context.CancelFunc
+	cache    *cache
 	contents *shelf[uuid.UUID, *contents]
 	pieces   *shelf[pieceKey, *piece]
 	trail    trail
@@ -39,9 +38,10 @@ type ReaderOptions struct {
 	Store    objstore.Store
 	Catalog  *Catalog
 	FS       vfs.FS
-	Dir      string         // whatever is in there is removed first
+	Dirs     []*storage.Dir // the log directories, whose spare space the cache takes
+	Memory   int64          // most bytes that the cache has in memory, where no disk has space
 	Segments *segment.Cache // of the node
-	Size     func() int64   // most bytes that Dir may have
+	Size     func() int64   // most bytes of the cache
 	TTL      time.Duration  // for which what nobody asks for stays cached; 0 or less: no limit
 	AtATime  func() int     // extents that are fetched at the same time
 	Rate     func() int64   // most bytes a second that are fetched; math.MaxInt64: as many as can be
@@ -57,29 +57,29 @@ type pieceKey struct {
 	extent  int
 }
 
-// A piece is an extent that is on the disk.
+// A piece is an extent that is in the cache.
 type piece struct {
 	*segment.Segment
+	file *cacheFile
 	key  pieceKey
 	next int64 // the first offset behind it
 }
 
-// NewReader returns a Reader. It must be closed.
-func NewReader(o ReaderOptions) (*Reader, error) {
-	if err := o.FS.RemoveAll(o.Dir); err != nil {
-		return nil, fmt.Errorf("empty the cache of remote records: %w", err)
-	}
-	if err := o.FS.MkdirAll(o.Dir, 0o755); err != nil {
-		return nil, fmt.Errorf("create the cache of remote records: %w", err)
-	}
-	r := &Reader{o: o, limiter: ratelimit.New(o.Rate), metrics: newMetrics()}
+// NewReader returns a Reader with an empty cache. It must be closed.
+func NewReader(o ReaderOptions) *Reader {
+	r := &Reader{o: o, limiter: ratelimit.New(o.Rate), metrics: newMetrics(), cache: newCache(o.FS, o.Dirs, o.Memory, o.Logger)}
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
 	r.contents = newShelf[uuid.UUID](ctx, o.AtATime, func() int64 { return maxContents }, func(*contents) {})
-	r.pieces = newShelf[pieceKey](ctx, o.AtATime, o.Size, r.discard)
+	r.pieces = newShelf[pieceKey](ctx, o.AtATime, o.Size, (*piece).discard)
+	r.pieces.hold = pieceHold
 	r.recoveries = newShelf[recoveryKey](ctx, r.o.AtATime, func() int64 { return maxRecoveries }, func(recovery) {})
-	return r, nil
+	return r
 }
+
+// pieceHold is how long a new extent stays in a full cache, unless it is read to its end. Readers
+// of more partitions than the cache has space for take turns of that length at most.
+const pieceHold = 5 * time.Second
 
 // maxRecoveries is how many are kept until the partition has taken them up.
 const maxRecoveries = 1000
@@ -96,6 +96,7 @@ func (r *Reader) Close() {
 	for _, p := range r.pieces.loaded() {
 		p.Drop()
 	}
+	r.cache.close()
 }
 
 // expire evicts what nobody has asked for within the TTL. The limits on size alone would let the
@@ -108,12 +109,10 @@ func (r *Reader) expire() {
 	}
 }
 
-// discard removes an extent from the disk. Who reads it goes on.
-func (r *Reader) discard(p *piece) {
+// discard removes an extent from the cache. Responses that have it open continue.
+func (p *piece) discard() {
+	p.file.discard()
 	p.Drop()
-	if err := p.Remove(); err != nil {
-		r.o.Logger.Warn("removing cached remote records", "error", err.Error())
-	}
 }
 
 // A StoreError says that a segment could not be read from the object store. Another try may
@@ -144,23 +143,28 @@ func (e *MissingError) Error() string {
 // second.
 func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.Position, minOne bool) (s storage.Slice, next int64, err error) {
 	for from < upTo.Offset {
-		c, i, piece, err := r.find(log, from)
+		c, i, it, err := r.find(log, from)
 		if err != nil {
 			return s, 0, err
 		}
-		if piece == nil { // compaction has left nothing there
+		if it == nil { // compaction has left nothing there
 			if from = c.EndIn(log); from < log.LocalStart() {
 				continue
 			}
 			s, err = log.Read(from, maxBytes, upTo, minOne)
 			return s, upTo.Offset, err
 		}
+		piece := it.value
 		end, bound := min(c.EndIn(log), upTo.Offset), int64(math.MaxInt64)
 		if end < piece.next {
 			bound = end
 		}
-		s, err = storage.SliceOf(piece.Segment, from, bound, maxBytes, minOne)
-		if r.isGone(piece, err) {
+		gone, err := r.use(piece, func() (err error) {
+			s, err = storage.SliceOf(piece.Segment, from, bound, maxBytes, minOne)
+			return err
+		})
+		if gone {
+			s.Release()
 			continue
 		}
 		if err == nil && s.FirstOffset >= end { // the log has others there
@@ -169,6 +173,7 @@ func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.P
 			continue
 		}
 		if s.EndsSegment() {
+			_, _ = r.pieces.take(it) // it is loaded
 			r.evictBehind(piece)
 		}
 		r.fetchAhead(log, c, i) // most go on, and need not wait for it then
@@ -255,32 +260,39 @@ func (r *Reader) FindTimestamp(ctx context.Context, log *storage.Log, ts int64) 
 	return found, 0, false, nil
 }
 
-// search calls f with an extent once that is on the disk, and again if it is evicted meanwhile.
+// search calls f with an extent once that is in the cache, and again if it is evicted meanwhile.
 func (r *Reader) search(ctx context.Context, c *contents, i int, f func(*piece) error) error {
 	for {
 		piece, err := r.pieces.await(ctx, r.fetch(c, i))
 		if err != nil {
 			return err
 		}
-		if err := f(piece); !r.isGone(piece, err) {
+		if gone, err := r.use(piece, func() error { return f(piece) }); !gone {
 			return err
 		}
 	}
 }
 
-// isGone reports whether the error of a read says that an extent has left the disk: others needed
-// the room just now, or somebody has removed the file. It is fetched again then.
-func (r *Reader) isGone(p *piece, err error) bool {
-	if !errors.Is(err, fs.ErrNotExist) {
-		return false
+// use calls read, which reads an extent, and returns its error. gone says that the read is to be
+// repeated instead: the extent was evicted just now, or its file is lost. It is fetched again then.
+func (r *Reader) use(p *piece, read func() error) (gone bool, err error) {
+	if !p.file.isLost() {
+		err = read()
 	}
-	r.pieces.evict(func(_ pieceKey, it *item[*piece]) bool { return it.value == p })
-	return true
+	lost := p.file.isLost()
+	if lost {
+		r.pieces.evict(func(_ pieceKey, it *item[*piece]) bool { return it.value == p })
+	}
+	if !lost && !p.file.isDiscarded() {
+		return false, err
+	}
+	p.Drop() // the read may have opened the file again during its eviction
+	return lost || err != nil, nil
 }
 
 // find returns the extent that has an offset of a log, once it is there. It is nil if the segment
 // has nothing from the offset on.
-func (r *Reader) find(log *storage.Log, offset int64) (*contents, int, *piece, error) {
+func (r *Reader) find(log *storage.Log, offset int64) (*contents, int, *item[*piece], error) {
 	s, err := r.segmentOf(log, offset)
 	if err != nil {
 		return nil, 0, nil, err
@@ -290,9 +302,12 @@ func (r *Reader) find(log *storage.Log, offset int64) (*contents, int, *piece, e
 		return nil, 0, nil, err
 	}
 	for i := c.at(offset); i < len(c.extents); i++ {
-		piece, err := r.pieces.take(r.fetch(c, i))
-		if err != nil || piece.next > offset {
-			return c, i, piece, err
+		if c.endsBefore(i, offset) {
+			continue
+		}
+		it := r.fetch(c, i)
+		if piece, err := it.peek(); err != nil || piece.next > offset {
+			return c, i, it, err
 		}
 	}
 	return c, 0, nil, nil
@@ -326,7 +341,7 @@ func (r *Reader) open(s *Segment) *item[*contents] {
 
 // fetch has an extent fetched.
 func (r *Reader) fetch(c *contents, i int) *item[*piece] {
-	return r.pieces.get(pieceKey{c.ID, i}, c.end(i)-c.extents[i].pos, func(ctx context.Context) (*piece, error) {
+	return r.pieces.get(pieceKey{c.ID, i}, c.sizeOf(i), func(ctx context.Context) (*piece, error) {
 		began := time.Now()
 		p, err := r.download(ctx, c, i)
 		if err == nil {
@@ -340,8 +355,10 @@ func (r *Reader) fetch(c *contents, i int) *item[*piece] {
 // sending of the one before would have to take equally long.
 const ahead = 2
 
-// fetchAhead has the extents fetched that follow one.
+// fetchAhead has the extents fetched that follow one. It leaves half of the cache to the extents
+// that readers need now: in a small one it would evict those.
 func (r *Reader) fetchAhead(log *storage.Log, c *contents, i int) {
+	limit := min(r.o.Size(), r.cache.capacity()) / 2
 	for range ahead {
 		if i++; i >= len(c.extents) {
 			next := c.EndIn(log)
@@ -357,6 +374,9 @@ func (r *Reader) fetchAhead(log *storage.Log, c *contents, i int) {
 			}
 			i = c.at(next)
 		}
+		if !r.pieces.mayPrefetch(pieceKey{c.ID, i}, c.sizeOf(i), limit) {
+			return
+		}
 		r.fetch(c, i)
 	}
 }
@@ -369,26 +389,50 @@ func (r *Reader) failed(s *Segment, err error) error {
 	return r.metrics.failed("fetch", &StoreError{s.SegmentName, err})
 }
 
-// download copies an extent to the disk.
-func (r *Reader) download(ctx context.Context, c *contents, i int) (_ *piece, err error) {
+// download copies an extent to the cache. If its place there fails, it starts again in another.
+func (r *Reader) download(ctx context.Context, c *contents, i int) (*piece, error) {
+	evict := func(match func(*cacheFile) bool) bool {
+		return r.pieces.evictOldest(func(p *piece) bool { return match(p.file) })
+	}
+	for {
+		file, err := r.cache.allocate(ctx, cacheName{c.ID, c.extents[i].first}, c.sizeOf(i), evict)
+		if err != nil {
+			return nil, err
+		}
+		p, err := r.downloadTo(ctx, file, c, i)
+		if err == nil {
+			c.ends.Store(i, p.next)
+			return p, nil
+		}
+		again := file.isLost() && ctx.Err() == nil
+		if file.discard(); !again {
+			return nil, err
+		}
+	}
+}
+
+// downloadTo copies an extent to an empty file.
+func (r *Reader) downloadTo(ctx context.Context, file *cacheFile, c *contents, i int) (_ *piece, err error) {
 	var a *segment.Active
 	defer func() {
 		if err != nil && a != nil {
-			r.discard(&piece{Segment: a.Segment})
+			a.Drop()
 		}
 	}()
 	next := c.BaseOffset
-	err = r.readExtent(ctx, c, i, func(b []byte, headers []record.Header) error {
+	err = r.readExtent(ctx, c, i, func(ch *chunk) (err error) {
 		if a == nil {
-			// The names end in .tmp so that an Apache broker removes the files when it starts.
-			files := segment.Files{FS: r.o.FS, Dir: r.o.Dir, Base: headers[0].BaseOffset, Mark: "." + c.ID.String() + ".tmp"}
-			if a, err = r.create(files); err != nil {
+			files := segment.Files{FS: file, Base: ch.headers[0].BaseOffset}
+			if a, err = segment.Create(files, r.o.Segments, max(minIndexInterval, file.size/maxIndexEntries)); err != nil {
 				return err
 			}
 		}
-		next = headers[len(headers)-1].NextOffset()
-		_, err := a.Append(b, headers...)
-		return err
+		if _, err := a.Append(ch.bytes, ch.headers...); err != nil {
+			return err
+		}
+		file.blocks.add(int64(len(ch.bytes)), ch.sum)
+		next = ch.headers[len(ch.headers)-1].NextOffset()
+		return nil
 	})
 	if err != nil {
 		return nil, err
@@ -400,18 +444,9 @@ func (r *Reader) download(ctx context.Context, c *contents, i int) (_ *piece, er
 	if err != nil {
 		return nil, err
 	}
-	return &piece{a.Segment, pieceKey{c.ID, i}, next}, sync.Done(nil) // there is none: what a crash takes is fetched again
+	return &piece{a.Segment, file, pieceKey{c.ID, i}, next}, sync.Done(nil) // there is none: what a crash takes is fetched again
 }
 
-// create makes the file of an extent, and the cache's directory again if somebody has removed it.
-func (r *Reader) create(files segment.Files) (*segment.Active, error) {
-	a, err := segment.Create(files, r.o.Segments, indexInterval)
-	if errors.Is(err, fs.ErrNotExist) && r.o.FS.MkdirAll(r.o.Dir, 0o755) == nil {
-		return segment.Create(files, r.o.Segments, indexInterval)
-	}
-	return a, err
-}
-
-// indexInterval is how many bytes of records lie between two index entries of an extent. There are
-// so few that none is written to a file.
-const indexInterval = 64 << 10
+// At least minIndexInterval bytes of records lie between two index entries of an extent. It has at
+// most maxIndexEntries, so few that none is written to a file.
+const minIndexInterval, maxIndexEntries = 64 << 10, 256

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage"
 )
 
 // An impatientFS ends a loop that opens missing files again and again.
@@ -32,7 +33,7 @@ func TestCacheIsRemoved(t *testing.T) {
 		p := openPluginTopic(t, disk)
 		remove := func() {
 			p.reader.o.Segments.CloseIdle()
-			if err := disk.RemoveAll("/cache"); err != nil {
+			if err := disk.RemoveAll("/data/" + storage.RemoteCacheDir); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -16,7 +16,10 @@ type shelf[K comparable, V any] struct {
 	slots   slots        // one for each thing that is being loaded
 	size    func() int64 // how much there may be together, in the unit of get
 	drop    func(V)      // takes back what is on the shelf no more
-	mu      struct {
+	// hold is how long something stays that was loaded and not taken yet. Without that, readers of
+	// more than there is room for would take it from each other, and none would get on.
+	hold time.Duration
+	mu   struct {
 		sync.Mutex
 		items map[K]*item[V]
 		used  int64
@@ -25,12 +28,13 @@ type shelf[K comparable, V any] struct {
 }
 
 type item[V any] struct {
-	done  chan struct{} // closed when it is loaded, or that has failed
-	value V
-	err   error
-	size  int64
-	asked time.Time // for the last time
-	taken bool      // by somebody who had asked for it
+	done   chan struct{} // closed when it is loaded, or that has failed
+	value  V
+	err    error
+	size   int64
+	asked  time.Time // for the last time
+	loaded time.Time
+	taken  bool // by a reader that needs it no more
 }
 
 func (it *item[V]) isDone() bool {
@@ -42,22 +46,29 @@ func (it *item[V]) isDone() bool {
 	}
 }
 
-// isEvictable reports whether an item is loaded, and no reader is still to take it. The shelf is
-// locked.
-func (it *item[V]) isEvictable() bool {
-	return it.isDone() && it.err == nil && (it.taken || time.Since(it.asked) > untaken)
+// peek returns the item's value, which stays held. The error is storage.ErrRemote while that is
+// being loaded.
+func (it *item[V]) peek() (v V, err error) {
+	if !it.isDone() {
+		return v, storage.ErrRemote
+	}
+	return it.value, it.err
+}
+
+// isEvictableLocked reports whether an item is loaded, and no reader is still to take it.
+func (s *shelf[K, V]) isEvictableLocked(it *item[V]) bool {
+	return it.isDone() && it.err == nil && (it.taken || time.Since(it.loaded) > s.hold)
 }
 
 const (
-	// untaken is how long something stays that was loaded and not taken yet. Without that, readers
-	// of more than there is room for would take it from each other, and none would get on.
+	// untaken is how long a reader may take to come back for what it has asked for.
 	untaken = 30 * time.Second
 	// retryAfter is how long an error is the answer before the next try.
 	retryAfter = time.Second
 )
 
 func newShelf[K comparable, V any](ctx context.Context, atATime func() int, size func() int64, drop func(V)) *shelf[K, V] {
-	s := &shelf[K, V]{ctx: ctx, slots: slots{limit: atATime}, size: size, drop: drop}
+	s := &shelf[K, V]{ctx: ctx, slots: slots{limit: atATime}, size: size, drop: drop, hold: untaken}
 	s.mu.items, s.mu.freed = map[K]*item[V]{}, make(chan struct{})
 	return s
 }
@@ -87,8 +98,28 @@ func (s *shelf[K, V]) take(it *item[V]) (v V, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	it.taken = true
+	if !it.taken {
+		it.taken = true
+		s.wakeLocked()
+	}
 	return it.value, it.err
+}
+
+// mayPrefetch reports whether a key is there, or its size and all that readers are still to take
+// stay within a limit.
+func (s *shelf[K, V]) mayPrefetch(key K, size, limit int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.items[key] != nil || s.mu.used+size <= limit {
+		return true
+	}
+	since := time.Now().Add(-untaken)
+	for _, it := range s.mu.items {
+		if !it.taken && it.asked.After(since) {
+			size += it.size
+		}
+	}
+	return size <= limit
 }
 
 // await returns the value of an item, once it is there.
@@ -118,9 +149,21 @@ func (s *shelf[K, V]) evict(match func(K, *item[V]) bool) {
 	}
 }
 
+// evictOldest evicts the least recently used value that may go and matches, and reports whether
+// there was one. It calls match under the lock.
+func (s *shelf[K, V]) evictOldest(match func(V) bool) bool {
+	s.mu.Lock()
+	v, ok := s.removeOldestLocked(match)
+	s.mu.Unlock()
+	if ok {
+		s.drop(v)
+	}
+	return ok
+}
+
 // expire evicts the loaded values that were last asked for before a time.
 func (s *shelf[K, V]) expire(before time.Time) {
-	s.evict(func(_ K, it *item[V]) bool { return it.isEvictable() && it.asked.Before(before) })
+	s.evict(func(_ K, it *item[V]) bool { return s.isEvictableLocked(it) && it.asked.Before(before) })
 }
 
 // loaded returns all that is on the shelf.
@@ -140,6 +183,7 @@ func (s *shelf[K, V]) load(key K, it *item[V], load func(context.Context) (V, er
 	if it.err = s.makeRoom(it.size); it.err == nil {
 		if it.err = s.slots.acquire(s.ctx); it.err == nil {
 			it.value, it.err = load(s.ctx)
+			it.loaded = time.Now()
 			s.slots.release()
 		}
 		if it.err != nil {
@@ -163,13 +207,11 @@ func (s *shelf[K, V]) makeRoom(size int64) error {
 		var gone []V
 		s.mu.Lock()
 		for s.mu.used > 0 && s.mu.used+size > s.size() {
-			key, it := s.oldestLocked()
-			if it == nil {
+			v, ok := s.removeOldestLocked(func(V) bool { return true })
+			if !ok {
 				break
 			}
-			delete(s.mu.items, key)
-			s.freeLocked(it)
-			gone = append(gone, it.value)
+			gone = append(gone, v)
 		}
 		fits := s.mu.used == 0 || s.mu.used+size <= s.size()
 		if fits {
@@ -194,19 +236,31 @@ func (s *shelf[K, V]) makeRoom(size int64) error {
 	}
 }
 
-// oldestLocked returns the item that was not asked for for longest, of those that may go; nil if
-// none may.
-func (s *shelf[K, V]) oldestLocked() (oldest K, it *item[V]) {
-	for key, i := range s.mu.items {
-		if i.isEvictable() && (it == nil || i.asked.Before(it.asked)) {
-			oldest, it = key, i
+// removeOldestLocked removes the least recently used item that may go and matches. The caller drops
+// its value. ok is false if there is none.
+func (s *shelf[K, V]) removeOldestLocked(match func(V) bool) (v V, ok bool) {
+	var oldestKey K
+	var oldest *item[V]
+	for key, it := range s.mu.items {
+		if s.isEvictableLocked(it) && (oldest == nil || it.asked.Before(oldest.asked)) && match(it.value) {
+			oldestKey, oldest = key, it
 		}
 	}
-	return oldest, it
+	if oldest == nil {
+		return v, false
+	}
+	delete(s.mu.items, oldestKey)
+	s.freeLocked(oldest)
+	return oldest.value, true
 }
 
 func (s *shelf[K, V]) freeLocked(it *item[V]) {
 	s.mu.used -= it.size
+	s.wakeLocked()
+}
+
+// wakeLocked has the loads that wait for space look again.
+func (s *shelf[K, V]) wakeLocked() {
 	close(s.mu.freed)
 	s.mu.freed = make(chan struct{})
 }

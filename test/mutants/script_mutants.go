@@ -167,9 +167,9 @@ var scriptMutants = []mutant{
 		script: "unclean-election-while-reassigning.txt",
 	},
 	{
-		name: "the cache of remote records is not created again", file: "internal/tiered/reader.go",
-		old:    "if errors.Is(err, fs.ErrNotExist) && r.o.FS.MkdirAll",
-		new:    "if false && errors.Is(err, fs.ErrNotExist) && r.o.FS.MkdirAll",
+		name: "remote records that were removed from the cache are not fetched again", file: "internal/tiered/reader.go",
+		old:    "lost := p.file.isLost()",
+		new:    "lost := false",
 		script: "remote-cache-removed.txt",
 	},
 	{

@@ -26,7 +26,6 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/replica"
-	"ottla/internal/storage"
 	"ottla/internal/tiered"
 )
 
@@ -56,6 +55,10 @@ type Storage struct {
 	deleted tiered.DeletedTopics
 }
 
+// Remote records for which no disk has space may take 1/cacheMemoryShare of the memory limit, and
+// maxCacheMemory bytes at most.
+const cacheMemoryShare, maxCacheMemory = 32, 256 << 20
+
 // Open opens the object store, and sends it no request yet. The caller runs the Tier.
 func Open(o Options) (*Storage, error) {
 	s, c, store, logger := &Storage{o: o, view: o.View}, o.View.Static, o.Store, o.Logger
@@ -81,18 +84,15 @@ func Open(o Options) (*Storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	reader, err := tiered.NewReader(tiered.ReaderOptions{
-		Store: store, Catalog: ledger.Catalog, FS: s.o.Dirs.FS, Dir: filepath.Join(c.LogDirs()[0], storage.RemoteCacheDir), Segments: s.o.Dirs.Segments,
+	reader := tiered.NewReader(tiered.ReaderOptions{
+		Store: store, Catalog: ledger.Catalog, FS: s.o.Dirs.FS, Dirs: s.o.Dirs.Data(), Segments: s.o.Dirs.Segments,
+		Memory:  min(s.view.MemoryLimit()/cacheMemoryShare, maxCacheMemory),
 		Size:    func() int64 { return s.view.Config().Long("remote.log.index.file.cache.total.size.bytes") },
 		TTL:     c.Duration("remote.log.index.file.cache.ttl.ms"),
 		AtATime: func() int { return s.view.Config().Int("remote.log.reader.threads") },
 		Rate:    func() int64 { return s.view.Config().Long("remote.log.manager.fetch.max.bytes.per.second") },
 		Arrived: func(p topicpartition.ByID) { s.o.Replicas().RemoteArrived(p.TopicID, p.Partition) }, Logger: logger,
 	})
-	if err != nil {
-		ledger.Close()
-		return nil, err
-	}
 	s.ledger, s.reader = ledger, reader
 	s.Tier = tiered.NewTier(tiered.Options{
 		Reader: reader, Store: store, Ledger: ledger, Replicas: s.Replicas, Barrier: s.o.Dirs.Confirmer.Barrier, Claim: s.claimOptions(ledger),
