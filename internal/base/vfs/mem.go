@@ -79,7 +79,8 @@ func (e *TornError) Error() string { return fmt.Sprintf("write torn after %d byt
 func (e *TornError) Unwrap() error { return e.Err }
 
 // ErrDropped makes a Sync fail as it does on Linux: the file's unsynced writes can still be read,
-// but no later Sync makes them durable. It wraps EIO. Only a hook of [Mem.Inject] returns it.
+// also after [Mem.Kill], but no later Sync makes them durable. Unless they are written again, they
+// are lost at any [Mem.Crash] or eviction. It wraps EIO. Only a hook of [Mem.Inject] returns it.
 var ErrDropped = fmt.Errorf("write-back: %w", syscall.EIO)
 
 // Inject sets a hook that runs before every operation, outside of any lock; nil removes it. If the

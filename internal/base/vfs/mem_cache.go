@@ -14,7 +14,7 @@ func (m *Mem) DropCaches() {
 }
 
 // evict drops the pages of n bytes from off, or of all files below a directory. With length 0 it
-// drops those up to the end.
+// drops those up to the end. Where a failed Sync has left them, reads get the disk's bytes again.
 func (n *node) evict(off, length int64) {
 	for _, child := range n.entries {
 		child.evict(0, 0)
@@ -28,6 +28,11 @@ func (n *node) evict(off, length int64) {
 			n.evicted = map[int64]bool{}
 		}
 		n.evicted[page] = true
+	}
+	for s, old := range n.dropped {
+		if page := s * sectorSize / pageBytes; page >= off/pageBytes && page*pageBytes < end {
+			putSector(n.data, s, old)
+		}
 	}
 }
 

@@ -28,8 +28,8 @@ type node struct {
 	synced int64 // length as of the last Sync
 	low    int64 // the shortest length since then
 	saved  map[int64][]byte
-	// dropped is like saved for the sectors that a failed Sync has given up. They reach the disk
-	// only if they are written again.
+	// dropped is like saved for the sectors that a failed Sync has given up. They are clean in the
+	// page cache, and reach the disk only if they are written again.
 	dropped map[int64][]byte
 	// evicted has the pages that are not in the page cache. See mem_cache.go.
 	evicted map[int64]bool
@@ -129,6 +129,13 @@ func (n *node) drop() {
 	n.saved = nil
 }
 
+// putSector replaces sector s of data, as far as data reaches, by old and then zeros.
+func putSector(data []byte, s int64, old []byte) {
+	sector := data[min(s*sectorSize, int64(len(data))):min((s+1)*sectorSize, int64(len(data)))]
+	clear(sector)
+	copy(sector, old)
+}
+
 func (n *node) size() uint64 {
 	size := uint64(len(n.data))
 	for _, child := range n.entries {
@@ -168,9 +175,10 @@ func asTorn(err error) (*TornError, bool) {
 
 // Crash returns a new file system, as a machine finds it after a power cut at this moment.
 // Everything synced is there. Unsynced sectors of files, and the oldest unsynced changes of each
-// directory, survive with probability keepUnsynced: 0 keeps nothing unsynced, 1 keeps all. No lock
-// is held and no hook is set. The old file system goes on working, for goroutines that are still
-// running. rng may be nil if keepUnsynced is 0 or 1.
+// directory, survive with probability keepUnsynced: 0 keeps nothing unsynced, and 1 keeps all, as a
+// remount does. What a failed Sync has dropped never survives: see [ErrDropped]. No lock is held
+// and no hook is set. The old file system goes on working, for goroutines that are still running.
+// rng may be nil if keepUnsynced is 0 or 1.
 func (m *Mem) Crash(keepUnsynced float64, rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -215,19 +223,17 @@ func (c *crash) node(n *node) *node {
 }
 
 func (c *crash) contents(n *node) []byte {
+	data := make([]byte, max(n.synced, int64(len(n.data))))
+	copy(data, n.data)
+	for s, old := range n.dropped {
+		putSector(data, s, old)
+	}
 	if c.keep >= 1 {
-		return slices.Clone(n.data)
+		return data[:len(n.data)]
 	}
 	size := n.synced
 	if n.low < n.synced && c.kept() {
 		size = n.low
-	}
-	data := make([]byte, max(n.synced, int64(len(n.data))))
-	copy(data, n.data)
-	for s, old := range n.dropped {
-		sector := data[min(s*sectorSize, int64(len(data))):min((s+1)*sectorSize, int64(len(data)))]
-		clear(sector)
-		copy(sector, old)
 	}
 	for _, s := range slices.Sorted(maps.Keys(n.saved)) {
 		start := s * sectorSize
@@ -239,8 +245,7 @@ func (c *crash) contents(n *node) []byte {
 			size = max(size, min(end, int64(len(n.data))))
 			continue
 		}
-		clear(data[start:end])
-		copy(data[start:end], n.saved[s])
+		putSector(data, s, n.saved[s])
 	}
 	return data[:size]
 }

@@ -204,10 +204,15 @@ func TestDroppedWrites(t *testing.T) {
 	ok(t, f.Sync())
 	holds(t, m.Kill(), "/f", "newer")
 	holds(t, m.Kill().Crash(0, nil), "/f", "old\x00\x00")
+	holds(t, m.Kill().Crash(1, nil), "/f", "old\x00\x00") // a remount
+	evicted := m.Kill()
+	evicted.DropCaches()
+	holds(t, evicted, "/f", "old\x00\x00")
 
 	_, err = f.WriteAt([]byte("N"), 0)
 	ok(t, err)
 	holds(t, m.Crash(0, nil), "/f", "old\x00\x00")
+	m.DropCaches() // a dirty page stays
 	ok(t, f.Sync())
 	holds(t, m.Crash(0, nil), "/f", "Newer")
 }
