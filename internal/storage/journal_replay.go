@@ -65,6 +65,9 @@ func (d *Dir) replayJournal(overlook bool) (ends map[topicpartition.ByName]int64
 	}
 	began := time.Now()
 	contents, err := readJournal(file, overlook)
+	if err == nil && contents.Corruption == "" {
+		err = journal.Rewrite(d.fs, path, contents)
+	}
 	var logs []replayedLog
 	if err == nil {
 		logs = (&journalReplay{fs: d.fs, dir: d.o.Path, file: file, threads: d.o.FlushThreads, apply: writeSegment}).run(contents)

@@ -55,6 +55,7 @@ type LogOptions struct {
 	journaledTo     int64 // the offset up to which the journal has made the log durable; 0 if not known
 	highWatermark   int64 // of the checkpoint; recovery reports a truncation below it
 	keepQuarantine  bool  // a log on its own is not to bound its quarantine
+	reopened        bool  // this process has had the log open, and would know of a failed fsync
 }
 
 // A home is what the logs of a directory share.

@@ -396,7 +396,7 @@ func (d *Dir) forgetComing(tp topicpartition.ByName) {
 // Close returned nil. Else recovery reads again what was not flushed.
 func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 	o := d.logOptions(l.tp, l.topicID, *l.Config(), l.RecoveryPoint(), l.StartOffset())
-	o.Clean, o.CleanedTo = clean, l.compacted.Load()
+	o.Clean, o.CleanedTo, o.reopened = clean, l.compacted.Load(), true
 	next, err := OpenLog(o)
 	if err != nil {
 		return nil, err

@@ -107,6 +107,7 @@ type recovery struct {
 	point int64 // recovery point; math.MaxInt64 if the log was closed
 	// recorded is the recovery point as the checkpoint has it.
 	recorded int64
+	rewrite  int64 // see rewriteFrom
 	// cleaned is the offset up to which a cleaner has compacted the log. Below it the recovery
 	// point may be missing, and gaps are still no loss.
 	cleaned int64
@@ -147,6 +148,7 @@ func (r *recovery) run(o *LogOptions) error {
 	}
 	r.verifyStart(o)
 	r.witnessEpochs()
+	r.rewrite = r.rewriteFrom(o)
 	end, err := r.openSegments()
 	if err == nil && r.wrongEpochs {
 		err = r.rebuildEpochs()
@@ -339,6 +341,25 @@ func (r *recovery) readEpochs(p *segment.Pin) {
 	}
 }
 
+// rewriteFrom returns an offset below which no failed fsync has left records in the page cache
+// only, apart from the recovery point.
+//
+// A producer snapshot is written after the records below it are synced, and is all that a broker's
+// metadata log has to go by. A replay has synced the journaled records, unless the journal had
+// gaps.
+func (r *recovery) rewriteFrom(o *LogOptions) (offset int64) {
+	if o.reopened {
+		return math.MaxInt64
+	}
+	if n := len(r.snapshots); n > 0 {
+		offset = r.snapshots[n-1]
+	}
+	if r.l.Integrity().Incomplete {
+		return offset
+	}
+	return max(offset, o.journaledTo)
+}
+
 // openSegments opens the segments in order, and returns the log end offset. Those that were sealed
 // are taken as they are. What follows is checked from the recovery point on, and is sealed later.
 func (r *recovery) openSegments() (end int64, err error) {
@@ -448,7 +469,7 @@ func (r *recovery) openActive(f foundSegment, next int64, missing func(from, to 
 	}
 	a, end, damage, err := segment.Recover(segment.Recovery{
 		Files: f.Files, Cache: r.l.cache, Interval: r.l.Config().IndexInterval, Size: f.size, From: from, Durable: r.point, Batch: r.noteEpoch,
-		Next: next, Missing: missing, Neighbours: neighbours,
+		RewriteFrom: r.rewrite, Next: next, Missing: missing, Neighbours: neighbours,
 	})
 	if err != nil {
 		return 0, err

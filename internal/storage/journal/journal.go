@@ -93,6 +93,39 @@ func Empty(fsys vfs.FS, path string) error {
 	return err
 }
 
+// Rewrite writes the last commits of the journal at path again, and syncs them. [Read] has returned
+// it as c. If their fsync has failed, they are only in the page cache, and could vanish during the
+// replay or after it. The journal must not be open.
+func Rewrite(fsys vfs.FS, path string, c Contents) error {
+	if c.Replayed || len(c.unproven) == 0 {
+		return nil
+	}
+	file, err := fsys.OpenReadWrite(path)
+	if err == nil {
+		err = errors.Join(rewrite(file, c.unproven), file.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("rewrite journal: %w", err)
+	}
+	return nil
+}
+
+func rewrite(file vfs.File, commits []foundCommit) error {
+	for _, c := range commits {
+		b := make([]byte, c.bytes)
+		if n, err := file.ReadAt(b, c.pos); n < len(b) {
+			return err
+		}
+		if !intact(b) || decodeCommitHeader(b).sequence != c.sequence { // the next Read takes it for torn
+			return fmt.Errorf("commit %d has left the page cache, and is not on the disk", c.sequence)
+		}
+		if _, err := file.WriteAt(b, c.pos); err != nil {
+			return err
+		}
+	}
+	return syncFile(file)
+}
+
 // MarkReplayed durably notes that the segment files have all entries of the journal at path, which
 // [Read] has returned as c without corruption. The segments may be changed from then on. The
 // entries stay, as evidence of what was durable. The journal must not be open.

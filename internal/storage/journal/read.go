@@ -31,6 +31,15 @@ type Contents struct {
 	Replayed bool
 
 	header header
+	// unproven are the commits among Entries of which nothing says that they were durable.
+	unproven []foundCommit
+}
+
+// A foundCommit is an intact commit in a journal's file.
+type foundCommit struct {
+	sequence uint64
+	pos      int64
+	bytes    int // without padding
 }
 
 // Read reads a journal's file, and checks all commits against their checksums. An error means that
@@ -63,14 +72,20 @@ func Read(file vfs.File) (c Contents, err error) {
 	slices.SortFunc(s.entries, func(a, b Stored) int {
 		return cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Pos, b.Pos))
 	})
-	return Contents{Entries: s.entries, Corruption: corruption, Shrunk: size == firstCommit, Replayed: s.header.replayed, header: s.header}, nil
+	c = Contents{Entries: s.entries, Corruption: corruption, Shrunk: size == firstCommit, Replayed: s.header.replayed, header: s.header}
+	for _, commit := range s.commits {
+		if max(s.durable, s.header.next) <= commit.sequence && commit.sequence < missing {
+			c.unproven = append(c.unproven, commit)
+		}
+	}
+	return c, nil
 }
 
 // A scan is one pass over the file.
 type scan struct {
 	header    header
 	entries   []Stored
-	sequences []uint64          // of the intact commits
+	commits   []foundCommit
 	durable   uint64            // by these, all commits below this sequence number were durable
 	fileBytes int64             // the longest that the file has been, by these
 	names     map[string]string // so that the entries of a log share its name
@@ -107,7 +122,7 @@ func (s *scan) readCommits(r *bufio.Reader, size int64) error {
 			return err
 		}
 		if intact(b) && s.addEntries(b[commitHeaderBytes:], pos+commitHeaderBytes, h.sequence) {
-			s.sequences, s.fileBytes = append(s.sequences, h.sequence), max(s.fileBytes, h.fileBytes)
+			s.commits, s.fileBytes = append(s.commits, foundCommit{h.sequence, pos, h.bytes}), max(s.fileBytes, h.fileBytes)
 			s.durable = max(s.durable, h.sequence-min(h.sequence, uint64(h.inFlight)))
 			skip = padded(int64(h.bytes))
 		}
@@ -138,10 +153,10 @@ func (s *scan) addEntries(b []byte, pos int64, sequence uint64) bool {
 // firstMissing returns the lowest sequence number that counts and has no intact commit. corruption
 // is the evidence that a durable commit is missing, or "".
 func (s *scan) firstMissing(size int64) (missing uint64, corruption string) {
-	slices.Sort(s.sequences)
+	slices.SortFunc(s.commits, func(a, b foundCommit) int { return cmp.Compare(a.sequence, b.sequence) })
 	missing = s.header.oldest
-	for _, sequence := range s.sequences { // one that found the disk full may be there twice
-		if sequence == missing {
+	for _, commit := range s.commits { // one that found the disk full may be there twice
+		if commit.sequence == missing {
 			missing++
 		}
 	}

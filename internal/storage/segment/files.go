@@ -8,8 +8,9 @@
 // segments through one [Cache], which bounds how many are open.
 //
 // Read the files in this order: files.go (names), segment.go (reading), active.go (writing and
-// sealing), index.go, aborted.go, recover.go (what a crash left), check.go (corruption), headers.go
-// with anchors.go (what no CRC covers), cache.go (open files), scan.go (the bytes themselves).
+// sealing), index.go, aborted.go, recover.go with rewrite.go (what a crash left), check.go
+// (corruption), headers.go with anchors.go (what no CRC covers), cache.go (open files), scan.go
+// (the bytes themselves).
 package segment
 
 import (

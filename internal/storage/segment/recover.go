@@ -26,6 +26,9 @@ type Recovery struct {
 	// Durable is the offset below which all batches were on the disk. Only behind it may a write
 	// have been lost. math.MaxInt64 says that the indexes are complete, too.
 	Durable int64
+	// RewriteFrom is the offset from which on a failed fsync may have left batches in the page
+	// cache only. Those beyond it and Durable are written again and synced: see rewrite.go.
+	RewriteFrom int64
 	// Next is an offset at which the segment may end: the base of the next one, or the recovery
 	// point. It is 0 if none is known.
 	Next int64
@@ -45,8 +48,8 @@ type Recovery struct {
 // damage. end is the first offset behind the segment's
 // last batch.
 //
-// A full disk is no obstacle. Then what is cut is not kept, and bad batches stay where they are:
-// readers pass over them, and the next start takes them out.
+// A full disk is no obstacle, unless it refuses to overwrite. Then what is cut is not kept, and bad
+// batches stay where they are: readers pass over them, and the next start takes them out.
 func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 	defer func() {
 		if err != nil {
@@ -62,7 +65,12 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 		if err != nil {
 			return a, 0, nil, err
 		}
-		bad, cut, end, err := a.check(&r, pos, next)
+		w := &rewriter{files: r.Files}
+		bad, cut, end, err := a.check(&r, w, pos, next)
+		if err == nil {
+			err = w.sync()
+		}
+		w.close()
 		if errors.Is(err, errMisled) {
 			a.Drop()
 			continue
@@ -94,10 +102,16 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 		a.found = pos // what follows was just read
 		a.indexed = a.mu.index.exact && r.Durable == math.MaxInt64
 		a.writtenOut.Store(r.Size)
+		if err = a.loadAborted(end); err == nil && r.Durable != math.MaxInt64 {
+			err = a.rewriteSideFiles()
+		}
+		if err != nil {
+			return a, 0, nil, err
+		}
 		if err := a.syncAnchors(0); err != nil && !Exhausted(err) { // else the next sync does it
 			return a, 0, nil, err
 		}
-		return a, end, damage, a.loadAborted(end)
+		return a, end, damage, nil
 	}
 }
 
@@ -136,8 +150,9 @@ func (a *Active) resume(limit int64, complete bool) (pos, due int64, err error) 
 // check reads the batches from pos on, the first of which has offset due or more, and indexes them.
 // It returns the bad stretches that have good batches behind them, where the file is to be cut (at
 // its size, if nowhere), and the first offset behind what stays. It is errMisled if already the
-// first batch is bad, although the index led there.
-func (a *Active) check(r *Recovery, pos, due int64) (bad []rot, cut, end int64, err error) {
+// first batch is bad, although the index led there. w gets the good batches that may not be on the
+// disk.
+func (a *Active) check(r *Recovery, w *rewriter, pos, due int64) (bad []rot, cut, end int64, err error) {
 	p, err := a.Pin()
 	if err != nil {
 		return nil, 0, 0, err
@@ -163,6 +178,11 @@ func (a *Active) check(r *Recovery, pos, due int64) (bad []rot, cut, end int64, 
 			a.mu.index.add(&h, pos)
 			a.mu.anchors.add(&h, pos)
 			r.Batch(&h)
+			if h.NextOffset() > max(r.Durable, r.RewriteFrom) {
+				if err := w.add(sc, pos, pos+int64(h.Size())); err != nil {
+					return nil, 0, 0, err
+				}
+			}
 			pos, due = pos+int64(h.Size()), h.NextOffset()
 			continue
 		case pos == start && start > 0:
