@@ -35,6 +35,12 @@ var scriptMutants = []mutant{
 		script: "failed-fsync.txt",
 	},
 	{
+		name: "recovery trusts the page cache", file: "internal/storage/segment/recover.go",
+		old:    "if h.NextOffset() > max(r.Durable, r.RewriteFrom) {",
+		new:    "if h.NextOffset() > max(r.Durable, r.RewriteFrom) && false {",
+		script: "restart-after-failed-fsync.txt",
+	},
+	{
 		name: "the journal does not show a lost segment", file: "internal/storage/journal_replay.go",
 		old:    "case errors.Is(err, fs.ErrNotExist): // deleted or lost: the log's end tells which",
 		new:    "case errors.Is(err, fs.ErrNotExist):\n\t\t\tif true {\n\t\t\t\tl.end = 0\n\t\t\t}",

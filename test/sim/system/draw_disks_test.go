@@ -29,6 +29,9 @@ func (d *draw) drawDiskPlan() {
 	d.addStep(0, "write", when(d.chance(50), "topic=a for=10s every=200ms acks=1"))
 	d.addStep(0, "transact", when(d.chance(40), "topic=a for=10s every=100ms open=400ms"+when(d.chance(50), " old=true")))
 	d.addStep(0, "commit", when(d.chance(30), "topic=a for=10s"))
+	if d.chance(50) {
+		d.drawRestartAfterFailedSync()
+	}
 	for range 2 + d.IntN(4) {
 		at, node := d.between(0, 10*time.Second), "node="+cmp.Or(when(d.chance(10), "controller"), fmt.Sprint(1+d.IntN(d.brokers)))
 		span, ops := d.between(500*time.Millisecond, 4*time.Second), d.failingOps()
@@ -43,4 +46,19 @@ func (d *draw) drawDiskPlan() {
 			d.addStep(at+d.between(0, 2*time.Second), verb, arguments)
 		}
 	}
+}
+
+// drawRestartAfterFailedSync has an fsync fail under a producer whose segments roll and are synced.
+// The node restarts without a reboot, acknowledges more, and then loses its power.
+func (d *draw) drawRestartAfterFailedSync() {
+	at, node := d.between(0, 4*time.Second), 1+d.IntN(d.brokers)
+	file := pick(d, "/a-0/*.log", "/a-0/*.log", "/a-0/0", "ottla-journal")
+	if d.chance(25) { // the controller, which writes when a broker registers
+		d.addStep(at+time.Second, "kill", fmt.Sprint("for=100ms node=", node))
+		node, file = d.brokers+1, pick(d, "ottla-raft/*.log", "__cluster_metadata")
+	}
+	d.addStep(at, "write", "topic=a for=5s every=200ms bytes=1200")
+	d.addStep(at+d.between(0, time.Second), "fail-ops", fmt.Sprintf("node=%d for=2s error=EIO op=sync file=%s skip=%d times=%d cache=%s",
+		node, file, d.IntN(pick(d, 1, 5)), pick(d, 1, 1, 3), pick(d, "kept", "kept", "evicted")))
+	d.addStep(at+d.between(4*time.Second, 7*time.Second), "power", "for=300ms node="+pick(d, fmt.Sprint(node), "all"))
 }

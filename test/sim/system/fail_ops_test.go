@@ -34,11 +34,13 @@ var opErrors = map[string]opError{
 // failingOps are the operations that one step has fail on a machine. machine.mu guards them.
 type failingOps struct {
 	opError
-	file        string // a part of the path
+	file        string // see failOps
 	skip, times int    // see failOps
 	matched     int
 	firstPath   string      // of the first failure
 	after       *failingOps // if set, only the operations after its first failure count
+	reboots     bool        // after EIO
+	last        *process    // that has met the last failure
 }
 
 func (f *failingOps) hasFailed() bool { return f.matched > f.skip }
@@ -47,11 +49,12 @@ func (f *failingOps) selects(name string) bool {
 	if f.after != nil {
 		return f.after.hasFailed() && strings.HasPrefix(name, path.Dir(f.after.firstPath))
 	}
-	return strings.Contains(name, f.file)
+	part, suffix, _ := strings.Cut(f.file, "*")
+	return strings.Contains(name, part) && strings.HasSuffix(name, suffix)
 }
 
-// needsReboot reports whether the page cache may differ from the disk.
-func (f *failingOps) needsReboot() bool { return f.hasFailed() && errors.Is(f.err, syscall.EIO) }
+// hasFailedDisk reports whether the page cache may differ from the disk.
+func (f *failingOps) hasFailedDisk() bool { return f.hasFailed() && errors.Is(f.err, syscall.EIO) }
 
 func drawFailOps(d *draw) string { return drawNodeFault(d) + " " + d.failingOps() }
 
@@ -61,20 +64,23 @@ func (d *draw) failingOps() string {
 	partition := "/" + d.topicName() + "-0"
 	return fmt.Sprintf("error=%s skip=%d times=%d", name, d.IntN(pick(d, 1, 5, 40)), pick(d, 1, 1, 3, 0)) +
 		when(d.chance(60), fmt.Sprint(" op=", pick(d, opErrors[name].kinds...))) +
-		when(d.chance(80), " file="+pick(d, partition, partition, ".log", ".snapshot", "index", "leader-epoch", "offset-checkpoint", "ottla-"))
+		when(d.chance(80), " file="+pick(d, partition, partition, ".log", ".snapshot", "index", "leader-epoch", "offset-checkpoint", "ottla-")) +
+		pick(d, "", " cache=kept", " cache=kept", " cache=evicted")
 }
 
 // failOps has some file operations of a node fail with an "error" of opErrors.
 //
 //	op      only those of this kind
-//	file    only those whose path contains this
+//	file    only those whose path contains this; what follows a "*" is the end of the path
 //	skip    so many of them pass first
 //	times   how many fail, if not all
 //	then    the disk also fails while the node handles that error: this one of the next changes
 //	        in the same directory gets EIO, counted from 1
+//	cache   there is no reboot after EIO, and the page cache is "kept", or "evicted" at the end
 //
 // Probes follow the first failure, at ever longer distances. After EIO the node stays down if it
-// ends, and is rebooted at the end of the step, since docs/howto/disks.md asks for a remount.
+// ends, and is rebooted at the end of the step. With "cache" it restarts like after any exit, and
+// is stopped and started at the end if it still runs with an offline directory.
 func failOps(r *run, s step) {
 	m, f := r.target(s), &failingOps{opError: opErrors[s.text("error")], file: s.text("file"), skip: s.int("skip"), times: s.int("times")}
 	if f.err == nil {
@@ -101,16 +107,36 @@ func failOps(r *run, s step) {
 	if then := s.int("then"); then > 0 {
 		all = append(all, &failingOps{opError: opErrors["EIO"], skip: then - 1, times: 1, after: f})
 	}
+	for _, f := range all {
+		f.reboots = s.text("cache") == ""
+	}
 	m.update(func() { m.failing = append(m.failing, all...) })
 	r.sleep(s.duration("for"))
 	m.update(func() {
 		m.failing = slices.DeleteFunc(m.failing, func(other *failingOps) bool { return slices.Contains(all, other) })
 	})
 	for _, f := range all {
-		if f.needsReboot() {
+		switch {
+		case !f.hasFailedDisk():
+		case f.reboots:
 			r.powerCycle(m, s)
 			m.update(func() { m.faults.down-- })
+		default:
+			r.restartWithoutReboot(m, f.last, s.text("cache") == "evicted")
 		}
+	}
+}
+
+// restartWithoutReboot stops the process p if it still runs, as "systemctl restart" does. The next
+// one finds what a failed fsync has left in the page cache, unless evict is set.
+func (r *run) restartWithoutReboot(m *machine, p *process, evict bool) {
+	if m.currentProcess() == p {
+		defer m.count(&m.faults.down)()
+		m.stop()
+	}
+	r.notePowerLoss() // the dropped pages may be evicted from now on
+	if evict {
+		m.update(func() { m.disk.DropCaches() })
 	}
 }
 
@@ -128,7 +154,7 @@ func (m *machine) injectedError(disk *vfs.Mem, kind vfs.OpKind, name string) err
 		if f.matched++; !f.hasFailed() || f.times > 0 && f.matched > f.skip+f.times {
 			continue
 		}
-		if f.needsReboot() && f.matched == f.skip+1 {
+		if f.last = m.process; f.reboots && f.hasFailedDisk() && f.matched == f.skip+1 {
 			m.faults.down++
 		}
 		if f.firstPath == "" {

@@ -308,7 +308,7 @@ func (m *machine) node() *ottlanode.Node {
 func (m *machine) snapshot() *vfs.Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.disk.Crash(1, nil)
+	return m.disk.Kill()
 }
 
 // directoryID returns the id of the directory that holds the node's metadata log.
@@ -388,7 +388,7 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	}
 	if err == nil && op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Path, ".log") && faults.capacity == 0 && !m.refusesSpace() &&
 		time.Since(faults.lastFull) > 10*delay {
-		m.checkQuarantined(disk.Crash(1, nil), op.Path, op.Off)
+		m.checkQuarantined(disk.Kill(), op.Path, op.Off)
 	}
 	return err
 }

@@ -148,7 +148,7 @@ var menu = []operation{
 	{"cold-reads", faultOp, 2, "node delay for", drawSlowDisk, coldReads},
 	{"preempt", faultOp, 3, "node delay every for", drawPreempt, preemptRequests},
 	{"full-disk", faultOp, 2, "node free for", drawFullDisk, fillDisk},
-	{"fail-ops", faultOp, 9, "node error op file skip times then for", drawFailOps, failOps},
+	{"fail-ops", faultOp, 9, "node error op file skip times then cache for", drawFailOps, failOps},
 	{"log-repair", faultOp, 2, "node topic for", drawLogRepair, repairLogs},
 	{"log-adopt", faultOp, 0, "node for", nil, adoptLogs},
 	{"clear-cache", faultOp, 1, "node", drawClearCache, clearCache},
