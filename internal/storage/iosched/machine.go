@@ -13,11 +13,18 @@
 // CockroachDB's admission control makes the heavy writer wait before its work reaches the disk.
 package iosched
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // requestBytes is what an operation costs besides its bytes. Volumes limit requests as well as
 // bytes, at some tens of kB for each request.
 const requestBytes = 32 << 10
+
+// overdueAfter is how long background work counts against the window. An operation that takes
+// longer probably hangs, as on a bad block, and must not keep all others from the disk.
+const overdueAfter = time.Second
 
 // An Op is one use of the disk.
 type Op struct {
@@ -41,7 +48,8 @@ type Machine struct {
 
 	commits     int   // in flight
 	commitBytes int64 // of those
-	background  int64 // cost in flight
+	background  int64 // cost of counted
+	counted     []Op  // background work in flight that is not overdue, the oldest first
 
 	queues [Classes][]Op
 	// served is the cost that each class has had. A class that was idle catches up to turn, that of
@@ -101,9 +109,12 @@ func (m *Machine) Submit(class Class, bytes int64, now time.Duration) (op Op, be
 	return op, false
 }
 
-// Next begins a queued operation, if one may. After each other change it is to be called until
-// ok is false.
+// Next begins a queued operation, if one may. After each other change, and at the time of
+// [Machine.Deadline], it is to be called until ok is false.
 func (m *Machine) Next(now time.Duration) (op Op, ok bool) {
+	for len(m.counted) > 0 && now-m.counted[0].began >= overdueAfter {
+		m.uncount(0)
+	}
 	class, queued := m.nextClass()
 	if !queued {
 		return op, false
@@ -116,6 +127,14 @@ func (m *Machine) Next(now time.Duration) (op Op, ok bool) {
 	m.countWaiting(class, -1, now)
 	m.begin(&op, now)
 	return op, true
+}
+
+// Deadline returns when the oldest operation in the window is overdue. ok is false if there is none.
+func (m *Machine) Deadline() (at time.Duration, ok bool) {
+	if len(m.counted) == 0 {
+		return 0, false
+	}
+	return m.counted[0].began + overdueAfter, true
 }
 
 // Finish ends an operation that has begun. bytes is how many it has moved after all.
@@ -131,9 +150,15 @@ func (m *Machine) Cancel(op Op) {
 	if op.Class.IsCommit() {
 		m.commits--
 		m.commitBytes -= op.Bytes
-	} else {
-		m.background -= op.cost()
+	} else if i := slices.IndexFunc(m.counted, func(c Op) bool { return c.ID == op.ID }); i >= 0 {
+		m.uncount(i)
 	}
+}
+
+// uncount takes an operation out of the window.
+func (m *Machine) uncount(i int) {
+	m.background -= m.counted[i].cost()
+	m.counted = slices.Delete(m.counted, i, i+1)
 }
 
 // Piece returns into how many bytes background work is to be cut. It is a power of two.
@@ -184,6 +209,7 @@ func (m *Machine) begin(op *Op, now time.Duration) {
 		return
 	}
 	m.background += op.cost()
+	m.counted = append(m.counted, *op)
 	m.turn = m.served[op.Class]
 	m.served[op.Class] += op.cost()
 	m.stats.Classes[op.Class].Queued += now - op.submitted

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A Scheduler runs the [Machine] of one disk. It may be used by many goroutines, and starts none.
-// A nil Scheduler lets all work begin at once.
+// A Scheduler runs the [Machine] of one disk. It may be used by many goroutines, and needs no
+// Close. A nil Scheduler lets all work begin at once.
 //
 // The holder of a [Turn] must not wait for another, nor for a lock whose holder may.
 type Scheduler struct {
@@ -17,6 +17,7 @@ type Scheduler struct {
 		sync.Mutex
 		machine *Machine
 		waiting map[uint64]chan Op // by Op.ID
+		armed   bool               // a timer will call expire
 	}
 }
 
@@ -85,6 +86,18 @@ func (s *Scheduler) dispatchLocked(now time.Duration) {
 	if piece := s.mu.machine.Piece(now); piece != s.piece.Load() {
 		s.piece.Store(piece)
 	}
+	if at, ok := s.mu.machine.Deadline(); ok && len(s.mu.waiting) > 0 && !s.mu.armed {
+		s.mu.armed = true
+		time.AfterFunc(at-now, s.expire)
+	}
+}
+
+// expire wakes the operations that only overdue ones have held back.
+func (s *Scheduler) expire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.armed = false
+	s.dispatchLocked(time.Since(s.origin))
 }
 
 // Piece returns into how many bytes background work is to be cut. It is a power of two.
