@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/sleep"
 )
 
@@ -50,9 +51,11 @@ func (l *Limiter) Delay(now time.Time) time.Duration { return l.reserve(0, now) 
 
 // Wait records a transfer of n bytes, and blocks until the debt from before that transfer is paid.
 // Concurrent callers therefore proceed in the order of their calls. A change of the rate does not
-// affect a call that is already blocked. Wait returns ctx's error if ctx has ended.
+// affect a call that is already blocked. Wait returns ctx's error if ctx has ended. A [duty.Task]
+// of ctx counts as queued meanwhile.
 func (l *Limiter) Wait(ctx context.Context, n int) error {
 	if delay := l.reserve(n, time.Now()); delay > 0 {
+		defer duty.Queue(ctx)()
 		return sleep.For(ctx, delay)
 	}
 	return ctx.Err()
