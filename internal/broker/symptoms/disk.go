@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
@@ -13,61 +12,89 @@ import (
 )
 
 const (
-	// stalledAfter is how long a disk may make no progress before it counts as stalled.
-	stalledAfter = time.Second
-	// probeFile exists in a log directory while its disk is probed. Apache Kafka ignores it.
+	// stalledAfter is in how many checks in a row a disk may make no progress before it counts as
+	// stalled. They are counted and not timed, so that a pause of the process does not count.
+	stalledAfter = 5
+	// probeFile exists in a log directory while its writes are probed. Apache Kafka ignores it.
 	probeFile = ".ottla-probe"
+	// readProbeFile is in every log directory, and is never written in place.
+	readProbeFile = "meta.properties"
 )
 
-// A disk finds out whether the disk of a log directory is stalled.
+// A disk finds out whether the disk of a log directory is stalled: whether all its writes hang, or
+// all its reads.
 type disk struct {
-	dir     *storage.Dir
-	files   *vfs.Watched
-	probes  *sync.WaitGroup
-	logger  *slog.Logger
-	probing atomic.Bool
-
-	turns    iosched.Stats // at the last check
-	progress vfs.Progress  // at the last check
-	// stuck is how long there has been none. It is counted in checks and not by the clock, so that
-	// a pause of the process does not count.
-	stuck time.Duration
+	dir           *storage.Dir
+	probes        *sync.WaitGroup
+	logger        *slog.Logger
+	turns         iosched.Stats // at the last check
+	writes, reads direction
 }
 
-func (d *disk) isStalled() bool { return d.stuck >= stalledAfter }
+// A direction is the writes or the reads of a disk.
+type direction struct {
+	operation string // for the log
+	progress  func() vfs.Progress
+	probe     func() error // takes no turn at the disk's scheduler
+	probing   atomic.Bool
+	last      vfs.Progress // at the last check
+	stuck     int          // checks in a row without progress
+}
 
-// check is called once every interval. It does not wait for the disk.
+func newDisk(dir *storage.Dir, files *vfs.Watched, probes *sync.WaitGroup, logger *slog.Logger) *disk {
+	return &disk{
+		dir: dir, probes: probes, logger: logger,
+		writes: direction{operation: "write", progress: files.Writes, probe: func() error { return files.ProbeWrite(filepath.Join(dir.Path(), probeFile)) }},
+		reads:  direction{operation: "read", progress: files.Reads, probe: func() error { return files.ProbeRead(filepath.Join(dir.Path(), readProbeFile)) }},
+	}
+}
+
+func (r *direction) isStalled() bool { return r.stuck >= stalledAfter }
+
+func (d *disk) isStalled() bool { return d.writes.isStalled() || d.reads.isStalled() }
+
+// stuck returns in how many checks in a row the writes or the reads have made no progress.
+func (d *disk) stuck() int { return max(d.writes.stuck, d.reads.stuck) }
+
+// check is called at regular intervals. It does not wait for the disk.
 func (d *disk) check() {
 	d.checkTurns()
-	was := d.progress
-	if d.progress = d.files.Progress(); !d.progress.IsStuckSince(was) || d.dir.Err() != nil {
-		if d.isStalled() {
-			d.logger.Info("a disk is no longer stalled", "path", d.dir.Path(), "after", d.stuck.String())
+	d.checkDirection(&d.writes)
+	d.checkDirection(&d.reads)
+}
+
+func (d *disk) checkDirection(r *direction) {
+	was := r.last
+	r.last = r.progress()
+	if !r.last.IsStuckSince(was) || d.dir.Err() != nil {
+		if r.isStalled() {
+			d.logger.Info("a disk is no longer stalled", "path", d.dir.Path(), "operation", r.operation)
 		}
-		d.stuck = 0
+		r.stuck = 0
 		return
 	}
-	if d.stuck += interval; d.stuck == stalledAfter {
-		d.logger.Warn("a disk is stalled: it completes no write (check the device, and what else uses it)", "path", d.dir.Path(), "for", d.stuck.String())
+	r.stuck++
+	if r.stuck == stalledAfter {
+		d.logger.Warn("a disk is stalled: it completes no "+r.operation+" (check the device, and what else uses it)", "path", d.dir.Path())
 	}
-	d.probe()
+	d.probe(r)
 }
 
 // checkTurns probes the disk if its scheduler stands still. Writes then wait in its queues, where
-// files does not see them: the turns may be held by reads, or by another log directory.
+// the file system does not see them: the turns may be held by reads, or by another log directory.
 func (d *disk) checkTurns() {
 	was := d.turns
 	if d.turns = d.dir.Disk().Stats(); d.turns.IsStuckSince(was) && d.dir.Err() == nil {
-		d.probe()
+		d.probe(&d.writes)
 	}
 }
 
-// probe starts a write that takes no turn, unless one is in flight.
-func (d *disk) probe() {
-	if !d.probing.Swap(true) {
+// probe starts a probe, unless one is in flight.
+func (d *disk) probe(r *direction) {
+	if !r.probing.Swap(true) {
 		d.probes.Go(func() {
-			defer d.probing.Store(false)
-			_ = d.files.Probe(filepath.Join(d.dir.Path(), probeFile)) // an error is a response too
+			defer r.probing.Store(false)
+			_ = r.probe() // an error is a response too
 		})
 	}
 }

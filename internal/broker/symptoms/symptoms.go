@@ -25,6 +25,8 @@ import (
 const (
 	// interval is the time between two checks, and between heartbeats that have urgent symptoms.
 	interval = 200 * time.Millisecond
+	// loneInterval replaces it while there is no other broker. No demotion waits for a check then.
+	loneInterval = time.Second
 	// releaseFor is how long after a demotion blocked clients are disconnected. By then the
 	// metadata has arrived. A client that blocks later has no other leader to go to.
 	releaseFor = time.Second
@@ -48,6 +50,7 @@ type Monitor struct {
 	symptoms atomic.Pointer[protocol.Symptoms]
 	verdict  atomic.Pointer[verdict]
 	isolated atomic.Bool
+	stalled  atomic.Pointer[[]string] // see StalledDirs
 }
 
 // A verdict is the cluster's demotion, and when this broker learned of it.
@@ -61,6 +64,7 @@ func NewMonitor(o Options) *Monitor {
 	m := &Monitor{o: o}
 	m.symptoms.Store(new(protocol.Symptoms))
 	m.verdict.Store(new(verdict))
+	m.stalled.Store(new([]string))
 	return m
 }
 
@@ -71,6 +75,10 @@ func (m *Monitor) Symptoms() protocol.Symptoms {
 	s.KeepsSession = m.o.View.Static.IsSet("broker.session.timeout.ms")
 	return s
 }
+
+// StalledDirs returns the paths of the log directories whose disk was stalled at the last check.
+// Unlike the symptoms, they are also known on a lone broker. The caller must not change them.
+func (m *Monitor) StalledDirs() []string { return *m.stalled.Load() }
 
 // Demotion returns the cluster's demotion as of the last heartbeat.
 func (m *Monitor) Demotion() protocol.Demotion { return m.verdict.Load().Demotion }
@@ -101,27 +109,27 @@ func (m *Monitor) releaseClients() {
 	}
 }
 
-// Run checks for symptoms until ctx ends. It begins when there is another broker.
+// Run checks for symptoms until ctx ends. Until there is another broker it only checks the disks,
+// and tells the controller nothing.
 func (m *Monitor) Run(ctx context.Context, replicas *replica.Set) error {
-	if err := m.o.View.Await(ctx, m.hasPeer); err != nil {
-		return err
-	}
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	var disks []*disk
 	for _, d := range m.o.Dirs.All() {
-		disks = append(disks, &disk{dir: d, files: m.o.Dirs.Files(d.Path()), probes: &probes, logger: m.o.Logger})
+		disks = append(disks, newDisk(d, m.o.Dirs.Files(d.Path()), &probes, m.o.Logger))
+	}
+	for !m.awaitPeer(ctx) && ctx.Err() == nil {
+		m.checkDisks(disks, replicas)
 	}
 	var diskWait peak.Duration
 	for sleep.For(ctx, interval) == nil {
+		m.checkDisks(disks, replicas)
 		s, now := &protocol.Symptoms{Silent: replicas.SilentLeaders()}, time.Now()
 		urgent := len(s.Silent) > 0
 		for _, d := range disks {
-			d.check()
-			diskWait.Observe(d.stuck, now)
-			replicas.SetStalled(d.dir.Path(), d.isStalled())
+			diskWait.Observe(time.Duration(d.stuck())*interval, now)
 			s.Dirs = m.appendIfSick(s.Dirs, d)
-			urgent = urgent || d.stuck > 0 // the controller compares the brokers' disks
+			urgent = urgent || d.stuck() > 0 // the controller compares the brokers' disks
 		}
 		if e := replicas.Eviction(); e != nil && e.IsSlow {
 			s.Slow = []int32{e.Broker}
@@ -135,6 +143,25 @@ func (m *Monitor) Run(ctx context.Context, replicas *replica.Set) error {
 		}
 	}
 	return ctx.Err()
+}
+
+func (m *Monitor) checkDisks(disks []*disk, replicas *replica.Set) {
+	var stalled []string
+	for _, d := range disks {
+		d.check()
+		replicas.SetStalled(d.dir.Path(), d.isStalled())
+		if d.isStalled() {
+			stalled = append(stalled, d.dir.Path())
+		}
+	}
+	m.stalled.Store(&stalled)
+}
+
+// awaitPeer waits up to loneInterval for another broker, and reports whether there is one.
+func (m *Monitor) awaitPeer(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, loneInterval)
+	defer cancel()
+	return m.o.View.Await(ctx, m.hasPeer) == nil
 }
 
 func (m *Monitor) hasPeer(img *metadata.Image) bool {
@@ -151,9 +178,9 @@ func (m *Monitor) hasPeer(img *metadata.Image) bool {
 func (m *Monitor) appendIfSick(dirs []protocol.SickDir, d *disk) []protocol.SickDir {
 	sick, hasMetadata := protocol.SickDir{ID: d.dir.ID(), Path: d.dir.Path()}, d.dir == m.o.Dirs.Metadata()
 	if d.isStalled() {
-		sick.StalledMs = d.stuck.Milliseconds()
+		sick.StalledMs = int64(d.stuck()) * interval.Milliseconds()
 	}
-	sick.BlocksMetadata = hasMetadata && (d.isStalled() || m.o.MetadataIsFull())
+	sick.BlocksMetadata = hasMetadata && (d.writes.isStalled() || m.o.MetadataIsFull())
 	switch {
 	case sick.BlocksMetadata:
 		return slices.Insert(dirs, 0, sick)

@@ -6,13 +6,12 @@ import "ottla/internal/observe/health"
 func (r *Reporter) sickness() health.Sickness {
 	d := r.Symptoms.Demotion()
 	s := health.Sickness{Demoted: health.SickBroker{ID: d.BrokerID, Cause: d.Cause, Path: d.Path}, Isolated: r.Symptoms.IsIsolated()}
+	s.StalledDirs = r.Symptoms.StalledDirs()
 	if e := r.Replicas.Eviction(); e != nil {
 		s.Evicted = health.SickBroker{ID: e.Broker, Cause: string(e.Cause)}
 	}
 	for _, dir := range r.Symptoms.Symptoms().Dirs {
-		if dir.StalledMs > 0 {
-			s.StalledDirs = append(s.StalledDirs, dir.Path)
-		} else if dir.BlocksMetadata {
+		if dir.StalledMs == 0 && dir.BlocksMetadata {
 			s.FullMetadataDir = dir.Path
 		}
 	}

@@ -10,7 +10,8 @@ type Sickness struct {
 	// Evicted is the follower that this broker keeps out of its ISRs. Demoted is the broker whose
 	// leaderships the controller has moved.
 	Evicted, Demoted SickBroker
-	// StalledDirs are the paths of this node's directories whose disk completes no write.
+	// StalledDirs are the paths of this node's directories whose disk completes no write, or
+	// no read.
 	StalledDirs []string
 	// FullMetadataDir is the directory in which the metadata log waits for free space, or empty.
 	FullMetadataDir string
@@ -54,7 +55,7 @@ func (s *Sickness) problems(node int32) (out []Problem) {
 	}
 	for _, path := range s.StalledDirs {
 		add(Problem{Severity: Critical, OfNode: true, Unready: s.Isolated, What: fmt.Sprintf("The disk of %s on node %d is stalled", path, node),
-			Means: "It completes no write. Check the device, and what else uses it."})
+			Means: "All its writes hang, or all its reads. Check the device, and what else uses it."})
 	}
 	if path := s.FullMetadataDir; path != "" {
 		add(Problem{Severity: Critical, OfNode: true, Unready: s.Isolated, What: fmt.Sprintf("The metadata disk %s of node %d is full", path, node),
