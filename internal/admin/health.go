@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 )
@@ -75,9 +76,12 @@ func askHealth(ctx context.Context, client *kgo.Client, broker int32) brokerAnsw
 		return brokerAnswer{err: err}
 	}
 	out := brokerAnswer{problems: []health.Problem{}}
-	for _, p := range resp.Problems {
+	for i, p := range resp.Problems {
 		out.problems = append(out.problems, health.Problem{Severity: health.Severity(p.Severity), What: p.What, Means: p.Means,
 			Since: time.UnixMilli(p.SinceMs).UTC(), Path: p.Path, OfNode: p.OfNode})
+		if i < len(resp.Duties) {
+			out.problems[i].Duty = duty.Name(resp.Duties[i])
+		}
 	}
 	return out
 }

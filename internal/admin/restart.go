@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/base/humanize"
+	"ottla/internal/observe/health"
 )
 
 // A RestartedNode is a node of a rolling restart.
@@ -160,11 +161,17 @@ func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, opts Restart
 	return nil
 }
 
-// checkHealth returns the cluster's worst problem, or nil if it is healthy.
+// checkHealth returns the cluster's worst problem, or nil if it is healthy. A stalled duty does not
+// count: it endangers no record, and a restart may be its remedy.
 func checkHealth(ctx context.Context, c *Cluster) error {
 	h, err := c.Health(ctx)
-	if err != nil || h.Healthy {
+	if err != nil {
 		return err
 	}
-	return errors.New(h.Problems[0].What)
+	for _, p := range h.Problems {
+		if p.Severity == health.Critical && p.Duty == "" {
+			return errors.New(p.What)
+		}
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,8 +17,13 @@ func (b *Broker) describeHealth(ctx context.Context, req *protocol.DescribeHealt
 	if !b.authorizer.AllowsCluster(ctx, auth.Describe) {
 		return errcode.Response[*protocol.DescribeHealthResponse](req, kerr.ClusterAuthorizationFailed)
 	}
-	return &protocol.DescribeHealthResponse{Problems: each(b.status.Problems(), func(p health.Problem) protocol.DescribeHealthResponseProblem {
+	problems := b.status.Problems()
+	resp := &protocol.DescribeHealthResponse{Problems: each(problems, func(p health.Problem) protocol.DescribeHealthResponseProblem {
 		return protocol.DescribeHealthResponseProblem{Severity: string(p.Severity), What: p.What, Means: p.Means,
 			SinceMs: p.Since.UnixMilli(), Path: p.Path, OfNode: p.OfNode}
 	})}
+	if slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Duty != "" }) {
+		resp.Duties = each(problems, func(p health.Problem) string { return string(p.Duty) })
+	}
+	return resp
 }

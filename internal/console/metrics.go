@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/observe/health"
 )
@@ -65,12 +67,16 @@ var lateGroupsDesc = prometheus.NewDesc("ottla_late_groups",
 	"1 for each group that is stuck, behind or held up, as `ottla cluster health` names them. For the group (other), the number of groups that it does not name.",
 	[]string{"problem", "group"}, nil)
 
+var stalledDesc = prometheus.NewDesc("ottla_duty_stalled_seconds",
+	"Time since the work of a duty last advanced, if this node reports it as stalled; else 0.", []string{"duty"}, nil)
+
 // A problemCollector asks the node for its problems at each scrape.
 type problemCollector struct{ node Node }
 
 func (problemCollector) Describe(c chan<- *prometheus.Desc) {
 	c <- problemsDesc
 	c <- lateGroupsDesc
+	c <- stalledDesc
 }
 
 // Collect gives a value for every kind, so that a problem that is over reads 0.
@@ -83,11 +89,16 @@ func (p problemCollector) Collect(c chan<- prometheus.Metric) {
 	for _, kind := range health.Kinds {
 		count[labels{kind, health.Critical}], count[labels{kind, health.Warning}] = 0, 0
 	}
+	stalled := map[duty.Name]time.Duration{}
 	for _, problem := range p.node.Problems() {
+		stalled[problem.Duty] = max(stalled[problem.Duty], time.Since(problem.Since), time.Second)
 		count[labels{problem.Kind, problem.Severity}]++
 		if problem.Groups > 0 {
 			c <- prometheus.MustNewConstMetric(lateGroupsDesc, prometheus.GaugeValue, float64(problem.Groups), string(problem.Kind), problem.Group)
 		}
+	}
+	for _, name := range duty.Names {
+		c <- prometheus.MustNewConstMetric(stalledDesc, prometheus.GaugeValue, stalled[name].Seconds(), string(name))
 	}
 	for l, n := range count {
 		c <- prometheus.MustNewConstMetric(problemsDesc, prometheus.GaugeValue, float64(n), string(l.kind), string(l.severity))

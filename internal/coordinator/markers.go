@@ -2,12 +2,15 @@ package coordinator
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/duty"
+	"ottla/internal/base/quote"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/txn"
@@ -21,6 +24,7 @@ type ending struct {
 	partition        int32 // of __transaction_state
 	coordinatorEpoch int32 // its leader epoch
 	left             atomic.Int32
+	failure          duty.LastError // why a marker was last refused
 	// task is the newest task to write these markers. Transactions.mu guards it.
 	task *txn.WriteMarkers
 }
@@ -98,7 +102,29 @@ func (t *Transactions) route(m marker) {
 		t.written(m.of)
 		return
 	}
-	t.markers.send(topic.Partition(m.to.Partition).Leader, m) // which may be nobody
+	leader := topic.Partition(m.to.Partition).Leader
+	if leader == nobody {
+		m.failed(kerr.LeaderNotAvailable)
+	}
+	t.markers.send(leader, m)
+}
+
+// failed notes why a marker is not written yet.
+func (m marker) failed(err error) {
+	m.of.failure.Set(fmt.Errorf("write the marker to %s: %w", m.to, err))
+}
+
+// Due returns the transactions whose markers are being written. It does not wait.
+func (t *Transactions) Due() (due []duty.Work) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.mu.endings {
+		due = append(due, duty.Work{
+			Duty: duty.TxnMarkers, Subject: quote.Words(e.TransactionalID), ID: e,
+			Progress: int64(e.left.Load()), Awaited: true, Err: e.failure.Get(),
+		})
+	}
+	return due
 }
 
 // written notes that one marker less is missing. After the last one the transaction is complete.
@@ -135,6 +161,7 @@ func (t *Transactions) sendMarkers(ctx context.Context, broker int32, markers []
 				"producerId", m.of.ProducerID, "producerEpoch", m.of.ProducerEpoch, "topic", m.to.Topic, "partition", m.to.Partition)
 			t.written(m.of)
 		default:
+			m.failed(kerr.ErrorForCode(code))
 			again = append(again, m)
 		}
 	}
@@ -181,6 +208,9 @@ func (t *Transactions) writeMarkers(ctx context.Context, broker int32, markers [
 	answer, err := t.options.Call(ctx, broker, req)
 	if err != nil {
 		t.options.Logger.Debug("write transaction markers", "broker", broker, "markers", len(markers), "error", err)
+		for _, m := range markers {
+			m.failed(err)
+		}
 		return nil
 	}
 	codes := make(map[marker]int16, len(markers))

@@ -10,11 +10,9 @@ import (
 	"strings"
 	"sync"
 	"time"
-)
 
-// failureGrace is how long an error may last before it is a problem. An election, on either side,
-// takes less.
-const failureGrace = 15 * time.Second
+	"ottla/internal/base/duty"
+)
 
 // failures are the errors of a link that are not those of one partition, by what has failed. They
 // are safe for concurrent use.
@@ -24,25 +22,24 @@ type failures struct {
 	all    map[string]failure
 }
 
-// A failure is the latest of a run of errors.
+// A failure is the latest of a run of errors. The work has last advanced before the first.
 type failure struct {
-	err    error
-	since  time.Time
+	duty.State
 	logged bool
 }
 
 // next returns the failure after another error, and whether it has just become a problem.
 func (f failure) next(err error) (_ failure, log bool) {
-	if f.err == nil {
-		f.since = time.Now()
+	if f.Err == nil {
+		f.Advanced = time.Now()
 	}
-	f.err = err
+	f.Err = err
 	log = !f.logged && f.isProblem()
 	f.logged = f.logged || log
 	return f, log
 }
 
-func (f failure) isProblem() bool { return f.err != nil && time.Since(f.since) >= failureGrace }
+func (f failure) isProblem() bool { return f.Err != nil && f.IsStalled(time.Now()) }
 
 // note takes in the outcome of an attempt. what is the clause that says that it has failed.
 func (f *failures) note(what string, err error) {
@@ -77,7 +74,7 @@ func (f *failures) problems() (sentences []string) {
 	defer f.mu.Unlock()
 	for _, what := range slices.Sorted(maps.Keys(f.all)) {
 		if failure := f.all[what]; failure.isProblem() {
-			sentences = append(sentences, sentence(what, failure.err))
+			sentences = append(sentences, sentence(what, failure.Err))
 		}
 	}
 	return sentences

@@ -158,7 +158,7 @@ func (p *partition) sourceEnd() int64 {
 func (p *partition) behindSince() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.lag.mark == 0 || p.mu.failure.err != nil || p.mu.problem != "" {
+	if p.mu.lag.mark == 0 || p.mu.failure.Err != nil || p.mu.problem != "" {
 		return time.Time{}
 	}
 	return p.mu.lag.markedAt

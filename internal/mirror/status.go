@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
@@ -116,7 +117,7 @@ func (p *partition) describe(row *protocol.MirrorPartition, m *metadata.Mirror, 
 	p.mu.Lock()
 	lag, failure, problem, message := p.mu.lag, p.mu.failure, p.mu.problem, p.mu.message
 	if p.mu.failsIn != row.Phase || m.State == protocol.Paused && row.Phase == protocol.PhaseMirroring {
-		failure.err = nil
+		failure.Err = nil
 	}
 	p.mu.Unlock()
 	if c != nil && c.lane.failure.Load() != nil {
@@ -131,9 +132,9 @@ func (p *partition) describe(row *protocol.MirrorPartition, m *metadata.Mirror, 
 	switch {
 	case problem != "" && row.Phase == protocol.PhaseMirroring:
 		row.Problem, row.Message = problem, message
-	case failure.isProblem(), errors.Is(failure.err, kerr.TopicAuthorizationFailed): // which no election ends
-		row.Problem, row.Message = protocol.MirrorBlocked, sentence("the partition is blocked", failure.err)
-	case row.LimitMs > 0 && row.LagMs >= max(row.LimitMs/2, failureGrace.Milliseconds()):
+	case failure.isProblem(), errors.Is(failure.Err, kerr.TopicAuthorizationFailed): // which no election ends
+		row.Problem, row.Message = protocol.MirrorBlocked, sentence("the partition is blocked", failure.Err)
+	case row.LimitMs > 0 && row.LagMs >= max(row.LimitMs/2, duty.ShortTimeout.Milliseconds()):
 		row.Problem, row.Message = protocol.LagNearsLimit, fmt.Sprintf("The lag is %s, and the source may delete records or tombstones after %s. "+
 			"Raise the mirror's throttle, resume it, or raise retention.ms and delete.retention.ms at the source.",
 			humanize.Duration(time.Duration(row.LagMs)*time.Millisecond), humanize.Duration(limit))

@@ -123,7 +123,7 @@ func TestHealthNamesHangingTransaction(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		problems := b.Problems()
-		if len(problems) != 1 || problems[0].Kind != health.HangingTxn || !strings.Contains(problems[0].Means, "t-0") || !health.Healthy(problems) {
+		if len(problems) != 1 || problems[0].Kind != health.HangingTxn || !strings.Contains(problems[0].Means, "t-0") || health.Healthy(problems) {
 			t.Errorf("problems are %+v", problems)
 		}
 	})

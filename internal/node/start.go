@@ -108,6 +108,7 @@ func (n *Node) reportStatus(context.Context) error {
 	}
 	n.status = status.NewReporter(o)
 	n.tasks.start("watch the log directories", n.status.WatchDisks)
+	n.tasks.start("watch the node's health", n.status.Watch)
 	metrics := []prometheus.Collector{n.status.Metrics()}
 	if n.authorizer.Enabled() {
 		metrics = append(metrics, n.authorizer)

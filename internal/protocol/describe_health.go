@@ -10,6 +10,9 @@ type DescribeHealthResponse struct {
 	own
 	ErrorCode int16
 	Problems  []DescribeHealthResponseProblem
+	// Duties has the name of the stalled duty for each problem, or an empty one. It is left out if
+	// no duty is stalled.
+	Duties []string `own:"optional"`
 }
 
 // A DescribeHealthResponseProblem is a problem of package health.

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
+	"ottla/internal/base/duty"
+	"ottla/internal/base/quote"
 	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 	"ottla/internal/queue/state"
@@ -31,6 +34,20 @@ const (
 	recordFraming, headerFraming = 36, 10
 )
 
+// Due returns the share-partitions that have dead letters to write. It does not wait.
+func (s *Set) Due() (due []duty.Work) {
+	for _, p := range s.loaded() {
+		p.mu.Lock()
+		archiving := p.mu.state != nil && p.mu.state.Counts().Archiving > 0
+		p.mu.Unlock()
+		if archiving {
+			subject := fmt.Sprintf("%s-%d of group %s", p.log.Topic(), p.key.Partition, quote.Words(p.key.Group))
+			due = append(due, p.letters.Work(duty.DeadLetters, subject, letterPause))
+		}
+	}
+	return due
+}
+
 // archive writes dead letters until there are none. What cannot be written stays archiving, and is
 // tried again while members fetch. Apache gives such records up.
 func (p *partition) archive() {
@@ -40,7 +57,8 @@ func (p *partition) archive() {
 		if len(letters) == 0 {
 			return
 		}
-		n, err := p.writeLetters(letters, settings)
+		n, err := p.writeLetters(p.letters.Begin(p.ctx), letters, settings)
+		p.letters.End(err)
 		if err != nil && failures == 0 && p.ctx.Err() == nil {
 			p.warn("dead letters wait until they can be written", err)
 		}
@@ -73,8 +91,8 @@ func (p *partition) nextLetters(failed bool) (letters []state.DeadLetter, s Sett
 }
 
 // writeLetters writes as many of the letters as fit into a record batch, and returns their number.
-func (p *partition) writeLetters(letters []state.DeadLetter, s Settings) (int, error) {
-	ctx, cancel := context.WithTimeout(p.ctx, storeWait)
+func (p *partition) writeLetters(ctx context.Context, letters []state.DeadLetter, s Settings) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
 	topic, err := p.set.o.DeadLetterTopic(ctx, s.DeadLetterTopic, p.key.Partition)
 	if err != nil {

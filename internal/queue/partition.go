@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/queue/state"
 )
@@ -28,14 +29,15 @@ const leastClockStep = 100
 // A partition is a share-partition while it is in use. Requests acquire and acknowledge on their
 // own goroutines. The partition's goroutine does all that waits, see run.
 type partition struct {
-	set    *Set
-	key    share.Key
-	log    Log
-	began  time.Time
-	ctx    context.Context // its cause says why the partition is dropped
-	cancel context.CancelCauseFunc
-	kicks  chan struct{} // has a token when run may have work
-	users  atomic.Int32  // entries of sessions; changed under set.mu
+	set     *Set
+	key     share.Key
+	log     Log
+	began   time.Time
+	ctx     context.Context // its cause says why the partition is dropped
+	cancel  context.CancelCauseFunc
+	kicks   chan struct{} // has a token when run may have work
+	users   atomic.Int32  // entries of sessions; changed under set.mu
+	letters duty.Task     // the writing of dead letters
 
 	mu struct {
 		sync.Mutex

@@ -89,7 +89,7 @@ func (f *fetchers) follow(p *Partition) {
 	if !p.isListedInSync() {
 		l.kind = catchUpLane
 	}
-	next := &following{p: p, epoch: v.leaderEpoch, source: f.sourceOf(l)}
+	next := &following{p: p, epoch: v.leaderEpoch, source: f.sourceOf(l), status: new(followStatus)}
 	f.mu.Lock()
 	was := p.followed.Swap(next)
 	f.mu.Unlock()

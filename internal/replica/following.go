@@ -20,6 +20,7 @@ type following struct {
 	p      *Partition
 	epoch  int32
 	source *leaderSource
+	status *followStatus
 	// verified says that the log is known to be a prefix of the leader's, see Partition.admit.
 	verified bool
 	// failingSince is the time of the first error since the last success; zero if there was none.
@@ -35,6 +36,16 @@ func (g *following) Position() (fetcher.Position, bool) { return g.p.position(g.
 
 // Handle implements [fetcher.Sink].
 func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) fetcher.Next {
+	next := g.handle(ctx, told, rp, syncTo)
+	if next.Stop {
+		g.status.stopped.Store(true)
+	} else if !next.Retry {
+		g.status.failure.Set(nil)
+	}
+	return next
+}
+
+func (g *following) handle(ctx context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) fetcher.Next {
 	f := g.source
 	f.bytes += len(rp.RecordBatches)
 	if syncTo == 0 && len(rp.RecordBatches) > 0 && g.p.config.Load().syncsEachBatch() {
@@ -120,6 +131,7 @@ func (g *following) after(err error) fetcher.Next {
 	}
 	s := g.p.set
 	g.source.countError()
+	g.status.failure.Set(err)
 	log := s.logger.Warn
 	if time.Since(g.failingSince) < 2*s.o.Fetch.Backoff {
 		log = s.logger.Debug // the leader may not know yet that it leads

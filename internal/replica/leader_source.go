@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/fetcher"
@@ -25,6 +27,9 @@ type leaderSource struct {
 	purpose string // of its connection
 	fetcher *fetcher.Fetcher
 	rates   *topicRates
+	// responses counts those that were handled, and failure is of the last request.
+	responses atomic.Int64
+	failure   duty.LastError
 
 	// What the response that is being handled has brought. Only the fetcher's goroutine uses these.
 	bytes    int
@@ -90,6 +95,7 @@ func (f *leaderSource) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg
 // Failed implements [fetcher.Source].
 func (f *leaderSource) Failed(err error) {
 	f.countError()
+	f.failure.Set(fmt.Errorf("fetch from broker %d: %w", f.leader, err))
 	f.set.logger.Debug("fetching from a leader", "leader", f.leader, "error", err)
 }
 
@@ -119,6 +125,8 @@ func (f *leaderSource) Handled(ctx context.Context, news <-chan struct{}, revise
 	for _, p := range f.appended {
 		p.awaitWriteback()
 	}
+	f.responses.Add(1)
+	f.failure.Set(nil)
 	clear(f.syncing)
 	clear(f.appended)
 	f.bytes, f.syncing, f.appended, f.flushing, f.rerouted = 0, f.syncing[:0], f.appended[:0], nil, nil

@@ -31,6 +31,7 @@ func (g *following) startBehind(ctx context.Context, told fetcher.Position) {
 				return
 			}
 			f.countError()
+			g.status.failure.Set(err)
 			f.set.logger.Warn("rebuilding a follower's log from remote storage", "topic", g.p.topic, "partition", g.p.id, "leader", f.leader, "error", err)
 			if backoff.Wait(ctx) != nil {
 				return

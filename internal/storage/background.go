@@ -1,17 +1,16 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"log/slog"
-	"math"
-	"slices"
-	"sort"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/base/vfs"
+	"ottla/internal/base/duty"
+	"ottla/internal/base/sleep"
 )
 
 const (
@@ -31,14 +30,8 @@ func (d *Dir) start() context.Context {
 	}
 	d.committer.start(ctx, &d.workers)
 	d.workers.Go(func() { d.janitor.run(ctx) })
-	d.workers.Go(func() {
-		every(ctx, d.o.CheckpointInterval, func() {
-			if err := d.checkpoint(); err != nil {
-				d.o.Logger.Error("writing checkpoints", "path", d.o.Path, "error", err.Error())
-			}
-		})
-	})
-	d.workers.Go(func() { every(ctx, d.o.RetentionInterval, func() { d.retain(ctx) }) })
+	d.workers.Go(func() { repeat(ctx, d.o.CheckpointInterval, &d.tasks.checkpoints, d.writeCheckpoints) })
+	d.workers.Go(func() { repeat(ctx, d.o.RetentionInterval, &d.tasks.retention, d.retain) })
 	evictor := &evictor{Dir: d, wake: make(chan struct{}, 1)}
 	d.workers.Go(func() { evictor.run(ctx) })
 	space := &spaceWatch{Dir: d, evictor: evictor}
@@ -94,8 +87,35 @@ func every(ctx context.Context, interval time.Duration, f func()) {
 	}
 }
 
-// retain is one pass of retention over all logs, in the steps of a [Confirmer].
-func (d *Dir) retain(ctx context.Context) {
+// repeat makes an attempt at a task once every interval, and sooner after a failure, until ctx
+// ends.
+func repeat(ctx context.Context, interval time.Duration, task *duty.Task, attempt func(context.Context) error) {
+	for wait := interval; sleep.For(ctx, wait) == nil; {
+		began := time.Now()
+		task.End(attempt(task.Begin(ctx)))
+		wait = interval
+		if task.Err() != nil {
+			wait = min(interval, duty.RetryGrace)
+		}
+		wait -= time.Since(began)
+	}
+}
+
+func (d *Dir) writeCheckpoints(context.Context) error {
+	err := d.checkpoint()
+	if err != nil {
+		d.o.Logger.Error("writing checkpoints", "path", d.o.Path, "error", err.Error())
+	}
+	return err
+}
+
+// retain is one pass of retention over all logs, in the steps of a [Confirmer]. It goes on after an
+// error, and returns the first.
+func (d *Dir) retain(ctx context.Context) (failure error) {
+	report := func(l *Log, deleted int, err error) {
+		duty.Advance(ctx)
+		failure = cmp.Or(failure, d.reportRetention(l, deleted, err))
+	}
 	type choice struct {
 		Basis
 		expiry
@@ -105,107 +125,48 @@ func (d *Dir) retain(ctx context.Context) {
 	for _, l := range d.Logs() {
 		l.scheduleSync() // a new log that nobody writes to has its identity to sync
 		n, err := l.maintain(now)
-		d.reportRetention(l, n, err)
+		report(l, n, err)
 		basis, ok := d.o.Confirmer.Basis(l)
 		if !ok {
 			continue
 		}
 		e, err := l.chooseExpired(now, hw[l.tp])
-		if d.reportRetention(l, 0, err); e.local > 0 {
+		report(l, 0, err)
+		if e.local > 0 {
 			chosen = append(chosen, choice{basis, e})
 		}
 	}
-	if len(chosen) == 0 || d.o.Confirmer.Barrier(ctx) != nil {
-		return
+	if len(chosen) == 0 {
+		return failure
+	}
+	if err := d.o.Confirmer.Barrier(ctx); err != nil {
+		return unconfirmed(err)
 	}
 	for _, c := range chosen {
 		if c.Holds() {
 			n, err := c.log.deleteExpired(c.expiry)
-			d.reportRetention(c.log, n, err)
+			report(c.log, n, err)
 		}
 	}
+	return failure
 }
 
-// reportRetention logs the outcome of a step of retention.
-func (d *Dir) reportRetention(l *Log, deleted int, err error) {
+// unconfirmed explains the error of a [Confirmer]'s barrier.
+func unconfirmed(err error) error {
+	return fmt.Errorf("the controller has not confirmed that this broker's settings are current: %w", err)
+}
+
+// reportRetention logs the outcome of a step of retention. It returns the error, unless the log or
+// the directory is gone.
+func (d *Dir) reportRetention(l *Log, deleted int, err error) error {
 	switch {
 	case errors.Is(err, ErrClosed): // it was deleted or moved just now
 	case err != nil && d.health.err() != nil: // the directory has said why it is offline
 	case err != nil:
 		d.o.Logger.Error("applying retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "error", err.Error())
+		return fmt.Errorf("%s: %w", l.tp, err)
 	case deleted > 0:
 		d.o.Logger.Info("deleted segments past retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "segments", deleted, "logStartOffset", l.StartOffset())
 	}
-}
-
-// A janitor removes files and directories that were renamed, once their delay is over. What is left
-// at the end is removed at the next start, for it has the suffix of deleted things.
-type janitor struct {
-	fs     vfs.FS
-	logger *slog.Logger
-	wake   chan struct{} // one slot; nil: the log is on its own, and nothing is delayed
-	mu     struct {
-		sync.Mutex
-		due []removal // by time, so that a look at it costs no more than what it removes
-	}
-}
-
-// A removal is a path that may go from a time on.
-type removal struct {
-	path string
-	at   time.Time
-}
-
-func (j *janitor) removeAfter(delay time.Duration, paths ...string) {
-	at := time.Now().Add(delay)
-	j.mu.Lock()
-	for _, path := range paths {
-		j.mu.due = slices.Insert(j.mu.due, j.countDueLocked(at), removal{path, at})
-	}
-	j.mu.Unlock()
-	if j.wake == nil {
-		j.remove(at)
-		return
-	}
-	nudge(j.wake)
-}
-
-// remove removes what is due at now, and returns how long to wait for the next.
-func (j *janitor) remove(now time.Time) (wait time.Duration) {
-	wait = time.Hour
-	j.mu.Lock()
-	n := j.countDueLocked(now)
-	due := slices.Clone(j.mu.due[:n])
-	clear(j.mu.due[:n])
-	if j.mu.due = j.mu.due[n:]; len(j.mu.due) > 0 {
-		wait = min(wait, j.mu.due[0].at.Sub(now))
-	}
-	j.mu.Unlock()
-	for _, r := range due {
-		if err := j.fs.RemoveAll(r.path); err != nil {
-			j.logger.Warn("removing deleted files", "path", r.path, "error", err.Error())
-		}
-	}
-	return wait
-}
-
-// countDueLocked returns how many removals are due at a time.
-func (j *janitor) countDueLocked(at time.Time) int {
-	return sort.Search(len(j.mu.due), func(i int) bool { return j.mu.due[i].at.After(at) })
-}
-
-// removeAll removes everything without its delay, for a full disk. Readers keep open what they
-// read.
-func (j *janitor) removeAll() { j.remove(time.Unix(math.MaxInt32, 0)) }
-
-func (j *janitor) run(ctx context.Context) {
-	for {
-		wait := j.remove(time.Now())
-		select {
-		case <-ctx.Done():
-			return
-		case <-j.wake:
-		case <-time.After(wait):
-		}
-	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/sleep"
 	"ottla/internal/record"
@@ -44,18 +45,30 @@ type rest struct {
 func (d *Dir) compact(ctx context.Context) {
 	resting := map[*Log]rest{}
 	for ctx.Err() == nil {
-		maps.DeleteFunc(resting, func(l *Log, _ rest) bool { return l.usable() != nil })
-		due := d.due(resting)
-		backOff := len(due) == 0 || d.o.Confirmer.Barrier(ctx) != nil
-		if !backOff {
-			for i := range due {
-				backOff = !d.compactLog(ctx, &due[i], resting) || backOff
-			}
-		}
-		if backOff {
+		busy, err := d.compactDue(d.tasks.compaction.Begin(ctx), resting)
+		d.tasks.compaction.End(err)
+		if !busy {
 			_ = sleep.For(ctx, d.o.Compaction().Backoff) // the loop ends with ctx
 		}
 	}
+}
+
+// compactDue is one pass. busy says that logs were due, and all were compacted. The error is that
+// of the barrier; those of single logs are in dirTasks.uncompacted.
+func (d *Dir) compactDue(ctx context.Context, resting map[*Log]rest) (busy bool, err error) {
+	due := d.due(resting)
+	if len(due) == 0 {
+		return false, nil
+	}
+	if err := d.o.Confirmer.Barrier(ctx); err != nil {
+		return false, unconfirmed(err)
+	}
+	duty.Complete(ctx)
+	busy = true
+	for i := range due {
+		busy = d.compactLog(ctx, &due[i], resting) && busy
+	}
+	return busy, nil
 }
 
 // compactLog compacts a log that was chosen before a barrier, and reports whether it did.
@@ -69,6 +82,7 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]res
 	switch {
 	case err == nil:
 		delete(resting, l)
+		d.tasks.uncompacted.Delete(l)
 		l.logger.Info("compacted", "bytes", before, "left", l.Size(), "upTo", l.compacted.Load(), "duration", time.Since(begun).String())
 	case ctx.Err() != nil, l.usable() != nil: // it is gone
 	case errors.Is(err, errChanged): // the next round will do
@@ -77,6 +91,7 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]res
 			err = errors.Join(err, l.checkAround(corrupt))
 		}
 		l.logger.Error("log cannot be compacted now; all its records stay", "error", err.Error())
+		d.tasks.uncompacted.Store(l, err)
 		if !segment.Exhausted(err) {
 			r := resting[l]
 			r.backoff.Min, r.backoff.Max = max(d.o.Compaction().Backoff, time.Second), maxCompactionRest
@@ -87,22 +102,30 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]res
 	return err == nil
 }
 
-// due returns the logs that are to be compacted, the one with most to gain first.
+// due returns the logs that are to be compacted, the one with most to gain first. It forgets the
+// failures of those that are gone, or need no compaction any more.
 func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
-	hw, now := d.HighWatermarks(), time.Now()
+	hw, now, owed := d.HighWatermarks(), time.Now(), map[*Log]bool{}
 	for _, l := range d.Logs() {
 		basis, ok := d.o.Confirmer.Basis(l)
-		if !ok || !l.Config().CleanupCompact || now.Before(resting[l].until) || l.usable() != nil {
-			continue
-		}
-		if l.IsTiered() && !l.remote.mayCompact.Load() {
+		if !ok || !l.Config().CleanupCompact || l.usable() != nil || l.IsTiered() && !l.remote.mayCompact.Load() {
 			continue
 		}
 		dirty, err := l.dirt(now, hw[l.tp])
-		if err != nil {
+		dirty.basis, owed[l] = basis, dirty.due || err != nil
+		switch {
+		case now.Before(resting[l].until):
+		case err != nil:
 			l.logger.Warn("cannot determine whether the log needs compaction", "error", err.Error())
-		} else if dirty.basis = basis; dirty.due {
+			d.tasks.uncompacted.Store(l, err)
+		case dirty.due:
 			due = append(due, dirty)
+		}
+	}
+	maps.DeleteFunc(resting, func(l *Log, _ rest) bool { return !owed[l] })
+	for l := range d.tasks.uncompacted.Range {
+		if !owed[l.(*Log)] {
+			d.tasks.uncompacted.Delete(l)
 		}
 	}
 	slices.SortStableFunc(due, func(a, b dirt) int { return cmp.Compare(b.ratio, a.ratio) })
@@ -270,6 +293,7 @@ func (r *round) each(s *segment.Segment, f func(h *record.Header, batch []byte) 
 		if err := r.ctx.Err(); err != nil {
 			return err
 		}
+		duty.Advance(r.ctx)
 		return f(&b.Header, b.Bytes)
 	})
 }

@@ -149,6 +149,7 @@ type Dir struct {
 
 	stop    context.CancelFunc
 	workers sync.WaitGroup
+	tasks   dirTasks
 
 	mu struct {
 		sync.Mutex

@@ -144,11 +144,24 @@ func (l *Log) Export(from, upTo int64) (e *Export, err error) {
 	return e, err
 }
 
+// IsExportable reports whether the segment that holds offset from is sealed, and ends at or below
+// upTo. [Log.Export] may still have to wait for its repair.
+func (l *Log) IsExportable(from, upTo int64) bool {
+	segments := *l.segments.Load()
+	return isFinal(segments, max(0, segmentAt(segments, from)), upTo)
+}
+
+// isFinal reports whether segment i is sealed, and ends at or below upTo. The last one does not
+// count, although it is sealed during a truncation.
+func isFinal(segments []*segment.Segment, i int, upTo int64) bool {
+	return i < len(segments)-1 && segments[i].Active() == nil && segments[i+1].Base <= upTo
+}
+
 func (l *Log) export(from, upTo int64) (*Export, error) {
 	segments := *l.segments.Load()
 	i := max(0, segmentAt(segments, from))
 	s, next := segments[i], l.nextOffset(segments, i)
-	if i == len(segments)-1 || s.Active() != nil || next > upTo { // the last is sealed during a truncation
+	if !isFinal(segments, i, upTo) {
 		return nil, nil
 	}
 	if gap, ok := l.Integrity().NextMissing(max(s.Base, l.LocalStart()), false); ok && gap.From < next { // other replicas would delete their records for the copy

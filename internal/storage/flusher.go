@@ -255,6 +255,7 @@ func (f *flusher) nextAwaitedLocked() *Log {
 // tried again; after any other error the directory has failed, or the log is gone.
 func (f *flusher) synced(l *Log, err error) {
 	l.queued.by.Store(notQueued)
+	l.flushErr.Set(err)
 	switch {
 	case l.usable() != nil:
 	case err != nil:

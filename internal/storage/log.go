@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
@@ -137,9 +138,10 @@ type Log struct {
 	closed         atomic.Bool
 	retiring       atomic.Bool // see ExpectRetirement
 	queued         queuedFlush
-	inWriteback    atomic.Bool // it is in the queue of writeback
-	holdsAppenders atomic.Bool // see AwaitWriteback
-	snapshotAt     int64       // offset of the newest producer snapshot on the disk; of who flushes
+	flushErr       duty.LastError // of the flusher's last sync
+	inWriteback    atomic.Bool    // it is in the queue of writeback
+	holdsAppenders atomic.Bool    // see AwaitWriteback
+	snapshotAt     int64          // offset of the newest producer snapshot on the disk; of who flushes
 
 	listed       []int64     // base offsets in the segment list; guarded by the flush slot
 	listOutdated atomic.Bool // see updateSegmentList

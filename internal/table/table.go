@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/protocol"
 )
 
@@ -49,6 +50,8 @@ type Engine interface {
 	// Status returns the status of an assigned table by its id; false if nothing is known yet. It
 	// must not block.
 	Status(id string) (Status, bool)
+	// Due returns the writing of the assigned tables that are not paused. It must not block.
+	Due() []duty.Work
 	// Catalog returns the read-only REST catalog, whose paths begin with /v1/. It is called once.
 	// visible returns the tables of the built-in catalog that the sender of a request may read,
 	// whichever broker writes them. Each has a pointer. It needs the request's context.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/base/topicpartition"
 	"ottla/internal/record"
 	"ottla/internal/storage"
 	"ottla/internal/storage/compaction"
@@ -36,22 +35,20 @@ type round struct {
 
 // compactInTurn calls compact after the partitions that have come before, unless this one is among
 // them.
-func (t *Tier) compactInTurn(ctx context.Context, p topicpartition.ByID) (called bool, err error) {
-	if _, queued := t.toCompact.LoadOrStore(p, nil); queued {
-		return false, nil
+func (t *Tier) compactInTurn(ctx context.Context, m matter) {
+	if _, queued := t.toCompact.LoadOrStore(m.partition, nil); queued {
+		return
 	}
-	defer t.toCompact.Delete(p)
+	defer t.toCompact.Delete(m.partition)
 	select {
 	case t.compacting <- struct{}{}:
 		defer func() { <-t.compacting }()
 	case <-ctx.Done():
-		return false, nil
+		return
 	}
-	r, ok := t.o.Replica(p)
-	if !ok || !t.isLoadedFor(r) { // it has changed during the wait
-		return false, nil
+	if r, ok := t.o.Replica(m.partition); ok && t.isLoadedFor(r) { // else it has changed during the wait
+		t.tasks.run(ctx, m, func(ctx context.Context) error { return t.compact(ctx, r) })
 	}
-	return true, t.compact(ctx, r)
 }
 
 // compact runs a round of compaction, if a plan asks for one.
@@ -68,7 +65,10 @@ func (t *Tier) compact(ctx context.Context, replica Replica) error {
 	}
 	r := round{Tier: t, ctx: ctx, log: log, writer: t.writerOf(log, replica.LeaderEpoch), path: path, chosen: time.Now()}
 	r.floor = query(t.o.Ledger.Catalog, partitionOf(log), func(p *state.Partition) int64 { return p.BoundsIn(log).Floor })
-	if t.o.Barrier(ctx) != nil || !replica.Unchanged() { // readers get a compacted copy as soon as it is recorded
+	if t.o.Barrier(ctx) != nil { // readers get a compacted copy as soon as it is recorded
+		return errUnconfirmed
+	}
+	if !replica.Unchanged() {
 		return nil
 	}
 	begun := time.Now()

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/uuid"
 	"ottla/internal/storage"
 	"ottla/internal/tiered/state"
@@ -36,6 +37,7 @@ func (t *Tier) copyDue(ctx context.Context, r Replica, from int64) error {
 		if to <= from {
 			return fmt.Errorf("offset %d of %s was copied, and is no longer part of the log", from, log.TopicPartition())
 		}
+		duty.Complete(ctx)
 		from = to
 		log.SetRemoteLimits(r.Config, storage.RemoteLimits{CopiedTo: to})
 	}
@@ -48,7 +50,9 @@ func (t *Tier) copyNext(ctx context.Context, r Replica, offset int64) (bool, err
 		return false, nil
 	}
 	compactedTo := r.Log.CompactedTo() // before the export, so that it holds for that
+	leave := duty.Queue(ctx)           // the logs of a disk take turns, and each read is watched itself
 	e, err := r.Log.Export(offset, r.LastStable)
+	leave()
 	if err != nil || e == nil {
 		return false, err
 	}
@@ -134,7 +138,9 @@ func (t *Tier) put(ctx context.Context, s *Segment, e *storage.Export) error {
 	}
 	c, err := newContents(s, &e.Indexes)
 	if err == nil {
+		leave := duty.Queue(ctx) // it reads the segment, as the export has
 		indexes, err = appendSums(indexes, c, e)
+		leave()
 	}
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/tiered/state"
 )
 
@@ -61,6 +62,7 @@ func (t *Tier) delete(ctx context.Context, w writer, s *Segment) error {
 		t.forgetSettings(s.Key())
 	}
 	for _, name := range names {
+		duty.Advance(ctx)
 		if err := t.metrics.failed("delete", t.o.Store.Delete(ctx, name)); err != nil {
 			return fmt.Errorf("delete %s: %w", name, err)
 		}

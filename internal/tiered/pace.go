@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/ratelimit"
 )
 
@@ -18,5 +19,6 @@ func (r pacedReaderAt) ReadAt(b []byte, off int64) (int, error) {
 	if err := r.limiter.Wait(r.ctx, len(b)); err != nil {
 		return 0, err
 	}
+	duty.Advance(r.ctx)
 	return r.ReaderAt.ReadAt(b, off)
 }

@@ -31,6 +31,7 @@ type Reader struct {
 	trail    trail
 	// recoveries are of partitions whose logs were lost, see Tier.Recover.
 	recoveries *shelf[recoveryKey, recovery]
+	downloads  downloads
 }
 
 // ReaderOptions say where a Reader has the records from, and where it keeps them.
@@ -330,6 +331,8 @@ func (r *Reader) contentsNow(ctx context.Context, s *Segment) (*contents, error)
 // open has the contents of a segment fetched.
 func (r *Reader) open(s *Segment) *item[*contents] {
 	return r.contents.get(s.ID, contentsSize, func(ctx context.Context) (*contents, error) {
+		ctx, end := r.downloads.begin(ctx, s)
+		defer end()
 		var c *contents
 		x, err := readIndexes(ctx, r.o.Store, s)
 		if err == nil {
@@ -342,6 +345,8 @@ func (r *Reader) open(s *Segment) *item[*contents] {
 // fetch has an extent fetched.
 func (r *Reader) fetch(c *contents, i int) *item[*piece] {
 	return r.pieces.get(pieceKey{c.ID, i}, c.sizeOf(i), func(ctx context.Context) (*piece, error) {
+		ctx, end := r.downloads.begin(ctx, c.Segment)
+		defer end()
 		began := time.Now()
 		p, err := r.download(ctx, c, i)
 		if err == nil {

@@ -75,33 +75,66 @@ func (t *Tier) plan(r Replica) (state.Plan, error) {
 // work is the part of one replica in a pass. The caller has begun the partition and taken a slot.
 // The slot is free during the barrier, so that the other replicas of the pass can choose.
 func (t *Tier) work(ctx context.Context, r Replica, pass *pass, workers *slots) {
-	p, name := partitionOf(r.Log), r.Log.TopicPartition().String()
-	plan, err := t.prepare(ctx, r, pass.claimed)
-	if err == nil && pass.claimed {
-		plan, err = t.syncStore(ctx, r, plan)
-	}
-	workers.release()
-	d := plan.Deletion
-	d.Segments = slices.DeleteFunc(d.Segments, func(s *Segment) bool {
-		_, uploading := t.copying.Load(s.ID)
-		return uploading || !pass.claimed
+	p := partitionOf(r.Log)
+	about := func(what string) matter { return matter{p, r.Log.TopicPartition().String(), what} }
+	var plan state.Plan
+	t.tasks.run(ctx, about("the log and remote storage are out of sync"), func(ctx context.Context) (err error) {
+		plan, err = t.prepare(ctx, r, pass.claimed)
+		if err == nil && pass.claimed {
+			plan, err = t.syncOwed(ctx, r, plan)
+		}
+		return err
 	})
-	if pass.confirm(ctx, !d.IsEmpty()) && workers.acquire(ctx) == nil {
-		err = errors.Join(err, t.carryOut(ctx, t.writerOf(r.Log, r.LeaderEpoch), d, r.Unchanged), t.followBounds(r))
-		workers.release()
-	}
-	t.troubles.note(ctx, p, name+" and remote storage are out of sync", err)
+	workers.release()
+	t.tasks.run(ctx, about("remote segments are not deleted"), func(ctx context.Context) error {
+		return t.deleteConfirmed(ctx, r, plan.Deletion, pass, workers)
+	})
 	t.end(p)
 	if now, ok := t.o.Replica(p); ok && (now.LeaderEpoch != r.LeaderEpoch || now.Config != r.Config) {
 		t.hurry() // the pass that the change began has skipped this partition
 	}
-	if err = nil; len(plan.Compact) > 0 && pass.claimed {
-		var called bool
-		if called, err = t.compactInTurn(ctx, p); !called {
-			return
-		}
+	compaction := about("the remote log is not compacted")
+	if len(plan.Compact) > 0 && pass.claimed {
+		t.compactInTurn(ctx, compaction)
+	} else {
+		t.tasks.forget(compaction)
 	}
-	t.troubles.note(ctx, p, "the remote log of "+name+" is not compacted", err)
+}
+
+// errUnconfirmed says that a barrier has failed.
+var errUnconfirmed = errors.New("the controller has not confirmed that this broker's settings are current")
+
+// deleteConfirmed ends a replica's choosing in a pass, and carries out its deletion after the
+// barrier.
+func (t *Tier) deleteConfirmed(ctx context.Context, r Replica, d state.Deletion, pass *pass, workers *slots) error {
+	d.Segments = slices.DeleteFunc(d.Segments, func(s *Segment) bool {
+		_, uploading := t.copying.Load(s.ID)
+		return uploading || !pass.claimed
+	})
+	confirmed := pass.confirm(ctx, !d.IsEmpty())
+	if d.IsEmpty() {
+		return nil
+	}
+	if !confirmed {
+		return errUnconfirmed
+	}
+	if err := workers.acquire(ctx); err != nil {
+		return err
+	}
+	defer workers.release()
+	return errors.Join(t.carryOut(ctx, t.writerOf(r.Log, r.LeaderEpoch), d, r.Unchanged), t.followBounds(r))
+}
+
+// syncOwed is syncStore, which leaves a segment for later for several reasons that are no errors.
+// Each should pass soon, so here it is an error if a copy was due and none was made.
+func (t *Tier) syncOwed(ctx context.Context, r Replica, plan state.Plan) (state.Plan, error) {
+	from := plan.CopiedTo
+	owed := r.Leads && !plan.Release && !plan.CompactDisk && r.Log.IsExportable(from, r.LastStable) && isDue(r.Log, from, time.Now())
+	plan, err := t.syncStore(ctx, r, plan)
+	if !owed || err != nil && !errors.Is(err, state.ErrFenced) || t.copiedTo(r.Log) > from || !r.Unchanged() {
+		return plan, err
+	}
+	return plan, fmt.Errorf("the segment at offset %d is due, and was not copied: it waits for a repair, or another leader has written to the store", from)
 }
 
 // prepare brings a replica in line with its state machine, and returns what is left to do. After an

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"ottla/internal/base/duty"
 )
 
 // slots bound how many tasks run at a time, by a limit that may change. Waiting tasks start in the
@@ -23,6 +25,7 @@ const limitRecheck = time.Second
 
 // acquire waits for a slot. If it returns ctx's error, the caller has none.
 func (s *slots) acquire(ctx context.Context) error {
+	defer duty.Queue(ctx)()
 	granted := make(chan struct{})
 	s.update(func() { s.mu.waiting = append(s.mu.waiting, granted) })
 	recheck := time.NewTicker(limitRecheck)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/sleep"
 	"ottla/internal/objstore"
 )
@@ -45,6 +46,7 @@ func (s *stream) Read(b []byte) (n int, err error) {
 			n, err = s.in.Read(b)
 		}
 		if s.pos += int64(n); n > 0 {
+			duty.Advance(s.ctx)
 			s.failures = 0
 			s.backoff.Reset()
 			return n, nil

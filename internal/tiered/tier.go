@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
@@ -25,7 +26,9 @@ type Tier struct {
 	o        Options
 	claim    *claim
 	limiter  *ratelimit.Limiter // of o.Rate
-	troubles troubles
+	passes   duty.Task          // of Run
+	tasks    tasks
+	refusals refusals
 	hurried  chan struct{} // one slot: the next pass is awaited
 	copying  sync.Map      // ids of the segments that this broker uploads
 	// compacting has one slot, for the compaction of a partition in the store. Each round
@@ -84,7 +87,8 @@ type Options struct {
 // NewTier returns a Tier that reads, and does no more until Run is called.
 func NewTier(o Options) *Tier {
 	t := &Tier{Reader: o.Reader, o: o, claim: &claim{ClaimOptions: o.Claim, store: o.Store}, limiter: ratelimit.New(o.Rate), hurried: make(chan struct{}, 1),
-		compacting: make(chan struct{}, 1), troubles: troubles{logger: o.Logger, of: map[matter]trouble{}}}
+		compacting: make(chan struct{}, 1), tasks: tasks{logger: o.Logger}}
+	t.tasks.mu.all = map[matter]*task{}
 	t.mu.busy, t.mu.settings, t.mu.loaded = map[topicpartition.ByID]bool{}, map[topicpartition.ByID]string{}, map[topicpartition.ByID]loadedFor{}
 	return t
 }
@@ -105,13 +109,20 @@ func (t *Tier) Changed(log *storage.Log) {
 
 // Read is [Reader.Read]. It waits with those who ask for records before the Ledger was read.
 func (t *Tier) Read(log *storage.Log, from int64, maxBytes int, upTo storage.Position, minOne bool) (s storage.Slice, next int64, err error) {
+	at := readAt{log.TopicPartition(), from}
 	s, next, err = t.Reader.Read(log, from, maxBytes, upTo, minOne)
 	if missing := new(MissingError); errors.As(err, &missing) && !t.isLoaded(partitionOf(log), state.NoEpoch) {
 		t.hurry()
-		err = storage.ErrRemote
+		t.refusals.note(at, errNotLoaded)
+		return s, next, storage.ErrRemote
+	}
+	if err == nil || errors.As(err, new(*StoreError)) || errors.As(err, new(*MissingError)) {
+		t.refusals.note(at, err)
 	}
 	return s, next, err
 }
+
+var errNotLoaded = errors.New("the list of remote segments is not loaded from " + records.RemoteTopic)
 
 // Size returns the bytes of a partition's records that the object store has.
 func (t *Tier) Size(p topicpartition.ByID) int64 { return t.o.Ledger.size(p) }
@@ -151,15 +162,19 @@ func (t *Tier) Run(ctx context.Context) error {
 	workers := &slots{limit: t.o.AtATime}
 	var sweeping atomic.Bool // that takes long after a large topic was deleted
 	for ; ctx.Err() == nil; t.wait(ctx) {
-		claimed, err := t.claim.acquire(ctx, t.hasReplicas())
-		t.troubles.note(ctx, theStore, "reading from remote storage, but cannot copy segments to it", err)
+		passCtx := t.passes.Begin(ctx)
+		var claimed bool
+		t.tasks.run(ctx, ofStore("reading from remote storage, but cannot copy segments to it"), func(ctx context.Context) (err error) {
+			claimed, err = t.claim.acquire(ctx, t.hasReplicas())
+			return err
+		})
 		pass := newPass(t.o.Barrier, claimed)
 		if claimed && sweeping.CompareAndSwap(false, true) {
 			pass.add()
 			running.Go(func() {
 				defer sweeping.Store(false)
-				t.troubles.note(ctx, theStore, "remote segments of deleted topics are not deleted yet", t.sweep(ctx, pass))
-				t.troubles.note(ctx, theStore, "obsolete records of "+records.RemoteTopic+" are not deleted yet", t.trimLedger(ctx))
+				t.tasks.run(ctx, ofStore("remote segments of deleted topics are not deleted yet"), func(ctx context.Context) error { return t.sweep(ctx, pass) })
+				t.tasks.run(ctx, ofStore("obsolete records of "+records.RemoteTopic+" are not deleted yet"), t.trimLedger)
 			})
 		}
 		here := map[topicpartition.ByID]bool{}
@@ -169,7 +184,7 @@ func (t *Tier) Run(ctx context.Context) error {
 			if !t.begin(p) {
 				continue
 			}
-			if workers.acquire(ctx) != nil {
+			if workers.acquire(passCtx) != nil {
 				return nil
 			}
 			pass.add()
@@ -178,6 +193,7 @@ func (t *Tier) Run(ctx context.Context) error {
 		pass.done()
 		t.forgetOthers(here)
 		t.expire()
+		t.passes.End(nil)
 	}
 	return nil
 }
@@ -191,7 +207,7 @@ func (t *Tier) hasReplicas() bool {
 
 // forgetOthers forgets the partitions that have left this broker, or do not serve.
 func (t *Tier) forgetOthers(here map[topicpartition.ByID]bool) {
-	t.troubles.keep(here)
+	t.tasks.keep(here)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.mu.loaded, func(p topicpartition.ByID, _ loadedFor) bool { return !here[p] })

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/table"
 )
 
@@ -52,3 +53,6 @@ func (*TableEngine) Catalog(visible func(*http.Request) []*table.Definition) htt
 		}
 	})
 }
+
+// Due implements [table.Engine].
+func (*TableEngine) Due() []duty.Work { return nil }

@@ -18,7 +18,7 @@ type Task struct {
 	progress atomic.Int64
 	queued   atomic.Int32 // calls of Queue that have not left
 	running  atomic.Bool
-	err      atomic.Pointer[error] // of the last attempt; nil after a success
+	err      LastError
 }
 
 type taskKey struct{}
@@ -35,29 +35,24 @@ func (t *Task) End(err error) {
 	if err == nil {
 		t.complete()
 	} else {
-		t.err.Store(&err)
+		t.err.Set(err)
 	}
 	t.running.Store(false)
 }
 
 func (t *Task) advance() {
-	if t.err.Load() == nil {
+	if t.Err() == nil {
 		t.progress.Add(1)
 	}
 }
 
 func (t *Task) complete() {
 	t.progress.Add(1)
-	t.err.Store(nil)
+	t.err.Set(nil)
 }
 
 // Err returns the error of the last attempt, or nil if anything has succeeded since.
-func (t *Task) Err() error {
-	if err := t.err.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
+func (t *Task) Err() error { return t.err.Get() }
 
 // RetryGrace bounds the grace of a task that has failed, however seldom it is tried again.
 const RetryGrace = 30 * time.Second

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
 	"ottla/internal/broker/errcode"
@@ -143,3 +144,5 @@ const storeError = "the role lake-writer may not write"
 func (waitingEngine) Status(string) (table.Status, bool) {
 	return table.Status{Problem: storeError}, true
 }
+
+func (waitingEngine) Due() []duty.Work { return nil }

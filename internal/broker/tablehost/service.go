@@ -7,6 +7,7 @@ package tablehost
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/duty"
 	"ottla/internal/base/vfs"
 	"ottla/internal/capacity"
 	"ottla/internal/controller/client"
@@ -182,6 +184,20 @@ func (s *Service) Written() (all []protocol.DescribedTable) {
 		}
 	}
 	return all
+}
+
+// Due returns the writing of this broker's tables. It does not wait.
+func (s *Service) Due() (due []duty.Work) {
+	written := s.Written()
+	if s.o.NewEngine != nil && len(written) > 0 {
+		return s.engine().Due()
+	}
+	for _, t := range written {
+		if !t.Table.IsPaused() {
+			due = append(due, duty.Work{Duty: duty.Table, Subject: t.Table.Spec.Name, Err: errors.New(noEngine)})
+		}
+	}
+	return due
 }
 
 func (s *Service) describe(img *metadata.Image, t *table.Definition) protocol.DescribedTable {

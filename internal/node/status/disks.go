@@ -26,7 +26,7 @@ type dirState struct {
 	trend       health.Trend // of who looks
 }
 
-// WatchDisks checks the log directories until ctx ends, and dates the problems that the node has.
+// WatchDisks checks the log directories until ctx ends.
 func (r *Reporter) WatchDisks(ctx context.Context) error {
 	var watching sync.WaitGroup
 	for d, s := range r.disks { // one goroutine each, because a disk may hang
@@ -35,7 +35,6 @@ func (r *Reporter) WatchDisks(ctx context.Context) error {
 			for next := time.Second; sleep.For(ctx, next) == nil; next = lookInterval { // soon after the start there is more to find
 				s.look(d)
 				s.truncations.Store(new(truncations(d, r.view.Image, r.view.NodeID)))
-				r.Problems()
 			}
 		})
 	}

@@ -7,12 +7,12 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/broker"
 	"ottla/internal/broker/lifecycle"
 	"ottla/internal/config"
@@ -26,13 +26,12 @@ import (
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
-	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/storage/integrity"
 )
 
 // lookInterval is how often a node checks itself if nobody asks. So it knows since
-// when a problem exists.
+// when a problem exists. With [duty.ShortTimeout] it bounds how long a client waits unreported.
 const lookInterval = 10 * time.Second
 
 // Options say which node to report on.
@@ -66,6 +65,7 @@ type Reporter struct {
 	source
 	o         Options
 	diary     health.Diary
+	duties    duty.Watch
 	memory    memoryHistory
 	disks     map[*storage.Dir]*dirState // the map never changes
 	ill       perImage[[]health.Partition]
@@ -74,9 +74,6 @@ type Reporter struct {
 	// caughtUp: since the start, there was a moment at which all replicas of this broker were in
 	// sync that have a leader.
 	caughtUp atomic.Bool
-
-	mu       sync.Mutex
-	unstable map[*replica.Partition]unstable
 }
 
 // NewReporter returns the reporter of a node, after a first check of its disks.
@@ -98,12 +95,6 @@ func (r *Reporter) BrokerMetrics() (summaries, partitions []prometheus.Collector
 	s := r.source
 	return []prometheus.Collector{queueMetrics{s}, topicMetrics{s}, usageMetrics{s}, groupMetrics{s}, transactionMetrics{s}, mirrorMetrics{s}, tableMetrics{s}},
 		[]prometheus.Collector{partitionMetrics{s}, mirroredMetrics{s}}
-}
-
-// An unstable is a last stable offset below the high watermark, and since when it has been seen.
-type unstable struct {
-	offset int64
-	since  time.Time
 }
 
 // A perImage caches a result for the last image and configuration, because one image is asked about
@@ -155,9 +146,10 @@ func (r *Reporter) facts() health.Facts {
 		f.Voters, f.Missing = len(voter.Voters()), voter.Missing()
 		f.NoVote = f.Voters > 0 && !slices.ContainsFunc(voter.Voters(), func(v quorum.Replica) bool { return v.NodeID == r.view.NodeID })
 	}
+	f.Stalled = r.stalledDuties(f.State == lifecycle.StateRunning.String())
 	if f.State == lifecycle.StateRunning.String() { // before, there may be no replicas
 		f.Behind, f.Sickness = r.behind(img), r.sickness()
-		f.Stalled, f.Mirrors = r.stalled(img, time.Now()), r.mirrors()
+		f.Mirrors = r.mirrors()
 		f.MirrorNotes = r.Mirrors.Notes("")
 		f.Corrupt, f.ElectedIncomplete = r.integrity()
 		f.HeldUp, f.Tables = r.heldUp(), r.tables()
@@ -175,8 +167,8 @@ func (r *Reporter) facts() health.Facts {
 			if ids := r.Remote.BrokersWithoutFencing(); len(ids) > 0 && r.hasTieredTopic(img) {
 				f.WithoutFencing = ids
 			}
-			if since, err := r.Remote.Tier.Trouble(); err != nil && time.Since(since) > remotePatience {
-				f.Remote, f.Waiting = err, r.Remote.Tier.Pending()
+			if len(f.Stalled) > 0 {
+				f.Waiting = r.Remote.Tier.Pending()
 			}
 		}
 	}
@@ -206,35 +198,6 @@ func (r *Reporter) behind(img *metadata.Image) bool {
 	return behind
 }
 
-// stalled returns the partitions led here whose last stable offset has stood still below the high
-// watermark for longer than any transaction may take. It goes by what it saw before, not by the
-// timestamps of records: those are the clients'.
-//
-// In a mirrored partition only the source, or a failover, ends a transaction. One stays open for as
-// long as the mirror is paused or blocked, and does not count.
-func (r *Reporter) stalled(img *metadata.Image, now time.Time) (out []health.Partition) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	longest, seen := r.view.Config().Duration("transaction.max.timeout.ms")+stallSlack, map[*replica.Partition]unstable{}
-	for p := range r.Replicas.Partitions {
-		offset := p.LastStableOffset()
-		if !p.IsLeader() || offset >= p.HighWatermark() {
-			continue
-		}
-		u, ok := r.unstable[p]
-		if !ok || u.offset != offset || copyingMirror(img, p.Topic(), p.ID()) != nil {
-			u = unstable{offset, now}
-		}
-		seen[p] = u
-		if now.Sub(u.since) > longest || p.HasUnresolvedTxns() {
-			out = append(out, health.Partition{Topic: p.Topic(), ID: p.ID()})
-		}
-	}
-	r.unstable = seen
-	slices.SortFunc(out, func(x, y health.Partition) int { return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.ID, y.ID)) })
-	return out
-}
-
 // integrity returns what the integrity of this broker's replicas says: their ranges, and those that
 // may have lost acknowledged records.
 func (r *Reporter) integrity() (ranges []health.CorruptRange, lossy []health.Partition) {
@@ -259,13 +222,6 @@ func copyingMirror(img *metadata.Image, topic string, partition int32) *metadata
 	}
 	return nil
 }
-
-// remotePatience is how long remote storage may fail before it is a problem. What fails once in a
-// while is tried again soon.
-const remotePatience = 2 * time.Minute
-
-// stallSlack is the time to abort a transaction that has timed out, and to write its markers.
-const stallSlack = 30 * time.Second
 
 // worseThan yields the partitions led here that have fewer replicas in sync than an image says.
 func (r *Reporter) worseThan(img *metadata.Image) iter.Seq[health.Partition] {

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/console"
@@ -188,13 +189,13 @@ func TestHealth(t *testing.T) {
 	found := map[health.Kind]bool{health.SetAside: true, health.MirrorReversed: true, health.ProtectionsOff: true, health.OutsideFaultModel: true, health.MirrorNotReady: true, health.UnusableSchemas: true} // nobody has to hurry
 	for _, f := range []health.Facts{
 		{Failure: bad}, {State: "starting"}, {Unheard: true}, {Fenced: []health.Broker{{ID: 2, Replicas: 1}}}, {Voters: 3, Missing: []int32{2}},
-		{Dirs: []health.Dir{{Failure: bad}}}, {Dirs: []health.Dir{{Total: 100, Free: 1}}}, {Remote: bad}, {SchemaRegistry: bad},
+		{Dirs: []health.Dir{{Failure: bad}}}, {Dirs: []health.Dir{{Total: 100, Free: 1}}}, {SchemaRegistry: bad},
 		{Dirs: []health.Dir{{Use: health.DiskUse{Congested: 1}}}},
 		{Certificates: []health.Certificate{{Listener: "SSL"}}}, {Certificates: []health.Certificate{{Listener: "SSL", Left: 10 * 24 * time.Hour}}},
 		{Certificates: []health.Certificate{{Listener: "SSL", Left: 1000 * time.Hour, Failure: bad}}},
 		{Partitions: partition(false, 0, 1)}, {Partitions: partition(true, 1, 2)}, {Partitions: partition(true, 2, 2)},
 		{Memory: []health.StateMemory{{Used: 1}, {Refusals: 1}}, Heap: health.Heap{Live: 1, Limit: 1}},
-		{Stalled: []health.Partition{{Topic: "a"}, {Topic: "b"}}},
+		{Stalled: []duty.State{{Work: duty.Work{Duty: duty.Transaction}}, {Work: duty.Work{Duty: duty.Upload}}, {Work: duty.Work{Duty: duty.Compaction}}}},
 		{Logins: []health.Login{{Failure: errors.New("no such user")}}},
 		{ElectedIncomplete: []health.Partition{{Topic: "a"}}},
 		{Corrupt: []health.CorruptRange{{Path: "a-0", To: 1}, {Path: "b-0", To: 1, Lost: true}}},

@@ -198,7 +198,8 @@ func TestAlertsFire(t *testing.T) {
 		}, firing{15: "", 17: "OttlaSlowDisk"}},
 		{"the object store is away", series{problem("remote_storage", "warning"): from5}, firing{64: "", 65: "OttlaRemoteStorageStuck"}},
 		{"another registry writes", series{problem("schema_registry", "critical"): from5}, firing{9: "", 10: "OttlaSchemaRegistryStopped"}},
-		{"a transaction hangs", series{problem("hanging_transactions", "warning"): from5}, firing{19: "", 20: "OttlaTransactionHangs"}},
+		{"a transaction hangs", series{problem("hanging_transactions", "critical"): from5}, firing{19: "", 20: "OttlaTransactionHangs"}},
+		{"a read hangs", series{problem("work_stalled", "critical"): from5}, firing{5: "", 6: "OttlaWorkStalled"}},
 		{"a mirror's source is truncated", series{problem("mirror_halted", "warning"): from5}, firing{5: "", 6: "OttlaMirrorHalted"}},
 		{"a producer was forgotten at the source", series{problem("mirror_late_writes", "warning"): from5}, firing{4: "", 5: "OttlaMirrorLateWrites"}},
 		{"a mirror's link is cut, and its partitions get another leader", series{

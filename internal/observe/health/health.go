@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/humanize"
 	"ottla/internal/protocol"
 )
@@ -67,6 +68,7 @@ const (
 	MirrorReversed   Kind = "mirror_reversed" // a notice of records that were truncated on purpose
 	TablePaused      Kind = "table_paused"    // by its writer
 	TableLag         Kind = "table_lag"
+	WorkStalled      Kind = "work_stalled" // a duty that has no kind of its own
 
 	OutsideFaultModel Kind = "outside_fault_model" // advice about the settings of topics
 	MirrorNotReady    Kind = "mirror_not_ready"    // it copies, but a promotion would be refused
@@ -77,7 +79,7 @@ const (
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
-	ControllerGone, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, SetAside, UnusableSchemas, HangingTxn,
+	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, SetAside, UnusableSchemas, HangingTxn,
 	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
@@ -89,6 +91,9 @@ type Problem struct {
 	Path     string    `json:"path" doc:"the page of the console that shows more"`
 
 	Kind Kind `json:"-"`
+	// Duty is the duty that is stalled, if that is the problem. Since is then when it last
+	// advanced.
+	Duty duty.Name `json:"-"`
 	// OfNode: the problem is one of the node that tells of it. Every node tells of the others.
 	OfNode bool `json:"-"`
 	// Unready: the node should get no new clients, and a rolling update should wait for it. See
@@ -140,17 +145,15 @@ type Facts struct {
 	// Led are partitions led by this node's broker that have fewer replicas in sync than the
 	// metadata say. That lasts only while there is no active controller, so only the leader knows.
 	Led iter.Seq[Partition]
-	// Stalled are partitions led by this node's broker in which a transaction has been open for
-	// longer than any may be.
-	Stalled []Partition
+	// Stalled is the work of this node that stands still.
+	Stalled []duty.State
 	// ElectedIncomplete are partitions whose replica on this node's broker was elected although it
 	// had lost records.
 	ElectedIncomplete []Partition
 	// Corrupt are the ranges of the replicas on this node's broker, sorted by path.
 	Corrupt []CorruptRange
-	// Remote is why this broker's old segments do not get to remote storage; nil if they do, or
-	// need not. Waiting are the bytes of those that should be there.
-	Remote  error
+	// Waiting are the bytes of this broker's segments that should be in remote storage. They are
+	// counted only while work is stalled.
 	Waiting int64
 	// WithoutFencing are the registered brokers that know neither the fencing nor the grace time of
 	// tiered storage; nil if no topic uses that.
@@ -227,9 +230,10 @@ const (
 // no kind, so the command line of any release recognises the problem by this text.
 const NobodyLeads = "No active controller answers"
 
-// Problems lists what is wrong by what a node knows, the worst first. Since is left to a [Diary].
+// Problems lists what is wrong by what a node knows, the worst first. Where Since is zero, it is
+// left to a [Diary].
 func Problems(f Facts) []Problem {
-	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofMirrors(), f.ofTables(), f.Sickness.problems(f.Node))
+	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofDuties(), f.ofMirrors(), f.ofTables(), f.Sickness.problems(f.Node))
 	slices.SortStableFunc(problems, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)))
 	})
@@ -262,9 +266,6 @@ func (f *Facts) ofNode() (out []Problem) {
 			add(p)
 		}
 	}
-	if f.Remote != nil {
-		add(f.remoteStorage())
-	}
 	for _, p := range f.Schemas.problems() {
 		add(p)
 	}
@@ -284,35 +285,15 @@ func (f *Facts) ofNode() (out []Problem) {
 	for _, id := range f.Missing {
 		add(f.missing(id))
 	}
-	var stalled, incomplete tally
-	for _, p := range f.Stalled {
-		stalled.add(p)
-	}
+	var incomplete tally
 	for _, p := range f.ElectedIncomplete {
 		incomplete.add(p)
 	}
-	for _, p := range append(stalled.problems(HangingTxn, ""), incomplete.problems(IncompleteLeader, fmt.Sprintf("on broker %d ", f.Node))...) {
+	for _, p := range incomplete.problems(IncompleteLeader, fmt.Sprintf("on broker %d ", f.Node)) {
 		p.OfNode, p.Severity = true, Warning
 		out = append(out, p)
 	}
 	return slices.Concat(out, f.ofLogins(), f.ofGroups(), f.ofQueues())
-}
-
-// remoteStorage returns the problem that segments do not get to remote storage. Clients notice it
-// when a disk is full, which is another problem.
-func (f *Facts) remoteStorage() Problem {
-	p := Problem{Kind: RemoteStorage, Severity: Warning, What: fmt.Sprintf("Broker %d cannot copy segments to tiered storage", f.Node),
-		Means: fmt.Sprintf("%s %s wait on its disks, and stay there until it can.", sentence(f.Remote.Error()), humanize.Bytes(f.Waiting))}
-	soonest := time.Duration(0)
-	for _, d := range f.Dirs {
-		if d.FullIn > 0 && (soonest == 0 || d.FullIn < soonest) {
-			soonest = d.FullIn
-		}
-	}
-	if soonest > 0 {
-		p.Means += fmt.Sprintf(" At the rate of the last hour, the first disk is full in %s.", humanize.Duration(soonest))
-	}
-	return p
 }
 
 // missing returns the problem of a controller that votes and does not answer. A controller whose
@@ -430,6 +411,7 @@ const (
 	brokersPage = "/brokers"
 	topicsPage  = "/topics"
 	groupsPage  = "/groups"
+	tablesPage  = "/tables"
 )
 
 // Unanswered is the problem of a broker that did not answer when it was asked, now, how it is.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"ottla/internal/base/duty"
 )
 
 // TestProblems: for what a node knows, the problems it tells of, whether it is healthy, and whether
@@ -60,10 +62,12 @@ func TestProblems(t *testing.T) {
 				"warning cert_expiry In 29 days the certificate of listener B of node 1 will expire", means: "Replace its file"},
 		{name: "a new certificate is broken", facts: Facts{Node: 1, State: "running", Certificates: []Certificate{{Listener: "A", Left: 1000 * time.Hour, Failure: errors.New("it has no private key")}}},
 			want: "warning cert_expiry The new certificate of listener A of node 1 cannot be used", means: "It has no private key. The old one stays in force."},
-		{name: "the object store is away", facts: Facts{Node: 1, State: "running", Remote: errors.New("connection refused"), Waiting: 3 << 30,
-			Dirs: []Dir{{Path: "/a", Total: 200 << 30, Free: 100 << 30}, {Path: "/b", Total: 200 << 30, Free: 100 << 30, FullIn: 50 * time.Hour}}},
-			want:  "warning remote_storage Broker 1 cannot copy segments to tiered storage",
-			means: "Connection refused. 3.00 GiB wait on its disks, and stay there until it can. At the rate of the last hour, the first disk is full in 50 hours."},
+		{name: "the object store is away", facts: Facts{Node: 1, State: "running", Waiting: 3 << 30,
+			Stalled: []duty.State{{Work: duty.Work{Duty: duty.Upload, Subject: "a-0", Err: errors.New("connection refused")}}},
+			Dirs:    []Dir{{Path: "/a", Total: 200 << 30, Free: 100 << 30}, {Path: "/b", Total: 200 << 30, Free: 100 << 30, FullIn: 50 * time.Hour}}},
+			want: "warning remote_storage Broker 1 cannot copy segments to tiered storage",
+			means: "Connection refused. Check the object store, its credentials, and the network to it. " +
+				"3.00 GiB wait on its disks, and stay there until it can. At the rate of the last hour, the first disk is full in 50 hours."},
 		{name: "directories set aside", facts: Facts{Node: 1, State: "running", Dirs: []Dir{{Path: "/d", SetAside: []string{"a-0.x-stray", "b-0.y-stray"}}}},
 			want: "warning set_aside Log directory /d of node 1 holds 2 partitions marked as stray", means: "a-0.x-stray, b-0.y-stray"},
 		{name: "a broker lags behind", facts: Facts{Node: 1, State: "running", Partitions: partitions(
@@ -72,8 +76,8 @@ func TestProblems(t *testing.T) {
 		{name: "a broker that has started gets in sync", facts: Facts{Node: 3, State: "running", Behind: true, Partitions: partitions(
 			Partition{Topic: "a", Led: true, Replicas: 3, ISR: 2, Lacking: []int32{3}})},
 			want: "critical under_replicated_partitions 1 partition is under-replicated", unready: "Missing: 1 on broker 3."},
-		{name: "a transaction hangs", facts: Facts{Node: 1, State: "running", Stalled: []Partition{{Topic: "a", ID: 3}}},
-			want: "warning hanging_transactions 1 partition is blocked by a hanging transaction", means: "a-3"},
+		{name: "a transaction hangs", facts: Facts{Node: 1, State: "running", Stalled: []duty.State{{Work: duty.Work{Duty: duty.Transaction, Subject: "a-3", Awaited: true}}}},
+			want: "critical hanging_transactions Partitions led by broker 1 are blocked by a hanging transaction", means: "a-3"},
 		{name: "partitions, each counted for its worst", facts: Facts{Node: 1, State: "running", Partitions: partitions(
 			sound, Partition{Topic: "b", ID: 1, Replicas: 3, ISR: 1, MinISR: 2}, Partition{Topic: "b", ID: 2, Replicas: 3, ISR: 1},
 			Partition{Topic: "c", Led: true, Replicas: 3, ISR: 1, MinISR: 2}, Partition{Topic: "d", Led: true, Replicas: 3, ISR: 2, MinISR: 2})},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/protocol"
@@ -35,6 +36,9 @@ func (f *Facts) ofMirrors() (out []Problem) {
 		m := &f.Mirrors[i]
 		for _, p := range slices.Concat(linkProblems(m, f.Node), mirroredProblems(m, f.Node), f.promotionProblems(m.Spec.Name)) {
 			p.OfNode, p.Path, p.subject = true, mirrorsPage+"/"+url.PathEscape(m.Spec.Name), m.Spec.Name+" "+p.subject
+			if p.Kind == MirrorBlocked { // the mirror has applied the rule itself, since it refuses a promotion by it
+				p.Duty = duty.Mirror
+			}
 			out = append(out, p)
 		}
 	}

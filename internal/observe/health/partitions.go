@@ -84,9 +84,6 @@ var partitionTexts = map[Kind]struct{ how, means string }{
 	Offline: {"offline", "Clients cannot read or write %s: no replica that holds all their records is in service. " +
 		"Start their brokers. If their disks are lost, `ottla partition elect --all --unclean` elects the longest log that is left, which may lack records."},
 	UnderMinISR: {"below min.insync.replicas", "Too few replicas of %s are in sync. Writes with acks=all are refused."},
-	HangingTxn: {"blocked by a hanging transaction", "Consumers with read_committed cannot advance in %s. " +
-		"`ottla txn hanging` shows the transactions that no coordinator knows; --abort aborts them. " +
-		"If it shows none, a transaction marker was lost: the leader's log names the unresolved transactions, and what to do."},
 	IncompleteLeader: {"possibly missing acknowledged records", "The replica of %s had lost records, and was elected since no better one was known. " +
 		"Or it had lost a transaction marker, and aborted that transaction. The broker's log names the offsets. Check its disk. " +
 		"This is reported until retention has passed them, or `ottla log accept-loss` on the partition's directory accepts the loss."},

@@ -29,7 +29,7 @@ func (f *Facts) ofTables() (out []Problem) {
 	for i := range f.Tables {
 		t := &f.Tables[i]
 		if p := t.problem(); p.Kind != "" {
-			p.Severity, p.OfNode, p.Path, p.subject = Warning, true, "/tables", t.Table.Spec.Name
+			p.Severity, p.OfNode, p.Path, p.subject = Warning, true, tablesPage, t.Table.Spec.Name
 			out = append(out, p)
 		}
 	}
@@ -52,8 +52,6 @@ func (t *Table) problem() Problem {
 	case cause != "":
 	case lag > max(lagIntervals*interval, minTableLag):
 		return Problem{Kind: TableLag, What: behind, Means: "Queries lack the newer records. " + details}
-	case t.Status.Problem != "" && (lag < 0 || lag > 2*interval):
-		return Problem{Kind: TableLag, What: "A table cannot be written", Means: "Its writer retries by itself. " + details}
 	}
 	return Problem{}
 }

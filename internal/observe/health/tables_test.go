@@ -18,8 +18,7 @@ func TestTableProblems(t *testing.T) {
 	}{
 		"keeps up":            {lag: time.Minute},
 		"failed once":         {lag: time.Minute, problem: "secret"},
-		"keeps failing":       {lag: 3 * time.Minute, problem: "secret", want: TableLag},
-		"slow":                {lag: 11 * time.Minute, want: TableLag},
+		"slow":                {lag: 11 * time.Minute, problem: "secret", want: TableLag},
 		"paused":              {cause: protocol.TableByUser, lag: 11 * time.Minute},
 		"paused for too long": {cause: protocol.TableByUser, lag: 31 * time.Minute, want: TableLag},
 		"bad record":          {cause: protocol.TableBadRecord, want: TablePaused},

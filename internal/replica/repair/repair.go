@@ -7,6 +7,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
 	"ottla/internal/replica/state"
@@ -144,17 +146,30 @@ func (s *Service) Wake(r Replica) {
 	}
 }
 
+// Work describes the repair of a replica that has ranges to treat, without a subject.
+func (s *Service) Work(r Replica) duty.Work {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if j := s.mu.jobs[r]; j != nil {
+		return j.passes.Work(duty.Repair, "", 0)
+	}
+	return duty.Work{Duty: duty.Repair}
+}
+
 // A job repairs one replica.
 type job struct {
 	*Service
 	replica Replica
 	news    chan struct{} // of one slot; filled under Service.mu
+	passes  duty.Task
 }
 
 // run returns when no range is left that has a remedy, or the replica does not serve.
 func (j *job) run(ctx context.Context) {
 	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
-		if j.pass(ctx) {
+		err := j.pass(j.passes.Begin(ctx))
+		j.passes.End(err)
+		if err == nil {
 			if j.end() {
 				return
 			}
@@ -182,11 +197,11 @@ func (j *job) end() bool {
 	return true
 }
 
-// pass treats each range once, the first one first, and reports whether nothing is left to do.
-func (j *job) pass(ctx context.Context) (done bool) {
+// pass treats each range once, the first one first. The error says why some are left.
+func (j *job) pass(ctx context.Context) (cause error) {
 	v, ok := j.replica.View()
 	if !ok {
-		return true
+		return nil
 	}
 	j.replica.IntegrityChanged()
 	for _, listed := range v.Log.Integrity().Ranges {
@@ -196,11 +211,17 @@ func (j *job) pass(ctx context.Context) (done bool) {
 		}
 		if err := j.treat(ctx, &v, r); err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrClosed) {
 			j.logger(&v, r).Warn("corrupt records are not repaired yet", "error", err.Error())
+			cause = cmp.Or(cause, err)
 		}
 		j.replica.IntegrityChanged()
 	}
-	return !slices.ContainsFunc(v.Log.Integrity().Ranges, func(r integrity.Range) bool { return r.Status != integrity.Lost })
+	if !slices.ContainsFunc(v.Log.Integrity().Ranges, func(r integrity.Range) bool { return r.Status != integrity.Lost }) {
+		return nil
+	}
+	return cmp.Or(cause, errWaits)
 }
+
+var errWaits = errors.New("the repair waits for another replica, or for the controller")
 
 func (j *job) logger(v *View, r integrity.Range) *slog.Logger {
 	return j.o.Logger.With("topic", v.Log.Topic(), "partition", v.Partition, "from", r.From, "to", r.To)
@@ -219,9 +240,11 @@ func (j *job) treat(ctx context.Context, v *View, r integrity.Range) (err error)
 		case state.VerifyRest:
 			s.Rest, err = from.verifyRest(ctx, max(r.To, v.Log.LocalStart()))
 		case state.RepairInPlace:
+			leave := duty.Queue(ctx) // it copies a segment, whose reads and writes are watched themselves
 			err = v.Log.RepairSegment(r, v.HighWatermark, func(first, to int64) ([]byte, error) {
 				return from.fetchAdmitted(ctx, integrity.Span{From: first, To: to})
 			})
+			leave()
 			if s.Copy != state.Exists || !errors.Is(err, storage.ErrCompactedApart) {
 				return err
 			}

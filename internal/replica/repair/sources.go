@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
@@ -130,6 +131,7 @@ func (s *sources) readAll(ctx context.Context, p Peer, span integrity.Span) erro
 		} else if err != nil {
 			return err
 		}
+		duty.Advance(ctx)
 		span.From = got.next
 	}
 	return nil

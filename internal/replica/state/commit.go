@@ -64,6 +64,24 @@ func (p *Partition) IsReplicatedTo(offset int64, minISR int) bool {
 	})
 }
 
+// IsAwaited reports whether somebody waits for records of a leader that are not durable yet.
+func (p *Partition) IsAwaited() bool { return min(p.wanted, p.leo) > p.durable }
+
+// Unconfirmed returns the brokers of the maximal ISR, the leader included, that are not known to
+// keep the record at the durable offset.
+func (p *Partition) Unconfirmed(disks DiskWait) (brokers []int32) {
+	env := &Env{Disks: disks}
+	if kept(p.leo, p.synced, env) <= p.durable {
+		brokers = append(brokers, p.local)
+	}
+	for _, f := range p.followers {
+		if p.inMaximalISR(f.ID) && kept(f.LogEndOffset, f.SyncedOffset, env) <= p.durable {
+			brokers = append(brokers, f.ID)
+		}
+	}
+	return brokers
+}
+
 // advance moves a leader's high watermark and durable offset as far as possible, and returns
 // whether one of them moved.
 func (p *Partition) advance(env *Env) bool {

@@ -129,7 +129,8 @@ func (m *Machine) Next(now time.Duration) (op Op, ok bool) {
 	return op, true
 }
 
-// Deadline returns when the oldest operation in the window is overdue. ok is false if there is none.
+// Deadline returns when the oldest operation in the window is overdue. ok is false if there is
+// none.
 func (m *Machine) Deadline() (at time.Duration, ok bool) {
 	if len(m.counted) == 0 {
 		return 0, false

@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 	"sync/atomic"
+
+	"ottla/internal/base/duty"
 )
 
 const (
@@ -65,6 +67,7 @@ func (b *budget) inSlot(ctx context.Context, long bool, work func() error) error
 type semaphore chan struct{}
 
 func (s semaphore) acquire(ctx context.Context) error {
+	defer duty.Queue(ctx)() // which is a step, so each time slice and each I/O of a pacer is one
 	select {
 	case s <- struct{}{}:
 		return nil

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"sync"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/table"
 )
@@ -31,6 +32,7 @@ type engine struct {
 type assigned struct {
 	table.Assignment
 	status *status
+	steps  duty.Task // of its runner
 }
 
 // New is a [table.NewEngine].
@@ -45,11 +47,11 @@ func (e *engine) Assign(all []table.Assignment) {
 	for _, a := range all {
 		switch old := e.mu.tables[a.ID]; {
 		case old == nil:
-			tables[a.ID] = &assigned{a, newStatus()}
+			tables[a.ID] = &assigned{Assignment: a, status: newStatus()}
 		case old.Version == a.Version && old.Partitions == a.Partitions && old.Tiered == a.Tiered && old.DeleteRetention == a.DeleteRetention:
 			tables[a.ID] = old // Only the pointer may differ, and each turn loads that.
 		default:
-			tables[a.ID] = &assigned{a, old.status}
+			tables[a.ID] = &assigned{Assignment: a, status: old.status}
 		}
 	}
 	e.mu.tables = tables
@@ -100,7 +102,7 @@ func (e *engine) start(ctx context.Context, a *assigned, runners *sync.WaitGroup
 		host: e.host, budget: e.budget, catalogs: e.catalogs,
 		table: a.Assignment, status: a.status, logger: e.host.Logger.With("table", a.Spec.Name),
 	}
-	runners.Go(func() { (&runner{job: j}).run(ctx) })
+	runners.Go(func() { (&runner{job: j}).run(ctx, &a.steps) })
 	if a.Spec.Upkeep && !a.IsPaused() {
 		runners.Go(func() { sweepRegularly(ctx, j) })
 	}
@@ -112,6 +114,15 @@ func (e *engine) Status(id string) (table.Status, bool) {
 		return a.status.report()
 	}
 	return table.Status{}, false
+}
+
+func (e *engine) Due() (due []duty.Work) {
+	for _, a := range e.tables() {
+		if !a.IsPaused() {
+			due = append(due, a.steps.Work(duty.Table, a.Spec.Name, a.Spec.Interval()))
+		}
+	}
+	return due
 }
 
 func (e *engine) Catalog(visible func(*http.Request) []*table.Definition) http.Handler {

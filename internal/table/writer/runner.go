@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 	"ottla/internal/table"
@@ -52,10 +53,11 @@ type runner struct {
 	turns      int           // since lastUpkeep
 }
 
-func (r *runner) run(ctx context.Context) {
+func (r *runner) run(ctx context.Context, steps *duty.Task) {
 	for {
 		began := time.Now()
-		err := r.step(ctx)
+		err := r.step(steps.Begin(ctx))
+		steps.End(err)
 		if ctx.Err() != nil {
 			return
 		}

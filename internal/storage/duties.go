@@ -1,0 +1,55 @@
+package storage
+
+import (
+	"math"
+	"sync"
+
+	"ottla/internal/base/duty"
+)
+
+// dirTasks measure the background loops of a Dir, for [Dir.Due].
+type dirTasks struct {
+	checkpoints, retention, compaction duty.Task
+	// uncompacted has the error of each *Log that is due for compaction, and whose last round has
+	// failed.
+	uncompacted sync.Map
+}
+
+// Due returns the background work that the directory owes. It does not wait. Call it only after
+// [Dir.Load].
+func (d *Dir) Due() []duty.Work {
+	due := append(d.janitor.due(),
+		d.tasks.checkpoints.Work(duty.Flush, "the checkpoints of "+d.o.Path, d.o.CheckpointInterval),
+		d.tasks.retention.Work(duty.Retention, d.o.Path, d.o.RetentionInterval))
+	if d.o.Compaction != nil {
+		due = append(due, d.tasks.compaction.Work(duty.Compaction, d.o.Path, d.o.Compaction().Backoff))
+	}
+	for _, l := range d.Logs() {
+		if l.usable() != nil {
+			continue
+		}
+		if w, ok := l.flushDue(); ok {
+			due = append(due, w)
+		}
+		if err, failed := d.tasks.uncompacted.Load(l); failed {
+			due = append(due, duty.Work{Duty: duty.Compaction, Subject: l.tp.String(), ID: l, Grace: duty.RetryGrace, Err: err.(error)})
+		}
+	}
+	return due
+}
+
+// flushDue returns the sync that a log is to get, if it has records that are not durable, or a
+// segment to seal.
+func (l *Log) flushDue() (w duty.Work, ok bool) {
+	durable := l.DurableOffset()
+	switch {
+	case l.unsealed() || durable < min(l.awaited.Load(), l.End().Offset):
+	case durable < l.End().Offset:
+		w.Grace = l.flusher.longest(l)
+	default:
+		return w, false
+	}
+	w.Duty, w.Subject, w.ID, w.Progress = duty.Flush, l.tp.String(), l, durable+l.RecoveryPoint()
+	w.Err = l.flushErr.Get()
+	return w, w.Grace < math.MaxInt64
+}
