@@ -9,6 +9,7 @@ package broker
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"ottla/internal/base/uuid"
@@ -113,6 +114,7 @@ type Broker struct {
 
 	// The state of the handlers themselves.
 	sessions    *sessionCache
+	sentOffsets sync.Map     // of each *transport.Conn of a consumer, its *sentOffsets
 	maxRanges   int          // of records that a Fetch response may have; each keeps a segment open
 	moreRanges  atomic.Int64 // of the responses to consumers, beyond the first range of each
 	rackAware   bool         // see IsRackAware

@@ -381,7 +381,7 @@ func (f *fetching) read(r *fetchResult) (replica.ReadResult, error) {
 		Offset: r.want.offset, MaxBytes: max(0, min(int(r.want.maxBytes), f.left)), MinOne: f.bytes == 0 && !f.overQuota,
 		LeaderEpoch: r.want.leaderEpoch, LastFetchedEpoch: r.want.lastFetchedEpoch, Isolation: replica.Isolation(f.req.IsolationLevel),
 		AnyReplica: f.replica == debugConsumerID || f.replica == consumerID && f.req.Version >= 11, // KIP-392
-		Near:       f.near, WithMarks: f.replica == debugConsumerID,
+		Near:       f.near, WithMarks: f.replica == debugConsumerID, AwaitsRepair: f.replica == consumerID,
 		ForRepair: f.replica == debugConsumerID && f.broker.authorizer.AllowsCluster(f.ctx, auth.ClusterAction),
 	}
 	if f.replica < 0 {
@@ -446,6 +446,7 @@ func (f *fetching) answer() transport.Response {
 	if f.session.kept {
 		f.frame.SessionID = f.session.id
 	}
+	f.markRepairs()
 	named := f.results[:0]
 	for i := range f.results {
 		r := &f.results[i]
@@ -546,6 +547,7 @@ func (f *fetching) WriteFrame(w *transport.FrameConn) error {
 		if err := sendRange(w, &r.read); err != nil {
 			return err
 		}
+		f.noteSent(r)
 		r.read.Slice.Release()
 	}
 	return nil

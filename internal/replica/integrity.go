@@ -206,4 +206,7 @@ func (r repairable) EndLostTail(leaderEpoch int32) error {
 }
 
 // IntegrityChanged implements [repair.Replica].
-func (r repairable) IntegrityChanged() { r.p.publishStable() }
+func (r repairable) IntegrityChanged() {
+	r.p.awaited.forgetRepaired(r.p.Integrity())
+	r.p.publishStable()
+}

@@ -58,6 +58,7 @@ type Partition struct {
 	view    atomic.Pointer[view]
 	bounds  atomic.Pointer[bounds]
 	readers readers
+	awaited awaitedRepairs
 	opened  atomic.Bool // bounds has valid offsets
 	// placed is the integrity of the replica until its log is open. It does not change.
 	placed *integrity.State

@@ -45,6 +45,16 @@ type ReadOptions struct {
 	// ForRepair has the batches verified first, also uncommitted ones, and skips no range. It is
 	// only for another broker, since it also gets the hidden records that a follower would copy.
 	ForRepair bool
+	// AwaitsRepair asks for no error at corrupt records while their repair may be expected, see
+	// [ReadResult.Repairing].
+	AwaitsRepair bool
+}
+
+func (o *ReadOptions) readLog(log *storage.Log, offset int64, upTo storage.Position) (storage.Slice, error) {
+	if o.Isolation == ReadReplica {
+		return log.ReadForFollower(offset, o.MaxBytes, upTo, o.MinOne)
+	}
+	return log.Read(offset, o.MaxBytes, upTo, o.MinOne)
 }
 
 // keepsCopy reports whether the reader is a replica, which has to have what clients may not read.
@@ -56,10 +66,14 @@ type ReadResult struct {
 	HighWatermark    int64
 	LastStableOffset int64
 	LogStartOffset   int64
-	// More: there are records for the reader, but MaxBytes left no room for the first batch.
+	// More: there are records for the reader, but MaxBytes left no room for the first batch, or
+	// Repairing is set.
 	More bool
 	// Older: Slice is of a segment that has another behind it, and grows no more.
 	Older bool
+	// Repairing: the next records are being repaired, and nothing was read. A subscription to
+	// [Committed] fires when that may have changed.
+	Repairing bool
 	// SyncTo is up to where a follower is to sync its log at once, since somebody waits for that; 0
 	// if nobody does.
 	SyncTo int64
@@ -108,7 +122,13 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 			return ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, ReadFrom: &id}, nil
 		}
 	}
+	known := v.log.Integrity()
 	r, err = p.read(v, &o)
+	if err != nil && o.AwaitsRepair && p.expectsRepair(v, known, err) {
+		r.Slice.Release()
+		b := p.bounds.Load()
+		r, err = ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(v.startFor(false)), More: true, Repairing: true}, nil
+	}
 	r.LogStartOffset = v.startFor(o.keepsCopy())
 	if o.Isolation != ReadReplica && !r.Older {
 		p.NoteReader()
@@ -167,7 +187,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 	if err != nil {
 		return ReadResult{}, err
 	}
-	slice, err := v.log.Read(offset, o.MaxBytes, upTo, o.MinOne)
+	slice, err := o.readLog(v.log, offset, upTo)
 	if err == nil && slice.Size() == 0 && o.MinOne && offset < upTo.Offset && upTo.Offset < visible {
 		// Compaction has left no batch before the missing records, so the reader has reached them.
 		slice.Release()
@@ -191,7 +211,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 			break
 		}
 		offset = damaged.Next
-		slice, err = v.log.Read(offset, o.MaxBytes, upTo, o.MinOne)
+		slice, err = o.readLog(v.log, offset, upTo)
 	}
 	if err != nil {
 		return ReadResult{}, err
@@ -257,7 +277,6 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 	if r, err = p.readLeased(v, &o, f.Replica); err != nil && len(v.log.Integrity().Ranges) > 0 {
 		p.wakeRepair() // it is evidence that the follower lacks these records
 	}
-	r.Slice.ForFollower()
 	r.SyncTo, r.Held, r.LogStartOffset = syncTo, held, v.log.VerifiedStart()
 	r.OpenTxns = v.txnsBefore(f.LogStartOffset, o.Offset)
 	// The logs were compared in v's leadership. After it, this replica may have truncated, and have

@@ -15,10 +15,10 @@ import (
 	"ottla/internal/storage/segment"
 )
 
-// A read sends bytes from the file to the socket, and does not look at them. So these check the
-// CRCs of a log's batches, and report the corruption that they find to its integrity:
+// A read sends bytes from the page cache to the socket, and does not look at them. So these verify
+// a log's batches, and report the corruption that they find to its integrity:
 //
-//   - The first read of what was on the disk when the log was opened, see [Log.Read].
+//   - A read of bytes that come from the disk, or that a consumer keeps fetching, see [Slice].
 //   - The scrub, for all sealed segments.
 //   - Each upload to the object store, and each compaction.
 //   - A read for the broker's own use, see [Log.ReadIntact].
@@ -85,15 +85,8 @@ func (l *Log) Verify(from int64, maxBytes int) {
 
 // verify checks the batches of a slice, unless its segment is not in the log.
 func (l *Log) verify(s *Slice) {
-	if s.size == 0 {
-		return
-	}
-	l.scans <- struct{}{}
-	defer func() { <-l.scans }()
-	segments := *l.segments.Load()
-	if i := slices.Index(segments, s.pin.Segment()); i >= 0 {
-		err := l.check(s.pin, s.pin.File(), segments, i, s.pos, s.pos+int64(s.size), integrity.Verification)
-		l.reportUnreadable(segments[i], integrity.Verification, err)
+	if s.size > 0 && s.log == l {
+		_, _ = s.verify(s.pos, s.pos+int64(s.size), integrity.Verification) // the next read meets the error
 	}
 }
 

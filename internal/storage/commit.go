@@ -333,7 +333,7 @@ func (l *Log) copyTo(b *journal.Batch, e journal.Entry) error {
 	}
 	defer p.Release()
 	return b.Add(e, func(data []byte) error {
-		_, err := p.ReadRecords(iosched.Commit, data, int64(e.Pos))
+		_, err := p.ReadRecords(data, int64(e.Pos))
 		return err
 	})
 }

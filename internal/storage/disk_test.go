@@ -205,12 +205,13 @@ func TestColdRead(t *testing.T) {
 	}
 	fsys.DropCaches()
 	for offset := range int64(batches) {
-		s, err := l.Read(offset, 0, l.End(), true)
+		read := l.Read
+		if offset >= batches/2 {
+			read = l.ReadForFollower
+		}
+		s, err := read(offset, 0, l.End(), true)
 		if err != nil {
 			t.Fatal(err)
-		}
-		if offset >= batches/2 {
-			s.ForFollower()
 		}
 		if _, err := s.SendRange(io.Discard, 0, s.Size()); err != nil {
 			t.Fatal(err)

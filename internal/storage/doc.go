@@ -6,7 +6,7 @@
 // # What a log does
 //
 //	append     append.go
-//	read       read.go; export.go for uploads to remote storage
+//	read       read.go, slice.go; export.go for uploads to remote storage
 //	flush      flush.go, flusher.go, writeback.go
 //	journal    commit.go, commit_lane.go, commit_gate.go, sweep.go, binding.go
 //	retention  retain.go, logstart.go, compact.go; truncate.go, quarantine.go
@@ -50,8 +50,8 @@
 //   - The log start offset is not the first offset on the disk: remote storage may have the records
 //     between them. Only the committed metadata says whether a topic uses it, so a start never
 //     infers a deletion from a missing segment (see remote.go and logstart.go).
-//   - What was on the disk at a start is checked for corruption at its first read, and all sealed
-//     segments are checked periodically (scrub.go). Package replica/repair repairs what is found.
+//   - What comes from the disk is verified before it is served (slice.go), and all sealed segments
+//     are checked periodically (scrub.go). Package replica/repair repairs what is found.
 //   - An idle log has no open file, and its memory grows only with what is written to it.
 //
 // # Locks

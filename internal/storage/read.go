@@ -7,8 +7,7 @@ import (
 	"io/fs"
 	"math"
 	"runtime"
-	"slices"
-	"sort"
+	"time"
 
 	"ottla/internal/record"
 	"ottla/internal/storage/integrity"
@@ -20,129 +19,6 @@ import (
 // each time the list of segments has changed.
 const readRetries = 16
 
-// A Slice is a range of bytes of one segment, pinned: it stays readable when the segment is
-// deleted. It must be released. It serves one goroutine.
-type Slice struct {
-	pin        *segment.Pin
-	segments   []*segment.Segment // of the log, when it was read
-	pos        int64
-	size       int
-	replicates bool // see ForFollower
-	// FirstOffset is the base offset of the first batch, at or below the offset asked for.
-	FirstOffset int64
-}
-
-// Size returns the bytes of the range. The last batch may be cut off.
-func (s *Slice) Size() int { return s.size }
-
-// ForFollower says that the range is read for a follower, which the disk's scheduler tells from
-// clients.
-func (s *Slice) ForFollower() { s.replicates = true }
-
-func (s *Slice) class() iosched.Class {
-	if s.replicates {
-		return iosched.Replication
-	}
-	return iosched.Read
-}
-
-// EndsSegment reports whether the range has the last byte of its segment.
-func (s *Slice) EndsSegment() bool {
-	return s.size > 0 && s.pos+int64(s.size) == s.pin.Segment().Size()
-}
-
-// SendRange writes n bytes from byte at of the range to w, by sendfile where file and connection
-// allow. It returns how many bytes went out.
-func (s *Slice) SendRange(w io.Writer, at, n int) (int64, error) {
-	if n == 0 {
-		return 0, nil
-	}
-	sent, err := s.pin.SendTo(s.class(), w, s.pos+int64(at), int64(n), int64(s.size-at-n))
-	s.pin.Segment().NoteRead(err)
-	if err == nil && sent != int64(n) {
-		err = io.ErrUnexpectedEOF // the log was truncated below: the reader was given more than it may see
-	}
-	return sent, err
-}
-
-// ReadInto copies the range to dst, as much as fits, and returns how much that was.
-func (s *Slice) ReadInto(dst []byte) (int, error) {
-	n := min(len(dst), s.size)
-	if n == 0 {
-		return 0, nil
-	}
-	if n, err := s.pin.ReadRecords(s.class(), dst[:n], s.pos); err != nil {
-		s.pin.Segment().NoteRead(err)
-		return n, fmt.Errorf("read %s at %d: %w", s.pin.File().Name(), s.pos, err)
-	}
-	return n, nil
-}
-
-// EndsBefore reports whether the range is of a segment older than that of upTo, to which it was
-// read: it grows no more, and what comes next is no part of it. It is false if the segment of upTo
-// is not known.
-func (s *Slice) EndsBefore(upTo Position) bool {
-	return s.pin != nil && upTo.Pos >= 0 && s.pin.Segment().Base < upTo.SegmentBase
-}
-
-// Release lets go of the segment. Further calls do nothing.
-func (s *Slice) Release() {
-	if s.pin != nil {
-		s.pin.Release()
-		s.pin, s.size = nil, 0
-	}
-}
-
-// Aborted returns the aborted transactions that touch offsets [from, upTo), in the order of their
-// markers: what a read_committed fetch of that range must tell the client. from is where the Slice
-// was read. It makes no difference if segments were deleted since. Source: Kafka's
-// TransactionIndex.collectAbortedTxns.
-func (s *Slice) Aborted(from, upTo int64) []AbortedTxn { return abortedIn(s.segments, from, upTo) }
-
-// AbortedWithin is Aborted, without the transactions that begin behind the bytes of the Slice. A
-// reader far from upTo would be told of all up to there, with each read. Source: Kafka's
-// LocalLog.addAbortedTransactions.
-func (s *Slice) AbortedWithin(from, upTo int64) []AbortedTxn {
-	later := s.segments[max(0, segmentAt(s.segments, from)):]
-	if s.size == 0 || !slices.ContainsFunc(later, func(in *segment.Segment) bool { return len(abortedFrom(in, from)) > 0 }) {
-		return nil // and no header has to be read
-	}
-	if end, ok := s.pin.OffsetBehind(s.pos, s.pos+int64(s.size)); ok && end > from {
-		upTo = min(upTo, end)
-	}
-	return s.Aborted(from, upTo)
-}
-
-// abortedFrom returns the transactions that a segment's markers at an offset or later have aborted.
-func abortedFrom(in *segment.Segment, offset int64) []AbortedTxn {
-	all := in.Aborted()
-	return all[sort.Search(len(all), func(i int) bool { return all[i].LastOffset >= offset }):]
-}
-
-// Aborted is [Slice.Aborted] for any offsets. here is false if offset from is not on this disk:
-// then markers may be in remote storage only.
-func (l *Log) Aborted(from, upTo int64) (found []AbortedTxn, here bool) {
-	segments := *l.segments.Load()
-	if from < segments[0].Base {
-		return nil, false
-	}
-	return abortedIn(segments, from, upTo), true
-}
-
-func abortedIn(segments []*segment.Segment, from, upTo int64) (found []AbortedTxn) {
-	for _, in := range segments[max(0, segmentAt(segments, from)):] {
-		for _, a := range abortedFrom(in, from) {
-			if a.FirstOffset < upTo {
-				found = append(found, a)
-			}
-			if a.LastStableOffset >= upTo {
-				return found
-			}
-		}
-	}
-	return found
-}
-
 // Read pins the bytes that begin with the batch that holds offset from, or the first behind it, and
 // end before upTo. They are at most maxBytes, and nothing if the first batch is larger; if minOne
 // is set that batch is there whole. The range lies in one segment. It is empty if from is at upTo
@@ -150,11 +26,20 @@ func abortedIn(segments []*segment.Segment, from, upTo int64) (found []AbortedTx
 // offset below LocalStart is ErrRemote. A *CorruptError means that the batch is rotten: its Next
 // says where to go on.
 //
-// What has not been read since the log was opened is checked first. Otherwise Read allocates
-// nothing, and it takes no lock.
+// The first batch is verified if it comes from the disk; see [Slice] for the others. Otherwise Read
+// allocates nothing. It holds no lock while it reads.
 func (l *Log) Read(from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
+	return l.readAs(iosched.Read, from, maxBytes, upTo, minOne)
+}
+
+// ReadForFollower is Read for a follower, which the disk's scheduler tells from clients.
+func (l *Log) ReadForFollower(from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
+	return l.readAs(iosched.Replication, from, maxBytes, upTo, minOne)
+}
+
+func (l *Log) readAs(class iosched.Class, from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
 	for range readRetries {
-		s, err := l.read(from, maxBytes, upTo, minOne)
+		s, err := l.read(class, from, maxBytes, upTo, minOne)
 		if err == nil || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, io.EOF) {
 			return s, err
 		}
@@ -162,7 +47,7 @@ func (l *Log) Read(from int64, maxBytes int, upTo Position, minOne bool) (Slice,
 	return Slice{}, fmt.Errorf("read %s at %d: %w", l.tp, from, ErrClosed)
 }
 
-func (l *Log) read(from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
+func (l *Log) read(class iosched.Class, from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
 	end := l.end.Load()
 	if start := l.start.Load(); from < start || from > end.Offset {
 		return Slice{}, &OffsetOutOfRangeError{Offset: from, Start: start, End: end.Offset}
@@ -183,7 +68,7 @@ func (l *Log) read(from int64, maxBytes int, upTo Position, minOne bool) (Slice,
 		}
 		return Slice{}, ErrRemote
 	}
-	r := reading{l: l, segments: segments, from: from, maxBytes: maxBytes, minOne: minOne, upTo: upTo, end: end}
+	r := reading{l: l, class: class, segments: segments, from: from, maxBytes: maxBytes, minOne: minOne, upTo: upTo, end: end}
 	for i := max(0, segmentAt(r.segments, from)); i < len(r.segments); i++ {
 		s, err := r.segment(i)
 		if err != nil || s.pin != nil {
@@ -196,6 +81,7 @@ func (l *Log) read(from int64, maxBytes int, upTo Position, minOne bool) (Slice,
 // A reading is one call of Read.
 type reading struct {
 	l        *Log
+	class    iosched.Class
 	segments []*segment.Segment
 	from     int64
 	maxBytes int
@@ -212,19 +98,20 @@ func (r *reading) segment(i int) (Slice, error) {
 	if err != nil {
 		return Slice{}, err
 	}
-	out, err := r.slice(p)
-	if err == nil && out.pin != nil && s.Checked(out.pos, out.pos+int64(out.size)) {
-		return out, nil
-	}
+	out, head, err := r.slice(p)
 	for range checkRetries {
-		from, to := out.pos, out.pos+int64(out.size)
-		if headerDamaged(err) { // it hides what is behind
-			from, to = 0, s.Size()
-		} else if err != nil || s.Checked(from, to) {
+		if headerDamaged(err) { // it hides the batches after it
+			whole := Slice{pin: p, log: r.l, segments: r.segments, class: r.class}
+			_, err = whole.verify(0, s.Size(), integrity.Read)
+		} else if err != nil || out.pin == nil {
+			break
+		} else if from := p.FirstUnverified(head.from, head.to); from < head.to {
+			err = out.verifyHead(from, head.to)
+		} else {
 			break
 		}
-		if err = r.check(p, i, from, to, err != nil); err == nil {
-			out, err = r.slice(p)
+		if err == nil {
+			out, head, err = r.slice(p)
 		}
 	}
 	if err == io.EOF || err == nil && out.pin == nil {
@@ -239,16 +126,9 @@ func (r *reading) segment(i int) (Slice, error) {
 	return out, nil
 }
 
-// check checks bytes [from, to) of segment i. Many readers may want that after a start; unless a
-// damaged header was met, only the first does it.
-func (r *reading) check(p *segment.Pin, i int, from, to int64, damaged bool) error {
-	r.l.scans <- struct{}{}
-	defer func() { <-r.l.scans }()
-	if !damaged && r.segments[i].Checked(from, to) {
-		return nil
-	}
-	return r.l.check(p, p.File(), r.segments, i, from, to, integrity.Read)
-}
+// A head is the bytes [from, to) of a segment that show a slice to begin with the right batch, and
+// that batch to be intact.
+type head struct{ from, to int64 }
 
 // headerDamaged reports whether err says that a search met a damaged header, of which nothing was
 // known.
@@ -264,19 +144,19 @@ func headerDamaged(err error) bool {
 // in what is left of it.
 const checkRetries = 4
 
-// slice finds what there is to read in the pinned segment, as far as is known sound.
-func (r *reading) slice(p *segment.Pin) (Slice, error) {
+// slice finds what there is to read in the pinned segment, as far as is known to be intact.
+func (r *reading) slice(p *segment.Pin) (Slice, head, error) {
 	s := p.Segment()
 	limit, err := r.limit(p)
 	if err != nil || limit == 0 {
-		return Slice{}, err
+		return Slice{}, head{}, err
 	}
 	if err := s.Rotten(max(r.from, s.Base)); err != nil { // from may lie in a gap before the segment
-		return Slice{}, err
+		return Slice{}, head{}, err
 	}
 	first, pos, size, err := r.locate(p, limit)
 	if err != nil {
-		return Slice{}, err
+		return Slice{}, head{}, err
 	}
 	n := min(int64(r.maxBytes), s.SoundUpTo(pos, limit)-pos)
 	if n < size { // part of a batch is of no use
@@ -286,9 +166,13 @@ func (r *reading) slice(p *segment.Pin) (Slice, error) {
 		}
 	}
 	if n, err = p.Readable(pos, n, size); err != nil {
-		return Slice{}, err
+		return Slice{}, head{}, err
 	}
-	return Slice{pin: p, segments: r.segments, pos: pos, size: int(max(0, n)), FirstOffset: first}, nil
+	h := head{pos, pos + size}
+	if first > r.from { // a corrupt length may have led the search past the batch
+		h.from = min(pos, p.SearchStart(r.from))
+	}
+	return Slice{pin: p, log: r.l, segments: r.segments, class: r.class, pos: pos, size: int(max(0, n)), FirstOffset: first}, h, nil
 }
 
 // limit returns the size of what may be read of the segment: up to upTo, and never beyond end.
@@ -427,8 +311,7 @@ func (l *Log) TimestampAt(offset int64) (ts int64, found bool, err error) {
 // ts (ms), and the leader epoch it was written in. Source: Kafka's
 // UnifiedLog.fetchOffsetByTimestamp.
 func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32, found bool, err error) {
-	l.scans <- struct{}{}
-	defer func() { <-l.scans }()
+	defer l.beginScan()()
 	var r record.Summary
 	err = retry(func() (err error) {
 		r, epoch, found, err = l.findTimestamp(ts)
@@ -440,6 +323,20 @@ func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32
 // newScans returns slots for as many scans as the processors can do, and some that wait for the
 // disk.
 func newScans() chan struct{} { return make(chan struct{}, 4+runtime.GOMAXPROCS(0)) }
+
+// scanHeldFor is how long a scan keeps its slot. A scan whose read hangs must not hold up others.
+const scanHeldFor = time.Second
+
+// beginScan waits for a slot of l.scans. The caller calls end after its scan.
+func (l *Log) beginScan() (end func()) {
+	l.scans <- struct{}{}
+	timer := time.AfterFunc(scanHeldFor, func() { <-l.scans })
+	return func() {
+		if timer.Stop() {
+			<-l.scans
+		}
+	}
+}
 
 // retry calls f again if it fails because a segment was deleted, compacted or corrected
 // meanwhile.
@@ -469,8 +366,7 @@ type TimedOffset = segment.TimedOffset
 // MaxTimestamp finds the first record with the highest timestamp among those on this disk from the
 // log start offset up to, but not including, offset to.
 func (l *Log) MaxTimestamp(to int64) (found TimedOffset, err error) {
-	l.scans <- struct{}{}
-	defer func() { <-l.scans }()
+	defer l.beginScan()()
 	err = retry(func() (err error) {
 		found, err = l.maxTimestamp(to)
 		return err

@@ -152,7 +152,7 @@ var mutants = []mutant{
 		new: "	if lso.Offset++; !unstable || lso.Offset > hw.Offset {",
 	},
 	{
-		name: "a fetch is told only of the transactions that were aborted in its own segment", file: "internal/storage/read.go",
+		name: "a fetch is told only of the transactions that were aborted in its own segment", file: "internal/storage/slice.go",
 		old: "	for _, in := range segments[max(0, segmentAt(segments, from)):] {",
 		new: "	for _, in := range segments[max(0, segmentAt(segments, from)):][:1] {",
 	},
@@ -352,7 +352,7 @@ var mutants = []mutant{
 		new: "leader.epoch < epoch && false {",
 	},
 	{
-		name: "a read is not told of a transaction that begins in its last batch", file: "internal/storage/read.go", tests: "internal/replica",
+		name: "a read is not told of a transaction that begins in its last batch", file: "internal/storage/slice.go", tests: "internal/replica",
 		old: "upTo = min(upTo, end)",
 		new: "upTo = min(upTo, end-1)",
 	},

@@ -20,8 +20,8 @@ import (
 	"ottla/internal/record"
 )
 
-// corruptRecord changes a byte of the first batch of topic "r" that contains text, on a broker that
-// is down, and returns the batch's offset.
+// corruptRecord changes a byte of the first batch of topic "r" that contains text, and returns the
+// batch's offset.
 func (n *node) corruptRecord(text string) int64 {
 	n.w.t.Helper()
 	entries, err := n.fs.ReadDir("/data/r-0")

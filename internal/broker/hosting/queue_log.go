@@ -57,15 +57,24 @@ func (l queueLog) Bounds(committed bool) (start, end int64) {
 }
 
 func (l queueLog) pin(offset int64, maxBytes int, committed bool) (replica.ReadResult, error) {
-	o := replica.ReadOptions{Offset: offset, MaxBytes: maxBytes, MinOne: true, LeaderEpoch: -1, LastFetchedEpoch: -1}
+	o := replica.ReadOptions{Offset: offset, MaxBytes: maxBytes, MinOne: true, LeaderEpoch: -1, LastFetchedEpoch: -1, AwaitsRepair: true}
 	if committed {
 		o.Isolation = replica.ReadCommitted
 	}
 	return l.Partition.Read(o)
 }
 
-// Read implements queue.Log.
+// Read implements queue.Log. Corruption that only the copy shows is known to the second read, which
+// stops before it or waits for its repair.
 func (l queueLog) Read(offset int64, maxBytes int, committed bool) ([]byte, []storage.AbortedTxn, error) {
+	data, aborted, err := l.read(offset, maxBytes, committed)
+	if errcode.Is[*storage.CorruptError](err) {
+		return l.read(offset, maxBytes, committed)
+	}
+	return data, aborted, err
+}
+
+func (l queueLog) read(offset int64, maxBytes int, committed bool) ([]byte, []storage.AbortedTxn, error) {
 	r, err := l.pin(offset, maxBytes, committed)
 	if errors.Is(err, replica.ErrOpening) || errcode.Is[*storage.OffsetOutOfRangeError](err) { // it moves, or its start has moved
 		return nil, nil, nil

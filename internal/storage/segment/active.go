@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -21,6 +22,7 @@ const spillBytes = 4 << 10
 type Active struct {
 	*Segment
 	firstTimestamp int64          // of the appender
+	appended       time.Time      // of the appender: when it last wrote
 	id             uint64         // unique in its Cache
 	writtenOut     atomic.Int64   // bytes; see Unwritten
 	writesAs       *iosched.Class // see WriteAs
@@ -92,7 +94,8 @@ func (a *Active) Append(b []byte, headers ...record.Header) (pos int64, err erro
 		return 0, err
 	}
 	defer p.Release()
-	pos = a.size.Load()
+	pos, now := a.size.Load(), time.Now()
+	a.noteEvictedTail(p, now)
 	if err := a.write(p, b, pos); err != nil {
 		if !Exhausted(err) {
 			return 0, fmt.Errorf("append to segment: %w", err)
@@ -108,6 +111,7 @@ func (a *Active) Append(b []byte, headers ...record.Header) (pos int64, err erro
 	if pos == 0 {
 		a.firstTimestamp = headers[0].MaxTimestamp
 	}
+	a.remember(b, pos, now)
 	end := pos
 	a.mu.Lock()
 	for i := range headers {
@@ -115,10 +119,28 @@ func (a *Active) Append(b []byte, headers ...record.Header) (pos int64, err erro
 		a.mu.anchors.add(&headers[i], end)
 		end += int64(headers[i].Size())
 	}
-	a.mu.Unlock()
-	a.remember(b, pos)
 	a.size.Store(end)
+	a.mu.Unlock()
 	return pos, a.keepUp()
+}
+
+// end returns the size of the segment, and the first offset after the batches in it.
+func (a *Active) end() (size, next int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.Size(), a.mu.anchors.due
+}
+
+// evictedAfter is the time without an append after which a segment's last page may be evicted.
+const evictedAfter = time.Second
+
+// noteEvictedTail is called before an append. If the last page is not cached, the kernel reads it
+// from the disk to complete it, and no reader would notice that.
+func (a *Active) noteEvictedTail(p *Pin, now time.Time) {
+	if size := a.Size(); size > 0 && now.Sub(a.appended) >= evictedAfter && !p.isCached(size-1, size) {
+		a.MarkUnverified(0, size)
+	}
+	a.appended = now
 }
 
 // pinToWrite is Pin for the appender.
@@ -230,10 +252,7 @@ func (a *Active) Seal() (*Segment, error) {
 	s.displaced, s.next = a.displaced, a.endsAt
 	s.synced.Store(a.Size())
 	s.largest.Store(a.largestTimestamp())
-	s.found = a.Size()
-	if a.found == 0 { // all of it was just written
-		s.checked.Store(math.MaxUint64)
-	}
+	a.unverified.passTo(&s.unverified) // first: a check adds corruption before it counts bytes as verified
 	s.rotten.Store(a.rotten.Load())
 	a.Drop()
 	return s, nil

@@ -4,12 +4,17 @@ import (
 	"cmp"
 	"io"
 	"slices"
+
+	"ottla/internal/record"
+	"ottla/internal/storage/iosched"
 )
 
-// What rots on the disk is found before it is served: the first reader after a start has the part
-// that it reads checked, and somebody may check the whole segment now and then. Rotten batches stay
-// in the file; readers pass over them. The log's integrity remembers them; after a restart the
-// first read finds their bytes again.
+// What comes from the disk is verified before it is served. The bytes that a segment had when it
+// was opened are unverified, and so are those of each read that misses the page cache. A reader
+// checks the unverified bytes that it is going to send, and the scrub checks whole segments.
+//
+// Corrupt batches stay in the file; readers pass over them. The log's integrity remembers them;
+// after a restart the first read finds their bytes again.
 
 // A rot is a stretch of a segment's file that holds no sound batch.
 type rot struct {
@@ -17,66 +22,82 @@ type rot struct {
 	Damage
 }
 
-// minPart is the least part of a segment that is checked at once. A segment of more than 64 of them
-// has 64 larger parts, so that a word says which are checked.
-const minPart = 1 << 20
-
-func (s *Segment) part() int64 { return max(minPart, (s.found+63)/64) }
-
-// parts returns the bits of the parts in which bytes [from, to) lie.
-func (s *Segment) parts(from, to int64) (bits uint64) {
-	for i := from / s.part(); i*s.part() < min(to, s.found); i++ {
-		bits |= 1 << i
+// FirstUnverified returns the first byte in [from, to) that is unverified or not in the page cache,
+// or to if there is none. Then the bytes may be sent without a check.
+func (p *Pin) FirstUnverified(from, to int64) int64 {
+	if a := p.s.writer; a != nil && a.isRecent(from, to) {
+		return p.s.unverified.first(from, to)
 	}
-	return bits
+	cachedTo := to
+	if !p.isCached(from, to) { // asked first: a load marks its bytes before they are cached
+		cachedTo = from
+		for next := from/leastLoad*leastLoad + leastLoad; next < to && p.isCached(cachedTo, next); next += leastLoad {
+			cachedTo = next
+		}
+	}
+	return p.s.unverified.first(from, cachedTo)
 }
 
-// Checked reports whether the batches in bytes [from, to) were written or checked since the segment
-// was opened.
-func (s *Segment) Checked(from, to int64) bool {
-	return from >= s.found || s.parts(from, to)&^s.checked.Load() == 0
+// MarkUnverified has the next reader of bytes [from, to) check them, even if they are cached.
+func (s *Segment) MarkUnverified(from, to int64) { s.unverified.add(from, to, nil) }
+
+// Verify is [Segment.Check] for a reader of a class that is about to send bytes [from, to). It
+// loads them into the page cache, and also checks what it has read ahead. upTo is the byte that the
+// check has reached, also after an error.
+func (p *Pin) Verify(class iosched.Class, from, to, end int64) (found []Damage, upTo int64, err error) {
+	memory := headerWindows.Get().(*[headerWindow]byte)
+	defer headerWindows.Put(memory)
+	return p.check(window{f: p.FileFor(class), buf: memory[:], loader: newLoader(p, class)}, from, to, end)
 }
 
-// Check reads the parts of the segment in which bytes [from, to) lie, checks their batches, and
-// returns the damage that was not known. From then on readers are not led there. end is the first
-// offset behind the segment. f reads the .log file: the caller may do so slowly. If the segment is
-// cut meanwhile, nothing was learnt.
-//
-// What was written since the segment was opened is checked only as far as to: a reader asks for it
-// if a damaged header hides what is behind.
+// Check verifies the batches that have some of bytes [from, to): their CRCs, and that their offsets
+// and leader epochs continue. It returns the corruption that was not known. From then on readers
+// are not led there. end is the first offset after the segment. f reads the .log file: the caller
+// may do so slowly. If the segment is truncated meanwhile, nothing was learnt.
 func (s *Segment) Check(p *Pin, f io.ReaderAt, from, to, end int64) (found []Damage, err error) {
-	part, bits, size := s.part(), s.parts(from, to), s.Size()
-	from, to = from/part*part, max(to, min(s.found, (to+part-1)/part*part))
+	found, _, err = p.check(window{f: f, buf: make([]byte, min(scanChunk, max(s.Size(), record.HeaderSize)))}, from, to, end)
+	return found, err
+}
+
+func (p *Pin) check(w window, from, to, end int64) (found []Damage, upTo int64, err error) {
+	s := p.s
 	pos, due := p.scanStart(from)
-	sc := newScanner(f, p.log.Name(), s.Base, size).examine(s)
+	sc := p.scanner(w)
 	if s.writer == nil { // no CRC covers a batch's base offset; an active segment may have grown
 		sc.last = min(sc.last, end-1)
 	}
-	rotten, err := s.findRot(sc, pos, to, due, end)
-	if s.Size() < size {
-		return nil, nil
+	running := s.unverified.beginCheck()
+	if w.loader != nil {
+		w.loader.begin(from, to, running)
 	}
-	if err != nil {
-		return nil, err
+	rotten, upTo, err := s.findRot(sc, pos, due, byteRange{from, min(to, sc.end)}, end)
+	sc.discard()
+	if s.Size() < sc.end {
+		rotten, upTo, err = nil, from, nil
 	}
 	if len(rotten) > 0 {
 		found = s.addRot(rotten)
 	}
-	s.checked.Or(bits)
-	return found, nil
+	s.unverified.endCheck(running, from, upTo)
+	return found, upTo, err
 }
 
-// findRot checks the batches that begin in bytes [pos, to), the first of which has offset due or
-// more. The segment ends before offset end.
-func (s *Segment) findRot(sc *scanner, pos, to, due, end int64) (found []rot, err error) {
-	for pos < to {
+// findRot checks the batches that have bytes of a range, and later ones that are loaded already. It
+// begins with the batch at pos, which has offset due or more, and returns the byte that it has
+// reached. The segment ends before offset end.
+func (s *Segment) findRot(sc *scanner, pos, due int64, in byteRange, end int64) (found []rot, upTo int64, err error) {
+	for pos < in.to || sc.isLoaded(pos) {
 		if known := s.rotAt(pos); known != nil {
 			pos, due = known.to, known.To
 			continue
 		}
+		if h, ok := sc.skip(pos, due, in.from); ok {
+			pos, due = pos+int64(h.Size()), h.NextOffset()
+			continue
+		}
 		h, damage, err := s.nextRestored(sc, pos, due)
 		if err != nil {
-			return found, err
+			return found, pos, err
 		}
 		if damage == nil {
 			pos, due = pos+int64(h.Size()), h.NextOffset()
@@ -88,7 +109,32 @@ func (s *Segment) findRot(sc *scanner, pos, to, due, end int64) (found []rot, er
 		found = append(found, *damage)
 		pos, due = damage.to, damage.To
 	}
-	return found, nil
+	return found, pos, nil
+}
+
+// isLoaded reports whether the scanner's loader has read the whole batch at pos.
+func (r *scanner) isLoaded(pos int64) bool {
+	if r.loader == nil || pos+record.HeaderSize > r.loader.to {
+		return false
+	}
+	h, ok, _ := r.header(pos)
+	return ok && pos+int64(h.Size()) <= r.loader.to
+}
+
+// skip passes over the batch at pos without its CRC, if it ends before byte to and its neighbours
+// confirm its offsets and length.
+func (r *scanner) skip(pos, due, to int64) (h record.Header, ok bool) {
+	if pos >= to {
+		return h, false
+	}
+	if h, ok, _ = r.header(pos); !ok || h.BaseOffset != due || pos+int64(h.Size()) > to {
+		return h, false
+	}
+	if bad, err := r.checkHeader(pos, due); bad != "" || err != nil {
+		return h, false
+	}
+	next, ok, _ := r.header(pos + int64(h.Size()))
+	return h, ok && next.BaseOffset == h.NextOffset()
 }
 
 // addRot has readers pass over rotten stretches, and returns those that were not known.
@@ -149,8 +195,8 @@ func (s *Segment) AnyRot() error {
 
 // SoundUpTo returns up to where the file can be read from byte pos on, at most end.
 func (s *Segment) SoundUpTo(pos, end int64) int64 {
-	if r := s.rotWhere(func(r *rot) bool { return r.from >= pos }); r != nil {
-		return min(end, r.from)
+	if r := s.rotWhere(func(r *rot) bool { return r.to > pos }); r != nil {
+		return min(end, max(pos, r.from))
 	}
 	return end
 }

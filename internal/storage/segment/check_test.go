@@ -10,17 +10,17 @@ import (
 	"ottla/internal/base/vfs"
 )
 
-// The first look at a part of a segment that was opened finds what rots there, and readers pass
-// over it.
+// The first check of bytes of a segment that was opened finds the corruption there, and readers
+// pass over it.
 func TestCheck(t *testing.T) {
 	fsys, c := newMem(t), newCache(10)
 	a := create(t, fsys, c, 0)
-	fill(t, a, 0, 30_000) // three parts
+	fill(t, a, 0, 30_000)
 	sealed, err := a.Seal()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !sealed.Checked(0, sealed.Size()) {
+	if sealed.unverified.first(0, sealed.Size()) != sealed.Size() {
 		t.Error("what was just written is to be checked")
 	}
 	b, err := vfs.ReadFile(fsys, sealed.Path(LogSuffix))
@@ -44,9 +44,9 @@ func TestCheck(t *testing.T) {
 	}
 	defer p.Release()
 	var got []string
-	for _, from := range []int64{0, minPart + 5, s.Size() - 10, 0} {
-		if s.Checked(from, from+1) != (len(got) == 3) {
-			t.Errorf("bytes at %d: checked is %v", from, s.Checked(from, from+1))
+	for _, from := range []int64{int64(50 * size), 1<<20 + 5, s.Size() - 10, int64(50 * size)} {
+		if verified := p.FirstUnverified(from, from+1) > from; verified != (len(got) == 3) {
+			t.Errorf("bytes at %d: verified is %v", from, verified)
 		}
 		found, err := s.Check(p, p.File(), from, from+1, 30_000)
 		if err != nil {

@@ -13,13 +13,13 @@ import (
 //
 //   - A base offset is fixed by the batch's neighbours where they leave no room for a gap, and by
 //     an [anchor] where they do. The neighbour of a segment's last batch is the next segment's
-//     name, or the recovery point.
+//     name, the recovery point, or the end of the last append.
 //   - A leader epoch is fixed by the log's checksummed leader epochs, or by two neighbours of the
 //     same epoch, since epochs never fall. Failing both, one that is higher than those after it
 //     becomes the next batch's, and one that is lower than those on both sides becomes the previous
 //     batch's: followers cannot match a log whose epochs fall.
 //
-// Every scan checks this, and so does a lookup in bytes that no scan has seen since the start.
+// Every scan checks this, and so does a lookup in bytes that are unverified.
 
 // An EpochWitness knows the leader epochs of a log from another source than its batches.
 type EpochWitness interface {
@@ -86,6 +86,16 @@ func (r *scanner) examine(s *Segment) *scanner {
 	return r
 }
 
+// scanner returns a scanner of the whole pinned segment, which reads through a window.
+func (p *Pin) scanner(w window) *scanner {
+	w.path, w.end = p.log.Name(), p.s.Size()
+	r := scannerOf(w, p.s.Base).examine(p.s)
+	if a := p.s.writer; a != nil {
+		r.end, r.endsAt = a.end()
+	}
+	return r
+}
+
 // checkHeader restores the base offset and the leader epoch of the batch at pos, if they are
 // corrupt. due is the first offset after the batch before. bad says what is corrupt and could not
 // be restored. Other corruption is left to [scanner.batch].
@@ -109,7 +119,8 @@ func (r *scanner) checkHeader(pos, due int64) (bad string, err error) {
 		// A write that lost its first sector leaves zeros in a base offset that ends that sector.
 		torn := r.unsynced != nil && r.unsynced(base) && h.BaseOffset < base && sectorSize-pos%sectorSize < lengthEnd
 		if done, err := r.segment.restoreHeader(&h, pos, base, epoch, torn); done || err != nil {
-			r.n, r.restored = 0, done // the buffer has the corrupt bytes
+			r.discard()
+			r.restored = done
 			return "", err
 		}
 	}
@@ -266,16 +277,16 @@ func (p *Pin) RestoreEpoch(offset int64, epoch int32) (bool, error) {
 }
 
 // RestoreHeaders restores the corrupt base offsets and leader epochs of the batches that begin in
-// bytes [from, to), unless those are checked, and reports whether there were any. It reads only
+// bytes [from, to), unless those are verified, and reports whether there were any. It reads only
 // headers, and stops at other corruption or an error: the caller's own read meets that too.
 func (p *Pin) RestoreHeaders(from, to int64) bool {
 	s := p.s
-	if s.Checked(from, to) {
+	if s.unverified.first(from, to) == to {
 		return false
 	}
 	memory := headerWindows.Get().(*[headerWindow]byte)
 	defer headerWindows.Put(memory)
-	r := scannerOf(window{f: p.File(), path: p.log.Name(), end: s.Size(), buf: memory[:]}, s.Base).examine(s)
+	r := p.scanner(window{f: p.File(), buf: memory[:]})
 	for pos, due := p.scanStart(from); pos < min(to, r.end); {
 		if known := s.rotAt(pos); known != nil {
 			pos, due = known.to, known.To

@@ -83,7 +83,7 @@ func (s *Segment) nextRestored(sc *scanner, pos, due int64) (h record.Header, da
 	if restored, err := s.restoreMarker(sc.f, pos); err != nil || !restored {
 		return h, damage, err
 	}
-	sc.n = 0 // its buffer has the corrupt byte
+	sc.discard()
 	return sc.next(pos, due)
 }
 

@@ -1,9 +1,8 @@
 package segment
 
 import (
-	"io"
+	"os"
 	"sync"
-	"sync/atomic"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/iosched"
@@ -15,13 +14,13 @@ import (
 // old records do not evict the tails of the logs.
 
 const (
-	// A miss loads at least leastLoad bytes, or readAhead if it continues the last one.
+	// A miss loads at least leastLoad bytes. If it continues the last one, it loads up to readAhead
+	// bytes more than it needs.
 	leastLoad, readAhead = 64 << 10, 256 << 10
 	// loadPiece bounds a piece, and loadPieces is how many of one reader may be in flight.
 	loadPiece, loadPieces = 256 << 10, 8
-	// A read within the last tailBytes of the active segment takes no turn. They are nearly always
-	// cached, and their reader is not behind.
-	tailBytes = 128 << 10
+	// MaxLoad is how many bytes a reader should load before it uses the first of them.
+	MaxLoad = loadPiece * loadPieces
 )
 
 var pieceBuffers = sync.Pool{New: func() any { return new([loadPiece]byte) }}
@@ -37,58 +36,138 @@ type scheduledFile struct {
 func (p *Pin) FileFor(class iosched.Class) vfs.File { return &scheduledFile{p.log.File, p, class} }
 
 func (f *scheduledFile) ReadAt(b []byte, off int64) (int, error) {
-	f.pin.Load(f.class, off, int64(len(b)), 0)
+	if to := off + int64(len(b)); !f.pin.isCached(off, to) {
+		l := newLoader(f.pin, f.class)
+		l.begin(off, to, nil)
+		l.advance(l.to)
+	}
 	return f.File.ReadAt(b, off)
 }
 
-// SendTo is the file's SendTo for a reader of a class, who is going to read more bytes after these.
-func (p *Pin) SendTo(class iosched.Class, w io.Writer, off, n, more int64) (int64, error) {
-	p.Load(class, off, n, more)
-	return p.log.File.SendTo(w, off, n)
+// isCached reports whether bytes [from, to) need no load. Without a scheduler none do.
+func (p *Pin) isCached(from, to int64) bool {
+	return p.s.Disk == nil || p.log.Cached(from, min(to, p.s.Size())-from)
 }
 
-// Load brings n bytes from off into the page cache. If any are missing it reads ahead, and also
-// loads the more bytes that the caller is going to read next. It does nothing for a commit, which
-// must not wait for a turn.
-func (p *Pin) Load(class iosched.Class, off, n, more int64) {
-	s, size := p.s, p.s.Size()
-	if s.Disk == nil || class.IsCommit() || s.writer != nil && off >= size-tailBytes || p.log.Cached(off, min(n, size-off)) {
+// A loader brings consecutive bytes of a segment into the page cache, several pieces at a time. A
+// check takes them from the buffers of those reads, so it costs no further copy. One goroutine uses
+// a loader, and ends with advance to its end, or with release.
+type loader struct {
+	pin   *Pin
+	class iosched.Class
+	check *runningCheck // nil if the bytes are not verified now
+
+	next, to int64 // bytes [next, to) are wanted, and in no piece yet
+	// The pieces with the numbers [first, last) are in pieces, by their number modulo its length.
+	first, last int
+	pieces      [loadPieces]piece
+}
+
+// A piece is the bytes of one read.
+type piece struct {
+	byteRange
+	reading sync.WaitGroup
+	buf     *[loadPiece]byte // nil until the piece is read
+	n       int              // bytes in buf; fewer than those of the piece after an error
+}
+
+func newLoader(p *Pin, class iosched.Class) *loader { return &loader{pin: p, class: class} }
+
+// begin starts to load bytes [from, to).
+func (l *loader) begin(from, to int64, check *runningCheck) {
+	l.check, l.next, l.to = check, from/page*page, from
+	l.extend(to)
+}
+
+// extend also loads the bytes before to. If some of them are missing, it reads ahead.
+func (l *loader) extend(to int64) {
+	p, from, size := l.pin, l.to, l.pin.s.Size()
+	if min(to, size) <= from {
 		return
 	}
-	least := int64(leastLoad)
-	if last := p.loadedTo.Load(); off-readAhead <= last && last <= off+n && last > 0 {
-		least = readAhead
+	if !p.isCached(from, to) {
+		if last := p.loadedTo.Load(); from-readAhead <= last && last <= to && last > 0 {
+			to = (to + readAhead) / l.pieceSize() * l.pieceSize()
+		} else {
+			to = (max(to, from+leastLoad) + page - 1) / page * page
+		}
+		p.loadedTo.Store(min(to, size))
 	}
-	piece := min(s.Disk.Piece(), loadPiece)
-	from := off / page * page
-	to := min(size, (off+max(n+min(more, loadPiece*loadPieces), least)+page-1)/page*page)
-	p.loadedTo.Store(to)
+	l.to = min(to, size)
+	l.start()
+}
 
-	var next atomic.Int64
-	next.Store(from)
-	loadRest := func() {
-		for at := next.Add(piece) - piece; at < to; at = next.Add(piece) - piece {
-			p.loadMissing(class, at, min(piece, to-at))
+func (l *loader) pieceSize() int64 { return min(l.pin.s.Disk.Piece(), loadPiece) }
+
+// start makes as many further pieces as there is space for, and starts to read the missing ones.
+func (l *loader) start() {
+	for size := l.pieceSize(); l.last-l.first < loadPieces && l.next < l.to; l.last++ {
+		c := &l.pieces[l.last%loadPieces]
+		c.from, c.to = l.next, min(l.to, l.next/size*size+size)
+		if l.next = c.to; !l.pin.isCached(c.from, c.to) {
+			c.reading.Go(func() { l.readFromDisk(c) })
 		}
 	}
-	var helpers sync.WaitGroup
-	for range min((to-from-1)/piece, loadPieces-1) {
-		helpers.Go(loadRest)
-	}
-	loadRest()
-	helpers.Wait()
 }
 
-func (p *Pin) loadMissing(class iosched.Class, off, n int64) {
-	if p.log.Cached(off, n) {
-		return
-	}
-	turn := p.s.Disk.Begin(class, n)
-	buf := pieceBuffers.Get().(*[loadPiece]byte)
-	p.log.Prefetch(buf[:n], off)
-	pieceBuffers.Put(buf)
+// readFromDisk reads a piece in a turn. Its pages are unverified before any reader can find them in
+// the page cache.
+func (l *loader) readFromDisk(c *piece) {
+	s, n, systemPage := l.pin.s, c.to-c.from, int64(os.Getpagesize())
+	turn := s.Disk.Begin(l.class, n)
+	s.unverified.add(c.from/systemPage*systemPage, min(s.Size(), (c.to+systemPage-1)/systemPage*systemPage), l.check)
+	c.buf = pieceBuffers.Get().(*[loadPiece]byte)
+	c.n = l.pin.log.Prefetch(c.buf[:n], c.from)
 	turn.End(n)
-	p.s.cache.loaded.add(loadedRange{p, off, n})
+	s.cache.loaded.add(loadedRange{l.pin, c.from, n})
+}
+
+// advance loads and releases the pieces that end before byte pos.
+func (l *loader) advance(pos int64) {
+	for l.first < l.last && l.pieces[l.first%loadPieces].to <= pos {
+		l.pieces[l.first%loadPieces].release()
+		l.first++
+		l.start()
+	}
+}
+
+// bytes returns the bytes from pos to the end of their piece, for a caller that is going to read n.
+// They last until the next call. It returns none of a piece that it has passed or cannot read.
+func (l *loader) bytes(pos int64, n int) []byte {
+	l.extend(pos + int64(n))
+	l.advance(pos)
+	c := &l.pieces[l.first%loadPieces]
+	if l.first == l.last || pos < c.from {
+		return nil
+	}
+	if c.reading.Wait(); c.buf == nil { // it was in the page cache
+		c.buf = pieceBuffers.Get().(*[loadPiece]byte)
+		c.n, _ = l.pin.FileFor(l.class).ReadAt(c.buf[:c.to-c.from], c.from) // the caller's own read meets the error
+	}
+	return c.buf[min(int(pos-c.from), c.n):c.n]
+}
+
+// await waits for the pieces that begin before byte to, so that a read of the file finds them in
+// the page cache.
+func (l *loader) await(to int64) {
+	for i := l.first; i < l.last && l.pieces[i%loadPieces].from < to; i++ {
+		l.pieces[i%loadPieces].reading.Wait()
+	}
+}
+
+// release waits for all reads, and gives their buffers back. Later calls of bytes read the file
+// again.
+func (l *loader) release() {
+	for i := range l.pieces {
+		l.pieces[i].release()
+	}
+}
+
+func (c *piece) release() {
+	if c.reading.Wait(); c.buf != nil {
+		pieceBuffers.Put(c.buf)
+		c.buf = nil
+	}
 }
 
 // defaultLoadedBytes is what [Cache.SetReadCache] replaces.

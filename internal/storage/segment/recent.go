@@ -3,8 +3,6 @@ package segment
 import (
 	"sync"
 	"time"
-
-	"ottla/internal/storage/iosched"
 )
 
 // Within milliseconds of its append, a batch is read for the journal, for each follower and for
@@ -32,11 +30,11 @@ type recentBuffer struct {
 func (a *Active) recent() *recentBuffer { return &a.cache.recent[a.id%recentBuffers] }
 
 // remember keeps bytes that were appended at pos, if they are few.
-func (a *Active) remember(b []byte, pos int64) {
+func (a *Active) remember(b []byte, pos int64, now time.Time) {
 	if len(b) > recentBytes {
 		return
 	}
-	r, now := a.recent(), time.Now()
+	r := a.recent()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	continues := r.mu.owner == a.id && r.mu.pos+int64(len(r.mu.bytes)) == pos && now.Sub(r.mu.appended) < recentFor
@@ -46,28 +44,29 @@ func (a *Active) remember(b []byte, pos int64) {
 	r.mu.bytes, r.mu.appended = append(r.mu.bytes, b...), now
 }
 
-// recall copies the bytes from pos on to dst, and reports whether all were in memory.
-func (a *Active) recall(dst []byte, pos int64) bool {
-	if len(dst) > recentBytes || pos+int64(len(dst)) > a.Size() { // a truncation lowers the size
+// recall reports whether bytes [from, to) are in memory, and then copies as many as fit to dst.
+func (a *Active) recall(dst []byte, from, to int64) bool {
+	if to-from > recentBytes || to > a.Size() { // a truncation lowers the size
 		return false
 	}
 	r := a.recent()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	at := pos - r.mu.pos
-	if r.mu.owner != a.id || at < 0 || at+int64(len(dst)) > int64(len(r.mu.bytes)) || time.Since(r.mu.appended) >= recentFor {
+	if r.mu.owner != a.id || from < r.mu.pos || to > r.mu.pos+int64(len(r.mu.bytes)) || time.Since(r.mu.appended) >= recentFor {
 		return false
 	}
-	copy(dst, r.mu.bytes[at:])
+	copy(dst, r.mu.bytes[from-r.mu.pos:])
 	return true
 }
 
-// ReadRecords is the file's ReadAt for a reader of a class. It need not read the file, so it is not
-// for verification.
-func (p *Pin) ReadRecords(class iosched.Class, dst []byte, pos int64) (int, error) {
-	if a := p.s.writer; a != nil && a.recall(dst, pos) {
+// isRecent reports whether bytes [from, to) were appended a moment ago, and are still in memory.
+func (a *Active) isRecent(from, to int64) bool { return a.recall(nil, from, to) }
+
+// ReadRecords is the file's ReadAt for bytes that were just written or verified, so it takes no
+// turn at the disk. It need not read the file, so it is not for verification.
+func (p *Pin) ReadRecords(dst []byte, pos int64) (int, error) {
+	if a := p.s.writer; a != nil && a.recall(dst, pos, pos+int64(len(dst))) {
 		return len(dst), nil
 	}
-	p.Load(class, pos, int64(len(dst)), 0)
 	return p.log.File.ReadAt(dst, pos)
 }

@@ -99,7 +99,7 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 		if end <= r.Durable {
 			a.synced.Store(r.Size)
 		}
-		a.found = pos // what follows was just read
+		a.MarkUnverified(0, pos) // what follows was just read
 		a.indexed = a.mu.index.exact && r.Durable == math.MaxInt64
 		a.writtenOut.Store(r.Size)
 		if err = a.loadAborted(end); err == nil && r.Durable != math.MaxInt64 {

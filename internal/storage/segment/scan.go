@@ -22,12 +22,21 @@ type window struct {
 	buf  []byte
 	at   int64 // position of buf[0] in the file
 	n    int   // bytes in buf
+	// loader, if set, has most bytes in buffers of its own.
+	loader *loader
 }
 
-// bytes returns n bytes at pos, or fewer at the end of the file and if buf has no room for more.
-// They last until the next call.
+// bytes returns n bytes at pos. It may return fewer at the end of the file, and if n is more than a
+// batch header. They last until the next call.
 func (w *window) bytes(pos int64, n int) ([]byte, error) {
-	n = int(min(int64(n), int64(len(w.buf)), w.end-pos))
+	n = int(min(int64(n), w.end-pos))
+	if w.loader != nil {
+		if b := w.loader.bytes(pos, n); len(b) >= min(n, record.HeaderSize) {
+			return b[:min(n, len(b))], nil
+		}
+		w.loader.await(pos + int64(len(w.buf)))
+	}
+	n = min(n, len(w.buf))
 	if pos < w.at || pos+int64(n) > w.at+int64(w.n) {
 		w.at, w.n = pos, int(min(int64(len(w.buf)), w.end-pos))
 		if got, err := w.f.ReadAt(w.buf[:w.n], pos); got < w.n {
@@ -36,6 +45,14 @@ func (w *window) bytes(pos int64, n int) ([]byte, error) {
 		}
 	}
 	return w.buf[pos-w.at:][:n], nil
+}
+
+// discard forgets the bytes that were read. It is called after the file has changed, and must be
+// the last call on a window with a loader.
+func (w *window) discard() {
+	if w.n = 0; w.loader != nil {
+		w.loader.release()
+	}
 }
 
 // headerWindow is how much a Walker reads at once: the stretch between two index entries, and room

@@ -37,11 +37,9 @@ type Segment struct {
 	aborted    atomic.Pointer[[]AbortedTxn]
 	reindexing chan struct{} // one slot: who builds the indexes anew
 
-	// What is known of the file's soundness, see check.go: how many bytes may rot unnoticed, and
-	// which parts of them were written or checked since the segment was opened.
-	found   int64
-	checked atomic.Uint64
-	rotten  atomic.Pointer[[]rot]
+	// What is known of the file's integrity, see check.go.
+	unverified unverifiedBytes
+	rotten     atomic.Pointer[[]rot]
 	// doubted: the disk could not read some of the file.
 	doubted atomic.Bool
 }
@@ -72,7 +70,7 @@ func Open(f Files, c *Cache, size, next int64, hasTxnIndex bool) (*Segment, erro
 	s := newSegment(f, c, size, aborted)
 	s.LacksAborted, s.next = corrupt, next
 	s.synced.Store(size)
-	s.found = size
+	s.MarkUnverified(0, size)
 	return s, nil
 }
 
@@ -221,18 +219,33 @@ func (p *Pin) OffsetBehind(pos, end int64) (offset int64, ok bool) {
 	if err != nil {
 		return 0, false
 	}
+	offset, ok = p.offsetAfter(m, pos, end)
+	if p.RestoreHeaders(max(pos, int64(m.pos)), end) {
+		return p.offsetAfter(m, pos, end)
+	}
+	return offset, ok
+}
+
+// offsetAfter is OffsetBehind by the headers as they are. m is the last indexed batch before end.
+func (p *Pin) offsetAfter(m mark, pos, end int64) (offset int64, ok bool) {
 	w := p.Walk(max(pos, int64(m.pos)), p.s.Size())
 	defer w.Close()
 	for {
 		h, at, err := w.Next()
 		misled := at > pos && at == int64(m.pos) && (h.BaseOffset < p.s.Base || h.BaseOffset > p.s.Base+int64(m.offset))
-		if err != nil || misled || h.NextOffset() <= offset {
+		if err != nil || misled || h.LastOffsetDelta < 0 || h.NextOffset() <= offset {
 			return 0, false
 		}
 		if offset = h.NextOffset(); at+int64(h.Size()) >= end {
 			return offset, true
 		}
 	}
+}
+
+// SearchStart returns the byte from which [Pin.Find] reads headers to find an offset.
+func (p *Pin) SearchStart(offset int64) int64 {
+	m, _ := p.floor(byOffset, offset-p.s.Base) // after an error it begins at 0
+	return max(0, int64(m.pos))
 }
 
 // floor returns the last indexed batch whose column is at most key. It is zero if there is none:
