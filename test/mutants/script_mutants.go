@@ -5,6 +5,18 @@ package main
 // script which no longer reaches its fault is noticed.
 var scriptMutants = []mutant{
 	{
+		name: "bytes that come from the disk count as verified", file: "internal/storage/segment/unverified.go",
+		old:    "	if !u.any.Load() {",
+		new:    "	if true {",
+		script: "corrupt-offset-under-leader.txt",
+	},
+	{
+		name: "a consumer does not wait for a repair", file: "internal/broker/fetch.go",
+		old:    "AwaitsRepair: f.replica == consumerID,",
+		new:    "AwaitsRepair: false,",
+		script: "corrupt-under-leader.txt",
+	},
+	{
 		name: "an upload sends bytes that have become corrupt since their check", file: "internal/storage/stable_reader.go",
 		old:    "&& first.Load() != sum {",
 		new:    "&& false {",

@@ -47,10 +47,11 @@ func (c *client) fetch(p *partition, offset int64, wait time.Duration) (fetched,
 	f := fetched{reading{leader: c.leaders[p], began: began, ended: time.Now(), logStart: got.LogStartOffset, from: offset, to: offset},
 		got.HighWatermark, got.LastStableOffset}
 	if err := c.decode(p, got, &f.reading); err != nil {
-		if !c.history.mayServeCorrupt(f.leader, err) {
-			c.fail("altered", "node %d as leader of %v, from offset %d on: %v", f.leader, p, offset, err)
-		}
+		c.fail("altered", "node %d as leader of %v, from offset %d on: %v", f.leader, p, offset, err)
 		return fetched{}, err
+	}
+	if len(got.RecordBatches) == 0 && resp.ThrottleMillis > 0 && offset < got.LastStableOffset { // as during a repair
+		return fetched{}, fmt.Errorf("node %d holds back the records of %v at offset %d", f.leader, p, offset)
 	}
 	if p.mirrored != nil {
 		c.checkLeaderEpoch(p, f.reading)

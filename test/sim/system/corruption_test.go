@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,8 +18,8 @@ import (
 	"ottla/internal/storage/segment"
 )
 
-// A read sends batches from the disk to the socket unverified. So a running node may serve a batch
-// that has become corrupt, until a follower, a repair or the scrub has met it.
+// A node verifies what comes from its disk before it serves it, and its consumers wait for the
+// repair. So corruption under a running node gives them no altered record, no gap and no error.
 
 // A storedBatch is a batch in a segment's file.
 type storedBatch struct {
@@ -47,6 +48,24 @@ func storedBatches(disk *vfs.Mem, dir string) (all []storedBatch) {
 // flipBatch flips a bit among the records of one batch of partition 0 of a topic, whether the node
 // runs or not. It takes one of the batches for which wanted is true, and returns its base offset.
 func (r *run) flipBatch(m *machine, topic string, rng *rand.Rand, wanted func(record.Header) bool) (offset int64, ok bool) {
+	return r.flipByte(m, topic, rng, wanted, amongRecords)
+}
+
+func amongRecords(h record.Header, rng *rand.Rand) int {
+	return record.HeaderSize + rng.IntN(h.Size()-record.HeaderSize)
+}
+
+func inBaseOffset(_ record.Header, rng *rand.Rand) int {
+	const lowest = 7 // the byte in which a flip is the most plausible
+	return lowest - pick(rng, 0, 0, rng.IntN(4))
+}
+
+// flipByte is flipBatch for the byte of the batch that choose returns. It drops the page cache,
+// which would still have the intact byte.
+func (r *run) flipByte(m *machine, topic string, rng *rand.Rand, wanted func(record.Header) bool, choose func(record.Header, *rand.Rand) int) (offset int64, ok bool) {
+	if !r.awaitNoRead(m) {
+		return 0, false
+	}
 	disk := m.snapshot()
 	dir := dirIn(disk, m.logDirs(), topic)
 	batches := slices.DeleteFunc(storedBatches(disk, dir), func(b storedBatch) bool { return !wanted(b.Header) })
@@ -54,21 +73,71 @@ func (r *run) flipBatch(m *machine, topic string, rng *rand.Rand, wanted func(re
 		return 0, false
 	}
 	b := pick(rng, batches...)
-	at := b.pos + record.HeaderSize + rng.IntN(b.Size()-record.HeaderSize)
-	r.history.update(func() {
-		r.history.flipped, r.history.flippedLive = append(r.history.flipped, fileOf(m.id, b.file)), append(r.history.flippedLive, m.id)
+	at := b.pos + choose(b.Header, rng)
+	r.history.update(func() { r.history.flipped = append(r.history.flipped, fileOf(m.id, b.file)) })
+	m.update(func() {
+		if ok = m.disk.Flip(b.file, int64(at), 1<<rng.IntN(8)) == nil; ok { // the node may have deleted it
+			m.disk.DropCaches()
+		}
 	})
-	m.update(func() { ok = m.disk.Flip(b.file, int64(at), 1<<rng.IntN(8)) == nil }) // the node may have deleted it
 	if ok {
 		r.logf("node %d: the batch at offset %d is corrupt, at byte %d of %s", m.id, b.BaseOffset, at, b.file)
 	}
 	return b.BaseOffset, ok
 }
 
-// mayServeCorrupt reports whether err is a client's finding that a node has sent a corrupt batch,
-// and that node may not know of it yet.
-func (h *history) mayServeCorrupt(node int32, err error) bool {
-	return errors.As(err, new(*record.CorruptError)) && get(h, func() bool { return slices.Contains(h.flippedLive, node) })
+// awaitNoRead waits for a moment at which a node reads no file, and reports whether one came. A
+// read that has found its bytes in the page cache takes no time on a real machine. Here it may, and
+// would then return what the disk has by its end.
+func (r *run) awaitNoRead(m *machine) bool {
+	const pause = 10*time.Millisecond + 7*time.Nanosecond // no other timer ends at that instant
+	for range 500 {
+		if r.sleep(pause) && m.reads.Load() == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// repairTimeout is how long consumers wait for a repair before they get an error.
+const repairTimeout = 30 * time.Second
+
+// noteLiveCorruption is noteDamageTo for corruptLive.
+func (h *history) noteLiveCorruption(topic string, beyondBudget bool) {
+	h.update(func() {
+		if !h.damaged && !beyondBudget {
+			h.repairsAwaitedUntil = time.Now().Add(repairTimeout)
+		}
+		h.damaged = true
+	})
+	if beyondBudget {
+		h.noteDamageTo(topic, true, true)
+	}
+}
+
+// mustAwaitRepair reports whether no consumer may get CORRUPT_MESSAGE now, whatever else fails.
+func (h *history) mustAwaitRepair() bool {
+	return get(h, func() bool { return time.Now().Before(h.repairsAwaitedUntil) })
+}
+
+// consumePast reads a partition from its start until it has passed an offset. The audit judges what
+// it gets.
+func (c *client) consumePast(p *partition, offset int64) {
+	_ = c.retry(fmt.Sprint("read ", p, " past offset ", offset), func() error {
+		next, err := c.listOffset(p, earliestOffset)
+		for err == nil && next <= offset {
+			var f fetched
+			if f, err = c.fetch(p, next, time.Second); err != nil || f.to == next { // the batch may not be committed
+				break
+			}
+			c.noteReading(p, f.reading)
+			next = f.to
+		}
+		if c.history.isDeleted(p) || c.history.isBeyondBudget() {
+			return nil
+		}
+		return err
+	})
 }
 
 // scrub has a node verify the batch at an offset. It stands in for the scrub, whose next pass may
@@ -107,15 +176,19 @@ func (c *client) awaitRepairs() {
 
 func drawCorruptLive(d *draw) string {
 	topic, node, upload := d.topicName(), d.node(), d.topic.bool("remote.storage.enable") && d.chance(50)
-	if upload {
+	consume := !upload && d.chance(60)
+	if upload || consume {
 		node = "leader:" + topic
 	}
-	return fmt.Sprintf("node=%s topic=%s for=%v", node, topic, d.between(0, 10*time.Second)) + when(upload, " upload=true") + when(d.beyond, " beyond=true")
+	return fmt.Sprintf("node=%s topic=%s for=%v", node, topic, d.between(0, 10*time.Second)) + when(d.chance(35), " field=offset") +
+		when(upload, " upload=true") + when(consume, " consume=true") + when(d.beyond, " beyond=true")
 }
 
-// corruptLive flips a bit in a batch of partition 0 of a topic, under a running node. If nothing
-// has met the batch after the time "for", the scrub does. With upload=true the object store is
-// slow, and the batch is in the segment that the node is likely to be uploading.
+// corruptLive flips a bit in a batch of partition 0 of a topic, under a running node, and evicts
+// its page. The bit is among the records, or with field=offset in the base offset. With
+// consume=true a consumer then reads the batch. If nothing has met it after the time "for", the
+// scrub does. With upload=true the object store is slow, and the batch is in the segment that the
+// node is likely to be uploading.
 func corruptLive(r *run, s step) {
 	m, p := r.target(s), r.topic(s.text("topic")).partition(0)
 	release, within := r.budget.take(m, harm{replicas: true, latent: true})
@@ -129,15 +202,28 @@ func corruptLive(r *run, s step) {
 	if s.bool("upload") {
 		wanted = r.delayUpload(m, p)
 	}
-	offset, ok := r.flipBatch(m, p.topicName, s.rand(), wanted)
-	if ok {
-		r.history.noteDamageTo(p.topicName, !within || r.history.hasUncleanElection(), true)
-		r.sleep(s.duration("for"))
+	choose := amongRecords
+	if s.text("field") == "offset" {
+		choose = inBaseOffset
 	}
-	if endFault(); !ok {
+	offset, ok := r.flipByte(m, p.topicName, s.rand(), wanted, choose)
+	if !ok {
+		endFault()
 		release()
 		return
 	}
+	r.history.noteLiveCorruption(p.topicName, !within || r.history.hasUncleanElection())
+	var consuming sync.WaitGroup
+	defer consuming.Wait()
+	if s.bool("consume") {
+		consuming.Go(func() {
+			consumer := r.newClient()
+			defer consumer.close()
+			consumer.consumePast(p, offset)
+		})
+	}
+	r.sleep(s.duration("for"))
+	endFault()
 	c := r.newClient()
 	defer c.close()
 	c.scrub(m, p, offset)

@@ -37,7 +37,9 @@ type history struct {
 	damagedNodes     []int32       // by [damage]
 	reassignments    []step        // that have begun
 	flipped          []flippedFile // by the operation corrupt
-	flippedLive      []int32       // nodes that may serve a corrupt batch, see flipBatch
+	// repairsAwaitedUntil is when a consumer may first be told of the corruption of corruptLive.
+	// It is zero if there is none, or also other damage.
+	repairsAwaitedUntil time.Time
 	// deletesInPlace is set once a rename may have found no room. A crash can then leave a part of
 	// a deleted replica under its name.
 	deletesInPlace bool
@@ -206,7 +208,8 @@ func (h *history) noteDamage(beyondBudget, detectable bool) {
 // noteDamageTo records damage to partition 0 of a topic, or to the wholeDisk.
 func (h *history) noteDamageTo(topic string, beyondBudget, detectable bool) {
 	h.update(func() {
-		if h.damaged = true; beyondBudget {
+		h.damaged, h.repairsAwaitedUntil = true, time.Time{}
+		if beyondBudget {
 			h.overdrawn = append(h.overdrawn, topic)
 		}
 		h.beyondBudget, h.undetectable = h.beyondBudget || beyondBudget, h.undetectable || !detectable

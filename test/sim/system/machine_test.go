@@ -37,6 +37,7 @@ type machine struct {
 	host    string
 	// unquarantined has the paths of truncated segments that are about to be deleted instead.
 	unquarantined sync.Map
+	reads         atomic.Int32 // of files, that have begun and not ended
 
 	mu       sync.Mutex
 	changed  *sync.Cond
@@ -344,6 +345,10 @@ func (m *machine) proceed(p *process) (machineFaults, error) {
 
 // beforeDiskOp applies the machine's faults to a file operation of a process.
 func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
+	if op.Kind == vfs.OpRead || op.Kind == vfs.OpPrefetch {
+		m.reads.Add(1)
+		defer m.reads.Add(-1)
+	}
 	faults, err := m.proceed(p)
 	if err != nil {
 		return err

@@ -172,7 +172,7 @@ var menu = []operation{
 	{"expect-level", restOp, 0, "", nil, expectLevel},
 
 	{"corrupt", damageOp, 6, "node topic file " + damageUsage, drawCorrupt, corrupt},
-	{"corrupt-live", damageOp, 4, "node topic for upload beyond", drawCorruptLive, corruptLive},
+	{"corrupt-live", damageOp, 4, "node topic for field upload consume beyond", drawCorruptLive, corruptLive},
 	{"shorten", damageOp, 3, "node topic " + damageUsage, drawTopicDamage, shorten},
 	{"lose-segments", damageOp, 3, "node topic first active files " + damageUsage, drawLoseSegments, loseSegments},
 	{"lose-marker", damageOp, 0, "node topic after " + damageUsage, nil, loseMarker},

@@ -86,6 +86,9 @@ func (c *client) checkErrorCode(conn *connection, req kmsg.Request, code error) 
 	if (untyped || unreadable) && !c.hadStorageFault() {
 		c.fail("error-code", "%s to node %d: no disk and no store has failed, but the response is %v", kmsg.NameForKey(req.Key()), conn.machine.id, code)
 	}
+	if fetch, ok := req.(*kmsg.FetchRequest); ok && fetch.ReplicaID == -1 && errors.Is(code, kerr.CorruptMessage) && c.history.mustAwaitRepair() {
+		c.fail("error-code", "Fetch to node %d: other replicas are intact, but the response is %v", conn.machine.id, code)
+	}
 }
 
 // hadStorageFault reports whether a node has had cause to blame a disk or the object store.
