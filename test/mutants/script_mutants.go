@@ -185,10 +185,28 @@ var scriptMutants = []mutant{
 		script: "unclean-election-while-reassigning.txt",
 	},
 	{
-		name: "remote records that were removed from the cache are not fetched again", file: "internal/tiered/reader.go",
+		name: "remote records that the cache has lost are not fetched again", file: "internal/tiered/reader.go",
 		old:    "lost := p.file.isLost()",
 		new:    "lost := false",
-		script: "remote-cache-removed.txt",
+		script: "remote-cache-corrupt.txt",
+	},
+	{
+		name: "the cache of remote reads keeps space that records need", file: "internal/storage/cache_space.go",
+		old:    "return used > 0 && used > c.free.Load()",
+		new:    "return used < 0",
+		script: "remote-cache-fills-disk.txt",
+	},
+	{
+		name: "cached remote records are served unverified", file: "internal/tiered/cache_disk.go",
+		old:    "if sum != b.after {",
+		new:    "if sum != b.after && false {",
+		script: "remote-cache-corrupt.txt",
+	},
+	{
+		name: "remote reads wait for a stalled cache", file: "internal/tiered/cache_dir.go",
+		old:    "time.NewTimer(diskTimeout)",
+		new:    "time.NewTimer(time.Hour)",
+		script: "remote-cache-dir-stalls.txt",
 	},
 	{
 		name: "an ignored schema takes its id after compaction", file: "internal/schema/registry/state/ignored.go",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -205,7 +206,12 @@ func (c *cluster) properties(m *machine) map[string]string {
 	}
 	p["node.id"], p["controller.quorum.voters"] = fmt.Sprint(m.id), strings.Join(voters, ",")
 	p["process.roles"], p["listeners"] = strings.Join(roles, ","), strings.Join(listeners, ",")
-	p["log.dirs"] = strings.Join(m.logDirs(), ",")
+	dirs := m.logDirs()
+	if m.reversedDirs {
+		p["metadata.log.dir"] = dirs[0]
+		slices.Reverse(dirs)
+	}
+	p["log.dirs"] = strings.Join(dirs, ",")
 	p["super.users"] = "User:ANONYMOUS;User:node" // also without an authorizer, only these can back up credentials
 	return p
 }

@@ -54,6 +54,8 @@ type machine struct {
 	off      bool     // the run is over
 	// stoppedCleanly is set if the last process has shut down without an error.
 	stoppedCleanly bool
+	// reversedDirs has log.dirs list the directory of the metadata log last.
+	reversedDirs bool
 }
 
 // machineFaults are what steps currently do to a machine. The counts are of steps.

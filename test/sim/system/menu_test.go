@@ -66,6 +66,7 @@ var menu = []operation{
 	{"stall", clientOp, 1, "node", drawStall, stall},
 	{"stall-in-read", clientOp, 0, "", nil, stallInRead},
 	{"sicken", clientOp, 1, "node is", drawSicken, sicken},
+	{"trouble-cache", clientOp, 1, "node is", drawTroubleCache, troubleCache},
 	{"blackout", clientOp, 3, "node older after", drawBlackout, blackout},
 	{"last-disk", clientOp, 2, "node after", drawLastDisk, loseLastDisk},
 	{"cut-leader", clientOp, 1, "older followers by", drawCutLeader, cutLeader},
