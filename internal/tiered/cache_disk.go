@@ -12,10 +12,11 @@ import (
 	"ottla/internal/storage/segment"
 )
 
-// No byte that the cache's disk has stored is used unverified, not even a batch's header. A download
-// notes a checksum for each block that it writes. While a block is fresh it is served without a
-// check, by sendfile. It is fresh for freshFor after it was written or verified, and only until a
-// read of its file misses the page cache: the kernel's read-ahead may then load any other block.
+// No byte that the cache's disk has stored is used unverified, not even a batch's header. A
+// download notes a checksum for each block that it writes. While a block is fresh it is served
+// without a check, by sendfile. It is fresh for freshFor after it was written or verified, and only
+// until a read of its file misses the page cache: the kernel's read-ahead may then load any other
+// block.
 
 // freshFor bounds the trust in the page cache, since not every system tells what that has. Linux
 // writes a page to the disk after 30 s, unless it is short of memory.

@@ -49,8 +49,8 @@ type cacheFile struct {
 	discarded time.Time // zero until then
 }
 
-// isLost reports whether the file is of no more use. Handles that are open may still read it, as far
-// as it can be verified.
+// isLost reports whether the file is of no more use. Handles that are open may still read it, as
+// far as it can be verified.
 func (f *cacheFile) isLost() bool { return f.lost.Load() || f.dir != nil && f.dir.space.IsOffline() }
 
 // isDiscarded reports whether discard was called.

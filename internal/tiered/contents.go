@@ -21,8 +21,9 @@ type contents struct {
 	sums    []uint32             // of the extents, see readSums; nil: there are none
 	aborted []storage.AbortedTxn // by markers in the segment
 	open    int64                // first offset of the oldest transaction that goes on behind the segment; math.MaxInt64 if none does
-	// ends has, by their index, the first offset after the extents that were downloaded. The indexes
-	// do not tell it, so a read at the start of an extent would need the one before in the cache.
+	// ends has, by their index, the first offset after the extents that were downloaded. The
+	// indexes do not tell it, so a read at the start of an extent would need the one before in the
+	// cache.
 	ends sync.Map
 }
 

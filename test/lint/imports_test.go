@@ -40,7 +40,7 @@ var mayImport = map[string]string{
 	"broker/lag":       "coordinator node/network node/view protocol replica protocol/handshake",
 	"broker/lifecycle": "config controller/client metadata node/view protocol storage",
 	"broker/remote": "broker/autocreate config metadata node/logdirs node/network node/view objstore protocol " +
-		"protocol/records replica storage tiered",
+		"protocol/records replica tiered",
 	"broker/report": "broker/lifecycle controller/balancer controller/client metadata node/logdirs node/view " +
 		"observe/latency protocol replica replica/state storage transport",
 	"broker/symptoms":    "metadata node/logdirs node/view protocol replica storage storage/iosched transport",
