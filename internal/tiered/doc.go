@@ -14,8 +14,8 @@
 //   - a pass: tier.go and replica.go; then copy.go, delete.go and compact.go. claim.go checks that
 //     the store is this cluster's, and pass.go confirms the settings
 //   - DeleteRecords and its undoing: start.go
-//   - reading: reader.go, with contents.go and extent.go. shelf.go and trail.go decide which extents
-//     stay cached, and cache.go where: cache_dir.go, cache_file.go, cache_disk.go, cache_memory.go
+//   - reading: reader.go, with contents.go and extent.go. shelf.go and trail.go decide which
+//     extents stay cached, and cache.go with cache_*.go where
 //   - a leader that lacks records, or a lost ledger: recover.go, rescan.go
 //
 // # Invariants
