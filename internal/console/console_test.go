@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 	"go.uber.org/goleak"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/observe/health"
 	"ottla/test/testenv"
@@ -124,7 +125,8 @@ func TestHealth(t *testing.T) {
 }
 
 func TestMetrics(t *testing.T) {
-	n := &node{state: "controlled shutdown", problems: []health.Problem{behind}}
+	stalled := health.Problem{Kind: health.WorkStalled, Duty: duty.Compaction, Severity: health.Warning, Since: time.Now().Add(-900 * time.Second)}
+	n := &node{state: "controlled shutdown", problems: []health.Problem{behind, stalled}}
 	url := start(t, n)
 	status, body, _ := get(t, url+"/metrics")
 	if status != 200 {
@@ -137,6 +139,8 @@ func TestMetrics(t *testing.T) {
 		`ottla_broker_state{state="running"} 0`,
 		`ottla_problems{problem="under_replicated_partitions",severity="critical"} 1`,
 		`ottla_problems{problem="under_replicated_partitions",severity="warning"} 0`,
+		`ottla_problems{problem="work_stalled",severity="warning"} 1`,
+		`ottla_duty_stalled_seconds{duty="compaction"} 9`, `ottla_duty_stalled_seconds{duty="commit"} 0`,
 		"go_goroutines ", "process_resident_memory_bytes ", `ottla_pressure_ratio{resource="cpu"} `,
 	} {
 		if !strings.Contains(body, want) {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage"
 )
@@ -102,6 +103,7 @@ type evictFunc func(match func(*cacheFile) bool) bool
 // allocate waits for a place for size bytes, and returns an empty file there. The caller discards
 // it. The error is that of ctx, or says that no place is large enough.
 func (c *cache) allocate(ctx context.Context, name cacheName, size int64, evict evictFunc) (*cacheFile, error) {
+	defer duty.Queue(ctx)()
 	select {
 	case c.allocating <- struct{}{}:
 	case <-ctx.Done():
