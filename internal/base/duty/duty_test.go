@@ -39,6 +39,12 @@ func TestRule(t *testing.T) {
 		"it leaves its queue":   {func(d time.Duration) []Work { return []Work{{Awaited: true, Queued: d < time.Minute}} }, 75 * time.Second},
 		"always new work":       {func(d time.Duration) []Work { return []Work{{Awaited: true, ID: d}} }, 0},
 		"beside advancing work": {func(d time.Duration) []Work { return []Work{{Subject: "a"}, {Subject: "b", Progress: int64(d)}} }, 2 * time.Minute},
+		"its error comes and goes": {func(d time.Duration) []Work {
+			if d%(10*time.Second) == 0 {
+				return []Work{{Err: errTest}}
+			}
+			return []Work{{}}
+		}, 15 * time.Second},
 		"due again and again": {func(d time.Duration) []Work {
 			if d%(10*time.Second) == 0 {
 				return nil

@@ -33,6 +33,8 @@ func (w *Watch) Stalled(due []Work, now time.Time) (stalled []State) {
 		}
 		if !known || work.Progress != s.Progress || work.Queued || s.Queued {
 			s.Advanced = now
+		} else if work.Err == nil { // a retry has begun, or the alarm would end and come back
+			work.Err = s.Err
 		}
 		s.Work = work
 		seen[k] = s
