@@ -164,7 +164,7 @@ func (d *Dir) reportRetention(l *Log, deleted int, err error) error {
 	case err != nil && d.health.err() != nil: // the directory has said why it is offline
 	case err != nil:
 		d.o.Logger.Error("applying retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "error", err.Error())
-		return fmt.Errorf("%s: %w", l.tp, err)
+		return fmt.Errorf("partition %s: %w", l.tp, err)
 	case deleted > 0:
 		d.o.Logger.Info("deleted segments past retention", "topic", l.tp.Topic, "partition", l.tp.Partition, "segments", deleted, "logStartOffset", l.StartOffset())
 	}
