@@ -72,7 +72,7 @@ func (d watchedDisk) Create(name string) (vfs.File, error) {
 	if err := d.machine.injectedError(d.Mem, opCreate, name); err != nil {
 		return nil, &fs.PathError{Op: string(opCreate), Path: name, Err: err}
 	}
-	return d.Mem.Create(strings.Clone(name))
+	return d.mayHang(d.Mem.Create(strings.Clone(name)))
 }
 
 func (d watchedDisk) Remove(name string) error { return d.Mem.Remove(strings.Clone(name)) }

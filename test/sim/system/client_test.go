@@ -50,14 +50,19 @@ type client struct {
 	epochs       map[*partition]int32
 	coordinators map[string]int32
 	timeouts     int // requests that got no response, and may still take effect
+	standstill   standstill
 }
 
 func (r *run) newClient() *client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.clients++
-	return &client{run: r, number: r.clients, clientID: fmt.Sprint("system-", r.clients), versions: maps.Clone(versions),
-		conns: map[int32]*connection{}, bootstrap: int32(1 + r.clients%r.brokers),
+	return r.clientWith(r.clients)
+}
+
+func (r *run) clientWith(number int) *client {
+	return &client{run: r, number: number, clientID: fmt.Sprint("system-", number), versions: maps.Clone(versions),
+		conns: map[int32]*connection{}, bootstrap: int32(1 + max(number, 0)%r.brokers),
 		leaders: map[*partition]int32{}, epochs: map[*partition]int32{}, coordinators: map[string]int32{}}
 }
 

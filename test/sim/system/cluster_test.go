@@ -99,6 +99,7 @@ type cluster struct {
 	storageFailed atomic.Bool
 	sources       string // how the cluster's mirror sees its source: see disguiseSource
 	sourceEdit    atomic.Pointer[disguise.Edit]
+	hangs         sync.Map // its keys are of type *hang, and change only in machine.update
 }
 
 // newCluster returns the machines that a cluster line of a plan describes, not yet switched on:

@@ -34,8 +34,9 @@ func fetchRequest(p *partition, offset int64, wait time.Duration) *kmsg.FetchReq
 
 // fetch reads from an offset with read_committed. It fails the run if the response has a record
 // that no producer sent to this partition.
-func (c *client) fetch(p *partition, offset int64, wait time.Duration) (fetched, error) {
+func (c *client) fetch(p *partition, offset int64, wait time.Duration) (f fetched, err error) {
 	began := time.Now()
+	defer func() { c.noteAttempt(attempt{p, offset}, began, cmp.Or(err, c.whyEmpty(p, f))) }()
 	resp, err := callLeader[*kmsg.FetchResponse](c, p, fetchRequest(p, offset, wait))
 	if err != nil {
 		return fetched{}, err
@@ -44,7 +45,7 @@ func (c *client) fetch(p *partition, offset int64, wait time.Duration) (fetched,
 		return fetched{}, finalError{errTopicDeleted}
 	}
 	got := resp.Topics[0].Partitions[0]
-	f := fetched{reading{leader: c.leaders[p], began: began, ended: time.Now(), logStart: got.LogStartOffset, from: offset, to: offset},
+	f = fetched{reading{leader: c.leaders[p], began: began, ended: time.Now(), logStart: got.LogStartOffset, from: offset, to: offset},
 		got.HighWatermark, got.LastStableOffset}
 	if err := c.decode(p, got, &f.reading); err != nil {
 		c.fail("altered", "node %d as leader of %v, from offset %d on: %v", f.leader, p, offset, err)

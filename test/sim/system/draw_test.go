@@ -34,18 +34,28 @@ type draw struct {
 	verbs   []string // that a swarm may have; nil for all
 }
 
-// usualChance is the share of the plans with the usual layout, in percent of those that are not
-// about failing file operations. That makes half of all. The usual layout is three combined nodes,
-// three replicas, min.insync.replicas=2, and failure detection with the default settings.
+// usualChance is the share of the plans with the usual layout, in percent of those with a swarm.
+// That makes half of all. The usual layout is three combined nodes, three replicas,
+// min.insync.replicas=2, and failure detection with the default settings.
 const usualChance = 60
 
 func drawPlan(seed uint64) plan {
 	d := &draw{Rand: rand.New(rand.NewPCG(seed, 0))}
-	if d.chance(disksChance) && !*mirrorFlag && !*registryFlag && !*tablesFlag || *disksFlag {
+	isFree := !*mirrorFlag && !*registryFlag && !*tablesFlag && !*disksFlag && !*stallsFlag
+	switch kind := d.IntN(100); {
+	case *disksFlag || isFree && kind < disksChance:
 		d.drawDiskPlan()
-		d.sort()
-		return d.plan
+	case *stallsFlag || isFree && kind < disksChance+stallsChance:
+		d.drawStallPlan()
+	default:
+		d.drawSwarmPlan(seed)
 	}
+	d.drawIdle()
+	d.sort()
+	return d.plan
+}
+
+func (d *draw) drawSwarmPlan(seed uint64) {
 	d.length = d.between(15*time.Second, 40*time.Second)
 	d.stress = pick(d, 10, 10, 40, 90)
 	d.drawCluster()
@@ -69,8 +79,6 @@ func drawPlan(seed uint64) plan {
 	if !d.hasAny("mirror") && (seed >= firstTablesSeed && d.chance(tablesChance) || *tablesFlag) {
 		d.drawTables()
 	}
-	d.sort()
-	return d.plan
 }
 
 func (d *draw) drawCluster() {

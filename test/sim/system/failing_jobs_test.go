@@ -17,8 +17,10 @@ import (
 	"ottla/internal/protocol"
 )
 
-// jobBackoff is the first backoff of a failingQueue.
-const jobBackoff = time.Second
+const (
+	jobBackoff    = time.Second // the first backoff of a failingQueue
+	jobDeliveries = 3           // after which a job is a dead letter
+)
 
 // kgo holds a mutex while it asks for a producer id. If the leader moves meanwhile, a second
 // goroutine waits for that mutex, and the bubble's clock stops for good. A job may come twice.
@@ -30,18 +32,22 @@ type failingQueue struct {
 	name           string
 	like           *topic   // has as many replicas
 	produced, done sync.Map // by the value of a job
+	exhausted      sync.Map // the same, for jobs that were released at their last delivery
 }
 
 // failJobs produces jobs that a worker releases until they are dead letters. It runs `ottla group
 // replay` again and again, and kills most runs. No delivery may come before its backoff, and
 // another group gets no replayed job. At rest, each acknowledged job has to come back with its
-// header.
+// header. With "closed", the dead-letter topic at first takes no letters for that time.
 func failJobs(r *run, s step) {
 	c, rng := r.newClient(), s.rand()
 	defer c.close()
 	q := &failingQueue{run: r, name: fmt.Sprint("jobs-", c.number), like: r.topic(s.text("topic"))}
 	if !q.create(c) {
 		return
+	}
+	if s.text("closed") != "" {
+		defer q.closeDeadLetterTopic(s.duration("closed"))()
 	}
 	defer q.startWorkers()()
 	producer, jobs := r.commandClient(r.net.dialer(clientHost), withoutProducerID), 0
@@ -60,6 +66,23 @@ func failJobs(r *run, s step) {
 	r.leaveForRest(q.drain)
 }
 
+// closeDeadLetterTopic is a fault that lasts for some time. wait returns when it has ended.
+func (q *failingQueue) closeDeadLetterTopic(length time.Duration) (wait func()) {
+	c, endFault := q.newClient(), q.beginFault()
+	enable := func(value string) {
+		c.admin(alterConfigs(kmsg.ConfigResourceTypeTopic, q.deadLetterTopic(), map[string]string{"errors.deadletterqueue.group.enable": value}))
+	}
+	enable("false")
+	var opening sync.WaitGroup
+	opening.Go(func() {
+		defer c.close()
+		defer endFault()
+		q.sleep(length)
+		enable("true")
+	})
+	return opening.Wait
+}
+
 func (q *failingQueue) deadLetterTopic() string { return "dlq." + q.name }
 func (q *failingQueue) otherGroup() string      { return q.name + "-other" }
 
@@ -69,7 +92,7 @@ func (q *failingQueue) create(c *client) bool {
 	requests := []kmsg.Request{
 		alterConfigs(kmsg.ConfigResourceTypeGroupConfig, q.otherGroup(), map[string]string{"share.auto.offset.reset": "earliest"}),
 		alterConfigs(kmsg.ConfigResourceTypeGroupConfig, q.name, map[string]string{
-			"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "3", "ottla.share.retry.backoff.ms": fmt.Sprint(jobBackoff.Milliseconds()),
+			"share.auto.offset.reset": "earliest", "share.delivery.count.limit": fmt.Sprint(jobDeliveries), "ottla.share.retry.backoff.ms": fmt.Sprint(jobBackoff.Milliseconds()),
 			"errors.deadletterqueue.topic.name":         q.deadLetterTopic(),
 			"errors.deadletterqueue.copy.record.enable": "true", "ottla.deadletterqueue.copy.headers.enable": "true",
 		}),
@@ -106,7 +129,9 @@ func (q *failingQueue) startWorkers() (stop func()) {
 			}
 		})
 	}
+	stopWatching := q.health.watchQueue(q)
 	return func() {
+		stopWatching()
 		cancel()
 		workers.Wait()
 	}
@@ -124,6 +149,9 @@ func (q *failingQueue) handle(group string, job *kgo.Record) kgo.AckStatus {
 	case time.Since(job.Timestamp) < backoffs:
 		q.fail("share-early", "%s gets delivery %d of job %s after %v", group, job.DeliveryCount(), job.Value, time.Since(job.Timestamp))
 	case !replayed:
+		if job.DeliveryCount() == jobDeliveries {
+			q.exhausted.Store(string(job.Value), true)
+		}
 		return kgo.AckRelease
 	case job.Headers[0].Key != "id" || !slices.Equal(job.Headers[0].Value, job.Value):
 		q.fail("replay", "job %s of %s is replayed with the headers %q", job.Value, group, job.Headers)

@@ -49,6 +49,8 @@ func (r *run) guestCommand(do func(*admin.Cluster) error) error {
 func denyGuest(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
+	r.obstruct(1) // a mirror may be the guest
+	defer r.obstruct(-1)
 	acl := kmsg.CreateACLsRequestCreation{
 		ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: "kafka-cluster", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:guest", Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeDeny,

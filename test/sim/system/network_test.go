@@ -70,6 +70,18 @@ func (n *network) cut(links []link) (heal func()) {
 	return func() { count(-1) }
 }
 
+// hasCut reports whether any link is cut.
+func (n *network) hasCut() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, steps := range n.cuts {
+		if steps > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // addDelay adds d, which may be negative, to the time that each direction between two hosts takes.
 func (n *network) addDelay(a, b string, d time.Duration) {
 	n.mu.Lock()

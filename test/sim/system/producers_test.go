@@ -141,7 +141,11 @@ func (b *batch) request(transactionalID *string, acks int16) *kmsg.ProduceReques
 
 // sendOnce sends a batch, and returns the offset in the response.
 func (c *client) sendOnce(b *batch, transactionalID *string, acks int16) (int64, error) {
+	began := time.Now()
 	resp, err := callLeader[*kmsg.ProduceResponse](c, b.partition, b.request(transactionalID, acks))
+	if acks == -1 {
+		c.noteAttempt(attempt{b.partition, writing}, began, err)
+	}
 	if err != nil {
 		return -1, finalIfRefused(err)
 	}

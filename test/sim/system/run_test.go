@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -35,6 +36,9 @@ type execution struct {
 	skew      time.Duration // of the producers' clock
 	jumpEnd   time.Time     // of the last clock jump
 	clients   int           // made so far
+	// obstacles are the faults that are no slowdowns. lastObstacle is zero before the first.
+	obstacles    int
+	lastObstacle time.Time
 }
 
 // A run is the part of an execution that concerns one cluster. Most plans have only one.
@@ -49,6 +53,7 @@ type run struct {
 	mirror  *mirror
 	audited bool
 	samples []sample // by the operation measure
+	health  healthWatch
 }
 
 // execute runs a plan, audits the clusters, and fails t with the first violation.
@@ -67,6 +72,8 @@ func execute(t *testing.T, p plan) {
 		defer r.cluster.close()
 	}
 	defer x.overdue.Wait()
+	stopWatching := x.watchHealth()
+	defer stopWatching()
 	defer x.end()
 
 	first := x.runs[0]
@@ -82,13 +89,9 @@ func execute(t *testing.T, p plan) {
 	x.perform(p.steps)
 	x.stepsEnded.Store(true)
 	x.watchers.Wait()
-	for _, phase := range []func(*run){(*run).audit, (*run).checkConnectionsEnd, (*run).stopAll} {
-		for _, r := range x.runs {
-			if x.ctx.Err() == nil {
-				phase(r)
-			}
-		}
-	}
+	x.inPhases((*run).audit, (*run).awaitNoStall)
+	stopWatching()
+	x.inPhases((*run).checkConnectionsEnd, (*run).stopAll)
 	common.settleCopies()
 	for _, r := range x.runs {
 		if x.ctx.Err() != nil {
@@ -103,6 +106,17 @@ func execute(t *testing.T, p plan) {
 		}
 	}
 	first.logf("%s", first.history.summary())
+}
+
+// inPhases calls each phase for all clusters before the next, until the execution ends.
+func (x *execution) inPhases(phases ...func(*run)) {
+	for _, phase := range phases {
+		for _, r := range x.runs {
+			if x.ctx.Err() == nil {
+				phase(r)
+			}
+		}
+	}
 }
 
 // perform starts each step at its time, and waits until all have ended.
@@ -128,7 +142,9 @@ func (x *execution) perform(steps []step) {
 				return
 			}
 			r.logf("step %v", s)
-			if op.class == faultOp || op.class == clockOp {
+			if slices.Contains(slowdowns, s.verb) {
+				defer r.beginSlowdown()()
+			} else if op.class == faultOp || op.class == clockOp {
 				defer r.beginFault()()
 			}
 			op.run(r, s)
@@ -170,8 +186,18 @@ func (x *execution) allMachines() (all []*machine) {
 	return all
 }
 
-// beginFault suspends the demand for progress until end is called.
+// beginFault is beginSlowdown for a fault that may stop work, so that health may say so.
 func (r *run) beginFault() (end func()) {
+	endSlowdown := r.beginSlowdown()
+	r.obstruct(1)
+	return func() {
+		r.obstruct(-1)
+		endSlowdown()
+	}
+}
+
+// beginSlowdown suspends the demand for progress until end is called.
+func (r *run) beginSlowdown() (end func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.faults++

@@ -28,10 +28,15 @@ const (
 	storeUnmounted         // calls reach an empty directory under the mount point
 	storeSlowDelete        // deleting the records of a segment takes slowCall
 	storeSlow              // a call that begins now takes slowCall
+	storeUnreadable        // reading the records of a segment fails
+	storeHungReads         // reading them waits
 	storeFaults
 )
 
-var storeFaultNames = []string{storeDown: "down", storeFull: "full", storeFlaky: "flaky", storeUnmounted: "unmounted", storeSlowDelete: "slow-delete", storeSlow: "slow"}
+var storeFaultNames = []string{
+	storeDown: "down", storeFull: "full", storeFlaky: "flaky", storeUnmounted: "unmounted", storeSlowDelete: "slow-delete", storeSlow: "slow",
+	storeUnreadable: "unreadable", storeHungReads: "hung-reads",
+}
 
 const slowCall = 5 * time.Second
 
@@ -141,7 +146,28 @@ func (s *mountedStore) Put(ctx context.Context, name string, data io.ReaderAt, s
 	return errStore
 }
 
+// beforeReadingRecords applies the faults that concern only the records of segments.
+func (s *mountedStore) beforeReadingRecords(ctx context.Context) error {
+	for {
+		faults, err := s.machine.proceed(s.process)
+		if err == nil && faults.store[storeUnreadable] > 0 {
+			return errStore
+		}
+		if err != nil || faults.store[storeHungReads] == 0 {
+			return err
+		}
+		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
+
 func (s *mountedStore) Get(ctx context.Context, name string, off, n int64) (io.ReadCloser, error) {
+	if strings.HasSuffix(name, tiered.LogSuffix) {
+		if err := s.beforeReadingRecords(ctx); err != nil {
+			return nil, err
+		}
+	}
 	store, flaky, err := s.reach(ctx)
 	if err != nil {
 		return nil, err

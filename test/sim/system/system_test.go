@@ -3,7 +3,8 @@
 // A seed draws a plan: a cluster, topics, and overlapping steps of clients, administrators and
 // faults. A run executes the plan on real nodes in a testing/synctest bubble, and records in a
 // history what everybody was told. The audit then reads each replica as the leader, and the oracle
-// judges the history. A plan that fails is shrunk, and printed as a script.
+// judges the history. Health is judged throughout. A plan that fails is shrunk, and printed as a
+// script.
 //
 //	go test ./test/sim/system -for 10m          new seeds, until one fails
 //	go test ./test/sim/system -seed 7 -seeds 1  one seed
@@ -48,6 +49,7 @@ var (
 	mirrorFlag   = flag.Bool("mirror", false, "give each drawn plan a mirror; a seed then has another plan")
 	tablesFlag   = flag.Bool("tables", false, "give tables to each drawn plan that can have them; a seed then has another plan")
 	disksFlag    = flag.Bool("disks", false, "draw only short plans in which file operations fail; a seed then has another plan")
+	stallsFlag   = flag.Bool("stalls", false, "draw only plans with one long fault, which health has to name; a seed then has another plan")
 	withFlag     = flag.String("with", "", "skip the seeds whose plan has none of these `operations`, separated by commas")
 	planFlag     = flag.String("plan", "", "run the script in this `file` instead of seeds; - is stdin")
 	tallyFlag    = flag.String("tally", "", "append the result of each seed to this `file`, for make verdict")

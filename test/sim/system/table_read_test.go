@@ -65,11 +65,7 @@ func (r *run) readTable(t *protocol.Table) (*tableReading, error) {
 	if t.Pointer == "" {
 		return reading, nil
 	}
-	root, err := url.Parse(t.Placement.Store)
-	must(err)
-	_, prefix, _ := strings.Cut(t.Placement.Location, root.Host+root.Path+"/")
-	dir := datafile.Dir{Location: t.Placement.Location, Store: unchangedStore{r.store.get()}, Prefix: prefix}
-	m, err := catalog.Builtin{Dir: dir, Pointer: fixedPointer(t.Pointer)}.Load(r.ctx)
+	dir, m, err := r.loadTable(t)
 	if err != nil {
 		return nil, err
 	}
@@ -82,6 +78,27 @@ func (r *run) readTable(t *protocol.Table) (*tableReading, error) {
 	slices.Reverse(reading.commits)
 	reading.rows, err = r.readRows(t, dir, m)
 	return reading, err
+}
+
+// readTableOffsets is readTable for the offsets alone.
+func (r *run) readTableOffsets(t *protocol.Table) (tableOffsets, error) {
+	if t.Pointer == "" {
+		return nil, nil
+	}
+	_, m, err := r.loadTable(t)
+	if err != nil {
+		return nil, err
+	}
+	return tablestate.Offsets(m.Progress().Current), nil
+}
+
+func (r *run) loadTable(t *protocol.Table) (datafile.Dir, *format.Metadata, error) {
+	root, err := url.Parse(t.Placement.Store)
+	must(err)
+	_, prefix, _ := strings.Cut(t.Placement.Location, root.Host+root.Path+"/")
+	dir := datafile.Dir{Location: t.Placement.Location, Store: unchangedStore{r.store.get()}, Prefix: prefix}
+	m, err := catalog.Builtin{Dir: dir, Pointer: fixedPointer(t.Pointer)}.Load(r.ctx)
+	return dir, m, err
 }
 
 func (r *run) readRows(t *protocol.Table, dir datafile.Dir, m *format.Metadata) (all []sighting, _ error) {
