@@ -31,9 +31,9 @@ func main() {
 	systemOnly := flag.Bool("system", false, "plant only the faults that the whole-system test has to find")
 	limit := flag.Duration("for", within, "how long the whole-system test may look for a fault")
 	flag.Parse()
-	all := slices.Concat(mutants, scriptMutants, mirrorMutants, systemMutants)
+	all := slices.Concat(mutants, scriptMutants, mirrorMutants, healthMutants, systemMutants)
 	if *systemOnly {
-		all = slices.Concat(scriptMutants, mirrorMutants, systemMutants)
+		all = slices.Concat(scriptMutants, mirrorMutants, healthMutants, systemMutants)
 	}
 	if err := plantAll(all, *only, *limit); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)

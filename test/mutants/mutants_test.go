@@ -11,7 +11,7 @@ import (
 func TestMutantsApply(t *testing.T) {
 	scratch := t.TempDir()
 	t.Chdir(filepath.Join("..", ".."))
-	for _, m := range slices.Concat(mutants, scriptMutants, mirrorMutants, systemMutants) {
+	for _, m := range slices.Concat(mutants, scriptMutants, mirrorMutants, healthMutants, systemMutants) {
 		if _, err := m.plant(scratch); err != nil {
 			t.Error(err)
 		}
