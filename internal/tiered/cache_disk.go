@@ -165,6 +165,9 @@ func (h *diskHandle) WriteAt(b []byte, off int64) (int, error) {
 	if h.f.isLost() {
 		return 0, errLost
 	}
+	if off > 0 && !h.File.Cached(off-1, 1) { // the kernel reads that page to complete it
+		h.f.blocks.missed()
+	}
 	err := h.f.dir.call(func() error {
 		_, err := h.File.WriteAt(b, off)
 		return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"hash/crc32"
 	"io/fs"
 	"math"
 	"path"
@@ -19,6 +20,7 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage"
+	"ottla/internal/storage/segment"
 )
 
 // openLogDir returns a log directory that is loaded, and closed at the end of the test.
@@ -370,6 +372,36 @@ func TestCacheVerifiesOnlyMisses(t *testing.T) {
 		p.disk.DropCaches()
 		if p.expectAll(time.Second); verified.Load() != int64(len(p.object)) {
 			t.Errorf("%d of %d bytes from the disk were verified", verified.Load(), len(p.object))
+		}
+	})
+}
+
+// A write after an evicted page loads that page, so no later read would miss it.
+func TestWriteAfterEvictedPage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := openCachedTopic(t, func(*cachedTopic) {})
+		file, err := p.reader.cache.allocate(t.Context(), cacheName{}, 200, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.discard()
+		f, err := file.Create(segment.LogSuffix)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		b := p.object[:100]
+		_, first := f.WriteAt(b, 0)
+		file.blocks.add(100, crc32.Checksum(b, castagnoli))
+		flip := p.disk.Flip(file.path, 50, 1)
+		p.disk.DropCaches()
+		_, second := f.WriteAt(b, 100)
+		if err := errors.Join(first, flip, second); err != nil {
+			t.Fatal(err)
+		}
+		f.(*diskHandle).File.Prefetch(make([]byte, 200), 0) // as the kernel has for the write
+		if _, err := f.ReadAt(make([]byte, 100), 0); !errors.Is(err, errLost) {
+			t.Errorf("the corrupt page is read: %v", err)
 		}
 	})
 }
