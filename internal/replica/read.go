@@ -222,7 +222,7 @@ func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
 		More: slice.Size() == 0 && offset < upTo.Offset, Older: slice.Size() > 0 && slice.EndsBefore(upTo),
 	}
 	if o.Isolation == ReadCommitted && slice.Size() > 0 {
-		err = r.addAborted(v.log, o, offset, upTo)
+		err = r.addAborted(v.log, offset, upTo)
 	}
 	return r, err
 }

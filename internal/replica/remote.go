@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
@@ -147,6 +148,10 @@ func (p *Partition) readRemote(log *storage.Log, o *ReadOptions, upTo storage.Po
 	var aborted []storage.AbortedTxn
 	if err == nil && o.Isolation == ReadCommitted && slice.Size() > 0 {
 		aborted, err = remote.Aborted(log, o.Offset, next)
+	}
+	if err == nil { // a segment may have been copied with a gap; see [ReadResult.addAborted]
+		aborted = slices.DeleteFunc(aborted, func(a storage.AbortedTxn) bool { return a.LastOffset < slice.FirstOffset })
+		_, err = slice.EndAtLostMarker(aborted)
 	}
 	if err != nil {
 		slice.Release()

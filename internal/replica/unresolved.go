@@ -25,16 +25,17 @@ func limitAtUnresolved(log *storage.Log, i Isolation, offset int64, upTo storage
 
 // addAborted completes the result of a read_committed read from offset on with its aborted
 // transactions. If the marker of one is missing from the log, the records end before that gap.
-func (r *ReadResult) addAborted(log *storage.Log, o *ReadOptions, offset int64, upTo storage.Position) (err error) {
+func (r *ReadResult) addAborted(log *storage.Log, offset int64, upTo storage.Position) error {
 	from := max(offset, r.Slice.FirstOffset) // a marker before the first batch ends nothing in the response
 	r.Aborted = r.Slice.AbortedWithin(from, upTo.Offset)
-	gap, missing := log.MissingAbortMarker(r.Aborted)
-	if !missing || gap <= from || gap >= upTo.Offset {
+	if len(log.Integrity().Ranges) == 0 {
 		return nil
 	}
-	r.Slice.Release()
-	r.Slice, err = log.Read(offset, o.MaxBytes, storage.Position{Offset: gap, Pos: -1}, o.MinOne)
-	r.Older = true // more bytes will not come by waiting
+	shortened, err := r.Slice.EndAtLostMarker(r.Aborted)
+	if err != nil {
+		r.Slice.Release()
+	}
+	r.Older = r.Older || shortened // more bytes will not come by waiting
 	return err
 }
 

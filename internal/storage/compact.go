@@ -35,10 +35,11 @@ const maxCompactionRest = time.Hour
 
 // A rest is a time in which a log is left alone that could not be compacted. It begins at
 // log.cleaner.backoff.ms and doubles with each failure in a row: a repair takes seconds, but to
-// raise log.cleaner.dedupe.buffer.size takes an operator.
+// raise log.cleaner.dedupe.buffer.size takes an operator. The repair of a segment ends it.
 type rest struct {
 	until   time.Time
 	backoff sleep.Backoff
+	repairs int64 // integrityKeeper.repairs, as of before the failure
 }
 
 // compact compacts the logs that are due, pass after pass, in the steps of a [Confirmer].
@@ -76,7 +77,7 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]res
 	if ctx.Err() != nil || !chosen.basis.Holds() {
 		return false
 	}
-	l := chosen.l
+	l, repairs := chosen.l, chosen.l.integrity.repairs.Load()
 	before, begun := l.Size(), time.Now()
 	err := chosen.compact(ctx, d.o.Compaction())
 	switch {
@@ -95,7 +96,7 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]res
 		if !segment.Exhausted(err) {
 			r := resting[l]
 			r.backoff.Min, r.backoff.Max = max(d.o.Compaction().Backoff, time.Second), maxCompactionRest
-			r.until = time.Now().Add(r.backoff.Next())
+			r.until, r.repairs = time.Now().Add(r.backoff.Next()), repairs
 			resting[l] = r
 		}
 	}
@@ -122,7 +123,7 @@ func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
 			due = append(due, dirty)
 		}
 	}
-	maps.DeleteFunc(resting, func(l *Log, _ rest) bool { return !owed[l] })
+	maps.DeleteFunc(resting, func(l *Log, r rest) bool { return !owed[l] || l.integrity.repairs.Load() != r.repairs })
 	for l := range d.tasks.uncompacted.Range {
 		if !owed[l.(*Log)] {
 			d.tasks.uncompacted.Delete(l)

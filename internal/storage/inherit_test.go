@@ -20,7 +20,7 @@ var afterReopening = map[string]string{
 	"the replica": `quarantine.highWatermark mu.onDurable integrity.onChange awaited retiring`,
 	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact guard.leases`,
 	"nowhere: it is about a start, or about work in progress": `appending flushing identifying exchanging cuts guard.mu guard.purging recovering
-		closed integrity.saving queued flushErr gate inWriteback holdsAppenders mu.Mutex mu.snapshots`,
+		closed integrity.saving integrity.repairs queued flushErr gate inWriteback holdsAppenders mu.Mutex mu.snapshots`,
 }
 
 // TestEveryFieldIsReopened: a new field needs a decision whether Log.inherit keeps it.

@@ -19,6 +19,7 @@ type integrityKeeper struct {
 	saving chan struct{} // one slot, held to change markers and to close the log
 	// onChange is nil until a replica has the log, see [Log.OnIntegrity].
 	onChange atomic.Pointer[func()]
+	repairs  atomic.Int64 // how many segments a repair has replaced since the log was opened
 }
 
 // intact is the state that all logs begin with. It is never changed.
@@ -45,8 +46,9 @@ func (k *integrityKeeper) notify() {
 // change the result.
 func (l *Log) Integrity() *integrity.State { return l.integrity.state.Load() }
 
-// OnIntegrity sets the one function that is called when a new range was found, or an operator has
-// accepted a loss. The caller may hold any lock of the log but its mutex, so f must not block.
+// OnIntegrity sets the one function that is called when a new range was found, an operator has
+// accepted a loss, or the log start offset has passed lost batches that are still in their segment.
+// The caller may hold any lock of the log but its mutex, so f must not block.
 func (l *Log) OnIntegrity(f func()) { l.integrity.onChange.Store(&f) }
 
 // LostTo returns the offset up to which the log was once durable, if it now ends below that. A
@@ -176,6 +178,12 @@ func (l *Log) maintainIntegrity() {
 	// A crash may lower the log start again, as far as the first segment.
 	deletedTo := min(l.StartOffset(), (*l.segments.Load())[0].Base)
 	l.integrity.update(func(s *integrity.State) { s.TruncateStart(deletedTo) })
+	isDeleted := func(r integrity.Range) bool {
+		return r.Kind == integrity.Corrupt && r.Status == integrity.Lost && r.To <= l.StartOffset()
+	}
+	if slices.ContainsFunc(l.Integrity().Ranges, isDeleted) {
+		l.integrity.notify()
+	}
 	l.endTruncations(func(s *integrity.State, t integrity.Truncation) bool {
 		return s.IsRestored(t, l.epochs.get(), l.End().Offset, l.CompactionMarks().Compacted)
 	})

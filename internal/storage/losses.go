@@ -41,8 +41,8 @@ func ListLosses(fsys vfs.FS, path string) (found []Losses, err error) {
 	return found, nil
 }
 
-// Accept accepts the losses: see [integrity.State].Accepted. It removes no byte. A running broker
-// takes that in within seconds.
+// Accept accepts the losses: see [integrity.State].Accepted. It only creates markers. A running
+// broker takes them in within seconds, and then moves the corrupt batches out of their segments.
 func (l Losses) Accept(fsys vfs.FS) error {
 	for _, span := range l.Spans {
 		if err := createMarker(fsys, l.Path, integrity.AcceptedName(span)); err != nil {

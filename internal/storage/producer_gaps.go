@@ -1,10 +1,6 @@
 package storage
 
-import (
-	"slices"
-
-	"ottla/internal/storage/integrity"
-)
+import "ottla/internal/storage/integrity"
 
 // Missing records leave gaps in the producer state, see [integrity.ProducerGaps]. This file has
 // what a log does about them between two replays.
@@ -52,15 +48,32 @@ func (l *Log) logUnresolved() {
 	}
 }
 
-// MissingAbortMarker returns the first offset of the first gap in which the marker of one of the
-// aborted transactions is missing; ok is false if none is. A consumer takes all records of the
-// producer for aborted until it meets the marker or the end of the response. So a response must end
-// at that offset.
-func (l *Log) MissingAbortMarker(aborted []AbortedTxn) (offset int64, ok bool) {
-	for _, r := range l.Integrity().Ranges {
-		if slices.ContainsFunc(aborted, func(a AbortedTxn) bool { return r.Overlaps(a.LastOffset, a.LastOffset+1) }) {
-			return r.From, true
+// EndAtLostMarker shortens the slice to the batches before the first gap that has held the marker
+// of an aborted transaction, and reports whether it did. aborted is in the order of the markers,
+// and none of them is before the slice. Errors are those of the disk.
+//
+// A consumer takes all records of the producer for aborted until it meets the marker or the end of
+// the response. The gap is found by the batch headers, as the object store has no list of gaps.
+func (s *Slice) EndAtLostMarker(aborted []AbortedTxn) (shortened bool, err error) {
+	if len(aborted) == 0 {
+		return false, nil
+	}
+	w := s.pin.Walk(s.pos, s.pin.Segment().Size())
+	defer w.Close()
+	for len(aborted) > 0 {
+		h, pos, err := w.Next()
+		switch {
+		case pos >= s.pos+int64(s.size):
+			return false, nil
+		case err != nil && pos == s.pos:
+			return false, err
+		case err != nil, aborted[0].LastOffset < h.BaseOffset: // the next read meets the error, and reports it
+			s.size = int(pos - s.pos)
+			return true, nil
+		}
+		for len(aborted) > 0 && aborted[0].LastOffset <= h.LastOffset() {
+			aborted = aborted[1:]
 		}
 	}
-	return 0, false
+	return false, nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/vfs"
 	"ottla/internal/record"
 	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
@@ -14,6 +15,9 @@ import (
 // A repair writes a new segment with the intact batches of an old one and those that a source
 // supplies, and swaps it in as a compaction does. Package replica/repair decides when, and finds
 // the sources.
+//
+// It is also the way in which corrupt batches without a copy leave their segment. Compaction and
+// uploads refuse corruption, and need to know nothing of a loss: they see an ordinary gap.
 
 var (
 	// errNotYet says that a segment cannot be repaired before more of the log is committed and on
@@ -45,9 +49,10 @@ func (e *NoCopyError) Error() string {
 func (l *Log) FirstSegmentBase() int64 { return (*l.segments.Load())[0].Base }
 
 // RepairSegment replaces the segment in which a range begins by one that has all its records.
-// source is asked for each part of the segment that is missing or corrupt. What has no copy stays a
-// range, and the rest is repaired all the same. After another error of source, the segment stays as
-// it is. hw is the high watermark.
+// source is asked for each part of the segment that is missing or corrupt. What has no copy becomes
+// a missing range, whose file keeps the corrupt bytes, and the rest is repaired all the same. After
+// another error of source the segment stays as it is, unless the error is about records that are
+// lost and accepted. hw is the high watermark.
 func (l *Log) RepairSegment(r integrity.Range, hw int64, source RepairSource) error {
 	p := segmentRepair{l: l, source: source, cuts: l.cuts.Load()}
 	switch first := l.FirstSegmentBase(); {
@@ -63,9 +68,16 @@ func (l *Log) RepairSegment(r integrity.Range, hw int64, source RepairSource) er
 		return errChanged
 	}
 	defer l.exchanging.Unlock()
+	if r.Status == integrity.Lost { // no reader waits for this repair, so it leaves the reserve alone
+		if err := l.space.claimForCopy(l, p.old.Size()); err != nil {
+			return err
+		}
+	}
 	if err := l.exchange([]*segment.Segment{p.old}, p.cuts, p.write); err != nil {
+		l.report(p.old, p.removed...) // their batches are still in the segment
 		return err
 	}
+	l.integrity.repairs.Add(1)
 	return p.finish()
 }
 
@@ -79,6 +91,10 @@ type segmentRepair struct {
 	// lacksMarkers says that transaction markers may be missing from old, and so from its index.
 	lacksMarkers bool
 	holes        []integrity.Span // of which there is no copy, in order
+	// removed are the corrupt ranges that holes have replaced in the log's integrity.
+	removed []integrity.Range
+	// readFailed says that the disk has returned an error for a part of old during this repair.
+	readFailed bool
 }
 
 // prepare finds the segment that holds offset, and seals it. The segment has to lie below the high
@@ -160,14 +176,27 @@ func (p *segmentRepair) copyBatches(a *segment.Active) error {
 			return nil // there is no gap, or compaction has left it
 		}
 		gap := integrity.Span{From: due, To: to}
-		if err := p.fetch(a, gap); err != nil || pos == duePos || !slices.Contains(p.holes, gap) {
+		holes, err := p.fetch(a, gap)
+		if err != nil {
 			return err
+		}
+		if pos == duePos { // compaction may have widened the gap around the missing records
+			holes = p.l.Integrity().LackedIn(holes)
+		}
+		for _, hole := range holes {
+			p.addHole(hole)
+		}
+		if pos == duePos || !slices.Contains(holes, gap) {
+			return nil
 		}
 		return p.l.judgeCompaction(p.old.KeepCorrupt(pin.File(), duePos, pos, segment.Damage{From: due, To: to}))
 	}
-	err = p.old.Dump(segment.Overlook(pin.File()), func(b segment.DumpedBatch) error {
+	err = p.old.Dump(segment.Overlook(watchedFile{pin.File(), &p.readFailed}), func(b segment.DumpedBatch) error {
 		if b.Err != nil {
 			return nil
+		}
+		if err := record.CheckCRC(b.Bytes); err != nil { // Dump has read them again after its check
+			return fmt.Errorf("the batch at offset %d changed while it was read: %w", b.Header.BaseOffset, err)
 		}
 		if err := fill(b.Header.BaseOffset, b.Pos); err != nil {
 			return err
@@ -182,34 +211,63 @@ func (p *segmentRepair) copyBatches(a *segment.Active) error {
 	return fill(p.next, p.old.Size())
 }
 
-// fetch appends to a what the source has of a gap.
-func (p *segmentRepair) fetch(a *segment.Active, gap integrity.Span) error {
+// A watchedFile sets *failed when the disk cannot read a part of it.
+type watchedFile struct {
+	vfs.File
+	failed *bool
+}
+
+func (f watchedFile) ReadAt(b []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(b, off)
+	*f.failed = *f.failed || segment.Unreadable(err)
+	return n, err
+}
+
+// fetch appends to a what the source has of a gap. It returns the other offsets, in order.
+func (p *segmentRepair) fetch(a *segment.Active, gap integrity.Span) (holes []integrity.Span, err error) {
 	for due := gap.From; max(due, p.l.StartOffset()) < gap.To; {
 		from := max(due, p.l.StartOffset())
 		b, err := p.source(from, gap.To)
-		if none, ok := errors.AsType[*NoCopyError](err); ok && none.Next > from && !p.isUnreadable() {
-			due = min(none.Next, gap.To)
-			p.addHole(integrity.Span{From: from, To: due})
-			continue
-		}
 		if err != nil {
-			return err
+			if due = p.holeEnd(from, gap.To, err); due <= from {
+				return nil, err
+			}
+			if last := len(holes) - 1; last >= 0 && holes[last].To == from {
+				from, holes = holes[last].From, holes[:last]
+			}
+			holes = append(holes, integrity.Span{From: from, To: due})
+			continue
 		}
 		headers, _, err := checkBatches(b, due)
 		if err != nil || len(headers) == 0 {
-			return err
+			return holes, err
 		}
 		if due = headers[len(headers)-1].NextOffset(); due > gap.To {
-			return &UnexpectedOffsetError{Got: due, Want: gap.To}
+			return nil, &UnexpectedOffsetError{Got: due, Want: gap.To}
 		}
 		if _, err := a.Append(b, headers...); err != nil {
-			return p.l.judgeCompaction(err)
+			return nil, p.l.judgeCompaction(err)
 		}
 		if err := p.saveEpochs(headers, gap.To); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return holes, nil
+}
+
+// holeEnd returns the offset up to which the new segment goes without records, after the source has
+// returned err for the offsets [from, to). It returns from if the repair has to wait for them.
+func (p *segmentRepair) holeEnd(from, to int64, err error) int64 {
+	none, isAbsent := errors.AsType[*NoCopyError](err)
+	switch {
+	case p.isUnreadable():
+		return from
+	case isAbsent:
+		return min(none.Next, to)
+	case p.l.Integrity().IsWrittenOff(from, to): // the replica that could not be asked may never return
+		return to
+	}
+	return from
 }
 
 // saveEpochs durably adds the leader epochs that begin among the fetched batches of a gap. Recovery
@@ -232,7 +290,7 @@ func (p *segmentRepair) saveEpochs(fetched []record.Header, gapEnd int64) error 
 // isUnreadable reports whether the disk has failed to read the old segment. Its records are then
 // not given up, since the next read may succeed.
 func (p *segmentRepair) isUnreadable() bool {
-	return slices.ContainsFunc(p.l.Integrity().Ranges, func(r integrity.Range) bool {
+	return p.readFailed || slices.ContainsFunc(p.l.Integrity().Ranges, func(r integrity.Range) bool {
 		return r.Kind == integrity.Unreadable && r.From == p.old.Base
 	})
 }
@@ -240,9 +298,16 @@ func (p *segmentRepair) isUnreadable() bool {
 // addHole reports records that the new segment will lack too.
 func (p *segmentRepair) addHole(hole integrity.Span) {
 	p.holes = append(p.holes, hole)
+	switch r, known := p.l.Integrity().Find(hole); {
+	case known && r.Kind == integrity.Missing: // its file may have the bytes of an earlier repair
+		return
+	case known:
+		p.removed = append(p.removed, r)
+	}
 	p.l.report(p.old, integrity.Range{
 		Span: hole, FoundBy: integrity.Verification, Reason: "no intact copy was found", File: integrity.RangeName(p.old.Base, hole),
 	})
+	p.l.integrity.update(func(s *integrity.State) { s.JoinAcceptances(hole) })
 }
 
 // indexTxns completes the transaction index of the new segment: the entries may have been lost with
@@ -303,7 +368,11 @@ func (p *segmentRepair) finish() error {
 		l.snapshotProducers(l.End().Offset) // in place of those that were removed
 	}
 	l.integrity.update(func(s *integrity.State) { s.Forget(isReplaced) })
-	l.logger.Info("repaired corrupt records from an intact copy", "from", p.old.Base, "to", p.next, "rangesWithoutCopy", len(p.holes))
+	if len(filled) == 0 && len(p.holes) > 0 {
+		l.logger.Info("removed corrupt records from their segment, as no intact copy exists", "from", p.old.Base, "to", p.next)
+	} else {
+		l.logger.Info("repaired corrupt records from an intact copy", "from", p.old.Base, "to", p.next, "rangesWithoutCopy", len(p.holes))
+	}
 	return l.saveIntegrity(integrity.NoPart)
 }
 

@@ -215,7 +215,7 @@ func (j *job) pass(ctx context.Context) (cause error) {
 		}
 		j.replica.IntegrityChanged()
 	}
-	if !slices.ContainsFunc(v.Log.Integrity().Ranges, func(r integrity.Range) bool { return r.Status != integrity.Lost }) {
+	if !slices.ContainsFunc(v.Log.Integrity().Ranges, func(r integrity.Range) bool { return state.ChooseRemedy(v.situation(r)) != state.NoRemedy }) {
 		return nil
 	}
 	return cmp.Or(cause, errWaits)

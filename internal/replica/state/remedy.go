@@ -13,7 +13,8 @@ const (
 	VerifyRest
 	// Wait does nothing for now. Readers stop at the range.
 	Wait
-	// RepairInPlace fetches the range, and rewrites its segment.
+	// RepairInPlace fetches the range, and rewrites its segment. That leaves a gap for corrupt
+	// batches that are lost.
 	RepairInPlace
 	// RelyOnStore forgets the range: readers get its records from the object store.
 	RelyOnStore
@@ -23,7 +24,8 @@ const (
 	CopyAgain
 	// RecordLoss has readers skip the range, and health report it as lost.
 	RecordLoss
-	// NoRemedy says that nothing is left to do in this leader epoch.
+	// NoRemedy says that nothing is left to do in this leader epoch, until the loss is accepted or
+	// its offsets are deleted.
 	NoRemedy
 )
 
@@ -93,6 +95,11 @@ func ChooseRemedy(s Situation) Remedy {
 		}
 		return Wait
 	case r.Status == integrity.Lost:
+		// Corrupt batches stop the compaction and the upload of their segment. They stay in it only
+		// for as long as health reports them.
+		if r.Kind == integrity.Corrupt && !beforeSegments && (s.Accepted || r.To <= s.LogStart) {
+			return RepairInPlace
+		}
 		return NoRemedy
 	case r.Status == integrity.Withdrawing:
 		return Withdraw

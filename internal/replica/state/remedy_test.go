@@ -7,28 +7,36 @@ import (
 )
 
 func TestChooseRemedy(t *testing.T) {
+	lost := func(kind integrity.Kind) integrity.Range {
+		return integrity.Range{Span: integrity.Span{From: 10, To: 20}, Kind: kind, Status: integrity.Lost}
+	}
 	for name, c := range map[string]struct {
 		change func(*Situation)
 		want   Remedy
 	}{
-		"a new range":                        {func(*Situation) {}, FindCopy},
-		"a copy exists":                      {func(s *Situation) { s.Copy = Exists }, RepairInPlace},
-		"a replica is away":                  {func(s *Situation) { s.Copy = Inconclusive }, Wait},
-		"a replica is away, and an operator": {func(s *Situation) { s.Copy, s.Accepted = Inconclusive, true }, RecordLoss},
-		"no copy exists":                     {func(s *Situation) { s.Copy = Absent }, RecordLoss},
-		"no copy of an unreadable segment":   {func(s *Situation) { s.Copy, s.Range.Kind = Absent, integrity.Unreadable }, Wait},
-		"the range is deleted":               {func(s *Situation) { s.LogStart = 20 }, RepairInPlace},
-		"compacted apart":                    {func(s *Situation) { s.Copy = Incompatible }, VerifyRest},
-		"and another replica has the rest":   {func(s *Situation) { s.Copy, s.Rest = Incompatible, Exists }, Withdraw},
-		"and none has shown the rest":        {func(s *Situation) { s.Copy, s.Rest = Incompatible, Inconclusive }, Wait},
-		"and the cluster is mixed":           {func(s *Situation) { s.Copy, s.CanWithdraw = Incompatible, false }, Wait},
-		"first segments in the store":        {func(s *Situation) { s.FirstSegment, s.Store = 20, Exists }, RelyOnStore},
-		"first segments on a replica":        {func(s *Situation) { s.FirstSegment, s.Copy = 20, Exists }, VerifyRest},
-		"uncommitted, and a rival lacks it":  {func(s *Situation) { s.HighWatermark, s.HasRival, s.RivalBlocked = 10, true, true }, Withdraw},
-		"uncommitted, and a rival may have":  {func(s *Situation) { s.HighWatermark, s.HasRival = 10, true }, Wait},
-		"a follower has started":             {func(s *Situation) { s.BeginsToFollow, s.JustOpened = true, true }, Wait},
-		"and the cluster cannot withdraw":    {func(s *Situation) { s.BeginsToFollow, s.JustOpened, s.CanWithdraw = true, true, false }, CopyAgain},
-		"a follower has withdrawn":           {func(s *Situation) { s.BeginsToFollow, s.Range.Status = true, integrity.Withdrawing }, CopyAgain},
+		"a new range":                         {func(*Situation) {}, FindCopy},
+		"a copy exists":                       {func(s *Situation) { s.Copy = Exists }, RepairInPlace},
+		"a replica is away":                   {func(s *Situation) { s.Copy = Inconclusive }, Wait},
+		"a replica is away, and an operator":  {func(s *Situation) { s.Copy, s.Accepted = Inconclusive, true }, RecordLoss},
+		"no copy exists":                      {func(s *Situation) { s.Copy = Absent }, RecordLoss},
+		"no copy of an unreadable segment":    {func(s *Situation) { s.Copy, s.Range.Kind = Absent, integrity.Unreadable }, Wait},
+		"the range is deleted":                {func(s *Situation) { s.LogStart = 20 }, RepairInPlace},
+		"corrupt and lost":                    {func(s *Situation) { s.Range = lost(integrity.Corrupt) }, NoRemedy},
+		"and accepted":                        {func(s *Situation) { s.Range, s.Accepted = lost(integrity.Corrupt), true }, RepairInPlace},
+		"or deleted":                          {func(s *Situation) { s.Range, s.LogStart = lost(integrity.Corrupt), 20 }, RepairInPlace},
+		"accepted, and gone with its segment": {func(s *Situation) { s.Range, s.Accepted, s.FirstSegment = lost(integrity.Corrupt), true, 20 }, NoRemedy},
+		"accepted, and out of its segment":    {func(s *Situation) { s.Range, s.Accepted = lost(integrity.Missing), true }, NoRemedy},
+		"compacted apart":                     {func(s *Situation) { s.Copy = Incompatible }, VerifyRest},
+		"and another replica has the rest":    {func(s *Situation) { s.Copy, s.Rest = Incompatible, Exists }, Withdraw},
+		"and none has shown the rest":         {func(s *Situation) { s.Copy, s.Rest = Incompatible, Inconclusive }, Wait},
+		"and the cluster is mixed":            {func(s *Situation) { s.Copy, s.CanWithdraw = Incompatible, false }, Wait},
+		"first segments in the store":         {func(s *Situation) { s.FirstSegment, s.Store = 20, Exists }, RelyOnStore},
+		"first segments on a replica":         {func(s *Situation) { s.FirstSegment, s.Copy = 20, Exists }, VerifyRest},
+		"uncommitted, and a rival lacks it":   {func(s *Situation) { s.HighWatermark, s.HasRival, s.RivalBlocked = 10, true, true }, Withdraw},
+		"uncommitted, and a rival may have":   {func(s *Situation) { s.HighWatermark, s.HasRival = 10, true }, Wait},
+		"a follower has started":              {func(s *Situation) { s.BeginsToFollow, s.JustOpened = true, true }, Wait},
+		"and the cluster cannot withdraw":     {func(s *Situation) { s.BeginsToFollow, s.JustOpened, s.CanWithdraw = true, true, false }, CopyAgain},
+		"a follower has withdrawn":            {func(s *Situation) { s.BeginsToFollow, s.Range.Status = true, integrity.Withdrawing }, CopyAgain},
 	} {
 		s := Situation{Range: integrity.Range{Span: integrity.Span{From: 10, To: 20}}, HighWatermark: 30, CanWithdraw: true, Store: Absent}
 		if c.change(&s); ChooseRemedy(s) != c.want {
@@ -55,6 +63,8 @@ func TestRemediesAreSafe(t *testing.T) {
 			safe = s.Copy == NotAsked
 		case VerifyRest:
 			safe = s.Rest == NotAsked
+		case RepairInPlace:
+			safe = s.Copy == Exists && s.Range.Status == integrity.Pending || s.Range.To <= s.LogStart || s.Accepted
 		case RelyOnStore:
 			safe = s.Store == Exists
 		case Withdraw:

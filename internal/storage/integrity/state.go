@@ -43,7 +43,7 @@ type State struct {
 	// that it had, or has passed a gap on to its followers. No repair can undo that.
 	Losses []int64
 	// Accepted are the losses that an operator has accepted. They are not reported, and hold up no
-	// reader.
+	// reader. A repair takes their corrupt batches out of the segment.
 	Accepted []Span
 
 	Producers  ProducerGaps
@@ -161,6 +161,18 @@ func (s *State) Lacks(from, to int64) bool {
 	return slices.ContainsFunc(s.Ranges, func(r Range) bool { return r.Overlaps(from, to) })
 }
 
+// LackedIn returns the part of each range that lies in one of the spans, which are in order.
+func (s *State) LackedIn(spans []Span) (lacked []Span) {
+	for _, span := range spans {
+		for _, r := range s.Ranges {
+			if r.Overlaps(span.From, span.To) {
+				lacked = append(lacked, Span{max(r.From, span.From), min(r.To, span.To)})
+			}
+		}
+	}
+	return lacked
+}
+
 // Find returns the range with exactly these offsets.
 func (s *State) Find(span Span) (r Range, ok bool) {
 	if i := slices.IndexFunc(s.Ranges, func(r Range) bool { return r.Span == span }); i >= 0 {
@@ -176,6 +188,13 @@ func (s *State) IsAccepted(span Span) bool {
 
 // IsGivenUp reports whether readers skip a range.
 func (s *State) IsGivenUp(r Range) bool { return r.Status == Lost || s.IsAccepted(r.Span) }
+
+// IsWrittenOff reports whether the offsets [from, to) have ranges, and each of them is both lost
+// and accepted. No repair waits for those records.
+func (s *State) IsWrittenOff(from, to int64) bool {
+	isAwaited := func(r Range) bool { return r.Overlaps(from, to) && (r.Status != Lost || !s.IsAccepted(r.Span)) }
+	return s.Lacks(from, to) && !slices.ContainsFunc(s.Ranges, isAwaited)
+}
 
 // MaySkipTo reports whether readers skip the corrupt batches that end at offset next.
 func (s *State) MaySkipTo(next int64) bool {
@@ -257,6 +276,15 @@ func (s *State) AddLoss(offset int64) {
 func (s *State) Accept(span Span) {
 	if !slices.Contains(s.Accepted, span) {
 		s.Accepted = append(slices.Clip(s.Accepted), span)
+	}
+}
+
+// JoinAcceptances accepts the loss of a span if an operator has accepted it piece by piece. A
+// repair makes one range of adjacent ones.
+func (s *State) JoinAcceptances(span Span) {
+	pieces := slices.SortedFunc(slices.Values(s.Accepted), func(a, b Span) int { return cmp.Compare(a.From, b.From) })
+	if span.From < span.To && len(span.Without(pieces)) == 0 && !s.IsAccepted(span) {
+		s.Accept(span)
 	}
 }
 
