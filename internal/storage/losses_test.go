@@ -293,6 +293,26 @@ func TestAdjacentAcceptedLosses(t *testing.T) {
 	wantAcceptedGaps(t, l, "in the end", integrity.Span{From: 100, To: 120})
 }
 
+// The operator accepts a loss just before the log moves to another disk.
+func TestAcceptedLossMoves(t *testing.T) {
+	p, d, l := corruptPatient(t, 10)
+	defer closeClean(t, d)
+	to := loaded(t, DirOptions{FS: p.fs, Path: "/other"})
+	defer closeClean(t, to)
+	if err := (Losses{Path: l.path, Spans: l.Integrity().Unaccepted()}).Accept(p.fs); err != nil {
+		t.Fatal(err)
+	}
+	moved, err := beginMove(t, d, l, to).Finish(t.Context())
+	if err == nil {
+		err = removeCorrupt(moved, noCopy)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantAcceptedGaps(t, moved, "after the move", integrity.Span{From: 100, To: 110})
+	p.batchesAre(moved, prognosis{end: p.end, missing: []int{10}})
+}
+
 // Retention by time and by size passes a gap, also one that has emptied its segment.
 func TestRetentionAfterAcceptedLoss(t *testing.T) {
 	for _, bySize := range []bool{false, true} {

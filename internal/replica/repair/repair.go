@@ -28,7 +28,7 @@ import (
 
 const (
 	// minPause is the least time between two passes over a log's ranges. While a pass leaves some,
-	// the pause doubles up to maxPause, unless there is news.
+	// the pause doubles up to maxPause. A wake ends it, and the doubling starts over.
 	minPause, maxPause = time.Second, time.Minute
 )
 
@@ -179,7 +179,8 @@ func (j *job) run(ctx context.Context) {
 			return
 		}
 		select {
-		case <-j.news:
+		case <-j.news: // a remedy may take several passes, such as the removal of an accepted loss
+			pause = minPause
 		case <-time.After(pause - minPause):
 		case <-ctx.Done():
 		}

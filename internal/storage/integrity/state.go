@@ -349,6 +349,9 @@ func (s *State) Inherit(old *State, sameEnd bool) {
 	for _, r := range found.Ranges {
 		s.Report(r)
 	}
+	for _, span := range found.Accepted { // the old log may not have seen an operator's marker yet
+		s.Accept(span)
+	}
 	s.DurableTo, s.Unverified.TopicID = max(old.DurableTo, found.DurableTo), found.Unverified.TopicID
 	if !sameEnd {
 		s.Producers, s.Unverified.LastEpoch = found.Producers, found.Unverified.LastEpoch
