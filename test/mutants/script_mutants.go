@@ -526,6 +526,30 @@ var scriptMutants = []mutant{
 		script: "corrupt-replicas-only-copy.txt",
 	},
 	{
+		name: "corrupt batches stay in their segment after their loss is accepted", file: "internal/replica/state/remedy.go",
+		old:    "(s.Accepted || r.To <= s.LogStart) {",
+		new:    "r.To <= s.LogStart {",
+		script: "accepted-loss-upload.txt",
+	},
+	{
+		name: "compaction backs off although its segment is repaired", file: "internal/storage/segment_repair.go",
+		old:    "l.integrity.repairs.Add(1)",
+		new:    "l.integrity.repairs.Add(0)",
+		script: "accepted-loss-compaction.txt",
+	},
+	{
+		name: "an accepted loss waits for a replica that is away", file: "internal/storage/segment_repair.go",
+		old:    "case p.l.Integrity().IsWrittenOff(from, to):",
+		new:    "case false:",
+		script: "accepted-loss-replica-away.txt",
+	},
+	{
+		name: "a response from the object store passes a lost abort marker", file: "internal/replica/remote.go",
+		old:    "slice.EndAtLostMarker(aborted)",
+		new:    "slice.EndAtLostMarker(nil)",
+		script: "accepted-loss-of-abort-marker.txt",
+	},
+	{
 		name: "health does not report a range", file: "internal/node/status/health.go",
 		old:    "range known.Reported(start) {",
 		new:    "range known.Reported(start)[:0] {",

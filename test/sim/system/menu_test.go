@@ -75,6 +75,7 @@ var menu = []operation{
 	{"cut-leader", clientOp, 1, "older followers by", drawCutLeader, cutLeader},
 	{"break-voter", clientOp, 4, "how", drawBreakVoter, breakVoter},
 	{"corrupt-replicas", clientOp, 2, "how", drawCorruptReplicas, corruptReplicas},
+	{"accept-loss", clientOp, 1, "replicas lost sealed away after stopped ops move", drawAcceptLoss, acceptLoss},
 	{"runaway", clientOp, 0, "topic of for", nil, runAway},
 	{"reinit", clientOp, 1, "after", drawReinit, reinit},
 	{"register", clientOp, 1, "node for every http", drawSchemaClient, registerSchemas},
