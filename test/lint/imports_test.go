@@ -153,6 +153,7 @@ var mayImport = map[string]string{
 	"test/bench/rig":      "test/testenv",
 	"test/bench/tables":   "test/bench/report test/bench/rig test/testenv",
 	"test/bench/zones":    "test/bench/rig test/testenv",
+	"test/e2e/padding":    "record",
 	"test/stores":         "objstore",
 	"test/testenv/kafka":  "test/testenv",
 	"test/testnode":       "auth config node protocol record transport/memnet table",
