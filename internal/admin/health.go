@@ -78,7 +78,7 @@ func askHealth(ctx context.Context, client *kgo.Client, broker int32) brokerAnsw
 	out := brokerAnswer{problems: []health.Problem{}}
 	for i, p := range resp.Problems {
 		out.problems = append(out.problems, health.Problem{Severity: health.Severity(p.Severity), What: p.What, Means: p.Means,
-			Since: time.UnixMilli(p.SinceMs).UTC(), Path: p.Path, OfNode: p.OfNode})
+			Since: time.UnixMilli(p.SinceMs).UTC(), Path: p.Path, OfNode: p.OfNode, Broker: broker})
 		if i < len(resp.Duties) {
 			out.problems[i].Duty = duty.Name(resp.Duties[i])
 		}

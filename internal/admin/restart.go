@@ -65,7 +65,7 @@ func PlanRestart(ctx context.Context, c *Cluster) (RestartPlan, error) {
 		return RestartPlan{}, err
 	}
 	plan := RestartPlan{Nodes: restartOrder(m.Brokers, q), Unreplicated: unreplicated(m.Topics)}
-	if why := checkHealth(ctx, c); why != nil {
+	if why := checkHealth(ctx, c, nil); why != nil {
 		plan.Blocked = &RestartError{fmt.Sprintf("nothing was restarted: %s", why)}
 	}
 	return plan, nil
@@ -129,7 +129,7 @@ func Restart(ctx context.Context, c *Cluster, plan RestartPlan, opts RestartOpti
 		if opts.Progress != nil {
 			opts.Progress(i, nodes[i])
 		}
-		if err := restartNode(ctx, c, &nodes[i], opts); err != nil {
+		if err := restartNode(ctx, c, &nodes[i], nodes[:i], opts); err != nil {
 			if left := len(nodes) - i - 1; left > 0 {
 				err = fmt.Errorf("%w; %s not restarted", err, humanize.Plural(left, "node"))
 			}
@@ -139,8 +139,9 @@ func Restart(ctx context.Context, c *Cluster, plan RestartPlan, opts RestartOpti
 	return nodes, nil
 }
 
-// restartNode restarts one node, waits until the cluster is healthy, and fills in the result.
-func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, opts RestartOptions) error {
+// restartNode restarts one node after those that are done, waits until the cluster is healthy, and
+// fills in the result.
+func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, done []RestartedNode, opts RestartOptions) error {
 	check, err := beginRestartCheck(ctx, c, n)
 	if err != nil {
 		return fmt.Errorf("before the restart of node %d: %w", n.ID, err)
@@ -150,7 +151,7 @@ func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, opts Restart
 	if err := opts.RestartNode(ctx, *n); err != nil {
 		return fmt.Errorf("restart node %d: %w", n.ID, err)
 	}
-	n.VerifiedBy, err = check.await(ctx, opts.Timeout)
+	n.VerifiedBy, err = check.await(ctx, done, opts.Timeout)
 	n.Millis = time.Since(began).Milliseconds()
 	switch {
 	case errors.Is(err, errSameProcess):
@@ -161,15 +162,16 @@ func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, opts Restart
 	return nil
 }
 
-// checkHealth returns the cluster's worst problem, or nil if it is healthy. A stalled duty does not
-// count: it endangers no record, and a restart may be its remedy.
-func checkHealth(ctx context.Context, c *Cluster) error {
+// checkHealth returns the cluster's worst problem, or nil if it is healthy. A stalled duty counts
+// only at the nodes that are done: elsewhere the restart may be its remedy.
+func checkHealth(ctx context.Context, c *Cluster, done []RestartedNode) error {
 	h, err := c.Health(ctx)
 	if err != nil {
 		return err
 	}
 	for _, p := range h.Problems {
-		if p.Severity == health.Critical && p.Duty == "" {
+		isDone := slices.ContainsFunc(done, func(n RestartedNode) bool { return n.ID == p.Broker })
+		if p.Severity == health.Critical && (p.Duty == "" || isDone) {
 			return errors.New(p.What)
 		}
 	}

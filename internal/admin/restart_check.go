@@ -68,12 +68,12 @@ func (c *restartCheck) incarnation(ctx context.Context) (uuid.UUID, error) {
 
 // await waits until the node has restarted and the cluster is healthy, and returns the evidence.
 // It fails after timeout, or with errSameProcess after stopGrace in a healthy cluster.
-func (c *restartCheck) await(ctx context.Context, timeout time.Duration) (string, error) {
+func (c *restartCheck) await(ctx context.Context, done []RestartedNode, timeout time.Duration) (string, error) {
 	deadline, healthySince := time.Now().Add(timeout), time.Now()
 	for {
 		now, err := c.incarnation(ctx)
 		o := observation{before: c.before, now: now, held: c.held != nil, closed: c.held != nil && c.held.closed(ctx)}
-		if unhealthy := checkHealth(ctx, c.cluster); unhealthy != nil {
+		if unhealthy := checkHealth(ctx, c.cluster, done); unhealthy != nil {
 			err = unhealthy
 		}
 		late := time.Now().After(deadline)

@@ -81,8 +81,8 @@ func TestHungReadIsCriticalAndBlocksNothing(t *testing.T) {
 	})
 }
 
-// A pass of retention fails, at the default of one in five minutes. The warning comes within a
-// minute of that pass, and ends within a minute of its cause.
+// A pass of retention fails, at the default of one in five minutes. The warning comes within two
+// minutes of that pass, and ends within a minute of its cause.
 func TestFailingRetentionIsAWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := testnode.NewDisk(t)
@@ -99,7 +99,7 @@ func TestFailingRetentionIsAWarning(t *testing.T) {
 			}
 			return nil
 		})
-		time.Sleep(5*time.Minute + 10*time.Second)
+		time.Sleep(6 * time.Minute)
 		problems := b.Problems()
 		isRetention := func(p health.Problem) bool { return p.Duty == duty.Retention && strings.Contains(p.Means, "t-0") }
 		if !slices.ContainsFunc(problems, isRetention) || !health.Healthy(problems) {

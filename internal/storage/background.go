@@ -93,11 +93,7 @@ func repeat(ctx context.Context, interval time.Duration, task *duty.Task, attemp
 	for wait := interval; sleep.For(ctx, wait) == nil; {
 		began := time.Now()
 		task.End(attempt(task.Begin(ctx)))
-		wait = interval
-		if task.Err() != nil {
-			wait = min(interval, duty.RetryGrace)
-		}
-		wait -= time.Since(began)
+		wait = task.Rest(interval) - time.Since(began)
 	}
 }
 

@@ -34,8 +34,9 @@ type CompactionConfig struct {
 const maxCompactionRest = time.Hour
 
 // A rest is a time in which a log is left alone that could not be compacted. It begins at
-// log.cleaner.backoff.ms and doubles with each failure in a row: a repair takes seconds, but to
-// raise log.cleaner.dedupe.buffer.size takes an operator. The repair of a segment ends it.
+// log.cleaner.backoff.ms, or 30 s at most, and doubles with each failure in a row: a repair takes
+// seconds, but to raise log.cleaner.dedupe.buffer.size takes an operator. The repair of a segment
+// ends it.
 type rest struct {
 	until   time.Time
 	backoff sleep.Backoff
@@ -48,9 +49,14 @@ func (d *Dir) compact(ctx context.Context) {
 	for ctx.Err() == nil {
 		busy, err := d.compactDue(d.tasks.compaction.Begin(ctx), resting)
 		d.tasks.compaction.End(err)
-		if !busy {
-			_ = sleep.For(ctx, d.o.Compaction().Backoff) // the loop ends with ctx
+		if busy {
+			continue
 		}
+		wait := d.tasks.compaction.Rest(d.o.Compaction().Backoff)
+		for range d.tasks.uncompacted.Range {
+			wait = min(wait, duty.RetryGrace)
+		}
+		_ = sleep.For(ctx, wait) // the loop ends with ctx
 	}
 }
 
@@ -92,10 +98,10 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]res
 			err = errors.Join(err, l.checkAround(corrupt))
 		}
 		l.logger.Error("log cannot be compacted now; all its records stay", "error", err.Error())
-		d.tasks.uncompacted.Store(l, err)
+		d.tasks.noteUncompacted(l, err)
 		if !segment.Exhausted(err) {
 			r := resting[l]
-			r.backoff.Min, r.backoff.Max = max(d.o.Compaction().Backoff, time.Second), maxCompactionRest
+			r.backoff.Min, r.backoff.Max = min(max(d.o.Compaction().Backoff, time.Second), duty.RetryGrace), maxCompactionRest
 			r.until, r.repairs = time.Now().Add(r.backoff.Next()), repairs
 			resting[l] = r
 		}
@@ -118,7 +124,7 @@ func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
 		case now.Before(resting[l].until):
 		case err != nil:
 			l.logger.Warn("cannot determine whether the log needs compaction", "error", err.Error())
-			d.tasks.uncompacted.Store(l, err)
+			d.tasks.noteUncompacted(l, err)
 		case dirty.due:
 			due = append(due, dirty)
 		}

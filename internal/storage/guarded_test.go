@@ -207,7 +207,9 @@ func TestUnverifiedStartHidesAndDeletesNothing(t *testing.T) {
 			d := loaded(t, dirOptions(fsys))
 			l := d.Log(trimmedPartition)
 			wantStarts(t, l, 0, 100, min(claimed, 1000))
-			d.retain(context.Background())
+			if err := d.retain(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 			if err := d.checkpoint(); err != nil || len(l.Segments()) != 9 {
 				t.Fatalf("%d segments, %v", len(l.Segments()), err)
 			}

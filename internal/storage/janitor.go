@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/base/duty"
@@ -19,7 +20,9 @@ type janitor struct {
 	fs     vfs.FS
 	logger *slog.Logger
 	wake   chan struct{} // one slot; nil: the log is on its own, and nothing is delayed
-	mu     struct {
+	// removing counts the paths that have left mu.due, and removed those that were dealt with.
+	removing, removed atomic.Int64
+	mu                struct {
 		sync.Mutex
 		due []removal // by time, so that a look at it costs no more than what it removes
 	}
@@ -54,10 +57,12 @@ func (j *janitor) remove(now time.Time) (wait time.Duration) {
 	due := slices.Clone(j.mu.due[:n])
 	clear(j.mu.due[:n])
 	j.mu.due = j.mu.due[n:]
+	j.removing.Add(int64(n))
 	j.mu.Unlock()
 	var failed []removal
 	for _, r := range due {
 		err := j.fs.RemoveAll(r.path)
+		j.removed.Add(1)
 		if err != nil && r.err == nil {
 			j.logger.Warn("removing deleted files", "path", r.path, "error", err.Error())
 		}
@@ -76,15 +81,17 @@ func (j *janitor) remove(now time.Time) (wait time.Duration) {
 	return min(time.Hour, j.mu.due[0].at.Sub(now))
 }
 
-// due returns the first removal that is late, and the first that has failed.
-func (j *janitor) due() (due []duty.Work) {
+// due returns the removals in a log directory that are under way or late, and the first that has
+// failed.
+func (j *janitor) due(dir string) (due []duty.Work) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.countDueLocked(time.Now()) > 0 {
-		due = append(due, duty.Work{Duty: duty.Retention, Subject: j.mu.due[0].path})
+	subject, removed := "the deleted files in "+dir, j.removed.Load()
+	if j.removing.Load() > removed || j.countDueLocked(time.Now()) > 0 {
+		due = append(due, duty.Work{Duty: duty.Retention, Subject: subject, Progress: removed})
 	}
 	if i := slices.IndexFunc(j.mu.due, func(r removal) bool { return r.err != nil }); i >= 0 {
-		due = append(due, duty.Work{Duty: duty.Retention, Subject: "deleted files", ID: j, Grace: duty.RetryGrace, Err: j.mu.due[i].err})
+		due = append(due, duty.Work{Duty: duty.Retention, Subject: subject, ID: j, Grace: duty.RetryGrace, Err: j.mu.due[i].err})
 	}
 	return due
 }

@@ -477,7 +477,9 @@ func TestRetentionIsSilentOffline(t *testing.T) {
 		d := loaded(t, DirOptions{FS: newMem(t), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		created(t, d, "t", topicID, testConfig())
 		_ = d.health.fail(errors.New("the disk is gone"))
-		d.retain(t.Context())
+		if err := d.retain(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 		_ = d.Close(t.Context(), 1, false) // it has failed
 		if strings.Contains(log.String(), "applying retention") {
 			t.Errorf("the log says:\n%s", &log)

@@ -64,6 +64,15 @@ func (r *refusals) note(at readAt, err error) {
 	}
 }
 
+// renew notes that a reader waits for a download. If an earlier one has failed, that is a retry.
+func (r *refusals) renew(at readAt) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if last, known := r.all[at]; known {
+		r.all[at] = refusal{time.Now(), last.err}
+	}
+}
+
 // readsDue returns the reads of the store that clients wait for.
 func (t *Tier) readsDue() (due []duty.Work) {
 	for task, subject := range t.downloads.tasks.Range {

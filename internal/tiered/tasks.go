@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"time"
 
 	"ottla/internal/base/duty"
 	"ottla/internal/base/topicpartition"
@@ -93,6 +94,16 @@ func (t *tasks) forget(m matter) {
 	if recovered {
 		t.logger.Info("remote storage is in sync again")
 	}
+}
+
+// rest returns how long to wait before the next pass: interval, or less after a failure.
+func (t *tasks) rest(interval time.Duration) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, k := range t.mu.all {
+		interval = k.Rest(interval)
+	}
+	return interval
 }
 
 func (t *tasks) hasFailureLocked() bool {

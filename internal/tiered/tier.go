@@ -116,7 +116,9 @@ func (t *Tier) Read(log *storage.Log, from int64, maxBytes int, upTo storage.Pos
 		t.refusals.note(at, errNotLoaded)
 		return s, next, storage.ErrRemote
 	}
-	if err == nil || errors.As(err, new(*StoreError)) || errors.As(err, new(*MissingError)) {
+	if errors.Is(err, storage.ErrRemote) {
+		t.refusals.renew(at)
+	} else if err == nil || errors.As(err, new(*StoreError)) || errors.As(err, new(*MissingError)) {
 		t.refusals.note(at, err)
 	}
 	return s, next, err
@@ -272,9 +274,9 @@ func (t *Tier) hurry() {
 	}
 }
 
-// wait returns when the next turn is due.
+// wait returns when the next pass is due.
 func (t *Tier) wait(ctx context.Context) {
-	timer := time.NewTimer(t.o.Interval)
+	timer := time.NewTimer(t.tasks.rest(t.o.Interval))
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -80,7 +80,16 @@ func TestTask(t *testing.T) {
 			Queue(ctx)
 			Advance(ctx)
 			task.End(errTest)
-		}, 45 * time.Second},
+		}, 46 * time.Second},
+		"its first retry is slow": {func(task *Task, elapsed time.Duration) {
+			if elapsed == 0 {
+				task.Begin(t.Context())
+				task.End(errTest)
+			}
+			if elapsed%time.Minute == 0 {
+				Advance(task.Begin(t.Context()))
+			}
+		}, 0},
 		"it fails after a part": {func(task *Task, _ time.Duration) {
 			Complete(task.Begin(t.Context()))
 			task.End(errTest)

@@ -10,14 +10,15 @@ import (
 // makes an attempt, between [Task.Begin] and [Task.End]. The code below it reports through its
 // context, with [Advance], [Complete] and [Queue].
 //
-// After a failure only a success is progress, of an attempt or of a part of it. So work that fails
-// again and again stands still, however busy it is.
+// After two failures in a row only a success is progress, of an attempt or of a part of it. So work
+// that fails again and again stands still, however busy it is. One failure may be a lost race.
 //
 // The zero value is ready for many goroutines.
 type Task struct {
 	progress atomic.Int64
 	queued   atomic.Int32 // calls of Queue that have not left
 	running  atomic.Bool
+	failures atomic.Int64 // in a row
 	err      LastError
 }
 
@@ -35,38 +36,47 @@ func (t *Task) End(err error) {
 	if err == nil {
 		t.complete()
 	} else {
+		t.failures.Add(1)
 		t.err.Set(err)
 	}
 	t.running.Store(false)
 }
 
 func (t *Task) advance() {
-	if t.Err() == nil {
+	if !t.keepsFailing() {
 		t.progress.Add(1)
 	}
 }
 
+func (t *Task) keepsFailing() bool { return t.failures.Load() > 1 }
+
 func (t *Task) complete() {
 	t.progress.Add(1)
+	t.failures.Store(0)
 	t.err.Set(nil)
 }
 
 // Err returns the error of the last attempt, or nil if anything has succeeded since.
 func (t *Task) Err() error { return t.err.Get() }
 
-// RetryGrace bounds the grace of a task that has failed, however seldom it is tried again.
+// RetryGrace is how long an owner may rest after a failure, at most.
 const RetryGrace = 30 * time.Second
+
+// Rest returns how long to wait before the next attempt: interval, or less after a failure.
+func (t *Task) Rest(interval time.Duration) time.Duration {
+	if t.Err() != nil {
+		return min(interval, RetryGrace)
+	}
+	return interval
+}
 
 // Work describes the task. interval is how long its owner rests between two attempts.
 func (t *Task) Work(duty Name, subject string, interval time.Duration) Work {
 	w := Work{Duty: duty, Subject: subject, ID: t, Err: t.Err()}
-	switch {
-	case w.Err != nil:
-		w.Grace = min(interval, RetryGrace)
-	case t.running.Load():
-		w.Queued = t.queued.Load() > 0
-	default:
-		w.Grace = interval
+	if t.running.Load() && !t.keepsFailing() {
+		w.Err, w.Queued = nil, t.queued.Load() > 0
+	} else {
+		w.Grace = t.Rest(interval)
 	}
 	w.Progress = t.progress.Load() // last, so that it includes the Begin that has ended the grace
 	return w

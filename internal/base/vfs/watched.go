@@ -11,7 +11,7 @@ import (
 // A Watched is a file system that counts its calls, so that another goroutine can tell a stalled
 // disk from an idle one, and name a call that hangs. It reads no clock.
 //
-// SendTo is not counted, since it also waits for the network.
+// SendTo is not watched, since it also waits for the network. Nor is RemoveAll, which may be long.
 type Watched struct {
 	FS
 	// The page cache can complete writes and reads. Only the device completes syncs and prefetches.
@@ -117,6 +117,24 @@ func (w *Watched) Rename(oldName, newName string) error {
 	return w.FS.Rename(oldName, newName)
 }
 
+// Remove implements [FS].
+func (w *Watched) Remove(name string) error {
+	defer w.writing.Begin(&name).End()
+	return w.FS.Remove(name)
+}
+
+// Stat implements [FS].
+func (w *Watched) Stat(name string) (fs.FileInfo, error) {
+	defer w.reading.Begin(&name).End()
+	return w.FS.Stat(name)
+}
+
+// ReadDir implements [FS].
+func (w *Watched) ReadDir(name string) ([]fs.DirEntry, error) {
+	defer w.reading.Begin(&name).End()
+	return w.FS.ReadDir(name)
+}
+
 // MkdirAll implements [FS].
 func (w *Watched) MkdirAll(name string, perm fs.FileMode) error {
 	defer w.writes.begin(&w.writing, &name).end()
@@ -148,6 +166,11 @@ func (f *watchedFile) Prefetch(b []byte, off int64) int {
 func (f *watchedFile) WriteAt(b []byte, off int64) (int, error) {
 	defer f.fs.writes.begin(&f.fs.writing, f.name).end()
 	return f.File.WriteAt(b, off)
+}
+
+func (f *watchedFile) Truncate(size int64) error {
+	defer f.fs.writing.Begin(f.name).End()
+	return f.File.Truncate(size)
 }
 
 func (f *watchedFile) Sync() error {

@@ -94,6 +94,8 @@ type Problem struct {
 	// Duty is the duty that is stalled, if that is the problem. Since is then when it last
 	// advanced.
 	Duty duty.Name `json:"-"`
+	// Broker is the one that has reported the problem. Only a client sets it.
+	Broker int32 `json:"-"`
 	// OfNode: the problem is one of the node that tells of it. Every node tells of the others.
 	OfNode bool `json:"-"`
 	// Unready: the node should get no new clients, and a rolling update should wait for it. See
