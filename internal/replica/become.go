@@ -178,6 +178,7 @@ func (p *Partition) settle() {
 			break
 		}
 	}
+	p.dir.Load().settled.Add(1)
 	p.markComplete()
 	p.set.fetchers.follow(p)
 }

@@ -23,6 +23,7 @@ type directory struct {
 	failure atomic.Pointer[error] // nil while it is online
 	stalled atomic.Bool           // see SetStalled
 	count   atomic.Int32          // replicas placed here
+	settled atomic.Int64          // how often a replica here has become ready
 	// interrupted are the moves to here that the last process did not end, as of the start.
 	interrupted map[topicpartition.ByName]string
 	incoming    map[topicpartition.ByID]bool // as of the start, see incoming.go

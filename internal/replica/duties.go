@@ -18,14 +18,15 @@ import (
 func (s *Set) Due(txnTimeout time.Duration) (due []duty.Work) {
 	for p := range s.Partitions {
 		v := p.view.Load()
-		if v.err != nil || v.leader < 0 {
-			continue
-		}
 		add := func(w duty.Work, ok bool) {
 			if ok {
 				w.Subject = fmt.Sprintf("%s-%d", p.topic, p.id)
 				due = append(due, w)
 			}
+		}
+		if v.err != nil || v.leader < 0 {
+			add(p.openingDue(v))
+			continue
 		}
 		add(p.repairDue(v))
 		if v.role == state.Leader {
@@ -37,6 +38,16 @@ func (s *Set) Due(txnTimeout time.Duration) (due []duty.Work) {
 	}
 	return due
 }
+
+// openingDue returns the commits of a leader that has yet to open its log or to begin its epoch. It
+// refuses clients until then, though the metadata name it. It advances while others become ready in
+// its directory, whose worker takes them in turn.
+func (p *Partition) openingDue(v *view) (w duty.Work, ok bool) {
+	w = duty.Work{Duty: duty.Commit, Progress: p.dir.Load().settled.Load(), Awaited: true, Err: errNotLeadingYet}
+	return w, v.leader == p.set.nodeID && errors.Is(v.err, ErrOpening)
+}
+
+var errNotLeadingYet = errors.New("the leader cannot open its log or begin its epoch; this broker's log may say why")
 
 // commitDue returns the commit that a client of a leader waits for. Below min.insync.replicas the
 // leader owes none: it refuses such clients.

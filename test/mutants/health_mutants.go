@@ -92,6 +92,12 @@ var healthMutants = []mutant{
 		script: "no-stall-without-fault.txt",
 	},
 	{
+		name: "a leader that cannot open its log owes nothing", file: "internal/replica/duties.go",
+		old:    "add(p.openingDue(v))",
+		new:    "",
+		script: "stalled-opening.txt",
+	},
+	{
 		name: "health takes each look for progress", file: "internal/base/duty/watch.go",
 		old:    "if !known || work.Progress != s.Progress",
 		new:    "if true || work.Progress != s.Progress",
