@@ -54,10 +54,11 @@ func (w dueWork) isNamedBy(f finding) bool {
 	case health.NoAnswer, health.NodeFailed, health.NotInService, health.LogDirFailed, health.CorruptRecords:
 		return own
 	}
-	// Work waits for its file operations, and an upload for the compaction of its segment.
-	causes := []duty.Name{w.duty, duty.DiskRead, duty.DiskWrite}
-	return own && (slices.Contains(causes, f.Duty) || w.duty == duty.Upload && f.Duty == duty.Compaction)
+	return own && (f.Duty == w.duty || f.Duty == duty.DiskRead || f.Duty == duty.DiskWrite || slices.Contains(waitsFor[w.duty], f.Duty))
 }
+
+// waitsFor has the duties that treat a segment before another does. All wait for the disk.
+var waitsFor = map[duty.Name][]duty.Name{duty.Compaction: {duty.Flush}, duty.Upload: {duty.Flush, duty.Compaction}}
 
 // longestTaskInterval returns how long a node may take to notice that work has become due.
 func (c *cluster) longestTaskInterval() (longest time.Duration) {
