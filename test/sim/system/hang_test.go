@@ -44,6 +44,18 @@ func hangOps(r *run, s step) {
 	m.update(func() { r.hangs.Delete(h) })
 }
 
+// holdsUpFiles reports whether file operations hang, or fail and are tried again.
+func (m *machine) holdsUpFiles() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key := range m.cluster.hangs.Range {
+		if key.(*hang).machine == m {
+			return true
+		}
+	}
+	return m.faults.stalledDisk > 0 || len(m.failing) > 0
+}
+
 // A hangingFile is an open file to which hangOps applies.
 type hangingFile struct {
 	vfs.File

@@ -226,7 +226,7 @@ func (m *machine) live(p *process, options ottlanode.Options, disk *vfs.Mem) {
 		}
 		err = errors.Join(node.Err(), node.Close())
 	}
-	m.checkReleased(p, disk)
+	m.checkReleased(p, disk, err)
 	if p.ctx.Err() == nil {
 		m.cluster.logf("node %d ended by itself: %v", m.id, err)
 		m.update(func() { m.failures, m.lastErr = m.failures+1, err })

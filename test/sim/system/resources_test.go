@@ -1,10 +1,13 @@
 package system
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"sync"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/node/logdirs"
 )
 
 // These checks look for what nodes do not release. The bubble itself checks goroutines: a run
@@ -34,11 +37,13 @@ func (r *run) stopAll() {
 }
 
 // checkReleased is called when a process has shut down or has failed to start. A program that
-// embeds ottla goes on running then, so no file and no connection may be left open.
-func (m *machine) checkReleased(p *process, disk *vfs.Mem) {
+// embeds ottla goes on running then, so no file and no connection may be left open. Only a shutdown
+// that has given up on a faulty disk, as ended says, leaves them until that responds.
+func (m *machine) checkReleased(p *process, disk *vfs.Mem, ended error) {
 	files, conns := disk.OpenFiles(), m.cluster.net.OpenConns(m.host)
 	switch {
 	case m.isKilled(p): // the connections may be its successor's
+	case (errors.Is(ended, logdirs.ErrHangs) || errors.Is(ended, context.DeadlineExceeded)) && m.holdsUpFiles():
 	case len(files) > 0:
 		m.cluster.fail("leak", "node %d has ended, and left these files open: %v", m.id, files)
 	case len(conns) > 0 && m.cluster.net.stray == nil: // a stray request has a connection of its own
