@@ -151,7 +151,7 @@ func TestLeaderKnowsWithoutQuorum(t *testing.T) {
 		follower.crash()
 		_ = w.writeOnce(leader, topic, "y") // nobody can take the follower out of the in-sync set
 		time.Sleep(time.Minute)
-		if got := kinds(leader.process.Problems()); got != "no_controller under_replicated_partitions broker_sick" {
+		if got := kinds(leader.process.Problems()); got != "no_controller work_stalled under_replicated_partitions broker_sick" {
 			t.Errorf("the leader tells of %q", got)
 		}
 		said := mustAsk[*protocol.DescribeReplicasResponse](leader, new(protocol.DescribeReplicasRequest))
