@@ -117,7 +117,7 @@ func (x *execution) watchHealth() (stop func()) {
 		})
 	}
 	for _, r := range x.runs {
-		repeat(r, healthInterval, r.lookAtHealth)
+		repeat(r, max(healthInterval, r.longestTaskInterval()/5), r.lookAtHealth) // seldom in simulated weeks
 		repeat(r, max(backlogInterval, r.longestTaskInterval()), r.lookAtBacklog)
 	}
 	return func() {
@@ -149,7 +149,7 @@ func (r *run) lookAtHealth() {
 		r.obstruct(0)
 	}
 	r.mu.Lock()
-	isCalm := r.obstacles == 0 && time.Since(r.lastObstacle) > patience
+	isCalm := r.obstacles == 0 && time.Since(r.lastObstacle) > patience+r.longestTaskInterval() // for the next attempt
 	r.mu.Unlock()
 	for _, f := range found {
 		switch {
