@@ -27,6 +27,8 @@ type connection struct {
 	source   *source
 	unusable error
 
+	// failures end with the connection, so a late one of its goroutines is not its successor's.
+	failures failures
 	watcher  *watcher
 	follower *follower
 	lanes    *laneSet
@@ -42,7 +44,7 @@ func newConnection(l *link, m *metadata.Mirror) *connection {
 	c.rate.Store(ratelimit.Unlimited)
 	c.throttle = ratelimit.New(c.rate.Load)
 	c.watcher, c.follower, c.lanes = newWatcher(c), newFollower(c), newLaneSet(c)
-	l.failures.clear()
+	c.failures.logger = l.logger
 	if m.State == protocol.FailedOver {
 		c.unusable = errors.New("it has failed over")
 		return c
@@ -52,7 +54,7 @@ func newConnection(l *link, m *metadata.Mirror) *connection {
 		l.service.tasks.Go(c.follower.run)
 	}
 	if c.unusable != nil {
-		l.failures.note("the client properties for the source cannot be used", c.unusable)
+		c.failures.note("the client properties for the source cannot be used", c.unusable)
 		return c
 	}
 	l.service.tasks.Go(func() {
@@ -115,7 +117,7 @@ func (c *connection) copy(p *partition, leader replica.MirrorLeader, sourceEpoch
 		return c.unusable
 	case errors.Is(err, errNotSurveyed), gone && seen.at.Sub(p.goneSince) < goneAfter:
 		c.watcher.lookSoon()
-		return nil // the link's failures have a source that does not respond
+		return nil // the failures have a source that does not respond
 	case errors.Is(err, errNoTopic):
 		p.stopCopying()
 		p.halt(protocol.SourceDeleted, "The source no longer has the topic. Delete it here too, or fail over to keep it.")

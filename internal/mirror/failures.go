@@ -14,7 +14,7 @@ import (
 	"ottla/internal/base/duty"
 )
 
-// failures are the errors of a link that are not those of one partition, by what has failed. They
+// failures are the errors of a connection that are not those of one partition, by what has failed. They
 // are safe for concurrent use.
 type failures struct {
 	logger *slog.Logger
@@ -60,12 +60,6 @@ func (f *failures) note(what string, err error) {
 	if log {
 		f.logger.Warn("a mirror has a problem", "problem", what, "error", err.Error())
 	}
-}
-
-func (f *failures) clear() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	clear(f.all)
 }
 
 // problems returns a sentence for each failure that has lasted.

@@ -40,7 +40,7 @@ func (f *follower) run() {
 	for {
 		if img := f.link.image.Load(); isInService(img, f.o.View.NodeID) {
 			followed := f.mirror.State == protocol.Mirroring && f.source != nil && len(f.pass(f.ctx, f.isResponsible(img), false).Problems) == 0
-			f.link.failures.note("group offsets are not renewed", f.keepOffsets(f.ctx, followed))
+			f.failures.note("group offsets are not renewed", f.keepOffsets(f.ctx, followed))
 		}
 		if sleep.For(f.ctx, f.interval()) != nil {
 			return
@@ -98,7 +98,7 @@ func (f *follower) pass(ctx context.Context, everything, final bool) *protocol.S
 		if part.due {
 			err = part.follow(ctx)
 		}
-		if f.link.failures.note(part.failed, err); err != nil {
+		if f.failures.note(part.failed, err); err != nil {
 			done.Problems = append(done.Problems, sentence(part.failed, err))
 		}
 	}

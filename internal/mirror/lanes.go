@@ -152,7 +152,7 @@ func (s *laneSet) resize(partitions map[topicpartition.ByID]*partition) (waiting
 		if r := s.routes[key.route]; !now.Before(r.nextLane) && s.c.o.pacer.delay(key.address) <= 0 {
 			*r = routeState{nextLane: now.Add(dialInterval), since: now}
 			_, err := s.start(key, laneConnecting)
-			s.c.link.failures.note("a connection to the source cannot be added", err)
+			s.c.failures.note("a connection to the source cannot be added", err)
 		}
 	}
 	return len(wanted) > 0

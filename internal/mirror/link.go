@@ -30,10 +30,9 @@ type link struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 
-	image    atomic.Pointer[metadata.Image]
-	news     chan struct{} // of one slot
-	bytes    atomic.Int64  // of the batches that were copied
-	failures failures
+	image atomic.Pointer[metadata.Image]
+	news  chan struct{} // of one slot
+	bytes atomic.Int64  // of the batches that were copied
 	// nextLane receives when another lane may be added; nil if none waits. Only run uses it.
 	nextLane <-chan time.Time
 
@@ -55,7 +54,6 @@ const maxSteps = 2500
 func newLink(s *Service, name string, img *metadata.Image) *link {
 	l := &link{service: s, o: &s.o, name: name, logger: s.o.Logger.With("mirror", name), news: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(s.ctx)
-	l.failures.logger = l.logger
 	l.image.Store(img)
 	l.mu.reconnected = make(chan struct{})
 	return l
@@ -109,7 +107,7 @@ func (l *link) reconcile(img *metadata.Image) (poll bool) {
 	c.lanes.closeUnused()
 	for chunk := range slices.Chunk(steps, maxSteps) {
 		err := l.report(l.ctx, &protocol.ReportMirrorRequest{Steps: chunk})
-		if l.failures.note("the controller does not move partitions to their next phase", err); err != nil {
+		if c.failures.note("the controller does not move partitions to their next phase", err); err != nil {
 			return true
 		}
 		for _, s := range chunk {
@@ -117,7 +115,7 @@ func (l *link) reconcile(img *metadata.Image) (poll bool) {
 		}
 	}
 	if len(steps) == 0 {
-		l.failures.note("the controller does not move partitions to their next phase", nil)
+		c.failures.note("the controller does not move partitions to their next phase", nil)
 	}
 	return poll
 }

@@ -50,8 +50,9 @@ func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartition
 	var cleanups map[string]cleanup
 	var seen *survey
 	if l := s.link(m.Name); l != nil {
-		status.Bytes, status.Problems, led = l.bytes.Load(), l.failures.problems(), l.partitions()
+		status.Bytes, led = l.bytes.Load(), l.partitions()
 		if c, _ := l.current(); c != nil {
+			status.Problems = c.failures.problems()
 			cleanups, seen = *c.watcher.cleanups.Load(), c.watcher.survey()
 		}
 	}

@@ -55,7 +55,7 @@ func (w *watcher) run() {
 		if w.mirror.State == protocol.Promoted {
 			err = nil // the source may be gone by now
 		}
-		w.link.failures.note("the source does not respond", err)
+		w.failures.note("the source does not respond", err)
 		if gap.Wait(w.ctx) != nil {
 			return
 		}
@@ -83,7 +83,7 @@ func (w *watcher) look(ctx context.Context) error {
 	}
 	w.latest.Store(found)
 	w.link.wake()
-	w.link.failures.note(startsDoNotFollow, w.update(ctx, partitions, found, false))
+	w.failures.note(startsDoNotFollow, w.update(ctx, partitions, found, false))
 	w.readCleanups(ctx, names)
 	w.findOlder(ctx, partitions, found, false)
 	return nil
