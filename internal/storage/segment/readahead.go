@@ -14,9 +14,10 @@ import (
 // old records do not evict the tails of the logs.
 
 const (
-	// A miss loads at least leastLoad bytes. If it continues the last one, it loads up to readAhead
-	// bytes more than it needs.
-	leastLoad, readAhead = 64 << 10, 256 << 10
+	// A miss loads at least leastLoad bytes. If it continues the last one, it also loads twice
+	// what its reader wants, within readAhead and mostAhead. The first pieces of a load are verified
+	// while the disk reads the others.
+	leastLoad, readAhead, mostAhead = 64 << 10, 256 << 10, 1 << 20
 	// loadPiece bounds a piece, and loadPieces is how many of one reader may be in flight.
 	loadPiece, loadPieces = 256 << 10, 8
 	// MaxLoad is how many bytes a reader should load before it uses the first of them.
@@ -76,18 +77,19 @@ func newLoader(p *Pin, class iosched.Class) *loader { return &loader{pin: p, cla
 // begin starts to load bytes [from, to).
 func (l *loader) begin(from, to int64, check *runningCheck) {
 	l.check, l.next, l.to = check, from/page*page, from
-	l.extend(to)
+	l.extend(to, to-from)
 }
 
-// extend also loads the bytes before to. If some of them are missing, it reads ahead.
-func (l *loader) extend(to int64) {
+// extend also loads the bytes before to, for a reader that wants n at a time. If some of them are
+// missing, it reads ahead.
+func (l *loader) extend(to, n int64) {
 	p, from, size := l.pin, l.to, l.pin.s.Size()
 	if min(to, size) <= from {
 		return
 	}
 	if !p.isCached(from, to) {
 		if last := p.loadedTo.Load(); from-readAhead <= last && last <= to && last > 0 {
-			to = (to + readAhead) / l.pieceSize() * l.pieceSize()
+			to = (to + min(max(2*n, readAhead), mostAhead)) / l.pieceSize() * l.pieceSize()
 		} else {
 			to = (max(to, from+leastLoad) + page - 1) / page * page
 		}
@@ -134,7 +136,7 @@ func (l *loader) advance(pos int64) {
 // bytes returns the bytes from pos to the end of their piece, for a caller that is going to read n.
 // They last until the next call. It returns none of a piece that it has passed or cannot read.
 func (l *loader) bytes(pos int64, n int) []byte {
-	l.extend(pos + int64(n))
+	l.extend(pos+int64(n), int64(n))
 	l.advance(pos)
 	c := &l.pieces[l.first%loadPieces]
 	if l.first == l.last || pos < c.from {
