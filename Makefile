@@ -14,7 +14,7 @@ image: ## ottla.tar, an image for podman load, docker load, kind load image-arch
 	CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags='-s -w' -o ottla ./cmd/ottla
 	go -C deploy/tools run ./image $(CURDIR)/ottla $(IMAGE) $(CURDIR)/ottla.tar
 
-release: ## dist/: binaries, an image and the chart, of the commit that is checked out; CONTRIBUTING.md says what to do with them. TWICE=1 shows that another clone gives the same bytes
+release: ## dist/: binaries, an image and the chart, of the commit that is checked out; tools/release/README.md says what to do with them. TWICE=1 shows that another clone gives the same bytes
 	rm -rf dist
 	go run ./tools/release dist
 	$(if $(TWICE),go test -count=1 -tags release -timeout 1h ./tools/release -released $(CURDIR)/dist)
@@ -125,7 +125,7 @@ spec: ## spin exhausts the models of the replication protocol, and finds a count
 	go test -count=1 -tags spec -timeout 15m -v -run 'TestRules|TestModels/$(RUN)' ./test/spec
 
 .PHONY: verdict
-verdict: ## by hand, as root: the models, 10,000 new seeds, and 400 faults that Kafka's tools judge; hours, in pieces of 45 minutes that resume. FOR=10m PARTS="xfs seeds" REPEAT=xfs SEEDS=2000: CONTRIBUTING.md
+verdict: ## by hand, as root: the models, 10,000 new seeds, and 400 faults that Kafka's tools judge; hours, in pieces of 45 minutes that resume. FOR=10m PARTS="xfs seeds" REPEAT=xfs SEEDS=2000: test/verdict/README.md
 	go run ./test/verdict -parts '$(PARTS)' -repeat '$(REPEAT)' $(if $(FOR),-for $(FOR)) $(if $(SEEDS),-seeds $(SEEDS)) $(if $(RESULTS),-results '$(RESULTS)')
 
 weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; 40 minutes of one core. DAYS=4 SEED=7

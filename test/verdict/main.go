@@ -1,7 +1,7 @@
 //go:build linux
 
 // Verdict is a finite test of the fault model's promises. `make verdict` runs it, as root and from
-// the root of the repository. CONTRIBUTING.md describes its use.
+// the root of the repository. README.md describes its use.
 //
 // The verdict has parts (parts.go), each with goals. A part runs in units of a few minutes
 // (run.go) until it meets them. Each unit's result is saved (results.go), so the next run resumes.

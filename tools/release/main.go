@@ -1,5 +1,5 @@
 // Command release makes all files of a release, from the commit that is checked out. It publishes
-// nothing. `make release` runs it; CONTRIBUTING.md says what to do with the files.
+// nothing. `make release` runs it; README.md says what to do with the files.
 //
 //	release FOLDER
 //
