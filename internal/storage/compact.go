@@ -229,7 +229,7 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	}
 	r.filter = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: d.chosen,
-		DeleteRetention: compaction.RetentionSince(d.chosen, time.Now(), d.l.Config().DeleteRetention), Last: d.l.lastOfProducers(), KeepEpochs: true,
+		DeleteRetention: compaction.RetentionSince(d.chosen, time.Now(), d.l.Config().DeleteRetention), Last: d.l.LastOfProducers(), KeepEpochs: true,
 		Settled: d.l.guard.heldFrom(),
 	}
 	if d.l.MayHaveCopies() {

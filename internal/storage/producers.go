@@ -101,8 +101,8 @@ func (l *Log) voidVerifications() {
 	l.mu.producers.VoidVerifications()
 }
 
-// lastOfProducers returns the function Last of a [compaction.Filter].
-func (l *Log) lastOfProducers() func(h *record.Header) bool {
+// LastOfProducers returns the function Last of a [compaction.Filter].
+func (l *Log) LastOfProducers() func(h *record.Header) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.producers.LastBatches()
