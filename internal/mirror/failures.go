@@ -14,8 +14,8 @@ import (
 	"ottla/internal/base/duty"
 )
 
-// failures are the errors of a connection that are not those of one partition, by what has failed. They
-// are safe for concurrent use.
+// failures are the errors of a connection that are not those of one partition, by what has failed.
+// They are safe for concurrent use.
 type failures struct {
 	logger *slog.Logger
 	mu     sync.Mutex

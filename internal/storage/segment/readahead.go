@@ -14,8 +14,8 @@ import (
 // old records do not evict the tails of the logs.
 
 const (
-	// A miss loads at least leastLoad bytes. If it continues the last one, it also loads twice
-	// what its reader wants, within readAhead and mostAhead. The first pieces of a load are verified
+	// A miss loads at least leastLoad bytes. If it continues the last one, it also loads twice what
+	// its reader wants, within readAhead and mostAhead. The first pieces of a load are verified
 	// while the disk reads the others.
 	leastLoad, readAhead, mostAhead = 64 << 10, 256 << 10, 1 << 20
 	// loadPiece bounds a piece, and loadPieces is how many of one reader may be in flight.
