@@ -15,7 +15,7 @@ import (
 // These operations give the oracle of health_test.go time to see a stall, and show that a script
 // has met the stall that it is about.
 
-// idle lets the time "for" pass in a cluster at rest. Work that the faults have stopped for good
+// idle lets the time "for" pass in a cluster at rest. Work that faults have stopped permanently
 // then shows, and so does a duty that takes itself for due.
 func idle(r *run, s step) { r.leaveForRest(func() { r.sleep(s.duration("for")) }) }
 
