@@ -24,8 +24,8 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/console"
 	"ottla/internal/console/sso"
+	"ottla/internal/host/security"
 	"ottla/internal/node"
-	"ottla/internal/node/security"
 )
 
 // Version is ottla's semantic version, also of its image, chart and changelog. After a change,

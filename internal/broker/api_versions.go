@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/broker/errcode"
-	"ottla/internal/node/localapi"
+	"ottla/internal/errcode"
+	"ottla/internal/host/localapi"
 	"ottla/internal/protocol"
 )
 

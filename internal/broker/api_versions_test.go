@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 	"ottla/internal/observe/clientmetrics"
 	"ottla/internal/protocol"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/node/localapi"
+	"ottla/internal/host/localapi"
 	"ottla/internal/protocol"
 	"ottla/internal/transport"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/protocol"
 )
 

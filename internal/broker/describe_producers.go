@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 )
 

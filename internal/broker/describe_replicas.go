@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/auth"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/broker/report"
+	"ottla/internal/errcode"
 	"ottla/internal/protocol"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/coordinator"
 	"ottla/internal/coordinator/share"
+	"ottla/internal/errcode"
 	"ottla/internal/protocol"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/node/logdirs"
-	"ottla/internal/node/security"
+	"ottla/internal/host/logdirs"
+	"ottla/internal/host/security"
 	"ottla/internal/quota"
 )
 

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/broker/hosting"
+	"ottla/internal/errcode"
+	"ottla/internal/host/localapi"
 	"ottla/internal/metadata"
-	"ottla/internal/node/localapi"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
 	"ottla/internal/replica"

@@ -10,8 +10,8 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/coordinator"
+	"ottla/internal/errcode"
 	"ottla/internal/protocol/records"
 )
 

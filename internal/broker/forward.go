@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/broker/errcode"
 	"ottla/internal/controller/client"
+	"ottla/internal/errcode"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/host/localapi"
 	"ottla/internal/metadata"
-	"ottla/internal/node/localapi"
 )
 
 // listConfigResources lists the resources that have or can have a configuration (KIP-1142). Version

@@ -9,7 +9,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 )

@@ -10,8 +10,8 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
+	"ottla/internal/host/localapi"
 	"ottla/internal/metadata"
-	"ottla/internal/node/localapi"
 	"ottla/internal/protocol/records"
 	"ottla/internal/transport"
 )

@@ -13,8 +13,8 @@ import (
 
 	"ottla/internal/capacity"
 	"ottla/internal/config"
+	"ottla/internal/host/localapi"
 	"ottla/internal/metadata"
-	"ottla/internal/node/localapi"
 	"ottla/internal/protocol"
 	"ottla/test/testnode"
 )

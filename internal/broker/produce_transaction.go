@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/coordinator"
+	"ottla/internal/errcode"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/node/localapi"
+	"ottla/internal/host/localapi"
 	"ottla/internal/quota"
 	"ottla/internal/transport"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/observe/usage"
 	"ottla/internal/queue"
 	"ottla/internal/queue/state"

@@ -13,7 +13,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/broker/errcode"
-	"ottla/internal/node/localapi"
+	"ottla/internal/errcode"
+	"ottla/internal/host/localapi"
 	"ottla/internal/observe/usage"
 	"ottla/internal/protocol"
 	"ottla/internal/transport"

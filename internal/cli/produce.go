@@ -22,6 +22,7 @@ import (
 	"ottla/internal/base/quote"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/cli/recordfile"
+	"ottla/internal/clientconfig"
 	"ottla/internal/protocol"
 )
 
@@ -125,12 +126,12 @@ func (a *app) produce() *cobra.Command {
 }
 
 func (p *produceFlags) options() ([]kgo.Opt, error) {
-	if _, err := admin.Acks(p.acks); err != nil {
+	if _, err := clientconfig.Acks(p.acks); err != nil {
 		return nil, usagef("--acks %s: %s", p.acks, err)
 	}
 	opts := []kgo.Opt{kgo.DefaultProduceTopic(p.topic)}
 	if p.codec != "" {
-		codec, err := admin.Compression(p.codec)
+		codec, err := clientconfig.Compression(p.codec)
 		if err != nil {
 			return nil, usagef("-z %s: %s", p.codec, err)
 		}

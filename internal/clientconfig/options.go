@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
 	"ottla/internal/config"
 	"ottla/internal/protocol/handshake"
 )
@@ -105,7 +104,7 @@ func compression(value string) ([]kgo.Opt, error) {
 	if strings.EqualFold(value, "inherit") { // librdkafka's default for a topic
 		return nil, nil
 	}
-	opt, err := admin.Compression(strings.ToLower(value))
+	opt, err := Compression(strings.ToLower(value))
 	return []kgo.Opt{opt}, err
 }
 

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"ottla/internal/admin"
 )
 
 // A Producer has the properties that only a command which writes records can apply.
@@ -75,7 +73,7 @@ func (c *Config) maxRequestBytes() int32 {
 // producerOptions reads acks, enable.idempotence and max.in.flight.requests.per.connection.
 func (c *Config) producerOptions() ([]kgo.Opt, error) {
 	acks := strings.ToLower(cmp.Or(c.values["acks"], "all"))
-	opts, err := admin.Acks(acks)
+	opts, err := Acks(acks)
 	if err != nil {
 		return nil, c.invalid("acks", err)
 	}

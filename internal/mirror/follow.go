@@ -11,7 +11,7 @@ import (
 
 	"ottla/internal/auth/acl"
 	"ottla/internal/base/sleep"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/mirrorscope"

@@ -28,9 +28,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/view"
 	"ottla/internal/replica"
 	"ottla/internal/transport"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/protocol"
 )
 

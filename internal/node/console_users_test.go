@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth/sasl"
-	"ottla/internal/node/security"
+	"ottla/internal/host/security"
 	"ottla/test/testnode"
 )
 

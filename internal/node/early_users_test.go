@@ -16,7 +16,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
-	"ottla/internal/controller"
+	"ottla/internal/metadata/initialusers"
 	"ottla/internal/node"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
@@ -145,7 +145,7 @@ func TestScramUsersOfFormat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	users, err := controller.InitialCredentials(with)
+	users, err := initialusers.Credentials(with)
 	if err != nil {
 		t.Fatal(err)
 	}

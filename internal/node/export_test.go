@@ -4,9 +4,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/config"
-	"ottla/internal/node/logdirs"
-	"ottla/internal/node/security"
-	"ottla/internal/node/view"
+	"ottla/internal/host/logdirs"
+	"ottla/internal/host/security"
+	"ottla/internal/host/view"
 	"ottla/internal/quorum"
 	"ottla/internal/replica"
 )

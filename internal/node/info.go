@@ -8,9 +8,9 @@ import (
 	"ottla/internal/broker/lifecycle"
 	"ottla/internal/config"
 	"ottla/internal/controller/server"
-	"ottla/internal/node/network"
-	"ottla/internal/node/security"
-	"ottla/internal/node/view"
+	"ottla/internal/host/network"
+	"ottla/internal/host/security"
+	"ottla/internal/host/view"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 )

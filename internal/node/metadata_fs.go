@@ -8,8 +8,8 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
-	"ottla/internal/node/logdirs"
-	"ottla/internal/node/view"
+	"ottla/internal/host/logdirs"
+	"ottla/internal/host/view"
 	"ottla/internal/storage"
 )
 

@@ -16,7 +16,7 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/broker/hosting"
 	"ottla/internal/capacity"
-	"ottla/internal/node/security"
+	"ottla/internal/host/security"
 	"ottla/internal/protocol"
 	"ottla/internal/schema/budget"
 	"ottla/internal/schema/registry"

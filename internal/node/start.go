@@ -7,9 +7,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/controller"
 	"ottla/internal/controller/client"
-	"ottla/internal/node/logdirs"
+	"ottla/internal/host/logdirs"
+	"ottla/internal/metadata/initialusers"
 	"ottla/internal/node/status"
 	"ottla/internal/protocol"
 )
@@ -149,7 +149,7 @@ func (n *Node) serve(context.Context) error {
 	}
 	n.took = time.Since(n.view.Began)
 	// On a first start, package bootstrap has warned.
-	if !n.bootstrap.FirstStart() && n.broker != nil && controller.TakesInitialUsers(n.view.Image()) {
+	if !n.bootstrap.FirstStart() && n.broker != nil && initialusers.AcceptedBy(n.view.Image()) {
 		n.authenticator.WarnOfMissingUsers()
 	}
 	for _, w := range n.view.Config().Overruled() {

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/host/logdirs"
 	"ottla/internal/node"
-	"ottla/internal/node/logdirs"
 	"ottla/internal/storage"
 	"ottla/internal/transport/memnet"
 	"ottla/test/testnode"

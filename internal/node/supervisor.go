@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/node/logdirs"
+	"ottla/internal/host/logdirs"
 )
 
 // A supervisor owns the goroutines of a node, and knows what to close when it stops.

@@ -15,7 +15,7 @@ func TestClientsKeepTheHandshake(t *testing.T) {
 	allowed := []string{
 		"internal/protocol/handshake/conn.go",
 		"internal/admin/try_password.go", // it takes another client's dialer
-		"internal/node/network/peers.go", // its clients know no private API
+		"internal/host/network/peers.go", // its clients know no private API
 	}
 	dialer := regexp.MustCompile(`\bkgo\.Dialer\(`)
 	for _, file := range goFiles(t) {

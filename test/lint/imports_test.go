@@ -28,43 +28,43 @@ var mayImport = map[string]string{
 	"auth/acl":          "auth",
 	"auth/mskiam":       "auth/awsconfig",
 	"auth/oidc":         "auth/certs auth/sasl config",
-	"broker": "auth auth/sasl broker/autocreate broker/errcode broker/hosting broker/lag broker/lifecycle broker/remote broker/symptoms capacity " +
-		"broker/report config controller/client coordinator coordinator/share metadata mirror node/localapi " +
-		"node/logdirs node/network node/security node/view observe/clientmetrics observe/health observe/checklist observe/usage protocol " +
+	"broker": "auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/remote broker/symptoms capacity " +
+		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
+		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
 		"schema schema/registry/rest schema/validate storage tiered transport broker/tablehost",
-	"broker/autocreate": "auth broker/errcode metadata node/view protocol/records",
-	"broker/errcode":    "protocol quorum record replica storage tiered tiered/state transport",
-	"broker/hosting": "broker/autocreate broker/errcode coordinator/runner metadata node/network node/view protocol " +
+	"broker/autocreate": "auth errcode metadata host/view protocol/records",
+	"errcode":           "protocol quorum record replica storage tiered tiered/state transport",
+	"broker/hosting": "broker/autocreate errcode coordinator/runner metadata host/network host/view protocol " +
 		"protocol/records queue queue/state record replica schema/registry storage",
-	"broker/lag":       "coordinator node/network node/view protocol replica protocol/handshake",
-	"broker/lifecycle": "config controller/client metadata node/view protocol storage",
-	"broker/remote": "broker/autocreate config metadata node/logdirs node/network node/view objstore protocol " +
+	"broker/lag":       "coordinator host/network host/view protocol replica protocol/handshake",
+	"broker/lifecycle": "config controller/client metadata host/view protocol storage",
+	"broker/remote": "broker/autocreate config metadata host/logdirs host/network host/view objstore protocol " +
 		"protocol/records replica tiered",
-	"broker/report": "broker/lifecycle controller/balancer controller/client metadata node/logdirs node/view " +
+	"broker/report": "broker/lifecycle controller/balancer controller/client metadata host/logdirs host/view " +
 		"observe/latency protocol replica replica/state storage transport",
-	"broker/symptoms":    "metadata node/logdirs node/view protocol replica storage storage/iosched transport",
-	"broker/tablehost":   "auth broker/errcode broker/hosting capacity controller/client metadata node/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
+	"broker/symptoms":    "metadata host/logdirs host/view protocol replica storage storage/iosched transport",
+	"broker/tablehost":   "auth errcode broker/hosting capacity controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
 	"cli": "admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
-	"clientconfig":        "admin auth/certs auth/mskiam auth/oidc auth/sasl config protocol/handshake",
+	"clientconfig":        "auth/certs auth/mskiam auth/oidc auth/sasl config protocol/handshake",
 	"cli/colocate":        "observe/latency",
 	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables protocol table",
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
 	"console":             "admin auth console/pages console/sso observe/health observe/latency schema schema/budget",
-	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
+	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/schemas auth clientconfig observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
 	"console/sso":         "auth auth/oidc config",
-	"controller":          "auth auth/acl auth/sasl capacity config metadata metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
+	"controller":          "auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
-	"controller/client":   "auth broker/errcode protocol protocol/records quorum transport",
-	"controller/server": "auth broker/errcode config controller controller/balancer controller/client metadata node/localapi protocol/handshake " +
-		"node/logging node/network node/security node/view protocol quorum quota transport",
+	"controller/client":   "auth errcode protocol protocol/records quorum transport",
+	"controller/server": "auth errcode config controller controller/balancer controller/client metadata host/localapi protocol/handshake " +
+		"host/logging host/network host/security host/view protocol quorum quota transport",
 	"coordinator": "auth capacity config coordinator/group coordinator/pattern coordinator/runner coordinator/share " +
 		"coordinator/txn metadata protocol protocol/idletxns protocol/records record",
 	"coordinator/group": "capacity config coordinator/pattern coordinator/runner coordinator/share coordinator/streams metadata " +
@@ -75,26 +75,27 @@ var mayImport = map[string]string{
 	"coordinator/streams":       "metadata protocol/records",
 	"coordinator/txn":           "capacity config coordinator/runner metadata protocol protocol/idletxns protocol/records",
 	"metadata":                  "auth auth/acl capacity protocol protocol/records",
-	"mirror":                    "auth/acl broker/errcode clientconfig config config/foreign coordinator metadata node/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport protocol/handshake protocol/mirrorscope",
+	"mirror":                    "auth/acl errcode clientconfig config config/foreign coordinator metadata host/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport protocol/handshake protocol/mirrorscope",
+	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
 	"node": "auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/remote broker/report broker/symptoms " +
-		"broker/topicconfig capacity config controller controller/client controller/server coordinator " +
-		"coordinator/runner metadata metadata/replay mirror node/bootstrap node/localapi node/logdirs node/logging " +
-		"node/network node/security node/status node/view objstore observe/clientmetrics observe/health observe/usage " +
+		"broker/topicconfig capacity config controller/client controller/server coordinator " +
+		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
+		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +
 		"protocol protocol/records queue quorum quota replica schema/budget schema/registry schema/registry/rest " +
 		"schema/registry/state schema/validate storage transport broker/tablehost table",
-	"node/bootstrap": "config controller controller/client metadata metadata/replay node/logdirs node/view protocol quorum protocol/handshake " +
+	"node/bootstrap": "config controller controller/client metadata metadata/replay host/logdirs host/view protocol quorum protocol/handshake " +
 		"storage transport",
-	"node/localapi": "auth auth/acl broker/errcode capacity config metadata node/logging node/security node/view protocol protocol/mirroredacl quota " +
+	"host/localapi": "auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
 		"transport",
-	"node/logdirs": "capacity config node/view protocol storage storage/iosched storage/segment",
-	"node/network": "capacity config metadata node/logging node/security node/view protocol quota transport",
-	"node/security": "auth auth/acl auth/certs auth/oidc auth/sasl broker/errcode config controller metadata node/view " +
+	"host/logdirs": "capacity config host/view protocol storage storage/iosched storage/segment",
+	"host/network": "capacity config metadata host/logging host/security host/view protocol quota transport",
+	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl errcode config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
 	"node/status": "broker broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
-		"coordinator/share metadata node/logdirs node/security node/view observe/health observe/checklist observe/usage policy protocol queue queue/state quorum " +
+		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
-	"node/view":             "capacity config metadata protocol",
+	"host/view":             "capacity config metadata protocol",
 	"objstore":              "auth/awsconfig objstore/transfer",
 	"objstore/azure":        "objstore objstore/transfer",
 	"observe/alerts":        "observe/health",
@@ -102,7 +103,7 @@ var mayImport = map[string]string{
 	"observe/usage":         "protocol/records",
 	"observe/clientmetrics": "config record",
 	"observe/health":        "protocol",
-	"ottla":                 "config console console/sso node node/security",
+	"ottla":                 "config console console/sso node host/security",
 	"policy":                "config metadata",
 	"protocol/coordinators": "protocol/records",
 	"protocol/handshake":    "protocol",
@@ -196,5 +197,38 @@ func TestImports(t *testing.T) {
 				t.Errorf("the table allows %q to import %s, which it does not do: remove it", pkg, ours)
 			}
 		}
+	}
+}
+
+// TestLayers checks that the directories of internal/ are layers: if a package of one imports a
+// package of another, no chain of imports leads back.
+func TestLayers(t *testing.T) {
+	below := map[string][]string{}
+	for pkg, allowed := range mayImport {
+		user, _, _ := strings.Cut(pkg, "/")
+		for imported := range strings.FieldsSeq(allowed) {
+			if dir, _, _ := strings.Cut(imported, "/"); dir != user && !slices.Contains(below[user], dir) {
+				below[user] = append(below[user], dir)
+			}
+		}
+	}
+	delete(below, "test")
+	delete(below, "tools")
+	layered := map[string]bool{}
+	var visit func(chain []string)
+	visit = func(chain []string) {
+		last := chain[len(chain)-1]
+		for _, dir := range below[last] {
+			if i := slices.Index(chain, dir); i >= 0 {
+				t.Fatalf("the imports form a cycle: %s → %s", strings.Join(chain[i:], " → "), dir)
+			}
+			if !layered[dir] {
+				visit(append(chain, dir))
+			}
+		}
+		layered[last] = true
+	}
+	for dir := range below {
+		visit([]string{dir})
 	}
 }

@@ -14,9 +14,9 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/view"
 	"ottla/internal/protocol/records"
 )
 

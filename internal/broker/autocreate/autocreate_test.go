@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ottla/internal/config"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 )
 
 // Internal topics get the settings of Apache Kafka 4.4, even if a client asks for them

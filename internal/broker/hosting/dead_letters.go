@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/broker/autocreate"
+	"ottla/internal/host/network"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/network"
-	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/queue"
 	"ottla/internal/replica"

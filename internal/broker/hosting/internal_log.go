@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ottla/internal/base/uuid"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/coordinator/runner"
+	"ottla/internal/errcode"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"

@@ -10,7 +10,7 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/queue"
 	"ottla/internal/queue/state"

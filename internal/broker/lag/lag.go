@@ -13,8 +13,8 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator"
-	"ottla/internal/node/network"
-	"ottla/internal/node/view"
+	"ottla/internal/host/network"
+	"ottla/internal/host/view"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/handshake"
 	"ottla/internal/replica"

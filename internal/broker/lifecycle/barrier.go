@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/view"
 )
 
 // A Barrier is a read barrier on the metadata log: see [storage.Confirmer] for its use.

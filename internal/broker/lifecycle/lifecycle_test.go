@@ -18,8 +18,8 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/controller/client"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/storage"
 )

@@ -8,8 +8,8 @@ import (
 
 	"ottla/internal/broker/lifecycle"
 	"ottla/internal/controller/client"
-	"ottla/internal/node/logdirs"
-	"ottla/internal/node/view"
+	"ottla/internal/host/logdirs"
+	"ottla/internal/host/view"
 )
 
 // Options say which broker reports, and where to.

@@ -14,9 +14,9 @@ import (
 
 	"ottla/internal/base/peak"
 	"ottla/internal/base/sleep"
+	"ottla/internal/host/logdirs"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/logdirs"
-	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/transport"

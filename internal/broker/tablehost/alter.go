@@ -7,7 +7,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/protocol"
 )
 

@@ -16,7 +16,7 @@ import (
 	"ottla/internal/base/duty"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/node"
 	"ottla/internal/objstore"
 	"ottla/internal/protocol"

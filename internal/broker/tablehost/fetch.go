@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/broker/errcode"
 	"ottla/internal/broker/hosting"
+	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"

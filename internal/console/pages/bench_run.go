@@ -20,6 +20,7 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/sysinfo"
+	"ottla/internal/clientconfig"
 )
 
 // What a run that is begun from the page may cost at most.
@@ -171,11 +172,11 @@ func (o *BenchOrder) options() ([]kgo.Opt, error) {
 	if o.Records < 1 || o.Size < 1 || o.Size > maxBenchSize || o.Records > maxBenchBytes/int64(o.Size) {
 		return nil, &RefusedError{fmt.Sprintf("a run may write up to 4 GiB, in records of 1 to %d bytes; ottla bench has no such limit", maxBenchSize)}
 	}
-	opts, err := admin.Acks(o.Acks)
+	opts, err := clientconfig.Acks(o.Acks)
 	if err != nil {
 		return nil, &RefusedError{"acks: " + err.Error()}
 	}
-	codec, err := admin.Compression(o.Compression)
+	codec, err := clientconfig.Compression(o.Compression)
 	if err != nil {
 		return nil, &RefusedError{"compression: " + err.Error()}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/sleep"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/quorum"
 	"ottla/internal/transport"
 )

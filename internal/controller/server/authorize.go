@@ -8,9 +8,9 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/controller/client"
+	"ottla/internal/host/security"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/security"
-	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 )

@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/controller"
 	"ottla/internal/controller/client"
-	"ottla/internal/node/localapi"
+	"ottla/internal/errcode"
+	"ottla/internal/host/localapi"
 	"ottla/internal/protocol"
 	"ottla/internal/quorum"
 	"ottla/internal/transport"

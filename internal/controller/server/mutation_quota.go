@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/host/localapi"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/localapi"
-	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/uuid"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/controller/client"
+	"ottla/internal/errcode"
 	"ottla/internal/quorum"
 )
 

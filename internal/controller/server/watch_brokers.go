@@ -8,9 +8,9 @@ import (
 
 	"ottla/internal/base/errno"
 	"ottla/internal/base/sleep"
+	"ottla/internal/host/network"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/network"
-	"ottla/internal/node/view"
 	"ottla/internal/transport"
 )
 

@@ -9,8 +9,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"ottla/internal/node/logdirs"
-	"ottla/internal/node/view"
+	"ottla/internal/host/logdirs"
+	"ottla/internal/host/view"
 	"ottla/internal/storage"
 	"ottla/internal/transport"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"ottla/internal/base/vfs"
-	"ottla/internal/node/logdirs"
+	"ottla/internal/host/logdirs"
 )
 
 // These checks look for what nodes do not release. The bubble itself checks goroutines: a run

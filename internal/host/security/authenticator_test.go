@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ottla/internal/config"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 )
 
 // TestMechanismSwitchedOnLater: a mechanism that a start would refuse is not offered later either.

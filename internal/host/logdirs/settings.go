@@ -6,7 +6,7 @@ import (
 
 	"ottla/internal/capacity"
 	"ottla/internal/config"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 	"ottla/internal/protocol"
 	"ottla/internal/storage"
 )

@@ -14,7 +14,7 @@ import (
 	"ottla/internal/auth/sasl"
 	"ottla/internal/base/sleep"
 	"ottla/internal/config"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 )
 
 // ConsoleUsers are those who open the console. They authenticate as users of the cluster as soon as

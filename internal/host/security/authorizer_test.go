@@ -10,7 +10,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/config"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 )
 
 // TestGuard: before the ACLs are loaded only super users get through, and the node itself. The

@@ -9,7 +9,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/mirroredacl"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	kafka "github.com/twmb/franz-go/pkg/sasl"
 
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/view"
 	"ottla/internal/protocol"
 	"ottla/internal/transport"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
-	"ottla/internal/node/logging"
-	"ottla/internal/node/security"
-	"ottla/internal/node/view"
+	"ottla/internal/host/logging"
+	"ottla/internal/host/security"
+	"ottla/internal/host/view"
 )
 
 // Apache's controllers answer for resources in any order. A missing answer is an error and must not

@@ -15,9 +15,9 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/certs"
-	"ottla/internal/broker/errcode"
+	"ottla/internal/errcode"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/view"
 	"ottla/internal/observe/health"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/node/logging"
-	"ottla/internal/node/security"
-	"ottla/internal/node/view"
+	"ottla/internal/host/logging"
+	"ottla/internal/host/security"
+	"ottla/internal/host/view"
 	"ottla/internal/quota"
 	"ottla/internal/transport"
 )

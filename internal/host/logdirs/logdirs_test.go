@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 )
 
 // TestMaxProducers: ottla.max.producer.ids overrides the share of ottla.memory.limit, and the log

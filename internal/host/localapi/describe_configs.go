@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/config"
+	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/broker/errcode"
 	"ottla/internal/config"
+	"ottla/internal/errcode"
+	"ottla/internal/host/logging"
 	"ottla/internal/metadata"
-	"ottla/internal/node/logging"
 )
 
 // BrokerLoggerConfig is the resource type of a node's log levels. It exists only in requests: the

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/config"
-	"ottla/internal/controller"
 	"ottla/internal/metadata"
+	"ottla/internal/metadata/initialusers"
 	"ottla/internal/protocol/records"
 )
 
@@ -30,7 +30,7 @@ func (e *earlyUsers) credential(applied *metadata.Image, user metadata.ScramUser
 		e.stored.CompareAndSwap(stored, nil)
 	}
 	initial := e.initial.Load()
-	if initial == nil || !controller.TakesInitialUsers(img) {
+	if initial == nil || !initialusers.AcceptedBy(img) {
 		return img.ScramCredential(user)
 	}
 	for _, r := range *initial {
@@ -54,7 +54,7 @@ func (a *Authenticator) AdmitInitialUsers() error {
 	if !acceptsScramFromNodes(a.view.Static) {
 		return nil
 	}
-	initial, err := controller.InitialCredentials(a.view.Static)
+	initial, err := initialusers.Credentials(a.view.Static)
 	a.early.initial.Store(&initial)
 	return err
 }
@@ -85,7 +85,7 @@ func (a *Authenticator) AdmitStoredUsers(stored func() *metadata.Image, bootstra
 		img = delta.Apply(img.Offset, img.Epoch)
 	}
 	a.early.stored.Store(img)
-	if !controller.TakesInitialUsers(img) {
+	if !initialusers.AcceptedBy(img) {
 		a.warnOfLockout()
 	}
 	return nil

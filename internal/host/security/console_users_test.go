@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/auth/sasl"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 )
 
 // TestUnknownVisitor: the password of a user who does not exist is hashed, too. Passwords are

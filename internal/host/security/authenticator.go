@@ -10,8 +10,8 @@ import (
 	"ottla/internal/auth/oidc"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/config"
+	"ottla/internal/host/view"
 	"ottla/internal/metadata"
-	"ottla/internal/node/view"
 	"ottla/internal/transport"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 	"ottla/internal/storage"
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/segment"

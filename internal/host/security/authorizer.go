@@ -13,7 +13,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
-	"ottla/internal/node/view"
+	"ottla/internal/host/view"
 )
 
 // An Authorizer decides by the ACLs in the metadata what a principal may do. Every handler asks it
