@@ -157,7 +157,7 @@ var mayImport = map[string]string{
 	"test/e2e/padding":    "record",
 	"test/stores":         "objstore",
 	"test/testenv/kafka":  "test/testenv",
-	"test/testnode":       "auth config node protocol record transport/memnet table",
+	"test/testnode":       "auth config node protocol record transport/memnet table test/assertions",
 	"test/verdict":        "test/verdict/tally",
 	"tools/gen/protocol":  "test/testenv",
 	"tools/gen/records":   "test/testenv",

@@ -19,6 +19,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/node"
 	"ottla/internal/transport/memnet"
+	_ "ottla/test/assertions" // every node of a test checks its invariants
 )
 
 // Timeout is the longest wait for an answer, and for a node to start.
