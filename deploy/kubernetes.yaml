@@ -247,6 +247,7 @@ spec:
         - "--set=node.id=100$(ORDINAL)"
         - "--set=listeners=CONTROLLER://:9093"
         - "--set=advertised.listeners=CONTROLLER://$(POD).ottla-nodes.$(NAMESPACE).svc:9093"
+        - "--set=controller.quorum.auto.join.enable=true"
         - "--set=ottla.console.listener=:9644"
         - "--set=log.dirs=/data/log"
         - "--set=default.replication.factor=3"

@@ -40,6 +40,7 @@ ottla.remote.url={{ . }}
 node.id=100$(ORDINAL)
 listeners=CONTROLLER://{{ .Values.listen }}:9093
 advertised.listeners=CONTROLLER://$(POD).{{ .Release.Name }}-nodes.$(NAMESPACE).svc:9093
+controller.quorum.auto.join.enable=true
 {{- /* A controller's console is a client of the brokers. */}}
 {{- if (.Values.tls).secret }}
 inter.broker.listener.name={{ include "ottla.listener" . }}
