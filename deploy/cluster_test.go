@@ -29,7 +29,6 @@ const patience = 5 * time.Minute
 
 var (
 	kubernetes = flag.String("kubernetes", "1.34.3", "a version of Kubernetes that conda-forge has, or a directory with kubectl and the servers of any other")
-	imageFile  = flag.String("image", "", "the tar of an image to run, instead of one of this source")
 )
 
 // etcd is the conda-forge package that the API server stores its objects in.

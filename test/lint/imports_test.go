@@ -148,6 +148,7 @@ var mayImport = map[string]string{
 	"schema/typed/typedtest": "schema/typed",
 
 	// Tests and tools.
+	"deploy/sandbox":      "test/testenv",
 	"test/bench":          "test/bench/rig test/bench/report test/testenv tools/docgen",
 	"test/bench/mirror":   "test/bench/rig test/testenv",
 	"test/bench/registry": "test/testenv",
