@@ -90,7 +90,8 @@ func imageOf(program string, tag name.Tag) (v1.Image, error) {
 	}
 	config.OS, config.Architecture = "linux", built["GOARCH"]
 	config.Config = v1.Config{
-		Entrypoint: []string{"/" + filepath.Base(program)}, User: fmt.Sprintf("%d:%d", user, user), WorkingDir: "/data", Env: []string{"PATH=/"},
+		Entrypoint: []string{"/" + filepath.Base(program)}, Cmd: []string{"serve"},
+		User: fmt.Sprintf("%d:%d", user, user), WorkingDir: "/data", Env: []string{"PATH=/"},
 		Labels: map[string]string{"org.opencontainers.image.version": tag.TagStr(), "org.opencontainers.image.revision": built["vcs.revision"]},
 	}
 	return mutate.ConfigFile(image, config)
@@ -127,7 +128,7 @@ func root(program string) ([]byte, error) {
 		content []byte
 	}{
 		{Header: tar.Header{Name: "tmp/", Typeflag: tar.TypeDir, Mode: 0o1777}},
-		{Header: tar.Header{Name: "data/", Typeflag: tar.TypeDir, Mode: 0o755, Uid: user, Gid: user}},
+		{Header: tar.Header{Name: "data/", Typeflag: tar.TypeDir, Mode: 0o775, Uid: user}}, // OpenShift assigns any user, in group 0
 		{Header: tar.Header{Name: "etc/", Typeflag: tar.TypeDir, Mode: 0o755}},
 		{Header: tar.Header{Name: "etc/ssl/", Typeflag: tar.TypeDir, Mode: 0o755}},
 		{Header: tar.Header{Name: "etc/ssl/certs/", Typeflag: tar.TypeDir, Mode: 0o755}},
