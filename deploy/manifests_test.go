@@ -87,27 +87,34 @@ func renderWith(t *testing.T, chart string, flags ...string) []byte {
 // documentedValues returns Helm's flags for all examples of values in the manual.
 func documentedValues(t *testing.T) (flags []string) {
 	t.Helper()
+	return documentedFiles(t, "values.yaml")
+}
+
+// documentedFiles saves the manual's blocks of YAML whose first line is a comment with this name.
+// It returns the path of each, after the flag --values.
+func documentedFiles(t *testing.T, name string) (flags []string) {
+	t.Helper()
 	guides, err := filepath.Glob("../docs/howto/kubernetes*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var pages []byte
-	for _, name := range append(guides, "../docs/reference/helm-chart.md") {
-		page, err := os.ReadFile(name)
+	for _, path := range append(guides, "../docs/reference/helm-chart.md") {
+		page, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		pages = append(pages, page...)
 	}
-	for _, block := range regexp.MustCompile("(?s)```yaml\n# values.yaml\n(.*?)```").FindAllSubmatch(pages, -1) {
-		file := filepath.Join(t.TempDir(), "values.yaml")
+	for _, block := range regexp.MustCompile("(?s)```yaml\n# "+regexp.QuoteMeta(name)+"\n(.*?)```").FindAllSubmatch(pages, -1) {
+		file := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(file, block[1], 0o644); err != nil {
 			t.Fatal(err)
 		}
 		flags = append(flags, "--values", file)
 	}
 	if flags == nil {
-		t.Fatal("the manual has no values")
+		t.Fatalf("the manual has no %s", name)
 	}
 	return flags
 }
@@ -199,7 +206,7 @@ const (
 	prometheusOperator = "github.com/prometheus-operator/prometheus-operator@v0.85.0"
 )
 
-// againstCRD is a Python program that holds a custom resource on its input against its
+// againstCRD is a Python program that holds the custom resources on its input against their
 // definition. Kubernetes would drop a field that is unknown; here that is an error.
 const againstCRD = `
 import sys, jsonschema, yaml
@@ -210,9 +217,11 @@ def strict(s):
         strict(inner)
     return s
 crd = yaml.safe_load(open(sys.argv[1]))["spec"]
-[it] = [o for o in yaml.safe_load_all(sys.stdin) if o and o["kind"] == crd["names"]["kind"]]
-[version] = [v for v in crd["versions"] if it["apiVersion"] == crd["group"] + "/" + v["name"]]
-jsonschema.validate(it, strict(version["schema"]["openAPIV3Schema"]))
+found = [o for o in yaml.safe_load_all(sys.stdin) if o and o["kind"] == crd["names"]["kind"]]
+assert found
+for it in found:
+    [version] = [v for v in crd["versions"] if v["served"] and it["apiVersion"] == crd["group"] + "/" + v["name"]]
+    jsonschema.validate(it, strict(version["schema"]["openAPIV3Schema"]))
 `
 
 // downloadModule returns the directory with the source of a Go module.
@@ -228,8 +237,8 @@ func downloadModule(t *testing.T, module string) string {
 	return downloaded.Dir
 }
 
-// checkCustomResource holds one of the manifests against the resource definition in a file of a Go
-// module. field is one that the resource has.
+// checkCustomResource holds the manifests of one kind against the resource definition in a file of
+// a Go module. field is one that the resource has.
 func checkCustomResource(t *testing.T, manifests []byte, module, file, field string) {
 	t.Helper()
 	dir := downloadModule(t, module)

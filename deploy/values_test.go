@@ -25,8 +25,17 @@ type object struct {
 	Kind     string
 	Metadata struct{ Name string }
 	Spec     struct {
-		Replicas *int
-		Ports    []struct {
+		Replicas  *int
+		Type      string
+		Selector  map[string]any
+		Hostnames []string
+		Rules     []struct {
+			BackendRefs []struct {
+				Name string
+				Port int
+			} `yaml:"backendRefs"`
+		}
+		Ports []struct {
 			Port       int
 			TargetPort any `yaml:"targetPort"`
 		}
@@ -79,11 +88,19 @@ func TestSettings(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			all := objects(t, renderWith(t, chart, c.flags...))
 			checkSettings(t, all, "controller")
-			if _, got, _ := strings.Cut(checkSettings(t, all, "broker")["advertised.listeners"], "EXTERNAL://"); got != c.external {
+			if got := externalAddress(t, all); got != c.external {
 				t.Errorf("broker 2 advertises %q outside, want %q", got, c.external)
 			}
 		})
 	}
+}
+
+// externalAddress checks the settings of broker 2, and returns the host:port that it advertises
+// outside.
+func externalAddress(t *testing.T, all map[string]object) string {
+	t.Helper()
+	_, address, _ := strings.Cut(checkSettings(t, all, "broker")["advertised.listeners"], "EXTERNAL://")
+	return address
 }
 
 // checkSettings checks the settings of the pod with ordinal 2, and returns their values by key.
@@ -126,6 +143,7 @@ func checkSettings(t *testing.T, all map[string]object, role string) map[string]
 
 // TestValuesRefused: values that cannot work end the installation, with the remedy.
 func TestValuesRefused(t *testing.T) {
+	const routes = "external.type=TLSRoute,tls.secret=a,external.parentRefs[0].name=b,external."
 	for values, want := range map[string]string{
 		"auth.secret=a":                                      "auth.secret needs tls.secret",
 		"auth.superUsers={User:alice}":                       "auth.superUsers needs auth.secret",
@@ -138,6 +156,15 @@ func TestValuesRefused(t *testing.T) {
 		"external.host=a,external.hosts={a,b,c}":             "remove one",
 		"external.hosts={a,b,c},autoscale.by=hpa":            "there can be 12 brokers",
 		"tls.secret=a,auth.secret=b,podMonitor.enabled=true": "set podMonitor.secret",
+
+		"external.type=TLSRoute":                                  "TLSRoute needs tls.secret",
+		"external.type=TLSRoute,tls.secret=a":                     "needs external.parentRefs",
+		routes + "host=kafka":                                     "set external.host to a name with $(ORDINAL)",
+		routes + "host=$(NODE)-$(ORDINAL)":                        "must be a DNS name",
+		routes + "hosts={a,b,c}":                                  "needs external.bootstrapHost",
+		routes + "hosts={a,b}":                                    "there can be 3 brokers",
+		routes + "hosts={a,b,192.0.2.1},external.bootstrapHost=d": "must be a DNS name",
+		routes + "hosts={a,b,c},external.bootstrapHost=c":         "also a broker's host",
 	} {
 		if out, err := helm(t, "template", "ottla", chart, "--set", values).CombinedOutput(); err == nil || !bytes.Contains(out, []byte(want)) {
 			t.Errorf("%s: error %v, want %q\n%.300s", values, err, want, out)
@@ -151,6 +178,36 @@ func TestValuesOfPod(t *testing.T) {
 	spec := all["StatefulSet/ottla-broker"].Spec.Template.Spec
 	if got, want := fmt.Sprint(spec.SecurityContext, spec.Volumes), "map[runAsNonRoot:true] [{ottla-config} {ottla-tls} {one} {two}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestValuesOfCommands: commands in a pod bootstrap from the Service first. `user create` prints
+// their address for clients, which must not depend on one broker.
+func TestValuesOfCommands(t *testing.T) {
+	env := objects(t, render(t, "tls.secret=a"))["StatefulSet/ottla-broker"].Spec.Template.Spec.Containers[0].Env
+	if want := "{OTTLA_BOOTSTRAP_SERVER ottla.$(NAMESPACE).svc:9092,$(POD)."; !strings.Contains(fmt.Sprint(env), want) {
+		t.Errorf("the environment lacks %s: %v", want, env)
+	}
+}
+
+// TestValuesOfNotes: Helm prints the warning about the APIService whenever it installs one, and the
+// address of the Gateway.
+func TestValuesOfNotes(t *testing.T) {
+	notes := func(flags ...string) string {
+		out, err := helm(t, append([]string{"install", "ottla", chart, "--dry-run=client"}, flags...)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return string(out)
+	}
+	for _, by := range []string{"", "hpa", "keda"} {
+		out := notes(set("autoscale.by=" + by)...)
+		if warns := strings.Contains(out, "kubectl delete apiservice"); warns != strings.Contains(out, "kind: APIService") {
+			t.Errorf("autoscale.by=%s: the notes warn: %t", by, warns)
+		}
+	}
+	if want := "connect to kafka-bootstrap.example.com:443."; !strings.Contains(notes(documentedFiles(t, "gateway-values.yaml")...), want) {
+		t.Errorf("the notes lack %q", want)
 	}
 }
 

@@ -9,7 +9,7 @@ controllers: # always three
 
 brokers:
   count: 3 # at least 3; the minimum if autoscale.by is set. Drain the last broker before you scale down: docs/howto/kubernetes-scaling.md
-  storage: 100Gi
+  storage: 100Gi # to enlarge existing volumes: docs/howto/kubernetes-volumes.md
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {memory: 2Gi}
@@ -25,7 +25,7 @@ formatNew: true
 config: {}
 
 # Security. Switching tls.secret or auth.secret on or off needs a restart of all pods at once:
-# docs/howto/kubernetes.md
+# docs/howto/kubernetes-security.md
 tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. With it all connections use
   # TLS. The certificate is for RELEASE.NAMESPACE.svc and *.RELEASE-nodes.NAMESPACE.svc.
@@ -43,12 +43,15 @@ auth:
 
 # Access from outside Kubernetes: a Service for each broker, and one to bootstrap from.
 external:
-  type: "" # NodePort or LoadBalancer
+  type: "" # NodePort, LoadBalancer, or TLSRoute: through a Gateway, which needs tls.secret
   # The host that a broker advertises. $(ORDINAL) is its number, $(NODE) the name of its machine, and
   # $(HOST_IP) that machine's address, which is the default for NodePort.
   host: ""
   hosts: [] # instead of host: one for each broker, in order
   nodePort: 30100 # for NodePort: the port to bootstrap from. Broker N has nodePort + 1 + N
+  parentRefs: [] # for TLSRoute: the Gateway, such as {name: public, namespace: gateways, sectionName: kafka}
+  gatewayPort: 443 # for TLSRoute: the port at which clients reach the Gateway. All brokers advertise it
+  bootstrapHost: "" # for TLSRoute: the host to bootstrap from; empty uses host, with "bootstrap" for $(ORDINAL)
   tlsSecret: "" # a Secret with tls.crt and tls.key for these hosts; empty uses tls.secret
   annotations: {} # of the Services. $(ORDINAL) is the broker's number, or "bootstrap"
   service: {} # fields for their spec: loadBalancerSourceRanges, loadBalancerClass, externalTrafficPolicy, …
@@ -97,9 +100,11 @@ admissionPolicies: true
 # Autoscaling: the number of brokers follows the load. The cluster drains the last broker before its
 # pod is removed.
 autoscale:
+  # keda: a ScaledObject, which needs KEDA. Choose it in a Kubernetes cluster that others use too.
   # hpa: a HorizontalPodAutoscaler, which queries the brokers. They then serve external.metrics.k8s.io
   #      for the whole Kubernetes cluster, so this conflicts with KEDA and other metrics adapters.
-  # keda: a ScaledObject, for clusters that have KEDA.
+  #      WARNING: while no broker is ready, the deletion of any namespace hangs. Run helm uninstall
+  #      before you delete ottla's namespace. The cure: docs/howto/kubernetes-autoscaling.md
   by: ""
   max: 12 # maximum number of brokers
 

@@ -26,6 +26,33 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.external.nodePort | default 30100 | int }}
 {{- end }}
 
+{{- /* The port at which clients reach the Gateway. */ -}}
+{{- define "ottla.gatewayPort" -}}
+{{ .Values.external.gatewayPort | default 443 | int }}
+{{- end }}
+
+{{- /* The host of a TLSRoute. It takes root, and name: a broker's ordinal, or bootstrap. */ -}}
+{{- define "ottla.routeHost" -}}
+{{- $external := .root.Values.external }}
+{{- if and (eq .name "bootstrap") $external.bootstrapHost }}{{ $external.bootstrapHost }}
+{{- else if $external.host }}{{ replace "$(ORDINAL)" .name $external.host }}
+{{- else }}{{ range $ordinal, $host := $external.hosts }}{{ if eq (toString $ordinal) $.name }}{{ $host }}{{ end }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{- /* The bytes of a quantity, such as 1.5Gi. Kubernetes stores that as 1536Mi, and 1.2Gi with the
+       suffix m, so the texts of equal quantities can differ. */ -}}
+{{- define "ottla.bytes" -}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 }}
+{{- $binary := 1 }}
+{{- range list "Ki" "Mi" "Gi" "Ti" "Pi" "Ei" }}
+{{- $binary = mul $binary 1024 }}
+{{- $_ := set $units . $binary }}
+{{- end }}
+{{- $number := regexFind "^[0-9.]+" . }}
+{{- mulf $number (get $units (trimPrefix $number .)) | printf "%.0f" }}
+{{- end }}
+
 {{- /* A JAAS module for SASL/PLAIN, without its options. */ -}}
 {{- define "ottla.plainLogin" -}}
 org.apache.kafka.common.security.plain.PlainLoginModule required

@@ -148,8 +148,8 @@ topologySpreadConstraints:
   - {name: CPU_REQUEST, valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}}
   {{- end }}
   {{- if and $broker ($values.tls).secret }}
-  # For commands that kubectl exec runs.
-  - {name: OTTLA_BOOTSTRAP_SERVER, value: "$(POD).{{ $release }}-nodes.$(NAMESPACE).svc:9092"}
+  # For commands that kubectl exec runs. The pod's own name works while no broker is ready.
+  - {name: OTTLA_BOOTSTRAP_SERVER, value: "{{ $release }}.$(NAMESPACE).svc:9092,$(POD).{{ $release }}-nodes.$(NAMESPACE).svc:9092"}
   - {name: OTTLA_COMMAND_CONFIG, value: /etc/ottla/config/client.properties}
   {{- end }}
   {{- with $values.env }}

@@ -81,7 +81,9 @@ ottla.cpu.request.millicores=$(CPU_REQUEST)
 {{- define "ottla.externalAddress" -}}
 {{- with .Values.external }}
 {{- if .hosts }}${env:EXTERNAL_HOST_$(ORDINAL)}{{ else }}{{ .host | default "$(HOST_IP)" }}{{ end }}:
-{{- if eq .type "NodePort" }}${env:EXTERNAL_PORT_$(ORDINAL)}{{ else }}9094{{ end }}
+{{- if eq .type "NodePort" }}${env:EXTERNAL_PORT_$(ORDINAL)}
+{{- else if eq .type "TLSRoute" }}{{ include "ottla.gatewayPort" $ }}
+{{- else }}9094{{ end }}
 {{- end }}
 {{- end }}
 

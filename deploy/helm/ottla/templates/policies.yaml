@@ -70,7 +70,7 @@ spec:
   - expression: object.spec.replicas != 1 || oldObject.spec.replicas <= 1
     message: >-
       this would reset spec.replicas to 1, and stop nodes that hold data; to hand the field over to an
-      autoscaler, see "Argo CD and helm template" in ottla's docs/howto/kubernetes.md
+      autoscaler, see "Argo CD and helm template" in ottla's docs/reference/helm-chart.md
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
