@@ -14,7 +14,7 @@ const module = "ottla"
 // files may import more.
 var mayImport = map[string]string{
 	"admin":             "auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
-	"admin/backup":      "admin admin/mirrors admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
+	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol record",
 	"admin/debugbundle": "admin admin/mirrors config",
 	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign policy protocol protocol/records schema schema/registry/state admin/tables",
@@ -58,7 +58,7 @@ var mayImport = map[string]string{
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
 	"console":             "admin auth console/pages console/sso observe/health observe/latency schema schema/budget",
-	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/schemas auth clientconfig observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
+	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/rawlog admin/schemas auth clientconfig observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
 	"console/sso":         "auth auth/oidc config",
 	"controller":          "auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",

@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/rawlog"
 	"ottla/internal/admin/schemas"
 	"ottla/internal/protocol/records"
 	"ottla/internal/schema/registry/state"
@@ -127,19 +126,12 @@ func (r *Reader) latestSchemaRecords(ctx context.Context) (map[string]*kgo.Recor
 // to fetch next.
 func (r *Reader) fetchFirstPartition(ctx context.Context, topic kadm.TopicDetail, offset int64) ([]*kgo.Record, int64, error) {
 	const fetchBytes = 8 << 20
-	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.FetchOffset, partition.PartitionMaxBytes = offset, fetchBytes
-	req := kmsg.NewPtrFetchRequest()
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, fetchBytes, int32(min(r.timeout.Milliseconds(), math.MaxInt32))
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	resp, err := req.RequestWith(ctx, r.client.Broker(int(topic.Partitions[0].Leader)))
-	if err != nil {
-		return nil, 0, err
+	fetcher := rawlog.Fetcher{Client: r.client, MaxBytes: fetchBytes, PartitionBytes: fetchBytes, MaxWait: r.timeout}
+	resp := maps.Collect(fetcher.Fetch(ctx, topic, map[int32]int64{0: offset}))[0]
+	if resp.Err != nil {
+		return nil, 0, resp.Err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, 0, cmp.Or[error](kerr.ErrorForCode(resp.ErrorCode), kerr.UnknownTopicOrPartition)
-	}
-	fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic.Topic, Offset: offset}, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic.Topic, Offset: offset}, &resp.FetchResponseTopicPartition, kgo.DefaultDecompressor(), nil)
 	if fetched.Err == nil && next <= offset {
 		return nil, 0, kerr.OffsetNotAvailable
 	}

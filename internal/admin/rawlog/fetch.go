@@ -3,140 +3,107 @@ package rawlog
 import (
 	"cmp"
 	"context"
-	"errors"
-	"sync"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/base/topicpartition"
 )
 
-// ChunkBytes is how much a request asks for. A larger batch comes whole.
-const ChunkBytes = 4 << 20
-
-// fetchWaitMs is how long a broker may read its tiered storage for one request.
-const fetchWaitMs = 500
-
-// A Cluster reads the partitions of a cluster from their leaders. It looks the leaders up once for
-// each topic, and again after an error. It is safe for concurrent use.
-type Cluster struct {
-	client *kgo.Client
-	topics sync.Map // *topic by name
+// A Fetcher sends the Fetch requests of a consumer without a session. It does not retry.
+type Fetcher struct {
+	Client *kgo.Client
+	// ReadCommitted ends a response at the last stable offset, and lists the aborted transactions.
+	// The caller has to skip their batches.
+	ReadCommitted bool
+	// MaxBytes limits a response and PartitionBytes each partition in it, before decompression. A
+	// first batch that is larger comes whole.
+	MaxBytes, PartitionBytes int32
+	MaxWait                  time.Duration // how long a leader may wait for records
+	Timeout                  time.Duration // of the request to each leader; 0 leaves it to the client
 }
 
-type topic struct {
-	id      [16]byte
-	leaders map[int32]int32 // by partition; without those that have none
+// A Response is the result of a fetch for one partition. Err is the error of the request or of the
+// partition. The other fields are valid only if it is nil.
+type Response struct {
+	kmsg.FetchResponseTopicPartition
+	Err error
 }
 
-// New returns a Cluster. The client stays the caller's.
-func New(client *kgo.Client) *Cluster { return &Cluster{client: client} }
+// errNotInResponse is transient: a broker that throttles a client responds without partitions.
+var errNotInResponse = fmt.Errorf("the response lacks the partition: %w", kerr.RequestTimedOut)
 
-// Log returns the function that reads a partition.
-func (c *Cluster) Log(tp topicpartition.ByName) ReadFunc {
-	return func(ctx context.Context, offset int64) (chunk Chunk, err error) {
-		p, err := c.find(ctx, tp)
-		if err == nil {
-			chunk, err = p.read(ctx, offset)
-		}
-		if err != nil {
-			c.topics.Delete(tp.Topic)
-		}
-		return chunk, err
+// Fetch reads partitions of a topic from the given offsets, and yields each of them once. It sends
+// one request to each leader, the next only after the caller has seen the previous response.
+func (f Fetcher) Fetch(ctx context.Context, topic kadm.TopicDetail, offsets map[int32]int64) iter.Seq2[int32, Response] {
+	byLeader := map[int32][]kmsg.FetchRequestTopicPartition{}
+	for partition, offset := range offsets {
+		leader := leaderOf(topic, partition)
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, f.PartitionBytes
+		byLeader[leader] = append(byLeader[leader], p)
 	}
-}
-
-func (c *Cluster) find(ctx context.Context, tp topicpartition.ByName) (*partition, error) {
-	known, ok := c.topics.Load(tp.Topic)
-	if !ok {
-		t, err := c.lookUp(ctx, tp.Topic)
-		if err != nil {
-			return nil, err
-		}
-		known, _ = c.topics.LoadOrStore(tp.Topic, t)
-	}
-	t := known.(*topic)
-	leader, ok := t.leaders[tp.Partition]
-	if !ok {
-		return nil, kerr.LeaderNotAvailable
-	}
-	return &partition{tp, t.id, c.client.Broker(int(leader))}, nil
-}
-
-func (c *Cluster) lookUp(ctx context.Context, name string) (*topic, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	resp, err := req.RequestWith(ctx, c.client)
-	if err != nil {
-		return nil, err
-	}
-	found := &topic{leaders: map[int32]int32{}}
-	for _, t := range resp.Topics {
-		found.id, err = t.TopicID, kerr.ErrorForCode(t.ErrorCode)
-		for _, p := range t.Partitions {
-			if p.Leader >= 0 {
-				found.leaders[p.Partition] = p.Leader
+	return func(yield func(int32, Response) bool) {
+		for leader, partitions := range byLeader {
+			// The lowest offsets come first, since the response may be full before the last.
+			slices.SortFunc(partitions, func(a, b kmsg.FetchRequestTopicPartition) int {
+				return cmp.Or(cmp.Compare(a.FetchOffset, b.FetchOffset), cmp.Compare(a.Partition, b.Partition))
+			})
+			responses, err := f.request(ctx, leader, kmsg.FetchRequestTopic{Topic: topic.Topic, TopicID: topic.ID, Partitions: partitions})
+			for _, p := range partitions {
+				resp, ok := responses[p.Partition]
+				if !ok {
+					resp.Err = cmp.Or(err, errNotInResponse)
+				}
+				if !yield(p.Partition, resp) {
+					return
+				}
 			}
 		}
 	}
-	return found, err
 }
 
-type partition struct {
-	topicpartition.ByName
-	topicID [16]byte
-	leader  *kgo.Broker
-}
-
-func (p *partition) read(ctx context.Context, offset int64) (Chunk, error) {
-	if offset >= 0 {
-		if chunk, err := p.fetch(ctx, offset); !errors.Is(err, kerr.OffsetOutOfRange) {
-			return chunk, err
-		}
+// leaderOf returns -1 if the partition has no leader, or is not known.
+func leaderOf(topic kadm.TopicDetail, partition int32) int32 {
+	if p, ok := topic.Partitions[partition]; ok {
+		return p.Leader
 	}
-	const earliest, latest = -2, -1
-	start, startErr := p.listOffset(ctx, earliest)
-	end, endErr := p.listOffset(ctx, latest)
-	return Chunk{Start: start, End: end}, cmp.Or(startErr, endErr)
+	return -1
 }
 
-var errNotInResponse = errors.New("the response does not have exactly one partition")
-
-func (p *partition) fetch(ctx context.Context, offset int64) (Chunk, error) {
-	rp := kmsg.NewFetchRequestTopicPartition()
-	rp.Partition, rp.FetchOffset, rp.PartitionMaxBytes = p.Partition, offset, ChunkBytes
+// request sends one request, and returns the responses by partition.
+func (f Fetcher) request(ctx context.Context, leader int32, topic kmsg.FetchRequestTopic) (map[int32]Response, error) {
+	if leader < 0 {
+		return nil, kerr.LeaderNotAvailable
+	}
+	if f.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.Timeout)
+		defer cancel()
+	}
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch = -1, -1 // a read_uncommitted consumer without a session
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, ChunkBytes, fetchWaitMs
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: p.topicID, Partitions: []kmsg.FetchRequestTopicPartition{rp}}}
-	resp, err := req.RequestWith(ctx, p.leader)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
+	req.MaxBytes, req.Topics = f.MaxBytes, []kmsg.FetchRequestTopic{topic}
+	if f.MaxWait > 0 {
+		req.MinBytes, req.MaxWaitMillis = 1, int32(min(f.MaxWait.Milliseconds(), math.MaxInt32))
 	}
+	if f.ReadCommitted {
+		req.IsolationLevel = 1
+	}
+	resp, err := req.RequestWith(ctx, f.Client.Broker(int(leader)))
 	if err != nil {
-		return Chunk{}, err
+		return nil, err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return Chunk{}, errNotInResponse
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil || len(resp.Topics) == 0 {
+		return nil, err
 	}
-	got := &resp.Topics[0].Partitions[0]
-	return Chunk{got.LogStartOffset, got.HighWatermark, got.RecordBatches}, kerr.ErrorForCode(got.ErrorCode)
-}
-
-func (p *partition) listOffset(ctx context.Context, timestamp int64) (int64, error) {
-	rp := kmsg.NewListOffsetsRequestTopicPartition()
-	rp.Partition, rp.Timestamp = p.Partition, timestamp
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{rp}}}
-	resp, err := req.RequestWith(ctx, p.leader)
-	if err != nil {
-		return 0, err
+	responses := map[int32]Response{}
+	for _, p := range resp.Topics[0].Partitions {
+		responses[p.Partition] = Response{p, kerr.ErrorForCode(p.ErrorCode)}
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, errNotInResponse
-	}
-	got := &resp.Topics[0].Partitions[0]
-	return got.Offset, kerr.ErrorForCode(got.ErrorCode)
+	return responses, nil
 }

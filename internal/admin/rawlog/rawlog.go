@@ -1,7 +1,8 @@
 // Package rawlog reads a partition's batches as the broker stores them, with transaction markers
 // and the records of aborted and open transactions. A Kafka consumer hides those, and the batches.
 //
-// A [Cursor] reads through a [ReadFunc]. [Cluster.Log] returns the one for a partition.
+// A [Fetcher] sends single requests. A [Cursor] walks over batches and retries. It reads through a
+// [ReadFunc], which [Cluster.Log] returns for a partition.
 package rawlog
 
 import (

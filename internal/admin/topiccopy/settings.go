@@ -204,7 +204,11 @@ func (p *Plan) checkLeaders(ctx context.Context, values map[string]string) error
 	if err = cmp.Or(err, destination.Err); err != nil {
 		return err
 	}
-	for leader := range byLeader(destination, p.partitions) {
+	leaders := map[int32]bool{}
+	for _, part := range p.partitions {
+		leaders[destination.Partitions[part.number].Leader] = true
+	}
+	for leader := range leaders {
 		if leader < 0 {
 			return kerr.LeaderNotAvailable
 		}

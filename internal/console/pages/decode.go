@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -52,7 +51,7 @@ var errReadFull = errors.New("further records are left to the next fetch")
 // decode returns the committed records of a response from an offset on, up to readBytes. It
 // reports a corrupt batch only if nothing precedes that.
 func (r *reader) decode(a *kmsg.FetchResponseTopicPartition, offset int64) read {
-	got := read{next: offset, end: a.LastStableOffset, err: kerr.ErrorForCode(a.ErrorCode)}
+	got := read{next: offset, end: a.LastStableOffset}
 	var aborted []record.AbortedTxn
 	for _, t := range a.AbortedTransactions {
 		aborted = append(aborted, record.AbortedTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})

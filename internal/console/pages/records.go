@@ -2,7 +2,6 @@ package pages
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/rawlog"
 	"ottla/internal/auth"
 	"ottla/internal/record"
 	"ottla/internal/schema/serde"
@@ -272,55 +271,16 @@ func (r *reader) offsets(ctx context.Context, list func(ctx context.Context, top
 // fetch reads once from each of the partitions, at the offsets given, and does not wait for more.
 // It decompresses one partition at a time, so the caller must not retain the records of several.
 func (r *reader) fetch(ctx context.Context, at Position) iter.Seq2[int32, read] {
-	byLeader := map[int32][]int32{}
-	for partition := range at {
-		leader := r.topic.Partitions[partition].Leader
-		byLeader[leader] = append(byLeader[leader], partition)
-	}
+	fetcher := rawlog.Fetcher{Client: r.client, ReadCommitted: true, MaxBytes: fetchBytes, PartitionBytes: partitionBytes, Timeout: admin.Wait}
 	return func(yield func(int32, read) bool) {
-		for leader, partitions := range byLeader {
-			answers, err := r.fetchFrom(ctx, leader, partitions, at)
-			byPartition := make(map[int32]*kmsg.FetchResponseTopicPartition, len(answers))
-			for i := range answers {
-				byPartition[answers[i].Partition] = &answers[i]
+		for partition, resp := range fetcher.Fetch(ctx, r.topic, at) {
+			got := read{next: at[partition], err: resp.Err}
+			if resp.Err == nil {
+				got = r.decode(&resp.FetchResponseTopicPartition, at[partition])
 			}
-			for _, partition := range partitions {
-				got := read{next: at[partition], err: cmp.Or(err, error(kerr.LeaderNotAvailable))}
-				if a := byPartition[partition]; a != nil {
-					got = r.decode(a, at[partition])
-				}
-				if !yield(partition, got) {
-					return
-				}
+			if !yield(partition, got) {
+				return
 			}
 		}
 	}
-}
-
-func (r *reader) fetchFrom(ctx context.Context, leader int32, partitions []int32, at Position) ([]kmsg.FetchResponseTopicPartition, error) {
-	if leader < 0 {
-		return nil, kerr.LeaderNotAvailable
-	}
-	ctx, cancel := context.WithTimeout(ctx, admin.Wait)
-	defer cancel()
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch, req.IsolationLevel, req.MaxBytes = -1, -1, 1, fetchBytes
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = r.query.Topic, r.topic.ID
-	slices.SortFunc(partitions, func(a, b int32) int { return cmp.Compare(at[a], at[b]) }) // the answer may have no room for the last
-	for _, partition := range partitions {
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, at[partition], partitionBytes
-		t.Partitions = append(t.Partitions, p)
-	}
-	req.Topics = append(req.Topics, t)
-	answer, err := r.client.Broker(int(leader)).Request(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	resp := answer.(*kmsg.FetchResponse)
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil || len(resp.Topics) == 0 {
-		return nil, err
-	}
-	return resp.Topics[0].Partitions, nil
 }
