@@ -47,6 +47,7 @@ func (r *recovery) witnessEpochs() {
 		}
 	}
 	r.l.recovering.Store(w)
+	r.l.epochs.saved = r.savedEpochs
 	r.l.lastSaved.Store(lastEpoch(r.savedEpochs))
 }
 
@@ -99,7 +100,7 @@ func (l *Log) dropStaleEpochs(h *record.Header) error {
 		return nil
 	}
 	l.flushing <- struct{}{}
-	defer func() { <-l.flushing }()
+	defer l.unlockFlush()
 	if err := l.syncEpochs(); err != nil {
 		return l.health.judge(err)
 	}

@@ -20,6 +20,18 @@ type EpochStart = leaderepoch.Start
 // changes.
 type currentEpochs struct {
 	cache atomic.Pointer[leaderepoch.Cache]
+	saved leaderepoch.Cache // what the checkpoint is known to have; the flush lock guards it
+}
+
+// firstUnsaved returns the first epoch that begins at or after offset from, and that the checkpoint
+// lacks. The flush lock is held.
+func (e *currentEpochs) firstUnsaved(from int64) (first EpochStart, ok bool) {
+	for _, s := range e.get() {
+		if s.Offset >= from && e.saved.At(s.Offset) < s.Epoch {
+			return s, true
+		}
+	}
+	return first, false
 }
 
 func (e *currentEpochs) get() leaderepoch.Cache {

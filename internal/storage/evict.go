@@ -122,12 +122,17 @@ func withOldest(candidates []*candidate, emergency bool) (oldest *candidate) {
 	return oldest
 }
 
-// expendable reports whether the first segment may go when the disk is full: it is sealed, below
-// the high watermark, and remote storage has it; or it is an emergency, and the topic's records go
-// with time.
+// expendable reports whether the first segment may go when the disk is full. It has to be sealed,
+// and below the high watermark. Then it may if it is flushed and remote storage has it; or in an
+// emergency, if the topic's records expire anyway.
 func (c *candidate) expendable(emergency bool) bool {
-	return c.log.usable() == nil && !c.config.Essential && len(c.segments) > 1 && c.segments[0].Active() == nil && c.segments[1].Base <= c.hw &&
-		(emergency && c.config.CleanupDelete || c.log.isCopied(c.segments[1].Base))
+	if c.log.usable() != nil || c.config.Essential || len(c.segments) < 2 || c.segments[0].Active() != nil || c.segments[1].Base > c.hw {
+		return false
+	}
+	if next := c.segments[1].Base; c.log.isCopied(next) {
+		return next <= c.log.RecoveryPoint()
+	}
+	return emergency && c.config.CleanupDelete
 }
 
 // evictFirst deletes the first segment, if the confirmed choice covers it, and returns its size.

@@ -74,6 +74,7 @@ func (l *Log) syncEpochs() error {
 		l.noteMaybeSaved(list)
 		return fmt.Errorf("write leader epochs of %s: %w", l.tp, err)
 	}
+	l.epochs.saved = list
 	l.lastSaved.Store(lastEpoch(list))
 	return nil
 }
@@ -104,7 +105,7 @@ func (l *Log) Flush(upTo int64) error {
 // flush is Flush for who holds the flush slot, which it gives back. It takes its turns at the disk
 // in a class.
 func (l *Log) flush(upTo int64, class iosched.Class) error {
-	defer func() { <-l.flushing }()
+	defer l.unlockFlush()
 	if err := l.usable(); err != nil {
 		return err
 	}

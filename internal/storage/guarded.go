@@ -102,16 +102,20 @@ func writeGuarded(fsys vfs.FS, path string, data, vouched []byte) error {
 	if old.trust == verified && string(old.data) != string(old.vouched) {
 		old.trust = unverified
 	}
-	guard := binary.BigEndian.AppendUint32(nil, crc32.Checksum(data, castagnoli))
-	guard = binary.BigEndian.AppendUint32(guard, crc32.Checksum(old.data, castagnoli))
-	guard = append(append(guard, byte(old.trust)), vouched...)
-	if err := stage(fsys, path+stagingSuffix, path+guardSuffix, encodeChecksummed(guard)); err != nil {
+	if err := stage(fsys, path+stagingSuffix, path+guardSuffix, encodeGuard(data, vouched, old)); err != nil {
 		return err
 	}
 	if err := stage(fsys, path+stagingSuffix, path, data); err != nil {
 		return err
 	}
 	return fsys.SyncDir(filepath.Dir(path))
+}
+
+// encodeGuard returns the guard of a file with data, which replaces one that has old.
+func encodeGuard(data, vouched []byte, old guardedContent) []byte {
+	guard := binary.BigEndian.AppendUint32(nil, crc32.Checksum(data, castagnoli))
+	guard = binary.BigEndian.AppendUint32(guard, crc32.Checksum(old.data, castagnoli))
+	return encodeChecksummed(append(append(guard, byte(old.trust)), vouched...))
 }
 
 // stage writes and syncs the file staging, and renames it to path. The name is not synced.

@@ -14,7 +14,7 @@ import (
 // afterReopening says for each field of a Log where its value comes from when a move opens the log
 // again.
 var afterReopening = map[string]string{
-	"the options, or the files": `home path name tp topicID movedTo logger config segments start end durable recoveryPoint recovered
+	"the options, or the files": `home path name tp topicID movedTo logger config segments start end durable recoveryPoint recovered foundFlushed
 		binding compacted remote.marked guard.marks quarantine.listed unsynced lastSaved snapshotAt listed listOutdated begun jitter integrity.saved`,
 	"Log.inherit": `integrity.state remote.start epochs reset mu.producers`,
 	"the replica": `quarantine.highWatermark mu.onDurable integrity.onChange awaited retiring`,

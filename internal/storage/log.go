@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/base/duty"
+	"ottla/internal/base/invariant"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
@@ -142,6 +143,10 @@ type Log struct {
 	inWriteback    atomic.Bool    // it is in the queue of writeback
 	holdsAppenders atomic.Bool    // see AwaitWriteback
 	snapshotAt     int64          // offset of the newest producer snapshot on the disk; of who flushes
+
+	// foundFlushed is flushedTo as recovery has found it. The invariants of a flush hold from there
+	// on, since files below it may have been missing or corrupt. The flush lock guards it.
+	foundFlushed int64
 
 	listed       []int64     // base offsets in the segment list; guarded by the flush slot
 	listOutdated atomic.Bool // see updateSegmentList
@@ -303,7 +308,19 @@ func (l *Log) lock() error {
 	return err
 }
 
-func (l *Log) unlock() { <-l.appending }
+func (l *Log) unlock() {
+	if invariant.Enabled() {
+		l.checkAppendInvariants()
+	}
+	<-l.appending
+}
+
+func (l *Log) unlockFlush() {
+	if invariant.Enabled() {
+		l.checkFlushInvariants()
+	}
+	<-l.flushing
+}
 
 // lockBoth takes both slots and closes the commitGate, if the log can be written to.
 func (l *Log) lockBoth() error {
@@ -327,7 +344,7 @@ func (l *Log) tryLockFlush() bool {
 
 func (l *Log) unlockBoth() {
 	l.openGate()
-	<-l.flushing
+	l.unlockFlush()
 	l.unlock()
 }
 

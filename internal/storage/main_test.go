@@ -3,6 +3,8 @@ package storage
 import (
 	"runtime/debug"
 	"testing"
+
+	_ "ottla/test/assertions"
 )
 
 // TestMain collects garbage less often. These tests make much of it on a small heap.

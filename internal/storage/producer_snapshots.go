@@ -74,9 +74,6 @@ func (l *Log) ensureSnapshot(i int) error {
 	if segments[i].Base <= l.StartOffset() || !missing(l.fs, path) || l.LacksRemoteProducers() {
 		return nil
 	}
-	if err := l.syncEpochs(); err != nil { // a snapshot vouches for their checkpoint, see witnessEpochs
-		return l.health.judge(err)
-	}
 	snapshot, err := l.producersBehind(segments, i-1)
 	if err != nil {
 		return err
@@ -87,6 +84,7 @@ func (l *Log) ensureSnapshot(i int) error {
 	if err := vfs.WriteFileAtomic(l.fs, path, snapshot); err != nil {
 		return l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
 	}
+	l.snapshotAt = max(l.snapshotAt, segments[i].Base)
 	return nil
 }
 

@@ -84,6 +84,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	r.endWitness(o.journaledTo)
 	l.recovered = min(l.End().Offset, l.DoubtedFrom())
+	l.foundFlushed = l.flushedTo()
 	l.loadCompactionMarks(o.CleanedTo)
 	r.listQuarantine(began, o.highWatermark)
 	return l, nil

@@ -58,10 +58,17 @@ func (l *Log) SetRemoteLimits(c *LogConfig, limits RemoteLimits) {
 	}
 }
 
+// limitCopied lowers CopiedTo to the log end offset, after a truncation has lowered that.
+func (l *Log) limitCopied() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.remote.copiedTo.Store(min(l.CopiedTo(), l.End().Offset))
+}
+
 // CopiedTo returns that field of the log's [RemoteLimits].
 func (l *Log) CopiedTo() int64 { return l.remote.copiedTo.Load() }
 
-// isCopied reports whether the segments below an offset may leave the disk, and stay in the log.
+// isCopied reports whether remote storage stands in for the segments below an offset.
 func (l *Log) isCopied(offset int64) bool { return l.Config().Remote && offset <= l.CopiedTo() }
 
 // NotCopied returns the bytes of full segments that remote storage does not have yet.
@@ -130,6 +137,27 @@ func (l *Log) prepareGap() error {
 		return err
 	}
 	return l.SaveStart()
+}
+
+// ensureRemoteState is called before the segments below segment i are deleted. If their records
+// stay in remote storage, a start cannot derive their leader epochs and producers again. Their
+// flush has saved both, so this writes only files that a start has found missing or corrupt, or
+// that compaction has removed. After an error the segments have to stay. Both locks are held.
+func (l *Log) ensureRemoteState(i int) error {
+	base := (*l.segments.Load())[i].Base
+	if base <= l.StartOffset() {
+		return nil
+	}
+	if e, ok := l.epochs.firstUnsaved(0); ok && e.Offset < base {
+		if err := l.syncEpochs(); err != nil {
+			return l.health.judge(err)
+		}
+	}
+	err := l.ensureSnapshot(i)
+	if segment.Exhausted(err) && l.snapshotAt > base { // a start goes by that later snapshot
+		return nil
+	}
+	return err
 }
 
 // MarkRemote makes the log a tiered one until [Log.ReleaseRemote], whatever its settings. If the

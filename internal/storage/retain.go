@@ -66,6 +66,9 @@ func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	if err := l.maintainSegmentList(); err != nil {
 		return 0, err
 	}
+	if l.RecoveryPoint() < l.CopiedTo() { // local retention waits for a flush, which flush.ms may never ask for
+		l.flusher.scheduleAfter(l, soon)
+	}
 	if l.IsTiered() {
 		if err := l.rollIdle(now); err != nil {
 			return 0, err
@@ -119,8 +122,9 @@ func (l *Log) countExpired(now time.Time, hw int64) (n, ended int, err error) {
 	c, ended := l.Config(), l.belowStart()
 	switch n = ended; {
 	case c.Remote:
-		// Only the repair of skipped batches corrects the transaction indexes of later segments.
-		upTo := min(hw, l.CopiedTo(), l.Integrity().FirstAwaited(l.FirstSegmentBase()))
+		// The flush saves the leader epochs and the producer snapshot that outlast a segment. Only
+		// the repair of skipped batches corrects the transaction indexes of later segments.
+		upTo := min(hw, l.CopiedTo(), l.RecoveryPoint(), l.Integrity().FirstAwaited(l.FirstSegmentBase()))
 		n, err = l.past(ended, now, upTo, c.LocalRetentionBytes, c.LocalRetention)
 	case c.CleanupDelete && !l.IsTiered():
 		n, err = l.past(ended, now, hw, c.RetentionBytes, c.Retention)
@@ -139,13 +143,14 @@ func (l *Log) countBelow(offset int64) (n int) {
 }
 
 // deleteFirstSegments deletes n segments, and raises the log start past the first ended of them.
-// It returns n. The append slot is held.
+// The others are copied ones. If they are not sealed yet, they stay until a later call. It returns
+// how many it has deleted. The append lock is held.
 func (l *Log) deleteFirstSegments(n, ended int, now time.Time) (int, error) {
 	if n == 0 {
 		return 0, nil
 	}
 	l.flushing <- struct{}{} // the usual case does not wait for a flush
-	defer func() { <-l.flushing }()
+	defer l.unlockFlush()
 	if n == len(*l.segments.Load()) { // the active one too: a new one takes its place
 		if _, err := l.roll(l.End().Offset, now.UnixMilli()); err != nil {
 			return 0, err
@@ -154,6 +159,7 @@ func (l *Log) deleteFirstSegments(n, ended int, now time.Time) (int, error) {
 	if ended > 0 {
 		l.raiseStart((*l.segments.Load())[ended].Base)
 	}
+	n = min(n, max(l.belowStart(), firstUnsealed(*l.segments.Load())))
 	return n, l.deleteOldest(n)
 }
 
@@ -235,10 +241,11 @@ func (l *Log) retentionTime(s *segment.Segment) (int64, error) {
 // want of room, stays in the log, to be tried again.
 func (l *Log) deleteOldest(n int) error {
 	if n > 0 {
-		for _, err := range []error{l.prepareGap(), l.ensureSnapshot(n), l.ensureEpochs(n)} {
-			if err != nil && !segment.Exhausted(err) { // deleting makes room
-				return err
-			}
+		if err := l.prepareGap(); err != nil && !segment.Exhausted(err) { // deleting frees space
+			return err
+		}
+		if err := l.ensureRemoteState(n); err != nil {
+			return err
 		}
 		if err := l.listFrom((*l.segments.Load())[n].Base); err != nil {
 			return l.health.judge(err)
@@ -254,19 +261,6 @@ func (l *Log) deleteOldest(n int) error {
 			l.replaceSegments(func(now []*segment.Segment) []*segment.Segment { return slices.Insert(now, 0, s) })
 		}
 		return err
-	}
-	return nil
-}
-
-// ensureEpochs saves the leader epochs before the segments below segment i are deleted, if their
-// records stay in remote storage. Recovery could not derive them again, and they select the remote
-// segments. Both slots are held.
-func (l *Log) ensureEpochs(i int) error {
-	if (*l.segments.Load())[i].Base <= l.StartOffset() {
-		return nil
-	}
-	if err := l.syncEpochs(); err != nil {
-		return l.health.judge(err)
 	}
 	return nil
 }

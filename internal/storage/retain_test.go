@@ -421,6 +421,10 @@ func TestLocalRetention(t *testing.T) {
 		fsys := vfs.NewMem()
 		l := segmented(t, c, fsys)
 		l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: x.copied})
+		_, err := l.maintain(time.UnixMilli(x.now)) // rolls an idle log
+		if err := errors.Join(err, l.Flush(200)); err != nil {
+			t.Fatal(err)
+		}
 		n, err := l.Retain(time.UnixMilli(x.now), 200)
 		if err != nil || n != x.deleted || l.StartOffset() != x.start || l.LocalStart() != x.localStart || l.End().Offset != 200 || len(l.Segments()) != x.segments {
 			t.Errorf("%s: %d deleted, start %d, %d here, end %d, %d segments, %v", x.name, n, l.StartOffset(), l.LocalStart(), l.End().Offset, len(l.Segments()), err)

@@ -28,7 +28,7 @@ func (d *Dir) Delete(l *Log) error {
 func (d *Dir) MarkStray(l *Log) error {
 	l.flushing <- struct{}{}
 	err := l.voidEntries() // the journal will not keep them
-	<-l.flushing
+	l.unlockFlush()
 	if err != nil {
 		return d.health.judge(err)
 	}

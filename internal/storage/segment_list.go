@@ -193,7 +193,7 @@ func (l *Log) maintainSegmentList() error {
 	if !l.listOutdated.Load() || !l.tryLockFlush() {
 		return nil
 	}
-	defer func() { <-l.flushing }()
+	defer l.unlockFlush()
 	if err := l.updateSegmentList(); err != nil {
 		return l.health.judge(err)
 	}

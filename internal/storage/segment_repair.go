@@ -281,10 +281,15 @@ func (p *segmentRepair) saveEpochs(fetched []record.Header, gapEnd int64) error 
 	if l.cuts.Load() != p.cuts {
 		return errChanged
 	}
+	before := l.epochs.get()
 	for _, h := range fetched {
 		l.updateEpochs(l.epochs.get().Insert(EpochStart{Epoch: h.LeaderEpoch, Offset: max(h.BaseOffset, l.StartOffset())}, gapEnd))
 	}
-	return l.judgeCompaction(l.syncEpochs())
+	err := l.syncEpochs()
+	if err != nil { // they may lie below the recovery point; the next repair adds them again
+		l.epochs.set(before)
+	}
+	return l.judgeCompaction(err)
 }
 
 // isUnreadable reports whether the disk has failed to read the old segment. Its records are then

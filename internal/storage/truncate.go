@@ -88,6 +88,7 @@ func (l *Log) startAt(offset int64, past *Past) error {
 	}
 	l.setStartEvidence(integrity.LogStart{Verified: l.StartOffset()})
 	l.publish(s, offset, noLastBatch)
+	l.limitCopied()
 	l.setProducers(state)
 	l.integrity.update(func(s *integrity.State) { s.TruncateEnd(0) })
 	l.beginSegment(time.Now().UnixMilli())
@@ -121,6 +122,7 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 		return l.health.judge(fmt.Errorf("truncate %s to %d: %w", l.tp, offset, err))
 	}
 	l.end.Store(&logEnd{Position{Offset: offset, SegmentBase: segments[i].Base, Pos: int32(pos)}, noLastBatch})
+	l.limitCopied()
 	l.setProducers(producers)
 	l.reportTruncation(committed)
 	defer l.quarantined()
@@ -232,7 +234,6 @@ func (l *Log) lowerCheckpoints(offset int64) error {
 	l.start.Store(min(l.start.Load(), offset))
 	l.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart { return s.AtMost(offset) })
 	l.compacted.Store(min(l.compacted.Load(), offset))
-	l.remote.copiedTo.Store(min(l.CopiedTo(), offset))
 	if offset < l.active().Base {
 		l.cuts.Add(1)
 	}

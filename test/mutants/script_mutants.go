@@ -23,10 +23,21 @@ var scriptMutants = []mutant{
 		script: "corrupt-during-upload.txt",
 	},
 	{
-		name: "a producer snapshot is written before the leader epochs", file: "internal/storage/producer_snapshots.go",
-		old:    "err := l.syncEpochs(); err != nil {",
-		new:    "err := l.syncEpochs(); false {",
+		name: "a producer snapshot is written before the leader epochs", file: "internal/storage/flush.go",
+		old:    "errors.Join(l.syncEpochs(), l.seal(",
+		new:    "errors.Join(func(error) error { return nil }(l.syncEpochs()), l.seal(",
 		script: "snapshot-before-leader-epochs.txt",
+	},
+	{
+		name: "a copied segment leaves a full disk before its leader epochs are saved", file: "internal/storage/retain.go",
+		old:    "l.CopiedTo(), l.RecoveryPoint(), ",
+		new:    "l.CopiedTo(), ",
+		script: "local-retention-before-flush.txt",
+		also: &mutant{
+			file: "internal/storage/remote.go",
+			old:  "ok && e.Offset < base {",
+			new:  "ok && e.Offset < base && false {",
+		},
 	},
 	{
 		name: "bytes of a sealed segment are journaled", file: "internal/storage/commit.go",
