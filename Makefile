@@ -131,8 +131,8 @@ verdict: ## by hand, as root: the models, 10,000 new seeds, and 400 faults that 
 weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; 40 minutes of one core. DAYS=4 SEED=7
 	go test -count=1 -timeout 0 -v -run TestWeeks ./test/sim/system -days $(or $(DAYS),14) -seed $(or $(SEED),1)
 
-mutants: ## plants known faults, one at a time, and shows which test finds each; by hand, an hour or more. RUN=regexp picks faults by name, SYSTEM=1 those for the whole-system test
-	go run ./test/mutants -run '$(RUN)' $(if $(SYSTEM),-system)
+mutants: ## plants known faults, and shows which test finds each and why; by hand. RUN=regexp picks faults by name, FILES=regexp by path, SYSTEM=1 those for the whole-system test. FOR=1m TIMEOUT=2m TOTAL=10m DRAW=-tiered: test/mutants/README.md
+	go run ./test/mutants -run '$(RUN)' -files '$(FILES)' $(if $(SYSTEM),-system) $(if $(FOR),-for $(FOR)) $(if $(TIMEOUT),-timeout $(TIMEOUT)) $(if $(TOTAL),-total $(TOTAL)) -- $(DRAW)
 
 chaos: ## groups, and then logs, through 50 kills of a broker; then a cluster of three, killed, stopped and cut off. FOR=10m SEED=7 AGAINST=apache: test/chaos/chaos_test.go
 	go test -count=1 -timeout 30m -v -run SurviveKill ./test/acceptance -kills 50

@@ -3,20 +3,21 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 )
 
-// TestMutantsApply: whoever changes a line that a fault replaces must adapt the fault.
+// TestMutantsApply checks that each fault can be planted. A change of a line that a fault replaces
+// must adapt the fault.
 func TestMutantsApply(t *testing.T) {
-	scratch := t.TempDir()
 	t.Chdir(filepath.Join("..", ".."))
-	for _, m := range slices.Concat(mutants, scriptMutants, mirrorMutants, healthMutants, systemMutants) {
-		if _, err := m.plant(scratch); err != nil {
-			t.Error(err)
+	trials := allTrials()
+	plant(trials)
+	for _, trial := range trials {
+		if trial.err != nil {
+			t.Errorf("%s: %v", trial.name, trial.err)
 		}
-		if _, err := os.Stat(filepath.Join(systemTest, "testdata", m.script)); err != nil {
-			t.Errorf("%s: %v", m.name, err)
+		if _, err := os.Stat(filepath.Join(systemTest, "testdata", trial.script)); err != nil {
+			t.Errorf("%s: %v", trial.name, err)
 		}
 	}
 }

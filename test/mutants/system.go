@@ -1,10 +1,10 @@
 package main
 
 import (
+	"context"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -14,53 +14,53 @@ const systemTest = "./test/sim/system"
 
 var failedSeed = regexp.MustCompile(`# seed (\d+): (.*)`)
 
-// hunt runs the whole-system test with a fault planted, on seeds taken from the clock, until one
-// fails or limit has passed. A seed counts only if it passes without the fault. hunt prints the
-// outcome, and reports whether the fault was found.
-func hunt(overlay string, limit time.Duration) (found bool, err error) {
-	sound, faulty := filepath.Join(filepath.Dir(overlay), "sound.test"), filepath.Join(filepath.Dir(overlay), "faulty.test")
-	for _, args := range [][]string{{"-o", sound}, {"-o", faulty, "-overlay", overlay}} {
-		if out, err := exec.Command("go", append(append([]string{"test", "-c"}, args...), systemTest)...).CombinedOutput(); err != nil {
-			return false, fmt.Errorf("%w\n%s", err, out)
+// hunt runs the whole-system test with the fault switched on, on seeds taken from the clock, until
+// one fails or the time is over. A seed counts only if it passes without the fault.
+func (r *runner) hunt(ctx context.Context, t *trial, cores int) (found bool, outcome string, err error) {
+	b, err := r.builder.binary(ctx, systemTest)
+	if err != nil {
+		return false, "", err
+	}
+	// firstFailure returns the first seed that fails with its violation, which is "" if all pass.
+	firstFailure := func(id string, args ...string) (seed uint64, violation string, err error) {
+		cmd := b.command(ctx, id, slices.Concat([]string{"-test.run", "^TestSystem$", "-shrink", "0"}, r.drawFlags, args)...)
+		cmd.Env = append(cmd.Env, fmt.Sprint("GOMAXPROCS=", cores)) // the number of seeds at a time
+		out, err := cmd.CombinedOutput()
+		if err == nil {
+			return 0, "", nil
 		}
+		m := failedSeed.FindSubmatch(out)
+		if m == nil {
+			return 0, "", fmt.Errorf("%w\n%s", err, out)
+		}
+		seed, err = strconv.ParseUint(string(m[1]), 10, 64)
+		return seed, string(m[2]), err
 	}
 	began := time.Now()
 	first := uint64(began.UnixMilli())
-	for next := first; time.Since(began) < limit; {
-		seed, violation, err := firstFailure(faulty, "-seed", fmt.Sprint(next), "-for", (limit - time.Since(began)).String())
+	var others string // the seeds that fail for another reason
+	for next := first; ; {
+		left := r.huntFor - time.Since(began)
+		if left <= 0 {
+			break
+		}
+		seed, violation, err := firstFailure(t.id, "-seed", fmt.Sprint(next), "-for", left.String())
 		if err != nil {
-			return false, err
+			return false, "", err
 		}
 		if violation == "" {
 			break
 		}
 		took := time.Since(began).Round(time.Second)
-		_, without, err := firstFailure(sound, "-seed", fmt.Sprint(seed), "-seeds", "1", "-test.count", "5")
+		_, without, err := firstFailure(noFault, "-seed", fmt.Sprint(seed), "-seeds", "1", "-test.count", "5")
 		if err != nil {
-			return false, err
+			return false, "", err
 		}
 		if without == "" {
-			fmt.Printf("  %-40s found in %s and %d seeds, by seed %d: %s\n", "whole system", took, seed-first+1, seed, violation)
-			return true, nil
+			return true, fmt.Sprintf("found in %s and %d seeds, by seed %d: %s%s", took, seed-first+1, seed, violation, others), nil
 		}
-		fmt.Printf("  seed %d also fails without the fault: %s\n", seed, without)
+		others += fmt.Sprintf("\n  seed %d also fails without the fault: %s", seed, without)
 		next = seed + 1
 	}
-	fmt.Printf("  %-40s not found in %s\n", "whole system", limit)
-	return false, nil
-}
-
-// firstFailure runs a binary of the whole-system test, and returns the first seed that fails with
-// its violation. The violation is "" if all seeds pass.
-func firstFailure(binary string, args ...string) (seed uint64, violation string, err error) {
-	out, err := exec.Command(binary, append([]string{"-test.run", "^TestSystem$", "-shrink", "0"}, args...)...).CombinedOutput()
-	if err == nil {
-		return 0, "", nil
-	}
-	m := failedSeed.FindSubmatch(out)
-	if m == nil {
-		return 0, "", fmt.Errorf("%w\n%s", err, out)
-	}
-	seed, err = strconv.ParseUint(string(m[1]), 10, 64)
-	return seed, string(m[2]), err
+	return false, fmt.Sprintf("not found in %s%s", r.huntFor, others), nil
 }
