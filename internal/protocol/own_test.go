@@ -16,6 +16,7 @@ func TestOwnMessages(t *testing.T) {
 		resp kmsg.Response
 	}{
 		{&RaftMessageRequest{From: 1, To: 1<<64 - 1, Payload: []byte("raft")}, &RaftMessageResponse{ErrorCode: 7}},
+		{&RaftMessageRequest{Payload: []byte("hello")}, &RaftMessageResponse{Reply: []byte("welcome")}},
 		{&DescribeLagRequest{Topics: []DescribeLagRequestTopic{{"t", []DescribeLagRequestPartition{{3, 1 << 40}, {0, 0}}}, {"u", []DescribeLagRequestPartition{}}}},
 			&DescribeLagResponse{Topics: []DescribeLagResponseTopic{{"t", []DescribeLagResponsePartition{{3, 0, 1500, true}, {0, 6, -1, false}}}}}},
 		{new(DescribeHealthRequest), &DescribeHealthResponse{Problems: []DescribeHealthResponseProblem{

@@ -18,6 +18,9 @@ type RaftMessageRequest struct {
 type RaftMessageResponse struct {
 	own
 	ErrorCode int16
+	// Reply is a message for the sender, or empty. Release 0.11.0 neither sends nor reads it. After
+	// ReadFrom it aliases the source.
+	Reply []byte `own:"optional"`
 }
 
 func (*RaftMessageRequest) Key() int16                   { return RaftMessageKey }

@@ -250,9 +250,18 @@ func (v *Voter) Missing() []int32 {
 	return v.mu.missing
 }
 
-// tendLearners has those vote that join and have caught up. It removes a learner that seems to be
-// gone: it has not answered for a long time, or its node has another disk now. If it comes back, it
-// says hello. It is called once a tick.
+// replaceTicks is how long a voter must not have responded to the leader before a controller with
+// the same node id may take its vote. A short pause or a quick restart takes less.
+const replaceTicks = 5 * ticksPerElection
+
+// tendLearners promotes the learners that join and have caught up. It removes a learner that seems
+// to be gone: it has not answered for a long time, or its node has another disk now. If it comes
+// back, it says hello. It is called once a tick.
+//
+// If a voter has the node id of a learner that joins, the learner waits while that voter responds.
+// So two processes with one id never take the vote from each other. Otherwise the voter is demoted,
+// which leaves all that respond, and the learner is promoted by a second change. The membership
+// says that it joins, so any leader can make that change.
 func (v *Voter) tendLearners() error {
 	if v.leading == 0 || len(v.state.learners) == 0 {
 		return nil
@@ -267,8 +276,15 @@ func (v *Voter) tendLearners() error {
 		}
 	}
 	for _, m := range v.state.joining {
+		old, taken := v.state.voterOn(m.nodeID)
+		if v.silent[m] > ticksPerElection || taken && v.silent[old] <= replaceTicks {
+			delete(v.goals, m) // it has to catch up again after the wait
+			continue
+		}
 		if v.caughtUp(m) && v.mayChangeMembers() {
-			if old, ok := v.state.voterOn(m.nodeID); ok { // its disk was replaced
+			if taken {
+				v.o.Logger.Warn("replacing an unresponsive voter by a controller with the same node id and another disk",
+					"nodeId", m.nodeID, "directory", old.directory, "newDirectory", m.directory)
 				return v.proposeMember(pb.ConfChangeAddLearnerNode, old, false)
 			}
 			return v.proposeMember(pb.ConfChangeAddNode, m, false)

@@ -48,14 +48,24 @@ type cluster struct {
 type node struct {
 	c       *cluster
 	id      int32
+	host    int32 // its index in c.nodes, by which links are cut; the id, unless it is a twin
 	dir     uuid.UUID
 	fs      *vfs.Mem
 	voter   *Voter // nil while it is down
-	inbox   chan []byte
+	inbox   chan delivery
 	stopped chan struct{}
 	failed  atomic.Pointer[error]
 	// listeners are the names of those that it has. It speaks the protocol of the first.
 	listeners []string
+	join      bool // see VoterOptions.Join
+	// noReplies says that it acknowledges messages as release 0.11.0 does, without a reply.
+	noReplies bool
+}
+
+// A delivery is a message on its way, with the voter that gets the acknowledgement.
+type delivery struct {
+	from    *Voter
+	message []byte
 }
 
 func newCluster(t *testing.T, size int, seed uint64) *cluster {
@@ -80,7 +90,7 @@ func startCluster(t *testing.T, size int, seed uint64) *cluster {
 // addNode returns a new node that is not among the configured voters.
 func (c *cluster) addNode() *node {
 	id := int32(len(c.nodes))
-	n := &node{c: c, id: id, dir: testDirectory(id), listeners: []string{"CONTROLLER"}}
+	n := &node{c: c, id: id, host: id, dir: testDirectory(id), listeners: []string{"CONTROLLER"}}
 	n.emptyDisk()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,12 +121,12 @@ func (n *node) start() {
 }
 
 func (n *node) open() error {
-	inbox, stopped := make(chan []byte, 10_000), make(chan struct{})
+	inbox, stopped, id, noReplies := make(chan delivery, 10_000), make(chan struct{}), n.id, n.noReplies
 	voter, err := OpenVoter(VoterOptions{
 		FS: n.fs, Dir: "/data", ClusterID: testCluster, NodeID: n.id, DirectoryID: n.dir, Endpoints: n.endpoints(), Voters: n.c.set,
-		Send:            func(_ int32, at Endpoint, message []byte) { n.c.deliver(n.id, at, message) },
-		RollCallTimeout: rollCallTimeout,
-		Log:             n.c.log, Logger: n.c.logger, OnFailure: func(err error) { n.failed.Store(&err) },
+		Send:            func(_ int32, at Endpoint, message []byte) { n.c.deliver(n, at, message) },
+		RollCallTimeout: rollCallTimeout, Join: n.join,
+		Log: n.c.log, Logger: n.c.logger, OnFailure: func(err error) { n.failed.Store(&err) },
 	})
 	if err != nil {
 		return err
@@ -126,9 +136,15 @@ func (n *node) open() error {
 	n.c.mu.Unlock()
 	go func() {
 		defer close(stopped)
-		for m := range inbox {
+		for d := range inbox {
 			time.Sleep(time.Millisecond) // the network's delay
-			_ = voter.Step(m)
+			reply, err := voter.Step(d.message)
+			if noReplies {
+				reply = nil
+			}
+			if err == nil {
+				_ = d.from.Acknowledged(id, reply)
+			}
 		}
 	}()
 	return nil
@@ -136,20 +152,20 @@ func (n *node) open() error {
 
 func (n *node) endpoints() (at []Endpoint) {
 	for _, name := range n.listeners {
-		at = append(at, Endpoint{name, "10.0.0." + fmt.Sprint(n.id), uint16(9093 + len(name))})
+		at = append(at, Endpoint{name, "10.0.0." + fmt.Sprint(n.host), uint16(9093 + len(name))})
 	}
 	return at
 }
 
-func (c *cluster) deliver(from int32, at Endpoint, message []byte) {
+func (c *cluster) deliver(from *node, at Endpoint, message []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	to, err := strconv.Atoi(strings.TrimPrefix(at.Host, "10.0.0."))
 	if err != nil || to >= len(c.nodes) {
 		return
 	}
-	if n := c.nodes[to]; n.voter != nil && c.nodes[from].voter != nil && at.Name == c.nodes[from].listeners[0] && slices.Contains(n.endpoints(), at) && !c.cut[[2]int32{from, n.id}] {
-		n.inbox <- message
+	if n := c.nodes[to]; n.voter != nil && from.voter != nil && at.Name == from.listeners[0] && slices.Contains(n.endpoints(), at) && !c.cut[[2]int32{from.host, n.host}] {
+		n.inbox <- delivery{from.voter, message}
 	}
 }
 
@@ -168,7 +184,7 @@ func (n *node) tell(from *node, m *pb.Message) {
 func (n *node) give(from *node, kind messageKind, body []byte) {
 	n.c.t.Helper()
 	m := message{kind: kind, clusterID: testCluster, from: member{from.id, from.dir}, to: member{n.id, n.dir}, body: body}
-	if err := n.voter.Step(m.encode()); err != nil {
+	if _, err := n.voter.Step(m.encode()); err != nil {
 		n.c.t.Fatal(err)
 	}
 }
@@ -196,7 +212,7 @@ func (c *cluster) link(a, b int32, up bool) {
 func (c *cluster) isolate(n *node, cut bool) {
 	for _, other := range c.nodes {
 		if other != n {
-			c.link(n.id, other.id, !cut)
+			c.link(n.host, other.host, !cut)
 		}
 	}
 }

@@ -47,6 +47,8 @@ func (v *Voter) drive() (err error) {
 		if err := v.giveUpLapsed(); err != nil {
 			return err
 		}
+		v.publishIntroduction()
+		v.updateStatus()
 		if len(v.state.voters) > 1 {
 			lease.Reset(v.leaseTime())
 		} else { // nobody else can lead
@@ -199,6 +201,7 @@ func (v *Voter) ready(rd raft.Ready) error {
 			v.leading = v.state.term
 		}
 	}
+	v.publishIntroduction()
 	for _, m := range rd.Messages {
 		v.sendRaft(m)
 	}
@@ -344,6 +347,7 @@ func (v *Voter) tick() error {
 	v.tickTransfers()
 	v.noteSilence()
 	v.greetMissing()
+	v.probeContacts()
 	v.checkStall()
 	return v.tendLearners()
 }

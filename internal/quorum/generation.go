@@ -98,9 +98,8 @@ func (v *Voter) startAsNew() string {
 // timeout. Such a voter may have begun the next generation, and then says so.
 func (v *Voter) greetMissing() {
 	for _, m := range v.state.voters {
-		at, known := endpointAt(v.o.Endpoints[0].Name, v.endpoints(m))
-		if ticks := v.silent[m]; known && ticks > 0 && ticks%ticksPerElection == 0 {
-			v.sendTo(at, member{nodeID: m.nodeID}, helloKind, v.introduce())
+		if ticks := v.silent[m]; ticks > 0 && ticks%ticksPerElection == 0 {
+			v.sayHelloTo(m)
 		}
 	}
 }

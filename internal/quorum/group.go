@@ -145,20 +145,40 @@ func appendBool(b []byte, yes bool) []byte {
 	return append(b, 0)
 }
 
-// introduce returns what this voter tells of itself and the group.
-func (v *Voter) introduce() []byte {
+// introduction returns what this voter tells of itself and the group. The driver changes nothing
+// that it refers to.
+func (v *Voter) introduction() introduction {
 	i := introduction{group: v.state.membership, joins: v.joins(), copied: v.copied || v.o.Belongs, who: v.replicas(append([]member{v.self}, v.state.voters...))}
 	i.standing = v.standing()
 	if own, ok := v.offers[v.self.nodeID]; ok {
 		i.offer = &own
 	}
+	return i
+}
+
+// introduce returns the body of this voter's hellos and welcomes.
+func (v *Voter) introduce() []byte {
+	i := v.introduction()
 	return i.encode()
 }
 
-// joins reports whether this voter wants to vote, and does not yet.
+// publishIntroduction updates the introduction that [Voter.Step] replies with.
+func (v *Voter) publishIntroduction() {
+	i := v.introduction()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.mu.introduction = i
+}
+
+// joins reports whether this voter wants to vote, and does not yet. If it has lost its vote while
+// it ran, an administrator has removed it, and it does not undo that. The exception is a vote that
+// goes to another directory with its node id.
 func (v *Voter) joins() bool {
 	_, inherits := v.offers[v.self.nodeID]
-	return (v.o.Join || inherits) && !slices.Contains(v.state.voters, v.self)
+	if !v.o.Join && !inherits || slices.Contains(v.state.voters, v.self) {
+		return false
+	}
+	return !v.readiness.voted || slices.ContainsFunc(slices.Concat(v.state.voters, v.state.joining), func(m member) bool { return m.nodeID == v.self.nodeID })
 }
 
 // sayHello tells the others who this voter is, where it listens, and what it knows of the group.
@@ -169,6 +189,13 @@ func (v *Voter) sayHello() {
 			told = append(told, at)
 			v.sendTo(at, member{nodeID: r.NodeID}, helloKind, body)
 		}
+	}
+}
+
+// sayHelloTo says hello to one member, if its address is known.
+func (v *Voter) sayHelloTo(m member) {
+	if at, ok := endpointAt(v.o.Endpoints[0].Name, v.endpoints(m)); ok {
+		v.sendTo(at, member{nodeID: m.nodeID}, helloKind, v.introduce())
 	}
 }
 
@@ -184,6 +211,7 @@ func (v *Voter) meet(m *message) (i introduction, ok bool) {
 	}
 	v.places[m.from] = i.who[0].Endpoints
 	v.rollCall.note(m.from, i.standing)
+	v.contacts.update(m.from.nodeID, func(c *contact) { c.last = i.standing.last })
 	for _, r := range i.who[1:] {
 		if o := (member{r.NodeID, r.DirectoryID}); len(r.Endpoints) > 0 && len(v.endpoints(o)) == 0 {
 			v.places[o] = r.Endpoints
@@ -205,6 +233,7 @@ func (v *Voter) hello(m *message) error {
 	if !ok {
 		return nil
 	}
+	// The reply of Step does not replace this welcome, which proves that the other is reachable.
 	v.send(m.from, welcomeKind, v.introduce())
 	if outdated, err := v.checkGeneration(m.from, &i.group); outdated || err != nil {
 		return err

@@ -1,11 +1,12 @@
 package quorum
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 )
 
 // leaderLost begins an election if the voter on that node leads. If it was to take the leadership
@@ -89,22 +90,24 @@ func (v *Voter) tickRaft() {
 	}
 }
 
-// transferLeadership asks raft to make the follower with the longest log the leader, but not the
-// one that is gone. It returns false if this voter does not lead or no follower is there.
+// transferLeadership asks raft to make a follower the leader, but not the one that is gone. Of the
+// voters that have responded within an election timeout it takes the one with the longest log, and
+// then the one that responded last. It returns false if this voter does not lead or there is none.
 func (v *Voter) transferLeadership(gone uint64) bool {
 	if v.leading == 0 {
 		return false
 	}
-	var best, match uint64
-	v.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id != v.self.raftID() && id != gone && !p.IsLearner && p.RecentActive && p.Match >= match {
-			best, match = id, p.Match
-		}
+	followers := slices.DeleteFunc(slices.Clone(v.state.voters), func(m member) bool {
+		return m == v.self || m.raftID() == gone || time.Since(v.responded[m]) > v.o.ElectionTimeout
 	})
-	if best != 0 {
-		v.node.TransferLeader(best)
+	if len(followers) == 0 {
+		return false
 	}
-	return best != 0
+	best := slices.MaxFunc(followers, func(a, b member) int {
+		return cmp.Or(cmp.Compare(v.progress(a), v.progress(b)), v.responded[a].Compare(v.responded[b]))
+	})
+	v.node.TransferLeader(best.raftID())
+	return true
 }
 
 // raftIDOf returns the raft id of the voter on a node; 0 if that is no voter.

@@ -16,7 +16,7 @@ func TestNewListener(t *testing.T) {
 				n.stop()
 				n.listeners = listeners
 				for id, other := range c.nodes { // as controller.quorum.voters has them now
-					at := node{id: other.id, listeners: listeners[:1]}
+					at := node{host: other.host, listeners: listeners[:1]}
 					c.set[id].Endpoints = at.endpoints()
 				}
 				n.start()

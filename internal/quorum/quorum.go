@@ -10,6 +10,7 @@
 //
 //   - who decides: group.go (how controllers find each other), membership.go, change_members.go,
 //     leadership.go; what they send each other, message.go and receive.go
+//   - when the others can rely on a voter that starts: rollcall.go, contacts.go, readiness.go
 //   - the metadata log: metalog.go, control.go, checkpoint.go (snapshots); who reads it, cursor.go
 //   - what a voter keeps beside it: statefile.go, raftlog.go with entry.go, voted.go. Their bytes
 //     are drawn in docs/reference/format/raft.md

@@ -94,6 +94,9 @@ func (v *Voter) receiveRaft(m *message) error {
 	}
 	if slices.Contains(v.state.voters, m.from) {
 		v.stall.heard[m.from] = time.Now()
+		if rm.GetType() == pb.MsgHeartbeatResp || rm.GetType() == pb.MsgAppResp {
+			v.responded[m.from] = time.Now()
+		}
 	}
 	if v.rollCall.forbids(rm) {
 		return nil

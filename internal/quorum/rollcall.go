@@ -22,7 +22,9 @@ import (
 // the recovery protocol of Viewstamped Replication (Liskov and Cowling, 2012, section 4.3), with a
 // timeout, so that a voter that never returns does not stop the others.
 //
-// While the others have a majority without this voter, its wait costs nothing.
+// While the others have a majority without this voter, its wait costs nothing. Their standings
+// come back over this voter's own connections (see [Voter.Step]), so the roll call does not depend
+// on their reaching its address.
 
 // A standing is how far a voter is in raft. It travels in hellos and welcomes.
 type standing struct {
@@ -54,6 +56,7 @@ func decodeStanding(b []byte) standing {
 
 // A rollCall is what a voter has heard of the others since its start. Only the driver uses it.
 type rollCall struct {
+	timeout         time.Duration
 	began, deadline time.Time
 	// heard has the first standing of each controller. It is zero for one of release 0.9.0.
 	heard  map[member]standing
@@ -63,10 +66,20 @@ type rollCall struct {
 
 func newRollCall(timeout time.Duration) *rollCall {
 	now := time.Now()
-	return &rollCall{began: now, deadline: now.Add(timeout), heard: make(map[member]standing)}
+	return &rollCall{timeout: timeout, began: now, deadline: now.Add(timeout), heard: make(map[member]standing)}
 }
 
 func (c *rollCall) expired() bool { return !time.Now().Before(c.deadline) }
+
+// maxPostponements is by how many timeouts a roll call can be postponed. By default that is a
+// minute, which outlasts a DNS cache of 30 s and a connection attempt of 10 s.
+const maxPostponements = 3
+
+// postpone restarts the timeout, because an awaited voter acknowledges hellos. One of release
+// 0.11.0 sends its standing only when it can connect to this voter.
+func (c *rollCall) postpone() {
+	c.deadline = c.began.Add(min(time.Since(c.began), maxPostponements*c.timeout) + c.timeout)
+}
 
 // note records the standing of another controller.
 func (c *rollCall) note(m member, s standing) {
@@ -130,11 +143,12 @@ func (v *Voter) tryStartRaft() error {
 	if v.node != nil || !v.state.founded() {
 		return nil
 	}
-	c, voters := v.rollCall, v.state.voters
-	if v.newer.changed > v.state.changed {
-		voters = v.newer.voters
+	c, voters := v.rollCall, v.newestVoters()
+	awaited := c.awaited(v.self, voters)
+	if len(v.contacts.onlyOutbound(awaited)) > 0 {
+		c.postpone()
 	}
-	switch awaited := c.awaited(v.self, voters); {
+	switch {
 	case len(awaited) == 0:
 	case c.expired():
 		v.o.Logger.Warn("voting without the controllers that do not respond, so nothing confirms that this controller's disk is not an old copy", "absent", awaited)

@@ -96,11 +96,14 @@ func (v *Voter) stallCause(now time.Time) string {
 			lagging = append(lagging, m.nodeID)
 		}
 	}
+	oneWay := v.contacts.onlyOutbound(v.otherVoters())
 	switch {
 	case w.slowestWrite > w.timeout:
 		return fmt.Sprintf("a write to this controller's disk took %s: check the disk, or give metadata.log.dir one of its own", w.slowestWrite.Round(time.Millisecond))
 	case w.longestPause > w.timeout:
 		return fmt.Sprintf("this process did not run for %s: it lacks CPU time or memory, or was suspended", w.longestPause.Round(time.Millisecond))
+	case len(oneWay) > 0 && v.leading == 0:
+		return v.unreachableFrom(oneWay)
 	case !slices.Contains(v.state.voters, v.self):
 		return "this controller is not a voter and has no contact with a leader: see the logs of the voters"
 	case 2*(len(v.state.voters)-len(unheard)) <= len(v.state.voters):

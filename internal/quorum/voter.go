@@ -38,8 +38,9 @@ type VoterOptions struct {
 	// Belongs says that this node has partitions. So there is a quorum, or was: if the voter has
 	// nothing of it, it joins that and founds none.
 	Belongs bool
-	// Join says that this controller is to vote as soon as it has caught up, without being asked.
-	// If it votes with another directory, whose disk was replaced, that one goes.
+	// Join says that this controller asks for a vote, and gets it as soon as it has caught up. If a
+	// voter has its node id and another directory, the leader replaces that voter once it is
+	// unresponsive. After [Voter.RemoveVoter], the controller asks again only at its next start.
 	Join bool
 	// Send passes a message to the voter that listens at an endpoint, whose Step takes it. The node
 	// id may be unknown: -1. Send must not block. It may drop messages: they are sent again. A
@@ -91,6 +92,7 @@ type Voter struct {
 	self      member
 	log       *metaLog
 	observers observers
+	contacts  *contacts
 	metrics   *voterMetrics
 
 	wake chan struct{} // capacity 1
@@ -102,21 +104,28 @@ type Voter struct {
 		inbox   inbox
 		ended   bool    // the driver takes nothing more
 		missing []int32 // see Missing
+		status  Status
+		// introduction is this voter's, for the replies of Step. It is updated before raft's messages
+		// leave, so its standing covers every entry that another voter may have acknowledged.
+		introduction introduction
 	}
 
 	// Only the driver uses the fields below.
 
-	state    *raftState
-	raft     *raftLog
-	node     *raft.RawNode // nil until this voter is a member of a group, and during the roll call
-	known    map[int32]uuid.UUID
-	rollCall *rollCall
+	state     *raftState
+	raft      *raftLog
+	node      *raft.RawNode // nil until this voter is a member of a group, and during the roll call
+	known     map[int32]uuid.UUID
+	rollCall  *rollCall
+	readiness readiness
 	// newer is the newest membership that another voter told, if it is newer than that of state.
 	newer membership
 	// places is where other voters said that they listen.
 	places map[member][]Endpoint
 	// silent has, for each member that does not answer this leader, the ticks since it last did.
 	silent map[member]int
+	// responded has, for each voter, when it last responded to this one as its leader.
+	responded map[member]time.Time
 	// goals has, for each learner that joins the voters, the entry that it must have for that.
 	goals map[member]uint64
 	// offers has, by node id, the logs that Apache Kafka left to the controllers, while this voter
@@ -179,6 +188,7 @@ func OpenVoter(o VoterOptions) (*Voter, error) {
 	if v.metrics, err = newVoterMetrics(v, o.Registerer); err != nil {
 		return nil, errors.Join(err, v.raft.log.Close(), v.log.close())
 	}
+	v.mu.status.Pending = "it is starting"
 	go v.run()
 	return v, nil
 }
@@ -193,6 +203,7 @@ func newVoter(o VoterOptions) *Voter {
 	return &Voter{
 		o: o, self: member{o.NodeID, o.DirectoryID}, known: make(map[int32]uuid.UUID), outgoing: make(map[uint64]int),
 		places: make(map[member][]Endpoint), silent: make(map[member]int), goals: make(map[member]uint64), offers: make(map[int32]offer),
+		responded: make(map[member]time.Time), contacts: newContacts(o.ElectionTimeout),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}), stall: newStallWatch(o.Logger, o.ElectionTimeout),
 	}
 }
@@ -223,13 +234,49 @@ func (v *Voter) Propose(epoch int32, values [][]byte) error {
 // Step takes a message that another voter passed to its Send. It keeps b, and does not wait. After
 // an error the message is dropped, and nothing else has happened. If the message is not for this
 // voter, that is a *StrangerError.
-func (v *Voter) Step(b []byte) error {
+//
+// The caller returns reply, which may be nil, to the sender's [Voter.Acknowledged]. It is the
+// welcome for a hello, so that a roll call ends even if this voter cannot connect to the sender.
+func (v *Voter) Step(b []byte) (reply []byte, err error) {
+	m, err := v.enqueue(b)
+	if err != nil {
+		return nil, err
+	}
+	if m.kind == helloKind || m.kind == welcomeKind {
+		v.contacts.update(m.from.nodeID, func(c *contact) { c.inbound = time.Now() })
+	}
+	if m.kind != helloKind {
+		return nil, nil
+	}
+	v.mu.Lock()
+	own, ended := v.mu.introduction, v.mu.ended
+	v.mu.Unlock()
+	if ended || !own.group.founded() {
+		return nil, nil
+	}
+	welcome := message{kind: welcomeKind, clusterID: v.o.ClusterID, from: v.self, to: m.from, body: own.encode()}
+	return welcome.encode(), nil
+}
+
+// Acknowledged tells the voter that the Step of a node has accepted one of its messages, and has
+// returned reply. It keeps reply, and does not wait. The errors are those of Step.
+func (v *Voter) Acknowledged(node int32, reply []byte) error {
+	v.contacts.update(node, func(c *contact) { c.outbound = time.Now() })
+	if len(reply) == 0 {
+		return nil
+	}
+	_, err := v.enqueue(reply)
+	return err
+}
+
+// enqueue decodes a message, and puts it into the inbox unless that is full.
+func (v *Voter) enqueue(b []byte) (message, error) {
 	m, err := decodeMessage(b)
 	if err != nil {
-		return err
+		return m, err
 	}
 	if err := v.accept(&m); err != nil {
-		return err
+		return m, err
 	}
 	epoch := m.heartbeatEpoch()
 	v.mu.Lock()
@@ -238,11 +285,11 @@ func (v *Voter) Step(b []byte) error {
 		v.mu.inbox.leader = leadership{id: m.from.nodeID, epoch: epoch}
 	}
 	if v.mu.ended || len(v.mu.inbox.messages) >= maxInbox {
-		return nil
+		return m, nil
 	}
 	v.mu.inbox.messages = append(v.mu.inbox.messages, m)
 	v.signal()
-	return nil
+	return m, nil
 }
 
 // Disconnected tells the voter that the connection to another one broke. If that one led, the
@@ -251,8 +298,9 @@ func (v *Voter) Disconnected(node int32) {
 	v.post(func() error { v.leaderLost(node); return nil })
 }
 
-// Resign passes the leadership to the follower with the longest log, if this node leads. It returns
-// when another voter leads, or when ctx ends. A lone voter returns at once.
+// Resign transfers the leadership to a follower that responds, if this node leads. It returns when
+// another voter leads, or when ctx ends. So this voter takes part in the election, and can name its
+// successor to the brokers. Without such a follower it returns at once.
 func (v *Voter) Resign(ctx context.Context) {
 	begun := make(chan bool, 1)
 	v.post(func() error { begun <- v.transferLeadership(raft.None); return nil })
@@ -268,7 +316,7 @@ func (v *Voter) Resign(ctx context.Context) {
 	}
 	for {
 		view := v.log.view()
-		if view.err != nil || view.leader.id != v.self.nodeID {
+		if view.err != nil || view.leader.id != v.self.nodeID && view.leader.id != NoLeader {
 			return
 		}
 		if view.wait(ctx) != nil {

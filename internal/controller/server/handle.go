@@ -101,7 +101,7 @@ func (s *Server) askQuorum(ctx context.Context, req kmsg.Request) kmsg.Response 
 // raftMessage passes another voter's message to this node's voter. If it is not for this one, the
 // other learns why, and logs it.
 func (s *Server) raftMessage(req *protocol.RaftMessageRequest) (kmsg.Response, error) {
-	err := s.voter.Step(req.Payload)
+	reply, err := s.voter.Step(req.Payload)
 	if err != nil && !errcode.Is[*quorum.StrangerError](err) {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (s *Server) raftMessage(req *protocol.RaftMessageRequest) (kmsg.Response, e
 		s.logger.Debug("refused a message of another controller", "error", err)
 	}
 	resp := req.ResponseKind().(*protocol.RaftMessageResponse)
-	resp.ErrorCode = errcode.Of(err)
+	resp.ErrorCode, resp.Reply = errcode.Of(err), reply
 	return resp, nil
 }
 

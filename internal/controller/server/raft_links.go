@@ -38,7 +38,7 @@ type raftLinks struct {
 }
 
 type raftLink struct {
-	node    atomic.Int32 // that was last sent to; -1 if only the address is known
+	node    atomic.Int32 // that was last sent to; -1 while only the address is known
 	address string
 	queue   chan []byte
 	up      atomic.Bool // there is a connection
@@ -54,6 +54,8 @@ const (
 	raftNew    = 64                     // links that may wait for their goroutine
 	raftWindow = 1024                   // messages of a link that may be in flight
 	raftRedial = 100 * time.Millisecond // after a connection could not be made, or ended
+	// raftRetry is how long a connection attempt may hang before another begins; see dial.
+	raftRetry = 500 * time.Millisecond
 	// raftTimeout is how long the oldest message in flight may lack its response, plus the time
 	// that its bytes take at raftMinRate, in bytes a second. Then the connection is replaced.
 	raftTimeout = 2 * time.Second
@@ -75,6 +77,7 @@ func (l *raftLinks) send(node int32, at quorum.Endpoint, message []byte) {
 	link := l.of[address]
 	if link == nil {
 		link = &raftLink{address: address, queue: make(chan []byte, raftQueue)}
+		link.node.Store(node)
 		select {
 		case l.new <- link:
 			l.of[address] = link
@@ -82,7 +85,10 @@ func (l *raftLinks) send(node int32, at quorum.Endpoint, message []byte) {
 			return
 		}
 	}
-	if link.node.Store(node); len(link.queue) < cap(link.queue) { // send alone adds to the queue
+	if node >= 0 {
+		link.node.Store(node)
+	}
+	if len(link.queue) < cap(link.queue) { // send alone adds to the queue
 		link.queue <- message
 	}
 }
@@ -164,7 +170,7 @@ func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 
 // connect returns the connection of a link, unless it leads to another vendor's controller.
 func (l *raftLinks) connect(ctx context.Context, link *raftLink) (*transport.Client, error) {
-	client, err := l.nodes.Connect(ctx, link.address, forRaft)
+	client, err := l.dial(ctx, link.address)
 	if err != nil || link.checked {
 		return client, err
 	}
@@ -181,6 +187,40 @@ func (l *raftLinks) connect(ctx context.Context, link *raftLink) (*transport.Cli
 		l.logger.Warn("a voter gets no messages", "address", link.address, "error", err.Error())
 	}
 	return nil, err
+}
+
+// dial returns the connection to an address.
+//
+// A controller that restarts may get a new IP address. An attempt to reach the old one hangs until
+// socket.connection.setup.timeout.ms. So while the first attempt is pending, a short one begins
+// every raftRetry, and resolves the name again. The first attempt is dropped only when one of them
+// has succeeded, because on a slow network none of them does.
+func (l *raftLinks) dial(ctx context.Context, address string) (*transport.Client, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var retried *transport.Client
+	var retries sync.WaitGroup
+	retries.Go(func() {
+		ticker := time.NewTicker(raftRetry)
+		defer ticker.Stop()
+		for retried == nil {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+			}
+			once, done := context.WithTimeout(ctx, raftRetry)
+			retried, _ = l.nodes.Connect(once, address, forRaft) // the first attempt's error counts
+			done()
+		}
+		cancel()
+	})
+	client, err := l.nodes.Connect(ctx, address, forRaft)
+	cancel()
+	retries.Wait()
+	if retried != nil {
+		return retried, nil
+	}
+	return client, err
 }
 
 // A raftInFlight is a message whose response has not been read yet.
@@ -257,14 +297,22 @@ func (l *raftLinks) awaitResponses(ctx context.Context, link *raftLink, window <
 				_ = sent.client.Close()
 				return
 			}
-			l.answered(link, resp.(*protocol.RaftMessageResponse).ErrorCode)
+			l.answered(link, resp.(*protocol.RaftMessageResponse))
 		}
 	}
 }
 
-// answered logs why another controller refuses a message of this one, unless that was the last
-// reason that was logged. It may accept others meanwhile, as a node does that has a new disk.
-func (l *raftLinks) answered(link *raftLink, code int16) {
+// answered passes a response to the voter. If the other controller refuses the message, it logs
+// why, unless that was the last reason that was logged. It may accept others meanwhile, as a node
+// does that has a new disk.
+func (l *raftLinks) answered(link *raftLink, resp *protocol.RaftMessageResponse) {
+	code := resp.ErrorCode
+	if code == 0 {
+		if err := l.voter.Acknowledged(link.node.Load(), resp.Reply); err != nil {
+			l.logger.Debug("refused a reply of another controller", "address", link.address, "error", err)
+		}
+		return
+	}
 	if why, strange := refusals[code]; strange && code != link.refusal {
 		l.logger.Warn(why, "nodeId", link.node.Load(), "address", link.address, "error", kerr.ErrorForCode(code))
 		link.refusal = code
@@ -278,7 +326,7 @@ var refusals = map[int16]string{
 	kerr.InconsistentClusterID.Code: "another controller belongs to another cluster: check that controller.quorum.voters names the right one, and that the log.dirs of both are of the same cluster",
 	kerr.InconsistentVoterSet.Code:  "another node responds where controller.quorum.voters has this controller: make the setting the same on all nodes",
 	kerr.InvalidVoterKey.Code: "another controller lacks the disk that it votes with: restore that disk, or, if it is lost, let the controller vote with the new one: " +
-		"ottla quorum remove, then ottla quorum add",
+		"ottla quorum remove, then ottla quorum add. With controller.quorum.auto.join.enable=true it does so itself",
 	kerr.ClusterAuthorizationFailed.Code: notSuper,
 	kerr.UnknownServerError.Code:         notSuper, // before it knows the ACLs
 }

@@ -143,8 +143,7 @@ func (r *Reporter) facts() health.Facts {
 	}
 	if r.o.Controller != nil {
 		voter := r.o.Controller.Voter()
-		f.Voters, f.Missing = len(voter.Voters()), voter.Missing()
-		f.NoVote = f.Voters > 0 && !slices.ContainsFunc(voter.Voters(), func(v quorum.Replica) bool { return v.NodeID == r.view.NodeID })
+		f.Voters, f.Missing, f.Vote = len(voter.Voters()), voter.Missing(), r.vote(voter.Status())
 	}
 	f.Stalled = r.stalledDuties(f.State == lifecycle.StateRunning.String())
 	if f.State == lifecycle.StateRunning.String() { // before, there may be no replicas
@@ -196,6 +195,15 @@ func (r *Reporter) behind(img *metadata.Image) bool {
 	})
 	r.caughtUp.Store(!behind)
 	return behind
+}
+
+// vote returns the part that this node's controller has in the metadata quorum.
+func (r *Reporter) vote(s quorum.Status) health.Vote {
+	configured := false
+	for _, v := range r.view.Static.Voters() {
+		configured = configured || v.ID == r.view.NodeID
+	}
+	return health.Vote{Pending: s.Pending, PeersRespond: s.PeersRespond, None: s.NoVote, Configured: configured, OtherDirectory: s.OtherDirectory, Joins: s.Joins}
 }
 
 // integrity returns what the integrity of this broker's replicas says: their ranges, and those that

@@ -123,11 +123,10 @@ type Facts struct {
 	// controller, which alone knows them.
 	Voters  int
 	Missing []int32
-	// NoVote: the node is a controller that follows the voters and is none of them.
-	NoVote bool
-	Dirs   []Dir
-	Memory []StateMemory
-	Heap   Heap
+	Vote    Vote
+	Dirs    []Dir
+	Memory  []StateMemory
+	Heap    Heap
 	// Certificates are those of the node's listeners with TLS.
 	Certificates []Certificate
 	// Logins are the node's own. Alone says that the cluster has no other node that needs them.
@@ -281,11 +280,8 @@ func (f *Facts) ofNode() (out []Problem) {
 		p.OfNode, p.subject = true, whose
 		out = append(out, p)
 	}
-	if f.NoVote {
-		add(f.noVote())
-	}
-	for _, id := range f.Missing {
-		add(f.missing(id))
+	for _, p := range f.ofController() {
+		add(p)
 	}
 	var incomplete tally
 	for _, p := range f.ElectedIncomplete {
@@ -296,27 +292,6 @@ func (f *Facts) ofNode() (out []Problem) {
 		out = append(out, p)
 	}
 	return slices.Concat(out, f.ofLogins(), f.ofGroups(), f.ofQueues())
-}
-
-// missing returns the problem of a controller that votes and does not answer. A controller whose
-// disk was replaced follows the metadata log again, but the vote is still that of the old disk.
-func (f *Facts) missing(id int32) Problem {
-	there, majority := f.Voters-len(f.Missing), f.Voters/2+1
-	p := Problem{Kind: ControllerGone, Severity: Warning, subject: fmt.Sprint(id), What: fmt.Sprintf("Controller %d is a voter and does not respond", id),
-		Means: fmt.Sprintf("Of %d voters, %d respond, and a majority needs %d.", f.Voters, there, majority)}
-	if there <= majority {
-		p.Severity = Critical
-		p.Means += " If another one stops, nothing can be changed, and partitions that lose their leader get no other."
-	}
-	p.Means += fmt.Sprintf(" Start it. If its disk was replaced: `ottla quorum remove %d`, then `ottla quorum add %d`. If it is lost permanently, remove it.", id, id)
-	return p
-}
-
-// noVote returns the problem of a controller that runs and does not vote.
-func (f *Facts) noVote() Problem {
-	return Problem{Kind: ControllerGone, Severity: Warning, subject: "no vote", What: fmt.Sprintf("Controller %d is not a voter", f.Node),
-		Means: fmt.Sprintf("It follows the metadata log, and does not help the quorum survive a failure. Add it as a voter: `ottla quorum add %d`. "+
-			"If it should not vote, remove controller from its process.roles.", f.Node)}
 }
 
 // brokerState says why the node's broker serves nobody; empty if it does, or if the node has no
@@ -380,12 +355,7 @@ func (d *Dir) space(where string) (p Problem, ok bool) {
 // ofCluster lists the problems that every node sees.
 func (f *Facts) ofCluster() (out []Problem) {
 	if f.Unheard {
-		// A controller without a majority does not do its work. A broker goes on with what it
-		// leads: to take all brokers out of service would mend nothing, and cut off the clients
-		// that are still served.
-		out = append(out, Problem{Kind: NoController, Severity: Critical, Unready: f.Controller, Path: brokersPage, What: NobodyLeads,
-			Means: "Topics and settings cannot be changed, retention and compaction wait, new producers may get no id, and a partition that loses its leader gets no other, until a majority of the controllers runs; if their disks are lost: `ottla quorum recover`. Partitions that have a leader stay available. " +
-				"Each node knows only the last state of the partitions that other brokers lead."})
+		out = append(out, f.noController())
 	}
 	for _, b := range f.Fenced {
 		if b.ID == f.Node {
