@@ -20,7 +20,7 @@ var versioned = map[string]string{
 	"deploy/testcontainers/Dockerfile": `--from=ottla:(\S+)`,
 	"docs/howto/kubernetes.md":         `/ottla:([0-9.]+)`,
 	"docs/howto/kubernetes-upgrade.md": `/ottla:([0-9.]+)`,
-	"docs/howto/container.md":          `run ottla:([0-9.]+)`,
+	"docs/howto/container.md":          ` ottla:([0-9][0-9.]*)`,
 }
 
 // TestVersion: the changelog begins with the version of ottla.go, and the README, the chart and its
