@@ -28,6 +28,14 @@ func TestHealth(t *testing.T) {
 	}
 	ofCluster := health.Problem{Severity: health.Critical, What: "cluster"}
 	unprotected := brokerAnswer{problems: health.Problems(health.Facts{WithoutFencing: []int32{1}})}
+	// expiring is a node whose listeners A, B and C have certificates with so many days left.
+	expiring := func(node int32, days ...time.Duration) brokerAnswer {
+		f := health.Facts{Node: node}
+		for i, left := range days {
+			f.Certificates = append(f.Certificates, health.Certificate{Listener: "ABC"[i : i+1], Left: left * 24 * time.Hour})
+		}
+		return brokerAnswer{problems: health.Problems(f)}
+	}
 	for _, test := range []struct {
 		name    string
 		answers []brokerAnswer
@@ -39,6 +47,10 @@ func TestHealth(t *testing.T) {
 		{"both tell of the cluster", []brokerAnswer{{problems: []health.Problem{ofNode("1"), ofCluster}}, {problems: []health.Problem{ofCluster}}}, false, "cluster, 1"},
 		{"the first is of release 0.9.0", []brokerAnswer{{}, unprotected}, true, health.TieringUnprotected},
 		{"both report brokers without fencing", []brokerAnswer{unprotected, unprotected}, true, health.TieringUnprotected},
+		{"one certificate expires", []brokerAnswer{expiring(1, 9, 9, 9), expiring(2, 9, 9, 9)}, true,
+			"In 9 days the certificate of listeners A, B, C of nodes 1, 2 will expire"},
+		{"two certificates expire, and one node has renewed one", []brokerAnswer{expiring(1, 9, 5, 9), expiring(2, 90, 5, 90)}, true,
+			"In 9 days the certificate of listeners A, C of node 1 will expire, In 5 days the certificate of listener B of nodes 1, 2 will expire"},
 		{"one does not answer", []brokerAnswer{{}, {err: io.EOF}}, false, "Broker 2 does not respond"},
 		{"none of ottla's", []brokerAnswer{{err: io.EOF, foreign: true}, {err: io.EOF, foreign: true}}, false, "1 partition is offline, 1 partition is under-replicated"},
 	} {

@@ -110,6 +110,7 @@ func judge(m kadm.Metadata, answers []brokerAnswer) ClusterHealth {
 	if !told {
 		h.Problems = append(h.Problems, health.Problems(health.Facts{Unheard: m.Controller < 0, Partitions: partitionsOf(m)})...)
 	}
+	h.Problems = health.JoinCertificates(h.Problems)
 	h.add(nil)
 	return h
 }

@@ -32,7 +32,7 @@ func TestCertificateEnds(t *testing.T) {
 			}
 			return texts
 		}
-		if got := problem(); !strings.Contains(got, "In 19 days the certificate of listener SSL of node 1 will expire") {
+		if got := problem(); !strings.Contains(got, "In 19 days the certificate of listeners CONTROLLER, SSL of node 1 will expire") {
 			t.Errorf("problems: %s", got)
 		}
 		for _, text := range []string{"broken", a.Sign(authority.Subject{Name: "node", Hosts: []string{"node"}})} {

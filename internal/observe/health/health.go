@@ -261,11 +261,8 @@ func (f *Facts) ofNode() (out []Problem) {
 			add(p)
 		}
 	}
-	for _, c := range f.Certificates {
-		if p, ok := c.problem(f.Node); ok {
-			p.subject = c.Listener
-			add(p)
-		}
+	for _, p := range f.ofCertificates() {
+		add(p)
 	}
 	for _, p := range f.Schemas.problems() {
 		add(p)
