@@ -66,6 +66,10 @@ func (a *app) serve() *cobra.Command {
 			defer limitRuntime(available)() // for the start, which loads the stored state
 			log := a.logger()
 			b, err := ottla.Start(ctx, ottla.Config{Sources: &sources, FormatNew: formatNew, Logger: log})
+			if err != nil && ctx.Err() != nil { // a requested stop is no failure, now as later
+				a.announce(log, "stopped during the start", "cause", err)
+				return nil
+			}
 			if err != nil {
 				return err
 			}
@@ -125,15 +129,20 @@ func asText(_ []string, a slog.Attr) slog.Attr {
 func (a *app) awaitEnd(ctx context.Context, b *ottla.Broker, log *slog.Logger) error {
 	select {
 	case <-ctx.Done():
-		const stopping = "stopping; press Ctrl-C again to stop immediately"
-		if a.Terminal {
-			a.note(stopping)
-		} else {
-			log.Info(stopping)
-		}
+		a.announce(log, "stopping; press Ctrl-C again to stop immediately")
 		return nil
 	case <-b.Done():
 		return b.Err()
+	}
+}
+
+// announce logs a line at the level INFO. A terminal's log omits that level, so there it prints the
+// message as a note.
+func (a *app) announce(log *slog.Logger, message string, attributes ...any) {
+	if a.Terminal {
+		a.note("%s", message)
+	} else {
+		log.Info(message, attributes...)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,6 +61,30 @@ func TestServe(t *testing.T) {
 		if !json.Valid([]byte(line)) {
 			t.Errorf("the log has a line that is not JSON: %s", line)
 		}
+	}
+}
+
+// TestServeStopsDuringStart interrupts a broker that waits for its controller. It logs that, and
+// exits as after any other requested stop.
+func TestServeStopsDuringStart(t *testing.T) {
+	controller, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer controller.Close()
+	ctx, interrupt := context.WithCancel(t.Context())
+	go func() {
+		defer interrupt()
+		if conn, err := controller.Accept(); err == nil {
+			conn.Close()
+		}
+	}()
+	var log strings.Builder
+	code := cli.Run(ctx, cli.IO{Args: []string{"serve", "--set", "process.roles=broker", "--set", "node.id=2", "--set", "listeners=PLAINTEXT://127.0.0.1:0",
+		"--set", "controller.listener.names=CONTROLLER", "--set", "controller.quorum.voters=1@" + controller.Addr().String(),
+		"--set", "log.dirs=" + t.TempDir(), "--set", "ottla.console.listener="}, In: strings.NewReader(""), Out: io.Discard, Err: &log})
+	if code != cli.ExitDone || !strings.Contains(log.String(), `"msg":"stopped during the start"`) {
+		t.Errorf("code %d, %s", code, log.String())
 	}
 }
 
