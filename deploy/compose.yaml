@@ -7,11 +7,10 @@ name: ottla
 
 x-node: &node
   image: "ottla:0.12.0"
-  command: [serve]
   restart: unless-stopped
   stop_grace_period: 1m # time for the controlled shutdown, which transfers leadership
   healthcheck:
-    test: [CMD, ottla, cluster, health]
+    test: [CMD, ottla, broker, ready] # of this node alone
     interval: 5s
     timeout: 15s
     start_period: 1m

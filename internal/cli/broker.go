@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) brokers() *cobra.Command {
-	return plural(group("broker", "Brokers: list, describe, drain and remove (decommission).", a.brokerList(), a.brokerDescribe(), a.brokerDrain(), a.brokerRemove()))
+	return plural(group("broker", "Brokers: list, describe, check readiness, drain and remove (decommission).", a.brokerList(), a.brokerDescribe(), a.brokerReady(), a.brokerDrain(), a.brokerRemove()))
 }
 
 var brokerListing = listing[admin.Broker]{

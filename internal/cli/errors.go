@@ -90,7 +90,7 @@ func exitCode(err error) int {
 		return ExitUsage
 	case errors.As(err, new(*conditionError)):
 		return ExitCondition
-	case errors.As(err, new(*noBrokerError)), errors.As(err, new(*unanswered)), admin.IsUnavailable(err):
+	case errors.As(err, new(*noBrokerError)), errors.As(err, new(*noConsoleError)), errors.As(err, new(*unanswered)), admin.IsUnavailable(err):
 		return ExitNoBroker
 	case errors.Is(err, context.Canceled):
 		return ExitInterrupted
