@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests kubernetes third-party interop registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
+.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests containers kubernetes third-party interop registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -73,7 +73,10 @@ alerts: ## Prometheus evaluates what `ottla generate` prints for it: each alert 
 	go test -count=1 -tags prometheus ./internal/observe/alerts
 	go test -count=1 -tags prometheus -run TestDashboard ./test/acceptance
 
-manifests: ## the Helm chart: rendered, compared with deploy/kubernetes.yaml, and held against the schemas of Kubernetes; the Compose file and Testcontainers' environment, run as processes
+containers: ## by hand, as root, with micromamba: the image, the Compose file, and Testcontainers for Python and Node, on Podman in a sandbox
+	go test -count=1 -tags kubernetes -run TestPodman -timeout 30m -v ./deploy
+
+manifests: ## the Helm chart: rendered, compared with deploy/kubernetes.yaml, and held against the schemas of Kubernetes; the Compose file's settings; Testcontainers' start scripts for Java and Go, run as processes
 	go test -count=1 -tags kubernetes -run 'TestManifest|TestPackage|TestSchemas|TestSettings|TestValues|TestContainers' ./deploy $(UPDATE)
 	go -C deploy/tools test ./image
 

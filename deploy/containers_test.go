@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,22 +17,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"go.yaml.in/yaml/v3"
 
 	"ottla/test/testenv"
 )
 
-// TestContainers runs what the files for containers say, without a container engine. Each
-// container is a process with a loopback address of its own.
+// TestContainers starts the files of the image for Testcontainers as the modules for Java and Go
+// do, which TestPodman does not run. It needs no container engine: each container is a process with
+// a loopback address of its own.
 func TestContainers(t *testing.T) {
 	bin := t.TempDir()
 	if err := testenv.Run(exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", bin+"/", "ottla/cmd/ottla")); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	t.Run("Compose", testCompose)
-	t.Run("Testcontainers", testTestcontainers)
-	t.Run("Modules", testModules)
+	t.Run("Java", testJavaModule)
+	t.Run("Go", testGoModule)
 }
 
 // loopbackNetwork returns the first three numbers of addresses that other tests are unlikely to
@@ -81,59 +79,9 @@ func writeRecord(t *testing.T, access ...kgo.Opt) int16 {
 	return created.ReplicationFactor
 }
 
-// testCompose starts the services of compose.yaml. They become healthy, and a client that can reach
-// only the published ports writes to a replicated topic.
-func testCompose(t *testing.T) {
-	var file struct {
-		Services map[string]struct {
-			Command, Ports []string
-			Environment    map[string]string
-			Healthcheck    struct{ Test []string }
-		}
-	}
-	text, err := os.ReadFile("compose.yaml")
-	if err = errors.Join(err, yaml.Unmarshal(text, &file)); err != nil {
-		t.Fatal(err)
-	}
-	network, published := loopbackNetwork(), map[string]string{}
-	for name, service := range file.Services {
-		ip := strings.Replace(name, "ottla-", network, 1)
-		inContainer := strings.NewReplacer("ottla-", network, "0.0.0.0", ip, "/data", t.TempDir())
-		var env []string
-		for key, value := range service.Environment {
-			env = append(env, key+"="+inContainer.Replace(value))
-		}
-		for _, mapping := range service.Ports {
-			parts := strings.Split(mapping, ":")
-			published["localhost:"+parts[1]] = ip + ":" + parts[2]
-		}
-		startContainer(t, env, append([]string{"ottla"}, service.Command...)...)
-	}
-	for name, service := range file.Services {
-		await(t, name+" is healthy", func() error {
-			check := exec.CommandContext(t.Context(), service.Healthcheck.Test[1], service.Healthcheck.Test[2:]...)
-			check.Env = []string{"OTTLA_BOOTSTRAP_SERVER=" + strings.Replace(name, "ottla-", network, 1)}
-			if out, err := check.CombinedOutput(); err != nil {
-				return fmt.Errorf("%w\n%s", err, out)
-			}
-			return nil
-		})
-	}
-	fromHost := func(ctx context.Context, network, address string) (net.Conn, error) {
-		if published[address] == "" {
-			return nil, fmt.Errorf("%s is not a published port", address)
-		}
-		return new(net.Dialer).DialContext(ctx, network, published[address])
-	}
-	if replicas := writeRecord(t, kgo.SeedBrokers("localhost:19092"), kgo.Dialer(fromHost)); replicas != 3 {
-		t.Errorf("a topic has %d replicas", replicas)
-	}
-}
-
-// testTestcontainers starts the image's script as Testcontainers' Kafka module does, waits for the
-// same line, and uses the broker at once. Source: KafkaHelper and KafkaContainer of
-// testcontainers-java.
-func testTestcontainers(t *testing.T) {
+// testJavaModule starts the image's script as the module for Java does, waits for the same line,
+// and uses the broker at once. Source: KafkaHelper and KafkaContainer of testcontainers-java.
+func testJavaModule(t *testing.T) {
 	host := loopbackNetwork() + "1"
 	env := strings.Fields(strings.ReplaceAll(`
 		CLUSTER_ID=4L6g3nShT-eMCtK--X86sw KAFKA_NODE_ID=1 KAFKA_PROCESS_ROLES=broker,controller
@@ -157,4 +105,9 @@ func testTestcontainers(t *testing.T) {
 		return nil
 	})
 	writeRecord(t, kgo.SeedBrokers(host+":9092"), kgo.RequestRetries(0))
+	for _, words := range []string{"Kafka Server started", "[KafkaServer id=1] started"} {
+		if !strings.Contains(output.String(), words) {
+			t.Errorf("the log lacks %q, for which the module for Python waits", words)
+		}
+	}
 }

@@ -125,17 +125,43 @@ func checkSettings(t *testing.T, all map[string]object, role string) map[string]
 			settings = append(settings, inPod.Replace(setting))
 		}
 	}
-	report, err := config.Check(config.Sources{Env: env, Set: settings})
+	return checkSources(t, role, config.Sources{Env: env, Set: settings})
+}
+
+// TestSettingsOfCompose does the same for the nodes of the Compose file.
+func TestSettingsOfCompose(t *testing.T) {
+	var file struct {
+		Services map[string]struct{ Environment map[string]string }
+	}
+	if err := yaml.Unmarshal([]byte(fileText(t, "compose.yaml")), &file); err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []string{"1", "2", "3"} {
+		var env []string
+		for key, value := range file.Services["ottla-"+id].Environment {
+			env = append(env, key+"="+value)
+		}
+		if got := checkSources(t, "ottla-"+id, config.Sources{Env: env})["node.id"]; got != id {
+			t.Errorf("ottla-%s has the id %q", id, got)
+		}
+	}
+}
+
+// checkSources checks that a node accepts and uses all its settings, and returns their values by
+// key.
+func checkSources(t *testing.T, node string, sources config.Sources) map[string]string {
+	t.Helper()
+	report, err := config.Check(sources)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, problem := range report.Errors {
-		t.Errorf("%s: %v", role, problem)
+		t.Errorf("%s: %v", node, problem)
 	}
 	values := map[string]string{}
 	for _, f := range report.Findings {
 		if values[f.Key] = f.Value; !strings.HasPrefix(f.Verdict, "used") {
-			t.Errorf("%s: %s=%s is %s: %s", role, f.Key, f.Value, f.Verdict, f.Why)
+			t.Errorf("%s: %s=%s is %s: %s", node, f.Key, f.Value, f.Verdict, f.Why)
 		}
 	}
 	return values
