@@ -13,6 +13,7 @@
 // many of those were in flight. So [Read] can tell torn last commits from a corrupt one.
 //
 // Read journal.go, commit.go, space.go, grow.go, read.go and format.go, in this order.
+// invariants.go states the rules as code.
 package journal
 
 import (
@@ -22,8 +23,8 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
-	"sync"
 
+	"ottla/internal/base/invariant"
 	"ottla/internal/base/vfs"
 )
 
@@ -55,7 +56,7 @@ type Journal struct {
 	growing, heading chan struct{}
 
 	mu struct {
-		sync.Mutex
+		invariant.Mutex
 		// Sequence numbers, with durable <= ended <= next and oldest <= next. Commits below oldest
 		// are released, those below durable were durable or are released, and those below ended are
 		// no longer in flight. If durable and oldest are both below ended, a commit has failed
@@ -82,6 +83,9 @@ func Open(fsys vfs.FS, path string, o Options) (*Journal, error) {
 	j := &Journal{file: file, mayGrow: o.MayGrow, salt: h.salt, growing: make(chan struct{}, 1), heading: make(chan struct{}, 1)}
 	j.mu.space, j.mu.size = newSpace(max(o.MaxBytes, MinBytes)), firstCommit
 	j.extentBytes = j.mu.space.extentBytes
+	if invariant.Enabled() {
+		j.mu.CheckOnUnlock(newChecker(j).check)
+	}
 	return j, nil
 }
 
