@@ -26,9 +26,8 @@ type ballot struct {
 	reports           []report // of the replicas that have reported, in the order of replicas
 	minISR            int
 	waited, timeout   time.Duration // see waitedAt; ottla.leader.recovery.timeout.ms
-	// reversing says that the replicas are being truncated for a mirror. A member may have emptied
-	// its log, to copy the committed records again. So it no longer shows where an outsider has
-	// diverged from them.
+	// reversing is [metadata.Mirrored.MayEmptySomeReplicas]. A member's log then no longer shows
+	// where an outsider has diverged from the committed records.
 	reversing bool
 }
 

@@ -146,7 +146,7 @@ func (t *turn) useReports(c *change) {
 func (t *turn) ballot(c *change, r *recovery) (b ballot, due bool) {
 	b = ballot{
 		replicas: c.replicas, members: slices.Concat(c.isr, c.elr, c.lastKnown), minISR: c.minISR,
-		timeout: t.config.Duration("ottla.leader.recovery.timeout.ms"), reversing: c.was.Mirrored.In(protocol.PhaseTruncating),
+		timeout: t.config.Duration("ottla.leader.recovery.timeout.ms"), reversing: c.was.Mirrored.MayEmptySomeReplicas(),
 	}
 	for _, broker := range c.replicas {
 		// A report counts while the process that sent it is in service: only that one has the log.

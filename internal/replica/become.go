@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/invariant"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
@@ -23,6 +24,9 @@ func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *direct
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
 	p.mu.ready = make(chan struct{})
 	p.eligible = p.mayJoinLocked
+	if invariant.Enabled() {
+		p.mu.CheckOnUnlock(newChecker(p).check)
+	}
 	return p
 }
 
@@ -335,18 +339,11 @@ func (p *Partition) prepareFollower(log *storage.Log, target *metadata.Partition
 		return nil
 	}
 	p.set.logger.Info("a follower's log lacks records; fetching them again from the gap on", "topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", end)
-	if err := log.MarkIncomplete(); err != nil {
-		return err
+	restart := to <= log.LocalStart()
+	if restart { // the producer state of that offset may be lost too; remote storage has it, if it matters
+		to = log.StartOffset()
 	}
-	truncate, fully := log.TruncateTo, to <= log.LocalStart()
-	if fully { // the producer state of that offset may be lost too; remote storage has it, if it matters
-		truncate, to = log.TruncateFullyAndStartAt, log.StartOffset()
-	}
-	if err := truncate(to); err != nil {
-		return err
-	}
-	p.cut(log, fully)
-	return nil
+	return p.truncateLog(log, truncation{reason: copyAgain, offset: to, restart: restart})
 }
 
 // settled steps the state to target and reports whether that is still what the metadata says.

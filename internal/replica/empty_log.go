@@ -49,10 +49,9 @@ func (p *Partition) resetEmptyLog(epoch int32, leaderStart int64) error {
 		return err
 	}
 	if 0 <= leaderStart && leaderStart < log.StartOffset() {
-		if err := log.TruncateFullyAndStartAt(leaderStart); err != nil {
+		if err := p.truncateLog(log, truncation{reason: startMoved, offset: leaderStart, restart: true}); err != nil {
 			return err
 		}
-		p.cut(log, true)
 	}
 	p.probing.Store(false)
 	return nil

@@ -76,8 +76,7 @@ func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, lead
 		_, err := log.AppendAsFollower(batches)
 		if within := new(storage.UnexpectedOffsetError); errors.As(err, &within) && within.Got < within.Want && log.StartOffset() == log.End().Offset {
 			// The leader's log begins within a batch, after DeleteRecords, and this one is empty.
-			if err = log.TruncateFullyAndStartAt(within.Got); err == nil {
-				p.cut(log, true)
+			if err = p.truncateLog(log, truncation{reason: startMoved, offset: within.Got, restart: true}); err == nil {
 				_, err = log.AppendAsFollower(batches)
 			}
 		}
@@ -141,40 +140,16 @@ func (p *Partition) realign(epoch int32, told fetcher.Position, start, end int64
 		return p.rebuild(log, start, state.CorruptEpoch)
 	}
 	was := log.End().Offset
-	to, anew := state.Realigned(was, start, end)
+	to, restart := state.Realigned(was, start, end)
 	p.set.logger.Warn("the follower's log end offset is out of the leader's range", "topic", p.topic, "partition", p.id,
 		"logEndOffset", was, "leaderLogStartOffset", start, "leaderLogEndOffset", end, "newLogEndOffset", to)
-	if anew {
-		err = log.TruncateFullyAndStartAt(to)
-	} else {
-		err = log.TruncateTo(to)
-	}
-	if err != nil {
+	if err := p.truncateLog(log, truncation{reason: leaderDiffers, offset: to, restart: restart}); err != nil {
 		return err
 	}
-	p.cut(log, anew)
 	if to == was {
 		return errFetchAgain
 	}
 	return nil
-}
-
-// cut takes in that the log was truncated, or begins anew.
-func (p *Partition) cut(log *storage.Log, anew bool) {
-	var w wakes
-	p.mu.Lock()
-	end := log.End().Offset
-	p.mu.ends = nil
-	if anew {
-		p.mu.ages.Begin(end, time.Since(p.set.started))
-		p.mu.state.StartedAt(end)
-	} else {
-		p.mu.ages.Truncate(end)
-		p.mu.state.Truncated(end)
-	}
-	p.publishBoundsLocked(&w)
-	p.mu.Unlock()
-	w.run()
 }
 
 // truncate cuts a follower's log that parted from its leader's, as the leader's EpochEnd says. told
@@ -194,9 +169,5 @@ func (p *Partition) truncate(epoch int32, told fetcher.Position, leader EpochEnd
 	if cause := c.Rebuild(); cause != "" {
 		return p.rebuild(log, leaderStart, cause)
 	}
-	if err := log.TruncateTo(to); err != nil {
-		return err
-	}
-	p.cut(log, false)
-	return nil
+	return p.truncateLog(log, truncation{reason: leaderDiffers, offset: to})
 }

@@ -72,12 +72,13 @@ func (g *following) handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 	case state.Realign:
 		err = g.realign(ctx, told)
 	case state.StartBehind:
-		err = storage.ErrRemote
+		g.startBehind(ctx, told, startMoved)
+		return fetcher.Next{Stop: true}
 	case state.Stop:
 		return fetcher.Next{Stop: true}
 	}
-	if errors.Is(err, storage.ErrRemote) {
-		g.startBehind(ctx, told)
+	if errors.Is(err, storage.ErrRemote) { // the logs diverge before the first local segment
+		g.startBehind(ctx, told, leaderDiffers)
 		return fetcher.Next{Stop: true}
 	}
 	return g.after(err)

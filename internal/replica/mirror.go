@@ -44,7 +44,7 @@ func (p *Partition) prepareMirrored(log *storage.Log, target *metadata.Partition
 		if err != nil || log.LatestEpoch() >= m.Epoch {
 			return err
 		}
-		if err := p.truncateAfterStop(log, m.Reset); err != nil {
+		if err := p.truncateAfterStop(log, target); err != nil {
 			return err
 		}
 		// The source's compaction may have raised the marks to offsets that were never copied.
@@ -64,32 +64,25 @@ func (p *Partition) prepareMirrored(log *storage.Log, target *metadata.Partition
 		}
 		tiered = compacted || m.Cut < storedTo
 	}
-	if p.cutIsTiered.Store(tiered); tiered {
+	p.cutIsTiered.Store(tiered)
+	switch {
+	case tiered:
 		return nil // MirrorLeader.Truncated reports it
+	case compacted && m.Cut > 0:
+		return p.truncateLog(log, truncation{reason: compactedBeyondCut, offset: 0, restart: true, target: target})
 	}
-	truncate, to := log.TruncateTo, m.Cut
-	if compacted {
-		truncate, to = log.TruncateFullyAndStartAt, 0
-	}
-	if err := truncate(to); err != nil {
-		return err
-	}
-	p.cut(log, compacted)
-	return nil
+	return p.truncateLog(log, truncation{reason: mirrorEnds, offset: m.Cut, restart: compacted, target: target})
 }
 
 // truncateAfterStop removes what a replaced leader has copied beyond the offset at which the mirror
 // has stopped: it can be elected before it has followed. The log has no later leader epoch. If
 // tiered storage has that offset, the records were committed, and stay.
-func (p *Partition) truncateAfterStop(log *storage.Log, stop int64) error {
+func (p *Partition) truncateAfterStop(log *storage.Log, target *metadata.Partition) error {
+	stop := target.Mirrored.Reset
 	if log.End().Offset <= max(stop, log.LocalStart()) || log.StartOffset() < stop && stop < log.LocalStart() {
 		return nil
 	}
-	if err := log.TruncateTo(stop); err != nil {
-		return err
-	}
-	p.cut(log, false)
-	return nil
+	return p.truncateLog(log, truncation{reason: mirrorEnds, offset: stop, target: target})
 }
 
 // checkStartCommitted returns ErrOffsetNotAvailable for a consumer of a mirrored log whose start an
@@ -229,10 +222,9 @@ func (l MirrorLeader) BeginAt(offset int64) error {
 	case v.log.StartOffset() != v.log.End().Offset && (!v.mirrored.Skip || offset < v.log.End().Offset):
 		return &storage.UnexpectedOffsetError{Got: offset, Want: v.log.End().Offset}
 	}
-	if err := v.log.TruncateFullyAndStartAt(offset); err != nil {
+	if err := l.truncateLog(v.log, truncation{reason: startMoved, offset: offset, restart: true}); err != nil {
 		return err
 	}
-	l.cut(v.log, true)
 	l.logStartMoved() // the followers begin there too
 	l.recheck()
 	return nil

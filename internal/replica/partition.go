@@ -5,7 +5,7 @@
 //
 // Read [Partition.Append], [Partition.Read], then [Set.Apply].
 //
-// These things always hold:
+// invariants.go has the rules for offsets, roles and truncations. These things always hold too:
 //
 //   - Appends to and reads from one partition share no lock with another partition.
 //   - A leader appends nothing after the metadata has replaced it. Its epoch is checked once more
@@ -28,10 +28,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/invariant"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
@@ -74,7 +74,7 @@ type Partition struct {
 	copy     copyState
 
 	mu struct {
-		sync.Mutex
+		invariant.Mutex
 		state  *state.Partition    // nil until the log is open
 		log    *storage.Log        // nil until it is open
 		target *metadata.Partition // the partition's state in the metadata, which state follows

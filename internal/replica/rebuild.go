@@ -154,17 +154,8 @@ func keptUnverified(log *storage.Log) int64 {
 func (p *Partition) rebuild(log *storage.Log, leaderStart int64, cause state.RebuildCause) error {
 	p.set.logger.Warn("a follower's log cannot be continued, and is copied from the leader again", "topic", p.topic, "partition", p.id,
 		"cause", string(cause), "logEndOffset", log.End().Offset, "leaderLogStartOffset", leaderStart)
-	if log.End().Offset > leaderStart { // a leader recovery must not take what is left for all it had
-		if err := log.MarkIncomplete(); err != nil {
-			return err
-		}
-	}
-	if err := log.TruncateFullyAndStartAt(max(leaderStart, 0)); err != nil {
-		return err
-	}
 	p.copy.lease = 0
-	p.cut(log, true)
-	return nil
+	return p.truncateLog(log, truncation{reason: copyAgain, offset: max(leaderStart, 0), restart: true})
 }
 
 // missesMarker reports whether a follower that starts at offset with the producer state of past may

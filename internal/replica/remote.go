@@ -81,15 +81,14 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 	if err != nil || next <= start {
 		return err
 	}
-	if past.Start = max(past.Start, start); past.Start < next {
-		err = log.StartBehind(past, next)
-	} else {
-		err = log.TruncateFullyAndStartAt(next)
+	t := truncation{reason: storeDiffers, offset: next, restart: true, target: target}
+	past.Start = max(past.Start, start)
+	if past.Start < next {
+		t.past = &past
 	}
-	if err != nil {
+	if err := p.truncateLog(log, t); err != nil {
 		return err
 	}
-	p.cut(log, true)
 	p.set.logger.Info("restored a partition from remote storage", "topic", p.topic, "partition", p.id, "logStartOffset", past.Start, "logEndOffset", next)
 	return nil
 }

@@ -16,12 +16,12 @@ import (
 // startBehind has a follower's log begin behind what the leader has in remote storage only. That is
 // read there, which may take long, so other replicas are followed meanwhile. told is what the
 // leader was told of the log.
-func (g *following) startBehind(ctx context.Context, told fetcher.Position) {
+func (g *following) startBehind(ctx context.Context, told fetcher.Position, reason truncationReason) {
 	f := g.source
 	f.set.start(func() {
 		backoff := sleep.Backoff{Min: fetcher.FirstBackoff, Max: f.set.o.Fetch.Backoff}
 		for {
-			err := g.takeUp(ctx, told)
+			err := g.takeUp(ctx, told, reason)
 			if err == nil {
 				// The leader epoch may have changed by now. Only the worker knows the latest.
 				g.p.dir.Load().do(func() { f.set.fetchers.follow(g.p) })
@@ -42,7 +42,7 @@ func (g *following) startBehind(ctx context.Context, told fetcher.Position) {
 
 // takeUp asks the leader where its local log begins, and remote storage for what was known by then.
 // Source: Kafka's TierStateMachine.
-func (g *following) takeUp(ctx context.Context, told fetcher.Position) error {
+func (g *following) takeUp(ctx context.Context, told fetcher.Position, reason truncationReason) error {
 	f := g.source
 	log, err := g.p.follower(g.epoch)
 	if err != nil {
@@ -64,9 +64,9 @@ func (g *following) takeUp(ctx context.Context, told fetcher.Position) error {
 			here = pending
 		}
 	}
-	withoutPast := func(log *storage.Log) error { return log.TruncateFullyAndStartAt(here.Offset) }
+	withoutPast := truncation{reason: reason, offset: here.Offset, restart: true}
 	if here.Offset <= start.Offset { // nothing is in remote storage only, by now
-		return g.p.startAnew(g.epoch, told, withoutPast)
+		return g.p.restartFollower(g.epoch, told, withoutPast)
 	}
 	epoch, err := g.epochBefore(ctx, here)
 	if err != nil {
@@ -74,7 +74,7 @@ func (g *following) takeUp(ctx context.Context, told fetcher.Position) error {
 	}
 	past, next, err := f.set.o.Remote.Past(ctx, log, here.Offset-1, epoch)
 	if err == nil && past.Epochs == nil {
-		return g.p.startAnew(g.epoch, told, withoutPast)
+		return g.p.restartFollower(g.epoch, told, withoutPast)
 	}
 	if err == nil && g.p.missesMarker(past, next) {
 		past, next, err = g.pastAtRemoteEnd(ctx, log)
@@ -84,7 +84,7 @@ func (g *following) takeUp(ctx context.Context, told fetcher.Position) error {
 	}
 	past.Start = start.Offset
 	f.set.logger.Info("rebuilding a follower's log from remote storage", "topic", g.p.topic, "partition", g.p.id, "offset", next, "logStartOffset", past.Start)
-	return g.p.startAnew(g.epoch, told, func(log *storage.Log) error { return log.StartBehind(past, next) })
+	return g.p.restartFollower(g.epoch, told, truncation{reason: reason, offset: next, restart: true, past: &past})
 }
 
 // pastAtRemoteEnd returns what remote storage knows as of its end, and that offset. Compaction
@@ -134,18 +134,14 @@ func (g *following) epochBefore(ctx context.Context, found FoundOffset) (int32, 
 	return found.LeaderEpoch, nil
 }
 
-// startAnew has begin empty a follower's log, which goes on elsewhere. It does nothing if the log
-// has changed since the leader was told of it, see stillEnds.
-func (p *Partition) startAnew(epoch int32, told fetcher.Position, begin func(*storage.Log) error) error {
+// restartFollower restarts a follower's log. It does nothing if the log has changed since the
+// leader was told of it, see stillEnds.
+func (p *Partition) restartFollower(epoch int32, told fetcher.Position, t truncation) error {
 	p.following <- struct{}{}
 	defer func() { <-p.following }()
 	log, err := p.follower(epoch)
 	if err != nil || !stillEnds(log, told) {
 		return err
 	}
-	if err := begin(log); err != nil {
-		return err
-	}
-	p.cut(log, true)
-	return nil
+	return p.truncateLog(log, t)
 }

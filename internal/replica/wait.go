@@ -73,7 +73,7 @@ func (p *Partition) ledSinceLocked(epoch int32) error {
 	switch {
 	case p.mu.gone != nil:
 		return p.mu.gone
-	case p.mu.state == nil || p.mu.state.Role() != state.Leader || epoch < p.mu.since:
+	case p.mu.state == nil || p.mu.state.Role() != state.Leader || epoch < p.mu.since || p.mu.target.Leader != p.set.nodeID:
 		return p.view.Load().notLeader()
 	}
 	return nil

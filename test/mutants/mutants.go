@@ -54,7 +54,7 @@ var mutants = []mutant{
 	{
 		name: "a follower cuts its log to its high watermark (KIP-101)", file: "internal/replica/become.go",
 		old: "		err = p.prepareFollower(log, target)\n",
-		new: "		if !log.Integrity().Role.Begun {\n			err = log.TruncateTo(p.HighWatermark())\n			p.cut(log, false)\n		}\n",
+		new: "		if !log.Integrity().Role.Begun {\n			err = p.truncateLog(log, truncation{reason: leaderDiffers, offset: p.HighWatermark()})\n		}\n",
 	},
 	{
 		name: "a follower cuts its log to where the leader's epoch ends, and not where its own does (KIP-279)", file: epochFile,

@@ -55,4 +55,6 @@ func Realigned(leo, start, end int64) (to int64, anew bool) {
 }
 
 // StartedAt reports that a follower's log was emptied and now begins at offset.
-func (p *Partition) StartedAt(offset int64) { p.leo, p.hw, p.synced = offset, offset, offset }
+func (p *Partition) StartedAt(offset int64) {
+	p.leo, p.hw, p.durable, p.synced = offset, offset, min(p.durable, offset), offset
+}

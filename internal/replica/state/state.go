@@ -494,7 +494,7 @@ func (p *Partition) Followed(leo, leaderHW int64) bool {
 // Truncated reports that a follower's log was cut to leo. Only this can move the
 // high watermark back.
 func (p *Partition) Truncated(leo int64) {
-	p.leo, p.hw, p.synced = leo, min(p.hw, leo), min(p.synced, leo)
+	p.leo, p.hw, p.durable, p.synced = leo, min(p.hw, leo), min(p.durable, leo), min(p.synced, leo)
 }
 
 // LowWatermark returns the smallest log start offset of the leader, which is logStart, and

@@ -185,6 +185,7 @@ type failure struct {
 
 var (
 	violationLine = regexp.MustCompile(violationPrefix + `([\w-]+): (.*)`)
+	invariantLine = regexp.MustCompile(`(?m)^panic: invariant violated: (.*)`)
 	crashLine     = regexp.MustCompile(`(?m)^(panic: .*|fatal error: .*|WARNING: DATA RACE)`)
 )
 
@@ -218,6 +219,8 @@ func failureOf(err error, trace string) *failure {
 	f := &failure{violation{"crash", err.Error()}, trace}
 	if m := violationLine.FindStringSubmatch(f.trace); m != nil {
 		f.kind, f.detail = m[1], m[2]
+	} else if m := invariantLine.FindStringSubmatch(f.trace); m != nil {
+		f.kind, f.detail = "invariant", m[1]
 	} else if line := crashLine.FindString(f.trace); line != "" {
 		f.detail = line
 	}
