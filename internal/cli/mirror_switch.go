@@ -250,6 +250,10 @@ func (a *app) reverseMirror(ctx context.Context, c *mirrors.Client, name string,
 	if len(plan.Older) > 0 {
 		a.note("warning: the old source also deletes %s; to keep them, first leave settings out of: %s --follow", olderOffsets(plan.Older), quote.Command("ottla mirror update", "", name))
 	}
+	if len(plan.Emptied) > 0 {
+		a.note("the old source empties and copies %s again, because the truncated records may have replaced earlier ones; see copied_again in -o json",
+			humanize.Plural(len(plan.Emptied), "compacted partition"))
+	}
 	cuts := slices.DeleteFunc(slices.Clone(plan.Cuts), func(c mirrors.Cut) bool { return c.Offset == c.End })
 	lost := fmt.Sprintf("%s in %s of %s", humanize.Plural(plan.Lost, "offset"), humanize.Count(len(cuts)), humanize.Plural(len(plan.Cuts), "partition"))
 	report := func(w io.Writer, headline string) {

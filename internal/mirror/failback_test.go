@@ -54,6 +54,58 @@ func TestDrillsEndHealthy(t *testing.T) {
 	})
 }
 
+// TestReversalEmptiesCompactedPartitions: the old source has offsets 0 and 1 in common with the
+// copy, and a group at its log end.
+func TestReversalEmptiesCompactedPartitions(t *testing.T) {
+	for name, c := range map[string]struct {
+		policy            string
+		loses, keepsOlder bool
+		truncated         string // at the old source
+	}{
+		"compacted":           {"compact", true, false, "offsets 0 to 2"},
+		"nothing is lost":     {"compact", false, false, ""},
+		"not compacted":       {"delete", true, false, "offsets 2 to 2"},
+		"older ones are kept": {"compact,delete", true, true, "offsets 2 to 2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(a, b *cluster) {
+				t := a.t
+				a.createTopic("orders", 1, "cleanup.policy", c.policy)
+				a.write("orders", 0, "a")
+				a.write("orders", 0, "b")
+				must(t, b.mirrors.Create(t.Context(), protocol.MirrorSpec{Name: "m", Source: "a:9092", Topics: "orders", Settings: !c.keepsOlder}, false))
+				b.awaitCopy(a, "orders")
+				failover, err := b.mirrors.PlanFailover(t.Context(), "m")
+				must(t, err)
+				_, err = b.mirrors.FailOver(t.Context(), failover, nil)
+				must(t, err)
+				b.write("orders", 0, "c")
+				if c.loses {
+					a.write("orders", 0, "lost")
+				}
+				if c.keepsOlder {
+					b.trim("orders", 1)
+				}
+				a.commit("billing", "orders", 0, 3)
+				plan := b.reverseTo(a)
+				a.expect("orders", 0, "0:a 1:b 2:c")
+				if got := a.committed("billing", "orders", 0); got != 2 {
+					t.Errorf("the group at the old source is at %d, want 2", got)
+				}
+				if emptied := len(plan.Emptied) > 0; emptied != strings.HasPrefix(c.truncated, "offsets 0") || plan.Cuts[0].Offset != 2 {
+					t.Errorf("the plan is %+v", plan)
+				}
+				time.Sleep(90 * time.Second)
+				if !c.loses {
+					a.expectHealth()
+				} else if text := a.expectHealth(health.MirrorReversed); !strings.Contains(text, c.truncated) {
+					t.Errorf("health says %s; want %s", text, c.truncated)
+				}
+			})
+		})
+	}
+}
+
 func TestRevokedACLsStayRevoked(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,14 @@ var mirrorMutants = []mutant{
 		name: "a replica that has missed a reversal wins against the logs that it has emptied", file: "internal/controller/best_log.go",
 		old:    "!b.reversing &&",
 		new:    "",
+		script: "mirror-reverse-once-compacted.txt",
+	},
+	{
+		name: "a reversal empties the logs of members, and the leader recovery does not know", file: "internal/metadata/mirror.go",
+		old:    "m.In(protocol.PhaseTruncating) && m.Cut > 0",
+		new:    "false",
 		script: "mirror-reverse-outsider.txt",
+		also:   &mutant{file: "internal/admin/mirrors/reverse.go", old: "emptied[0] == cut {", new: "false {"},
 	},
 	{
 		name: "a promotion waits for an end that the copy has passed", file: "internal/admin/mirrors/promote.go",

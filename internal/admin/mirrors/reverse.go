@@ -26,6 +26,8 @@ type Reversal struct {
 	Lost   int64  `json:"truncated" doc:"offsets that the old source loses, in all partitions"`
 	// Older is not part of Lost, and is not quarantined.
 	Older []Range `json:"older_at_source" doc:"offsets that the old source deletes, because they are before this cluster's log start"`
+	// Emptied are not part of Lost either. Their groups keep the offsets up to their cuts.
+	Emptied []Cut `json:"copied_again" doc:"compacted partitions that the old source empties and copies again, because the truncated records may have replaced earlier ones"`
 	// Begun says that an earlier command has created the reverse mirror, and nothing more is cut.
 	Begun bool `json:"already_begun" doc:"an earlier reverse had created the mirror at the old source"`
 	// KeepsSettings says that settings have followed so far, and do not on the way back.
@@ -51,7 +53,7 @@ type Cut struct {
 // the bootstrap servers and the client properties by which its brokers reach this cluster. The
 // error is a [*RefusedError] if a topic cannot follow.
 func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, source string, config []protocol.Setting) (Reversal, error) {
-	plan, what := Reversal{Mirror: name, Cuts: []Cut{}, Older: []Range{}, DeletedACLs: []admin.ACL{}, old: old}, "reverse mirror "+name
+	plan, what := Reversal{Mirror: name, Cuts: []Cut{}, Older: []Range{}, Emptied: []Cut{}, DeletedACLs: []admin.ACL{}, old: old}, "reverse mirror "+name
 	m, err := c.Describe(ctx, name)
 	if err != nil {
 		return plan, err
@@ -93,19 +95,20 @@ func (c *Client) PlanReversal(ctx context.Context, name string, old *Client, sou
 	if plan.KeepsSettings = spec.Settings && hasOwnRetention(&m.Spec); plan.KeepsSettings {
 		spec.Settings = false
 	}
+	older, err := r.olderAtOldSource(ctx, plan.Cuts)
+	if err != nil {
+		return plan, err
+	}
 	if spec.Settings {
-		if plan.Older, err = r.olderAtOldSource(ctx, plan.Cuts); err != nil {
-			return plan, err
-		}
+		plan.Older, older = older, nil
 	}
-	plan.create = protocol.AlterMirrorRequest{Op: protocol.CreateMirror, Spec: spec, ValidateOnly: true}
+	if plan.Emptied, err = r.emptied(ctx, plan.Cuts, older); err != nil {
+		return plan, err
+	}
 	for _, cut := range plan.Cuts {
-		if cut.Partition == 0 {
-			plan.create.Truncate = append(plan.create.Truncate, protocol.MirrorOffsets{Topic: cut.Topic, SourceTopicID: uuid.UUID(r.ownTopics[cut.Topic].TopicID).String()})
-		}
-		t := &plan.create.Truncate[len(plan.create.Truncate)-1]
-		t.Offsets, plan.Lost = append(t.Offsets, cut.Offset), plan.Lost+cut.End-cut.Offset
+		plan.Lost += cut.End - cut.Offset
 	}
+	plan.create = protocol.AlterMirrorRequest{Op: protocol.CreateMirror, Spec: spec, Truncate: r.logEnds(&plan), ValidateOnly: true}
 	plan.create.Spec.SourceClusterID = r.ownID // the broker checks that source is this cluster
 	return plan, old.alter(ctx, &plan.create)
 }
@@ -167,6 +170,13 @@ func (c *Client) checkEnds(ctx context.Context, plan Reversal) error {
 func topicsOf(cuts []Cut) (topics []string) {
 	for _, cut := range cuts {
 		topics = append(topics, cut.Topic)
+	}
+	return slices.Compact(topics)
+}
+
+func topicNames(partitions []Partition) (topics []string) {
+	for _, p := range partitions {
+		topics = append(topics, p.Topic)
 	}
 	return slices.Compact(topics)
 }
@@ -241,15 +251,12 @@ type reversing struct {
 	ownID, oldID         string // of the clusters
 	ownTopics, oldTopics map[string]*kmsg.MetadataResponseTopic
 	obstacles            []string
+	lastTiered           kadm.ListedOffsets // of the old source
 }
 
 // readTopics reads the mirror's topics in both clusters. The old source may lack some.
 func (r *reversing) readTopics(ctx context.Context) (err error) {
-	var names []string
-	for _, p := range r.mirror.Partitions {
-		names = append(names, p.Topic)
-	}
-	names = slices.Compact(names)
+	names := topicNames(r.mirror.Partitions)
 	if r.ownID, r.ownTopics, err = r.own.topics(ctx, names); err == nil {
 		r.oldID, r.oldTopics, err = r.old.topics(ctx, names)
 	}
@@ -350,7 +357,7 @@ func (r *reversing) addEnds(ctx context.Context, cuts []Cut) error {
 	if err != nil {
 		return err
 	}
-	tiered, err := r.old.listOffsets(ctx, oldSource, r.old.admin.ListLatestRemoteOffsets, topicsOf(cuts))
+	r.lastTiered, err = r.old.listOffsets(ctx, oldSource, r.old.admin.ListLatestRemoteOffsets, topicsOf(cuts))
 	if err != nil {
 		return err
 	}
@@ -359,7 +366,7 @@ func (r *reversing) addEnds(ctx context.Context, cuts []Cut) error {
 		cut := &cuts[i]
 		end, _ := ends.Lookup(cut.Topic, cut.Partition)
 		cut.End, cut.Offset = end.Offset, min(cut.Offset, end.Offset)
-		if last, ok := tiered.Lookup(cut.Topic, cut.Partition); ok && last.Offset >= cut.Offset {
+		if last, ok := r.lastTiered.Lookup(cut.Topic, cut.Partition); ok && last.Offset >= cut.Offset {
 			stored = append(stored, cut.Topic)
 		}
 	}
@@ -368,4 +375,46 @@ func (r *reversing) addEnds(ctx context.Context, cuts []Cut) error {
 			": delete the topic there, to have it copied again")
 	}
 	return nil
+}
+
+// emptied returns the cuts of the partitions that all replicas empty. The truncated records of a
+// compacted partition may have replaced earlier ones, on some replicas and not on others. Its log
+// stays if it has records that the mirror would not copy again: the ranges kept, or those in tiered
+// storage. It also stays if the caller may not describe its settings. See
+// metadata.Mirrored.MayEmptySomeReplicas for what the replicas do then.
+func (r *reversing) emptied(ctx context.Context, cuts []Cut, kept []Range) ([]Cut, error) {
+	hasKept := map[topicpartition.ByName]bool{}
+	for _, k := range kept {
+		hasKept[topicpartition.ByName{Topic: k.Topic, Partition: k.Partition}] = true
+	}
+	cuts = slices.DeleteFunc(slices.Clone(cuts), func(c Cut) bool {
+		last, isListed := r.lastTiered.Lookup(c.Topic, c.Partition)
+		return c.Offset == 0 || c.Offset == c.End || isListed && last.Offset >= 0 || hasKept[topicpartition.ByName{Topic: c.Topic, Partition: c.Partition}]
+	})
+	if len(cuts) == 0 {
+		return cuts, nil
+	}
+	settings, err := r.old.topicSettings(ctx, topicsOf(cuts))
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil, fmt.Errorf("%s: %w", oldSource, err)
+	}
+	return slices.DeleteFunc(cuts, func(c Cut) bool {
+		return !isCompacted(settings[c.Topic]) || settings[c.Topic]["remote.storage.enable"] == "true"
+	}), nil
+}
+
+// logEnds returns the offsets to which a plan truncates the logs of the old source.
+func (r *reversing) logEnds(plan *Reversal) (ends []protocol.MirrorOffsets) {
+	emptied := plan.Emptied // in the order of the cuts
+	for _, cut := range plan.Cuts {
+		if cut.Partition == 0 {
+			ends = append(ends, protocol.MirrorOffsets{Topic: cut.Topic, SourceTopicID: uuid.UUID(r.ownTopics[cut.Topic].TopicID).String()})
+		}
+		if len(emptied) > 0 && emptied[0] == cut {
+			emptied, cut.Offset = emptied[1:], 0
+		}
+		t := &ends[len(ends)-1]
+		t.Offsets = append(t.Offsets, cut.Offset)
+	}
+	return ends
 }

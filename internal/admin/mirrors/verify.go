@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -76,7 +75,7 @@ func (c *Client) Verify(ctx context.Context, name string, topics []string, progr
 	if err != nil {
 		return Verification{}, err
 	}
-	compacted, err := c.compactedTopics(ctx, partitions)
+	settings, err := c.topicSettings(ctx, topicNames(partitions))
 	if err != nil {
 		return Verification{}, err
 	}
@@ -98,7 +97,7 @@ func (c *Client) Verify(ctx context.Context, name string, topics []string, progr
 			defer advance(1, 0)
 			v.Partitions[i] = VerifiedPartition{Topic: p.Topic, Partition: p.Partition}
 			compare := comparison{
-				VerifiedPartition: &v.Partitions[i], compacted: compacted[p.Topic], stopped: m.State.IsStopped(), maxKeys: maxKeys,
+				VerifiedPartition: &v.Partitions[i], compacted: isCompacted(settings[p.Topic]), stopped: m.State.IsStopped(), maxKeys: maxKeys,
 				source: &rawlog.Cursor{Read: c.sourceLog(name, &p, func(bytes int) { advance(0, bytes) }), RetryFor: c.timeout},
 				here:   &rawlog.Cursor{Read: logs.Log(p.key()), RetryFor: c.timeout},
 			}
@@ -139,24 +138,24 @@ func verifiable(m *Mirror, topics []string) ([]Partition, error) {
 	return partitions, nil
 }
 
-// compactedTopics returns which topics of the partitions are compacted here.
-func (c *Client) compactedTopics(ctx context.Context, partitions []Partition) (map[string]bool, error) {
-	compacted := map[string]bool{}
-	for _, p := range partitions {
-		compacted[p.Topic] = false
-	}
+// topicSettings returns the settings of some topics here, by topic and key. With an error it
+// returns those that it could read.
+func (c *Client) topicSettings(ctx context.Context, topics []string) (map[string]map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	configs, err := c.admin.DescribeTopicConfigs(ctx, slices.Collect(maps.Keys(compacted))...)
+	configs, err := c.admin.DescribeTopicConfigs(ctx, topics...)
+	settings := map[string]map[string]string{}
 	for _, topic := range configs {
-		err = cmp.Or(err, topic.Err)
+		err, settings[topic.Name] = cmp.Or(err, topic.Err), map[string]string{}
 		for _, setting := range topic.Configs {
-			if setting.Key == "cleanup.policy" {
-				compacted[topic.Name] = strings.Contains(setting.MaybeValue(), "compact")
-			}
+			settings[topic.Name][setting.Key] = setting.MaybeValue()
 		}
 	}
-	return compacted, admin.Failed("describe the settings of the mirrored topics", err, "", "")
+	return settings, admin.Failed("describe the settings of the mirrored topics", err, "", "")
+}
+
+func isCompacted(settings map[string]string) bool {
+	return strings.Contains(settings["cleanup.policy"], "compact")
 }
 
 // A sourceError is a broker's response that it cannot read the source.

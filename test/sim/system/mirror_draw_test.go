@@ -89,6 +89,8 @@ func (d *draw) drawLateLeader() {
 	d.addStep(d.between(d.length/3, d.length*2/3), "mirror-failover", "at=B")
 	d.addStep(reversal, "mirror-reverse", "from=B")
 	d.addStep(reversal+d.between(time.Second, 4*time.Second), "power", fmt.Sprintf("node=all for=%v", outage))
+	// Each replica then decides by its own compaction marks.
+	d.addStep(reversal-time.Second, "configure", when(d.chance(50), drawTopic(d)+" cleanup.policy=delete"))
 }
 
 // drawDestination draws a cluster with a mirror of another one, and what happens to it meanwhile.
