@@ -80,8 +80,9 @@ manifests: ## the Helm chart: rendered, compared with deploy/kubernetes.yaml, an
 	go test -count=1 -tags kubernetes -run 'TestManifest|TestPackage|TestSchemas|TestSettings|TestValues|TestContainers' ./deploy $(UPDATE)
 	go -C deploy/tools test ./image
 
-kubernetes: manifests ## the secured chart on a real control plane, under load from outside: updated, a node drained, a broker hung; then an autoscaler. As root on Linux, with micromamba. KUBERNETES=1.32.3 picks a version, or a directory of its programs
-	go test -count=1 -tags kubernetes -run TestCluster -timeout 2h -v ./deploy $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
+kubernetes: manifests ## by hand, as root, with micromamba: the chart on real kubelets in a sandbox, under load: updated, drained, scaled and secured. RUN=Drain picks tests, RUNS=5 repeats the disruptions, PARALLEL=3 runs clusters side by side, KUBERNETES=1.32.3 picks a version, or a directory of its programs
+	go test -count=1 -tags kubernetes ./deploy/sandbox
+	go test -count=1 -tags kubernetes -run 'TestCluster($(RUN))' -timeout 3h -parallel $(or $(PARALLEL),1) -v ./deploy -runs $(or $(RUNS),1) $(if $(KUBERNETES),-kubernetes $(KUBERNETES))
 
 third-party: ## only installs what interop and conformance need; they do that themselves otherwise
 	go -C test/e2e test -count=1 -tags interop -timeout 1h -run '^$$' ./interop

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,106 +19,34 @@ import (
 	"testing"
 	"time"
 
-	"ottla"
-	"ottla/test/testenv"
+	"ottla/deploy/sandbox"
 )
 
 // patience is how long anything may take. A rolling update of all brokers takes the longest.
-const patience = 5 * time.Minute
+const patience = 6 * time.Minute
 
-var (
-	kubernetes = flag.String("kubernetes", "1.34.3", "a version of Kubernetes that conda-forge has, or a directory with kubectl and the servers of any other")
-)
-
-// etcd is the conda-forge package that the API server stores its objects in.
-const etcd = "etcd=3.4.16"
-
-// A cluster is a Kubernetes control plane with three nodes, each a zone. Its pods are processes of
-// this machine.
+// A cluster is the Kubernetes of onKubernetes. Its methods do what an operator does, and end the
+// test at an error.
 type cluster struct {
-	t   *testing.T
-	dir string // of all state and logs; it stays until the next run
+	t     *testing.T
+	box   *sandbox.Box
+	nodes []string
 }
 
-// newCluster starts Kubernetes, and gives its nodes the image of this release.
-func newCluster(t *testing.T) *cluster {
-	if os.Geteuid() != 0 {
-		t.Fatal("run this as root: the pods get file systems of their own")
-	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &cluster{t: t, dir: filepath.Join(os.TempDir(), "ottla-kubernetes", t.Name())}
-	programs := *kubernetes
-	if !filepath.IsAbs(programs) {
-		programs = conda(t, "kubernetes-server="+programs) + ":" + conda(t, "kubernetes-client="+programs)
-	}
-	t.Setenv("PATH", strings.Join([]string{programs, conda(t, etcd), os.Getenv("PATH")}, ":"))
-	if err := errors.Join(os.RemoveAll(c.dir), os.MkdirAll(c.dir, 0o755)); err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("logs are in %s, those of the pods in kubelet/logs", c.dir)
-	// Kubernetes' client is large, and compiles faster without optimization.
-	built := filepath.Join(cache, "ottla", "controlplane")
-	c.run(exec.CommandContext(t.Context(), "go", "-C", "controlplane", "build", "-gcflags=k8s.io/...=-N -l", "-ldflags=-s -w", "-o", built+"/", ".", "./kubelet"))
-	c.loadImage()
-
-	c.start("controlplane", filepath.Join(built, "controlplane"), c.dir)
-	await(c.t, "the control plane is ready", func() error {
-		printed, err := os.ReadFile(c.file("controlplane.out"))
-		if err == nil && !bytes.HasPrefix(printed, []byte("ready")) {
-			err = fmt.Errorf("it printed %q", printed)
-		}
-		return err
-	})
-	// What it mounts goes when it ends.
-	c.start("kubelet", "unshare", "--mount", "--propagation", "private", filepath.Join(built, "kubelet"), "-kubeconfig", c.kubeconfig(), "-dir", c.file("kubelet"), "-images", c.dir)
-	return c
-}
-
-func (c *cluster) file(name string) string { return filepath.Join(c.dir, name) }
-func (c *cluster) kubeconfig() string      { return c.file("kubeconfig") }
-
-// loadImage puts the image where the kubelet looks for it.
-func (c *cluster) loadImage() {
+func (c *cluster) must(err error) {
 	c.t.Helper()
-	program, image := c.file("ottla"), c.file("ottla_"+ottla.Version+".tar")
-	if *imageFile != "" {
-		c.run(exec.CommandContext(c.t.Context(), "cp", *imageFile, image))
-		return
-	}
-	build := exec.CommandContext(c.t.Context(), "go", "build", "-trimpath", "-ldflags=-s -w", "-o", program, "ottla/cmd/ottla")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	c.run(build)
-	c.run(exec.CommandContext(c.t.Context(), "go", "-C", "tools", "run", "./image", program, "ottla:"+ottla.Version, image))
-}
-
-func (c *cluster) run(cmd *exec.Cmd) {
-	c.t.Helper()
-	if err := testenv.Run(cmd); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-// start runs a program until the test ends.
-func (c *cluster) start(name, program string, args ...string) {
-	c.t.Helper()
-	output, err := os.Create(c.file(name + ".out"))
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	defer output.Close()
-	cmd := exec.Command(program, args...)
-	cmd.Stdout, cmd.Stderr = output, output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // a test that is killed leaves nothing behind
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-		_ = cmd.Wait()
-	})
+}
+
+func (c *cluster) file(name string) string { return filepath.Join(c.box.Dir, name) }
+
+// write creates a file, and returns its path.
+func (c *cluster) write(name, text string) string {
+	c.t.Helper()
+	c.must(os.WriteFile(c.file(name), []byte(text), 0o600))
+	return c.file(name)
 }
 
 // await calls check until it returns no error.
@@ -135,7 +62,7 @@ func await(t *testing.T, what string, check func() error) {
 		select {
 		case <-ctx.Done():
 			t.Fatalf("%s: not within %v: %v", what, patience, err)
-		case <-time.After(time.Second):
+		case <-time.After(2 * time.Second):
 		}
 	}
 }
@@ -152,25 +79,35 @@ func (c *cluster) kubectl(args ...string) string {
 
 // tryKubectl is like kubectl, with an input. The error has what the command printed.
 func (c *cluster) tryKubectl(input []byte, args ...string) (string, error) {
-	cmd := exec.CommandContext(c.t.Context(), "kubectl", append([]string{"--kubeconfig", c.kubeconfig(), "--cache-dir", c.file("cache")}, args...)...)
-	cmd.Stdin = bytes.NewReader(input)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // see start
-	out, err := cmd.CombinedOutput()
+	cmd := exec.CommandContext(c.t.Context(), "kubectl", args...)
+	var stderr bytes.Buffer
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr
+	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("%w\n%s", err, out)
+		return "", fmt.Errorf("%w\n%s%s", err, out, &stderr)
 	}
 	return string(out), nil
+}
+
+// apply creates or replaces objects.
+func (c *cluster) apply(manifest string) {
+	c.t.Helper()
+	_, err := c.tryKubectl([]byte(manifest), "apply", "--server-side", "--validate=false", "-f", "-")
+	c.must(err)
 }
 
 // putSecret creates or replaces a Secret.
 func (c *cluster) putSecret(name string, values map[string]string) {
 	c.t.Helper()
 	manifest, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]string{"name": name}, "stringData": values})
-	if err == nil {
-		_, err = c.tryKubectl(manifest, "apply", "--validate=false", "-f", "-")
-	}
-	if err != nil {
-		c.t.Fatal(err)
+	c.must(err)
+	c.apply(string(manifest))
+}
+
+func (c *cluster) helm(args ...string) {
+	c.t.Helper()
+	if out, err := helm(c.t, args...).CombinedOutput(); err != nil {
+		c.t.Fatalf("helm %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }
 
@@ -185,22 +122,31 @@ func (c *cluster) upgrade(values ...string) {
 // beginUpgrade is like upgrade, but does not wait for the pods.
 func (c *cluster) beginUpgrade(values ...string) {
 	c.t.Helper()
-	args := []string{"upgrade", "ottla", chart, "--install", "--reuse-values", "--kubeconfig", c.kubeconfig(), "--set", "listen=$(POD_IP)"}
-	if out, err := helm(c.t, append(args, set(values...)...)...).CombinedOutput(); err != nil {
-		c.t.Fatalf("helm upgrade: %v\n%s", err, out)
-	}
+	c.helm(append([]string{"upgrade", "ottla", chart, "--install", "--reuse-values"}, set(values...)...)...)
 }
 
-// awaitReady waits until all pods are there, of the newest form, and ready.
+// awaitReady waits until the StatefulSets have exactly their pods, of the newest form, and ready.
 func (c *cluster) awaitReady() {
 	c.t.Helper()
-	for _, name := range []string{"ottla-controller", "ottla-broker"} {
-		c.kubectl("rollout", "status", "statefulset/"+name, "--timeout", patience.String())
-		await(c.t, "the pods of "+name+" are ready", func() error {
-			_, err := c.tryKubectl(nil, "wait", "--for", "condition=Ready", "pod/"+name+"-0", "pod/"+name+"-1", "pod/"+name+"-2")
-			return err
-		})
-	}
+	await(c.t, "all pods are updated and ready", func() error {
+		var sets struct {
+			Items []struct {
+				Metadata struct{ Generation int }
+				Spec     struct{ Replicas int }
+				Status   struct{ ObservedGeneration, Replicas, UpdatedReplicas, ReadyReplicas int }
+			}
+		}
+		c.must(json.Unmarshal([]byte(c.kubectl("get", "statefulsets", "-o", "json")), &sets))
+		for _, set := range sets.Items {
+			s, want := set.Status, set.Spec.Replicas
+			if s.ObservedGeneration != set.Metadata.Generation || s.Replicas != want || s.UpdatedReplicas != want || s.ReadyReplicas != want {
+				return fmt.Errorf("%+v", set)
+			}
+		}
+		// The status of a StatefulSet follows its pods a moment later.
+		_, err := c.tryKubectl(nil, "wait", "--for", "condition=Ready", "--timeout", "0", "pods", "--all")
+		return err
+	})
 }
 
 // A pod is what the control plane says of one.
@@ -212,7 +158,6 @@ type pod struct {
 		ContainerStatuses []struct {
 			Ready        bool
 			RestartCount int
-			ContainerID  string
 		}
 	}
 }
@@ -242,35 +187,45 @@ func (c *cluster) deletePods(which ...string) {
 	})
 }
 
-// process returns the process number of a pod's container.
-func (c *cluster) process(name string) int {
+// replaceVolume gives a pod a new, empty volume, as the manual says.
+func (c *cluster) replaceVolume(name string) {
 	c.t.Helper()
-	process, err := strconv.Atoi(strings.TrimPrefix(c.pod(name).Status.ContainerStatuses[0].ContainerID, "process://"))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return process
+	c.kubectl("delete", "--wait=false", "pvc/data-"+name) // it goes with its pod
+	c.deletePods("pod/" + name)
 }
 
-// ottla runs a command in the first broker's container, with that container's environment, and
-// returns what it prints. The kubelet here has no kubectl exec.
+// drain drains nodes in turn, as an upgrade of Kubernetes does. Their volumes are local, so the
+// pods return when their node is uncordoned. Only the disruption budgets hold up the next drain.
+func (c *cluster) drain(nodes ...string) {
+	c.t.Helper()
+	for _, node := range nodes {
+		c.kubectl("drain", node, "--timeout", patience.String())
+		c.kubectl("uncordon", node)
+	}
+	c.awaitReady()
+}
+
+// process returns the id of a pod's process. The sandbox shows only its own processes.
+func (c *cluster) process(name string) int {
+	c.t.Helper()
+	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	c.must(err)
+	for _, file := range files {
+		command, _ := os.ReadFile(file) // the process may have ended
+		if bytes.HasPrefix(command, []byte("/ottla\x00serve\x00")) && bytes.Contains(command, []byte("://"+name+".")) {
+			id, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+			c.must(err)
+			return id
+		}
+	}
+	c.t.Fatalf("%s has no process", name)
+	return 0
+}
+
+// ottla runs a command in the first broker's container, and returns what it prints.
 func (c *cluster) ottla(args ...string) []byte {
 	c.t.Helper()
-	process := strconv.Itoa(c.process("ottla-broker-0"))
-	env, err := os.ReadFile("/proc/" + process + "/environ")
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	cmd := exec.CommandContext(c.t.Context(), "nsenter", append([]string{"--target", process, "--mount", "--root", "--wd", "/ottla", "--timeout", "1m"}, args...)...)
-	// 127.0.0.1, the default, is not the pod's address here. The chart's variable overrides this.
-	cmd.Env = append([]string{"OTTLA_BOOTSTRAP_SERVER=ottla.default.svc:9092"}, strings.Split(strings.TrimSuffix(string(env), "\x00"), "\x00")...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		c.t.Fatalf("ottla %s: %v\n%s%s", strings.Join(args, " "), err, out, &stderr)
-	}
-	return out
+	return []byte(c.kubectl(append([]string{"exec", "ottla-broker-0", "--", "ottla", "--timeout", "1m"}, args...)...))
 }
 
 // hang stops a pod's process, as if it hung, and returns when it was replaced.
@@ -292,9 +247,8 @@ func (c *cluster) hang(name string) {
 // before that one is back.
 func (c *cluster) upgradeWhileDown(values ...string) {
 	c.t.Helper()
-	nodes := []string{"node-a", "node-b", "node-c"}
 	before := c.pod("ottla-broker-2").Metadata
-	c.kubectl(append([]string{"cordon"}, nodes...)...) // so its next pod stays pending
+	c.kubectl(append([]string{"cordon"}, c.nodes...)...) // so its next pod stays pending
 	c.deletePods("pod/ottla-broker-0")
 	c.kubectl("wait", "--for", "jsonpath={.status.currentHealthy}=2", "--timeout", patience.String(), "pdb/ottla-broker")
 	c.beginUpgrade(values...)
@@ -308,7 +262,7 @@ func (c *cluster) upgradeWhileDown(values ...string) {
 		}
 		return errors.New("the controller has not tried to stop a broker yet")
 	})
-	c.kubectl(append([]string{"uncordon"}, nodes...)...)
+	c.kubectl(append([]string{"uncordon"}, c.nodes...)...)
 	c.awaitReady()
 }
 

@@ -154,6 +154,8 @@ spec:
         - {name: console, containerPort: 9644}
         readinessProbe:
           httpGet: {path: /readyz, port: console}
+          # A new pod has a new address. The next pod stays until no client has the old one in its cache.
+          initialDelaySeconds: 35
           periodSeconds: 2
         livenessProbe: # it succeeds while a node starts, however long that takes
           httpGet: {path: /livez, port: console}
@@ -263,6 +265,8 @@ spec:
         - {name: console, containerPort: 9644}
         readinessProbe:
           httpGet: {path: /readyz, port: console}
+          # A new pod has a new address. The next pod stays until no client has the old one in its cache.
+          initialDelaySeconds: 35
           periodSeconds: 2
         livenessProbe: # it succeeds while a node starts, however long that takes
           httpGet: {path: /livez, port: console}

@@ -1,7 +1,7 @@
 //go:build kubernetes
 
-// Package deploy is made of tests: of the Helm chart's manifests, and of what becomes of them on a
-// Kubernetes control plane.
+// Package deploy is made of tests: of the Helm chart's manifests, and of what becomes of them on
+// Kubernetes and Podman.
 package deploy
 
 import (
@@ -19,12 +19,14 @@ import (
 
 	"ottla"
 	packaged "ottla/deploy/helm"
+	"ottla/deploy/sandbox"
 	"ottla/test/testenv"
 )
 
 const (
-	chart    = "../helm/ottla"   // from the folder tools
-	manifest = "kubernetes.yaml" // the chart with its default values, for who has no Helm
+	chart       = "../helm/ottla"   // from the folder tools
+	manifest    = "kubernetes.yaml" // the chart with its default values, for who has no Helm
+	helmPackage = "kubernetes-helm=4.2.0"
 	// validator has the schemas of the versions up to its own.
 	validator = "kubernetes-validate==1.37.0"
 )
@@ -49,8 +51,10 @@ func conda(t *testing.T, spec string) string {
 func helm(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", append([]string{"tool", "helm"}, args...)...)
-	if _, err := exec.LookPath("micromamba"); err == nil {
-		cmd = exec.CommandContext(t.Context(), filepath.Join(conda(t, "kubernetes-helm=4.2.0"), "helm"), args...)
+	if sandbox.Inside() {
+		cmd = exec.CommandContext(t.Context(), "helm", args...)
+	} else if _, err := exec.LookPath("micromamba"); err == nil {
+		cmd = exec.CommandContext(t.Context(), filepath.Join(conda(t, helmPackage), "helm"), args...)
 	}
 	cmd.Dir = "tools"
 	return cmd

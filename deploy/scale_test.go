@@ -11,30 +11,28 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"ottla/internal/admin"
 )
 
 // TestClusterAutoscaler installs the chart with its default values, and lets the number of brokers
 // follow the load of producers inside the cluster.
 func TestClusterAutoscaler(t *testing.T) {
-	c := newCluster(t)
-	c.upgrade()
-	c.ottla("topic", "create", topic, "-p", fmt.Sprint(partitions))
-	w := startWriters(c, kgo.SeedBrokers("ottla.default.svc:9092"), kgo.Dialer(c.dialInside))
-	w.through([]step{
-		{"an autoscaler comes, and finds enough brokers", w.autoscale},
-		{"the load grows, and a broker is added and has its share", w.grow},
-		{"the load falls, and the broker is drained and taken away", w.fall},
-	})
+	onKubernetes(t, func(c *cluster) {
+		w := c.installAndWrite()
+		w.within(noticeable, "an autoscaler comes, and finds enough brokers", w.autoscale)
+		w.within(patience, "the load grows, and a broker is added and has its share", w.grow)
+		w.within(noticeable, "the load falls, and the broker is drained and taken away", w.fall)
+		w.check()
+	}, withJava)
 }
 
 // TestClusterManifests applies what helm template renders, as Argo CD does. Neither switching an
 // autoscaler on nor a later sync removes a broker. The pods stay pending, since only their number
 // matters.
-func TestClusterManifests(t *testing.T) {
-	c := newCluster(t)
+func TestClusterManifests(t *testing.T) { onKubernetes(t, (*cluster).syncManifests) }
+
+func (c *cluster) syncManifests() {
+	t := c.t
 	version := strings.TrimPrefix(c.serverVersion(), "v")
 	apply := func(command []string, values ...string) error {
 		manifests := renderWith(t, chart, append(set(values...), "--kube-version", version, "--set", "pod.nodeSelector.no=node")...)
@@ -82,9 +80,6 @@ func (w *writers) autoscale() {
 		}
 		return nil
 	})
-	// Services have no addresses of their own here, so the API server gets one of a pod.
-	w.kubectl("create", "service", "externalname", "metrics", "--external-name", w.pod("ottla-broker-0").Status.PodIP)
-	w.kubectl("patch", "apiservice", "v1beta1.external.metrics.k8s.io", "--patch", `{"spec": {"service": {"name": "metrics"}}}`)
 	w.kubectl("wait", "--for", "condition=ScalingActive", "--timeout", patience.String(), "hpa/ottla")
 }
 

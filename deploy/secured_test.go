@@ -32,48 +32,43 @@ import (
 	"ottla/test/authority"
 )
 
-// TestCluster installs the chart and secures it. It then disturbs the cluster while producers
+// TestClusterSecured installs the chart and secures it. It then disturbs the cluster while producers
 // outside of it write with acks=all. At the end each acknowledged record is there once, in its
 // order.
-func TestCluster(t *testing.T) {
-	c := newCluster(t)
-	c.upgrade()
-	c.ottla("topic", "create", topic, "-p", fmt.Sprint(partitions))
-	s := secure(c)
-	alice := s.createUser("alice")
-	c.ottla("acl", "create", "--allow-principal", "alice", "--operation", "read", "--operation", "write", "--topic", topic)
-	c.ottla("config", "set", "topic", topic, "remote.storage.enable=true", "segment.ms=30000")
-	// When a broker dies during a handshake, the proxy before it closes the connection. By default
-	// franz-go takes that for a mismatch of protocols, and fails the records.
-	access := append(s.access(s.nodePort, alice.AsSha512Mechanism()), kgo.AlwaysRetryEOF())
-	w := startWriters(c, access...)
-	w.through([]step{
-		{"strangers are refused", s.checkRefusals},
-		{"Prometheus scrapes the nodes", s.scrape},
-		{"the certificates are renewed", s.renewCertificates},
-		{"all pods are restarted by an upgrade", func() { c.upgrade(`config.log\.retention\.hours=24`) }},
-		{"an upgrade to load balancers waits for a broker that is down", func() {
+func TestClusterSecured(t *testing.T) {
+	onKubernetes(t, func(c *cluster) {
+		c.upgrade()
+		c.createTopic()
+		s := secure(c)
+		alice := s.createUser("alice").AsSha512Mechanism()
+		c.ottla("acl", "create", "--allow-principal", "alice", "--operation", "read", "--operation", "write", "--topic", topic)
+		c.ottla("config", "set", "topic", topic, "remote.storage.enable=true", "segment.ms=30000")
+		w := newWriters(c)
+		// When a broker dies during a handshake, a proxy before it closes the connection. By default
+		// franz-go takes that for a mismatch of protocols, and fails the records.
+		w.start(append(s.access(nodePort, alice), kgo.AlwaysRetryEOF()))
+		w.within(noticeable, "unauthenticated clients are refused", s.checkRefusals)
+		w.within(noticeable, "Prometheus scrapes the nodes", s.scrape)
+		w.within(noticeable, "the certificates are renewed", s.renewCertificates)
+		w.within(noticeable, "all pods are updated", func() { c.upgrade(`config.log\.retention\.hours=24`) })
+		w.within(patience, "an upgrade to load balancers waits for a broker that is down", func() {
 			c.upgradeWhileDown("external.type=LoadBalancer", "external.host=kafka-$(ORDINAL)."+domain)
-			s.checkLoadBalancers(alice.AsSha512Mechanism())
-		}},
-		{"a node is drained", func() {
-			node := c.pod("ottla-broker-0").Spec.NodeName
-			c.kubectl("drain", node, "--timeout", patience.String())
+			s.checkLoadBalancers(alice)
+		})
+		w.within(noticeable, "a node is drained", func() { c.drain(c.pod("ottla-broker-0").Spec.NodeName) })
+		w.within(patience, "a broker hangs", func() { c.hang("ottla-broker-1") })
+		w.within(noticeable, "a broker's volume is replaced", func() {
+			c.replaceVolume("ottla-broker-2")
 			c.awaitReady()
-			c.kubectl("uncordon", node)
-		}},
-		{"a broker hangs", func() { c.hang("ottla-broker-1") }},
-		{"a volume is lost", func() {
-			c.kubectl("delete", "--wait=false", "pvc/data-ottla-broker-2") // it goes with its pod
-			c.deletePods("pod/ottla-broker-2")
-			c.awaitReady()
-		}},
-		{"segments are in the object store", s.awaitUploads},
+		})
+		s.awaitUploads()
+		w.check()
 	})
 }
 
 const (
-	domain    = "example.test" // of the load balancers
+	domain    = "example.test"       // of the load balancers
+	nodePort  = firstNode + ":30100" // to bootstrap from
 	accessKey = "KEYFROMTHESECRET"
 	// nodePassword has what a shell, Kubernetes or ottla might expand.
 	nodePassword = "n0de $(POD) ${env:HOME};"
@@ -83,7 +78,6 @@ const (
 type securedCluster struct {
 	*cluster
 	inside, outside *authority.Authority // of tls.secret and external.tlsSecret
-	nodePort        string               // host:port to bootstrap from
 	balancers       sync.Map             // addresses by host name, as far as resolved
 	uploads         atomic.Int64         // of segments, signed with accessKey
 }
@@ -92,7 +86,6 @@ type securedCluster struct {
 func secure(c *cluster) *securedCluster {
 	c.t.Helper()
 	s := &securedCluster{cluster: c, inside: authority.New(c.t), outside: authority.New(c.t)}
-	s.nodePort = net.JoinHostPort(c.pod("ottla-broker-0").Status.HostIP, "30100")
 	s.issueCertificates(time.Time{})
 	c.putSecret("ottla-auth", map[string]string{"admin-password": "adm1n\n", "node-password": nodePassword})
 	c.putSecret("s3", map[string]string{"AWS_ACCESS_KEY_ID": accessKey, "AWS_SECRET_ACCESS_KEY": "secret", "AWS_EC2_METADATA_DISABLED": "true"})
@@ -112,9 +105,8 @@ func (s *securedCluster) issueCertificates(expires time.Time) {
 		key, certificate := a.SignApart(authority.Subject{Name: "ottla", Hosts: hosts, Expires: expires})
 		s.putSecret(name, map[string]string{"tls.key": key, "tls.crt": certificate, "ca.crt": a.PEM})
 	}
-	node, _, _ := strings.Cut(s.nodePort, ":")
 	put("ottla-tls", s.inside, "ottla.default.svc", "*.ottla-nodes.default.svc")
-	put("ottla-external", s.outside, node, "*."+domain)
+	put("ottla-external", s.outside, firstNode, "10.240.0.12", "10.240.0.13", "*."+domain)
 }
 
 // startStore starts an S3 server with one bucket, and returns its URL.
@@ -124,7 +116,7 @@ func (s *securedCluster) startStore() string {
 		s.t.Fatal(err)
 	}
 	service := gofakes3.New(buckets).Server()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if q := r.URL.Query(); q.Get("delimiter") == "" { // the service would take it for one
 			q.Del("delimiter")
 			r.URL.RawQuery = q.Encode()
@@ -134,6 +126,10 @@ func (s *securedCluster) startStore() string {
 		}
 		service.ServeHTTP(w, r)
 	}))
+	listener, err := net.Listen("tcp", controlPlane+":0")
+	s.must(errors.Join(err, server.Listener.Close()))
+	server.Listener = listener
+	server.Start()
 	s.t.Cleanup(server.Close)
 	return server.URL
 }
@@ -175,26 +171,29 @@ func (s *securedCluster) dialOutside(ctx context.Context, network, address strin
 	if strings.HasSuffix(host, domain) {
 		ip = s.resolve(host)
 	}
-	if !net.ParseIP(ip).IsLoopback() {
+	if net.ParseIP(ip) == nil {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}}
 	}
 	// The kernel accepts connections for a hung broker, so only a timeout ends the handshake.
 	// franz-go applies its own only to its own dialer.
-	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: clientTimeout}, Config: trusting(s.outside, host)}
+	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: 10 * time.Second}, Config: trusting(s.outside, host)}
 	return dialer.DialContext(ctx, network, net.JoinHostPort(ip, port))
 }
 
 // resolve returns the address of the load balancer for kafka-NAME.example.test; empty if there is
-// none yet.
+// no such Service. It gives the Service its address, as a cloud's controller does. kube-proxy then
+// forwards that.
 func (s *securedCluster) resolve(host string) string {
-	if ip, ok := s.balancers.Load(host); ok {
-		return ip.(string)
+	name := strings.TrimSuffix(strings.TrimPrefix(host, "kafka-"), "."+domain)
+	ip := "10.243.0.1" + strings.TrimPrefix(name, "bootstrap")
+	if _, known := s.balancers.Load(host); known {
+		return ip
 	}
-	service := "service/ottla-external-" + strings.TrimSuffix(strings.TrimPrefix(host, "kafka-"), "."+domain)
-	ip, _ := s.tryKubectl(nil, "get", service, "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}") // clients retry
-	if ip != "" {
-		s.balancers.Store(host, ip)
+	status := fmt.Sprintf(`{"status": {"loadBalancer": {"ingress": [{"ip": %q}]}}}`, ip)
+	if _, err := s.tryKubectl(nil, "patch", "service/ottla-external-"+name, "--subresource", "status", "--patch", status); err != nil {
+		return "" // clients retry
 	}
+	s.balancers.Store(host, ip)
 	return ip
 }
 
@@ -228,13 +227,13 @@ func (s *securedCluster) checkRefusals() {
 		{"a user without ACLs", s.createUser("bob").AsSha512Mechanism(), kerr.TopicAuthorizationFailed},
 	} {
 		await(s.t, fmt.Sprintf("%s gets the error %v", c.who, c.want), func() error {
-			if _, err := s.describe(s.nodePort, c.login); !errors.Is(err, c.want) {
+			if _, err := s.describe(nodePort, c.login); !errors.Is(err, c.want) {
 				return errors.Join(errors.New("the result is another"), err)
 			}
 			return nil
 		})
 	}
-	if _, err := s.describe(s.nodePort); err == nil {
+	if _, err := s.describe(nodePort); err == nil {
 		s.t.Error("a client without SASL gets metadata")
 	}
 }
@@ -288,11 +287,10 @@ func (s *securedCluster) renewCertificates() {
 	expires := time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
 	broker, controller := s.process("ottla-broker-1"), s.process("ottla-controller-1")
 	s.issueCertificates(expires)
-	node, _, _ := strings.Cut(s.nodePort, ":")
 	for address, config := range map[string]*tls.Config{
 		s.pod("ottla-broker-1").Status.PodIP + ":9092":     trusting(s.inside, "ottla.default.svc"),
 		s.pod("ottla-controller-1").Status.PodIP + ":9093": trusting(s.inside, "ottla.default.svc"),
-		node + ":30102": trusting(s.outside, node),
+		firstNode + ":30102":                               trusting(s.outside, firstNode),
 	} {
 		await(s.t, address+" presents the new certificate", func() error {
 			conn, err := tls.Dial("tcp", address, config)

@@ -3,13 +3,13 @@
 package deploy
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
-	"strings"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,101 +18,131 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/test/chaos/history"
+	"ottla/test/testenv"
 )
 
 const (
 	topic      = "orders"
 	partitions = 12
-	producers  = 4
-
-	// clientTimeout is how long a writer waits for a connection or a response. With franz-go's
-	// default a hung broker holds a produce request for 20 s, however soon another one leads.
-	clientTimeout = 4 * time.Second
+	producers  = 4 // of franz-go
+	bootstrap  = "ottla.default.svc:9092"
 )
 
-// writers produce to a topic with acks=all until check is called.
+// writers produce to a topic. Their clients have the default settings, and so acks=all.
 type writers struct {
 	*cluster
-	access []kgo.Opt    // how clients connect and authenticate
-	client *kgo.Client  // for all but producing
-	pace   atomic.Int64 // nanoseconds from one record of a producer to the next
-	stop   context.CancelFunc
-	all    sync.WaitGroup
+	access  []kgo.Opt    // how franz-go connects and authenticates
+	pace    atomic.Int64 // nanoseconds from one record of a franz-go producer to the next
+	started int32        // how many producers have been started
+	cancel  context.CancelFunc
+	all     sync.WaitGroup
 
 	mu         sync.Mutex
 	partitions [partitions]history.Partition
-	last       [partitions]time.Time // of the last acknowledgement
-	longest    time.Duration         // between two of a partition, since the last call of longestWait
+	latest     map[int32]*[partitions]time.Time // by running producer: when it sent the last acknowledged records
+	longest    map[string]time.Duration         // by kind of client: the longest wait of a write, since within began
 }
 
-// startWriters begins to write to the topic, which must exist.
-func startWriters(c *cluster, access ...kgo.Opt) *writers {
+func (c *cluster) createTopic() {
 	c.t.Helper()
-	ctx, stop := context.WithCancel(context.Background())
-	w := &writers{cluster: c, access: access, stop: stop}
-	w.pace.Store(int64(20 * time.Millisecond))
-	w.client = w.connect()
-	c.t.Cleanup(func() { stop(); w.all.Wait(); w.client.Close() })
-	for i := range int32(producers) {
-		w.all.Go(func() { w.produce(ctx, i) })
-	}
+	c.ottla("topic", "create", topic, "-p", strconv.Itoa(partitions))
+}
+
+func newWriters(c *cluster) *writers {
+	w := &writers{cluster: c, cancel: func() {}, longest: map[string]time.Duration{}}
+	w.pace.Store(int64(40 * time.Millisecond))
+	c.t.Cleanup(w.stop)
 	return w
 }
 
-// A step is something that happens to the cluster while the writers write.
-type step struct {
-	name string
-	do   func()
-}
-
-// through performs the steps, and then checks the records.
-func (w *writers) through(steps []step) {
+// startInside starts producers of franz-go and Java that connect as pods do.
+func (w *writers) startInside() {
 	w.t.Helper()
-	for _, s := range steps {
-		began := time.Now()
-		s.do()
-		w.t.Logf("%s: took %v; a partition acknowledged nothing for up to %v", s.name, time.Since(began).Round(time.Second), w.longestWait().Round(time.Millisecond))
-	}
-	w.check()
+	w.start([]kgo.Opt{kgo.SeedBrokers(bootstrap)}, w.produceWithJava)
 }
 
-func (w *writers) connect(options ...kgo.Opt) *kgo.Client {
-	impatient := []kgo.Opt{
-		kgo.MetadataMinAge(100 * time.Millisecond),
-		kgo.ProduceRequestTimeout(clientTimeout / 2), kgo.RequestTimeoutOverhead(clientTimeout / 2),
+// start starts the producers of franz-go, and others. It returns when each has written.
+func (w *writers) start(access []kgo.Opt, others ...func(context.Context, int32)) {
+	w.t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	w.access, w.cancel, w.latest = access, cancel, map[int32]*[partitions]time.Time{}
+	for range producers {
+		others = append(others, w.produce)
 	}
-	cl, err := kgo.NewClient(slices.Concat(w.access, options, impatient)...)
-	if err != nil {
-		w.t.Fatal(err)
+	for _, produce := range others {
+		id := w.started
+		w.started++
+		w.mu.Lock()
+		w.latest[id] = new([partitions]time.Time)
+		w.mu.Unlock()
+		w.all.Go(func() { produce(ctx, id) })
 	}
-	return cl
+	w.awaitWrites()
 }
 
-// dialInside connects to a name of the cluster, as a pod would.
-func (c *cluster) dialInside(ctx context.Context, network, address string) (net.Conn, error) {
-	name, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return nil, err
-	}
-	hosts, err := os.ReadFile(c.file("kubelet/hosts"))
-	if err != nil {
-		return nil, err
-	}
-	for line := range strings.Lines(string(hosts)) {
-		if fields := strings.Fields(line); slices.Contains(fields[1:], name) {
-			return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(fields[0], port))
+// stop ends the producers, once they have all their responses.
+func (w *writers) stop() {
+	w.cancel()
+	w.all.Wait()
+	w.latest = nil
+}
+
+// awaitWrites waits until each producer has had all records acknowledged that it has sent so far.
+func (w *writers) awaitWrites() {
+	w.t.Helper()
+	now := time.Now()
+	await(w.t, "the writes are acknowledged", func() error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for producer, sent := range w.latest {
+			if oldest := slices.MinFunc(sent[:], time.Time.Compare); oldest.Before(now) {
+				return fmt.Errorf("producer %d waits since %v", producer, oldest)
+			}
+		}
+		return nil
+	})
+}
+
+// within disrupts the cluster, and reports each kind of client that has waited limit for a write.
+func (w *writers) within(limit time.Duration, what string, disrupt func()) {
+	w.t.Helper()
+	w.takeLongest()
+	began := time.Now()
+	disrupt()
+	w.awaitWrites()
+	longest := w.takeLongest()
+	w.t.Logf("%s: took %v; the longest wait of a write: %v", what, time.Since(began).Round(time.Second), longest)
+	for client, wait := range longest {
+		if wait >= limit {
+			w.t.Errorf("%s: a write of %s waited %v, want less than %v", what, client, wait, limit)
 		}
 	}
-	// A pod that is being replaced has no name for a moment. This is the error of net.Dial then.
-	return nil, &net.OpError{Op: "dial", Net: network, Err: &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}}
+}
+
+func (w *writers) takeLongest() map[string]time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	longest := w.longest
+	w.longest = map[string]time.Duration{}
+	return longest
 }
 
 func (w *writers) produce(ctx context.Context, producer int32) {
-	cl := w.connect(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner())}, w.access...)...)
+	if err != nil {
+		w.t.Error(err)
+		return
+	}
 	defer cl.Close()
 	for sent := int32(0); ctx.Err() == nil; sent++ {
-		p, v := sent%partitions, history.Value{Producer: producer, Number: sent / partitions}
-		cl.Produce(context.Background(), &kgo.Record{Partition: p, Value: []byte(v.String())}, func(r *kgo.Record, err error) { w.answered(r, v, err) })
+		v, began := history.Value{Producer: producer, Number: sent / partitions}, time.Now()
+		cl.Produce(context.Background(), &kgo.Record{Partition: sent % partitions, Value: []byte(v.String())}, func(r *kgo.Record, err error) {
+			if err != nil {
+				w.t.Errorf("record %v: %v", v, err)
+				return
+			}
+			w.acknowledged("franz-go", r.Partition, history.Send{Value: v, Offset: r.Offset}, time.Since(began))
+		})
 		select {
 		case <-time.After(time.Duration(w.pace.Load())):
 		case <-ctx.Done():
@@ -121,34 +151,52 @@ func (w *writers) produce(ctx context.Context, producer int32) {
 	flushing, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := cl.Flush(flushing); err != nil {
-		w.t.Errorf("producer %d waits for answers: %v", producer, err)
+		w.t.Errorf("producer %d waits for responses: %v", producer, err)
 	}
 }
 
-// answered notes what became of a record.
-func (w *writers) answered(r *kgo.Record, v history.Value, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if err != nil {
-		w.t.Errorf("record %v: %v", v, err)
+// produceWithJava runs testdata/java/Writer.java.
+func (w *writers) produceWithJava(ctx context.Context, producer int32) {
+	java := testenv.Java(ctx, w.box.Shared["jars"], w.box.Shared["classes"], []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"},
+		"Writer", bootstrap, topic, strconv.Itoa(partitions), fmt.Sprint(producer))
+	warnings, logErr := os.Create(w.file(fmt.Sprintf("java-%d.log", producer)))
+	input, inErr := java.StdinPipe()
+	output, outErr := java.StdoutPipe()
+	java.Stderr, java.WaitDelay = warnings, patience
+	java.Cancel = func() error {
+		_, err := fmt.Fprintln(input, "stop")
+		return err
+	}
+	if err := errors.Join(logErr, inErr, outErr, java.Start()); err != nil {
+		w.t.Error(err)
 		return
 	}
-	p, now := r.Partition, time.Now()
-	w.partitions[p].Sent = append(w.partitions[p].Sent, history.Send{Value: v, Offset: r.Offset})
-	if !w.last[p].IsZero() {
-		w.longest = max(w.longest, now.Sub(w.last[p]))
+	defer warnings.Close()
+	for lines := bufio.NewScanner(output); lines.Scan(); {
+		var partition int32
+		var wait time.Duration
+		sent := history.Send{Value: history.Value{Producer: producer}}
+		if _, err := fmt.Sscan(lines.Text(), &partition, &sent.Value.Number, &sent.Offset, &wait); err != nil {
+			w.t.Errorf("Java: %s", lines.Text())
+			continue
+		}
+		w.acknowledged("Java", partition, sent, wait)
 	}
-	w.last[p] = now
+	if err := java.Wait(); !errors.Is(err, context.Canceled) {
+		w.t.Errorf("Java has ended: %v", err)
+	}
 }
 
-// longestWait returns the longest time for which a partition acknowledged nothing, since the last
-// call.
-func (w *writers) longestWait() time.Duration {
+// acknowledged notes that a record was written, wait after it was handed to the client.
+func (w *writers) acknowledged(client string, partition int32, sent history.Send, wait time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	longest := w.longest
-	w.longest = 0
-	return longest
+	w.partitions[partition].Sent = append(w.partitions[partition].Sent, sent)
+	w.latest[sent.Value.Producer][partition] = time.Now().Add(-wait)
+	if wait >= noticeable && wait > w.longest[client]+time.Second {
+		w.t.Logf("%s: %s waited %v for partition %d", time.Now().Format(time.TimeOnly), client, wait, partition)
+	}
+	w.longest[client] = max(w.longest[client], wait.Round(time.Millisecond))
 }
 
 // check ends the writing, reads everything, and reports each record that was acknowledged and is
@@ -156,17 +204,15 @@ func (w *writers) longestWait() time.Duration {
 func (w *writers) check() {
 	w.t.Helper()
 	w.stop()
-	w.all.Wait()
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	defer cancel()
-	ends, err := kadm.NewClient(w.client).ListEndOffsets(ctx, topic)
-	if err = errors.Join(err, ends.Error()); err != nil {
-		w.t.Fatal(err)
-	}
+	reader, err := kgo.NewClient(append([]kgo.Opt{kgo.ConsumeTopics(topic)}, w.access...)...)
+	w.must(err)
+	defer reader.Close()
+	ends, err := kadm.NewClient(reader).ListEndOffsets(ctx, topic)
+	w.must(errors.Join(err, ends.Error()))
 	missing := int64(0)
 	ends.Each(func(end kadm.ListedOffset) { missing += end.Offset })
-	reader := w.connect(kgo.ConsumeTopics(topic))
-	defer reader.Close()
 	records := 0
 	for missing > 0 && ctx.Err() == nil {
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
@@ -185,9 +231,6 @@ func (w *writers) check() {
 		for _, anomaly := range w.partitions[i].Check() {
 			w.t.Errorf("partition %d: %s: %s", i, anomaly.Kind, anomaly.Text)
 		}
-	}
-	if records == 0 {
-		w.t.Error("no record was written")
 	}
 	w.t.Logf("%d records were written", records)
 }

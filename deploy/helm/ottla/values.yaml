@@ -20,6 +20,10 @@ storageClass: "" # for all volumes; empty uses the cluster's default storage cla
 # from the other nodes. Set it to false for local disks: a disk that is not mounted also looks empty.
 formatNew: true
 
+# For how long the cluster's DNS caches the address of a pod. A new pod is not ready before that time
+# and 5 s have passed, so an update or a drain waits until all clients can reach it.
+dnsCacheSeconds: 30
+
 # Configuration of all nodes, with the keys of server.properties, such as
 #   log.retention.hours: 24
 config: {}
