@@ -41,6 +41,7 @@ func onKubernetes(t *testing.T, test func(*cluster), prepare ...func(*testing.T,
 	t.Parallel()
 	sandbox.Run(t, func(s *sandbox.Setup) {
 		installKubernetes(s)
+		s.Share("repository", "..")
 		s.Share("ottla.tar", builtImage(t))
 		for _, p := range prepare {
 			p(t, s)

@@ -32,9 +32,9 @@ import (
 	"ottla/test/authority"
 )
 
-// TestClusterSecured installs the chart and secures it. It then disturbs the cluster while producers
-// outside of it write with acks=all. At the end each acknowledged record is there once, in its
-// order.
+// TestClusterSecured installs the chart and secures it. It then disturbs the cluster while
+// producers outside of it write with acks=all. At the end each acknowledged record is there once,
+// in its order.
 func TestClusterSecured(t *testing.T) {
 	onKubernetes(t, func(c *cluster) {
 		c.upgrade()
@@ -44,8 +44,8 @@ func TestClusterSecured(t *testing.T) {
 		c.ottla("acl", "create", "--allow-principal", "alice", "--operation", "read", "--operation", "write", "--topic", topic)
 		c.ottla("config", "set", "topic", topic, "remote.storage.enable=true", "segment.ms=30000")
 		w := newWriters(c)
-		// When a broker dies during a handshake, a proxy before it closes the connection. By default
-		// franz-go takes that for a mismatch of protocols, and fails the records.
+		// When a broker dies during a handshake, a proxy before it closes the connection. By
+		// default franz-go takes that for a mismatch of protocols, and fails the records.
 		w.start(append(s.access(nodePort, alice), kgo.AlwaysRetryEOF()))
 		w.within(noticeable, "unauthenticated clients are refused", s.checkRefusals)
 		w.within(noticeable, "Prometheus scrapes the nodes", s.scrape)
@@ -67,7 +67,7 @@ func TestClusterSecured(t *testing.T) {
 }
 
 const (
-	domain    = "example.test"       // of the load balancers
+	domain    = "example.test"       // of load balancers and TLSRoutes
 	nodePort  = firstNode + ":30100" // to bootstrap from
 	accessKey = "KEYFROMTHESECRET"
 	// nodePassword has what a shell, Kubernetes or ottla might expand.
@@ -77,17 +77,26 @@ const (
 // A securedCluster has TLS, SASL, ACLs, access from outside and tiered storage.
 type securedCluster struct {
 	*cluster
-	inside, outside *authority.Authority // of tls.secret and external.tlsSecret
-	balancers       sync.Map             // addresses by host name, as far as resolved
-	uploads         atomic.Int64         // of segments, signed with accessKey
+	inside, outside *authority.Authority     // of tls.secret and external.tlsSecret
+	resolve         func(host string) string // the address of a host in domain; empty if it has none
+	uploads         atomic.Int64             // of segments, signed with accessKey
+}
+
+var asAdmin = plain.Auth{User: "admin", Pass: "adm1n"}.AsMechanism()
+
+// newSecured creates the Secrets with the certificates and the passwords.
+func newSecured(c *cluster) *securedCluster {
+	c.t.Helper()
+	s := &securedCluster{cluster: c, inside: authority.New(c.t), outside: authority.New(c.t), resolve: c.loadBalancers()}
+	s.issueCertificates(time.Time{})
+	c.putSecret("ottla-auth", map[string]string{"admin-password": "adm1n\n", "node-password": nodePassword})
+	return s
 }
 
 // secure changes a running cluster as the manual says.
 func secure(c *cluster) *securedCluster {
 	c.t.Helper()
-	s := &securedCluster{cluster: c, inside: authority.New(c.t), outside: authority.New(c.t)}
-	s.issueCertificates(time.Time{})
-	c.putSecret("ottla-auth", map[string]string{"admin-password": "adm1n\n", "node-password": nodePassword})
+	s := newSecured(c)
 	c.putSecret("s3", map[string]string{"AWS_ACCESS_KEY_ID": accessKey, "AWS_SECRET_ACCESS_KEY": "secret", "AWS_EC2_METADATA_DISABLED": "true"})
 	c.beginUpgrade("tls.secret=ottla-tls", "auth.secret=ottla-auth", "external.type=NodePort", "external.tlsSecret=ottla-external",
 		"tieredStorage.url=s3://bucket/ottla?endpoint="+s.startStore(), "envFrom[0].secretRef.name=s3",
@@ -180,21 +189,24 @@ func (s *securedCluster) dialOutside(ctx context.Context, network, address strin
 	return dialer.DialContext(ctx, network, net.JoinHostPort(ip, port))
 }
 
-// resolve returns the address of the load balancer for kafka-NAME.example.test; empty if there is
-// no such Service. It gives the Service its address, as a cloud's controller does. kube-proxy then
-// forwards that.
-func (s *securedCluster) resolve(host string) string {
-	name := strings.TrimSuffix(strings.TrimPrefix(host, "kafka-"), "."+domain)
-	ip := "10.243.0.1" + strings.TrimPrefix(name, "bootstrap")
-	if _, known := s.balancers.Load(host); known {
+// loadBalancers returns a function that resolves kafka-NAME.example.test to the load balancer of
+// the Service ottla-external-NAME. It gives the Service that address first, as a cloud's controller
+// does, and kube-proxy then forwards it.
+func (c *cluster) loadBalancers() func(host string) string {
+	var assigned sync.Map
+	return func(host string) string {
+		name := strings.TrimSuffix(strings.TrimPrefix(host, "kafka-"), "."+domain)
+		ip := "10.243.0.1" + strings.TrimPrefix(name, "bootstrap")
+		if _, known := assigned.Load(name); known {
+			return ip
+		}
+		status := fmt.Sprintf(`{"status": {"loadBalancer": {"ingress": [{"ip": %q}]}}}`, ip)
+		if _, err := c.tryKubectl(nil, "patch", "service/ottla-external-"+name, "--subresource", "status", "--patch", status); err != nil {
+			return "" // clients retry
+		}
+		assigned.Store(name, true)
 		return ip
 	}
-	status := fmt.Sprintf(`{"status": {"loadBalancer": {"ingress": [{"ip": %q}]}}}`, ip)
-	if _, err := s.tryKubectl(nil, "patch", "service/ottla-external-"+name, "--subresource", "status", "--patch", status); err != nil {
-		return "" // clients retry
-	}
-	s.balancers.Store(host, ip)
-	return ip
 }
 
 // access returns the options of a client outside the cluster.
@@ -221,7 +233,7 @@ func (s *securedCluster) checkRefusals() {
 		login sasl.Mechanism
 		want  error
 	}{
-		{"admin", plain.Auth{User: "admin", Pass: "adm1n"}.AsMechanism(), nil},
+		{"admin", asAdmin, nil},
 		{"admin with a wrong password", plain.Auth{User: "admin", Pass: "wrong"}.AsMechanism(), kerr.SaslAuthenticationFailed},
 		{"the nodes' user", plain.Auth{User: "node", Pass: nodePassword}.AsMechanism(), kerr.SaslAuthenticationFailed},
 		{"a user without ACLs", s.createUser("bob").AsSha512Mechanism(), kerr.TopicAuthorizationFailed},

@@ -128,8 +128,11 @@ func (w *writers) takeLongest() map[string]time.Duration {
 }
 
 func (w *writers) produce(ctx context.Context, producer int32) {
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner())}, w.access...)...)
-	if err != nil {
+	log, logErr := os.Create(w.file(fmt.Sprintf("franz-go-%d.log", producer)))
+	defer log.Close()
+	logger := kgo.BasicLogger(log, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") })
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.WithLogger(logger)}, w.access...)...)
+	if err = errors.Join(logErr, err); err != nil {
 		w.t.Error(err)
 		return
 	}
