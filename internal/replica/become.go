@@ -224,7 +224,7 @@ func (p *Partition) open() error {
 	if err != nil {
 		return err
 	}
-	if err := log.CheckComplete(); err != nil {
+	if err := log.IntegrityKeeper().CheckComplete(); err != nil {
 		return err
 	}
 	log.SetConfig(p.config.Load().Log) // it was opened by settings that may be old
@@ -240,7 +240,7 @@ func (p *Partition) open() error {
 	}
 	hw := max(p.dir.Load().highWatermark(p.topicPartition()), log.StartOffset())
 	log.OnDurable(p.synced)
-	log.OnIntegrity(p.wakeRepair)
+	log.IntegrityKeeper().OnChange(p.wakeRepair)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.useLocked(log)
@@ -286,7 +286,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 		err = p.prepareFollower(log, target)
 	}
 	if err == nil {
-		log.BeginRole(target.LeaderEpoch, lastResort)
+		log.IntegrityKeeper().BeginRole(target.LeaderEpoch, lastResort)
 		p.probing.Store(p.mustProbe(log, target))
 	}
 	return err

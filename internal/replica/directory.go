@@ -210,7 +210,7 @@ func (d *directory) open(p *Partition) (*storage.Log, error) {
 
 // report tells of what recovery found missing.
 func (d *directory) report(log *storage.Log) {
-	if lost, ok := log.LostTo(); ok {
+	if lost, ok := log.IntegrityKeeper().LostTo(); ok {
 		d.set.logger.Warn("a log has lost records at its end that were on the disk", "topic", log.Topic(), "partition", log.Partition(),
 			"logEndOffset", log.End().Offset, "was", lost)
 	}

@@ -7,12 +7,12 @@ import (
 )
 
 // txnsBefore returns what the follower of a mirrored partition has to take over, if its log has the
-// offsets from start up to end. See [storage.Log.TxnsBefore].
+// offsets from start up to end. See [storage.Producers.TxnsBefore].
 func (v *view) txnsBefore(start, end int64) (txns []protocol.OpenTxn) {
 	if !v.mirrored.IsReadOnly() {
 		return nil
 	}
-	for _, s := range v.log.TxnsBefore(start, end) {
+	for _, s := range v.log.Producers().TxnsBefore(start, end) {
 		txns = append(txns, protocol.OpenTxn{ProducerID: s.ProducerID, ProducerEpoch: s.ProducerEpoch, FirstOffset: s.CurrentTxnStartOffset})
 	}
 	return txns

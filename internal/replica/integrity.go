@@ -48,8 +48,8 @@ func (p *Partition) hasNoSource(v *view) bool {
 // skip them, and a follower would copy the gap. A repair is told of all missing records.
 func (p *Partition) limitAtMissing(v *view, o *ReadOptions, upTo storage.Position) (storage.Position, error) {
 	known := v.log.Integrity()
-	if known.Producers.Filled && o.Isolation == ReadCommitted { // upTo may be older than the repair
-		if first, ok := v.log.FirstUnstable(upTo.Offset); ok && o.Offset <= first.Offset && first.Offset < upTo.Offset {
+	if known.Filled && o.Isolation == ReadCommitted { // upTo may be older than the repair
+		if first, ok := v.log.Producers().FirstUnstable(upTo.Offset); ok && o.Offset <= first.Offset && first.Offset < upTo.Offset {
 			upTo = first
 		}
 	}

@@ -155,7 +155,7 @@ func (p *Partition) markComplete() {
 	if !ready || !slices.Contains(target.ISR, p.set.nodeID) || !log.Integrity().Incomplete {
 		return
 	}
-	if err := log.MarkComplete(); err != nil {
+	if err := log.IntegrityKeeper().MarkComplete(); err != nil {
 		p.set.logger.Warn("a log stays marked as incomplete", "topic", p.topic, "partition", p.id, "error", err.Error())
 	}
 }
@@ -171,9 +171,9 @@ func (p *Partition) reportElection(log *storage.Log, target *metadata.Partition,
 	}
 	p.set.logger.Error("a replica that has lost records was elected: acknowledged records may be missing", "topic", p.topic, "partition", p.id, "logEndOffset", end)
 	if known.LacksTail {
-		log.ReportLoss(end)
+		log.IntegrityKeeper().ReportLoss(end)
 	}
-	return log.SaveIntegrity()
+	return log.IntegrityKeeper().Save()
 }
 
 // withdrawals returns the requests of the replicas that withdraw, and forgets those that are over.

@@ -27,7 +27,7 @@ func TestUnsyncedLogIsNotReported(t *testing.T) {
 				defer f.close(false)
 				<-l.asked
 				if c.incomplete {
-					f.ok(f.ready(topicA).view.Load().log.MarkIncomplete())
+					f.ok(f.ready(topicA).view.Load().log.IntegrityKeeper().MarkIncomplete())
 				}
 				l.answer(5, sends(0, "x"))
 				synctest.Wait()

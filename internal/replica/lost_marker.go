@@ -38,7 +38,7 @@ func (p *Partition) abortForLostMarker(lost *storage.LostMarkerError, o AppendOp
 		p.set.logger.Error("a transaction is aborted, since its marker was lost: if it was committed, only read_uncommitted consumers get its records",
 			"topic", p.topic, "partition", p.id, "producerId", lost.ProducerID, "firstOffset", lost.CurrentTxnStartOffset, "abortOffset", a.LastOffset)
 		if log := p.view.Load().log; log != nil {
-			log.ReportLoss(a.LastOffset)
+			log.IntegrityKeeper().ReportLoss(a.LastOffset)
 		}
 	}
 	if p.Await(w, a.LeaderEpoch, a.LastOffset+1, report) {

@@ -123,7 +123,7 @@ func (p *Partition) CommittedRange() (start, end int64) {
 // log whose last stable offset may be too high, as after a restart. A commit marker above the high
 // watermark may be truncated, and a failover would then abort records that the consumer has read.
 func (p *Partition) checkMarkersCommitted(v *view, i Isolation) error {
-	if i == ReadCommitted && v.mirrored.IsReadOnly() && v.log.MayLackUnreplicatedTxns(p.HighWatermark()) {
+	if i == ReadCommitted && v.mirrored.IsReadOnly() && v.log.Producers().MayLackUnreplicatedTxns(p.HighWatermark()) {
 		return ErrOffsetNotAvailable
 	}
 	return nil
@@ -135,7 +135,7 @@ func abortForeign(log *storage.Log, target *metadata.Partition) error {
 	if !target.Mirrored.In(protocol.PhaseStopped) {
 		return nil
 	}
-	for _, s := range log.Producers() {
+	for _, s := range log.Producers().List() {
 		if s.CurrentTxnStartOffset < 0 || s.CoordinatorEpoch != producerstate.ForeignCoordinatorEpoch {
 			continue
 		}
@@ -327,7 +327,7 @@ func (l MirrorLeader) Stop() (stop MirrorStop, done bool, err error) {
 	if err != nil {
 		return stop, false, err
 	}
-	for _, s := range v.log.Producers() {
+	for _, s := range v.log.Producers().List() {
 		if s.CurrentTxnStartOffset < 0 {
 			continue
 		}

@@ -282,7 +282,7 @@ func (m *move) swap(ctx context.Context, files *storage.Move) error {
 		return err
 	}
 	log.OnDurable(p.synced)
-	log.OnIntegrity(p.wakeRepair)
+	log.IntegrityKeeper().OnChange(p.wakeRepair)
 	p.mu.Lock()
 	p.useLocked(log)
 	var back *directory // where somebody wanted it to stay, when it was too late

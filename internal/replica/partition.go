@@ -418,9 +418,9 @@ func (p *Partition) movedLocked(w *wakes) {
 // functions that wake waiters.
 func (p *Partition) publishBoundsLocked(w *wakes) {
 	hw := p.positionLocked(p.mu.state.HighWatermark())
-	firstUnstable := p.mu.log.FirstUnstable
+	firstUnstable := p.mu.log.Producers().FirstUnstable
 	if p.view.Load().mirrored.IsReadOnly() {
-		firstUnstable = p.mu.log.FirstUnstableMirrored
+		firstUnstable = p.mu.log.Producers().FirstUnstableMirrored
 	}
 	lso, unstable := firstUnstable(hw.Offset)
 	if !unstable || lso.Offset > hw.Offset {
@@ -502,19 +502,19 @@ func (p *Partition) Ready(ctx context.Context) error {
 }
 
 // JoinTxn says whether the coordinator of a transaction has to be asked before a batch of it is
-// appended, see [storage.Log.JoinTxn]. Errors are those of [Partition.Append].
+// appended, see [storage.Producers.BeginVerification]. Errors are those of [Partition.Append].
 func (p *Partition) JoinTxn(h *record.Header, fromZero bool, now int64) (*storage.Joining, error) {
 	v, err := p.serve(-1, true)
 	if err != nil {
 		return nil, err
 	}
-	return v.log.JoinTxn(h, fromZero, now), nil
+	return v.log.Producers().BeginVerification(h, fromZero, now), nil
 }
 
 // LeaveTxn takes back what JoinTxn returned.
 func (p *Partition) LeaveTxn(producerID int64, j *storage.Joining) {
 	if log := p.view.Load().log; log != nil {
-		log.LeaveTxn(producerID, j)
+		log.Producers().EndVerification(producerID, j)
 	}
 }
 
@@ -524,5 +524,5 @@ func (p *Partition) Producers() ([]storage.ProducerState, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.log.Producers(), nil
+	return v.log.Producers().List(), nil
 }

@@ -81,7 +81,7 @@ func (p *Partition) continuation(log *storage.Log, offset, leaderStart int64) st
 		c.Compacted = log.CompactionMarks().Compacted
 	}
 	if empty {
-		_, open := log.FirstUnstable(c.HighWatermark)
+		_, open := log.Producers().FirstUnstable(c.HighWatermark)
 		c.Blank = !open
 	}
 	return c

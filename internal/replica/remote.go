@@ -118,7 +118,7 @@ func (p *Partition) abortOrphans(log *storage.Log, target *metadata.Partition) e
 	if target.LeaderRecoveryState != metadata.Recovering || here == log.StartOffset() {
 		return nil
 	}
-	for _, s := range log.Producers() {
+	for _, s := range log.Producers().List() {
 		if s.CurrentTxnStartOffset < 0 || s.CurrentTxnStartOffset >= here {
 			continue
 		}

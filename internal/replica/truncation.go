@@ -55,7 +55,7 @@ func (p *Partition) truncateLog(log *storage.Log, t truncation) (err error) {
 	end := log.End().Offset
 	if t.reason == copyAgain && t.offset < end {
 		// A leader recovery must not take what is left for all that the replica had.
-		if err := log.MarkIncomplete(); err != nil {
+		if err := log.IntegrityKeeper().MarkIncomplete(); err != nil {
 			return err
 		}
 	}

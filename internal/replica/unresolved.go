@@ -12,7 +12,7 @@ func limitAtUnresolved(log *storage.Log, i Isolation, offset int64, upTo storage
 	if i == ReadUncommitted || i == ReadCommitted && offset < upTo.Offset { // the last stable offset is before them
 		return upTo, nil
 	}
-	u, ok := log.Unresolved()
+	u, ok := log.IntegrityKeeper().Unresolved()
 	switch {
 	case !ok:
 	case i == ReadCommitted && offset >= u.First, i == ReadReplica && offset == u.From:
@@ -42,7 +42,7 @@ func (r *ReadResult) addAborted(log *storage.Log, offset int64, upTo storage.Pos
 // HasUnresolvedTxns reports whether the outcome of some transactions in the replica is unknown.
 func (p *Partition) HasUnresolvedTxns() (unresolved bool) {
 	if log := p.view.Load().log; log != nil {
-		_, unresolved = log.Unresolved()
+		_, unresolved = log.IntegrityKeeper().Unresolved()
 	}
 	return unresolved
 }

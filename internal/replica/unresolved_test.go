@@ -240,8 +240,8 @@ func TestTornMarkerIsSentAgain(t *testing.T) {
 			l.ok(errors.Join(f.Truncate(l.markers[0]+70), f.Close()))
 		})
 		log := l.p.view.Load().log
-		if u, ok := log.Unresolved(); ok || log.Producers()[0].CurrentTxnStartOffset != 0 {
-			t.Errorf("unresolved: %t, %+v; producers %+v", ok, u, log.Producers())
+		if u, ok := log.IntegrityKeeper().Unresolved(); ok || log.Producers().List()[0].CurrentTxnStartOffset != 0 {
+			t.Errorf("unresolved: %t, %+v; producers %+v", ok, u, log.Producers().List())
 		}
 	})
 }
@@ -276,7 +276,7 @@ func replayWithCorruptByte(t *testing.T, ended, sealed bool, at int64, mask byte
 			}
 		}
 	})
-	return l.p.view.Load().log.Producers()[0]
+	return l.p.view.Load().log.Producers().List()[0]
 }
 
 // TestCorruptHeaderMisleadsNoReplay: a replay reads mostly headers. A corrupt one hides no marker,

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"ottla/internal/record"
-	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -23,7 +22,7 @@ type LeaderAppend struct {
 	Coordinator bool
 	// HasRepairSource says that another replica is in sync, so a repair is worth waiting for.
 	HasRepairSource bool
-	// Joined is what [Log.JoinTxn] returned before the coordinator of the batch's transaction was
+	// Joined is what [Producers.BeginVerification] returned before the coordinator of the batch's transaction was
 	// asked. It may be nil if the transaction is open.
 	Joined *Joining
 	// Unverified lets a batch open a transaction without a Joining.
@@ -73,13 +72,13 @@ func (l *Log) AppendAsLeader(b []byte, h record.Header, a LeaderAppend) (Appende
 	if a.Now == 0 {
 		a.Now = time.Now().UnixMilli()
 	}
-	if l.crossesReset(a.LeaderEpoch) {
+	if l.producers.crossesReset(a.LeaderEpoch) {
 		if err := l.crossReset(a.Now); err != nil {
 			return Appended{}, err
 		}
 	}
 	end := l.End()
-	earlier, duplicate, err := l.admit(&h, marker, &a)
+	earlier, duplicate, err := l.producers.admit(&h, marker, &a)
 	if err != nil {
 		return Appended{}, err
 	}
@@ -124,35 +123,6 @@ func readMarker(b []byte, h *record.Header) (*record.EndTxnMarker, error) {
 		return nil, err
 	}
 	return &marker, err
-}
-
-// admit checks the batch of an idempotent producer; marker is set if it is a transaction marker.
-// For a duplicate it returns the offsets of the first time. The append slot is held.
-func (l *Log) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppend) (earlier producerstate.Offsets, duplicate bool, err error) {
-	if !h.HasProducer() || a.Coordinator {
-		return earlier, false, nil
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.LacksRemoteProducers() {
-		return earlier, false, ErrProducersLoading
-	}
-	s, known := l.mu.producers, l.Integrity()
-	if marker != nil {
-		last := l.End().Offset - 1 // a repeated marker is somewhere before
-		earlier = producerstate.Offsets{First: last, Last: last}
-		duplicate, err = s.CheckMarker(h, marker, a.TxnVersion)
-		duplicate = duplicate && len(known.Producers.Unresolved) == 0 // an unresolved transaction may still be open on other replicas
-	} else if earlier, duplicate, err = s.Check(h); !duplicate && err == nil && !a.Unverified {
-		err = s.CheckVerified(h, a.Joined)
-	}
-	if marker == nil && !duplicate && a.HasRepairSource && known.AwaitsProducers() {
-		return earlier, false, ErrProducersLoading // it may repeat or follow a batch that the repair brings back
-	}
-	if !duplicate && err == nil {
-		err = s.CheckEnded(h)
-	}
-	return earlier, duplicate, err
 }
 
 // room returns the segment that takes a batch of size bytes, rolled if need be. Source: Kafka's
@@ -202,7 +172,7 @@ func (l *Log) roll(base, now int64) (*segment.Active, error) {
 	if err != nil {
 		return nil, l.health.judge(err)
 	}
-	l.snapshotProducers(base)
+	l.producers.queueSnapshot(base)
 	l.replaceSegments(func(segments []*segment.Segment) []*segment.Segment { return append(segments, s.Segment) })
 	l.scheduleSync()
 	return s, nil
@@ -233,26 +203,11 @@ func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, marker
 	for i := range headers {
 		h := &headers[i]
 		l.assignEpoch(h.LeaderEpoch, h.BaseOffset)
-		l.note(s, h, markers[i], pos)
+		l.producers.note(s, h, markers[i], pos)
 		last = lastBatch{h.BaseOffset, int32(pos)}
 		pos += int64(h.Size())
 	}
 	return l.publish(s, headers[len(headers)-1].NextOffset(), last), nil
-}
-
-// note takes a written batch into the producer state.
-func (l *Log) note(s *segment.Active, h *record.Header, marker *record.EndTxnMarker, pos int64) {
-	if !h.HasProducer() {
-		return
-	}
-	at := Position{Offset: h.BaseOffset, SegmentBase: s.Base, Pos: int32(pos)}
-	now := time.Now().UnixMilli()
-	l.mu.Lock()
-	aborted, ok := l.mu.producers.Note(h, marker, at, now)
-	l.mu.Unlock()
-	if ok {
-		s.AddAborted(aborted)
-	}
 }
 
 // AppendAsFollower appends what a leader sent: whole batches, their offsets and leader epochs kept,
@@ -265,7 +220,7 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 		return Appended{}, err
 	}
 	defer l.endAppend(false)
-	l.voidVerifications()
+	l.producers.voidVerifications()
 	end := l.End().Offset
 	headers, markers, err := checkBatches(b, end)
 	if err != nil {
@@ -281,7 +236,7 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 	}
 	now := time.Now().UnixMilli()
 	for len(headers) > 0 {
-		if l.crossesReset(headers[0].LeaderEpoch) {
+		if l.producers.crossesReset(headers[0].LeaderEpoch) {
 			if err := l.crossReset(now); err != nil {
 				return Appended{}, err
 			}
@@ -292,7 +247,7 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 		}
 		// The first, and what else fits into this segment, goes in one write.
 		n, size := 1, int64(headers[0].Size())
-		for n < len(headers) && !l.resetsBetween(&headers[n-1], &headers[n]) && !l.shouldRoll(s, s.Size()+size, int64(headers[n].Size()), &headers[n], now) {
+		for n < len(headers) && !l.producers.resetsBetween(&headers[n-1], &headers[n]) && !l.shouldRoll(s, s.Size()+size, int64(headers[n].Size()), &headers[n], now) {
 			size += int64(headers[n].Size())
 			n++
 		}

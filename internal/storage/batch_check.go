@@ -29,7 +29,7 @@ import (
 // corrupt. No reader is led to them from then on. f reads the segment's file.
 func (l *Log) check(p *segment.Pin, f io.ReaderAt, segments []*segment.Segment, i int, from, to int64, by integrity.Finder) error {
 	found, err := segments[i].Check(p, f, from, to, l.nextOffset(segments, i))
-	l.reportDamage(segments[i], by, found)
+	l.integrity.reportDamage(segments[i], by, found)
 	return err
 }
 
@@ -51,8 +51,9 @@ func (l *Log) verifySegment(segments []*segment.Segment, i int, by integrity.Fin
 		err = l.check(p, f, segments, i, 0, s.Size(), by)
 	}
 	isOver := func(r integrity.Range) bool { return r.Kind == integrity.Unreadable && r.From == s.Base }
-	if l.reportUnreadable(s, by, err); err == nil && slices.ContainsFunc(l.Integrity().Ranges, isOver) {
-		l.integrity.update(func(s *integrity.State) { s.Forget(isOver) })
+	l.integrity.reportUnreadable(s, by, err)
+	if err == nil && slices.ContainsFunc(l.Integrity().Ranges, isOver) {
+		l.integrity.update(func(s *integrity.State) { s.MarkReadable(isOver) })
 	}
 	return err
 }

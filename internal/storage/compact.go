@@ -156,7 +156,7 @@ type dirt struct {
 // So no position that a reader has lies within them. Source: Kafka's LogCleanerManager.
 func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
 	cuts, limit := l.cuts.Load(), min(hw, l.RecoveryPoint())
-	if p, ok := l.FirstUnstable(hw); ok {
+	if p, ok := l.producers.FirstUnstable(hw); ok {
 		limit = min(limit, p.Offset)
 	}
 	c, all := l.Config(), *l.segments.Load()
@@ -229,7 +229,7 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	}
 	r.filter = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: d.chosen,
-		DeleteRetention: compaction.RetentionSince(d.chosen, time.Now(), d.l.Config().DeleteRetention), Last: d.l.LastOfProducers(), KeepEpochs: true,
+		DeleteRetention: compaction.RetentionSince(d.chosen, time.Now(), d.l.Config().DeleteRetention), Last: d.l.producers.LastBatches(), KeepEpochs: true,
 		Settled: d.l.guard.heldFrom(),
 	}
 	if d.l.MayHaveCopies() {

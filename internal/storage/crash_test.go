@@ -205,7 +205,7 @@ func TestCrashesBehindDeletedRecords(t *testing.T) {
 		o.FS = crashed
 		d = loaded(t, o)
 		l = d.Logs()[0]
-		if _, lost := l.LostTo(); lost || l.StartOffset() != 15 || l.End().Offset != 15 {
+		if _, lost := l.integrity.LostTo(); lost || l.StartOffset() != 15 || l.End().Offset != 15 {
 			t.Errorf("the log has the offsets [%d, %d), lost %v; want it empty at 15", l.StartOffset(), l.End().Offset, lost)
 		}
 	}
@@ -279,7 +279,7 @@ func TestKillAfterTruncation(t *testing.T) {
 		follow(2, 100)
 		follow(3, 150)
 		killed()
-		if _, lost := l.LostTo(); lost || l.End().Offset != 150 || len(l.Integrity().Ranges) > 0 {
+		if _, lost := l.integrity.LostTo(); lost || l.End().Offset != 150 || len(l.Integrity().Ranges) > 0 {
 			t.Errorf("the log ends at %d, lost %v, damage %+v", l.End().Offset, lost, l.Integrity().Ranges)
 		}
 		for offset := range int64(150) {

@@ -11,7 +11,7 @@ import (
 )
 
 // Create makes the log of a partition that the directory does not hold yet. If one was missing,
-// [Log.LostTo] tells. A partition must not be created twice at the same time.
+// [IntegrityKeeper.LostTo] tells. A partition must not be created twice at the same time.
 func (d *Dir) Create(topic string, partition int32, topicID uuid.UUID, c LogConfig) (*Log, error) {
 	tp := topicpartition.ByName{Topic: topic, Partition: partition}
 	if err := d.checkNew(tp); err != nil {
@@ -43,7 +43,7 @@ func (d *Dir) CreateIncomplete(topic string, partition int32, topicID uuid.UUID,
 	}
 	l, err := d.create(tp, topicID, c)
 	if err == nil {
-		l.integrity.update(func(s *integrity.State) { s.Recreated = true })
+		l.integrity.update((*integrity.State).MarkRecreated)
 	}
 	return l, err
 }
@@ -77,8 +77,8 @@ func (d *Dir) create(tp topicpartition.ByName, topicID uuid.UUID, c LogConfig) (
 		l.topicID = topicID // of the other only the directory was left
 		l.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
 	}
-	if ok {
-		l.integrity.update(func(s *integrity.State) { s.DurableTo, s.LacksTail = missing, missing > 0 || s.LacksTail })
+	if missing > 0 {
+		l.integrity.update(func(s *integrity.State) { s.NoteLostTail(missing) })
 	}
 	d.mu.Lock()
 	d.mu.logs[tp], d.mu.list = l, nil

@@ -42,7 +42,7 @@ func TestRecreatedTopicAfterCrash(t *testing.T) {
 			if l.TopicID() == secondID && (l.StartOffset() != 0 || l.End().Offset < durable) {
 				t.Errorf("the second topic's log begins at %d and ends at %d, of which %d were durable", l.StartOffset(), l.End().Offset, durable)
 			}
-			if _, lost := l.LostTo(); lost {
+			if _, lost := l.integrity.LostTo(); lost {
 				t.Errorf("the log of topic %s counts as cut short", l.TopicID())
 			}
 		}
@@ -117,7 +117,7 @@ func TestMissingPartitions(t *testing.T) {
 		t.Error("a directory that lost partitions counts as one that was left cleanly")
 	}
 	l := created(t, d, "a", topicID, testConfig())
-	if to, lost := l.LostTo(); !lost || to != 10 {
+	if to, lost := l.integrity.LostTo(); !lost || to != 10 {
 		t.Errorf("the log made anew has lost its records up to %d (%v), want 10", to, lost)
 	}
 	d.ForgetMissing(b)
@@ -162,7 +162,7 @@ func TestMissingPartitionOnFullDisk(t *testing.T) {
 		}
 		d = loaded(t, o)
 		l = created(t, d, "t", topicID, testConfig())
-		if lost, ok := l.LostTo(); !ok || lost != 1 {
+		if lost, ok := l.integrity.LostTo(); !ok || lost != 1 {
 			t.Errorf("records are lost up to %d, %v; want 1", lost, ok)
 		}
 		closeClean(t, d)

@@ -100,8 +100,8 @@ func (l *Log) AssignEpoch(epoch int32, start int64) error {
 		return err
 	}
 	defer l.unlock()
-	if l.crossesReset(epoch) {
-		l.forgetProducers()
+	if l.producers.crossesReset(epoch) {
+		l.producers.forget()
 	}
 	l.assignEpoch(epoch, start)
 	return nil

@@ -199,7 +199,7 @@ func (l *Log) fill(e *Export, segments []*segment.Segment, i int) (err error) {
 	}
 	x := &e.Indexes
 	x.Epochs = encodeEpochs(l.EpochsBetween(0, e.Next))
-	if x.Producers, err = l.producersBehind(segments, i); err == nil && s.IsDisplaced() {
+	if x.Producers, err = l.producers.snapshotAfter(segments, i); err == nil && s.IsDisplaced() {
 		err = fmt.Errorf("the segment was replaced: %w", fs.ErrNotExist) // and what was read may be another's
 	}
 	return err

@@ -56,7 +56,7 @@ func TestExport(t *testing.T) {
 			segments := l.Segments()
 			if snapshots == "gone" {
 				for _, s := range segments {
-					if err := fsys.Remove(l.snapshotPath(s.BaseOffset)); err != nil && s.BaseOffset > 0 {
+					if err := fsys.Remove(l.producers.snapshotPath(s.BaseOffset)); err != nil && s.BaseOffset > 0 {
 						t.Fatal(err)
 					}
 				}
@@ -100,11 +100,11 @@ func TestExportedProducersOfRemoteSegments(t *testing.T) {
 	}
 	local := (*l.segments.Load())[1:]
 	for _, s := range local {
-		if err := fsys.Remove(l.snapshotPath(s.Base)); err != nil {
+		if err := fsys.Remove(l.producers.snapshotPath(s.Base)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	snapshot, err := l.producersBehind(local, 0)
+	snapshot, err := l.producers.snapshotAfter(local, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func checkExport(t *testing.T, l *Log, e *Export) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(want.List(), copied.Producers(), cmpopts.IgnoreFields(ProducerState{}, "LastTimestamp")); diff != "" { // which is not in the batches
+	if diff := cmp.Diff(want.List(), copied.Producers().List(), cmpopts.IgnoreFields(ProducerState{}, "LastTimestamp")); diff != "" { // which is not in the batches
 		t.Errorf("producers at %d (-want +got)\n%s", e.Next, diff)
 	}
 	in := (*l.segments.Load())[segmentAt(*l.segments.Load(), e.Base)]

@@ -155,7 +155,7 @@ func (l *Log) syncFiles(segments []*segment.Segment, end int64, class iosched.Cl
 		err = l.updateSegmentList()
 	}
 	if err == nil {
-		err = l.writeSnapshots(end)
+		err = l.producers.writeSnapshots(end)
 	}
 	return err
 }

@@ -173,7 +173,7 @@ func TestEveryFlipOfAGuardedFileIsRepaired(t *testing.T) {
 				d := loaded(t, dirOptions(fsys))
 				l := d.Log(trimmedPartition)
 				wantStarts(t, l, 150, 150, 150)
-				_, lost := l.LostTo()
+				_, lost := l.integrity.LostTo()
 				if lost || l.TopicID() != topicID || l.CompactedTo() != 300 || !slices.Equal(l.epochs.get(), []EpochStart{{Epoch: 0, Offset: 150}, {Epoch: 1, Offset: 500}}) ||
 					!maps.Equal(d.HighWatermarks(), map[topicpartition.ByName]int64{trimmedPartition: 800}) || len(d.Missing()) > 0 {
 					t.Fatalf("%s, bit %d: lost %v, topic %s, compacted to %d, epochs %v, high watermarks %v", name, bit, lost, l.TopicID(), l.CompactedTo(), l.epochs.get(), d.HighWatermarks())

@@ -15,12 +15,13 @@ import (
 // again.
 var afterReopening = map[string]string{
 	"the options, or the files": `home path name tp topicID movedTo logger config segments start end durable recoveryPoint recovered foundFlushed
-		binding compacted remote.marked guard.marks quarantine.listed unsynced lastSaved snapshotAt listed listOutdated begun jitter integrity.saved`,
-	"Log.inherit": `integrity.state remote.start epochs reset mu.producers`,
+		binding compacted remote.marked guard.marks quarantine.listed unsynced lastSaved producers.snapshotAt listed listOutdated begun jitter integrity.saved
+		integrity.dir integrity.extent integrity.savesCorrupt producers.dir producers.extent producers.epochs producers.integrity producers.budget producers.unsynced`,
+	"Log.inherit": `integrity.state remote.start epochs producers.reset producers.mu`,
 	"the replica": `quarantine.highWatermark mu.onDurable integrity.onChange awaited retiring`,
 	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact guard.leases`,
 	"nowhere: it is about a start, or about work in progress": `appending flushing identifying exchanging cuts guard.mu guard.purging recovering
-		closed integrity.saving integrity.repairs queued flushErr gate inWriteback holdsAppenders mu.Mutex mu.snapshots`,
+		closed integrity.changing integrity.saving integrity.closed integrity.repairs queued flushErr gate inWriteback holdsAppenders mu.Mutex`,
 }
 
 // TestEveryFieldIsReopened: a new field needs a decision whether Log.inherit keeps it.
@@ -56,7 +57,7 @@ func TestMoveKeepsProducerReset(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !moved.isBeforeReset(end) {
+		if !moved.producers.isBeforeReset(end) {
 			t.Error("the log has forgotten a reset that no batch follows yet")
 		}
 		closeClean(t, from)

@@ -18,7 +18,7 @@ func TestInheritTxns(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ start, end, want int64 }{{0, 2, 0}, {2, 2, 1}, {2, 3, 0}} {
-		if got := leader.TxnsBefore(c.start, c.end); int64(len(got)) != c.want {
+		if got := leader.producers.TxnsBefore(c.start, c.end); int64(len(got)) != c.want {
 			t.Errorf("a follower with the offsets from %d up to %d is told %+v", c.start, c.end, got)
 		}
 	}
@@ -29,13 +29,13 @@ func TestInheritTxns(t *testing.T) {
 	}
 	inherit := func(wantFirst int64) {
 		t.Helper()
-		if err := follower.InheritTxns(leader.TxnsBefore(2, 2)); err != nil {
+		if err := follower.InheritTxns(leader.producers.TxnsBefore(2, 2)); err != nil {
 			t.Fatal(err)
 		}
-		if got := follower.Producers(); len(got) != 1 || got[0].ProducerEpoch != 5 || got[0].CurrentTxnStartOffset != wantFirst {
+		if got := follower.Producers().List(); len(got) != 1 || got[0].ProducerEpoch != 5 || got[0].CurrentTxnStartOffset != wantFirst {
 			t.Errorf("the follower knows %+v, want a transaction from offset %d on", got, wantFirst)
 		}
-		if _, held := follower.FirstUnstableMirrored(follower.End().Offset); held {
+		if _, held := follower.producers.FirstUnstableMirrored(follower.End().Offset); held {
 			t.Error("the transaction holds the last stable offset")
 		}
 	}

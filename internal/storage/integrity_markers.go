@@ -20,48 +20,47 @@ import (
 // and the marker is made later. Only a caller that is about to destroy other evidence of the same
 // fact asks for an error.
 
-// loadIntegrity returns what the markers among the entries of a partition's directory say.
-func loadIntegrity(entries []fs.DirEntry) (s integrity.State) {
+// loadIntegrity returns the markers among the entries of a partition's directory, and what they
+// say.
+func loadIntegrity(entries []fs.DirEntry) (s integrity.State, markers []integrity.Marker) {
 	for _, e := range entries {
-		s.Load(e.Name())
+		if part := s.Load(e.Name()); part != integrity.NoPart {
+			markers = append(markers, integrity.Marker{Part: part, Name: e.Name()})
+		}
 	}
-	return s
+	return s, markers
 }
 
-// loadMarkers takes the markers among the entries of the log's directory into its integrity.
-func (r *recovery) loadMarkers(entries []fs.DirEntry) error {
-	loaded := loadIntegrity(entries)
-	markers := loaded.Markers()
+// load takes in the markers among the entries of the log's directory, when the log is opened. clean
+// says that it was closed.
+func (k *IntegrityKeeper) load(entries []fs.DirEntry, clean bool) error {
+	loaded, markers := loadIntegrity(entries)
 	if len(markers) == 0 {
 		return nil
 	}
-	r.l.integrity.update(func(s *integrity.State) {
-		loaded.Unverified = s.Unverified
-		*s = loaded
-	})
-	if !r.clean { // a process that was killed may not have synced them
-		if err := r.l.fs.SyncDir(r.l.path); segment.Exhausted(err) {
+	loaded.Unverified = k.get().Unverified
+	k.update(func(s *integrity.State) { *s = loaded })
+	if !clean { // a process that was killed may not have synced them
+		if err := k.dir.fs.SyncDir(k.dir.path); segment.Exhausted(err) {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("sync the markers of %s: %w", r.l.tp, err)
+			return fmt.Errorf("sync the markers of %s: %w", k.dir.tp, err)
 		}
 	}
-	r.l.integrity.setSaved(markers)
+	k.setSaved(markers)
 	return nil
 }
 
 // reloadMarkers takes in what an operator's command has done while the broker runs: it has accepted
 // a loss, or discarded the report of a truncation.
-func (l *Log) reloadMarkers() {
-	k := &l.integrity
+func (k *IntegrityKeeper) reloadMarkers() {
 	k.saving <- struct{}{}
 	defer func() { <-k.saving }()
-	entries, err := l.fs.ReadDir(l.path)
-	if err != nil || l.closed.Load() {
+	entries, err := k.dir.fs.ReadDir(k.dir.path)
+	if err != nil || k.closed {
 		return // the next call tries again
 	}
-	found := loadIntegrity(entries)
-	present, saved := found.Markers(), k.savedMarkers()
+	found, present := loadIntegrity(entries)
 	accepted := slices.DeleteFunc(found.Accepted, func(span integrity.Span) bool { return k.isSaved(integrity.AcceptedName(span)) })
 	k.update(func(s *integrity.State) {
 		s.ForgetTruncations(func(t integrity.Truncation) bool {
@@ -71,88 +70,102 @@ func (l *Log) reloadMarkers() {
 			s.Accept(span)
 		}
 	})
-	saved = slices.DeleteFunc(saved, func(m integrity.Marker) bool { return !slices.Contains(present, m) })
+	saved := slices.DeleteFunc(k.savedMarkers(), func(m integrity.Marker) bool { return !slices.Contains(present, m) })
 	for _, span := range accepted {
-		l.logger.Warn("an operator has accepted the loss of records", "from", span.From, "to", span.To)
+		k.dir.logger.Warn("an operator has accepted the loss of records", "from", span.From, "to", span.To)
 		saved = append(saved, integrity.Marker{Part: integrity.AcceptedPart, Name: integrity.AcceptedName(span)})
 	}
-	if k.setSaved(saved); len(accepted) > 0 {
+	k.setSaved(saved)
+	if len(accepted) > 0 {
 		k.notify()
 	}
 }
 
-// SaveIntegrity saves the log's integrity now, if the disk has room. Errors are ErrClosed and
-// *DirFailedError.
-func (l *Log) SaveIntegrity() error { return l.saveIntegrity(integrity.NoPart) }
+// close returns when no marker changes any more, so that the directory may be renamed.
+func (k *IntegrityKeeper) close() {
+	k.saving <- struct{}{}
+	k.closed = true
+	<-k.saving
+}
 
-// saveIntegrity makes the markers in the log's directory say what its integrity says. It returns an
+// Save saves the log's integrity now, if the disk has free space. Errors are ErrClosed and
+// *DirFailedError.
+func (k *IntegrityKeeper) Save() error { return k.save(integrity.NoPart) }
+
+// save makes the markers in the log's directory say what its integrity says. It returns an
 // *ExhaustedError only if a marker of the required parts is not durable. Other errors are ErrClosed
 // and *DirFailedError.
-func (l *Log) saveIntegrity(required integrity.Part) error { return l.writeMarkers(required, true) }
+func (k *IntegrityKeeper) save(required integrity.Part) error { return k.writeMarkers(required, true) }
 
-// createReports is saveIntegrity in the middle of a truncation, which removes no marker yet: after
-// a crash the log may still have its gaps.
-func (l *Log) createReports() error { return l.writeMarkers(integrity.NoPart, false) }
+func (k *IntegrityKeeper) hasNoMarkers() bool {
+	return k.saved.Load() == nil && len(k.get().Markers()) == 0
+}
 
-func (l *Log) writeMarkers(required integrity.Part, removeStale bool) error {
-	k := &l.integrity
-	if k.saved.Load() == nil && len(l.Integrity().Markers()) == 0 {
+func (k *IntegrityKeeper) writeMarkers(required integrity.Part, removeStale bool) error {
+	if k.hasNoMarkers() {
 		return nil
 	}
 	k.saving <- struct{}{}
 	defer func() { <-k.saving }()
-	if err := l.usable(); err != nil {
+	if k.closed {
+		return ErrClosed
+	}
+	if err := k.dir.health.err(); err != nil {
 		return err
 	}
-	wanted := l.Integrity().Markers()
-	err := l.createMarkers(wanted)
+	wanted := k.get().Markers()
+	err := k.createMarkers(wanted)
 	if removeStale && (err == nil || segment.Exhausted(err)) { // a removal needs no space
-		err = cmp.Or(l.removeMarkers(wanted), err)
+		err = cmp.Or(k.removeMarkers(wanted), err)
 	}
-	isDue := func(m integrity.Marker) bool { return m.Part&required != 0 && !k.isSaved(m.Name) }
-	if err == nil || segment.Exhausted(err) && !slices.ContainsFunc(wanted, isDue) {
+	if err == nil || segment.Exhausted(err) && k.hasSaved(wanted, required) {
 		return nil
 	}
-	return l.health.judge(fmt.Errorf("save the integrity of %s: %w", l.tp, err))
+	return k.dir.health.judge(fmt.Errorf("save the integrity of %s: %w", k.dir.tp, err))
+}
+
+// hasSaved reports whether those of the markers are durable that belong to some parts.
+func (k *IntegrityKeeper) hasSaved(markers []integrity.Marker, parts integrity.Part) bool {
+	return !slices.ContainsFunc(markers, func(m integrity.Marker) bool { return m.Part&parts != 0 && !k.isSaved(m.Name) })
 }
 
 // createMarkers creates the markers that are not saved yet, in order, up to the first error.
-func (l *Log) createMarkers(wanted []integrity.Marker) error {
+func (k *IntegrityKeeper) createMarkers(wanted []integrity.Marker) error {
 	for _, m := range wanted {
-		if l.integrity.isSaved(m.Name) {
+		if k.isSaved(m.Name) {
 			continue
 		}
-		if err := createMarker(l.fs, l.path, m.Name); err != nil {
+		if err := createMarker(k.dir.fs, k.dir.path, m.Name); err != nil {
 			return err
 		}
-		l.integrity.setSaved(append(l.integrity.savedMarkers(), m))
+		k.setSaved(append(k.savedMarkers(), m))
 	}
 	return nil
 }
 
-// removeMarkers removes the saved markers that are not wanted. A range may have been replaced by a
-// smaller one, so its marker stays until all other ranges are saved.
-func (l *Log) removeMarkers(wanted []integrity.Marker) error {
-	k := &l.integrity
-	rangesSaved := !slices.ContainsFunc(wanted, func(m integrity.Marker) bool { return m.Part == integrity.RangesPart && !k.isSaved(m.Name) })
+// removeMarkers removes the saved markers that are not wanted, in the order of their parts: the
+// effects of a range go before the range. A range, or one of its effects, may have passed to a range
+// with other offsets. So such a marker stays until all others of its part are saved.
+func (k *IntegrityKeeper) removeMarkers(wanted []integrity.Marker) error {
 	stale := slices.DeleteFunc(k.savedMarkers(), func(m integrity.Marker) bool {
-		return slices.Contains(wanted, m) || m.Part == integrity.RangesPart && !rangesSaved
+		return slices.Contains(wanted, m) || !k.hasSaved(wanted, m.Part&(integrity.ProducersPart|integrity.RangesPart))
 	})
 	if len(stale) == 0 {
 		return nil
 	}
 	// What has made them stale must be durable first, such as the removal of the producer
 	// snapshots that lack the batches of a gap.
-	if err := l.fs.SyncDir(l.path); err != nil {
+	if err := k.dir.fs.SyncDir(k.dir.path); err != nil {
 		return err
 	}
+	slices.SortStableFunc(stale, func(a, b integrity.Marker) int { return cmp.Compare(a.Part, b.Part) })
 	for _, m := range stale {
-		if err := l.remove(filepath.Join(l.path, m.Name)); err != nil {
+		if err := k.dir.fs.Remove(filepath.Join(k.dir.path, m.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		k.setSaved(slices.DeleteFunc(k.savedMarkers(), func(other integrity.Marker) bool { return other == m }))
 	}
-	return l.fs.SyncDir(l.path)
+	return k.dir.fs.SyncDir(k.dir.path)
 }
 
 // createMarker durably creates an empty file in a partition's directory, unless that has the name
@@ -173,14 +186,14 @@ func createMarker(fsys vfs.FS, dir, name string) error {
 }
 
 // savedMarkers returns a copy of the durable markers.
-func (k *integrityKeeper) savedMarkers() []integrity.Marker {
+func (k *IntegrityKeeper) savedMarkers() []integrity.Marker {
 	if saved := k.saved.Load(); saved != nil {
 		return slices.Clone(*saved)
 	}
 	return nil
 }
 
-func (k *integrityKeeper) setSaved(markers []integrity.Marker) {
+func (k *IntegrityKeeper) setSaved(markers []integrity.Marker) {
 	if len(markers) == 0 {
 		k.saved.Store(nil)
 		return
@@ -188,7 +201,7 @@ func (k *integrityKeeper) setSaved(markers []integrity.Marker) {
 	k.saved.Store(&markers)
 }
 
-func (k *integrityKeeper) isSaved(name string) bool {
+func (k *IntegrityKeeper) isSaved(name string) bool {
 	saved := k.saved.Load()
 	return saved != nil && slices.ContainsFunc(*saved, func(m integrity.Marker) bool { return m.Name == name })
 }

@@ -50,7 +50,7 @@ func (l *Log) checkFlushInvariants() {
 
 // flushedTo returns the offset below which the files claim that a flush has done its work: the
 // recovery point, or the newest producer snapshot if the flush failed after writing that.
-func (l *Log) flushedTo() int64 { return max(l.RecoveryPoint(), l.snapshotAt) }
+func (l *Log) flushedTo() int64 { return max(l.RecoveryPoint(), l.producers.snapshotAt) }
 
 // checkOffsets checks the order of the log's offsets. Only a holder of both locks lowers one, so
 // they are read from the lowest to the highest.
@@ -93,7 +93,7 @@ func (l *Log) checkEpochs(firstBase int64) {
 		}
 	}
 	if e, ok := l.epochs.firstUnsaved(l.foundFlushed); ok && e.Offset < l.flushedTo() {
-		invariant.Violated("%s: leader epoch %v is not saved, below recovery point %d or producer snapshot %d", l.path, e, l.RecoveryPoint(), l.snapshotAt)
+		invariant.Violated("%s: leader epoch %v is not saved, below recovery point %d or producer snapshot %d", l.path, e, l.RecoveryPoint(), l.producers.snapshotAt)
 	}
 	if e, ok := l.epochs.firstUnsaved(0); ok && e.Offset < firstBase && l.StartOffset() < firstBase {
 		invariant.Violated("%s: leader epoch %v is not saved, below the first local segment %d", l.path, e, firstBase)

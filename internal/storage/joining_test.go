@@ -20,7 +20,7 @@ func (j joiner) batch(epoch int16, sequence int32) ([]byte, record.Header) {
 
 func (j joiner) join(epoch int16, sequence int32) *Joining {
 	_, h := j.batch(epoch, sequence)
-	return j.JoinTxn(&h, false, 1)
+	return j.producers.BeginVerification(&h, false, 1)
 }
 
 func (j joiner) send(epoch int16, sequence int32, joined *Joining) error {
@@ -81,7 +81,7 @@ func TestJoinTxn(t *testing.T) {
 	ok("second batch", l.send(2, 1, nil))
 
 	j = l.join(3, 0) // of a newer producer; the coordinator refuses it
-	l.LeaveTxn(7, j)
+	l.producers.EndVerification(7, j)
 	unknown("a batch that was refused", l.send(3, 0, j))
 }
 

@@ -48,7 +48,7 @@ func (d *Dir) saveEvidence(journaled map[topicpartition.ByName]int64) error {
 // saveEvidence marks a log that has lost its tail as incomplete. If the log is journaled, it also
 // saves its leader epochs.
 func (l *Log) saveEvidence(journaled bool) error {
-	_, lost := l.LostTo()
+	_, lost := l.integrity.LostTo()
 	if !lost && !journaled {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (l *Log) saveEvidence(journaled bool) error {
 	}
 	defer l.unlockBoth()
 	if lost {
-		if err := l.MarkIncomplete(); err != nil {
+		if err := l.integrity.MarkIncomplete(); err != nil {
 			return err
 		}
 	}
@@ -70,7 +70,7 @@ func (l *Log) saveEvidence(journaled bool) error {
 // checkpointedRecoveryPoint returns the log's entry in the checkpoint of recovery points. While a
 // lost tail is not marked, the entry is the evidence of that loss.
 func (l *Log) checkpointedRecoveryPoint() int64 {
-	if l.hasUnsavedLoss() {
+	if l.integrity.hasUnsavedLoss() {
 		return max(l.Integrity().DurableTo, l.RecoveryPoint())
 	}
 	return l.RecoveryPoint()

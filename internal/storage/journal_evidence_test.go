@@ -45,7 +45,7 @@ func checkUndoubted(t *testing.T, disk vfs.FS, end int64) {
 	dirs := loadJournalDirs(t, disk)
 	defer kill(t, dirs...)
 	l := dirs[0].Log(journaledPartition)
-	if _, lost := l.LostTo(); lost || l.End().Offset != end || l.DoubtedFrom() != math.MaxInt64 {
+	if _, lost := l.integrity.LostTo(); lost || l.End().Offset != end || l.DoubtedFrom() != math.MaxInt64 {
 		t.Errorf("the log ends at %d, lost %v, and its batches have the epochs %v", l.End().Offset, lost, l.BatchEpochs())
 	}
 }
@@ -61,7 +61,7 @@ func TestLossOutlastsTheJournal(t *testing.T) {
 			for i, cut := range startsWithCuts(t, disk) {
 				dirs := loadJournalDirs(t, cut)
 				l := dirs[0].Log(journaledPartition)
-				if _, lost := l.LostTo(); !lost && !l.Integrity().Incomplete {
+				if _, lost := l.integrity.LostTo(); !lost && !l.Integrity().Incomplete {
 					t.Errorf("after power cut %d the log passes for intact", i)
 				}
 				kill(t, dirs...)
@@ -122,7 +122,7 @@ func TestLossOutlastsTheCheckpoint(t *testing.T) {
 			next := loadJournalDirs(t, s.fsys.Crash(0, nil))
 			defer kill(t, next...)
 			l := next[0].Log(journaledPartition)
-			_, lost = l.LostTo()
+			_, lost = l.integrity.LostTo()
 			return lost, l.Integrity().Incomplete
 		}
 		if lost, _ := restart(); !lost {

@@ -248,7 +248,7 @@ func TestLostJournaledSegment(t *testing.T) {
 		}
 		dirs := loadJournalDirs(t, disk)
 		defer kill(t, dirs...)
-		if to, lost := dirs[0].Log(journaledPartition).LostTo(); !lost || to != 3 {
+		if to, lost := dirs[0].Log(journaledPartition).integrity.LostTo(); !lost || to != 3 {
 			t.Errorf("lost %v, up to offset %d", lost, to)
 		}
 	})

@@ -265,7 +265,7 @@ func (c powerCut) check(t *testing.T, disk vfs.FS) {
 			if l == nil || got != nil && !l.MovedTo().IsZero() {
 				continue
 			}
-			if _, lost := l.LostTo(); lost || len(l.Integrity().Ranges) > 0 || l.Integrity().Incomplete {
+			if _, lost := l.integrity.LostTo(); lost || len(l.Integrity().Ranges) > 0 || l.Integrity().Incomplete {
 				t.Fatalf("%+v: %s counts as damaged: %v", c.op, topic, l.Integrity().Ranges)
 			}
 			got = contents(t, l)

@@ -15,7 +15,6 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/iosched"
-	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -127,13 +126,13 @@ type Log struct {
 	cuts          atomic.Int64 // how often the log was cut before its active segment
 	remote        remoteState
 	guard         compactionGuard
-	integrity     integrityKeeper
+	integrity     IntegrityKeeper
+	producers     Producers
 	quarantine    logQuarantine
 	epochs        currentEpochs
-	recovering    atomic.Pointer[savedEpochs]   // see WitnessEpoch; nil once the log is open
-	lastSaved     atomic.Pointer[EpochStart]    // see dropStaleEpochs; nil if there is none
-	reset         atomic.Pointer[ProducerReset] // the latest; nil if there is none
-	unsynced      atomic.Uint32                 // what is not durable beside the records, see unsyncedIdentity
+	recovering    atomic.Pointer[savedEpochs] // see WitnessEpoch; nil once the log is open
+	lastSaved     atomic.Pointer[EpochStart]  // see dropStaleEpochs; nil if there is none
+	unsynced      atomic.Uint32               // what is not durable beside the records, see unsyncedIdentity
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.
 	awaited        atomic.Int64
 	closed         atomic.Bool
@@ -142,7 +141,6 @@ type Log struct {
 	flushErr       duty.LastError // of the flusher's last sync
 	inWriteback    atomic.Bool    // it is in the queue of writeback
 	holdsAppenders atomic.Bool    // see AwaitWriteback
-	snapshotAt     int64          // offset of the newest producer snapshot on the disk; of who flushes
 
 	// foundFlushed is flushedTo as recovery has found it. The invariants of a flush hold from there
 	// on, since files below it may have been missing or corrupt. The flush lock guards it.
@@ -157,8 +155,6 @@ type Log struct {
 
 	mu struct {
 		sync.Mutex
-		producers *producerstate.State
-		snapshots []pendingSnapshot
 		onDurable func()
 	}
 }
@@ -196,7 +192,7 @@ func (l *Log) AdoptTopicID(id uuid.UUID) error {
 	defer func() { <-l.identifying }()
 	if !id.IsZero() && (l.topicID.IsZero() || l.topicID == id && l.Integrity().Unverified.TopicID) {
 		l.topicID = id
-		l.integrity.update(func(s *integrity.State) { s.Unverified.TopicID = false })
+		l.integrity.update((*integrity.State).ConfirmTopicID)
 		l.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
 		l.scheduleSync()
 	}

@@ -5,30 +5,29 @@ import "ottla/internal/storage/integrity"
 // A log has three starts, see [integrity.LogStart]: VerifiedStart ≤ StartOffset ≤ ReadableStart.
 
 // startEvidence returns how far the log's start is verified.
-func (l *Log) startEvidence() integrity.LogStart { return l.Integrity().Unverified.Start }
+func (k *IntegrityKeeper) startEvidence() integrity.LogStart { return k.get().Unverified.Start }
 
-// changeStartEvidence applies change, which may be called several times, to what startEvidence
-// returns.
-func (l *Log) changeStartEvidence(change func(integrity.LogStart) integrity.LogStart) {
-	if was := l.startEvidence(); change(was) != was {
-		l.integrity.update(func(s *integrity.State) { s.Unverified.Start = change(s.Unverified.Start) })
+// changeStartEvidence applies change, which may be called twice, to what startEvidence returns.
+func (k *IntegrityKeeper) changeStartEvidence(change func(integrity.LogStart) integrity.LogStart) {
+	if was := k.startEvidence(); change(was) != was {
+		k.update(func(s *integrity.State) { s.SetLogStart(change(s.Unverified.Start)) })
 	}
 }
 
-func (l *Log) setStartEvidence(to integrity.LogStart) {
-	l.changeStartEvidence(func(integrity.LogStart) integrity.LogStart { return to })
+func (k *IntegrityKeeper) setStartEvidence(to integrity.LogStart) {
+	k.changeStartEvidence(func(integrity.LogStart) integrity.LogStart { return to })
 }
 
 // verifyStartUpTo takes in a decision that the records below offset are to go.
-func (l *Log) verifyStartUpTo(offset int64) {
-	l.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart {
+func (k *IntegrityKeeper) verifyStartUpTo(offset int64) {
+	k.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart {
 		return integrity.LogStart{Verified: max(s.Verified, offset), Claimed: s.Claimed}
 	})
 }
 
 // dropClaimedStart forgets what an unverified checkpoint says.
-func (l *Log) dropClaimedStart() {
-	l.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart { return integrity.LogStart{Verified: s.Verified} })
+func (k *IntegrityKeeper) dropClaimedStart() {
+	k.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart { return integrity.LogStart{Verified: s.Verified} })
 }
 
 // VerifiedStart returns the log start offset that other replicas may be told, and so delete by.
@@ -36,7 +35,7 @@ func (l *Log) VerifiedStart() int64 {
 	if l.Config().Remote { // its start never comes from the names of segments
 		return l.StartOffset()
 	}
-	return min(l.startEvidence().Verified, l.StartOffset())
+	return min(l.integrity.startEvidence().Verified, l.StartOffset())
 }
 
 // ReadableStart returns the first offset that clients may read. Records between [Log.StartOffset]
@@ -44,7 +43,7 @@ func (l *Log) VerifiedStart() int64 {
 // [Log.DeleteRecordsBefore] confirms such a checkpoint, and [Log.RejectUnverifiedStart] overrules
 // it. In a tiered log they are the condemned ones instead, see [Log.SetRemoteStart].
 func (l *Log) ReadableStart() int64 {
-	start := max(l.StartOffset(), l.startEvidence().Claimed)
+	start := max(l.StartOffset(), l.integrity.startEvidence().Claimed)
 	if s := l.remote.start.Load(); s != nil && s.Offset > start {
 		return max(start, min(s.Offset, l.End().Offset, l.FirstAbove(s.Epoch)))
 	}
@@ -53,7 +52,7 @@ func (l *Log) ReadableStart() int64 {
 
 // RejectUnverifiedStart makes the records readable again that an unverified checkpoint hides.
 func (l *Log) RejectUnverifiedStart() {
-	l.dropClaimedStart()
+	l.integrity.dropClaimedStart()
 	l.remote.start.Store(nil)
 }
 
@@ -64,7 +63,7 @@ func (l *Log) beginAtFirstSegment() { l.moveStart((*l.segments.Load())[0].Base) 
 // of the leader. The append slot is held.
 func (l *Log) raiseStart(offset int64) {
 	l.moveStart(offset)
-	l.verifyStartUpTo(offset)
+	l.integrity.verifyStartUpTo(offset)
 }
 
 // verifyStart sets o.StartOffset and o.claimedStart by the checkpoint and the segment list. The
@@ -74,7 +73,7 @@ func (r *recovery) verifyStart(o *LogOptions) {
 	if len(r.found) > 0 {
 		listed := min(r.start, r.found[0].Base)
 		o.StartOffset = max(o.StartOffset, listed)
-		r.l.verifyStartUpTo(listed)
+		r.l.integrity.verifyStartUpTo(listed)
 	}
 }
 
@@ -82,7 +81,7 @@ func (r *recovery) verifyStart(o *LogOptions) {
 // The first leader epoch is a second witness then: brokers move it along with the log start offset.
 func (r *recovery) verifyCheckpoint(o *LogOptions) {
 	if !o.startUnverified {
-		r.l.setStartEvidence(integrity.LogStart{Verified: o.StartOffset})
+		r.l.integrity.setStartEvidence(integrity.LogStart{Verified: o.StartOffset})
 		return
 	}
 	if len(r.savedEpochs) == 0 {
@@ -91,7 +90,7 @@ func (r *recovery) verifyCheckpoint(o *LogOptions) {
 	witness := r.savedEpochs[0].Offset
 	o.StartOffset = min(o.claimedStart, witness)
 	// Apache's checkpoint has no entry if the log starts with its first segment.
-	r.l.setStartEvidence(integrity.LogStart{Verified: witness})
+	r.l.integrity.setStartEvidence(integrity.LogStart{Verified: witness})
 	if r.clean && o.claimedStart > witness { // a clean shutdown writes both files
 		r.l.logger.Warn("the log start offset in the checkpoint is corrupt, using the leader epochs instead", "checkpoint", o.claimedStart, "logStartOffset", witness)
 		o.claimedStart = 0
@@ -101,7 +100,7 @@ func (r *recovery) verifyCheckpoint(o *LogOptions) {
 // claimStart hides the records below an unverified start. The log is complete.
 func (r *recovery) claimStart(claimed int64) {
 	l := r.l
-	l.setStartEvidence(integrity.LogStart{Verified: min(l.startEvidence().Verified, l.LocalStart()), Claimed: min(claimed, l.End().Offset)})
+	l.integrity.setStartEvidence(integrity.LogStart{Verified: min(l.integrity.startEvidence().Verified, l.LocalStart()), Claimed: min(claimed, l.End().Offset)})
 	if l.ReadableStart() > l.LocalStart() && !l.MayHaveCopies() {
 		l.logger.Warn("the log start offset in the checkpoint is unverified: records below it are hidden from clients, and kept "+
 			"(other replicas confirm or overrule it; `ottla topic trim` to that offset confirms it too, and `ottla log reset-start` overrules it)", "checkpoint", claimed, "logStartOffset", l.LocalStart())

@@ -25,7 +25,7 @@ func ListLosses(fsys vfs.FS, path string) (found []Losses, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("list losses (name a log directory, or a partition's directory): %w", err)
 	}
-	if known := loadIntegrity(entries); len(known.Unaccepted()) > 0 && filepath.Base(path) != metadataDir {
+	if known, _ := loadIntegrity(entries); len(known.Unaccepted()) > 0 && filepath.Base(path) != metadataDir {
 		found = append(found, Losses{path, known.Unaccepted()})
 	}
 	for _, e := range entries {

@@ -41,7 +41,7 @@ func findCorruption(t *testing.T, l *Log) {
 // acceptLosses does what `ottla log accept-loss` does, and has the log take it in.
 func acceptLosses(t *testing.T, l *Log) {
 	t.Helper()
-	err := l.SaveIntegrity()
+	err := l.integrity.Save()
 	found, listErr := ListLosses(l.fs, l.path)
 	if err != nil || listErr != nil || len(found) != 1 {
 		t.Fatalf("the losses are %+v: %v", found, errors.Join(err, listErr))
@@ -54,9 +54,9 @@ func acceptLosses(t *testing.T, l *Log) {
 
 // removeCorrupt does what package repair does with corrupt batches whose loss is accepted.
 func removeCorrupt(l *Log, source RepairSource) error {
-	l.BeginRole(0, false)
+	l.integrity.BeginRole(0, false)
 	for _, r := range l.Integrity().Ranges {
-		l.SetRangeStatus(r.Span, integrity.Lost, 0)
+		l.integrity.SetRangeStatus(r.Span, integrity.Lost, 0)
 	}
 	for _, listed := range l.Integrity().Ranges {
 		if r, ok := l.Integrity().Find(listed.Span); ok && r.Kind == integrity.Corrupt {

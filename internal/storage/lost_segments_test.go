@@ -63,7 +63,7 @@ func (l *listedLog) restart(clean bool, bases ...int64) {
 	l.ok(l.d.Close(l.t.Context(), 1, clean))
 	for _, base := range bases {
 		l.ok(l.segmentFiles(base).Remove())
-		l.ok(l.remove(l.snapshotPath(base)))
+		l.ok(l.remove(l.producers.snapshotPath(base)))
 	}
 	o := dirOptions(l.mem)
 	o.LogConfig = func(string) LogConfig { return l.config }
@@ -113,7 +113,7 @@ func TestLostSegmentsAreFoundAndRepaired(t *testing.T) {
 					}
 					for _, base := range bases {
 						// The marker of the record before the gap is lost.
-						if u, ok := l.Unresolved(); base > 0 && (!ok || u != integrity.UnresolvedTxns{First: base - 1, Span: integrity.Span{From: base, To: base + 3}}) {
+						if u, ok := l.integrity.Unresolved(); base > 0 && (!ok || u != integrity.UnresolvedTxns{First: base - 1, Span: integrity.Span{From: base, To: base + 3}}) {
 							t.Errorf("before the repair at %d, unresolved is %+v, %t", base, u, ok)
 						}
 						l.ok(l.repair(base))
@@ -121,7 +121,7 @@ func TestLostSegmentsAreFoundAndRepaired(t *testing.T) {
 					for _, when := range []string{"after the repair", "after the next start"} {
 						l.wantMissing(when)
 						got, _ := l.Aborted(0, listedEnd)
-						if u, ok := l.Unresolved(); ok || !slices.Equal(got, aborted) || !slices.Equal(offsets(t, l.Log), offsetRange(0, listedEnd)) {
+						if u, ok := l.integrity.Unresolved(); ok || !slices.Equal(got, aborted) || !slices.Equal(offsets(t, l.Log), offsetRange(0, listedEnd)) {
 							t.Errorf("%s: offsets %v, unresolved %+v, aborted %+v, want %+v", when, offsets(t, l.Log), u, got, aborted)
 						}
 						l.restart(clean)

@@ -103,12 +103,12 @@ func (r *recovery) interruptAtLostSegments() error {
 		if d.From <= r.l.LocalStart() || r.l.Integrity().Lacks(d.From-1, d.From) { // no records are before it
 			continue
 		}
-		state, err := r.l.producersAt(d.From)
+		state, err := r.l.producers.replayAt(d.From)
 		if err != nil {
 			return err
 		}
-		state.interrupt(d)
-		r.l.integrity.update(func(s *integrity.State) { s.Producers.AddUnresolved(state.gaps.Unresolved...) })
+		state.interrupt(integrity.Range{Span: d})
+		r.l.integrity.update(state.addUnresolvedTo)
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (r *recovery) saveLostSegments() error {
 	if len(r.lost) > 0 {
 		required = integrity.RangesPart
 	}
-	if err := l.saveIntegrity(required); err != nil {
+	if err := l.integrity.save(required); err != nil {
 		return err
 	}
 	return l.setListed(slices.DeleteFunc(slices.Clone(l.listed), func(base int64) bool {
@@ -183,7 +183,7 @@ func (r *recovery) noteShortened(missing integrity.Range) error {
 	}
 	r.ranges = append(r.ranges, missing)
 	r.l.integrity.update(func(s *integrity.State) { s.Report(missing) })
-	return r.l.saveIntegrity(integrity.NoPart)
+	return r.l.integrity.Save()
 }
 
 // knownMissing reports whether the offsets [from, to) are noted as missing, as far as they are not

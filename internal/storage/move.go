@@ -19,7 +19,6 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/iosched"
-	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -310,8 +309,8 @@ func (m *Move) closeLog() (closed bool, err error) {
 		return false, err
 	}
 	defer l.unlockBoth()
-	if l.hasUnsavedLoss() { // after a crash the moved log would know only the mark
-		if err := l.MarkIncomplete(); err != nil {
+	if l.integrity.hasUnsavedLoss() { // after a crash the moved log would know only the mark
+		if err := l.integrity.MarkIncomplete(); err != nil {
 			return false, err
 		}
 	}
@@ -414,10 +413,10 @@ func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 func (l *Log) inherit(old *Log) {
 	sameEnd := l.End().Offset == old.End().Offset // else old knows of batches that are gone
 	l.integrity.update(func(s *integrity.State) { s.Inherit(old.Integrity(), sameEnd) })
-	_ = l.saveIntegrity(integrity.NoPart) // if the directory has failed, it has said why
+	_ = l.integrity.Save() // if the directory has failed, it has said why
 	l.remote.start.Store(old.remote.start.Load())
-	if r := old.reset.Load(); r != nil { // no file has it until a batch follows it
-		l.noteProducerReset(*r)
+	if r := old.producers.reset.Load(); r != nil { // no file has it until a batch follows it
+		l.producers.noteReset(*r)
 	}
 	if !sameEnd {
 		return
@@ -427,11 +426,7 @@ func (l *Log) inherit(old *Log) {
 		last := epochs[len(epochs)-1]
 		l.assignEpoch(last.Epoch, last.Offset)
 	}
-	old.mu.Lock()
-	producers := old.mu.producers
-	old.mu.producers = producerstate.New() // somebody may still look at old
-	old.mu.Unlock()
-	l.setProducers(&producerReplay{State: producers, gaps: old.Integrity().Producers})
+	l.producers.takeOver(&old.producers)
 }
 
 // MovedTo returns the id of the log directory that the partition was moved to, if a move ended

@@ -61,7 +61,7 @@ func checkBehind(t *testing.T, leader, l *Log, offset int64) {
 	if _, here := l.Aborted(offset-1, offset); here {
 		t.Error("the log claims to know what is aborted in remote storage")
 	}
-	got, want := l.Producers(), leader.Producers()
+	got, want := l.Producers().List(), leader.Producers().List()
 	if !slices.Equal(got, want) {
 		t.Errorf("producers are %+v, not %+v", got, want)
 	}

@@ -2,14 +2,8 @@ package storage
 
 import "ottla/internal/storage/integrity"
 
-// Missing records leave gaps in the producer state, see [integrity.ProducerGaps]. This file has
-// what a log does about them between two replays.
-
-// Unresolved returns the log's first transactions whose outcome is unknown; ok is false if there
-// are none.
-func (l *Log) Unresolved() (u integrity.UnresolvedTxns, ok bool) {
-	return l.Integrity().FirstUnresolved(l.StartOffset())
-}
+// This file has what a log does about lost transaction markers between two replays. See
+// [integrity.UnresolvedTxns].
 
 // InterruptTxnsOfLostTail makes the open transactions unresolved, if the log has lost records at
 // its end that were once whole on the disk. It is for a log without another replica, before its
@@ -19,7 +13,7 @@ func (l *Log) Unresolved() (u integrity.UnresolvedTxns, ok bool) {
 // only the marker of the transactions tells a later start where it was.
 func (l *Log) InterruptTxnsOfLostTail() error {
 	end := l.End().Offset
-	if _, open := l.FirstUnstable(end); !open {
+	if _, open := l.producers.FirstUnstable(end); !open {
 		return nil
 	}
 	if err := l.lockBoth(); err != nil {
@@ -28,23 +22,23 @@ func (l *Log) InterruptTxnsOfLostTail() error {
 	defer l.unlockBoth()
 	// The mark may be all that is left of a loss which an earlier start has found.
 	marked := l.Integrity().LacksTail && !l.Integrity().Recreated
-	if _, lost := l.LostTo(); !lost && !marked {
+	if _, lost := l.integrity.LostTo(); !lost && !marked {
 		if corrupt, err := l.active().TailMayHideMarker(end); err != nil || !corrupt {
 			return err
 		}
 	}
-	l.mu.Lock()
-	if first, ok := l.mu.producers.EndOpenTxns(); ok {
-		l.integrity.update(func(s *integrity.State) { s.InterruptAtEnd(first, end) })
-	}
-	l.mu.Unlock()
-	l.logUnresolved()
-	return l.saveIntegrity(integrity.ProducersPart)
+	l.producers.interruptAtEnd()
+	l.integrity.logUnresolved()
+	return l.integrity.save(integrity.ProducersPart)
 }
 
-func (l *Log) logUnresolved() {
-	if u, ok := l.Unresolved(); ok {
-		l.logger.Error("read_committed consumers are stopped at unresolved transactions", "offset", u.First, "reason", u.String())
+// interruptAtEnd ends the open transactions at the log's end, as unresolved ones. The append slot
+// is held.
+func (p *Producers) interruptAtEnd() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if first, ok := p.mu.state.EndOpenTxns(); ok {
+		p.integrity.update(func(s *integrity.State) { s.InterruptAtEnd(first, p.extent.endOffset()) })
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 // A producerReplay is a producer state that is being rebuilt.
 type producerReplay struct {
 	*producerstate.State
-	gaps integrity.ProducerGaps
+	integrity.Replay
 	// resetEpoch is the leader epoch at which the replay forgets the producers; 0 for none. See
 	// [ProducerReset].
 	resetEpoch int32
@@ -34,9 +33,20 @@ func replayFrom(snapshot []byte, now, expiration int64) (*producerReplay, error)
 }
 
 // interrupt ends the open transactions at a gap, as unresolved ones.
-func (s *producerReplay) interrupt(gap integrity.Span) {
+func (s *producerReplay) interrupt(gap integrity.Range) {
 	if first, ok := s.EndOpenTxns(); ok {
-		s.gaps.AddUnresolved(integrity.UnresolvedTxns{First: first, Span: gap})
+		gap.Interrupts, gap.OpenFrom = true, first
+		s.Holes = append(s.Holes, gap)
+	}
+}
+
+// addUnresolvedTo adds the transactions that the replay has interrupted to a log's integrity. It is
+// for a replay that does not replace the log's producer state.
+func (s *producerReplay) addUnresolvedTo(known *integrity.State) {
+	for _, r := range s.Holes {
+		if r.Interrupts {
+			known.Interrupt(r.Unresolved())
+		}
 	}
 }
 
@@ -55,151 +65,128 @@ func (f *producerFiles) note(name string) {
 	}
 }
 
-// reloadProducers replaces the producer state by one that is rebuilt up to the log's end. For
-// filled see [producerRebuild]. Both slots are held.
-func (l *Log) reloadProducers(filled []integrity.Span) error {
-	state, err := l.loadProducers(l.End().Offset, filled)
+// ReplayProducers rebuilds the producer state, if that is due for a range whose batches are back.
+// Errors are those of the disk; the replay is then still due.
+func (l *Log) ReplayProducers() error {
+	if err := l.lockBoth(); err != nil {
+		return err
+	}
+	defer l.unlockBoth()
+	return l.replayDue()
+}
+
+// replayDue is ReplayProducers for a caller that holds both slots.
+func (l *Log) replayDue() error {
+	if !slices.ContainsFunc(l.Integrity().All(), func(r integrity.Range) bool { return r.Status == integrity.ReplayDue }) {
+		return l.integrity.Save()
+	}
+	if err := l.reloadProducers(); err != nil {
+		return err
+	}
+	l.producers.queueSnapshot(l.End().Offset) // in place of those that were removed
+	return nil
+}
+
+// reloadProducers replaces the producer state by one that is rebuilt up to the log's end. Both
+// slots are held.
+func (l *Log) reloadProducers() error {
+	state, err := l.rebuildProducers(nil, l.End().Offset, l.End().Offset)
 	if err != nil {
 		return l.health.judge(err)
 	}
-	l.setProducers(state)
-	l.logUnresolved()
-	return l.saveIntegrity(integrity.NoPart)
+	l.producers.install(state)
+	l.integrity.logUnresolved()
+	return l.integrity.Save()
 }
 
-// loadProducers builds the producer state as of offset end. Both slots are held.
-func (l *Log) loadProducers(end int64, filled []integrity.Span) (*producerReplay, error) {
-	entries, err := l.fs.ReadDir(l.path)
-	if err != nil {
-		return nil, fmt.Errorf("list log directory: %w", err)
+// rebuildProducers builds the producer state as of offset end, from a snapshot up to offset trusted.
+// files is nil unless the caller has listed them. Both slots are held.
+func (l *Log) rebuildProducers(files *producerFiles, end, trusted int64) (*producerReplay, error) {
+	l.reportHoles(l.Integrity().Ended)
+	plan := l.Integrity().PlanReplay(l.StartOffset(), l.FirstSegmentBase(), end)
+	plan.Trusted = min(plan.Trusted, trusted)
+	state, err := l.producers.rebuild(files, plan, l.gapsIn(0, end), l.Config().ProducerIDExpiration.Milliseconds())
+	if err == nil {
+		l.reportHoles(state.Holes)
 	}
-	b := producerRebuild{l: l, end: end, trusted: end, filled: filled}
-	for _, e := range entries {
-		b.note(e.Name())
-	}
-	return b.run()
+	return state, err
 }
 
-// A producerRebuild builds the producer state of a log as of an offset.
-type producerRebuild struct {
-	l *Log
-	producerFiles
-	end int64
-	// trusted is the offset after which snapshots are void, because they lack batches that the log
-	// has again, or may lack a marker.
-	trusted int64
-	// filled are the ranges that a repair has just fetched. They may still have no batch, if the
-	// source has compacted their records.
-	filled []integrity.Span
-	// resolved says that a gap is repaired, in which transactions may have begun or ended. All that
-	// was derived after it is derived again, also the transaction indexes.
-	resolved bool
-}
-
-// run replays the log from the newest snapshot that is intact and trusted. It removes the snapshots
-// that no longer apply. The log's integrity is left to [Log.setProducers].
-func (b *producerRebuild) run() (*producerReplay, error) {
-	l := b.l
-	for _, r := range b.resets {
-		l.noteProducerReset(r)
-	}
-	carried := b.remainingGaps()
-	now, expiration := time.Now().UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds()
-	state, from, err := l.loadSnapshot(b.snapshots, b.trusted, now, expiration)
-	if err != nil {
-		return nil, err
-	}
-	state.resetEpoch = l.pendingReset(from)
-	state.LoadedAt(from)
-	gaps := slices.DeleteFunc(l.gapsIn(from, b.end, carried.Unresolved), b.isFilled)
-	replay := func(from, to int64) error { return l.replayRange(state, from, to, b.resolved) }
-	if err := state.replayAround(gaps, from, b.end, replay); err != nil {
-		return nil, err
-	}
-	state.Expire(now, expiration)
-	for _, span := range state.gaps.Skipped {
-		l.probe(max(span.From, l.StartOffset())) // reports the corruption that only the replay has met
-	}
-	for _, r := range l.Integrity().Ranges {
-		if r.Kind != integrity.Unreadable && r.Overlaps(max(from, l.LocalStart()), b.end) && !b.isFilled(r.Span) {
-			state.gaps.Skip(r.Span)
-		}
-	}
-	for _, span := range carried.Skipped {
-		state.gaps.Skip(span)
-	}
-	state.gaps.AddUnresolved(carried.Unresolved...)
-	state.gaps.Filled = b.resolved
-	return state, nil
-}
-
-// remainingGaps returns the gaps of earlier replays that still exist. For those whose batches can
-// be had again, it lowers b.trusted.
-func (b *producerRebuild) remainingGaps() (left integrity.ProducerGaps) {
-	l, known := b.l, b.l.Integrity().Producers
-	known.ResolveDeleted(l.FirstSegmentBase())
-	for _, u := range known.Unresolved {
-		switch {
-		case u.From > b.end || u.From == b.end && u.To > b.end: // truncated
-		case b.isFilled(u.Span) || l.probe(u.From) < u.To:
-			b.resolved, b.trusted = true, min(b.trusted, u.From)
-		default:
-			left.AddUnresolved(u)
-		}
-	}
-	for _, span := range known.Skipped {
-		if span.To <= l.StartOffset() || span.From >= b.end { // deleted or truncated
+// reportHoles reads the holes that no range covers, and reports those that are real. A replay may
+// be the first to meet corrupt batches, and a crash may have left the markers of a range's effects
+// without its own.
+func (l *Log) reportHoles(holes []integrity.Range) {
+	for _, hole := range holes {
+		from := max(hole.From, l.LocalStart())
+		if from >= min(hole.To, l.End().Offset) || l.Integrity().Covers(hole.Span) {
 			continue
 		}
-		from := max(span.From, l.StartOffset())
-		l.probe(from)
-		isBack := slices.ContainsFunc(b.filled, func(f integrity.Span) bool { return f.Overlaps(span.From, span.To) })
-		if from < l.LocalStart() || isBack || !l.Integrity().Lacks(span.From, span.To) {
-			b.resolved, b.trusted = true, min(b.trusted, span.From)
-		} else {
-			left.Skip(span)
+		// Only a hole that may hide a marker is taken for missing. Compaction may have emptied another.
+		isReal := l.probe(from) >= hole.To && hole.Interrupts || hole.FoundBy == integrity.ProducerReplay
+		if isReal && !l.Integrity().Covers(hole.Span) { // else the read has reported it
+			l.integrity.report(nil, integrity.Range{Span: hole.Span, Kind: hole.Kind, FoundBy: integrity.ProducerReplay, Reason: "the replay of the producer state cannot read them"})
 		}
 	}
-	return left
 }
 
-func (b *producerRebuild) isFilled(gap integrity.Span) bool {
-	return gap.From < gap.To && slices.ContainsFunc(b.filled, func(f integrity.Span) bool { return f.Contains(gap) })
-}
-
-// gapsIn returns the gaps in offsets [from, end) that a replay would not notice and that may have
+// gapsIn returns the ranges in offsets [from, end) that a replay would not notice and that may have
 // held transaction markers, in order. A replay does notice corrupt batches in their segment.
-func (l *Log) gapsIn(from, end int64, unresolved []integrity.UnresolvedTxns) (gaps []integrity.Span) {
+func (l *Log) gapsIn(from, end int64) (gaps []integrity.Range) {
+	isAbsent := func(offset int64) bool { // the record is in no segment, so that a read passes over it
+		s, err := l.Read(offset, 1, l.End(), false)
+		defer s.Release()
+		return err == nil && (s.pin == nil || s.FirstOffset > offset)
+	}
 	for _, r := range l.Integrity().Ranges {
-		if r.From >= from && r.From < end && l.isAbsent(r.From) && l.mayHideMarker(r) {
-			gaps = append(gaps, r.Span)
+		if r.From >= from && r.From < end && r.Status != integrity.ReplayDue && isAbsent(r.From) && l.integrity.mayHideMarker(r) {
+			gaps = append(gaps, integrity.Range{Span: r.Span})
 		}
 	}
-	for _, u := range unresolved {
-		if u.From >= from {
-			gaps = append(gaps, u.Span)
-		}
-	}
-	slices.SortFunc(gaps, func(a, b integrity.Span) int { return cmp.Compare(a.From, b.From) })
 	return gaps
 }
 
-// isAbsent reports whether the record at offset is in no segment, so that a read goes past it.
-func (l *Log) isAbsent(offset int64) bool {
-	s, err := l.Read(offset, 1, l.End(), false)
-	defer s.Release()
-	return err == nil && (s.pin == nil || s.FirstOffset > offset)
-}
-
-// mayHideMarker reports whether a range may have held a transaction marker. Only the bytes that
-// were kept of it can rule that out.
-func (l *Log) mayHideMarker(r integrity.Range) bool {
-	return r.File == "" || segment.TornMayHideMarker(l.fs, filepath.Join(l.path, r.File))
+// rebuild carries out a replay from the newest snapshot that is intact and trusted, and removes the
+// snapshots that no longer apply. gaps are those of [Log.gapsIn], and expiration is in ms. The state
+// in use stays until [Producers.install]. Both slots are held.
+func (p *Producers) rebuild(files *producerFiles, plan integrity.Replay, gaps []integrity.Range, expiration int64) (*producerReplay, error) {
+	if files == nil {
+		entries, err := p.dir.fs.ReadDir(p.dir.path)
+		if err != nil {
+			return nil, fmt.Errorf("list log directory: %w", err)
+		}
+		files = new(producerFiles)
+		for _, e := range entries {
+			files.note(e.Name())
+		}
+	}
+	for _, r := range files.resets {
+		p.noteReset(r)
+	}
+	now := time.Now().UnixMilli()
+	state, from, err := p.loadSnapshot(files.snapshots, plan, now, expiration)
+	if err != nil {
+		return nil, err
+	}
+	state.resetEpoch, state.From = p.pendingReset(from), max(from, plan.From)
+	state.LoadedAt(from)
+	for _, r := range plan.Holes {
+		if r.Interrupts {
+			gaps = append(gaps, r)
+		}
+	}
+	gaps = slices.DeleteFunc(gaps, func(r integrity.Range) bool { return r.From < from })
+	slices.SortFunc(gaps, func(a, b integrity.Range) int { return cmp.Compare(a.From, b.From) })
+	replay := func(from, to int64) error { return state.replayRange(p.extent.list(), from, to) }
+	if err := state.replayAround(gaps, from, plan.To, replay); err != nil {
+		return nil, err
+	}
+	state.Expire(now, expiration)
+	return state, nil
 }
 
 // replayAround has replay take in the offsets [from, end) piece by piece, and interrupts the open
 // transactions at each of the gaps.
-func (s *producerReplay) replayAround(gaps []integrity.Span, from, end int64, replay func(from, to int64) error) error {
+func (s *producerReplay) replayAround(gaps []integrity.Range, from, end int64, replay func(from, to int64) error) error {
 	for _, gap := range gaps {
 		if err := replay(from, gap.From); err != nil {
 			return err
@@ -210,23 +197,23 @@ func (s *producerReplay) replayAround(gaps []integrity.Span, from, end int64, re
 	return replay(from, end)
 }
 
-// replayRange takes the batches of offsets [from, end) into state. With correct set the transaction
-// indexes of all their segments are corrected by that, else only active ones are completed.
-func (l *Log) replayRange(state *producerReplay, from, end int64, correct bool) error {
-	segments := *l.segments.Load()
-	for _, s := range segments[max(0, segmentAt(segments, from)):] {
-		if from >= end || s.Base >= end {
-			break
+// replayRange takes in the batches of offsets [from, end). With Filled set the transaction indexes
+// of all their segments are corrected by that, else only active ones are completed.
+func (s *producerReplay) replayRange(segments []*segment.Segment, from, end int64) error {
+	for i := max(0, segmentAt(segments, from)); i < len(segments) && max(from, segments[i].Base) < end; i++ {
+		in, to := segments[i], end
+		if i+1 < len(segments) { // corrupt bytes after a segment's last offset hide no batch
+			to = min(end, segments[i+1].Base)
 		}
-		if !correct {
-			if err := state.replay(s, from, end); err != nil {
+		if !s.Filled {
+			if err := s.replay(in, from, to); err != nil {
 				return err
 			}
 			continue
 		}
-		aborted, err := state.scan(s, from, end)
+		aborted, err := s.scan(in, from, to)
 		if err == nil {
-			err = s.CorrectAborted(aborted)
+			err = in.CorrectAborted(aborted)
 		}
 		if err != nil {
 			return err
@@ -247,7 +234,7 @@ func (s *producerReplay) replay(in *segment.Segment, from, end int64) error {
 	return err
 }
 
-// scan takes in a segment's batches of offsets [from, end), also those behind corruption, and
+// scan takes in a segment's batches of offsets [from, end), also those after corruption, and
 // returns the transactions that they abort.
 func (s *producerReplay) scan(in *segment.Segment, from, end int64) (aborted []AbortedTxn, err error) {
 	p, err := in.Pin()
@@ -271,8 +258,9 @@ func (s *producerReplay) scan(in *segment.Segment, from, end int64) (aborted []A
 		case b.Gap != nil && b.Gap.From >= end, b.Gap == nil && h.NextOffset() > end:
 			return aborted, nil
 		case b.Gap != nil:
-			gap := integrity.Span{From: b.Gap.From, To: b.Gap.To}
-			if s.gaps.Skip(gap); b.MayHideMarker {
+			gap := integrity.Range{Span: integrity.Span{From: b.Gap.From, To: b.Gap.To}, Kind: integrity.Corrupt, FoundBy: integrity.ProducerReplay, Unreplayed: true}
+			s.Holes = append(s.Holes, gap)
+			if b.MayHideMarker {
 				s.interrupt(gap)
 			}
 		case h.LastOffset() >= from:

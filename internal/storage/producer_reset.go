@@ -45,27 +45,27 @@ func (l *Log) SetProducerReset(r ProducerReset) error {
 		return err
 	}
 	defer l.unlock()
-	l.noteProducerReset(r)
-	if end := l.End().Offset; end == r.Offset && l.isBeforeReset(end) {
-		l.forgetProducers() // so that a clean stop saves none
+	l.producers.noteReset(r)
+	if end := l.End().Offset; end == r.Offset && l.producers.isBeforeReset(end) {
+		l.producers.forget() // so that a clean stop saves none
 	}
 	return nil
 }
 
-func (l *Log) noteProducerReset(r ProducerReset) {
-	if known := l.reset.Load(); r.Epoch > 0 && (known == nil || known.Epoch < r.Epoch) {
-		l.reset.Store(&r)
+func (p *Producers) noteReset(r ProducerReset) {
+	if known := p.reset.Load(); r.Epoch > 0 && (known == nil || known.Epoch < r.Epoch) {
+		p.reset.Store(&r)
 	}
 }
 
 // isBeforeReset reports whether the log has a producer reset, and all batches below an offset
 // precede it.
-func (l *Log) isBeforeReset(offset int64) bool {
-	r := l.reset.Load()
+func (p *Producers) isBeforeReset(offset int64) bool {
+	r := p.reset.Load()
 	if r == nil {
 		return false
 	}
-	if epoch := l.EpochAt(offset - 1); epoch != UnknownEpoch {
+	if epoch := p.epochs.get().At(offset - 1); epoch != UnknownEpoch {
 		return epoch < r.Epoch
 	}
 	return offset <= r.Offset
@@ -73,44 +73,52 @@ func (l *Log) isBeforeReset(offset int64) bool {
 
 // crossesReset reports whether a batch of a leader epoch would be the first behind the reset. The
 // append slot is held.
-func (l *Log) crossesReset(epoch int32) bool {
-	r := l.reset.Load()
-	return r != nil && epoch >= r.Epoch && l.isBeforeReset(l.End().Offset)
+func (p *Producers) crossesReset(epoch int32) bool {
+	r := p.reset.Load()
+	return r != nil && epoch >= r.Epoch && p.isBeforeReset(p.extent.endOffset())
 }
 
 // resetsBetween reports whether the reset lies between two batches.
-func (l *Log) resetsBetween(before, after *record.Header) bool {
-	r := l.reset.Load()
+func (p *Producers) resetsBetween(before, after *record.Header) bool {
+	r := p.reset.Load()
 	return r != nil && before.LeaderEpoch < r.Epoch && r.Epoch <= after.LeaderEpoch
 }
 
 // crossReset prepares the log for the first batch behind the reset. It may be repeated. The segment
 // is begun only now, since compaction could leave a log with an empty one without its last offsets.
 func (l *Log) crossReset(now int64) error {
-	if err := createMarker(l.fs, l.path, l.reset.Load().fileName()); err != nil {
-		return l.health.judge(fmt.Errorf("record the producer reset of %s: %w", l.tp, err))
+	if err := l.producers.saveReset(); err != nil {
+		return err
 	}
-	l.forgetProducers()
+	l.producers.forget()
 	_, err := l.roll(l.End().Offset, now)
 	return err
 }
 
-// forgetProducers forgets the producers as of the log's end. The append slot is held.
-func (l *Log) forgetProducers() {
-	l.mu.Lock()
-	known := l.mu.producers.Len() > 0
-	l.mu.producers.Reset()
-	l.mu.Unlock()
+// saveReset durably creates the file of the reset.
+func (p *Producers) saveReset() error {
+	if err := createMarker(p.dir.fs, p.dir.path, p.reset.Load().fileName()); err != nil {
+		return p.dir.health.judge(fmt.Errorf("record the producer reset of %s: %w", p.dir.tp, err))
+	}
+	return nil
+}
+
+// forget forgets the producers as of the log's end. The append slot is held.
+func (p *Producers) forget() {
+	p.mu.Lock()
+	known := p.mu.state.Len() > 0
+	p.mu.state.Reset()
+	p.mu.Unlock()
 	if known { // in place of any snapshot at this offset
-		l.snapshotProducers(l.End().Offset)
+		p.queueSnapshot(p.extent.endOffset())
 	}
 }
 
 // pendingReset returns the leader epoch at which a replay from offset has to forget the producers,
 // or 0 if it does not.
-func (l *Log) pendingReset(offset int64) int32 {
-	if l.isBeforeReset(offset) {
-		return l.reset.Load().Epoch
+func (p *Producers) pendingReset(offset int64) int32 {
+	if p.isBeforeReset(offset) {
+		return p.reset.Load().Epoch
 	}
 	return 0
 }

@@ -96,7 +96,7 @@ func TestProducerResetAtCleanStop(t *testing.T) {
 			t.Fatal(err)
 		}
 		l = open(t, fsys, LogOptions{Clean: true, RecoveryPoint: 3})
-		if got := l.Producers(); len(got) != known {
+		if got := l.Producers().List(); len(got) != known {
 			t.Fatalf("the log knows %v, want %d producers", got, known)
 		}
 		if err := l.SetProducerReset(ProducerReset{Epoch: 20, Offset: 3}); err != nil {
@@ -140,14 +140,14 @@ func TestForeignTransaction(t *testing.T) {
 		}, 0},
 		{"its records are deleted", func(t *testing.T, l *Log) {
 			trim(t, l, 1)
-			if _, open := l.FirstUnstable(l.End().Offset); !open {
+			if _, open := l.producers.FirstUnstable(l.End().Offset); !open {
 				t.Error("the transaction is forgotten, although its second record is left")
 			}
 			trim(t, l, 2)
 		}, 0},
 		{"a replica that has forgotten it gets the marker", func(t *testing.T, l *Log) {
 			trim(t, l, 2)
-			l.FirstUnstable(l.End().Offset)
+			l.producers.FirstUnstable(l.End().Offset)
 			abort(t, l)
 		}, 0},
 		{"a leader that does not know it accepts its producer id", func(t *testing.T, l *Log) {
@@ -175,7 +175,7 @@ func TestForeignTransaction(t *testing.T) {
 				}
 				defer l.abandon()
 				c.end(t, l)
-				if p, open := l.FirstUnstable(l.End().Offset); open {
+				if p, open := l.producers.FirstUnstable(l.End().Offset); open {
 					t.Errorf("the last stable offset stays at %d", p.Offset)
 				}
 				b, h := own(7, c.next)
@@ -203,10 +203,10 @@ func TestDeletedTransaction(t *testing.T) {
 		if _, err := l.DeleteRecordsBefore(start); err != nil {
 			t.Fatal(err)
 		}
-		if _, held := l.FirstUnstableMirrored(3); held != (start < 2) {
+		if _, held := l.producers.FirstUnstableMirrored(3); held != (start < 2) {
 			t.Errorf("from offset %d on, the transaction holds a mirrored log: %t", start, held)
 		}
-		if _, held := l.FirstUnstable(3); !held {
+		if _, held := l.producers.FirstUnstable(3); !held {
 			t.Errorf("from offset %d on, the transaction is forgotten", start)
 		}
 	}

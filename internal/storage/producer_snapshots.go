@@ -21,45 +21,87 @@ type pendingSnapshot struct {
 	data   []byte
 }
 
-// snapshotProducers encodes the producer state as of offset, for the next Flush to write.
-func (l *Log) snapshotProducers(offset int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.LacksRemoteProducers() {
-		l.mu.snapshots = append(l.mu.snapshots, pendingSnapshot{offset: offset, data: l.mu.producers.Encode()})
+// queueSnapshot encodes the state as of offset, for the next Flush to write.
+func (p *Producers) queueSnapshot(offset int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.NeedsSnapshot() {
+		p.mu.pending = append(p.mu.pending, pendingSnapshot{offset: offset, data: p.mu.state.Encode()})
 	}
 }
 
-// loadSnapshot returns the state of the newest intact snapshot up to offset limit, and its offset.
-// Without one that is an empty state at the log start. Snapshots that are corrupt, later, or before
-// the first segment are removed. now and expiration are in ms.
-func (l *Log) loadSnapshot(snapshots []int64, limit, now, expiration int64) (state *producerReplay, from int64, err error) {
-	first := (*l.segments.Load())[0].Base
-	state, from, found := newReplay(), l.StartOffset(), false
-	l.snapshotAt = -1
+// queueLastSnapshot is queueSnapshot for a log that is being closed. Both slots are held.
+func (p *Producers) queueLastSnapshot() {
+	if end := p.extent.endOffset(); p.snapshotAt != end {
+		p.queueSnapshot(end)
+	}
+}
+
+// writeSnapshots writes the queued snapshots of offsets up to durable. Recovery reads no markers
+// before a snapshot. So the transaction indexes must have them by then. The flush slot is held.
+func (p *Producers) writeSnapshots(durable int64) error {
+	for {
+		p.mu.Lock()
+		if len(p.mu.pending) == 0 || p.mu.pending[0].offset > durable {
+			p.mu.Unlock()
+			return nil
+		}
+		next := p.mu.pending[0]
+		p.mu.Unlock()
+		if err := p.writeSnapshot(next.offset, next.data); err != nil {
+			return err
+		}
+		p.mu.Lock()
+		p.mu.pending = p.mu.pending[1:]
+		p.mu.Unlock()
+	}
+}
+
+// writeSnapshot durably writes the snapshot of an offset. The markers of what the state lacks come
+// first, since a snapshot does not show that. The flush slot is held.
+func (p *Producers) writeSnapshot(offset int64, data []byte) error {
+	if err := p.integrity.save(integrity.ProducersPart); err != nil {
+		return err
+	}
+	if err := vfs.WriteFileAtomic(p.dir.fs, p.snapshotPath(offset), data); err != nil {
+		return fmt.Errorf("write producer snapshot: %w", err)
+	}
+	p.snapshotAt = max(p.snapshotAt, offset)
+	return nil
+}
+
+// loadSnapshot begins a replay with the newest intact snapshot that its plan trusts, and returns
+// the snapshot's offset. Without one the replay begins with an empty state at the log start.
+// Snapshots that are corrupt, later, or before the first segment are removed. now and expiration
+// are in ms.
+func (p *Producers) loadSnapshot(snapshots []int64, plan integrity.Replay, now, expiration int64) (state *producerReplay, from int64, err error) {
+	first := p.extent.firstSegment()
+	state, from, found := newReplay(), p.extent.startOffset(), false
+	p.snapshotAt = -1
 	for _, offset := range slices.Backward(snapshots) {
 		if found && offset >= first {
 			continue
 		}
-		if offset <= limit && offset >= first {
-			b, err := vfs.ReadFile(l.fs, l.snapshotPath(offset))
+		if offset <= plan.Trusted && offset >= first {
+			b, err := vfs.ReadFile(p.dir.fs, p.snapshotPath(offset))
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, 0, fmt.Errorf("read producer snapshot: %w", err)
 			}
 			s, err := replayFrom(b, now, expiration)
 			if err == nil {
-				state, from, found, l.snapshotAt = s, offset, true, offset
+				state, from, found, p.snapshotAt = s, offset, true, offset
 				continue
 			}
-			l.logger.Warn("producer snapshot is corrupt, building the state from the log", "offset", offset, "reason", err.Error())
+			p.dir.logger.Warn("producer snapshot is corrupt, building the state from the log", "offset", offset, "reason", err.Error())
 		}
-		l.unsynced.Or(unsyncedNames) // a snapshot that came back after a crash would be believed
-		if err := l.fs.Remove(l.snapshotPath(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		p.unsynced.Or(unsyncedNames) // a snapshot that came back after a crash would be believed
+		if err := p.dir.fs.Remove(p.snapshotPath(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, 0, fmt.Errorf("remove producer snapshot: %w", err)
 		}
 	}
-	if !found {
-		state.gaps.KnownFrom = first
+	state.Replay = plan
+	if !found && from < first {
+		state.Holes = append(state.Holes, integrity.Range{Span: integrity.Span{From: from, To: first}, Kind: integrity.Remote, Unreplayed: true})
 	}
 	return state, from, nil
 }
@@ -68,23 +110,19 @@ func (l *Log) loadSnapshot(snapshots []int64, limit, now, expiration int64) (sta
 // being written. It is called before the segments below are deleted. If their records stay in the
 // log, in remote storage, no start could rebuild the producer state without it. Both slots are
 // held.
-func (l *Log) ensureSnapshot(i int) error {
-	segments := *l.segments.Load()
-	path := l.snapshotPath(segments[i].Base)
-	if segments[i].Base <= l.StartOffset() || !missing(l.fs, path) || l.LacksRemoteProducers() {
+func (p *Producers) ensureSnapshot(i int) error {
+	segments := p.extent.list()
+	base := segments[i].Base
+	if base <= p.extent.startOffset() || !missing(p.dir.fs, p.snapshotPath(base)) || p.NeedsSnapshot() {
 		return nil
 	}
-	snapshot, err := l.producersBehind(segments, i-1)
+	snapshot, err := p.snapshotAfter(segments, i-1)
 	if err != nil {
 		return err
 	}
-	if err := l.saveIntegrity(integrity.ProducersPart); err != nil {
-		return err
+	if err := p.writeSnapshot(base, snapshot); err != nil {
+		return p.dir.health.judge(err)
 	}
-	if err := vfs.WriteFileAtomic(l.fs, path, snapshot); err != nil {
-		return l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
-	}
-	l.snapshotAt = max(l.snapshotAt, segments[i].Base)
 	return nil
 }
 
@@ -97,23 +135,23 @@ func (l *Log) snapshotBeforeCompaction(end int64) error {
 	defer l.unlockBoth()
 	segments := *l.segments.Load()
 	if i := segmentAt(segments, end); i > 0 && segments[i].Base == end && l.LocalStart() > l.StartOffset() {
-		return l.ensureSnapshot(i)
+		return l.producers.ensureSnapshot(i)
 	}
 	return nil
 }
 
-// producersBehind returns a snapshot of the producers as of the end of segment i. It was written
-// when the next segment began. If it is gone, it is made again from an older one and the batches
-// since then.
-func (l *Log) producersBehind(segments []*segment.Segment, i int) ([]byte, error) {
-	end, from, state := l.nextOffset(segments, i), l.StartOffset(), newReplay()
+// snapshotAfter returns a snapshot of the producers as of the end of segment i, which is not the
+// last. It was written when the next segment began. If it is gone, it is made again from an older
+// one and the batches since then.
+func (p *Producers) snapshotAfter(segments []*segment.Segment, i int) ([]byte, error) {
+	end, from, state := segments[i+1].Base, p.extent.startOffset(), newReplay()
 	for at := i + 1; at >= 0; at-- {
-		b, err := vfs.ReadFile(l.fs, l.snapshotPath(segments[at].Base))
+		b, err := vfs.ReadFile(p.dir.fs, p.snapshotPath(segments[at].Base))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("read producer snapshot: %w", err)
 		}
 		s, err := replayFrom(b, 0, math.MaxInt64)
-		if err != nil { // there is none, or it is damaged
+		if err != nil { // there is none, or it is corrupt
 			continue
 		}
 		if at > i {
@@ -122,54 +160,28 @@ func (l *Log) producersBehind(segments []*segment.Segment, i int) ([]byte, error
 		state, from = s, segments[at].Base
 		break
 	}
-	state.resetEpoch = l.pendingReset(from)
-	for _, s := range segments[max(0, segmentAt(segments, from)) : i+1] {
-		if err := state.replay(s, from, end); err != nil {
-			return nil, err
-		}
+	state.resetEpoch = p.pendingReset(from)
+	if err := state.replayRange(segments, from, end); err != nil {
+		return nil, err
 	}
 	// Compaction removes the snapshots beside the segments, and older segments may be remote only.
 	aborted := abortedIn(segments, end, end)
-	l.mu.Lock()
-	state.Complete(l.mu.producers, aborted, end)
-	l.mu.Unlock()
+	p.mu.Lock()
+	state.Complete(p.mu.state, aborted, end)
+	p.mu.Unlock()
 	return state.Encode(), nil
 }
 
-// producersAt returns the producer state as of offset, which is where a segment begins or ends.
-func (l *Log) producersAt(offset int64) (*producerReplay, error) {
-	segments := *l.segments.Load()
-	snapshot, err := l.producersBehind(segments, segmentAt(segments, offset-1))
+// replayAt begins a replay at offset, which is where a segment begins, or ends before another.
+func (p *Producers) replayAt(offset int64) (*producerReplay, error) {
+	segments := p.extent.list()
+	snapshot, err := p.snapshotAfter(segments, segmentAt(segments, offset-1))
 	if err != nil {
 		return nil, err
 	}
 	return replayFrom(snapshot, 0, math.MaxInt64)
 }
 
-// writeSnapshots writes the producer snapshots that are waiting, of offsets up to durable. Recovery
-// reads no markers before a snapshot. So the transaction indexes must have them by then.
-func (l *Log) writeSnapshots(durable int64) error {
-	for {
-		l.mu.Lock()
-		if len(l.mu.snapshots) == 0 || l.mu.snapshots[0].offset > durable {
-			l.mu.Unlock()
-			return nil
-		}
-		p := l.mu.snapshots[0]
-		l.mu.Unlock()
-		if err := l.saveIntegrity(integrity.ProducersPart); err != nil {
-			return err
-		}
-		if err := vfs.WriteFileAtomic(l.fs, l.snapshotPath(p.offset), p.data); err != nil {
-			return fmt.Errorf("write producer snapshot: %w", err)
-		}
-		l.snapshotAt = p.offset
-		l.mu.Lock()
-		l.mu.snapshots = l.mu.snapshots[1:]
-		l.mu.Unlock()
-	}
-}
-
-func (l *Log) snapshotPath(offset int64) string {
-	return l.segmentFiles(offset).Path(snapshotSuffix)
+func (p *Producers) snapshotPath(offset int64) string {
+	return segment.Files{Dir: p.dir.path, Base: offset}.Path(snapshotSuffix)
 }

@@ -167,7 +167,7 @@ func TestTransactions(t *testing.T) {
 	l := open(t, fsys, LogOptions{Config: patientConfig()})
 	unstable := func(hw, want int64) {
 		t.Helper()
-		p, ok := l.FirstUnstable(hw)
+		p, ok := l.producers.FirstUnstable(hw)
 		if ok != (want >= 0) || ok && p.Offset != want {
 			t.Errorf("first unstable offset is %d (%v), want %d", p.Offset, ok, want)
 		}
@@ -235,8 +235,8 @@ func TestTransactions(t *testing.T) {
 		l = open(t, fsys, o)
 		check("reopened")
 		unstable(15, 14)
-		written := l.Producers()[0].LastTimestamp // the time of the write, since the batch has an old timestamp
-		if p := l.Producers(); len(p) != 1 || p[0] != (ProducerState{ProducerID: 7, ProducerEpoch: 2, LastSequence: 0, LastTimestamp: written, CoordinatorEpoch: 4, CurrentTxnStartOffset: 14}) {
+		written := l.Producers().List()[0].LastTimestamp // the time of the write, since the batch has an old timestamp
+		if p := l.Producers().List(); len(p) != 1 || p[0] != (ProducerState{ProducerID: 7, ProducerEpoch: 2, LastSequence: 0, LastTimestamp: written, CoordinatorEpoch: 4, CurrentTxnStartOffset: 14}) {
 			t.Errorf("producers %+v", p)
 		}
 	}
@@ -271,7 +271,7 @@ func TestMaxProducers(t *testing.T) {
 		}
 		remembered := func() (n int) {
 			for _, l := range logs {
-				n += len(l.Producers())
+				n += len(l.Producers().List())
 			}
 			if count := d.budget.count.Load(); int(count) != n {
 				t.Fatalf("%d producers are remembered, and counted are %d", n, count)
@@ -295,10 +295,10 @@ func TestMaxProducers(t *testing.T) {
 		if !send(logs[1], 3, 9, 0).Duplicate || !send(logs[2], 1499, 0, 0).Duplicate {
 			t.Error("a producer that wrote lately was forgotten")
 		}
-		if p := logs[0].Producers(); len(p) != 1 || p[0].ProducerID != 1 {
+		if p := logs[0].Producers().List(); len(p) != 1 || p[0].ProducerID != 1 {
 			t.Errorf("the producer of an open transaction was forgotten: %+v", p)
 		}
-		if p := logs[1].Producers(); len(p) != 1 || p[0].ProducerID != 3 {
+		if p := logs[1].Producers().List(); len(p) != 1 || p[0].ProducerID != 3 {
 			t.Errorf("one that wrote nothing for longest was not forgotten: %+v", p)
 		}
 		for id := int64(2000); id < 3000; id++ { // and all at once
@@ -311,7 +311,7 @@ func TestMaxProducers(t *testing.T) {
 		if n := remembered(); n > most*9/10 {
 			t.Errorf("%d producers are remembered, which leaves no room for more", n)
 		}
-		if p := logs[0].Producers(); !slices.ContainsFunc(p, func(p ProducerState) bool { return p.ProducerID == 1 }) {
+		if p := logs[0].Producers().List(); !slices.ContainsFunc(p, func(p ProducerState) bool { return p.ProducerID == 1 }) {
 			t.Error("the producer of an open transaction was forgotten")
 		}
 		if err := logs[0].TruncateTo(1); err != nil { // which builds the state anew
@@ -348,7 +348,7 @@ func TestMaxProducersWithTimestampsAhead(t *testing.T) {
 		}
 		send(1, 0)
 		time.Sleep(2 * time.Second) // some are forgotten
-		if n := len(l.Producers()); n > 90 {
+		if n := len(l.Producers().List()); n > 90 {
 			t.Errorf("%d producers are remembered", n)
 		}
 		if !send(1, 0).Duplicate {

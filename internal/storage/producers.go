@@ -2,17 +2,42 @@ package storage
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"ottla/internal/record"
 	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/producerstate"
+	"ottla/internal/storage/segment"
 )
 
-// A log keeps its producer state in Log.mu.producers, and package producerstate has the rules. This
-// file has the log's side: the lock, the clock and the budget. producer_replay.go rebuilds the
-// state.
+// Producers is the producer state of a log, with its snapshot files. Package producerstate has the
+// rules; this type adds the lock, the clock, the budget and the I/O. producer_snapshots.go writes
+// the state, and producer_replay.go rebuilds it.
+//
+// Many goroutines use the exported methods. The log calls the others under the slots that they
+// name, so that the state is that of the log's end.
+type Producers struct {
+	dir       partitionDir
+	extent    extent
+	epochs    *currentEpochs
+	integrity *IntegrityKeeper // has the ranges that the state lacks
+	budget    *producerBudget
+	unsynced  *atomic.Uint32 // see unsyncedNames
+
+	reset      atomic.Pointer[ProducerReset] // the latest; nil if there is none
+	snapshotAt int64                         // offset of the newest snapshot on the disk; guarded by the flush slot
+
+	mu struct {
+		sync.Mutex
+		state   *producerstate.State
+		pending []pendingSnapshot // by offset
+	}
+}
+
+// Producers returns the log's producer state.
+func (l *Log) Producers() *Producers { return &l.producers }
 
 // A ProducerState is what a log knows of one idempotent producer.
 type ProducerState = producerstate.Producer
@@ -32,80 +57,169 @@ type (
 	LostMarkerError           = producerstate.LostMarkerError
 )
 
-// setProducers replaces the producer state, and with it its gaps.
-func (l *Log) setProducers(r *producerReplay) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r.Adopt(&l.budget)
-	l.mu.producers.Release()
-	l.mu.producers, l.mu.snapshots = r.State, nil
-	l.integrity.update(func(s *integrity.State) { s.Producers = r.gaps })
+// install replaces the state by the result of a replay. The effects of the log's ranges change
+// under the same lock, so that the last stable offset never goes by one without the other.
+func (p *Producers) install(r *producerReplay) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.replaceLocked(r.State)
+	p.integrity.update(func(s *integrity.State) { s.FinishReplay(r.Replay) })
 }
 
-// Producers lists the idempotent producers known, by id.
-func (l *Log) Producers() []ProducerState {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.producers.List()
+func (p *Producers) replaceLocked(s *producerstate.State) {
+	s.Adopt(p.budget)
+	if p.mu.state != nil {
+		p.mu.state.Release()
+	}
+	p.mu.state, p.mu.pending = s, nil
+}
+
+// takeOver takes the state of a closed log with the same batches. No other goroutine uses p yet.
+func (p *Producers) takeOver(old *Producers) {
+	old.mu.Lock()
+	defer old.mu.Unlock()
+	p.replaceLocked(old.mu.state)
+	old.mu.state = producerstate.New() // a reader may still look at old
+}
+
+// release takes the state of a closed log out of the budget.
+func (p *Producers) release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.state.Release()
+}
+
+// admit checks the batch of an idempotent producer; marker is set if it is a transaction marker.
+// For a duplicate it returns the offsets of the first time. The append slot is held.
+func (p *Producers) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppend) (earlier producerstate.Offsets, duplicate bool, err error) {
+	if !h.HasProducer() || a.Coordinator {
+		return earlier, false, nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.NeedsSnapshot() {
+		return earlier, false, ErrProducersLoading
+	}
+	s, known := p.mu.state, p.integrity.get()
+	if marker != nil {
+		last := p.extent.endOffset() - 1 // a repeated marker is somewhere before
+		earlier = producerstate.Offsets{First: last, Last: last}
+		duplicate, err = s.CheckMarker(h, marker, a.TxnVersion)
+		duplicate = duplicate && !known.HasUnresolved() // an unresolved transaction may still be open on other replicas
+	} else if earlier, duplicate, err = s.Check(h); !duplicate && err == nil && !a.Unverified {
+		err = s.CheckVerified(h, a.Joined)
+	}
+	if marker == nil && !duplicate && a.HasRepairSource && known.AwaitsProducers() {
+		return earlier, false, ErrProducersLoading // it may repeat or follow a batch that the repair brings back
+	}
+	if !duplicate && err == nil {
+		err = s.CheckEnded(h)
+	}
+	return earlier, duplicate, err
+}
+
+// note takes in a batch that was written at byte pos of s. The append slot is held.
+func (p *Producers) note(s *segment.Active, h *record.Header, marker *record.EndTxnMarker, pos int64) {
+	if !h.HasProducer() {
+		return
+	}
+	at := Position{Offset: h.BaseOffset, SegmentBase: s.Base, Pos: int32(pos)}
+	now := time.Now().UnixMilli()
+	p.mu.Lock()
+	aborted, ok := p.mu.state.Note(h, marker, at, now)
+	p.mu.Unlock()
+	if ok {
+		s.AddAborted(aborted)
+	}
+}
+
+// List returns the idempotent producers known, by id.
+func (p *Producers) List() []ProducerState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.state.List()
 }
 
 // FirstUnstable returns where the first transaction begins that is open, unresolved, or whose
 // marker is not below the high watermark hw: the last stable offset. ok is false if there is none,
 // and the last stable offset is hw. hw must not go back.
-func (l *Log) FirstUnstable(hw int64) (p Position, ok bool) { return l.firstUnstable(hw, false) }
+func (p *Producers) FirstUnstable(hw int64) (first Position, ok bool) {
+	return p.firstUnstable(hw, false)
+}
 
-// FirstUnstableMirrored is [Log.FirstUnstable] for a log that is being mirrored. It passes over
-// the open transactions whose records are all deleted: if the source is a mirror that has stopped,
-// they may be foreign there, and no marker will come. See [producerstate.ForeignCoordinatorEpoch].
-func (l *Log) FirstUnstableMirrored(hw int64) (p Position, ok bool) { return l.firstUnstable(hw, true) }
+// FirstUnstableMirrored is [Producers.FirstUnstable] for a log that is being mirrored. It passes
+// over the open transactions whose records are all deleted: if the source is a mirror that has
+// stopped, they may be foreign there, and no marker will come. See
+// [producerstate.ForeignCoordinatorEpoch].
+func (p *Producers) FirstUnstableMirrored(hw int64) (first Position, ok bool) {
+	return p.firstUnstable(hw, true)
+}
 
-func (l *Log) firstUnstable(hw int64, mirrored bool) (p Position, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s, start := l.mu.producers, l.StartOffset()
-	deletedTo := min(start, (*l.segments.Load())[0].Base) // a crash may lower the log start as far as the first segment
-	p, ok = s.FirstUnstable(producerstate.Visibility{HighWatermark: hw, LogStart: start, DeletedTo: deletedTo, Mirrored: mirrored})
-	if u, found := l.Integrity().FirstUnresolved(start); found && (!ok || u.First < p.Offset) {
+func (p *Producers) firstUnstable(hw int64, mirrored bool) (first Position, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	start := p.extent.startOffset()
+	first, ok = p.mu.state.FirstUnstable(producerstate.Visibility{HighWatermark: hw, LogStart: start, DeletedTo: p.extent.deletedTo(), Mirrored: mirrored})
+	if u, found := p.integrity.get().FirstUnresolved(start); found && (!ok || u.First < first.Offset) {
 		return Position{Offset: u.First, Pos: -1}, true
 	}
-	return p, ok
+	return first, ok
 }
 
-// MayLackUnreplicatedTxns reports whether [Log.FirstUnstable] may overlook a transaction whose
+// MayLackUnreplicatedTxns reports whether [Producers.FirstUnstable] may overlook a transaction whose
 // marker is not below the high watermark hw. Apache Kafka overlooks them too. That does no harm if
 // a coordinator writes a truncated marker again, with the same outcome.
-func (l *Log) MayLackUnreplicatedTxns(hw int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.producers.MayLackUnreplicatedTxns(hw)
+func (p *Producers) MayLackUnreplicatedTxns(hw int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.state.MayLackUnreplicatedTxns(hw)
 }
 
-// JoinTxn is [producerstate.State.BeginVerification]. The caller hands the result on with the batch
-// whose header is h. now is in ms.
-func (l *Log) JoinTxn(h *record.Header, fromZero bool, now int64) *Joining {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.producers.BeginVerification(h, fromZero, now)
+// BeginVerification is [producerstate.State.BeginVerification]. The caller hands the result on with
+// the batch whose header is h. now is in ms.
+func (p *Producers) BeginVerification(h *record.Header, fromZero bool, now int64) *Joining {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.state.BeginVerification(h, fromZero, now)
 }
 
-// LeaveTxn takes back the result of JoinTxn, after the coordinator has refused it permanently.
-func (l *Log) LeaveTxn(producerID int64, j *Joining) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.producers.EndVerification(producerID, j)
+// EndVerification takes back the result of BeginVerification, after the coordinator has refused it
+// permanently.
+func (p *Producers) EndVerification(producerID int64, j *Joining) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.state.EndVerification(producerID, j)
 }
 
-func (l *Log) voidVerifications() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.producers.VoidVerifications()
+func (p *Producers) voidVerifications() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.state.VoidVerifications()
 }
 
-// LastOfProducers returns the function Last of a [compaction.Filter].
-func (l *Log) LastOfProducers() func(h *record.Header) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.producers.LastBatches()
+// LastBatches returns the function Last of a [compaction.Filter].
+func (p *Producers) LastBatches() func(h *record.Header) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.state.LastBatches()
+}
+
+func (p *Producers) expire(now, after int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.state.Expire(now, after)
+}
+
+func (p *Producers) appendIdleTimes(times []int64) []int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.state.AppendIdleTimes(times)
+}
+
+func (p *Producers) forgetPositions(segmentBase int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.state.ForgetPositions(segmentBase)
 }
 
 // A replica that begins after the last record of an open transaction cannot learn of it from the
@@ -114,26 +228,32 @@ func (l *Log) LastOfProducers() func(h *record.Header) bool {
 // the records. So its followers take such transactions over from it.
 
 // TxnsBefore is [producerstate.State.TxnsBefore].
-func (l *Log) TxnsBefore(start, at int64) []ProducerState {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.mu.producers.TxnsBefore(start, at)
+func (p *Producers) TxnsBefore(start, at int64) []ProducerState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.state.TxnsBefore(start, at)
 }
 
-// InheritTxns takes over what [Log.TxnsBefore] has returned on the leader for this log's end, and
-// saves it. It skips the producers that the log knows: their later batches have told it more.
+// inheritTxns is [producerstate.State.Inherit], and queues a snapshot of the change. The append
+// slot is held.
+func (p *Producers) inheritTxns(open []ProducerState) (changed bool) {
+	p.mu.Lock()
+	changed = p.mu.state.Inherit(open, time.Now().UnixMilli())
+	p.mu.Unlock()
+	if changed {
+		p.queueSnapshot(p.extent.endOffset())
+	}
+	return changed
+}
+
+// InheritTxns takes over what [Producers.TxnsBefore] has returned on the leader for this log's end,
+// and saves it. It skips the producers that the log knows: their later batches have told it more.
 // Errors are those of the disk.
 func (l *Log) InheritTxns(open []ProducerState) error {
 	if err := l.lock(); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	changed := l.mu.producers.Inherit(open, time.Now().UnixMilli())
-	l.mu.Unlock()
-	end := l.End().Offset
-	if changed {
-		l.snapshotProducers(end)
-	}
+	changed, end := l.producers.inheritTxns(open), l.End().Offset
 	l.unlock()
 	if !changed {
 		return nil
@@ -142,8 +262,8 @@ func (l *Log) InheritTxns(open []ProducerState) error {
 		return err
 	}
 	l.flushing <- struct{}{} // Flush has written no snapshot if the records were durable already
-	defer l.unlockFlush()
-	if err := l.writeSnapshots(l.RecoveryPoint()); err != nil {
+	defer func() { <-l.flushing }()
+	if err := l.producers.writeSnapshots(l.RecoveryPoint()); err != nil {
 		return l.health.judge(err)
 	}
 	return nil
@@ -174,9 +294,7 @@ func (d *Dir) trimProducers() {
 	}
 	var times []int64
 	for _, l := range d.Logs() {
-		l.mu.Lock()
-		times = l.mu.producers.AppendIdleTimes(times)
-		l.mu.Unlock()
+		times = l.producers.appendIdleTimes(times)
 	}
 	excess := min(int(count-d.budget.max*8/10), len(times))
 	if excess <= 0 {
@@ -185,9 +303,7 @@ func (d *Dir) trimProducers() {
 	slices.Sort(times)
 	cutoff := times[excess-1]
 	for _, l := range d.Logs() {
-		l.mu.Lock()
-		l.mu.producers.Expire(cutoff, 0)
-		l.mu.Unlock()
+		l.producers.expire(cutoff, 0)
 	}
 	d.o.Logger.Warn("too many producer ids, evicting those that have been idle longest; "+
 		"raise ottla.memory.limit to keep more", "path", d.o.Path, "max", d.budget.max, "forgotten", count-d.budget.count.Load(), "lastWritten", cutoff)

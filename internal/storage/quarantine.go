@@ -77,7 +77,7 @@ func quarantinedAt(name string) (at time.Time, ok bool) {
 		return at, true
 	}
 	_, _, ofSegment := segment.ParseName(name)
-	corruptRange := new(integrity.State).Load(name) // its name tells each start which records are missing
+	corruptRange := new(integrity.State).Load(name) != integrity.NoPart // its name tells each start which records are missing
 	return time.Time{}, ofSegment && (strings.HasSuffix(name, asideSuffix) || strings.HasSuffix(name, segment.TornSuffix) && !corruptRange)
 }
 
@@ -90,7 +90,8 @@ func IsQuarantined(name string) bool {
 
 // quarantineOf picks what is in quarantine from the entries of a partition's directory.
 func quarantineOf(dir string, entries []fs.DirEntry) (Quarantine, error) {
-	q := Quarantine{Path: dir, Truncations: loadIntegrity(entries).Truncations}
+	known, _ := loadIntegrity(entries)
+	q := Quarantine{Path: dir, Truncations: known.Truncations}
 	if tp, ok := parsePartitionDir(filepath.Base(dir)); ok {
 		q.Partition = tp
 	}
@@ -246,7 +247,7 @@ func (l *Log) listQuarantine() *Quarantine {
 
 // quarantined is called when the log may have put something in quarantine.
 func (l *Log) quarantined() {
-	_ = l.saveIntegrity(integrity.NoPart) // the directory goes offline, and says why
+	_ = l.integrity.Save() // the directory goes offline, and says why
 	l.listQuarantine()
 	l.ExpireQuarantine()
 }
@@ -293,8 +294,8 @@ func expireQuarantine(fsys vfs.FS, path string, logs []*Log, c QuarantineConfig,
 	}
 	for _, l := range logs {
 		retention := max(c.Retention, DefaultQuarantineConfig().Retention) // no setting hides a loss
-		l.endTruncations(func(_ *integrity.State, t integrity.Truncation) bool { return time.Since(t.At) > retention })
-		_ = l.saveIntegrity(integrity.NoPart) // the directory goes offline, and says why
+		l.integrity.endTruncations(func(_ *integrity.State, t integrity.Truncation) bool { return time.Since(t.At) > retention })
+		_ = l.integrity.Save() // the directory goes offline, and says why
 	}
 	if len(expiredFiles(logs, c, full)) == 0 {
 		return

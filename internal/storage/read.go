@@ -120,7 +120,7 @@ func (r *reading) segment(i int) (Slice, error) {
 	}
 	if err != nil {
 		p.Release()
-		r.l.reportUnreadable(s, integrity.Read, err)
+		r.l.integrity.reportUnreadable(s, integrity.Read, err)
 		return Slice{}, err
 	}
 	return out, nil

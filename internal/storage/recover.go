@@ -55,13 +55,13 @@ func OpenLog(o LogOptions) (*Log, error) {
 		appending: make(chan struct{}, 1), flushing: make(chan struct{}, 1), identifying: make(chan struct{}, 1),
 		logger: o.Logger.With("topic", o.Topic, "partition", o.Partition),
 	}
-	l.integrity.saving = make(chan struct{}, 1)
-	l.integrity.state.Store(&intact)
+	dir, records := partitionDir{l.fs, l.path, l.tp, l.logger, &l.health}, extent{&l.segments, &l.start, &l.end}
+	l.integrity.init(dir, records, l.listsSegments)
+	l.producers = Producers{dir: dir, extent: records, epochs: &l.epochs, integrity: &l.integrity, budget: &l.budget, unsynced: &l.unsynced}
+	l.producers.replaceLocked(producerstate.New())
 	l.config.Store(&o.Config)
 	l.durable.Store(&Position{Pos: -1})
 	l.compacted.Store(o.CleanedTo)
-	l.mu.producers = producerstate.New()
-	l.mu.producers.Adopt(&l.budget)
 	made, err := l.makeDir()
 	if err != nil {
 		return nil, fmt.Errorf("make log directory: %w", err)
@@ -79,7 +79,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		for _, s := range r.segments {
 			s.Drop()
 		}
-		l.mu.producers.Release()
+		l.producers.release()
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
 	r.endWitness(o.journaledTo)
@@ -185,7 +185,7 @@ func (r *recovery) topicID(known uuid.UUID) error {
 	}
 	r.l.topicID = id
 	if trust == unverified { // until AdoptTopicID confirms it
-		r.l.integrity.update(func(s *integrity.State) { s.Unverified.TopicID = true })
+		r.l.integrity.update((*integrity.State).MarkTopicIDUnverified)
 	} else {
 		r.guard(partitionMetadataFile, trust, unsyncedIdentity|unsyncedTopicID)
 	}
@@ -230,7 +230,7 @@ func (r *recovery) files() error {
 	if r.l.binding.token.Store(findBinding(entries)); r.l.committer != nil && r.l.binding.token.Load() == 0 {
 		r.l.unsynced.Or(unsyncedIdentity)
 	}
-	if err := r.loadMarkers(entries); err != nil {
+	if err := r.l.integrity.load(entries, r.clean); err != nil {
 		return err
 	}
 	r.ranges = slices.Clone(r.l.Integrity().Ranges)
@@ -484,8 +484,8 @@ func (r *recovery) openActive(f foundSegment, next int64, missing func(from, to 
 	}
 	r.segments = append(r.segments, a.Segment)
 	for _, d := range damage {
-		found := r.l.rangeOf(f.Base, d, integrity.Recovery)
-		if r.ranges = append(r.ranges, found); r.l.mayHideMarker(found) { // the replay has to see which transactions were open there
+		found := r.l.integrity.rangeOf(f.Base, d, integrity.Recovery)
+		if r.ranges = append(r.ranges, found); r.l.integrity.mayHideMarker(found) { // the replay has to see which transactions were open there
 			r.trusted = min(r.trusted, d.From)
 		}
 	}
@@ -519,7 +519,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 		l.setSynced(Position{Offset: r.point, Pos: -1})
 	}
 	if durable := max(o.RecoveryPoint, o.journaledTo); durable > end {
-		l.integrity.update(func(s *integrity.State) { s.DurableTo, s.LacksTail = durable, true })
+		l.integrity.update(func(s *integrity.State) { s.NoteLostTail(durable) })
 		l.logger.Error("log lost its tail: it ends before its recovery point", "logEndOffset", end, "recoveryPoint", durable)
 	}
 	r.reportRanges()
@@ -532,12 +532,12 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	if err := r.interruptAtLostSegments(); err != nil {
 		return err
 	}
-	producers, err := (&producerRebuild{l: l, producerFiles: r.producerFiles, end: end, trusted: min(r.trusted, end)}).run()
+	producers, err := l.rebuildProducers(&r.producerFiles, end, r.trusted)
 	if err != nil {
 		return err
 	}
-	l.setProducers(producers)
-	l.logUnresolved()
+	l.producers.install(producers)
+	l.integrity.logUnresolved()
 	l.listOutdated.Store(len(r.segments) > 1)
 	return r.saveLostSegments()
 }
@@ -546,7 +546,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 // been repaired, truncated or trimmed just before a crash, or by another broker.
 func (r *recovery) reportRanges() {
 	l := r.l
-	l.integrity.update(func(s *integrity.State) { s.Ranges = nil })
+	l.integrity.update(func(s *integrity.State) { s.MarkReadable(func(integrity.Range) bool { return true }) })
 	for _, found := range r.ranges {
 		from := max(found.From, l.StartOffset())
 		if from >= min(found.To, l.End().Offset) {
@@ -557,7 +557,7 @@ func (r *recovery) reportRanges() {
 			continue // the read has found its batches again
 		}
 		if first > from {
-			l.report(nil, found)
+			l.integrity.report(nil, found)
 		} else if segments := *l.segments.Load(); found.To == found.From+1 && segments[segmentAt(segments, from)].Base == from {
 			// It may stand for an unreadable sector anywhere in the segment. An error is reported.
 			_ = l.verifySegment(segments, segmentAt(segments, from), integrity.Read, nil)

@@ -184,7 +184,7 @@ func (p *patient) recovers(want prognosis) *Log {
 	if l.End().Offset != want.end {
 		t.Errorf("log ends at %d, want %d", l.End().Offset, want.end)
 	}
-	if _, lost := l.LostTo(); lost != want.lost {
+	if _, lost := l.integrity.LostTo(); lost != want.lost {
 		t.Errorf("lost tail: %v, want %v", lost, want.lost)
 	}
 	p.damage(l, want.damage)
@@ -432,7 +432,7 @@ func TestRecovery(t *testing.T) {
 			t.Fatalf("%d logs, %v", len(logs), err)
 		}
 		l := created(t, d, "t", topicID, patientConfig())
-		if to, lost := l.LostTo(); !lost || to != all {
+		if to, lost := l.integrity.LostTo(); !lost || to != all {
 			t.Errorf("lost to %d, %v", to, lost)
 		}
 		closeClean(t, d)

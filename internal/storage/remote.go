@@ -87,7 +87,7 @@ func (l *Log) NotCopied() (n int64) {
 func (l *Log) SetRemoteStart(offset int64, epoch int32) {
 	if l.IsTiered() {
 		l.remote.start.Store(&EpochStart{Epoch: epoch, Offset: offset})
-		l.dropClaimedStart() // the checkpoint was a cache of it
+		l.integrity.dropClaimedStart() // the checkpoint was a cache of it
 	}
 }
 
@@ -153,8 +153,8 @@ func (l *Log) ensureRemoteState(i int) error {
 			return l.health.judge(err)
 		}
 	}
-	err := l.ensureSnapshot(i)
-	if segment.Exhausted(err) && l.snapshotAt > base { // a start goes by that later snapshot
+	err := l.producers.ensureSnapshot(i)
+	if segment.Exhausted(err) && l.producers.snapshotAt > base { // a start goes by that later snapshot
 		return nil
 	}
 	return err

@@ -2,9 +2,7 @@ package storage
 
 import (
 	"errors"
-	"fmt"
 
-	"ottla/internal/base/vfs"
 	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/producerstate"
 )
@@ -23,9 +21,9 @@ import (
 // Clients see it as NOT_LEADER_OR_FOLLOWER (error code 6), and retry.
 var ErrProducersLoading = errors.New("the producer state on the disk is incomplete, and is being restored from remote storage or another replica")
 
-// LacksRemoteProducers reports whether the log needs [Log.RestoreProducers].
-func (l *Log) LacksRemoteProducers() bool {
-	return l.Integrity().Producers.NeedsStore(l.StartOffset(), l.LocalStart())
+// NeedsSnapshot reports whether the state is incomplete until [Log.RestoreProducers].
+func (p *Producers) NeedsSnapshot() bool {
+	return p.integrity.get().NeedsSnapshot(p.extent.startOffset(), p.extent.firstSegment())
 }
 
 // RestoreProducers rebuilds the producer state from a snapshot as of offset, and the batches behind
@@ -43,25 +41,26 @@ func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
 	if offset < l.LocalStart() || offset > l.RecoveryPoint() {
 		return nil
 	}
-	if l.Integrity().Producers.HasSkipped(l.StartOffset(), l.LocalStart()) { // the snapshots that lack these batches go first
-		if err := l.reloadProducers(nil); err != nil {
+	if l.Integrity().PlanReplay(l.StartOffset(), l.FirstSegmentBase(), l.End().Offset).Filled { // the void snapshots go first
+		if err := l.reloadProducers(); err != nil {
 			return err
 		}
 	}
-	if err := vfs.WriteFileAtomic(l.fs, l.snapshotPath(offset), snapshot); err != nil {
-		return l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
+	if err := l.producers.writeSnapshot(offset, snapshot); err != nil {
+		return l.health.judge(err)
 	}
-	if err := l.reloadProducers(nil); err != nil {
+	if err := l.reloadProducers(); err != nil {
 		return err
 	}
 	l.logger.Info("restored the producer state from remote storage", "offset", offset)
 	return nil
 }
 
-// ForgetRemoteProducers ends the wait for [Log.RestoreProducers], when remote storage has no
-// snapshot for the log. The producers that have no batch on the disk then count as new ones.
-func (l *Log) ForgetRemoteProducers() {
-	l.integrity.update(func(s *integrity.State) { s.Producers.DoWithoutStore(l.StartOffset(), l.LocalStart()) })
-	l.logger.Warn("neither the disk nor remote storage has a producer snapshot; retries of batches before the local log start are not recognised",
-		"localLogStartOffset", l.LocalStart())
+// DoWithoutSnapshot ends the wait for [Log.RestoreProducers], when remote storage has no snapshot
+// for the log. The producers that have no batch on the disk then count as new ones.
+func (p *Producers) DoWithoutSnapshot() {
+	start, first := p.extent.startOffset(), p.extent.firstSegment()
+	p.integrity.update(func(s *integrity.State) { s.DoWithoutSnapshot(start, first) })
+	p.dir.logger.Warn("neither the disk nor remote storage has a producer snapshot; retries of batches before the local log start are not recognised",
+		"localLogStartOffset", max(start, first))
 }

@@ -19,7 +19,7 @@ func TestRestoreProducers(t *testing.T) {
 	if err := l.StartBehind(past, offset); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(l.Close(), vfs.WriteFileAtomic(fsys, l.snapshotPath(offset), []byte("corrupt"))); err != nil {
+	if err := errors.Join(l.Close(), vfs.WriteFileAtomic(fsys, l.producers.snapshotPath(offset), []byte("corrupt"))); err != nil {
 		t.Fatal(err)
 	}
 	retry := func() (Appended, error) {
@@ -37,10 +37,10 @@ func TestRestoreProducers(t *testing.T) {
 		}
 	}
 
-	if err := l.RestoreProducers([]byte("corrupt"), offset); err == nil || !l.LacksRemoteProducers() {
+	if err := l.RestoreProducers([]byte("corrupt"), offset); err == nil || !l.producers.NeedsSnapshot() {
 		t.Fatalf("a corrupt snapshot is accepted: %v", err)
 	}
-	if err := l.RestoreProducers(past.Producers, offset+1); err != nil || !l.LacksRemoteProducers() {
+	if err := l.RestoreProducers(past.Producers, offset+1); err != nil || !l.producers.NeedsSnapshot() {
 		t.Fatalf("a snapshot behind the log end is accepted: %v", err)
 	}
 	if err := l.RestoreProducers(past.Producers, offset); err != nil {
@@ -50,7 +50,7 @@ func TestRestoreProducers(t *testing.T) {
 		t.Errorf("a retry is not recognised: %+v, %v", a, err)
 	}
 	follow(t, leader, l)
-	if got, want := l.Producers(), leader.Producers(); !slices.Equal(got, want) {
+	if got, want := l.Producers().List(), leader.Producers().List(); !slices.Equal(got, want) {
 		t.Errorf("producers are %+v, not %+v", got, want)
 	}
 }

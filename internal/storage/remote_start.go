@@ -78,7 +78,7 @@ func (l *Log) remember(files segment.Files, epochs []EpochStart) error {
 	l.epochs.set(epochs)
 	l.epochs.saved = epochs
 	l.lastSaved.Store(lastEpoch(epochs))
-	if err := l.awaitRoom(func() error { return l.fs.Rename(files.Path(snapshotSuffix), l.snapshotPath(files.Base)) }); err != nil {
+	if err := l.awaitRoom(func() error { return l.fs.Rename(files.Path(snapshotSuffix), l.producers.snapshotPath(files.Base)) }); err != nil {
 		return err
 	}
 	return l.fs.SyncDir(l.path)

@@ -81,11 +81,11 @@ func TestRepairBesideOpenTransaction(t *testing.T) {
 			l.corrupt(victim)
 			l.kill()
 			var bounds []Position
-			if before, ok := l.FirstUnstable(4); ok {
+			if before, ok := l.producers.FirstUnstable(4); ok {
 				bounds = append(bounds, before)
 			}
 			l.repair()
-			after, _ := l.FirstUnstable(4)
+			after, _ := l.producers.FirstUnstable(4)
 			for _, lso := range append(bounds, after) {
 				s, err := l.Read(0, 1<<20, lso, true)
 				if want := len(l.batches[0]) + len(l.batches[1]); err != nil || s.Size() != want {

@@ -59,10 +59,7 @@ func (l *Log) maintain(now time.Time) (deleted int, err error) {
 		return 0, err
 	}
 	defer l.unlock()
-	c := l.Config()
-	l.mu.Lock()
-	l.mu.producers.Expire(now.UnixMilli(), c.ProducerIDExpiration.Milliseconds())
-	l.mu.Unlock()
+	l.producers.expire(now.UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds())
 	if err := l.maintainSegmentList(); err != nil {
 		return 0, err
 	}

@@ -111,6 +111,7 @@ func TestTruncateOnFullDisk(t *testing.T) {
 		mustAppend(t, l, 1, 10, 1)
 	}
 	l.fs = noNewFiles{l.fs}
+	l.producers.dir.fs, l.integrity.dir.fs = l.fs, l.fs
 	(*l.segments.Load())[0].FS = l.fs
 	if err := l.TruncateTo(3); err != nil || l.End().Offset != 3 {
 		t.Errorf("the log ends at %d: %v", l.End().Offset, err)

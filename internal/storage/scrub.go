@@ -77,7 +77,7 @@ func (d *Dir) scrubLog(ctx context.Context, l *Log) bool {
 			l.logger.Error("segment could not be read to verify its checksums", "segment", s.Path(segment.LogSuffix), "error", err.Error())
 		}
 	}
-	_ = l.saveIntegrity(integrity.NoPart) // before the log counts as scrubbed; the directory says why it is offline
+	_ = l.integrity.Save() // before the log counts as scrubbed; the directory says why it is offline
 	return true
 }
 

@@ -355,7 +355,7 @@ func TestTransactionBehindDamage(t *testing.T) {
 	l.abandon()
 	overwrite(t, fsys, l.Segments()[0].Path, int64(first.End.Pos)+16, 0xff) // the magic byte
 	l = open(t, fsys, LogOptions{Config: c, RecoveryPoint: l.DurableOffset()})
-	if p, ok := l.FirstUnstable(l.End().Offset); !ok || p.Offset != 2 {
+	if p, ok := l.producers.FirstUnstable(l.End().Offset); !ok || p.Offset != 2 {
 		t.Errorf("the first unstable offset is %d (%v), want 2", p.Offset, ok)
 	}
 	if a, err := send(t, l, 0, 0, 1, record.FlagTransactional); err != nil || !a.Duplicate {

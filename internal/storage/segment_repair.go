@@ -59,7 +59,7 @@ func (l *Log) RepairSegment(r integrity.Range, hw int64, source RepairSource) er
 	case r.From < first && r.To <= first && r.To > l.StartOffset():
 		return errBeforeFirstSegment
 	case r.From < first: // it was deleted with its segment
-		return l.ForgetRange(r.Span)
+		return l.integrity.LeaveToStore(r.Span)
 	}
 	if err := p.prepare(r.From, hw); err != nil {
 		return err
@@ -74,7 +74,9 @@ func (l *Log) RepairSegment(r integrity.Range, hw int64, source RepairSource) er
 		}
 	}
 	if err := l.exchange([]*segment.Segment{p.old}, p.cuts, p.write); err != nil {
-		l.report(p.old, p.removed...) // their batches are still in the segment
+		for _, r := range p.removed { // their batches are still in the segment
+			l.integrity.report(p.old, r)
+		}
 		return err
 	}
 	l.integrity.repairs.Add(1)
@@ -117,10 +119,10 @@ func (p *segmentRepair) prepare(offset, hw int64) error {
 	if p.old.Active() != nil || p.next > min(hw, l.RecoveryPoint()) {
 		return errNotYet
 	}
-	gaps, known := l.gapsIn(l.StartOffset(), p.next, nil), l.Integrity()
+	gaps, known := l.gapsIn(l.StartOffset(), p.next), l.Integrity()
 	p.lacksMarkers = len(gaps) > 0 && gaps[len(gaps)-1].From >= p.old.Base
-	comesFirst := func(gap integrity.Span) bool {
-		r, ok := known.Find(gap)
+	comesFirst := func(gap integrity.Range) bool {
+		r, ok := known.Find(gap.Span)
 		return ok && gap.From < p.old.Base && !known.IsGivenUp(r)
 	}
 	if p.lacksMarkers && slices.ContainsFunc(gaps, comesFirst) {
@@ -152,7 +154,7 @@ func (p *segmentRepair) write(a *segment.Active) error {
 		err = p.indexTxns(a)
 	}
 	if err == nil && len(p.holes) > 0 { // the new segment would not show them
-		err = p.l.saveIntegrity(integrity.RangesPart)
+		err = p.l.integrity.save(integrity.RangesPart)
 	}
 	if err == nil { // compaction has not seen the keys of what comes back; the exchange notes that first
 		p.l.compacted.Store(min(p.l.compacted.Load(), p.old.Base))
@@ -309,7 +311,7 @@ func (p *segmentRepair) addHole(hole integrity.Span) {
 	case known:
 		p.removed = append(p.removed, r)
 	}
-	p.l.report(p.old, integrity.Range{
+	p.l.integrity.report(p.old, integrity.Range{
 		Span: hole, FoundBy: integrity.Verification, Reason: "no intact copy was found", File: integrity.RangeName(p.old.Base, hole),
 	})
 	p.l.integrity.update(func(s *integrity.State) { s.JoinAcceptances(hole) })
@@ -320,15 +322,17 @@ func (p *segmentRepair) addHole(hole integrity.Span) {
 // unresolved.
 func (p *segmentRepair) indexTxns(a *segment.Active) error {
 	l := p.l
-	state, err := l.producersAt(a.Base)
+	state, err := l.producers.replayAt(a.Base)
 	if err != nil {
 		return err
 	}
-	mayNotHide := func(hole integrity.Span) bool {
-		r, ok := l.Integrity().Find(hole)
-		return ok && !l.mayHideMarker(r)
+	var gaps []integrity.Range
+	for _, hole := range p.holes {
+		if r, ok := l.Integrity().Find(hole); !ok || l.integrity.mayHideMarker(r) {
+			gaps = append(gaps, integrity.Range{Span: hole})
+		}
 	}
-	gaps := slices.Concat(slices.DeleteFunc(slices.Clone(p.holes), mayNotHide), l.gapsIn(p.next, p.next+1, nil))
+	gaps = append(gaps, l.gapsIn(p.next, p.next+1)...)
 	replay := func(from, to int64) error {
 		if from >= to {
 			return nil
@@ -342,43 +346,31 @@ func (p *segmentRepair) indexTxns(a *segment.Active) error {
 		return err
 	}
 	defer l.unlockBoth()
-	l.integrity.update(func(s *integrity.State) { s.Producers.AddUnresolved(state.gaps.Unresolved...) })
-	return l.saveIntegrity(integrity.ProducersPart)
+	l.integrity.update(state.addUnresolvedTo)
+	l.integrity.logUnresolved()
+	return l.integrity.save(integrity.ProducersPart)
 }
 
-// finish rebuilds the producer state if it lacks batches that are back, and then forgets the
-// ranges. In this order an error leaves them to the next repair.
+// finish ends the ranges of the old segment, and rebuilds the producer state if it lacks batches
+// that are back. After an error that replay is still due.
 func (p *segmentRepair) finish() error {
 	l := p.l
 	if err := l.lockBoth(); err != nil {
 		return err
 	}
 	defer l.unlockBoth()
-	l.mu.Lock()
-	l.mu.producers.ForgetPositions(p.old.Base) // the state outlives a move to another disk
-	l.mu.Unlock()
+	l.producers.forgetPositions(p.old.Base) // the state outlives a move to another disk
 	isReplaced := func(r integrity.Range) bool {
 		return r.From >= p.old.Base && r.From < p.next && !slices.Contains(p.holes, r.Span)
 	}
-	var filled []integrity.Span
-	for _, r := range l.Integrity().Ranges {
-		if isReplaced(r) {
-			filled = append(filled, r.Without(p.holes)...)
-		}
-	}
-	if gaps := l.Integrity().Producers; len(gaps.Unresolved) > 0 || gaps.HasSkipped(p.old.Base, p.next) {
-		if err := l.reloadProducers(filled); err != nil {
-			return err
-		}
-		l.snapshotProducers(l.End().Offset) // in place of those that were removed
-	}
-	l.integrity.update(func(s *integrity.State) { s.Forget(isReplaced) })
-	if len(filled) == 0 && len(p.holes) > 0 {
+	isFilled := func(r integrity.Range) bool { return isReplaced(r) && len(r.Without(p.holes)) > 0 }
+	if len(p.holes) > 0 && !slices.ContainsFunc(l.Integrity().Ranges, isFilled) {
 		l.logger.Info("removed corrupt records from their segment, as no intact copy exists", "from", p.old.Base, "to", p.next)
 	} else {
 		l.logger.Info("repaired corrupt records from an intact copy", "from", p.old.Base, "to", p.next, "rangesWithoutCopy", len(p.holes))
 	}
-	return l.saveIntegrity(integrity.NoPart)
+	l.integrity.update(func(s *integrity.State) { s.MarkRepaired(isReplaced) })
+	return l.replayDue()
 }
 
 // AdmitRepair decides whether batches, which a replica with the marks source has from offset from

@@ -29,7 +29,7 @@ func TestRetryOfSkippedBatch(t *testing.T) {
 		second, _ := send(2)
 		third, _ := send(3)
 		garbled := slices.Concat(first, make([]byte, len(second)), third)
-		err := errors.Join(l.Close(), fsys.Remove(l.snapshotPath(3)), vfs.WriteFileAtomic(fsys, l.segmentFiles(0).Path(segment.LogSuffix), garbled))
+		err := errors.Join(l.Close(), fsys.Remove(l.producers.snapshotPath(3)), vfs.WriteFileAtomic(fsys, l.segmentFiles(0).Path(segment.LogSuffix), garbled))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -75,7 +75,7 @@ func TestRetryAfterCorruptProducerField(t *testing.T) {
 				}
 				sent = append(sent, b)
 			}
-			if err := errors.Join(l.Close(), fsys.Remove(l.snapshotPath(batches-1)), fsys.Remove(l.snapshotPath(batches))); err != nil {
+			if err := errors.Join(l.Close(), fsys.Remove(l.producers.snapshotPath(batches-1)), fsys.Remove(l.producers.snapshotPath(batches))); err != nil {
 				t.Fatal(err)
 			}
 			pos := victim*len(sample) + at

@@ -144,8 +144,8 @@ func (s *Slice) verify(from, to int64, by integrity.Finder) (int64, error) {
 		segments, i = s.segments, segmentAt(s.segments, in.Base)
 	}
 	found, upTo, err := s.pin.Verify(s.class, from, to, s.log.nextOffset(segments, i))
-	s.log.reportDamage(in, by, found)
-	s.log.reportUnreadable(in, by, err)
+	s.log.integrity.reportDamage(in, by, found)
+	s.log.integrity.reportUnreadable(in, by, err)
 	in.NoteRead(err)
 	return upTo, err
 }

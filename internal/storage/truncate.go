@@ -69,7 +69,7 @@ func (l *Log) startAt(offset int64, past *Past) error {
 	if err != nil {
 		return l.health.judge(fmt.Errorf("empty %s: %w", l.tp, err))
 	}
-	l.reportTruncation(committed)
+	l.integrity.reportTruncation(committed)
 	defer l.quarantined()
 	if err = l.quarantineSegments(*l.segments.Load()); err == nil && past != nil {
 		err = l.remember(files, epochs)
@@ -86,10 +86,10 @@ func (l *Log) startAt(offset int64, past *Past) error {
 	if past != nil {
 		l.start.Store(past.Start)
 	}
-	l.setStartEvidence(integrity.LogStart{Verified: l.StartOffset()})
+	l.integrity.setStartEvidence(integrity.LogStart{Verified: l.StartOffset()})
 	l.publish(s, offset, noLastBatch)
 	l.limitCopied()
-	l.setProducers(state)
+	l.producers.install(state)
 	l.integrity.update(func(s *integrity.State) { s.TruncateEnd(0) })
 	l.beginSegment(time.Now().UnixMilli())
 	l.unsynced.Or(unsyncedNames)
@@ -123,8 +123,8 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 	}
 	l.end.Store(&logEnd{Position{Offset: offset, SegmentBase: segments[i].Base, Pos: int32(pos)}, noLastBatch})
 	l.limitCopied()
-	l.setProducers(producers)
-	l.reportTruncation(committed)
+	l.producers.install(producers)
+	l.integrity.reportTruncation(committed)
 	defer l.quarantined()
 	kept := slices.Clone(segments[:i+1])
 	l.segments.Store(&kept)
@@ -133,7 +133,7 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 		return l.health.fail(fmt.Errorf("truncate %s to %d: %w", l.tp, offset, err))
 	}
 	l.integrity.update(func(s *integrity.State) { s.TruncateEnd(offset) })
-	l.logUnresolved()
+	l.integrity.logUnresolved()
 	l.beginSegment(time.Now().UnixMilli())
 	if end < offset { // the last batches before the cut were unreadable
 		if err := l.truncate(*l.segments.Load(), end); err != nil {
@@ -152,7 +152,7 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 // The epochs are written at once. They may lie below the recovery point that recovery will go by,
 // and batches of older epochs that are appended next would count as theirs.
 func (l *Log) takeBack(offset, known int64) (producers *producerReplay, err error) {
-	start, evidence, epochs := l.start.Load(), l.startEvidence(), l.epochs.get()
+	start, evidence, epochs := l.start.Load(), l.integrity.startEvidence(), l.epochs.get()
 	segments := *l.segments.Load()
 	if err = l.voidEntries(); err == nil {
 		err = l.unlist(segments[max(0, segmentAt(segments, known))].Base, math.MaxInt64)
@@ -161,7 +161,7 @@ func (l *Log) takeBack(offset, known int64) (producers *producerReplay, err erro
 		err = l.lowerCheckpoints(offset)
 	}
 	if err == nil {
-		producers, err = l.loadProducers(known, nil)
+		producers, err = l.rebuildProducers(nil, known, known)
 	}
 	if err == nil {
 		err = l.syncNames() // else snapshots of what is cut could come back
@@ -171,7 +171,7 @@ func (l *Log) takeBack(offset, known int64) (producers *producerReplay, err erro
 	}
 	if err != nil {
 		l.start.Store(start)
-		l.setStartEvidence(evidence)
+		l.integrity.setStartEvidence(evidence)
 		l.epochs.set(epochs)
 	}
 	return producers, err
@@ -215,7 +215,7 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 	if err != nil {
 		return 0, err
 	}
-	l.reportDamage(kept[last], integrity.Read, damage)
+	l.integrity.reportDamage(kept[last], integrity.Read, damage)
 	l.publish(active, offset, noLastBatch) // damage that was taken out made the file shorter
 	l.replaceSegments(func(segments []*segment.Segment) []*segment.Segment { return append(segments[:last], active.Segment) })
 	return end, nil
@@ -232,7 +232,7 @@ func (l *Log) lowerCheckpoints(offset int64) error {
 	l.recovered = min(l.recovered, offset)
 	l.durable.Store(&Position{Offset: min(l.DurableOffset(), offset), Pos: -1})
 	l.start.Store(min(l.start.Load(), offset))
-	l.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart { return s.AtMost(offset) })
+	l.integrity.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart { return s.AtMost(offset) })
 	l.compacted.Store(min(l.compacted.Load(), offset))
 	if offset < l.active().Base {
 		l.cuts.Add(1)
@@ -271,16 +271,13 @@ func (l *Log) closeLocked(complete bool) error {
 			err = l.health.judge(fmt.Errorf("close %s: %w", l.tp, err))
 		}
 	}
-	l.integrity.saving <- struct{}{} // its directory may be renamed once it is closed
+	l.integrity.close()
 	l.closed.Store(true)
-	<-l.integrity.saving
 	for _, s := range *l.segments.Load() {
 		s.Displaced(true) // a topic of the same name may get their paths
 		s.Drop()
 	}
-	l.mu.Lock()
-	l.mu.producers.Release()
-	l.mu.Unlock()
+	l.producers.release()
 	return err
 }
 
@@ -290,12 +287,10 @@ func (l *Log) complete() error {
 	if err := l.syncIdentity(); err != nil {
 		return err
 	}
-	if l.snapshotAt != end {
-		l.snapshotProducers(end)
-	}
+	l.producers.queueLastSnapshot()
 	err := errors.Join(l.voidEntries(), l.syncEpochs(), l.seal(*l.segments.Load()), l.active().Complete(), l.syncNames())
 	if err == nil { // else a start would go by the snapshot, and lack what could not be written
-		err = errors.Join(l.updateSegmentList(), l.writeSnapshots(end), l.saveIntegrity(integrity.NoPart))
+		err = errors.Join(l.updateSegmentList(), l.producers.writeSnapshots(end), l.integrity.Save())
 	}
 	if err != nil {
 		return err

@@ -244,7 +244,7 @@ func TestProducersAfterTruncation(t *testing.T) {
 				l = open(t, fsys.Crash(0, nil), LogOptions{RecoveryPoint: 4})
 			}
 			last := map[int64]int32{7: -1, 8: -1}
-			for _, p := range l.Producers() {
+			for _, p := range l.Producers().List() {
 				last[p.ProducerID] = p.LastSequence
 			}
 			if last[7] != kept || last[8] != 1 {

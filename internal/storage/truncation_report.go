@@ -38,14 +38,15 @@ func newTruncation(from, to int64, epochs leaderepoch.Cache) *integrity.Truncati
 
 // reportTruncation logs and saves t, unless it is nil. It is called before the files change, and
 // after the log's end or its epochs have, or else t would count as restored.
-func (l *Log) reportTruncation(t *integrity.Truncation) {
+// It removes no marker yet: after a crash the log may still have its gaps.
+func (k *IntegrityKeeper) reportTruncation(t *integrity.Truncation) {
 	if t == nil {
 		return
 	}
-	l.logger.Warn("truncating below the high watermark; the records are quarantined (see: ottla log quarantine list)",
-		"offset", t.From, "highWatermark", t.To, "path", l.path)
-	l.integrity.update(func(s *integrity.State) { s.AddTruncation(*t) })
-	_ = l.createReports() // the directory goes offline, and says why
+	k.dir.logger.Warn("truncating below the high watermark; the records are quarantined (see: ottla log quarantine list)",
+		"offset", t.From, "highWatermark", t.To, "path", k.dir.path)
+	k.update(func(s *integrity.State) { s.AddTruncation(*t) })
+	_ = k.writeMarkers(integrity.NoPart, false) // the directory goes offline, and says why
 }
 
 // noteGaps looks for gaps among batches that continue a follower's log at offset end, if the log
@@ -63,13 +64,13 @@ func (l *Log) noteGaps(end int64, headers []record.Header) {
 }
 
 // endTruncations forgets the truncations that are over.
-func (l *Log) endTruncations(over func(*integrity.State, integrity.Truncation) bool) {
-	for _, t := range l.Integrity().Truncations {
-		if over(l.Integrity(), t) {
-			l.integrity.update(func(s *integrity.State) {
+func (k *IntegrityKeeper) endTruncations(over func(*integrity.State, integrity.Truncation) bool) {
+	for _, t := range k.get().Truncations {
+		if over(k.get(), t) {
+			k.update(func(s *integrity.State) {
 				s.ForgetTruncations(func(other integrity.Truncation) bool { return other == t })
 			})
-			l.logger.Info("a truncation below the high watermark is no longer reported: its records are back, or it has expired", "offset", t.From, "highWatermark", t.To)
+			k.dir.logger.Info("a truncation below the high watermark is no longer reported: its records are back, or it has expired", "offset", t.From, "highWatermark", t.To)
 		}
 	}
 }
@@ -103,7 +104,7 @@ func (r *recovery) listQuarantine(began time.Time, hw int64) {
 		return
 	}
 	if slices.ContainsFunc(q.Files, func(f QuarantinedFile) bool { return f.At.UnixMilli() >= began.UnixMilli() }) {
-		l.reportTruncation(newTruncation(l.End().Offset, hw, r.savedEpochs))
+		l.integrity.reportTruncation(newTruncation(l.End().Offset, hw, r.savedEpochs))
 	}
 	l.quarantined()
 }

@@ -48,10 +48,10 @@ func testRepairResolves(t *testing.T, compacted bool) {
 		t.Fatal(err)
 	}
 	want := integrity.UnresolvedTxns{First: 0, Span: integrity.Span{From: 1, To: 3}}
-	if u, _ := l.Unresolved(); u != want {
+	if u, _ := l.integrity.Unresolved(); u != want {
 		t.Fatalf("unresolved: %+v, want %+v", u, want)
 	}
-	if p, ok := l.FirstUnstable(10); !ok || p.Offset != 0 {
+	if p, ok := l.producers.FirstUnstable(10); !ok || p.Offset != 0 {
 		t.Errorf("the last stable offset is %d, %t", p.Offset, ok)
 	}
 	if compacted {
@@ -62,7 +62,7 @@ func testRepairResolves(t *testing.T, compacted bool) {
 	}
 	for _, when := range []string{"repaired", "after a kill"} {
 		aborted, _ := l.Aborted(0, 10)
-		if _, unstable := l.FirstUnstable(10); unstable || !slices.Equal(aborted, []AbortedTxn{{ProducerID: 7, LastOffset: 9, LastStableOffset: 10}}) {
+		if _, unstable := l.producers.FirstUnstable(10); unstable || !slices.Equal(aborted, []AbortedTxn{{ProducerID: 7, LastOffset: 9, LastStableOffset: 10}}) {
 			t.Errorf("%s: aborted %+v, unstable %t", when, aborted, unstable)
 		}
 		l.abandon()

@@ -192,7 +192,7 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 			if _, err = ReadProducerFile(v.fs, path); err == nil && base > end {
 				v.found(path, "is beyond the log end offset, %d", end)
 			}
-		case new(integrity.State).Load(e.Name()): // see v.integrity
+		case new(integrity.State).Load(e.Name()) != integrity.NoPart: // see v.integrity
 		case strings.HasSuffix(e.Name(), segment.TornSuffix) || strings.HasSuffix(e.Name(), asideSuffix):
 			v.found(path, "kept by an earlier recovery: records that were incomplete or out of place")
 		}
@@ -202,7 +202,8 @@ func (v *verifier) partition(dir string, compacted bool) (end int64, err error) 
 			return 0, err
 		}
 	}
-	v.integrity(dir, loadIntegrity(entries))
+	known, _ := loadIntegrity(entries)
+	v.integrity(dir, known)
 	return end, v.segmentList(dir)
 }
 
@@ -215,8 +216,8 @@ func (v *verifier) integrity(dir string, s integrity.State) {
 			v.report(Finding{Path: filepath.Join(dir, r.File), Pos: -1, Offset: r.From, Reason: reason, Loss: true})
 		}
 	}
-	for _, u := range s.Producers.Unresolved {
-		if !s.IsAccepted(u.Span) {
+	for _, r := range s.All() {
+		if u := r.Unresolved(); r.Interrupts && !s.IsAccepted(u.Span) {
 			v.found(filepath.Join(dir, u.Name()), "%s", u)
 		}
 	}

@@ -208,8 +208,8 @@ func TestReadWhatThePluginStored(t *testing.T) {
 			}
 			b = b[h.Size():]
 		}
-		if n != 100 || log.Producers()[0].LastSequence != 99 {
-			t.Errorf("%d records; producers are %+v", n, log.Producers())
+		if n != 100 || log.Producers().List()[0].LastSequence != 99 {
+			t.Errorf("%d records; producers are %+v", n, log.Producers().List())
 		}
 	})
 }

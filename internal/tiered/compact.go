@@ -130,7 +130,7 @@ func (r *round) run(from int64) error {
 	r.compacts = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(aborted), Now: r.chosen,
 		DeleteRetention: compaction.RetentionSince(r.chosen, time.Now(), r.log.Config().DeleteRetention),
-		Last:            r.log.LastOfProducers(), // a replica that is repaired from here replays these batches
+		Last:            r.log.Producers().LastBatches(), // a replica that is repaired from here replays these batches
 		Settled:         from,
 	}
 	for i := 0; i < len(r.parts) && r.parts[i].Base < keys.Next(); {

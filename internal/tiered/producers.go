@@ -5,8 +5,18 @@ import (
 	"fmt"
 	"slices"
 
+	replicastate "ottla/internal/replica/state"
 	"ottla/internal/storage"
+	"ottla/internal/storage/integrity"
 )
+
+// isSnapshotDue reports whether the remedy of one of a log's ranges is restoreProducers.
+func isSnapshotDue(log *storage.Log) bool {
+	return slices.ContainsFunc(log.Integrity().All(), func(r integrity.Range) bool {
+		s := replicastate.Situation{Range: r, LogStart: log.StartOffset(), FirstSegment: log.FirstSegmentBase(), CanFetchSnapshot: true}
+		return replicastate.ChooseRemedy(s) == replicastate.FetchSnapshot
+	})
+}
 
 // restoreProducers gives a log without an intact producer snapshot the last one in the store.
 // Compaction may have removed transaction markers behind an earlier one. So a follower that has yet
@@ -28,6 +38,6 @@ func (t *Tier) restoreProducers(ctx context.Context, log *storage.Log) error {
 		}
 		return log.RestoreProducers(x.Producers, next)
 	}
-	log.ForgetRemoteProducers()
+	log.Producers().DoWithoutSnapshot()
 	return nil
 }

@@ -154,7 +154,7 @@ func (t *Tier) prepare(ctx context.Context, r Replica, claimed bool) (state.Plan
 		return plan, err
 	}
 	limits := storage.RemoteLimits{MayCompact: plan.CompactDisk}
-	if r.Log.LacksRemoteProducers() {
+	if isSnapshotDue(r.Log) {
 		err = t.restoreProducers(ctx, r.Log)
 	} else if claimed { // else this broker may be unable to read what it has deleted
 		limits.CopiedTo = plan.CopiedTo
@@ -188,7 +188,7 @@ func (t *Tier) syncStore(ctx context.Context, r Replica, plan state.Plan) (_ sta
 	if t.o.Ledger.size(partitionOf(log)) > 0 { // else there is nothing yet that they would belong to
 		err = t.keepSettings(ctx, log, r.LeaderEpoch)
 	}
-	if err == nil && plan.Copy && !log.LacksRemoteProducers() { // a copy would have an incomplete snapshot
+	if err == nil && plan.Copy && !log.Producers().NeedsSnapshot() { // a copy would have an incomplete snapshot
 		err = t.copyDue(ctx, r, plan.CopiedTo)
 	}
 	if plan.Deletion.Move != nil { // a trim during the copying would void it, pass after pass

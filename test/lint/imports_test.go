@@ -141,7 +141,7 @@ var mayImport = map[string]string{
 	"table/state":           "protocol table",
 	"table/writer":          "objstore protocol record schema schema/typed table table/catalog table/change table/datafile table/format table/merge table/rows table/state table/upkeep",
 	"table/upkeep":          "objstore table/datafile table/format",
-	"tiered":                "objstore protocol/records record storage storage/compaction storage/leaderepoch storage/producerstate storage/segment tiered/state",
+	"tiered":                "objstore protocol/records record replica/state storage storage/compaction storage/integrity storage/leaderepoch storage/producerstate storage/segment tiered/state",
 	"tiered/state":          "",
 	"transport":             "auth auth/sasl observe/latency observe/usage protocol",
 

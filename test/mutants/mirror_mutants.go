@@ -101,8 +101,8 @@ var mirrorMutants = []mutant{
 	},
 	{
 		name: "a crash takes what a mirror's replica has learnt of a deleted transaction", file: "internal/storage/producers.go",
-		old:    "if changed {\n\t\tl.snap",
-		new:    "if changed && false {\n\t\tl.snap",
+		old:    "if changed {\n\t\tp.queue",
+		new:    "if changed && false {\n\t\tp.queue",
 		script: "mirror-chain-deleted-transaction.txt",
 	},
 	{

@@ -77,8 +77,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a checkpoint erases the evidence of a lost tail", file: "internal/storage/journal_evidence.go",
-		old:    "if l.hasUnsavedLoss() {",
-		new:    "if l.hasUnsavedLoss() && false {",
+		old:    "if l.integrity.hasUnsavedLoss() {",
+		new:    "if l.integrity.hasUnsavedLoss() && false {",
 		script: "checkpoint-before-loss-is-marked.txt",
 	},
 	{
@@ -167,8 +167,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a lone replica leads before its unresolved transactions are saved", file: "internal/storage/producer_gaps.go",
-		old:    "return l.saveIntegrity(integrity.ProducersPart)",
-		new:    "return l.saveIntegrity(integrity.NoPart)",
+		old:    "return l.integrity.save(integrity.ProducersPart)",
+		new:    "return l.integrity.Save()",
 		script: "lost-marker-without-room.txt",
 	},
 	{
@@ -269,8 +269,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a log is moved before its lost tail is marked", file: "internal/storage/move.go",
-		old:    "if l.hasUnsavedLoss() {",
-		new:    "if l.hasUnsavedLoss() && false {",
+		old:    "if l.integrity.hasUnsavedLoss() {",
+		new:    "if l.integrity.hasUnsavedLoss() && false {",
 		script: "moved-before-loss-is-marked.txt",
 		also: &mutant{
 			file: "internal/storage/integrity/state.go",

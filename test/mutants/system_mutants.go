@@ -101,7 +101,7 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "the store has incomplete producer snapshots of compacted topics", file: "internal/storage/producer_snapshots.go",
-		old: "state.Complete(l.mu.producers, aborted, end)",
+		old: "state.Complete(p.mu.state, aborted, end)",
 		new: "_ = aborted",
 	},
 	{

@@ -205,18 +205,20 @@ func (j *job) pass(ctx context.Context) (cause error) {
 		return nil
 	}
 	j.replica.IntegrityChanged()
-	for _, listed := range v.Log.Integrity().Ranges {
-		r, ok := v.Log.Integrity().Find(listed.Span) // it may have been in the same segment as an earlier one
-		if !ok {
+	for _, listed := range v.Log.Integrity().All() {
+		all := v.Log.Integrity().All() // the remedy of an earlier one may have changed or ended it
+		i := slices.IndexFunc(all, func(r integrity.Range) bool { return r.Span == listed.Span })
+		if i < 0 {
 			continue
 		}
+		r := all[i]
 		if err := j.treat(ctx, &v, r); err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrClosed) {
 			j.logger(&v, r).Warn("corrupt records are not repaired yet", "error", err.Error())
 			cause = cmp.Or(cause, err)
 		}
 		j.replica.IntegrityChanged()
 	}
-	if !slices.ContainsFunc(v.Log.Integrity().Ranges, func(r integrity.Range) bool { return state.ChooseRemedy(v.situation(r)) != state.NoRemedy }) {
+	if !slices.ContainsFunc(v.Log.Integrity().All(), func(r integrity.Range) bool { return state.ChooseRemedy(v.situation(r)) != state.NoRemedy }) {
 		return nil
 	}
 	return cmp.Or(cause, errWaits)
@@ -253,7 +255,9 @@ func (j *job) treat(ctx context.Context, v *View, r integrity.Range) (err error)
 				err = fmt.Errorf("%w; the replica has to copy the log again, which needs `ottla cluster upgrade` and no node of Apache Kafka", err)
 			}
 		case state.RelyOnStore:
-			return v.Log.ForgetRange(r.Span)
+			return v.Log.IntegrityKeeper().LeaveToStore(r.Span)
+		case state.Replay:
+			return v.Log.ReplayProducers()
 		case state.Withdraw:
 			j.withdraw(v, r)
 			return nil
@@ -266,7 +270,7 @@ func (j *job) treat(ctx context.Context, v *View, r integrity.Range) (err error)
 }
 
 func (j *job) withdraw(v *View, r integrity.Range) {
-	if v.Log.SetRangeStatus(r.Span, integrity.Withdrawing, v.LeaderEpoch) {
+	if v.Log.IntegrityKeeper().SetRangeStatus(r.Span, integrity.Withdrawing, v.LeaderEpoch) {
 		j.logger(v, r).Warn("a corrupt replica asks to leave the ISR, to fetch its log again from the corruption on", "leaderEpoch", v.LeaderEpoch)
 	}
 	j.replica.Withdraw(v.LeaderEpoch)
@@ -286,10 +290,10 @@ func (j *job) recordLoss(v *View, r integrity.Range) error {
 	// follower later.
 	compacts := v.Log.Config().CleanupCompact || v.Log.CompactionMarks().Compacted > r.From
 	if v.Leads && compacts && !accepted {
-		v.Log.ReportLoss(r.To - 1)
+		v.Log.IntegrityKeeper().ReportLoss(r.To - 1)
 	}
-	if v.Log.SetRangeStatus(r.Span, integrity.Lost, v.LeaderEpoch) && !accepted {
+	if v.Log.IntegrityKeeper().SetRangeStatus(r.Span, integrity.Lost, v.LeaderEpoch) && !accepted {
 		j.logger(v, r).Error("no replica has an intact copy of corrupt records; readers skip them")
 	}
-	return v.Log.SaveIntegrity()
+	return v.Log.IntegrityKeeper().Save()
 }

@@ -16,8 +16,13 @@ const (
 	// RepairInPlace fetches the range, and rewrites its segment. That leaves a gap for corrupt
 	// batches that are lost.
 	RepairInPlace
-	// RelyOnStore forgets the range: readers get its records from the object store.
+	// RelyOnStore ends the range: readers get its records from the object store.
 	RelyOnStore
+	// Replay rebuilds the producer state, which lacks batches that the log has again.
+	Replay
+	// FetchSnapshot rebuilds the producer state from a snapshot in the object store, since it lacks
+	// batches that have left the disk.
+	FetchSnapshot
 	// Withdraw asks the controller to take the replica out of the ISR, in a new leader epoch.
 	Withdraw
 	// CopyAgain truncates the log at the range, and fetches the rest from the leader.
@@ -51,6 +56,10 @@ type Situation struct {
 	LogStart, HighWatermark int64
 	FirstSegment            int64 // its base offset
 
+	// CanFetchSnapshot says that the caller is the pass of tiered storage, which alone does that. The
+	// repair of the same range does not wait for it, as the store may be unreachable.
+	CanFetchSnapshot bool
+
 	// Electable says that the replica is in the ISR or the ELR.
 	Electable bool
 	// BeginsToFollow says that the replica is about to follow in a new leader epoch, and has not
@@ -71,8 +80,9 @@ type Situation struct {
 	Store, Copy, Rest Evidence
 }
 
-// ChooseRemedy decides what a replica does about a range of missing or corrupt records. It is the
-// only such decision; package replica/repair carries it out. Two rules shape it:
+// ChooseRemedy decides what a replica does about a range of missing or corrupt records, and about
+// its effects on the producer state. Package tiered carries out FetchSnapshot, and package
+// replica/repair all else. Two rules shape it:
 //
 //   - A record is lost only if no replica and no object store has an intact copy. This replica may
 //     have the only one of a later record. So a range is repaired in place wherever possible, and
@@ -94,6 +104,12 @@ func ChooseRemedy(s Situation) Remedy {
 			return CopyAgain
 		}
 		return Wait
+	case s.CanFetchSnapshot && r.NeedsSnapshot(s.LogStart, s.FirstSegment):
+		return FetchSnapshot
+	case r.Status == integrity.ReplayDue:
+		return Replay
+	case r.Status == integrity.SnapshotDue || r.Status == integrity.Deleted:
+		return NoRemedy
 	case r.Status == integrity.Lost:
 		// Corrupt batches stop the compaction and the upload of their segment. They stay in it only
 		// for as long as health reports them.

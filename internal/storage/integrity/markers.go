@@ -72,11 +72,13 @@ func (s *State) Markers() (all []Marker) {
 	if s.Incomplete {
 		add(IncompletePart, IncompleteName)
 	}
-	for _, u := range s.Producers.Unresolved {
-		add(ProducersPart, u.Name())
-	}
-	for _, span := range s.Producers.Skipped {
-		add(ProducersPart, fmt.Sprintf(skippedFormat, span.From, span.To))
+	for _, r := range s.All() {
+		if r.Interrupts {
+			add(ProducersPart, r.Unresolved().Name())
+		}
+		if r.Unreplayed && r.Kind != Remote {
+			add(ProducersPart, fmt.Sprintf(skippedFormat, r.From, r.To))
+		}
 	}
 	for _, r := range s.Ranges {
 		if r.File != "" {
@@ -95,32 +97,41 @@ func (s *State) Markers() (all []Marker) {
 	return all
 }
 
-// Load adds what the file of a name says, and reports whether that is a marker. A marker does not
-// say the Kind of a range, so the range counts as Missing until it is read.
-func (s *State) Load(name string) (isMarker bool) {
+// Load adds what the file of a name says, and returns its part; NoPart if it is not a marker. A
+// marker does not say the Kind of a range, so the range counts as Missing until it is read.
+//
+// A range has up to three markers: its own, and one for each effect. An effect goes to the range
+// that covers its offsets, so Markers may return another name for it. Without such a range, a
+// replay is due for it.
+func (s *State) Load(name string) Part {
 	if !strings.HasPrefix(name, "ottla-") && !strings.HasSuffix(name, ".torn") { // most are segments, and Sscanf is slow
-		return false
+		return NoPart
 	}
 	var n [4]int64
 	switch {
 	case name == IncompleteName:
-		s.Incomplete, s.LacksTail = true, true
+		s.MarkTailLacking()
+		return IncompletePart
 	case scan(name, unresolvedFormat, n[:3]):
-		s.Producers.AddUnresolved(UnresolvedTxns{n[0], Span{n[1], n[2]}})
+		s.Interrupt(UnresolvedTxns{n[0], Span{n[1], n[2]}})
+		return ProducersPart
 	case scan(name, skippedFormat, n[:2]):
-		s.Producers.Skip(Span{n[0], n[1]})
+		s.addEffects(Range{Span: Span{n[0], n[1]}, Unreplayed: true}, ReplayDue)
+		return ProducersPart
 	case scan(name, rangeFormat, n[:3]):
 		s.Report(Range{Span: Span{n[1], n[2]}, FoundBy: EarlierStart, Reason: "they were found missing or corrupt before the last start", File: name})
+		return RangesPart
 	case scan(name, lossFormat, n[:1]):
 		s.Losses = append(slices.Clip(s.Losses), n[0])
+		return ReportsPart
 	case scan(name, truncationFormat, n[:4]):
 		s.AddTruncation(Truncation{Span{n[0], n[1]}, int32(n[2]), time.UnixMilli(n[3])})
+		return ReportsPart
 	case scan(name, acceptedFormat, n[:2]):
 		s.Accept(Span{n[0], n[1]})
-	default:
-		return false
+		return AcceptedPart
 	}
-	return true
+	return NoPart
 }
 
 // scan reports whether name is exactly what format prints for some numbers, and stores them.

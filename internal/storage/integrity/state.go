@@ -22,6 +22,12 @@ type State struct {
 	// Ranges are the offsets between the log's start and its end that cannot be read, by From. Two
 	// may overlap, but do not have the same offsets.
 	Ranges []Range
+	// Ended are the ranges that no repair is needed or possible for, but that still affect the
+	// producer state. Their Status says why. A range is in one of the two lists; see producers.go.
+	Ended []Range
+	// Filled says that the producer state has batches that its predecessor lacked. They may have
+	// opened a transaction below a last stable offset that was computed earlier. It is not saved.
+	Filled bool
 
 	// DurableTo is an offset up to which the log was once durable, if the log ended before that
 	// when it was opened; else 0.
@@ -46,7 +52,6 @@ type State struct {
 	// reader. A repair takes their corrupt batches out of the segment.
 	Accepted []Span
 
-	Producers  ProducerGaps
 	Unverified Unverified
 	Role       Role
 }
@@ -59,6 +64,14 @@ func (s Span) Overlaps(from, to int64) bool { return s.From < to && s.To > from 
 
 // Contains reports whether the span has all offsets of another.
 func (s Span) Contains(other Span) bool { return s.From <= other.From && other.To <= s.To }
+
+func (s Span) compare(other Span) int {
+	return cmp.Or(cmp.Compare(s.From, other.From), cmp.Compare(s.To, other.To))
+}
+
+// isTruncatedAt reports whether a truncation to offset end removes the span. An empty one at that
+// offset stays.
+func (s Span) isTruncatedAt(end int64) bool { return s.From >= end && s.To > end }
 
 // Without returns what is left of the span without others, which are in order.
 func (s Span) Without(others []Span) (left []Span) {
@@ -87,6 +100,15 @@ type Range struct {
 	// corrupt batches were taken out of their segment, it has their bytes.
 	File   string
 	Status Status
+
+	// Unreplayed says that the producer state lacks the batches, and so does every later snapshot: a
+	// retry of one would be appended again, and an abort marker would not cover it. So the state is
+	// rebuilt from before them as soon as a repair or the object store supplies them.
+	Unreplayed bool
+	// Interrupts says that transactions were open at the range, see [UnresolvedTxns]. OpenFrom is
+	// then the first offset of the oldest one.
+	Interrupts bool
+	OpenFrom   int64
 }
 
 // A Kind says what a read of a [Range] meets.
@@ -101,6 +123,10 @@ const (
 	// Unreadable stands for a segment of which the disk could not read a sector. The range is only
 	// the segment's first offset. Nothing is skipped for it, since the next read may succeed.
 	Unreadable
+	// Remote records are before the first segment, and a replay has found no snapshot after them. The
+	// range is an ended one. It has no marker: the log writes no snapshot meanwhile, so the next start
+	// finds it again.
+	Remote
 )
 
 // A Finder says what has found a [Range].
@@ -108,15 +134,16 @@ type Finder string
 
 // The finders. Verification is a check that a replica or an upload has asked for.
 const (
-	EarlierStart Finder = "an earlier start"
-	Recovery     Finder = "recovery"
-	Read         Finder = "read"
-	Scrub        Finder = "scrub"
-	Verification Finder = "verification"
+	EarlierStart   Finder = "an earlier start"
+	Recovery       Finder = "recovery"
+	Read           Finder = "read"
+	Scrub          Finder = "scrub"
+	Verification   Finder = "verification"
+	ProducerReplay Finder = "replay"
 )
 
-// A Status says how far the remedy of a [Range] has come. It holds for one leader epoch and is not
-// saved: in the next one, other replicas may have returned.
+// A Status says how far the remedy of a [Range] has come. It is not saved. Withdrawing and Lost hold
+// for one leader epoch: in the next one, other replicas may have returned.
 type Status uint8
 
 const (
@@ -125,8 +152,17 @@ const (
 	// Withdrawing says that the range cannot be repaired in place. The replica asks to leave the
 	// ISR, and then copies the log again from there on.
 	Withdrawing
-	// Lost records have no intact copy anywhere. Readers skip them.
+	// Lost records have no intact copy anywhere. Readers skip them. A lost tail that interrupts
+	// transactions is an ended, empty range with this status.
 	Lost
+	// ReplayDue says that the batches are back, and the producer state has yet to be rebuilt.
+	ReplayDue
+	// SnapshotDue says that an ended range is left to the object store, and the producer state needs
+	// a snapshot from there.
+	SnapshotDue
+	// Deleted says that an ended range is below the log start offset, in a segment that a replay may
+	// still read. It goes with that segment.
+	Deleted
 )
 
 // A Role is what the replica has found in its current leader epoch.
@@ -140,6 +176,9 @@ type Role struct {
 
 // LostTail returns the offset up to which the log was once durable, if that is after its end.
 func (s *State) LostTail(end int64) (to int64, lost bool) { return s.DurableTo, s.DurableTo > end }
+
+// All returns Ranges and Ended, in a new slice.
+func (s *State) All() []Range { return slices.Concat(s.Ranges, s.Ended) }
 
 // HasGaps reports whether the log has a range that no operator has accepted as lost.
 func (s *State) HasGaps() bool {
@@ -208,7 +247,7 @@ func (s *State) MaySkipTo(next int64) bool {
 // readable before it is known whether their transactions are open or aborted.
 func (s *State) NextMissing(offset int64, all bool) (Range, bool) {
 	for _, r := range s.Ranges {
-		isMissing := r.Kind == Missing || r.Kind == Corrupt && s.Producers.HasSkipped(r.From, r.To)
+		isMissing := r.Kind == Missing || r.Kind == Corrupt && r.Unreplayed
 		if isMissing && r.To > offset && (all || !s.IsGivenUp(r)) {
 			return r, true
 		}
@@ -217,28 +256,47 @@ func (s *State) NextMissing(offset int64, all bool) (Range, bool) {
 }
 
 // Report adds a range, and returns whether its offsets are new. Otherwise it replaces the
-// description of the known range, and keeps its status.
+// description of the known range, which keeps its status and its effects. Those of r are ignored.
+// The batches of the range are not back, so it takes over from the due replays that it covers.
 func (s *State) Report(r Range) (isNew bool) {
-	i, known := slices.BinarySearchFunc(s.Ranges, r, func(a, b Range) int {
-		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
-	})
-	if s.Ranges = slices.Clone(s.Ranges); known {
+	i, known := slices.BinarySearchFunc(s.Ranges, r.Span, Range.compare)
+	r = Range{Span: r.Span, Kind: r.Kind, FoundBy: r.FoundBy, Reason: r.Reason, File: r.File}
+	if known && s.Ranges[i].Status != ReplayDue {
 		r.Status = s.Ranges[i].Status
-		s.Ranges[i] = r
+	}
+	if known {
+		s.Ranges = with(s.Ranges, i, r.withEffectsOf(s.Ranges[i]))
 	} else {
-		s.Ranges = slices.Insert(s.Ranges, i, r)
+		s.Ranges = slices.Insert(slices.Clone(s.Ranges), i, r)
+	}
+	isDue, ended := func(e Range) bool { return e.Status == ReplayDue }, s.Ended
+	s.Ended = without(ended, isDue)
+	for _, e := range ended {
+		if isDue(e) {
+			s.addEffects(e, ReplayDue)
+		}
 	}
 	return !known
 }
 
-// Forget drops the ranges for which gone returns true.
-func (s *State) Forget(gone func(Range) bool) { s.Ranges = without(s.Ranges, gone) }
+// MarkReadable ends the ranges for which readable returns true, without a repair.
+func (s *State) MarkReadable(readable func(Range) bool) { s.end(readable, ReplayDue) }
+
+// end takes ranges out of Ranges. It is the only way out for a range whose offsets stay in the log.
+// The effects of each pass to a range that covers it, or else it stays in Ended with a status.
+func (s *State) end(isOver func(Range) bool, status Status) {
+	over := without(s.Ranges, func(r Range) bool { return !isOver(r) })
+	s.Ranges = without(s.Ranges, isOver)
+	for _, r := range over {
+		s.addEffects(r, status)
+	}
+}
 
 // SetStatus sets the status of a range, by evidence of a leader epoch. It does nothing if that has
 // ended, and returns whether the status has changed.
 func (s *State) SetStatus(span Span, status Status, leaderEpoch int32) (changed bool) {
 	i := slices.IndexFunc(s.Ranges, func(r Range) bool { return r.Span == span })
-	if i < 0 || s.Ranges[i].Status == status || !s.Role.Begun || s.Role.LeaderEpoch != leaderEpoch {
+	if i < 0 || s.Ranges[i].Status == status || s.Ranges[i].Status == ReplayDue || !s.Role.Begun || s.Role.LeaderEpoch != leaderEpoch {
 		return false
 	}
 	s.Ranges = slices.Clone(s.Ranges)
@@ -251,15 +309,30 @@ func (s *State) SetStatus(span Span, status Status, leaderEpoch int32) (changed 
 func (s *State) BeginRole(leaderEpoch int32, lastResort bool) {
 	s.Role = Role{Begun: true, LeaderEpoch: leaderEpoch, LastResort: lastResort}
 	s.Ranges = slices.Clone(s.Ranges)
-	for i := range s.Ranges {
-		s.Ranges[i].Status = Pending
+	for i, r := range s.Ranges {
+		if r.Status != ReplayDue {
+			s.Ranges[i].Status = Pending
+		}
 	}
 }
+
+// NoteLostTail notes that the log was once durable up to an offset after its end.
+func (s *State) NoteLostTail(durableTo int64) { s.DurableTo, s.LacksTail = durableTo, true }
+
+// MarkRecreated notes that the log replaces one whose directory was missing.
+func (s *State) MarkRecreated() { s.Recreated = true }
+
+// MarkIncomplete notes that the log lacks the records of its ranges, or of its lost tail.
+func (s *State) MarkIncomplete() { s.Incomplete = true }
+
+// MarkTailLacking is MarkIncomplete for a log that may lack records after its end.
+func (s *State) MarkTailLacking() { s.Incomplete, s.LacksTail = true, true }
 
 // MarkComplete notes that the replica is in the ISR. It has caught up with its leader, or has been
 // elected, so that its log defines the partition. Its ranges stay.
 func (s *State) MarkComplete() {
-	if s.Incomplete = false; s.Role.Begun { // else its first role still has to look for lost markers
+	s.Incomplete = false
+	if s.Role.Begun { // else its first role still has to look for lost markers
 		s.LacksTail, s.DurableTo = false, 0
 	}
 }
@@ -282,7 +355,7 @@ func (s *State) Accept(span Span) {
 // JoinAcceptances accepts the loss of a span if an operator has accepted it piece by piece. A
 // repair makes one range of adjacent ones.
 func (s *State) JoinAcceptances(span Span) {
-	pieces := slices.SortedFunc(slices.Values(s.Accepted), func(a, b Span) int { return cmp.Compare(a.From, b.From) })
+	pieces := slices.SortedFunc(slices.Values(s.Accepted), Span.compare)
 	if span.From < span.To && len(span.Without(pieces)) == 0 && !s.IsAccepted(span) {
 		s.Accept(span)
 	}
@@ -290,13 +363,15 @@ func (s *State) JoinAcceptances(span Span) {
 
 // TruncateEnd notes that the log was truncated to offset end. Other records take those offsets.
 func (s *State) TruncateEnd(end int64) {
-	s.Forget(func(r Range) bool { return r.From >= end })
+	s.Ranges = without(s.Ranges, func(r Range) bool { return r.From >= end })
+	s.Ended = without(s.Ended, func(r Range) bool { return r.isTruncatedAt(end) })
 	s.dropUnusedAcceptances()
 }
 
 // TruncateStart forgets what lies before offset start, below which no crash can bring records back.
 func (s *State) TruncateStart(start int64) {
-	s.Forget(func(r Range) bool { return r.To <= start })
+	isDeleted := func(r Range) bool { return r.To <= start }
+	s.Ranges, s.Ended = without(s.Ranges, isDeleted), without(s.Ended, isDeleted)
 	s.Losses = without(s.Losses, func(offset int64) bool { return offset < start })
 	s.dropUnusedAcceptances()
 }
@@ -311,8 +386,10 @@ func (s *State) spans() (all []Span) {
 	for _, r := range s.Ranges {
 		all = append(all, r.Span)
 	}
-	for _, u := range s.Producers.Unresolved {
-		all = append(all, u.Span)
+	for _, r := range s.Ended {
+		if r.Interrupts {
+			all = append(all, r.Span)
+		}
 	}
 	for _, offset := range s.Losses {
 		all = append(all, Span{offset, offset})
@@ -324,7 +401,7 @@ func (s *State) spans() (all []Span) {
 // has accepted, each once and in order.
 func (s *State) Unaccepted() []Span {
 	all := slices.DeleteFunc(s.spans(), s.IsAccepted)
-	slices.SortFunc(all, func(a, b Span) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	slices.SortFunc(all, Span.compare)
 	return slices.Compact(all)
 }
 
@@ -354,9 +431,13 @@ func (s *State) Inherit(old *State, sameEnd bool) {
 	}
 	s.DurableTo, s.Unverified.TopicID = max(old.DurableTo, found.DurableTo), found.Unverified.TopicID
 	if !sameEnd {
-		s.Producers, s.Unverified.LastEpoch = found.Producers, found.Unverified.LastEpoch
+		s.Unverified.LastEpoch = found.Unverified.LastEpoch
+		s.FinishReplay(Replay{Holes: found.All(), Filled: found.Filled})
 	}
 }
+
+// with returns a copy of list that has r at index i.
+func with(list []Range, i int, r Range) []Range { return slices.Replace(slices.Clone(list), i, i+1, r) }
 
 // without returns list without the elements for which gone returns true. It does not change list.
 func without[T any](list []T, gone func(T) bool) []T {

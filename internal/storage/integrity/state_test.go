@@ -19,7 +19,7 @@ func TestMarkerNames(t *testing.T) {
 	}
 	var s State
 	for _, name := range slices.Backward(names) {
-		if !s.Load(name) {
+		if s.Load(name) == NoPart {
 			t.Errorf("%s is not taken for a marker", name)
 		}
 	}
@@ -27,7 +27,7 @@ func TestMarkerNames(t *testing.T) {
 		t.Errorf("saved as %q", got)
 	}
 	for _, name := range []string{"00000000000000000100.log", "00000000000000000100.log.4096.torn", "ottla-remote", "ottla-skipped-1-2.tmp", "ottla-loss-07"} {
-		if s.Load(name) {
+		if s.Load(name) != NoPart {
 			t.Errorf("%s is taken for a marker", name)
 		}
 	}

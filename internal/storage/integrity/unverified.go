@@ -13,6 +13,15 @@ type Unverified struct {
 	Start     LogStart
 }
 
+// MarkTopicIDUnverified notes that partition.metadata has no checksum.
+func (s *State) MarkTopicIDUnverified() { s.Unverified.TopicID = true }
+
+// ConfirmTopicID notes that the cluster's metadata has the same topic id as the log.
+func (s *State) ConfirmTopicID() { s.Unverified.TopicID = false }
+
+// SetLogStart notes how far the log's start is verified.
+func (s *State) SetLogStart(start LogStart) { s.Unverified.Start = start }
+
 // A LastEpoch is the leader epoch of a log's last batch after a crash, if only that batch names it.
 // No CRC covers the field. Either the epoch began just before the crash and was never durable, or
 // the field is corrupt. Leader recovery relies on that: such a batch was never acknowledged.
