@@ -85,7 +85,7 @@ func (r *runner) runSuite(ctx context.Context, t *trial, s suite) (found bool, o
 	test := cmp.Or(f.test, "a crash")
 	switch without, err := r.control(ctx, b, cmp.Or(f.pattern(), s.pattern)); {
 	case err != nil:
-		return false, "", fmt.Errorf("%s without the fault: %w", test, err)
+		return false, "", fmt.Errorf("%s (%s), and without the fault: %w", test, f.reason, err)
 	case without != nil:
 		return false, "", fmt.Errorf("%s also fails without the fault: %s", test, without.reason)
 	}
