@@ -173,8 +173,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a second attempt to lead skips the check for lost markers", file: "internal/replica/become.go",
-		old:    "\tif err == nil {\n\t\tlog.BeginRole",
-		new:    "\tif err == nil || true {\n\t\tlog.BeginRole",
+		old:    "\tif err == nil {\n\t\tlog.IntegrityKeeper().BeginRole",
+		new:    "\tif err == nil || true {\n\t\tlog.IntegrityKeeper().BeginRole",
 		script: "lone-tiered-replica-loses-marker.txt",
 	},
 	{
