@@ -65,7 +65,7 @@ func PlanRestart(ctx context.Context, c *Cluster) (RestartPlan, error) {
 		return RestartPlan{}, err
 	}
 	plan := RestartPlan{Nodes: restartOrder(m.Brokers, q), Unreplicated: unreplicated(m.Topics)}
-	if why := checkHealth(ctx, c, nil); why != nil {
+	if why := checkHealth(ctx, c, nil, -1); why != nil {
 		plan.Blocked = &RestartError{fmt.Sprintf("nothing was restarted: %s", why)}
 	}
 	return plan, nil
@@ -162,18 +162,25 @@ func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, done []Resta
 	return nil
 }
 
-// checkHealth returns the cluster's worst problem, or nil if it is healthy. A stalled duty counts
-// only at the nodes that are done: elsewhere the restart may be its remedy.
-func checkHealth(ctx context.Context, c *Cluster, done []RestartedNode) error {
+// checkHealth returns the worst problem that holds up a rolling restart, or nil. current is the id
+// of the node that has just been restarted, or -1.
+func checkHealth(ctx context.Context, c *Cluster, done []RestartedNode, current int32) error {
 	h, err := c.Health(ctx)
 	if err != nil {
 		return err
 	}
 	for _, p := range h.Problems {
-		isDone := slices.ContainsFunc(done, func(n RestartedNode) bool { return n.ID == p.Broker })
-		if p.Severity == health.Critical && (p.Duty == "" || isDone) {
+		if holdsUpRestart(p, done, current) {
 			return errors.New(p.What)
 		}
 	}
 	return nil
+}
+
+// holdsUpRestart reports whether a problem is critical, or says that the quorum cannot rely on the
+// current node yet. A stalled duty counts only at the nodes that are done: elsewhere the restart
+// may be its remedy.
+func holdsUpRestart(p health.Problem, done []RestartedNode, current int32) bool {
+	isDone := slices.ContainsFunc(done, func(n RestartedNode) bool { return n.ID == p.Broker })
+	return p.Severity == health.Critical && (p.Duty == "" || isDone) || p.What == health.ControllerNotReady(current)
 }

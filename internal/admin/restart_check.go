@@ -73,7 +73,7 @@ func (c *restartCheck) await(ctx context.Context, done []RestartedNode, timeout 
 	for {
 		now, err := c.incarnation(ctx)
 		o := observation{before: c.before, now: now, held: c.held != nil, closed: c.held != nil && c.held.closed(ctx)}
-		if unhealthy := checkHealth(ctx, c.cluster, done); unhealthy != nil {
+		if unhealthy := checkHealth(ctx, c.cluster, done, c.node.ID); unhealthy != nil {
 			err = unhealthy
 		}
 		late := time.Now().After(deadline)

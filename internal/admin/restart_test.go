@@ -8,6 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/observe/health"
 )
 
 // TestRestartOrder: nodes restart rack by rack, each once, and the active controller last.
@@ -36,5 +38,16 @@ func TestRestartRefusesBlockedPlan(t *testing.T) {
 	}})
 	if len(restarted) > 0 || !errors.Is(err, plan.Blocked) {
 		t.Errorf("restarted %v, error %v", restarted, err)
+	}
+}
+
+// TestRestartAwaitsController: a restarted node whose controller is not ready holds up the next one,
+// although that is only a warning.
+func TestRestartAwaitsController(t *testing.T) {
+	p := health.Problems(health.Facts{Node: 2, Controller: true, Vote: health.Vote{Pending: "it waits"}})[0]
+	for current, want := range map[int32]bool{2: true, 1: false, -1: false} {
+		if got := holdsUpRestart(p, nil, current); got != want {
+			t.Errorf("after the restart of node %d, %q holds it up: %v", current, p.What, got)
+		}
 	}
 }

@@ -21,12 +21,16 @@ type Vote struct {
 	Joins bool
 }
 
+// ControllerNotReady returns the text of the problem of a controller whose [Vote] is pending. Like
+// [NobodyLeads] it must not change, because a rolling restart recognises the problem by it.
+func ControllerNotReady(node int32) string { return fmt.Sprintf("Controller %d is not ready", node) }
+
 // ofController lists the problems of the node's controller, and the voters that it misses.
 func (f *Facts) ofController() (out []Problem) {
 	// If no other controller is known to run, NoController says it all.
 	if f.Vote.Pending != "" && (!f.Unheard || f.Vote.PeersRespond) {
 		out = append(out, Problem{Kind: ControllerGone, Severity: Warning, Unready: true, subject: "pending",
-			What: fmt.Sprintf("Controller %d is not ready", f.Node), Means: sentence(f.Vote.Pending) + " Stop no other controller meanwhile."})
+			What: ControllerNotReady(f.Node), Means: sentence(f.Vote.Pending) + " Stop no other controller meanwhile."})
 	}
 	if f.Vote.None {
 		out = append(out, f.noVote())
