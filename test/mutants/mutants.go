@@ -132,6 +132,16 @@ var mutants = []mutant{
 		new: "if ",
 	},
 	{
+		name: "a second process takes the vote of a controller that responds", file: "internal/quorum/change_members.go",
+		old: " || taken && v.silent[old] <= replaceTicks {",
+		new: " {",
+	},
+	{
+		name: "a controller is ready before the others reach it", file: "internal/quorum/readiness.go",
+		old: "v.contacts.onlyOutbound(others); len(nodes) > 0 {",
+		new: "v.contacts.onlyOutbound(others); false {",
+	},
+	{
 		name: "a controller that lost its votes votes again", file: "internal/quorum/voted.go",
 		old: "case last.term == 0 || state != nil && state.term >= last.term && state.changed >= last.changed:",
 		new: "case last.term >= 0:",

@@ -417,6 +417,12 @@ var scriptMutants = []mutant{
 		script: "registry-foreign-import-while-away.txt",
 	},
 	{
+		name: "a controller with a new disk never replaces its old vote", file: "internal/quorum/change_members.go",
+		old:    "taken && v.silent[old] <= replaceTicks {",
+		new:    "taken {",
+		script: "controller-joins-with-new-disk.txt",
+	},
+	{
 		name: "a voter keeps no spare snapshot", file: "internal/quorum/recover.go",
 		old:    "v.log.spareSnapshots = 1",
 		new:    "v.log.spareSnapshots = 0",

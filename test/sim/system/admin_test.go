@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/uuid"
+	"ottla/internal/observe/health"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
 )
@@ -201,13 +203,20 @@ func revote(r *run, s step) {
 	release, ok := r.budget.take(m, harm{vote: true})
 	defer release()
 	if directory, err := m.directoryID(); ok && err == nil {
-		c.admin(&kmsg.RemoveRaftVoterRequest{VoterID: m.id, VoterDirectoryID: directory})
+		c.removeVoter(m, directory)
 		_ = r.retry(fmt.Sprint("add voter ", m.id), func() error { return c.restoreVote(m) })
 	}
 }
 
-// restoreVote returns nil if a controller votes with its current disk. Otherwise it takes the next
-// step towards that, and returns an error.
+// removeVoter takes the vote from the controller with a directory id, as an administrator does.
+func (c *client) removeVoter(m *machine, directory uuid.UUID) {
+	c.removedVotes.Store(directory, true)
+	c.admin(&kmsg.RemoveRaftVoterRequest{VoterID: m.id, VoterDirectoryID: directory})
+}
+
+// restoreVote returns nil if a controller votes with its current disk, and is ready. Otherwise it
+// takes the next step towards that, and returns an error. With auto join it only undoes
+// removeVoter: a new disk has to get its vote by itself.
 func (c *client) restoreVote(m *machine) error {
 	if !m.isVoter() {
 		return nil
@@ -226,13 +235,15 @@ func (c *client) restoreVote(m *machine) error {
 			if v.LogEndOffset < q.HighWatermark || v.LastFetchTimestamp < 0 {
 				return fmt.Errorf("voter %d is at offset %d of %d", m.id, v.LogEndOffset, q.HighWatermark)
 			}
-			return nil
+			return health.Ready(slices.DeleteFunc(m.problems(), func(p health.Problem) bool { return p.Kind != health.ControllerGone }))
 		}
 		if v.ReplicaID == m.id {
 			req = &kmsg.RemoveRaftVoterRequest{VoterID: m.id, VoterDirectoryID: v.ReplicaDirectoryID}
 		}
 	}
-	_, err = callAny[kmsg.Response](c, req)
+	if _, removed := c.removedVotes.Load(directory); removed || c.settings[autoJoinKey] != "true" {
+		_, err = callAny[kmsg.Response](c, req)
+	}
 	return errors.Join(fmt.Errorf("node %d does not vote", m.id), err)
 }
 

@@ -20,7 +20,10 @@ const clientHost = "client"
 // firstCluster is the name of the cluster whose line in a plan has none.
 const firstCluster = "A"
 
-const clusterIDKey = "ottla.cluster.id"
+const (
+	clusterIDKey = "ottla.cluster.id"
+	autoJoinKey  = "controller.quorum.auto.join.enable"
+)
 
 // The settings that the oracle relies on, unless a plan overrides them.
 const (
@@ -99,6 +102,7 @@ type cluster struct {
 	storageFailed atomic.Bool
 	sources       string // how the cluster's mirror sees its source: see disguiseSource
 	sourceEdit    atomic.Pointer[disguise.Edit]
+	removedVotes  sync.Map // its keys are the directory ids that removeVoter was called for
 	hangs         sync.Map // its keys are of type *hang, and change only in machine.update
 }
 

@@ -100,6 +100,7 @@ func (d *draw) drawCluster() {
 		when(d.chance(15), " "+authorizer+" allow.everyone.if.no.acl.found=true") +
 		when(d.chance(15), " stray=true") +
 		when(d.registry, " registry=true") +
+		when(d.controllers > 1 && d.chance(50), " "+autoJoinKey+"=true") +
 		when(d.tiered, " remote.log.storage.system.enable=true") +
 		when(d.tiered && d.chance(30), " follower.fetch.last.tiered.offset.enable=true") +
 		when(d.tiered && d.chance(40), " "+graceKey+"="+pick(d, "0", "3600000")) +

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/base/vfs"
 	"ottla/internal/quorum"
 	"ottla/internal/record"
@@ -131,7 +129,7 @@ func (v *voterTrio) removeFollowers() {
 	for _, m := range []*machine{v.victim, v.other} {
 		directory, err := m.directoryID()
 		must(err)
-		v.admin(&kmsg.RemoveRaftVoterRequest{VoterID: m.id, VoterDirectoryID: directory})
+		v.removeVoter(m, directory)
 	}
 }
 
