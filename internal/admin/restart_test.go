@@ -41,8 +41,8 @@ func TestRestartRefusesBlockedPlan(t *testing.T) {
 	}
 }
 
-// TestRestartAwaitsController: a restarted node whose controller is not ready holds up the next one,
-// although that is only a warning.
+// TestRestartAwaitsController: a restarted node whose controller is not ready holds up the next
+// one, although that is only a warning.
 func TestRestartAwaitsController(t *testing.T) {
 	p := health.Problems(health.Facts{Node: 2, Controller: true, Vote: health.Vote{Pending: "it waits"}})[0]
 	for current, want := range map[int32]bool{2: true, 1: false, -1: false} {

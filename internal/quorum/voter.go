@@ -105,8 +105,8 @@ type Voter struct {
 		ended   bool    // the driver takes nothing more
 		missing []int32 // see Missing
 		status  Status
-		// introduction is this voter's, for the replies of Step. It is updated before raft's messages
-		// leave, so its standing covers every entry that another voter may have acknowledged.
+		// introduction is for the replies of Step. It is updated before raft's messages leave, so
+		// its standing covers every entry that another voter may have acknowledged.
 		introduction introduction
 	}
 
