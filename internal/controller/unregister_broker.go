@@ -18,21 +18,20 @@ func (t *turn) unregisterBroker(req *kmsg.UnregisterBrokerRequest) answer {
 		return reply(resp)
 	}
 	t.elections(departure{remove: b.ID, unclean: nobody}, inISR(b.ID))
-	t.endEmptying(b.ID)
+	t.uncordon(b.ID)
 	t.emit(&records.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch})
 	delete(t.sessions.of, b.ID)
 	return reply(resp)
 }
 
-// endEmptying drops the settings by which the balancer has emptied a broker, so that the next one
-// with this id takes replicas. Nobody can change them once the broker is forgotten.
-func (t *turn) endEmptying(broker int32) {
-	if !t.image().BeingEmptied(broker) {
-		return
-	}
+// uncordon deletes the settings by which an administrator or the balancer has drained a broker, so
+// that the next one with this id takes replicas. They cannot be changed once it is unregistered.
+func (t *turn) uncordon(broker int32) {
 	r := metadata.BrokerResource(broker)
 	for _, key := range []string{"cordoned.log.dirs", metadata.EmptyKey} {
-		t.emit(&records.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
+		if _, isSet := t.image().Config(r)[key]; isSet {
+			t.emit(&records.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
+		}
 	}
 }
 
