@@ -69,12 +69,12 @@ func (n *Node) metadataLogFailed(err error) {
 }
 
 func (n *Node) openObserver(ctx context.Context, files vfs.FS) (quorum.Quorum, error) {
-	c := n.view.Static
+	c, call := n.view.Static, n.peers.ControllerSearch(bootstrap.ForMetadata)
 	return quorum.OpenObserver(ctx, quorum.ObserverOptions{
 		FS: files, Dir: c.MetadataLogDir(), ClusterID: n.view.ClusterID, NodeID: n.view.NodeID, DirectoryID: n.dirs.Metadata().ID(),
 		Controllers: bootstrap.ConfiguredControllers(c), Log: n.metadataLogOptions(),
 		Call: func(ctx context.Context, at quorum.Endpoint, req kmsg.Request) (kmsg.Response, error) {
-			return n.peers.Controllers.Call(ctx, at.String(), bootstrap.ForMetadata, req)
+			return call(ctx, at.String(), req)
 		},
 		RequestTimeout:        c.Duration("controller.quorum.request.timeout.ms"),
 		RetryBackoff:          max(c.Duration("controller.quorum.retry.backoff.ms"), time.Millisecond), // 0 would keep a CPU busy

@@ -21,19 +21,29 @@ type Nodes struct {
 
 	mu struct {
 		sync.Mutex
-		clients map[route]*Client
-		closed  bool
+		clients  map[route]*Client
+		attempts map[*attempt]struct{}
+		closed   bool
 	}
 }
 
 // A route has a connection of its own.
 type route struct{ address, purpose string }
 
+// An attempt is a connection that is being made.
+type attempt struct {
+	address string
+	drop    context.CancelCauseFunc
+}
+
+// errRestarted ends what [Nodes.Restarted] drops.
+var errRestarted = errors.New("the node has restarted")
+
 // NewNodes returns Nodes without connections. The client id of a connection is options.ClientID
 // followed by the purpose, as in ottla-1-heartbeats.
 func NewNodes(options ClientOptions) *Nodes {
 	n := &Nodes{options: options}
-	n.mu.clients = make(map[route]*Client)
+	n.mu.clients, n.mu.attempts = make(map[route]*Client), make(map[*attempt]struct{})
 	return n
 }
 
@@ -67,11 +77,56 @@ func (n *Nodes) Connect(ctx context.Context, address, purpose string) (*Client, 
 	}
 	options := n.options
 	options.ClientID += "-" + purpose
-	fresh, err := Dial(ctx, address, options)
+	fresh, err := n.dial(ctx, address, options)
 	if err != nil {
 		return nil, err
 	}
 	return n.keep(r, fresh)
+}
+
+// dial is [Dial], and begins again whenever Restarted drops the attempt.
+func (n *Nodes) dial(ctx context.Context, address string, options ClientOptions) (*Client, error) {
+	for {
+		attempting, drop := context.WithCancelCause(ctx)
+		a := &attempt{address, drop}
+		n.mu.Lock()
+		n.mu.attempts[a] = struct{}{}
+		n.mu.Unlock()
+		client, err := Dial(attempting, address, options)
+		n.mu.Lock()
+		delete(n.mu.attempts, a)
+		n.mu.Unlock()
+		drop(nil)
+		if err == nil || !errors.Is(context.Cause(attempting), errRestarted) {
+			return client, err
+		}
+	}
+}
+
+// Restarted says that the node at address has a new process, perhaps on another machine. Attempts
+// to connect begin again, and so resolve the name again. Connections end, and the calls on them
+// fail: a machine that is gone never closes them. It does not wait.
+func (n *Nodes) Restarted(address string) {
+	var stale []*Client
+	var pending []*attempt
+	n.mu.Lock()
+	for r, client := range n.mu.clients {
+		if r.address == address {
+			stale = append(stale, client)
+		}
+	}
+	for a := range n.mu.attempts {
+		if a.address == address {
+			pending = append(pending, a)
+		}
+	}
+	n.mu.Unlock()
+	for _, a := range pending {
+		a.drop(errRestarted)
+	}
+	for _, client := range stale {
+		client.fail(errRestarted)
+	}
 }
 
 // keep stores a new connection, unless another goroutine was quicker.

@@ -54,16 +54,23 @@ const controllerPause = 20 * time.Millisecond
 var errNoController = errcode.New(kerr.NotController, "the active controller is not known: the metadata quorum has no leader, or it cannot be reached")
 
 // Active returns a function that sends a request to the active controller, once, on the connection
-// for that purpose.
+// for that purpose. If that has to be made first, and another controller becomes active meanwhile,
+// the function fails at once: the address of a controller that has stopped may hang.
 func (c *Client) Active(purpose string) Call {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		leader, _ := c.Quorum.Leader()
+		leader, epoch := c.Quorum.Leader()
 		if leader == c.NodeID && c.Local != nil {
 			return c.Local(ctx, req)
 		}
 		endpoint, ok := c.Quorum.LeaderEndpoint()
 		if !ok {
 			return nil, errNoController
+		}
+		connecting, stop := c.duringEpoch(ctx, epoch)
+		_, err := c.Nodes.Connect(connecting, endpoint.String(), purpose)
+		stop()
+		if err != nil {
+			return nil, err
 		}
 		return c.Nodes.Call(ctx, endpoint.String(), purpose, req)
 	}
@@ -76,19 +83,28 @@ const leaderCheck = 100 * time.Millisecond
 // controller is active: the old one may be frozen.
 func (c *Client) Urgent(purpose string) Call {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		var watcher sync.WaitGroup
-		defer watcher.Wait()
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		_, asked := c.Quorum.Leader()
-		watcher.Go(func() {
-			for sleep.For(ctx, leaderCheck) == nil {
-				if _, epoch := c.Quorum.Leader(); epoch != asked {
-					cancel()
-				}
-			}
-		})
+		_, epoch := c.Quorum.Leader()
+		ctx, stop := c.duringEpoch(ctx, epoch)
+		defer stop()
 		return c.Active(purpose)(ctx, req)
+	}
+}
+
+// duringEpoch returns a context that also ends when the quorum has left an epoch. The caller must
+// call stop.
+func (c *Client) duringEpoch(ctx context.Context, epoch int32) (_ context.Context, stop func()) {
+	var watcher sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	watcher.Go(func() {
+		for sleep.For(ctx, leaderCheck) == nil {
+			if _, now := c.Quorum.Leader(); now != epoch {
+				cancel()
+			}
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watcher.Wait()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,6 +57,47 @@ func (p *Peers) Close() {
 	p.lent.close()
 }
 
+// Apply drops the connections to the brokers that have restarted, and the attempts to make them.
+// The node calls it before its services see the delta, so they have no connection to the new
+// process yet. It does not wait.
+//
+// A controller registers long after its new connections are in use, so those stay. Their users have
+// timeouts of a few seconds.
+func (p *Peers) Apply(delta *metadata.Delta) {
+	for c := range delta.Brokers() {
+		if c.Old == nil || c.New == nil || c.Old.Incarnation == c.New.Incarnation {
+			continue
+		}
+		if nodes, address, ok := p.WatchedAddress(c.Old); ok {
+			nodes.Restarted(address)
+		}
+	}
+}
+
+// firstConnectTimeout is how long a [Peers.ControllerSearch] first waits for a connection.
+const firstConnectTimeout = 250 * time.Millisecond
+
+// ControllerSearch returns a function that sends a request to a controller, for one goroutine that
+// turns to another controller after an error. The address of a controller that has stopped may
+// hang, so the function waits only briefly for a new connection. The link may just be slow, so each
+// failure in a row doubles that time for its address, as far as the caller's context allows.
+func (p *Peers) ControllerSearch(purpose string) func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+	timeouts := map[string]time.Duration{} // of the addresses whose last attempt has timed out
+	return func(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+		timeout, began := max(timeouts[address], firstConnectTimeout), time.Now()
+		connecting, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		if _, err := p.Controllers.Connect(connecting, address, purpose); err != nil {
+			if time.Since(began) >= timeout {
+				timeouts[address] = min(2*timeout, time.Minute)
+			}
+			return nil, err
+		}
+		delete(timeouts, address)
+		return p.Controllers.Call(ctx, address, purpose, req)
+	}
+}
+
 // CallBroker sends a request to another broker, on the connection for a purpose, and returns its
 // answer. It gives up after replica.socket.timeout.ms.
 func (p *Peers) CallBroker(ctx context.Context, broker int32, purpose string, req kmsg.Request) (kmsg.Response, error) {
@@ -97,8 +139,9 @@ func (p *Peers) WatchedAddress(br *metadata.Broker) (*transport.Nodes, string, b
 }
 
 // dialTo returns the function that connects to a listener of other nodes through dial. Its
-// connections are ready for requests.
+// connections are ready for requests, and it follows a node to a new address.
 func (p *Peers) dialTo(listener string, dial transport.DialFunc) transport.DialFunc {
+	dial = transport.Redialing(dial)
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		keeper := p.o.Certificates.Keeper(listener)
 		if keeper == nil {

@@ -1,5 +1,5 @@
 // Package memnet is a network in memory: listeners and connections between
-// named hosts, whose links can be cut, healed and delayed. Simulations and tests
+// named hosts, whose links can be cut, healed and delayed, and whose addresses can change. Simulations and tests
 // give its [Network.Listen] and [Network.Dialer] to what takes a net.Listener and a
 // dial function.
 //
@@ -36,6 +36,7 @@ type Network struct {
 	mu        sync.Mutex
 	changed   *sync.Cond // a link or a listener changed; for those who dial and accept
 	links     map[link]state
+	names     map[string]name // by host; see Release
 	listeners map[string]*Listener
 	pipes     map[*pipe]struct{} // that are open at an end
 	nextPort  int
@@ -53,6 +54,7 @@ type state struct {
 func New() *Network {
 	n := &Network{
 		links:     make(map[link]state),
+		names:     make(map[string]name),
 		listeners: make(map[string]*Listener),
 		pipes:     make(map[*pipe]struct{}),
 		nextPort:  32768,
@@ -161,6 +163,9 @@ func (n *Network) dial(ctx context.Context, from, address string) (net.Conn, err
 		n.changed.Broadcast()
 	})
 	defer stop()
+	n.mu.Lock()
+	resolved := n.names[to]
+	n.mu.Unlock()
 	if err := n.travel(ctx, from, to); err != nil {
 		return nil, err
 	}
@@ -170,7 +175,7 @@ func (n *Network) dial(ctx context.Context, from, address string) (net.Conn, err
 		switch l := n.listeners[address]; {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case n.links[link{from, to}].cut || n.links[link{to, from}].cut:
+		case !n.names[to].leadsTo(resolved), n.links[link{from, to}].cut || n.links[link{to, from}].cut:
 		case l == nil:
 			return nil, syscall.ECONNREFUSED
 		case len(l.queue) < backlog:
@@ -248,7 +253,7 @@ func (n *Network) set(way link, change func(*state)) {
 	change(&now)
 	n.links[way] = now
 	for p := range n.pipes {
-		if p.way == way {
+		if p.way == way && !p.silent {
 			p.relinkLocked(now, before.cut && !now.cut)
 		}
 	}
@@ -357,6 +362,7 @@ type pipe struct {
 	segments       []segment // on their way or unread, in order
 	bytes          int       // in segments
 	reader, writer end
+	silent         bool // as if its link were cut; see Release
 }
 
 // A segment is what one write put in, or the end of the stream.
@@ -412,7 +418,7 @@ func (p *pipe) broadcast() {
 
 func (p *pipe) putLocked(s segment) {
 	s.at = time.Now().Add(p.network.links[p.way].delay)
-	s.lost = p.network.links[p.way].cut
+	s.lost = p.isCutLocked()
 	if n := len(p.segments); n > 0 && p.segments[n-1].at.After(s.at) {
 		s.at = p.segments[n-1].at // never overtakes
 	}
@@ -464,7 +470,7 @@ func (p *pipe) write(b []byte) (written int, err error) {
 			return written, net.ErrClosed
 		case p.writer.expired(time.Now()):
 			return written, os.ErrDeadlineExceeded
-		case p.reader.closed && !p.network.links[p.way].cut:
+		case p.reader.closed && !p.isCutLocked():
 			return written, syscall.EPIPE
 		case written == len(b):
 			return written, nil
