@@ -17,6 +17,7 @@ import (
 	"ottla/internal/broker/hosting"
 	"ottla/internal/broker/lag"
 	"ottla/internal/broker/lifecycle"
+	"ottla/internal/broker/reach"
 	"ottla/internal/broker/remote"
 	"ottla/internal/broker/report"
 	"ottla/internal/broker/symptoms"
@@ -56,6 +57,7 @@ type Services struct {
 	Lags         *lag.Meter
 	Load         *report.Load
 	Symptoms     *symptoms.Monitor
+	Reach        *reach.Checker
 	Usage        *usage.Ledger
 	Telemetry    *clientmetrics.Receiver
 	SchemasLog   *hosting.SchemasLog // also without a registry, for those of other brokers

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/protocol"
 )
 
 // Values of DescribeClusterRequest.EndpointType.
@@ -16,7 +17,7 @@ const (
 )
 
 // describeCluster returns the cluster's id and its brokers, with their addresses on
-// the client's listener.
+// the client's listener. The request of another broker may carry a check, see package reach.
 func (b *Broker) describeCluster(ctx context.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	if req.EndpointType != brokerEndpoints {
@@ -25,6 +26,9 @@ func (b *Broker) describeCluster(ctx context.Context, req *kmsg.DescribeClusterR
 			resp.ErrorCode = kerr.MismatchedEndpointType.Code
 		}
 		return resp
+	}
+	if check, ok := protocol.ReachCheckOf(req); ok && b.authorizer.AllowsCluster(ctx, auth.ClusterAction) {
+		protocol.SetReachResult(resp, b.Reach.Handle(ctx, auth.From(ctx).Listener, check))
 	}
 	v := listenerView{b, b.view.Image(), auth.From(ctx).Listener}
 	resp.EndpointType, resp.ClusterID, resp.ControllerID = brokerEndpoints, b.view.ClusterID, b.view.NodeID

@@ -94,6 +94,9 @@ var ottlaKeys = []Key{
 		Doc: "After all replicas of a partition have crashed, how long the controller waits for the last in-sync replicas before it elects the best " +
 			"log among those that have returned. It waits 15 times as long while too few have returned to accept acks=all, and indefinitely if " +
 			"ottla.acks.durable=false. A starting controller waits the same time for the other controllers before it votes."},
+	{Name: "ottla.leader.warmup.ms", Type: Int, Default: to("0"), Rule: atLeast(0), State: Honoured,
+		Doc: "Time after this broker's start in which it becomes a leader only where no other replica can, in milliseconds. If a restart " +
+			"changes the broker's IP address, set it above the time for which clients cache DNS answers."},
 	{Name: "ottla.log.flush.background.ms", Type: Long, Default: to("1000"), Rule: atLeast(0), State: Honoured,
 		Doc: "Maximum time for which appended records wait for the background flush to disk, in milliseconds; 0 leaves it to the operating system, or with durable acks to readers and the periodic check of the ISR."},
 	{Name: "ottla.log.journal.max.bytes", Type: Long, Default: to("536870912"), Rule: atLeast(65536), State: Honoured,
@@ -151,6 +154,9 @@ var ottlaKeys = []Key{
 	{Name: "ottla.schema.registry.register.operation", Type: String, Default: to("Write"), Rule: oneOfFold("Write", "Alter"), State: Honoured,
 		Doc: "ACL operation on a subject's topic that a new schema version needs. With Alter, producers can use only registered schemas. " +
 			"Set the same on every broker."},
+	{Name: "ottla.shutdown.linger.ms", Type: Int, Default: to("0"), Rule: atLeast(0), State: Honoured,
+		Doc: "Time for which a broker keeps directing clients to the new leaders after its controlled shutdown, in milliseconds. Set it to " +
+			"some seconds if connections to a stopped broker hang instead of being refused, as on Kubernetes."},
 	{Name: initialUsersKey, Type: Password, Rule: initialUserList{}, State: Honoured,
 		Doc: "SCRAM users with which a new cluster begins, each written as for kafka-storage format --add-scram. Set the same on every controller. " +
 			"It has no effect once the cluster has a SCRAM user or a topic."},

@@ -43,7 +43,9 @@ func (t *turn) brokerHeartbeat(req *kmsg.BrokerHeartbeatRequest) answer {
 		t.fence(b.ID)
 	case !b.InControlledShutdown && t.leads(b.ID):
 		resp.IsFenced = false
-		return t.handOver(b.ID, s, resp)
+		if !t.awaitsHeartbeats() { // else the broker asks again
+			return t.handOver(b.ID, s, resp)
+		}
 	case t.stopsNow(b, s):
 		t.fenceDeparting(departure{remove: b.ID, unclean: nobody, planned: true})
 		resp.ShouldShutdown = true

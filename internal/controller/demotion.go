@@ -62,7 +62,7 @@ func (t *turn) isDemoted(broker int32) bool {
 	return t.demotion.Cause != "" && t.demotion.BrokerID == broker
 }
 
-// noteHeartbeat prolongs a broker's session, and keeps its symptoms there.
+// noteHeartbeat prolongs a broker's session, and keeps its symptoms and readiness there.
 func (t *turn) noteHeartbeat(req *kmsg.BrokerHeartbeatRequest) *session {
 	if s := t.sessions.of[req.BrokerID]; s != nil && (len(s.symptoms.Dirs) > 0 || t.isOverdue(s) && t.keepsSession(req.BrokerID)) {
 		s.excusedUntil = t.now.Add(catchUpTime)
@@ -71,7 +71,7 @@ func (t *turn) noteHeartbeat(req *kmsg.BrokerHeartbeatRequest) *session {
 	if !s.symptoms.BlocksMetadata() {
 		s.blockedSince = t.now
 	}
-	s.symptoms = protocol.SymptomsOf(req)
+	s.symptoms, s.readiness = protocol.SymptomsOf(req), protocol.ReadinessOf(req)
 	return s
 }
 
@@ -284,8 +284,9 @@ func (t *turn) moveLeaderships(broker int32, concerned func(*metadata.Partition)
 			}
 			c := t.change(topic, id)
 			others := slices.DeleteFunc(without(p.ISR, broker), func(id int32) bool { return !c.mayLead(id) })
-			// The end of a reassignment could leave none of the others.
-			if len(without(others, p.Removing...)) == 0 {
+			// A sick leader serves more clients than one that cannot be reached. The end of a
+			// reassignment could leave none of the others.
+			if !slices.ContainsFunc(without(others, p.Removing...), func(id int32) bool { return t.readiness(id) != protocol.Unreached }) {
 				continue
 			}
 			if state.CanSpare(len(others), c.minISR) {

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/datadriven"
-
 	"ottla/internal/protocol"
 )
 
@@ -86,13 +84,7 @@ func TestDemotion(t *testing.T) {
 			if test.apache {
 				setUp = strings.Replace(setUp, " ottla", "", 1)
 			}
-			for line := range strings.SplitSeq(setUp+test.steps, "; ") {
-				cmd, arguments, err := datadriven.ParseLine(line)
-				if err != nil {
-					t.Fatal(err)
-				}
-				s.run(t, &datadriven.TestData{Cmd: cmd, CmdArgs: arguments})
-			}
+			s.runSteps(setUp + test.steps)
 			p := s.img.PartitionByName("t", 0)
 			got := fmt.Sprintf("leader %d, ISR %v", p.Leader, p.ISR)
 			if s.img.Broker(1).Fenced {

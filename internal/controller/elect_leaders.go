@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 )
 
 // Values of ElectLeadersRequest.ElectionType.
@@ -79,6 +80,9 @@ func (t *turn) electLeader(name string, id int32, kind int8) error {
 		if t.isDemoted(p.PreferredLeader()) {
 			return refuse(kerr.PreferredLeaderNotAvailable, "The preferred leader is demoted: see ottla cluster health.")
 		}
+		if r := t.readiness(p.PreferredLeader()); r != protocol.Ready && p.Leader != metadata.NoLeader && t.active(p.PreferredLeader()) {
+			return refuse(kerr.PreferredLeaderNotAvailable, "The preferred leader %s.", r)
+		}
 		c.mode = electPreferred
 	} else if !slices.ContainsFunc(p.Replicas, c.mayLead) {
 		down := slices.IndexFunc(p.Replicas, func(broker int32) bool { return t.image().Broker(broker) != nil && !t.active(broker) })
@@ -112,7 +116,8 @@ func (t *turn) balance() {
 	for topic := range t.image().Topics() {
 		for id, p := range topic.Partitions() {
 			preferred := p.PreferredLeader()
-			if p.Leader != preferred && slices.Contains(p.ISR, preferred) && t.active(preferred) && !t.isDemoted(preferred) && len(found) < maxBalanced {
+			if p.Leader != preferred && slices.Contains(p.ISR, preferred) && t.active(preferred) && !t.isDemoted(preferred) &&
+				t.readiness(preferred) == protocol.Ready && len(found) < maxBalanced {
 				found = append(found, topicpartition.ByName{Topic: topic.Name, Partition: id})
 			}
 		}

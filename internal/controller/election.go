@@ -40,7 +40,8 @@ type change struct {
 	minISR        int
 	mode          election
 	mayLead       func(broker int32) bool
-	directory     func(broker int32) uuid.UUID // the log directory of a new replica
+	readiness     func(broker int32) protocol.Readiness // chooses among equal candidates
+	directory     func(broker int32) uuid.UUID          // the log directory of a new replica
 
 	replicas, isr, adding, removing []int32
 	elr, lastKnown                  []int32
@@ -60,7 +61,7 @@ func (t *turn) change(topic *metadata.Topic, id int32) *change {
 	p := topic.Partition(id)
 	c := &change{
 		topicID: topic.ID, id: id, was: p, level: t.version, useELR: t.elr(), recovers: t.recoversLeaders(),
-		minISR: t.minISR(topic.Name), directory: t.directory,
+		minISR: t.minISR(topic.Name), directory: t.directory, readiness: t.readiness,
 		replicas: p.Replicas, isr: p.ISR, adding: p.Adding, removing: p.Removing, elr: p.ELR, lastKnown: p.LastKnownELR,
 		recovery: p.LeaderRecoveryState, uncleanShutdown: nobody, emptied: nobody, recovered: nobody, mode: electOnline,
 		awaitsReports: t.recoversLeaders(), best: nobody, awaitsRelease: t.awaitsRelease(),
@@ -238,10 +239,8 @@ func (c *change) choose() (leader int32, unclean bool) {
 		return c.was.Leader, false
 	}
 	for _, good := range [][]int32{c.isr, c.elr} {
-		for _, id := range c.replicas {
-			if slices.Contains(good, id) && c.clean(id) {
-				return id, false
-			}
+		if candidates := slices.DeleteFunc(within(c.replicas, good), func(id int32) bool { return !c.clean(id) }); len(candidates) > 0 {
+			return readiest(candidates, c.readiness), false
 		}
 	}
 	// No replica is known to hold everything.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -39,7 +40,7 @@ func (t *turn) place(count int, factor int) ([][]int32, error) {
 //   - The replicas of a partition are in different racks, even if a rack only has brokers that are
 //     fenced.
 //   - Within a rack, and in a cluster without racks, active brokers come before others. A leader is
-//     always active.
+//     always active, and if possible one that other brokers have reached.
 //   - All active brokers lead about as many partitions, and those with the same leader have
 //     different followers.
 //
@@ -97,6 +98,10 @@ func (t *turn) placer() *placer {
 				p.leaders, more = append(p.leaders, position{i, nth}), true
 			}
 		}
+	}
+	isUnreached := func(at position) bool { return t.readiness(p.racks[at.rack].active[at.nth]) == protocol.Unreached }
+	if reached := slices.DeleteFunc(slices.Clone(p.leaders), isUnreached); len(reached) > 0 {
+		p.leaders = reached
 	}
 	return p
 }
@@ -163,7 +168,7 @@ func (t *turn) checkAssignment(replicas []int32, factor int, have ...int32) erro
 }
 
 // newPartition returns the record of a new partition. Its ISR are the active replicas, and the
-// first of them leads.
+// first of them that is ready leads.
 func (t *turn) newPartition(topicID uuid.UUID, id int32, replicas []int32) (*records.PartitionRecord, error) {
 	r := records.NewPartitionRecord()
 	r.TopicID, r.PartitionID, r.Replicas = topicID, id, replicas
@@ -177,7 +182,7 @@ func (t *turn) newPartition(topicID uuid.UUID, id int32, replicas []int32) (*rec
 		return nil, refuse(kerr.InvalidReplicaAssignment,
 			"All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", id)
 	}
-	r.Leader, r.LeaderEpoch, r.PartitionEpoch = r.ISR[0], 0, 0
+	r.Leader, r.LeaderEpoch, r.PartitionEpoch = t.firstLeader(r.ISR), 0, 0
 	return r, nil
 }
 

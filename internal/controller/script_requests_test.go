@@ -50,6 +50,7 @@ func (s *script) build(d *datadriven.TestData, a args) kmsg.Request {
 		req.CurrentMetadataOffset = a.int("offset", s.img.Offset)
 		req.WantFence, req.WantShutdown = a.has("fence"), a.has("shutdown")
 		protocol.SetSymptoms(req, symptomsOf(a, req.BrokerID))
+		protocol.SetReadiness(req, readinessOf(a))
 		if n := a.int("offline", 0); n > 0 {
 			req.OfflineLogDirs = [][16]byte{dir(req.BrokerID, byte(n))}
 		}

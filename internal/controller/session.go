@@ -20,9 +20,10 @@ type session struct {
 	// shutdownOffset is 0 while the broker does not want to stop. Then it is the offset that all
 	// brokers must have applied before this one may stop: it names the new leaders.
 	shutdownOffset int64
-	symptoms       protocol.Symptoms // of its last heartbeat
-	excusedUntil   time.Time         // see catchUpTime
-	blockedSince   time.Time         // if its symptoms say that it cannot follow the metadata
+	symptoms       protocol.Symptoms  // of its last heartbeat
+	readiness      protocol.Readiness // likewise
+	excusedUntil   time.Time          // see catchUpTime
+	blockedSince   time.Time          // if its symptoms say that it cannot follow the metadata
 	// See [turn.replaceIfStranded]. Both are usually zero.
 	strandedSince, fencedUntil time.Time
 }
@@ -59,6 +60,11 @@ const firstHeartbeat = 300 * time.Millisecond
 func (s *sessions) isNew(id int32, now time.Time) bool {
 	x := s.of[id]
 	return x != nil && now.Before(x.taken.Add(firstHeartbeat))
+}
+
+// isAwaited reports whether a broker's first heartbeat to this controller is about to arrive.
+func (s *sessions) isAwaited(id int32, now time.Time) bool {
+	return s.isNew(id, now) && !s.of[id].heard
 }
 
 // touch notes a heartbeat.

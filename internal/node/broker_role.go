@@ -8,6 +8,7 @@ import (
 	"ottla/internal/broker"
 	"ottla/internal/broker/autocreate"
 	"ottla/internal/broker/lifecycle"
+	"ottla/internal/broker/reach"
 	"ottla/internal/broker/report"
 	"ottla/internal/broker/symptoms"
 	"ottla/internal/config"
@@ -39,7 +40,10 @@ func newBrokerRole(n *Node) *brokerRole {
 	b.Symptoms = symptoms.NewMonitor(symptoms.Options{
 		View: n.view, Dirs: n.dirs, Server: n.listeners.Server, MetadataIsFull: n.metadata.space.isFull, Heartbeat: func() { b.lifecycle.Kick() }, Logger: n.logger,
 	})
-	b.lifecycle = lifecycle.New(lifecycle.Options{View: n.view, Dirs: n.dirs, Monitor: b.Symptoms, Controllers: n.controllers, Contact: n.contact, Logger: n.logger})
+	b.Reach = reach.NewChecker(reach.Options{View: n.view, Call: n.peers.CallBroker, Heartbeat: func() { b.lifecycle.Kick() }, Logger: n.logger})
+	b.lifecycle = lifecycle.New(lifecycle.Options{
+		View: n.view, Dirs: n.dirs, Monitor: b.Symptoms, Readiness: b.Reach.Readiness, Controllers: n.controllers, Contact: n.contact, Logger: n.logger,
+	})
 	b.forwarder = &broker.Forwarder{View: n.view, Controllers: n.controllers, FollowsApache: b.lifecycle.FollowsApache, Voter: n.voter(), Logger: n.logger}
 	b.isr, b.placed = report.NewISRChanges(b.reportOptions()), report.NewPlacements(b.reportOptions())
 	b.Load = report.NewLoad(b.reportOptions(), n.listeners.Server)
@@ -119,12 +123,18 @@ func (b *brokerRole) register(ctx context.Context) error {
 }
 
 // serve accepts the connections of clients, and starts the tasks that need a broker in service.
-func (b *brokerRole) serve() {
+// Then it waits until it is known whether other brokers reach this one, or until ctx ends.
+func (b *brokerRole) serve(ctx context.Context) {
 	b.node.listeners.Serve(protocol.OnBroker, b.node.tasks.start)
 	for _, s := range b.started {
 		if s.serve != nil {
 			b.node.tasks.start(s.name, s.serve)
 		}
+	}
+	b.node.tasks.start("check that other brokers reach this one", b.Reach.Run)
+	select {
+	case <-b.Reach.Decided():
+	case <-ctx.Done():
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"ottla/internal/base/sleep"
 	"ottla/internal/broker/lifecycle"
 	"ottla/internal/controller/client"
+	"ottla/internal/metadata"
 	"ottla/internal/quorum"
 )
 
@@ -44,6 +45,7 @@ func (n *Node) handOver() {
 		waits, done := context.WithTimeout(ctx, controlledShutdownWait)
 		n.broker.lifecycle.ShutDown(waits)
 		done()
+		n.redirectClients(ctx)
 	}
 	if voter := n.voter(); voter != nil {
 		waits, done := context.WithTimeout(ctx, resignWait)
@@ -52,6 +54,29 @@ func (n *Node) handOver() {
 	}
 	cancel()
 	<-watched
+}
+
+// redirectClients keeps a broker serving for ottla.shutdown.linger.ms after its controlled
+// shutdown, or until ctx ends. Its Metadata responses no longer list it, and a request for one of
+// its partitions gets NOT_LEADER_OR_FOLLOWER with the new leader (KIP-951).
+//
+// A client that finds its connection closed instead connects again. If the address hangs, as that
+// of a deleted pod does, franz-go holds the batch for its dial timeout of 10 s.
+func (n *Node) redirectClients(ctx context.Context) {
+	linger := n.view.Static.Duration("ottla.shutdown.linger.ms")
+	if linger == 0 || n.broker.lifecycle.State() != lifecycle.StateShuttingDown {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, linger)
+	defer cancel()
+	_ = n.view.Await(ctx, func(img *metadata.Image) bool { // the timeout is the usual end
+		for b := range img.UnfencedBrokers() {
+			if b.ID != n.view.NodeID {
+				return false
+			}
+		}
+		return true // there is no broker to send clients to
+	})
 }
 
 // awaitAlone returns when there has been no active controller for aloneWait, or ctx ends.

@@ -140,12 +140,12 @@ func (n *Node) followMetadata(ctx context.Context) error {
 }
 
 // serve lets clients in.
-func (n *Node) serve(context.Context) error {
+func (n *Node) serve(ctx context.Context) error {
 	if err := n.bootstrap.EndFirstStart(); err != nil {
 		return err
 	}
 	if n.broker != nil {
-		n.broker.serve()
+		n.broker.serve(ctx)
 	}
 	n.took = time.Since(n.view.Began)
 	// On a first start, package bootstrap has warned.

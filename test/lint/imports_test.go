@@ -28,7 +28,7 @@ var mayImport = map[string]string{
 	"auth/acl":          "auth",
 	"auth/mskiam":       "auth/awsconfig",
 	"auth/oidc":         "auth/certs auth/sasl config",
-	"broker": "auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/remote broker/symptoms capacity " +
+	"broker": "auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
@@ -39,6 +39,7 @@ var mayImport = map[string]string{
 		"protocol/records queue queue/state record replica schema/registry storage",
 	"broker/lag":       "coordinator host/network host/view protocol replica protocol/handshake",
 	"broker/lifecycle": "config controller/client metadata host/view protocol storage",
+	"broker/reach":     "metadata host/view protocol",
 	"broker/remote": "broker/autocreate config metadata host/logdirs host/network host/view objstore protocol " +
 		"protocol/records replica tiered",
 	"broker/report": "broker/lifecycle controller/balancer controller/client metadata host/logdirs host/view " +
@@ -78,7 +79,7 @@ var mayImport = map[string]string{
 	"mirror":                    "auth/acl errcode clientconfig config config/foreign coordinator metadata host/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport protocol/handshake protocol/mirrorscope",
 	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
-	"node": "auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/remote broker/report broker/symptoms " +
+	"node": "auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller/client controller/server coordinator " +
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +

@@ -76,6 +76,7 @@ type Options struct {
 	View        *view.View
 	Dirs        Dirs
 	Monitor     Monitor
+	Readiness   func() protocol.Readiness // for each heartbeat
 	Controllers *client.Client
 	Contact     *client.Contact
 	Logger      *slog.Logger
@@ -90,6 +91,7 @@ type Lifecycle struct {
 	view         *view.View
 	dirs         Dirs
 	monitor      Monitor
+	readiness    func() protocol.Readiness
 	controllers  *client.Client
 	contact      *client.Contact
 	logger       *slog.Logger
@@ -109,7 +111,7 @@ type Lifecycle struct {
 // New returns the life cycle of a broker that is starting.
 func New(o Options) *Lifecycle {
 	l := &Lifecycle{
-		view: o.View, dirs: o.Dirs, monitor: o.Monitor, controllers: o.Controllers, contact: o.Contact, logger: o.Logger,
+		view: o.View, dirs: o.Dirs, monitor: o.Monitor, readiness: o.Readiness, controllers: o.Controllers, contact: o.Contact, logger: o.Logger,
 		kicks: make(chan struct{}, 1), unfenced: make(chan struct{}), mayStop: make(chan struct{}),
 	}
 	l.epoch.Store(-1)
@@ -334,6 +336,7 @@ func (l *Lifecycle) heartbeat(ctx context.Context) (next time.Duration, err erro
 	}
 	protocol.SetMemoryLimits(req, l.view.StaticLimits)
 	protocol.SetSymptoms(req, l.monitor.Symptoms())
+	protocol.SetReadiness(req, l.readiness())
 	answer, err := l.contact.Call(ctx, req)
 	if err == nil {
 		err = kerr.ErrorForCode(answer.(*kmsg.BrokerHeartbeatResponse).ErrorCode)

@@ -63,9 +63,10 @@ const (
 
 // A Balancer balances one cluster. Many goroutines may use it.
 type Balancer struct {
-	o     Options
-	moved atomic.Int64 // bytes
-	mu    struct {
+	o       Options
+	moved   atomic.Int64 // bytes
+	unready sync.Map     // broker id → protocol.Readiness, of those that are not ready
+	mu      struct {
 		sync.Mutex
 		state
 	}

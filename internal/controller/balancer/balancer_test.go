@@ -40,6 +40,25 @@ func TestNewBroker(t *testing.T) {
 	})
 }
 
+// TestAwaitsReadiness: a new broker gets no partitions before it is ready to lead them.
+func TestAwaitsReadiness(t *testing.T) {
+	run(t, 3, 3, func(w *world) {
+		w.pass(time.Minute)
+		w.join(3)
+		w.b.NoteReadiness(3, protocol.WarmingUp)
+		w.pass(2 * time.Minute)
+		w.expect(waiting, "broker 3 has started less than ottla.leader.warmup.ms ago")
+		if _, replicas := w.led(); replicas[3] != 0 {
+			t.Errorf("broker 3 has %d replicas while it warms up", replicas[3])
+		}
+		w.b.NoteReadiness(3, protocol.Ready)
+		w.pass(2 * time.Minute)
+		if leaders, _ := w.led(); leaders[3] < 13 {
+			t.Errorf("broker 3 leads %d of 60 partitions once it is ready", leaders[3])
+		}
+	})
+}
+
 // TestWaits: nothing moves while a broker is silent or away, while an administrator moves
 // something, or while it is switched off.
 func TestWaits(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/controller/balancer/planner"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 )
 
 // look does what is due: it notes which moves have ended, and begins others if there is nothing
@@ -38,6 +39,9 @@ func (b *Balancer) look(ctx context.Context, now time.Time) {
 		c = s.cluster(img, now, b.o.DeadAfter())
 	}
 	moves := c.plan()
+	if v.state == "" {
+		v = b.awaitReadiness(moves)
+	}
 	switch {
 	case v.state != "": // the moves of others may never end, so lost replicas do not wait for them
 		moves = slices.DeleteFunc(moves, func(m planner.Move) bool { return m.Why.Must != planner.IsGone })
@@ -52,6 +56,26 @@ func (b *Balancer) look(ctx context.Context, now time.Time) {
 	b.mu.Lock()
 	b.mu.verdict = v
 	b.mu.Unlock()
+}
+
+// NoteReadiness takes in what a broker's heartbeat says. Any goroutine may call it.
+func (b *Balancer) NoteReadiness(broker int32, r protocol.Readiness) {
+	if r == protocol.Ready {
+		b.unready.Delete(broker)
+	} else {
+		b.unready.Store(broker, r)
+	}
+}
+
+// awaitReadiness returns why a plan has to wait, if it moves a partition to a broker that is not
+// ready to lead it.
+func (b *Balancer) awaitReadiness(moves []planner.Move) verdict {
+	for _, m := range moves {
+		if r, ok := b.unready.Load(m.To); ok {
+			return verdict{waiting, fmt.Sprintf("broker %d %s", m.To, r)}
+		}
+	}
+	return verdict{}
 }
 
 // forgetDeleted drops the loads of the partitions that a snapshot has and the image lacks.

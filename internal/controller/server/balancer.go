@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +18,16 @@ func (s *Server) DesiredBrokers() (brokers int, active bool) {
 		return 0, false
 	}
 	return s.balancer.Wanted(), true
+}
+
+// heartbeat passes a broker's heartbeat to the controller and, if that accepts it, the broker's
+// readiness to the balancer.
+func (s *Server) heartbeat(ctx context.Context, req *kmsg.BrokerHeartbeatRequest) (kmsg.Response, error) {
+	resp, err := s.controller.Handle(ctx, req)
+	if err == nil && resp.(*kmsg.BrokerHeartbeatResponse).ErrorCode == 0 {
+		s.balancer.NoteReadiness(req.BrokerID, protocol.ReadinessOf(req))
+	}
+	return resp, err
 }
 
 // reportLoad takes in what a broker says of itself. Only the active controller wants to know.

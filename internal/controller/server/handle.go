@@ -77,6 +77,8 @@ func (s *Server) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 		return s.local.IncrementalAlterConfigs(ctx, req, func(kmsg.ConfigResourceType, string) error { return nil }, s.controller.Handle)
 	case *protocol.RaftMessageRequest:
 		return s.raftMessage(req)
+	case *kmsg.BrokerHeartbeatRequest:
+		return s.heartbeat(ctx, req)
 	case *protocol.ReportLoadRequest:
 		return s.reportLoad(req), nil
 	case *protocol.DescribeBalanceRequest:

@@ -147,7 +147,7 @@ func (r *Reporter) facts() health.Facts {
 	}
 	f.Stalled = r.stalledDuties(f.State == lifecycle.StateRunning.String())
 	if f.State == lifecycle.StateRunning.String() { // before, there may be no replicas
-		f.Behind, f.Sickness = r.behind(img), r.sickness()
+		f.Behind, f.Unreached, f.Sickness = r.behind(img), r.Reach.Err(), r.sickness()
 		f.Mirrors = r.mirrors()
 		f.MirrorNotes = r.Mirrors.Notes("")
 		f.Corrupt, f.ElectedIncomplete = r.integrity()

@@ -143,6 +143,8 @@ type Facts struct {
 	Uncovered []TopicDurability
 	// Behind: replicas of this node's broker have not been in sync since it started.
 	Behind bool
+	// Unreached is why no other broker is known to reach this node's broker; nil if one has.
+	Unreached error
 	// Led are partitions led by this node's broker that have fewer replicas in sync than the
 	// metadata say. That lasts only while there is no active controller, so only the leader knows.
 	Led iter.Seq[Partition]
@@ -254,6 +256,11 @@ func (f *Facts) ofNode() (out []Problem) {
 	if state := f.brokerState(); state != "" {
 		add(Problem{Kind: NotInService, Severity: Critical, Unready: true,
 			What: fmt.Sprintf("Broker %d is not in service", f.Node), Means: state})
+	} else if f.Unreached != nil {
+		add(Problem{Kind: NotInService, Severity: Critical, Unready: true, subject: "unreached",
+			What: fmt.Sprintf("No other broker has reached broker %d since its start", f.Node),
+			Means: sentence(f.Unreached.Error()) + " It becomes a leader only where no other replica can. If its IP address has changed, " +
+				"this ends when DNS caches expire. Otherwise check advertised.listeners and firewalls."})
 	}
 	for _, d := range f.Dirs {
 		for _, p := range d.problems(f.Node) {
