@@ -90,6 +90,7 @@ type cluster struct {
 	settings map[string]string // of all nodes
 	fsync    time.Duration     // that a sound disk takes
 	rtt      time.Duration     // between two nodes without a fault
+	dns      time.Duration     // for which a name is stale after a restart; 0 if addresses never change
 	net      *network
 	store    *sharedStore
 	logins   bool       // brokers authenticate to each other
@@ -114,6 +115,7 @@ type cluster struct {
 //	fsync   how long each takes
 //	link    the round trip to the clusters of earlier lines
 //	stray   some requests arrive late, twice or out of order; for all clusters, in the first line
+//	dns     a restarted node has a new address, and its name leads to the old one for so long
 //	defaults   failures are detected with the default settings
 //	logins  brokers authenticate to each other, on a listener of their own; so may the guest
 //	registry   brokers serve the schema registry
@@ -126,7 +128,7 @@ func newCluster(spec args, net *network, store *sharedStore, o observer) *cluste
 		fsync: spec.duration("fsync"), rtt: cmp.Or(spec.duration("rtt"), localRoundTrip), store: store, logins: spec.bool("logins"), observer: o,
 	}
 	c.name, c.net, c.registry = cmp.Or(spec.text("name"), firstCluster), net, spec.bool("registry")
-	c.metrics, c.sources = spec.bool("metrics"), spec.text("sources")
+	c.metrics, c.sources, c.dns = spec.bool("metrics"), spec.text("sources"), spec.duration("dns")
 	c.settings[clusterIDKey] = c.name + c.settings[clusterIDKey][1:]
 	for _, prefix := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic", "rlmm.config.remote.log.metadata.topic"} {
 		c.settings[prefix+".replication.factor"] = fmt.Sprint(min(c.brokers, 3))

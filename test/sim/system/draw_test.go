@@ -51,6 +51,7 @@ func drawPlan(seed uint64) plan {
 		d.drawSwarmPlan(seed)
 	}
 	d.drawIdle()
+	d.drawDNS()
 	d.sort()
 	return d.plan
 }

@@ -72,12 +72,15 @@ func outage(r *run, s step, end func(*machine) (beforeRestart func())) {
 	var all sync.WaitGroup
 	for i, m := range machines {
 		all.Go(func() {
-			defer m.count(&m.faults.down)()
+			start := m.count(&m.faults.down)
 			beforeRestart := end(m)
+			settle := r.releaseAddress(m, s)
 			m.update(func() { m.faults.tripwire = nil })
 			r.logf("node %d is down", m.id)
 			r.sleep(s.duration("for") + time.Duration(i)*s.duration("stagger"))
 			beforeRestart()
+			start()
+			settle()
 		})
 	}
 	all.Wait()

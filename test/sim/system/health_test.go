@@ -102,7 +102,7 @@ func (c *cluster) clusterHealth() (found []finding) {
 func (m *machine) responds() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.process != nil && m.process.node != nil && m.faults.paused == 0
+	return m.process != nil && m.process.node != nil && m.faults.paused == 0 && m.faults.staleName == 0
 }
 
 // watchHealth judges the health of all clusters until stop is called.

@@ -61,6 +61,7 @@ type machine struct {
 // machineFaults are what steps currently do to a machine. The counts are of steps.
 type machineFaults struct {
 	down, paused int
+	staleName    int           // its name leads to an address that it had before
 	failedDisk   int           // the last log directory returns EIO
 	stalledDisk  int           // changes to the last log directory wait, and so do uncached reads
 	stalledReads int           // a stalled disk blocks all reads, as if none were cached
