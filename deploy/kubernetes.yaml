@@ -134,6 +134,8 @@ spec:
         - "--set=controller.quorum.voters=1000@ottla-controller-0.ottla-nodes.$(NAMESPACE).svc:9093,1001@ottla-controller-1.ottla-nodes.$(NAMESPACE).svc:9093,1002@ottla-controller-2.ottla-nodes.$(NAMESPACE).svc:9093"
         - "--set=controller.listener.names=CONTROLLER"
         - "--set=node.id=$(ORDINAL)"
+        - "--set=ottla.leader.warmup.ms=32000"
+        - "--set=ottla.shutdown.linger.ms=5000"
         - "--set=listeners=PLAINTEXT://:9092"
         - "--set=advertised.listeners=PLAINTEXT://$(POD).ottla-nodes.$(NAMESPACE).svc:9092"
         - "--set=inter.broker.listener.name=PLAINTEXT"

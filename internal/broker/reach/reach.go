@@ -82,7 +82,7 @@ type Checker struct {
 func NewChecker(o Options) *Checker {
 	c := &Checker{o: o, decided: make(chan struct{})}
 	c.over, c.end = context.WithCancel(context.Background())
-	c.mu.failure = errors.New("no check has been completed yet")
+	c.mu.failure = errors.New("no call back has arrived yet")
 	return c
 }
 

@@ -140,7 +140,7 @@ func TestReachedByRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, map[int32]int32{1: 1}, []int32{1, 2})
 		c.checkers[1].Handle(t.Context(), "EXTERNAL", protocol.ReachCheck{From: 2, To: 1})
-		c.expect(0, protocol.Unchecked, "no check")
+		c.expect(0, protocol.Unchecked, "no call back")
 		c.checkers[2].requestCallBacks(t.Context(), []int32{1})
 		c.expect(0, protocol.Ready, "")
 	})

@@ -54,6 +54,9 @@ ottla.autoscale.min.brokers={{ .Values.brokers.count }}
 {{- $listener := include "ottla.listener" . }}
 {{- $external := .Values.external | default dict }}
 node.id=$(ORDINAL)
+{{- /* A new pod has a new address, which clients may learn only after 30 s, and the old one hangs. */}}
+ottla.leader.warmup.ms=32000
+ottla.shutdown.linger.ms=5000
 listeners={{ $listener }}://{{ .Values.listen }}:9092
 {{- if $external.type }},EXTERNAL://{{ .Values.listen }}:9094{{ end }}
 advertised.listeners={{ $listener }}://$(POD).{{ .Release.Name }}-nodes.$(NAMESPACE).svc:9092
