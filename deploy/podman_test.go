@@ -30,6 +30,7 @@ import (
 const (
 	ottlaImage   = "ottla:" + ottla.Version
 	podmanSocket = "/run/podman.sock"
+	nodePackage  = "nodejs=24" // Debian's is too old for Testcontainers
 
 	// Testcontainers' Kafka modules, and the name that the manual gives their image.
 	pythonModule = "testcontainers==4.15.0"
@@ -90,8 +91,13 @@ func startPodman(t *testing.T, box *sandbox.Box) {
 	t.Setenv("DOCKER_HOST", "unix://"+podmanSocket)
 	podman(t, "info") // creates its state, before two processes try that at once
 	startContainer(t, os.Environ(), "podman", "system", "service", "--time=0", "unix://"+podmanSocket)
-	await(t, "Podman serves its API", func() error {
-		conn, err := net.Dial("unix", podmanSocket)
+	awaitListener(t, "unix", podmanSocket)
+}
+
+func awaitListener(t *testing.T, network, address string) {
+	t.Helper()
+	await(t, address+" accepts connections", func() error {
+		conn, err := net.Dial(network, address)
 		if err != nil {
 			return err
 		}
@@ -125,6 +131,7 @@ func podman(t *testing.T, args ...string) string {
 // awaitPodman repeats a command of Podman until it exits with this code.
 func awaitPodman(t *testing.T, code int, args ...string) {
 	t.Helper()
+	t.Logf("waiting for the exit code %d of podman %s", code, strings.Join(args, " "))
 	await(t, fmt.Sprint("podman exits with ", code), func() error {
 		out, err := tryOutputOf(t, append([]string{"podman"}, args...)...)
 		if exit, failed := errors.AsType[*exec.ExitError](err); failed && exit.ExitCode() == code || err == nil && code == 0 {
@@ -235,8 +242,13 @@ func testCompose(t *testing.T, _ *sandbox.Box) {
 
 // installModules installs Testcontainers for Python and Node, and shares them.
 func installModules(t *testing.T, s *sandbox.Setup) {
-	s.Share("venv", pythonEnv(t, "testcontainers-python", pythonModule))
-	s.Debian("nodejs", "npm")
+	venv := pythonEnv(t, "testcontainers-python", pythonModule, "packaging==25.0") // which the module omits
+	s.Share("venv", venv)
+	if home := outputOf(t, filepath.Join(venv, "bin/python"), "-c", "import sys; print(sys.base_prefix)"); home != "/usr" {
+		s.Share("Python", home) // pyenv's is in a private directory
+	}
+	s.Conda(nodePackage)
+	t.Setenv("PATH", conda(t, nodePackage)+":"+os.Getenv("PATH"))
 	dir, err := testenv.Dir("testcontainers-node", []byte(nodeModule), func(dir string) error {
 		return testenv.Run(exec.CommandContext(t.Context(), "npm", "install", "--no-fund", "--no-audit", "--ignore-scripts", "--prefix", dir, nodeModule))
 	})
@@ -244,11 +256,10 @@ func installModules(t *testing.T, s *sandbox.Setup) {
 		t.Fatal(err)
 	}
 	s.Share("node_modules", filepath.Join(dir, "node_modules"))
-	s.Share("node", outputOf(t, "node", "--print", "process.execPath"))
 }
 
 // testModules builds the image for Testcontainers. The modules for Python and Node start it, and a
-// client uses the broker at once.
+// client writes to the broker.
 func testModules(t *testing.T, box *sandbox.Box) {
 	loadBaseImage(t, box)
 	podman(t, "build", "--pull-never", "--tag", moduleImage, "testcontainers")
@@ -256,18 +267,23 @@ func testModules(t *testing.T, box *sandbox.Box) {
 	t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "localhost")
 	t.Setenv("TESTCONTAINERS_CONNECTION_MODE", "docker_host")
 	t.Setenv("NODE_PATH", box.Shared["node_modules"])
-	python, node := filepath.Join(box.Shared["venv"], "bin/python"), box.Shared["node"]
-	for name, command := range map[string][]string{
-		"Python":            {python, "testdata/module.py", moduleImage, "zookeeper"},
-		"Python with KRaft": {python, "testdata/module.py", moduleImage, "kraft"},
-		"Node":              {node, "testdata/module.cjs", moduleImage},
-	} {
-		t.Run(name, func(t *testing.T) { writeRecord(t, startModule(t, command...), kgo.RequestRetries(0)) })
+	python := filepath.Join(box.Shared["venv"], "bin/python")
+	for _, mode := range []string{"zookeeper", "kraft"} {
+		t.Run("Python with "+mode, func(t *testing.T) {
+			writeRecord(t, kgo.SeedBrokers(startModule(t, python, "testdata/module.py", moduleImage, mode)), kgo.RequestRetries(0))
+		})
 	}
+	// Version 12.2 for Node returns before it has started the broker, whatever the image.
+	startNode := func(t *testing.T, args ...string) kgo.Opt {
+		address := startModule(t, append([]string{"node", "testdata/module.cjs", moduleImage}, args...)...)
+		awaitListener(t, "tcp", address)
+		return kgo.SeedBrokers(address)
+	}
+	t.Run("Node", func(t *testing.T) { writeRecord(t, startNode(t), kgo.RequestRetries(0)) })
 	t.Run("Node with SASL", func(t *testing.T) {
 		ca := authority.New(t)
-		seed := startModule(t, node, "testdata/module.cjs", moduleImage, ca.Sign(authority.Subject{Name: "broker"}))
-		writeRecord(t, seed, kgo.DialTLSConfig(trusting(ca, "localhost")), kgo.SASL(scram.Auth{User: "alice", Pass: "secret"}.AsSha512Mechanism()))
+		writeRecord(t, startNode(t, ca.Sign(authority.Subject{Name: "broker"})),
+			kgo.DialTLSConfig(trusting(ca, "localhost")), kgo.SASL(scram.Auth{User: "alice", Pass: "secret"}.AsSha512Mechanism()))
 	})
 }
 
@@ -289,9 +305,9 @@ func loadBaseImage(t *testing.T, box *sandbox.Box) {
 	podman(t, "load", "--input", file)
 }
 
-// startModule runs a program of testdata, which starts a broker and prints its address. It returns
-// that as a client's seed. The program stops the broker when the test ends.
-func startModule(t *testing.T, command ...string) kgo.Opt {
+// startModule runs a program of testdata, which starts a broker and prints its address, and
+// returns that address. The program stops the broker when the test ends.
+func startModule(t *testing.T, command ...string) string {
 	t.Helper()
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stderr = t.Output()
@@ -309,5 +325,5 @@ func startModule(t *testing.T, command ...string) kgo.Opt {
 	if err != nil {
 		t.Fatalf("the module has started no broker: %v", err)
 	}
-	return kgo.SeedBrokers(strings.TrimSpace(address))
+	return strings.TrimSpace(address)
 }
