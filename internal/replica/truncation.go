@@ -47,7 +47,7 @@ type truncation struct {
 
 // truncateLog truncates or restarts the replica's log, and brings the high watermark in line with
 // it. The caller holds p.following. Errors are those of [storage.Log.TruncateTo] and
-// [storage.Log.MarkIncomplete].
+// [storage.IntegrityKeeper.MarkIncomplete].
 func (p *Partition) truncateLog(log *storage.Log, t truncation) (err error) {
 	if invariant.Enabled() {
 		p.checkTruncation(log, t)

@@ -74,12 +74,15 @@ func (p *Producers) replaceLocked(s *producerstate.State) {
 	p.mu.state, p.mu.pending = s, nil
 }
 
-// takeOver takes the state of a closed log with the same batches. No other goroutine uses p yet.
+// takeOver takes the state of a closed log with the same batches.
 func (p *Producers) takeOver(old *Producers) {
 	old.mu.Lock()
-	defer old.mu.Unlock()
-	p.replaceLocked(old.mu.state)
+	state := old.mu.state
 	old.mu.state = producerstate.New() // a reader may still look at old
+	old.mu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.replaceLocked(state)
 }
 
 // release takes the state of a closed log out of the budget.

@@ -546,6 +546,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 // been repaired, truncated or trimmed just before a crash, or by another broker.
 func (r *recovery) reportRanges() {
 	l := r.l
+	// The effects of a range on the producer state return to it when it is reported again.
 	l.integrity.update(func(s *integrity.State) { s.MarkReadable(func(integrity.Range) bool { return true }) })
 	for _, found := range r.ranges {
 		from := max(found.From, l.StartOffset())

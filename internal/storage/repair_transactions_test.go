@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/segment"
 )
 
@@ -129,5 +131,78 @@ func TestRepairOfAbortedBatch(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// interruptedLog returns a log whose second batch is corrupt, in the middle of an open transaction.
+func interruptedLog(t *testing.T) *repairedLog {
+	l := newRepairedLog(t, "ttp")
+	overwrite(t, l.disk, l.segmentFiles(0).Path(segment.LogSuffix), int64(len(l.batches[0])), make([]byte, len(l.batches[1]))...)
+	l.options.RecoveryPoint = 3
+	l.ok(errors.Join(l.Close(), l.disk.Remove(l.producers.snapshotPath(3))))
+	l.Log = open(t, l.disk, l.options)
+	if u, ok := l.integrity.Unresolved(); !ok || u.First != 0 || u.From != 1 {
+		t.Fatalf("the ranges are %+v", l.Integrity().All())
+	}
+	return l
+}
+
+// A replay that fails after a repair stays due, and keeps readers away from the repaired batch. It
+// needs no second repair.
+func TestReplayIsDueUntilItSucceeds(t *testing.T) {
+	l := interruptedLog(t)
+	l.disk.Inject(func(op vfs.Op) error {
+		if op.Kind == vfs.OpReadDir && l.integrity.repairs.Load() > 0 {
+			return syscall.EMFILE
+		}
+		return nil
+	})
+	err := l.RepairSegment(l.Integrity().Ranges[0], 3, func(int64, int64) ([]byte, error) { return l.batches[1], nil })
+	if r, ok := l.Integrity().NextMissing(0, false); !segment.Exhausted(err) || !ok || r.Status != integrity.ReplayDue {
+		t.Fatalf("the repair returns %v, and leaves %+v", err, l.Integrity().All())
+	}
+	l.disk.Inject(nil)
+	l.ok(l.ReplayProducers())
+	if p := l.Producers().List(); len(l.Integrity().All()) > 0 || len(p) != 1 || p[0].LastSequence != 1 || p[0].CurrentTxnStartOffset != 0 {
+		t.Errorf("the ranges are %+v, and the producers %+v", l.Integrity().All(), p)
+	}
+}
+
+// The markers of an effect may have other offsets than their range, or outlast its marker. A start
+// finds the range, and leaves one marker for each effect.
+func TestStartJoinsMarkersOfOneHole(t *testing.T) {
+	l := interruptedLog(t)
+	l.ok(errors.Join(l.Close(), createMarker(l.disk, l.path, "ottla-unresolved-0-1-2"), createMarker(l.disk, l.path, "ottla-skipped-2-3")))
+	l.options.Clean = true
+	l.Log = open(t, l.disk, l.options)
+	entries, err := l.disk.ReadDir(l.path)
+	l.ok(err)
+	_, saved := loadIntegrity(entries)
+	want := []integrity.Marker{{Part: integrity.ProducersPart, Name: "ottla-skipped-1-2"}, {Part: integrity.ProducersPart, Name: "ottla-unresolved-0-1-2"}}
+	saved = slices.DeleteFunc(saved, func(m integrity.Marker) bool { return m.Part != integrity.ProducersPart })
+	if known := l.Integrity(); !slices.Equal(saved, want) || len(known.Ranges) != 1 || len(known.Ended) > 0 {
+		t.Errorf("the markers are %v, and the ranges %+v", saved, known.All())
+	}
+}
+
+// A range whose segment has left the disk takes its unresolved transactions along. Its batches are
+// still missing from the producer state, until a snapshot comes from the store.
+func TestRangeLeftToStore(t *testing.T) {
+	l := interruptedLog(t)
+	c := *l.Config()
+	c.Remote = true
+	l.SetConfig(c)
+	l.ok(l.sealUpTo(l.active().Segment))
+	l.ok(l.lockBoth())
+	err := l.deleteOldest(1)
+	l.unlockBoth()
+	l.ok(err)
+	l.ok(l.integrity.LeaveToStore(l.Integrity().Ranges[0].Span))
+	if _, unstable := l.Producers().FirstUnstable(3); unstable || !l.Producers().NeedsSnapshot() {
+		t.Errorf("the ranges are %+v", l.Integrity().All())
+	}
+	l.ok(l.RestoreProducers(newReplay().Encode(), 3))
+	if all := l.Integrity().All(); len(all) > 0 {
+		t.Errorf("with a snapshot the ranges are %+v", all)
 	}
 }

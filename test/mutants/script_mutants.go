@@ -160,6 +160,12 @@ var scriptMutants = []mutant{
 		script: "elr-off-during-recovery.txt",
 	},
 	{
+		name: "a range that is left to the store keeps its unresolved transactions", file: "internal/storage/integrity/producers.go",
+		old:    "func(r *Range) { r.Interrupts = r.Interrupts && r.From > firstSegment }",
+		new:    "func(*Range) {}",
+		script: "unresolved-left-to-store.txt",
+	},
+	{
 		name: "a restart forgets that a lone replica has lost its tail", file: "internal/storage/producer_gaps.go",
 		old:    "marked := l.Integrity().LacksTail &&",
 		new:    "marked := false &&",

@@ -43,7 +43,7 @@ REACH(OutsiderWins)
 
 CHECK(lost_tail, "-DFAULT=LOST_TAIL -DEPOCHS=3 -DREPORTED=1")
 // A log that has lost records is marked, and the mark outlasts restarts.
-RULE(LossIsRemembered, "storage.Log.CheckComplete")
+RULE(LossIsRemembered, "storage.IntegrityKeeper.CheckComplete")
 // An incomplete member does not count as intact.
 RULE(IntactFirst, "controller.ballot.winner")
 // A report counts only while the process that sent it is registered.

@@ -10,6 +10,7 @@ func TestChooseRemedy(t *testing.T) {
 	lost := func(kind integrity.Kind) integrity.Range {
 		return integrity.Range{Span: integrity.Span{From: 10, To: 20}, Kind: kind, Status: integrity.Lost}
 	}
+	unreplayed := func(s *Situation) { s.Range.Unreplayed, s.FirstSegment = true, 20 }
 	for name, c := range map[string]struct {
 		change func(*Situation)
 		want   Remedy
@@ -36,6 +37,11 @@ func TestChooseRemedy(t *testing.T) {
 		"uncommitted, and a rival may have":   {func(s *Situation) { s.HighWatermark, s.HasRival = 10, true }, Wait},
 		"a follower has started":              {func(s *Situation) { s.BeginsToFollow, s.JustOpened = true, true }, Wait},
 		"and the cluster cannot withdraw":     {func(s *Situation) { s.BeginsToFollow, s.JustOpened, s.CanWithdraw = true, true, false }, CopyAgain},
+		"its batches are back":                {func(s *Situation) { s.Range.Status = integrity.ReplayDue }, Replay},
+		"unreplayed, and not on the disk":     {func(s *Situation) { unreplayed(s); s.CanFetchSnapshot = true }, FetchSnapshot},
+		"and deleted":                         {func(s *Situation) { unreplayed(s); s.CanFetchSnapshot, s.LogStart = true, 20 }, RepairInPlace},
+		"the repair does not wait for that":   {unreplayed, FindCopy},
+		"nor look at it when it has ended":    {func(s *Situation) { unreplayed(s); s.Range.Status = integrity.SnapshotDue }, NoRemedy},
 		"a follower has withdrawn":            {func(s *Situation) { s.BeginsToFollow, s.Range.Status = true, integrity.Withdrawing }, CopyAgain},
 	} {
 		s := Situation{Range: integrity.Range{Span: integrity.Span{From: 10, To: 20}}, HighWatermark: 30, CanWithdraw: true, Store: Absent}
@@ -47,15 +53,16 @@ func TestChooseRemedy(t *testing.T) {
 
 // TestRemediesAreSafe tries every situation against the two rules of ChooseRemedy.
 func TestRemediesAreSafe(t *testing.T) {
-	const situations = 1 << 10 * 3 * 3 * 5 * 5 * 5
+	const situations = 1 << 11 * 3 * 6 * 5 * 5 * 5
 	for i := range situations {
 		digit := func(base int) int { defer func() { i /= base }(); return i % base }
 		flag := func() bool { return digit(2) == 1 }
 		s := Situation{
-			Range:    integrity.Range{Span: integrity.Span{From: 10, To: 20}, Kind: integrity.Kind(digit(3)), Status: integrity.Status(digit(3))},
+			Range:    integrity.Range{Span: integrity.Span{From: 10, To: 20}, Kind: integrity.Kind(digit(3)), Status: integrity.Status(digit(6)), Unreplayed: true},
 			LogStart: 20 * int64(digit(2)), HighWatermark: 30 * int64(digit(2)), FirstSegment: 20 * int64(digit(2)),
 			Accepted: flag(), Electable: flag(), BeginsToFollow: flag(), JustOpened: flag(), CanWithdraw: flag(), HasRival: flag(), RivalBlocked: flag(),
-			Store: Evidence(digit(5)), Copy: Evidence(digit(5)), Rest: Evidence(digit(5)),
+			CanFetchSnapshot: flag(),
+			Store:            Evidence(digit(5)), Copy: Evidence(digit(5)), Rest: Evidence(digit(5)),
 		}
 		withdrawing, safe := s.Range.Status == integrity.Withdrawing, true
 		switch ChooseRemedy(s) {
@@ -67,6 +74,12 @@ func TestRemediesAreSafe(t *testing.T) {
 			safe = s.Copy == Exists && s.Range.Status == integrity.Pending || s.Range.To <= s.LogStart || s.Accepted
 		case RelyOnStore:
 			safe = s.Store == Exists
+		case Replay:
+			safe = s.Range.Status == integrity.ReplayDue
+		case FetchSnapshot:
+			safe = s.CanFetchSnapshot && s.LogStart < s.FirstSegment
+		case NoRemedy:
+			safe = s.Range.Status != integrity.ReplayDue && s.Range.Status != integrity.Pending
 		case Withdraw:
 			safe = withdrawing || s.Rest == Exists || s.RivalBlocked && s.Range.To > s.HighWatermark
 		case CopyAgain:

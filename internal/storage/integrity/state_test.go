@@ -59,6 +59,7 @@ func TestModel(t *testing.T) {
 			if f(&next); fmt.Sprintf("%+v", *s) != before {
 				t.Fatalf("a change has written to the published value %s", before)
 			}
+			next.CheckInvariants("t-0")
 			s = &next
 		}
 		restart := func() {
