@@ -42,6 +42,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/transport"
 	"ottla/internal/transport/memnet"
+	_ "ottla/test/assertions"
 )
 
 var (
