@@ -70,7 +70,7 @@ func Alerts() []Alert {
 			"Writes with acks=all are refused. `ottla cluster health` names the brokers whose replicas are out of sync. Start those, or find out why they are slow."},
 		{"OttlaNoController", bySeverity, ofCluster(health.NoController), "2m",
 			health.NobodyLeads,
-			"Topics and settings cannot be changed, and a partition that loses its leader gets no other, until a majority of the controllers runs. Partitions that have a leader stay available. Start the controllers that are down."},
+			"Topics and settings cannot be changed, and a partition that loses its leader gets no other, until a majority of the controllers runs. Writes with acks=all wait if a member of the ISR is gone. Start the controllers that are down."},
 		{"OttlaUncleanElection", "critical", `increase(ottla_controller_elections_total{kind="unclean"}[1h]) > 0`, "0s",
 			"Unclean leader election: a replica that was not in sync became leader",
 			"Acknowledged records may be lost. The log of the active controller names the partitions."},
