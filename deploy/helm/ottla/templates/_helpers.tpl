@@ -26,6 +26,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.external.nodePort | default 30100 | int }}
 {{- end }}
 
+{{- /* helm upgrade --reuse-values from an earlier chart lacks this value, and 0 is a valid one. */ -}}
+{{- define "ottla.dnsCacheSeconds" -}}
+{{ hasKey .Values "dnsCacheSeconds" | ternary .Values.dnsCacheSeconds 30 | int }}
+{{- end }}
+
 {{- /* The port at which clients reach the Gateway. */ -}}
 {{- define "ottla.gatewayPort" -}}
 {{ .Values.external.gatewayPort | default 443 | int }}

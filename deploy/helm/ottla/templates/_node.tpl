@@ -178,7 +178,7 @@ topologySpreadConstraints:
   readinessProbe:
     httpGet: {path: /readyz, port: console}
     # A new pod has a new address. The next pod stays until no client has the old one in its cache.
-    initialDelaySeconds: {{ add (hasKey $values "dnsCacheSeconds" | ternary $values.dnsCacheSeconds 30) 5 }}
+    initialDelaySeconds: {{ add (include "ottla.dnsCacheSeconds" .root) 5 }}
     periodSeconds: 2
   livenessProbe: # it succeeds while a node starts, however long that takes
     httpGet: {path: /livez, port: console}

@@ -54,8 +54,8 @@ ottla.autoscale.min.brokers={{ .Values.brokers.count }}
 {{- $listener := include "ottla.listener" . }}
 {{- $external := .Values.external | default dict }}
 node.id=$(ORDINAL)
-{{- /* A new pod has a new address, which clients may learn only after 30 s, and the old one hangs. */}}
-ottla.leader.warmup.ms=32000
+{{- /* A new pod has a new address, and the old one hangs. The warm-up ends before the first readiness probe. */}}
+ottla.leader.warmup.ms={{ add (include "ottla.dnsCacheSeconds" .) 2 }}000
 ottla.shutdown.linger.ms=5000
 listeners={{ $listener }}://{{ .Values.listen }}:9092
 {{- if $external.type }},EXTERNAL://{{ .Values.listen }}:9094{{ end }}
