@@ -478,7 +478,7 @@ func saveSnapshot(t *testing.T, q Quorum, log *metaLog) {
 	if v.end.Offset == 0 {
 		return
 	}
-	id := SnapshotID{EndOffset: v.end.Offset, Epoch: log.log.EpochAt(v.end.Offset - 1)} // what is behind the end may be of a later epoch
+	id := SnapshotID{EndOffset: v.end.Offset, Epoch: log.log.Epochs().At(v.end.Offset - 1)} // what is behind the end may be of a later epoch
 	names := topicsBelow(t, q, v.end.Offset)
 	err := q.SaveSnapshot(id, func(emit func([]byte)) error {
 		for _, name := range names {

@@ -295,7 +295,7 @@ func (m *metaLog) lastEpoch(v *view) int32 {
 	if newest, ok := v.newestSnapshot(); ok && newest.EndOffset == end {
 		return newest.Epoch
 	}
-	return max(0, m.log.LatestEpoch())
+	return max(0, m.log.Epochs().Latest())
 }
 
 // readControl reads and checks the whole log, and returns the last leader and voters that it names.

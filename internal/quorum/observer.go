@@ -423,7 +423,7 @@ func (b *Observer) fetchError(code int16, moved bool) error {
 // ends at offset end.
 func (b *Observer) truncate(epoch int32, end int64) error {
 	leo := b.log.log.End().Offset
-	ourEpoch, ourEnd := b.log.log.EpochEndOffset(epoch, leo)
+	ourEpoch, ourEnd := b.log.log.Epochs().End(epoch, leo)
 	to := ourEnd
 	if ourEpoch == epoch {
 		to = min(end, ourEnd)

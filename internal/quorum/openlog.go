@@ -142,7 +142,7 @@ func (m *metaLog) cutAtDamage() error {
 func (m *metaLog) prepareToFollow() error {
 	m.update(func(v *view) {
 		newest, _ := v.newestSnapshot()
-		v.leader.epoch = max(newest.Epoch, m.log.LatestEpoch())
+		v.leader.epoch = max(newest.Epoch, m.log.Epochs().Latest())
 	})
 	v := m.view()
 	newest, ok := v.newestSnapshot()

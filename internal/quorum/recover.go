@@ -167,7 +167,7 @@ func (v *Voter) continueLog(log *storage.Log, quorum *quorumState) error {
 		return err
 	}
 	// Other controllers would have begun an epoch. So this one has applied entries that are gone.
-	if foreign && len(s.voters) > 1 && uint64(max(0, quorum.LeaderEpoch, v.log.log.LatestEpoch())) <= s.term {
+	if foreign && len(s.voters) > 1 && uint64(max(0, quorum.LeaderEpoch, v.log.log.Epochs().Latest())) <= s.term {
 		return v.forgot("%w: %s has records that raft's log lacks", errLostEntries, v.log.dir)
 	}
 	if err := v.log.findCorruption(s.mark.offset); err != nil {

@@ -239,7 +239,7 @@ func TestSnapshotAfterRepair(t *testing.T) {
 		n.start()
 		defer n.stop()
 		c.leader(0)
-		early := SnapshotID{EndOffset: 5, Epoch: n.voter.log.log.EpochAt(4)}
+		early := SnapshotID{EndOffset: 5, Epoch: n.voter.log.log.Epochs().At(4)}
 		if err := n.voter.SaveSnapshot(early, func(func([]byte)) error { return nil }); err != nil || !n.voter.LacksSnapshot() {
 			t.Errorf("an early snapshot: error %v; one is still lacking: %t", err, n.voter.LacksSnapshot())
 		}

@@ -84,7 +84,7 @@ func (v *Voter) fetch(req *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition
 		a.SnapshotID.EndOffset, a.SnapshotID.Epoch = id.EndOffset, id.Epoch
 		return a, true
 	case diverges:
-		a.DivergingEpoch.Epoch, a.DivergingEpoch.EndOffset = v.log.log.EpochEndOffset(p.LastFetchedEpoch, view.end.Offset)
+		a.DivergingEpoch.Epoch, a.DivergingEpoch.EndOffset = v.log.log.Epochs().End(p.LastFetchedEpoch, view.end.Offset)
 		return a, true
 	}
 	v.observers.fetched(req, p, view.end.Offset)
@@ -176,7 +176,7 @@ func (m *metaLog) follows(view *view, offset int64, epoch int32) following {
 			return needsSnapshot
 		}
 	}
-	if e, end := m.log.EpochEndOffset(epoch, view.end.Offset); e != epoch || end < offset {
+	if e, end := m.log.Epochs().End(epoch, view.end.Offset); e != epoch || end < offset {
 		return diverges
 	}
 	return followsOn

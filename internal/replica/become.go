@@ -231,10 +231,10 @@ func (p *Partition) open() error {
 	if err := log.BeginLocally(); err != nil {
 		return err
 	}
-	if log.IsTiered() && p.set.o.Remote == nil {
+	if log.Remote().IsTiered() && p.set.o.Remote == nil {
 		p.set.logger.Warn("a tiered partition is neither copied, trimmed nor expired by this broker: set remote.log.storage.system.enable=true", "topic", p.topic, "partition", p.id)
 	}
-	if log.Config().CleanupCompact && log.MayHaveCopies() && !log.IsTiered() {
+	if log.Config().CleanupCompact && log.Remote().MayHaveCopies() && !log.Remote().IsTiered() {
 		p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
 			"or, if that is lost permanently, stop it and run `ottla log forget-store` on the partition's directory", "topic", p.topic, "partition", p.id)
 	}
@@ -301,7 +301,7 @@ func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition, 
 	if err := p.reportElection(log, target, lastResort); err != nil {
 		return err
 	}
-	if err := log.LimitCompactionMarks(); err != nil {
+	if err := log.Compaction().LimitMarks(); err != nil {
 		return err
 	}
 	log.EndDoubt()

@@ -88,7 +88,7 @@ func TestCompactedUpToLostSegment(t *testing.T) {
 			for range 6 { // each segment has two batches
 				f.append(p, "value")
 			}
-			f.ok(p.view.Load().log.NoteForeignCompaction())
+			f.ok(p.view.Load().log.Compaction().NoteForeign())
 			f.close(true)
 			const first, second = "/d/a-0/00000000000000000000", "/d/a-0/00000000000000000002"
 			f.ok(vfs.WriteFileAtomic(mem, first+".log", kept)) // as compaction leaves it
@@ -194,7 +194,7 @@ func TestFollowerDropsBatchOfDoubtedEpoch(t *testing.T) {
 
 	f = newFixture(t, mem, nil, "/d")
 	f.apply(topic(topicA, "a"), partition(topicA, 2, 1, []int32{1, 2}, []int32{2}))
-	if log := f.ready(topicA).view.Load().log; log.End().Offset != 2 || log.LatestEpoch() != 0 {
-		t.Errorf("the log ends at %d in leader epoch %d, want 2 and 0", log.End().Offset, log.LatestEpoch())
+	if log := f.ready(topicA).view.Load().log; log.End().Offset != 2 || log.Epochs().Latest() != 0 {
+		t.Errorf("the log ends at %d in leader epoch %d, want 2 and 0", log.End().Offset, log.Epochs().Latest())
 	}
 }

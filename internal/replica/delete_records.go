@@ -73,7 +73,7 @@ func (p *Partition) awaitDeletable(ctx context.Context, v *view, offset int64) (
 // raiseStart raises a leader's log start offset to one that is committed.
 func (p *Partition) raiseStart(ctx context.Context, v *view, offset int64) (err error) {
 	switch remote := p.set.o.Remote; {
-	case !v.log.IsTiered():
+	case !v.log.Remote().IsTiered():
 		_, err = v.log.DeleteRecordsBefore(offset)
 	case remote == nil:
 		err = errNoRemote

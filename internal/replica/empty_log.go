@@ -22,7 +22,7 @@ import (
 // log end. Neither does a tiered log, whose start is the same for all replicas.
 func (p *Partition) mustProbe(log *storage.Log, target *metadata.Partition) bool {
 	start := log.StartOffset()
-	return start > 0 && start == log.End().Offset && log.LatestEpoch() == storage.UnknownEpoch && !log.IsTiered() &&
+	return start > 0 && start == log.End().Offset && log.Epochs().Latest() == storage.UnknownEpoch && !log.Remote().IsTiered() &&
 		!p.isMember(target)
 }
 

@@ -118,7 +118,7 @@ func TestLogBelowItsMarkIsNotReportedAsDurable(t *testing.T) {
 		f := newFixture(t, disk, nil, "/d")
 		p := f.lead([]int32{1}, []int32{1})
 		f.append(p, "x")
-		f.ok(p.view.Load().log.InheritCompactionMarks(storage.CompactionMarks{Compacted: 2}))
+		f.ok(p.view.Load().log.Compaction().InheritMarks(storage.CompactionMarks{Compacted: 2}))
 		f.close(true)
 
 		for want, edit := range []func(*records.PartitionChangeRecord){0: asOutsider, 1: inTheELR} {

@@ -34,8 +34,8 @@ func (p *Partition) position(epoch int32, verified bool) (at fetcher.Position, o
 	if !verified {
 		at.Synced = min(at.Synced, keptUnverified(log))
 	}
-	at.Offset, at.LogStart, at.LastEpoch = log.End().Offset, log.ReadableStart(), log.LatestEpoch()
-	if log.IsTiered() && at.LogStart > p.HighWatermark() {
+	at.Offset, at.LogStart, at.LastEpoch = log.End().Offset, log.ReadableStart(), log.Epochs().Latest()
+	if log.Remote().IsTiered() && at.LogStart > p.HighWatermark() {
 		// The log may diverge below that offset, which the leader would no longer suspect.
 		at.LogStart = log.StartOffset()
 	}
@@ -59,7 +59,7 @@ func (p *Partition) follower(epoch int32) (*storage.Log, error) {
 // leader's answer says where to cut it. After a move to another log directory, another fetcher
 // follows in the same leader epoch. By then it may have cut the log, and fetched what comes next.
 func stillEnds(log *storage.Log, told fetcher.Position) bool {
-	return told.Offset == log.End().Offset && told.LastEpoch == log.LatestEpoch()
+	return told.Offset == log.End().Offset && told.LastEpoch == log.Epochs().Latest()
 }
 
 // AppendAsFollower appends what the leader of the given epoch sent, and takes over its high
@@ -163,7 +163,7 @@ func (p *Partition) truncate(epoch int32, told fetcher.Position, leader EpochEnd
 		return err
 	}
 	end := log.End().Offset
-	ownEpoch, ownEnd := log.EpochEndOffset(leader.Epoch, end)
+	ownEpoch, ownEnd := log.Epochs().End(leader.Epoch, end)
 	to := state.TruncateTo(leader, state.EpochEnd{Epoch: ownEpoch, Offset: ownEnd}, end)
 	c := p.continuation(log, to, leaderStart)
 	if cause := c.Rebuild(); cause != "" {

@@ -40,7 +40,7 @@ func (p *Partition) Path() string {
 // hasNoSource reports whether neither another replica nor the object store can have a copy of the
 // log. Its readers then skip a range at once.
 func (p *Partition) hasNoSource(v *view) bool {
-	return v.replicas < 2 && (p.set.o.Remote == nil || !v.log.IsTiered())
+	return v.replicas < 2 && (p.set.o.Remote == nil || !v.log.Remote().IsTiered())
 }
 
 // limitAtMissing returns up to where a reader may read, at most upTo. It is a
@@ -145,7 +145,7 @@ func (r repairable) View() (v repair.View, ok bool) {
 // InStore implements [repair.Replica].
 func (r repairable) InStore(v *repair.View, span integrity.Span) state.Evidence {
 	remote := r.p.set.o.Remote
-	if remote == nil || !v.Log.IsTiered() {
+	if remote == nil || !v.Log.Remote().IsTiered() {
 		return state.Absent
 	}
 	switch has, loaded := remote.Has(v.Log, v.LeaderEpoch, span.From, span.To); {

@@ -40,7 +40,7 @@ func (p *Partition) neededLineageLocked(target *metadata.Partition) *metadata.Li
 	}
 	// It replaces an earlier lineage, so it goes back to the last committed batch.
 	l := &metadata.Lineage{LeaderEpoch: target.LeaderEpoch}
-	epochs := p.mu.log.EpochsBetween(hw-1, end)
+	epochs := p.mu.log.Epochs().Between(hw-1, end)
 	for _, e := range lastEpochs(epochs) {
 		if e.Epoch < target.LeaderEpoch {
 			l.Epochs = append(l.Epochs, e.Epoch)

@@ -55,7 +55,7 @@ func (p *Partition) ListOffsets(ctx context.Context, o ListOffsetsOptions) (Foun
 			return nothingFound, ErrOffsetNotAvailable
 		}
 		if v.mirrored.Follows() { // a consumer would ask where an epoch ends that the log never had
-			return FoundOffset{p.end(v, o.Isolation), -1, v.log.LatestEpoch()}, nil
+			return FoundOffset{p.end(v, o.Isolation), -1, v.log.Epochs().Latest()}, nil
 		}
 		return FoundOffset{p.end(v, o.Isolation), -1, v.leaderEpoch}, nil
 	case EarliestTimestamp:
@@ -78,7 +78,7 @@ func (v *view) offset(at int64) FoundOffset {
 	if at < 0 {
 		return nothingFound
 	}
-	return FoundOffset{at, -1, v.log.EpochAt(at)}
+	return FoundOffset{at, -1, v.log.Epochs().At(at)}
 }
 
 // end returns the end of what a reader may see at the isolation level.
@@ -101,7 +101,7 @@ func (v *view) lags(p *Partition, i Isolation) bool {
 // tieredOffset responds to LatestTieredTimestamp and EarliestPendingTimestamp.
 func (p *Partition) tieredOffset(v *view, timestamp int64) (FoundOffset, error) {
 	remote := p.set.o.Remote
-	if remote == nil || !v.log.IsTiered() {
+	if remote == nil || !v.log.Remote().IsTiered() {
 		return nothingFound, nil
 	}
 	copied, loaded := remote.CopiedTo(v.log, v.leaderEpoch)

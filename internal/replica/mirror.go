@@ -41,23 +41,23 @@ func (p *Partition) prepareMirrored(log *storage.Log, target *metadata.Partition
 	m := target.Mirrored
 	if m.In(protocol.PhaseStopped) {
 		err := log.SetProducerReset(storage.ProducerReset{Epoch: m.Epoch, Offset: m.Reset})
-		if err != nil || log.LatestEpoch() >= m.Epoch {
+		if err != nil || log.Epochs().Latest() >= m.Epoch {
 			return err
 		}
 		if err := p.truncateAfterStop(log, target); err != nil {
 			return err
 		}
 		// The source's compaction may have raised the marks to offsets that were never copied.
-		return log.LimitCompactionMarksTo(m.Reset)
+		return log.Compaction().LimitMarksTo(m.Reset)
 	}
 	if !m.In(protocol.PhaseTruncating) {
 		return nil
 	}
 	// Nothing is appended in this phase, so the truncation can be repeated.
 	end := log.End().Offset
-	compacted := m.Cut < end && m.Cut < log.CompactionMarks().Compacted // by records that are cut
+	compacted := m.Cut < end && m.Cut < log.Compaction().Marks().Compacted // by records that are cut
 	tiered := false
-	if log.IsTiered() {
+	if log.Remote().IsTiered() {
 		storedTo, err := p.storedTo(log, target)
 		if err != nil {
 			return err
@@ -187,7 +187,7 @@ func (l MirrorLeader) Tail() (MirrorTail, error) {
 	if err != nil {
 		return MirrorTail{}, err
 	}
-	return MirrorTail{v.log.StartOffset(), v.log.End().Offset, v.log.LatestEpoch()}, nil
+	return MirrorTail{v.log.StartOffset(), v.log.End().Offset, v.log.Epochs().Latest()}, nil
 }
 
 // LastBatch returns the header of the log's last batch. ok is false if the disk does not have that,
@@ -264,7 +264,7 @@ func (l MirrorLeader) Append(b SourceBatches, group *AppendGroup) error {
 		if !b.Confirmed {
 			return ErrUnconfirmed
 		}
-		if err := v.log.NoteSourceCompaction(b.SourceEnd, b.End); err != nil {
+		if err := v.log.Compaction().NoteSource(b.SourceEnd, b.End); err != nil {
 			return err
 		}
 	}
@@ -337,8 +337,8 @@ func (l MirrorLeader) Stop() (stop MirrorStop, done bool, err error) {
 		}
 	}
 	stop.Reset = v.log.End().Offset
-	stop.End = min(v.log.FirstAbove(v.mirrored.Epoch-1), stop.Reset)
-	stop.LastEpoch = v.log.EpochAt(stop.End - 1)
+	stop.End = min(v.log.Epochs().FirstAbove(v.mirrored.Epoch-1), stop.Reset)
+	stop.LastEpoch = v.log.Epochs().At(stop.End - 1)
 	if done = l.DurableOffset() >= stop.Reset; !done && v.underMinISR {
 		err = &NotEnoughReplicasError{ISR: v.isr, MinISR: v.minISR}
 	}

@@ -71,7 +71,7 @@ func (pl *placement) place(c metadata.TopicChange, pc metadata.PartitionChange, 
 
 // endsLater reports whether a ends in a newer leader epoch than b, or further on in the same.
 func endsLater(a, b *storage.Log) bool {
-	return cmp.Or(cmp.Compare(a.LatestEpoch(), b.LatestEpoch()), cmp.Compare(a.End().Offset, b.End().Offset)) > 0
+	return cmp.Or(cmp.Compare(a.Epochs().Latest(), b.Epochs().Latest()), cmp.Compare(a.End().Offset, b.End().Offset)) > 0
 }
 
 func (pl *placement) dirAt(path string) (*directory, error) {

@@ -134,7 +134,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		p.NoteReader()
 	}
 	if o.WithMarks {
-		marks := v.log.CompactionMarks() // after the read, so that they cover what was read
+		marks := v.log.Compaction().Marks() // after the read, so that they cover what was read
 		r.Compaction = protocol.FetchCompaction{Present: true, Compacted: marks.Compacted, Purged: marks.Purged}
 	}
 	return r, err
@@ -152,11 +152,11 @@ func (p *Partition) compare(v *view, o *ReadOptions) (ReadResult, error) {
 		return ReadResult{}, nil
 	}
 	end, start := v.log.End().Offset, v.log.StartOffset()
-	epoch, offset := v.log.EpochEndOffset(o.LastFetchedEpoch, end)
+	epoch, offset := v.log.Epochs().End(o.LastFetchedEpoch, end)
 	e := state.EpochEnd{Epoch: epoch, Offset: offset}
 	if epoch < 0 && v.mirrored.Follows() && o.Isolation == ReadReplica {
 		// A mirrored log has no epoch of its leader's, so a follower's may be later than all.
-		if e = (state.EpochEnd{Epoch: v.log.LatestEpoch(), Offset: end}); e.Epoch < 0 {
+		if e = (state.EpochEnd{Epoch: v.log.Epochs().Latest(), Offset: end}); e.Epoch < 0 {
 			e.Epoch = o.LastFetchedEpoch
 		}
 	}
@@ -336,6 +336,6 @@ func (p *Partition) EpochEnd(current, requested int32, anyReplica bool) (EpochEn
 	if err != nil {
 		return state.EpochEnd{}, err
 	}
-	epoch, offset := v.log.EpochEndOffset(requested, v.log.End().Offset)
+	epoch, offset := v.log.Epochs().End(requested, v.log.End().Offset)
 	return state.EpochEnd{Epoch: epoch, Offset: offset}, nil
 }

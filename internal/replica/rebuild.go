@@ -34,18 +34,18 @@ var errFetchAgain = errors.New("the response does not continue the log")
 
 // readLeased reads for a follower, and adds what it has to know about the compaction of the log.
 func (p *Partition) readLeased(v *view, o *ReadOptions, follower int32) (ReadResult, error) {
-	if !v.log.Config().CleanupCompact && v.log.CompactionMarks().Compacted == 0 {
+	if !v.log.Config().CleanupCompact && v.log.Compaction().Marks().Compacted == 0 {
 		return p.read(v, o)
 	}
-	lease := v.log.RenewCopyLease(follower, o.Offset)
+	lease := v.log.Compaction().RenewCopyLease(follower, o.Offset)
 	r, err := p.read(v, o)
 	if err != nil {
 		return r, err
 	}
-	if v.log.RenewCopyLease(follower, o.Offset) != lease {
+	if v.log.Compaction().RenewCopyLease(follower, o.Offset) != lease {
 		lease = 0
 	}
-	marks := v.log.CompactionMarks() // after the read, so that they cover what was read
+	marks := v.log.Compaction().Marks() // after the read, so that they cover what was read
 	r.Compaction = protocol.FetchCompaction{
 		Present: true, Compacted: marks.Compacted, Purged: marks.Purged, Lease: uint64(lease),
 		Electable: o.Offset < marks.Purged && p.electable(follower),
@@ -73,12 +73,12 @@ func (p *Partition) continuation(log *storage.Log, offset, leaderStart int64) st
 	}
 	empty := log.LocalStart() == log.End().Offset
 	switch {
-	case empty && log.MayHaveCopies(): // it has just started after remote storage, and would again
+	case empty && log.Remote().MayHaveCopies(): // it has just started after remote storage, and would again
 	case p.view.Load().mirrored.IsReadOnly():
 		// The mark may lie beyond the leader's log too, and any leader gets the same records from
 		// the source. A follower at the high watermark may be joining the ISR by this very fetch.
 	default:
-		c.Compacted = log.CompactionMarks().Compacted
+		c.Compacted = log.Compaction().Marks().Compacted
 	}
 	if empty {
 		_, open := log.Producers().FirstUnstable(c.HighWatermark)
@@ -97,7 +97,7 @@ func (p *Partition) admit(g *following, told fetcher.Position, leaderStart int64
 	if err != nil {
 		return err
 	}
-	end, own := log.End().Offset, log.CompactionMarks()
+	end, own := log.End().Offset, log.Compaction().Marks()
 	p.copy.purged = leader.Purged
 	if end > leaderStart && end >= max(own.Compacted, leader.Compacted) { // the usual case
 		g.admitted(log, leader.Lease)
@@ -119,11 +119,11 @@ func (p *Partition) admit(g *following, told fetcher.Position, leaderStart int64
 	if c.Electable && end < c.Compacted {
 		// The log has all committed records, so its mark is a guess that replaced a corrupt one. It
 		// would have the log discarded later, perhaps while the follower joins the ISR again.
-		if err := log.LimitCompactionMarks(); err != nil {
+		if err := log.Compaction().LimitMarks(); err != nil {
 			return err
 		}
 	}
-	if err := log.InheritCompactionMarks(storage.CompactionMarks{Compacted: leader.Compacted, Purged: leader.Purged}); err != nil {
+	if err := log.Compaction().InheritMarks(storage.CompactionMarks{Compacted: leader.Compacted, Purged: leader.Purged}); err != nil {
 		return err
 	}
 	g.admitted(log, leader.Lease)
@@ -143,7 +143,7 @@ func (g *following) admitted(log *storage.Log, lease uint64) {
 // ISR. But a leader recovery leaves a doubted batch out, and the first response may discard a log
 // that ends below its compaction mark.
 func keptUnverified(log *storage.Log) int64 {
-	if log.End().Offset < log.CompactionMarks().Compacted {
+	if log.End().Offset < log.Compaction().Marks().Compacted {
 		return 0
 	}
 	return log.DoubtedFrom()
@@ -191,5 +191,5 @@ func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.
 	if err != nil {
 		return err
 	}
-	return log.NoteForeignCompaction() // the leader is Apache Kafka, or an older ottla
+	return log.Compaction().NoteForeign() // the leader is Apache Kafka, or an older ottla
 }

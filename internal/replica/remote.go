@@ -60,8 +60,8 @@ func (p *Partition) notifyRemote() {
 // storage, if it lacks records that are there. While that is looked up, or cannot be, the error is
 // storage.ErrRemote. The caller holds p.following.
 func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error {
-	start, begun := log.StartOffset(), log.LatestEpoch() >= target.LeaderEpoch
-	if target.LeaderRecoveryState != metadata.Recovering || begun || !log.IsTiered() {
+	start, begun := log.StartOffset(), log.Epochs().Latest() >= target.LeaderEpoch
+	if target.LeaderRecoveryState != metadata.Recovering || begun || !log.Remote().IsTiered() {
 		return nil
 	}
 	var past storage.Past
@@ -97,7 +97,7 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 // knows a lower bound. A leader fences the copies that are under way first, and until then the
 // error is storage.ErrRemote.
 func (p *Partition) storedTo(log *storage.Log, target *metadata.Partition) (int64, error) {
-	known := min(log.End().Offset, max(log.CopiedTo(), log.LocalStart()))
+	known := min(log.End().Offset, max(log.Remote().CopiedTo(), log.LocalStart()))
 	if target.Leader != p.set.nodeID || p.set.o.Remote == nil {
 		return known, nil
 	}

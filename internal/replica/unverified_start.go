@@ -12,7 +12,7 @@ import "ottla/internal/storage"
 // confirmStart verifies a leader's unverified log start as far as a follower reports the same.
 func (p *Partition) confirmStart(log *storage.Log, followerStart int64) error {
 	agreed := min(log.ReadableStart(), followerStart)
-	if agreed <= log.StartOffset() || agreed > p.HighWatermark() || log.IsTiered() {
+	if agreed <= log.StartOffset() || agreed > p.HighWatermark() || log.Remote().IsTiered() {
 		return nil
 	}
 	if _, err := log.DeleteRecordsBefore(agreed); err != nil {
@@ -31,7 +31,7 @@ func (p *Partition) followStart(log *storage.Log, leaderStart, leaderHW int64) e
 		p.publishStable()
 	}
 	// Below its high watermark only can the leader have confirmed the start.
-	if claimed := log.ReadableStart(); claimed > log.StartOffset() && leaderStart < claimed && claimed <= leaderHW && !log.IsTiered() {
+	if claimed := log.ReadableStart(); claimed > log.StartOffset() && leaderStart < claimed && claimed <= leaderHW && !log.Remote().IsTiered() {
 		p.set.logger.Warn("the leader does not confirm this replica's unverified log start offset, using the leader's",
 			"topic", p.topic, "partition", p.id, "checkpoint", claimed, "leaderLogStartOffset", leaderStart)
 		log.RejectUnverifiedStart()

@@ -34,7 +34,7 @@ func TestDamagedTransactionIndex(t *testing.T) {
 			for _, clean := range []bool{true, false} {
 				t.Run(fmt.Sprintf("segment %d of %d, byte %d, clean %v", i, len(segments), at, clean), func(t *testing.T) {
 					fsys, o := disk.Crash(1, nil), o
-					overwrite(t, fsys, l.segmentFiles(s.BaseOffset).Path(segment.TxnIndexSuffix), at, 0xff)
+					overwrite(t, fsys, l.segments.files(s.BaseOffset).Path(segment.TxnIndexSuffix), at, 0xff)
 					for start, clean := range []bool{clean, false, true} {
 						o.Clean = clean
 						l := open(t, fsys, o)

@@ -3,7 +3,6 @@ package storage
 import (
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"ottla/internal/record"
@@ -131,8 +130,8 @@ func (l *Log) room(size int64, h *record.Header, now int64) (*segment.Active, er
 	if size > math.MaxInt32 {
 		return nil, &TooLargeError{Size: size, Max: math.MaxInt32}
 	}
-	s := l.active()
-	if !l.shouldRoll(s, s.Size(), size, h, now) {
+	s := l.segments.active()
+	if !l.segments.shouldRoll(s, s.Size(), size, h, now) {
 		return s, nil
 	}
 	// The new segment begins at the log's end, also if h lies behind a gap. So no records are
@@ -144,46 +143,22 @@ func (l *Log) room(size int64, h *record.Header, now int64) (*segment.Active, er
 	return l.roll(base, now)
 }
 
-// shouldRoll reports whether a batch of size bytes may not be written at byte pos of the active
-// segment.
-func (l *Log) shouldRoll(s *segment.Active, pos, size int64, h *record.Header, now int64) bool {
-	if h.LastOffset()-s.Base > math.MaxInt32 {
-		return true
-	}
-	if pos == 0 {
-		return false
-	}
-	c, waited := l.Config(), now-l.begun
-	if first := s.FirstTimestamp(); first >= 0 {
-		waited = h.MaxTimestamp - first
-	}
-	return pos > min(c.SegmentBytes, math.MaxInt32)-size || waited > c.SegmentAge.Milliseconds()-l.jitter || s.IndexBytes() >= c.SegmentIndexBytes
-}
-
 // roll begins a new segment. The flusher seals the old one.
 func (l *Log) roll(base, now int64) (*segment.Active, error) {
-	if old := l.active(); old.Base == base {
+	if old := l.segments.active(); old.Base == base {
 		if old.Size() > 0 {
 			return nil, fmt.Errorf("segment %d of %s cannot be rolled at its own base offset", base, l.tp)
 		}
 		return old, nil
 	}
-	s, err := l.newSegment(base, now)
+	s, err := l.segments.create(base, now)
 	if err != nil {
 		return nil, l.health.judge(err)
 	}
 	l.producers.queueSnapshot(base)
-	l.replaceSegments(func(segments []*segment.Segment) []*segment.Segment { return append(segments, s.Segment) })
+	l.segments.replace(func(segments []*segment.Segment) []*segment.Segment { return append(segments, s.Segment) })
 	l.scheduleSync()
 	return s, nil
-}
-
-// beginSegment sets what rolling by time goes by.
-func (l *Log) beginSegment(now int64) {
-	l.begun, l.jitter = now, 0
-	if j := l.Config().SegmentJitter.Milliseconds(); j > 0 {
-		l.jitter = rand.Int64N(j)
-	}
 }
 
 // write appends batches with the given headers to the active segment, at once, and makes them
@@ -192,8 +167,10 @@ func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, marker
 	if err := l.syncIdentity(); err != nil {
 		return Position{}, err
 	}
-	if err := l.dropStaleEpochs(&headers[0]); err != nil {
-		return Position{}, err
+	if l.epochs.contradictsSaved(&headers[0]) {
+		if err := l.saveEpochs(); err != nil {
+			return Position{}, err
+		}
 	}
 	pos, err := s.Append(b, headers...)
 	if err != nil {
@@ -202,12 +179,12 @@ func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, marker
 	var last lastBatch
 	for i := range headers {
 		h := &headers[i]
-		l.assignEpoch(h.LeaderEpoch, h.BaseOffset)
+		l.epochs.assign(h.LeaderEpoch, h.BaseOffset)
 		l.producers.note(s, h, markers[i], pos)
 		last = lastBatch{h.BaseOffset, int32(pos)}
 		pos += int64(h.Size())
 	}
-	return l.publish(s, headers[len(headers)-1].NextOffset(), last), nil
+	return l.segments.publish(s, headers[len(headers)-1].NextOffset(), last), nil
 }
 
 // AppendAsFollower appends what a leader sent: whole batches, their offsets and leader epochs kept,
@@ -247,7 +224,7 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 		}
 		// The first, and what else fits into this segment, goes in one write.
 		n, size := 1, int64(headers[0].Size())
-		for n < len(headers) && !l.producers.resetsBetween(&headers[n-1], &headers[n]) && !l.shouldRoll(s, s.Size()+size, int64(headers[n].Size()), &headers[n], now) {
+		for n < len(headers) && !l.producers.resetsBetween(&headers[n-1], &headers[n]) && !l.segments.shouldRoll(s, s.Size()+size, int64(headers[n].Size()), &headers[n], now) {
 			size += int64(headers[n].Size())
 			n++
 		}

@@ -98,7 +98,7 @@ func TestCorruptHeaderIsRestored(t *testing.T) {
 		for _, stop := range []string{"closed", "killed", "killed before a checkpoint"} {
 			intact, l := headerLog(t, kind)
 			want, stored, end, epochs := batchesOf(t, l), storedBatches(t, intact, l), l.End().Offset, l.epochs.get()
-			o := LogOptions{Config: compactConfig(), Clean: stop == "closed", CleanedTo: l.CompactedTo()}
+			o := LogOptions{Config: compactConfig(), Clean: stop == "closed", CleanedTo: l.Compaction().CompactedTo()}
 			if stop != "killed before a checkpoint" {
 				o.RecoveryPoint = end
 			}
@@ -181,7 +181,7 @@ func TestVerifyFindsCorruptOffset(t *testing.T) {
 // offset.
 func TestWrongAnchorsChangeNothing(t *testing.T) {
 	fsys, l := headerLog(t, "compacted")
-	path := l.segmentFiles(0).Path(segment.AnchorSuffix)
+	path := l.segments.files(0).Path(segment.AnchorSuffix)
 	old, err := vfs.ReadFile(fsys, path)
 	if err != nil {
 		t.Fatal(err)
@@ -223,8 +223,8 @@ func TestUnflushedEpochIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	reported := l.BatchEpochs()
-	if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.LatestEpoch() != newestEpoch+1 || reported[len(reported)-1].Epoch != newestEpoch {
-		t.Errorf("the log has changed, or its latest epoch is %d and it reports %v", l.LatestEpoch(), reported)
+	if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.Epochs().Latest() != newestEpoch+1 || reported[len(reported)-1].Epoch != newestEpoch {
+		t.Errorf("the log has changed, or its latest epoch is %d and it reports %v", l.Epochs().Latest(), reported)
 	}
 }
 
@@ -250,8 +250,8 @@ func TestFallingEpochWithoutWitness(t *testing.T) {
 			overwrite(t, fsys, path, int64(len(slices.Concat(want[:test.corrupt]...))+epochByte), test.to)
 			l = open(t, fsys, LogOptions{})
 			defer l.abandon()
-			if len(want) != test.batches || !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.LatestEpoch() != 2 {
-				t.Errorf("the %d batches are not as written, or the latest epoch is %d, not 2", len(want), l.LatestEpoch())
+			if len(want) != test.batches || !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.Epochs().Latest() != 2 {
+				t.Errorf("the %d batches are not as written, or the latest epoch is %d, not 2", len(want), l.Epochs().Latest())
 			}
 		})
 	}
@@ -288,9 +288,9 @@ func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
 							got = append(got, b.Header.LeaderEpoch)
 						}
 						confirmed := i > 0 && epochs[i-1] == epochs[i+1]
-						if !slices.IsSorted(got) || l.LatestEpoch() != epochs[len(epochs)-1] || confirmed && !slices.Equal(got, epochs) {
+						if !slices.IsSorted(got) || l.Epochs().Latest() != epochs[len(epochs)-1] || confirmed && !slices.Equal(got, epochs) {
 							t.Errorf("%v, %d to a segment, %d flushed, batch %d set to %d: the epochs are %v, the latest %d",
-								epochs, perSegment, flushed, i, to, got, l.LatestEpoch())
+								epochs, perSegment, flushed, i, to, got, l.Epochs().Latest())
 						}
 						l.abandon()
 					}
@@ -329,8 +329,8 @@ func TestAdjacentCorruptEpochsAreRestored(t *testing.T) {
 			}
 			l = open(t, fsys, LogOptions{RecoveryPoint: l.End().Offset})
 			defer l.abandon()
-			if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.LatestEpoch() != 2 {
-				t.Errorf("the batches are not as written, or the latest epoch is %d, not 2", l.LatestEpoch())
+			if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.Epochs().Latest() != 2 {
+				t.Errorf("the batches are not as written, or the latest epoch is %d, not 2", l.Epochs().Latest())
 			}
 		})
 	}

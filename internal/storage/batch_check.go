@@ -28,7 +28,7 @@ import (
 // check checks the batches of segment i around bytes [from, to), and reports those that are
 // corrupt. No reader is led to them from then on. f reads the segment's file.
 func (l *Log) check(p *segment.Pin, f io.ReaderAt, segments []*segment.Segment, i int, from, to int64, by integrity.Finder) error {
-	found, err := segments[i].Check(p, f, from, to, l.nextOffset(segments, i))
+	found, err := segments[i].Check(p, f, from, to, l.segments.nextOffset(segments, i))
 	l.integrity.reportDamage(segments[i], by, found)
 	return err
 }

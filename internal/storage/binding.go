@@ -55,21 +55,21 @@ func findBinding(entries []fs.DirEntry) uint64 {
 
 func newToken() uint64 { return rand.Uint64() | 1 }
 
-// bind creates the binding of a log that has none and belongs to a Dir. The caller holds the
-// identity slot, and syncs the directory.
-func (l *Log) bind() error {
-	if l.committer == nil || l.binding.token.Load() != 0 {
+// create creates the binding of a log that has none. The caller holds the identity lock, and
+// syncs the directory.
+func (b *binding) create(dir *partitionDir, ensureJournal func() error) error {
+	if b.token.Load() != 0 {
 		return nil
 	}
-	if err := l.committer.ensureFile(); err != nil {
+	if err := ensureJournal(); err != nil {
 		return err
 	}
 	token := newToken()
-	f, err := l.fs.Create(filepath.Join(l.path, bindingName(token)))
+	f, err := dir.fs.Create(filepath.Join(dir.path, bindingName(token)))
 	if err != nil {
 		return err
 	}
-	l.binding.token.Store(token)
+	b.token.Store(token)
 	return f.Close()
 }
 
@@ -77,8 +77,8 @@ func (l *Log) bind() error {
 // replayed. The flush slot is held. After an error the entries may still be replayed, and it may be
 // called again.
 func (l *Log) voidEntries() error {
-	l.closeGate()
-	defer l.openGate()
+	l.dir.gate.close()
+	defer l.dir.gate.open()
 	if !l.binding.used {
 		return nil
 	}
@@ -86,10 +86,10 @@ func (l *Log) voidEntries() error {
 	if err := l.health.err(); err != nil {
 		return err
 	}
-	if err := l.syncJournaled(); err != nil {
+	if err := l.segments.syncJournaled(l.DurableEnd(), l.RecoveryPoint()); err != nil {
 		return l.health.judge(err)
 	}
-	if err := l.syncEpochs(); err != nil { // see integrity.LastEpoch
+	if err := l.epochs.save(); err != nil { // see integrity.LastEpoch
 		return err
 	}
 	token := newToken()
@@ -97,25 +97,10 @@ func (l *Log) voidEntries() error {
 		return fmt.Errorf("invalidate journal entries of %s: %w", l.tp, err)
 	}
 	l.binding.token.Store(token)
-	l.unsynced.Or(unsyncedNames) // no entry may have the token before it is durable
-	if err := l.syncNames(); err != nil {
+	l.dir.unsynced.Or(unsyncedNames) // no entry may have the token before it is durable
+	if err := l.dir.syncNames(); err != nil {
 		return fmt.Errorf("invalidate journal entries of %s: %w", l.tp, err)
 	}
 	l.binding.used = false
 	return nil
-}
-
-// syncJournaled syncs the segment whose last durable records are only in the journal, if there is
-// one. The flush slot is held.
-func (l *Log) syncJournaled() error {
-	durable, segments := l.durable.Load(), *l.segments.Load()
-	i := segmentAt(segments, durable.SegmentBase)
-	if durable.Offset == l.RecoveryPoint() || i < 0 || segments[i].Active() == nil {
-		return nil
-	}
-	s, err := segments[i].Active().BeginSync()
-	if err != nil {
-		return err
-	}
-	return s.Done(s.File.Sync())
 }

@@ -215,17 +215,17 @@ func (c *committer) assemble(g *group) (rest []dueLog) {
 	}
 	for i, due := range g.due {
 		l := due.log
-		if err != nil || !l.enterCommit() {
+		if err != nil || !l.dir.gate.enter() {
 			c.d.flusher.bypass(l)
 			continue
 		}
 		e, end, ok := l.unjournaled()
 		if ok && !g.batch.Fits(e) && len(g.logs) > 0 {
-			l.leaveCommit()
+			l.dir.gate.leave()
 			return g.due[i:]
 		}
-		if !ok || !g.batch.Fits(e) || l.copyTo(g.batch, e) != nil { // an fsync tells whether the disk has failed
-			l.leaveCommit()
+		if !ok || !g.batch.Fits(e) || l.segments.copyTo(g.batch, e) != nil { // an fsync tells whether the disk has failed
+			l.dir.gate.leave()
 			c.d.flusher.bypass(l)
 			continue
 		}
@@ -244,7 +244,7 @@ func (c *committer) begin(g *group) (*journal.Commit, error) {
 		return nil, err
 	}
 	for i, l := range g.logs {
-		l.noteInFlight(g.ends[i])
+		l.dir.gate.noteInFlight(g.ends[i])
 	}
 	if j.WantedGrowth() > 0 {
 		nudge(c.grow)
@@ -256,7 +256,7 @@ func (c *committer) begin(g *group) (*journal.Commit, error) {
 func (c *committer) refuse(g *group, err error) {
 	c.noteError(err)
 	for _, l := range g.logs {
-		l.leaveCommit()
+		l.dir.gate.leave()
 		c.d.flusher.bypass(l)
 	}
 }
@@ -268,7 +268,7 @@ func (c *committer) complete(g *group, err error) {
 		if err == nil {
 			l.advanceDurable(g.ends[i])()
 		}
-		if l.leaveCommit(); err != nil && l.usable() == nil {
+		if l.dir.gate.leave(); err != nil && l.dir.usable() == nil {
 			l.scheduleSync()
 		}
 	}
@@ -306,34 +306,15 @@ func (c *committer) keepGrowing(ctx context.Context) {
 // flight. ok is false if the log's own files have to be synced: more than records has changed, or
 // there are too many bytes. The result is certain only for a commit that the log has entered.
 func (l *Log) unjournaled() (e journal.Entry, end *Position, ok bool) {
-	durable, from, end := l.durable.Load(), l.submitted(), &l.end.Load().Position
+	durable, from, end := l.durable.Load(), l.dir.gate.submitted(&l.durable), &l.segments.end.Load().Position
 	e = journal.Entry{Log: l.name, Token: l.binding.token.Load(), Segment: end.SegmentBase, Pos: from.Pos, Bytes: end.Pos - from.Pos, NextOffset: end.Offset}
 	ok = e.Token != 0 && from.Pos >= 0 && from.SegmentBase == end.SegmentBase && 0 < e.Bytes && e.Bytes < bypassBytes &&
 		(from == durable || end.Pos-durable.Pos < overlapBytes)
 	// After a roll the log ends in the old segment until the next append. That one may be sealed
 	// already, and is then rewritten without a new token.
-	if a := l.active(); a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors() {
+	if a := l.segments.active(); a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors() {
 		ok = false
 	}
 	// Leader epochs may wait: above the recovery point, recovery takes them from the batches.
-	return e, end, ok && l.unsynced.Load()&^unsyncedEpochs == 0 && !l.unsealed() && l.usable() == nil
-}
-
-// copyTo adds e to a batch, with its bytes from the segment. After an error the segment has to be
-// synced instead.
-func (l *Log) copyTo(b *journal.Batch, e journal.Entry) error {
-	segments := *l.segments.Load()
-	i := segmentAt(segments, e.Segment) // the log may have rolled since
-	if i < 0 || segments[i].Base != e.Segment {
-		return fmt.Errorf("segment %d of %s is gone", e.Segment, l.tp)
-	}
-	p, err := segments[i].Pin()
-	if err != nil {
-		return err
-	}
-	defer p.Release()
-	return b.Add(e, func(data []byte) error {
-		_, err := p.ReadRecords(data, int64(e.Pos))
-		return err
-	})
+	return e, end, ok && l.dir.unsynced.Load() == 0 && !l.segments.awaitsSeal() && l.dir.usable() == nil
 }

@@ -40,7 +40,7 @@ const maxCompactionRest = time.Hour
 type rest struct {
 	until   time.Time
 	backoff sleep.Backoff
-	repairs int64 // integrityKeeper.repairs, as of before the failure
+	repairs int64 // IntegrityKeeper.repairs, as of before the failure
 }
 
 // compact compacts the logs that are due, pass after pass, in the steps of a [Confirmer].
@@ -90,8 +90,8 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]res
 	case err == nil:
 		delete(resting, l)
 		d.tasks.uncompacted.Delete(l)
-		l.logger.Info("compacted", "bytes", before, "left", l.Size(), "upTo", l.compacted.Load(), "duration", time.Since(begun).String())
-	case ctx.Err() != nil, l.usable() != nil: // it is gone
+		l.logger.Info("compacted", "bytes", before, "left", l.Size(), "upTo", l.compaction.CompactedTo(), "duration", time.Since(begun).String())
+	case ctx.Err() != nil, l.dir.usable() != nil: // it is gone
 	case errors.Is(err, errChanged): // the next round will do
 	default:
 		if corrupt, ok := errors.AsType[*CorruptError](err); ok {
@@ -115,7 +115,7 @@ func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
 	hw, now, owed := d.HighWatermarks(), time.Now(), map[*Log]bool{}
 	for _, l := range d.Logs() {
 		basis, ok := d.o.Confirmer.Basis(l)
-		if !ok || !l.Config().CleanupCompact || l.usable() != nil || l.IsTiered() && !l.remote.mayCompact.Load() {
+		if !ok || !l.Config().CleanupCompact || l.dir.usable() != nil || l.remote.IsTiered() && !l.remote.mayCompact.Load() {
 			continue
 		}
 		dirty, err := l.dirt(now, hw[l.tp])
@@ -142,7 +142,7 @@ func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
 // A dirt is what compaction has not seen of a log yet, and whether it is time for it.
 type dirt struct {
 	l        *Log
-	cuts     int64              // Log.cuts, as of before the segments were listed
+	cuts     int64              // segmentSet.truncations, as of before the segments were listed
 	segments []*segment.Segment // from the log's first on, that may be compacted
 	from     int64              // up to where the log is compacted
 	end      int64              // the first offset behind the segments
@@ -155,12 +155,12 @@ type dirt struct {
 // dirt looks at the segments that are sealed, on the disk, and wholly below the last stable offset.
 // So no position that a reader has lies within them. Source: Kafka's LogCleanerManager.
 func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
-	cuts, limit := l.cuts.Load(), min(hw, l.RecoveryPoint())
+	cuts, limit := l.segments.truncations.Load(), min(hw, l.RecoveryPoint())
 	if p, ok := l.producers.FirstUnstable(hw); ok {
 		limit = min(limit, p.Offset)
 	}
 	c, all := l.Config(), *l.segments.Load()
-	d = dirt{l: l, chosen: now, cuts: cuts, from: l.compacted.Load(), end: all[0].Base}
+	d = dirt{l: l, chosen: now, cuts: cuts, from: l.compaction.CompactedTo(), end: all[0].Base}
 	if start := l.StartOffset(); d.from < start || d.from > l.End().Offset {
 		d.from = start
 	}
@@ -212,10 +212,10 @@ func firstTimestamp(s *segment.Segment) (int64, error) {
 // compact removes the records that have a later one with their key, as far as there is memory for
 // the keys. Readers and appenders go on meanwhile.
 func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
-	if !d.l.exchanging.TryLock() {
+	if !d.l.swapping.TryLock() {
 		return errChanged
 	}
-	defer d.l.exchanging.Unlock()
+	defer d.l.swapping.Unlock()
 	r, keys, all := round{dirt: d, ctx: ctx, rate: c.Rate, hasBatches: map[int32]bool{}}, compaction.NewKeys(c.Memory), *d.l.segments.Load()
 	parts := r.parts()
 	if err := keys.LearnParts(parts, d.from, abortedIn(all, d.from, d.end)); err != nil {
@@ -230,9 +230,9 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	r.filter = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: d.chosen,
 		DeleteRetention: compaction.RetentionSince(d.chosen, time.Now(), d.l.Config().DeleteRetention), Last: d.l.producers.LastBatches(), KeepEpochs: true,
-		Settled: d.l.guard.heldFrom(),
+		Settled: d.l.compaction.heldFrom(),
 	}
-	if d.l.MayHaveCopies() {
+	if d.l.remote.MayHaveCopies() {
 		r.filter.Settled, r.filter.KeepAborted = 0, true
 	}
 	if c.ForgetEpochs {
@@ -249,11 +249,11 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 		return err
 	}
 	defer d.l.unlock()
-	if d.l.cuts.Load() != d.cuts {
+	if d.l.segments.truncations.Load() != d.cuts {
 		return errChanged
 	}
-	d.l.compacted.Store(keys.Next())
-	d.l.updateEpochs(d.l.epochs.get().Forget(min(r.filter.OldEpochsEnd, d.l.CompactionMarks().Purged-1), r.hasBatches))
+	d.l.compaction.compactedTo.Store(keys.Next())
+	d.l.epochs.update(d.l.epochs.get().Forget(min(r.filter.OldEpochsEnd, d.l.compaction.Marks().Purged-1), r.hasBatches))
 	return nil
 }
 
@@ -314,8 +314,8 @@ func (r *round) rewrite(old []*segment.Segment, parts []compaction.Part) error {
 	if err := r.l.space.claimForCopy(r.l, before); err != nil {
 		return err
 	}
-	defer r.l.guard.endPurge()
-	err := r.l.exchange(old, r.cuts, func(a *segment.Active) error {
+	defer r.l.compaction.endPurge()
+	err := r.l.swapSegments(old, r.cuts, func(a *segment.Active) error {
 		r.filter.Aborted, r.filter.Purged = a.AddAborted, 0
 		err := r.filter.Rewrite(parts, func(b []byte, headers []record.Header) error {
 			for i := range headers {
@@ -325,12 +325,12 @@ func (r *round) rewrite(old []*segment.Segment, parts []compaction.Part) error {
 			if err == nil {
 				err = a.SpillAnchors()
 			}
-			return r.l.judgeCompaction(err)
+			return r.l.dir.classifyRewrite(err)
 		})
 		if after = a.Size(); err != nil {
 			return err
 		}
-		return r.l.announceSwap(old[0], r.cuts, CompactionMarks{Compacted: r.filter.Keys.Next(), Purged: r.filter.Purged})
+		return r.l.compaction.announceSwap(old[0], r.cuts, CompactionMarks{Compacted: r.filter.Keys.Next(), Purged: r.filter.Purged})
 	})
 	if m := r.l.health.metrics; m != nil && err == nil {
 		m.compacted.Add(float64(before))

@@ -180,12 +180,12 @@ func TestCompaction(t *testing.T) {
 			}
 			sameTable(t, l, all)
 			// If memory ends within a batch, some of the keys in it count already.
-			if got, want := contents(t, l), compacted(all, l.compacted.Load()); memory == ample && !slices.Equal(got, want) {
-				t.Fatalf("seed %d, compacted up to %d of %d: %d records are left, want %d", seed, l.compacted.Load(), l.End().Offset, len(got), len(want))
+			if got, want := contents(t, l), compacted(all, l.compaction.CompactedTo()); memory == ample && !slices.Equal(got, want) {
+				t.Fatalf("seed %d, compacted up to %d of %d: %d records are left, want %d", seed, l.compaction.CompactedTo(), l.End().Offset, len(got), len(want))
 			}
 		}
-		if up := l.compacted.Load(); memory == ample && up != l.active().Base {
-			t.Errorf("seed %d: compacted up to %d, want all but the active segment, up to %d", seed, up, l.active().Base)
+		if up := l.compaction.CompactedTo(); memory == ample && up != l.segments.active().Base {
+			t.Errorf("seed %d: compacted up to %d, want all but the active segment, up to %d", seed, up, l.segments.active().Base)
 		}
 		for _, k := range contents(t, l) { // timestamps rise with the offsets
 			if at, ts, _, found, err := l.OffsetForTimestamp(1000 + k.offset); err != nil || !found || at != k.offset || ts != 1000+k.offset {
@@ -285,7 +285,7 @@ func compactedOnce(t *testing.T) (disk *vfs.Mem, o LogOptions, all []keyed) {
 			t.Fatal(err)
 		}
 	}
-	o.RecoveryPoint, o.CleanedTo = l.DurableOffset(), l.compacted.Load()
+	o.RecoveryPoint, o.CleanedTo = l.DurableOffset(), l.compaction.CompactedTo()
 	return disk, o, all
 }
 
@@ -364,7 +364,7 @@ func TestCompactionFails(t *testing.T) {
 			}
 			t.Run(fmt.Sprintf("operation %d, %v", at, failure), func(t *testing.T) {
 				all, o := slices.Clone(all), o
-				if l.usable() == nil {
+				if l.dir.usable() == nil {
 					sameTable(t, l, all)
 					rng := rand.New(rand.NewPCG(uint64(at), 5))
 					for range 30 {

@@ -10,8 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/invariant"
+	"ottla/internal/record"
 	"ottla/internal/storage/segment"
 )
 
@@ -46,16 +49,38 @@ type CopyLease uint64
 // progress.
 const copyLeaseTimeout = 5 * time.Minute
 
-// A compactionGuard keeps compaction from removing what a follower needs without the follower
-// finding out. The log's append lock serialises changes of the marks, which are on the disk before
-// the segments change.
-type compactionGuard struct {
-	mu     sync.Mutex
+// CompactionState is how far a log is compacted, and its compactionMarksFile. It keeps compaction
+// from removing what a follower needs without the follower finding out. The append lock orders the
+// changes of the marks, which are on the disk before the segments change.
+type CompactionState struct {
+	compactedTo atomic.Int64 // see CompactedTo
+
+	mu     sync.Mutex // guards the next three
 	marks  CompactionMarks
 	leases map[int32]followerLease // by broker id
 	// purging is the offset below which the segment swap in progress removes tombstones or markers;
 	// 0 if there is none.
 	purging int64
+
+	dir         *partitionDir
+	extent      extent
+	truncations *atomic.Int64 // see segmentSet
+}
+
+// unlock releases the append lock.
+func (c *CompactionState) unlock() {
+	if invariant.Enabled() {
+		c.checkInvariants()
+	}
+	c.dir.unlock()
+}
+
+// CompactedTo returns the offset below which each key has only its last record left.
+func (c *CompactionState) CompactedTo() int64 { return c.compactedTo.Load() }
+
+// redoFrom makes the next compaction look at the keys from offset on again.
+func (c *CompactionState) redoFrom(offset int64) {
+	c.compactedTo.Store(min(c.compactedTo.Load(), offset))
 }
 
 type followerLease struct {
@@ -64,49 +89,48 @@ type followerLease struct {
 	advanced time.Time // when that last changed
 }
 
-// CompactionMarks returns how far compaction has changed the log. Truncation does not lower them.
-func (l *Log) CompactionMarks() CompactionMarks {
-	l.guard.mu.Lock()
-	defer l.guard.mu.Unlock()
-	return l.guard.marks
+// Marks returns how far compaction has changed the log. Truncation does not lower them.
+func (c *CompactionState) Marks() CompactionMarks {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.marks
 }
 
 // RenewCopyLease notes that a follower fetches from offset, and returns its lease. The lease covers
 // a read if calls before and after it return the same one. It is 0 for the moment in which
 // compaction removes tombstones or markers at or after offset.
-func (l *Log) RenewCopyLease(follower int32, offset int64) CopyLease {
-	g := &l.guard
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if offset < g.purging {
-		delete(g.leases, follower)
+func (c *CompactionState) RenewCopyLease(follower int32, offset int64) CopyLease {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if offset < c.purging {
+		delete(c.leases, follower)
 		return 0
 	}
-	lease, ok := g.leases[follower]
+	lease, ok := c.leases[follower]
 	switch {
 	case !ok || offset < lease.offset:
 		lease.id = CopyLease(rand.Uint64() | 1) // no other leader or process gives out the same
 	case offset == lease.offset:
 		return lease.id
 	}
-	if g.leases == nil {
-		g.leases = map[int32]followerLease{}
+	if c.leases == nil {
+		c.leases = map[int32]followerLease{}
 	}
-	g.leases[follower] = followerLease{id: lease.id, offset: offset, advanced: time.Now()}
+	c.leases[follower] = followerLease{id: lease.id, offset: offset, advanced: time.Now()}
 	return lease.id
 }
 
 // heldFrom returns the first offset whose tombstone or marker a follower that makes progress has
 // yet to fetch, math.MaxInt64 if there is no such follower.
-func (g *compactionGuard) heldFrom() int64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.heldFromLocked()
+func (c *CompactionState) heldFrom() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.heldFromLocked()
 }
 
-func (g *compactionGuard) heldFromLocked() int64 {
+func (c *CompactionState) heldFromLocked() int64 {
 	offset := int64(math.MaxInt64)
-	for _, lease := range g.leases {
+	for _, lease := range c.leases {
 		if time.Since(lease.advanced) < copyLeaseTimeout {
 			offset = min(offset, lease.offset)
 		}
@@ -116,148 +140,150 @@ func (g *compactionGuard) heldFromLocked() int64 {
 
 // beginPurge ends the leases that the removal of tombstones and markers below offset breaks. It
 // returns false if one of them has not timed out.
-func (g *compactionGuard) beginPurge(offset int64) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.heldFromLocked() < offset {
+func (c *CompactionState) beginPurge(offset int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.heldFromLocked() < offset {
 		return false
 	}
-	for follower, lease := range g.leases {
+	for follower, lease := range c.leases {
 		if lease.offset < offset {
-			delete(g.leases, follower)
+			delete(c.leases, follower)
 		}
 	}
-	g.purging = offset
+	c.purging = offset
 	return true
 }
 
-func (g *compactionGuard) endPurge() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.purging = 0
+func (c *CompactionState) endPurge() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.purging = 0
 }
 
 // announceSwap raises the marks to m before compaction replaces segment first and those after it.
-// It returns errChanged if the log was truncated since l.cuts was cuts, or if a follower has begun
-// to copy what would be removed. The caller calls endPurge after the swap, also after an error.
-func (l *Log) announceSwap(first *segment.Segment, cuts int64, m CompactionMarks) error {
-	if err := l.lock(); err != nil {
+// It returns errChanged if the log was truncated since it had so many truncations, or if a
+// follower has begun to copy what would be removed. The caller calls endPurge after the swap, also
+// after an error.
+func (c *CompactionState) announceSwap(first *segment.Segment, truncations int64, m CompactionMarks) error {
+	if err := c.dir.lock(); err != nil {
 		return err
 	}
-	defer l.unlock()
-	if l.cuts.Load() != cuts || !slices.Contains(*l.segments.Load(), first) || !l.guard.beginPurge(m.Purged) {
+	defer c.unlock()
+	if c.truncations.Load() != truncations || !slices.Contains(c.extent.list(), first) || !c.beginPurge(m.Purged) {
 		return errChanged
 	}
-	return l.saveCompactionMarks(l.CompactionMarks().union(m))
+	return c.save(c.Marks().union(m))
 }
 
-// InheritCompactionMarks takes over a leader's marks, before a follower appends what that leader
+// InheritMarks takes over a leader's marks, before a follower appends what that leader
 // has compacted. A log without local records drops its own. Errors are those of the disk.
-func (l *Log) InheritCompactionMarks(leader CompactionMarks) error {
-	if err := l.lock(); err != nil {
+func (c *CompactionState) InheritMarks(leader CompactionMarks) error {
+	if err := c.dir.lock(); err != nil {
 		return err
 	}
-	defer l.unlock()
-	m, end := l.CompactionMarks(), l.End().Offset
-	if m.Compacted > end && l.LocalStart() == end {
+	defer c.unlock()
+	m, end := c.Marks(), c.extent.endOffset()
+	if m.Compacted > end && max(c.extent.startOffset(), c.extent.firstSegment()) == end {
 		m = CompactionMarks{}
 	}
 	if leader.Compacted > end {
 		m = m.union(leader)
 	}
-	l.guard.mu.Lock()
-	l.guard.leases = nil // of an earlier leadership
-	l.guard.mu.Unlock()
-	return l.saveCompactionMarks(m)
+	c.mu.Lock()
+	c.leases = nil // of an earlier leadership
+	c.mu.Unlock()
+	return c.save(m)
 }
 
-// NoteForeignCompaction raises both marks to the log end. A follower calls it after it has appended
+// NoteForeign raises both marks to the log end. A follower calls it after it has appended
 // batches with gaps from a leader that reports no marks. Errors are those of the disk.
-func (l *Log) NoteForeignCompaction() error {
-	if err := l.lock(); err != nil {
+func (c *CompactionState) NoteForeign() error {
+	if err := c.dir.lock(); err != nil {
 		return err
 	}
-	defer l.unlock()
-	return l.saveCompactionMarks(l.CompactionMarks().union(CompactionMarks{Purged: l.End().Offset}))
+	defer c.unlock()
+	return c.save(c.Marks().union(CompactionMarks{Purged: c.extent.endOffset()}))
 }
 
-// NoteSourceCompaction raises the mark Compacted before a mirror appends batches with gaps, unless
+// NoteSource raises the mark Compacted before a mirror appends batches with gaps, unless
 // it covers them. The source's records below its high watermark sourceEnd may have replaced the
 // missing ones. Errors are those of the disk.
-func (l *Log) NoteSourceCompaction(sourceEnd, batchesEnd int64) error {
-	if err := l.lock(); err != nil {
+func (c *CompactionState) NoteSource(sourceEnd, batchesEnd int64) error {
+	if err := c.dir.lock(); err != nil {
 		return err
 	}
-	defer l.unlock()
-	m := l.CompactionMarks()
+	defer c.unlock()
+	m := c.Marks()
 	if m.Compacted >= batchesEnd {
 		return nil
 	}
-	return l.saveCompactionMarks(m.union(CompactionMarks{Compacted: max(sourceEnd, batchesEnd)}))
+	return c.save(m.union(CompactionMarks{Compacted: max(sourceEnd, batchesEnd)}))
 }
 
-// LimitCompactionMarks lowers the marks to the log end. A new leader calls it: the records that it
+// LimitMarks lowers the marks to the log end. A new leader calls it: the records that it
 // lacks are lost, and others get their offsets. So does a follower that has all committed records.
 // Errors are those of a failed disk.
-func (l *Log) LimitCompactionMarks() error { return l.LimitCompactionMarksTo(math.MaxInt64) }
+func (c *CompactionState) LimitMarks() error { return c.LimitMarksTo(math.MaxInt64) }
 
-// LimitCompactionMarksTo is LimitCompactionMarks for a log that is about to be truncated to offset,
+// LimitMarksTo is LimitMarks for a log that is about to be truncated to offset,
 // if it is longer.
-func (l *Log) LimitCompactionMarksTo(offset int64) error {
-	if err := l.lock(); err != nil {
+func (c *CompactionState) LimitMarksTo(offset int64) error {
+	if err := c.dir.lock(); err != nil {
 		return err
 	}
-	defer l.unlock()
-	m, end := l.CompactionMarks(), min(l.End().Offset, offset)
+	defer c.unlock()
+	m, end := c.Marks(), min(c.extent.endOffset(), offset)
 	if m.Compacted <= end {
 		return nil
 	}
 	m = CompactionMarks{Compacted: end, Purged: min(m.Purged, end)}
 	// A full disk must not keep a leader from serving. Marks that are too high cost at most a copy.
-	if err := l.saveCompactionMarks(m); err != nil && !segment.Exhausted(err) {
+	if err := c.save(m); err != nil && !segment.Exhausted(err) {
 		return err
 	}
-	l.guard.mu.Lock()
-	defer l.guard.mu.Unlock()
-	l.guard.marks, l.guard.leases = m, nil
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.marks, c.leases = m, nil
 	return nil
 }
 
-// saveCompactionMarks replaces the marks, first on the disk. The append lock is held.
-func (l *Log) saveCompactionMarks(m CompactionMarks) error {
-	if m == l.CompactionMarks() {
+// save replaces the marks, first on the disk. The append lock is held.
+func (c *CompactionState) save(m CompactionMarks) error {
+	if m == c.Marks() {
 		return nil
 	}
 	b := binary.BigEndian.AppendUint64(nil, uint64(m.Compacted))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.Purged))
-	if err := writeChecksummed(l.fs, filepath.Join(l.path, compactionMarksFile), b); err != nil {
-		return l.health.judge(fmt.Errorf("write compaction marks of %s: %w", l.tp, err))
+	if err := writeChecksummed(c.dir.fs, filepath.Join(c.dir.path, compactionMarksFile), b); err != nil {
+		return c.dir.health.judge(fmt.Errorf("write compaction marks of %s: %w", c.dir.tp, err))
 	}
-	l.guard.mu.Lock()
-	defer l.guard.mu.Unlock()
-	l.guard.marks = m
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.marks = m
 	return nil
 }
 
-// loadCompactionMarks reads the marks of a log that has just been recovered. cleanedTo is the log's
+// load reads the marks of a log that has just been recovered. cleanedTo is the log's
 // entry in the cleaner's checkpoint. Where the file cannot tell, the marks are the highest
 // possible: that may cost a follower a new copy, but never a tombstone.
-func (l *Log) loadCompactionMarks(cleanedTo int64) {
-	end := l.End().Offset
-	m, err := l.readCompactionMarks()
+func (c *CompactionState) load(cleanedTo int64) {
+	end := c.extent.endOffset()
+	m, err := c.read()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.logger.Warn("the compaction marks cannot be read; followers that are out of sync will copy the whole log again", "file", compactionMarksFile, "error", err.Error())
+		c.dir.logger.Warn("the compaction marks cannot be read; followers that are out of sync will copy the whole log again", "file", compactionMarksFile, "error", err.Error())
 		m = CompactionMarks{Compacted: end, Purged: end}
 	}
-	if cleanedTo = min(cleanedTo, end); cleanedTo > m.Compacted { // by Apache Kafka or an older ottla, or the file is lost
+	cleanedTo = min(cleanedTo, end)
+	if cleanedTo > m.Compacted { // by Apache Kafka or an older ottla, or the file is lost
 		m = CompactionMarks{Compacted: cleanedTo, Purged: cleanedTo}
 	}
-	l.guard.marks = m
+	c.marks = m
 }
 
-// readCompactionMarks returns what the compactionMarksFile says; zero marks with an error.
-func (l *Log) readCompactionMarks() (CompactionMarks, error) {
-	b, err := readChecksummed(l.fs, filepath.Join(l.path, compactionMarksFile))
+// read returns what the compactionMarksFile says; zero marks with an error.
+func (c *CompactionState) read() (CompactionMarks, error) {
+	b, err := readChecksummed(c.dir.fs, filepath.Join(c.dir.path, compactionMarksFile))
 	if err != nil {
 		return CompactionMarks{}, err
 	}
@@ -265,6 +291,43 @@ func (l *Log) readCompactionMarks() (CompactionMarks, error) {
 		return CompactionMarks{}, fmt.Errorf("it has %d bytes of content, not %d", len(b), compactionMarksSize)
 	}
 	return CompactionMarks{Compacted: int64(binary.BigEndian.Uint64(b)), Purged: int64(binary.BigEndian.Uint64(b[8:]))}, nil
+}
+
+// AdmitRepair decides whether batches, which a replica with the marks source has from offset from
+// on, may replace corrupt records. It is for the source of [Log.RepairSegment], during which no
+// compaction runs.
+//
+// It returns ErrCompactedApart in three cases. The source may have removed a tombstone or a marker
+// that this log still needs. This log may have removed the tombstone of a value that would return.
+// Or it may have forgotten that a transaction was aborted whose records would return.
+func (c *CompactionState) AdmitRepair(from int64, source CompactionMarks, batches []byte) error {
+	if err := c.dir.lock(); err != nil {
+		return err
+	}
+	defer c.unlock()
+	own, segments := c.Marks(), c.extent.list()
+	rewritten := own.Compacted > segments[max(0, segmentAt(segments, from))].Base
+	switch {
+	case source.Purged > from || own.Purged > from || rewritten && hasTransactional(batches):
+		return ErrCompactedApart
+	case source.Compacted <= from:
+		return nil
+	case source.Compacted > c.extent.endOffset(): // the records that replaced the missing ones are yet to come
+		return errNotYet
+	}
+	return c.save(own.union(CompactionMarks{Compacted: source.Compacted}))
+}
+
+// hasTransactional reports whether whole batches include records of a transaction.
+func hasTransactional(batches []byte) bool {
+	for len(batches) > 0 {
+		h, err := record.ParseHeader(batches)
+		if err != nil || h.Attributes.Transactional() && !h.Attributes.Control() && h.Count > 0 {
+			return true
+		}
+		batches = batches[min(h.Size(), len(batches)):]
+	}
+	return false
 }
 
 // mayBeCompacted reports whether compaction may have left the gap from offset to the segment at
@@ -277,6 +340,6 @@ func (r *recovery) mayBeCompacted(offset, next int64) bool {
 	if r.l.Config().CleanupCompact && (next < r.point || r.epochsTrust <= unverified) {
 		return true
 	}
-	marks, _ := r.l.readCompactionMarks() // without them the gap counts as a loss, and is repaired
+	marks, _ := r.l.compaction.read() // without them the gap counts as a loss, and is repaired
 	return offset < marks.Compacted
 }

@@ -24,7 +24,7 @@ func logWithTombstone(t *testing.T, fsys vfs.FS) *keyedLog {
 	l.put(t, "k")
 	l.append(t, "k", nil)
 	l.fillAndCompact(t)
-	if m := l.CompactionMarks(); m.Purged != 0 || m.Compacted != l.CompactedTo() || m.Compacted == 0 {
+	if m := l.Compaction().Marks(); m.Purged != 0 || m.Compacted != l.Compaction().CompactedTo() || m.Compacted == 0 {
 		t.Fatalf("after a round that removed no tombstone the marks are %+v", m)
 	}
 	time.Sleep(time.Second)
@@ -48,18 +48,18 @@ func hasTombstone(t *testing.T, l *Log) bool {
 func TestTombstoneWaitsForFollowerThatAdvances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := logWithTombstone(t, newMem(t))
-		lease := l.RenewCopyLease(2, 0)
+		lease := l.Compaction().RenewCopyLease(2, 0)
 		time.Sleep(copyLeaseTimeout - time.Second)
-		l.RenewCopyLease(2, 1)
+		l.Compaction().RenewCopyLease(2, 1)
 		time.Sleep(copyLeaseTimeout - time.Second)
 		l.fillAndCompact(t)
-		if got := l.RenewCopyLease(2, 1); got != lease || !hasTombstone(t, l.Log) {
+		if got := l.Compaction().RenewCopyLease(2, 1); got != lease || !hasTombstone(t, l.Log) {
 			t.Fatalf("lease %d, want %d; tombstone kept: %v", got, lease, hasTombstone(t, l.Log))
 		}
 		time.Sleep(time.Second)
 		l.fillAndCompact(t)
-		if got := l.RenewCopyLease(2, 1); got == lease || hasTombstone(t, l.Log) || l.CompactionMarks().Purged != 2 {
-			t.Errorf("lease %d, was %d; tombstone kept: %v; marks %+v", got, lease, hasTombstone(t, l.Log), l.CompactionMarks())
+		if got := l.Compaction().RenewCopyLease(2, 1); got == lease || hasTombstone(t, l.Log) || l.Compaction().Marks().Purged != 2 {
+			t.Errorf("lease %d, was %d; tombstone kept: %v; marks %+v", got, lease, hasTombstone(t, l.Log), l.Compaction().Marks())
 		}
 	})
 }
@@ -68,18 +68,18 @@ func TestTombstoneWaitsForFollowerThatAdvances(t *testing.T) {
 // gets no lease until it is over.
 func TestLeaseDuringPurge(t *testing.T) {
 	l := open(t, newMem(t), LogOptions{Config: compactConfig()})
-	first := l.RenewCopyLease(2, 5)
-	if l.guard.beginPurge(6) {
+	first := l.Compaction().RenewCopyLease(2, 5)
+	if l.compaction.beginPurge(6) {
 		t.Error("offset 5 may be removed before the follower has fetched it")
 	}
-	if !l.guard.beginPurge(5) || l.RenewCopyLease(2, 5) != first {
+	if !l.compaction.beginPurge(5) || l.Compaction().RenewCopyLease(2, 5) != first {
 		t.Error("offset 4 is kept for a follower that has it, or its removal ends the lease")
 	}
-	if lease := l.RenewCopyLease(3, 4); lease != 0 {
+	if lease := l.Compaction().RenewCopyLease(3, 4); lease != 0 {
 		t.Errorf("a follower gets lease %d for what is being removed", lease)
 	}
-	l.guard.endPurge()
-	if lease := l.RenewCopyLease(2, 4); lease == 0 || lease == first {
+	l.compaction.endPurge()
+	if lease := l.Compaction().RenewCopyLease(2, 4); lease == 0 || lease == first {
 		t.Errorf("a follower whose log has shrunk gets lease %d, and had %d", lease, first)
 	}
 }
@@ -125,14 +125,14 @@ func TestCompactionMarksAfterRestart(t *testing.T) {
 				fsys := newMem(t)
 				l := logWithTombstone(t, fsys)
 				l.fillAndCompact(t)
-				if l.CompactedTo() != compacted || l.End().Offset != end {
-					t.Fatalf("the log is compacted to %d of %d", l.CompactedTo(), l.End().Offset)
+				if l.Compaction().CompactedTo() != compacted || l.End().Offset != end {
+					t.Fatalf("the log is compacted to %d of %d", l.Compaction().CompactedTo(), l.End().Offset)
 				}
 				if err := errors.Join(l.Close(), c.damage(fsys)); err != nil {
 					t.Fatal(err)
 				}
 				again := open(t, fsys, LogOptions{Config: compactConfig(), Clean: true, CleanedTo: c.cleanedTo})
-				if got := again.CompactionMarks(); got != c.want {
+				if got := again.Compaction().Marks(); got != c.want {
 					t.Errorf("marks %+v, want %+v", got, c.want)
 				}
 			})
@@ -151,20 +151,20 @@ func TestCompactionMarksOfFollower(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.Log = open(t, fsys, LogOptions{Config: compactConfig(), Clean: true})
-		if got := l.CompactionMarks(); got != want {
+		if got := l.Compaction().Marks(); got != want {
 			t.Fatalf("marks %+v, want %+v", got, want)
 		}
 	}
-	expect(l.InheritCompactionMarks(CompactionMarks{100, 50}), CompactionMarks{100, 50})
+	expect(l.Compaction().InheritMarks(CompactionMarks{100, 50}), CompactionMarks{100, 50})
 	l.put(t, "a")
 	l.put(t, "b")
-	expect(l.InheritCompactionMarks(CompactionMarks{80, 60}), CompactionMarks{100, 60})
+	expect(l.Compaction().InheritMarks(CompactionMarks{80, 60}), CompactionMarks{100, 60})
 	expect(l.TruncateTo(1), CompactionMarks{100, 60})
-	expect(errors.Join(l.TruncateFullyAndStartAt(0), l.InheritCompactionMarks(CompactionMarks{80, 0})), CompactionMarks{80, 0})
+	expect(errors.Join(l.TruncateFullyAndStartAt(0), l.Compaction().InheritMarks(CompactionMarks{80, 0})), CompactionMarks{80, 0})
 	l.put(t, "a")
-	expect(l.LimitCompactionMarks(), CompactionMarks{1, 0})
+	expect(l.Compaction().LimitMarks(), CompactionMarks{1, 0})
 	l.put(t, "b")
-	expect(l.NoteForeignCompaction(), CompactionMarks{2, 2})
+	expect(l.Compaction().NoteForeign(), CompactionMarks{2, 2})
 }
 
 // TestExportKnowsWhereAbortedTransactionBegan: the snapshot for a compacted segment has an aborted

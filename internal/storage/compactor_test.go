@@ -51,10 +51,10 @@ func TestCompactorPassesOverUnreadableLog(t *testing.T) {
 			}
 			return nil
 		})
-		before := logs["good"].compacted.Load()
+		before := logs["good"].Compaction().CompactedTo()
 		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return hw })
 		time.Sleep(time.Minute)
-		if logs["good"].compacted.Load() == before {
+		if logs["good"].Compaction().CompactedTo() == before {
 			t.Error("the log that can be read was not compacted")
 		}
 		fsys.Inject(nil)
@@ -79,7 +79,7 @@ func TestCompactionAfterMend(t *testing.T) {
 		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{l.tp: 40} })
 		time.Sleep(time.Minute)
 		synctest.Wait() // for a round that begins at this moment
-		if upTo := l.compacted.Load(); upTo > 0 {
+		if upTo := l.compaction.CompactedTo(); upTo > 0 {
 			t.Fatalf("a damaged log is compacted up to %d", upTo)
 		}
 		if len(l.Integrity().Ranges) != 1 {
@@ -90,7 +90,7 @@ func TestCompactionAfterMend(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute)
-		if l.compacted.Load() == 0 {
+		if l.compaction.CompactedTo() == 0 {
 			t.Error("the log was mended, and is not compacted")
 		}
 		closeClean(t, d)
@@ -119,8 +119,8 @@ func TestCutWhileCompacted(t *testing.T) {
 	if err := compactNow(l.Log, 1<<20); !errors.Is(err, errChanged) {
 		t.Errorf("compaction ends with %v", err)
 	}
-	if got := contents(t, l.Log); !slices.Equal(got, l.all[:cut]) || l.compacted.Load() > cut {
-		t.Errorf("%d of %d records are left, compacted up to %d", len(got), cut, l.compacted.Load())
+	if got := contents(t, l.Log); !slices.Equal(got, l.all[:cut]) || l.compaction.CompactedTo() > cut {
+		t.Errorf("%d of %d records are left, compacted up to %d", len(got), cut, l.compaction.CompactedTo())
 	}
 }
 
@@ -129,7 +129,7 @@ func TestCutWhileCompacted(t *testing.T) {
 func TestStaleSegmentIsCompacted(t *testing.T) {
 	l := keyedLog{Log: open(t, newMem(t), LogOptions{Config: compactConfig()})}
 	l.put(t, "a")
-	stale := l.active().Segment
+	stale := l.segments.active().Segment
 	for i := range 20 {
 		l.put(t, fmt.Sprint(i%5))
 	}

@@ -103,7 +103,7 @@ func grow(t *testing.T, l *Log) {
 	if err := l.Flush(l.End().Offset); err != nil {
 		t.Fatal(err)
 	}
-	l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: l.End().Offset})
+	l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: l.End().Offset})
 }
 
 // TestDeletionsAreConfirmed changes the basis of a log while its pass waits for the controllers.
@@ -159,8 +159,8 @@ func TestOnlyChosenRecordsAreDeleted(t *testing.T) {
 				if start := a.LocalStart(); start > 20 {
 					t.Fatalf("the disk has records from %d on, and those from 20 on were not chosen", start)
 				}
-				if a.Config().CleanupCompact && a.CompactedTo() > 20 {
-					t.Errorf("the log is compacted up to %d, and the records from 20 on were not chosen", a.CompactedTo())
+				if a.Config().CleanupCompact && a.Compaction().CompactedTo() > 20 {
+					t.Errorf("the log is compacted up to %d, and the records from 20 on were not chosen", a.Compaction().CompactedTo())
 				}
 			})
 		})

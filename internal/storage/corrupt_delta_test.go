@@ -20,7 +20,7 @@ func TestReadAtCorruptOffsetDelta(t *testing.T) {
 		pos := int64(mustAppend(t, l, 10, 10, 1).End.Pos)
 		mustAppend(t, l, 10, 10, 1)
 		mustAppend(t, l, 10, 10, 1)
-		overwrite(t, fsys, l.segmentFiles(0).Path(segment.LogSuffix), pos+c.at, c.value)
+		overwrite(t, fsys, l.segments.files(0).Path(segment.LogSuffix), pos+c.at, c.value)
 		s, err := l.Read(c.offset, 1<<20, l.End(), true)
 		if !errors.As(err, new(*CorruptError)) || !l.Integrity().Lacks(10, 20) {
 			t.Errorf("a read at %d begins at %d, %v; the ranges are %+v", c.offset, s.FirstOffset, err, l.Integrity().Ranges)

@@ -91,8 +91,8 @@ func TestCrashOfNewLog(t *testing.T) {
 		wholeFiles(t, fsys, "/data/t-0")
 		l := open(t, fsys, LogOptions{Config: crashConfig()})
 		end := l.End().Offset
-		if end > 0 && (l.TopicID() != topicID || l.EpochAt(0) != 3) {
-			t.Errorf("the log holds %d records, of topic %s and leader epoch %d", end, l.TopicID(), l.EpochAt(0))
+		if end > 0 && (l.TopicID() != topicID || l.Epochs().At(0) != 3) {
+			t.Errorf("the log holds %d records, of topic %s and leader epoch %d", end, l.TopicID(), l.Epochs().At(0))
 		}
 		if flushed && end != 6 {
 			t.Errorf("6 records were flushed, %d are there", end)
@@ -141,7 +141,7 @@ func TestCrashAfterEpochIsTakenBack(t *testing.T) {
 			t.Errorf("%d records were flushed, %d are there", flushed, end)
 		}
 		for offset := range end {
-			if epoch := l.EpochAt(offset); epoch != 2 {
+			if epoch := l.Epochs().At(offset); epoch != 2 {
 				t.Errorf("offset %d is of leader epoch 2, and the log says %d", offset, epoch)
 			}
 		}
@@ -173,7 +173,7 @@ func TestCrashWhileEmptied(t *testing.T) {
 	crashEverywhere(t, run, func(t *testing.T, fsys vfs.FS) {
 		l := open(t, fsys, LogOptions{Config: c, RecoveryPoint: flushed})
 		for offset := l.StartOffset(); offset < l.End().Offset; offset++ {
-			if epoch, want := l.EpochAt(offset), int32(offset/10); epoch != want {
+			if epoch, want := l.Epochs().At(offset), int32(offset/10); epoch != want {
 				t.Fatalf("offset %d is of leader epoch %d, and the log says %d", offset, want, epoch)
 			}
 		}
@@ -283,7 +283,7 @@ func TestKillAfterTruncation(t *testing.T) {
 			t.Errorf("the log ends at %d, lost %v, damage %+v", l.End().Offset, lost, l.Integrity().Ranges)
 		}
 		for offset := range int64(150) {
-			if epoch, want := l.EpochAt(offset), int32(offset/50+1); epoch != want {
+			if epoch, want := l.Epochs().At(offset), int32(offset/50+1); epoch != want {
 				t.Fatalf("offset %d is of leader epoch %d, want %d", offset, epoch, want)
 			}
 		}
@@ -330,8 +330,8 @@ func TestTruncateAtEndForgetsEpoch(t *testing.T) {
 	}
 	follow(2)
 	for range 2 {
-		if l.LatestEpoch() != 2 || l.EpochAt(0) != 2 || l.EpochAt(10) != 2 {
-			t.Errorf("offsets 0 and 10 are of epochs %d and %d, the latest is %d; want 2", l.EpochAt(0), l.EpochAt(10), l.LatestEpoch())
+		if l.Epochs().Latest() != 2 || l.Epochs().At(0) != 2 || l.Epochs().At(10) != 2 {
+			t.Errorf("offsets 0 and 10 are of epochs %d and %d, the latest is %d; want 2", l.Epochs().At(0), l.Epochs().At(10), l.Epochs().Latest())
 		}
 		if err := l.Close(); err != nil {
 			t.Fatal(err)

@@ -75,7 +75,7 @@ func (d *Dir) create(tp topicpartition.ByName, topicID uuid.UUID, c LogConfig) (
 			return nil, fmt.Errorf("%s holds the records of another topic, %s", l.path, l.TopicID())
 		}
 		l.topicID = topicID // of the other only the directory was left
-		l.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
+		l.dir.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
 	}
 	if missing > 0 {
 		l.integrity.update(func(s *integrity.State) { s.NoteLostTail(missing) })

@@ -171,8 +171,8 @@ func TestBackPressure(t *testing.T) {
 		appending.Go(func() {
 			for range 60 {
 				mustAppend(t, bulk, 1, 512<<10, 1)
-				if bulk.AwaitWriteback(); bulk.active().Unwritten() > writebackBacklog/writebackWorkers {
-					t.Errorf("%d bytes are not written", bulk.active().Unwritten())
+				if bulk.AwaitWriteback(); bulk.segments.active().Unwritten() > writebackBacklog/writebackWorkers {
+					t.Errorf("%d bytes are not written", bulk.segments.active().Unwritten())
 				}
 			}
 		})
@@ -223,7 +223,7 @@ func TestColdRead(t *testing.T) {
 	if total := read + replicated; total < l.Size()*9/10 || total > l.Size()*13/10 || replicated == 0 {
 		t.Errorf("of %d bytes, %d were loaded for clients and %d for followers", l.Size(), read, replicated)
 	}
-	file, err := fsys.Open(l.active().Path(segment.LogSuffix))
+	file, err := fsys.Open(l.segments.active().Path(segment.LogSuffix))
 	if err != nil {
 		t.Fatal(err)
 	}

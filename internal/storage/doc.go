@@ -5,23 +5,34 @@
 //
 // # What a log does
 //
-//	append     append.go
-//	read       read.go, slice.go; export.go for uploads to remote storage
-//	flush      flush.go, flusher.go, writeback.go
-//	journal    commit.go, commit_lane.go, commit_gate.go, sweep.go, binding.go
-//	retention  retain.go, logstart.go, compact.go; truncate.go, quarantine.go
-//	recovery   recover.go, missing_segments.go, journal_replay.go; segment_repair.go
+// A Log orders the work of its parts under its locks. Read these files in this order:
+//
+//	append    append.go
+//	read      read.go, slice.go; batch_check.go verifies, export.go serves uploads
+//	flush     flush.go; flusher.go decides when, and commit.go and sweep.go use the journal instead
+//	truncate  truncate.go, remote_start.go
+//	retain    retain.go, logstart.go, remote.go; compact.go and segment_repair.go rewrite segments
+//	recover   recover.go, recover_epochs.go, missing_segments.go, journal_replay.go
+//
+// invariants.go states what all of these maintain.
 //
 // # Its parts
 //
-// Each has its rules in a package below this one. The files here hold the locks and do the I/O.
+// Each owns its fields, its files and the order in which those change. None knows the Log:
+// Log.initParts shows what each is given. Pure rules are in the packages below this one.
 //
-//	[segment]        the files of the batches: segment_list.go, exchange.go
-//	[integrity]      what is missing, corrupt or unverified: integrity.go, integrity_markers.go;
-//	                 batch_check.go and scrub.go find corruption
-//	[producerstate]  producers.go, producer_replay.go, producer_snapshots.go
-//	[leaderepoch]    epochs.go, epoch_witness.go
-//	[compaction]     compact.go, compaction_marks.go
+//	partitionDir       partition_dir.go     whether the log may be written; unsynced names
+//	segmentSet         segment_set.go       the segments and their end, see [segment]
+//	segmentList        segment_list.go      the file that shows a lost segment
+//	segmentSwap        swap.go              one replacement of segments
+//	logWriteback       writeback.go         writes ahead of a sync
+//	binding            binding.go           which journal entries count; commit_gate.go admits them
+//	[Epochs]           epochs.go            leader epochs, see [leaderepoch]
+//	[Producers]        producers.go         producer state and snapshots, see [producerstate]
+//	[IntegrityKeeper]  integrity.go         what is missing, corrupt or unverified, see [integrity]
+//	[RemoteState]      remote_state.go      what tiered storage has and allows
+//	[CompactionState]  compaction_marks.go  marks and followers' leases, see [compaction]
+//	logQuarantine      quarantine.go        truncated bytes
 //
 // A Dir is dir.go, with create.go, identity.go, offsets.go, background.go, room.go, setaside.go and
 // move.go. What needs no broker is in inspect.go, verify.go, offline_repair.go, losses.go and
@@ -44,7 +55,9 @@
 //   - The first flush after a roll seals the old segment, and only then the recovery point passes
 //     its end. So recovery trusts a segment that lies wholly below the recovery point, and finishes
 //     the seals that a crash interrupted.
-//   - Compaction and repair write a new segment beside the old ones, and swap it in (exchange.go).
+//   - A segment whose records stay in remote storage leaves the disk only after that flush, which
+//     has saved its leader epochs and its producers.
+//   - Compaction and repair write a new segment beside the old ones, and swap it in (swap.go).
 //     Both stay below the high watermark, and compaction also below open transactions. Batches
 //     move, so a read finds its bound in such a segment by the offset.
 //   - The log start offset is not the first offset on the disk: remote storage may have the records
@@ -58,16 +71,16 @@
 //
 // These locks of a log are held across file calls, and are taken in this order:
 //
-//  1. Log.exchanging, for a whole compaction or repair. A repair also holds it while it fetches
+//  1. Log.swapping, for a whole compaction or repair. A repair also holds it while it fetches
 //     from another replica. It is only ever taken with TryLock. An export holds its directory's
-//     slot home.exporting at this level, while it checks a segment.
-//  2. Log.appending, to append, roll or truncate. Its holder may wait until other logs are flushed
-//     and their files can be closed.
-//  3. Log.flushing, to sync, seal or remove segments.
+//     lock home.exporting at this level, while it checks a segment.
+//  2. The append lock, partitionDir.appending, to append, roll or truncate. Its holder may wait
+//     until other logs are flushed and their files can be closed.
+//  3. The flush lock, Log.flushing, to sync, seal or remove segments.
 //  4. A turn at the disk's scheduler, see package iosched.
 //  5. The closed commitGate of a log, which waits for its commits of the journal. They take none of
 //     the locks above, except a turn before they enter.
-//  6. Log.identifying, integrityKeeper.saving, Dir.checkpointing or the journal's locks, each for
+//  6. Log.identifying, IntegrityKeeper.saving, Dir.checkpointing or the journal's locks, each for
 //     its own files.
 //
 // A lock that is waited for and held across file calls is a channel of one slot. A goroutine that

@@ -32,7 +32,7 @@ func (d *Dir) Due() []duty.Work {
 		due = append(due, d.tasks.compaction.Work(duty.Compaction, d.o.Path, d.o.Compaction().Backoff))
 	}
 	for _, l := range d.Logs() {
-		if l.usable() != nil {
+		if l.dir.usable() != nil {
 			continue
 		}
 		if w, ok := l.flushDue(); ok {
@@ -50,7 +50,7 @@ func (d *Dir) Due() []duty.Work {
 func (l *Log) flushDue() (w duty.Work, ok bool) {
 	durable := l.DurableOffset()
 	switch {
-	case l.unsealed() || durable < min(l.awaited.Load(), l.End().Offset):
+	case l.segments.awaitsSeal() || durable < min(l.awaited.Load(), l.End().Offset):
 	case durable < l.End().Offset:
 		w.Grace = l.flusher.longest(l)
 	default:

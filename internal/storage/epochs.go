@@ -1,13 +1,16 @@
 package storage
 
 import (
+	"fmt"
 	"math"
+	"path/filepath"
 	"sync/atomic"
 
+	"ottla/internal/record"
 	"ottla/internal/storage/leaderepoch"
 )
 
-// UnknownEpoch and UnknownOffset are the result of [Log.EpochEndOffset] for an unknown epoch.
+// UnknownEpoch and UnknownOffset are the result of [Epochs.End] for an unknown epoch.
 const (
 	UnknownEpoch  = leaderepoch.Unknown
 	UnknownOffset = leaderepoch.UnknownOffset
@@ -16,100 +19,61 @@ const (
 // An EpochStart says at which offset a leader epoch began.
 type EpochStart = leaderepoch.Start
 
-// currentEpochs holds the leader epochs of a log. Readers take no lock; the append lock orders the
-// changes.
-type currentEpochs struct {
-	cache atomic.Pointer[leaderepoch.Cache]
-	saved leaderepoch.Cache // what the checkpoint is known to have; the flush lock guards it
-}
-
-// firstUnsaved returns the first epoch that begins at or after offset from, and that the checkpoint
-// lacks. The flush lock is held.
-func (e *currentEpochs) firstUnsaved(from int64) (first EpochStart, ok bool) {
-	for _, s := range e.get() {
-		if s.Offset >= from && e.saved.At(s.Offset) < s.Epoch {
-			return s, true
-		}
-	}
-	return first, false
-}
-
-func (e *currentEpochs) get() leaderepoch.Cache {
-	if c := e.cache.Load(); c != nil {
-		return *c
-	}
-	return nil
-}
-
-func (e *currentEpochs) set(c leaderepoch.Cache) { e.cache.Store(&c) }
-
-// update takes the results of a method that changes a cache, and returns changed.
-func (e *currentEpochs) update(next leaderepoch.Cache, changed bool) bool {
-	if changed {
-		e.set(next)
-	}
-	return changed
-}
-
-// updateEpochs is [currentEpochs.update] for a change that the next flush has to save.
-func (l *Log) updateEpochs(next leaderepoch.Cache, changed bool) bool {
-	if l.epochs.update(next, changed) {
-		l.unsynced.Or(unsyncedEpochs)
-	}
-	return changed
-}
-
 // ReadEpochs decodes a leader-epoch checkpoint, such as [Indexes].Epochs.
 func ReadEpochs(b []byte) (leaderepoch.Cache, error) { return readEpochs(b) }
 
-// LatestEpoch returns the newest leader epoch known, UnknownEpoch if there is none.
-func (l *Log) LatestEpoch() int32 { return l.epochs.get().Latest() }
+// Epochs are the leader epochs of a log, and their file leader-epoch-checkpoint. Readers take no
+// lock. The append lock orders the changes, and the flush lock the writes of the file.
+//
+// A change is made in memory, so a leader takes over without an fsync. A start derives the epochs
+// from the batches that it reads again, and takes all others from the checkpoint. So that is saved:
+//
+//   - by a flush, before the recovery point passes the batches or their segment may leave the disk;
+//   - before a truncation, and before an append that contradicts its last entry;
+//   - before the log's entries in the journal are discarded.
+//
+// No CRC covers the leader epoch of a batch. The checkpoint has a checksum, and verifies that field
+// once it is saved. Until then the journal's checksums cover it.
+type Epochs struct {
+	cache   atomic.Pointer[leaderepoch.Cache]
+	unsaved atomic.Bool       // the checkpoint may differ from cache, or lacks its guard
+	saved   leaderepoch.Cache // as of the last read or successful write; the flush lock guards it
+	// lastSaved is an upper bound of the checkpoint's last entry, also after a failed write; nil if
+	// it has none.
+	lastSaved  atomic.Pointer[EpochStart]
+	recovering atomic.Pointer[verifiedEpochs] // nil once the log is open
 
-// EpochEndOffset is [leaderepoch.Cache.End] of the log's epochs.
-func (l *Log) EpochEndOffset(requested int32, leo int64) (epoch int32, end int64) {
-	return l.epochs.get().End(requested, leo)
+	dir     *partitionDir
+	durable *atomic.Pointer[Position] // the log's durable offset
 }
 
-// EpochAt returns the leader epoch in which the batch at offset was written, UnknownEpoch if that
-// is not known.
-func (l *Log) EpochAt(offset int64) int32 { return l.epochs.get().At(offset) }
-
-// EpochsBetween returns the leader epochs of the offsets [from, to), the oldest first. The caller
-// owns the slice.
-func (l *Log) EpochsBetween(from, to int64) []EpochStart { return l.epochs.get().Between(from, to) }
-
-// BatchEpochs returns the leader epochs of the log's batches, the oldest first. An epoch in which
-// nothing was appended is not among them. Neither is the epoch of a last batch that is unverified:
-// if that is real, no flush has covered a record of it. The caller owns the slice.
-func (l *Log) BatchEpochs() []EpochStart {
-	return l.EpochsBetween(l.StartOffset(), min(l.End().Offset, l.DoubtedFrom()))
+// verifiedEpochs are the entries of a checkpoint whose checksum has matched, during recovery.
+type verifiedEpochs struct {
+	leaderepoch.Cache
+	// flushed is an offset below which the checkpoint has every epoch. After it, one that no flush
+	// has covered may be missing.
+	flushed int64
 }
 
-// FirstAbove returns the offset at which the first leader epoch above another begins,
-// math.MaxInt64 if there is none.
-func (l *Log) FirstAbove(epoch int32) int64 { return l.epochs.get().FirstAbove(epoch) }
+// Latest returns the newest leader epoch, UnknownEpoch if there is none.
+func (e *Epochs) Latest() int32 { return e.get().Latest() }
 
-// Skips reports whether the log has older leader epochs than one, and not that one.
-func (l *Log) Skips(epoch int32) bool { return l.epochs.get().Skips(epoch) }
-
-// AssignEpoch notes that a leader epoch began at offset start. A new leader calls it with the log
-// end offset before its first append. It does nothing if the epoch is already known to start there
-// or earlier.
-func (l *Log) AssignEpoch(epoch int32, start int64) error {
-	if err := l.lock(); err != nil {
-		return err
-	}
-	defer l.unlock()
-	if l.producers.crossesReset(epoch) {
-		l.producers.forget()
-	}
-	l.assignEpoch(epoch, start)
-	return nil
+// End is [leaderepoch.Cache.End].
+func (e *Epochs) End(requested int32, leo int64) (epoch int32, end int64) {
+	return e.get().End(requested, leo)
 }
 
-func (l *Log) assignEpoch(epoch int32, start int64) {
-	l.updateEpochs(l.epochs.get().Assign(epoch, start))
-}
+// At is [leaderepoch.Cache.At].
+func (e *Epochs) At(offset int64) int32 { return e.get().At(offset) }
+
+// Between is [leaderepoch.Cache.Between].
+func (e *Epochs) Between(from, to int64) []EpochStart { return e.get().Between(from, to) }
+
+// FirstAbove is [leaderepoch.Cache.FirstAbove].
+func (e *Epochs) FirstAbove(epoch int32) int64 { return e.get().FirstAbove(epoch) }
+
+// Skips is [leaderepoch.Cache.Skips].
+func (e *Epochs) Skips(epoch int32) bool { return e.get().Skips(epoch) }
 
 // A compacted log keeps its log start offset, so no retention removes its leader epochs. Each would
 // cost an entry of the checkpoint and the header of its first batch for ever. So compaction removes
@@ -117,23 +81,147 @@ func (l *Log) assignEpoch(epoch int32, start int64) {
 // and a follower that ends before that mark copies the log again. A tiered log forgets those before
 // its first local segment, where a follower continues after remote storage in any case.
 
-// HasOldEpochs reports whether the log has more leader epochs than it always keeps.
-func (l *Log) HasOldEpochs() bool { return len(l.epochs.get()) > leaderepoch.Recent+1 }
+// HasOld reports whether there are more leader epochs than a log always keeps.
+func (e *Epochs) HasOld() bool { return len(e.get()) > leaderepoch.Recent+1 }
 
 // HasForgotten reports whether a leader epoch is old, and the log does not have it.
-func (l *Log) HasForgotten(epoch int32) bool {
-	c := l.epochs.get()
+func (e *Epochs) HasForgotten(epoch int32) bool {
+	c := e.get()
 	return c.Skips(epoch) && c.FirstAbove(epoch) <= c.OldEnd(math.MaxInt64)
 }
 
-// ForgetRemoteEpochs removes the old leader epochs that end before an offset, and before the first
-// local segment. Errors are ErrClosed and *DirFailedError.
-func (l *Log) ForgetRemoteEpochs(before int64) error {
-	if err := l.lock(); err != nil {
-		return err
+// VerifiedEpoch implements [segment.EpochSource].
+func (e *Epochs) VerifiedEpoch(offset int64) (epoch int32, exact bool) {
+	if saved := e.recovering.Load(); saved != nil {
+		epoch = saved.At(offset)
+		return epoch, epoch >= 0 && offset < saved.flushed
 	}
-	defer l.unlock()
-	c := l.epochs.get()
-	l.updateEpochs(c.Forget(c.OldEnd(min(before, l.LocalStart())), nil))
+	epoch = e.At(offset)
+	if epoch < 0 || offset >= e.durable.Load().Offset { // read second: a truncation lowers it before the epochs change
+		return UnknownEpoch, false
+	}
+	return epoch, true
+}
+
+func (e *Epochs) get() leaderepoch.Cache {
+	if c := e.cache.Load(); c != nil {
+		return *c
+	}
+	return nil
+}
+
+// set replaces the epochs in memory. It is for recovery, and to take back a change.
+func (e *Epochs) set(c leaderepoch.Cache) { e.cache.Store(&c) }
+
+// update takes the results of a method that changes a cache, and leaves them to the next save. It
+// returns changed.
+func (e *Epochs) update(next leaderepoch.Cache, changed bool) bool {
+	if changed {
+		e.set(next)
+		e.unsaved.Store(true)
+	}
+	return changed
+}
+
+func (e *Epochs) assign(epoch int32, start int64) { e.update(e.get().Assign(epoch, start)) }
+
+func (e *Epochs) path() string { return filepath.Join(e.dir.path, epochFile) }
+
+// save writes the checkpoint, if it is outdated. The flush lock is held.
+func (e *Epochs) save() error {
+	if !e.unsaved.Swap(false) {
+		return nil
+	}
+	list := e.get()
+	b := encodeEpochs(list)
+	err := writeGuarded(e.dir.fs, e.path(), b, b)
+	if err == nil {
+		e.noteSaved(list)
+		return nil
+	}
+	e.unsaved.Store(true)
+	if len(list) > 0 { // the file may be the old one or the new one
+		last := list[len(list)-1]
+		if old := e.lastSaved.Load(); old != nil {
+			last = EpochStart{Epoch: max(last.Epoch, old.Epoch), Offset: max(last.Offset, old.Offset)}
+		}
+		e.lastSaved.Store(&last)
+	}
+	return fmt.Errorf("write leader epochs of %s: %w", e.dir.tp, err)
+}
+
+// noteSaved notes what the checkpoint has.
+func (e *Epochs) noteSaved(list leaderepoch.Cache) {
+	e.saved = list
+	if len(list) == 0 {
+		e.lastSaved.Store(nil)
+		return
+	}
+	e.lastSaved.Store(&list[len(list)-1])
+}
+
+// firstUnsaved returns the first epoch that begins in offsets [from, to), and that the checkpoint
+// lacks. The flush lock is held.
+func (e *Epochs) firstUnsaved(from, to int64) (first EpochStart, ok bool) {
+	for _, s := range e.get() {
+		if from <= s.Offset && s.Offset < to && e.saved.At(s.Offset) < s.Epoch {
+			return s, true
+		}
+	}
+	return first, false
+}
+
+// saveBelow is save, if the checkpoint lacks an epoch below an offset. Later ones need no space.
+func (e *Epochs) saveBelow(offset int64) error {
+	if _, ok := e.firstUnsaved(0, offset); ok {
+		return e.save()
+	}
+	return nil
+}
+
+// contradictsSaved reports whether the checkpoint has to be saved before a batch is appended. An
+// epoch without batches is dropped in memory only. Recovery trusts the checkpoint up to its last
+// entry, and would take the batch's epoch for corrupt.
+func (e *Epochs) contradictsSaved(h *record.Header) bool {
+	last := e.lastSaved.Load()
+	return last != nil && h.LeaderEpoch >= 0 && (h.BaseOffset < last.Offset || h.LeaderEpoch < last.Epoch)
+}
+
+// insert durably adds epochs that began among missing batches, which end at offset gapEnd. They may
+// lie below the recovery point, so after an error none is added. Both locks are held.
+func (e *Epochs) insert(starts []EpochStart, gapEnd int64) error {
+	before := e.get()
+	for _, s := range starts {
+		e.update(e.get().Insert(s, gapEnd))
+	}
+	err := e.save()
+	if err != nil {
+		e.set(before)
+	}
+	return err
+}
+
+// stagedSuffix marks a checkpoint and its guard that are not in place yet. Recovery removes them.
+const stagedSuffix = ".staged.tmp"
+
+// stage writes a checkpoint that is to replace an empty one, so that adopt needs no space.
+func (e *Epochs) stage(list leaderepoch.Cache) error {
+	path, b := e.path(), encodeEpochs(list)
+	err := stage(e.dir.fs, path+stagingSuffix, path+guardSuffix+stagedSuffix, encodeGuard(b, b, guardedContent{trust: verified, data: encodeEpochs(nil)}))
+	if err == nil {
+		err = stage(e.dir.fs, path+stagingSuffix, path+stagedSuffix, b)
+	}
+	return err
+}
+
+// adopt puts what stage has written in place. The caller holds both locks, and syncs the directory.
+func (e *Epochs) adopt(list leaderepoch.Cache) error {
+	for _, path := range []string{e.path() + guardSuffix, e.path()} {
+		if err := e.dir.awaitSpace(func() error { return e.dir.fs.Rename(path+stagedSuffix, path) }); err != nil {
+			return err
+		}
+	}
+	e.set(list)
+	e.noteSaved(list)
 	return nil
 }

@@ -101,7 +101,7 @@ func (e *evictor) choose(wanted int64, emergency bool) (chosen []eviction) {
 			break
 		}
 		next := c.segments[1].Base
-		chosen = append(chosen, eviction{c.Basis, next, c.log.isCopied(next)})
+		chosen = append(chosen, eviction{c.Basis, next, c.log.remote.isCopied(next)})
 		wanted, c.segments = wanted-c.segments[0].Size(), c.segments[1:]
 	}
 	return chosen
@@ -126,10 +126,10 @@ func withOldest(candidates []*candidate, emergency bool) (oldest *candidate) {
 // and below the high watermark. Then it may if it is flushed and remote storage has it; or in an
 // emergency, if the topic's records expire anyway.
 func (c *candidate) expendable(emergency bool) bool {
-	if c.log.usable() != nil || c.config.Essential || len(c.segments) < 2 || c.segments[0].Active() != nil || c.segments[1].Base > c.hw {
+	if c.log.dir.usable() != nil || c.config.Essential || len(c.segments) < 2 || c.segments[0].Active() != nil || c.segments[1].Base > c.hw {
 		return false
 	}
-	if next := c.segments[1].Base; c.log.isCopied(next) {
+	if next := c.segments[1].Base; c.log.remote.isCopied(next) {
 		return next <= c.log.RecoveryPoint()
 	}
 	return emergency && c.config.CleanupDelete
@@ -145,7 +145,7 @@ func (l *Log) evictFirst(chosen eviction) (size int64, err error) {
 	if len(segments) < 2 || segments[1].Base > chosen.next {
 		return 0, nil
 	}
-	if !l.isCopied(segments[1].Base) {
+	if !l.remote.isCopied(segments[1].Base) {
 		if chosen.copied {
 			return 0, nil
 		}

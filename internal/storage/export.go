@@ -65,12 +65,12 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 	if err := l.space.claimForCopy(l, size); err != nil {
 		return nil, err
 	}
-	files := l.segmentFiles(base)
+	files := l.segments.files(base)
 	files.Mark = ".compiled.tmp" // a start removes what is called so
 	files.Epochs = nil           // the log may have forgotten those of these batches
 	a, err := segment.Create(files, l.cache, l.Config().IndexInterval)
 	if err != nil {
-		return nil, l.judgeCompaction(err)
+		return nil, l.dir.classifyRewrite(err)
 	}
 	defer func() {
 		if err != nil {
@@ -84,7 +84,7 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 	}
 	s, err := a.Seal()
 	if err != nil {
-		return nil, l.judgeCompaction(err)
+		return nil, l.dir.classifyRewrite(err)
 	}
 	p, err := s.Pin()
 	if err != nil {
@@ -92,7 +92,7 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 	}
 	e = &Export{pin: p, compiled: s, records: recordsOf(p, s.Size()), Base: base}
 	if _, err = s.Check(p, e.records, 0, e.Size(), math.MaxInt64); err == nil {
-		err = l.describe(e, s)
+		err = e.describe(s)
 	}
 	if err != nil {
 		p.Release()
@@ -101,8 +101,8 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 	return e, nil
 }
 
-// describe adds to an Export what a checked segment itself knows. It fails if that is corrupt.
-func (l *Log) describe(e *Export, s *segment.Segment) (err error) {
+// describe adds what a checked segment itself knows. It fails if that is corrupt.
+func (e *Export) describe(s *segment.Segment) (err error) {
 	if err := s.AnyRot(); err != nil {
 		return err
 	}
@@ -110,10 +110,10 @@ func (l *Log) describe(e *Export, s *segment.Segment) (err error) {
 		return err
 	}
 	x := &e.Indexes
-	if x.Offsets, err = vfs.ReadFile(l.fs, s.Path(segment.IndexSuffix)); err != nil {
+	if x.Offsets, err = vfs.ReadFile(s.FS, s.Path(segment.IndexSuffix)); err != nil {
 		return fmt.Errorf("read index: %w", err)
 	}
-	if x.Times, err = vfs.ReadFile(l.fs, s.Path(segment.TimeIndexSuffix)); err != nil {
+	if x.Times, err = vfs.ReadFile(s.FS, s.Path(segment.TimeIndexSuffix)); err != nil {
 		return fmt.Errorf("read index: %w", err)
 	}
 	x.Aborted = segment.EncodeAborted(s.Aborted())
@@ -126,7 +126,7 @@ func (l *Log) SegmentEnd(from int64) (next, maxTimestamp int64, err error) {
 	err = retry(func() error {
 		segments := *l.segments.Load()
 		i := max(0, segmentAt(segments, from))
-		next = l.nextOffset(segments, i)
+		next = l.segments.nextOffset(segments, i)
 		maxTimestamp, err = segments[i].LargestTimestamp()
 		return err
 	})
@@ -160,7 +160,7 @@ func isFinal(segments []*segment.Segment, i int, upTo int64) bool {
 func (l *Log) export(from, upTo int64) (*Export, error) {
 	segments := *l.segments.Load()
 	i := max(0, segmentAt(segments, from))
-	s, next := segments[i], l.nextOffset(segments, i)
+	s, next := segments[i], l.segments.nextOffset(segments, i)
 	if !isFinal(segments, i, upTo) {
 		return nil, nil
 	}
@@ -171,7 +171,7 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Export{pin: p, records: recordsOf(p, s.Size()), Base: s.Base, Next: next, Epochs: l.EpochsBetween(s.Base, next)}
+	e := &Export{pin: p, records: recordsOf(p, s.Size()), Base: s.Base, Next: next, Epochs: l.epochs.Between(s.Base, next)}
 	if err := l.fill(e, segments, i); err != nil {
 		p.Release()
 		return nil, err
@@ -194,11 +194,11 @@ func (l *Log) fill(e *Export, segments []*segment.Segment, i int) (err error) {
 	if err := l.checkExport(e, segments, i); err != nil {
 		return err
 	}
-	if err := l.describe(e, s); err != nil {
+	if err := e.describe(s); err != nil {
 		return err
 	}
 	x := &e.Indexes
-	x.Epochs = encodeEpochs(l.EpochsBetween(0, e.Next))
+	x.Epochs = encodeEpochs(l.epochs.Between(0, e.Next))
 	if x.Producers, err = l.producers.snapshotAfter(segments, i); err == nil && s.IsDisplaced() {
 		err = fmt.Errorf("the segment was replaced: %w", fs.ErrNotExist) // and what was read may be another's
 	}

@@ -144,11 +144,11 @@ func checkExport(t *testing.T, l *Log, e *Export) {
 		t.Errorf("batches (-want +got)\n%s", diff)
 	}
 	for _, at := range []int64{e.Base, e.Next - 1} {
-		if got, want := copied.EpochAt(at), l.EpochAt(at); got != want {
+		if got, want := copied.Epochs().At(at), l.Epochs().At(at); got != want {
 			t.Errorf("offset %d is of leader epoch %d, not %d", at, got, want)
 		}
 	}
-	if diff := cmp.Diff(l.EpochsBetween(e.Base, e.Next), e.Epochs); diff != "" {
+	if diff := cmp.Diff(l.Epochs().Between(e.Base, e.Next), e.Epochs); diff != "" {
 		t.Errorf("leader epochs (-want +got)\n%s", diff)
 	}
 	want, err := producersAt(l, e.Next)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"ottla/internal/storage/iosched"
@@ -26,24 +25,26 @@ const (
 	unsyncedIdentity uint32 = 1 << iota // the directory's own name, partition.metadata, and the binding
 	unsyncedTopicID                     // partition.metadata is to be written for that
 	unsyncedNames                       // files were made or renamed in the directory
-	unsyncedEpochs                      // the leader-epoch checkpoint does not say what epochs says
 )
 
 // syncIdentity makes durable whose records these are. The first append and a flush may come to it
 // at the same time. It has a slot of its own, for an append may wait until others' segments are
 // flushed.
 func (l *Log) syncIdentity() error {
-	if l.unsynced.Load()&unsyncedIdentity == 0 {
+	if l.dir.unsynced.Load()&unsyncedIdentity == 0 {
 		return nil
 	}
 	l.identifying <- struct{}{}
 	defer func() { <-l.identifying }()
-	unsynced := l.unsynced.Load()
+	unsynced := l.dir.unsynced.Load()
 	if unsynced&unsyncedIdentity == 0 {
 		return nil
 	}
-	err := l.bind()
-	names := l.unsynced.And(^unsyncedNames) & unsyncedNames // either branch syncs the directory
+	var err error
+	if l.committer != nil {
+		err = l.binding.create(&l.dir, l.committer.ensureFile)
+	}
+	names := l.dir.unsynced.And(^unsyncedNames) & unsyncedNames // either branch syncs the directory
 	switch {
 	case err != nil:
 	case unsynced&unsyncedTopicID != 0 && !l.topicID.IsZero():
@@ -55,42 +56,10 @@ func (l *Log) syncIdentity() error {
 		err = l.parent.sync()
 	}
 	if err != nil {
-		l.unsynced.Or(names)
+		l.dir.unsynced.Or(names)
 		return l.health.judge(fmt.Errorf("sync identity of %s: %w", l.tp, err))
 	}
-	l.unsynced.And(^(unsyncedIdentity | unsyncedTopicID))
-	return nil
-}
-
-// syncEpochs makes the leader-epoch checkpoint say what epochs says. The flush slot is held.
-func (l *Log) syncEpochs() error {
-	if l.unsynced.And(^unsyncedEpochs)&unsyncedEpochs == 0 {
-		return nil
-	}
-	list := l.epochs.get()
-	b := encodeEpochs(list)
-	if err := writeGuarded(l.fs, filepath.Join(l.path, epochFile), b, b); err != nil {
-		l.unsynced.Or(unsyncedEpochs)
-		l.noteMaybeSaved(list)
-		return fmt.Errorf("write leader epochs of %s: %w", l.tp, err)
-	}
-	l.epochs.saved = list
-	l.lastSaved.Store(lastEpoch(list))
-	return nil
-}
-
-// syncNames makes durable what was made and renamed in the log's directory. The flush slot is held.
-func (l *Log) syncNames() error {
-	if l.unsynced.Load()&unsyncedNames == 0 {
-		return nil
-	}
-	l.closeGate() // the bit is cleared before the names are durable
-	defer l.openGate()
-	l.unsynced.And(^unsyncedNames)
-	if err := l.fs.SyncDir(l.path); err != nil {
-		l.unsynced.Or(unsyncedNames)
-		return fmt.Errorf("sync %s: %w", l.path, err)
-	}
+	l.dir.unsynced.And(^(unsyncedIdentity | unsyncedTopicID))
 	return nil
 }
 
@@ -106,19 +75,19 @@ func (l *Log) Flush(upTo int64) error {
 // in a class.
 func (l *Log) flush(upTo int64, class iosched.Class) error {
 	defer l.unlockFlush()
-	if err := l.usable(); err != nil {
+	if err := l.dir.usable(); err != nil {
 		return err
 	}
-	isSynced := func() bool { return upTo <= l.recoveryPoint.Load() && !l.unsealed() }
-	if l.unsynced.Load()&unsyncedIdentity == 0 && isSynced() {
+	isSynced := func() bool { return upTo <= l.recoveryPoint.Load() && !l.segments.awaitsSeal() }
+	if l.dir.unsynced.Load()&unsyncedIdentity == 0 && isSynced() {
 		return nil
 	}
-	turn, bytes, err := l.awaitSyncTurn(class)
+	turn, bytes, err := l.unwritten.awaitSyncTurn(class)
 	if err != nil {
 		return l.flushFailed(err)
 	}
 	defer turn.End(bytes)
-	if err := l.usable(); err != nil { // the directory may have failed during the wait
+	if err := l.dir.usable(); err != nil { // the directory may have failed during the wait
 		return err
 	}
 	if err := l.syncIdentity(); err != nil || isSynced() {
@@ -126,7 +95,7 @@ func (l *Log) flush(upTo int64, class iosched.Class) error {
 	}
 	// First the end, then the segments, once: so they hold all that is below it. What is appended
 	// or rolled meanwhile is synced in part, and does not count.
-	end := &l.end.Load().Position
+	end := &l.segments.end.Load().Position
 	if err := l.syncFiles(*l.segments.Load(), end.Offset, class); err != nil {
 		return l.flushFailed(err)
 	}
@@ -139,7 +108,7 @@ func (l *Log) flush(upTo int64, class iosched.Class) error {
 // syncFiles makes the log's files durable, which are segments up to offset end. The flush slot is
 // held.
 func (l *Log) syncFiles(segments []*segment.Segment, end int64, class iosched.Class) error {
-	if err := errors.Join(l.syncEpochs(), l.seal(segments), l.syncNames()); err != nil {
+	if err := errors.Join(l.epochs.save(), l.seal(segments), l.dir.syncNames()); err != nil {
 		return err
 	}
 	s, err := segments[len(segments)-1].Active().BeginSync()
@@ -152,27 +121,12 @@ func (l *Log) syncFiles(segments []*segment.Segment, end int64, class iosched.Cl
 		l.flusher.awaited.add(time.Since(begun))
 	}
 	if err = s.Done(err); err == nil {
-		err = l.updateSegmentList()
+		err = l.list.update(l.VerifiedStart(), *l.segments.Load())
 	}
 	if err == nil {
 		err = l.producers.writeSnapshots(end)
 	}
 	return err
-}
-
-// firstUnsealed returns the index of the first segment that is not sealed.
-func firstUnsealed(segments []*segment.Segment) int {
-	first := len(segments)
-	for first > 0 && segments[first-1].Active() != nil {
-		first--
-	}
-	return first
-}
-
-// unsealed reports whether a segment before the active one waits to be sealed.
-func (l *Log) unsealed() bool {
-	segments := *l.segments.Load()
-	return len(segments) > 1 && segments[len(segments)-2].Active() != nil
 }
 
 // seal seals the log's segments but the last. The recovery point passes a segment's end only then:
@@ -188,11 +142,11 @@ func (l *Log) seal(segments []*segment.Segment) error {
 		if err != nil {
 			return fmt.Errorf("seal segment of %s: %w", l.tp, err)
 		}
-		l.replaceSegments(func(now []*segment.Segment) []*segment.Segment {
+		l.segments.replace(func(now []*segment.Segment) []*segment.Segment {
 			now[i] = sealed
 			return now
 		})
-		l.listOutdated.Store(true)
+		l.list.outdated.Store(true)
 	}
 	return nil
 }
@@ -219,7 +173,7 @@ func (l *Log) syncRecovered() error {
 			}
 		}
 	}
-	if err := l.syncNames(); err != nil {
+	if err := l.dir.syncNames(); err != nil {
 		return err
 	}
 	l.advanceDurable(&Position{Offset: l.recovered, Pos: -1})()

@@ -128,14 +128,14 @@ func (f *flusher) bypass(l *Log) {
 // the sync has ended, or the end of the sync finds the change.
 func (l *Log) scheduleSync() {
 	f := &l.flusher
-	submitted := l.submitted().Offset
+	submitted := l.dir.gate.submitted(&l.durable).Offset
 	waiting := l.End().Offset - submitted
 	if waiting > 0 && (l.awaited.Load() > submitted || waiting >= l.Config().FlushMessages) {
 		f.schedule(l, atOnce)
 		return
 	}
 	wait := f.longest(l)
-	if l.unsynced.Load()&unsyncedIdentity != 0 || l.unsealed() {
+	if l.dir.unsynced.Load()&unsyncedIdentity != 0 || l.segments.awaitsSeal() {
 		wait = min(wait, soon)
 	} else if waiting == 0 {
 		return
@@ -176,7 +176,7 @@ func (l *Log) appended() {
 	if l.queued.by.Load() == notQueued || l.awaited.Load() > l.DurableOffset() || l.Config().FlushMessages < math.MaxInt64 {
 		l.scheduleSync()
 	}
-	l.scheduleWriteback()
+	l.unwritten.schedule()
 }
 
 // run syncs until ctx ends.
@@ -257,7 +257,7 @@ func (f *flusher) synced(l *Log, err error) {
 	l.queued.by.Store(notQueued)
 	l.flushErr.Set(err)
 	switch {
-	case l.usable() != nil:
+	case l.dir.usable() != nil:
 	case err != nil:
 		l.logger.Warn("records could not be synced yet, trying again", "error", err.Error())
 		f.scheduleAfter(l, soon)
@@ -271,7 +271,7 @@ func (f *flusher) synced(l *Log, err error) {
 func (f *flusher) syncAwaited(ctx context.Context, l *Log) {
 	for l != nil {
 		var err error
-		if end := l.End().Offset; end > l.submitted().Offset { // else a commit has taken it meanwhile
+		if end := l.End().Offset; end > l.dir.gate.submitted(&l.durable).Offset { // else a commit has taken it meanwhile
 			err = l.Flush(end)
 		}
 		f.synced(l, err)

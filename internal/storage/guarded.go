@@ -133,13 +133,11 @@ func stage(fsys vfs.FS, staging, path string, data []byte) error {
 	return fsys.Rename(staging, path)
 }
 
-// guard takes in what recovery has found of one of the log's guarded files. Unless the file is
-// verified or absent, the given bits of Log.unsynced have it written again, with a guard.
-func (r *recovery) guard(name string, t trust, unsynced uint32) {
+// needsGuard reports whether one of the log's guarded files has to be written again, with a guard.
+// It logs one that was corrupt.
+func (r *recovery) needsGuard(name string, t trust) bool {
 	if t == repaired {
 		r.l.logger.Error("file is corrupt, using the checksummed copy beside it (check the disk)", "path", filepath.Join(r.l.path, name))
 	}
-	if t != verified && t != absent {
-		r.l.unsynced.Or(unsynced)
-	}
+	return t != verified && t != absent
 }

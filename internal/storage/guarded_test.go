@@ -112,7 +112,7 @@ func trimmedDir(t *testing.T, clean bool) *vfs.Mem {
 			t.Fatal(err)
 		}
 	}
-	l.compacted.Store(300)
+	l.compaction.compactedTo.Store(300)
 	d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{trimmedPartition: 800} })
 	err := l.Flush(1000)
 	if err == nil {
@@ -174,9 +174,9 @@ func TestEveryFlipOfAGuardedFileIsRepaired(t *testing.T) {
 				l := d.Log(trimmedPartition)
 				wantStarts(t, l, 150, 150, 150)
 				_, lost := l.integrity.LostTo()
-				if lost || l.TopicID() != topicID || l.CompactedTo() != 300 || !slices.Equal(l.epochs.get(), []EpochStart{{Epoch: 0, Offset: 150}, {Epoch: 1, Offset: 500}}) ||
+				if lost || l.TopicID() != topicID || l.Compaction().CompactedTo() != 300 || !slices.Equal(l.epochs.get(), []EpochStart{{Epoch: 0, Offset: 150}, {Epoch: 1, Offset: 500}}) ||
 					!maps.Equal(d.HighWatermarks(), map[topicpartition.ByName]int64{trimmedPartition: 800}) || len(d.Missing()) > 0 {
-					t.Fatalf("%s, bit %d: lost %v, topic %s, compacted to %d, epochs %v, high watermarks %v", name, bit, lost, l.TopicID(), l.CompactedTo(), l.epochs.get(), d.HighWatermarks())
+					t.Fatalf("%s, bit %d: lost %v, topic %s, compacted to %d, epochs %v, high watermarks %v", name, bit, lost, l.TopicID(), l.Compaction().CompactedTo(), l.epochs.get(), d.HighWatermarks())
 				}
 				closeClean(t, d)
 				if c, err := readGuarded(fsys, path); err != nil || c.trust != verified {
@@ -297,7 +297,7 @@ func TestTransactionIndexHasChecksums(t *testing.T) {
 	} {
 		for _, s := range l.Segments() {
 			for clean, disk := range map[bool]*vfs.Mem{true: disk, false: killed} {
-				fsys, path := disk.Crash(1, nil), l.segmentFiles(s.BaseOffset).Path(segment.TxnIndexSuffix)
+				fsys, path := disk.Crash(1, nil), l.segments.files(s.BaseOffset).Path(segment.TxnIndexSuffix)
 				if change != nil {
 					corruptInPlace(t, fsys, path, change)
 				} else if err := fsys.Remove(path); err != nil {

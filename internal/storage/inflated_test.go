@@ -81,7 +81,7 @@ func TestManyHeaders(t *testing.T) {
 	if n := allocated(func() { l.compact(t) }); n > most {
 		t.Errorf("compacting a log with a batch of %d bytes allocated %d MiB", len(batch), n>>20)
 	}
-	if l.compacted.Load() == 0 {
+	if l.compaction.CompactedTo() == 0 {
 		t.Error("nothing was compacted")
 	}
 }

@@ -14,14 +14,19 @@ import (
 // afterReopening says for each field of a Log where its value comes from when a move opens the log
 // again.
 var afterReopening = map[string]string{
-	"the options, or the files": `home path name tp topicID movedTo logger config segments start end durable recoveryPoint recovered foundFlushed
-		binding compacted remote.marked guard.marks quarantine.listed unsynced lastSaved producers.snapshotAt listed listOutdated begun jitter integrity.saved
-		integrity.dir integrity.extent integrity.savesCorrupt producers.dir producers.extent producers.epochs producers.integrity producers.budget producers.unsynced`,
-	"Log.inherit": `integrity.state remote.start epochs producers.reset producers.mu`,
+	"Log.initParts": `dir.fs dir.path dir.tp dir.logger dir.health dir.janitor segments.dir segments.config segments.cache segments.disk segments.epochs
+		list.dir list.enabled unwritten.queue unwritten.dir unwritten.segments unwritten.durable unwritten.recoveryPoint epochs.dir epochs.durable
+		remote.dir remote.config remote.extent compaction.dir compaction.extent compaction.truncations quarantine.dir quarantine.segments
+		integrity.dir integrity.extent integrity.savesCorrupt producers.dir producers.extent producers.epochs producers.integrity producers.budget`,
+	"the options, or the files": `home path name tp topicID movedTo logger config start durable recoveryPoint recovered foundFlushed binding dir.unsynced
+		segments.Pointer segments.end segments.begun segments.jitter list.bases list.outdated epochs.unsaved epochs.saved epochs.lastSaved
+		remote.marked compaction.compactedTo compaction.marks quarantine.listed producers.snapshotAt integrity.saved`,
+	"Log.inherit": `integrity.state remote.start epochs.cache producers.reset producers.mu`,
 	"the replica": `quarantine.highWatermark mu.onDurable integrity.onChange awaited retiring`,
-	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact guard.leases`,
-	"nowhere: it is about a start, or about work in progress": `appending flushing identifying exchanging cuts guard.mu guard.purging recovering
-		closed integrity.changing integrity.saving integrity.closed integrity.repairs queued flushErr gate inWriteback holdsAppenders mu.Mutex`,
+	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact compaction.leases`,
+	"nowhere: it is about a start, or about work in progress": `dir.appending dir.closed dir.gate flushing identifying swapping queued flushErr mu.Mutex
+		segments.mu segments.truncations unwritten.queued unwritten.holdsAppenders epochs.recovering remote.mu compaction.mu compaction.purging
+		integrity.changing integrity.saving integrity.closed integrity.repairs`,
 }
 
 // TestEveryFieldIsReopened: a new field needs a decision whether Log.inherit keeps it.
@@ -50,7 +55,7 @@ func TestMoveKeepsProducerReset(t *testing.T) {
 		from, to, _ := moving(t, newMem(t))
 		l := tenBatches(t, from, "u", 7)
 		end := l.End().Offset
-		if err := l.SetProducerReset(ProducerReset{Epoch: l.LatestEpoch() + 1, Offset: end}); err != nil {
+		if err := l.SetProducerReset(ProducerReset{Epoch: l.Epochs().Latest() + 1, Offset: end}); err != nil {
 			t.Fatal(err)
 		}
 		moved, err := beginMove(t, from, l, to).Finish(t.Context())

@@ -15,7 +15,7 @@ import (
 // has the ways in which the state changes, and integrity_markers.go loads and saves it. Many
 // goroutines use a keeper, with or without the log's locks.
 type IntegrityKeeper struct {
-	dir    partitionDir
+	dir    *partitionDir
 	extent extent
 	// savesCorrupt is false for a log without a Dir. That saves only ranges that are missing: its
 	// owner reads all batches at each start.
@@ -36,7 +36,7 @@ type IntegrityKeeper struct {
 // intact is the state that all logs begin with. It is never changed.
 var intact integrity.State
 
-func (k *IntegrityKeeper) init(dir partitionDir, e extent, savesCorrupt bool) {
+func (k *IntegrityKeeper) init(dir *partitionDir, e extent, savesCorrupt bool) {
 	k.dir, k.extent, k.savesCorrupt, k.saving = dir, e, savesCorrupt, make(chan struct{}, 1)
 	k.state.Store(&intact)
 }
@@ -205,7 +205,7 @@ func (k *IntegrityKeeper) LeaveToStore(span integrity.Span) error {
 // new. A Dir calls it every few seconds. It costs an intact log no I/O.
 func (l *Log) maintainIntegrity() {
 	k := &l.integrity
-	if k.hasNoMarkers() || l.usable() != nil {
+	if k.hasNoMarkers() || l.dir.usable() != nil {
 		return
 	}
 	k.reloadMarkers()
@@ -217,7 +217,7 @@ func (l *Log) maintainIntegrity() {
 		k.notify()
 	}
 	k.endTruncations(func(s *integrity.State, t integrity.Truncation) bool {
-		return s.IsRestored(t, l.epochs.get(), l.End().Offset, l.CompactionMarks().Compacted)
+		return s.IsRestored(t, l.epochs.get(), l.End().Offset, l.compaction.Marks().Compacted)
 	})
 	_ = k.Save() // the log is closed, or its directory has said why it is offline
 }

@@ -15,11 +15,11 @@ import (
 // checkAppendInvariants checks what appends, rolls and truncations maintain. The append lock is
 // held.
 func (l *Log) checkAppendInvariants() {
-	if l.usable() != nil {
+	if l.dir.usable() != nil {
 		return
 	}
 	l.checkOffsets()
-	end, active := l.End(), l.active()
+	end, active := l.End(), l.segments.active()
 	switch {
 	case active == nil:
 		invariant.Violated("%s: the last segment is sealed", l.path)
@@ -29,23 +29,35 @@ func (l *Log) checkAppendInvariants() {
 	if epochs := l.epochs.get(); len(epochs) > 0 && epochs[len(epochs)-1].Offset > end.Offset {
 		invariant.Violated("%s: leader epoch %v begins after the log end offset %d", l.path, epochs[len(epochs)-1], end.Offset)
 	}
-	if copiedTo := l.CopiedTo(); copiedTo > end.Offset {
+	if copiedTo := l.remote.CopiedTo(); copiedTo > end.Offset {
 		invariant.Violated("%s: records up to %d count as copied, and the log ends at %d", l.path, copiedTo, end.Offset)
 	}
-	l.guard.checkInvariants(l.path)
+	l.compaction.checkInvariants()
 }
 
 // checkFlushInvariants checks what flushes and removals of segments maintain. The flush lock is
 // held.
 func (l *Log) checkFlushInvariants() {
-	if l.usable() != nil {
+	if l.dir.usable() != nil {
 		return
 	}
 	l.checkOffsets()
 	l.foundFlushed = min(l.foundFlushed, l.flushedTo()) // a truncation has lowered it
 	segments := *l.segments.Load()
-	l.checkSegments(segments)
-	l.checkEpochs(segments[0].Base)
+	sealedBelow := int64(0)
+	if point := l.RecoveryPoint(); point > l.foundFlushed {
+		sealedBelow = point
+	}
+	l.segments.checkInvariants(sealedBelow)
+	l.list.checkInvariants(segments)
+	l.epochs.checkInvariants()
+	// A start derives neither the epochs that a flush has passed, nor those of remote segments.
+	if e, ok := l.epochs.firstUnsaved(l.foundFlushed, l.flushedTo()); ok {
+		invariant.Violated("%s: leader epoch %v is not saved, below the recovery point %d or the producer snapshot %d", l.path, e, l.RecoveryPoint(), l.producers.snapshotAt)
+	}
+	if e, ok := l.epochs.firstUnsaved(0, segments[0].Base); ok && l.StartOffset() < segments[0].Base {
+		invariant.Violated("%s: leader epoch %v is not saved, below the first local segment %d", l.path, e, segments[0].Base)
+	}
 }
 
 // flushedTo returns the offset below which the files claim that a flush has done its work: the
@@ -61,56 +73,52 @@ func (l *Log) checkOffsets() {
 	}
 }
 
-// checkSegments checks that the segments are in order, that they are sealed in order and before
-// the recovery point passes them, and that the segment list names no other.
-func (l *Log) checkSegments(segments []*segment.Segment) {
-	point := l.RecoveryPoint()
+// checkInvariants checks that the segments are in order, and are sealed in order. Those that end
+// below an offset must be sealed.
+func (ss *segmentSet) checkInvariants(sealedBelow int64) {
+	segments := *ss.Load()
 	for i, s := range segments[:len(segments)-1] {
 		switch next := segments[i+1]; {
 		case s.Base >= next.Base:
-			invariant.Violated("%s: segment %d is followed by segment %d", l.path, s.Base, next.Base)
+			invariant.Violated("%s: segment %d is followed by segment %d", ss.dir.path, s.Base, next.Base)
 		case s.Active() != nil && next.Active() == nil:
-			invariant.Violated("%s: segment %d is sealed before segment %d", l.path, next.Base, s.Base)
-		case s.Active() != nil && next.Base < point && point > l.foundFlushed:
-			invariant.Violated("%s: the recovery point %d has passed segment %d, which is not sealed", l.path, point, s.Base)
-		}
-	}
-	for _, base := range l.listed {
-		if i := segmentAt(segments, base); i < 0 || segments[i].Base != base {
-			invariant.Violated("%s: segment %d has left the log before the segment list", l.path, base)
+			invariant.Violated("%s: segment %d is sealed before segment %d", ss.dir.path, next.Base, s.Base)
+		case s.Active() != nil && next.Base < sealedBelow:
+			invariant.Violated("%s: the recovery point %d has passed segment %d, which is not sealed", ss.dir.path, sealedBelow, s.Base)
 		}
 	}
 }
 
-// checkEpochs checks that the leader epochs rise, and that their checkpoint has all that a start
-// would not derive from the batches: those below the first local segment, the recovery point and
-// the newest producer snapshot.
-func (l *Log) checkEpochs(firstBase int64) {
-	epochs := l.epochs.get()
-	for i := 1; i < len(epochs); i++ {
-		if epochs[i-1].Epoch >= epochs[i].Epoch || epochs[i-1].Offset >= epochs[i].Offset {
-			invariant.Violated("%s: the leader epochs %v do not rise", l.path, epochs)
+// checkInvariants checks that the list names only segments that the log has.
+func (sl *segmentList) checkInvariants(segments []*segment.Segment) {
+	for _, base := range sl.bases {
+		if i := segmentAt(segments, base); i < 0 || segments[i].Base != base {
+			invariant.Violated("%s: segment %d has left the log before the segment list", sl.dir.path, base)
 		}
 	}
-	if e, ok := l.epochs.firstUnsaved(l.foundFlushed); ok && e.Offset < l.flushedTo() {
-		invariant.Violated("%s: leader epoch %v is not saved, below recovery point %d or producer snapshot %d", l.path, e, l.RecoveryPoint(), l.producers.snapshotAt)
-	}
-	if e, ok := l.epochs.firstUnsaved(0); ok && e.Offset < firstBase && l.StartOffset() < firstBase {
-		invariant.Violated("%s: leader epoch %v is not saved, below the first local segment %d", l.path, e, firstBase)
+}
+
+// checkInvariants checks that the leader epochs and their start offsets rise.
+func (e *Epochs) checkInvariants() {
+	epochs := e.get()
+	for i := 1; i < len(epochs); i++ {
+		if epochs[i-1].Epoch >= epochs[i].Epoch || epochs[i-1].Offset >= epochs[i].Offset {
+			invariant.Violated("%s: the leader epochs %v do not rise", e.dir.path, epochs)
+		}
 	}
 }
 
 // checkInvariants checks the order of the marks, and that no follower holds a lease on tombstones
 // or markers that are being removed.
-func (g *compactionGuard) checkInvariants(path string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.marks.Purged > g.marks.Compacted {
-		invariant.Violated("%s: the compaction marks are %+v", path, g.marks)
+func (c *CompactionState) checkInvariants() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.marks.Purged > c.marks.Compacted {
+		invariant.Violated("%s: the compaction marks are %+v", c.dir.path, c.marks)
 	}
-	for follower, lease := range g.leases {
-		if lease.offset < g.purging {
-			invariant.Violated("%s: follower %d holds a lease from offset %d while compaction purges up to %d", path, follower, lease.offset, g.purging)
+	for follower, lease := range c.leases {
+		if lease.offset < c.purging {
+			invariant.Violated("%s: follower %d holds a lease from offset %d while compaction purges up to %d", c.dir.path, follower, lease.offset, c.purging)
 		}
 	}
 }

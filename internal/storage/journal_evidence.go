@@ -64,7 +64,7 @@ func (l *Log) saveEvidence(journaled bool) error {
 	if !journaled || l.Integrity().Unverified.LastEpoch != nil { // the checkpoint would confirm the doubted epoch
 		return nil
 	}
-	return l.syncEpochs()
+	return l.epochs.save()
 }
 
 // checkpointedRecoveryPoint returns the log's entry in the checkpoint of recovery points. While a

@@ -120,7 +120,7 @@ func (s *journalScript) followGap(topic string) {
 	l := s.logs[topic]
 	r := keyed{l.End().Offset + 2, "behind-gap", "value"}
 	s.promise(topic, func(p *promise) { p.may = append(p.may, r) })
-	b := record.NewBuilder(nil, record.BatchOptions{BaseOffset: r.offset, LeaderEpoch: l.LatestEpoch()})
+	b := record.NewBuilder(nil, record.BatchOptions{BaseOffset: r.offset, LeaderEpoch: l.Epochs().Latest()})
 	b.Append(record.Record{Timestamp: 1, Key: []byte(r.key), Value: []byte(r.value)})
 	_, err := l.AppendAsFollower(b.Bytes())
 	s.must(err)

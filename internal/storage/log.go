@@ -2,8 +2,6 @@ package storage
 
 import (
 	"log/slog"
-	"slices"
-	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/iosched"
+	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -102,61 +101,63 @@ type Log struct {
 	logger  *slog.Logger
 	config  atomic.Pointer[LogConfig]
 
-	// Two slots, each held over file calls. Whoever appends or cuts the log holds the first,
-	// whoever flushes or seals the second. Whoever needs both takes them in this order: an append
-	// may wait for others to be flushed, a flush for no append.
-	appending chan struct{}
-	flushing  chan struct{}
+	// flushing is the flush lock. The append lock is dir.appending, and is taken first: an append
+	// may wait for other logs to be flushed, and a flush waits for no append.
+	flushing chan struct{}
 	// identifying is held by whoever syncs the log's identity.
 	identifying chan struct{}
-	// exchanging is held by whoever compacts or repairs the log. Nobody waits for it.
-	exchanging sync.Mutex
+	// swapping is held for a compaction or a repair. It is only ever taken with TryLock.
+	swapping sync.Mutex
 
-	segments atomic.Pointer[[]*segment.Segment] // by base offset, never empty; the last takes the appends
-	start    atomic.Int64                       // log start offset
+	// The parts. None of them knows the Log.
+	dir        partitionDir
+	segments   segmentSet
+	list       segmentList
+	unwritten  logWriteback
+	binding    binding
+	epochs     Epochs
+	remote     RemoteState
+	compaction CompactionState
+	quarantine logQuarantine
+	integrity  IntegrityKeeper
+	producers  Producers
+
+	start atomic.Int64 // log start offset
 	// Invariant: recoveryPoint <= durable.Offset <= end.Offset. The first changes under the
 	// flush slot, the second in advanceDurable. Only a truncation lowers them.
-	end           atomic.Pointer[logEnd]   // what was written
 	durable       atomic.Pointer[Position] // see DurableOffset; Pos is -1 if the journal cannot continue there
 	recoveryPoint atomic.Int64             // see RecoveryPoint
 	recovered     int64                    // see syncRecovered; guarded by the flush slot
-	binding       binding
-	gate          commitGate
-	compacted     atomic.Int64 // up to where compaction has come
-	cuts          atomic.Int64 // how often the log was cut before its active segment
-	remote        remoteState
-	guard         compactionGuard
-	integrity     IntegrityKeeper
-	producers     Producers
-	quarantine    logQuarantine
-	epochs        currentEpochs
-	recovering    atomic.Pointer[savedEpochs] // see WitnessEpoch; nil once the log is open
-	lastSaved     atomic.Pointer[EpochStart]  // see dropStaleEpochs; nil if there is none
-	unsynced      atomic.Uint32               // what is not durable beside the records, see unsyncedIdentity
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.
-	awaited        atomic.Int64
-	closed         atomic.Bool
-	retiring       atomic.Bool // see ExpectRetirement
-	queued         queuedFlush
-	flushErr       duty.LastError // of the flusher's last sync
-	inWriteback    atomic.Bool    // it is in the queue of writeback
-	holdsAppenders atomic.Bool    // see AwaitWriteback
+	awaited  atomic.Int64
+	retiring atomic.Bool // see ExpectRetirement
+	queued   queuedFlush
+	flushErr duty.LastError // of the flusher's last sync
 
 	// foundFlushed is flushedTo as recovery has found it. The invariants of a flush hold from there
 	// on, since files below it may have been missing or corrupt. The flush lock guards it.
 	foundFlushed int64
 
-	listed       []int64     // base offsets in the segment list; guarded by the flush slot
-	listOutdated atomic.Bool // see updateSegmentList
-
-	// Of who holds the append slot: when the active segment was begun, and by how much it rolls
-	// earlier than segment.ms; ms.
-	begun, jitter int64
-
 	mu struct {
 		sync.Mutex
 		onDurable func()
 	}
+}
+
+// initParts gives each part what it needs of the log.
+func (l *Log) initParts() {
+	records := extent{&l.segments.Pointer, &l.start, &l.segments.end}
+	l.dir = partitionDir{fs: l.fs, path: l.path, tp: l.tp, logger: l.logger, health: &l.health, janitor: &l.janitor, appending: make(chan struct{}, 1)}
+	l.segments = segmentSet{dir: &l.dir, config: &l.config, cache: l.cache, disk: l.disk, epochs: &l.epochs}
+	l.list = segmentList{dir: &l.dir, enabled: l.listsSegments}
+	l.unwritten = logWriteback{queue: &l.writeback, dir: &l.dir, segments: &l.segments, durable: &l.durable, recoveryPoint: &l.recoveryPoint}
+	l.epochs = Epochs{dir: &l.dir, durable: &l.durable}
+	l.remote = RemoteState{dir: &l.dir, config: &l.config, extent: records}
+	l.compaction = CompactionState{dir: &l.dir, extent: records, truncations: &l.segments.truncations}
+	l.quarantine = logQuarantine{dir: &l.dir, segments: &l.segments}
+	l.integrity.init(&l.dir, records, l.listsSegments)
+	l.producers = Producers{dir: &l.dir, extent: records, epochs: &l.epochs, integrity: &l.integrity, budget: &l.budget}
+	l.producers.replaceLocked(producerstate.New())
 }
 
 // These are what signatures here need of package segment, for those who import only this one.
@@ -193,11 +194,20 @@ func (l *Log) AdoptTopicID(id uuid.UUID) error {
 	if !id.IsZero() && (l.topicID.IsZero() || l.topicID == id && l.Integrity().Unverified.TopicID) {
 		l.topicID = id
 		l.integrity.update((*integrity.State).ConfirmTopicID)
-		l.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
+		l.dir.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
 		l.scheduleSync()
 	}
 	return nil
 }
+
+// Epochs returns the log's leader epochs.
+func (l *Log) Epochs() *Epochs { return &l.epochs }
+
+// Remote returns what the log knows of tiered storage.
+func (l *Log) Remote() *RemoteState { return &l.remote }
+
+// Compaction returns how far the log is compacted.
+func (l *Log) Compaction() *CompactionState { return &l.compaction }
 
 // Path returns the log's directory.
 func (l *Log) Path() string { return l.path }
@@ -211,11 +221,7 @@ func (l *Log) SetConfig(c LogConfig) {
 	if c == *l.Config() {
 		return
 	}
-	l.mu.Lock()
-	l.remote.copiedTo.Store(0)
-	l.remote.mayCompact.Store(false)
-	l.config.Store(&c)
-	l.mu.Unlock()
+	l.remote.setConfig(&c)
 	if l.End().Offset > l.DurableOffset() { // its records may have less time now
 		l.scheduleSync()
 	}
@@ -229,9 +235,6 @@ func (l *Log) StartOffset() int64 { return l.start.Load() }
 // and that is in remote storage only.
 func (l *Log) LocalStart() int64 { return max(l.StartOffset(), (*l.segments.Load())[0].Base) }
 
-// CompactedTo returns the offset below which each key has only its last record left.
-func (l *Log) CompactedTo() int64 { return l.compacted.Load() }
-
 // SizeFrom returns the bytes of the segments that begin at offset or behind it.
 func (l *Log) SizeFrom(offset int64) (n int64) {
 	for _, s := range *l.segments.Load() {
@@ -243,7 +246,7 @@ func (l *Log) SizeFrom(offset int64) (n int64) {
 }
 
 // End returns the log end offset, the one the next record gets, and where.
-func (l *Log) End() Position { return l.end.Load().Position }
+func (l *Log) End() Position { return l.segments.end.Load().Position }
 
 // DurableOffset returns the offset below which all records survive a power failure, in their
 // segment files or in the journal. They may be acknowledged.
@@ -286,29 +289,15 @@ func (l *Log) Size() int64 {
 	return n
 }
 
-// usable says why nothing can be written any more.
-func (l *Log) usable() error {
-	if l.closed.Load() {
-		return ErrClosed
-	}
-	return l.health.err()
-}
-
-// lock takes the append slot, if the log can be written to.
-func (l *Log) lock() error {
-	l.appending <- struct{}{}
-	err := l.usable()
-	if err != nil {
-		l.unlock()
-	}
-	return err
-}
+// lock takes the append lock, if the log can be written to. Unlike a part, the log checks all its
+// invariants when it releases a lock.
+func (l *Log) lock() error { return l.dir.lock() }
 
 func (l *Log) unlock() {
 	if invariant.Enabled() {
 		l.checkAppendInvariants()
 	}
-	<-l.appending
+	l.dir.unlock()
 }
 
 func (l *Log) unlockFlush() {
@@ -323,7 +312,7 @@ func (l *Log) lockBoth() error {
 	err := l.lock()
 	if err == nil {
 		l.flushing <- struct{}{}
-		l.closeGate()
+		l.dir.gate.close()
 	}
 	return err
 }
@@ -339,77 +328,7 @@ func (l *Log) tryLockFlush() bool {
 }
 
 func (l *Log) unlockBoth() {
-	l.openGate()
+	l.dir.gate.open()
 	l.unlockFlush()
 	l.unlock()
-}
-
-// active returns the segment that takes the appends.
-func (l *Log) active() *segment.Active {
-	segments := *l.segments.Load()
-	return segments[len(segments)-1].Active()
-}
-
-// replaceSegments changes the list of segments. change gets a copy.
-func (l *Log) replaceSegments(change func([]*segment.Segment) []*segment.Segment) {
-	l.mu.Lock()
-	next := change(slices.Clone(*l.segments.Load()))
-	l.segments.Store(&next)
-	l.mu.Unlock()
-}
-
-// segmentAt returns the index of the segment that would hold offset: the last whose base is not
-// above it; -1 if all are.
-func segmentAt(segments []*segment.Segment, offset int64) int {
-	return sort.Search(len(segments), func(i int) bool { return segments[i].Base > offset }) - 1
-}
-
-// nextOffset returns the first offset behind segment i.
-func (l *Log) nextOffset(segments []*segment.Segment, i int) int64 {
-	if i+1 < len(segments) {
-		return segments[i+1].Base
-	}
-	return l.End().Offset
-}
-
-// A logEnd is where a log ends, Offset being the log end offset, and where its last batch lies. Who
-// reads only that needs neither an index nor a header.
-type logEnd struct {
-	Position
-	last lastBatch
-}
-
-// A lastBatch reaches from pos to the end of its segment, and from offset base to the log end. At
-// -1 it is not known.
-type lastBatch struct {
-	base int64
-	pos  int32
-}
-
-var noLastBatch = lastBatch{-1, -1}
-
-// publish makes what was appended to the active segment visible to readers.
-func (l *Log) publish(s *segment.Active, end int64, last lastBatch) Position {
-	e := &logEnd{Position{Offset: end, SegmentBase: s.Base, Pos: int32(s.Size())}, last}
-	l.end.Store(e)
-	return e.Position
-}
-
-// segmentFiles names the files of a segment of this log.
-func (l *Log) segmentFiles(base int64) segment.Files {
-	return segment.Files{FS: l.fs, Dir: l.path, Base: base, Epochs: l, Disk: l.disk}
-}
-
-// newSegment makes an empty segment, which is to take the appends. Its file is not created ahead of
-// the roll. The name is the base offset, so the roll would have to rename it, and a rename waits
-// for the file system as a creation does. A later rename in the background would hide records from
-// an Apache broker that starts after a kill.
-func (l *Log) newSegment(base, now int64) (*segment.Active, error) {
-	a, err := segment.Create(l.segmentFiles(base), l.cache, l.Config().IndexInterval)
-	if err != nil {
-		return nil, err
-	}
-	l.beginSegment(now)
-	l.unsynced.Or(unsyncedNames)
-	return a, nil
 }

@@ -45,7 +45,7 @@ func (l *Log) VerifiedStart() int64 {
 func (l *Log) ReadableStart() int64 {
 	start := max(l.StartOffset(), l.integrity.startEvidence().Claimed)
 	if s := l.remote.start.Load(); s != nil && s.Offset > start {
-		return max(start, min(s.Offset, l.End().Offset, l.FirstAbove(s.Epoch)))
+		return max(start, min(s.Offset, l.End().Offset, l.epochs.FirstAbove(s.Epoch)))
 	}
 	return start
 }
@@ -101,7 +101,7 @@ func (r *recovery) verifyCheckpoint(o *LogOptions) {
 func (r *recovery) claimStart(claimed int64) {
 	l := r.l
 	l.integrity.setStartEvidence(integrity.LogStart{Verified: min(l.integrity.startEvidence().Verified, l.LocalStart()), Claimed: min(claimed, l.End().Offset)})
-	if l.ReadableStart() > l.LocalStart() && !l.MayHaveCopies() {
+	if l.ReadableStart() > l.LocalStart() && !l.remote.MayHaveCopies() {
 		l.logger.Warn("the log start offset in the checkpoint is unverified: records below it are hidden from clients, and kept "+
 			"(other replicas confirm or overrule it; `ottla topic trim` to that offset confirms it too, and `ottla log reset-start` overrules it)", "checkpoint", claimed, "logStartOffset", l.LocalStart())
 	}

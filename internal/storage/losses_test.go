@@ -147,7 +147,7 @@ func TestAcceptedLossLeavesSegment(t *testing.T) {
 				p, d, l := corruptPatient(t, lost...)
 				gap := integrity.Span{From: int64(c.from * perBatch), To: int64(c.to * perBatch)}
 				acceptLosses(t, l)
-				if err := errors.Join(removeCorrupt(l, source), l.sealUpTo(l.active().Segment)); err != nil {
+				if err := errors.Join(removeCorrupt(l, source), l.sealUpTo(l.segments.active().Segment)); err != nil {
 					t.Fatal(err)
 				}
 				for _, when := range []string{"at once", "after a power failure", "after a stop"} {
@@ -367,7 +367,7 @@ func TestCompactionAfterAcceptedLoss(t *testing.T) {
 		}
 		time.Sleep(40 * time.Second) // two passes
 		intact := slices.Delete(slices.Clone(l.all), 1, 2)
-		if got, upTo := contents(t, l.Log), l.compacted.Load(); upTo < 25 || !slices.Equal(got, compacted(intact, upTo)) {
+		if got, upTo := contents(t, l.Log), l.compaction.CompactedTo(); upTo < 25 || !slices.Equal(got, compacted(intact, upTo)) {
 			t.Fatalf("the log is compacted up to %d, and has %d records", upTo, len(got))
 		}
 

@@ -37,7 +37,7 @@ func newListedLog(t *testing.T, fsys *vfs.Mem, c LogConfig) *listedLog {
 		_, err := send(t, l.Log, int16(i), 0, 1, record.FlagTransactional)
 		l.ok(err)
 		if l.End().Offset < listedEnd {
-			l.ok(l.sealUpTo(l.active().Segment))
+			l.ok(l.sealUpTo(l.segments.active().Segment))
 		}
 	}
 	l.ok(l.Flush(listedEnd))
@@ -62,8 +62,8 @@ func (l *listedLog) restart(clean bool, bases ...int64) {
 	l.t.Helper()
 	l.ok(l.d.Close(l.t.Context(), 1, clean))
 	for _, base := range bases {
-		l.ok(l.segmentFiles(base).Remove())
-		l.ok(l.remove(l.producers.snapshotPath(base)))
+		l.ok(l.segments.files(base).Remove())
+		l.ok(l.dir.remove(l.producers.snapshotPath(base)))
 	}
 	o := dirOptions(l.mem)
 	o.LogConfig = func(string) LogConfig { return l.config }
@@ -239,7 +239,7 @@ func TestFreedSegmentsAreNotTakenForLost(t *testing.T) {
 	if leftovers, err := f.Leftovers(); err != nil || len(leftovers) > 0 {
 		t.Errorf("the leftovers are %+v, %v", leftovers, err)
 	}
-	l.ok(errors.Join(f.Remove(Freeable{Path: l.segmentFiles(0).Path(segment.LogSuffix), To: 3}), f.Close()))
+	l.ok(errors.Join(f.Remove(Freeable{Path: l.segments.files(0).Path(segment.LogSuffix), To: 3}), f.Close()))
 	l.d = loaded(t, dirOptions(l.mem))
 	l.Log = l.d.Logs()[0]
 	l.wantMissing("after ottla log free")
@@ -253,7 +253,7 @@ func TestVerifyNamesLostSegmentsAndACorruptList(t *testing.T) {
 		l.ok(err)
 		return found
 	}
-	l.ok(l.segmentFiles(0).Remove())
+	l.ok(l.segments.files(0).Remove())
 	if got := findings(); !strings.Contains(got, "00000000000000000000.log loss=true") {
 		t.Errorf("without the first segment: %q", got)
 	}
@@ -276,7 +276,7 @@ func TestOneCopyOfTheListShowsALostFirstSegment(t *testing.T) {
 		} {
 			l := newListedLog(t, newMem(t), patientConfig())
 			closeClean(t, l.d)
-			l.ok(l.segmentFiles(0).Remove())
+			l.ok(l.segments.files(0).Remove())
 			do(l, l.path+"/"+name)
 			l.d = loaded(t, dirOptions(l.mem))
 			l.Log = l.d.Logs()[0]

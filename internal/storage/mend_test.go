@@ -98,7 +98,7 @@ func TestMendBesideCompaction(t *testing.T) {
 		overwrite(t, fsys, l.Segments()[0].Path, int64(len(l.batches[0])+100), 0xff) // in batch 1
 		if takenOut {
 			l.abandon()
-			o.CleanedTo = l.compacted.Load()
+			o.CleanedTo = l.compaction.CompactedTo()
 			l.Log = open(t, fsys, o)
 		} else if err := l.verifySegment(*l.segments.Load(), 0, integrity.Scrub, nil); err != nil {
 			t.Fatal(err)

@@ -33,7 +33,7 @@ func (r *recovery) loadSegmentList() error {
 	if err != nil {
 		return err
 	}
-	r.start, l.listed = max(r.start, list.start), list.bases
+	r.start, l.list.bases = max(r.start, list.start), list.bases
 	if len(list.corrupt) == len(segmentListFiles) {
 		l.logger.Warn("both copies of the segment list are corrupt, so this start may not notice a lost segment (check the disk)",
 			"error", errors.Join(list.corrupt...).Error())
@@ -41,7 +41,7 @@ func (r *recovery) loadSegmentList() error {
 		l.logger.Warn("a copy of the segment list is corrupt, using the other (check the disk)", "error", list.corrupt[0].Error())
 	}
 	if list.uneven {
-		// On a full disk this removes the list. l.listed still serves this start.
+		// On a full disk this removes the list. l.list.bases still serves this start.
 		_, err = writeSegmentList(l.fs, l.path, list.start, list.bases)
 	}
 	return err
@@ -55,9 +55,9 @@ func (r *recovery) findLostSegments() error {
 		return nil
 	}
 	// Remote storage may have the first segments, and an empty one would hide its copy.
-	first, remote := r.found[0].Base, r.l.MayHaveCopies()
+	first, remote := r.found[0].Base, r.l.remote.MayHaveCopies()
 	next := r.found[len(r.found)-1].Base
-	for _, base := range slices.Backward(r.l.listed) {
+	for _, base := range slices.Backward(r.l.list.bases) {
 		i, found := slices.BinarySearchFunc(r.found, base, func(f foundSegment, base int64) int { return cmp.Compare(f.Base, base) })
 		if base >= next || found && r.found[i].size > 0 {
 			continue
@@ -70,7 +70,7 @@ func (r *recovery) findLostSegments() error {
 		if next <= r.start {
 			break
 		}
-		f := foundSegment{Files: r.l.segmentFiles(base)}
+		f := foundSegment{Files: r.l.segments.files(base)}
 		// The list's start deletes no record within a segment, see verifyStart.
 		r.noteLost(base, max(base, r.checkpointed), next)
 		r.point = max(r.point, next) // it was sealed
@@ -124,7 +124,7 @@ func (r *recovery) saveLostSegments() error {
 	if err := l.integrity.save(required); err != nil {
 		return err
 	}
-	return l.setListed(slices.DeleteFunc(slices.Clone(l.listed), func(base int64) bool {
+	return l.list.set(l.VerifiedStart(), slices.DeleteFunc(slices.Clone(l.list.bases), func(base int64) bool {
 		i := segmentAt(r.segments, base)
 		return i < 0 || i == len(r.segments)-1 || r.segments[i].Base != base || r.segments[i].Size() == 0
 	}))

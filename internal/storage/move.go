@@ -171,7 +171,7 @@ func (m *Move) sealTail() error {
 		return err
 	}
 	var err error
-	if m.l.active().Size() > moveTail {
+	if m.l.segments.active().Size() > moveTail {
 		_, err = m.l.roll(m.l.End().Offset, time.Now().UnixMilli())
 	}
 	m.l.unlock()
@@ -268,7 +268,7 @@ func (m *Move) writePiece(out vfs.File, b []byte, at int64) error {
 func (m *Move) Finish(ctx context.Context) (*Log, error) {
 	closed, err := m.closeLog()
 	if !closed {
-		if m.l.usable() != nil {
+		if m.l.dir.usable() != nil {
 			return nil, err
 		}
 		return m.l, err
@@ -284,7 +284,7 @@ func (m *Move) Finish(ctx context.Context) (*Log, error) {
 	if err != nil {
 		back, backErr := m.from.reopen(m.l, clean)
 		if backErr == nil {
-			backErr = back.remove(filepath.Join(back.path, movedFile))
+			backErr = back.dir.remove(filepath.Join(back.path, movedFile))
 		}
 		if backErr != nil { // %v: the directory is offline, whatever it was
 			return nil, errors.Join(err, m.from.health.fail(fmt.Errorf("move %s: %v", m.l.tp, backErr)))
@@ -395,7 +395,7 @@ func (d *Dir) forgetComing(tp topicpartition.ByName) {
 // Close returned nil. Else recovery reads again what was not flushed.
 func (d *Dir) reopen(l *Log, clean bool) (*Log, error) {
 	o := d.logOptions(l.tp, l.topicID, *l.Config(), l.RecoveryPoint(), l.StartOffset())
-	o.Clean, o.CleanedTo, o.reopened = clean, l.compacted.Load(), true
+	o.Clean, o.CleanedTo, o.reopened = clean, l.compaction.CompactedTo(), true
 	next, err := OpenLog(o)
 	if err != nil {
 		return nil, err
@@ -424,7 +424,7 @@ func (l *Log) inherit(old *Log) {
 	// Recovery drops a leader epoch that has no batch yet, but its leader goes on.
 	if epochs := old.epochs.get(); len(epochs) > 0 {
 		last := epochs[len(epochs)-1]
-		l.assignEpoch(last.Epoch, last.Offset)
+		l.epochs.assign(last.Epoch, last.Offset)
 	}
 	l.producers.takeOver(&old.producers)
 }
@@ -435,7 +435,7 @@ func (l *Log) MovedTo() uuid.UUID { return l.movedTo }
 
 // Stays says that the partition has not come to where MovedTo says.
 func (l *Log) Stays() error {
-	if err := l.remove(filepath.Join(l.path, movedFile)); err != nil {
+	if err := l.dir.remove(filepath.Join(l.path, movedFile)); err != nil {
 		return l.health.judge(err)
 	}
 	l.movedTo = uuid.Zero

@@ -64,7 +64,7 @@ func TestMoveFailsOnFullDisk(t *testing.T) {
 			t.Fatalf("the log after the move failed: %v, %v", l, err)
 		}
 		for epoch := range int32(3) {
-			if _, end := l.EpochEndOffset(epoch, l.End().Offset); end != int64(10*epoch+10) {
+			if _, end := l.Epochs().End(epoch, l.End().Offset); end != int64(10*epoch+10) {
 				t.Errorf("epoch %d ends at %d", epoch, end)
 			}
 		}
@@ -108,7 +108,7 @@ func TestMoveKeepsEmptyEpoch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if epoch, end := l.EpochEndOffset(3, 1); epoch != 3 || end != 1 {
+		if epoch, end := l.Epochs().End(3, 1); epoch != 3 || end != 1 {
 			t.Errorf("epoch 3 is found as epoch %d that ends at %d, want itself and 1", epoch, end)
 		}
 		closeClean(t, from)

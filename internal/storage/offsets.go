@@ -90,7 +90,7 @@ func (d *Dir) checkpoint() error {
 		if offset, ok := hw[l.tp]; ok {
 			marks[l.tp] = offset
 		}
-		if offset := l.compacted.Load(); offset > 0 {
+		if offset := l.compaction.CompactedTo(); offset > 0 {
 			compacted[l.tp] = offset
 		}
 	}

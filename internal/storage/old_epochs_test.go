@@ -48,7 +48,7 @@ func TestOldEpochsLevelOff(t *testing.T) {
 		t.Errorf("the epochs are %v, want the first, epoch 3, and the last %d", epochs, leaderepoch.Recent)
 	}
 	// The leader would take a follower that has diverged in epoch 3, up to here, for a prefix.
-	if purged := l.CompactionMarks().Purged; purged != firstRecent+1 {
+	if purged := l.Compaction().Marks().Purged; purged != firstRecent+1 {
 		t.Errorf("the mark Purged is %d, want %d", purged, firstRecent+1)
 	}
 	if got := contents(t, l); len(got) == 0 || got[0].offset != 3 || len(l.Integrity().Ranges) > 0 {
@@ -67,9 +67,9 @@ func TestOldEpochsStay(t *testing.T) {
 		"follower":      {true, 50, 49},
 	} {
 		l := open(t, newMem(t), LogOptions{Config: compactConfig()})
-		lease := l.RenewCopyLease(2, c.follower)
+		lease := l.Compaction().RenewCopyLease(2, c.follower)
 		writeEpochs(t, l, 0, 100, c.forget)
-		if got := l.EpochsBetween(c.kept, 100); int64(len(got)) != 100-c.kept || l.RenewCopyLease(2, c.follower) != lease {
+		if got := l.Epochs().Between(c.kept, 100); int64(len(got)) != 100-c.kept || l.Compaction().RenewCopyLease(2, c.follower) != lease {
 			t.Errorf("%s: the epochs from offset %d on are %v, or the lease has ended", name, c.kept, got)
 		}
 	}

@@ -51,7 +51,7 @@ func checkBehind(t *testing.T, leader, l *Log, offset int64) {
 		t.Errorf("log begins at %d, and here at %d; want 20 and %d", l.StartOffset(), l.LocalStart(), offset)
 	}
 	for at := int64(20); at < leader.End().Offset; at += 10 {
-		if got, want := l.EpochAt(at), leader.EpochAt(at); got != want {
+		if got, want := l.Epochs().At(at), leader.Epochs().At(at); got != want {
 			t.Errorf("offset %d is of leader epoch %d, not %d", at, got, want)
 		}
 	}
@@ -140,7 +140,7 @@ func TestRemoteEndedHalfWay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fsys, o := newMem(t), LogOptions{Config: DefaultLogConfig()}
 			l := open(t, fsys, o)
-			if err := errors.Join(l.MarkRemote(), fsys.SyncDir("/data")); err != nil {
+			if err := errors.Join(l.Remote().Mark(), fsys.SyncDir("/data")); err != nil {
 				t.Fatal(err)
 			}
 			fsys.Inject(func(op vfs.Op) error {
@@ -149,14 +149,14 @@ func TestRemoteEndedHalfWay(t *testing.T) {
 				}
 				return nil
 			})
-			if err := l.ReleaseRemote(l.Config()); !errors.Is(err, failure) || l.MayHaveCopies() != (failure != nil) {
-				t.Fatalf("error %v, want %v; remote storage is still to end: %v", err, failure, l.MayHaveCopies())
+			if err := l.ReleaseRemote(l.Config()); !errors.Is(err, failure) || l.Remote().MayHaveCopies() != (failure != nil) {
+				t.Fatalf("error %v, want %v; remote storage is still to end: %v", err, failure, l.Remote().MayHaveCopies())
 			}
 			l = open(t, fsys.Crash(0, nil), o)
-			if !l.MayHaveCopies() {
+			if !l.Remote().MayHaveCopies() {
 				t.Fatal("after a start the note is gone, and tombstones may go")
 			}
-			if err := l.ReleaseRemote(l.Config()); err != nil || l.MayHaveCopies() {
+			if err := l.ReleaseRemote(l.Config()); err != nil || l.Remote().MayHaveCopies() {
 				t.Errorf("the second try leaves the note: %v", err)
 			}
 		})

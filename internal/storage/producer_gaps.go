@@ -23,7 +23,7 @@ func (l *Log) InterruptTxnsOfLostTail() error {
 	// The mark may be all that is left of a loss which an earlier start has found.
 	marked := l.Integrity().LacksTail && !l.Integrity().Recreated
 	if _, lost := l.integrity.LostTo(); !lost && !marked {
-		if corrupt, err := l.active().TailMayHideMarker(end); err != nil || !corrupt {
+		if corrupt, err := l.segments.active().TailMayHideMarker(end); err != nil || !corrupt {
 			return err
 		}
 	}

@@ -65,7 +65,7 @@ func (p *Producers) isBeforeReset(offset int64) bool {
 	if r == nil {
 		return false
 	}
-	if epoch := p.epochs.get().At(offset - 1); epoch != UnknownEpoch {
+	if epoch := p.epochs.At(offset - 1); epoch != UnknownEpoch {
 		return epoch < r.Epoch
 	}
 	return offset <= r.Offset

@@ -94,7 +94,7 @@ func (p *Producers) loadSnapshot(snapshots []int64, plan integrity.Replay, now, 
 			}
 			p.dir.logger.Warn("producer snapshot is corrupt, building the state from the log", "offset", offset, "reason", err.Error())
 		}
-		p.unsynced.Or(unsyncedNames) // a snapshot that came back after a crash would be believed
+		p.dir.unsynced.Or(unsyncedNames) // a snapshot that came back after a crash would be believed
 		if err := p.dir.fs.Remove(p.snapshotPath(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, 0, fmt.Errorf("remove producer snapshot: %w", err)
 		}

@@ -19,12 +19,11 @@ import (
 // Many goroutines use the exported methods. The log calls the others under the slots that they
 // name, so that the state is that of the log's end.
 type Producers struct {
-	dir       partitionDir
+	dir       *partitionDir
 	extent    extent
-	epochs    *currentEpochs
+	epochs    *Epochs
 	integrity *IntegrityKeeper // has the ranges that the state lacks
 	budget    *producerBudget
-	unsynced  *atomic.Uint32 // see unsyncedNames
 
 	reset      atomic.Pointer[ProducerReset] // the latest; nil if there is none
 	snapshotAt int64                         // offset of the newest snapshot on the disk; guarded by the flush slot

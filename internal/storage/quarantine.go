@@ -157,16 +157,19 @@ func (q *Quarantine) Discard(fsys vfs.FS) error {
 	return fsys.SyncDir(q.Path)
 }
 
-// A logQuarantine is what a Log remembers of its Quarantine, so that nobody has to list the
-// directories of all partitions.
+// A logQuarantine is the [Quarantine] of an open log. Bytes enter it before they leave their
+// segment. It remembers its files, so that no pass has to list the directories of all partitions.
 type logQuarantine struct {
 	listed        atomic.Pointer[Quarantine] // as of the last listing; nil if it was empty
 	highWatermark atomic.Pointer[func() int64]
+
+	dir      *partitionDir
+	segments *segmentSet
 }
 
-// quarantineSegments takes whole segments, which readers no longer find, out of the log. The last
-// goes first, as in discard. Their files are closed after an error too. Both slots are held.
-func (l *Log) quarantineSegments(gone []*segment.Segment) error {
+// addSegments takes whole segments, which readers no longer find, out of the log. The last
+// goes first, as in discard. Their files are closed after an error too. Both locks are held.
+func (q *logQuarantine) addSegments(gone []*segment.Segment) error {
 	defer dropAll(gone)
 	for _, s := range slices.Backward(gone) {
 		if s.Size() > 0 {
@@ -174,19 +177,62 @@ func (l *Log) quarantineSegments(gone []*segment.Segment) error {
 			if err != nil {
 				return err
 			}
-			l.logQuarantined(s, 0, path)
+			q.log(s, 0, path)
 		}
-		if err := l.discard(s); err != nil {
+		if err := q.segments.discard(s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// addTail keeps the bytes of a segment from pos on, before it is truncated there.
+func (q *logQuarantine) addTail(s *segment.Segment, pos int64) error {
+	if pos >= s.Size() {
+		return nil
+	}
+	path, err := s.QuarantineTail(pos)
+	if err == nil {
+		q.log(s, pos, path)
+	}
+	return err
+}
+
+func (q *logQuarantine) log(s *segment.Segment, pos int64, path string) {
+	if path == "" {
+		q.dir.logger.Warn("the disk is too full to quarantine truncated records", "segment", s.Path(segment.LogSuffix), "bytes", s.Size()-pos)
+		return
+	}
+	q.dir.logger.Info("quarantined truncated records", "path", path, "bytes", s.Size()-pos)
+}
+
+// list lists the log's directory, and returns what is in quarantine; nil if nothing is.
+// If that fails, the last listing stands. Of two calls at once, the later listing is remembered.
+func (q *logQuarantine) list() *Quarantine {
+	for {
+		last := q.listed.Load()
+		entries, err := q.dir.fs.ReadDir(q.dir.path)
+		if err != nil {
+			return last
+		}
+		found, err := quarantineOf(q.dir.path, entries)
+		if err != nil {
+			return last
+		}
+		next := &found
+		if found.empty() {
+			next = nil
+		}
+		if q.listed.CompareAndSwap(last, next) {
+			return next
+		}
+	}
+}
+
 // quarantineSegment takes a whole segment that does not belong out of the log. Unlike a follower,
 // recovery has no other replica's word for that, so it fails if the disk has no room for the name.
 func (r *recovery) quarantineSegment(f segment.Files) error {
-	if err := r.l.unlist(f.Base, f.Base+1); err != nil {
+	if err := r.l.list.remove(r.l.VerifiedStart(), f.Base, f.Base+1); err != nil {
 		return err
 	}
 	path, err := f.Quarantine()
@@ -202,53 +248,10 @@ func (r *recovery) quarantineSegment(f segment.Files) error {
 	return r.l.fs.SyncDir(r.l.path)
 }
 
-// quarantineTail keeps the bytes of a segment from pos on, before it is truncated there.
-func (l *Log) quarantineTail(s *segment.Segment, pos int64) error {
-	if pos >= s.Size() {
-		return nil
-	}
-	path, err := s.QuarantineTail(pos)
-	if err == nil {
-		l.logQuarantined(s, pos, path)
-	}
-	return err
-}
-
-func (l *Log) logQuarantined(s *segment.Segment, pos int64, path string) {
-	if path == "" {
-		l.logger.Warn("the disk is too full to quarantine truncated records", "segment", s.Path(segment.LogSuffix), "bytes", s.Size()-pos)
-		return
-	}
-	l.logger.Info("quarantined truncated records", "path", path, "bytes", s.Size()-pos)
-}
-
-// listQuarantine lists the log's directory, and returns what is in quarantine; nil if nothing is.
-// If that fails, the last listing stands. Of two calls at once, the later listing is remembered.
-func (l *Log) listQuarantine() *Quarantine {
-	for {
-		last := l.quarantine.listed.Load()
-		entries, err := l.fs.ReadDir(l.path)
-		if err != nil {
-			return last
-		}
-		q, err := quarantineOf(l.path, entries)
-		if err != nil {
-			return last
-		}
-		next := &q
-		if q.empty() {
-			next = nil
-		}
-		if l.quarantine.listed.CompareAndSwap(last, next) {
-			return next
-		}
-	}
-}
-
 // quarantined is called when the log may have put something in quarantine.
 func (l *Log) quarantined() {
 	_ = l.integrity.Save() // the directory goes offline, and says why
-	l.listQuarantine()
+	l.quarantine.list()
 	l.ExpireQuarantine()
 }
 
@@ -272,7 +275,7 @@ func (d *Dir) expireQuarantine() {
 	var logs []*Log
 	for _, l := range d.Logs() {
 		l.maintainIntegrity()
-		if (l.quarantine.listed.Load() != nil || len(l.Integrity().Truncations) > 0) && l.usable() == nil {
+		if (l.quarantine.listed.Load() != nil || len(l.Integrity().Truncations) > 0) && l.dir.usable() == nil {
 			logs = append(logs, l)
 		}
 	}
@@ -301,7 +304,7 @@ func expireQuarantine(fsys vfs.FS, path string, logs []*Log, c QuarantineConfig,
 		return
 	}
 	for _, l := range logs {
-		l.listQuarantine() // an administrator may have made room
+		l.quarantine.list() // an administrator may have made room
 	}
 	for _, f := range expiredFiles(logs, c, full) {
 		if err := fsys.Remove(f.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -311,7 +314,7 @@ func expireQuarantine(fsys vfs.FS, path string, logs []*Log, c QuarantineConfig,
 		logger.Info("removed a quarantined file, for its age or for space", "path", f.Path, "bytes", f.Bytes, "quarantined", f.At)
 	}
 	for _, l := range logs {
-		l.listQuarantine()
+		l.quarantine.list()
 	}
 }
 

@@ -195,7 +195,7 @@ func TestQuarantineIsBounded(t *testing.T) {
 				d := loaded(t, o)
 				defer closeClean(t, d)
 				committed, routine := tenBatches(t, d, "committed", 10), tenBatches(t, d, "routine", 0)
-				earlier := routine.segmentFiles(0).Path(segment.LogSuffix) + asideSuffix
+				earlier := routine.segments.files(0).Path(segment.LogSuffix) + asideSuffix
 				if err := vfs.WriteFileAtomic(fsys, earlier, []byte("of an earlier release")); err != nil {
 					t.Fatal(err)
 				}

@@ -48,11 +48,11 @@ func (l *Log) readAs(class iosched.Class, from int64, maxBytes int, upTo Positio
 }
 
 func (l *Log) read(class iosched.Class, from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
-	end := l.end.Load()
+	end := l.segments.end.Load()
 	if start := l.start.Load(); from < start || from > end.Offset {
 		return Slice{}, &OffsetOutOfRangeError{Offset: from, Start: start, End: end.Offset}
 	}
-	if l.closed.Load() {
+	if l.dir.closed.Load() {
 		return Slice{}, ErrClosed
 	}
 	if upTo.Offset > end.Offset {
@@ -314,7 +314,7 @@ func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32
 	defer l.beginScan()()
 	var r record.Summary
 	err = retry(func() (err error) {
-		r, epoch, found, err = l.findTimestamp(ts)
+		r, epoch, found, err = l.segments.findTimestamp(ts, l.ReadableStart())
 		return err
 	})
 	return r.Offset, r.Timestamp, epoch, found, err
@@ -327,13 +327,13 @@ func newScans() chan struct{} { return make(chan struct{}, 4+runtime.GOMAXPROCS(
 // scanHeldFor is how long a scan keeps its slot. A scan whose read hangs must not hold up others.
 const scanHeldFor = time.Second
 
-// beginScan waits for a slot of l.scans. The caller calls end after its scan.
-func (l *Log) beginScan() (end func()) {
-	l.scans <- struct{}{}
-	timer := time.AfterFunc(scanHeldFor, func() { <-l.scans })
+// beginScan waits for a slot of h.scans. The caller calls end after its scan.
+func (h *home) beginScan() (end func()) {
+	h.scans <- struct{}{}
+	timer := time.AfterFunc(scanHeldFor, func() { <-h.scans })
 	return func() {
 		if timer.Stop() {
-			<-l.scans
+			<-h.scans
 		}
 	}
 }
@@ -349,16 +349,6 @@ func retry(f func() error) (err error) {
 	return err
 }
 
-func (l *Log) findTimestamp(ts int64) (r record.Summary, epoch int32, found bool, err error) {
-	start, segments := l.ReadableStart(), *l.segments.Load()
-	for _, s := range segments[max(0, segmentAt(segments, start)):] {
-		if r, epoch, found, err = s.FindTimestamp(ts, start); found || err != nil {
-			return r, epoch, found, err
-		}
-	}
-	return r, UnknownEpoch, false, nil
-}
-
 // A TimedOffset is a record that a search by timestamp has found. All fields are -1 if there is
 // none.
 type TimedOffset = segment.TimedOffset
@@ -368,14 +358,24 @@ type TimedOffset = segment.TimedOffset
 func (l *Log) MaxTimestamp(to int64) (found TimedOffset, err error) {
 	defer l.beginScan()()
 	err = retry(func() (err error) {
-		found, err = l.maxTimestamp(to)
+		found, err = l.segments.maxTimestamp(l.ReadableStart(), to)
 		return err
 	})
 	return found, err
 }
 
-func (l *Log) maxTimestamp(to int64) (TimedOffset, error) {
-	start, segments := l.ReadableStart(), *l.segments.Load()
+func (ss *segmentSet) findTimestamp(ts, start int64) (r record.Summary, epoch int32, found bool, err error) {
+	segments := *ss.Load()
+	for _, s := range segments[max(0, segmentAt(segments, start)):] {
+		if r, epoch, found, err = s.FindTimestamp(ts, start); found || err != nil {
+			return r, epoch, found, err
+		}
+	}
+	return r, UnknownEpoch, false, nil
+}
+
+func (ss *segmentSet) maxTimestamp(start, to int64) (TimedOffset, error) {
+	segments := *ss.Load()
 	var ranges []segment.TimeRange
 	for _, s := range segments[max(0, segmentAt(segments, start)):] {
 		if s.Base >= to {

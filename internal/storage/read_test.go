@@ -47,10 +47,10 @@ func (r *reader) read(from int64, maxBytes int, upTo Position, minOne bool) cut 
 
 // byIndex calls f with a log that does not know where its last batch is.
 func (r *reader) byIndex(f func()) {
-	known := r.l.end.Load()
-	r.l.end.Store(&logEnd{known.Position, noLastBatch})
+	known := r.l.segments.end.Load()
+	r.l.segments.end.Store(&logEnd{known.Position, noLastBatch})
 	f()
-	r.l.end.Store(known)
+	r.l.segments.end.Store(known)
 }
 
 // followed builds batches of three records each as a leader sends them, the first with the given
@@ -169,7 +169,7 @@ type placed struct {
 // active returns the batches of the active segment, from its file alone.
 func (r *reader) active() (batches []placed) {
 	r.t.Helper()
-	b, err := vfs.ReadFile(r.l.fs, r.l.active().Path(segment.LogSuffix))
+	b, err := vfs.ReadFile(r.l.fs, r.l.segments.active().Path(segment.LogSuffix))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -265,7 +265,7 @@ func TestReadWhileTruncated(t *testing.T) {
 	for range 3 {
 		mustAppend(t, l, 3, 100, 1)
 	}
-	end := l.end.Load()
+	end := l.segments.end.Load()
 	r := reading{l: l, segments: *l.segments.Load(), from: 6, maxBytes: 1 << 20, minOne: true, upTo: end.Position, end: end}
 	for _, to := range []int64{8, 6, 4, 3} {
 		if err := l.TruncateTo(to); err != nil {

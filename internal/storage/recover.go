@@ -19,7 +19,6 @@ import (
 	"ottla/internal/storage/integrity"
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/leaderepoch"
-	"ottla/internal/storage/producerstate"
 	"ottla/internal/storage/segment"
 )
 
@@ -52,22 +51,19 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l := &Log{
 		home: o.home, path: o.Path, name: filepath.Base(o.Path), tp: topicpartition.ByName{Topic: o.Topic, Partition: o.Partition},
-		appending: make(chan struct{}, 1), flushing: make(chan struct{}, 1), identifying: make(chan struct{}, 1),
+		flushing: make(chan struct{}, 1), identifying: make(chan struct{}, 1),
 		logger: o.Logger.With("topic", o.Topic, "partition", o.Partition),
 	}
-	dir, records := partitionDir{l.fs, l.path, l.tp, l.logger, &l.health}, extent{&l.segments, &l.start, &l.end}
-	l.integrity.init(dir, records, l.listsSegments)
-	l.producers = Producers{dir: dir, extent: records, epochs: &l.epochs, integrity: &l.integrity, budget: &l.budget, unsynced: &l.unsynced}
-	l.producers.replaceLocked(producerstate.New())
+	l.initParts()
 	l.config.Store(&o.Config)
 	l.durable.Store(&Position{Pos: -1})
-	l.compacted.Store(o.CleanedTo)
-	made, err := l.makeDir()
+	l.compaction.compactedTo.Store(o.CleanedTo)
+	made, err := l.parent.makeChild(l.fs, l.path)
 	if err != nil {
 		return nil, fmt.Errorf("make log directory: %w", err)
 	}
 	if made || !o.Clean && o.RecoveryPoint == 0 { // what was never flushed need not have a durable identity
-		l.unsynced.Store(unsyncedIdentity)
+		l.dir.unsynced.Store(unsyncedIdentity)
 	}
 	r := &recovery{l: l, clean: o.Clean, point: o.RecoveryPoint, recorded: o.RecoveryPoint, lastBatch: record.Header{BaseOffset: -1},
 		cleaned: o.CleanedTo, start: o.StartOffset, checkpointed: o.StartOffset, trusted: math.MaxInt64}
@@ -85,19 +81,19 @@ func OpenLog(o LogOptions) (*Log, error) {
 	r.endWitness(o.journaledTo)
 	l.recovered = min(l.End().Offset, l.DoubtedFrom())
 	l.foundFlushed = l.flushedTo()
-	l.loadCompactionMarks(o.CleanedTo)
+	l.compaction.load(o.CleanedTo)
 	r.listQuarantine(began, o.highWatermark)
 	return l, nil
 }
 
-// makeDir makes the log's directory if it is not there. It is durable once the log's identity is.
-func (l *Log) makeDir() (made bool, err error) {
-	if _, err := l.fs.Stat(l.path); !errors.Is(err, fs.ErrNotExist) {
-		l.parent.made.Add(1) // by an earlier process, which need not have synced it
+// makeChild makes a log's directory if it is not there. It is durable once the log's identity is.
+func (p *parentDir) makeChild(fsys vfs.FS, path string) (made bool, err error) {
+	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		p.made.Add(1) // by an earlier process, which need not have synced it
 		return false, err
 	}
-	err = l.fs.MkdirAll(l.path, 0o755)
-	l.parent.made.Add(1)
+	err = fsys.MkdirAll(path, 0o755)
+	p.made.Add(1)
 	return true, err
 }
 
@@ -171,7 +167,7 @@ func (r *recovery) run(o *LogOptions) error {
 	if err := r.finish(o, o.StartOffset); err != nil {
 		return err
 	}
-	return r.l.syncNames() // from now on only the new segment's name says where the log begins
+	return r.l.dir.syncNames() // from now on only the new segment's name says where the log begins
 }
 
 // topicID reads the topic's id, or takes the one the caller knows where there is none to be read.
@@ -186,14 +182,14 @@ func (r *recovery) topicID(known uuid.UUID) error {
 	r.l.topicID = id
 	if trust == unverified { // until AdoptTopicID confirms it
 		r.l.integrity.update((*integrity.State).MarkTopicIDUnverified)
-	} else {
-		r.guard(partitionMetadataFile, trust, unsyncedIdentity|unsyncedTopicID)
+	} else if r.needsGuard(partitionMetadataFile, trust) {
+		r.l.dir.unsynced.Or(unsyncedIdentity | unsyncedTopicID)
 	}
 	if id.IsZero() {
 		r.l.topicID = known
-		r.l.unsynced.Or(unsyncedTopicID)
+		r.l.dir.unsynced.Or(unsyncedTopicID)
 		if !known.IsZero() {
-			r.l.unsynced.Or(unsyncedIdentity)
+			r.l.dir.unsynced.Or(unsyncedIdentity)
 		}
 	}
 	return nil
@@ -224,11 +220,11 @@ func (r *recovery) files() error {
 			if err != nil {
 				return fmt.Errorf("stat %s: %w", e.Name(), err)
 			}
-			r.found = append(r.found, foundSegment{Files: r.l.segmentFiles(base), size: info.Size()})
+			r.found = append(r.found, foundSegment{Files: r.l.segments.files(base), size: info.Size()})
 		}
 	}
 	if r.l.binding.token.Store(findBinding(entries)); r.l.committer != nil && r.l.binding.token.Load() == 0 {
-		r.l.unsynced.Or(unsyncedIdentity)
+		r.l.dir.unsynced.Or(unsyncedIdentity)
 	}
 	if err := r.l.integrity.load(entries, r.clean); err != nil {
 		return err
@@ -263,83 +259,6 @@ func (r *recovery) files() error {
 		}
 	}
 	return nil
-}
-
-// epochs reads the leader-epoch checkpoint; one that is damaged or gone is derived from the
-// batches. What it says of offsets that will be read again is left to the batches there: after a
-// crash it may name an epoch that was taken back.
-func (r *recovery) epochs() error {
-	c, err := readGuarded(r.l.fs, filepath.Join(r.l.path, epochFile))
-	if err != nil {
-		return fmt.Errorf("read leader epochs: %w", err)
-	}
-	r.guard(epochFile, c.trust, unsyncedEpochs)
-	r.epochsTrust = c.trust
-	if len(c.data) == 0 {
-		r.deriveEpochs = len(r.found) > 0
-		return nil
-	}
-	if r.savedEpochs, err = readEpochs(c.data); err != nil {
-		r.l.logger.Warn("leader-epoch-checkpoint is corrupt, deriving it from the log", "reason", err.Error())
-		r.deriveEpochs = true
-		r.l.unsynced.Or(unsyncedEpochs)
-		return nil
-	}
-	r.deriveEpochs = len(r.savedEpochs) == 0 && len(r.found) > 0 // startAt may have been about to empty the log
-	readFrom := r.point
-	if len(r.found) > 0 {
-		readFrom = max(readFrom, r.found[0].Base) // what is before is in remote storage, if anywhere
-	}
-	trusted, _ := r.savedEpochs.TruncateEnd(readFrom)
-	r.l.epochs.set(trusted)
-	return nil
-}
-
-func (r *recovery) noteEpoch(h *record.Header) {
-	r.lastBatch = *h
-	if known := r.l.epochs.get(); len(known) > 0 && h.BaseOffset >= known[len(known)-1].Offset && h.LeaderEpoch < known[len(known)-1].Epoch {
-		r.wrongEpochs = true // in a log they never fall
-	}
-	if h.LeaderEpoch > r.l.LatestEpoch() {
-		r.l.epochs.update(r.l.epochs.get().Assign(h.LeaderEpoch, h.BaseOffset))
-	}
-}
-
-// keepEpochsOfRanges takes the leader epochs that began among missing batches from the verified
-// checkpoint. The batches show a later start, up to which a follower would keep diverging records.
-func (r *recovery) keepEpochsOfRanges() {
-	for _, gap := range r.l.Integrity().Ranges {
-		for _, e := range r.l.recovering.Load().Between(gap.From, gap.To) {
-			r.l.epochs.update(r.l.epochs.get().Insert(e, gap.To))
-		}
-	}
-}
-
-// rebuildEpochs derives the leader epochs from the batches, as their unverified checkpoint is
-// corrupt. By wrong epochs a leader would have its followers cut their logs.
-func (r *recovery) rebuildEpochs() error {
-	r.l.logger.Warn("leader-epoch-checkpoint does not match the batches, deriving it from the log")
-	r.l.epochs.set(nil)
-	for _, s := range r.segments {
-		p, err := s.Pin()
-		if err != nil {
-			return err
-		}
-		r.readEpochs(p)
-		p.Release()
-		s.Drop()
-	}
-	return nil
-}
-
-// readEpochs notes the leader epochs of a segment's batches, up to damage that a reader will meet.
-func (r *recovery) readEpochs(p *segment.Pin) {
-	p.RestoreHeaders(0, p.Segment().Size())
-	w := p.Walk(0, p.Segment().Size())
-	defer w.Close()
-	for h, _, err := w.Next(); err == nil; h, _, err = w.Next() {
-		r.noteEpoch(&h)
-	}
 }
 
 // rewriteFrom returns an offset below which no failed fsync has left records in the page cache
@@ -497,23 +416,23 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	l := r.l
 	now := time.Now().UnixMilli()
 	if len(r.segments) == 0 || r.segments[len(r.segments)-1].Active() == nil {
-		s, err := l.newSegment(end, now)
+		s, err := l.segments.create(end, now)
 		if err != nil {
 			return err
 		}
 		r.segments = append(r.segments, s.Segment)
 	}
 	l.segments.Store(&r.segments)
-	l.beginSegment(now)
-	defer l.active().Drop() // many logs are opened, few of them used soon
+	l.segments.beginActive(now)
+	defer l.segments.active().Drop() // many logs are opened, few of them used soon
 	if !r.clean {
-		l.unsynced.Or(unsyncedNames) // a process that was killed may have made files whose names no crash survives yet
+		l.dir.unsynced.Or(unsyncedNames) // a process that was killed may have made files whose names no crash survives yet
 	}
 	l.start.Store(o.StartOffset)
 	if o.LocalOnly {
 		l.beginAtFirstSegment()
 	}
-	l.publish(l.active(), end, noLastBatch)
+	l.segments.publish(l.segments.active(), end, noLastBatch)
 	r.claimStart(o.claimedStart)
 	if l.setSynced(l.End()); r.point < end {
 		l.setSynced(Position{Offset: r.point, Pos: -1})
@@ -524,10 +443,10 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	}
 	r.reportRanges()
 	r.keepEpochsOfRanges()
-	l.epochs.update(l.epochs.get().TruncateEnd(end))
-	l.epochs.update(l.epochs.get().TruncateStart(l.StartOffset()))
+	r.changeEpochs(l.epochs.get().TruncateEnd(end))
+	r.changeEpochs(l.epochs.get().TruncateStart(l.StartOffset()))
 	if !slices.Equal(l.epochs.get(), r.savedEpochs) {
-		l.unsynced.Or(unsyncedEpochs)
+		l.epochs.unsaved.Store(true)
 	}
 	if err := r.interruptAtLostSegments(); err != nil {
 		return err
@@ -538,7 +457,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	}
 	l.producers.install(producers)
 	l.integrity.logUnresolved()
-	l.listOutdated.Store(len(r.segments) > 1)
+	l.list.outdated.Store(len(r.segments) > 1)
 	return r.saveLostSegments()
 }
 

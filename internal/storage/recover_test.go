@@ -233,7 +233,7 @@ func (p *patient) batchesAre(l *Log, want prognosis) {
 		}
 	}
 	for epoch := int32(0); int64(epoch+1)*50*perBatch < want.end; epoch++ {
-		if e, end := l.EpochEndOffset(epoch, want.end); e != epoch || end != int64(epoch+1)*50*perBatch {
+		if e, end := l.Epochs().End(epoch, want.end); e != epoch || end != int64(epoch+1)*50*perBatch {
 			t.Errorf("epoch %d ends at %d in %d", epoch, end, e)
 		}
 	}
@@ -517,15 +517,15 @@ func TestKillBehindEmptiedSegment(t *testing.T) {
 	if s := l.Segments(); len(s) != 4 || s[1].Bytes > 0 {
 		t.Fatalf("segments are %+v, want four with nothing in the second", s)
 	}
-	o.RecoveryPoint, o.CleanedTo = l.DurableOffset(), l.compacted.Load()
+	o.RecoveryPoint, o.CleanedTo = l.DurableOffset(), l.compaction.CompactedTo()
 	l.abandon()
 	l.Log = open(t, fsys, o)
 	for range 20 {
 		l.put(t, "often")
 	}
 	l.compact(t)
-	if upTo := l.compacted.Load(); upTo != l.active().Base {
-		t.Errorf("the log is compacted up to %d, want %d", upTo, l.active().Base)
+	if upTo := l.compaction.CompactedTo(); upTo != l.segments.active().Base {
+		t.Errorf("the log is compacted up to %d, want %d", upTo, l.segments.active().Base)
 	}
 }
 

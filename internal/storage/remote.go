@@ -1,91 +1,13 @@
 package storage
 
-import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"path/filepath"
-	"sync/atomic"
+import "ottla/internal/storage/segment"
 
-	"ottla/internal/base/vfs"
-	"ottla/internal/storage/segment"
-)
-
-// A tiered log decides nothing about its start: it applies no retention.ms or retention.bytes.
-// Package tiered gives it limits. Until then it keeps all segments, and compacts none.
-
-// remoteFile is an empty file in the directory of a tiered log. It outlasts remote.storage.enable,
-// and is durable before the first segment leaves the disk. Apache Kafka ignores it.
-const remoteFile = "ottla-remote"
-
-// RemoteLimits say what a tiered log may do with its own segments.
-type RemoteLimits struct {
-	// CopiedTo is the offset below which remote storage stands in for the segments. Local retention
-	// may delete them.
-	CopiedTo int64
-	// MayCompact allows compaction, which keeps all tombstones and transaction markers.
-	MayCompact bool
-}
-
-// remoteState is what a log knows of tiered storage.
-type remoteState struct {
-	marked     atomic.Bool // the remoteFile is there
-	copiedTo   atomic.Int64
-	mayCompact atomic.Bool
-	// start is the log start offset for clients, and the leader epoch that has set it; nil if none
-	// is known.
-	start atomic.Pointer[EpochStart]
-}
-
-// IsTiered reports whether package tiered owns the log start offset.
-func (l *Log) IsTiered() bool {
-	c := l.Config()
-	return c.Remote || c.HasStore && l.remote.marked.Load()
-}
-
-// MayHaveCopies reports whether remote storage may have segments of the log, even if this broker
-// has no store. Tombstones stay for as long.
-func (l *Log) MayHaveCopies() bool { return l.Config().Remote || l.remote.marked.Load() }
-
-// SetRemoteLimits sets the limits that follow from the settings c, unless the log has others by
-// now. A change of the settings resets the limits, and a truncation lowers CopiedTo.
-func (l *Log) SetRemoteLimits(c *LogConfig, limits RemoteLimits) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.Config() == c {
-		l.remote.copiedTo.Store(min(limits.CopiedTo, l.End().Offset))
-		l.remote.mayCompact.Store(limits.MayCompact)
-	}
-}
-
-// limitCopied lowers CopiedTo to the log end offset, after a truncation has lowered that.
-func (l *Log) limitCopied() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.remote.copiedTo.Store(min(l.CopiedTo(), l.End().Offset))
-}
-
-// CopiedTo returns that field of the log's [RemoteLimits].
-func (l *Log) CopiedTo() int64 { return l.remote.copiedTo.Load() }
-
-// isCopied reports whether remote storage stands in for the segments below an offset.
-func (l *Log) isCopied(offset int64) bool { return l.Config().Remote && offset <= l.CopiedTo() }
-
-// NotCopied returns the bytes of full segments that remote storage does not have yet.
-func (l *Log) NotCopied() (n int64) {
-	segments := *l.segments.Load()
-	for i, s := range segments[:len(segments)-1] {
-		if segments[i+1].Base > l.CopiedTo() {
-			n += s.Size()
-		}
-	}
-	return n
-}
+// This file has what a log does with its [RemoteState] together with its other parts.
 
 // SetRemoteStart sets the [Log.ReadableStart] of a tiered log, upward or downward, and deletes
 // nothing. It hides no record of a later leader epoch than the given one. It takes no lock.
 func (l *Log) SetRemoteStart(offset int64, epoch int32) {
-	if l.IsTiered() {
+	if l.remote.IsTiered() {
 		l.remote.start.Store(&EpochStart{Epoch: epoch, Offset: offset})
 		l.integrity.dropClaimedStart() // the checkpoint was a cache of it
 	}
@@ -112,12 +34,12 @@ func (l *Log) ListSegments() (base int64, infos []SegmentInfo, err error) {
 	defer l.unlock()
 	segments := *l.segments.Load()
 	for i, s := range segments {
-		info := SegmentInfo{Next: l.nextOffset(segments, i), Size: s.Size(), Timestamp: -1}
+		info := SegmentInfo{Next: l.segments.nextOffset(segments, i), Size: s.Size(), Timestamp: -1}
 		if info.Next == s.Base {
 			break
 		}
 		if info.Size > 0 || !l.Integrity().Lacks(s.Base, info.Next) {
-			if info.Timestamp, err = l.retentionTime(s); err != nil {
+			if info.Timestamp, err = l.segments.retentionTime(s); err != nil {
 				return 0, nil, err
 			}
 		}
@@ -130,10 +52,10 @@ func (l *Log) ListSegments() (base int64, infos []SegmentInfo, err error) {
 // in remote storage for all between the saved log start and the first segment. The append slot is
 // held.
 func (l *Log) prepareGap() error {
-	if !l.MayHaveCopies() {
+	if !l.remote.MayHaveCopies() {
 		return nil
 	}
-	if err := l.markRemote(); err != nil {
+	if err := l.remote.markLocked(); err != nil {
 		return err
 	}
 	return l.SaveStart()
@@ -148,44 +70,14 @@ func (l *Log) ensureRemoteState(i int) error {
 	if base <= l.StartOffset() {
 		return nil
 	}
-	if e, ok := l.epochs.firstUnsaved(0); ok && e.Offset < base {
-		if err := l.syncEpochs(); err != nil {
-			return l.health.judge(err)
-		}
+	if err := l.epochs.saveBelow(base); err != nil {
+		return l.health.judge(err)
 	}
 	err := l.producers.ensureSnapshot(i)
 	if segment.Exhausted(err) && l.producers.snapshotAt > base { // a start goes by that later snapshot
 		return nil
 	}
 	return err
-}
-
-// MarkRemote makes the log a tiered one until [Log.ReleaseRemote], whatever its settings. If the
-// disk is full, a later call has to do it.
-func (l *Log) MarkRemote() error {
-	if l.remote.marked.Load() {
-		return nil
-	}
-	if err := l.lock(); err != nil {
-		return err
-	}
-	defer l.unlock()
-	if err := l.markRemote(); !segment.Exhausted(err) {
-		return err
-	}
-	return nil
-}
-
-// markRemote makes the remoteFile, if it is not there. The append slot is held.
-func (l *Log) markRemote() error {
-	if l.remote.marked.Load() {
-		return nil
-	}
-	if err := vfs.WriteFileAtomic(l.fs, filepath.Join(l.path, remoteFile), nil); err != nil {
-		return l.health.judge(fmt.Errorf("record that %s is in remote storage: %w", l.tp, err))
-	}
-	l.remote.marked.Store(true)
-	return nil
 }
 
 // ReleaseRemote makes a tiered log an ordinary one, unless its settings are no longer c.
@@ -197,11 +89,9 @@ func (l *Log) ReleaseRemote(c *LogConfig) error {
 	if l.Config() != c || !l.remote.marked.Load() {
 		return nil
 	}
-	if err := l.fs.Remove(filepath.Join(l.path, remoteFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return l.health.judge(fmt.Errorf("record that %s has left remote storage: %w", l.tp, err))
+	if err := l.remote.unmarkLocked(); err != nil {
+		return err
 	}
-	l.remote.marked.Store(false)
-	l.remote.start.Store(nil)
 	l.beginAtFirstSegment()
 	return nil
 }
@@ -213,7 +103,7 @@ func (l *Log) BeginLocally() error {
 		return err
 	}
 	defer l.unlock()
-	if !l.IsTiered() {
+	if !l.remote.IsTiered() {
 		l.beginAtFirstSegment()
 	}
 	return nil

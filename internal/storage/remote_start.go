@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"ottla/internal/base/vfs"
@@ -24,7 +23,7 @@ func (l *Log) StartBehind(past Past, offset int64) error {
 		return err
 	}
 	defer l.unlockBoth()
-	if err := l.markRemote(); err != nil {
+	if err := l.remote.markLocked(); err != nil {
 		return err
 	}
 	return l.startAt(offset, &past)
@@ -46,39 +45,19 @@ func (l *Log) recollect(files segment.Files, past *Past) (*producerReplay, []Epo
 	if err := vfs.WriteFileAtomic(l.fs, files.Path(snapshotSuffix), past.Producers); err != nil {
 		return nil, nil, l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
 	}
-	if err := l.stageEpochs(epochs); err != nil {
+	if err := l.epochs.stage(epochs); err != nil {
 		return nil, nil, l.health.judge(fmt.Errorf("write leader epochs of %s: %w", l.tp, err))
 	}
 	return state, epochs, nil
 }
 
-// stagedSuffix marks a leader-epoch checkpoint and its guard that are not in place yet. Recovery
-// removes such files.
-const stagedSuffix = ".staged.tmp"
-
-// stageEpochs writes a checkpoint that is to replace an empty one, so that only renames are left.
-func (l *Log) stageEpochs(epochs []EpochStart) error {
-	path, b := filepath.Join(l.path, epochFile), encodeEpochs(epochs)
-	guard := encodeGuard(b, b, guardedContent{trust: verified, data: encodeEpochs(nil)})
-	if err := stage(l.fs, path+stagingSuffix, path+guardSuffix+stagedSuffix, guard); err != nil {
-		return err
-	}
-	return stage(l.fs, path+stagingSuffix, path+stagedSuffix, b)
-}
-
 // remember makes durable what recollect has read, once the log is empty. Only then the log's new
 // segment may get its name: a start that finds it relies on the rest.
 func (l *Log) remember(files segment.Files, epochs []EpochStart) error {
-	path := filepath.Join(l.path, epochFile)
-	for _, path := range []string{path + guardSuffix, path} {
-		if err := l.awaitRoom(func() error { return l.fs.Rename(path+stagedSuffix, path) }); err != nil {
-			return err
-		}
+	if err := l.epochs.adopt(epochs); err != nil {
+		return err
 	}
-	l.epochs.set(epochs)
-	l.epochs.saved = epochs
-	l.lastSaved.Store(lastEpoch(epochs))
-	if err := l.awaitRoom(func() error { return l.fs.Rename(files.Path(snapshotSuffix), l.producers.snapshotPath(files.Base)) }); err != nil {
+	if err := l.dir.awaitSpace(func() error { return l.fs.Rename(files.Path(snapshotSuffix), l.producers.snapshotPath(files.Base)) }); err != nil {
 		return err
 	}
 	return l.fs.SyncDir(l.path)

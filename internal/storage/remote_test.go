@@ -12,7 +12,7 @@ func TestRemoteStartHidesAndKeeps(t *testing.T) {
 	c := testConfig()
 	c.Remote, c.LocalRetention, c.LocalRetentionBytes = true, -1, -1
 	l := segmented(t, c, vfs.NewMem()) // offsets 0 to 199
-	epoch := max(l.LatestEpoch(), 0)
+	epoch := max(l.Epochs().Latest(), 0)
 	for _, x := range []struct{ set, want int64 }{{120, 120}, {30, 30}, {500, 200}} {
 		l.SetRemoteStart(x.set, epoch)
 		if n, err := l.Retain(time.UnixMilli(0), 200); n > 0 || err != nil || l.StartOffset() != 0 || l.ReadableStart() != x.want {
@@ -29,10 +29,10 @@ func TestRemoteLimitsOfOtherSettings(t *testing.T) {
 	c.Remote = true
 	l := segmented(t, c, vfs.NewMem())
 	old := l.Config()
-	l.SetRemoteLimits(old, RemoteLimits{CopiedTo: 100})
+	l.Remote().SetLimits(old, RemoteLimits{CopiedTo: 100})
 	c.CopyDisabled = true
 	l.SetConfig(c)
-	if l.SetRemoteLimits(old, RemoteLimits{CopiedTo: 120}); l.CopiedTo() != 0 {
-		t.Errorf("limits from before a change of the settings count: copied up to %d", l.CopiedTo())
+	if l.Remote().SetLimits(old, RemoteLimits{CopiedTo: 120}); l.Remote().CopiedTo() != 0 {
+		t.Errorf("limits from before a change of the settings count: copied up to %d", l.Remote().CopiedTo())
 	}
 }

@@ -55,7 +55,7 @@ func (l *repairedLog) ok(err error) {
 
 // corrupt changes a byte of the record at an offset.
 func (l *repairedLog) corrupt(offset int) {
-	overwrite(l.t, l.disk, l.segmentFiles(0).Path(segment.LogSuffix), int64(len(slices.Concat(l.batches[:offset+1]...))-10), 0xff)
+	overwrite(l.t, l.disk, l.segments.files(0).Path(segment.LogSuffix), int64(len(slices.Concat(l.batches[:offset+1]...))-10), 0xff)
 }
 
 // kill opens the log again, as after the end of its process.
@@ -109,9 +109,9 @@ func TestRepairOfAbortedBatch(t *testing.T) {
 				l.options.Config.Remote, l.options.Config.LocalRetentionBytes = tiered, 0
 				l.corrupt(1)
 				l.kill()
-				l.ok(errors.Join(l.sealUpTo(l.active().Segment), endTxn(t, l.Log, 0, 0, false), l.sealUpTo(l.active().Segment)))
+				l.ok(errors.Join(l.sealUpTo(l.segments.active().Segment), endTxn(t, l.Log, 0, 0, false), l.sealUpTo(l.segments.active().Segment)))
 				expire := func() int64 {
-					l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: 3})
+					l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: 3})
 					e, err := l.chooseExpired(time.Now(), 4)
 					l.ok(err)
 					return e.local
@@ -137,7 +137,7 @@ func TestRepairOfAbortedBatch(t *testing.T) {
 // interruptedLog returns a log whose second batch is corrupt, in the middle of an open transaction.
 func interruptedLog(t *testing.T) *repairedLog {
 	l := newRepairedLog(t, "ttp")
-	overwrite(t, l.disk, l.segmentFiles(0).Path(segment.LogSuffix), int64(len(l.batches[0])), make([]byte, len(l.batches[1]))...)
+	overwrite(t, l.disk, l.segments.files(0).Path(segment.LogSuffix), int64(len(l.batches[0])), make([]byte, len(l.batches[1]))...)
 	l.options.RecoveryPoint = 3
 	l.ok(errors.Join(l.Close(), l.disk.Remove(l.producers.snapshotPath(3))))
 	l.Log = open(t, l.disk, l.options)
@@ -192,7 +192,7 @@ func TestRangeLeftToStore(t *testing.T) {
 	c := *l.Config()
 	c.Remote = true
 	l.SetConfig(c)
-	l.ok(l.sealUpTo(l.active().Segment))
+	l.ok(l.sealUpTo(l.segments.active().Segment))
 	l.ok(l.lockBoth())
 	err := l.deleteOldest(1)
 	l.unlockBoth()

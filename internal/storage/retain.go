@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -20,7 +19,7 @@ func (l *Log) DeleteRecordsBefore(offset int64) (start int64, err error) {
 		return 0, &OffsetOutOfRangeError{Offset: offset, Start: l.StartOffset(), End: end}
 	}
 	l.raiseStart(offset)
-	return l.StartOffset(), l.deleteOldest(l.belowStart())
+	return l.StartOffset(), l.deleteOldest(l.segments.countRolledBelow(l.StartOffset()))
 }
 
 // SaveStart returns when the log start offset is on the disk. Until then a crash may bring back
@@ -39,7 +38,7 @@ func (l *Log) moveStart(offset int64) {
 		return
 	}
 	l.start.Store(offset)
-	l.updateEpochs(l.epochs.get().TruncateStart(offset))
+	l.epochs.update(l.epochs.get().TruncateStart(offset))
 }
 
 // An expiry is what retention has chosen to delete of a log. It names offsets, not segments:
@@ -60,18 +59,25 @@ func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	}
 	defer l.unlock()
 	l.producers.expire(now.UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds())
-	if err := l.maintainSegmentList(); err != nil {
-		return 0, err
+	if l.list.outdated.Load() && l.tryLockFlush() { // an idle log gets no flush that would do it
+		err := l.list.update(l.VerifiedStart(), *l.segments.Load())
+		if err != nil {
+			err = l.health.judge(err)
+		}
+		l.unlockFlush()
+		if err != nil {
+			return 0, err
+		}
 	}
-	if l.RecoveryPoint() < l.CopiedTo() { // local retention waits for a flush, which flush.ms may never ask for
+	if l.RecoveryPoint() < l.remote.CopiedTo() { // local retention waits for a flush, which flush.ms may never ask for
 		l.flusher.scheduleAfter(l, soon)
 	}
-	if l.IsTiered() {
+	if l.remote.IsTiered() {
 		if err := l.rollIdle(now); err != nil {
 			return 0, err
 		}
 	}
-	return l.deleteFirstSegments(l.belowStart(), 0, now)
+	return l.deleteFirstSegments(l.segments.countRolledBelow(l.StartOffset()), 0, now)
 }
 
 // chooseExpired returns what retention no longer keeps below the high watermark hw. It changes
@@ -83,12 +89,12 @@ func (l *Log) chooseExpired(now time.Time, hw int64) (expiry, error) {
 	}
 	defer l.unlock()
 	n, ended, err := l.countExpired(now, hw)
-	if err != nil || n == l.belowStart() {
+	if err != nil || n == l.segments.countRolledBelow(l.StartOffset()) {
 		return e, err
 	}
 	segments := *l.segments.Load()
-	if e.local = l.nextOffset(segments, n-1); ended > 0 {
-		e.start = l.nextOffset(segments, ended-1)
+	if e.local = l.segments.nextOffset(segments, n-1); ended > 0 {
+		e.start = l.segments.nextOffset(segments, ended-1)
 	}
 	return e, nil
 }
@@ -104,8 +110,8 @@ func (l *Log) deleteExpired(e expiry) (deleted int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	n, chosen := min(n, l.countBelow(e.local)), l.countBelow(e.start)
-	if ended > chosen && !l.isCopied(e.local) { // these were chosen as copied, and are so no longer
+	n, chosen := min(n, l.segments.countBelow(e.local)), l.segments.countBelow(e.start)
+	if ended > chosen && !l.remote.isCopied(e.local) { // these were chosen as copied, and are so no longer
 		n = min(n, chosen)
 	}
 	return l.deleteFirstSegments(n, min(ended, chosen), time.Now())
@@ -116,27 +122,18 @@ func (l *Log) deleteExpired(e expiry) (deleted int, err error) {
 // the log is not tiered and its retention no longer keeps them. The others are in remote storage
 // and past the local retention. The append slot is held.
 func (l *Log) countExpired(now time.Time, hw int64) (n, ended int, err error) {
-	c, ended := l.Config(), l.belowStart()
+	c, ended := l.Config(), l.segments.countRolledBelow(l.StartOffset())
 	switch n = ended; {
 	case c.Remote:
 		// The flush saves the leader epochs and the producer snapshot that outlast a segment. Only
 		// the repair of skipped batches corrects the transaction indexes of later segments.
-		upTo := min(hw, l.CopiedTo(), l.RecoveryPoint(), l.Integrity().FirstAwaited(l.FirstSegmentBase()))
+		upTo := min(hw, l.remote.CopiedTo(), l.RecoveryPoint(), l.Integrity().FirstAwaited(l.FirstSegmentBase()))
 		n, err = l.past(ended, now, upTo, c.LocalRetentionBytes, c.LocalRetention)
-	case c.CleanupDelete && !l.IsTiered():
+	case c.CleanupDelete && !l.remote.IsTiered():
 		n, err = l.past(ended, now, hw, c.RetentionBytes, c.Retention)
 		ended = n
 	}
 	return n, ended, err
-}
-
-// countBelow returns how many segments end at or below an offset.
-func (l *Log) countBelow(offset int64) (n int) {
-	segments := *l.segments.Load()
-	for n < len(segments) && l.nextOffset(segments, n) <= offset {
-		n++
-	}
-	return n
 }
 
 // deleteFirstSegments deletes n segments, and raises the log start past the first ended of them.
@@ -156,7 +153,7 @@ func (l *Log) deleteFirstSegments(n, ended int, now time.Time) (int, error) {
 	if ended > 0 {
 		l.raiseStart((*l.segments.Load())[ended].Base)
 	}
-	n = min(n, max(l.belowStart(), firstUnsealed(*l.segments.Load())))
+	n = min(n, max(l.segments.countRolledBelow(l.StartOffset()), firstUnsealed(*l.segments.Load())))
 	return n, l.deleteOldest(n)
 }
 
@@ -167,7 +164,10 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 	for _, s := range segments[:n] {
 		excess -= s.Size()
 	}
-	for ; n < len(segments) && l.deletable(segments, n, upTo); n++ {
+	for ; n < len(segments) && l.segments.nextOffset(segments, n) <= upTo; n++ {
+		if n == len(segments)-1 && segments[n].Size() == 0 {
+			break // an empty one would take its place
+		}
 		if excess -= segments[n].Size(); bytes >= 0 && excess >= 0 {
 			continue
 		}
@@ -175,7 +175,7 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 		for dated < len(segments)-1 && segments[dated].Size() == 0 && l.Integrity().Lacks(segments[dated].Base, segments[dated+1].Base) {
 			dated++
 		}
-		if old, err := l.expired(segments[dated], now, age); err != nil || !old {
+		if old, err := l.segments.expired(segments[dated], now, age); err != nil || !old {
 			return n, err
 		}
 	}
@@ -186,51 +186,15 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 // records are past local retention. Else they would not be copied as long as nobody writes. It
 // also does if all its records are below the log start, so that it can be deleted.
 func (l *Log) rollIdle(now time.Time) error {
-	if l.active().Size() == 0 {
+	if l.segments.active().Size() == 0 {
 		return nil
 	}
 	c := l.Config()
-	old, err := l.expired(l.active().Segment, now, c.LocalRetention)
-	if err == nil && (c.Remote && (old || now.UnixMilli()-l.begun > c.SegmentAge.Milliseconds()) || l.StartOffset() == l.End().Offset) {
+	old, err := l.segments.expired(l.segments.active().Segment, now, c.LocalRetention)
+	if err == nil && (c.Remote && (old || now.UnixMilli()-l.segments.begun > c.SegmentAge.Milliseconds()) || l.StartOffset() == l.End().Offset) {
 		_, err = l.roll(l.End().Offset, now.UnixMilli())
 	}
 	return err
-}
-
-// belowStart returns how many segments lie wholly below the log start.
-func (l *Log) belowStart() (n int) {
-	segments := *l.segments.Load()
-	for n < len(segments)-1 && segments[n+1].Base <= l.StartOffset() {
-		n++
-	}
-	return n
-}
-
-// deletable reports whether segment i may go at all: it is below hw and not an empty active one.
-func (l *Log) deletable(segments []*segment.Segment, i int, hw int64) bool {
-	return l.nextOffset(segments, i) <= hw && (i < len(segments)-1 || segments[i].Size() > 0)
-}
-
-// expired reports whether a retention is over for a segment; a negative one never is.
-func (l *Log) expired(s *segment.Segment, now time.Time, retention time.Duration) (bool, error) {
-	if retention < 0 {
-		return false, nil
-	}
-	t, err := l.retentionTime(s)
-	return err == nil && now.UnixMilli()-t > retention.Milliseconds(), err
-}
-
-// retentionTime returns the time from which retention counts for a segment, ms: its largest
-// timestamp or, when there is none, when the file was last changed.
-func (l *Log) retentionTime(s *segment.Segment) (int64, error) {
-	if t, err := s.LargestTimestamp(); err != nil || t >= 0 {
-		return t, err
-	}
-	info, err := l.fs.Stat(s.Path(segment.LogSuffix))
-	if err != nil {
-		return 0, fmt.Errorf("stat segment: %w", err)
-	}
-	return info.ModTime().UnixMilli(), nil
 }
 
 // deleteOldest takes the first n segments, not all of them, out of the log and renames their files,
@@ -244,56 +208,20 @@ func (l *Log) deleteOldest(n int) error {
 		if err := l.ensureRemoteState(n); err != nil {
 			return err
 		}
-		if err := l.listFrom((*l.segments.Load())[n].Base); err != nil {
+		if err := l.list.beginAt(l.VerifiedStart(), (*l.segments.Load())[n].Base); err != nil {
 			return l.health.judge(err)
 		}
 	}
 	for _, s := range (*l.segments.Load())[:n] {
-		l.replaceSegments(func(now []*segment.Segment) []*segment.Segment { return now[1:] })
-		err := l.discard(s)
+		l.segments.replace(func(now []*segment.Segment) []*segment.Segment { return now[1:] })
+		err := l.segments.discard(s)
 		if err == nil {
 			continue
 		}
 		if _, gone := l.fs.Stat(s.Path(segment.LogSuffix)); gone == nil {
-			l.replaceSegments(func(now []*segment.Segment) []*segment.Segment { return slices.Insert(now, 0, s) })
+			l.segments.replace(func(now []*segment.Segment) []*segment.Segment { return slices.Insert(now, 0, s) })
 		}
 		return err
-	}
-	return nil
-}
-
-// discard renames the files of segments that readers no longer find, to be removed later. Readers
-// that pinned one go on. If the disk has no room for the new names, the files are removed at once:
-// that makes room. The last goes first: if the process ends meanwhile, the others have no gap, and
-// the log still begins where it did. Both slots are held.
-func (l *Log) discard(gone ...*segment.Segment) error {
-	defer dropAll(gone)
-	for _, s := range slices.Backward(gone) {
-		renamed, err := s.Rename(deletedSuffix)
-		if segment.Exhausted(err) {
-			err = s.Remove()
-		}
-		if err != nil {
-			return l.health.judge(fmt.Errorf("delete segment of %s: %w", l.tp, err))
-		}
-		l.janitor.removeAfter(l.Config().FileDeleteDelay, renamed...)
-	}
-	return nil
-}
-
-// dropAll closes the files of segments that have left the log, which its Close would not find.
-func dropAll(gone []*segment.Segment) {
-	for _, s := range gone {
-		s.Drop()
-	}
-}
-
-// removeSegments removes the files of all segments at once. The log is closed.
-func (l *Log) removeSegments() error {
-	for _, s := range *l.segments.Load() {
-		if err := s.Remove(); err != nil {
-			return err
-		}
 	}
 	return nil
 }

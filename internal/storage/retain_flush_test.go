@@ -41,7 +41,7 @@ func TestCopiedSegmentWaitsForItsEpochs(t *testing.T) {
 	fsys, o := newMem(t), LogOptions{Config: copiedConfig()}
 	l := open(t, fsys, o)
 	appendInEpoch(t, l, 1, 2)
-	if err := errors.Join(l.MarkRemote(), l.Flush(2)); err != nil {
+	if err := errors.Join(l.Remote().Mark(), l.Flush(2)); err != nil {
 		t.Fatal(err)
 	}
 	appendInEpoch(t, l, 2, 3)
@@ -50,7 +50,7 @@ func TestCopiedSegmentWaitsForItsEpochs(t *testing.T) {
 	if err := l.Flush(4); !errors.As(err, new(*ExhaustedError)) {
 		t.Fatalf("the flush returns %v", err)
 	}
-	l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: 3})
+	l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: 3})
 	for _, want := range []int64{2, 3} {
 		if _, err := l.Retain(time.Now(), 4); err != nil || l.LocalStart() != want {
 			t.Fatalf("the local segments begin at %d (%v), want %d", l.LocalStart(), err, want)
@@ -72,11 +72,11 @@ func TestFullDiskFreesSegmentWithoutSnapshot(t *testing.T) {
 	fsys := newMem(t)
 	l := open(t, fsys, LogOptions{Config: copiedConfig()})
 	appendInEpoch(t, l, 1, 3)
-	if err := errors.Join(l.Flush(3), fsys.Remove(l.segmentFiles(1).Path(snapshotSuffix))); err != nil {
+	if err := errors.Join(l.Flush(3), fsys.Remove(l.segments.files(1).Path(snapshotSuffix))); err != nil {
 		t.Fatal(err)
 	}
 	refuseFiles(fsys, "")
-	l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: 1})
+	l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: 1})
 	if _, err := l.Retain(time.Now(), 3); err != nil || l.LocalStart() != 1 {
 		t.Errorf("the local segments begin at %d (%v), want 1", l.LocalStart(), err)
 	}
@@ -91,7 +91,7 @@ func TestIdleLogFlushesCopiedSegment(t *testing.T) {
 		l := created(t, d, "t", topicID, copiedConfig())
 		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{l.tp: 1} })
 		appendInEpoch(t, l, 1, 1)
-		l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: 1})
+		l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: 1})
 		time.Sleep(2 * sweepTime) // virtual time
 		if l.LocalStart() != 1 || l.StartOffset() != 0 {
 			t.Errorf("the log begins at %d, and locally at %d; want 0 and 1", l.StartOffset(), l.LocalStart())

@@ -184,7 +184,7 @@ func TestEpochs(t *testing.T) {
 	l := open(t, vfs.NewMem(), LogOptions{})
 	ask := func(requested, epoch int32, end int64) {
 		t.Helper()
-		if e, o := l.EpochEndOffset(requested, l.End().Offset); e != epoch || o != end {
+		if e, o := l.Epochs().End(requested, l.End().Offset); e != epoch || o != end {
 			t.Errorf("epoch %d ends at (%d, %d), want (%d, %d)", requested, e, o, epoch, end)
 		}
 	}
@@ -209,8 +209,8 @@ func TestEpochs(t *testing.T) {
 		t.Fatal(err)
 	}
 	ask(3, 3, 12)
-	if l.LatestEpoch() != 3 {
-		t.Errorf("latest epoch is %d", l.LatestEpoch())
+	if l.Epochs().Latest() != 3 {
+		t.Errorf("latest epoch is %d", l.Epochs().Latest())
 	}
 }
 
@@ -420,7 +420,7 @@ func TestLocalRetention(t *testing.T) {
 		c.LocalRetentionBytes = x.bytes
 		fsys := vfs.NewMem()
 		l := segmented(t, c, fsys)
-		l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: x.copied})
+		l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: x.copied})
 		_, err := l.maintain(time.UnixMilli(x.now)) // rolls an idle log
 		if err := errors.Join(err, l.Flush(200)); err != nil {
 			t.Fatal(err)
@@ -446,9 +446,9 @@ func TestCutLogForgetsWhatWasCopied(t *testing.T) {
 	c := testConfig()
 	c.Remote = true
 	l := segmented(t, c, vfs.NewMem())
-	l.SetRemoteLimits(l.Config(), RemoteLimits{CopiedTo: 200})
-	if err := l.TruncateTo(100); err != nil || l.CopiedTo() != 100 {
-		t.Errorf("the log ends at 100, and counts as copied up to %d (%v)", l.CopiedTo(), err)
+	l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: 200})
+	if err := l.TruncateTo(100); err != nil || l.Remote().CopiedTo() != 100 {
+		t.Errorf("the log ends at 100, and counts as copied up to %d (%v)", l.Remote().CopiedTo(), err)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func (d *Dir) Delete(l *Log) error {
 	path, err := d.retire(l, deleteDirSuffix)
 	if err != nil {
-		d.retryAtCreation(l, (*Log).removeSegments)
+		d.retryAtCreation(l, func(l *Log) error { return l.segments.removeAll() })
 		return err
 	}
 	d.janitor.removeAfter(l.Config().FileDeleteDelay, path)
@@ -61,7 +61,7 @@ type failedRetirement struct {
 
 // retryAtCreation notes a retirement that has failed, if it has left the directory of a closed log.
 func (d *Dir) retryAtCreation(l *Log, retry func(*Log) error) {
-	if l.closed.Load() && !missing(d.o.FS, l.path) {
+	if l.dir.closed.Load() && !missing(d.o.FS, l.path) {
 		d.mu.Lock()
 		d.mu.unretired[l.tp] = failedRetirement{l, retry}
 		d.mu.Unlock()
@@ -97,7 +97,7 @@ func (d *Dir) retire(l *Log, suffix string) (string, error) {
 	path := filepath.Join(d.o.Path, retiredName(l.tp, suffix))
 	err := d.o.FS.Rename(l.path, path)
 	if segment.Exhausted(err) && suffix == deleteDirSuffix { // the records make room for the name
-		if err = l.removeSegments(); err == nil {
+		if err = l.segments.removeAll(); err == nil {
 			err = d.o.FS.Rename(l.path, path)
 		}
 		// A removal needs no room, but may be interrupted. What is left of a moved log would then

@@ -85,7 +85,7 @@ func TestWhatFailsADirectory(t *testing.T) {
 			fsys := newMem(t)
 			l := open(t, fsys, LogOptions{})
 			mustAppend(t, l, 1, 10, 1)
-			l.active().Drop()
+			l.segments.active().Drop()
 			fsys.Inject(func(op vfs.Op) error {
 				if op.Kind == x.kind && strings.HasSuffix(op.Path, ".log") {
 					return x.err
@@ -153,8 +153,8 @@ func TestStartAtOnFullDisk(t *testing.T) {
 				if !errors.As(err, &full) {
 					t.Errorf("emptied on a full disk: %v", err)
 				}
-				if got := offsets(t, l); l.StartOffset() != 7 || len(got) != 3 || l.LatestEpoch() != 1 {
-					t.Errorf("log is %v from %d in epoch %d, was [7, 10) in 1", got, l.StartOffset(), l.LatestEpoch())
+				if got := offsets(t, l); l.StartOffset() != 7 || len(got) != 3 || l.Epochs().Latest() != 1 {
+					t.Errorf("log is %v from %d in epoch %d, was [7, 10) in 1", got, l.StartOffset(), l.Epochs().Latest())
 				}
 				mustAppend(t, l, 1, 10, 1)
 			}
@@ -284,7 +284,7 @@ func TestHalfDoneRoll(t *testing.T) {
 		for range 10 {
 			mustAppend(t, l, 1, 10, 1)
 		}
-		if f, err := fsys.Create(l.segmentFiles(10).Path(segment.LogSuffix)); err != nil {
+		if f, err := fsys.Create(l.segments.files(10).Path(segment.LogSuffix)); err != nil {
 			t.Fatal(err)
 		} else if err := f.Close(); err != nil {
 			t.Fatal(err)

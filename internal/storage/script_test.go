@@ -47,7 +47,7 @@ func (m *model) matches(t *testing.T, l *Log) error {
 			return fmt.Errorf("the batch at %d is not what was appended, %v", h.BaseOffset, err)
 		}
 		// Below a start offset that the crash took, epochs are gone as they were meant to.
-		if epoch := l.EpochAt(h.BaseOffset); epoch != h.LeaderEpoch && h.BaseOffset >= m.start {
+		if epoch := l.Epochs().At(h.BaseOffset); epoch != h.LeaderEpoch && h.BaseOffset >= m.start {
 			return fmt.Errorf("the batch at %d is of leader epoch %d, and the log says %d", h.BaseOffset, h.LeaderEpoch, epoch)
 		}
 	}
@@ -117,7 +117,7 @@ func (s *scripted) run(seed uint64, operations int, done func(what string, was, 
 	for i := range operations {
 		was := s.m
 		what := s.operation(rng, i)
-		s.ok(s.log().usable())
+		s.ok(s.log().dir.usable())
 		done(fmt.Sprintf("operation %d (%s)", i, what), was, s.m)
 		if s.t.Failed() {
 			return

@@ -73,7 +73,7 @@ func (d *Dir) scrubLog(ctx context.Context, l *Log) bool {
 		paced := func(f vfs.File) io.ReaderAt { return &pacedFile{f, ctx, ratelimit.Fixed(d.o.ScrubRate)} }
 		if err := l.verifySegment(segments, i, integrity.Scrub, paced); err == nil {
 			d.metrics.scrubbed.Add(float64(s.Size()))
-		} else if ctx.Err() == nil && l.usable() == nil {
+		} else if ctx.Err() == nil && l.dir.usable() == nil {
 			l.logger.Error("segment could not be read to verify its checksums", "segment", s.Path(segment.LogSuffix), "error", err.Error())
 		}
 	}

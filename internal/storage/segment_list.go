@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
@@ -92,8 +93,8 @@ func changeSegmentList(fsys vfs.FS, dir string, change func(path string) error) 
 	return fsys.SyncDir(dir)
 }
 
-// A segmentList is what the copies in a log's directory say together.
-type segmentList struct {
+// A listedSegments is what the copies in a log's directory say together.
+type listedSegments struct {
 	start int64
 	bases []int64
 	// corrupt has a *CorruptError for each copy that is left out.
@@ -103,13 +104,13 @@ type segmentList struct {
 }
 
 // readSegmentLists returns the union of the intact copies.
-func readSegmentLists(fsys vfs.FS, dir string) (list segmentList, err error) {
+func readSegmentLists(fsys vfs.FS, dir string) (list listedSegments, err error) {
 	for i, name := range segmentListFiles {
 		start, bases, err := readSegmentList(fsys, filepath.Join(dir, name))
 		if errors.As(err, new(*CorruptError)) {
 			list.corrupt = append(list.corrupt, err)
 		} else if err != nil {
-			return segmentList{}, err
+			return listedSegments{}, err
 		}
 		list.uneven = list.uneven || err != nil || i > 0 && (start != list.start || !slices.Equal(bases, list.bases))
 		list.start, list.bases = max(list.start, start), union(list.bases, bases)
@@ -122,80 +123,74 @@ func union(a, b []int64) []int64 {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-// setListed makes the segment list name these base offsets. The flush slot is held.
-func (l *Log) setListed(bases []int64) error {
-	if slices.Equal(bases, l.listed) {
-		return nil
-	}
-	return l.writeListed(bases)
+// A segmentList keeps the list of one log. Its methods need the flush lock. Each takes start, the
+// verified log start offset, which is saved with the list.
+type segmentList struct {
+	bases    []int64     // that either copy may name
+	outdated atomic.Bool // the sealed segments may differ from bases
+
+	dir     *partitionDir
+	enabled bool // false for a log on its own
 }
 
-// writeListed is setListed that writes in any case.
-func (l *Log) writeListed(bases []int64) error {
-	listed, err := writeSegmentList(l.fs, l.path, l.VerifiedStart(), bases)
+// set makes the list name these base offsets, unless it does.
+func (sl *segmentList) set(start int64, bases []int64) error {
+	if slices.Equal(bases, sl.bases) {
+		return nil
+	}
+	return sl.write(start, bases)
+}
+
+func (sl *segmentList) write(start int64, bases []int64) error {
+	listed, err := writeSegmentList(sl.dir.fs, sl.dir.path, start, bases)
 	if err != nil { // each copy may be the old one or the new one
-		l.listed = union(l.listed, bases)
-		l.listOutdated.Store(true)
-		return err
+		listed = union(sl.bases, bases)
 	}
-	if l.listed = listed; len(listed) < len(bases) {
-		l.listOutdated.Store(true)
+	if err != nil || len(listed) < len(bases) {
+		sl.outdated.Store(true)
 	}
-	return nil
+	sl.bases = listed
+	return err
 }
 
-// unlist takes the segments that begin at offsets [from, to) off the segment list, before they are
-// removed, replaced or truncated. The flush slot is held.
-func (l *Log) unlist(from, to int64) error {
-	l.listOutdated.Store(true) // in case they stay
-	return l.setListed(slices.DeleteFunc(slices.Clone(l.listed), func(base int64) bool { return from <= base && base < to }))
+// remove takes the segments that begin at offsets [from, to) off the list, before they are removed,
+// replaced or truncated.
+func (sl *segmentList) remove(start, from, to int64) error {
+	sl.outdated.Store(true) // in case they stay
+	return sl.set(start, slices.DeleteFunc(slices.Clone(sl.bases), func(base int64) bool { return from <= base && base < to }))
 }
 
-// listFrom takes the segments below base off the segment list, and saves the log start offset with
-// it. The flush slot is held.
-func (l *Log) listFrom(base int64) error {
-	if !l.listsSegments {
+// beginAt takes the segments below base off the list. It saves start even if there are none.
+func (sl *segmentList) beginAt(start, base int64) error {
+	if !sl.enabled {
 		return nil
 	}
-	l.listOutdated.Store(true) // in case they stay
-	return l.writeListed(slices.DeleteFunc(slices.Clone(l.listed), func(listed int64) bool { return listed < base }))
+	sl.outdated.Store(true) // in case they stay
+	return sl.write(start, slices.DeleteFunc(slices.Clone(sl.bases), func(listed int64) bool { return listed < base }))
 }
 
-// updateSegmentList has the segment list name all sealed segments that have records, if they may
-// have changed. A later call makes up for one that lacks space or descriptors. The flush slot is
-// held.
-func (l *Log) updateSegmentList() error {
-	if !l.listsSegments || !l.listOutdated.Swap(false) {
+// update makes the list name all sealed segments that have records, if they may have changed. A
+// later call makes up for one that lacks space or descriptors.
+func (sl *segmentList) update(start int64, segments []*segment.Segment) error {
+	if !sl.enabled || !sl.outdated.Swap(false) {
 		return nil
 	}
 	var bases []int64
-	for _, s := range *l.segments.Load() {
+	for _, s := range segments {
 		if s.Active() == nil && s.Size() > 0 {
 			bases = append(bases, s.Base)
 		}
 	}
-	if slices.Equal(bases, l.listed) {
+	if slices.Equal(bases, sl.bases) {
 		return nil
 	}
-	err := l.syncNames()
+	err := sl.dir.syncNames()
 	if err == nil {
-		err = l.setListed(bases)
+		err = sl.write(start, bases)
 	}
 	if segment.Exhausted(err) {
-		l.listOutdated.Store(true)
+		sl.outdated.Store(true)
 		return nil
 	}
 	return err
-}
-
-// maintainSegmentList is updateSegmentList for a log that is not flushed, as nobody appends to it.
-func (l *Log) maintainSegmentList() error {
-	if !l.listOutdated.Load() || !l.tryLockFlush() {
-		return nil
-	}
-	defer l.unlockFlush()
-	if err := l.updateSegmentList(); err != nil {
-		return l.health.judge(err)
-	}
-	return nil
 }

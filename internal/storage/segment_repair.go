@@ -54,7 +54,7 @@ func (l *Log) FirstSegmentBase() int64 { return (*l.segments.Load())[0].Base }
 // another error of source the segment stays as it is, unless the error is about records that are
 // lost and accepted. hw is the high watermark.
 func (l *Log) RepairSegment(r integrity.Range, hw int64, source RepairSource) error {
-	p := segmentRepair{l: l, source: source, cuts: l.cuts.Load()}
+	p := segmentRepair{l: l, source: source, cuts: l.segments.truncations.Load()}
 	switch first := l.FirstSegmentBase(); {
 	case r.From < first && r.To <= first && r.To > l.StartOffset():
 		return errBeforeFirstSegment
@@ -64,16 +64,16 @@ func (l *Log) RepairSegment(r integrity.Range, hw int64, source RepairSource) er
 	if err := p.prepare(r.From, hw); err != nil {
 		return err
 	}
-	if !l.exchanging.TryLock() {
+	if !l.swapping.TryLock() {
 		return errChanged
 	}
-	defer l.exchanging.Unlock()
+	defer l.swapping.Unlock()
 	if r.Status == integrity.Lost { // no reader waits for this repair, so it leaves the reserve alone
 		if err := l.space.claimForCopy(l, p.old.Size()); err != nil {
 			return err
 		}
 	}
-	if err := l.exchange([]*segment.Segment{p.old}, p.cuts, p.write); err != nil {
+	if err := l.swapSegments([]*segment.Segment{p.old}, p.cuts, p.write); err != nil {
 		for _, r := range p.removed { // their batches are still in the segment
 			l.integrity.report(p.old, r)
 		}
@@ -87,7 +87,7 @@ func (l *Log) RepairSegment(r integrity.Range, hw int64, source RepairSource) er
 type segmentRepair struct {
 	l      *Log
 	source RepairSource
-	cuts   int64 // see [Log.exchange]
+	cuts   int64 // see [Log.swapSegments]
 	old    *segment.Segment
 	next   int64 // the first offset after old
 	// lacksMarkers says that transaction markers may be missing from old, and so from its index.
@@ -115,7 +115,7 @@ func (p *segmentRepair) prepare(offset, hw int64) error {
 	if i < 0 { // retention may have deleted segments meanwhile
 		return errChanged
 	}
-	p.old, p.next = segments[i], l.nextOffset(segments, i)
+	p.old, p.next = segments[i], l.segments.nextOffset(segments, i)
 	if p.old.Active() != nil || p.next > min(hw, l.RecoveryPoint()) {
 		return errNotYet
 	}
@@ -137,7 +137,7 @@ func (l *Log) sealUpTo(s *segment.Segment) error {
 		return err
 	}
 	var err error
-	if l.active() == s.Active() {
+	if l.segments.active() == s.Active() {
 		_, err = l.roll(l.End().Offset, time.Now().UnixMilli())
 	}
 	l.unlock()
@@ -157,7 +157,7 @@ func (p *segmentRepair) write(a *segment.Active) error {
 		err = p.l.integrity.save(integrity.RangesPart)
 	}
 	if err == nil { // compaction has not seen the keys of what comes back; the exchange notes that first
-		p.l.compacted.Store(min(p.l.compacted.Load(), p.old.Base))
+		p.l.compaction.redoFrom(p.old.Base)
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func (p *segmentRepair) copyBatches(a *segment.Active) error {
 		if pos == duePos || !slices.Contains(holes, gap) {
 			return nil
 		}
-		return p.l.judgeCompaction(p.old.KeepCorrupt(pin.File(), duePos, pos, segment.Damage{From: due, To: to}))
+		return p.l.dir.classifyRewrite(p.old.KeepCorrupt(pin.File(), duePos, pos, segment.Damage{From: due, To: to}))
 	}
 	err = p.old.Dump(segment.Overlook(watchedFile{pin.File(), &p.readFailed}), func(b segment.DumpedBatch) error {
 		if b.Err != nil {
@@ -205,7 +205,7 @@ func (p *segmentRepair) copyBatches(a *segment.Active) error {
 		}
 		due, duePos = b.Header.NextOffset(), b.Pos+b.Size
 		_, err := a.Append(b.Bytes, b.Header)
-		return p.l.judgeCompaction(err)
+		return p.l.dir.classifyRewrite(err)
 	})
 	if err != nil {
 		return err
@@ -248,7 +248,7 @@ func (p *segmentRepair) fetch(a *segment.Active, gap integrity.Span) (holes []in
 			return nil, &UnexpectedOffsetError{Got: due, Want: gap.To}
 		}
 		if _, err := a.Append(b, headers...); err != nil {
-			return nil, p.l.judgeCompaction(err)
+			return nil, p.l.dir.classifyRewrite(err)
 		}
 		if err := p.saveEpochs(headers, gap.To); err != nil {
 			return nil, err
@@ -280,18 +280,14 @@ func (p *segmentRepair) saveEpochs(fetched []record.Header, gapEnd int64) error 
 		return err
 	}
 	defer l.unlockBoth()
-	if l.cuts.Load() != p.cuts {
+	if l.segments.truncations.Load() != p.cuts {
 		return errChanged
 	}
-	before := l.epochs.get()
-	for _, h := range fetched {
-		l.updateEpochs(l.epochs.get().Insert(EpochStart{Epoch: h.LeaderEpoch, Offset: max(h.BaseOffset, l.StartOffset())}, gapEnd))
+	starts := make([]EpochStart, len(fetched))
+	for i, h := range fetched {
+		starts[i] = EpochStart{Epoch: h.LeaderEpoch, Offset: max(h.BaseOffset, l.StartOffset())}
 	}
-	err := l.syncEpochs()
-	if err != nil { // they may lie below the recovery point; the next repair adds them again
-		l.epochs.set(before)
-	}
-	return l.judgeCompaction(err)
+	return l.dir.classifyRewrite(l.epochs.insert(starts, gapEnd))
 }
 
 // isUnreadable reports whether the disk has failed to read the old segment. Its records are then
@@ -371,41 +367,4 @@ func (p *segmentRepair) finish() error {
 	}
 	l.integrity.update(func(s *integrity.State) { s.MarkRepaired(isReplaced) })
 	return l.replayDue()
-}
-
-// AdmitRepair decides whether batches, which a replica with the marks source has from offset from
-// on, may replace corrupt records. It is for the source of [Log.RepairSegment], during which no
-// compaction runs.
-//
-// It returns ErrCompactedApart in three cases. The source may have removed a tombstone or a marker
-// that this log still needs. This log may have removed the tombstone of a value that would return.
-// Or it may have forgotten that a transaction was aborted whose records would return.
-func (l *Log) AdmitRepair(from int64, source CompactionMarks, batches []byte) error {
-	if err := l.lock(); err != nil {
-		return err
-	}
-	defer l.unlock()
-	own, segments := l.CompactionMarks(), *l.segments.Load()
-	rewritten := own.Compacted > segments[max(0, segmentAt(segments, from))].Base
-	switch {
-	case source.Purged > from || own.Purged > from || rewritten && hasTransactional(batches):
-		return ErrCompactedApart
-	case source.Compacted <= from:
-		return nil
-	case source.Compacted > l.End().Offset: // the records that replaced the missing ones are yet to come
-		return errNotYet
-	}
-	return l.saveCompactionMarks(own.union(CompactionMarks{Compacted: source.Compacted}))
-}
-
-// hasTransactional reports whether whole batches include records of a transaction.
-func hasTransactional(batches []byte) bool {
-	for len(batches) > 0 {
-		h, err := record.ParseHeader(batches)
-		if err != nil || h.Attributes.Transactional() && !h.Attributes.Control() && h.Count > 0 {
-			return true
-		}
-		batches = batches[min(h.Size(), len(batches)):]
-	}
-	return false
 }

@@ -29,7 +29,7 @@ func TestRetryOfSkippedBatch(t *testing.T) {
 		second, _ := send(2)
 		third, _ := send(3)
 		garbled := slices.Concat(first, make([]byte, len(second)), third)
-		err := errors.Join(l.Close(), fsys.Remove(l.producers.snapshotPath(3)), vfs.WriteFileAtomic(fsys, l.segmentFiles(0).Path(segment.LogSuffix), garbled))
+		err := errors.Join(l.Close(), fsys.Remove(l.producers.snapshotPath(3)), vfs.WriteFileAtomic(fsys, l.segments.files(0).Path(segment.LogSuffix), garbled))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +79,7 @@ func TestRetryAfterCorruptProducerField(t *testing.T) {
 				t.Fatal(err)
 			}
 			pos := victim*len(sample) + at
-			overwrite(t, fsys, l.segmentFiles(0).Path(segment.LogSuffix), int64(pos), sent[victim][at]^0x80)
+			overwrite(t, fsys, l.segments.files(0).Path(segment.LogSuffix), int64(pos), sent[victim][at]^0x80)
 			o.RecoveryPoint, o.Clean = batches, true
 			l = open(t, fsys, o)
 			for _, d := range l.Integrity().Ranges {

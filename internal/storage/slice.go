@@ -143,7 +143,7 @@ func (s *Slice) verify(from, to int64, by integrity.Finder) (int64, error) {
 	if i < 0 || segments[i] != in { // it was replaced or deleted since the read
 		segments, i = s.segments, segmentAt(s.segments, in.Base)
 	}
-	found, upTo, err := s.pin.Verify(s.class, from, to, s.log.nextOffset(segments, i))
+	found, upTo, err := s.pin.Verify(s.class, from, to, s.log.segments.nextOffset(segments, i))
 	s.log.integrity.reportDamage(in, by, found)
 	s.log.integrity.reportUnreadable(in, by, err)
 	in.NoteRead(err)

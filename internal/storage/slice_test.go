@@ -34,7 +34,7 @@ func newColdLog(t *testing.T, batches, valueBytes int, sealed bool) *coldLog {
 		mustAppend(t, l.Log, 1, valueBytes, 1)
 	}
 	if sealed {
-		noError(t, l.sealUpTo(l.active().Segment))
+		noError(t, l.sealUpTo(l.segments.active().Segment))
 	}
 	l.stored = storedBatches(t, fsys, l.Log)
 	var err error
@@ -180,7 +180,7 @@ func TestEvictedBeforeResponse(t *testing.T) {
 func TestLoadedByOthersIsVerified(t *testing.T) {
 	for name, load := range map[string]func(l *coldLog){
 		"a search": func(l *coldLog) {
-			p, err := l.active().Pin()
+			p, err := l.segments.active().Pin()
 			noError(l.t, err)
 			defer p.Release()
 			_, err = p.FileFor(iosched.Upload).ReadAt(make([]byte, len(l.written)), 0)
@@ -244,7 +244,7 @@ func TestVerificationReadsOnce(t *testing.T) {
 func TestHungReadsHoldNoLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newColdLog(t, 100, 16<<10, false)
-		l.active().MarkUnverified(0, l.Size())
+		l.segments.active().MarkUnverified(0, l.Size())
 		hung := make(chan struct{})
 		l.fsys.Inject(func(op vfs.Op) error {
 			if op.Kind == vfs.OpRead && op.Off == 0 && strings.HasSuffix(op.Path, segment.LogSuffix) {

@@ -24,7 +24,7 @@ func (l *Log) TruncateTo(offset int64) error {
 	if end := l.End().Offset; offset >= end {
 		// An epoch that began here with a leader who then appended nothing is not the new leader's:
 		// batches of an older one may follow.
-		l.updateEpochs(l.epochs.get().TruncateEnd(end))
+		l.epochs.update(l.epochs.get().TruncateEnd(end))
 		return nil
 	}
 	if offset < segments[0].Base {
@@ -56,7 +56,7 @@ func (l *Log) startAt(offset int64, past *Past) error {
 		}
 	}
 	committed := l.committedFrom(offset)
-	files := l.segmentFiles(offset)
+	files := l.segments.files(offset)
 	files.Mark = ".tmp"
 	state, epochs, err := l.recollect(files, past)
 	if err != nil {
@@ -71,11 +71,11 @@ func (l *Log) startAt(offset int64, past *Past) error {
 	}
 	l.integrity.reportTruncation(committed)
 	defer l.quarantined()
-	if err = l.quarantineSegments(*l.segments.Load()); err == nil && past != nil {
+	if err = l.quarantine.addSegments(*l.segments.Load()); err == nil && past != nil {
 		err = l.remember(files, epochs)
 	}
 	if err == nil {
-		err = l.putInPlace(s.Files)
+		err = l.dir.putInPlace(s.Files)
 	}
 	if err != nil {
 		return l.health.fail(fmt.Errorf("empty %s: %w", l.tp, err))
@@ -87,17 +87,17 @@ func (l *Log) startAt(offset int64, past *Past) error {
 		l.start.Store(past.Start)
 	}
 	l.integrity.setStartEvidence(integrity.LogStart{Verified: l.StartOffset()})
-	l.publish(s, offset, noLastBatch)
-	l.limitCopied()
+	l.segments.publish(s, offset, noLastBatch)
+	l.remote.truncated()
 	l.producers.install(state)
 	l.integrity.update(func(s *integrity.State) { s.TruncateEnd(0) })
-	l.beginSegment(time.Now().UnixMilli())
-	l.unsynced.Or(unsyncedNames)
-	if err := l.syncNames(); err != nil {
+	l.segments.beginActive(time.Now().UnixMilli())
+	l.dir.unsynced.Or(unsyncedNames)
+	if err := l.dir.syncNames(); err != nil {
 		return l.health.judge(err)
 	}
 	l.setSynced(l.End()) // an empty log is on the disk
-	if err := l.listFrom(offset); err != nil && !segment.Exhausted(err) {
+	if err := l.list.beginAt(l.VerifiedStart(), offset); err != nil && !segment.Exhausted(err) {
 		return l.health.judge(err)
 	}
 	// If the disk is full, a later checkpoint saves the start.
@@ -121,8 +121,8 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 	if err != nil {
 		return l.health.judge(fmt.Errorf("truncate %s to %d: %w", l.tp, offset, err))
 	}
-	l.end.Store(&logEnd{Position{Offset: offset, SegmentBase: segments[i].Base, Pos: int32(pos)}, noLastBatch})
-	l.limitCopied()
+	l.segments.end.Store(&logEnd{Position{Offset: offset, SegmentBase: segments[i].Base, Pos: int32(pos)}, noLastBatch})
+	l.remote.truncated()
 	l.producers.install(producers)
 	l.integrity.reportTruncation(committed)
 	defer l.quarantined()
@@ -134,7 +134,7 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 	}
 	l.integrity.update(func(s *integrity.State) { s.TruncateEnd(offset) })
 	l.integrity.logUnresolved()
-	l.beginSegment(time.Now().UnixMilli())
+	l.segments.beginActive(time.Now().UnixMilli())
 	if end < offset { // the last batches before the cut were unreadable
 		if err := l.truncate(*l.segments.Load(), end); err != nil {
 			// Else the log would go on behind a hole that nobody knows of. %v: it is no
@@ -155,7 +155,7 @@ func (l *Log) takeBack(offset, known int64) (producers *producerReplay, err erro
 	start, evidence, epochs := l.start.Load(), l.integrity.startEvidence(), l.epochs.get()
 	segments := *l.segments.Load()
 	if err = l.voidEntries(); err == nil {
-		err = l.unlist(segments[max(0, segmentAt(segments, known))].Base, math.MaxInt64)
+		err = l.list.remove(l.VerifiedStart(), segments[max(0, segmentAt(segments, known))].Base, math.MaxInt64)
 	}
 	if err == nil {
 		err = l.lowerCheckpoints(offset)
@@ -164,10 +164,10 @@ func (l *Log) takeBack(offset, known int64) (producers *producerReplay, err erro
 		producers, err = l.rebuildProducers(nil, known, known)
 	}
 	if err == nil {
-		err = l.syncNames() // else snapshots of what is cut could come back
+		err = l.dir.syncNames() // else snapshots of what is cut could come back
 	}
-	if err == nil && l.updateEpochs(l.epochs.get().TruncateEnd(known)) {
-		err = l.syncEpochs()
+	if err == nil && l.epochs.update(l.epochs.get().TruncateEnd(known)) {
+		err = l.epochs.save()
 	}
 	if err != nil {
 		l.start.Store(start)
@@ -199,7 +199,7 @@ func (l *Log) truncatePos(segments []*segment.Segment, i int, offset int64) (pos
 // cutSegments quarantines the segments that are gone, cuts the last of those that are kept to pos,
 // and has it take the appends. It returns where the log ends then; see [segment.Segment.Truncate].
 func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end int64, err error) {
-	if err := l.quarantineSegments(gone); err != nil {
+	if err := l.quarantine.addSegments(gone); err != nil {
 		return 0, err
 	}
 	if len(gone) > 0 {
@@ -208,7 +208,7 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 		}
 	}
 	last := len(kept) - 1
-	if err := l.quarantineTail(kept[last], pos); err != nil {
+	if err := l.quarantine.addTail(kept[last], pos); err != nil {
 		return 0, err
 	}
 	active, end, damage, err := kept[last].Truncate(pos, offset, l.Config().IndexInterval)
@@ -216,8 +216,8 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 		return 0, err
 	}
 	l.integrity.reportDamage(kept[last], integrity.Read, damage)
-	l.publish(active, offset, noLastBatch) // damage that was taken out made the file shorter
-	l.replaceSegments(func(segments []*segment.Segment) []*segment.Segment { return append(segments[:last], active.Segment) })
+	l.segments.publish(active, offset, noLastBatch) // damage that was taken out made the file shorter
+	l.segments.replace(func(segments []*segment.Segment) []*segment.Segment { return append(segments[:last], active.Segment) })
 	return end, nil
 }
 
@@ -233,9 +233,9 @@ func (l *Log) lowerCheckpoints(offset int64) error {
 	l.durable.Store(&Position{Offset: min(l.DurableOffset(), offset), Pos: -1})
 	l.start.Store(min(l.start.Load(), offset))
 	l.integrity.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart { return s.AtMost(offset) })
-	l.compacted.Store(min(l.compacted.Load(), offset))
-	if offset < l.active().Base {
-		l.cuts.Add(1)
+	l.compaction.redoFrom(offset)
+	if offset < l.segments.active().Base {
+		l.segments.truncations.Add(1)
 	}
 	if l.retract == nil {
 		return nil
@@ -252,9 +252,9 @@ func (l *Log) Close() error { return l.close(true) }
 func (l *Log) abandon() { _ = l.close(false) }
 
 func (l *Log) close(complete bool) error {
-	l.appending <- struct{}{}
+	l.dir.appending <- struct{}{}
 	l.flushing <- struct{}{}
-	l.closeGate()
+	l.dir.gate.close()
 	defer l.unlockBoth()
 	return l.closeLocked(complete)
 }
@@ -262,7 +262,7 @@ func (l *Log) close(complete bool) error {
 // closeLocked closes the log, and with complete set writes out everything first. Both slots are
 // held.
 func (l *Log) closeLocked(complete bool) error {
-	if l.closed.Load() {
+	if l.dir.closed.Load() {
 		return nil
 	}
 	err := l.health.err()
@@ -272,7 +272,7 @@ func (l *Log) closeLocked(complete bool) error {
 		}
 	}
 	l.integrity.close()
-	l.closed.Store(true)
+	l.dir.closed.Store(true)
 	for _, s := range *l.segments.Load() {
 		s.Displaced(true) // a topic of the same name may get their paths
 		s.Drop()
@@ -288,9 +288,9 @@ func (l *Log) complete() error {
 		return err
 	}
 	l.producers.queueLastSnapshot()
-	err := errors.Join(l.voidEntries(), l.syncEpochs(), l.seal(*l.segments.Load()), l.active().Complete(), l.syncNames())
+	err := errors.Join(l.voidEntries(), l.epochs.save(), l.seal(*l.segments.Load()), l.segments.active().Complete(), l.dir.syncNames())
 	if err == nil { // else a start would go by the snapshot, and lack what could not be written
-		err = errors.Join(l.updateSegmentList(), l.producers.writeSnapshots(end), l.integrity.Save())
+		err = errors.Join(l.list.update(l.VerifiedStart(), *l.segments.Load()), l.producers.writeSnapshots(end), l.integrity.Save())
 	}
 	if err != nil {
 		return err

@@ -288,7 +288,7 @@ func TestWritebackAfterTruncation(t *testing.T) {
 	for range 10 {
 		mustAppend(t, l, 1, 10, 1)
 	}
-	s := l.active()
+	s := l.segments.active()
 	if err := s.WriteOut(iosched.Append); err != nil {
 		t.Fatal(err)
 	}

@@ -56,7 +56,7 @@ func (l *Log) noteGaps(end int64, headers []record.Header) {
 		return
 	}
 	for i := range headers {
-		if gap := (integrity.Span{From: max(end, l.CompactionMarks().Compacted), To: headers[i].BaseOffset}); gap.From < gap.To {
+		if gap := (integrity.Span{From: max(end, l.compaction.Marks().Compacted), To: headers[i].BaseOffset}); gap.From < gap.To {
 			l.integrity.update(func(s *integrity.State) { s.NoteGap(gap) })
 		}
 		end = headers[i].NextOffset()
@@ -84,7 +84,7 @@ func (d *Dir) Truncations() (found []Quarantine) {
 		}
 		l.maintainIntegrity()
 		q := Quarantine{Path: l.path, Partition: l.tp, Truncations: l.Integrity().Truncations}
-		if listed := l.listQuarantine(); listed != nil {
+		if listed := l.quarantine.list(); listed != nil {
 			q.Files = listed.Files
 		}
 		if len(q.Truncations) > 0 {
@@ -99,7 +99,7 @@ func (d *Dir) Truncations() (found []Quarantine) {
 // watermark of the checkpoint.
 func (r *recovery) listQuarantine(began time.Time, hw int64) {
 	l := r.l
-	q := l.listQuarantine()
+	q := l.quarantine.list()
 	if q == nil {
 		return
 	}

@@ -35,7 +35,7 @@ func testRepairResolves(t *testing.T, compacted bool) {
 		t.Fatal(err)
 	}
 	l.abandon()
-	f, err := fsys.OpenReadWrite(l.segmentFiles(0).Path(segment.LogSuffix))
+	f, err := fsys.OpenReadWrite(l.segments.files(0).Path(segment.LogSuffix))
 	if err == nil {
 		_, err = f.WriteAt(slices.Repeat([]byte{0xff}, 20), int64(len(batches[0])+len(batches[1])-10))
 	}

@@ -33,34 +33,46 @@ type writeback struct {
 	queued atomic.Int64  // len(mu.logs)
 	mu     struct {
 		sync.Mutex
-		logs []*Log
+		logs []*logWriteback
 	}
 }
 
-// writebackStep returns how many unwritten bytes make a log due for write-back. That of a log in
+// A logWriteback writes out the segments of one log, ahead of their sync.
+type logWriteback struct {
+	queued         atomic.Bool // it is in the queue
+	holdsAppenders atomic.Bool // a sync cannot catch up with the log's end
+
+	queue         *writeback
+	dir           *partitionDir
+	segments      *segmentSet
+	durable       *atomic.Pointer[Position]
+	recoveryPoint *atomic.Int64
+}
+
+// step returns how many unwritten bytes make a log due for write-back. That of a log in
 // the journal is small, since its own commits may have to wait for the piece.
-func (l *Log) writebackStep() int64 {
-	if l.DurableOffset() > l.recoveryPoint.Load() {
+func (w *logWriteback) step() int64 {
+	if w.durable.Load().Offset > w.recoveryPoint.Load() {
 		return leastWriteback
 	}
-	return max(l.disk.Piece(), leastWriteback)
+	return max(w.segments.disk.Piece(), leastWriteback)
 }
 
-// scheduleWriteback queues the log if it is due.
-func (l *Log) scheduleWriteback() {
-	w, a := &l.writeback, l.active()
-	if w.wake == nil || a == nil || a.Unwritten() < l.writebackStep() || l.inWriteback.Swap(true) {
+// schedule queues the log if it is due.
+func (w *logWriteback) schedule() {
+	q, a := w.queue, w.segments.active()
+	if q.wake == nil || a == nil || a.Unwritten() < w.step() || w.queued.Swap(true) {
 		return
 	}
-	w.mu.Lock()
-	w.mu.logs = append(w.mu.logs, l)
-	w.queued.Add(1)
-	w.mu.Unlock()
-	nudge(w.wake)
+	q.mu.Lock()
+	q.mu.logs = append(q.mu.logs, w)
+	q.queued.Add(1)
+	q.mu.Unlock()
+	nudge(q.wake)
 }
 
 // next takes the log out of the queue that has waited longest; nil if there is none.
-func (w *writeback) next() *Log {
+func (w *writeback) next() *logWriteback {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.mu.logs) == 0 {
@@ -69,7 +81,7 @@ func (w *writeback) next() *Log {
 	l := w.mu.logs[0]
 	w.mu.logs[0], w.mu.logs = nil, w.mu.logs[1:]
 	w.queued.Add(-1)
-	l.inWriteback.Store(false)
+	l.queued.Store(false)
 	return l
 }
 
@@ -82,68 +94,52 @@ func (w *writeback) run(ctx context.Context) {
 		case <-w.wake:
 		}
 		for l := w.next(); l != nil && ctx.Err() == nil; l = w.next() {
-			if l.writeOutActive() {
-				l.scheduleWriteback()
+			if l.writeOut() {
+				l.schedule()
 			}
 		}
 	}
 }
 
-// writeOutActive writes out one piece of the active segment, and reports whether it could.
-func (l *Log) writeOutActive() bool {
-	a := l.active()
-	if a == nil || l.usable() != nil {
+// writeOut writes out one piece of the active segment, and reports whether it could.
+func (w *logWriteback) writeOut() bool {
+	a := w.segments.active()
+	if a == nil || w.dir.usable() != nil {
 		return false
 	}
 	err := a.WriteOut(iosched.Append)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the log was deleted or closed just now
-		_ = l.health.judge(fmt.Errorf("write back %s: %w", l.tp, err)) // the next append meets it
+		_ = w.dir.health.judge(fmt.Errorf("write back %s: %w", w.dir.tp, err)) // the next append meets it
 	}
 	return err == nil
 }
 
-// AwaitWriteback is the back pressure on an appender. If the log has more than its share of the
-// bytes that the disk has yet to take, it writes pieces until that is no longer so. It also waits
-// for a sync that cannot catch up with the log's end. The caller holds no lock, and has started the
-// syncs of its other appends.
-func (l *Log) AwaitWriteback() {
-	for l.writeback.wake != nil && l.isBehindWriteback() {
-		if !l.writeOutActive() {
-			return
-		}
-	}
-	if l.holdsAppenders.Load() {
-		l.flushing <- struct{}{}
-		<-l.flushing
-	}
-}
-
-func (l *Log) isBehindWriteback() bool {
-	a := l.active()
-	return a != nil && a.Unwritten() > max(2*l.writebackStep(), writebackBacklog/(writebackWorkers+l.writeback.queued.Load()))
+func (w *logWriteback) lags() bool {
+	a := w.segments.active()
+	return a != nil && a.Unwritten() > max(2*w.step(), writebackBacklog/(writebackWorkers+w.queue.queued.Load()))
 }
 
 // awaitSyncTurn returns the turn for a sync of the log, and how many bytes that will write. The
-// flush slot is held.
+// flush lock is held.
 //
 // A sync writes all unwritten bytes of a file at once, also the latest. So they are written out in
 // pieces first, until one is left when the turn has come.
-func (l *Log) awaitSyncTurn(class iosched.Class) (turn iosched.Turn, bytes int64, err error) {
-	if class == iosched.Append && l.sumUnsealed((*segment.Active).Unsynced) < bypassBytes {
+func (w *logWriteback) awaitSyncTurn(class iosched.Class) (turn iosched.Turn, bytes int64, err error) {
+	if class == iosched.Append && w.segments.sumUnsealed((*segment.Active).Unsynced) < bypassBytes {
 		class = iosched.Sync
 	}
-	defer l.holdsAppenders.Store(false)
+	defer w.holdsAppenders.Store(false)
 	for written := int64(0); ; {
-		piece := l.disk.Piece()
+		piece := w.segments.disk.Piece()
 		mustSync := class.IsCommit() || written > 2*writebackBacklog // some appenders do not wait
-		if bytes = l.sumUnsealed((*segment.Active).Unwritten); bytes <= piece || mustSync {
-			turn = l.disk.Begin(class, bytes)
-			if bytes = l.sumUnsealed((*segment.Active).Unwritten); bytes <= 2*piece || mustSync {
+		if bytes = w.segments.sumUnsealed((*segment.Active).Unwritten); bytes <= piece || mustSync {
+			turn = w.segments.disk.Begin(class, bytes)
+			if bytes = w.segments.sumUnsealed((*segment.Active).Unwritten); bytes <= 2*piece || mustSync {
 				return turn, bytes, nil
 			}
 			turn.Cancel()
 		}
-		for _, s := range l.unsealedSegments() {
+		for _, s := range w.segments.unsealed() {
 			if a := s.Active(); a.Unwritten() > 0 {
 				if err := a.WriteOut(class); err != nil {
 					return iosched.Turn{}, 0, err
@@ -152,20 +148,23 @@ func (l *Log) awaitSyncTurn(class iosched.Class) (turn iosched.Turn, bytes int64
 			}
 		}
 		if written += piece; written > max(chasedBytes, 4*piece) {
-			l.holdsAppenders.Store(true)
+			w.holdsAppenders.Store(true)
 		}
 	}
 }
 
-// sumUnsealed adds up bytes of the segments that are not sealed. The flush slot is held.
-func (l *Log) sumUnsealed(bytes func(*segment.Active) int64) (sum int64) {
-	for _, s := range l.unsealedSegments() {
-		sum += bytes(s.Active())
+// AwaitWriteback is the back pressure on an appender. If the log has more than its share of the
+// bytes that the disk has yet to take, it writes pieces until that is no longer so. It also waits
+// for a sync that cannot catch up with the log's end. The caller holds no lock, and has started the
+// syncs of its other appends.
+func (l *Log) AwaitWriteback() {
+	for l.writeback.wake != nil && l.unwritten.lags() {
+		if !l.unwritten.writeOut() {
+			return
+		}
 	}
-	return sum
-}
-
-func (l *Log) unsealedSegments() []*segment.Segment {
-	segments := *l.segments.Load()
-	return segments[firstUnsealed(segments):]
+	if l.unwritten.holdsAppenders.Load() {
+		l.flushing <- struct{}{}
+		<-l.flushing
+	}
 }

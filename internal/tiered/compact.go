@@ -59,12 +59,12 @@ func (t *Tier) compact(ctx context.Context, replica Replica) error {
 		return err
 	}
 	path, err := t.withoutOpenTxns(ctx, log, plan.Compact)
-	from := state.CleanTo(path, log)
-	if err != nil || len(path) == 0 || from >= path[len(path)-1].EndIn(log) {
+	from := state.CleanTo(path, log.Epochs())
+	if err != nil || len(path) == 0 || from >= path[len(path)-1].EndIn(log.Epochs()) {
 		return err
 	}
 	r := round{Tier: t, ctx: ctx, log: log, writer: t.writerOf(log, replica.LeaderEpoch), path: path, chosen: time.Now()}
-	r.floor = query(t.o.Ledger.Catalog, partitionOf(log), func(p *state.Partition) int64 { return p.BoundsIn(log).Floor })
+	r.floor = query(t.o.Ledger.Catalog, partitionOf(log), func(p *state.Partition) int64 { return p.BoundsIn(log.Epochs()).Floor })
 	if t.o.Barrier(ctx) != nil { // readers get a compacted copy as soon as it is recorded
 		return errUnconfirmed
 	}
@@ -83,7 +83,7 @@ func (t *Tier) compact(ctx context.Context, replica Replica) error {
 // forgetEpochs has a compacted log forget the old leader epochs that no stored segment is told by.
 // A broker that knows no fencing may compare any of them.
 func (t *Tier) forgetEpochs(r Replica) error {
-	if !r.Log.HasOldEpochs() || !t.o.Fencing() {
+	if !r.Log.Epochs().HasOld() || !t.o.Fencing() {
 		return nil
 	}
 	s := t.snapshot(r)
@@ -93,7 +93,7 @@ func (t *Tier) forgetEpochs(r Replica) error {
 // withoutOpenTxns returns the first segments of a path, as far as all their transactions end in the
 // store. An unclean election would abort the others, after they had replaced values.
 func (t *Tier) withoutOpenTxns(ctx context.Context, log *storage.Log, path []*Segment) ([]*Segment, error) {
-	rest, _ := t.o.Ledger.path(partitionOf(log), path[len(path)-1].EndIn(log)-1, log)
+	rest, _ := t.o.Ledger.path(partitionOf(log), path[len(path)-1].EndIn(log.Epochs())-1, log.Epochs())
 	if len(rest) == 0 { // deleted meanwhile
 		return nil, nil
 	}
@@ -101,7 +101,7 @@ func (t *Tier) withoutOpenTxns(ctx context.Context, log *storage.Log, path []*Se
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(path, func(s *Segment) bool { return s.EndIn(log) > last.open }), nil
+	return slices.DeleteFunc(path, func(s *Segment) bool { return s.EndIn(log.Epochs()) > last.open }), nil
 }
 
 // run replaces the segments by compacted ones, some at a time. from is up to where all are
@@ -114,7 +114,7 @@ func (r *round) run(from int64) error {
 	next := int64(0) // not the log start, which may lie within a batch
 	for _, s := range r.path {
 		begin := max(next, s.BaseOffset) // the segment before may reach into this one
-		next = s.EndIn(r.log)
+		next = s.EndIn(r.log.Epochs())
 		p := compaction.Part{Base: begin, Next: next, Size: s.Size}
 		p.Each = func(f func(*record.Header, []byte) error) error { return r.each(s, p.Base, p.Next, f) }
 		r.parts = append(r.parts, p)
@@ -135,7 +135,7 @@ func (r *round) run(from int64) error {
 	}
 	for i := 0; i < len(r.parts) && r.parts[i].Base < keys.Next(); {
 		j := i + compaction.Fit(r.parts[i:], r.log.Config().SegmentBytes)
-		if slices.ContainsFunc(r.path[i:j], func(s *Segment) bool { return s.CompactedFor(r.log) < keys.Next() }) { // else an earlier round came so far
+		if slices.ContainsFunc(r.path[i:j], func(s *Segment) bool { return s.CompactedFor(r.log.Epochs()) < keys.Next() }) { // else an earlier round came so far
 			if err := r.replace(i, j); err != nil {
 				return err
 			}
@@ -158,7 +158,7 @@ func (r *round) aborted() (all []storage.AbortedTxn, err error) {
 		all = append(all, c.aborted...)
 	}
 	// The segments may end between a transaction and its marker.
-	end := r.path[len(r.path)-1].EndIn(r.log)
+	end := r.path[len(r.path)-1].EndIn(r.log.Epochs())
 	later, err := r.abortedBy(func(s *Segment) (*contents, error) { return r.contentsNow(r.ctx, s) }, r.log, end, end)
 	return append(all, later...), err
 }
@@ -202,7 +202,7 @@ func (r *round) replace(i, j int) error {
 			if began.Offset >= r.parts[i+k].Next { // the log has other records from there on
 				break
 			}
-			if n := len(e.Epochs); n == 0 || e.Epochs[n-1].Epoch < began.Epoch && !r.log.HasForgotten(began.Epoch) {
+			if n := len(e.Epochs); n == 0 || e.Epochs[n-1].Epoch < began.Epoch && !r.log.Epochs().HasForgotten(began.Epoch) {
 				e.Epochs = append(e.Epochs, storage.EpochStart(began))
 			}
 		}

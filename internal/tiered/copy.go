@@ -24,14 +24,14 @@ func (t *Tier) copiedTo(log *storage.Log) int64 {
 // log's settings change.
 func (t *Tier) copyDue(ctx context.Context, r Replica, from int64) error {
 	for log := r.Log; log.Config() == r.Config; {
-		if s := t.o.Ledger.find(partitionOf(log), from, log); s != nil && s.NewestEpoch() > r.LeaderEpoch {
+		if s := t.o.Ledger.find(partitionOf(log), from, log.Epochs()); s != nil && s.NewestEpoch() > r.LeaderEpoch {
 			return nil // a successor has compacted these records, and would delete another copy
 		}
 		if copied, err := t.copyNext(ctx, r, from); err != nil || !copied {
 			return err
 		}
 		to := t.copiedTo(log)
-		if to <= from && log.CompactedTo() < log.CompactionMarks().Compacted {
+		if to <= from && log.Compaction().CompactedTo() < log.Compaction().Marks().Compacted {
 			return nil // the next plan has the disk compacted first
 		}
 		if to <= from {
@@ -39,7 +39,7 @@ func (t *Tier) copyDue(ctx context.Context, r Replica, from int64) error {
 		}
 		duty.Complete(ctx)
 		from = to
-		log.SetRemoteLimits(r.Config, storage.RemoteLimits{CopiedTo: to})
+		log.Remote().SetLimits(r.Config, storage.RemoteLimits{CopiedTo: to})
 	}
 	return nil
 }
@@ -49,8 +49,8 @@ func (t *Tier) copyNext(ctx context.Context, r Replica, offset int64) (bool, err
 	if !isDue(r.Log, offset, time.Now()) { // first, since an export reads the whole segment
 		return false, nil
 	}
-	compactedTo := r.Log.CompactedTo() // before the export, so that it holds for that
-	leave := duty.Queue(ctx)           // the logs of a disk take turns, and each read is watched itself
+	compactedTo := r.Log.Compaction().CompactedTo() // before the export, so that it holds for that
+	leave := duty.Queue(ctx)                        // the logs of a disk take turns, and each read is watched itself
 	e, err := r.Log.Export(offset, r.LastStable)
 	leave()
 	if err != nil || e == nil {
@@ -88,7 +88,7 @@ func (t *Tier) copy(ctx context.Context, log *storage.Log, w writer, e *storage.
 		s.Epochs = append(s.Epochs, state.EpochStart(start))
 	}
 	if compactedTo > 0 {
-		s.CompactedTo, s.CompactedIn, s.CompactedBy = compactedTo, w.epoch, log.EpochAt(compactedTo-1)
+		s.CompactedTo, s.CompactedIn, s.CompactedBy = compactedTo, w.epoch, log.Epochs().At(compactedTo-1)
 	}
 	t.copying.Store(s.ID, nil)
 	defer t.copying.Delete(s.ID)

@@ -22,7 +22,7 @@ func (t *Tier) CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded boo
 // store. loaded is as for [Tier.CopiedTo].
 func (t *Tier) Has(log *storage.Log, epoch int32, from, to int64) (has, loaded bool) {
 	_, loaded = t.CopiedTo(log, epoch)
-	_, end := t.o.Ledger.path(partitionOf(log), from, log)
+	_, end := t.o.Ledger.path(partitionOf(log), from, log.Epochs())
 	return loaded && end >= to, loaded
 }
 
@@ -36,7 +36,7 @@ func (r *Reader) MaxTimestamp(ctx context.Context, log *storage.Log, best storag
 		if err != nil {
 			return segment.NoTimedOffset, err
 		}
-		from, next := at, min(s.EndIn(log), end)
+		from, next := at, min(s.EndIn(log.Epochs()), end)
 		ranges = append(ranges, segment.TimeRange{Base: from, Ceiling: s.MaxTimestamp, Search: func() (segment.TimedOffset, error) {
 			return r.maxTimestampOf(ctx, s, from, next)
 		}})

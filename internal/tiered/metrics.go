@@ -58,7 +58,7 @@ func (t *Tier) Collect(metrics chan<- prometheus.Metric) {
 func (t *Tier) Pending() (n int64) {
 	for r := range t.o.Replicas {
 		if c := r.Log.Config(); r.Leads && c.Remote && !c.CopyDisabled {
-			n += r.Log.NotCopied()
+			n += r.Log.Remote().NotCopied()
 		}
 	}
 	return n

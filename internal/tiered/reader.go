@@ -149,14 +149,14 @@ func (r *Reader) Read(log *storage.Log, from int64, maxBytes int, upTo storage.P
 			return s, 0, err
 		}
 		if it == nil { // compaction has left nothing there
-			if from = c.EndIn(log); from < log.LocalStart() {
+			if from = c.EndIn(log.Epochs()); from < log.LocalStart() {
 				continue
 			}
 			s, err = log.Read(from, maxBytes, upTo, minOne)
 			return s, upTo.Offset, err
 		}
 		piece := it.value
-		end, bound := min(c.EndIn(log), upTo.Offset), int64(math.MaxInt64)
+		end, bound := min(c.EndIn(log.Epochs()), upTo.Offset), int64(math.MaxInt64)
 		if end < piece.next {
 			bound = end
 		}
@@ -223,7 +223,7 @@ func (r *Reader) abortedBy(contentsOf func(*Segment) (*contents, error), log *st
 				found = append(found, a)
 			}
 		}
-		if at = s.EndIn(log); at >= upTo && c.open >= upTo { // those aborted later begin behind upTo
+		if at = s.EndIn(log.Epochs()); at >= upTo && c.open >= upTo { // those aborted later begin behind upTo
 			return found, nil
 		}
 	}
@@ -238,7 +238,7 @@ func (r *Reader) FindTimestamp(ctx context.Context, log *storage.Log, ts int64) 
 		if err != nil {
 			return found, 0, false, err
 		}
-		if at = s.EndIn(log); s.MaxTimestamp < ts {
+		if at = s.EndIn(log.Epochs()); s.MaxTimestamp < ts {
 			continue
 		}
 		c, err := r.contentsNow(ctx, s)
@@ -315,7 +315,7 @@ func (r *Reader) find(log *storage.Log, offset int64) (*contents, int, *item[*pi
 }
 
 func (r *Reader) segmentOf(log *storage.Log, offset int64) (*Segment, error) {
-	if s := r.o.Catalog.find(partitionOf(log), offset, log); s != nil {
+	if s := r.o.Catalog.find(partitionOf(log), offset, log.Epochs()); s != nil {
 		return s, nil
 	}
 	return nil, &MissingError{log.TopicPartition().String(), offset}
@@ -366,7 +366,7 @@ func (r *Reader) fetchAhead(log *storage.Log, c *contents, i int) {
 	limit := min(r.o.Size(), r.cache.capacity()) / 2
 	for range ahead {
 		if i++; i >= len(c.extents) {
-			next := c.EndIn(log)
+			next := c.EndIn(log.Epochs())
 			if next >= log.LocalStart() {
 				return
 			}

@@ -78,7 +78,7 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32, mirro
 	}
 	defer t.publishStart(log)
 	lacks := func(p *state.Partition) bool {
-		return isEmpty(log) || p.IsAheadOf(log, log.StartOffset(), log.End().Offset, log.LatestEpoch())
+		return isEmpty(log) || p.IsAheadOf(log.Epochs(), log.StartOffset(), log.End().Offset, log.Epochs().Latest())
 	}
 	// The Ledger may have lost records too, so the store has the last word. But a log that lacks
 	// nothing by the Ledger does not wait for a store that is down: each crash would be an outage.
@@ -90,7 +90,7 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32, mirro
 	var newest *Segment
 	var floor int64
 	t.o.Ledger.view(key, func(p *state.Partition) {
-		if floor = p.BoundsIn(log).Floor; lacks(p) {
+		if floor = p.BoundsIn(log.Epochs()).Floor; lacks(p) {
 			newest = p.Newest()
 		}
 	})
@@ -138,7 +138,7 @@ func (t *Tier) storedLog(ctx context.Context, log *storage.Log, w writer, newest
 			continue
 		}
 		last := path[len(path)-1]
-		if !isEmpty(log) && last.IsIn(log, log.End().Offset) { // what it lacks lies after a gap
+		if !isEmpty(log) && last.IsIn(log.Epochs(), log.End().Offset) { // what it lacks lies after a gap
 			return r, nil
 		}
 		if x, err = readIndexes(ctx, t.o.Store, last); err != nil {

@@ -36,11 +36,11 @@ func (t *Tier) grace() time.Duration {
 
 // snapshot describes a replica to its state machine, without the segments.
 func (t *Tier) snapshot(r Replica) *state.Replica {
-	log, c, marks := r.Log, cmp.Or(r.Config, r.Log.Config()), r.Log.CompactionMarks()
+	log, c, marks := r.Log, cmp.Or(r.Config, r.Log.Config()), r.Log.Compaction().Marks()
 	return &state.Replica{
-		Lineage: log, Leads: r.Leads, Epoch: r.LeaderEpoch, HighWatermark: r.HighWatermark,
+		Lineage: log.Epochs(), Leads: r.Leads, Epoch: r.LeaderEpoch, HighWatermark: r.HighWatermark,
 		Decided: log.VerifiedStart(), First: log.StartOffset(), LocalStart: log.LocalStart(), End: log.End().Offset,
-		Damaged: len(log.Integrity().Ranges) > 0, CompactedTo: log.CompactedTo(), Rewritten: marks.Compacted, Purged: marks.Purged,
+		Damaged: len(log.Integrity().Ranges) > 0, CompactedTo: log.Compaction().CompactedTo(), Rewritten: marks.Compacted, Purged: marks.Purged,
 		Settings: state.Settings{
 			Enabled: c.Remote, CopyDisabled: c.CopyDisabled, Delete: c.CleanupDelete, Compact: c.CleanupCompact, Grace: t.grace(),
 			Total: state.Retention{Bytes: c.RetentionBytes, Age: c.Retention}, Local: state.Retention{Bytes: c.LocalRetentionBytes, Age: c.LocalRetention},
@@ -150,7 +150,7 @@ func (t *Tier) prepare(ctx context.Context, r Replica, claimed bool) (state.Plan
 	if plan.Release {
 		return plan, r.Log.ReleaseRemote(r.Config)
 	}
-	if err := errors.Join(r.Log.MarkRemote(), t.followBounds(r), saveStart(r.Log), t.forgetEpochs(r)); err != nil {
+	if err := errors.Join(r.Log.Remote().Mark(), t.followBounds(r), saveStart(r.Log), t.forgetEpochs(r)); err != nil {
 		return plan, err
 	}
 	limits := storage.RemoteLimits{MayCompact: plan.CompactDisk}
@@ -159,7 +159,7 @@ func (t *Tier) prepare(ctx context.Context, r Replica, claimed bool) (state.Plan
 	} else if claimed { // else this broker may be unable to read what it has deleted
 		limits.CopiedTo = plan.CopiedTo
 	}
-	if r.Log.SetRemoteLimits(r.Config, limits); !plan.Lead {
+	if r.Log.Remote().SetLimits(r.Config, limits); !plan.Lead {
 		return plan, err
 	}
 	if err := t.writerOf(r.Log, r.LeaderEpoch).lead(ctx, true); err != nil {
@@ -177,7 +177,7 @@ func (t *Tier) syncStore(ctx context.Context, r Replica, plan state.Plan) (_ sta
 		return plan, nil
 	}
 	if !plan.Gap.IsEmpty() {
-		endOf := func(epoch int32) int64 { return min(log.FirstAbove(epoch), log.End().Offset) }
+		endOf := func(epoch int32) int64 { return min(log.Epochs().FirstAbove(epoch), log.End().Offset) }
 		if err := errors.Join(t.recordStoredStart(ctx, w, endOf), t.recordStored(ctx, log, w, false)); err != nil {
 			return plan, err
 		}

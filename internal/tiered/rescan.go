@@ -24,7 +24,7 @@ func (t *Tier) recordStored(ctx context.Context, log *storage.Log, w writer, res
 	settled := map[uuid.UUID]bool{}
 	t.o.Ledger.view(w.name.Key(), func(p *state.Partition) {
 		for _, s := range p.Segments() {
-			settled[s.ID] = !p.MayComplete(s, log, log.End().Offset, log.LatestEpoch())
+			settled[s.ID] = !p.MayComplete(s, log.Epochs(), log.End().Offset, log.Epochs().Latest())
 		}
 	})
 	var unsettled []SegmentName

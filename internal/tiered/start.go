@@ -65,7 +65,7 @@ func (t *Tier) leader(ctx context.Context, p topicpartition.ByID) (Replica, writ
 		return r, writer{}, state.ErrFenced
 	}
 	w := t.writerOf(r.Log, r.LeaderEpoch)
-	if err := errors.Join(t.load(ctx, r), r.Log.MarkRemote()); err != nil {
+	if err := errors.Join(t.load(ctx, r), r.Log.Remote().Mark()); err != nil {
 		return r, w, err
 	}
 	return r, w, w.lead(ctx, true)

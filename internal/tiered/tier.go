@@ -96,7 +96,7 @@ func NewTier(o Options) *Tier {
 // Manages reports whether a log belongs to a state machine. A new replica of a topic whose tiered
 // storage is disabled does not know that itself.
 func (t *Tier) Manages(log *storage.Log) bool {
-	return log.IsTiered() || query(t.o.Ledger.Catalog, partitionOf(log), (*state.Partition).Len) > 0
+	return log.Remote().IsTiered() || query(t.o.Ledger.Catalog, partitionOf(log), (*state.Partition).Len) > 0
 }
 
 // Changed says that a replica has a new role or new settings. It does not block.

@@ -93,7 +93,7 @@ func writeCommits(t *testing.T, path string, groups, commits int, segment int64)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := log.AppendAsLeader(batch, h, storage.LeaderAppend{LeaderEpoch: log.LatestEpoch(), Coordinator: true, Now: now}); err != nil {
+		if _, err := log.AppendAsLeader(batch, h, storage.LeaderAppend{LeaderEpoch: log.Epochs().Latest(), Coordinator: true, Now: now}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -248,7 +248,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "a tombstone goes while remote storage has the value that it deletes", file: "internal/storage/compact.go",
-		old: "if d.l.MayHaveCopies() {",
+		old: "if d.l.remote.MayHaveCopies() {",
 		new: "if false {",
 	},
 	{
@@ -302,8 +302,8 @@ var mutants = []mutant{
 		new: "start, err := g.listOffset(ctx, EarliestLocalTimestamp)",
 	},
 	{
-		name: "records count as copied to the object store before the log has them", file: "internal/storage/remote.go", tests: "test/sim",
-		old: "copiedTo.Store(min(limits.CopiedTo, l.End().Offset))",
+		name: "records count as copied to the object store before the log has them", file: "internal/storage/remote_state.go", tests: "test/sim",
+		old: "copiedTo.Store(min(limits.CopiedTo, r.extent.endOffset()))",
 		new: "copiedTo.Store(limits.CopiedTo)",
 	},
 	{

@@ -24,19 +24,19 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a producer snapshot is written before the leader epochs", file: "internal/storage/flush.go",
-		old:    "errors.Join(l.syncEpochs(), l.seal(",
-		new:    "errors.Join(func(error) error { return nil }(l.syncEpochs()), l.seal(",
+		old:    "errors.Join(l.epochs.save(), l.seal(",
+		new:    "errors.Join(func(error) error { return nil }(l.epochs.save()), l.seal(",
 		script: "snapshot-before-leader-epochs.txt",
 	},
 	{
 		name: "a copied segment leaves a full disk before its leader epochs are saved", file: "internal/storage/retain.go",
-		old:    "l.CopiedTo(), l.RecoveryPoint(), ",
-		new:    "l.CopiedTo(), ",
+		old:    "l.remote.CopiedTo(), l.RecoveryPoint(), ",
+		new:    "l.remote.CopiedTo(), ",
 		script: "local-retention-before-flush.txt",
 		also: &mutant{
 			file: "internal/storage/remote.go",
-			old:  "ok && e.Offset < base {",
-			new:  "ok && e.Offset < base && false {",
+			old:  "l.epochs.saveBelow(base); err != nil {",
+			new:  "l.epochs.saveBelow(base); false {",
 		},
 	},
 	{
@@ -53,8 +53,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "journal entries are voided after a failed fsync", file: "internal/storage/binding.go",
-		old:    "if err := l.health.err(); err != nil {\n\t\treturn err\n\t}\n\tif err := l.syncJournaled(); err != nil {\n\t\treturn l.health.judge(err)",
-		new:    "if err := l.health.err(); err != nil && false {\n\t\treturn err\n\t}\n\tif err := l.syncJournaled(); err != nil && false {\n\t\treturn l.health.judge(err)",
+		old:    "if err := l.health.err(); err != nil {\n\t\treturn err\n\t}\n\tif err := l.segments.syncJournaled(l.DurableEnd(), l.RecoveryPoint()); err != nil {\n\t\treturn l.health.judge(err)",
+		new:    "if err := l.health.err(); err != nil && false {\n\t\treturn err\n\t}\n\tif err := l.segments.syncJournaled(l.DurableEnd(), l.RecoveryPoint()); err != nil && false {\n\t\treturn l.health.judge(err)",
 		script: "failed-fsync.txt",
 	},
 	{
@@ -101,8 +101,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a token is used before it is durable", file: "internal/storage/binding.go",
-		old:    "\tif err := l.syncNames(); err != nil {\n",
-		new:    "\tif err := l.syncNames(); err != nil {\n\t\tif true {\n\t\t\tl.unsynced.And(^unsyncedNames)\n\t\t}\n",
+		old:    "\tif err := l.dir.syncNames(); err != nil {\n",
+		new:    "\tif err := l.dir.syncNames(); err != nil {\n\t\tif true {\n\t\t\tl.dir.unsynced.And(^unsyncedNames)\n\t\t}\n",
 		script: "token-without-room.txt",
 	},
 	{
@@ -136,9 +136,9 @@ var scriptMutants = []mutant{
 		script: "move-killed-before-sync.txt",
 	},
 	{
-		name: "a batch contradicts the saved leader epochs", file: "internal/storage/epoch_witness.go",
-		old:    "if last == nil || h.LeaderEpoch < 0",
-		new:    "if true || last == nil || h.LeaderEpoch < 0",
+		name: "a batch contradicts the saved leader epochs", file: "internal/storage/epochs.go",
+		old:    "return last != nil && h.LeaderEpoch >= 0",
+		new:    "return false && last != nil && h.LeaderEpoch >= 0",
 		script: "append-below-dropped-epoch.txt",
 	},
 	{
@@ -460,7 +460,7 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "the records of a failed deletion stay in the way", file: "internal/storage/retire.go",
-		old:    "d.retryAtCreation(l, (*Log).removeSegments)",
+		old:    "d.retryAtCreation(l, func(l *Log) error { return l.segments.removeAll() })",
 		new:    "",
 		script: "deletion-leaves-records.txt",
 	},
@@ -507,13 +507,13 @@ var scriptMutants = []mutant{
 		script: "unclean-election-when-apache-joins.txt",
 	},
 	{
-		name: "the rollback of a swap goes on after an error", file: "internal/storage/exchange.go",
+		name: "the rollback of a swap goes on after an error", file: "internal/storage/swap.go",
 		old:    "if err := files.Remove(); err != nil {",
-		new:    "if err := files.Remove(); err != nil {\n_ = errors.Join(cleaned.Remove(), l.fs.SyncDir(l.path), l.remove(list))",
+		new:    "if err := files.Remove(); err != nil {\n_ = errors.Join(s.cleaned.Remove(), s.dir.fs.SyncDir(s.dir.path), s.dir.remove(s.listPath()))",
 		script: "swap-rollback-fails.txt",
 	},
 	{
-		name: "a rename without room takes the directory offline", file: "internal/storage/await_room.go",
+		name: "a rename without room takes the directory offline", file: "internal/storage/partition_dir.go",
 		old:    "time.Now().After(deadline) {",
 		new:    "time.Now().After(deadline) || true {",
 		script: "swap-without-room.txt",

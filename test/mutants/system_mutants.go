@@ -147,7 +147,7 @@ var systemMutants = []mutant{
 	{
 		name: "journal entries are replayed into a topic of the same name", file: "internal/storage/binding.go",
 		old: "	token := newToken()\n	f, err :=",
-		new: "	token := uint64(1)\n	for _, c := range l.name {\n		token = 257*token + 2*uint64(c)\n	}\n	f, err :=",
+		new: "	token := uint64(1)\n	for _, c := range filepath.Base(dir.path) {\n		token = 257*token + 2*uint64(c)\n	}\n	f, err :=",
 	},
 	{
 		name: "raft messages are sent one for each round trip", file: "internal/controller/server/raft_links.go",

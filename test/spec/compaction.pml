@@ -24,22 +24,22 @@ RULE(CompactBelowWatermark, "storage.Log.dirt")
 // A follower that ends before a removed tombstone copies the log again.
 RULE(MissedPurgeCopies, "replica/state.Continuation.Rebuild")
 // The removal of a tombstone ends the lease of each follower that has yet to fetch it.
-RULE(PurgeEndsLease, "storage.compactionGuard.beginPurge")
+RULE(PurgeEndsLease, "storage.CompactionState.beginPurge")
 // No other leader gives out the same lease.
-RULE(LeaseOfOneLeader, "storage.Log.RenewCopyLease")
+RULE(LeaseOfOneLeader, "storage.CompactionState.RenewCopyLease")
 REACH(LeaseContinuesCopy)
 
 CHECK(repair, "-DEPOCHS=2 -DREPAIR=1 -DBAD_MARKS=0")
 // A range is not filled from a log that may have removed a tombstone in it.
-RULE(SourceNotPurged, "storage.Log.AdmitRepair")
+RULE(SourceNotPurged, "storage.CompactionState.AdmitRepair")
 // Nor is it filled in a log that has removed a later tombstone.
-RULE(TargetNotPurged, "storage.Log.AdmitRepair")
+RULE(TargetNotPurged, "storage.CompactionState.AdmitRepair")
 // A follower takes over the marks of the log that it copies.
-RULE(MarksAreInherited, "storage.Log.InheritCompactionMarks")
+RULE(MarksAreInherited, "storage.CompactionState.InheritMarks")
 
 CHECK(bad_marks, "-DEPOCHS=2 -DREPAIR=0 -DBAD_MARKS=1")
 // Marks that cannot be read are taken to be at the log end.
-RULE(UnreadableMarksAreHighest, "storage.Log.loadCompactionMarks")
+RULE(UnreadableMarksAreHighest, "storage.CompactionState.load")
 // A follower that the leader counts as electable does not discard its log for the leader's mark.
 RULE(CountedKeepsLog, "replica.Partition.readLeased")
 // One that is electable by its own metadata does not discard it for its own mark.

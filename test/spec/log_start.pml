@@ -21,7 +21,7 @@ CHECK(trims, "-DEPOCHS=3 -DOLD_START=0 -DBAD_START=0")
 // DeleteRecords stops at the high watermark.
 RULE(TrimBelowWatermark, "replica.Partition.DeleteRecords")
 // So does retention, on each replica.
-RULE(RetentionBelowWatermark, "storage.Log.deletable")
+RULE(RetentionBelowWatermark, "storage.Log.past")
 // A follower whose records all lie before the leader's log start does not join the ISR yet.
 RULE(UncheckedStaysOut, "replica/state.Fetch.unchecked")
 // It discards these records, unless it knows that they are the leader's.

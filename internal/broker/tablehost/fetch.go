@@ -175,7 +175,7 @@ func (r *reading) readReplica(part *replica.Partition) (table.Fetched, error) {
 	r.emptyTail = read.More && read.Compaction.Compacted > r.from.Offset
 	if read.Diverging != nil {
 		if log, _, _ := part.Leadership(); log != nil {
-			fetched.Purged = log.CompactionMarks().Purged
+			fetched.Purged = log.Compaction().Marks().Purged
 		}
 		return fetched, &table.DivergedError{End: min(read.Diverging.Offset, r.from.Offset)}
 	}

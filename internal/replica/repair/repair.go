@@ -288,7 +288,7 @@ func (j *job) recordLoss(v *View, r integrity.Range) error {
 	// A follower's copy of the gap will pass for the work of compaction, and so for a repair of
 	// this range. The report of the loss has to outlast that, also if a reassignment adds the first
 	// follower later.
-	compacts := v.Log.Config().CleanupCompact || v.Log.CompactionMarks().Compacted > r.From
+	compacts := v.Log.Config().CleanupCompact || v.Log.Compaction().Marks().Compacted > r.From
 	if v.Leads && compacts && !accepted {
 		v.Log.IntegrityKeeper().ReportLoss(r.To - 1)
 	}

@@ -72,7 +72,7 @@ func (s *sources) findCopy(ctx context.Context, span integrity.Span) (state.Evid
 
 // fetchAdmitted is a [storage.RepairSource].
 func (s *sources) fetchAdmitted(ctx context.Context, span integrity.Span) ([]byte, error) {
-	return s.first(ctx, span, FetchBytes, func(got supply) error { return s.Log.AdmitRepair(span.From, got.marks, got.batches) })
+	return s.first(ctx, span, FetchBytes, func(got supply) error { return s.Log.Compaction().AdmitRepair(span.From, got.marks, got.batches) })
 }
 
 // first returns the first batches of a span, from the first source whose supply admit accepts. The
@@ -162,7 +162,7 @@ func (s *sources) readPeer(ctx context.Context, p Peer, span integrity.Span, max
 func (s *sources) isOwnHistory(batches []byte) bool {
 	for len(batches) > 0 {
 		h, err := record.ParseHeader(batches)
-		if err != nil || h.LeaderEpoch != s.Log.EpochAt(h.BaseOffset) {
+		if err != nil || h.LeaderEpoch != s.Log.Epochs().At(h.BaseOffset) {
 			return false
 		}
 		batches = batches[h.Size():]

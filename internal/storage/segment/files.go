@@ -53,8 +53,8 @@ type Files struct {
 	Dir  string
 	Base int64  // offset that the entries of the indexes count from
 	Mark string // empty for a segment in use; Kafka's are .deleted, .cleaned and .swap
-	// Epochs is the witness of the segment's log; nil if the segment belongs to none.
-	Epochs EpochWitness
+	// Epochs verifies the leader epochs of the batches; nil if the segment belongs to none.
+	Epochs EpochSource
 	// Disk schedules reads that miss the page cache, and write-outs; nil leaves both to the kernel.
 	Disk *iosched.Scheduler
 }

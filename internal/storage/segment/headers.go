@@ -21,11 +21,11 @@ import (
 //
 // Every scan checks this, and so does a lookup in bytes that are unverified.
 
-// An EpochWitness knows the leader epochs of a log from another source than its batches.
-type EpochWitness interface {
-	// WitnessEpoch returns the leader epoch of the batch at offset, -1 if nothing is known. Unless
+// An EpochSource knows the leader epochs of a log from another source than its batches.
+type EpochSource interface {
+	// VerifiedEpoch returns the leader epoch of the batch at offset, -1 if nothing is known. Unless
 	// exact is set, a later epoch may have begun by then.
-	WitnessEpoch(offset int64) (epoch int32, exact bool)
+	VerifiedEpoch(offset int64) (epoch int32, exact bool)
 }
 
 // Neighbours are the headers of the batches on both sides of a segment, as far as they are known.
@@ -59,8 +59,8 @@ func (f Files) FirstHeaders(size int64, n int) (headers []record.Header, err err
 // headerEvidence is what a scanner holds batch headers against.
 type headerEvidence struct {
 	anchors anchorReader
-	epochs  EpochWitness // may be nil
-	endsAt  int64        // an offset at which the file's batches may end; 0 if none is known
+	epochs  EpochSource // may be nil
+	endsAt  int64       // an offset at which the file's batches may end; 0 if none is known
 	// missing, if set, reports whether the offsets [from, to) are known to be lost.
 	missing func(from, to int64) bool
 	// unsynced, if set, reports whether a crash may have torn the batch at an offset.
@@ -241,7 +241,7 @@ func (r *scanner) witness(offset int64) (epoch int32, exact bool) {
 	if r.epochs == nil {
 		return -1, false
 	}
-	epoch, exact = r.epochs.WitnessEpoch(offset)
+	epoch, exact = r.epochs.VerifiedEpoch(offset)
 	if r.segment != nil && r.segment.IsDisplaced() { // compaction may have removed its epochs since
 		return -1, false
 	}

@@ -535,7 +535,7 @@ func TestTornBaseOffset(t *testing.T) {
 // epochPerOffset witnesses that each offset is in the leader epoch of its number.
 type epochPerOffset struct{}
 
-func (epochPerOffset) WitnessEpoch(offset int64) (int32, bool) { return int32(offset), true }
+func (epochPerOffset) VerifiedEpoch(offset int64) (int32, bool) { return int32(offset), true }
 
 // A last batch whose base offset is lost does not get the leader epoch of offset 0.
 func TestNoEpochForUnknownOffset(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 // offsets that the store has. So a store can hold several histories of a partition, and a replica
 // finds its own by the leader epochs.
 
-// A Lineage knows the leader epochs of a log. A storage.Log does, and explains the methods.
+// A Lineage knows the leader epochs of a log. Package leaderepoch explains the methods.
 type Lineage interface {
 	FirstAbove(epoch int32) int64
 	Skips(epoch int32) bool

@@ -20,7 +20,7 @@ func TestDiskFillsDuringChange(t *testing.T) {
 	for name, change := range map[string]func(*Log) error{
 		"exchange": func(l *Log) error {
 			s := (*l.segments.Load())[0]
-			return l.exchange([]*segment.Segment{s}, 0, (&segmentRepair{l: l, old: s, next: 2}).copyBatches)
+			return l.swapSegments([]*segment.Segment{s}, 0, (&segmentRepair{l: l, old: s, next: 2}).copyBatches)
 		},
 		"truncation":      func(l *Log) error { return l.TruncateTo(1) },
 		"full truncation": func(l *Log) error { return l.TruncateFullyAndStartAt(10) },

@@ -1,26 +1,12 @@
 package storage
 
 import (
-	"log/slog"
 	"sync/atomic"
 
-	"ottla/internal/base/topicpartition"
-	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
 
-// No part of a log points back at it. This file has what the log gives its parts instead.
-
-// A partitionDir is the directory in which a part keeps its files.
-type partitionDir struct {
-	fs     vfs.FS
-	path   string
-	tp     topicpartition.ByName
-	logger *slog.Logger
-	health *health // of the log directory
-}
-
-// An extent reads which records a log has. It takes no lock, and changes nothing.
+// An extent shows a part which records its log has. It takes no lock, and changes nothing.
 type extent struct {
 	segments *atomic.Pointer[[]*segment.Segment]
 	start    *atomic.Int64

@@ -26,7 +26,7 @@ func beforeExchange(t *testing.T) exchanged {
 	l := open(t, x.disk, x.o)
 	defer l.abandon()
 	_, err := send(t, l, 0, 0, 1, record.FlagTransactional)
-	if err = errors.Join(err, endTxn(t, l, 0, 1, false), l.sealUpTo(l.active().Segment)); err != nil {
+	if err = errors.Join(err, endTxn(t, l, 0, 1, false), l.sealUpTo(l.segments.active().Segment)); err != nil {
 		t.Fatal(err)
 	}
 	x.o.RecoveryPoint = l.DurableOffset()
@@ -54,9 +54,9 @@ func (x exchanged) run(t *testing.T, refused, stop int) (left *vfs.Mem) {
 		return nil
 	})
 	s := (*l.segments.Load())[0]
-	l.exchanging.Lock()
-	defer l.exchanging.Unlock()
-	_ = l.exchange([]*segment.Segment{s}, 0, (&segmentRepair{l: l, old: s, next: 2}).copyBatches)
+	l.swapping.Lock()
+	defer l.swapping.Unlock()
+	_ = l.swapSegments([]*segment.Segment{s}, 0, (&segmentRepair{l: l, old: s, next: 2}).copyBatches)
 	return left
 }
 

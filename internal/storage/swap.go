@@ -27,41 +27,37 @@ const (
 // later.
 var errChanged = errors.New("the log's segments are being truncated or replaced")
 
-// exchange has write fill a new segment, and puts that in the place of the old ones. It does not if
-// the log was cut since l.cuts was cuts: compaction may have left out records for later ones that
-// are gone. The caller holds l.exchanging, as the files of two exchanges would get mixed up.
-func (l *Log) exchange(old []*segment.Segment, cuts int64, write func(*segment.Active) error) (err error) {
-	files := l.segmentFiles(old[0].Base)
-	files.Mark = cleanedSuffix
-	a, err := segment.Create(files, l.cache, l.Config().IndexInterval)
-	if err != nil {
-		return l.judgeCompaction(err)
-	}
-	defer func() {
-		if err == nil {
-			return
-		}
-		a.Drop()
-		if l.health.err() == nil { // else the next start does it
-			err = errors.Join(err, files.Remove())
-		}
-	}()
-	a.WriteAs(iosched.Compaction)
-	if err := write(a); err != nil {
-		return err
-	}
-	all := *l.segments.Load()
-	a.EndAt(l.nextOffset(all, segmentAt(all, old[len(old)-1].Base)))
-	by, err := a.Seal()
-	if err != nil {
-		return l.judgeCompaction(err)
-	}
-	return l.replace(old, cuts, by)
+// A segmentSwap puts one new segment in the place of adjacent old ones, for a compaction or a
+// repair. After a crash either all old segments are there or the new one. The steps are those of
+// Kafka's LocalLog.replaceSegments:
+//
+//  1. write fills and seals the new segment. Its files have the suffix .cleaned, and a start removes
+//     them.
+//  2. begin lists the old segments in a file, and gives the new files the suffix .swap. From then on
+//     a start completes the swap.
+//  3. complete deletes the old segments, and only then gives the new files their names.
+type segmentSwap struct {
+	dir      *partitionDir
+	segments *segmentSet
+	old      []*segment.Segment
+	cleaned  segment.Files   // of the new segment, in step 1
+	active   *segment.Active // the new segment; nil until it is created
 }
 
-// replace puts a sealed segment, whose files have the suffix .cleaned, in the place of those that
-// it was made of. After a crash either all old segments are there or the new one.
-func (l *Log) replace(old []*segment.Segment, cuts int64, by *segment.Segment) error {
+// swapSegments replaces old by a segment that fill writes. It returns errChanged if the log was
+// truncated since it had so many truncations: compaction may have left out records for later ones
+// that are gone. The caller holds l.swapping, as the files of two swaps would get mixed up.
+func (l *Log) swapSegments(old []*segment.Segment, truncations int64, fill func(*segment.Active) error) (err error) {
+	s := segmentSwap{dir: &l.dir, segments: &l.segments, old: old}
+	defer func() {
+		if err != nil {
+			err = s.abort(err)
+		}
+	}()
+	by, err := s.write(fill)
+	if err != nil {
+		return err
+	}
 	// Recovery tells a gap that compaction has left from records that were lost by the recovery
 	// point, which has to be on the disk first.
 	if l.checkpoint != nil {
@@ -75,106 +71,129 @@ func (l *Log) replace(old []*segment.Segment, cuts int64, by *segment.Segment) e
 	defer l.unlockBoth()
 	all := *l.segments.Load()
 	i := slices.Index(all, old[0])
-	if l.cuts.Load() != cuts || i < 0 || i+len(old) >= len(all) || !slices.Equal(all[i:i+len(old)], old) {
+	if l.segments.truncations.Load() != truncations || i < 0 || i+len(old) >= len(all) || !slices.Equal(all[i:i+len(old)], old) {
 		return errChanged
 	}
-	// The files of by get their names only after those of the old ones are free. Who reads by
-	// meanwhile finds them open.
+	// The files of by get their names only after those of the old ones are free. Its readers find
+	// them open meanwhile.
 	p, err := by.Pin()
 	if err != nil {
-		return l.judgeCompaction(err)
+		return l.dir.classifyRewrite(err)
 	}
 	defer p.Release()
-	if err := l.unlist(by.Base, all[i+len(old)].Base); err != nil {
+	if err = l.list.remove(l.VerifiedStart(), by.Base, all[i+len(old)].Base); err == nil {
+		err = s.begin(by)
+	}
+	if err != nil {
 		by.Drop()
-		return l.judgeCompaction(err)
+		return l.dir.classifyRewrite(err)
 	}
-	list := l.segmentFiles(by.Base).Path(replacedSuffix) + swapSuffix
-	if err := l.beginSwap(list, old, by); err != nil {
-		by.Drop()
-		return l.judgeCompaction(err)
-	}
-	swapped := by.Files
-	by.Mark, by.Compacted = "", true
-	by.Displaced(true)
-	l.replaceSegments(func(now []*segment.Segment) []*segment.Segment { return slices.Replace(now, i, i+len(old), by) })
-	for _, s := range old {
-		s.Displaced(true)
-	}
-	if err = l.discard(old...); err == nil {
-		err = l.fs.SyncDir(l.path) // else one of them could come back beside the new one, and a deleted key with it
-	}
-	if err == nil {
-		err = l.putInPlace(swapped)
-	}
-	if err == nil {
-		err = l.fs.SyncDir(l.path)
-	}
-	if err != nil { // only a start can finish it; %v: it is no ExhaustedError
+	if err := s.complete(i, by); err != nil { // only a start can finish it; %v: it is not an ExhaustedError
 		return l.health.fail(fmt.Errorf("compact %s: %v", l.tp, err))
 	}
-	by.Displaced(false)
-	return l.judgeCompaction(errors.Join(l.remove(list), l.updateSegmentList()))
+	return l.dir.classifyRewrite(errors.Join(l.dir.remove(s.listPath()), l.list.update(l.VerifiedStart(), *l.segments.Load())))
 }
 
-// beginSwap gives the files of by the suffix .swap, after it has written down which segments they
-// replace. Once it has returned, a start finishes what is left to do. If it fails, nothing is left
-// that a start could take for a swap.
-func (l *Log) beginSwap(list string, old []*segment.Segment, by *segment.Segment) (err error) {
-	if err := vfs.WriteFileAtomic(l.fs, list, encodeReplaced(old)); err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", filepath.Base(list), err), l.remove(list))
+// listPath returns the path of the file that lists the old segments.
+func (s *segmentSwap) listPath() string {
+	return s.segments.files(s.old[0].Base).Path(replacedSuffix) + swapSuffix
+}
+
+func (s *segmentSwap) write(fill func(*segment.Active) error) (*segment.Segment, error) {
+	s.cleaned = s.segments.files(s.old[0].Base)
+	s.cleaned.Mark = cleanedSuffix
+	a, err := segment.Create(s.cleaned, s.segments.cache, s.segments.config.Load().IndexInterval)
+	if err != nil {
+		return nil, s.dir.classifyRewrite(err)
+	}
+	s.active = a
+	a.WriteAs(iosched.Compaction)
+	if err := fill(a); err != nil {
+		return nil, err
+	}
+	all := *s.segments.Load()
+	a.EndAt(s.segments.nextOffset(all, segmentAt(all, s.old[len(s.old)-1].Base)))
+	by, err := a.Seal()
+	return by, s.dir.classifyRewrite(err)
+}
+
+// abort removes what write has left, and returns cause with any error of that.
+func (s *segmentSwap) abort(cause error) error {
+	if s.active == nil {
+		return cause
+	}
+	s.active.Drop()
+	if s.dir.health.err() != nil { // the next start does it
+		return cause
+	}
+	return errors.Join(cause, s.cleaned.Remove())
+}
+
+// begin leaves nothing that a start could take for a swap, if it fails. Both locks are held.
+func (s *segmentSwap) begin(by *segment.Segment) (err error) {
+	list := s.listPath()
+	if err := vfs.WriteFileAtomic(s.dir.fs, list, encodeReplaced(s.old)); err != nil {
+		return errors.Join(fmt.Errorf("write %s: %w", filepath.Base(list), err), s.dir.remove(list))
 	}
 	if _, err = by.Rename(swapSuffix); err == nil {
-		if err = l.fs.SyncDir(l.path); err == nil {
-			by.Mark = swapSuffix
-			return nil
-		}
+		err = s.dir.fs.SyncDir(s.dir.path)
 	}
-	if undone := l.undoSwap(list, by.Files); undone != nil {
-		return l.health.fail(fmt.Errorf("roll back the compaction of %s: %w", l.tp, undone))
+	if err == nil {
+		by.Mark = swapSuffix
+		return nil
+	}
+	if undone := s.undo(); undone != nil {
+		return s.dir.health.fail(fmt.Errorf("roll back the compaction of %s: %w", s.dir.tp, undone))
 	}
 	return err
 }
 
-// undoSwap removes a new segment whose files have the suffix .cleaned or .swap. It ends at the
-// first error, and leaves the rest to a start.
+// undo removes a new segment whose files have the suffix .cleaned or .swap. It ends at the first
+// error, and leaves the rest to a start.
 //
 // That would put .swap files into place, whichever are left, unless it finds a .cleaned one. So the
 // .log file, which was the first to be renamed, becomes one again and outlasts them.
-func (l *Log) undoSwap(list string, cleaned segment.Files) error {
-	swap := cleaned
+func (s *segmentSwap) undo() error {
+	swap := s.cleaned
 	swap.Mark = swapSuffix
-	err := l.awaitRoom(func() error { return l.fs.Rename(swap.Path(segment.LogSuffix), cleaned.Path(segment.LogSuffix)) })
+	err := s.dir.awaitSpace(func() error { return s.dir.fs.Rename(swap.Path(segment.LogSuffix), s.cleaned.Path(segment.LogSuffix)) })
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, files := range []segment.Files{swap, cleaned} {
+	for _, files := range []segment.Files{swap, s.cleaned} {
 		if err := files.Remove(); err != nil {
 			return err
 		}
-		if err := l.fs.SyncDir(l.path); err != nil {
+		if err := s.dir.fs.SyncDir(s.dir.path); err != nil {
 			return err
 		}
 	}
-	return l.remove(list)
+	return s.dir.remove(s.listPath())
 }
 
-// remove removes files that need not be there.
-func (l *Log) remove(paths ...string) error {
-	for _, path := range paths {
-		if err := l.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("remove %s: %w", path, err)
-		}
+// complete replaces the old segments, the first of which has index i. Both locks are held.
+func (s *segmentSwap) complete(i int, by *segment.Segment) error {
+	swapped := by.Files
+	by.Mark, by.Compacted = "", true
+	by.Displaced(true)
+	s.segments.replace(func(now []*segment.Segment) []*segment.Segment { return slices.Replace(now, i, i+len(s.old), by) })
+	for _, old := range s.old {
+		old.Displaced(true)
 	}
-	return nil
-}
-
-// judgeCompaction takes the directory offline if err is one of the disk.
-func (l *Log) judgeCompaction(err error) error {
-	if err == nil || l.closed.Load() {
-		return err // a deleted log has lost its directory
+	err := s.segments.discard(s.old...)
+	if err == nil {
+		err = s.dir.fs.SyncDir(s.dir.path) // else one of them could come back beside the new one, and a deleted key with it
 	}
-	return l.health.judge(fmt.Errorf("compact %s: %w", l.tp, err))
+	if err == nil {
+		err = s.dir.putInPlace(swapped)
+	}
+	if err == nil {
+		err = s.dir.fs.SyncDir(s.dir.path)
+	}
+	if err == nil {
+		by.Displaced(false)
+	}
+	return err
 }
 
 // interrupted removes deleted and half-written files and puts complete swap files into place, as
@@ -242,7 +261,7 @@ func (r *recovery) interrupted(entries []fs.DirEntry) (changed bool, err error) 
 
 // replaced returns the files of the segments that a swap file takes the place of.
 func (r *recovery) replaced(swap string, base int64, entries []fs.DirEntry) (names []string, err error) {
-	list, err := vfs.ReadFile(r.l.fs, r.l.segmentFiles(base).Path(replacedSuffix)+swapSuffix)
+	list, err := vfs.ReadFile(r.l.fs, r.l.segments.files(base).Path(replacedSuffix)+swapSuffix)
 	if errors.Is(err, fs.ErrNotExist) { // Apache made it
 		return r.covered(filepath.Join(r.l.path, swap), base, entries)
 	}

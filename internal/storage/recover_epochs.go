@@ -1,0 +1,147 @@
+package storage
+
+import (
+	"fmt"
+	"path/filepath"
+	"sort"
+
+	"ottla/internal/record"
+	"ottla/internal/storage/integrity"
+	"ottla/internal/storage/leaderepoch"
+	"ottla/internal/storage/segment"
+)
+
+// epochs reads the leader-epoch checkpoint; one that is damaged or gone is derived from the
+// batches. What it says of offsets that will be read again is left to the batches there: after a
+// crash it may name an epoch that was taken back.
+func (r *recovery) epochs() error {
+	c, err := readGuarded(r.l.fs, filepath.Join(r.l.path, epochFile))
+	if err != nil {
+		return fmt.Errorf("read leader epochs: %w", err)
+	}
+	r.l.epochs.unsaved.Store(r.needsGuard(epochFile, c.trust))
+	r.epochsTrust = c.trust
+	if len(c.data) == 0 {
+		r.deriveEpochs = len(r.found) > 0
+		return nil
+	}
+	if r.savedEpochs, err = readEpochs(c.data); err != nil {
+		r.l.logger.Warn("leader-epoch-checkpoint is corrupt, deriving it from the log", "reason", err.Error())
+		r.deriveEpochs = true
+		r.l.epochs.unsaved.Store(true)
+		return nil
+	}
+	r.deriveEpochs = len(r.savedEpochs) == 0 && len(r.found) > 0 // startAt may have been about to empty the log
+	readFrom := r.point
+	if len(r.found) > 0 {
+		readFrom = max(readFrom, r.found[0].Base) // what is before is in remote storage, if anywhere
+	}
+	trusted, _ := r.savedEpochs.TruncateEnd(readFrom)
+	r.l.epochs.set(trusted)
+	return nil
+}
+
+// witnessEpochs makes the checkpoint that recovery has read the witness, if its checksum matched.
+func (r *recovery) witnessEpochs() {
+	w := new(verifiedEpochs)
+	if n := len(r.savedEpochs); n > 0 && r.epochsTrust != unverified {
+		w.Cache, w.flushed = r.savedEpochs, max(r.point, r.savedEpochs[n-1].Offset)
+		if n := len(r.snapshots); n > 0 { // a producer snapshot is written after the epochs below it
+			w.flushed = max(w.flushed, r.snapshots[n-1])
+		}
+	}
+	r.l.epochs.recovering.Store(w)
+	r.l.epochs.noteSaved(r.savedEpochs)
+}
+
+// neighbours returns the batches around a segment that is about to be recovered. Where no flush has
+// saved the leader epochs, they are the only witnesses of its first and its last batch.
+func (r *recovery) neighbours(f foundSegment) (n segment.Neighbours, err error) {
+	if before := r.lastBatch; before.BaseOffset >= 0 && before.BaseOffset < f.Base {
+		n.Before = &before
+	}
+	for _, next := range r.found[sort.Search(len(r.found), func(i int) bool { return r.found[i].Base > f.Base }):] {
+		headers, err := next.FirstHeaders(next.size, segment.NeighboursAfter-len(n.After))
+		if err != nil {
+			return n, fmt.Errorf("read the first batches of a segment: %w", err)
+		}
+		if n.After = append(n.After, headers...); len(headers) == 0 || len(n.After) == segment.NeighboursAfter {
+			break
+		}
+	}
+	return n, nil
+}
+
+// endWitness makes the recovered epochs the witness, and notes what they cannot confirm. Below
+// journaledTo, the journal's checksums have covered the batches.
+func (r *recovery) endWitness(journaledTo int64) {
+	l := r.l
+	saved, list := l.epochs.recovering.Swap(nil), l.epochs.get()
+	if len(list) == 0 {
+		return
+	}
+	last := list[len(list)-1]
+	before := saved.At(last.Offset)
+	if len(list) > 1 {
+		before = max(before, list[len(list)-2].Epoch)
+	}
+	if last.Offset == r.lastBatch.BaseOffset && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
+		doubted := &integrity.LastEpoch{Start: last, End: l.End().Offset, Before: before}
+		l.integrity.update(func(s *integrity.State) { s.Unverified.LastEpoch = doubted })
+	}
+}
+
+func (r *recovery) noteEpoch(h *record.Header) {
+	r.lastBatch = *h
+	if known := r.l.epochs.get(); len(known) > 0 && h.BaseOffset >= known[len(known)-1].Offset && h.LeaderEpoch < known[len(known)-1].Epoch {
+		r.wrongEpochs = true // in a log they never fall
+	}
+	if h.LeaderEpoch > r.l.epochs.Latest() {
+		r.changeEpochs(r.l.epochs.get().Assign(h.LeaderEpoch, h.BaseOffset))
+	}
+}
+
+// keepEpochsOfRanges takes the leader epochs that began among missing batches from the verified
+// checkpoint. The batches show a later start, up to which a follower would keep diverging records.
+func (r *recovery) keepEpochsOfRanges() {
+	for _, gap := range r.l.Integrity().Ranges {
+		for _, e := range r.l.epochs.recovering.Load().Between(gap.From, gap.To) {
+			r.changeEpochs(r.l.epochs.get().Insert(e, gap.To))
+		}
+	}
+}
+
+// rebuildEpochs derives the leader epochs from the batches, as their unverified checkpoint is
+// corrupt. By wrong epochs a leader would have its followers cut their logs.
+func (r *recovery) rebuildEpochs() error {
+	r.l.logger.Warn("leader-epoch-checkpoint does not match the batches, deriving it from the log")
+	r.l.epochs.set(nil)
+	for _, s := range r.segments {
+		p, err := s.Pin()
+		if err != nil {
+			return err
+		}
+		r.readEpochs(p)
+		p.Release()
+		s.Drop()
+	}
+	return nil
+}
+
+// readEpochs notes the leader epochs of a segment's batches, up to damage that a reader will meet.
+func (r *recovery) readEpochs(p *segment.Pin) {
+	p.RestoreHeaders(0, p.Segment().Size())
+	w := p.Walk(0, p.Segment().Size())
+	defer w.Close()
+	for h, _, err := w.Next(); err == nil; h, _, err = w.Next() {
+		r.noteEpoch(&h)
+	}
+}
+
+// changeEpochs is [Epochs.update] for epochs that the checkpoint may have already. finish compares
+// the two.
+func (r *recovery) changeEpochs(next leaderepoch.Cache, changed bool) {
+	if changed {
+		r.l.epochs.set(next)
+	}
+}
