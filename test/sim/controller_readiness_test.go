@@ -13,8 +13,9 @@ import (
 	"ottla/internal/transport"
 )
 
-// dnsCache is how long a name leads to the old address of a node.
-const dnsCache = 30 * time.Second
+// dnsCache is how long a name leads to the old address of a node. It outlasts the roll call, and
+// ends halfway through a connection attempt of connectTimeout.
+const dnsCache = 25 * time.Second
 
 // hangOldAddresses returns a function that moves a node. For dnsCache after that, each attempt to
 // connect to it hangs until the attempt is given up.
@@ -79,7 +80,7 @@ func TestRollingUpdateOfControllers(t *testing.T) {
 					if newDisks {
 						n.fs, n.formatNew = emptyDisk(t), []string{"/data"}
 					}
-					time.Sleep(time.Second) // so that no connection attempt ends when the cache does
+					time.Sleep(time.Second)
 					move(n)
 					began = time.Now()
 					w.startAll()
