@@ -46,6 +46,32 @@ func (d *draw) drawDiskPlan() {
 			d.addStep(at+d.between(0, 2*time.Second), verb, arguments)
 		}
 	}
+	if d.chance(25) {
+		d.drawUnsavedEpoch()
+	}
+	if d.tiered && d.brokers > 1 && d.chance(50) {
+		d.drawLossesBesideRetention()
+	}
+}
+
+// drawUnsavedEpoch leaves a node no space for a new leader epoch, while segments roll. Neither a
+// flush nor local retention may then pass that epoch.
+func (d *draw) drawUnsavedEpoch() {
+	at := d.between(0, 6*time.Second)
+	d.addStep(at, "fail-ops", fmt.Sprintf("node=%d for=5s error=ENOSPC skip=0 times=0 file=leader-epoch", 1+d.IntN(d.brokers)))
+	d.addStep(at, "write", "topic=a for=5s every=200ms bytes=1200")
+	d.addStep(at+d.between(0, time.Second), "raise-epoch", "topic=a by=2")
+}
+
+// drawLossesBesideRetention has a replica of a tiered topic lose segments again and again, within
+// transactions. Its few local segments are about to expire, so retention races with each repair.
+func (d *draw) drawLossesBesideRetention() {
+	d.addStep(0, "transact", "topic=a for=12s every=100ms open=400ms")
+	d.addStep(0, "write", "topic=a for=12s every=200ms bytes=1200")
+	node := 1 + d.IntN(d.brokers)
+	for at := d.between(2*time.Second, 3*time.Second); at < d.length; at += d.between(1500*time.Millisecond, 2500*time.Millisecond) {
+		d.addStep(at, "lose-segments", fmt.Sprint("topic=a for=300ms node=", node))
+	}
 }
 
 // drawRestartAfterFailedSync has an fsync fail under a producer whose segments roll and are synced.

@@ -16,7 +16,7 @@ func TestViolatedInvariantFailsItsPlan(t *testing.T) {
 		t.Error("the nodes check no invariants")
 	}
 	defer func() {
-		trace := fmt.Sprintf("   1.000 step\npanic: %v\n\ngoroutine 1 [running]:\n", recover())
+		trace := fmt.Sprintf("   1.000 step\npanic: %v [recovered, repanicked]\n\ngoroutine 1 [running]:\n", recover())
 		if got, want := failureOf(errors.New("exit status 2"), trace).violation, (violation{"invariant", "a rule"}); got != want {
 			t.Errorf("the violation is %+v, want %+v", got, want)
 		}

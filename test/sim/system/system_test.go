@@ -185,7 +185,7 @@ type failure struct {
 
 var (
 	violationLine = regexp.MustCompile(violationPrefix + `([\w-]+): (.*)`)
-	invariantLine = regexp.MustCompile(`(?m)^panic: invariant violated: (.*)`)
+	invariantLine = regexp.MustCompile(`(?m)^panic: invariant violated: (.*?)(?: \[recovered.*)?$`)
 	crashLine     = regexp.MustCompile(`(?m)^(panic: .*|fatal error: .*|WARNING: DATA RACE)`)
 )
 
