@@ -163,7 +163,7 @@ var scriptMutants = []mutant{
 		name: "a range that is left to the store keeps its unresolved transactions", file: "internal/storage/integrity/producers.go",
 		old:    "func(r *Range) { r.Interrupts = r.Interrupts && r.From > firstSegment }",
 		new:    "func(*Range) {}",
-		script: "unresolved-left-to-store.txt",
+		script: "segments-lost-beside-local-retention.txt",
 	},
 	{
 		name: "a restart forgets that a lone replica has lost its tail", file: "internal/storage/producer_gaps.go",
