@@ -54,8 +54,6 @@ const (
 	raftNew    = 64                     // links that may wait for their goroutine
 	raftWindow = 1024                   // messages of a link that may be in flight
 	raftRedial = 100 * time.Millisecond // after a connection could not be made, or ended
-	// raftRetry is how long a connection attempt may hang before another begins; see dial.
-	raftRetry = 500 * time.Millisecond
 	// raftTimeout is how long the oldest message in flight may lack its response, plus the time
 	// that its bytes take at raftMinRate, in bytes a second. Then the connection is replaced.
 	raftTimeout = 2 * time.Second
@@ -170,7 +168,7 @@ func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 
 // connect returns the connection of a link, unless it leads to another vendor's controller.
 func (l *raftLinks) connect(ctx context.Context, link *raftLink) (*transport.Client, error) {
-	client, err := l.dial(ctx, link.address)
+	client, err := l.nodes.Connect(ctx, link.address, forRaft)
 	if err != nil || link.checked {
 		return client, err
 	}
@@ -187,40 +185,6 @@ func (l *raftLinks) connect(ctx context.Context, link *raftLink) (*transport.Cli
 		l.logger.Warn("a voter gets no messages", "address", link.address, "error", err.Error())
 	}
 	return nil, err
-}
-
-// dial returns the connection to an address.
-//
-// A controller that restarts may get a new IP address. An attempt to reach the old one hangs until
-// socket.connection.setup.timeout.ms. So while the first attempt is pending, a short one begins
-// every raftRetry, and resolves the name again. The first attempt is dropped only when one of them
-// has succeeded, because on a slow network none of them does.
-func (l *raftLinks) dial(ctx context.Context, address string) (*transport.Client, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	var retried *transport.Client
-	var retries sync.WaitGroup
-	retries.Go(func() {
-		ticker := time.NewTicker(raftRetry)
-		defer ticker.Stop()
-		for retried == nil {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
-			}
-			once, done := context.WithTimeout(ctx, raftRetry)
-			retried, _ = l.nodes.Connect(once, address, forRaft) // the first attempt's error counts
-			done()
-		}
-		cancel()
-	})
-	client, err := l.nodes.Connect(ctx, address, forRaft)
-	cancel()
-	retries.Wait()
-	if retried != nil {
-		return retried, nil
-	}
-	return client, err
 }
 
 // A raftInFlight is a message whose response has not been read yet.

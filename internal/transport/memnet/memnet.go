@@ -1,7 +1,7 @@
 // Package memnet is a network in memory: listeners and connections between
-// named hosts, whose links can be cut, healed and delayed, and whose addresses can change. Simulations and tests
-// give its [Network.Listen] and [Network.Dialer] to what takes a net.Listener and a
-// dial function.
+// named hosts, whose links can be cut, healed and delayed, and whose addresses can change.
+// Simulations and tests give its [Network.Listen] and [Network.Dialer] to what takes a net.Listener
+// and a dial function.
 //
 // It behaves as TCP does where it matters: bytes arrive in order; what is written while a link
 // is cut, the end of a connection included, arrives after it heals; a
