@@ -166,7 +166,8 @@ func (l *raftLinks) carry(ctx context.Context, link *raftLink) {
 	}
 }
 
-// connect returns the connection of a link, unless it leads to another vendor's controller.
+// connect returns the connection of a link, unless it leads to another vendor's controller. An
+// attempt that hangs follows the controller to a new address; see [transport.Redialing].
 func (l *raftLinks) connect(ctx context.Context, link *raftLink) (*transport.Client, error) {
 	client, err := l.nodes.Connect(ctx, link.address, forRaft)
 	if err != nil || link.checked {
