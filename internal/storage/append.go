@@ -21,8 +21,8 @@ type LeaderAppend struct {
 	Coordinator bool
 	// HasRepairSource says that another replica is in sync, so a repair is worth waiting for.
 	HasRepairSource bool
-	// Joined is what [Producers.BeginVerification] returned before the coordinator of the batch's transaction was
-	// asked. It may be nil if the transaction is open.
+	// Joined is what [Producers.BeginVerification] returned before the coordinator of the batch's
+	// transaction was asked. It may be nil if the transaction is open.
 	Joined *Joining
 	// Unverified lets a batch open a transaction without a Joining.
 	Unverified bool

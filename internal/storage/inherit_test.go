@@ -26,7 +26,7 @@ var afterReopening = map[string]string{
 	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact compaction.leases`,
 	"nowhere: it is about a start, or about work in progress": `dir.appending dir.closed dir.gate flushing identifying swapping queued flushErr mu.Mutex
 		segments.mu segments.truncations unwritten.queued unwritten.holdsAppenders epochs.recovering remote.mu compaction.mu compaction.purging
-		integrity.changing integrity.saving integrity.closed integrity.repairs`,
+		integrity.changing integrity.saving integrity.repairs`,
 }
 
 // TestEveryFieldIsReopened: a new field needs a decision whether Log.inherit keeps it.

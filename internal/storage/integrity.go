@@ -30,7 +30,6 @@ type IntegrityKeeper struct {
 	// saved are the markers that are durable in the log's directory; nil if there are none.
 	saved  atomic.Pointer[[]integrity.Marker]
 	saving chan struct{} // one slot, held to change markers
-	closed bool          // guarded by saving
 }
 
 // intact is the state that all logs begin with. It is never changed.

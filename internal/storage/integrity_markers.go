@@ -57,7 +57,7 @@ func (k *IntegrityKeeper) reloadMarkers() {
 	k.saving <- struct{}{}
 	defer func() { <-k.saving }()
 	entries, err := k.dir.fs.ReadDir(k.dir.path)
-	if err != nil || k.closed {
+	if err != nil || k.dir.closed.Load() {
 		return // the next call tries again
 	}
 	found, present := loadIntegrity(entries)
@@ -81,10 +81,10 @@ func (k *IntegrityKeeper) reloadMarkers() {
 	}
 }
 
-// close returns when no marker changes any more, so that the directory may be renamed.
-func (k *IntegrityKeeper) close() {
+// awaitSaved returns when a change of the markers that is under way has ended. The directory of a
+// closed log may then be renamed.
+func (k *IntegrityKeeper) awaitSaved() {
 	k.saving <- struct{}{}
-	k.closed = true
 	<-k.saving
 }
 
@@ -107,10 +107,7 @@ func (k *IntegrityKeeper) writeMarkers(required integrity.Part, removeStale bool
 	}
 	k.saving <- struct{}{}
 	defer func() { <-k.saving }()
-	if k.closed {
-		return ErrClosed
-	}
-	if err := k.dir.health.err(); err != nil {
+	if err := k.dir.usable(); err != nil {
 		return err
 	}
 	wanted := k.get().Markers()
@@ -144,8 +141,8 @@ func (k *IntegrityKeeper) createMarkers(wanted []integrity.Marker) error {
 }
 
 // removeMarkers removes the saved markers that are not wanted, in the order of their parts: the
-// effects of a range go before the range. A range, or one of its effects, may have passed to a range
-// with other offsets. So such a marker stays until all others of its part are saved.
+// effects of a range go before the range. A range, or one of its effects, may have passed to a
+// range with other offsets. So such a marker stays until all others of its part are saved.
 func (k *IntegrityKeeper) removeMarkers(wanted []integrity.Marker) error {
 	stale := slices.DeleteFunc(k.savedMarkers(), func(m integrity.Marker) bool {
 		return slices.Contains(wanted, m) || !k.hasSaved(wanted, m.Part&(integrity.ProducersPart|integrity.RangesPart))
@@ -160,7 +157,7 @@ func (k *IntegrityKeeper) removeMarkers(wanted []integrity.Marker) error {
 	}
 	slices.SortStableFunc(stale, func(a, b integrity.Marker) int { return cmp.Compare(a.Part, b.Part) })
 	for _, m := range stale {
-		if err := k.dir.fs.Remove(filepath.Join(k.dir.path, m.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := k.dir.remove(filepath.Join(k.dir.path, m.Name)); err != nil {
 			return err
 		}
 		k.setSaved(slices.DeleteFunc(k.savedMarkers(), func(other integrity.Marker) bool { return other == m }))

@@ -57,7 +57,7 @@ func (l *Log) DoubtedFrom() int64 {
 // committed: when it leads, or when its leader has the same epoch there.
 func (l *Log) EndDoubt() {
 	if l.Integrity().Unverified.LastEpoch != nil {
-		l.integrity.update(func(s *integrity.State) { s.Unverified.LastEpoch = nil })
+		l.integrity.update((*integrity.State).ConfirmLastEpoch)
 	}
 }
 

@@ -32,7 +32,7 @@ func (l *Log) InterruptTxnsOfLostTail() error {
 	return l.integrity.save(integrity.ProducersPart)
 }
 
-// interruptAtEnd ends the open transactions at the log's end, as unresolved ones. The append slot
+// interruptAtEnd ends the open transactions at the log's end, as unresolved ones. The append lock
 // is held.
 func (p *Producers) interruptAtEnd() {
 	p.mu.Lock()

@@ -75,7 +75,7 @@ func (l *Log) ReplayProducers() error {
 	return l.replayDue()
 }
 
-// replayDue is ReplayProducers for a caller that holds both slots.
+// replayDue is ReplayProducers for a caller that holds both locks.
 func (l *Log) replayDue() error {
 	if !slices.ContainsFunc(l.Integrity().All(), func(r integrity.Range) bool { return r.Status == integrity.ReplayDue }) {
 		return l.integrity.Save()
@@ -88,7 +88,7 @@ func (l *Log) replayDue() error {
 }
 
 // reloadProducers replaces the producer state by one that is rebuilt up to the log's end. Both
-// slots are held.
+// locks are held.
 func (l *Log) reloadProducers() error {
 	state, err := l.rebuildProducers(nil, l.End().Offset, l.End().Offset)
 	if err != nil {
@@ -99,8 +99,8 @@ func (l *Log) reloadProducers() error {
 	return l.integrity.Save()
 }
 
-// rebuildProducers builds the producer state as of offset end, from a snapshot up to offset trusted.
-// files is nil unless the caller has listed them. Both slots are held.
+// rebuildProducers builds the producer state as of offset end, from a snapshot up to offset
+// trusted. files is nil unless the caller has listed them. Both locks are held.
 func (l *Log) rebuildProducers(files *producerFiles, end, trusted int64) (*producerReplay, error) {
 	l.reportHoles(l.Integrity().Ended)
 	plan := l.Integrity().PlanReplay(l.StartOffset(), l.FirstSegmentBase(), end)
@@ -121,7 +121,8 @@ func (l *Log) reportHoles(holes []integrity.Range) {
 		if from >= min(hole.To, l.End().Offset) || l.Integrity().Covers(hole.Span) {
 			continue
 		}
-		// Only a hole that may hide a marker is taken for missing. Compaction may have emptied another.
+		// Only a hole that may hide a marker is taken for missing. Compaction may have emptied
+		// another.
 		isReal := l.probe(from) >= hole.To && hole.Interrupts || hole.FoundBy == integrity.ProducerReplay
 		if isReal && !l.Integrity().Covers(hole.Span) { // else the read has reported it
 			l.integrity.report(nil, integrity.Range{Span: hole.Span, Kind: hole.Kind, FoundBy: integrity.ProducerReplay, Reason: "the replay of the producer state cannot read them"})
@@ -146,8 +147,8 @@ func (l *Log) gapsIn(from, end int64) (gaps []integrity.Range) {
 }
 
 // rebuild carries out a replay from the newest snapshot that is intact and trusted, and removes the
-// snapshots that no longer apply. gaps are those of [Log.gapsIn], and expiration is in ms. The state
-// in use stays until [Producers.install]. Both slots are held.
+// snapshots that no longer apply. gaps are those of [Log.gapsIn], and expiration is in ms. The
+// state in use stays until [Producers.install]. Both locks are held.
 func (p *Producers) rebuild(files *producerFiles, plan integrity.Replay, gaps []integrity.Range, expiration int64) (*producerReplay, error) {
 	if files == nil {
 		entries, err := p.dir.fs.ReadDir(p.dir.path)

@@ -72,7 +72,7 @@ func (p *Producers) isBeforeReset(offset int64) bool {
 }
 
 // crossesReset reports whether a batch of a leader epoch would be the first behind the reset. The
-// append slot is held.
+// append lock is held.
 func (p *Producers) crossesReset(epoch int32) bool {
 	r := p.reset.Load()
 	return r != nil && epoch >= r.Epoch && p.isBeforeReset(p.extent.endOffset())
@@ -103,7 +103,7 @@ func (p *Producers) saveReset() error {
 	return nil
 }
 
-// forget forgets the producers as of the log's end. The append slot is held.
+// forget forgets the producers as of the log's end. The append lock is held.
 func (p *Producers) forget() {
 	p.mu.Lock()
 	known := p.mu.state.Len() > 0

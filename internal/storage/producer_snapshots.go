@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/integrity"
@@ -30,7 +31,7 @@ func (p *Producers) queueSnapshot(offset int64) {
 	}
 }
 
-// queueLastSnapshot is queueSnapshot for a log that is being closed. Both slots are held.
+// queueLastSnapshot is queueSnapshot for a log that is being closed. Both locks are held.
 func (p *Producers) queueLastSnapshot() {
 	if end := p.extent.endOffset(); p.snapshotAt != end {
 		p.queueSnapshot(end)
@@ -38,7 +39,7 @@ func (p *Producers) queueLastSnapshot() {
 }
 
 // writeSnapshots writes the queued snapshots of offsets up to durable. Recovery reads no markers
-// before a snapshot. So the transaction indexes must have them by then. The flush slot is held.
+// before a snapshot. So the transaction indexes must have them by then. The flush lock is held.
 func (p *Producers) writeSnapshots(durable int64) error {
 	for {
 		p.mu.Lock()
@@ -57,9 +58,16 @@ func (p *Producers) writeSnapshots(durable int64) error {
 	}
 }
 
-// writeSnapshot durably writes the snapshot of an offset. The markers of what the state lacks come
-// first, since a snapshot does not show that. The flush slot is held.
+// writeSnapshot durably writes the snapshot of an offset. The flush lock is held. Two things reach
+// the disk first:
+//
+//   - The leader epochs below the offset. A start takes a snapshot for a sign that a flush has got
+//     that far, and trusts their checkpoint up to it.
+//   - The markers of the ranges that the state lacks, since a snapshot does not show them.
 func (p *Producers) writeSnapshot(offset int64, data []byte) error {
+	if err := p.epochs.saveBelow(offset); err != nil {
+		return err
+	}
 	if err := p.integrity.save(integrity.ProducersPart); err != nil {
 		return err
 	}
@@ -68,6 +76,25 @@ func (p *Producers) writeSnapshot(offset int64, data []byte) error {
 	}
 	p.snapshotAt = max(p.snapshotAt, offset)
 	return nil
+}
+
+// stage begins a replay with the snapshot that an emptied log is to continue from, and writes that
+// under the temporary name of the new segment's files. expiration is in ms.
+func (p *Producers) stage(files segment.Files, snapshot []byte, expiration int64) (*producerReplay, error) {
+	state, err := replayFrom(snapshot, time.Now().UnixMilli(), expiration)
+	if err != nil {
+		return nil, err
+	}
+	if err := vfs.WriteFileAtomic(p.dir.fs, files.Path(snapshotSuffix), snapshot); err != nil {
+		return nil, p.dir.health.judge(fmt.Errorf("write producer snapshot: %w", err))
+	}
+	return state, nil
+}
+
+// adopt puts what stage has written in place. The caller holds both locks, has put the leader
+// epochs in place, and syncs the directory.
+func (p *Producers) adopt(files segment.Files) error {
+	return p.dir.awaitSpace(func() error { return p.dir.fs.Rename(files.Path(snapshotSuffix), p.snapshotPath(files.Base)) })
 }
 
 // loadSnapshot begins a replay with the newest intact snapshot that its plan trusts, and returns
@@ -95,8 +122,8 @@ func (p *Producers) loadSnapshot(snapshots []int64, plan integrity.Replay, now, 
 			p.dir.logger.Warn("producer snapshot is corrupt, building the state from the log", "offset", offset, "reason", err.Error())
 		}
 		p.dir.unsynced.Or(unsyncedNames) // a snapshot that came back after a crash would be believed
-		if err := p.dir.fs.Remove(p.snapshotPath(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, 0, fmt.Errorf("remove producer snapshot: %w", err)
+		if err := p.dir.remove(p.snapshotPath(offset)); err != nil {
+			return nil, 0, err
 		}
 	}
 	state.Replay = plan
@@ -108,7 +135,7 @@ func (p *Producers) loadSnapshot(snapshots []int64, plan integrity.Replay, now, 
 
 // ensureSnapshot writes the producer snapshot at the base of segment i if a crash has kept it from
 // being written. It is called before the segments below are deleted. If their records stay in the
-// log, in remote storage, no start could rebuild the producer state without it. Both slots are
+// log, in remote storage, no start could rebuild the producer state without it. Both locks are
 // held.
 func (p *Producers) ensureSnapshot(i int) error {
 	segments := p.extent.list()

@@ -16,7 +16,7 @@ import (
 // rules; this type adds the lock, the clock, the budget and the I/O. producer_snapshots.go writes
 // the state, and producer_replay.go rebuilds it.
 //
-// Many goroutines use the exported methods. The log calls the others under the slots that they
+// Many goroutines use the exported methods. The log calls the others under the locks that they
 // name, so that the state is that of the log's end.
 type Producers struct {
 	dir       *partitionDir
@@ -26,7 +26,7 @@ type Producers struct {
 	budget    *producerBudget
 
 	reset      atomic.Pointer[ProducerReset] // the latest; nil if there is none
-	snapshotAt int64                         // offset of the newest snapshot on the disk; guarded by the flush slot
+	snapshotAt int64                         // offset of the newest snapshot on the disk; guarded by the flush lock
 
 	mu struct {
 		sync.Mutex
@@ -92,7 +92,7 @@ func (p *Producers) release() {
 }
 
 // admit checks the batch of an idempotent producer; marker is set if it is a transaction marker.
-// For a duplicate it returns the offsets of the first time. The append slot is held.
+// For a duplicate it returns the offsets of the first time. The append lock is held.
 func (p *Producers) admit(h *record.Header, marker *record.EndTxnMarker, a *LeaderAppend) (earlier producerstate.Offsets, duplicate bool, err error) {
 	if !h.HasProducer() || a.Coordinator {
 		return earlier, false, nil
@@ -120,7 +120,7 @@ func (p *Producers) admit(h *record.Header, marker *record.EndTxnMarker, a *Lead
 	return earlier, duplicate, err
 }
 
-// note takes in a batch that was written at byte pos of s. The append slot is held.
+// note takes in a batch that was written at byte pos of s. The append lock is held.
 func (p *Producers) note(s *segment.Active, h *record.Header, marker *record.EndTxnMarker, pos int64) {
 	if !h.HasProducer() {
 		return
@@ -168,9 +168,9 @@ func (p *Producers) firstUnstable(hw int64, mirrored bool) (first Position, ok b
 	return first, ok
 }
 
-// MayLackUnreplicatedTxns reports whether [Producers.FirstUnstable] may overlook a transaction whose
-// marker is not below the high watermark hw. Apache Kafka overlooks them too. That does no harm if
-// a coordinator writes a truncated marker again, with the same outcome.
+// MayLackUnreplicatedTxns reports whether [Producers.FirstUnstable] may overlook a transaction
+// whose marker is not below the high watermark hw. Apache Kafka overlooks them too. That does no
+// harm if a coordinator writes a truncated marker again, with the same outcome.
 func (p *Producers) MayLackUnreplicatedTxns(hw int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -237,7 +237,7 @@ func (p *Producers) TxnsBefore(start, at int64) []ProducerState {
 }
 
 // inheritTxns is [producerstate.State.Inherit], and queues a snapshot of the change. The append
-// slot is held.
+// lock is held.
 func (p *Producers) inheritTxns(open []ProducerState) (changed bool) {
 	p.mu.Lock()
 	changed = p.mu.state.Inherit(open, time.Now().UnixMilli())

@@ -87,7 +87,7 @@ func (r *recovery) endWitness(journaledTo int64) {
 	}
 	if last.Offset == r.lastBatch.BaseOffset && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
 		doubted := &integrity.LastEpoch{Start: last, End: l.End().Offset, Before: before}
-		l.integrity.update(func(s *integrity.State) { s.Unverified.LastEpoch = doubted })
+		l.integrity.update(func(s *integrity.State) { s.MarkLastEpochUnverified(doubted) })
 	}
 }
 

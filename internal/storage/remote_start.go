@@ -2,9 +2,7 @@ package storage
 
 import (
 	"fmt"
-	"time"
 
-	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
 
@@ -34,16 +32,13 @@ func (l *Log) recollect(files segment.Files, past *Past) (*producerReplay, []Epo
 	if past == nil {
 		return newReplay(), nil, nil
 	}
-	state, err := replayFrom(past.Producers, time.Now().UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds())
-	if err != nil {
-		return nil, nil, err
-	}
 	epochs, err := readEpochs(past.Epochs)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := vfs.WriteFileAtomic(l.fs, files.Path(snapshotSuffix), past.Producers); err != nil {
-		return nil, nil, l.health.judge(fmt.Errorf("write producer snapshot: %w", err))
+	state, err := l.producers.stage(files, past.Producers, l.Config().ProducerIDExpiration.Milliseconds())
+	if err != nil {
+		return nil, nil, err
 	}
 	if err := l.epochs.stage(epochs); err != nil {
 		return nil, nil, l.health.judge(fmt.Errorf("write leader epochs of %s: %w", l.tp, err))
@@ -57,7 +52,7 @@ func (l *Log) remember(files segment.Files, epochs []EpochStart) error {
 	if err := l.epochs.adopt(epochs); err != nil {
 		return err
 	}
-	if err := l.dir.awaitSpace(func() error { return l.fs.Rename(files.Path(snapshotSuffix), l.producers.snapshotPath(files.Base)) }); err != nil {
+	if err := l.producers.adopt(files); err != nil {
 		return err
 	}
 	return l.fs.SyncDir(l.path)

@@ -271,8 +271,8 @@ func (l *Log) closeLocked(complete bool) error {
 			err = l.health.judge(fmt.Errorf("close %s: %w", l.tp, err))
 		}
 	}
-	l.integrity.close()
 	l.dir.closed.Store(true)
+	l.integrity.awaitSaved()
 	for _, s := range *l.segments.Load() {
 		s.Displaced(true) // a topic of the same name may get their paths
 		s.Drop()

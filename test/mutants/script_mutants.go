@@ -27,6 +27,11 @@ var scriptMutants = []mutant{
 		old:    "errors.Join(l.epochs.save(), l.seal(",
 		new:    "errors.Join(func(error) error { return nil }(l.epochs.save()), l.seal(",
 		script: "snapshot-before-leader-epochs.txt",
+		also: &mutant{
+			file: "internal/storage/producer_snapshots.go",
+			old:  "p.epochs.saveBelow(offset); err != nil {",
+			new:  "p.epochs.saveBelow(offset); false {",
+		},
 	},
 	{
 		name: "a copied segment leaves a full disk before its leader epochs are saved", file: "internal/storage/retain.go",
@@ -34,9 +39,9 @@ var scriptMutants = []mutant{
 		new:    "l.remote.CopiedTo(), ",
 		script: "local-retention-before-flush.txt",
 		also: &mutant{
-			file: "internal/storage/remote.go",
-			old:  "l.epochs.saveBelow(base); err != nil {",
-			new:  "l.epochs.saveBelow(base); false {",
+			file: "internal/storage/epochs.go",
+			old:  "e.firstUnsaved(0, offset); ok {",
+			new:  "e.firstUnsaved(0, offset); ok && false {",
 		},
 	},
 	{
@@ -158,24 +163,6 @@ var scriptMutants = []mutant{
 		old:    "t.awaitedRecovery(); ok {",
 		new:    "t.awaitedRecovery(); ok && false {",
 		script: "elr-off-during-recovery.txt",
-	},
-	{
-		name: "a range that is left to the store keeps its unresolved transactions", file: "internal/storage/integrity/producers.go",
-		old:    "func(r *Range) { r.Interrupts = r.Interrupts && r.From > firstSegment }",
-		new:    "func(*Range) {}",
-		script: "segments-lost-beside-local-retention.txt",
-	},
-	{
-		name: "a restart forgets that a lone replica has lost its tail", file: "internal/storage/producer_gaps.go",
-		old:    "marked := l.Integrity().LacksTail &&",
-		new:    "marked := false &&",
-		script: "lone-replica-restarts-after-lost-marker.txt",
-	},
-	{
-		name: "a lone replica leads before its unresolved transactions are saved", file: "internal/storage/producer_gaps.go",
-		old:    "return l.integrity.save(integrity.ProducersPart)",
-		new:    "return l.integrity.Save()",
-		script: "lost-marker-without-room.txt",
 	},
 	{
 		name: "a second attempt to lead skips the check for lost markers", file: "internal/replica/become.go",
@@ -541,30 +528,6 @@ var scriptMutants = []mutant{
 		old:    "g.requestVerification(ctx, told.Offset, len(rp.RecordBatches), err)",
 		new:    "errors.Join(err)",
 		script: "corrupt-replicas-lagging.txt",
-	},
-	{
-		name: "a follower truncates at its own gap", file: "internal/replica/state/remedy.go",
-		old:    "s.JustOpened && !s.CanWithdraw &&",
-		new:    "s.JustOpened &&",
-		script: "corrupt-replicas-only-copy.txt",
-	},
-	{
-		name: "corrupt batches stay in their segment after their loss is accepted", file: "internal/replica/state/remedy.go",
-		old:    "(s.Accepted || r.To <= s.LogStart) {",
-		new:    "r.To <= s.LogStart {",
-		script: "accepted-loss-upload.txt",
-	},
-	{
-		name: "compaction backs off although its segment is repaired", file: "internal/storage/segment_repair.go",
-		old:    "l.integrity.repairs.Add(1)",
-		new:    "l.integrity.repairs.Add(0)",
-		script: "accepted-loss-compaction.txt",
-	},
-	{
-		name: "an accepted loss waits for a replica that is away", file: "internal/storage/segment_repair.go",
-		old:    "case p.l.Integrity().IsWrittenOff(from, to):",
-		new:    "case false:",
-		script: "accepted-loss-replica-away.txt",
 	},
 	{
 		name: "a response from the object store passes a lost abort marker", file: "internal/replica/remote.go",

@@ -56,8 +56,8 @@ type Situation struct {
 	LogStart, HighWatermark int64
 	FirstSegment            int64 // its base offset
 
-	// CanFetchSnapshot says that the caller is the pass of tiered storage, which alone does that. The
-	// repair of the same range does not wait for it, as the store may be unreachable.
+	// CanFetchSnapshot says that the caller is the pass of tiered storage, which alone does that.
+	// The repair of the same range does not wait for it, as the store may be unreachable.
 	CanFetchSnapshot bool
 
 	// Electable says that the replica is in the ISR or the ELR.

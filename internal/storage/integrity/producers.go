@@ -125,9 +125,8 @@ func (s *State) InterruptAtEnd(first, end int64) {
 // reported as new ranges. A range with effects stays in Ranges until the replay, and keeps readers
 // away: its batches are readable before it is known whether their transactions are open or aborted.
 func (s *State) MarkRepaired(replaced func(Range) bool) {
-	all := s.Ranges
-	s.Ranges = slices.Clone(all)
-	for i, r := range all {
+	s.Ranges = slices.Clone(s.Ranges)
+	for i, r := range s.Ranges {
 		if replaced(r) {
 			s.Ranges[i].Status = ReplayDue
 		}
@@ -190,13 +189,14 @@ func (s *State) FirstAwaited(from int64) int64 {
 // what it meets in the log, and [State.FinishReplay] takes in the result. The zero value is that of
 // an empty log.
 type Replay struct {
-	// Span is the offsets that the replay reads: from its snapshot, once that is chosen, to the end.
+	// Span is the offsets that the replay reads: from its snapshot, once that is chosen, to the
+	// end.
 	Span
 	// Trusted is the offset after which snapshots are void. They are of truncated records, or lack
 	// batches that can be had again.
 	Trusted int64
-	// Filled says that such batches exist. Transactions may have begun or ended in them, so all that
-	// was derived after them is derived again, also the transaction indexes.
+	// Filled says that such batches exist. Transactions may have begun or ended in them, so all
+	// that was derived after them is derived again, also the transaction indexes.
 	Filled bool
 	// Holes are the ranges that affect the new state.
 	Holes []Range
@@ -208,7 +208,8 @@ type Replay struct {
 func (s *State) PlanReplay(start, firstSegment, end int64) Replay {
 	p := Replay{Span: Span{max(start, firstSegment), end}, Trusted: end, logStart: start}
 	for _, r := range s.All() {
-		// A transaction stays interrupted at a gap below the log start, as long as a replay can pass it.
+		// A transaction stays interrupted at a gap below the log start, as long as a replay can
+		// pass it.
 		r.Interrupts = r.Interrupts && r.From > firstSegment
 		r.Unreplayed = r.Unreplayed && r.To > start
 		switch {

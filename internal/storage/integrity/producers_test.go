@@ -41,7 +41,8 @@ func describe(s *State) string {
 	return strings.Join(all, ", ")
 }
 
-// TestLifetime ends the hole in each way, and then replays from the newest snapshot that is trusted.
+// TestLifetime ends the hole in each way, and then replays from the newest snapshot that is
+// trusted.
 func TestLifetime(t *testing.T) {
 	isHole := func(r Range) bool { return r.Span == hole }
 	for name, c := range map[string]struct {

@@ -101,9 +101,9 @@ type Range struct {
 	File   string
 	Status Status
 
-	// Unreplayed says that the producer state lacks the batches, and so does every later snapshot: a
-	// retry of one would be appended again, and an abort marker would not cover it. So the state is
-	// rebuilt from before them as soon as a repair or the object store supplies them.
+	// Unreplayed says that the producer state lacks the batches, and so does every later snapshot:
+	// a retry of one would be appended again, and an abort marker would not cover it. So the state
+	// is rebuilt from before them as soon as a repair or the object store supplies them.
 	Unreplayed bool
 	// Interrupts says that transactions were open at the range, see [UnresolvedTxns]. OpenFrom is
 	// then the first offset of the oldest one.
@@ -123,9 +123,9 @@ const (
 	// Unreadable stands for a segment of which the disk could not read a sector. The range is only
 	// the segment's first offset. Nothing is skipped for it, since the next read may succeed.
 	Unreadable
-	// Remote records are before the first segment, and a replay has found no snapshot after them. The
-	// range is an ended one. It has no marker: the log writes no snapshot meanwhile, so the next start
-	// finds it again.
+	// Remote records are before the first segment, and a replay has found no snapshot after them.
+	// The range is an ended one. It has no marker: the log writes no snapshot meanwhile, so the
+	// next start finds it again.
 	Remote
 )
 
@@ -142,8 +142,8 @@ const (
 	ProducerReplay Finder = "replay"
 )
 
-// A Status says how far the remedy of a [Range] has come. It is not saved. Withdrawing and Lost hold
-// for one leader epoch: in the next one, other replicas may have returned.
+// A Status says how far the remedy of a [Range] has come. It is not saved. Withdrawing and Lost
+// hold for one leader epoch: in the next one, other replicas may have returned.
 type Status uint8
 
 const (
@@ -157,11 +157,11 @@ const (
 	Lost
 	// ReplayDue says that the batches are back, and the producer state has yet to be rebuilt.
 	ReplayDue
-	// SnapshotDue says that an ended range is left to the object store, and the producer state needs
-	// a snapshot from there.
+	// SnapshotDue says that an ended range is left to the object store, and the producer state
+	// needs a snapshot from there.
 	SnapshotDue
-	// Deleted says that an ended range is below the log start offset, in a segment that a replay may
-	// still read. It goes with that segment.
+	// Deleted says that an ended range is below the log start offset, in a segment that a replay
+	// may still read. It goes with that segment.
 	Deleted
 )
 

@@ -19,6 +19,12 @@ func (s *State) MarkTopicIDUnverified() { s.Unverified.TopicID = true }
 // ConfirmTopicID notes that the cluster's metadata has the same topic id as the log.
 func (s *State) ConfirmTopicID() { s.Unverified.TopicID = false }
 
+// MarkLastEpochUnverified notes that only the log's last batch names its leader epoch.
+func (s *State) MarkLastEpochUnverified(e *LastEpoch) { s.Unverified.LastEpoch = e }
+
+// ConfirmLastEpoch accepts the leader epoch of the log's last batch.
+func (s *State) ConfirmLastEpoch() { s.Unverified.LastEpoch = nil }
+
 // SetLogStart notes how far the log's start is verified.
 func (s *State) SetLogStart(start LogStart) { s.Unverified.Start = start }
 
