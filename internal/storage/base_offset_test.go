@@ -90,7 +90,8 @@ func storedBatches(t *testing.T, fsys vfs.FS, l *Log) (all []storedBatch) {
 
 // No CRC covers a batch's base offset or leader epoch. Whichever bit of them flips in whichever
 // batch, no reader gets a wrong one, and the log is as it was. Only a last batch above the recovery
-// point has no witness of its offset, and is quarantined like a torn one.
+// point has nothing to verify it, and may be quarantined: for its offset like a torn one, and for
+// an epoch that falls as a lost tail.
 func TestCorruptHeaderIsRestored(t *testing.T) {
 	const base, epoch = 8 * 7, 8 * 15 // the lowest bit of each
 	bits := []int{base, base + 1, base + 2, base - 8, base - 24, 7, epoch, epoch + 2, epoch - 24, epoch - 24 + 7}
@@ -115,7 +116,8 @@ func TestCorruptHeaderIsRestored(t *testing.T) {
 						t.Fatal(err)
 					}
 					want, end := want, end
-					if i == len(stored)-1 && bit < 64 && o.RecoveryPoint == 0 && l.End().Offset != end {
+					_, lost := l.IntegrityKeeper().LostTo()
+					if i == len(stored)-1 && (bit < 64 || lost) && o.RecoveryPoint == 0 && l.End().Offset != end {
 						want, end = want[:i], stored[i-1].Header.NextOffset()
 					} else if at, _, e, _, err := l.OffsetForTimestamp(b.Header.MaxTimestamp); bit%2 == 0 && b.Header.Count > 0 && (at != b.Header.BaseOffset || e != b.Header.LeaderEpoch) {
 						t.Errorf("%s: its timestamp is found at offset %d in epoch %d, error %v", name, at, e, err)
@@ -230,16 +232,18 @@ func TestUnflushedEpochIsKept(t *testing.T) {
 
 // Before the first flush no checkpoint has the leader epochs, and the first batch has only one
 // neighbour. Epochs that fall would have followers truncate and fetch without end.
-func TestFallingEpochWithoutWitness(t *testing.T) {
+func TestFallingEpochWithoutCheckpoint(t *testing.T) {
 	const epochByte = 15 // the lowest of a batch's leader epoch
 	for _, test := range []struct {
 		name             string
 		batches, corrupt int
 		to               byte
+		reported         int
 	}{
-		{"the first of three is raised", 3, 0, 6},
-		{"the first of two is raised", 2, 0, 6},
-		{"the second of three is lowered", 3, 1, 0},
+		{"the first of three is raised", 3, 0, 6, 1},
+		{"the first of two is raised", 2, 0, 6, 2},
+		{"the second of three is lowered", 3, 1, 0, 0},
+		{"the last of three is lowered", 3, 2, 0, 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			fsys := newMem(t)
@@ -250,15 +254,15 @@ func TestFallingEpochWithoutWitness(t *testing.T) {
 			overwrite(t, fsys, path, int64(len(slices.Concat(want[:test.corrupt]...))+epochByte), test.to)
 			l = open(t, fsys, LogOptions{})
 			defer l.abandon()
-			if len(want) != test.batches || !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.Epochs().Latest() != 2 {
-				t.Errorf("the %d batches are not as written, or the latest epoch is %d, not 2", len(want), l.Epochs().Latest())
+			if n := checkNoGuess(t, l, want); len(want) != test.batches || n != test.reported || l.Epochs().Latest() > 2 {
+				t.Errorf("%d of %d batches are reported, want %d; the latest epoch is %d, want at most 2", n, len(want), test.reported, l.Epochs().Latest())
 			}
 		})
 	}
 }
 
 // Wherever the segments end, and however much of the log the checkpoint covers, one corrupt epoch
-// leaves no epochs that fall. The last batch is a case of its own: see integrity.LastEpoch.
+// leaves no epochs that fall. It is restored, or at most two batches are reported. The last batch is a case of its own: see integrity.LastEpoch.
 func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
 	const epochByte = 15
 	for _, epochs := range [][]int32{{2, 2, 2, 2, 2}, {2, 3, 3, 3, 3}, {2, 2, 3, 3, 4}, {2, 3, 4, 5, 6}} {
@@ -276,7 +280,7 @@ func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
 						}
 					}
 				}
-				stored := storedBatches(t, intact, l)
+				stored, want := storedBatches(t, intact, l), batchesOf(t, l)
 				l.abandon()
 				for i, b := range stored[:len(stored)-1] {
 					for _, to := range []byte{0, 66} {
@@ -287,8 +291,13 @@ func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
 						for _, b := range storedBatches(t, fsys, l) {
 							got = append(got, b.Header.LeaderEpoch)
 						}
-						confirmed := i > 0 && epochs[i-1] == epochs[i+1]
-						if !slices.IsSorted(got) || l.Epochs().Latest() != epochs[len(epochs)-1] || confirmed && !slices.Equal(got, epochs) {
+						// A log's first batch needs the third to confirm it, and recovery looks one segment ahead.
+						confirmed := i > 0 && epochs[i-1] == epochs[i+1] && (i > 1 || perSegment > 1)
+						lacking := 0
+						if i > 0 || to > 0 { // else the epochs do not fall, and only a checkpoint would tell
+							lacking = checkNoGuess(t, l, want)
+						}
+						if !slices.IsSorted(got) || lacking > 2 || lacking == 0 && l.Epochs().Latest() != epochs[len(epochs)-1] || confirmed && !slices.Equal(got, epochs) {
 							t.Errorf("%v, %d to a segment, %d flushed, batch %d set to %d: the epochs are %v, the latest %d",
 								epochs, perSegment, flushed, i, to, got, l.Epochs().Latest())
 						}
@@ -302,7 +311,7 @@ func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
 
 // Two adjacent corrupt epochs must not count as a range of which the checkpoint is wrong: a leader
 // with epochs derived from them would have its followers truncate and fetch without end.
-func TestAdjacentCorruptEpochsAreRestored(t *testing.T) {
+func TestAdjacentCorruptEpochsAreReported(t *testing.T) {
 	const epochByte, batches = 15, 5
 	for _, test := range []struct {
 		name  string
@@ -329,9 +338,28 @@ func TestAdjacentCorruptEpochsAreRestored(t *testing.T) {
 			}
 			l = open(t, fsys, LogOptions{RecoveryPoint: l.End().Offset})
 			defer l.abandon()
-			if !slices.EqualFunc(batchesOf(t, l), want, bytes.Equal) || l.Epochs().Latest() != 2 {
-				t.Errorf("the batches are not as written, or the latest epoch is %d, not 2", l.Epochs().Latest())
+			if n := checkNoGuess(t, l, want); n != 2 || l.Epochs().Latest() != 2 {
+				t.Errorf("%d batches are reported and the latest epoch is %d, want 2 and 2", n, l.Epochs().Latest())
 			}
 		})
 	}
+}
+
+// checkNoGuess checks a log that was written as the batches want, before some of their epochs
+// became corrupt. It serves no batch that differs, and reports each that it lacks. It returns how
+// many those are.
+func checkNoGuess(t *testing.T, l *Log, want [][]byte) (lacking int) {
+	t.Helper()
+	lostTo, _ := l.IntegrityKeeper().LostTo()
+	for i, written := range want {
+		at := int64(i)
+		got, err := l.Batch(at, nil)
+		switch {
+		case l.Integrity().Lacks(at, at+1), at >= l.End().Offset && at < lostTo:
+			lacking++
+		case !bytes.Equal(got, written):
+			t.Errorf("the batch at offset %d is neither as written nor reported (%v)", at, err)
+		}
+	}
+	return lacking
 }

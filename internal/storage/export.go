@@ -103,7 +103,7 @@ func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *E
 
 // describe adds what a checked segment itself knows. It fails if that is corrupt.
 func (e *Export) describe(s *segment.Segment) (err error) {
-	if err := s.AnyRot(); err != nil {
+	if err := s.AnyCorruption(); err != nil {
 		return err
 	}
 	if e.MaxTimestamp, err = s.LargestTimestamp(); err != nil {

@@ -123,7 +123,7 @@ func (k *IntegrityKeeper) report(in *segment.Segment, r integrity.Range) {
 	})
 	if isNew {
 		k.dir.logger.Error("records are missing or unreadable; all others can be read", "foundBy", string(r.FoundBy), "from", r.From, "to", r.To, "reason", r.Reason, "kept", r.File)
-		k.dir.health.metrics.foundRot()
+		k.dir.health.metrics.foundCorruption()
 		k.notify()
 	}
 }

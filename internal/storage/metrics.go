@@ -50,8 +50,8 @@ func newMetrics(path string, disk *iosched.Scheduler) metrics {
 	}
 }
 
-// foundRot counts a stretch of rotten batches.
-func (m *metrics) foundRot() {
+// foundCorruption counts a stretch of rotten batches.
+func (m *metrics) foundCorruption() {
 	if m != nil {
 		m.rotten.Inc()
 	}

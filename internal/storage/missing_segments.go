@@ -133,14 +133,14 @@ func (r *recovery) saveLostSegments() error {
 // openSegment opens the segment with index i in r.found, and returns the first offset after it.
 func (r *recovery) openSegment(i int, sealed bool) (end int64, err error) {
 	f := r.found[i]
-	if i == len(r.found)-1 { // the recovery point tells whether this one was shortened
-		return r.openActive(f, r.recorded, r.knownMissing)
+	if i == len(r.found)-1 {
+		return r.openActive(i)
 	}
 	next := r.found[i+1].Base
 	var indexed segment.Extent
 	if !sealed {
 		if indexed, err = f.IndexedExtent(); err == nil {
-			end, err = r.openActive(f, next, nil)
+			end, err = r.openActive(i)
 		}
 		if err == nil && r.segments[len(r.segments)-1].Size() < f.size {
 			indexed.End = next // compaction leaves no torn batch, whatever the sparse indexes say

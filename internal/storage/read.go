@@ -23,7 +23,7 @@ const readRetries = 16
 // end before upTo. They are at most maxBytes, and nothing if the first batch is larger; if minOne
 // is set that batch is there whole. The range lies in one segment. It is empty if from is at upTo
 // or behind. An offset below the log start or above the log end is an *OffsetOutOfRangeError. An
-// offset below LocalStart is ErrRemote. A *CorruptError means that the batch is rotten: its Next
+// offset below LocalStart is ErrRemote. A *CorruptError means that the batch is corrupt: its Next
 // says where to go on.
 //
 // The first batch is verified if it comes from the disk; see [Slice] for the others. Otherwise Read
@@ -151,14 +151,14 @@ func (r *reading) slice(p *segment.Pin) (Slice, head, error) {
 	if err != nil || limit == 0 {
 		return Slice{}, head{}, err
 	}
-	if err := s.Rotten(max(r.from, s.Base)); err != nil { // from may lie in a gap before the segment
+	if err := s.CorruptAt(max(r.from, s.Base)); err != nil { // from may lie in a gap before the segment
 		return Slice{}, head{}, err
 	}
 	first, pos, size, err := r.locate(p, limit)
 	if err != nil {
 		return Slice{}, head{}, err
 	}
-	n := min(int64(r.maxBytes), s.SoundUpTo(pos, limit)-pos)
+	n := min(int64(r.maxBytes), s.IntactUpTo(pos, limit)-pos)
 	if n < size { // part of a batch is of no use
 		n = 0
 		if r.minOne {

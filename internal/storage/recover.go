@@ -78,7 +78,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 		l.producers.release()
 		return nil, fmt.Errorf("recover %s in %s: %w", l.tp, o.Path, err)
 	}
-	r.endWitness(o.journaledTo)
+	r.finishEpochs(o.journaledTo)
 	l.recovered = min(l.End().Offset, l.DoubtedFrom())
 	l.foundFlushed = l.flushedTo()
 	l.compaction.load(o.CleanedTo)
@@ -122,6 +122,8 @@ type recovery struct {
 	savedEpochs  leaderepoch.Cache // as the leader-epoch checkpoint has them
 	epochsTrust  trust             // of that checkpoint
 	lastBatch    record.Header     // the last one that was read; its base offset is -1 if none was
+	tooHigh      *record.Header    // the last batch of the segment before, if its epoch was above the next one's
+	lostTo       int64             // the end of whole last batches that were truncated as corrupt; 0 if none were
 	deriveEpochs bool              // from all batches
 	wrongEpochs  bool              // a batch is of an older epoch than the checkpoint says
 }
@@ -144,7 +146,7 @@ func (r *recovery) run(o *LogOptions) error {
 		return err
 	}
 	r.verifyStart(o)
-	r.witnessEpochs()
+	r.trustCheckpoint()
 	r.rewrite = r.rewriteFrom(o)
 	end, err := r.openSegments()
 	if err == nil && r.wrongEpochs {
@@ -377,20 +379,30 @@ func (r *recovery) openSealed(f foundSegment, next int64) (end int64, err error)
 	return hiddenEnd(f, p, next)
 }
 
-// openActive opens a segment that may end anywhere. next and missing are as in [segment.Recovery].
-func (r *recovery) openActive(f foundSegment, next int64, missing func(from, to int64) bool) (end int64, err error) {
-	from := r.point
+// openActive opens the segment with index i in r.found, which may end anywhere.
+func (r *recovery) openActive(i int) (end int64, err error) {
+	f := r.found[i]
+	o := segment.Recovery{
+		Files: f.Files, Cache: r.l.cache, Interval: r.l.Config().IndexInterval, Size: f.size,
+		From: r.point, Durable: r.point, RewriteFrom: r.rewrite, Batch: r.noteEpoch,
+	}
 	if r.deriveEpochs || r.thorough {
-		from = 0
+		o.From = 0
 	}
-	neighbours, err := r.neighbours(f)
-	if err != nil {
-		return 0, err
+	o.Before, r.tooHigh = r.tooHigh, nil
+	if before := r.lastBatch; o.Before == nil && before.BaseOffset >= 0 && before.BaseOffset < f.Base {
+		o.Before = &before
 	}
-	a, end, damage, err := segment.Recover(segment.Recovery{
-		Files: f.Files, Cache: r.l.cache, Interval: r.l.Config().IndexInterval, Size: f.size, From: from, Durable: r.point, Batch: r.noteEpoch,
-		RewriteFrom: r.rewrite, Next: next, Missing: missing, Neighbours: neighbours,
-	})
+	if i == len(r.found)-1 { // the recovery point tells whether the last one has lost its end
+		o.Next, o.Missing, o.Lost = r.recorded, r.knownMissing, func(to int64) { r.lostTo = to }
+	} else {
+		next := r.found[i+1]
+		o.Next = next.Base
+		if o.After, err = next.FirstHeader(next.size); err != nil {
+			return 0, fmt.Errorf("read the first batch of a segment: %w", err)
+		}
+	}
+	a, end, damage, err := segment.Recover(o)
 	if err != nil {
 		return 0, err
 	}
@@ -403,6 +415,9 @@ func (r *recovery) openActive(f foundSegment, next int64, missing func(from, to 
 	}
 	r.segments = append(r.segments, a.Segment)
 	for _, d := range damage {
+		if d.LeaderEpoch > 0 { // the next segment's first batch is checked against it
+			r.tooHigh = &record.Header{LeaderEpoch: d.LeaderEpoch}
+		}
 		found := r.l.integrity.rangeOf(f.Base, d, integrity.Recovery)
 		if r.ranges = append(r.ranges, found); r.l.integrity.mayHideMarker(found) { // the replay has to see which transactions were open there
 			r.trusted = min(r.trusted, d.From)
@@ -437,7 +452,7 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	if l.setSynced(l.End()); r.point < end {
 		l.setSynced(Position{Offset: r.point, Pos: -1})
 	}
-	if durable := max(o.RecoveryPoint, o.journaledTo); durable > end {
+	if durable := max(o.RecoveryPoint, o.journaledTo, r.lostTo); durable > end {
 		l.integrity.update(func(s *integrity.State) { s.NoteLostTail(durable) })
 		l.logger.Error("log lost its tail: it ends before its recovery point", "logEndOffset", end, "recoveryPoint", durable)
 	}

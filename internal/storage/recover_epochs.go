@@ -3,7 +3,6 @@ package storage
 import (
 	"fmt"
 	"path/filepath"
-	"sort"
 
 	"ottla/internal/record"
 	"ottla/internal/storage/integrity"
@@ -41,40 +40,20 @@ func (r *recovery) epochs() error {
 	return nil
 }
 
-// witnessEpochs makes the checkpoint that recovery has read the witness, if its checksum matched.
-func (r *recovery) witnessEpochs() {
-	w := new(verifiedEpochs)
+// trustCheckpoint lets the checkpoint that recovery has read verify the batches, if its checksum
+// has matched. It has all epochs below the recovery point, and below its own last entry.
+func (r *recovery) trustCheckpoint() {
+	v := new(verifiedEpochs)
 	if n := len(r.savedEpochs); n > 0 && r.epochsTrust != unverified {
-		w.Cache, w.flushed = r.savedEpochs, max(r.point, r.savedEpochs[n-1].Offset)
-		if n := len(r.snapshots); n > 0 { // a producer snapshot is written after the epochs below it
-			w.flushed = max(w.flushed, r.snapshots[n-1])
-		}
+		v.Cache, v.flushed = r.savedEpochs, max(r.point, r.savedEpochs[n-1].Offset)
 	}
-	r.l.epochs.recovering.Store(w)
+	r.l.epochs.recovering.Store(v)
 	r.l.epochs.noteSaved(r.savedEpochs)
 }
 
-// neighbours returns the batches around a segment that is about to be recovered. Where no flush has
-// saved the leader epochs, they are the only witnesses of its first and its last batch.
-func (r *recovery) neighbours(f foundSegment) (n segment.Neighbours, err error) {
-	if before := r.lastBatch; before.BaseOffset >= 0 && before.BaseOffset < f.Base {
-		n.Before = &before
-	}
-	for _, next := range r.found[sort.Search(len(r.found), func(i int) bool { return r.found[i].Base > f.Base }):] {
-		headers, err := next.FirstHeaders(next.size, segment.NeighboursAfter-len(n.After))
-		if err != nil {
-			return n, fmt.Errorf("read the first batches of a segment: %w", err)
-		}
-		if n.After = append(n.After, headers...); len(headers) == 0 || len(n.After) == segment.NeighboursAfter {
-			break
-		}
-	}
-	return n, nil
-}
-
-// endWitness makes the recovered epochs the witness, and notes what they cannot confirm. Below
-// journaledTo, the journal's checksums have covered the batches.
-func (r *recovery) endWitness(journaledTo int64) {
+// finishEpochs lets the recovered epochs verify the batches, and notes a last one that is
+// unverified. Below journaledTo, the journal's checksums have covered the batches.
+func (r *recovery) finishEpochs(journaledTo int64) {
 	l := r.l
 	saved, list := l.epochs.recovering.Swap(nil), l.epochs.get()
 	if len(list) == 0 {
@@ -86,8 +65,8 @@ func (r *recovery) endWitness(journaledTo int64) {
 		before = max(before, list[len(list)-2].Epoch)
 	}
 	if last.Offset == r.lastBatch.BaseOffset && last.Offset >= max(saved.flushed, r.point, journaledTo) && last.Epoch > before {
-		doubted := &integrity.LastEpoch{Start: last, End: l.End().Offset, Before: before}
-		l.integrity.update(func(s *integrity.State) { s.MarkLastEpochUnverified(doubted) })
+		epoch := &integrity.LastEpoch{Start: last, End: l.End().Offset, Before: before}
+		l.integrity.update(func(s *integrity.State) { s.MarkLastEpochUnverified(epoch) })
 	}
 }
 

@@ -93,7 +93,7 @@ func (s *Slice) intactBytes(at, n int) (int, error) {
 	}
 	from, to := s.pos+int64(at), s.pos+int64(at+n)
 	end, err := s.verifyUpTo(from, to)
-	if end = s.pin.Segment().SoundUpTo(s.pos, end); n == 0 || end == to {
+	if end = s.pin.Segment().IntactUpTo(s.pos, end); n == 0 || end == to {
 		return n, nil
 	}
 	if end < from || end == s.pos { // to clients, a response without a whole batch is an error

@@ -39,7 +39,7 @@ func EncodeAborted(list []AbortedTxn) (b []byte) {
 	return b
 }
 
-// DecodeAborted returns the sound entries at the front of a .txnindex file of the segment at base,
+// DecodeAborted returns the intact entries at the front of a .txnindex file of the segment at base,
 // and how many bytes follow them.
 func DecodeAborted(b []byte, base int64) (list []AbortedTxn, rest int) {
 	for ; len(b) >= abortedSize; b = b[abortedSize:] {

@@ -253,7 +253,7 @@ func (a *Active) Seal() (*Segment, error) {
 	s.synced.Store(a.Size())
 	s.largest.Store(a.largestTimestamp())
 	a.unverified.passTo(&s.unverified) // first: a check adds corruption before it counts bytes as verified
-	s.rotten.Store(a.rotten.Load())
+	s.corrupt.Store(a.corrupt.Load())
 	a.Drop()
 	return s, nil
 }

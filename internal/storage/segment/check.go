@@ -16,8 +16,8 @@ import (
 // Corrupt batches stay in the file; readers pass over them. The log's integrity remembers them;
 // after a restart the first read finds their bytes again.
 
-// A rot is a stretch of a segment's file that holds no sound batch.
-type rot struct {
+// A corruption is a range of a segment's file that holds no intact batch.
+type corruption struct {
 	from, to int64 // bytes
 	Damage
 }
@@ -70,24 +70,24 @@ func (p *Pin) check(w window, from, to, end int64) (found []Damage, upTo int64, 
 	if w.loader != nil {
 		w.loader.begin(from, to, running)
 	}
-	rotten, upTo, err := s.findRot(sc, pos, due, byteRange{from, min(to, sc.end)}, end)
+	corrupt, upTo, err := s.findCorruption(sc, pos, due, byteRange{from, min(to, sc.end)}, end)
 	sc.discard()
 	if s.Size() < sc.end {
-		rotten, upTo, err = nil, from, nil
+		corrupt, upTo, err = nil, from, nil
 	}
-	if len(rotten) > 0 {
-		found = s.addRot(rotten)
+	if len(corrupt) > 0 {
+		found = s.addCorruption(corrupt)
 	}
 	s.unverified.endCheck(running, from, upTo)
 	return found, upTo, err
 }
 
-// findRot checks the batches that have bytes of a range, and later ones that are loaded already. It
+// findCorruption checks the batches that have bytes of a range, and later ones that are loaded already. It
 // begins with the batch at pos, which has offset due or more, and returns the byte that it has
 // reached. The segment ends before offset end.
-func (s *Segment) findRot(sc *scanner, pos, due int64, in byteRange, end int64) (found []rot, upTo int64, err error) {
+func (s *Segment) findCorruption(sc *scanner, pos, due int64, in byteRange, end int64) (found []corruption, upTo int64, err error) {
 	for pos < in.to || sc.isLoaded(pos) {
-		if known := s.rotAt(pos); known != nil {
+		if known := s.corruptionAt(pos); known != nil {
 			pos, due = known.to, known.To
 			continue
 		}
@@ -137,38 +137,38 @@ func (r *scanner) skip(pos, due, to int64) (h record.Header, ok bool) {
 	return h, ok && next.BaseOffset == h.NextOffset()
 }
 
-// addRot has readers pass over rotten stretches, and returns those that were not known.
-func (s *Segment) addRot(found []rot) (news []Damage) {
+// addCorruption has readers pass over corrupt ranges, and returns those that were not known.
+func (s *Segment) addCorruption(found []corruption) (news []Damage) {
 	for {
-		old := s.rotten.Load()
+		old := s.corrupt.Load()
 		all := slices.Clone(*old)
 		news = news[:0]
 		for _, r := range found {
-			if i, known := slices.BinarySearchFunc(all, r, func(a, b rot) int { return cmp.Compare(a.from, b.from) }); !known {
+			if i, known := slices.BinarySearchFunc(all, r, func(a, b corruption) int { return cmp.Compare(a.from, b.from) }); !known {
 				all = slices.Insert(all, i, r)
 				news = append(news, r.Damage)
 			}
 		}
-		if s.rotten.CompareAndSwap(old, &all) {
+		if s.corrupt.CompareAndSwap(old, &all) {
 			return news
 		}
 	}
 }
 
-func (s *Segment) rot() []rot { return *s.rotten.Load() }
+func (s *Segment) corruptions() []corruption { return *s.corrupt.Load() }
 
-// rotAt returns the known rot that begins at byte pos, nil if there is none.
-func (s *Segment) rotAt(pos int64) *rot {
-	return s.rotWhere(func(r *rot) bool { return r.from == pos })
+// corruptionAt returns the known corruption that begins at byte pos, nil if there is none.
+func (s *Segment) corruptionAt(pos int64) *corruption {
+	return s.corruptionWhere(func(r *corruption) bool { return r.from == pos })
 }
 
-// rotHolding returns the known rot that offset lies in, nil if there is none.
-func (s *Segment) rotHolding(offset int64) *rot {
-	return s.rotWhere(func(r *rot) bool { return r.From <= offset && offset < r.To })
+// corruptionHolding returns the known corruption that offset lies in, nil if there is none.
+func (s *Segment) corruptionHolding(offset int64) *corruption {
+	return s.corruptionWhere(func(r *corruption) bool { return r.From <= offset && offset < r.To })
 }
 
-func (s *Segment) rotWhere(is func(r *rot) bool) *rot {
-	known := s.rot()
+func (s *Segment) corruptionWhere(is func(r *corruption) bool) *corruption {
+	known := s.corruptions()
 	for i := range known {
 		if is(&known[i]) {
 			return &known[i]
@@ -177,25 +177,25 @@ func (s *Segment) rotWhere(is func(r *rot) bool) *rot {
 	return nil
 }
 
-// Rotten returns a *CorruptError if offset is among those that are known to be rotten.
-func (s *Segment) Rotten(offset int64) error {
-	if r := s.rotHolding(offset); r != nil {
+// CorruptAt returns a *CorruptError if offset is among those that are known to be corrupt.
+func (s *Segment) CorruptAt(offset int64) error {
+	if r := s.corruptionHolding(offset); r != nil {
 		return &CorruptError{Path: s.Path(LogSuffix), Pos: r.from, Reason: r.Reason, Next: r.To}
 	}
 	return nil
 }
 
-// AnyRot returns a *CorruptError if anything in the segment is known to be rotten.
-func (s *Segment) AnyRot() error {
-	if r := s.rotWhere(func(*rot) bool { return true }); r != nil {
-		return s.Rotten(r.From)
+// AnyCorruption returns a *CorruptError if anything in the segment is known to be corrupt.
+func (s *Segment) AnyCorruption() error {
+	if r := s.corruptionWhere(func(*corruption) bool { return true }); r != nil {
+		return s.CorruptAt(r.From)
 	}
 	return nil
 }
 
-// SoundUpTo returns up to where the file can be read from byte pos on, at most end.
-func (s *Segment) SoundUpTo(pos, end int64) int64 {
-	if r := s.rotWhere(func(r *rot) bool { return r.to > pos }); r != nil {
+// IntactUpTo returns up to where the file can be read from byte pos on, at most end.
+func (s *Segment) IntactUpTo(pos, end int64) int64 {
+	if r := s.corruptionWhere(func(r *corruption) bool { return r.to > pos }); r != nil {
 		return min(end, max(pos, r.from))
 	}
 	return end

@@ -65,10 +65,10 @@ func TestCheck(t *testing.T) {
 		t.Errorf("from offset 50 a reader is led to %d, %v", h.BaseOffset, err)
 	}
 	damaged := new(CorruptError)
-	if err := s.Rotten(50); !errors.As(err, &damaged) || damaged.Next != 51 || s.Rotten(49) != nil || s.Rotten(51) != nil {
+	if err := s.CorruptAt(50); !errors.As(err, &damaged) || damaged.Next != 51 || s.CorruptAt(49) != nil || s.CorruptAt(51) != nil {
 		t.Errorf("offset 50 is %v", err)
 	}
-	if upTo := s.SoundUpTo(0, math.MaxInt64); upTo != int64(50*size) {
+	if upTo := s.IntactUpTo(0, math.MaxInt64); upTo != int64(50*size) {
 		t.Errorf("the segment is sound up to byte %d, want %d", upTo, 50*size)
 	}
 }

@@ -53,7 +53,7 @@ func (s *Segment) cutMayHideMarker(path string, end int64) (bool, error) {
 	if h, err := record.ParseHeader(head); err == nil && !h.Attributes.Control() && int64(h.Size()) > size {
 		return false, nil // the beginning of one batch of records
 	}
-	lost, err := sc.lostWrite(&rot{from: pos, to: pos + size, Damage: Damage{From: end}})
+	lost, err := sc.lostWrite(&corruption{from: pos, to: pos + size, Damage: Damage{From: end}})
 	return !lost, err
 }
 

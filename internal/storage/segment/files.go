@@ -9,8 +9,8 @@
 //
 // Read the files in this order: files.go (names), segment.go (reading), active.go (writing and
 // sealing), index.go, aborted.go, recover.go with rewrite.go (what a crash left), check.go
-// (corruption), headers.go with anchors.go (what no CRC covers), cache.go (open files), scan.go
-// (the bytes themselves).
+// (corruption), headers.go with anchors.go and leader_epochs.go (what no CRC covers), cache.go
+// (open files), scan.go (the bytes themselves).
 package segment
 
 import (
@@ -127,6 +127,9 @@ type Damage struct {
 	From, To int64  // offsets [From, To)
 	Kept     string // file that holds the unreadable bytes if they were cut out; else empty
 	Reason   string
+	// LeaderEpoch is set for a segment's last batch if the next segment begins with a lower epoch.
+	// The first batch there may be the corrupt one instead.
+	LeaderEpoch int32
 }
 
 // A Position is an offset and where in a log's files its batch starts, or would start.

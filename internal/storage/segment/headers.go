@@ -15,46 +15,9 @@ import (
 //     an [anchor] where they do. The neighbour of a segment's last batch is the next segment's
 //     name, the recovery point, or the end of the last append.
 //   - A leader epoch is fixed by the log's checksummed leader epochs, or by two neighbours of the
-//     same epoch, since epochs never fall. Failing both, one that is higher than those after it
-//     becomes the next batch's, and one that is lower than those on both sides becomes the previous
-//     batch's: followers cannot match a log whose epochs fall.
+//     same epoch. No other value is written: see leader_epochs.go.
 //
 // Every scan checks this, and so does a lookup in bytes that are unverified.
-
-// An EpochSource knows the leader epochs of a log from another source than its batches.
-type EpochSource interface {
-	// VerifiedEpoch returns the leader epoch of the batch at offset, -1 if nothing is known. Unless
-	// exact is set, a later epoch may have begun by then.
-	VerifiedEpoch(offset int64) (epoch int32, exact bool)
-}
-
-// Neighbours are the headers of the batches on both sides of a segment, as far as they are known.
-type Neighbours struct {
-	Before *record.Header
-	After  []record.Header // in order
-}
-
-// NeighboursAfter is how many batches after a segment bear on the leader epochs in it.
-const NeighboursAfter = 2
-
-// FirstHeaders returns the headers of up to n batches at the start of a .log file of size bytes.
-// It stops at corruption. Errors are those of the disk.
-func (f Files) FirstHeaders(size int64, n int) (headers []record.Header, err error) {
-	file, err := f.FS.Open(f.Path(LogSuffix))
-	if err != nil {
-		return nil, err
-	}
-	w := Walk(file, 0, size)
-	defer w.Close()
-	for len(headers) < n {
-		h, _, err := w.Next()
-		if err != nil { // the segment's own recovery meets it too
-			break
-		}
-		headers = append(headers, h)
-	}
-	return headers, file.Close()
-}
 
 // headerEvidence is what a scanner holds batch headers against.
 type headerEvidence struct {
@@ -65,11 +28,14 @@ type headerEvidence struct {
 	missing func(from, to int64) bool
 	// unsynced, if set, reports whether a crash may have torn the batch at an offset.
 	unsynced func(offset int64) bool
-	// after are the batches that follow the file's last one; see [Neighbours].
-	after []record.Header
+	// after is the batch that follows the file's last one; nil if it is not known.
+	after *record.Header
 	// segment is the one whose file is scanned. If it is nil, corrupt headers are only reported.
 	segment  *Segment
 	restored bool // a header was
+
+	// falling is set if the last checkHeader has found that leader epochs fall.
+	falling *corruption
 
 	// Of the batch before: its leader epoch, -1 if there is none, and whether epochs contradicts
 	// it.
@@ -100,6 +66,7 @@ func (p *Pin) scanner(w window) *scanner {
 // corrupt. due is the first offset after the batch before. bad says what is corrupt and could not
 // be restored. Other corruption is left to [scanner.batch].
 func (r *scanner) checkHeader(pos, due int64) (bad string, err error) {
+	r.falling = nil
 	h, ok, err := r.header(pos)
 	if !ok || int64(h.Size()) > r.end-pos {
 		return "", err
@@ -108,12 +75,16 @@ func (r *scanner) checkHeader(pos, due int64) (bad string, err error) {
 	if err != nil || base < due { // nothing says which leader epoch a batch at an unknown offset has
 		return "", err
 	}
-	epoch, err := r.trueEpoch(&h, pos, base)
-	if err != nil || base == h.BaseOffset && epoch == h.LeaderEpoch {
+	epoch, falling, err := r.checkEpoch(&h, pos, base)
+	if err != nil || base == h.BaseOffset && epoch == h.LeaderEpoch && falling == nil {
 		return "", err
 	}
 	if crc, err := r.crc(pos+crcStart, pos+int64(h.Size())); crc != h.CRC || err != nil {
 		return "", err
+	}
+	if falling != nil {
+		r.falling = falling
+		return falling.Reason, nil
 	}
 	if r.segment != nil {
 		// A write that lost its first sector leaves zeros in a base offset that ends that sector.
@@ -140,19 +111,6 @@ func (r *scanner) header(pos int64) (h record.Header, ok bool, err error) {
 	return h, invalid == nil, nil
 }
 
-// headerAcross is header for a position that may lie beyond the file, as if the next segments
-// continued it.
-func (r *scanner) headerAcross(pos int64) (record.Header, bool, error) {
-	at := r.end
-	for _, h := range r.after {
-		if at == pos {
-			return h, true, nil
-		}
-		at += int64(h.Size())
-	}
-	return r.header(pos)
-}
-
 // trueBase returns the base offset with which the batch at pos was written, as far as is known.
 func (r *scanner) trueBase(h *record.Header, pos, due int64) (int64, error) {
 	if base, ok := r.anchors.baseOf(pos, h.CRC); ok && base >= due {
@@ -172,80 +130,6 @@ func (r *scanner) trueBase(h *record.Header, pos, due int64) (int64, error) {
 		return due, err
 	}
 	return h.BaseOffset, err
-}
-
-// trueEpoch returns the leader epoch with which the batch at pos and offset base was written, as
-// far as is known. The witness decides only if it agrees with the neighbours: a log that another
-// broker has written may have whole ranges of which it is wrong.
-func (r *scanner) trueEpoch(h *record.Header, pos, base int64) (epoch int32, err error) {
-	known, exact := r.witness(base)
-	epoch = h.LeaderEpoch
-	if epoch != known && epoch != -1 && (epoch != r.lastEpoch || exact && !r.lastDisputed) {
-		header := r.headerAcross
-		if exact { // the witness suffices for a file's last batch
-			header = r.header
-		}
-		next, ok, err := header(pos + int64(h.Size()))
-		if err != nil {
-			return epoch, err
-		}
-		before, _ := r.witness(base - 1)
-		nextKnown, nextExact := r.witness(next.BaseOffset)
-		least := max(r.lastEpoch, known)
-		switch {
-		case ok && r.lastEpoch >= 0 && next.LeaderEpoch == r.lastEpoch && !(exact && !r.lastDisputed):
-			epoch = r.lastEpoch
-		case ok && !exact && max(least, 0) <= next.LeaderEpoch && next.LeaderEpoch < epoch:
-			third, more, err := header(pos + int64(h.Size()) + int64(next.Size()))
-			if err != nil {
-				return epoch, err
-			}
-			if !more || third.LeaderEpoch < epoch { // else the next one is the odd one
-				epoch = next.LeaderEpoch
-			}
-		case ok && !exact && r.lastEpoch >= 0 && epoch < least && least <= next.LeaderEpoch:
-			epoch = least
-		case known < 0 || r.lastDisputed:
-		case ok && (next.LeaderEpoch == nextKnown || exact && !nextExact && next.LeaderEpoch != epoch):
-			epoch = known
-		case !ok && (exact || epoch < before):
-			epoch = known
-		case ok && exact:
-			both, err := r.bothCorrupt(epoch, next.LeaderEpoch, pos+int64(h.Size())+int64(next.Size()))
-			if err != nil {
-				return epoch, err
-			}
-			if both {
-				epoch = known
-			}
-		}
-	}
-	r.lastEpoch, r.lastDisputed = epoch, known >= 0 && epoch != known
-	return epoch, nil
-}
-
-// bothCorrupt reports whether the leader epochs of two adjacent batches, which both contradict the
-// witness, are corrupt, and not the start of a range of which the witness is wrong. They are if the
-// witness is right about the batch after them, at pos, and the epochs fall on the way there. At the
-// end of the file they are unless they confirm each other.
-func (r *scanner) bothCorrupt(first, second int32, pos int64) (bool, error) {
-	third, ok, err := r.header(pos)
-	if !ok {
-		return first != second || first < r.lastEpoch, err
-	}
-	known, _ := r.witness(third.BaseOffset)
-	return third.LeaderEpoch == known && !slices.IsSorted([]int32{r.lastEpoch, first, second, known}), nil
-}
-
-func (r *scanner) witness(offset int64) (epoch int32, exact bool) {
-	if r.epochs == nil {
-		return -1, false
-	}
-	epoch, exact = r.epochs.VerifiedEpoch(offset)
-	if r.segment != nil && r.segment.IsDisplaced() { // compaction may have removed its epochs since
-		return -1, false
-	}
-	return epoch, exact
 }
 
 // restoreHeader writes a base offset and a leader epoch into the batch at pos, whose header is h,
@@ -288,7 +172,7 @@ func (p *Pin) RestoreHeaders(from, to int64) bool {
 	defer headerWindows.Put(memory)
 	r := p.scanner(window{f: p.File(), buf: memory[:]})
 	for pos, due := p.scanStart(from); pos < min(to, r.end); {
-		if known := s.rotAt(pos); known != nil {
+		if known := s.corruptionAt(pos); known != nil {
 			pos, due = known.to, known.To
 			continue
 		}

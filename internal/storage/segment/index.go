@@ -68,9 +68,9 @@ func (y layout) append(dst []byte, m mark) []byte {
 	return binary.BigEndian.AppendUint32(dst, uint32(m.offset))
 }
 
-// sound returns the entries at the front of b that are in order. What follows, such as the zeros
+// intact returns the entries at the front of b that are in order. What follows, such as the zeros
 // that Apache preallocates, is left out.
-func (y layout) sound(b []byte) []mark {
+func (y layout) intact(b []byte) []mark {
 	entries := make([]mark, 0, len(b)/y.size)
 	previous := mark{-1, -1, -1}
 	for ; len(b) >= y.size; b = b[y.size:] {
@@ -84,7 +84,7 @@ func (y layout) sound(b []byte) []mark {
 	return entries
 }
 
-// read returns the sound entries of an index file and the file's size, -1 if there is none.
+// read returns the intact entries of an index file and the file's size, -1 if there is none.
 func (y layout) read(f Files) ([]mark, int64, error) {
 	b, err := vfs.ReadFile(f.FS, f.Path(y.suffix))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -93,7 +93,7 @@ func (y layout) read(f Files) ([]mark, int64, error) {
 	if err != nil {
 		return nil, 0, fmt.Errorf("read index: %w", err)
 	}
-	return y.sound(b), int64(len(b)), nil
+	return y.intact(b), int64(len(b)), nil
 }
 
 // markDistance is how many bytes of log lie between two marks, at least, once their entries are in
@@ -308,7 +308,7 @@ func DecodeIndex(b []byte, suffix string, base int64) (entries []IndexEntry, res
 	if suffix == TimeIndexSuffix {
 		y = timeLayout
 	}
-	list := y.sound(b)
+	list := y.intact(b)
 	for _, m := range list {
 		e := IndexEntry{Offset: base + int64(m.offset), Pos: int64(m.pos), Timestamp: -1}
 		if y == timeLayout {

@@ -69,7 +69,7 @@ func (s *Segment) overwrite(pos int64, corrupt, intact []byte) (done bool, err e
 
 // nextRestored is scanner.next for a scanner of the segment's own file. It corrects a transaction
 // marker that can be corrected, instead of returning it as damage.
-func (s *Segment) nextRestored(sc *scanner, pos, due int64) (h record.Header, damage *rot, err error) {
+func (s *Segment) nextRestored(sc *scanner, pos, due int64) (h record.Header, damage *corruption, err error) {
 	if h, damage, err = sc.next(pos, due); err != nil || damage == nil {
 		return h, damage, err
 	}
@@ -127,7 +127,7 @@ func (p *Pin) WalkProducers(from int64, isOpen func(producerID int64) bool) (*Pr
 	case err != io.EOF && !errors.As(err, new(*CorruptError)):
 		return nil, err
 	}
-	if r := p.s.rotHolding(max(from, p.s.Base)); r != nil { // Find passes over known corruption
+	if r := p.s.corruptionHolding(max(from, p.s.Base)); r != nil { // Find passes over known corruption
 		pos, due = r.from, r.From
 	}
 	p.RestoreHeaders(pos, p.s.Size())

@@ -66,7 +66,7 @@ func (s *Segment) QuarantineTail(pos int64) (path string, err error) {
 	}
 	defer in.Close()
 	path = s.quarantinePath(pos)
-	if _, err = s.copyOut(path, Overlook(in), rot{from: pos, to: size}); vfs.Full(err) {
+	if _, err = s.copyOut(path, Overlook(in), corruption{from: pos, to: size}); vfs.Full(err) {
 		return "", nil
 	}
 	if err == nil {

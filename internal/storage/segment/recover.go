@@ -36,10 +36,14 @@ type Recovery struct {
 	// be missing. A last batch after a gap that nothing confirms is cut, as its base offset may be
 	// corrupt.
 	Missing func(from, to int64) bool
-	// Neighbours are the batches around the segment, by which its leader epochs are checked.
-	Neighbours Neighbours
+	// Before and After are the batches on either side of the segment, by which its leader epochs
+	// are checked; nil if not known.
+	Before, After *record.Header
 	// Batch is called with each batch that was read again, in order.
 	Batch func(h *record.Header)
+	// Lost is set together with Missing. It is called with the offset after whole batches that end
+	// the log, and are truncated because their leader epochs fall.
+	Lost func(to int64)
 }
 
 // Recover opens a segment whose last writer may have been killed, and which may therefore end
@@ -92,6 +96,7 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 			}
 			if size < r.Size {
 				r.Size, r.Missing = size, func(int64, int64) bool { return true } // the first pass has judged all gaps
+				r.Before = nil
 				a.Drop()
 				continue
 			}
@@ -152,7 +157,7 @@ func (a *Active) resume(limit int64, complete bool) (pos, due int64, err error) 
 // its size, if nowhere), and the first offset behind what stays. It is errMisled if already the
 // first batch is bad, although the index led there. w gets the good batches that may not be on the
 // disk.
-func (a *Active) check(r *Recovery, w *rewriter, pos, due int64) (bad []rot, cut, end int64, err error) {
+func (a *Active) check(r *Recovery, w *rewriter, pos, due int64) (bad []corruption, cut, end int64, err error) {
 	p, err := a.Pin()
 	if err != nil {
 		return nil, 0, 0, err
@@ -161,8 +166,9 @@ func (a *Active) check(r *Recovery, w *rewriter, pos, due int64) (bad []rot, cut
 	start, sc := pos, newScanner(p.File(), p.log.Name(), a.Base, r.Size).examine(a.Segment)
 	sc.endsAt, sc.missing, a.mu.anchors.due = r.Next, r.Missing, due
 	sc.unsynced = func(offset int64) bool { return offset >= r.Durable }
-	if sc.after = r.Neighbours.After; pos == 0 && r.Neighbours.Before != nil {
-		sc.lastEpoch = r.Neighbours.Before.LeaderEpoch
+	sc.after = r.After
+	if pos == 0 && r.Before != nil {
+		sc.lastEpoch = r.Before.LeaderEpoch
 	}
 	for pos < r.Size {
 		h, damage, err := a.nextRestored(sc, pos, due)
@@ -188,6 +194,9 @@ func (a *Active) check(r *Recovery, w *rewriter, pos, due int64) (bad []rot, cut
 		case pos == start && start > 0:
 			return nil, 0, 0, errMisled
 		case damage.To < 0:
+			return bad, pos, due, nil
+		case damage.to == r.Size && r.Lost != nil:
+			r.Lost(damage.To)
 			return bad, pos, due, nil
 		}
 		if due >= r.Durable {
@@ -257,7 +266,7 @@ func (f Files) truncateFile(suffix string, size int64) error {
 // takeOut writes the segment's file anew without the bad stretches, and returns its new size. They
 // go to files of their own, whose names have their offsets. A crash leaves the old file or
 // the new one. If the disk is full the file stays as it is.
-func (a *Active) takeOut(bad []rot) (size int64, err error) {
+func (a *Active) takeOut(bad []corruption) (size int64, err error) {
 	p, err := a.Pin()
 	if err != nil {
 		return 0, err
@@ -282,8 +291,8 @@ func (a *Active) takeOut(bad []rot) (size int64, err error) {
 
 // copyApart writes each bad stretch of a segment to a file of its own, and what is between them to
 // the file good, whose size it returns.
-func (a *Active) copyApart(log vfs.File, bad []rot, good string) (size int64, err error) {
-	var between []rot
+func (a *Active) copyApart(log vfs.File, bad []corruption, good string) (size int64, err error) {
+	var between []corruption
 	pos := int64(0)
 	for i := range bad {
 		b := &bad[i]
@@ -291,22 +300,22 @@ func (a *Active) copyApart(log vfs.File, bad []rot, good string) (size int64, er
 		if _, err := a.copyOut(b.Kept, log, *b); err != nil {
 			return 0, err
 		}
-		between = append(between, rot{from: pos, to: b.from})
+		between = append(between, corruption{from: pos, to: b.from})
 		pos = b.to
 	}
-	return a.copyOut(good, log, append(between, rot{from: pos, to: a.Size()})...)
+	return a.copyOut(good, log, append(between, corruption{from: pos, to: a.Size()})...)
 }
 
 // leaveIn has readers pass over bad stretches that could not be taken out. Copies of them would
 // tell the next start that they were.
-func (a *Active) leaveIn(bad []rot) error {
+func (a *Active) leaveIn(bad []corruption) error {
 	for i := range bad {
 		if err := a.FS.Remove(bad[i].Kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("remove a copy of corrupt batches: %w", err)
 		}
 		bad[i].Kept = ""
 	}
-	a.addRot(bad)
+	a.addCorruption(bad)
 	a.cache.logger.Warn("the disk is too full to remove corrupt records from a segment; readers skip them", "segment", a.Path(LogSuffix))
 	return nil
 }
@@ -319,13 +328,13 @@ func (f Files) tornPath(d Damage) string {
 // KeepCorrupt copies the bytes [from, to) of the segment's file in, which held the batches of d,
 // into the file with TornSuffix that is named after d. It does not sync the directory.
 func (s *Segment) KeepCorrupt(in vfs.File, from, to int64, d Damage) error {
-	_, err := s.copyOut(s.tornPath(d), in, rot{from: from, to: to})
+	_, err := s.copyOut(s.tornPath(d), in, corruption{from: from, to: to})
 	return err
 }
 
 // copyOut writes stretches of a file to a new one, syncs it, and returns its size. After an error
 // there is no such file.
-func (f Files) copyOut(path string, in vfs.File, stretches ...rot) (size int64, err error) {
+func (f Files) copyOut(path string, in vfs.File, stretches ...corruption) (size int64, err error) {
 	out, err := f.FS.Create(path)
 	if err != nil {
 		return 0, fmt.Errorf("create %s: %w", path, err)
@@ -379,9 +388,9 @@ func (a *Active) loadAborted(end int64) error {
 
 // TruncatePos returns where the batch that holds offset starts, or the segment's size if there is
 // none. end is where the segment ends once it is cut there: at offset, or before the records that
-// are known to be rotten if offset lies among them.
+// are known to be corrupt if offset lies among them.
 func (s *Segment) TruncatePos(offset int64) (pos, end int64, err error) {
-	if r := s.rotHolding(offset); r != nil {
+	if r := s.corruptionHolding(offset); r != nil {
 		return r.from, r.From, nil
 	}
 	p, err := s.Pin()

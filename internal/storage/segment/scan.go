@@ -66,7 +66,7 @@ type Walker struct {
 	window
 	memory *[headerWindow]byte // of the window
 	pos    int64               // of the header that Next reads
-	skip   []rot               // stretches to pass over
+	skip   []corruption        // stretches to pass over
 }
 
 // Walk begins at pos and ends at end; bytes. The Walker must be closed.
@@ -147,10 +147,10 @@ func scannerOf(w window, base int64) *scanner {
 	return &scanner{window: w, headerEvidence: headerEvidence{lastEpoch: -1}, last: last}
 }
 
-// next reads what begins at pos: a sound batch, which does not begin before offset due, or damage.
-// The damage reaches up to the next sound batch, at offset damage.To. If there is none it reaches
+// next reads what begins at pos: an intact batch, which does not begin before offset due, or damage.
+// The damage reaches up to the next intact batch, at offset damage.To. If there is none it reaches
 // to the end of the file, and damage.To is -1.
-func (r *scanner) next(pos, due int64) (h record.Header, damage *rot, err error) {
+func (r *scanner) next(pos, due int64) (h record.Header, damage *corruption, err error) {
 	reason, err := r.checkHeader(pos, due)
 	if err == nil && reason == "" {
 		h, reason, err = r.batch(pos, due)
@@ -158,8 +158,12 @@ func (r *scanner) next(pos, due int64) (h record.Header, damage *rot, err error)
 	if err != nil || reason == "" {
 		return h, nil, err
 	}
-	to, sound, err := r.resync(pos+1, due)
-	return h, &rot{pos, to, Damage{From: due, To: sound.BaseOffset, Reason: reason}}, err
+	if c := r.falling; c != nil { // the batches are whole, so their end is known
+		c.From, r.lastEpoch = due, -1
+		return h, c, nil
+	}
+	to, intact, err := r.resync(pos+1, due)
+	return h, &corruption{pos, to, Damage{From: due, To: intact.BaseOffset, Reason: reason}}, err
 }
 
 // batch reads the header at pos and checks the whole batch, which must not begin before offset
@@ -205,7 +209,7 @@ func (r *scanner) crc(from, to int64) (crc uint32, err error) {
 	return crc, nil
 }
 
-// resync looks behind damage for the next position where a sound batch begins, at offset due or
+// resync looks behind damage for the next position where an intact batch begins, at offset due or
 // later, and returns it with that batch's header. If there is none it returns the end of the file,
 // and offset -1.
 func (r *scanner) resync(pos, due int64) (int64, record.Header, error) {
@@ -230,20 +234,20 @@ func (r *scanner) resync(pos, due int64) (int64, record.Header, error) {
 }
 
 // lostWrite reports whether damage looks like a write that never reached the disk rather than like
-// rotten bytes. Zeros show a lost write, unless one changed byte explains everything: then the
+// corrupt bytes. Zeros show a lost write, unless one changed byte explains everything: then the
 // zeros belong to the records.
-func (r *scanner) lostWrite(damage *rot) (bool, error) {
+func (r *scanner) lostWrite(damage *corruption) (bool, error) {
 	zeros, err := r.lostSector(damage)
 	if !zeros || err != nil {
 		return false, err
 	}
-	rotten, err := r.oneByteOff(damage)
-	return !rotten, err
+	corrupt, err := r.oneByteOff(damage)
+	return !corrupt, err
 }
 
 // lostSector reports whether damage lies in a sector of zeros, or begins with more zeros up to the
 // end of a sector than the batch that was due there.
-func (r *scanner) lostSector(damage *rot) (bool, error) {
+func (r *scanner) lostSector(damage *corruption) (bool, error) {
 	natural := int64(bits.LeadingZeros64(uint64(damage.From)) / 8)
 	if damage.From == 0 {
 		natural += 3 // a batch is never so short that all four bytes of its length are zeros
@@ -265,7 +269,7 @@ func (r *scanner) lostSector(damage *rot) (bool, error) {
 // A CRC is linear: one changed byte, i bytes before the end, changes the CRC by that byte's table
 // entry, moved on by i zero bytes. So the difference is moved back a byte at a time, until it is a
 // table entry or the batch ends.
-func (r *scanner) oneByteOff(damage *rot) (bool, error) {
+func (r *scanner) oneByteOff(damage *corruption) (bool, error) {
 	size := damage.to - damage.from
 	if size < record.HeaderSize {
 		return false, nil
@@ -337,7 +341,7 @@ type DumpedBatch struct {
 	Pos    int64 // bytes from the start of the file
 	Header record.Header
 	Bytes  []byte        // the whole batch; nil if Err is set. It lasts until the function that was given it returns.
-	Err    *CorruptError // no sound batch is here; Size says how far the damage goes
+	Err    *CorruptError // no intact batch is here; Size says how far the damage goes
 	Size   int64         // bytes
 }
 

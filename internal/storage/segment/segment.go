@@ -39,7 +39,7 @@ type Segment struct {
 
 	// What is known of the file's integrity, see check.go.
 	unverified unverifiedBytes
-	rotten     atomic.Pointer[[]rot]
+	corrupt    atomic.Pointer[[]corruption]
 	// doubted: the disk could not read some of the file.
 	doubted atomic.Bool
 }
@@ -51,7 +51,7 @@ func newSegment(f Files, c *Cache, size int64, aborted []AbortedTxn) *Segment {
 	s.size.Store(size)
 	s.largest.Store(unknownTimestamp)
 	s.aborted.Store(&aborted)
-	s.rotten.Store(new([]rot))
+	s.corrupt.Store(new([]corruption))
 	return s
 }
 
@@ -173,10 +173,10 @@ func (p *Pin) Segment() *Segment { return p.s }
 // File returns the .log file. It is the Pin's to close.
 func (p *Pin) File() vfs.File { return &p.log }
 
-// Walk is [Walk] over the pinned segment, without what is known to be rotten.
+// Walk is [Walk] over the pinned segment, without what is known to be corrupt.
 func (p *Pin) Walk(pos, end int64) Walker {
 	w := Walk(p.File(), pos, end)
-	w.skip = p.s.rot()
+	w.skip = p.s.corruptions()
 	return w
 }
 
@@ -185,7 +185,7 @@ var errMisled = errors.New("index entry does not point to a matching batch")
 
 // Find returns the header and position of the batch that holds offset, or of the first behind it;
 // io.EOF if there is none before byte end. A *CorruptError says that a batch on the way has no
-// sound header.
+// intact header.
 func (p *Pin) Find(offset, end int64) (record.Header, int64, error) {
 	header, start, pos, err := p.find(offset, end)
 	if p.RestoreHeaders(min(start, pos), pos+1) {
@@ -434,7 +434,7 @@ func (p *Pin) recordAt(header *record.Header, pos, ts, start int64) (found recor
 var errStop = errors.New("found")
 
 // reindex builds the indexes of a sealed segment anew: they are missing, or do not match it. They
-// cover all sound batches, also those behind damage. The next Pin uses them; if there is another
+// cover all intact batches, also those behind damage. The next Pin uses them; if there is another
 // one already, somebody else was quicker.
 func (p *Pin) reindex() error {
 	s := p.s

@@ -474,7 +474,7 @@ func TestLostWrite(t *testing.T) {
 	lost := func(b []byte, from int) bool {
 		b = append(make([]byte, from), b...)
 		sc := newScanner(bytes.NewReader(b), "", 0, int64(len(b)))
-		lost, err := sc.lostWrite(&rot{int64(from), int64(len(b)), Damage{From: offset}})
+		lost, err := sc.lostWrite(&corruption{int64(from), int64(len(b)), Damage{From: offset}})
 		if err != nil {
 			t.Fatal(err)
 		}

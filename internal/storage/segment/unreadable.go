@@ -7,7 +7,7 @@ import (
 	"ottla/internal/base/vfs"
 )
 
-// A disk may have sectors that it cannot read any more. Nobody passes over them as over rot, since
+// A disk may have sectors that it cannot read any more. Nobody passes over them as over corruption, since
 // the next try may succeed. But another replica may have the records, and what is on other sectors
 // can be read.
 
