@@ -262,7 +262,8 @@ func TestFallingEpochWithoutCheckpoint(t *testing.T) {
 }
 
 // Wherever the segments end, and however much of the log the checkpoint covers, one corrupt epoch
-// leaves no epochs that fall. It is restored, or at most two batches are reported. The last batch is a case of its own: see integrity.LastEpoch.
+// leaves no epochs that fall. It is restored, or at most two batches are reported. The last batch
+// is a case of its own: see integrity.LastEpoch.
 func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
 	const epochByte = 15
 	for _, epochs := range [][]int32{{2, 2, 2, 2, 2}, {2, 3, 3, 3, 3}, {2, 2, 3, 3, 4}, {2, 3, 4, 5, 6}} {
@@ -291,7 +292,8 @@ func TestOneCorruptEpochNeverLeavesFallingEpochs(t *testing.T) {
 						for _, b := range storedBatches(t, fsys, l) {
 							got = append(got, b.Header.LeaderEpoch)
 						}
-						// A log's first batch needs the third to confirm it, and recovery looks one segment ahead.
+						// A log's first batch needs the third to confirm it, and recovery looks one
+						// segment ahead.
 						confirmed := i > 0 && epochs[i-1] == epochs[i+1] && (i > 1 || perSegment > 1)
 						lacking := 0
 						if i > 0 || to > 0 { // else the epochs do not fall, and only a checkpoint would tell

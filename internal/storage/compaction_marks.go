@@ -226,8 +226,7 @@ func (c *CompactionState) NoteSource(sourceEnd, batchesEnd int64) error {
 // Errors are those of a failed disk.
 func (c *CompactionState) LimitMarks() error { return c.LimitMarksTo(math.MaxInt64) }
 
-// LimitMarksTo is LimitMarks for a log that is about to be truncated to offset,
-// if it is longer.
+// LimitMarksTo is LimitMarks for a log that is about to be truncated to offset, if it is longer.
 func (c *CompactionState) LimitMarksTo(offset int64) error {
 	if err := c.dir.lock(); err != nil {
 		return err

@@ -110,7 +110,7 @@ func (e *Epochs) get() leaderepoch.Cache {
 	return nil
 }
 
-// set replaces the epochs in memory. It is for recovery, and to take back a change.
+// set replaces the epochs in memory. It is for recovery, and to undo a change.
 func (e *Epochs) set(c leaderepoch.Cache) { e.cache.Store(&c) }
 
 // update takes the results of a method that changes a cache, and leaves them to the next save. It

@@ -179,19 +179,16 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	return e, nil
 }
 
-// checkExport checks all batches of the Export of segment i. The logs of a directory take turns, so
-// that one segment is uploaded while the next is read. Checks that shared the disk would end
-// together, and their uploads would then take all processors while the disk is idle.
-func (l *Log) checkExport(e *Export, segments []*segment.Segment, i int) error {
-	l.exporting <- struct{}{}
-	defer func() { <-l.exporting }()
-	return l.check(e.pin, e.records, segments, i, 0, e.Size(), integrity.Verification)
-}
-
-// fill completes the Export of segment i.
+// fill checks all batches of the Export of segment i, and completes it.
 func (l *Log) fill(e *Export, segments []*segment.Segment, i int) (err error) {
 	s := segments[i]
-	if err := l.checkExport(e, segments, i); err != nil {
+	// The logs of a directory take turns, so that one segment is uploaded while the next is read.
+	// Checks that shared the disk would end together, and their uploads would then take all CPUs
+	// while the disk is idle.
+	l.exporting <- struct{}{}
+	err = l.check(e.pin, e.records, segments, i, 0, e.Size(), integrity.Verification)
+	<-l.exporting
+	if err != nil {
 		return err
 	}
 	if err := e.describe(s); err != nil {

@@ -105,6 +105,22 @@ func (l *Log) flush(upTo int64, class iosched.Class) error {
 	return nil
 }
 
+// sealIf rolls the log if its active segment is due, and then flushes it, which seals all others.
+func (l *Log) sealIf(due func(*segment.Active) bool) error {
+	err := l.lock()
+	if err != nil {
+		return err
+	}
+	if due(l.segments.active()) {
+		_, err = l.roll(l.End().Offset, time.Now().UnixMilli())
+	}
+	l.unlock()
+	if err != nil {
+		return err
+	}
+	return l.Flush(l.End().Offset)
+}
+
 // syncFiles makes the log's files durable, which are segments up to offset end. The flush slot is
 // held.
 func (l *Log) syncFiles(segments []*segment.Segment, end int64, class iosched.Class) error {

@@ -76,7 +76,7 @@ type home struct {
 	// batch is decompressed, or to check what was not read since the start. Many of them at once
 	// would take memory and the processors from others.
 	scans chan struct{}
-	// exporting is a slot for the export whose batches are being checked; see Log.checkExport.
+	// exporting is a slot for the export whose batches are being checked; see Log.fill.
 	exporting chan struct{}
 	// quarantineRetention is what a log applies itself, for lack of a Dir; 0: it deletes nothing.
 	quarantineRetention time.Duration
@@ -123,8 +123,8 @@ type Log struct {
 	producers  Producers
 
 	start atomic.Int64 // log start offset
-	// Invariant: recoveryPoint <= durable.Offset <= end.Offset. The first changes under the
-	// flush slot, the second in advanceDurable. Only a truncation lowers them.
+	// durable changes in advanceDurable, and recoveryPoint under the flush lock. Only a truncation
+	// lowers them.
 	durable       atomic.Pointer[Position] // see DurableOffset; Pos is -1 if the journal cannot continue there
 	recoveryPoint atomic.Int64             // see RecoveryPoint
 	recovered     int64                    // see syncRecovered; guarded by the flush slot
@@ -281,13 +281,7 @@ func (l *Log) OnDurable(f func()) {
 }
 
 // Size returns the bytes of all .log files.
-func (l *Log) Size() int64 {
-	var n int64
-	for _, s := range *l.segments.Load() {
-		n += s.Size()
-	}
-	return n
-}
+func (l *Log) Size() int64 { return l.SizeFrom(0) }
 
 // lock takes the append lock, if the log can be written to. Unlike a part, the log checks all its
 // invariants when it releases a lock.
@@ -332,3 +326,6 @@ func (l *Log) unlockBoth() {
 	l.unlockFlush()
 	l.unlock()
 }
+
+// SegmentCount returns the number of the log's local segments. It never waits.
+func (l *Log) SegmentCount() int { return len(*l.segments.Load()) }

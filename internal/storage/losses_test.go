@@ -147,7 +147,7 @@ func TestAcceptedLossLeavesSegment(t *testing.T) {
 				p, d, l := corruptPatient(t, lost...)
 				gap := integrity.Span{From: int64(c.from * perBatch), To: int64(c.to * perBatch)}
 				acceptLosses(t, l)
-				if err := errors.Join(removeCorrupt(l, source), l.sealUpTo(l.segments.active().Segment)); err != nil {
+				if err := errors.Join(removeCorrupt(l, source), l.sealIf(func(*segment.Active) bool { return true })); err != nil {
 					t.Fatal(err)
 				}
 				for _, when := range []string{"at once", "after a power failure", "after a stop"} {

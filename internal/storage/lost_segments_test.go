@@ -37,7 +37,7 @@ func newListedLog(t *testing.T, fsys *vfs.Mem, c LogConfig) *listedLog {
 		_, err := send(t, l.Log, int16(i), 0, 1, record.FlagTransactional)
 		l.ok(err)
 		if l.End().Offset < listedEnd {
-			l.ok(l.sealUpTo(l.segments.active().Segment))
+			l.ok(l.sealIf(func(*segment.Active) bool { return true }))
 		}
 	}
 	l.ok(l.Flush(listedEnd))

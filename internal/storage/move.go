@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"ottla/internal/base/ratelimit"
 	"ottla/internal/base/topicpartition"
@@ -125,7 +124,7 @@ func (m *Move) Progress() (size, end int64) { return m.size.Load(), m.end.Load()
 // little is left, a new segment is begun, so that the next call can copy that. It returns how many
 // bytes of records it has copied.
 func (m *Move) Copy(ctx context.Context, rate int64) (copied int64, err error) {
-	if err := m.sealTail(); err != nil {
+	if err := m.l.sealIf(func(a *segment.Active) bool { return a.Size() > moveTail }); err != nil {
 		return 0, err
 	}
 	return m.copySealed(ctx, rate)
@@ -163,22 +162,6 @@ func (m *Move) copySealed(ctx context.Context, rate int64) (copied int64, err er
 		m.end.Store(segments[i+1].Base)
 	}
 	return copied, nil
-}
-
-// sealTail makes sure that no more than moveTail bytes are in a segment that still changes.
-func (m *Move) sealTail() error {
-	if err := m.l.lock(); err != nil {
-		return err
-	}
-	var err error
-	if m.l.segments.active().Size() > moveTail {
-		_, err = m.l.roll(m.l.End().Offset, time.Now().UnixMilli())
-	}
-	m.l.unlock()
-	if err != nil {
-		return err
-	}
-	return m.l.Flush(m.l.End().Offset)
 }
 
 // forget removes from the copy the segments that are not the log's any more: they were deleted, cut

@@ -114,18 +114,19 @@ type recovery struct {
 	found    []foundSegment
 	segments []*segment.Segment
 	producerFiles
-	trusted      int64             // producer snapshots behind this offset are void: a marker may be lost there
-	checkpointed int64             // the log start offset that the checkpoint's guard vouches for
-	start        int64             // that, or the segment list's if it is higher
-	ranges       []integrity.Range // that this start has found, or an earlier one
-	lost         []integrity.Span  // those among them that are lost segments, found by this start
-	savedEpochs  leaderepoch.Cache // as the leader-epoch checkpoint has them
-	epochsTrust  trust             // of that checkpoint
-	lastBatch    record.Header     // the last one that was read; its base offset is -1 if none was
-	tooHigh      *record.Header    // the last batch of the segment before, if its epoch was above the next one's
-	lostTo       int64             // the end of whole last batches that were truncated as corrupt; 0 if none were
-	deriveEpochs bool              // from all batches
-	wrongEpochs  bool              // a batch is of an older epoch than the checkpoint says
+	trusted       int64             // producer snapshots behind this offset are void: a marker may be lost there
+	checkpointed  int64             // the log start offset that the checkpoint's guard vouches for
+	start         int64             // that, or the segment list's if it is higher
+	ranges        []integrity.Range // that this start has found, or an earlier one
+	lost          []integrity.Span  // those among them that are lost segments, found by this start
+	savedEpochs   leaderepoch.Cache // as the leader-epoch checkpoint has them
+	epochsTrust   trust             // of that checkpoint
+	lastBatch     record.Header     // the last one that was read; its base offset is -1 if none was
+	tooHigh       *record.Header    // the last batch of the segment before, if its epoch was above the next one's
+	lostTo        int64             // the end of whole last batches that were truncated as corrupt; 0 if none were
+	deriveEpochs  bool              // from all batches
+	rewriteEpochs bool              // their checkpoint is corrupt, or lacks its guard
+	wrongEpochs   bool              // a batch is of an older epoch than the checkpoint says
 }
 
 // A foundSegment is a .log file in the log's directory.
@@ -458,11 +459,9 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	}
 	r.reportRanges()
 	r.keepEpochsOfRanges()
-	r.changeEpochs(l.epochs.get().TruncateEnd(end))
-	r.changeEpochs(l.epochs.get().TruncateStart(l.StartOffset()))
-	if !slices.Equal(l.epochs.get(), r.savedEpochs) {
-		l.epochs.unsaved.Store(true)
-	}
+	l.epochs.update(l.epochs.get().TruncateEnd(end))
+	l.epochs.update(l.epochs.get().TruncateStart(l.StartOffset()))
+	l.epochs.unsaved.Store(r.rewriteEpochs || !slices.Equal(l.epochs.get(), r.savedEpochs))
 	if err := r.interruptAtLostSegments(); err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"ottla/internal/record"
 	"ottla/internal/storage/integrity"
-	"ottla/internal/storage/leaderepoch"
 	"ottla/internal/storage/segment"
 )
 
@@ -18,7 +17,7 @@ func (r *recovery) epochs() error {
 	if err != nil {
 		return fmt.Errorf("read leader epochs: %w", err)
 	}
-	r.l.epochs.unsaved.Store(r.needsGuard(epochFile, c.trust))
+	r.rewriteEpochs = r.needsGuard(epochFile, c.trust)
 	r.epochsTrust = c.trust
 	if len(c.data) == 0 {
 		r.deriveEpochs = len(r.found) > 0
@@ -26,8 +25,7 @@ func (r *recovery) epochs() error {
 	}
 	if r.savedEpochs, err = readEpochs(c.data); err != nil {
 		r.l.logger.Warn("leader-epoch-checkpoint is corrupt, deriving it from the log", "reason", err.Error())
-		r.deriveEpochs = true
-		r.l.epochs.unsaved.Store(true)
+		r.deriveEpochs, r.rewriteEpochs = true, true
 		return nil
 	}
 	r.deriveEpochs = len(r.savedEpochs) == 0 && len(r.found) > 0 // startAt may have been about to empty the log
@@ -76,7 +74,7 @@ func (r *recovery) noteEpoch(h *record.Header) {
 		r.wrongEpochs = true // in a log they never fall
 	}
 	if h.LeaderEpoch > r.l.epochs.Latest() {
-		r.changeEpochs(r.l.epochs.get().Assign(h.LeaderEpoch, h.BaseOffset))
+		r.l.epochs.update(r.l.epochs.get().Assign(h.LeaderEpoch, h.BaseOffset))
 	}
 }
 
@@ -85,7 +83,7 @@ func (r *recovery) noteEpoch(h *record.Header) {
 func (r *recovery) keepEpochsOfRanges() {
 	for _, gap := range r.l.Integrity().Ranges {
 		for _, e := range r.l.epochs.recovering.Load().Between(gap.From, gap.To) {
-			r.changeEpochs(r.l.epochs.get().Insert(e, gap.To))
+			r.l.epochs.update(r.l.epochs.get().Insert(e, gap.To))
 		}
 	}
 }
@@ -114,13 +112,5 @@ func (r *recovery) readEpochs(p *segment.Pin) {
 	defer w.Close()
 	for h, _, err := w.Next(); err == nil; h, _, err = w.Next() {
 		r.noteEpoch(&h)
-	}
-}
-
-// changeEpochs is [Epochs.update] for epochs that the checkpoint may have already. finish compares
-// the two.
-func (r *recovery) changeEpochs(next leaderepoch.Cache, changed bool) {
-	if changed {
-		r.l.epochs.set(next)
 	}
 }

@@ -109,7 +109,7 @@ func TestRepairOfAbortedBatch(t *testing.T) {
 				l.options.Config.Remote, l.options.Config.LocalRetentionBytes = tiered, 0
 				l.corrupt(1)
 				l.kill()
-				l.ok(errors.Join(l.sealUpTo(l.segments.active().Segment), endTxn(t, l.Log, 0, 0, false), l.sealUpTo(l.segments.active().Segment)))
+				l.ok(errors.Join(l.sealIf(func(*segment.Active) bool { return true }), endTxn(t, l.Log, 0, 0, false), l.sealIf(func(*segment.Active) bool { return true })))
 				expire := func() int64 {
 					l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: 3})
 					e, err := l.chooseExpired(time.Now(), 4)
@@ -192,7 +192,7 @@ func TestRangeLeftToStore(t *testing.T) {
 	c := *l.Config()
 	c.Remote = true
 	l.SetConfig(c)
-	l.ok(l.sealUpTo(l.segments.active().Segment))
+	l.ok(l.sealIf(func(*segment.Active) bool { return true }))
 	l.ok(l.lockBoth())
 	err := l.deleteOldest(1)
 	l.unlockBoth()

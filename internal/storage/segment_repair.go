@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -106,7 +105,7 @@ func (p *segmentRepair) prepare(offset, hw int64) error {
 	l := p.l
 	segments := *l.segments.Load()
 	if i := segmentAt(segments, offset); i >= 0 && segments[i].Active() != nil {
-		if err := l.sealUpTo(segments[i]); err != nil {
+		if err := l.sealIf(func(a *segment.Active) bool { return a == segments[i].Active() }); err != nil {
 			return err
 		}
 		segments = *l.segments.Load()
@@ -129,22 +128,6 @@ func (p *segmentRepair) prepare(offset, hw int64) error {
 		return errEarlierGap
 	}
 	return nil
-}
-
-// sealUpTo begins a new segment if s takes the appends, and has those before it sealed.
-func (l *Log) sealUpTo(s *segment.Segment) error {
-	if err := l.lock(); err != nil {
-		return err
-	}
-	var err error
-	if l.segments.active() == s.Active() {
-		_, err = l.roll(l.End().Offset, time.Now().UnixMilli())
-	}
-	l.unlock()
-	if err != nil {
-		return err
-	}
-	return l.Flush(l.End().Offset)
 }
 
 // write fills the new segment.

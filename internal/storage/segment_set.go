@@ -200,9 +200,9 @@ func (ss *segmentSet) retentionTime(s *segment.Segment) (int64, error) {
 }
 
 // discard renames the files of segments that readers no longer find, to be removed later. Readers
-// that pinned one continue. If the disk has no space for the new names, the files are removed at once:
-// that frees space. The last goes first: if the process ends meanwhile, the others have no gap, and
-// the log still begins where it did. Both locks are held.
+// that pinned one continue. If the disk has no space for the new names, the files are removed at
+// once: that frees space. The last goes first: if the process ends meanwhile, the others have no
+// gap, and the log still begins where it did. Both locks are held.
 func (ss *segmentSet) discard(gone ...*segment.Segment) error {
 	defer dropAll(gone)
 	for _, s := range slices.Backward(gone) {

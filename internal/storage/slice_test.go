@@ -34,7 +34,7 @@ func newColdLog(t *testing.T, batches, valueBytes int, sealed bool) *coldLog {
 		mustAppend(t, l.Log, 1, valueBytes, 1)
 	}
 	if sealed {
-		noError(t, l.sealUpTo(l.segments.active().Segment))
+		noError(t, l.sealIf(func(*segment.Active) bool { return true }))
 	}
 	l.stored = storedBatches(t, fsys, l.Log)
 	var err error

@@ -31,10 +31,10 @@ var errChanged = errors.New("the log's segments are being truncated or replaced"
 // repair. After a crash either all old segments are there or the new one. The steps are those of
 // Kafka's LocalLog.replaceSegments:
 //
-//  1. write fills and seals the new segment. Its files have the suffix .cleaned, and a start removes
-//     them.
-//  2. begin lists the old segments in a file, and gives the new files the suffix .swap. From then on
-//     a start completes the swap.
+//  1. write fills and seals the new segment. Its files have the suffix .cleaned, and a start
+//     removes them.
+//  2. begin lists the old segments in a file, and gives the new files the suffix .swap. From then
+//     on a start completes the swap.
 //  3. complete deletes the old segments, and only then gives the new files their names.
 type segmentSwap struct {
 	dir      *partitionDir

@@ -26,7 +26,7 @@ func beforeExchange(t *testing.T) exchanged {
 	l := open(t, x.disk, x.o)
 	defer l.abandon()
 	_, err := send(t, l, 0, 0, 1, record.FlagTransactional)
-	if err = errors.Join(err, endTxn(t, l, 0, 1, false), l.sealUpTo(l.segments.active().Segment)); err != nil {
+	if err = errors.Join(err, endTxn(t, l, 0, 1, false), l.sealIf(func(*segment.Active) bool { return true })); err != nil {
 		t.Fatal(err)
 	}
 	x.o.RecoveryPoint = l.DurableOffset()

@@ -82,9 +82,9 @@ func (p *Pin) check(w window, from, to, end int64) (found []Damage, upTo int64, 
 	return found, upTo, err
 }
 
-// findCorruption checks the batches that have bytes of a range, and later ones that are loaded already. It
-// begins with the batch at pos, which has offset due or more, and returns the byte that it has
-// reached. The segment ends before offset end.
+// findCorruption checks the batches that have bytes of a range, and later ones that are loaded
+// already. It begins with the batch at pos, which has offset due or more, and returns the byte that
+// it has reached. The segment ends before offset end.
 func (s *Segment) findCorruption(sc *scanner, pos, due int64, in byteRange, end int64) (found []corruption, upTo int64, err error) {
 	for pos < in.to || sc.isLoaded(pos) {
 		if known := s.corruptionAt(pos); known != nil {

@@ -14,8 +14,8 @@ import (
 //     That of another broker may be wrong about a whole range, so it decides no more than that.
 //   - Or both neighbours have the same epoch.
 //
-// Wherever else epochs fall, the batches that may be at fault count as corrupt, as with a wrong CRC.
-// A repair fetches them from another replica.
+// Wherever else epochs fall, the batches that may be at fault count as corrupt, as with a wrong
+// CRC. A repair fetches them from another replica.
 
 // An EpochSource knows the leader epochs of a log from another source than its batches.
 type EpochSource interface {

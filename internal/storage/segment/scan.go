@@ -147,9 +147,9 @@ func scannerOf(w window, base int64) *scanner {
 	return &scanner{window: w, headerEvidence: headerEvidence{lastEpoch: -1}, last: last}
 }
 
-// next reads what begins at pos: an intact batch, which does not begin before offset due, or damage.
-// The damage reaches up to the next intact batch, at offset damage.To. If there is none it reaches
-// to the end of the file, and damage.To is -1.
+// next reads what begins at pos: an intact batch, which does not begin before offset due, or
+// damage. The damage reaches up to the next intact batch, at offset damage.To. If there is none it
+// reaches to the end of the file, and damage.To is -1.
 func (r *scanner) next(pos, due int64) (h record.Header, damage *corruption, err error) {
 	reason, err := r.checkHeader(pos, due)
 	if err == nil && reason == "" {

@@ -7,9 +7,9 @@ import (
 	"ottla/internal/base/vfs"
 )
 
-// A disk may have sectors that it cannot read any more. Nobody passes over them as over corruption, since
-// the next try may succeed. But another replica may have the records, and what is on other sectors
-// can be read.
+// A disk may have sectors that it cannot read any more. Nobody passes over them as over corruption,
+// since the next try may succeed. But another replica may have the records, and what is on other
+// sectors can be read.
 
 // Unreadable reports whether err says that the disk could not read something.
 func Unreadable(err error) bool { return errno.Is(err, syscall.EIO) }
