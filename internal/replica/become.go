@@ -30,6 +30,10 @@ func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *direct
 	return p
 }
 
+func (p *Partition) key() topicpartition.ByID {
+	return topicpartition.ByID{TopicID: p.topicID, Partition: p.id}
+}
+
 func (p *Partition) topicPartition() topicpartition.ByName {
 	return topicpartition.ByName{Topic: p.topic, Partition: p.id}
 }

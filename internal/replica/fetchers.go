@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"hash/fnv"
 	"slices"
@@ -31,20 +32,14 @@ type FetchOptions struct {
 }
 
 func (o *FetchOptions) defaults() {
-	setDefault(&o.Fetchers, 1)
-	setDefault(&o.MaxBytes, 1<<20)
-	setDefault(&o.ResponseMaxBytes, 10<<20)
-	setDefault(&o.MinBytes, 1)
-	setDefault(&o.MaxWait, 500*time.Millisecond)
-	setDefault(&o.Backoff, time.Second)
+	o.Fetchers = cmp.Or(o.Fetchers, 1)
+	o.MaxBytes = cmp.Or(o.MaxBytes, 1<<20)
+	o.ResponseMaxBytes = cmp.Or(o.ResponseMaxBytes, 10<<20)
+	o.MinBytes = cmp.Or(o.MinBytes, 1)
+	o.MaxWait = cmp.Or(o.MaxWait, 500*time.Millisecond)
+	o.Backoff = cmp.Or(o.Backoff, time.Second)
 	if o.BehindCopied == nil {
 		o.BehindCopied = func() bool { return false }
-	}
-}
-
-func setDefault[T comparable](field *T, value T) {
-	if *field == *new(T) {
-		*field = value
 	}
 }
 
@@ -90,13 +85,8 @@ func (f *fetchers) follow(p *Partition) {
 		l.kind = catchUpLane
 	}
 	next := &following{p: p, epoch: v.leaderEpoch, source: f.sourceOf(l), status: new(followStatus)}
-	f.mu.Lock()
-	was := p.followed.Swap(next)
-	f.mu.Unlock()
-	if was != nil {
-		was.source.fetcher.Remove(was.key(), was)
-	}
-	next.source.fetcher.Add(next.key(), p.topic, next)
+	f.replace(p, next)
+	next.source.fetcher.Add(p.key(), p.topic, next)
 }
 
 // sourceOf returns the source of a lane, whose fetcher runs.
@@ -135,24 +125,27 @@ func (f *fetchers) reroute(g *following, to laneKind) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if g.p.followed.CompareAndSwap(g, &next) {
-		next.source.fetcher.Add(next.key(), g.p.topic, &next) // under the lock, so that it replaces no later sink
+		next.source.fetcher.Add(g.p.key(), g.p.topic, &next) // under the lock, so that it replaces no later sink
 	}
 }
 
 // synced has the leader told how far a replica is on the disk.
 func (*fetchers) synced(p *Partition) {
 	if follows := p.followed.Load(); follows != nil {
-		follows.source.fetcher.Touch(follows.key(), follows)
+		follows.source.fetcher.Touch(p.key(), follows)
 	}
 }
 
 // leave ends the following of a replica.
-func (f *fetchers) leave(p *Partition) {
+func (f *fetchers) leave(p *Partition) { f.replace(p, nil) }
+
+// replace makes next the sink of a replica, and takes the former one out of its fetcher.
+func (f *fetchers) replace(p *Partition, next *following) {
 	f.mu.Lock()
-	was := p.followed.Swap(nil)
+	was := p.followed.Swap(next)
 	f.mu.Unlock()
 	if was != nil {
-		was.source.fetcher.Remove(was.key(), was)
+		was.source.fetcher.Remove(p.key(), was)
 	}
 }
 

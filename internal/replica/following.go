@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/base/topicpartition"
 	"ottla/internal/replica/fetcher"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
@@ -25,10 +24,6 @@ type following struct {
 	verified bool
 	// failingSince is the time of the first error since the last success; zero if there was none.
 	failingSince time.Time
-}
-
-func (g *following) key() topicpartition.ByID {
-	return topicpartition.ByID{TopicID: g.p.topicID, Partition: g.p.id}
 }
 
 // Position implements [fetcher.Sink].

@@ -13,14 +13,10 @@ import (
 // before the controller is told. The note goes when the log has arrived, or at a start whose
 // metadata names another directory: no request of the earlier process can change that any more.
 
-func (p *Partition) incoming() topicpartition.ByID {
-	return topicpartition.ByID{TopicID: p.topicID, Partition: p.id}
-}
-
 // noteIncoming writes the note in the directory's worker, and so after forgetIncoming has run.
 func (d *directory) noteIncoming(ctx context.Context, p *Partition) error {
 	done := make(chan error, 1)
-	d.do(func() { done <- d.dir.NoteIncoming(p.incoming()) })
+	d.do(func() { done <- d.dir.NoteIncoming(p.key()) })
 	select {
 	case err := <-done:
 		return err

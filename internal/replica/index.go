@@ -4,31 +4,22 @@ import (
 	"hash/maphash"
 	"maps"
 	"sync/atomic"
-
-	"ottla/internal/base/uuid"
 )
 
 // indexParts is the number of maps in an index. A change copies one of them, and a broker may
 // have 100,000 topics.
 const indexParts = 1024
 
-// An index finds the replicas of a topic without a lock. There is one writer.
+// An index finds the replicas of a topic without a lock. There is one writer. The zero value is
+// empty.
 type index[K comparable] struct {
-	hash  func(K) uint64
-	parts *[indexParts]atomic.Pointer[map[K][]*Partition]
-}
-
-func newIndex[K comparable](hash func(K) uint64) index[K] {
-	return index[K]{hash, new([indexParts]atomic.Pointer[map[K][]*Partition])}
+	parts [indexParts]atomic.Pointer[map[K][]*Partition]
 }
 
 var hashSeed = maphash.MakeSeed()
 
-func hashID(id uuid.UUID) uint64   { return maphash.Comparable(hashSeed, id) }
-func hashName(topic string) uint64 { return maphash.String(hashSeed, topic) }
-
 func (x *index[K]) part(k K) *atomic.Pointer[map[K][]*Partition] {
-	return &x.parts[x.hash(k)%indexParts]
+	return &x.parts[maphash.Comparable(hashSeed, k)%indexParts]
 }
 
 // get returns a topic's replicas by partition number. The caller must not change the slice.

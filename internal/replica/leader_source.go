@@ -115,11 +115,11 @@ func (f *leaderSource) Handled(ctx context.Context, news <-chan struct{}, revise
 	// next fetch as the confirmation. All these logs are being synced already, at the same time.
 	for _, g := range f.flushing {
 		if err := g.p.flush(g.epoch); err != nil {
-			revise(g.key(), g.after(err))
+			revise(g.p.key(), g.after(err))
 		}
 	}
 	for _, r := range f.rerouted {
-		revise(r.following.key(), fetcher.Next{Stop: true})
+		revise(r.following.p.key(), fetcher.Next{Stop: true})
 		f.set.fetchers.reroute(r.following, r.to)
 	}
 	for _, p := range f.appended {

@@ -216,7 +216,7 @@ func (m *move) try(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	m.to.dir.ForgetIncoming(p.incoming())
+	m.to.dir.ForgetIncoming(p.key())
 	p.set.logger.Info("moved a replica to another log directory", "topic", p.topic, "partition", p.id, "path", m.to.path, "bytes", copied, "duration", time.Since(began).String())
 	return nil
 }

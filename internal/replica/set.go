@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -145,13 +146,9 @@ type Set struct {
 
 // NewSet returns a set that hosts nothing yet.
 func NewSet(o Options) *Set {
-	if o.LagTimeMax == 0 {
-		o.LagTimeMax = 30 * time.Second
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	s := &Set{o: o, nodeID: o.NodeID, logger: o.Logger, started: time.Now(), byID: newIndex(hashID), byName: newIndex(hashName)}
+	o.LagTimeMax = cmp.Or(o.LagTimeMax, 30*time.Second)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	s := &Set{o: o, nodeID: o.NodeID, logger: o.Logger, started: time.Now()}
 	s.recoveries, s.evictor = newRecoveries(), newEvictor(s)
 	s.lagMax.Store(o.LagTimeMax.Milliseconds())
 	s.image.Store(metadata.Empty)
@@ -187,15 +184,12 @@ func (s *Set) Load(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	online := 0
 	for i, d := range s.placement.dirs {
 		if errs[i] != nil {
 			s.DirFailed(d.path, errs[i])
-			continue
 		}
-		online++
 	}
-	if online == 0 {
+	if !slices.Contains(errs, nil) {
 		return errors.Join(errs...)
 	}
 	s.placement.settleMoves()
@@ -265,14 +259,13 @@ func at(partitions []*Partition, id int32) (*Partition, error) {
 
 // Partitions yields all replicas, in no order.
 func (s *Set) Partitions(yield func(*Partition) bool) {
-	s.byID.all(func(partitions []*Partition) bool {
+	for partitions := range s.byID.all {
 		for _, p := range partitions {
 			if p != nil && !yield(p) {
-				return false
+				return
 			}
 		}
-		return true
-	})
+	}
 }
 
 // Apply follows the metadata: it makes the replicas that are placed here, leads and follows,
@@ -420,12 +413,11 @@ func (s *Set) reconfigured(d *metadata.Delta) (topics []string) {
 
 // topics returns the topics that have a replica here.
 func (s *Set) topics() (names []string) {
-	s.byID.all(func(partitions []*Partition) bool {
+	for partitions := range s.byID.all {
 		if i := slices.IndexFunc(partitions, func(p *Partition) bool { return p != nil }); i >= 0 {
 			names = append(names, partitions[i].topic)
 		}
-		return true
-	})
+	}
 	return names
 }
 

@@ -2,6 +2,8 @@ package replica
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
@@ -102,13 +104,10 @@ func (d *directory) setStraysAside(img *metadata.Image) {
 }
 
 // unclaimed returns the logs that were found and that no replica has claimed.
-func (d *directory) unclaimed() (logs []*storage.Log) {
+func (d *directory) unclaimed() []*storage.Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, log := range d.mu.found {
-		logs = append(logs, log)
-	}
-	return logs
+	return slices.Collect(maps.Values(d.mu.found))
 }
 
 // belongsTo reports whether the metadata places a log's partition on the broker.

@@ -44,7 +44,7 @@ func (p *Partition) throttleAt(hw int64) *ratelimit.Limiter {
 	if named := p.config.Load().FollowerThrottled; named != nil && named(p.id, p.set.nodeID) {
 		return p.set.fetching
 	}
-	if c := p.set.copies.Load(); c != nil && c.partitions[topicpartition.ByID{TopicID: p.topicID, Partition: p.id}] && time.Now().Before(c.until) {
+	if c := p.set.copies.Load(); c != nil && c.partitions[p.key()] && time.Now().Before(c.until) {
 		return p.set.copying
 	}
 	return nil

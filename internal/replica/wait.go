@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 
 	"ottla/internal/replica/state"
@@ -166,13 +167,7 @@ func (l *waiterList) reached(hw int64, err error, list *wakes) {
 }
 
 // fail ends all waits with an error.
-func (l *waiterList) fail(err error, list *wakes) {
-	for w := l.first; w != nil; w = l.first {
-		l.remove(w)
-		w.err = err
-		list.add(w.wake)
-	}
-}
+func (l *waiterList) fail(err error, list *wakes) { l.reached(math.MaxInt64, err, list) }
 
 // An Interest is a set of what may be new in a partition.
 type Interest uint8

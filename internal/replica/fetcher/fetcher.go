@@ -275,11 +275,9 @@ func isSessionError(err error) bool {
 
 // wait returns when there are changes, or at the given time.
 func (f *Fetcher) wait(ctx context.Context, until time.Time) {
-	timer := time.NewTimer(time.Until(until))
-	defer timer.Stop()
 	select {
 	case <-f.news:
-	case <-timer.C:
+	case <-time.After(time.Until(until)):
 	case <-ctx.Done():
 	}
 }
