@@ -2,6 +2,7 @@ package tiered
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	"ottla/internal/base/topicpartition"
@@ -85,13 +86,10 @@ func query[T any](c *Catalog, key topicpartition.ByID, f func(*state.Partition) 
 }
 
 // keys returns the partitions that have a state.
-func (c *Catalog) keys() (keys []topicpartition.ByID) {
+func (c *Catalog) keys() []topicpartition.ByID {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for key := range c.partitions {
-		keys = append(keys, key)
-	}
-	return keys
+	return slices.Collect(maps.Keys(c.partitions))
 }
 
 func (c *Catalog) find(key topicpartition.ByID, offset int64, log state.Lineage) *Segment {

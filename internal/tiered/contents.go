@@ -48,9 +48,7 @@ const (
 
 // readSealed reads a sealed JSON object from the store.
 func readSealed(ctx context.Context, store objstore.Store, name string) ([]byte, error) {
-	in := openObject(ctx, store, name, 0, maxManifest)
-	in.mayBeShort = true
-	b, err := in.readAll()
+	b, err := readObject(ctx, store, name, maxManifest)
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
 	}
@@ -86,9 +84,7 @@ func readIndexes(ctx context.Context, store objstore.Store, s *Segment) (*stored
 	if size > s.Size+maxProducers {
 		return nil, fmt.Errorf("the manifest is %w: it names %d bytes of indexes for %d of records", errDamaged, size, s.Size)
 	}
-	in := openObject(ctx, store, s.String()+IndexesSuffix, 0, size+maxSums)
-	in.mayBeShort = true
-	b, err := in.readAll()
+	b, err := readObject(ctx, store, s.String()+IndexesSuffix, size+maxSums)
 	if int64(len(b)) < size {
 		return nil, err
 	}

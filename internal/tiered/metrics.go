@@ -1,8 +1,6 @@
 package tiered
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -38,9 +36,6 @@ func (m *metrics) failed(op string, err error) error {
 	}
 	return err
 }
-
-// fetched counts a fetch that began at the given time.
-func (m *metrics) fetched(began time.Time) { m.fetch.Observe(time.Since(began).Seconds()) }
 
 // Describe implements prometheus.Collector.
 func (t *Tier) Describe(descs chan<- *prometheus.Desc) {

@@ -71,11 +71,9 @@ func (p *pass) confirm(ctx context.Context, hasChosen bool) bool {
 
 // run waits for the other goroutines, and then calls the barrier for all that have joined.
 func (p *pass) run(ctx context.Context, shared *sharedBarrier) {
-	timer := time.NewTimer(gatherTimeout)
-	defer timer.Stop()
 	select {
 	case <-p.chosen:
-	case <-timer.C:
+	case <-time.After(gatherTimeout):
 	case <-ctx.Done():
 	}
 	p.mu.Lock()

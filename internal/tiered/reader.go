@@ -350,7 +350,7 @@ func (r *Reader) fetch(c *contents, i int) *item[*piece] {
 		began := time.Now()
 		p, err := r.download(ctx, c, i)
 		if err == nil {
-			r.metrics.fetched(began)
+			r.metrics.fetch.Observe(time.Since(began).Seconds())
 		}
 		return p, r.failed(c.Segment, err)
 	}, func() { r.o.Arrived(c.Key()) })

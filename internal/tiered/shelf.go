@@ -225,14 +225,12 @@ func (s *shelf[K, V]) makeRoom(size int64) error {
 		if fits {
 			return nil
 		}
-		patience := time.NewTimer(time.Second) // something may have waited long enough to be taken
 		select {
 		case <-freed:
-		case <-patience.C:
+		case <-time.After(time.Second): // something may have waited long enough to be taken
 		case <-s.ctx.Done():
 			return s.ctx.Err()
 		}
-		patience.Stop()
 	}
 }
 

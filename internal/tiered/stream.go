@@ -64,8 +64,11 @@ func (s *stream) Read(b []byte) (n int, err error) {
 	return 0, io.EOF
 }
 
-// readAll reads the stream to its end, and closes it.
-func (s *stream) readAll() ([]byte, error) {
+// readObject reads an object of unknown length, up to limit bytes. It returns what it has read
+// also with an error. That wraps io.ErrUnexpectedEOF if the object is shorter than limit.
+func readObject(ctx context.Context, store objstore.Store, name string, limit int64) ([]byte, error) {
+	s := openObject(ctx, store, name, 0, limit)
+	s.mayBeShort = true
 	defer s.Close()
 	b, err := io.ReadAll(s)
 	if err != nil {

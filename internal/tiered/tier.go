@@ -276,10 +276,8 @@ func (t *Tier) hurry() {
 
 // wait returns when the next pass is due.
 func (t *Tier) wait(ctx context.Context) {
-	timer := time.NewTimer(t.tasks.rest(t.o.Interval))
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(t.tasks.rest(t.o.Interval)):
 	case <-t.hurried:
 	case <-ctx.Done():
 	}

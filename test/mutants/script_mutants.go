@@ -279,8 +279,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a large manifest is cut off", file: "internal/tiered/contents.go",
-		old:    "in := openObject(ctx, store, name, 0, maxManifest)",
-		new:    "in := openObject(ctx, store, name, 0, 64<<10)",
+		old:    "readObject(ctx, store, name, maxManifest)",
+		new:    "readObject(ctx, store, name, 64<<10)",
 		script: "many-leader-epochs-in-store.txt",
 	},
 	{
