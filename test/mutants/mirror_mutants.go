@@ -29,8 +29,8 @@ var mirrorMutants = []mutant{
 	},
 	{
 		name: "a promotion overlooks a topic that the source hides", file: "internal/admin/mirrors/promote.go",
-		old:    "if !listed[p.key()] &&",
-		new:    "if false && !listed[p.key()] &&",
+		old:    "return !listed[p.key()] &&",
+		new:    "return false && !listed[p.key()] &&",
 		script: "mirror-source-hides-topic.txt",
 	},
 	{

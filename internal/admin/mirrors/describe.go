@@ -70,6 +70,16 @@ func (p *Partition) key() topicpartition.ByName {
 // IsHalted reports whether the source does not continue the partition's log.
 func (p *Partition) IsHalted() bool { return p.Problem.Halts() }
 
+// partitionNames returns the names of the partitions that pass a test, such as orders-0.
+func (m *Mirror) partitionNames(passes func(*Partition) bool) (names []string) {
+	for _, p := range m.Partitions {
+		if passes(&p) {
+			names = append(names, p.key().String())
+		}
+	}
+	return names
+}
+
 // Skippable returns the partitions whose source has deleted records before they were copied.
 func (m *Mirror) Skippable() []Partition {
 	return slices.DeleteFunc(slices.Clone(m.Partitions), func(p Partition) bool { return p.Problem != protocol.SourceDeleted || p.Lag <= 0 })

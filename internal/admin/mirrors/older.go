@@ -37,12 +37,7 @@ func olderAtSource(m *Mirror, source *protocol.ProbeMirrorResponse) []Range {
 // lacksOlder returns the obstacle that partitions lack older records that their retention would
 // keep, if there are any and the plan does not skip them.
 func (plan *Promotion) lacksOlder(m *Mirror) []string {
-	var names []string
-	for _, p := range m.Partitions {
-		if p.Problem == protocol.OlderAtSource {
-			names = append(names, p.key().String())
-		}
-	}
+	names := m.partitionNames(func(p *Partition) bool { return p.Problem == protocol.OlderAtSource })
 	if len(names) == 0 || plan.options.SkipOlder {
 		return nil
 	}

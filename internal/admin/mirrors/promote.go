@@ -250,12 +250,7 @@ func isAhead(m *Mirror, source *protocol.ProbeMirrorResponse) bool {
 
 // halted returns the obstacle that partitions cannot be copied, if there are any.
 func halted(m *Mirror) []string {
-	var names []string
-	for _, p := range m.Partitions {
-		if p.IsHalted() {
-			names = append(names, p.key().String())
-		}
-	}
+	names := m.partitionNames((*Partition).IsHalted)
 	if len(names) == 0 {
 		return nil
 	}
@@ -269,12 +264,7 @@ func unlisted(m *Mirror, source *protocol.ProbeMirrorResponse) []string {
 	for _, p := range source.Partitions {
 		listed[topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}] = true
 	}
-	var names []string
-	for _, p := range m.Partitions {
-		if !listed[p.key()] && !p.IsHalted() {
-			names = append(names, p.key().String())
-		}
-	}
+	names := m.partitionNames(func(p *Partition) bool { return !listed[p.key()] && !p.IsHalted() })
 	if len(names) == 0 {
 		return nil
 	}
