@@ -302,6 +302,16 @@ var mutants = []mutant{
 		new: "start, err := g.listOffset(ctx, EarliestLocalTimestamp)",
 	},
 	{
+		name: "a copied segment leaves a full disk before its leader epochs are saved", file: "internal/storage/retain.go", tests: "internal/storage",
+		old: "l.remote.CopiedTo(), l.RecoveryPoint(), ",
+		new: "l.remote.CopiedTo(), ",
+		also: &mutant{
+			file: "internal/storage/epochs.go",
+			old:  "e.firstUnsaved(0, offset); ok {",
+			new:  "e.firstUnsaved(0, offset); ok && false {",
+		},
+	},
+	{
 		name: "records count as copied to the object store before the log has them", file: "internal/storage/remote_state.go", tests: "test/sim",
 		old: "copiedTo.Store(min(limits.CopiedTo, r.extent.endOffset()))",
 		new: "copiedTo.Store(limits.CopiedTo)",
