@@ -264,7 +264,7 @@ func (l *Log) InheritTxns(open []ProducerState) error {
 		return err
 	}
 	l.flushing <- struct{}{} // Flush has written no snapshot if the records were durable already
-	defer func() { <-l.flushing }()
+	defer l.unlockFlush()
 	if err := l.producers.writeSnapshots(l.RecoveryPoint()); err != nil {
 		return l.health.judge(err)
 	}
