@@ -60,6 +60,16 @@ func nudge(c chan<- struct{}) {
 	}
 }
 
+// awaitWake waits for a value on c. It returns false if ctx ends first.
+func awaitWake[T any](ctx context.Context, c <-chan T) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-c:
+		return true
+	}
+}
+
 // concurrently calls f with 0 to n-1, on so many goroutines, and waits for them.
 func concurrently(goroutines, n int, f func(i int)) {
 	var next atomic.Int64
@@ -77,13 +87,8 @@ func concurrently(goroutines, n int, f func(i int)) {
 func every(ctx context.Context, interval time.Duration, f func()) {
 	t := time.NewTicker(interval)
 	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-			f()
-		}
+	for awaitWake(ctx, t.C) {
+		f()
 	}
 }
 

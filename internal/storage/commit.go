@@ -138,12 +138,7 @@ func (c *committer) offer(l *Log, awaited bool) bool {
 
 // work is one worker of a lane, until ctx ends.
 func (c *committer) work(ctx context.Context, lane *commitLane) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-lane.start:
-		}
+	for awaitWake(ctx, lane.start) {
 		for again := true; again && ctx.Err() == nil; {
 			again = lane.finish(c.commit(lane), c.depth(lane))
 		}
@@ -286,12 +281,7 @@ func (c *committer) noteError(err error) {
 
 // keepGrowing prepares the journal's file for the next commits, until ctx ends.
 func (c *committer) keepGrowing(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-c.grow:
-		}
+	for awaitWake(ctx, c.grow) {
 		j := c.journal.Load()
 		n := min(j.WantedGrowth(), c.d.disk.Piece())
 		turn := c.d.disk.Begin(iosched.Checkpoint, n)

@@ -57,9 +57,8 @@ func (d *Dir) create(tp topicpartition.ByName, topicID uuid.UUID, c LogConfig) (
 	err := d.retract(tp, -1) // its entries would be those of a former topic of that name
 	var l *Log
 	if err == nil {
-		if l, err = d.openNew(tp, topicID, c); err != nil {
-			err = d.health.judge(err)
-		}
+		l, err = d.openNew(tp, topicID, c)
+		err = d.health.judge(err)
 	}
 	if err != nil {
 		if ok { // it is still missing, and the next try must know

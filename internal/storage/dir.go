@@ -383,10 +383,7 @@ func (d *Dir) openAll(ctx context.Context, found []topicpartition.ByName, saved 
 			d.o.Logger.Info("loading logs", "path", d.o.Path, "done", i, "of", len(found))
 		}
 	})
-	err := errors.Join(errs...)
-	if err != nil {
-		err = d.health.judge(err)
-	}
+	err := d.health.judge(errors.Join(errs...))
 	if err = cmp.Or(err, ctx.Err()); err == nil {
 		return slices.DeleteFunc(logs, func(l *Log) bool { return l == nil }), nil
 	}

@@ -87,8 +87,11 @@ type health struct {
 }
 
 // judge takes an error of the disk. It returns an *ExhaustedError if that passes; else the
-// directory has failed for good, and its owner is told, once.
+// directory has failed for good, and its owner is told, once. It returns nil for nil.
 func (h *health) judge(err error) error {
+	if err == nil {
+		return nil
+	}
 	if segment.Exhausted(err) {
 		exhausted := &ExhaustedError{err}
 		if vfs.Full(err) {

@@ -33,13 +33,8 @@ func (e *evictor) request(bytes int64) {
 }
 
 func (e *evictor) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-e.wake:
-			e.evict(ctx)
-		}
+	for awaitWake(ctx, e.wake) {
+		e.evict(ctx)
 	}
 }
 

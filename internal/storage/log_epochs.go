@@ -99,8 +99,5 @@ func (l *Log) LimitEpoch(newest int32) error {
 func (l *Log) saveEpochs() error {
 	l.flushing <- struct{}{}
 	defer l.unlockFlush()
-	if err := l.epochs.save(); err != nil {
-		return l.health.judge(err)
-	}
-	return nil
+	return l.health.judge(l.epochs.save())
 }

@@ -147,10 +147,7 @@ func (p *Producers) ensureSnapshot(i int) error {
 	if err != nil {
 		return err
 	}
-	if err := p.writeSnapshot(base, snapshot); err != nil {
-		return p.dir.health.judge(err)
-	}
-	return nil
+	return p.dir.health.judge(p.writeSnapshot(base, snapshot))
 }
 
 // snapshotBeforeCompaction is ensureSnapshot for a round of compaction that ends at offset end. The

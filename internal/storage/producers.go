@@ -265,10 +265,7 @@ func (l *Log) InheritTxns(open []ProducerState) error {
 	}
 	l.flushing <- struct{}{} // Flush has written no snapshot if the records were durable already
 	defer l.unlockFlush()
-	if err := l.producers.writeSnapshots(l.RecoveryPoint()); err != nil {
-		return l.health.judge(err)
-	}
-	return nil
+	return l.health.judge(l.producers.writeSnapshots(l.RecoveryPoint()))
 }
 
 // A producerBudget is how many producers the logs of a directory remember together.

@@ -60,10 +60,7 @@ func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	defer l.unlock()
 	l.producers.expire(now.UnixMilli(), l.Config().ProducerIDExpiration.Milliseconds())
 	if l.list.outdated.Load() && l.tryLockFlush() { // an idle log gets no flush that would do it
-		err := l.list.update(l.VerifiedStart(), *l.segments.Load())
-		if err != nil {
-			err = l.health.judge(err)
-		}
+		err := l.health.judge(l.list.update(l.VerifiedStart(), *l.segments.Load()))
 		l.unlockFlush()
 		if err != nil {
 			return 0, err

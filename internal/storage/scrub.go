@@ -31,10 +31,7 @@ const (
 func (d *Dir) scrub(ctx context.Context) {
 	var last map[topicpartition.ByName]int64 // when each log was checked to its end, s since 1970
 	noted := time.Now()
-	for wait := sweepInterval; ; {
-		if sleep.For(ctx, wait) != nil {
-			return
-		}
+	for wait := sweepInterval; sleep.For(ctx, wait) == nil; {
 		if last == nil {
 			last = d.readCheckpoint(scrubFile)
 		}

@@ -92,12 +92,7 @@ func (s *sweeper) add(logs []*Log, mark journal.Mark) {
 
 // run sweeps until ctx ends or the directory fails.
 func (s *sweeper) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wake:
-		}
+	for awaitWake(ctx, s.wake) {
 		if err := s.sweep(ctx, s.d.committer.journal.Load()); err != nil {
 			return
 		}

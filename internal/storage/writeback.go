@@ -87,12 +87,7 @@ func (w *writeback) next() *logWriteback {
 
 // run is one worker, until ctx ends.
 func (w *writeback) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-w.wake:
-		}
+	for awaitWake(ctx, w.wake) {
 		for l := w.next(); l != nil && ctx.Err() == nil; l = w.next() {
 			if l.writeOut() {
 				l.schedule()
