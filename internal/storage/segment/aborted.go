@@ -102,7 +102,7 @@ func (a *Active) syncAborted() error {
 	list := a.Aborted()
 	if len(list) != a.abortedInFile {
 		inFile := max(0, a.abortedInFile)
-		if err := a.syncTail(TxnIndexSuffix, inFile*abortedSize, EncodeAborted(list[inFile:])); err != nil {
+		if err := a.writeTail(TxnIndexSuffix, int64(inFile*abortedSize), EncodeAborted(list[inFile:]), true); err != nil {
 			return err
 		}
 		a.abortedInFile = len(list)

@@ -41,22 +41,6 @@ func VerifyAborted(f Files, list []AbortedTxn) (verified int, corrupt bool, err 
 	return verified, false, nil
 }
 
-// syncTail makes the segment's file with the given suffix end with b at byte pos, durably.
-func (f Files) syncTail(suffix string, pos int, b []byte) (err error) {
-	file, err := f.FS.OpenReadWrite(f.Path(suffix))
-	if err != nil {
-		return fmt.Errorf("open %s file: %w", suffix, err)
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	if _, err := file.WriteAt(b, int64(pos)); err != nil {
-		return fmt.Errorf("write %s file: %w", suffix, err)
-	}
-	if err := errors.Join(file.Truncate(int64(pos+len(b))), file.Sync()); err != nil {
-		return fmt.Errorf("sync %s file: %w", suffix, err)
-	}
-	return nil
-}
-
 // syncChecksums writes the checksums that list, which is in the index file, still lacks.
 func (a *Active) syncChecksums(list []AbortedTxn) error {
 	if len(list) == a.checksumsInFile {
@@ -67,7 +51,7 @@ func (a *Active) syncChecksums(list []AbortedTxn) error {
 	for _, t := range list[from:] {
 		sums = binary.BigEndian.AppendUint32(sums, t.checksum())
 	}
-	if err := a.syncTail(TxnChecksumSuffix, from*txnChecksumSize, sums); err != nil {
+	if err := a.writeTail(TxnChecksumSuffix, int64(from*txnChecksumSize), sums, true); err != nil {
 		return err
 	}
 	a.checksumsInFile = len(list)

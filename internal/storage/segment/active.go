@@ -269,7 +269,7 @@ func (a *Active) writeIndex(complete bool) error {
 		return nil
 	}
 	a.indexed = false
-	if err := errors.Join(offsetLayout.save(a.Files, inOffsets, offsets, complete), timeLayout.save(a.Files, inTimes, times, complete)); err != nil {
+	if err := errors.Join(a.writeTail(IndexSuffix, inOffsets, offsets, complete), a.writeTail(TimeIndexSuffix, inTimes, times, complete)); err != nil {
 		return err
 	}
 	a.indexed = complete

@@ -170,7 +170,7 @@ func (a *Active) syncAnchors(moreThan int) error {
 		return nil
 	}
 	if a.Epochs != nil {
-		err := a.syncTail(AnchorSuffix, int(at), pending)
+		err := a.writeTail(AnchorSuffix, at, pending, true)
 		if err == nil && at == 0 {
 			err = a.FS.SyncDir(a.Dir)
 		}

@@ -261,27 +261,23 @@ type patientFS struct {
 	c *Cache
 }
 
-func (p patientFS) file(open func(string) (vfs.File, error), name string) (f vfs.File, err error) {
-	err = p.c.try(func() error {
-		f, err = open(name)
+// tryOpen is [Cache.try] for a call that opens a file or a directory.
+func tryOpen[T any](c *Cache, open func(string) (T, error), name string) (result T, err error) {
+	err = c.try(func() error {
+		result, err = open(name)
 		return err
 	}, patience)
-	return f, err
+	return result, err
 }
 
-func (p patientFS) Open(name string) (vfs.File, error)   { return p.file(p.FS.Open, name) }
-func (p patientFS) Create(name string) (vfs.File, error) { return p.file(p.FS.Create, name) }
+func (p patientFS) Open(name string) (vfs.File, error)   { return tryOpen(p.c, p.FS.Open, name) }
+func (p patientFS) Create(name string) (vfs.File, error) { return tryOpen(p.c, p.FS.Create, name) }
 func (p patientFS) OpenReadWrite(name string) (vfs.File, error) {
-	return p.file(p.FS.OpenReadWrite, name)
+	return tryOpen(p.c, p.FS.OpenReadWrite, name)
 }
 func (p patientFS) SyncDir(name string) error {
 	return p.c.try(func() error { return p.FS.SyncDir(name) }, patience)
 }
-
-func (p patientFS) ReadDir(name string) (entries []fs.DirEntry, err error) {
-	err = p.c.try(func() error {
-		entries, err = p.FS.ReadDir(name)
-		return err
-	}, patience)
-	return entries, err
+func (p patientFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	return tryOpen(p.c, p.FS.ReadDir, name)
 }

@@ -187,8 +187,8 @@ func (s *Segment) CorruptAt(offset int64) error {
 
 // AnyCorruption returns a *CorruptError if anything in the segment is known to be corrupt.
 func (s *Segment) AnyCorruption() error {
-	if r := s.corruptionWhere(func(*corruption) bool { return true }); r != nil {
-		return s.CorruptAt(r.From)
+	if known := s.corruptions(); len(known) > 0 {
+		return s.CorruptAt(known[0].From)
 	}
 	return nil
 }

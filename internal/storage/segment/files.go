@@ -94,6 +94,25 @@ func (f Files) Remove() error {
 	return nil
 }
 
+// writeTail makes the segment's file with the given suffix end with b at byte pos, durably if sync
+// is set. It truncates what follows: a broker before may have preallocated it.
+func (f Files) writeTail(suffix string, pos int64, b []byte, sync bool) error {
+	file, err := f.FS.OpenReadWrite(f.Path(suffix))
+	if err != nil {
+		return fmt.Errorf("open %s file: %w", suffix, err)
+	}
+	if _, err = file.WriteAt(b, pos); err == nil {
+		err = file.Truncate(pos + int64(len(b)))
+	}
+	if err == nil && sync {
+		err = file.Sync()
+	}
+	if err := errors.Join(err, file.Close()); err != nil {
+		return fmt.Errorf("write %s file: %w", suffix, err)
+	}
+	return nil
+}
+
 // ParseName splits the name of a segment's file into its base offset and what follows the 20
 // digits.
 func ParseName(name string) (base int64, suffix string, ok bool) {

@@ -270,29 +270,6 @@ func (x *index) written(offsets, times int) {
 	x.inTimes += int64(times)
 }
 
-// save writes entries behind those that the index file holds, and cuts off what follows: a broker
-// before may have preallocated it.
-func (y layout) save(f Files, at int64, entries []byte, sync bool) (err error) {
-	file, err := f.FS.OpenReadWrite(f.Path(y.suffix))
-	if err != nil {
-		return fmt.Errorf("open index: %w", err)
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	if _, err := file.WriteAt(entries, at); err != nil {
-		return fmt.Errorf("write index: %w", err)
-	}
-	if err := file.Truncate(at + int64(len(entries))); err != nil {
-		return fmt.Errorf("trim index: %w", err)
-	}
-	if !sync {
-		return nil
-	}
-	if err := file.Sync(); err != nil {
-		return fmt.Errorf("sync index: %w", err)
-	}
-	return nil
-}
-
 // An IndexEntry is one of an .index or a .timeindex file.
 type IndexEntry struct {
 	Offset    int64

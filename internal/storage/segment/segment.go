@@ -462,13 +462,12 @@ func (p *Pin) reindex() error {
 		pos, due = pos+int64(h.Size()), h.NextOffset()
 	}
 	x.addTime()
-	for _, f := range []struct {
-		suffix string
-		bytes  []byte
-	}{{IndexSuffix, x.offsets}, {TimeIndexSuffix, x.times}} {
-		if err := vfs.WriteFileAtomic(s.FS, s.Path(f.suffix), f.bytes); err != nil {
-			return fmt.Errorf("write index: %w", err)
-		}
+	err := vfs.WriteFileAtomic(s.FS, s.Path(IndexSuffix), x.offsets)
+	if err == nil {
+		err = vfs.WriteFileAtomic(s.FS, s.Path(TimeIndexSuffix), x.times)
+	}
+	if err != nil {
+		return fmt.Errorf("write index: %w", err)
 	}
 	s.largest.Store(x.maxTimestamp)
 	s.Drop()
