@@ -16,6 +16,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/leaderepoch"
 	"ottla/internal/storage/segment"
 )
 
@@ -140,8 +141,9 @@ func encodeOffsets(offsets map[topicpartition.ByName]int64) []byte {
 	return checkpoint(entries)
 }
 
-// readEpochs reads a leader-epoch-checkpoint. Entries that do not rise are an error.
-func readEpochs(b []byte) ([]EpochStart, error) {
+// ReadEpochs decodes a leader-epoch-checkpoint, such as [Indexes].Epochs. Entries that do not rise
+// are an error.
+func ReadEpochs(b []byte) (leaderepoch.Cache, error) {
 	list, err := entries(b, 2)
 	if err != nil {
 		return nil, err

@@ -23,8 +23,8 @@ func FuzzTextFiles(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if entries, err := readEpochs(b); err == nil {
-			if again, err := readEpochs(encodeEpochs(entries)); err != nil || !slices.Equal(entries, again) {
+		if entries, err := ReadEpochs(b); err == nil {
+			if again, err := ReadEpochs(encodeEpochs(entries)); err != nil || !slices.Equal(entries, again) {
 				t.Errorf("epochs %v are read again as %v, %v", entries, again, err)
 			}
 		}

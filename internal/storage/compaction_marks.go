@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"path/filepath"
@@ -146,11 +147,7 @@ func (c *CompactionState) beginPurge(offset int64) bool {
 	if c.heldFromLocked() < offset {
 		return false
 	}
-	for follower, lease := range c.leases {
-		if lease.offset < offset {
-			delete(c.leases, follower)
-		}
-	}
+	maps.DeleteFunc(c.leases, func(_ int32, lease followerLease) bool { return lease.offset < offset })
 	c.purging = offset
 	return true
 }

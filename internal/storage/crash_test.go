@@ -62,7 +62,7 @@ func wholeFiles(t *testing.T, fsys vfs.FS, dir string) {
 	}
 	b, err := vfs.ReadFile(fsys, filepath.Join(dir, epochFile))
 	if err == nil {
-		_, err = readEpochs(b)
+		_, err = ReadEpochs(b)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("leader-epoch-checkpoint: %v", err)

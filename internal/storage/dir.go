@@ -206,6 +206,7 @@ func newDir(o DirOptions) *Dir {
 	d.home.init(d)
 	d.mu.logs, d.mu.unretired = map[topicpartition.ByName]*Log{}, map[topicpartition.ByName]failedRetirement{}
 	d.mu.unfinished = map[topicpartition.ByName]bool{}
+	d.mu.coming = map[topicpartition.ByName]*Log{}
 	return d
 }
 

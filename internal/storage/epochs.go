@@ -19,9 +19,6 @@ const (
 // An EpochStart says at which offset a leader epoch began.
 type EpochStart = leaderepoch.Start
 
-// ReadEpochs decodes a leader-epoch checkpoint, such as [Indexes].Epochs.
-func ReadEpochs(b []byte) (leaderepoch.Cache, error) { return readEpochs(b) }
-
 // Epochs are the leader epochs of a log, and their file leader-epoch-checkpoint. Readers take no
 // lock. The append lock orders the changes, and the flush lock the writes of the file.
 //
@@ -103,12 +100,7 @@ func (e *Epochs) VerifiedEpoch(offset int64) (epoch int32, exact bool) {
 	return epoch, true
 }
 
-func (e *Epochs) get() leaderepoch.Cache {
-	if c := e.cache.Load(); c != nil {
-		return *c
-	}
-	return nil
-}
+func (e *Epochs) get() leaderepoch.Cache { return *e.cache.Load() }
 
 // set replaces the epochs in memory. It is for recovery, and to undo a change.
 func (e *Epochs) set(c leaderepoch.Cache) { e.cache.Store(&c) }

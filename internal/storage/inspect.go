@@ -129,7 +129,7 @@ func ReadEpochFile(fsys vfs.FS, path string) ([]EpochStart, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read leader epochs: %w", err)
 	}
-	starts, err := readEpochs(b)
+	starts, err := ReadEpochs(b)
 	if err != nil {
 		return nil, &CorruptError{Path: path, Reason: err.Error()}
 	}

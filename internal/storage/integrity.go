@@ -27,7 +27,7 @@ type IntegrityKeeper struct {
 	onChange atomic.Pointer[func()]
 	repairs  atomic.Int64 // how many segments a repair has replaced since the log was opened
 
-	// saved are the markers that are durable in the log's directory; nil if there are none.
+	// saved are the markers that are durable in the log's directory; never nil.
 	saved  atomic.Pointer[[]integrity.Marker]
 	saving chan struct{} // one slot, held to change markers
 }
@@ -38,6 +38,7 @@ var intact integrity.State
 func (k *IntegrityKeeper) init(dir *partitionDir, e extent, savesCorrupt bool) {
 	k.dir, k.extent, k.savesCorrupt, k.saving = dir, e, savesCorrupt, make(chan struct{}, 1)
 	k.state.Store(&intact)
+	k.setSaved(nil)
 }
 
 // Integrity returns what is known of the log's integrity. It takes no lock. The caller must not

@@ -98,7 +98,7 @@ func (k *IntegrityKeeper) Save() error { return k.save(integrity.NoPart) }
 func (k *IntegrityKeeper) save(required integrity.Part) error { return k.writeMarkers(required, true) }
 
 func (k *IntegrityKeeper) hasNoMarkers() bool {
-	return k.saved.Load() == nil && len(k.get().Markers()) == 0
+	return len(*k.saved.Load()) == 0 && len(k.get().Markers()) == 0
 }
 
 func (k *IntegrityKeeper) writeMarkers(required integrity.Part, removeStale bool) error {
@@ -183,22 +183,10 @@ func createMarker(fsys vfs.FS, dir, name string) error {
 }
 
 // savedMarkers returns a copy of the durable markers.
-func (k *IntegrityKeeper) savedMarkers() []integrity.Marker {
-	if saved := k.saved.Load(); saved != nil {
-		return slices.Clone(*saved)
-	}
-	return nil
-}
+func (k *IntegrityKeeper) savedMarkers() []integrity.Marker { return slices.Clone(*k.saved.Load()) }
 
-func (k *IntegrityKeeper) setSaved(markers []integrity.Marker) {
-	if len(markers) == 0 {
-		k.saved.Store(nil)
-		return
-	}
-	k.saved.Store(&markers)
-}
+func (k *IntegrityKeeper) setSaved(markers []integrity.Marker) { k.saved.Store(&markers) }
 
 func (k *IntegrityKeeper) isSaved(name string) bool {
-	saved := k.saved.Load()
-	return saved != nil && slices.ContainsFunc(*saved, func(m integrity.Marker) bool { return m.Name == name })
+	return slices.ContainsFunc(*k.saved.Load(), func(m integrity.Marker) bool { return m.Name == name })
 }

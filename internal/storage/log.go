@@ -152,6 +152,7 @@ func (l *Log) initParts() {
 	l.list = segmentList{dir: &l.dir, enabled: l.listsSegments}
 	l.unwritten = logWriteback{queue: &l.writeback, dir: &l.dir, segments: &l.segments, durable: &l.durable, recoveryPoint: &l.recoveryPoint}
 	l.epochs = Epochs{dir: &l.dir, durable: &l.durable}
+	l.epochs.set(nil)
 	l.remote = RemoteState{dir: &l.dir, config: &l.config, extent: records}
 	l.compaction = CompactionState{dir: &l.dir, extent: records, truncations: &l.segments.truncations}
 	l.quarantine = logQuarantine{dir: &l.dir, segments: &l.segments}

@@ -362,9 +362,6 @@ func (m *Move) copyRest(ctx context.Context) error {
 func (d *Dir) expect(l *Log) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.mu.coming == nil {
-		d.mu.coming = map[topicpartition.ByName]*Log{}
-	}
 	d.mu.coming[l.tp] = l
 }
 

@@ -46,7 +46,7 @@ func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) 
 		return err
 	}
 	defer func() { err = errors.Join(err, d.committer.close(false)) }() // it has no commits
-	points, starts, compacted := d.readCheckpoint(recoveryPointFile), d.loadCheckpoint(logStartFile), d.readCheckpoint(cleanerFile)
+	points, starts, compacted := d.loadCheckpoint(recoveryPointFile).offsets, d.loadCheckpoint(logStartFile), d.loadCheckpoint(cleanerFile).offsets
 	c := DefaultLogConfig()
 	c.ProducerIDExpiration = math.MaxInt64 // that is the broker's to decide
 	for _, tp := range found {

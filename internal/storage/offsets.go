@@ -56,11 +56,6 @@ func (d *Dir) loadCheckpoint(name string) savedOffsets {
 	return s
 }
 
-// readCheckpoint returns the offsets of loadCheckpoint.
-func (d *Dir) readCheckpoint(name string) map[topicpartition.ByName]int64 {
-	return d.loadCheckpoint(name).offsets
-}
-
 // setStart tells OpenLog what s, the checkpoint of log start offsets, has of the log.
 func (s savedOffsets) setStart(o *LogOptions) {
 	tp := topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}

@@ -177,25 +177,24 @@ func (p *Producers) rebuild(files *producerFiles, plan integrity.Replay, gaps []
 	}
 	gaps = slices.DeleteFunc(gaps, func(r integrity.Range) bool { return r.From < from })
 	slices.SortFunc(gaps, func(a, b integrity.Range) int { return cmp.Compare(a.From, b.From) })
-	replay := func(from, to int64) error { return state.replayRange(p.extent.list(), from, to) }
-	if err := state.replayAround(gaps, from, plan.To, replay); err != nil {
+	if err := state.replayAround(p.extent.list(), gaps, from, plan.To); err != nil {
 		return nil, err
 	}
 	state.Expire(now, expiration)
 	return state, nil
 }
 
-// replayAround has replay take in the offsets [from, end) piece by piece, and interrupts the open
+// replayAround takes in the offsets [from, end) of segments piece by piece, and interrupts the open
 // transactions at each of the gaps.
-func (s *producerReplay) replayAround(gaps []integrity.Range, from, end int64, replay func(from, to int64) error) error {
+func (s *producerReplay) replayAround(segments []*segment.Segment, gaps []integrity.Range, from, end int64) error {
 	for _, gap := range gaps {
-		if err := replay(from, gap.From); err != nil {
+		if err := s.replayRange(segments, from, gap.From); err != nil {
 			return err
 		}
 		s.interrupt(gap)
 		from = max(from, gap.From)
 	}
-	return replay(from, end)
+	return s.replayRange(segments, from, end)
 }
 
 // replayRange takes in the batches of offsets [from, end). With Filled set the transaction indexes

@@ -23,7 +23,7 @@ func (r *recovery) epochs() error {
 		r.deriveEpochs = len(r.found) > 0
 		return nil
 	}
-	if r.savedEpochs, err = readEpochs(c.data); err != nil {
+	if r.savedEpochs, err = ReadEpochs(c.data); err != nil {
 		r.l.logger.Warn("leader-epoch-checkpoint is corrupt, deriving it from the log", "reason", err.Error())
 		r.deriveEpochs, r.rewriteEpochs = true, true
 		return nil

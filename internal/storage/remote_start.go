@@ -32,7 +32,7 @@ func (l *Log) recollect(files segment.Files, past *Past) (*producerReplay, []Epo
 	if past == nil {
 		return newReplay(), nil, nil
 	}
-	epochs, err := readEpochs(past.Epochs)
+	epochs, err := ReadEpochs(past.Epochs)
 	if err != nil {
 		return nil, nil, err
 	}

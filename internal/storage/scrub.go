@@ -33,7 +33,7 @@ func (d *Dir) scrub(ctx context.Context) {
 	noted := time.Now()
 	for wait := sweepInterval; sleep.For(ctx, wait) == nil; {
 		if last == nil {
-			last = d.readCheckpoint(scrubFile)
+			last = d.loadCheckpoint(scrubFile).offsets
 		}
 		logs := slices.Clone(d.Logs())
 		slices.SortFunc(logs, func(a, b *Log) int { return cmp.Compare(last[a.tp], last[b.tp]) })

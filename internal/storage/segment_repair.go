@@ -312,13 +312,7 @@ func (p *segmentRepair) indexTxns(a *segment.Active) error {
 		}
 	}
 	gaps = append(gaps, l.gapsIn(p.next, p.next+1)...)
-	replay := func(from, to int64) error {
-		if from >= to {
-			return nil
-		}
-		return state.replay(a.Segment, from, to)
-	}
-	if err := state.replayAround(gaps, a.Base, p.next, replay); err != nil || len(gaps) == 0 {
+	if err := state.replayAround([]*segment.Segment{a.Segment}, gaps, a.Base, p.next); err != nil || len(gaps) == 0 {
 		return err
 	}
 	if err := l.lockBoth(); err != nil {

@@ -39,8 +39,6 @@ type segmentSet struct {
 	epochs segment.EpochSource
 }
 
-func (ss *segmentSet) endOffset() int64 { return ss.end.Load().Offset }
-
 // A logEnd is where a log ends, Offset being the log end offset, and where its last batch lies. Who
 // reads only that needs neither an index nor a header.
 type logEnd struct {
@@ -89,7 +87,7 @@ func (ss *segmentSet) nextOffset(segments []*segment.Segment, i int) int64 {
 	if i+1 < len(segments) {
 		return segments[i+1].Base
 	}
-	return ss.endOffset()
+	return ss.end.Load().Offset
 }
 
 // files names the files of a segment of this log.

@@ -57,10 +57,7 @@ func (d *Dir) SetAside() []string {
 	d.mu.Lock()
 	names := slices.Clone(d.mu.setAside)
 	d.mu.Unlock()
-	return slices.DeleteFunc(names, func(name string) bool {
-		_, err := d.o.FS.Stat(filepath.Join(d.o.Path, name))
-		return errors.Is(err, fs.ErrNotExist)
-	})
+	return slices.DeleteFunc(names, func(name string) bool { return missing(d.fs, filepath.Join(d.o.Path, name)) })
 }
 
 func openSetAside(fsys vfs.FS, path string, tp topicpartition.ByName) (SetAside, error) {

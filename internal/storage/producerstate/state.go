@@ -183,11 +183,7 @@ func (s *State) Expire(now, after int64) {
 		s.byID, s.peak = maps.Collect(maps.All(s.byID)), len(s.byID)
 		s.overtaken = maps.Collect(maps.All(s.overtaken))
 	}
-	for id, j := range s.verifying {
-		if now-j.since >= after {
-			delete(s.verifying, id)
-		}
-	}
+	maps.DeleteFunc(s.verifying, func(_ int64, v *Verification) bool { return now-v.since >= after })
 }
 
 // List returns the producers, ordered by id.
