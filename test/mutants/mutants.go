@@ -302,7 +302,7 @@ var mutants = []mutant{
 		new: "start, err := g.listOffset(ctx, EarliestLocalTimestamp)",
 	},
 	{
-		name: "a copied segment leaves a full disk before its leader epochs are saved", file: "internal/storage/retain.go", tests: "internal/storage",
+		name: "a sealed, copied segment leaves a full disk before its flush has ended", file: "internal/storage/retain.go", tests: "internal/storage",
 		old: "l.remote.CopiedTo(), l.RecoveryPoint(), ",
 		new: "l.remote.CopiedTo(), ",
 		also: &mutant{

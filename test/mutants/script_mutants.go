@@ -34,6 +34,22 @@ var scriptMutants = []mutant{
 		},
 	},
 	{
+		name: "a copied segment leaves a full disk before its leader epochs are saved", file: "internal/storage/retain.go",
+		old:    "l.remote.CopiedTo(), l.RecoveryPoint(), ",
+		new:    "l.remote.CopiedTo(), ",
+		script: "local-retention-before-flush.txt",
+		also: &mutant{
+			file: "internal/storage/epochs.go",
+			old:  "e.firstUnsaved(0, offset); ok {",
+			new:  "e.firstUnsaved(0, offset); ok && false {",
+			also: &mutant{ // a journaled segment is not sealed without its epochs either
+				file: "internal/storage/retain.go",
+				old:  "firstUnsealed(*l.segments.Load())",
+				new:  "n",
+			},
+		},
+	},
+	{
 		name: "bytes of a sealed segment are journaled", file: "internal/storage/commit.go",
 		old:    "a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors()",
 		new:    "a == nil || a.Base != end.SegmentBase && false || a.HasUnsyncedAnchors()",
