@@ -196,9 +196,6 @@ func (w *writers) acknowledged(client string, partition int32, sent history.Send
 	defer w.mu.Unlock()
 	w.partitions[partition].Sent = append(w.partitions[partition].Sent, sent)
 	w.latest[sent.Value.Producer][partition] = time.Now().Add(-wait)
-	if wait >= noticeable && wait > w.longest[client]+time.Second {
-		w.t.Logf("%s: %s waited %v for partition %d", time.Now().Format(time.TimeOnly), client, wait, partition)
-	}
 	w.longest[client] = max(w.longest[client], wait.Round(time.Millisecond))
 }
 
