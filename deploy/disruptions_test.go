@@ -85,12 +85,16 @@ func TestClusterDrain(t *testing.T) {
 	}, withJava)
 }
 
-// TestClusterScaling has at least two runs, so that a broker returns after its removal.
+// TestClusterScaling has at least two runs, so that a broker returns after its removal. Each has a
+// new topic, since the balancer leaves a partition alone for an hour after it has moved.
 func TestClusterScaling(t *testing.T) {
 	onKubernetes(t, func(c *cluster) {
-		w := c.installAndWrite()
+		c.upgrade()
 		c.addNodes(1)
 		for range max(*runs, 2) {
+			c.createTopic()
+			w := newWriters(c)
+			w.startInside()
 			w.within(noticeable, "a fourth broker is added, leads partitions, and is removed", func() {
 				c.upgrade("brokers.count=4")
 				await(c.t, "the fourth broker leads a partition", func() error {
@@ -103,8 +107,9 @@ func TestClusterScaling(t *testing.T) {
 				c.upgrade("brokers.count=3")
 				c.ottla("broker", "remove", "3", "--yes")
 			})
+			w.check()
+			c.ottla("topic", "delete", topic, "--yes")
 		}
-		w.check()
 	}, withJava)
 }
 
