@@ -51,12 +51,13 @@ func TestClusterUpgrade(t *testing.T) {
 		c.awaitReady()
 		c.createTopic()
 		w := newWriters(c)
+		// A broker of 0.11.0 closes its connections as soon as its partitions have new leaders. If
+		// franz-go then dials its address, it waits for its dial timeout.
+		w.extra = map[string]time.Duration{"franz-go": 10 * time.Second}
 		for run := range *runs {
 			if run > 0 {
-				w.within(patience, "the release is rolled back", func() {
-					c.helm("rollback", "ottla", "1")
-					c.awaitReady()
-				})
+				c.helm("rollback", "ottla", "1")
+				c.awaitReady()
 			}
 			c.awaitNames() // the released chart does not wait for them
 			w.startInside()

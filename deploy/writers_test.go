@@ -31,9 +31,10 @@ const (
 // writers produce to a topic. Their clients have the default settings, and so acks=all.
 type writers struct {
 	*cluster
-	access  []kgo.Opt    // how franz-go connects and authenticates
-	pace    atomic.Int64 // nanoseconds from one record of a franz-go producer to the next
-	started int32        // how many producers have been started
+	access  []kgo.Opt                // how franz-go connects and authenticates
+	pace    atomic.Int64             // nanoseconds from one record of a franz-go producer to the next
+	extra   map[string]time.Duration // by kind of client: by how much it may exceed each limit
+	started int32                    // how many producers have been started
 	cancel  context.CancelFunc
 	all     sync.WaitGroup
 
@@ -113,7 +114,7 @@ func (w *writers) within(limit time.Duration, what string, disrupt func()) {
 	longest := w.takeLongest()
 	w.t.Logf("%s: took %v; the longest wait of a write: %v", what, time.Since(began).Round(time.Second), longest)
 	for client, wait := range longest {
-		if wait >= limit {
+		if limit := limit + w.extra[client]; wait >= limit {
 			w.t.Errorf("%s: a write of %s waited %v, want less than %v", what, client, wait, limit)
 		}
 	}
@@ -128,11 +129,15 @@ func (w *writers) takeLongest() map[string]time.Duration {
 }
 
 func (w *writers) produce(ctx context.Context, producer int32) {
-	log, logErr := os.Create(w.file(fmt.Sprintf("franz-go-%d.log", producer)))
+	log, err := os.Create(w.file(fmt.Sprintf("franz-go-%d.log", producer)))
+	if err != nil {
+		w.t.Error(err)
+		return
+	}
 	defer log.Close()
 	logger := kgo.BasicLogger(log, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") })
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.WithLogger(logger)}, w.access...)...)
-	if err = errors.Join(logErr, err); err != nil {
+	if err != nil {
 		w.t.Error(err)
 		return
 	}

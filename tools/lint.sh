@@ -17,7 +17,7 @@ version=2.12.2
 baseline=8107e4bf
 everywhere=govet,staticcheck,unused
 standalone="deploy/tools test/bench/nats"
-passed=6b681086
+passed=d5ffe4a5
 
 cd "$(dirname "$0")/.."
 root=$PWD

@@ -88,7 +88,8 @@ func (l *Log) swapSegments(old []*segment.Segment, truncations int64, fill func(
 		by.Drop()
 		return l.dir.classifyRewrite(err)
 	}
-	if err := s.complete(i, by); err != nil { // only a start can finish it; %v: it is not an ExhaustedError
+	if err := s.complete(i, by); err != nil {
+		//nolint:errorlint // Only a start can finish the swap, so a full disk must not pass for transient.
 		return l.health.fail(fmt.Errorf("compact %s: %v", l.tp, err))
 	}
 	return l.dir.classifyRewrite(errors.Join(l.dir.remove(s.listPath()), l.list.update(l.VerifiedStart(), *l.segments.Load())))

@@ -68,7 +68,7 @@ func TestRedialing(t *testing.T) {
 // that waits for a response of the old process fails at once.
 func TestRestarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, func(ctx context.Context, r *Request) (Response, Pending) {
+		f := start(t, func(_ context.Context, r *Request) (Response, Pending) {
 			return r.Body.ResponseKind(), nil
 		}, nil)
 		nodes := NewNodes(ClientOptions{ClientID: "ottla-1", Dial: f.net.Dialer("a")})

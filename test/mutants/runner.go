@@ -65,7 +65,7 @@ func (r *runner) run(ctx context.Context, all []*trial, isSelected func(*trial) 
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(scratch)
+	defer func() { _ = os.RemoveAll(scratch) }() // it is in the temporary directory
 	r.builder = &builder{dir: scratch}
 	if err := r.builder.compile(ctx, all); err != nil {
 		return err
