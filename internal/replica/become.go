@@ -417,7 +417,7 @@ func (p *Partition) retire(err error) *storage.Log {
 	p.mu.Unlock()
 	w.run()
 	if moving != nil {
-		moving.void.Store(errors.Is(err, ErrUnknownPartition)) // else the next start goes on with it
+		moving.void.Store(isRemoved(err)) // else the next start goes on with it
 		moving.giveUp()
 	}
 	return log

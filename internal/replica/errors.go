@@ -39,6 +39,11 @@ func (e *NotLeaderError) Error() string {
 	return fmt.Sprintf("this broker does not lead the partition, broker %d does in leader epoch %d", e.Leader, e.LeaderEpoch)
 }
 
+// isRemoved reports whether the error of a retired replica is one of Set.remove.
+func isRemoved(err error) bool {
+	return errors.Is(err, ErrUnknownPartition) || errors.As(err, new(*NotLeaderError))
+}
+
 // A LeaderEpochError says that the client and this broker know different leader epochs.
 // Clients see FENCED_LEADER_EPOCH (error code 74) if theirs is older, and UNKNOWN_LEADER_EPOCH
 // (75) if it is newer.

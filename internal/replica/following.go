@@ -142,7 +142,7 @@ func isOver(err error) bool {
 	var epoch *LeaderEpochError
 	var offline *OfflineError
 	return errors.As(err, &epoch) || errors.As(err, &offline) || errors.Is(err, ErrClosed) || errors.Is(err, storage.ErrClosed) ||
-		errors.Is(err, ErrUnknownPartition) || errors.Is(err, ErrOpening)
+		isRemoved(err) || errors.Is(err, ErrOpening)
 }
 
 // realign makes the log of a follower fit its leader's, which does not have the offset where it

@@ -328,15 +328,17 @@ func (s *Set) deleteTopic(id uuid.UUID, name string) {
 	s.byName.set(name, nil)
 	for _, p := range partitions {
 		if p != nil {
-			s.remove(p)
+			s.remove(p, ErrUnknownPartition)
 		}
 	}
 	s.metrics.traffic.forget(name)
 }
 
-// remove deletes a replica, which nobody finds any more.
-func (s *Set) remove(p *Partition) {
-	if log := p.retire(ErrUnknownPartition); log != nil {
+// remove deletes a replica, which nobody finds any more. Requests that still use it fail with err:
+// ErrUnknownPartition if its topic is deleted, or a *NotLeaderError if it was reassigned. That
+// names the leader, so a client need not wait until it may refresh its metadata.
+func (s *Set) remove(p *Partition, err error) {
+	if log := p.retire(err); log != nil {
 		log.ExpectRetirement()
 	}
 	s.recoveries.follow(p, nil)
@@ -364,7 +366,7 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 		if !hosts(pc.New, s.nodeID) {
 			if p != nil {
 				partitions[pc.ID], changed = nil, true
-				follow = append(follow, func() { s.remove(p) })
+				follow = append(follow, func() { s.remove(p, &NotLeaderError{Leader: pc.New.Leader, LeaderEpoch: pc.New.LeaderEpoch}) })
 			}
 			continue
 		}

@@ -273,6 +273,29 @@ func TestWaiters(t *testing.T) {
 	}
 }
 
+// A client that got no leader would have to refresh its metadata, which franz-go does only every
+// five seconds.
+func TestReassignedLeaderNamesItsSuccessor(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil, "/d")
+	p := f.lead([]int32{1, 2}, []int32{1, 2})
+	f.append(p, "x")
+	var w Waiter
+	if p.Await(&w, 0, 1, func() {}) {
+		t.Fatal("over already")
+	}
+	f.apply(change(topicA, func(r *records.PartitionChangeRecord) {
+		r.Leader, r.Replicas, r.ISR, r.Directories = 2, []int32{2}, []int32{2}, make([]uuid.UUID, 1)
+	}))
+	_, waited := w.Done()
+	b, h := batch(1, "y")
+	_, appended := p.Append(b, h, AppendOptions{LeaderEpoch: -1})
+	for _, err := range []error{waited, appended} {
+		if got, ok := errors.AsType[*NotLeaderError](err); !ok || *got != (NotLeaderError{Leader: 2, LeaderEpoch: 1}) {
+			t.Errorf("got %v, want leader 2 in epoch 1", err)
+		}
+	}
+}
+
 func TestListOffsets(t *testing.T) {
 	f := newFixture(t, vfs.NewMem(), nil, "/d")
 	p := f.lead([]int32{1, 2}, []int32{1, 2})
