@@ -6,10 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"ottla/internal/admin"
 )
@@ -18,12 +21,24 @@ import (
 // follow the load of producers inside the cluster.
 func TestClusterAutoscaler(t *testing.T) {
 	onKubernetes(t, func(c *cluster) {
+		c.emptyDisks()
 		w := c.installAndWrite()
 		w.within(noticeable, "an autoscaler comes, and finds enough brokers", w.autoscale)
-		w.within(patience, "the load grows, and a broker is added and has its share", w.grow)
+		w.within(noticeable, "the load grows, and a broker is added and has its share", w.grow)
 		w.within(noticeable, "the load falls, and the broker is drained and taken away", w.fall)
 		w.check()
 	}, withJava)
+}
+
+// emptyDisks gives each volume a file system in memory. On the machine's disk, other files would
+// count as the brokers' load.
+func (c *cluster) emptyDisks() {
+	c.t.Helper()
+	volumes, err := filepath.Glob(c.file("volumes/*"))
+	c.must(err)
+	for _, volume := range volumes {
+		c.must(unix.Mount("tmpfs", volume, "tmpfs", 0, "size=4g,mode=755"))
+	}
 }
 
 // TestClusterManifests applies what helm template renders, as Argo CD does. Neither switching an

@@ -122,7 +122,8 @@ func (m *machine) prepareMounts() error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return err
 	}
-	if err := mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+	// Later mounts reach the new namespace, and none leaves it.
+	if err := mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return err
 	}
 	// The kubelet and runc would take the inherited hierarchies for theirs.

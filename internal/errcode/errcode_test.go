@@ -125,7 +125,7 @@ func TestErrorCodesAreComplete(t *testing.T) {
 		known[test.name] = true
 	}
 	for _, pkg := range []string{"replica", "storage", "record", "tiered"} {
-		for _, name := range exportedErrors(t, filepath.Join("..", "..", pkg)) {
+		for _, name := range exportedErrors(t, filepath.Join("..", pkg)) {
 			if !known[pkg+"."+name] {
 				t.Errorf("%s.%s has no error code", pkg, name)
 			}

@@ -102,7 +102,10 @@ func runLifecycle(t *testing.T, controller *fakeController) *lifecycleTest {
 		t.Fatal(err)
 	}
 	logger := slog.New(slog.DiscardHandler)
-	l.Lifecycle = New(Options{View: view.New(c, ""), Dirs: l, Monitor: l, Contact: client.NewContact(controller.call, heartbeatInterval, logger), Logger: logger})
+	l.Lifecycle = New(Options{
+		View: view.New(c, ""), Dirs: l, Monitor: l, Readiness: func() protocol.Readiness { return protocol.Ready },
+		Contact: client.NewContact(controller.call, heartbeatInterval, logger), Logger: logger,
+	})
 	l.applyUpTo(0)
 	ctx, cancel := context.WithCancel(t.Context())
 	l.stop = cancel
