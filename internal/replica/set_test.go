@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
