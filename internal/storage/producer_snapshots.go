@@ -98,12 +98,12 @@ func (p *Producers) adopt(files segment.Files) error {
 }
 
 // loadSnapshot begins a replay with the newest intact snapshot that its plan trusts, and returns
-// the snapshot's offset. Without one the replay begins with an empty state at the log start.
-// Snapshots that are corrupt, later, or before the first segment are removed. now and expiration
-// are in ms.
+// the snapshot's offset. Without one the replay begins with an empty state at the first batch, also
+// below the log start: a transaction may be open there. Snapshots that are corrupt, later, or
+// before the first segment are removed. now and expiration are in ms.
 func (p *Producers) loadSnapshot(snapshots []int64, plan integrity.Replay, now, expiration int64) (state *producerReplay, from int64, err error) {
 	first := p.extent.firstSegment()
-	state, from, found := newReplay(), p.extent.startOffset(), false
+	state, from, found := newReplay(), p.extent.deletedTo(), false
 	p.snapshotAt = -1
 	for _, offset := range slices.Backward(snapshots) {
 		if found && offset >= first {
@@ -134,13 +134,12 @@ func (p *Producers) loadSnapshot(snapshots []int64, plan integrity.Replay, now, 
 }
 
 // ensureSnapshot writes the producer snapshot at the base of segment i if a crash has kept it from
-// being written. It is called before the segments below are deleted. If their records stay in the
-// log, in remote storage, no start could rebuild the producer state without it. Both locks are
-// held.
+// being written. It is called before the segments below are deleted, if a start will need to know
+// their producers. They must be sealed. Both locks are held.
 func (p *Producers) ensureSnapshot(i int) error {
 	segments := p.extent.list()
 	base := segments[i].Base
-	if base <= p.extent.startOffset() || !missing(p.dir.fs, p.snapshotPath(base)) || p.NeedsSnapshot() {
+	if !missing(p.dir.fs, p.snapshotPath(base)) || p.NeedsSnapshot() {
 		return nil
 	}
 	snapshot, err := p.snapshotAfter(segments, i-1)
@@ -148,6 +147,30 @@ func (p *Producers) ensureSnapshot(i int) error {
 		return err
 	}
 	return p.dir.health.judge(p.writeSnapshot(base, snapshot))
+}
+
+// saveOpenTxns is called before the first n segments are deleted, and returns how many of them may
+// be. A transaction that begins in them and is still open has to be in a snapshot first. Otherwise
+// a crash would forget it, a mirror's failover would write no abort marker, and a copy that has the
+// records could take them for committed. So the last of the n segments stay while that snapshot
+// waits for their flush, or for free space. Other errors are those of the disk. Both locks are
+// held.
+func (p *Producers) saveOpenTxns(n int) (deletable int, err error) {
+	segments := p.extent.list()
+	for ; n > 0; n-- {
+		if !p.hasTxnAcross(segments[n].Base) {
+			return n, nil
+		}
+		if n > firstUnsealed(segments) {
+			continue
+		}
+		if err := p.ensureSnapshot(n); err == nil {
+			return n, nil
+		} else if !segment.Exhausted(err) {
+			return 0, err
+		}
+	}
+	return 0, nil
 }
 
 // snapshotBeforeCompaction is ensureSnapshot for a round of compaction that ends at offset end. The
@@ -168,7 +191,7 @@ func (l *Log) snapshotBeforeCompaction(end int64) error {
 // last. It was written when the next segment began. If it is gone, it is made again from an older
 // one and the batches since then.
 func (p *Producers) snapshotAfter(segments []*segment.Segment, i int) ([]byte, error) {
-	end, from, state := segments[i+1].Base, p.extent.startOffset(), newReplay()
+	end, from, state := segments[i+1].Base, p.extent.deletedTo(), newReplay()
 	for at := i + 1; at >= 0; at-- {
 		b, err := vfs.ReadFile(p.dir.fs, p.snapshotPath(segments[at].Base))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

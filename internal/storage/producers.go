@@ -236,6 +236,12 @@ func (p *Producers) TxnsBefore(start, at int64) []ProducerState {
 	return p.mu.state.TxnsBefore(start, at)
 }
 
+func (p *Producers) hasTxnAcross(offset int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.state.HasTxnAcross(offset)
+}
+
 // inheritTxns is [producerstate.State.Inherit], and queues a snapshot of the change. The append
 // lock is held.
 func (p *Producers) inheritTxns(open []ProducerState) (changed bool) {

@@ -8,8 +8,9 @@ import (
 )
 
 // DeleteRecordsBefore raises the log start offset to offset, which must lie between the log start
-// and the log end, and deletes the segments that are all below it. It returns the log start offset
-// then: an offset below it changes nothing. Source: KIP-107.
+// and the log end, and deletes the segments that are all below it. Those with an open transaction
+// may stay until a later retention check. It returns the log start offset then: an offset below it
+// changes nothing. Source: KIP-107.
 func (l *Log) DeleteRecordsBefore(offset int64) (start int64, err error) {
 	if err := l.lockBoth(); err != nil {
 		return 0, err
@@ -19,7 +20,11 @@ func (l *Log) DeleteRecordsBefore(offset int64) (start int64, err error) {
 		return 0, &OffsetOutOfRangeError{Offset: offset, Start: l.StartOffset(), End: end}
 	}
 	l.raiseStart(offset)
-	return l.StartOffset(), l.deleteOldest(l.segments.countRolledBelow(l.StartOffset()))
+	n, err := l.producers.saveOpenTxns(l.segments.countRolledBelow(l.StartOffset()))
+	if err != nil {
+		return l.StartOffset(), err
+	}
+	return l.StartOffset(), l.deleteOldest(n)
 }
 
 // SaveStart returns when the log start offset is on the disk. Until then a crash may bring back
@@ -134,8 +139,8 @@ func (l *Log) countExpired(now time.Time, hw int64) (n, ended int, err error) {
 }
 
 // deleteFirstSegments deletes n segments, and raises the log start past the first ended of them.
-// The others are copied ones. If they are not sealed yet, they stay until a later call. It returns
-// how many it has deleted. The append lock is held.
+// The others are copied ones. If they are not sealed yet, they stay until a later call, as do those
+// that [Producers.saveOpenTxns] keeps. It returns how many it has deleted. The append lock is held.
 func (l *Log) deleteFirstSegments(n, ended int, now time.Time) (int, error) {
 	if n == 0 {
 		return 0, nil
@@ -151,6 +156,10 @@ func (l *Log) deleteFirstSegments(n, ended int, now time.Time) (int, error) {
 		l.raiseStart((*l.segments.Load())[ended].Base)
 	}
 	n = min(n, max(l.segments.countRolledBelow(l.StartOffset()), firstUnsealed(*l.segments.Load())))
+	n, err := l.producers.saveOpenTxns(n)
+	if err != nil {
+		return 0, err
+	}
 	return n, l.deleteOldest(n)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
+	"ottla/internal/record"
 )
 
 // copiedConfig is that of a tiered log with segments of one batch, which keeps nothing locally.
@@ -107,5 +108,58 @@ func TestStartBehindWaitsForItsEpochs(t *testing.T) {
 	refuseFiles(fsys, epochFile)
 	if err := l.StartBehind(past, offset); !errors.As(err, new(*ExhaustedError)) || l.End().Offset != 0 {
 		t.Errorf("the log ends at %d, with error %v; want 0 and a full disk", l.End().Offset, err)
+	}
+}
+
+// An open transaction whose records are deleted outlasts a crash, so that a mirror's failover can
+// abort it. Its segments go once a snapshot has it.
+func TestDeletedTransactionOutlastsCrash(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		segmentBytes int64
+		isFull       bool  // a flush seals the segments, and has no space for their snapshots
+		first        int64 // the base offset of the first segment in the end
+	}{
+		{"within the first segment", 1 << 20, false, 0},
+		{"before the flush", 1, false, 2},
+		{"on a full disk", 1, true, 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			fsys, o := newMem(t), LogOptions{Config: testConfig()}
+			o.Config.SegmentBytes = c.segmentBytes
+			l := open(t, fsys, o)
+			defer l.abandon()
+			if _, err := send(t, l, 5, 0, 1, record.FlagTransactional); err != nil {
+				t.Fatal(err)
+			}
+			appendInEpoch(t, l, 1, 3)
+			full := refuseFiles(fsys, snapshotSuffix)
+			if full.Store(c.isFull); c.isFull {
+				if err := l.Flush(3); !errors.As(err, new(*ExhaustedError)) {
+					t.Fatalf("the flush returns %v", err)
+				}
+			}
+			trimAndCrash := func() {
+				t.Helper()
+				if _, err := l.DeleteRecordsBefore(2); err != nil {
+					t.Fatal(err)
+				}
+				o.StartOffset = 2
+				crashed := open(t, fsys.Crash(1, nil), o)
+				defer crashed.abandon()
+				if txns := crashed.Producers().TxnsBefore(2, 3); len(txns) != 1 {
+					t.Errorf("after a crash the open transactions are %+v, want that of producer 7", txns)
+				}
+			}
+			trimAndCrash()
+			full.Store(false)
+			if err := l.Flush(3); err != nil {
+				t.Fatal(err)
+			}
+			trimAndCrash()
+			if got := l.FirstSegmentBase(); got != c.first {
+				t.Errorf("the first segment begins at %d, want %d", got, c.first)
+			}
+		})
 	}
 }

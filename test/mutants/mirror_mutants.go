@@ -106,6 +106,18 @@ var mirrorMutants = []mutant{
 		script: "mirror-chain-deleted-transaction.txt",
 	},
 	{
+		name: "retention deletes an open transaction before a snapshot has it", file: "internal/storage/producer_snapshots.go",
+		old:    "!p.hasTxnAcross(segments[n].Base) {",
+		new:    "!p.hasTxnAcross(segments[n].Base) || true {",
+		script: "mirror-chain-killed-after-retention.txt",
+	},
+	{
+		name: "a full disk deletes an open transaction that no snapshot has", file: "internal/storage/producer_snapshots.go",
+		old:    "p.ensureSnapshot(n); err == nil {",
+		new:    "p.ensureSnapshot(n); err == nil || segment.Exhausted(err) {",
+		script: "mirror-chain-retention-on-full-disk.txt",
+	},
+	{
 		name: "a mirror does not report undeleted records that it lacks", file: "internal/mirror/older.go",
 		old:    "case sp.start < older.start:",
 		new:    "case sp.start < older.start && false:",

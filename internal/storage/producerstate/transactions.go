@@ -109,6 +109,12 @@ func (s *State) EndOpenTxns() (first int64, ok bool) {
 	return first, true
 }
 
+// HasTxnAcross reports whether a transaction began below an offset and is open there. A foreign one
+// does not count, since it is forgotten with its records.
+func (s *State) HasTxnAcross(offset int64) bool {
+	return slices.ContainsFunc(s.TxnsBefore(offset, offset), func(t Producer) bool { return !s.byID[t.ProducerID].foreign() })
+}
+
 // TxnsBefore returns the transactions that began below offset start and are open at offset at, with
 // only their producer id, producer epoch and first offset. It may leave out those whose marker is
 // below the high watermark.
