@@ -182,6 +182,7 @@ func (q *logQuarantine) addSegments(gone []*segment.Segment) error {
 		if err := q.segments.discard(s); err != nil {
 			return err
 		}
+		s.Displaced(true) // a new segment may get its name, and a reader would take that for corrupt
 	}
 	return nil
 }

@@ -2,7 +2,9 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"syscall"
@@ -267,6 +269,23 @@ func TestLogOnItsOwnBoundsItsQuarantine(t *testing.T) {
 			if got, _ := inQuarantine(t, fsys, l.path); !slices.Equal(got, []int64{to}) {
 				t.Errorf("quarantined are %v, want %d", got, to)
 			}
+		}
+	})
+}
+
+// A reader may have found a segment just before the log is emptied. It must not open the new
+// segment of the same name, and report the bytes that it lacks as corruption.
+func TestReaderOfTruncatedSegmentFindsNoCorruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		defer kill(t, s.dirs...)
+		s.create("t", topicID)
+		s.write(10, "t")
+		l := s.logs["t"]
+		found := (*l.segments.Load())[0]
+		s.must(l.TruncateFullyAndStartAt(0))
+		if _, err := found.Pin(); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("got %v, want that the segment does not exist", err)
 		}
 	})
 }
