@@ -56,7 +56,7 @@ func acceptLoss(r *run, s step) {
 		l := &loss{producer: r.newProducer(s), step: s}
 		defer l.close()
 		l.awaitSettled()
-		// With the brokers' log.roll.ms, the batch could be sealed and copied before it is corrupted.
+		// With the brokers' log.roll.ms, the batch could be copied before it is corrupted.
 		l.partition = newTopic(r, append(args{fmt.Sprint("name=", s.verb, "-", l.number), "segment.ms=86400000"}, s.args...)).partition(0)
 		replicas := l.awaitSettled()[l.partition.partitionID].replicas
 		for _, id := range replicas {
