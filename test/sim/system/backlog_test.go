@@ -175,8 +175,9 @@ type replicaFiles struct {
 	segments []segmentFile // the active one last
 	stable   []segmentFile // those that are sealed and below the last stable offset; none outside the ISR
 	known    integrity.State
-	// The last stable offset, and the last offset in the object store, as the leader lists them.
-	lastStable, lastTiered int64
+	// The log start offset, the last stable offset, and the last offset in the object store, as the
+	// leader lists them.
+	start, lastStable, lastTiered int64
 }
 
 type segmentFile struct {
@@ -199,6 +200,7 @@ func (r *replicaFiles) read(m *machine) bool {
 			}
 		}
 	}
+	r.start = r.client.offsetAt(r.state.Leader, r.partition, earliestOffset)
 	r.lastStable = r.client.offsetAt(r.state.Leader, r.partition, latestOffset)
 	if r.config.Remote {
 		r.lastTiered = r.client.offsetAt(r.state.Leader, r.partition, latestTieredOffset)
@@ -265,7 +267,8 @@ func (r *replicaFiles) dueRetention() string {
 }
 
 // dueCompaction finds the first record that replaces another. Compaction has seen nothing from
-// there on. It leaves out transactions, and tiered logs, which are compacted in the store.
+// there on. It leaves out trimmed records, transactions, and tiered logs, which are compacted in the
+// store.
 func (r *replicaFiles) dueCompaction() string {
 	if !r.config.CleanupCompact || r.config.Remote || r.config.MinCompactionLag > 0 {
 		return ""
@@ -275,7 +278,11 @@ func (r *replicaFiles) dueCompaction() string {
 	seen := map[string]bool{}
 	for _, s := range r.stable {
 		for _, batch := range s.batches {
-			if h, _ := record.ParseHeader(batch); what == "" && !h.Attributes.Transactional() { // it is intact
+			h, _ := record.ParseHeader(batch) // it is intact
+			if h.BaseOffset < r.start {
+				continue
+			}
+			if what == "" && !h.Attributes.Transactional() {
 				must(record.Iterate(batch, func(rec record.Record) error {
 					if seen[string(rec.Key)] {
 						what = fmt.Sprintf("keeps a record that the one at offset %d replaces", rec.Offset)
