@@ -267,8 +267,8 @@ func (r *replicaFiles) dueRetention() string {
 }
 
 // dueCompaction finds the first record that replaces another. Compaction has seen nothing from
-// there on. It leaves out trimmed records, transactions, and tiered logs, which are compacted in the
-// store.
+// there on. It leaves out trimmed records, transactions, and tiered logs, which are compacted in
+// the store.
 func (r *replicaFiles) dueCompaction() string {
 	if !r.config.CleanupCompact || r.config.Remote || r.config.MinCompactionLag > 0 {
 		return ""
