@@ -86,8 +86,8 @@ type health struct {
 	refused atomic.Pointer[ExhaustedError]
 }
 
-// judge takes an error of the disk. It returns an *ExhaustedError if that passes; else the
-// directory has failed for good, and its owner is told, once. It returns nil for nil.
+// judge classifies an error of the disk. It returns an *ExhaustedError if that is transient. Any
+// other fails the directory permanently, and its owner is notified once. It returns nil for nil.
 func (h *health) judge(err error) error {
 	if err == nil {
 		return nil

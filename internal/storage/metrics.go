@@ -50,7 +50,7 @@ func newMetrics(path string, disk *iosched.Scheduler) metrics {
 	}
 }
 
-// foundCorruption counts a stretch of rotten batches.
+// foundCorruption counts a range of corrupt batches.
 func (m *metrics) foundCorruption() {
 	if m != nil {
 		m.rotten.Inc()
