@@ -20,6 +20,7 @@
 //	load rebalance  one large group that starts at once, and is then restarted member by member
 //
 //	load null       a broker that stores nothing: what this program can do; or with -dir, a probe
+//	load floor      a node of a cluster that does only the unavoidable work of three replicas
 //	load limits     what the machine can do
 //	load sendfile   what a fetch can come to
 //
@@ -65,7 +66,7 @@ import (
 
 var commands = map[string]func(ctx context.Context, args []string, out io.Writer) error{
 	"produce": produces, "fetch": fetches, "e2e": endToEnd, "create": createsTopics, "conns": opens, "ready": readies, "transactions": transacts, "commit": commits, "rebalance": rebalances,
-	"keyed": keyed, "queue": queues, "settle": settles, "null": nulls, "limits": limits, "sendfile": sendfiles, "send": sends,
+	"keyed": keyed, "queue": queues, "settle": settles, "null": nulls, "floor": floors, "limits": limits, "sendfile": sendfiles, "send": sends,
 }
 
 func main() {
