@@ -44,7 +44,7 @@ func keyed(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	l := &keyedLoad{partitions: int32(f.partitions), value: make([]byte, *size)}
+	l := &keyedLoad{partitions: int32(f.partitions), value: make([]byte, *size), stamp: *consume}
 	l.mu.latency = newHistogram()
 	if *rate > 0 {
 		l.interval = time.Duration(*producers) * time.Second / time.Duration(*rate)
@@ -90,6 +90,7 @@ type keyedLoad struct {
 	partitions int32
 	value      []byte
 	interval   time.Duration // between two records of a producer; 0: no pause
+	stamp      bool          // measured records say when they were due, for a consumer
 	from, to   time.Time     // of the measurement
 	mu         struct {
 		sync.Mutex
@@ -160,7 +161,7 @@ func (l *keyedLoad) produce(ctx context.Context, client *kgo.Client, began time.
 		}
 		time.Sleep(time.Until(due))
 		value := l.value
-		if l.interval > 0 && !due.Before(l.from) {
+		if l.stamp && !due.Before(l.from) {
 			value = stampDue(value, due)
 		}
 		client.Produce(ctx, &kgo.Record{Partition: rand.N(l.partitions), Value: value}, func(_ *kgo.Record, err error) { l.acknowledge(due, err) })

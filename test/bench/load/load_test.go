@@ -120,6 +120,15 @@ func TestKeyed(t *testing.T) {
 	holds(t, lines(t, "fetch", "-addr", addr, "-partitions", "5", "-check")[0], map[string]any{"records": float64(first + due)})
 }
 
+// A group gets the records of producers that have no fixed rate.
+func TestKeyedFlatOutWithGroup(t *testing.T) {
+	testenv.Slow(t)
+	r := lines(t, "keyed", "-addr", startBroker(t), "-partitions", "5", "-rate", "0", "-consume", "-warm", "0s", "-time", "200ms", "-timeout", "1m")[0]
+	if (r["p50_ms"] == nil) != (r["e2e_p50_ms"] == nil) {
+		t.Errorf("want a latency to the consumer if there is one of the producers, in %v", r)
+	}
+}
+
 // TestProduces writes to a topic in each way there is, and reads all of it back.
 func TestProduces(t *testing.T) {
 	addr := startBroker(t)
