@@ -180,7 +180,7 @@ generated: ## runs go generate, and fails if that changes a file
 	go generate ./...; \
 	$(CHECKSUMS) | diff $$before - || { echo 'generated files were out of date; commit the new ones'; exit 1; }
 
-bench: ## beside Apache Kafka, alternating in one run, as root; under 90 minutes, in pieces of 45 that RESUME=1 continues; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, TRIALS, BYTES, WARM, QUICK=1: test/bench/plan.go
+bench: ## beside Apache Kafka, alternating in one run, as root; about 90 minutes, in pieces of 45 that RESUME=1 continues; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, TRIALS, BYTES, WARM, QUICK=1: test/bench/plan.go
 	go run ./test/bench
 
 bench-sick: ## the same for the faults of a sick node; over three hours in such pieces. TRIALS=10

@@ -92,15 +92,6 @@ func keyedSteady(partitions ...int) func(*session) {
 	}
 }
 
-// keyedReplicated measures what three replicas and a group cost at two rates.
-func (s *session) keyedReplicated() {
-	for _, rate := range []string{"1000", "5000"} {
-		s.undisturbed(func() {
-			s.measure("/"+rate, "keyed", "-topic", "t", "-replicas", "3", "-rate", rate, "-consume", "-time", s.duration(s.seconds*2/3))
-		})
-	}
-}
-
 // keyedFlatOut measures as many keyed records as go.
 func (s *session) keyedFlatOut() {
 	s.warmKeyed()

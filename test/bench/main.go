@@ -5,10 +5,11 @@
 // test/bench/load, and installs Apache Kafka.
 //
 // plan.go says which workloads there are, session.go how one is carried out, warm.go when a broker
-// is warm, day.go what a small producer feels of heavy work, failover.go and sick.go what happens
-// when a node fails, node.go how brokers live and die, disk.go what they store on, and shelf.go in
-// which state the machine's memory is. The package report beside it owns the file with the results
-// and the document.
+// is warm, guarantees.go and replicas.go what durability costs on one node and on three, day.go
+// what a small producer feels of heavy work, failover.go and sick.go what happens when a node
+// fails, node.go how brokers live and die, disk.go what they store on, and shelf.go in which state
+// the machine's memory is. The package report beside it owns the file with the results and the
+// document.
 //
 //	go run ./test/bench [flags]     measure
 //	go run ./test/bench -list       say which workloads there are
@@ -30,7 +31,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -77,6 +77,9 @@ type options struct {
 	list      bool
 	render    bool
 	details   bool
+
+	keyedPartitions int  // of the workload keyed-replicated
+	syncingFloor    bool // that workload also measures the floor that syncs its segments
 }
 
 func run(ctx context.Context, args []string) error {
@@ -90,7 +93,9 @@ func run(ctx context.Context, args []string) error {
 	f.StringVar(&o.warm, "warm", env("WARM", ""), "bytes in a slice of the warm-up before (WARM; 1GiB, quick: 32MiB)")
 	f.IntVar(&o.rounds, "rounds", 0, "rounds of each workload (ROUNDS; 3, quick: 1)")
 	f.IntVar(&o.trials, "trials", 0, "rounds of each workload of the set sick (TRIALS; 10, quick: 1)")
-	f.StringVar(&o.only, "only", "", "measure one `broker`: "+report.Apache+" or "+report.Ottla)
+	f.StringVar(&o.only, "only", "", "measure one `broker`: "+report.Apache+", "+report.Ottla+" or "+report.Floor)
+	f.IntVar(&o.keyedPartitions, "partitions", report.KeyedPartitions, "partitions of the workload "+report.KeyedReplicated+"; needs -docs")
+	f.BoolVar(&o.syncingFloor, "syncing-floor", false, "also measure the floor that syncs its segments; needs -docs")
 	f.StringVar(&o.ottla, "ottla", "", "`binary` to measure, in place of the source as it is")
 	f.StringVar(&o.dir, "dir", env("BENCH_DIR", filepath.Join(os.TempDir(), "ottla-bench")), "scratch `folder`, on the disk to measure (BENCH_DIR)")
 	f.StringVar(&o.docs, "docs", published, "`folder` of performance.md and performance/results.jsonl")
@@ -128,6 +133,9 @@ func run(ctx context.Context, args []string) error {
 	o.rounds, o.bytes, o.warm = cmp.Or(o.rounds, rounds), cmp.Or(o.bytes, size[0]), cmp.Or(o.warm, size[1])
 	o.trials = cmp.Or(o.trials, trials)
 
+	if o.docs == published && (o.keyedPartitions != report.KeyedPartitions || o.syncingFloor) {
+		return errors.New("the figures of -partitions and -syncing-floor are not published; give -docs another folder")
+	}
 	if o.resume && o.ottla != "" {
 		return errors.New("-resume cannot tell whether the binary of -ottla has changed; give only one of them")
 	}
@@ -180,10 +188,7 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 	if _, err := testenv.KafkaJars(ctx); err != nil { // now, as it would count as a part of Apache's start
 		return err
 	}
-	brokers := []party{apache, ottla(binary)}
-	if o.only != "" {
-		brokers = slices.DeleteFunc(brokers, func(p party) bool { return p.name != o.only })
-	}
+	brokers := o.selected(apache, ottla(binary))
 	fresh, err := os.Create(filepath.Join(o.dir, "fresh.jsonl"))
 	if err != nil {
 		return err

@@ -49,6 +49,12 @@ func ottla(path string) party {
 	}}
 }
 
+// notDurable returns the party ottla without durable acknowledgements.
+func (p party) notDurable() party {
+	p.name, p.settings = report.Cached, []string{report.NotDurable}
+	return p
+}
+
 // nothing is the load generator's own broker, which stores nothing.
 func (r *runner) nothing() party {
 	return party{name: report.Client, command: func(_ context.Context, m testenv.Member, _ []string) (*exec.Cmd, error) {
@@ -61,6 +67,23 @@ func (r *runner) probe() party {
 	return party{name: report.Probe, command: func(_ context.Context, m testenv.Member, _ []string) (*exec.Cmd, error) {
 		return exec.Command(r.load, "null", "-addr", m.Address(), "-dir", m.Data), os.MkdirAll(m.Data, 0o755)
 	}}
+}
+
+// floor is the load generator's cluster that does only the unavoidable work of three replicas.
+func (r *runner) floor(name string, flags ...string) party {
+	return party{name: name, command: func(_ context.Context, m testenv.Member, _ []string) (*exec.Cmd, error) {
+		var addresses []string
+		for i := range m.Ports {
+			addresses = append(addresses, testenv.Member{Ports: m.Ports, Index: i}.Address())
+		}
+		args := []string{"floor", "-addr", strings.Join(addresses, ","), "-node", strconv.Itoa(m.Index), "-dir", m.Data, "-partitions", strconv.Itoa(r.keyedPartitions)}
+		return exec.Command(r.load, append(args, flags...)...), os.MkdirAll(m.Data, 0o755)
+	}}
+}
+
+// selected returns those of the parties that -only leaves.
+func (o options) selected(parties ...party) []party {
+	return slices.DeleteFunc(parties, func(p party) bool { return o.only != "" && p.name != o.only })
 }
 
 // A node is a running broker with a directory of its own.

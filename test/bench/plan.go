@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ottla/test/bench/report"
 )
 
 // A workload is what WORKLOADS names: a series of measurements on one fresh broker, each round.
@@ -33,6 +35,7 @@ type workload struct {
 	cached      bool                    // ottla is measured a second time with ottla.acks.durable=false
 	client      bool                    // a broker that stores nothing is measured, too: what the client alone takes
 	probe       bool                    // a server that does only the unavoidable work is measured, too
+	floor       bool                    // a cluster that does only the unavoidable work is measured, too
 	limits      bool                    // the machine's limits are measured, too
 	sendfile    int                     // sendfile without a broker over so many connections is measured, too; 0: not
 	trials      bool                    // TRIALS is its number of rounds, not ROUNDS
@@ -72,7 +75,7 @@ var plan = []workload{
 		s.measure("", "produce", "-topic", "t", "-bytes", s.amount())
 		s.readBack(1, 1)
 	}},
-	{name: "bulk16", about: "the same with 4 connections and 16 partitions", minutes: 1.8, probe: true, limits: true, sendfile: 4, run: func(s *session) {
+	{name: "bulk16", about: "the same with 4 connections and 16 partitions", minutes: 1.6, limits: true, sendfile: 4, run: func(s *session) {
 		s.warm()
 		s.measure("", "produce", "-topic", "t", "-partitions", "16", "-conns", "4", "-bytes", s.amount())
 		s.readBack(16, 4)
@@ -82,7 +85,8 @@ var plan = []workload{
 		s.measure("", "produce", "-topic", "t", "-idempotent", "-partitions", "4", "-conns", "4", "-bytes", s.amount())
 	}},
 	{name: "codecs", about: "produce batches in each codec, 4 connections", minutes: 2.5, probe: true, run: (*session).codecs},
-	{name: "java", about: "Kafka's own producer test, with acks=1 and acks=all", minutes: 2.3, run: (*session).javaProducer},
+	{name: report.Guarantees, about: "three loads on one node: both brokers sync, neither does, and their defaults", minutes: 3.1,
+		settings: slices.Concat(noDelay, promptDeletion), once: true, alone: (*session).guarantees},
 	{name: "small", about: "one record of 100 B a request", minutes: 0.9, run: func(s *session) {
 		one := []string{"-record-size", "100", "-records", "1", "-partitions", "4", "-conns", "4", "-inflight", "64"}
 		s.quiet("produce", append(one, "-topic", "warm", "-bytes", s.share(60e6))...)
@@ -93,8 +97,8 @@ var plan = []workload{
 		s.measure("", "produce", append(s.steady(s.seconds), "-topic", "t", "-partitions", "4", "-conns", "2")...)
 	}},
 	{name: "keyed-unlimited", about: "5 MB/s of keyed records on the machine's disk", minutes: 3.3, ottlaOnly: true, cached: true, run: keyedSteady(100, 1000)},
-	{name: "keyed-replicated", about: "1,000 and 5,000 keyed records a second to three replicas and a group", minutes: 1.2, nodes: 3, settings: noDelay,
-		ottlaOnly: true, cached: true, run: (*session).keyedReplicated},
+	{name: report.KeyedReplicated, about: "keyed records on three replicas, beside the floor: four rates, the first minute, and a group", minutes: 2.3, nodes: 3,
+		settings: append([]string{"min.insync.replicas=2"}, noDelay...), ottlaOnly: true, floor: true, run: (*session).keyedReplicated},
 	{name: "e2e-1k", about: "1,000 × 100 B/s to a tailing consumer", minutes: 1.8, run: func(s *session) {
 		s.warm()
 		s.measure("", "e2e", "-topic", "t", "-rate", "1000", "-record-size", "100", "-time", s.duration(s.seconds))
@@ -188,8 +192,8 @@ var noDelay = []string{"group.initial.rebalance.delay.ms=0"}
 
 // sets are names for several workloads.
 var sets = map[string][]string{
-	"published":  {"bulk", "bulk16", "codecs", "java", "keyed-replicated", "replicated", "failover", "day-xfs", "day-ext4", "day-replicated", "beside", "power"},
-	"throughput": {"bulk", "bulk16", "idempotent", "codecs", "java", "small"},
+	"published":  {"bulk", "bulk16", "codecs", "guarantees", "keyed-replicated", "replicated", "failover", "day-xfs", "day-ext4", "day-replicated", "beside", "power"},
+	"throughput": {"bulk", "bulk16", "idempotent", "codecs", "guarantees", "small"},
 	"latency":    {"steady", "rolling", "e2e-1k", "e2e-10k", "tail"},
 	"durable":    {"keyed", "keyed-flat-out", "keyed-unlimited", "keyed-replicated", "coordinators", "power"},
 	"day":        {"day-xfs", "day-ext4", "day-replicated"},

@@ -59,6 +59,7 @@ type session struct {
 	lines   report.Results
 	// stillCompiling says that the broker is a JVM that did not get warm. Nothing is measured then.
 	stillCompiling bool
+	unmeasured     bool // the load is a warm-up, of which only failures are filed
 }
 
 // workload measures all rounds of one workload and returns what there is to file. Its error ends
@@ -76,6 +77,12 @@ func (r *runner) workload(ctx context.Context, w workload, brokers []party) (lin
 		}
 		if w.probe {
 			parties = append(parties, r.probe())
+		}
+		if w.floor {
+			parties = append(parties, r.selected(r.floor(report.Floor))...)
+		}
+		if w.floor && r.syncingFloor {
+			parties = append(parties, r.floor(report.SyncingFloor, "-sync-segments"))
 		}
 		for _, p := range parties {
 			r.log.Info("measuring", "workload", w.name, "round", s.round, "broker", p.name)
@@ -113,8 +120,7 @@ func (w *workload) parties(brokers []party) (all []party) {
 		}
 		all = append(all, p)
 		if w.cached && p.name == report.Ottla {
-			p.name, p.settings = report.Cached, []string{report.NotDurable}
-			all = append(all, p)
+			all = append(all, p.notDurable())
 		}
 	}
 	return all
@@ -122,43 +128,57 @@ func (w *workload) parties(brokers []party) (all []party) {
 
 // broker measures one broker on fresh directories.
 func (s *session) broker(p party) error {
+	serves, err := s.open(p)
+	if err != nil {
+		return err
+	}
+	if serves {
+		s.w.run(s)
+	}
+	return s.close()
+}
+
+// open starts a broker on fresh directories. If it does not serve, that is filed as a failure.
+// Unless there is an error, the caller must call close.
+func (s *session) open(p party) (serves bool, err error) {
 	s.name, s.stillCompiling = p.name, false
 	folder := filepath.Join(s.work, p.name)
 	if s.w.own {
 		ports, err := testenv.FreePorts(1)
 		if err != nil {
-			return err
+			return false, err
 		}
 		s.console = fmt.Sprint("127.0.0.1:", ports[0])
 		p.settings = append(p.settings, "ottla.console.listener="+s.console)
 	}
-	var err error
 	if s.disk, err = s.w.disk.open(s.ctx, s.volume, folder, s.nodes()); err != nil {
-		return err
+		return false, err
 	}
 	if s.cluster, err = found(s.ctx, p, s.nodes(), folder, s.settings()); err != nil {
-		return errors.Join(err, s.disk.close())
+		return false, errors.Join(err, s.disk.close())
 	}
-	serves := true
+	serves = true
 	if s.client() {
 		if _, err := s.results("ready", "-t0", strconv.FormatInt(s.cluster[0].started.UnixNano(), 10)); err != nil {
 			serves = false
 			s.fail("", "ready", err)
 		}
-	} else if s.nodes() == 1 && !s.w.tls && !s.w.own && len(s.disk.volumes) == 0 {
+	} else if s.nodes() == 1 && !s.w.tls && !s.w.own && !s.w.once && len(s.disk.volumes) == 0 {
 		serves = s.ready("start", "-settle", "2s")
 	} else {
 		serves = s.ready(s.w.name+"/start", "-replicas", strconv.Itoa(s.nodes()), "-settle", "2s")
 	}
-	if serves {
-		s.w.run(s)
-	}
+	return serves, nil
+}
+
+// close stops the broker, keeps its logs, and shelves its data.
+func (s *session) close() (err error) {
 	s.cluster.stop(s.ctx.Err() != nil || s.nodes() > 1) // without a majority of controllers no node ends in peace
 	for i, n := range s.cluster {
 		log, readErr := os.ReadFile(n.logPath) // it may be on another file system
-		err = errors.Join(err, readErr, os.WriteFile(filepath.Join(s.dir, fmt.Sprintf("%s-%d.log", p.name, i+1)), log, 0o644))
+		err = errors.Join(err, readErr, os.WriteFile(filepath.Join(s.dir, fmt.Sprintf("%s-%d.log", s.name, i+1)), log, 0o644))
 	}
-	err = errors.Join(err, s.disk.close(), s.shelf.put(folder))
+	err = errors.Join(err, s.disk.close(), s.shelf.put(filepath.Join(s.work, s.name)))
 	s.cluster, s.disk = nil, nil
 	s.sync() // the next one is not to pay for it
 	return err
@@ -186,7 +206,9 @@ func (s *session) settings() []string {
 func (s *session) authority() string { return filepath.Join(s.work, certificates, "authority.pem") }
 
 // client reports whether the broker is the load generator's own, which only takes records.
-func (s *session) client() bool { return s.name == report.Client || s.name == report.Probe }
+func (s *session) client() bool {
+	return slices.Contains([]string{report.Client, report.Probe, report.Floor, report.SyncingFloor}, s.name)
+}
 
 // nodes is how many the broker has.
 func (s *session) nodes() int { return max(s.w.nodes, 1) }
@@ -321,6 +343,9 @@ func (s *session) file(workload string, values map[string]any) {
 	if s.ctx.Err() != nil {
 		return // what is broken off has failed through no fault of its own
 	}
+	if s.unmeasured && values["error"] == nil {
+		return
+	}
 	maps.Copy(values, map[string]any{"broker": s.name, "workload": workload, "of": s.w.name, "round": strconv.Itoa(s.round), "run": s.id})
 	if text, ok := values["error"].(string); ok {
 		text = paths.ReplaceAllString(strings.ReplaceAll(text, s.dir, "…"), " …/")
@@ -354,9 +379,10 @@ func (r *runner) line(values map[string]any) report.Line {
 // share is that much of an amount of bytes, as the scale wants it.
 func (s *session) share(bytes float64) string { return strconv.FormatInt(int64(bytes*s.fraction), 10) }
 
-// hold is [hold], which a quick run does not need. A network volume needs the memory itself.
+// hold is [hold], which a quick run and a warm-up do not need. A network volume needs the memory
+// itself.
 func (s *session) hold() (release func()) {
-	if s.quick || s.w.disk != (diskKind{}) {
+	if s.quick || s.unmeasured || s.w.disk != (diskKind{}) {
 		return func() {}
 	}
 	release, err := hold()

@@ -25,10 +25,12 @@ func (s *session) warmUp(slice func()) {
 	for range mostSlices {
 		compiled, from := s.cluster.compilerSeconds(), time.Now()
 		slice()
-		if s.quick || s.cluster.compilerSeconds()-compiled <= report.IdleCompilers*time.Since(from).Seconds() {
+		cores := (s.cluster.compilerSeconds() - compiled) / time.Since(from).Seconds()
+		if s.quick || cores <= report.IdleCompilers {
 			s.log.Info("warm", "broker", s.name, "after", time.Since(began).Round(time.Second))
 			return
 		}
+		s.log.Info("warming", "broker", s.name, "cores of its compilers", strconv.FormatFloat(cores, 'f', 2, 64))
 	}
 	s.log.Warn("the JVM is still compiling, and gets no figure", "workload", s.w.name, "after", time.Since(began).Round(time.Second))
 	s.stillCompiling = true

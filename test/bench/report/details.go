@@ -326,12 +326,6 @@ func (d *writer) everything() {
 		}
 		seen[key] = true
 		of := func(metric string) Stat { return d.rs.Stat(l.Broker, l.Workload, metric) }
-		or := func(s Stat) string {
-			if s.N == 0 {
-				return "–"
-			}
-			return s.String()
-		}
 		prefix := ""
 		if of("e2e_p50_ms").N > 0 {
 			prefix = "e2e_"
@@ -342,8 +336,8 @@ func (d *writer) everything() {
 				ms = append(ms, short(s.Median))
 			}
 		}
-		rows = append(rows, []string{l.Workload, l.Broker, or(of("mb_s")), or(of("requests_s")), strings.Join(ms, " / "), or(of("broker_cpu_s_per_gb")), or(of("broker_cores")),
-			or(of("rss_peak_mb")), or(of("client_cores")), or(of("other_cores")), strconv.Itoa(of("mb_s").N)})
+		rows = append(rows, []string{l.Workload, l.Broker, of("mb_s").orDash(), of("requests_s").orDash(), strings.Join(ms, " / "), of("broker_cpu_s_per_gb").orDash(), of("broker_cores").orDash(),
+			of("rss_peak_mb").orDash(), of("client_cores").orDash(), of("other_cores").orDash(), strconv.Itoa(of("mb_s").N)})
 	}
 	slices.SortStableFunc(rows, func(a, b []string) int { return strings.Compare(a[0], b[0]) })
 	d.table([]string{"workload", "", "MB/s", "requests/s", "p50 / p99 / p99.9 / max, ms", "CPU, s/GB", "CPU, cores", "peak memory, MB", "client, cores", "others, cores", "rounds"}, rows)

@@ -1,7 +1,5 @@
 package report
 
-import "fmt"
-
 // p50 and p99 are figures of latency.
 var p50, p99 = [2]string{"p50_ms", "p50, ms"}, [2]string{"p99_ms", "p99, ms"}
 
@@ -22,14 +20,6 @@ var parties = []struct{ broker, name string }{{Apache, "Apache"}, {Ottla, "ottla
 
 // A load is a workload, with its label in a table.
 type load struct{ label, workload string }
-
-// loads returns the workloads curve/N, each labelled with its N and a suffix.
-func (d *writer) loads(curve, suffix string) (all []load) {
-	for _, n := range d.cases(curve) {
-		all = append(all, load{short(float64(n)) + suffix, fmt.Sprint(curve, "/", n)})
-	}
-	return all
-}
 
 // byParty prints a row for each load and each broker that was measured under it. title heads the
 // labels, and each figure is a metric with its heading.

@@ -14,6 +14,7 @@ func Render(rs Results) []byte {
 	d.method()
 	d.failures()
 	d.oneNode()
+	d.guarantees()
 	d.probe()
 	d.volume()
 	d.powerFailure()
@@ -38,8 +39,8 @@ func Update(old []byte, rs Results) []byte {
 func (d *writer) method() {
 	d.printf("## Method\n\n" +
 		"`make bench` starts each broker on a fresh directory, warms it, and measures it from outside with `test/bench/load`. The brokers take turns.\n" +
-		"Both have their default settings, Apache Kafka with a heap of 1 GB and G1. So ottla's acknowledgements wait for the disk, and Apache's do not.\n" +
-		"Rows marked *not durable* are of `ottla.acks.durable=false`.\n\n")
+		"Unless a table says otherwise, both have their default settings, Apache Kafka with a heap of 1 GB and G1. So ottla's acknowledgements wait for the disk, and Apache's do not.\n" +
+		"Figures marked *not durable* are of `ottla.acks.durable=false`.\n\n")
 	runs := slices.DeleteFunc(slices.Clone(d.rs), func(l Line) bool { return !l.About })
 	for _, r := range runs {
 		what := "Measured"
@@ -54,7 +55,7 @@ func (d *writer) method() {
 		"- Brokers and clients share one virtual machine, whose speed varies severalfold from hour to hour. Compare figures only within a table.\n"+
 		"- A JVM is warm once its compiler threads take less than %s %% of a core under the load that follows. One that does not get there has no figure. Neither have three JVMs under load on fewer than six cores.\n"+
 		"- Latency is given only at a rate that the broker sustains. Otherwise the row says *saturated*.\n"+
-		"- A measurement of keyed records is repeated, at most twice, if the host withheld more than %s %% of the CPU time. One that stays *disturbed* says so.\n"+
+		"- A measurement of keyed records is *disturbed* if the host withheld more than %s %% of the CPU time. On a network volume it is then repeated, at most twice.\n"+
 		"- Except on network volumes, no memory is left free, so that no figure includes the time that the host takes to find pages.\n"+
 		"- The machine's ext4 has no journal, which makes an fsync cheaper than on most disks.\n\n"+
 		"Network volumes take root. [Further workloads](../../test/bench/README.md) cover consumer groups, transactions, queues and TLS.\n\n", short(100*IdleCompilers), short(100*MostStolen))
@@ -62,19 +63,16 @@ func (d *writer) method() {
 
 func (d *writer) oneNode() {
 	d.printf("## Beside Apache Kafka\n\nOne node, on the machine's disk. Producers send batches of 64 KiB, before any compression, with `acks=all`, five at a time on each connection. The consumers read from the page cache, and discard in the kernel what they fetch.\n" +
-		"Kafka's producer test sends 300,000 records of 1 KiB to one partition, with the Java client's defaults.\n" +
 		"Most of an idle ottla's memory is pages of its binary, which processes share.\n\n")
 	speed := [2]string{"mb_s", "MB/s"}
 	produce := [][2]string{speed, {"broker_cpu_s_per_gb", cpuPerGB}}
 	d.compare([]comparison{
 		{"bulk", "produce, 1 connection, 1 partition", produce},
-		{"bulk16", "produce, 4 connections, 16 partitions", append(produce, [2]string{"rss_peak_mb", "peak memory, MB"})},
+		{"bulk16", "produce, 4 connections, 16 partitions", [][2]string{{"rss_peak_mb", "peak memory, MB"}}},
 		{"codecs/gzip", "produce, 4 connections, gzip", produce},
 		{"codecs/snappy", "produce, 4 connections, snappy", produce},
 		{"codecs/lz4", "produce, 4 connections, lz4", produce},
 		{"codecs/zstd", "produce, 4 connections, zstd", produce},
-		{"java/acks-1", "Kafka's producer test, `acks=1`", [][2]string{speed}},
-		{"java/acks-all", "Kafka's producer test, `acks=all`", [][2]string{speed}},
 		{"bulk/fetch-drop", "fetch, 1 connection", [][2]string{speed}},
 		{"bulk16/fetch-drop", "fetch, 4 connections", [][2]string{speed}},
 		{"start", "an empty node", [][2]string{{"first_produce_s", first}, {"rss_mb", "idle memory, MB"}}},
@@ -84,10 +82,10 @@ func (d *writer) oneNode() {
 // probe shows how near ottla comes to a server that does only the unavoidable work.
 func (d *writer) probe() {
 	d.printf("### Beside the unavoidable work\n\n" +
-		"The probe is a server that only checks each batch's CRC, decompresses it with ottla's libraries, appends it to one file for each connection, and syncs that before it responds. It gets the loads of the table above.\n\n")
+		"The probe is a server that only checks each batch's CRC, decompresses it with ottla's libraries, appends it to one file for each connection, and syncs that before it responds. It gets the loads of the tables above.\n\n")
 	var rows [][]string
 	for _, w := range []load{
-		{"1 connection, 1 partition", "bulk"}, {"4 connections, 16 partitions", "bulk16"},
+		{"1 connection, 1 partition", "bulk"}, {"4 connections, 16 partitions", Guarantees + "/bulk16"},
 		{"gzip", "codecs/gzip"}, {"snappy", "codecs/snappy"}, {"lz4", "codecs/lz4"}, {"zstd", "codecs/zstd"},
 	} {
 		if probe, ottla := d.rs.Stat(Probe, w.workload, "mb_s"), d.rs.Stat(Ottla, w.workload, "mb_s"); probe.N > 0 && ottla.N > 0 {
@@ -111,7 +109,9 @@ func (d *writer) cluster() {
 	d.table([]string{"fault", "Apache", "ottla"}, rows)
 	d.sick()
 
-	d.printf("### What three replicas cost\n\nBatches of 64 KiB over 12 partitions. CPU is that of all three nodes.\n")
+	d.printf("### What three replicas cost\n\nCPU is that of all three nodes. Latencies include waiting for a core, since the nodes and clients share them.\n")
+	d.besideFloor()
+	d.printf("The next table has batches of 64 KiB over 12 partitions.\n")
 	d.printf("A broker whose throughput with `acks=all` is below 50 MB/s is *saturated* at that rate. Its latency would measure a growing queue, and is left out.\n" +
 		"A little above that throughput, the latency is still mostly queueing.\n\n")
 	rows = nil
@@ -125,8 +125,6 @@ func (d *writer) cluster() {
 		}
 	}
 	d.table([]string{"", "`acks=1`, MB/s", "`acks=all`, MB/s", cpuPerGB, "at 50 MB/s: p50, ms", "p99, ms"}, rows)
-	d.printf("Keyed records over 100 partitions, and a group that consumes them. The nodes and their clients leave the machine little idle time, so these latencies include waiting for a core.\n\n")
-	d.byParty("records a second", d.loads("keyed-replicated", ""), p50, p99, [2]string{"broker_cores", "CPU, cores"})
 }
 
 // replicatedLatency prints a latency of three replicas at the steady rate, unless that rate is

@@ -86,7 +86,8 @@ func TestRender(t *testing.T) {
 }
 
 // TestPublished holds docs/explain/performance.md and the README to the committed lines: nobody
-// edits a figure, and all figures are of one run.
+// edits a figure, and all figures are of one run, except those of the workloads that may be
+// measured alone.
 func TestPublished(t *testing.T) {
 	docs := os.DirFS(filepath.Join("..", "..", "..", "docs", "explain"))
 	lines, err := fs.ReadFile(docs, "performance/results.jsonl")
@@ -99,7 +100,7 @@ func TestPublished(t *testing.T) {
 	}
 	run := ""
 	for _, l := range rs {
-		apart := l.About || l.ofSickness() || l.Of == GroupRestart // the set sick may have runs of its own
+		apart := l.About || l.ofSickness() || slices.Contains([]string{GroupRestart, Guarantees, KeyedReplicated}, l.Of)
 		if run == "" && !apart {
 			run = l.Run
 		}

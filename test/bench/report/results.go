@@ -17,12 +17,16 @@ import (
 
 // The names that the lines have for who was measured.
 const (
-	Apache  = "apache"       // the yardstick
-	Ottla   = "ottla"        // what is to be judged
-	Cached  = "ottla-cached" // ottla with ottla.acks.durable=false: acknowledged records may be in the page caches only
-	Machine = "machine"      // the machine alone: its limits, and sendfile without a broker
-	Client  = "null"         // the client alone, against a broker that stores nothing
-	Probe   = "probe"        // a server that does only what no durable broker can avoid
+	Apache  = "apache"         // the yardstick
+	Ottla   = "ottla"          // what is to be judged
+	Cached  = "ottla-cached"   // ottla with ottla.acks.durable=false: acknowledged records may be in the page caches only
+	Syncing = "apache-syncing" // Apache Kafka with flush.messages=1: acknowledged records are on disk
+	Machine = "machine"        // the machine alone: its limits, and sendfile without a broker
+	Client  = "null"           // the client alone, against a broker that stores nothing
+	Probe   = "probe"          // a server that does only what no durable broker can avoid
+
+	Floor        = "floor"         // three nodes that do only what no three durable replicas can avoid
+	SyncingFloor = "floor-syncing" // the floor, which also syncs its segments
 )
 
 // NotDurable is the setting of [Cached].
@@ -197,6 +201,22 @@ func (s Stat) String() string {
 		return short(s.Median)
 	}
 	return fmt.Sprintf("%s (%s–%s)", short(s.Median), short(s.Min), short(s.Max))
+}
+
+// orDash is String for a table in which not every cell is measured.
+func (s Stat) orDash() string {
+	if s.N == 0 {
+		return "–"
+	}
+	return s.String()
+}
+
+// ratio prints the quotient of two medians, or a dash if there is none.
+func ratio(of, against Stat) string {
+	if of.N == 0 || against.Median == 0 {
+		return "–"
+	}
+	return short(of.Median / against.Median)
 }
 
 // short prints three significant digits without an exponent, and whole numbers from 1,000 on.

@@ -61,11 +61,7 @@ func (d *writer) compare(all []comparison) {
 			if apache.N == 0 && ottla.N == 0 {
 				continue
 			}
-			ratio := "–"
-			if apache.N > 0 && ottla.N > 0 && apache.Median != 0 {
-				ratio = short(ottla.Median / apache.Median)
-			}
-			rows = append(rows, []string{c.work, f[1], apache.String(), ottla.String(), ratio})
+			rows = append(rows, []string{c.work, f[1], apache.String(), ottla.String(), ratio(ottla, apache)})
 		}
 	}
 	d.table([]string{"work", "figure", "Apache", "ottla", "ratio"}, rows)
