@@ -28,6 +28,9 @@ const (
 	// A latency includes the wait for a processor, which further commits would only lengthen. One
 	// commit below surelyFast shows that the disk is not the cause, for the next fastCommits.
 	surelyFast, fastCommits = 350 * time.Microsecond, 256
+	// fastWindow is the least window meanwhile, in bytes. Smaller pieces would take more of the
+	// CPU time for which the commits wait. A disk of 262 MB a second moves it in leastTarget.
+	fastWindow = 512 << 10
 	// depthSlack keeps the depth from falling when it is the window that has to.
 	depthSlack = 1.5
 
@@ -67,15 +70,20 @@ func newLimits() limits {
 	return limits{target: leastTarget, learned: firstWindow, depth: MaxCommitDepth / 2}
 }
 
-// window returns the cost of background work that may be in flight. Two bounds keep commits that
+// window returns the cost of background work that may be in flight. Three bounds keep commits that
 // are slow for other reasons from starving it. By Little's law, what the disk has lately moved in
-// the time of an idle commit does not queue. And commits get no more than an equal share.
+// the time of an idle commit does not queue. Commits get no more than an equal share. And a disk
+// that is surely fast has fastWindow.
 func (l *limits) window(now time.Duration) int64 {
 	delay := l.target.Seconds() / slowdown
 	if now >= l.protectedUntil {
 		delay = max(delay, relaxedDelay.Seconds())
 	}
-	return int64(min(max(l.learned, l.rate*delay, l.commitBytes), mostWindow))
+	window := int64(min(max(l.learned, l.rate*delay, l.commitBytes), mostWindow))
+	if l.fastFor > 0 {
+		return max(window, fastWindow)
+	}
+	return window
 }
 
 // piece is as large as the window allows, since each request costs CPU and counts against the

@@ -202,3 +202,27 @@ func TestBusyProcessorsAreNotASlowDisk(t *testing.T) {
 		t.Error("commits do not overlap on a disk that has become slow")
 	}
 }
+
+// Nor do such commits have background work cut into small pieces, until none is quick.
+func TestBusyProcessorsLeavePiecesLarge(t *testing.T) {
+	m, now := NewMachine(), time.Duration(0)
+	commit := func(n int, latency time.Duration) {
+		for range n {
+			background, _ := m.Submit(Append, 4096, now)
+			op, _ := m.Submit(Commit, 4096, now)
+			now += latency
+			m.Finish(op, 4096, now)
+			m.Finish(background, 4096, now)
+		}
+	}
+	for range 10 {
+		commit(1, 200*time.Microsecond)
+		commit(99, 5*time.Millisecond)
+	}
+	if piece := m.Piece(now); piece != 512<<10 {
+		t.Errorf("with a quick commit in a hundred, a piece has %d bytes", piece)
+	}
+	if commit(fastCommits, 5*time.Millisecond); m.Piece(now) != leastWindow {
+		t.Errorf("on a disk that has become slow, a piece has %d bytes", m.Piece(now))
+	}
+}
