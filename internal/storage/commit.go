@@ -279,11 +279,15 @@ func (c *committer) noteError(err error) {
 	}
 }
 
+// leastGrowth is by how many bytes the journal grows at a time, or a piece if that is more. Each
+// step changes the file's metadata, and the commits beside it wait until that is durable.
+const leastGrowth = 256 << 10
+
 // keepGrowing prepares the journal's file for the next commits, until ctx ends.
 func (c *committer) keepGrowing(ctx context.Context) {
 	for awaitWake(ctx, c.grow) {
 		j := c.journal.Load()
-		n := min(j.WantedGrowth(), c.d.disk.Piece())
+		n := min(j.WantedGrowth(), max(c.d.disk.Piece(), leastGrowth))
 		turn := c.d.disk.Begin(iosched.Checkpoint, n)
 		n, err := j.Grow(n)
 		if turn.End(n); !errors.Is(err, journal.ErrFull) { // the commits go on in the blocks that it has

@@ -22,9 +22,11 @@ const (
 	// With very many logs, those writes outnumber the commits. So a log that is queued after more
 	// than sweepLogs others gets more time, up to twice sweepTime.
 	sweepLogs = 5000
-	// releaseShare is how much of the journal a release frees, at least, unless it frees all. It
-	// takes two writes.
-	releaseShare = 1.0 / 16
+	// A log is also synced before later commits take sweepBytesPerLog for each log in the queue, or
+	// leastSweepBytes if that is more. This keeps the journal of a few logs small, since its file
+	// has to be filled with zeros first. A larger one would save little: by then the average log
+	// has had two write-backs, and the sync adds two requests for metadata to them.
+	sweepBytesPerLog, leastSweepBytes = 2 * leastWriteback, 8 << 20
 	// sweepStep is how often a sweep syncs the logs that have become due.
 	sweepStep = 50 * time.Millisecond
 	// logsPerThread is how many due logs a step syncs one after the other, before it takes a second
@@ -56,6 +58,7 @@ type journaledLog struct {
 	mark   journal.Mark // before its first such entry
 	since  time.Time
 	within time.Duration // from since to its sync, at most
+	bytes  int64         // of the commits from mark to its sync, at most
 }
 
 // timeToSync returns the time in which a log is to be synced that is queued after so many others.
@@ -63,10 +66,13 @@ func timeToSync(queued int) time.Duration {
 	return min(max(sweepTime, sweepTime*time.Duration(queued)/sweepLogs), 2*sweepTime)
 }
 
+// bytesToSync is like timeToSync for the bytes of later commits.
+func bytesToSync(queued int) int64 { return max(leastSweepBytes, int64(queued+1)*sweepBytesPerLog) }
+
 // progress returns which part of the log's allowance is spent by a time, during which commits took
-// a share of the journal.
-func (l journaledLog) progress(elapsed time.Duration, used float64) float64 {
-	return max(float64(elapsed)/float64(l.within), used/sweepShare)
+// so many bytes of a journal with a capacity.
+func (l journaledLog) progress(elapsed time.Duration, used, capacity int64) float64 {
+	return max(float64(elapsed)/float64(l.within), float64(used)/min(float64(l.bytes), sweepShare*float64(capacity)))
 }
 
 func (s *sweeper) init(d *Dir) {
@@ -81,7 +87,7 @@ func (s *sweeper) add(logs []*Log, mark journal.Mark) {
 	for _, l := range logs {
 		if _, ok := s.mu.queued[l]; !ok {
 			s.mu.queued[l] = struct{}{}
-			s.mu.queue = append(s.mu.queue, journaledLog{l, mark, now, timeToSync(len(s.mu.queue))})
+			s.mu.queue = append(s.mu.queue, journaledLog{l, mark, now, timeToSync(len(s.mu.queue)), bytesToSync(len(s.mu.queue))})
 		}
 	}
 	s.mu.Unlock()
@@ -108,13 +114,13 @@ func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 			return err
 		}
 		var due []journaledLog
-		due, owed = s.takeDue(j, owed, time.Since(began), j.UsedSince(mark))
+		due, owed = s.takeDue(j, owed, time.Since(began), j.Mark().BytesSince(mark))
 		s.putBack(s.flush(due))
 		if err := s.d.health.err(); err != nil {
 			return err
 		}
 		from, done := s.needed(j)
-		if done || j.UsedSince(released)-j.UsedSince(from) >= releaseShare || s.full.Load() {
+		if done || from.BytesSince(released) >= j.ExtentBytes() || s.full.Load() { // a release takes two writes
 			s.full.Store(false)
 			if err := j.Release(from); err == nil {
 				released = from
@@ -129,10 +135,11 @@ func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 }
 
 // takeDue takes the logs out of the queue that are to be synced after a step, which took some time
-// and used a share of the journal. owed is the fraction of a log that was due before, and rest the
+// and so many bytes of the journal. owed is the fraction of a log that was due before, and rest the
 // one that is now.
-func (s *sweeper) takeDue(j *journal.Journal, owed float64, took time.Duration, used float64) (due []journaledLog, rest float64) {
+func (s *sweeper) takeDue(j *journal.Journal, owed float64, took time.Duration, used int64) (due []journaledLog, rest float64) {
 	crowded := s.d.cache.Load() > cacheFull
+	now, mark, capacity := time.Now(), j.Mark(), j.Capacity()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	more := 0.0
@@ -141,7 +148,8 @@ func (s *sweeper) takeDue(j *journal.Journal, owed float64, took time.Duration, 
 			continue // the last log of a commit stands for all
 		}
 		// This log and those before it have to be synced in the time that it has left.
-		step, left := l.progress(took, used), max(0, 1-l.progress(time.Since(l.since), j.UsedSince(l.mark)))
+		step := l.progress(took, used, capacity)
+		left := max(0, 1-l.progress(now.Sub(l.since), mark.BytesSince(l.mark), capacity))
 		more = max(more, (float64(i+1)-owed)*step/(step+left))
 	}
 	n := min(int(owed+more+1e-9), len(s.mu.queue))

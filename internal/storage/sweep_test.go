@@ -45,6 +45,62 @@ func TestSweepUsesTheWholeJournal(t *testing.T) {
 	})
 }
 
+// The journal of a steady load stops growing at a size that follows from the number of logs. Until
+// then it writes each block of zeros once, in large steps. An idle one writes next to none.
+func TestJournalOfFewLogsStaysSmall(t *testing.T) {
+	for _, count := range []int{1, 32} {
+		synctest.Test(t, func(t *testing.T) {
+			const batchBytes, committed = 40 << 10, 64 << 20
+			fsys := newMem(t)
+			d := loaded(t, DirOptions{FS: fsys, Path: journalDirs[0]})
+			defer kill(t, d)
+			var logs []*Log
+			for i := range count {
+				logs = append(logs, created(t, d, fmt.Sprint("t", i), topicID, DefaultLogConfig()))
+			}
+			awaitDurable(t, logs[0])
+			synctest.Wait()
+			if size := journalSize(t, fsys); size > 32<<10 {
+				t.Errorf("after one small commit the journal has %d bytes", size)
+			}
+			var end, steps, written, syncs atomic.Int64
+			fsys.Inject(func(op vfs.Op) error {
+				switch {
+				case op.Kind == vfs.OpSync && strings.HasSuffix(op.Path, segment.LogSuffix):
+					syncs.Add(1)
+				case op.Kind == vfs.OpWrite && op.Path == journalPath:
+					if written.Add(int64(op.Bytes)); op.Off+int64(op.Bytes) > end.Load() {
+						end.Store(op.Off + int64(op.Bytes))
+						steps.Add(1)
+					}
+				}
+				return nil
+			})
+			for i := range committed / batchBytes {
+				l := logs[i%count]
+				l.SyncTo(mustAppend(t, l, 1, batchBytes-200, 1).End.Offset)
+				time.Sleep(4 * time.Millisecond)
+			}
+			size, needed := journalSize(t, fsys), bytesToSync(count)
+			if zeros := written.Load() - committed; size > needed+12<<20 || zeros > size+1<<20 || steps.Load() > size/leastGrowth+10 {
+				t.Errorf("%d logs: the journal has grown to %d bytes in %d steps, with %d bytes of zeros", count, size, steps.Load(), zeros)
+			}
+			if most := int64(count) * (committed/needed + 2); syncs.Load() > most {
+				t.Errorf("%d logs: %d syncs of segments, want at most %d", count, syncs.Load(), most)
+			}
+		})
+	}
+}
+
+func journalSize(t *testing.T, fsys vfs.FS) int64 {
+	t.Helper()
+	info, err := fsys.Stat(journalPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return info.Size()
+}
+
 // The sweep keeps an even pace. Beyond sweepLogs it takes longer, up to twice sweepTime.
 func TestSweepOfVeryManyLogs(t *testing.T) {
 	for logs, want := range map[int]time.Duration{1000: sweepTime, sweepLogs: sweepTime, 7500: 45 * time.Second, 20000: time.Minute} {

@@ -9,10 +9,20 @@ import (
 const BlockBytes = 4 << 10
 
 // MakeBlocks returns n bytes of zeros whose address suits [File.Overwrite].
-func MakeBlocks(n int) []byte {
-	b := make([]byte, n+BlockBytes)
+func MakeBlocks(n int) []byte { return aligned(make([]byte, n+BlockBytes)) }
+
+// zeros is never written to, so it takes no memory.
+var zeros [512<<10 + BlockBytes]byte
+
+// ZeroBlocks returns 512 KiB of zeros whose address suits [File.Overwrite]. All callers share them,
+// and must not change them.
+func ZeroBlocks() []byte { return aligned(zeros[:]) }
+
+// aligned returns all but [BlockBytes] bytes of b, from the first address of a block on.
+func aligned(b []byte) []byte {
 	skip := -int(uintptr(unsafe.Pointer(&b[0]))) & (BlockBytes - 1)
-	return b[skip : skip+n : skip+n]
+	end := skip + len(b) - BlockBytes
+	return b[skip:end:end]
 }
 
 // writeAndSyncAt implements Overwrite through the page cache.

@@ -113,8 +113,9 @@ func (n *node) sync() {
 	n.saved = nil
 }
 
-// syncRange makes the sectors in bytes [from, to) durable, and not the file's length.
+// syncRange makes the sectors in bytes [from, to) durable, and the file's length up to there.
 func (n *node) syncRange(from, to int64) {
+	n.synced, n.low = max(n.synced, to), max(n.low, to)
 	for s := from / sectorSize; s*sectorSize < to; s++ {
 		delete(n.saved, s)
 		delete(n.dropped, s)

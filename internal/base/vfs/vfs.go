@@ -73,10 +73,11 @@ type File interface {
 	// Sync makes the file's contents and length durable (fdatasync). It must not be called again
 	// after an error: the kernel may have dropped the pages, and would then report success.
 	Sync() error
-	// Overwrite replaces whole blocks within the file's durable length, and returns when they are
-	// durable. b comes from [MakeBlocks], and off is a multiple of [BlockBytes]. Calls for
-	// different blocks may overlap, and none succeeds unless its own blocks are durable. After an
-	// error that [Full] matches, the file is still usable. The file must not have been renamed.
+	// Overwrite writes whole blocks, and returns when they are durable. b comes from [MakeBlocks]
+	// or [ZeroBlocks]. off is a multiple of [BlockBytes], and at most the file's durable length. If
+	// the blocks extend the file, its length becomes durable with them. Calls for different blocks
+	// may overlap, and none succeeds unless its own blocks are durable. After an error that [Full]
+	// matches, the file is still usable. The file must not have been renamed.
 	Overwrite(b []byte, off int64) error
 	// WriteOut writes the dirty pages of n bytes from off to the device, and waits for that. It
 	// makes nothing durable, and leaves the next Sync less to do. Its error is that of a Sync, and

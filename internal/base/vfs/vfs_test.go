@@ -136,6 +136,22 @@ func TestOverwrite(t *testing.T) {
 	})
 }
 
+func TestOverwriteExtends(t *testing.T) {
+	each(t, func(t *testing.T, fsys FS, dir string) {
+		name, first := filepath.Join(dir, "f"), strings.Repeat("-", BlockBytes)
+		ok(t, WriteFileAtomic(fsys, name, []byte(first+first)))
+		f, err := fsys.OpenReadWrite(name)
+		ok(t, err)
+		defer f.Close()
+		ok(t, f.Overwrite(ZeroBlocks(), BlockBytes))
+		holds(t, fsys, name, first+strings.Repeat("\x00", 512<<10))
+		if m, isMem := fsys.(*Mem); isMem {
+			ok(t, m.SyncDir("/"))
+			holds(t, m.Crash(0, nil), name, first+strings.Repeat("\x00", 512<<10))
+		}
+	})
+}
+
 // TestPrefetch: what was dropped from the page cache comes back. Not every system drops it.
 func TestPrefetch(t *testing.T) {
 	each(t, func(t *testing.T, fsys FS, dir string) {

@@ -1,12 +1,14 @@
 package journal
 
 import (
-	"errors"
 	"syscall"
+
+	"ottla/internal/base/vfs"
 )
 
 // A commit is fastest in blocks that the file has durably. So the file is filled with zeros ahead
-// of the commits, in the background. A commit that finds none extends the file itself.
+// of the commits, in the background. A commit that finds none extends the file itself. Both
+// bypass the page cache, like all commits.
 
 const (
 	// The file has as many bytes of zeros ahead as it is long, between these bounds.
@@ -16,8 +18,7 @@ const (
 	largeCommit = 128 << 10
 )
 
-// zeros is never written to, so it takes no memory.
-var zeros [512 << 10]byte
+var zeros = vfs.ZeroBlocks()
 
 // WantedGrowth returns by how many bytes [Journal.Grow] should extend the file now.
 func (j *Journal) WantedGrowth() int64 {
@@ -39,7 +40,7 @@ func (j *Journal) Grow(n int64) (int64, error) {
 		return 0, nil
 	}
 	size := j.fileBytes()
-	return n, j.note(j.extend(size, size+n, nil))
+	return n, j.note(j.extend(zeros[:n], size))
 }
 
 // extendWith writes a commit at pos that ends beyond the file, durably. written is false if the
@@ -47,48 +48,29 @@ func (j *Journal) Grow(n int64) (int64, error) {
 func (j *Journal) extendWith(commit []byte, pos int64) (written bool, err error) {
 	j.growing <- struct{}{}
 	defer func() { <-j.growing }()
-	end := pos + int64(len(commit))
-	if end <= j.fileBytes() {
+	if pos+int64(len(commit)) <= j.fileBytes() {
 		return false, nil
 	}
-	return true, j.extend(pos, end, commit)
+	return true, j.extend(commit, pos)
 }
 
-// extend writes the bytes [from, to), which are data or else zeros, and syncs the file. The slot
-// growing is held.
-func (j *Journal) extend(from, to int64, data []byte) error {
-	size := j.fileBytes()
-	if j.mayGrow != nil && !j.mayGrow(to-size) {
+// extend durably writes blocks at pos that end beyond the file. The lock growing is held.
+func (j *Journal) extend(blocks []byte, pos int64) error {
+	size, end := j.fileBytes(), pos+int64(len(blocks))
+	if j.mayGrow != nil && !j.mayGrow(end-size) {
 		return syscall.ENOSPC
 	}
-	var err error
-	if from > size { // the end of the last extent was skipped, and must not stay a hole
-		err = j.writeZeros(size, from)
-	}
-	if data == nil {
-		err = errors.Join(err, j.writeZeros(from, to))
-	} else if err == nil {
-		_, err = j.file.WriteAt(data, from)
-	}
-	if err != nil {
-		return err
-	}
-	if err := syncFile(j.file); err != nil {
-		return err
-	}
-	j.file.Forget(0, 0) // commits bypass the page cache
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.mu.size = to
-	return nil
-}
-
-func (j *Journal) writeZeros(from, to int64) error {
-	for ; from < to; from += int64(len(zeros)) {
-		if _, err := j.file.WriteAt(zeros[:min(to-from, int64(len(zeros)))], from); err != nil {
+	for ; size < pos; size += int64(len(zeros)) { // the skipped end of an extent must not stay a hole
+		if err := j.file.Overwrite(zeros[:min(pos-size, int64(len(zeros)))], size); err != nil {
 			return err
 		}
 	}
+	if err := j.file.Overwrite(blocks, pos); err != nil {
+		return err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.mu.size = end
 	return nil
 }
 

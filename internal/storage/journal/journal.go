@@ -271,12 +271,18 @@ func (j *Journal) Mark() Mark {
 	return Mark{j.mu.next, j.mu.space.consumed}
 }
 
-// UsedSince returns which part of the journal's capacity the commits after m take, from 0 to 1.
-func (j *Journal) UsedSince(m Mark) float64 {
+// BytesSince returns how many bytes of the journal the commits between an earlier mark and m take.
+func (m Mark) BytesSince(earlier Mark) int64 { return m.consumed - earlier.consumed }
+
+// Capacity returns how many bytes of commits the journal can hold, once it has grown fully.
+func (j *Journal) Capacity() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return float64(j.mu.space.consumed-m.consumed) / float64(j.mu.space.end()-firstCommit)
+	return j.mu.space.end() - firstCommit
 }
+
+// ExtentBytes returns the unit in which released space is reused.
+func (j *Journal) ExtentBytes() int64 { return j.extentBytes }
 
 // Release discards the commits before m. The caller has synced the segment files that their entries
 // are copies of. Their space is reused only once the header durably says so.
