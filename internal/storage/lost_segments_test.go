@@ -132,6 +132,65 @@ func TestLostSegmentsAreFoundAndRepaired(t *testing.T) {
 	}
 }
 
+// A crash finds a lost segment above the recovery point. The batches around it show their own
+// leader epochs, whatever the checkpoint lacks, and the checkpoint shows those of the lost ones.
+func TestLeaderEpochsAroundLostSegment(t *testing.T) {
+	const lost = 6 // the base offset of the third segment
+	for _, c := range []struct {
+		name    string
+		epochs  []int32 // of the batches, three in each segment
+		savedTo int64   // the disk has no space for the epochs that begin from this offset on
+	}{
+		{"one batch of an unsaved epoch is before it", []int32{1, 1, 1, 1, 1, 2, 2, 2, 2, 2}, 5},
+		{"an unsaved epoch ends in an earlier segment", []int32{1, 2, 2, 3, 3, 3, 3, 3, 3, 3}, 1},
+		{"an epoch begins in it", []int32{1, 1, 1, 1, 1, 1, 1, 2, 2, 2}, 10},
+		{"the last epochs begin in it, and no batch follows", []int32{1, 1, 1, 1, 1, 1, 1, 2, 3}, 9},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			fsys := newMem(t)
+			o := dirOptions(fsys)
+			o.LogConfig = func(string) LogConfig { return patientConfig() }
+			d := loaded(t, o)
+			defer func() { _ = d.Close(t.Context(), 1, false) }()
+			l := &listedLog{t: t, Log: created(t, d, "t", topicID, patientConfig())}
+			full := refuseFiles(fsys, epochFile)
+			for i, epoch := range c.epochs {
+				end := int64(i) + 1
+				full.Store(end > c.savedTo)
+				appendInEpoch(t, l.Log, epoch, end)
+				if err := l.sealIf(func(*segment.Active) bool { return end%3 == 0 }); errors.As(err, new(*ExhaustedError)) != full.Load() {
+					t.Fatalf("the flush up to offset %d returns %v", end, err)
+				}
+			}
+			_, err := l.maintain(time.Now()) // lists the sealed segments
+			l.ok(err)
+			want := l.epochs.get()
+
+			crashed := fsys.Crash(1, nil)
+			files := l.segments.files(lost)
+			files.FS, o.FS = crashed, crashed
+			l.ok(files.Remove())
+			for _, when := range []string{"at the first start", "at the second start"} {
+				refuseFiles(crashed, epochFile)
+				restarted := loaded(t, o)
+				l.Log = restarted.Logs()[0]
+				l.wantMissing(when, offsetRange(lost, lost+3)...)
+				if got := l.epochs.get(); !slices.Equal(got, want) {
+					t.Errorf("%s the leader epochs are %v, want %v", when, got, want)
+				}
+				for offset := range int64(lost) {
+					b, err := l.Batch(offset, nil)
+					l.ok(err)
+					if h, err := record.ParseHeader(b); err != nil || h.LeaderEpoch != c.epochs[offset] {
+						t.Errorf("%s the batch at offset %d has leader epoch %d (%v), want %d", when, offset, h.LeaderEpoch, err, c.epochs[offset])
+					}
+				}
+				l.ok(restarted.Close(t.Context(), 1, false))
+			}
+		})
+	}
+}
+
 // The aborted transactions of a repaired segment can be found only if the records before it are
 // there.
 func TestLostSegmentsAreRepairedInOrder(t *testing.T) {

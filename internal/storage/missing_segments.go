@@ -50,6 +50,9 @@ func (r *recovery) loadSegmentList() error {
 // findLostSegments compares the segment list with r.found, and adds an empty segment for each that
 // is absent. What is missing behind the last segment that was found is a lost tail, which the
 // recovery point shows.
+//
+// A listed segment says nothing about the recovery point. A flush that has no space for the leader
+// epochs still seals segments, so their checkpoint may lack the epochs of those before it.
 func (r *recovery) findLostSegments() error {
 	if len(r.found) == 0 {
 		return nil
@@ -73,7 +76,6 @@ func (r *recovery) findLostSegments() error {
 		f := foundSegment{Files: r.l.segments.files(base)}
 		// The list's start deletes no record within a segment, see verifyStart.
 		r.noteLost(base, max(base, r.checkpointed), next)
-		r.point = max(r.point, next) // it was sealed
 		if next = base; found || remote && base < first {
 			continue
 		}

@@ -39,7 +39,9 @@ func (r *recovery) epochs() error {
 }
 
 // trustCheckpoint lets the checkpoint that recovery has read verify the batches, if its checksum
-// has matched. It has all epochs below the recovery point, and below its own last entry.
+// has matched. It has all epochs below the recovery point, and below its own last entry. No other
+// file extends that, be it a producer snapshot or the segment list: from there on the checkpoint is
+// only a lower bound, and the batches are read.
 func (r *recovery) trustCheckpoint() {
 	v := new(verifiedEpochs)
 	if n := len(r.savedEpochs); n > 0 && r.epochsTrust != unverified {
@@ -80,10 +82,16 @@ func (r *recovery) noteEpoch(h *record.Header) {
 
 // keepEpochsOfRanges takes the leader epochs that began among missing batches from the verified
 // checkpoint. The batches show a later start, up to which a follower would keep diverging records.
+// If no batch follows the missing ones, nothing else shows those epochs at all.
 func (r *recovery) keepEpochsOfRanges() {
+	epochs := &r.l.epochs
 	for _, gap := range r.l.Integrity().Ranges {
-		for _, e := range r.l.epochs.recovering.Load().Between(gap.From, gap.To) {
-			r.l.epochs.update(r.l.epochs.get().Insert(e, gap.To))
+		for _, e := range epochs.recovering.Load().Between(gap.From, gap.To) {
+			if r.lastBatch.BaseOffset < gap.From && e.Epoch > epochs.Latest() {
+				epochs.assign(e.Epoch, e.Offset)
+			} else {
+				epochs.update(epochs.get().Insert(e, gap.To))
+			}
 		}
 	}
 }
