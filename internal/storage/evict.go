@@ -119,15 +119,18 @@ func withOldest(candidates []*candidate, emergency bool) (oldest *candidate) {
 
 // expendable reports whether the first segment may go when the disk is full. It has to be sealed,
 // and below the high watermark. Then it may if it is flushed and remote storage has it; or in an
-// emergency, if the topic's records expire anyway.
+// emergency, if the topic's records expire anyway. [Log.deleteOldest] may keep a segment with an open
+// transaction until its flush. Choosing that one would keep other logs from freeing the space.
 func (c *candidate) expendable(emergency bool) bool {
 	if c.log.dir.usable() != nil || c.config.Essential || len(c.segments) < 2 || c.segments[0].Active() != nil || c.segments[1].Base > c.hw {
 		return false
 	}
-	if next := c.segments[1].Base; c.log.remote.isCopied(next) {
-		return next <= c.log.RecoveryPoint()
+	next := c.segments[1].Base
+	isFlushed := next <= c.log.RecoveryPoint()
+	if c.log.remote.isCopied(next) {
+		return isFlushed
 	}
-	return emergency && c.config.CleanupDelete
+	return emergency && c.config.CleanupDelete && (isFlushed || !c.log.producers.hasTxnAcross(next))
 }
 
 // evictFirst deletes the first segment, if the confirmed choice covers it, and returns its size.
@@ -146,5 +149,8 @@ func (l *Log) evictFirst(chosen eviction) (size int64, err error) {
 		}
 		l.raiseStart(segments[1].Base)
 	}
-	return segments[0].Size(), l.deleteOldest(1)
+	if deleted, err := l.deleteOldest(1); deleted == 0 {
+		return 0, err
+	}
+	return segments[0].Size(), nil
 }

@@ -149,30 +149,6 @@ func (p *Producers) ensureSnapshot(i int) error {
 	return p.dir.health.judge(p.writeSnapshot(base, snapshot))
 }
 
-// saveOpenTxns is called before the first n segments are deleted, and returns how many of them may
-// be. A transaction that begins in them and is still open has to be in a snapshot first. Otherwise
-// a crash would forget it, a mirror's failover would write no abort marker, and a copy that has the
-// records could take them for committed. So the last of the n segments stay while that snapshot
-// waits for their flush, or for free space. Other errors are those of the disk. Both locks are
-// held.
-func (p *Producers) saveOpenTxns(n int) (deletable int, err error) {
-	segments := p.extent.list()
-	for ; n > 0; n-- {
-		if !p.hasTxnAcross(segments[n].Base) {
-			return n, nil
-		}
-		if n > firstUnsealed(segments) {
-			continue
-		}
-		if err := p.ensureSnapshot(n); err == nil {
-			return n, nil
-		} else if !segment.Exhausted(err) {
-			return 0, err
-		}
-	}
-	return 0, nil
-}
-
 // snapshotBeforeCompaction is ensureSnapshot for a round of compaction that ends at offset end. The
 // round removes the snapshots below, and the local batches do not show what remote storage has.
 func (l *Log) snapshotBeforeCompaction(end int64) error {

@@ -1,7 +1,5 @@
 package storage
 
-import "ottla/internal/storage/segment"
-
 // This file has what a log does with its [RemoteState] together with its other parts.
 
 // SetRemoteStart sets the [Log.ReadableStart] of a tiered log, upward or downward, and deletes
@@ -59,25 +57,6 @@ func (l *Log) prepareGap() error {
 		return err
 	}
 	return l.SaveStart()
-}
-
-// ensureRemoteState is called before the segments below segment i are deleted. If their records
-// stay in remote storage, a start cannot derive their leader epochs and producers again. Their
-// flush has saved both, so this writes only files that a start has found missing or corrupt, or
-// that compaction has removed. After an error the segments have to stay. Both locks are held.
-func (l *Log) ensureRemoteState(i int) error {
-	base := (*l.segments.Load())[i].Base
-	if base <= l.StartOffset() {
-		return nil
-	}
-	if err := l.epochs.saveBelow(base); err != nil {
-		return l.health.judge(err)
-	}
-	err := l.producers.ensureSnapshot(i)
-	if segment.Exhausted(err) && l.producers.snapshotAt > base { // a start goes by that later snapshot
-		return nil
-	}
-	return err
 }
 
 // ReleaseRemote makes a tiered log an ordinary one, unless its settings are no longer c.

@@ -194,7 +194,7 @@ func TestRangeLeftToStore(t *testing.T) {
 	l.SetConfig(c)
 	l.ok(l.sealIf(func(*segment.Active) bool { return true }))
 	l.ok(l.lockBoth())
-	err := l.deleteOldest(1)
+	_, err := l.deleteOldest(1)
 	l.unlockBoth()
 	l.ok(err)
 	l.ok(l.integrity.LeaveToStore(l.Integrity().Ranges[0].Span))

@@ -20,11 +20,8 @@ func (l *Log) DeleteRecordsBefore(offset int64) (start int64, err error) {
 		return 0, &OffsetOutOfRangeError{Offset: offset, Start: l.StartOffset(), End: end}
 	}
 	l.raiseStart(offset)
-	n, err := l.producers.saveOpenTxns(l.segments.countRolledBelow(l.StartOffset()))
-	if err != nil {
-		return l.StartOffset(), err
-	}
-	return l.StartOffset(), l.deleteOldest(n)
+	_, err = l.deleteOldest(l.segments.countRolledBelow(l.StartOffset()))
+	return l.StartOffset(), err
 }
 
 // SaveStart returns when the log start offset is on the disk. Until then a crash may bring back
@@ -139,8 +136,8 @@ func (l *Log) countExpired(now time.Time, hw int64) (n, ended int, err error) {
 }
 
 // deleteFirstSegments deletes n segments, and raises the log start past the first ended of them.
-// The others are copied ones. If they are not sealed yet, they stay until a later call, as do those
-// that [Producers.saveOpenTxns] keeps. It returns how many it has deleted. The append lock is held.
+// The others are copied ones. It returns how many [Log.deleteOldest] has deleted. The append lock
+// is held.
 func (l *Log) deleteFirstSegments(n, ended int, now time.Time) (int, error) {
 	if n == 0 {
 		return 0, nil
@@ -155,12 +152,7 @@ func (l *Log) deleteFirstSegments(n, ended int, now time.Time) (int, error) {
 	if ended > 0 {
 		l.raiseStart((*l.segments.Load())[ended].Base)
 	}
-	n = min(n, max(l.segments.countRolledBelow(l.StartOffset()), firstUnsealed(*l.segments.Load())))
-	n, err := l.producers.saveOpenTxns(n)
-	if err != nil {
-		return 0, err
-	}
-	return n, l.deleteOldest(n)
+	return l.deleteOldest(n)
 }
 
 // past returns how many segments go, if the first n do anyway, by a retention of bytes and age.
@@ -203,22 +195,21 @@ func (l *Log) rollIdle(now time.Time) error {
 	return err
 }
 
-// deleteOldest takes the first n segments, not all of them, out of the log and renames their files,
-// to be removed later. Both slots are held. A segment whose .log file could not be deleted, for
-// want of room, stays in the log, to be tried again.
-func (l *Log) deleteOldest(n int) error {
-	if n > 0 {
-		if err := l.prepareGap(); err != nil && !segment.Exhausted(err) { // deleting frees space
-			return err
-		}
-		if err := l.ensureRemoteState(n); err != nil {
-			return err
-		}
-		if err := l.list.beginAt(l.VerifiedStart(), (*l.segments.Load())[n].Base); err != nil {
-			return l.health.judge(err)
-		}
+// deleteOldest takes up to n of the first segments, not all of them, out of the log and renames
+// their files, to be removed later. Retention, a trim and a full disk all delete through it. It
+// returns how many it has deleted. The others stay for a later call: those that [Log.saveStateBefore]
+// keeps, and one whose .log file could not be renamed for lack of space. Both locks are held.
+func (l *Log) deleteOldest(n int) (deleted int, err error) {
+	if n, err = l.saveStateBefore(n); n == 0 || err != nil {
+		return 0, err
 	}
-	for _, s := range (*l.segments.Load())[:n] {
+	if err := l.prepareGap(); err != nil && !segment.Exhausted(err) { // deleting frees space
+		return 0, err
+	}
+	if err := l.list.beginAt(l.VerifiedStart(), (*l.segments.Load())[n].Base); err != nil {
+		return 0, l.health.judge(err)
+	}
+	for i, s := range (*l.segments.Load())[:n] {
 		l.segments.replace(func(now []*segment.Segment) []*segment.Segment { return now[1:] })
 		err := l.segments.discard(s)
 		if err == nil {
@@ -227,7 +218,42 @@ func (l *Log) deleteOldest(n int) error {
 		if _, gone := l.fs.Stat(s.Path(segment.LogSuffix)); gone == nil {
 			l.segments.replace(func(now []*segment.Segment) []*segment.Segment { return slices.Insert(now, 0, s) })
 		}
-		return err
+		return i, err
 	}
-	return nil
+	return n, nil
+}
+
+// saveStateBefore is called before the first n segments are deleted, and returns how many of them
+// may be. A start cannot derive from deleted segments what outlasts them:
+//
+//   - The leader epochs and the producers of records that stay in remote storage.
+//   - A transaction that begins in them and is still open. If a crash forgot it, a mirror's failover
+//     would write no abort marker, and a copy that has the records could take them for committed.
+//
+// In either case the segments must be sealed, and their leader epochs and a producer snapshot saved.
+// Their flush does all that, so this writes only what a failed flush, a crash, corruption or
+// compaction has left missing. Without space for it the last of the segments stay. That is an error
+// only in the first case. Other errors are those of the disk. Both locks are held.
+func (l *Log) saveStateBefore(n int) (deletable int, err error) {
+	segments := *l.segments.Load()
+	for ; n > 0; n-- {
+		base := segments[n].Base
+		staysRemote := base > l.StartOffset()
+		if !staysRemote && !l.producers.hasTxnAcross(base) {
+			return n, nil
+		}
+		if n > firstUnsealed(segments) {
+			continue
+		}
+		if err = l.health.judge(l.epochs.saveBelow(base)); err == nil {
+			err = l.producers.ensureSnapshot(n)
+			if err == nil || segment.Exhausted(err) && l.producers.snapshotAt > base { // a start goes by that later one
+				return n, nil
+			}
+		}
+		if staysRemote || !segment.Exhausted(err) {
+			return 0, err
+		}
+	}
+	return 0, nil
 }

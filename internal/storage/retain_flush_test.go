@@ -163,3 +163,50 @@ func TestDeletedTransactionOutlastsCrash(t *testing.T) {
 		})
 	}
 }
+
+// Emergency retention keeps an open transaction that no snapshot has, and frees another log's
+// segment instead.
+func TestEmergencyRetentionKeepsOpenTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newMem(t)
+		d := loaded(t, DirOptions{FS: fsys, FlushInterval: -1, Space: func() SpaceConfig { return SpaceConfig{Emergency: true} }})
+		defer closeClean(t, d)
+		c := testConfig()
+		c.SegmentBytes, c.Retention = 1, -1
+		older, newer := created(t, d, "older", topicID, c), created(t, d, "newer", topicID, c)
+		d.SetHighWatermarks(func() map[topicpartition.ByName]int64 {
+			return map[topicpartition.ByName]int64{older.tp: 2, newer.tp: 2}
+		})
+		full := refuseFiles(fsys, snapshotSuffix)
+		if _, err := send(t, older, 5, 0, 1, record.FlagTransactional); err != nil {
+			t.Fatal(err)
+		}
+		mustAppend(t, older, 1, 10, 1)
+		mustAppend(t, newer, 1, 10, time.Now().Add(time.Hour).UnixMilli())
+		mustAppend(t, newer, 1, 10, time.Now().Add(time.Hour).UnixMilli())
+		for _, l := range []*Log{older, newer} {
+			if err := l.Flush(2); !errors.As(err, new(*ExhaustedError)) {
+				t.Fatalf("the flush of %s returns %v", l.tp, err)
+			}
+		}
+		time.Sleep(2 * spaceInterval) // virtual time
+		if older.FirstSegmentBase() != 0 || newer.FirstSegmentBase() != 1 {
+			t.Errorf("the logs' first segments begin at %d and %d, want 0 and 1", older.FirstSegmentBase(), newer.FirstSegmentBase())
+		}
+		full.Store(false)
+		if err := older.Flush(2); err != nil {
+			t.Fatal(err)
+		}
+		full.Store(true)
+		if err := errors.Join(fsys.Remove(older.producers.snapshotPath(1)), fsys.SyncDir(older.path)); err != nil {
+			t.Fatal(err)
+		}
+		if size, err := older.evictFirst(eviction{next: 1}); size != 0 || err != nil {
+			t.Errorf("without a snapshot, %d bytes are deleted (%v)", size, err)
+		}
+		full.Store(false)
+		if size, err := older.evictFirst(eviction{next: 1}); size == 0 || err != nil || missing(fsys, older.producers.snapshotPath(1)) {
+			t.Errorf("with space for the snapshot, %d bytes are deleted (%v); want the segment, after its snapshot", size, err)
+		}
+	})
+}

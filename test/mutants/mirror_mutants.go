@@ -106,15 +106,15 @@ var mirrorMutants = []mutant{
 		script: "mirror-chain-deleted-transaction.txt",
 	},
 	{
-		name: "retention deletes an open transaction before a snapshot has it", file: "internal/storage/producer_snapshots.go",
-		old:    "!p.hasTxnAcross(segments[n].Base) {",
-		new:    "!p.hasTxnAcross(segments[n].Base) || true {",
+		name: "retention deletes an open transaction before a snapshot has it", file: "internal/storage/retain.go",
+		old:    " && !l.producers.hasTxnAcross(base) {",
+		new:    " {",
 		script: "mirror-chain-killed-after-retention.txt",
 	},
 	{
-		name: "a full disk deletes an open transaction that no snapshot has", file: "internal/storage/producer_snapshots.go",
-		old:    "p.ensureSnapshot(n); err == nil {",
-		new:    "p.ensureSnapshot(n); err == nil || segment.Exhausted(err) {",
+		name: "a full disk deletes an open transaction that no snapshot has", file: "internal/storage/retain.go",
+		old:    "&& l.producers.snapshotAt > base {",
+		new:    "&& (l.producers.snapshotAt > base || !staysRemote) {",
 		script: "mirror-chain-retention-on-full-disk.txt",
 	},
 	{

@@ -44,8 +44,8 @@ var scriptMutants = []mutant{
 			new:  "e.firstUnsaved(0, offset); ok && false {",
 			also: &mutant{ // a journaled segment is not sealed without its epochs either
 				file: "internal/storage/retain.go",
-				old:  "firstUnsealed(*l.segments.Load())",
-				new:  "n",
+				old:  "n > firstUnsealed(segments) {",
+				new:  "n > firstUnsealed(segments) && !staysRemote {",
 			},
 		},
 	},
