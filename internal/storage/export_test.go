@@ -167,12 +167,7 @@ func checkExport(t *testing.T, l *Log, e *Export) {
 // producersAt builds the producer state as of offset end from the batches alone.
 func producersAt(l *Log, end int64) (*producerReplay, error) {
 	state := newReplay()
-	for _, s := range *l.segments.Load() {
-		if err := state.replay(s, 0, end); err != nil || s.Base >= end {
-			return state, err
-		}
-	}
-	return state, nil
+	return state, state.replayRange(*l.segments.Load(), 0, end)
 }
 
 // Rot is not copied to where nobody would look for it.

@@ -205,33 +205,21 @@ func (s *producerReplay) replayRange(segments []*segment.Segment, from, end int6
 		if i+1 < len(segments) { // corrupt bytes after a segment's last offset hide no batch
 			to = min(end, segments[i+1].Base)
 		}
-		if !s.Filled {
-			if err := s.replay(in, from, to); err != nil {
-				return err
-			}
-			continue
-		}
 		aborted, err := s.scan(in, from, to)
-		if err == nil {
-			err = in.CorrectAborted(aborted)
-		}
 		if err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// replay is scan. Aborted transactions that a crash took from an active segment's index go back
-// into it.
-func (s *producerReplay) replay(in *segment.Segment, from, end int64) error {
-	aborted, err := s.scan(in, from, end)
-	if a := in.Active(); a != nil {
-		for _, t := range aborted {
-			a.AddAborted(t)
+		if s.Filled {
+			if err := in.CorrectAborted(aborted); err != nil {
+				return err
+			}
+		} else if a := in.Active(); a != nil { // a crash may have taken them from its index
+			for _, t := range aborted {
+				a.AddAborted(t)
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 // scan takes in a segment's batches of offsets [from, end), also those after corruption, and
