@@ -119,8 +119,8 @@ func withOldest(candidates []*candidate, emergency bool) (oldest *candidate) {
 
 // expendable reports whether the first segment may go when the disk is full. It has to be sealed,
 // and below the high watermark. Then it may if it is flushed and remote storage has it; or in an
-// emergency, if the topic's records expire anyway. [Log.deleteOldest] may keep a segment with an open
-// transaction until its flush. Choosing that one would keep other logs from freeing the space.
+// emergency, if the topic's records expire anyway. [Log.deleteOldest] may keep a segment with an
+// open transaction until its flush. Choosing that one would keep other logs from freeing the space.
 func (c *candidate) expendable(emergency bool) bool {
 	if c.log.dir.usable() != nil || c.config.Essential || len(c.segments) < 2 || c.segments[0].Active() != nil || c.segments[1].Base > c.hw {
 		return false

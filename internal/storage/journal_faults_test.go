@@ -320,6 +320,24 @@ func TestPowerCutAfterKilledMove(t *testing.T) {
 	})
 }
 
+// The journal outlasts a deleted topic. Its entries are not replayed into the next one of its name.
+func TestNoReplayIntoRecreatedTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScript(t)
+		s.create("t", topicID)
+		for range 4 {
+			s.write(20, "t")
+		}
+		s.remove("t", none, s.dirs[0].Delete)
+		s.create("t", secondID)
+		for range 2 {
+			s.write(20, "t")
+		}
+		kill(t, s.dirs...)
+		powerCut{promises: s.promises}.check(t, s.fsys)
+	})
+}
+
 // A deletion that can neither rename nor remove the directory leaves it with its binding. The
 // records of that topic are not replayed into the next one of its name.
 func TestNoReplayAfterFailedDeletion(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/integrity"
@@ -79,5 +80,35 @@ func TestRepairOfWhatIsInUse(t *testing.T) {
 	closeClean(t, d)
 	if err := Repair(t.Context(), p.fs, "/data", slog.New(slog.DiscardHandler)); err == nil {
 		t.Error("a directory that is no log directory was repaired")
+	}
+}
+
+// A repair knows no settings, so it cannot tell that a log is not tiered. It keeps the leader
+// epochs of remote storage, and writes no snapshot that lacks the producers there.
+func TestRepairOfTieredLog(t *testing.T) {
+	fsys := newMem(t)
+	o := dirOptions(fsys)
+	o.LogConfig = func(string) LogConfig { return copiedConfig() }
+	d := loaded(t, o)
+	l := created(t, d, "t", topicID, copiedConfig())
+	appendInEpoch(t, l, 1, 1)
+	appendInEpoch(t, l, 2, 3)
+	if err := l.Flush(3); err != nil {
+		t.Fatal(err)
+	}
+	l.Remote().SetLimits(l.Config(), RemoteLimits{CopiedTo: 2})
+	if _, err := l.Retain(time.Now(), 3); err != nil || l.LocalStart() != 2 {
+		t.Fatalf("the local segments begin at %d (%v), want 2", l.LocalStart(), err)
+	}
+	kill(t, d)
+	if err := errors.Join(fsys.Remove(l.producers.snapshotPath(2)), Repair(t.Context(), fsys, root, slog.New(slog.DiscardHandler))); err != nil {
+		t.Fatal(err)
+	}
+	d = loaded(t, o)
+	defer closeClean(t, d)
+	l = d.Logs()[0]
+	if l.StartOffset() != 0 || l.Epochs().At(0) != 1 || !l.Producers().NeedsSnapshot() {
+		t.Errorf("the log starts at %d, with the leader epochs %v, and waits for a snapshot: %t; want 0, epoch 1 there, and true",
+			l.StartOffset(), l.epochs.get(), l.Producers().NeedsSnapshot())
 	}
 }

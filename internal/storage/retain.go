@@ -197,8 +197,9 @@ func (l *Log) rollIdle(now time.Time) error {
 
 // deleteOldest takes up to n of the first segments, not all of them, out of the log and renames
 // their files, to be removed later. Retention, a trim and a full disk all delete through it. It
-// returns how many it has deleted. The others stay for a later call: those that [Log.saveStateBefore]
-// keeps, and one whose .log file could not be renamed for lack of space. Both locks are held.
+// returns how many it has deleted. The others stay for a later call: those that
+// [Log.saveStateBefore] keeps, and one whose .log file could not be renamed for lack of space. Both
+// locks are held.
 func (l *Log) deleteOldest(n int) (deleted int, err error) {
 	if n, err = l.saveStateBefore(n); n == 0 || err != nil {
 		return 0, err
@@ -230,10 +231,10 @@ func (l *Log) deleteOldest(n int) (deleted int, err error) {
 //   - A transaction that begins in them and is still open. If a crash forgot it, a mirror's failover
 //     would write no abort marker, and a copy that has the records could take them for committed.
 //
-// In either case the segments must be sealed, and their leader epochs and a producer snapshot saved.
-// Their flush does all that, so this writes only what a failed flush, a crash, corruption or
-// compaction has left missing. Without space for it the last of the segments stay. That is an error
-// only in the first case. Other errors are those of the disk. Both locks are held.
+// In either case the segments must be sealed, and their leader epochs and a producer snapshot
+// saved. Their flush does all that, so this writes only what a failed flush, a crash, corruption or
+// compaction has left missing. Without space for it the last of the segments stay, which is an
+// error only in the first case. Other errors are those of the disk. Both locks are held.
 func (l *Log) saveStateBefore(n int) (deletable int, err error) {
 	segments := *l.segments.Load()
 	for ; n > 0; n-- {

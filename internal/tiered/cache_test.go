@@ -434,3 +434,20 @@ func TestWholeRangeIsVerified(t *testing.T) {
 		}
 	})
 }
+
+func TestClosedReaderReleasesCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := openCachedTopic(t, func(*cachedTopic) {})
+		open := func() []string {
+			return slices.DeleteFunc(p.disk.OpenFiles(), func(name string) bool { return !strings.Contains(name, storage.RemoteCacheDir) })
+		}
+		p.expectAll(time.Second)
+		if len(open()) == 0 {
+			t.Fatal("the reads have left no file of the cache open")
+		}
+		p.reader.Close()
+		if left := open(); len(left) > 0 {
+			t.Errorf("a closed reader leaves these files open: %v", left)
+		}
+	})
+}

@@ -1,6 +1,6 @@
 package main
 
-// integrityMutants are as scriptMutants, for missing records and their remedies.
+// integrityMutants are as scriptMutants, for missing or deleted records and their remedies.
 var integrityMutants = []mutant{
 	{
 		name: "a range that is left to the store keeps its unresolved transactions", file: "internal/storage/integrity/producers.go",
@@ -43,5 +43,42 @@ var integrityMutants = []mutant{
 		old:    "case p.l.Integrity().IsWrittenOff(from, to):",
 		new:    "case false:",
 		script: "accepted-loss-replica-away.txt",
+	},
+	{
+		name: "a trim of records that are not durable deletes their successors", file: "internal/replica/delete_records.go",
+		old:    "awaited <= v.log.End().Offset {",
+		new:    "awaited <= v.log.End().Offset { return awaited, nil } else if false {",
+		also:   &mutant{file: "internal/replica/empty_log.go", old: "return start > 0 &&", new: "return false &&"},
+		script: "trim-before-power-failure.txt",
+	},
+	{
+		name: "an unclean election writes other records at offsets of the object store", file: "internal/tiered/recover.go",
+		old:    "if !isEmpty(log) && !t.o.Fencing() {",
+		new:    "if !isEmpty(log) {",
+		script: "store-wins-unclean-election.txt",
+	},
+	{
+		name: "a trim of a tiered topic has no grace time", file: "internal/tiered/state/bounds.go",
+		old:    "if r.Grace == 0 ||",
+		new:    "if true ||",
+		script: "undelete-after-failover.txt",
+	},
+	{
+		name: "a follower continues though it has missed tombstones or markers", file: rebuildFile,
+		old:    "case c.Offset < c.LeaderPurged && !c.LeaderCounts:",
+		new:    "case false:",
+		script: "diverged-in-removed-epoch.txt",
+	},
+	{
+		name: "a follower that diverges before the leader's log start is only truncated to it", file: rebuildFile,
+		old:    "case c.Offset <= c.LeaderStart && c.LogStart < c.LeaderStart && !c.Verified && !committed:",
+		new:    "case false && committed:",
+		script: "diverged-up-to-log-start.txt",
+	},
+	{
+		name: "a lost segment raises the recovery point past unsaved leader epochs", file: "internal/storage/missing_segments.go",
+		old:    "if next = base; found ||",
+		new:    "r.point = max(r.point, next)\n\t\tif next = base; found ||",
+		script: "lost-segment-after-unsaved-epoch.txt",
 	},
 }

@@ -201,4 +201,22 @@ var mirrorMutants = []mutant{
 		new:    "false,",
 		script: "mirror-paused-during-claim.txt",
 	},
+	{
+		name: "a promoted partition remembers the source's producers", file: "internal/storage/producerstate/reset.go",
+		old:    "if p.coordinatorEpoch = ForeignCoordinatorEpoch; p.txnFirst < 0 {",
+		new:    "if p == nil {",
+		script: "mirror-failover-and-back.txt",
+	},
+	{
+		name: "a reversal keeps the old source's tail", file: "internal/replica/mirror.go",
+		old:    "if !m.In(protocol.PhaseTruncating) {",
+		new:    "if true {",
+		script: "mirror-failover-and-back.txt",
+	},
+	{
+		name: "a mirror moves groups to a log start that is not durable", file: "internal/replica/mirror.go",
+		old:    "start > end || p.checkStartCommitted(v, ReadUncommitted) != nil",
+		new:    "start > end",
+		script: "mirror-skip-not-replicated.txt",
+	},
 }

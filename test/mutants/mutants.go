@@ -6,6 +6,7 @@ type mutant struct {
 	file     string // a slash path from the module's root
 	old, new string // old stands in the file once
 	tests    string // the package whose tests are to find it; empty: that of the file
+	test     string // if not empty, only this test of that package is to find it
 	script   string // if not empty, only this file in the whole-system test's testdata is to find it
 	// also is an edit of another file, for a fault that two rules prevent. It needs no name.
 	also *mutant
@@ -14,6 +15,7 @@ type mutant struct {
 const (
 	epochFile   = "internal/replica/state/epoch.go"
 	commitFile  = "internal/replica/state/commit.go"
+	rebuildFile = "internal/replica/state/rebuild.go"
 	stateFile   = "internal/replica/state/state.go"
 	verdictFile = "internal/replica/state/verdict.go"
 
@@ -385,5 +387,77 @@ var mutants = []mutant{
 		name: "the registry replays records that are not durable", file: "internal/broker/hosting/schemas_log.go",
 		old: "r, err := part.Read(o)",
 		new: "o.Isolation = replica.ReadReplica; r, err := part.Read(o); r.HighWatermark = f.End",
+	},
+	{
+		name: "a corrupt checkpoint passes for verified", file: "internal/storage/guarded.go",
+		old:  "return guardedContent{repaired, vouched, vouched}, nil",
+		new:  "return guardedContent{verified, data, data}, nil",
+		test: "TestEveryFlipOfAGuardedFileIsRepaired",
+	},
+	{
+		name: "a new replica of a tiered topic starts within a transaction whose marker is gone", file: "internal/replica/rebuild.go",
+		old:  "c.Blank = !open",
+		new:  "c.Blank = true || open",
+		test: "TestEmptyFollowerWithinTransaction",
+	},
+	{
+		name: "the store has incomplete producer snapshots of compacted topics", file: "internal/storage/producer_snapshots.go",
+		old:  "state.Complete(p.mu.state, aborted, end)",
+		new:  "_ = aborted",
+		test: "TestExportedProducersOfRemoteSegments",
+	},
+	{
+		name: "journal entries are replayed into a topic of the same name", file: "internal/storage/binding.go",
+		old:  "	token := newToken()\n	f, err :=",
+		new:  "	token := uint64(1)\n	for _, c := range filepath.Base(dir.path) {\n		token = 257*token + 2*uint64(c)\n	}\n	f, err :=",
+		test: "TestNoReplayIntoRecreatedTopic",
+	},
+	{
+		name: "one fetcher serves the replicas of all log directories", file: "internal/replica/fetchers.go",
+		old:  "lane{v.leader, p.dir.Load(),",
+		new:  "lane{v.leader, f.set.placement.dirs[0],",
+		test: "TestLogDirectoriesFetchApart",
+	},
+	{
+		name: "a stopped node keeps the cache of the object store open", file: "internal/tiered/reader.go",
+		old:  "range r.pieces.loaded() {",
+		new:  "range r.pieces.loaded()[:0] {",
+		test: "TestClosedReaderReleasesCache",
+	},
+	{
+		name: "a repair takes the first segment of a tiered log for its start", file: "internal/storage/offline_repair.go",
+		old:  "o.CleanedTo = compacted[tp]",
+		new:  "o.CleanedTo, o.LocalOnly = compacted[tp], true",
+		test: "TestRepairOfTieredLog",
+	},
+	{
+		name: "a directory that could not be recovered is closed cleanly", file: "internal/storage/dir.go",
+		old:  "(loaded || d.clean &&",
+		new:  "(loaded || true &&",
+		test: "TestNoCleanShutdownBeforeRecovery",
+	},
+	{
+		name: "a fetch counts in a later leader epoch", file: "internal/replica/read.go",
+		old:  "epoch != now.LeaderEpoch { // likewise",
+		new:  "epoch != now.LeaderEpoch && false { // likewise",
+		test: "TestFetchOfEarlierEpoch",
+	},
+	{
+		name: "a follower is not told again what it has dropped", file: "internal/replica/fetcher/session.go",
+		old:  "if p.dropped && slices",
+		new:  "if p.dropped && false && slices",
+		test: "TestDroppedResponseEndsSession",
+	},
+	{
+		name: "a follower's CRC failure stays with the follower", file: "internal/replica/following.go",
+		old:  "g.requestVerification(ctx, told.Offset, len(rp.RecordBatches), err)",
+		new:  "errors.Join(err)",
+		test: "TestFollowerRequestsVerification",
+	},
+	{
+		name: "a start drops the leader epochs of lost batches that end the log", file: "internal/storage/recover_epochs.go",
+		old:  "r.lastBatch.BaseOffset < gap.From &&",
+		new:  "false &&",
+		test: "TestLeaderEpochsAroundLostSegment",
 	},
 }

@@ -128,18 +128,6 @@ var scriptMutants = []mutant{
 		script: "unreadable-journal.txt",
 	},
 	{
-		name: "a repair takes the first segment of a tiered log for its start", file: "internal/storage/offline_repair.go",
-		old:    "o.CleanedTo = compacted[tp]",
-		new:    "o.CleanedTo, o.LocalOnly = compacted[tp], true",
-		script: "repair-tiered-log.txt",
-	},
-	{
-		name: "a directory that could not be recovered is closed cleanly", file: "internal/storage/dir.go",
-		old:    "(loaded || d.clean &&",
-		new:    "(loaded || true &&",
-		script: "stop-before-recovery.txt",
-	},
-	{
 		name: "a start does not sync what a killed move has renamed", file: "internal/storage/dir.go",
 		old:    "if err == nil && !d.clean {\n\t\terr = d.syncF",
 		new:    "if err == nil && !d.clean && false {\n\t\terr = d.syncF",
@@ -289,12 +277,6 @@ var scriptMutants = []mutant{
 		script: "many-leader-epochs-in-store.txt",
 	},
 	{
-		name: "a fetch counts in a later leader epoch", file: "internal/replica/read.go",
-		old:    "epoch != now.LeaderEpoch { // likewise",
-		new:    "epoch != now.LeaderEpoch && false { // likewise",
-		script: "fetch-overtaken-by-withdrawal.txt",
-	},
-	{
 		name: "a time of day wraps when it is printed", file: "internal/schema/avro/decode.go",
 		old:    "ok && back == n {",
 		new:    "ok && back == n || true {",
@@ -395,12 +377,6 @@ var scriptMutants = []mutant{
 		old:    "if offset > 0 { // a log that",
 		new:    "if false { // a log that",
 		script: "empty-replica-loses-power.txt",
-	},
-	{
-		name: "a follower is not told again what it has dropped", file: "internal/replica/fetcher/session.go",
-		old:    "if p.dropped && slices",
-		new:    "if p.dropped && false && slices",
-		script: "follower-drops-response.txt",
 	},
 	{
 		name: "a missed deletion by another registry keeps its id", file: "internal/schema/registry/state/state.go",
@@ -527,12 +503,6 @@ var scriptMutants = []mutant{
 		old:    "w.commit(ctx, s.partition, s.first)",
 		new:    "w.commit(ctx, s.partition, s.next)",
 		script: "failing-jobs.txt",
-	},
-	{
-		name: "a follower's CRC failure stays with the follower", file: "internal/replica/following.go",
-		old:    "g.requestVerification(ctx, told.Offset, len(rp.RecordBatches), err)",
-		new:    "errors.Join(err)",
-		script: "corrupt-replicas-lagging.txt",
 	},
 	{
 		name: "a response from the object store passes a lost abort marker", file: "internal/replica/remote.go",

@@ -50,6 +50,9 @@ func (t *trial) suites() []suite {
 		dir = path.Dir(dir) // whose tests are the package's as well
 	}
 	dir = "./" + dir
+	if t.test != "" {
+		return []suite{{t.test, scripts, dir, "^" + t.test + "$"}}
+	}
 	sims := []suite{{"simulation", simulations, simulationTest, ""}, {"simulation of the whole system", simulations, systemTest, ""}}
 	switch dir {
 	case simulationTest:

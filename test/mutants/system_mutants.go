@@ -9,12 +9,6 @@ var systemMutants = []mutant{
 		new: "if false {",
 	},
 	{
-		name: "a trim of records that are not durable deletes their successors", file: "internal/replica/delete_records.go",
-		old:  "awaited <= v.log.End().Offset {",
-		new:  "awaited <= v.log.End().Offset { return awaited, nil } else if false {",
-		also: &mutant{file: "internal/replica/empty_log.go", old: "return start > 0 &&", new: "return false &&"},
-	},
-	{
 		name: "with min.insync.replicas=1 a recovery waits for the absent replica", file: "internal/controller/election.go",
 		old: "|| c.awaitsRelease &&",
 		new: "|| false &&",
@@ -35,34 +29,14 @@ var systemMutants = []mutant{
 		new: "if pos >= 0 {",
 	},
 	{
-		name: "a corrupt checkpoint passes for verified", file: "internal/storage/guarded.go",
-		old: "return guardedContent{repaired, vouched, vouched}, nil",
-		new: "return guardedContent{verified, data, data}, nil",
-	},
-	{
 		name: "a broker deletes by settings that the quorum has not confirmed", file: "internal/node/broker_role.go",
 		old: "= lifecycle.NewBarrier(b.lifecycle).Await,",
 		new: "= func(context.Context) error { return nil },",
 	},
 	{
-		name: "a trim of a tiered topic has no grace time", file: "internal/tiered/state/bounds.go",
-		old: "if r.Grace == 0 ||",
-		new: "if true ||",
-	},
-	{
-		name: "an unclean election writes other records at offsets of the object store", file: "internal/tiered/recover.go",
-		old: "if !isEmpty(log) && !t.o.Fencing() {",
-		new: "if !isEmpty(log) {",
-	},
-	{
 		name: "copies go to a store that is not mounted", file: "internal/tiered/claim.go",
 		old: "return len(ids) > 0, err",
 		new: "return len(ids) >= 0, err",
-	},
-	{
-		name: "a promoted partition remembers the source's producers", file: "internal/storage/producerstate/reset.go",
-		old: "if p.coordinatorEpoch = ForeignCoordinatorEpoch; p.txnFirst < 0 {",
-		new: "if p == nil {",
 	},
 	{
 		name: "a mirrored partition's leader epoch does not follow the source's", file: "internal/mirror/connection.go",
@@ -78,31 +52,6 @@ var systemMutants = []mutant{
 		name: "a promotion does not wait for the last records", file: "internal/admin/mirrors/promote.go",
 		old: "case p.End != s.End || p.Phase != protocol.PhaseMirroring:",
 		new: "case p.Phase != protocol.PhaseMirroring:",
-	},
-	{
-		name: "a reversal keeps the old source's tail", file: "internal/replica/mirror.go",
-		old: "if !m.In(protocol.PhaseTruncating) {",
-		new: "if true {",
-	},
-	{
-		name: "a follower continues though it has missed tombstones or markers", file: rebuildFile,
-		old: "case c.Offset < c.LeaderPurged && !c.LeaderCounts:",
-		new: "case false:",
-	},
-	{
-		name: "a follower that diverges before the leader's log start is only truncated to it", file: rebuildFile,
-		old: "case c.Offset <= c.LeaderStart && c.LogStart < c.LeaderStart && !c.Verified && !committed:",
-		new: "case false && committed:",
-	},
-	{
-		name: "a new replica of a tiered topic starts within a transaction whose marker is gone", file: "internal/replica/rebuild.go",
-		old: "c.Blank = !open",
-		new: "c.Blank = true || open",
-	},
-	{
-		name: "the store has incomplete producer snapshots of compacted topics", file: "internal/storage/producer_snapshots.go",
-		old: "state.Complete(p.mu.state, aborted, end)",
-		new: "_ = aborted",
 	},
 	{
 		name: "compaction keeps the header of only a producer's last batch", file: "internal/storage/producerstate/state.go",
@@ -145,11 +94,6 @@ var systemMutants = []mutant{
 		new: "_, err = j.file.WriteAt(c.batch.buf, c.pos)",
 	},
 	{
-		name: "journal entries are replayed into a topic of the same name", file: "internal/storage/binding.go",
-		old: "	token := newToken()\n	f, err :=",
-		new: "	token := uint64(1)\n	for _, c := range filepath.Base(dir.path) {\n		token = 257*token + 2*uint64(c)\n	}\n	f, err :=",
-	},
-	{
 		name: "raft messages are sent one for each round trip", file: "internal/controller/server/raft_links.go",
 		old: "			select {\n			case window <- sent:",
 		new: "			_, _ = sent.Wait(ctx)\n			select {\n			case window <- sent:",
@@ -168,16 +112,6 @@ var systemMutants = []mutant{
 		name: "a killed broker is noticed only when its session ends", file: "internal/controller/server/watch_brokers.go",
 		old: "func holdConnection(ctx context.Context, nodes *transport.Nodes, address string) error {",
 		new: "func holdConnection(ctx context.Context, nodes *transport.Nodes, address string) error {\n	<-ctx.Done()",
-	},
-	{
-		name: "one fetcher serves the replicas of all log directories", file: "internal/replica/fetchers.go",
-		old: "lane{v.leader, p.dir.Load(),",
-		new: "lane{v.leader, f.set.placement.dirs[0],",
-	},
-	{
-		name: "a stopped node keeps the cache of the object store open", file: "internal/tiered/reader.go",
-		old: "range r.pieces.loaded() {",
-		new: "range r.pieces.loaded()[:0] {",
 	},
 	{
 		name: "a topic copy that was killed within a round skips the rest of it", file: "internal/admin/topiccopy/checkpoint.go",
@@ -225,11 +159,6 @@ var systemMutants = []mutant{
 		new: "if o.EndOffset == 0 {",
 	},
 	{
-		name: "a mirror moves groups to a log start that is not durable", file: "internal/replica/mirror.go",
-		old: "start > end || p.checkStartCommitted(v, ReadUncommitted) != nil",
-		new: "start > end",
-	},
-	{
 		name: "a voter acknowledges an entry that a killed process has not synced", file: "internal/quorum/recover.go",
 		old: "if err := log.Flush(log.End().Offset); err != nil {",
 		new: "if err := error(nil); err != nil {",
@@ -255,5 +184,3 @@ var systemMutants = []mutant{
 		new: "v.log.batches(p.FetchOffset",
 	},
 }
-
-const rebuildFile = "internal/replica/state/rebuild.go"
