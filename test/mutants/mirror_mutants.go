@@ -32,6 +32,11 @@ var mirrorMutants = []mutant{
 		old:    "return !listed[p.key()] &&",
 		new:    "return false && !listed[p.key()] &&",
 		script: "mirror-source-hides-topic.txt",
+		also: &mutant{ // the next fetch is refused too, and blocks the partition
+			file: "internal/admin/mirrors/readiness.go",
+			old:  "if p.Problem != protocol.MirrorBlocked {",
+			new:  "if true {",
+		},
 	},
 	{
 		name: "a promotion overlooks pending offsets", file: "internal/admin/mirrors/promote.go",

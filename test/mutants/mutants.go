@@ -460,4 +460,21 @@ var mutants = []mutant{
 		new:  "false &&",
 		test: "TestLeaderEpochsAroundLostSegment",
 	},
+	{
+		name: "a voter acknowledges an entry that a killed process has not synced", file: "internal/quorum/recover.go",
+		old:  "if err := log.Flush(log.End().Offset); err != nil {",
+		new:  "if err := error(nil); err != nil {",
+		test: "TestKilledBeforeEntryIsSynced",
+		also: &mutant{ // recovery writes such batches again, and syncs them
+			file: "internal/storage/segment/recover.go",
+			old:  "if h.NextOffset() > max(r.Durable, r.RewriteFrom) {",
+			new:  "if false {",
+		},
+	},
+	{
+		name: "the active controller sends brokers a corrupt batch", file: "internal/quorum/serve.go",
+		old:  "v.log.verifiedBatches(p.FetchOffset",
+		new:  "v.log.batches(p.FetchOffset",
+		test: "TestObserverPassesCorruptBatch",
+	},
 }

@@ -159,11 +159,6 @@ var systemMutants = []mutant{
 		new: "if o.EndOffset == 0 {",
 	},
 	{
-		name: "a voter acknowledges an entry that a killed process has not synced", file: "internal/quorum/recover.go",
-		old: "if err := log.Flush(log.End().Offset); err != nil {",
-		new: "if err := error(nil); err != nil {",
-	},
-	{
 		name: "a voter campaigns two changes of the voters behind its log", file: "internal/quorum/raftlog.go",
 		old: "state.commitTo(lastChange)",
 		new: "_ = lastChange",
@@ -177,10 +172,5 @@ var systemMutants = []mutant{
 		name: "a dropped learner saves a state without itself", file: "internal/quorum/change_members.go",
 		old: "if kind == pb.ConfChangeRemoveNode && m == v.self {",
 		new: "if false {",
-	},
-	{
-		name: "the active controller sends brokers a corrupt batch", file: "internal/quorum/serve.go",
-		old: "v.log.verifiedBatches(p.FetchOffset",
-		new: "v.log.batches(p.FetchOffset",
 	},
 }
