@@ -228,8 +228,9 @@ func (l *Log) deleteOldest(n int) (deleted int, err error) {
 // may be. A start cannot derive from deleted segments what outlasts them:
 //
 //   - The leader epochs and the producers of records that stay in remote storage.
-//   - A transaction that begins in them and is still open. If a crash forgot it, a mirror's failover
-//     would write no abort marker, and a copy that has the records could take them for committed.
+//   - A transaction that begins in them and is still open. If a crash forgot it, a mirror's
+//     failover would write no abort marker, and a copy that has the records could take them for
+//     committed.
 //
 // In either case the segments must be sealed, and their leader epochs and a producer snapshot
 // saved. Their flush does all that, so this writes only what a failed flush, a crash, corruption or
