@@ -53,7 +53,7 @@ type DirOptions struct {
 	// flush.ms do not ask for more; default 1 s. Negative leaves it to the kernel, as Apache does.
 	FlushInterval      time.Duration
 	JournalBytes       int64         // ottla.log.journal.max.bytes; default 512 MiB
-	FlushThreads       int           // concurrent fsyncs for acknowledgements; default 8
+	FlushThreads       int           // concurrent syncs of a log, or of a group of them; default 8
 	CheckpointInterval time.Duration // of the three offset checkpoints; default 5 s
 	RetentionInterval  time.Duration // log.retention.check.interval.ms; default 5 min
 	// MaxProducers is how many producers the logs remember together, a producer counting once for

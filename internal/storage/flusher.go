@@ -35,8 +35,8 @@ const (
 //
 // A log with a waiting acknowledgement is due at once, any other before flush.ms is over. The
 // committer takes a due log if the journal can. Otherwise the log's own files are synced: for an
-// acknowledgement each log by itself, in the order in which they came, and in the background a few
-// at a time.
+// acknowledgement in the order in which they came, singly or in groups (sync_group.go), and in the
+// background a few at a time.
 type flusher struct {
 	began    time.Time     // what queuedFlush.by counts from
 	interval time.Duration // at most so long records wait; negative: as long as flush.ms says
@@ -45,9 +45,9 @@ type flusher struct {
 	awaited  awaitedSyncs
 	mu       struct {
 		sync.Mutex
-		awaited []*Log // an acknowledgement waits for them; the first is next
+		awaited syncQueue // an acknowledgement waits for them
 		queue   flushQueue
-		syncing int // goroutines that sync awaited logs
+		workers int // goroutines that take jobs from awaited
 		// wakeAt is when run looks at the queue next, at the latest; see at. A log that is due
 		// later needs no wake. Most logs leave the queue long before, when an acknowledgement
 		// waits.
@@ -115,10 +115,10 @@ func (f *flusher) scheduleLocked(l *Log, by int64) (first bool) {
 // bypass has the files of a due log synced at once, without the journal.
 func (f *flusher) bypass(l *Log) {
 	f.mu.Lock()
-	f.mu.awaited = append(f.mu.awaited, l)
-	idle := f.mu.syncing < f.threads
+	f.mu.awaited.add(l)
+	begin := f.mayBeginLocked()
 	f.mu.Unlock()
-	if idle {
+	if begin {
 		nudge(f.changed)
 	}
 }
@@ -188,8 +188,8 @@ func (f *flusher) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		awaited, background, wait := f.take(time.Now())
 		switch {
-		case awaited != nil:
-			syncing.Go(func() { f.syncAwaited(ctx, awaited) })
+		case len(awaited.logs) > 0:
+			syncing.Go(func() { f.work(ctx, awaited) })
 		case len(background) > 0:
 			syncing.Go(func() { f.syncBackground(background) })
 		default:
@@ -203,17 +203,15 @@ func (f *flusher) run(ctx context.Context) {
 	}
 }
 
-// take takes out of the queues what is due: a log for which an acknowledgement waits, or some
+// take takes out of the queues what is due: logs for which an acknowledgement waits, or some
 // others. If there is nothing that can be synced now, wait is how long to wait unless the queues
 // change.
-func (f *flusher) take(now time.Time) (awaited *Log, background []*Log, wait time.Duration) {
+func (f *flusher) take(now time.Time) (awaited syncJob, background []*Log, wait time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.mu.syncing < f.threads {
-		if awaited = f.nextAwaitedLocked(); awaited != nil {
-			f.mu.syncing++
-			return awaited, nil, 0
-		}
+	if f.mayBeginLocked() {
+		f.mu.workers++
+		return f.mu.awaited.take(), nil, 0
 	}
 	for len(f.mu.queue) > 0 {
 		by := f.mu.queue[0].queued.by.Load()
@@ -236,19 +234,7 @@ func (f *flusher) take(now time.Time) (awaited *Log, background []*Log, wait tim
 		wait = min(wait, promised)
 	}
 	f.mu.wakeAt = f.at(now) + int64(wait)
-	return nil, background, wait
-}
-
-// nextAwaitedLocked takes out the log whose acknowledgement has waited longest; nil if none waits.
-func (f *flusher) nextAwaitedLocked() *Log {
-	if len(f.mu.awaited) == 0 {
-		return nil
-	}
-	l := f.mu.awaited[0]
-	f.mu.awaited[0] = nil
-	f.mu.awaited = f.mu.awaited[1:]
-	l.queued.by.Store(beingSynced)
-	return l
+	return syncJob{}, background, wait
 }
 
 // synced ends the sync of a log, or says that its commit has begun. What failed for want of room is
@@ -266,24 +252,39 @@ func (f *flusher) synced(l *Log, err error) {
 	}
 }
 
-// syncAwaited syncs a log whose end an acknowledgement waits for, and then others of that kind,
-// until there are none or ctx ends.
-func (f *flusher) syncAwaited(ctx context.Context, l *Log) {
-	for l != nil {
-		var err error
-		if end := l.End().Offset; end > l.dir.gate.submitted(&l.durable).Offset { // else a commit has taken it meanwhile
-			err = l.Flush(end)
+// work does a job of the awaited logs, and then others, until there are none or ctx ends.
+func (f *flusher) work(ctx context.Context, job syncJob) {
+	for len(job.logs) > 0 {
+		if job.isGroup {
+			f.syncGroup(job.logs)
+		} else {
+			f.syncAwaited(job.logs[0])
 		}
-		f.synced(l, err)
 		f.mu.Lock()
-		if l = nil; ctx.Err() == nil {
-			l = f.nextAwaitedLocked()
+		if job = (syncJob{}); ctx.Err() == nil {
+			job = f.mu.awaited.take()
 		}
-		if l == nil {
-			f.mu.syncing--
+		if len(job.logs) == 0 {
+			f.mu.workers--
 		}
+		more := f.mayBeginLocked() // the place of a group may be free
 		f.mu.Unlock()
+		if more {
+			nudge(f.changed)
+		}
 	}
+}
+
+// mayBeginLocked reports whether another worker is to begin.
+func (f *flusher) mayBeginLocked() bool { return f.mu.workers < f.threads && f.mu.awaited.hasJob() }
+
+// syncAwaited syncs a log whose end an acknowledgement waits for.
+func (f *flusher) syncAwaited(l *Log) {
+	var err error
+	if end := l.End().Offset; end > l.dir.gate.submitted(&l.durable).Offset { // else a commit has taken it meanwhile
+		err = l.Flush(end)
+	}
+	f.synced(l, err)
 }
 
 // syncBackground syncs logs that nobody waits for.

@@ -103,10 +103,23 @@ func (w *logWriteback) writeOut() bool {
 		return false
 	}
 	err := a.WriteOut(iosched.Append)
+	w.noteError(err)
+	return err == nil
+}
+
+// noteError takes in the result of a write-out.
+func (w *logWriteback) noteError(err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the log was deleted or closed just now
 		_ = w.dir.health.judge(fmt.Errorf("write back %s: %w", w.dir.tp, err)) // the next append meets it
 	}
-	return err == nil
+}
+
+// activeBytes returns the unwritten bytes of the active segment.
+func (w *logWriteback) activeBytes() int64 {
+	if a := w.segments.active(); a != nil {
+		return a.Unwritten()
+	}
+	return 0
 }
 
 func (w *logWriteback) lags() bool {

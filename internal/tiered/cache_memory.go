@@ -91,12 +91,14 @@ func (h memoryHandle) Prefetch(b []byte, off int64) int {
 
 // The rest of [vfs.File] concerns a disk or changes written bytes.
 
-func (memoryHandle) Name() string                  { return "cached remote records" }
-func (memoryHandle) Cached(int64, int64) bool      { return true }
-func (memoryHandle) DisableReadAhead()             {}
-func (memoryHandle) Forget(int64, int64)           {}
-func (memoryHandle) Sync() error                   { return errors.ErrUnsupported }
-func (memoryHandle) WriteOut(int64, int64) error   { return errors.ErrUnsupported }
-func (memoryHandle) Truncate(int64) error          { return errors.ErrUnsupported }
-func (memoryHandle) Overwrite([]byte, int64) error { return errors.ErrUnsupported }
-func (memoryHandle) Map() (vfs.Mapping, error)     { return nil, errors.ErrUnsupported }
+func (memoryHandle) Name() string                     { return "cached remote records" }
+func (memoryHandle) Cached(int64, int64) bool         { return true }
+func (memoryHandle) DisableReadAhead()                {}
+func (memoryHandle) Forget(int64, int64)              {}
+func (memoryHandle) Sync() error                      { return errors.ErrUnsupported }
+func (memoryHandle) WriteOut(int64, int64) error      { return errors.ErrUnsupported }
+func (memoryHandle) StartWriteOut(int64, int64) error { return errors.ErrUnsupported }
+func (memoryHandle) AwaitWriteOut(int64, int64) error { return errors.ErrUnsupported }
+func (memoryHandle) Truncate(int64) error             { return errors.ErrUnsupported }
+func (memoryHandle) Overwrite([]byte, int64) error    { return errors.ErrUnsupported }
+func (memoryHandle) Map() (vfs.Mapping, error)        { return nil, errors.ErrUnsupported }

@@ -51,7 +51,7 @@ const (
 	OpWrite     OpKind = "write"
 	OpTruncate  OpKind = "truncate"
 	OpSync      OpKind = "sync"
-	OpWriteback OpKind = "writeback" // WriteOut
+	OpWriteback OpKind = "writeback" // WriteOut and AwaitWriteOut
 	OpPrefetch  OpKind = "prefetch"
 	OpMap       OpKind = "map"
 	OpView      OpKind = "view" // reading through a mapping
@@ -550,11 +550,6 @@ func (f *memFile) Overwrite(b []byte, off int64) error {
 	defer f.m.mu.Unlock()
 	f.n.syncRange(off, off+int64(len(b)))
 	return nil
-}
-
-// WriteOut only calls the hook: written bytes are not durable before the next Sync.
-func (f *memFile) WriteOut(off, n int64) error {
-	return f.m.hook(OpWriteback, f.name, off, int(n))
 }
 
 func (f *memFile) SendTo(w io.Writer, off, n int64) (int64, error) { return copyTo(w, f, off, n) }

@@ -69,3 +69,12 @@ func (f *memFile) Forget(off, n int64) {
 	defer f.m.mu.Unlock()
 	f.n.evict(off, n)
 }
+
+// WriteOut only calls the hook: written bytes are not durable before the next Sync.
+func (f *memFile) WriteOut(off, n int64) error {
+	return f.m.hook(OpWriteback, f.name, off, int(n))
+}
+
+func (f *memFile) StartWriteOut(_, _ int64) error { return nil }
+
+func (f *memFile) AwaitWriteOut(off, n int64) error { return f.WriteOut(off, n) }

@@ -8,13 +8,30 @@ import (
 )
 
 // WriteOut implements [File].
-func (o *osFile) WriteOut(off, n int64) error {
+func (o *osFile) WriteOut(off, n int64) error { return o.writeOut(writeAndWait, off, n) }
+
+// StartWriteOut implements [File].
+func (o *osFile) StartWriteOut(off, n int64) error { return o.writeOut(writeOnly, off, n) }
+
+// AwaitWriteOut implements [File].
+func (o *osFile) AwaitWriteOut(off, n int64) error { return o.writeOut(waitOnly, off, n) }
+
+var (
+	writeAndWait = syncFileRange(unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
+	writeOnly    = syncFileRange(unix.SYNC_FILE_RANGE_WRITE)
+	waitOnly     = syncFileRange(unix.SYNC_FILE_RANGE_WAIT_BEFORE)
+)
+
+func syncFileRange(flags int) func(fd int, off, n int64) error {
+	return func(fd int, off, n int64) error {
+		return ignoringEINTR(func() error { return unix.SyncFileRange(fd, off, n, flags) })
+	}
+}
+
+func (o *osFile) writeOut(call func(fd int, off, n int64) error, off, n int64) error {
 	o.writing.RLock()
 	defer o.writing.RUnlock()
-	err := o.rangeCall("sync_file_range", func(fd int, off, n int64) error {
-		const wait = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
-		return ignoringEINTR(func() error { return unix.SyncFileRange(fd, off, n, wait) })
-	}, off, n)
+	err := o.rangeCall("sync_file_range", call, off, n)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EOPNOTSUPP) {
 		return nil // the next Sync does it all
 	}

@@ -10,6 +10,12 @@ import "errors"
 // WriteOut implements [File].
 func (*osFile) WriteOut(_, _ int64) error { return nil }
 
+// StartWriteOut implements [File].
+func (*osFile) StartWriteOut(_, _ int64) error { return nil }
+
+// AwaitWriteOut implements [File].
+func (*osFile) AwaitWriteOut(_, _ int64) error { return nil }
+
 // DisableReadAhead implements [File].
 func (*osFile) DisableReadAhead() {}
 

@@ -83,6 +83,10 @@ type File interface {
 	// makes nothing durable, and leaves the next Sync less to do. Its error is that of a Sync, and
 	// also fails the next one.
 	WriteOut(off, n int64) error
+	// StartWriteOut and AwaitWriteOut are the two halves of a WriteOut, so that one goroutine can
+	// write out many files at a time. They may leave out pages that are being written already.
+	StartWriteOut(off, n int64) error
+	AwaitWriteOut(off, n int64) error
 	// DisableReadAhead has the kernel read no more of this open file than it is asked for.
 	DisableReadAhead()
 	// Cached reports whether n bytes from off, which the file has, are in the page cache. It is

@@ -77,6 +77,8 @@ func TestFile(t *testing.T) {
 		ok(t, f.Truncate(4))
 		ok(t, f.Truncate(6))
 		holds(t, fsys, name, "hell\x00\x00")
+		ok(t, f.StartWriteOut(0, 6))
+		ok(t, f.AwaitWriteOut(0, 6))
 		ok(t, f.WriteOut(0, 6))
 		ok(t, f.Sync())
 		size, err := f.Size()

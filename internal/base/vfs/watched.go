@@ -187,3 +187,13 @@ func (f *watchedFile) WriteOut(off, n int64) error {
 	defer f.fs.writes.begin(&f.fs.writing, f.name).end()
 	return f.File.WriteOut(off, n)
 }
+
+func (f *watchedFile) StartWriteOut(off, n int64) error {
+	defer f.fs.writes.begin(&f.fs.writing, f.name).end()
+	return f.File.StartWriteOut(off, n)
+}
+
+func (f *watchedFile) AwaitWriteOut(off, n int64) error {
+	defer f.fs.writes.begin(&f.fs.writing, f.name).end()
+	return f.File.AwaitWriteOut(off, n)
+}

@@ -21,7 +21,9 @@ func (a *Active) WriteOut(class iosched.Class) error {
 	defer p.Release()
 	piece := a.Disk.Piece()
 	turn := a.Disk.Begin(class, min(piece, a.Unwritten()))
-	from, to := a.claimPiece(piece) // only now, or a sync would write it out of turn
+	// Only now, or a sync would write the piece out of turn. It ends at a multiple of its size: the
+	// kernel's folios are aligned in the same way, and it writes them whole.
+	from, to := a.claim(func(from int64) int64 { return from/piece*piece + piece })
 	defer turn.End(to - from)
 	if from == to {
 		return nil
@@ -32,12 +34,50 @@ func (a *Active) WriteOut(class iosched.Class) error {
 	return nil
 }
 
-// claimPiece counts the unwritten bytes up to the next multiple of piece as written, and returns
-// their range. The kernel's folios are aligned in the same way, and it writes them whole.
-func (a *Active) claimPiece(piece int64) (from, to int64) {
+// A Write is bytes of a segment on their way to the disk. The zero Write has none.
+type Write struct {
+	Bytes int64
+	from  int64
+	pin   *Pin
+	err   error
+}
+
+// StartWriteOut is like [Active.WriteOut] for up to so many bytes, but does not wait for them. The
+// caller has a turn at the disk, and must call [Write.Wait].
+func (a *Active) StartWriteOut(most int64) Write {
+	p := a.open.Load()
+	if p == nil || !p.acquire() { // only a synced segment is closed, and to open it may need a wait
+		return Write{}
+	}
+	from, to := a.claim(func(from int64) int64 { return from + most })
+	if from == to {
+		p.Release()
+		return Write{}
+	}
+	return Write{Bytes: to - from, from: from, pin: p, err: p.log.StartWriteOut(from, to-from)}
+}
+
+// Wait returns when the bytes are written. Its error is a *SyncError.
+func (w Write) Wait() error {
+	if w.pin == nil {
+		return nil
+	}
+	defer w.pin.Release()
+	if w.err == nil {
+		w.err = w.pin.log.AwaitWriteOut(w.from, w.Bytes)
+	}
+	if w.err != nil {
+		return &SyncError{w.err}
+	}
+	return nil
+}
+
+// claim counts unwritten bytes as written, and returns their range. limit returns how far a range
+// may reach that begins at a position.
+func (a *Active) claim(limit func(from int64) int64) (from, to int64) {
 	for {
 		from = a.writtenOut.Load()
-		to = max(from, min(from/piece*piece+piece, a.Size()))
+		to = max(from, min(limit(from), a.Size()))
 		if a.writtenOut.CompareAndSwap(from, to) {
 			return from, to
 		}
