@@ -31,6 +31,8 @@ type LeaderAppend struct {
 	TxnVersion int8
 	// Awaited says that somebody waits until the batch is on the disk: it is synced at once.
 	Awaited bool
+	// Group, if set, holds back the sync.
+	Group *CommitGroup
 }
 
 // Appended tells where a batch went.
@@ -55,7 +57,7 @@ func (l *Log) AppendAsLeader(b []byte, h record.Header, a LeaderAppend) (Appende
 	if err := l.lock(); err != nil {
 		return Appended{}, err
 	}
-	defer l.endAppend(a.Awaited)
+	defer l.endAppend(a.Awaited, a.Group)
 	if a.Check != nil {
 		if err := a.Check(); err != nil {
 			return Appended{}, err
@@ -68,8 +70,9 @@ func (l *Log) AppendAsLeader(b []byte, h record.Header, a LeaderAppend) (Appende
 	if err != nil {
 		return Appended{}, err
 	}
+	now := a.Group.Now()
 	if a.Now == 0 {
-		a.Now = time.Now().UnixMilli()
+		a.Now = now.UnixMilli()
 	}
 	if l.producers.crossesReset(a.LeaderEpoch) {
 		if err := l.crossReset(a.Now); err != nil {
@@ -96,19 +99,25 @@ func (l *Log) AppendAsLeader(b []byte, h record.Header, a LeaderAppend) (Appende
 	if err != nil {
 		return Appended{}, err
 	}
-	if end, err = l.write(s, b, []record.Header{h}, []*record.EndTxnMarker{marker}); err != nil {
+	if end, err = l.write(s, b, []record.Header{h}, []*record.EndTxnMarker{marker}, now); err != nil {
 		return Appended{}, err
 	}
 	return Appended{FirstOffset: h.BaseOffset, LastOffset: h.LastOffset(), End: end, StartOffset: l.start.Load()}, nil
 }
 
 // endAppend gives the append slot back, and has the flusher look at what was appended. With awaited
-// set somebody waits until that is on the disk.
-func (l *Log) endAppend(awaited bool) {
+// set somebody waits until that is on the disk. group may be nil.
+func (l *Log) endAppend(awaited bool, group *CommitGroup) {
+	syncTo := int64(0)
 	if awaited {
-		l.await(l.End().Offset)
+		syncTo = l.End().Offset
 	}
-	l.appended()
+	if group != nil {
+		group.SyncTo(l, syncTo)
+	} else {
+		l.await(syncTo)
+		l.appended()
+	}
 	l.unlock()
 }
 
@@ -163,7 +172,7 @@ func (l *Log) roll(base, now int64) (*segment.Active, error) {
 
 // write appends batches with the given headers to the active segment, at once, and makes them
 // visible to readers. markers says which of them are transaction markers. It returns the log's end.
-func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, markers []*record.EndTxnMarker) (Position, error) {
+func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, markers []*record.EndTxnMarker, now time.Time) (Position, error) {
 	if err := l.syncIdentity(); err != nil {
 		return Position{}, err
 	}
@@ -172,7 +181,7 @@ func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, marker
 			return Position{}, err
 		}
 	}
-	pos, err := s.Append(b, headers...)
+	pos, err := s.AppendAt(now, b, headers...)
 	if err != nil {
 		return Position{}, l.health.judge(fmt.Errorf("append to %s: %w", l.tp, err))
 	}
@@ -180,7 +189,7 @@ func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, marker
 	for i := range headers {
 		h := &headers[i]
 		l.epochs.assign(h.LeaderEpoch, h.BaseOffset)
-		l.producers.note(s, h, markers[i], pos)
+		l.producers.note(s, h, markers[i], pos, now.UnixMilli())
 		last = lastBatch{h.BaseOffset, int32(pos)}
 		pos += int64(h.Size())
 	}
@@ -192,14 +201,17 @@ func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, marker
 // as a fetch may bring it, is left out. Every batch is checked against its CRC before anything is
 // written. Errors are *record.CorruptError, *UnexpectedOffsetError and *DirFailedError; only after
 // the last may part of the batches have been written. b is not changed.
-func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
+func (l *Log) AppendAsFollower(b []byte) (Appended, error) { return l.AppendAsFollowerIn(nil, b) }
+
+// AppendAsFollowerIn is AppendAsFollower as part of a group, which may be nil.
+func (l *Log) AppendAsFollowerIn(group *CommitGroup, b []byte) (Appended, error) {
 	if err := l.lock(); err != nil {
 		return Appended{}, err
 	}
-	defer l.endAppend(false)
+	defer l.endAppend(false, group)
 	l.producers.voidVerifications()
 	end := l.End().Offset
-	headers, markers, err := checkBatches(b, end)
+	headers, markers, err := checkBatches(b, end, make([]record.Header, 0, fewBatches), make([]*record.EndTxnMarker, 0, fewBatches))
 	if err != nil {
 		return Appended{}, err
 	}
@@ -211,7 +223,8 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 	if len(headers) > 0 {
 		result.FirstOffset = headers[0].BaseOffset
 	}
-	now := time.Now().UnixMilli()
+	at := group.Now()
+	now := at.UnixMilli()
 	for len(headers) > 0 {
 		if l.producers.crossesReset(headers[0].LeaderEpoch) {
 			if err := l.crossReset(now); err != nil {
@@ -228,7 +241,7 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 			size += int64(headers[n].Size())
 			n++
 		}
-		if result.End, err = l.write(s, b[:size], headers[:n], markers[:n]); err != nil {
+		if result.End, err = l.write(s, b[:size], headers[:n], markers[:n], at); err != nil {
 			return Appended{}, err
 		}
 		result.LastOffset = headers[n-1].LastOffset()
@@ -238,9 +251,12 @@ func (l *Log) AppendAsFollower(b []byte) (Appended, error) {
 	return result, nil
 }
 
+// fewBatches is how many batches a follower appends at once without allocating.
+const fewBatches = 8
+
 // checkBatches checks the whole batches at the front of b, which must continue a log that ends at
-// end, and returns their headers, and for each its transaction marker or nil.
-func checkBatches(b []byte, end int64) (headers []record.Header, markers []*record.EndTxnMarker, err error) {
+// end. It appends their headers to headers, and for each its transaction marker or nil to markers.
+func checkBatches(b []byte, end int64, headers []record.Header, markers []*record.EndTxnMarker) ([]record.Header, []*record.EndTxnMarker, error) {
 	for len(b) >= record.HeaderSize {
 		h, err := record.ParseHeader(b)
 		if err != nil {

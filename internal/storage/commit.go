@@ -145,6 +145,13 @@ func (c *committer) work(ctx context.Context, lane *commitLane) {
 	}
 }
 
+// commitOnce is a worker for one commit, and leaves the next to the lane's own workers.
+func (c *committer) commitOnce(lane *commitLane) {
+	if lane.finish(c.commit(lane), c.depth(lane)) {
+		lane.start <- struct{}{}
+	}
+}
+
 // HasFastDisk reports whether the directory's commits are too quick to gain from overlapping.
 func (d *Dir) HasFastDisk() bool { return d.disk.IsFast() }
 
@@ -208,6 +215,7 @@ func (c *committer) assemble(g *group) (rest []dueLog) {
 	} else if g.batch == nil {
 		g.batch = j.NewBatch()
 	}
+	now := time.Now()
 	for i, due := range g.due {
 		l := due.log
 		if err != nil || !l.dir.gate.enter() {
@@ -219,7 +227,7 @@ func (c *committer) assemble(g *group) (rest []dueLog) {
 			l.dir.gate.leave()
 			return g.due[i:]
 		}
-		if !ok || !g.batch.Fits(e) || l.segments.copyTo(g.batch, e) != nil { // an fsync tells whether the disk has failed
+		if !ok || !g.batch.Fits(e) || l.segments.copyTo(g.batch, e, now) != nil { // an fsync tells whether the disk has failed
 			l.dir.gate.leave()
 			c.d.flusher.bypass(l)
 			continue
@@ -299,8 +307,8 @@ func (c *committer) keepGrowing(ctx context.Context) {
 // unjournaled returns the entry that would make l durable up to its end, after the commits in
 // flight. ok is false if the log's own files have to be synced: more than records has changed, or
 // there are too many bytes. The result is certain only for a commit that the log has entered.
-func (l *Log) unjournaled() (e journal.Entry, end *Position, ok bool) {
-	durable, from, end := l.durable.Load(), l.dir.gate.submitted(&l.durable), &l.segments.end.Load().Position
+func (l *Log) unjournaled() (e journal.Entry, end Position, ok bool) {
+	durable, from, end := l.durable.Load(), l.dir.gate.submitted(&l.durable), l.End()
 	e = journal.Entry{Log: l.name, Token: l.binding.token.Load(), Segment: end.SegmentBase, Pos: from.Pos, Bytes: end.Pos - from.Pos, NextOffset: end.Offset}
 	ok = e.Token != 0 && from.Pos >= 0 && from.SegmentBase == end.SegmentBase && 0 < e.Bytes && e.Bytes < bypassBytes &&
 		(from == durable || end.Pos-durable.Pos < overlapBytes)

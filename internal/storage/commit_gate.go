@@ -2,15 +2,16 @@ package storage
 
 import (
 	"sync"
-	"sync/atomic"
+
+	"ottla/internal/base/seqlock"
 )
 
 // A commitGate admits a log to commits of the journal, several at a time. They run beside appends,
 // and beside a sync of the log's records. Whoever changes more than that closes the gate first, and
 // so waits for them: to truncate, seal or close the log, or to sync the names of its files.
 type commitGate struct {
-	// end is how far the commits in flight reach; nil if there are none. It changes under mu.
-	end atomic.Pointer[Position]
+	// end is how far the commits in flight reach; zero if there are none. It changes under mu.
+	end seqlock.Value[Position]
 
 	mu      sync.Mutex    // guards the rest
 	inside  int           // commits
@@ -30,7 +31,7 @@ func (g *commitGate) enter() bool {
 }
 
 // noteInFlight says that a commit which the log has entered reaches up to a position.
-func (g *commitGate) noteInFlight(end *Position) {
+func (g *commitGate) noteInFlight(end Position) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.end.Store(end)
@@ -43,7 +44,7 @@ func (g *commitGate) leave() {
 	if g.inside > 0 {
 		return
 	}
-	g.end.Store(nil)
+	g.end.Store(Position{})
 	if g.empty != nil {
 		close(g.empty)
 		g.empty = nil
@@ -72,9 +73,9 @@ func (g *commitGate) open() {
 }
 
 // submitted returns the position up to which a log is durable, or will be by a commit in flight.
-func (g *commitGate) submitted(durableEnd *atomic.Pointer[Position]) *Position {
+func (g *commitGate) submitted(durableEnd *seqlock.Value[Position]) Position {
 	inFlight, durable := g.end.Load(), durableEnd.Load() // in this order, as a commit leaves after it has counted
-	if inFlight != nil && inFlight.Offset > durable.Offset {
+	if inFlight.Offset > durable.Offset {
 		return inFlight
 	}
 	return durable

@@ -34,7 +34,7 @@ type group struct {
 	due   []dueLog
 	batch *journal.Batch // nil until it is needed
 	logs  []*Log
-	ends  []*Position // of the logs, as far as batch has them
+	ends  []Position // of the logs, as far as batch has them
 }
 
 func (n *commitLane) init(class iosched.Class) {
@@ -43,13 +43,18 @@ func (n *commitLane) init(class iosched.Class) {
 
 // add queues logs, and starts a worker if one may begin.
 func (n *commitLane) add(logs ...dueLog) {
-	n.mu.Lock()
-	n.mu.due = append(n.mu.due, logs...)
-	start := n.admitLocked()
-	n.mu.Unlock()
-	if start {
+	if n.join(logs...) {
 		n.start <- struct{}{}
 	}
+}
+
+// join queues logs, and reports whether a worker may begin. The caller then has to be that worker,
+// or to start one.
+func (n *commitLane) join(logs ...dueLog) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mu.due = append(n.mu.due, logs...)
+	return n.admitLocked()
 }
 
 // admitLocked reports whether another worker is to collect, and counts it.

@@ -11,6 +11,7 @@
 //	read      read.go, slice.go; batch_check.go verifies, export.go serves uploads
 //	flush     flush.go; flusher.go decides when, and commit.go and sweep.go use the journal instead;
 //	          sync_group.go syncs large appends together
+//	          commit_group.go has one commit take the appends of a request
 //	truncate  truncate.go, remote_start.go
 //	retain    retain.go, logstart.go, remote.go; compact.go and segment_repair.go rewrite segments
 //	recover   recover.go, recover_epochs.go, missing_segments.go, journal_replay.go

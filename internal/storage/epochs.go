@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"ottla/internal/base/seqlock"
 	"ottla/internal/record"
 	"ottla/internal/storage/leaderepoch"
 )
@@ -41,7 +42,7 @@ type Epochs struct {
 	recovering atomic.Pointer[verifiedEpochs] // nil once the log is open
 
 	dir     *partitionDir
-	durable *atomic.Pointer[Position] // the log's durable offset
+	durable *seqlock.Value[Position] // the log's durable offset
 }
 
 // verifiedEpochs are the entries of a checkpoint whose checksum has matched, during recovery.

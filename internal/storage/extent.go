@@ -3,6 +3,7 @@ package storage
 import (
 	"sync/atomic"
 
+	"ottla/internal/base/seqlock"
 	"ottla/internal/storage/segment"
 )
 
@@ -10,7 +11,7 @@ import (
 type extent struct {
 	segments *atomic.Pointer[[]*segment.Segment]
 	start    *atomic.Int64
-	end      *atomic.Pointer[logEnd]
+	end      *seqlock.Value[logEnd]
 }
 
 func (e extent) list() []*segment.Segment { return *e.segments.Load() }

@@ -95,7 +95,7 @@ func (l *Log) flush(upTo int64, class iosched.Class) error {
 	}
 	// First the end, then the segments, once: so they hold all that is below it. What is appended
 	// or rolled meanwhile is synced in part, and does not count.
-	end := &l.segments.end.Load().Position
+	end := l.End()
 	if err := l.syncFiles(*l.segments.Load(), end.Offset, class); err != nil {
 		return l.flushFailed(err)
 	}
@@ -192,14 +192,14 @@ func (l *Log) syncRecovered() error {
 	if err := l.dir.syncNames(); err != nil {
 		return err
 	}
-	l.advanceDurable(&Position{Offset: l.recovered, Pos: -1})()
+	l.advanceDurable(Position{Offset: l.recovered, Pos: -1})()
 	return nil
 }
 
 // advanceDurable says that all records before a position are durable. The caller holds the flush
 // slot or is in a commit, and another may have got further. It calls wake, which tells those who
 // wait.
-func (l *Log) advanceDurable(to *Position) (wake func()) {
+func (l *Log) advanceDurable(to Position) (wake func()) {
 	if end := l.End().Offset; to.Offset > end {
 		panic(fmt.Sprintf("storage: the durable offset of %s moves to %d, and the log ends at %d", l.tp, to.Offset, end))
 	}
@@ -222,5 +222,5 @@ func (l *Log) setSynced(to Position) {
 		panic(fmt.Sprintf("storage: %s has entries in the journal, and its durable offset is set to %d", l.tp, to.Offset))
 	}
 	l.recoveryPoint.Store(to.Offset)
-	l.durable.Store(&to)
+	l.durable.Store(to)
 }

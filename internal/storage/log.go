@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/base/duty"
 	"ottla/internal/base/invariant"
+	"ottla/internal/base/seqlock"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
@@ -125,9 +126,9 @@ type Log struct {
 	start atomic.Int64 // log start offset
 	// durable changes in advanceDurable, and recoveryPoint under the flush lock. Only a truncation
 	// lowers them.
-	durable       atomic.Pointer[Position] // see DurableOffset; Pos is -1 if the journal cannot continue there
-	recoveryPoint atomic.Int64             // see RecoveryPoint
-	recovered     int64                    // see syncRecovered; guarded by the flush slot
+	durable       seqlock.Value[Position] // see DurableOffset; Pos is -1 if the journal cannot continue there
+	recoveryPoint atomic.Int64            // see RecoveryPoint
+	recovered     int64                   // see syncRecovered; guarded by the flush slot
 	// awaited is up to where somebody waits for the disk. What lies below is synced at once.
 	awaited  atomic.Int64
 	retiring atomic.Bool // see ExpectRetirement
@@ -254,7 +255,7 @@ func (l *Log) End() Position { return l.segments.end.Load().Position }
 func (l *Log) DurableOffset() int64 { return l.durable.Load().Offset }
 
 // DurableEnd returns DurableOffset with its position, if that is known.
-func (l *Log) DurableEnd() Position { return *l.durable.Load() }
+func (l *Log) DurableEnd() Position { return l.durable.Load() }
 
 // RecoveryPoint returns the offset below which the log's own files are synced. It is at most
 // DurableOffset.

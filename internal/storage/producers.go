@@ -120,13 +120,12 @@ func (p *Producers) admit(h *record.Header, marker *record.EndTxnMarker, a *Lead
 	return earlier, duplicate, err
 }
 
-// note takes in a batch that was written at byte pos of s. The append lock is held.
-func (p *Producers) note(s *segment.Active, h *record.Header, marker *record.EndTxnMarker, pos int64) {
+// note takes in a batch that was written at byte pos of s, at now (ms). The append lock is held.
+func (p *Producers) note(s *segment.Active, h *record.Header, marker *record.EndTxnMarker, pos, now int64) {
 	if !h.HasProducer() {
 		return
 	}
 	at := Position{Offset: h.BaseOffset, SegmentBase: s.Base, Pos: int32(pos)}
-	now := time.Now().UnixMilli()
 	p.mu.Lock()
 	aborted, ok := p.mu.state.Note(h, marker, at, now)
 	p.mu.Unlock()

@@ -37,6 +37,21 @@ func (l *Log) ReadForFollower(from int64, maxBytes int, upTo Position, minOne bo
 	return l.readAs(iosched.Replication, from, maxBytes, upTo, minOne)
 }
 
+// CopyRecent appends to dst the batches from a position up to the log end, and returns that end.
+// from must have been the log end, with no truncation since. It reads only memory. ok is false if
+// the batches are more than maxBytes, or were not appended a moment before now.
+func (l *Log) CopyRecent(dst []byte, from Position, maxBytes int, now time.Time) (_ []byte, end Position, ok bool) {
+	if end = l.End(); end == from {
+		return dst, end, true
+	}
+	a := l.segments.active()
+	if a == nil || a.Base != from.SegmentBase || end.SegmentBase != from.SegmentBase || end.Pos <= from.Pos || int(end.Pos-from.Pos) > maxBytes {
+		return dst, end, false
+	}
+	dst, ok = a.Recall(dst, int64(from.Pos), int64(end.Pos), now)
+	return dst, end, ok
+}
+
 func (l *Log) readAs(class iosched.Class, from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
 	for range readRetries {
 		s, err := l.read(class, from, maxBytes, upTo, minOne)
@@ -87,7 +102,7 @@ type reading struct {
 	maxBytes int
 	minOne   bool
 	upTo     Position
-	end      *logEnd
+	end      logEnd
 }
 
 // segment returns the slice of segment i, or one without a pin if there is nothing at from or
@@ -213,7 +228,10 @@ func (r *reading) locate(p *segment.Pin, limit int64) (base, pos, size int64, er
 	if r.endsIn(p) && limit == int64(r.end.Pos) && last.base >= 0 && r.from >= last.base {
 		return last.base, int64(last.pos), limit - int64(last.pos), nil
 	}
-	header, pos, err := p.Find(r.from, limit)
+	header, pos, ok := p.FindRecent(r.from, limit)
+	if !ok {
+		header, pos, err = p.Find(r.from, limit)
+	}
 	return header.BaseOffset, pos, int64(header.Size()), err
 }
 

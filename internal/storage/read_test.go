@@ -48,7 +48,7 @@ func (r *reader) read(from int64, maxBytes int, upTo Position, minOne bool) cut 
 // byIndex calls f with a log that does not know where its last batch is.
 func (r *reader) byIndex(f func()) {
 	known := r.l.segments.end.Load()
-	r.l.segments.end.Store(&logEnd{known.Position, noLastBatch})
+	r.l.segments.end.Store(logEnd{known.Position, noLastBatch})
 	f()
 	r.l.segments.end.Store(known)
 }

@@ -56,7 +56,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 	}
 	l.initParts()
 	l.config.Store(&o.Config)
-	l.durable.Store(&Position{Pos: -1})
+	l.durable.Store(Position{Pos: -1})
 	l.compaction.compactedTo.Store(o.CleanedTo)
 	made, err := l.parent.makeChild(l.fs, l.path)
 	if err != nil {

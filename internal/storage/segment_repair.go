@@ -223,7 +223,7 @@ func (p *segmentRepair) fetch(a *segment.Active, gap integrity.Span) (holes []in
 			holes = append(holes, integrity.Span{From: from, To: due})
 			continue
 		}
-		headers, _, err := checkBatches(b, due)
+		headers, _, err := checkBatches(b, due, nil, nil)
 		if err != nil || len(headers) == 0 {
 			return holes, err
 		}

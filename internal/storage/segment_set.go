@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/seqlock"
 	"ottla/internal/record"
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/journal"
@@ -23,8 +24,8 @@ type segmentSet struct {
 	// The segments by base offset, never empty. The sealed ones come first, and the last takes the
 	// appends.
 	atomic.Pointer[[]*segment.Segment]
-	mu  sync.Mutex             // orders a roll with a seal, which hold different locks of the log
-	end atomic.Pointer[logEnd] // of what was written
+	mu  sync.Mutex            // orders a roll with a seal, which hold different locks of the log
+	end seqlock.Value[logEnd] // of what was written
 	// truncations counts the truncations before the active segment. A rewrite that began before one
 	// is void.
 	truncations atomic.Int64
@@ -57,7 +58,7 @@ var noLastBatch = lastBatch{-1, -1}
 
 // publish makes what was appended to the active segment visible to readers.
 func (ss *segmentSet) publish(s *segment.Active, end int64, last lastBatch) Position {
-	e := &logEnd{Position{Offset: end, SegmentBase: s.Base, Pos: int32(s.Size())}, last}
+	e := logEnd{Position{Offset: end, SegmentBase: s.Base, Pos: int32(s.Size())}, last}
 	ss.end.Store(e)
 	return e.Position
 }
@@ -235,7 +236,7 @@ func (ss *segmentSet) removeAll() error {
 
 // copyTo adds e to a batch, with its bytes from the segment. After an error the segment has to be
 // synced instead.
-func (ss *segmentSet) copyTo(b *journal.Batch, e journal.Entry) error {
+func (ss *segmentSet) copyTo(b *journal.Batch, e journal.Entry, now time.Time) error {
 	segments := *ss.Load()
 	i := segmentAt(segments, e.Segment) // the log may have rolled since
 	if i < 0 || segments[i].Base != e.Segment {
@@ -247,7 +248,7 @@ func (ss *segmentSet) copyTo(b *journal.Batch, e journal.Entry) error {
 	}
 	defer p.Release()
 	return b.Add(e, func(data []byte) error {
-		_, err := p.ReadRecords(data, int64(e.Pos))
+		_, err := p.ReadRecordsAt(now, data, int64(e.Pos))
 		return err
 	})
 }

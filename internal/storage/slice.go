@@ -39,6 +39,11 @@ func (s *Slice) EndsSegment() bool {
 	return s.size > 0 && s.pos+int64(s.size) == s.pin.Segment().Size()
 }
 
+// EndsAt reports whether the range has records, and ends at a position.
+func (s *Slice) EndsAt(end Position) bool {
+	return s.size > 0 && s.pin.Segment().Base == end.SegmentBase && !s.pin.Segment().Compacted && s.pos+int64(s.size) == int64(end.Pos)
+}
+
 // SendRange writes n bytes from byte at of the range to w, by sendfile where file and connection
 // allow. It returns how many bytes went out. A *CorruptError says that bytes are corrupt which the
 // reader cannot be told to ignore.

@@ -121,7 +121,7 @@ func (l *Log) truncate(segments []*segment.Segment, offset int64) error {
 	if err != nil {
 		return l.health.judge(fmt.Errorf("truncate %s to %d: %w", l.tp, offset, err))
 	}
-	l.segments.end.Store(&logEnd{Position{Offset: offset, SegmentBase: segments[i].Base, Pos: int32(pos)}, noLastBatch})
+	l.segments.end.Store(logEnd{Position{Offset: offset, SegmentBase: segments[i].Base, Pos: int32(pos)}, noLastBatch})
 	l.remote.truncated()
 	l.producers.install(producers)
 	l.integrity.reportTruncation(committed)
@@ -230,7 +230,7 @@ func (l *Log) cutSegments(kept, gone []*segment.Segment, pos, offset int64) (end
 func (l *Log) lowerCheckpoints(offset int64) error {
 	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), offset))
 	l.recovered = min(l.recovered, offset)
-	l.durable.Store(&Position{Offset: min(l.DurableOffset(), offset), Pos: -1})
+	l.durable.Store(Position{Offset: min(l.DurableOffset(), offset), Pos: -1})
 	l.start.Store(min(l.start.Load(), offset))
 	l.integrity.changeStartEvidence(func(s integrity.LogStart) integrity.LogStart { return s.AtMost(offset) })
 	l.compaction.redoFrom(offset)

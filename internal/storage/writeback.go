@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ottla/internal/base/seqlock"
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/segment"
 )
@@ -45,7 +46,7 @@ type logWriteback struct {
 	queue         *writeback
 	dir           *partitionDir
 	segments      *segmentSet
-	durable       *atomic.Pointer[Position]
+	durable       *seqlock.Value[Position]
 	recoveryPoint *atomic.Int64
 }
 

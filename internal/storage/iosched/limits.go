@@ -162,11 +162,12 @@ func (l *limits) adapt(op *Op, latency, now time.Duration) {
 	weight := min(max(float64(now-l.lastCommit)/float64(adaptTime), leastWeight), 1)
 	step := func(target float64) float64 { return math.Pow(min(max(target/float64(latency), 0.5), 2), weight) }
 
-	if f := step(float64(l.target)); f < 1 && op.background > 0 || l.wasLimited && float64(op.background) >= l.learned/2 {
-		l.learned = min(max(f*l.learned, leastWindow), mostWindow)
+	if latency > l.target && op.background > 0 || l.wasLimited && float64(op.background) >= l.learned/2 {
+		l.learned = min(max(step(float64(l.target))*l.learned, leastWindow), mostWindow)
 	}
-	if f := step(depthSlack * float64(l.target)); op.Class == Commit && (f < 1 && op.commits > 0 || f > 1 && op.commits+1 >= int(l.depth)) {
-		l.depth = min(max(f*l.depth, 1), MaxCommitDepth)
+	slack := depthSlack * float64(l.target)
+	if op.Class == Commit && (float64(latency) > slack && op.commits > 0 || float64(latency) < slack && op.commits+1 >= int(l.depth)) {
+		l.depth = min(max(step(slack)*l.depth, 1), MaxCommitDepth)
 	}
 	l.lastCommit, l.wasLimited = now, false
 }

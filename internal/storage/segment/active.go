@@ -89,12 +89,17 @@ func (a *Active) floor(c column, key int64) mark {
 // readers. It returns where they begin. If it fails for want of space the segment is as it was, and
 // may be appended to again; see [Exhausted].
 func (a *Active) Append(b []byte, headers ...record.Header) (pos int64, err error) {
+	return a.AppendAt(time.Now(), b, headers...)
+}
+
+// AppendAt is Append for a caller that has read the clock.
+func (a *Active) AppendAt(now time.Time, b []byte, headers ...record.Header) (pos int64, err error) {
 	p, err := a.pinToWrite()
 	if err != nil {
 		return 0, err
 	}
 	defer p.Release()
-	pos, now := a.size.Load(), time.Now()
+	pos = a.size.Load()
 	a.noteEvictedTail(p, now)
 	if err := a.write(p, b, pos); err != nil {
 		if !Exhausted(err) {
