@@ -34,7 +34,8 @@ type answers struct {
 		queue   []*slot
 		sending bool
 		wakes   int         // how often somebody called wake
-		timer   *time.Timer // wakes when the first answer is due; made when first needed
+		timer   *time.Timer // wakes when the first answer is due, or earlier; made when first needed
+		timerAt time.Time   // when it fires; zero if it has
 		closed  bool        // nothing is sent any more
 	}
 }
@@ -255,13 +256,26 @@ func (a *answers) wakeAfter(d time.Duration) {
 	a.wakeAtLocked(time.Now().Add(d))
 }
 
+// wakeAtLocked has the writer started at t at the latest. A timer that fires earlier is left alone:
+// most responses are known long before their deadline, and a needless wake sets it again.
 func (a *answers) wakeAtLocked(t time.Time) {
+	if !a.mu.timerAt.IsZero() && !t.Before(a.mu.timerAt) {
+		return
+	}
+	a.mu.timerAt = t
 	d := max(time.Until(t), 1) // 0 crashes the race detector of Go 1.26 in simulations
 	if a.mu.timer == nil {
-		a.mu.timer = time.AfterFunc(d, a.wake)
+		a.mu.timer = time.AfterFunc(d, a.timerFired)
 	} else {
 		a.mu.timer.Reset(d)
 	}
+}
+
+func (a *answers) timerFired() {
+	a.mu.Lock()
+	a.mu.timerAt = time.Time{}
+	a.mu.Unlock()
+	a.news()
 }
 
 // flush has the gathered answers leave, and lets go of their requests.

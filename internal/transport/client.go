@@ -32,6 +32,8 @@ type ClientOptions struct {
 	// MaxResponseBytes bounds the size of an answer; 0 stands for 256 MiB. Memory is allocated as
 	// the bytes arrive, not as they are announced.
 	MaxResponseBytes int
+
+	line bool // a Line reads the connection, once it is authenticated
 }
 
 // A Client is one connection to another node. Many goroutines may call it. Requests are sent in the
@@ -41,6 +43,7 @@ type Client struct {
 	options ClientOptions
 	address string
 	nc      net.Conn
+	in      *bufio.Reader
 	sending chan struct{} // one token: the right to write
 	done    chan struct{} // closed when the connection has ended
 	reader  sync.WaitGroup
@@ -92,8 +95,12 @@ func Dial(ctx context.Context, address string, options ClientOptions) (*Client, 
 	c := &Client{options: options, address: address, nc: nc, sending: make(chan struct{}, 1), done: make(chan struct{}), began: time.Now()}
 	c.mu.calls = make(map[int32]*call)
 	c.sending <- struct{}{}
-	c.reader.Add(1)
-	go c.read()
+	if options.line {
+		c.in = bufio.NewReaderSize(nc, lineReadAhead)
+	} else {
+		c.in = bufio.NewReaderSize(hearing{c}, answerReadAhead)
+		c.reader.Go(c.read)
+	}
 	if options.Login != nil {
 		if err := c.logIn(ctx); err != nil {
 			c.Close()
@@ -124,6 +131,9 @@ func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	sent, err := c.Send(ctx, req)
 	if err != nil {
 		return nil, err
+	}
+	if c.options.line { // a step of the authentication
+		c.reader.Go(func() { c.readOne() })
 	}
 	return sent.Wait(ctx)
 }
@@ -256,35 +266,47 @@ func (c *Client) fail(err error) {
 
 // read passes each answer to its call, until the connection ends.
 func (c *Client) read() {
-	defer c.reader.Done()
-	in := bufio.NewReaderSize(hearing{c}, answerReadAhead)
-	for {
-		frame, err := c.readFrame(in)
-		if err == nil {
-			err = c.deliver(frame)
-		}
-		if err != nil {
-			c.fail(err)
-			return
-		}
+	for c.readOne() {
 	}
 }
 
-// readFrame reads one frame. The caller owns it.
-func (c *Client) readFrame(in io.Reader) ([]byte, error) {
-	var word [4]byte
-	if _, err := io.ReadFull(in, word[:]); err != nil {
-		return nil, err
+// readOne passes the next response to its call, and reports whether the connection goes on.
+func (c *Client) readOne() bool {
+	var frame []byte
+	size, err := c.readSize()
+	if err == nil {
+		frame, err = c.readBody(size)
 	}
-	size := int(int32(binary.BigEndian.Uint32(word[:])))
+	if err == nil {
+		err = c.deliver(frame)
+	}
+	if err != nil {
+		c.fail(err)
+	}
+	return err == nil
+}
+
+// readSize reads the size of the next frame.
+func (c *Client) readSize() (int, error) {
+	word, err := c.in.Peek(sizeBytes)
+	if err != nil {
+		return 0, err
+	}
+	size := int(int32(binary.BigEndian.Uint32(word)))
 	if size < 4 || size > c.options.MaxResponseBytes {
-		return nil, fmt.Errorf("a response of %d bytes was announced; is this a Kafka port, and is it plaintext?", size)
+		return 0, fmt.Errorf("a response of %d bytes was announced; is this a Kafka port, and is it plaintext?", size)
 	}
+	_, err = c.in.Discard(sizeBytes)
+	return size, err
+}
+
+// readBody reads the rest of a frame. The caller owns it.
+func (c *Client) readBody(size int) ([]byte, error) {
 	var frame []byte
 	for have := 0; have < size; have = len(frame) {
 		frame = append(make([]byte, 0, min(size, max(firstAnswerStep, 4*have))), frame...)
 		frame = frame[:cap(frame)]
-		if _, err := io.ReadFull(in, frame[have:]); err != nil {
+		if _, err := io.ReadFull(c.in, frame[have:]); err != nil {
 			return nil, err
 		}
 	}
@@ -304,7 +326,8 @@ func (h hearing) Read(b []byte) (int, error) {
 
 // answerReadAhead is how many bytes a client reads at once, so that a small response takes one
 // system call.
-const answerReadAhead = 16 << 10
+// lineReadAhead is that of a Line, whose small responses have records.
+const answerReadAhead, lineReadAhead = 16 << 10, 64 << 10
 
 // firstAnswerStep is how much is allocated at once for an answer. A node trusts other nodes more
 // than clients.

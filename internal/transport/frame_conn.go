@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,7 +55,13 @@ func (w *FrameConn) Reserve(n int) ([]byte, error) {
 	}
 	b := w.buffer(n)
 	end := len(b.b)
-	b.b = slices.Grow(b.b, n)[:end+n]
+	if end+n > cap(b.b) { // one that append has grown would be lost to the pool
+		w.buf = getBuffer(max(end+n, min(2*end, flushAt)))
+		w.buf.b = append(w.buf.b, b.b...)
+		putBuffer(b)
+		b = w.buf
+	}
+	b.b = b.b[:end+n]
 	return b.b[end:], nil
 }
 

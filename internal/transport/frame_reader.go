@@ -55,6 +55,8 @@ type frameReader struct {
 	socket *socket
 	in     [readAhead]byte
 	r, w   int // unread bytes of in
+	// deadline is that of conn's reads; zero if it has to be set.
+	deadline time.Time
 	// usual is the size of the last frame: the next may be as large at once.
 	usual int
 	// step is how much of the next frame is believed if usual is less.
@@ -127,10 +129,7 @@ func (fr *frameReader) fill(limit time.Duration) error {
 	copy(fr.in[:], fr.in[fr.r:fr.w])
 	fr.w -= fr.r
 	fr.r = 0
-	if err := fr.conn.SetReadDeadline(time.Now().Add(limit)); err != nil {
-		return err
-	}
-	n, err := fr.conn.Read(fr.in[fr.w:])
+	n, err := fr.read(fr.in[fr.w:], time.Now().Add(limit))
 	fr.w += n
 	switch {
 	case n > 0:
@@ -144,6 +143,27 @@ func (fr *frameReader) fill(limit time.Duration) error {
 		return errIdle
 	default:
 		return refuse(reasonSlowFrame, "no complete frame size within %s", limit)
+	}
+}
+
+// read reads from the connection until a deadline. To set that for each read would cost too much.
+// So an earlier one stays until it has passed.
+func (fr *frameReader) read(b []byte, deadline time.Time) (int, error) {
+	for {
+		if fr.deadline.IsZero() || deadline.Before(fr.deadline) {
+			if err := fr.conn.SetReadDeadline(deadline); err != nil {
+				return 0, err
+			}
+			fr.deadline = deadline
+		}
+		n, err := fr.conn.Read(b)
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+		early := fr.deadline.Before(deadline)
+		if fr.deadline = (time.Time{}); !early {
+			return 0, err
+		}
 	}
 }
 
@@ -191,13 +211,10 @@ func (fr *frameReader) body(ctx context.Context, f *frame, p *pool, size int, pr
 				fr.idle.begin(now, cap(f.buf.b))
 			}
 			deadline, mark = now.Add(progress), len(f.buf.b)
-			if err := fr.conn.SetReadDeadline(deadline); err != nil {
-				return err
-			}
 		}
 		// If the buffer has room to spare, the beginning of the next frame comes along. It goes
 		// into in, which is empty by now.
-		n, err := fr.conn.Read(f.buf.b[len(f.buf.b):min(size+len(fr.in), cap(f.buf.b))])
+		n, err := fr.read(f.buf.b[len(f.buf.b):min(size+len(fr.in), cap(f.buf.b))], deadline)
 		f.buf.b = f.buf.b[:len(f.buf.b)+n]
 		if err != nil && len(f.buf.b) < size {
 			return bodyError(err, len(f.buf.b), size, progress)

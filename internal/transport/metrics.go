@@ -90,6 +90,57 @@ type apiMetrics struct {
 	duration prometheus.Observer
 	phases   [len(phaseNames)]prometheus.Observer
 	ok       prometheus.Counter
+	mu       struct {
+		sync.Mutex
+		pending []phases // of requests that the histograms lack yet
+	}
+}
+
+// maxPending is how many requests of an API wait for the histograms. Those take much memory, which
+// would miss the processor's cache for each request of a broker that is lightly loaded.
+const maxPending = 64
+
+// observe counts a request. The histograms have it after the next flush.
+func (a *apiMetrics) observe(p phases) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.pending = append(a.mu.pending, p); len(a.mu.pending) >= maxPending {
+		a.flushLocked()
+	}
+}
+
+func (a *apiMetrics) flush() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.flushLocked()
+}
+
+func (a *apiMetrics) flushLocked() {
+	for _, p := range a.mu.pending {
+		a.duration.Observe(p.total.Seconds())
+		for i, d := range [len(phaseNames)]time.Duration{p.queue, p.local, p.remote, p.throttle, p.send} {
+			a.phases[i].Observe(d.Seconds())
+		}
+	}
+	a.mu.pending = a.mu.pending[:0]
+}
+
+// flush brings all histograms up to date.
+func (m *metrics) flush() {
+	for from := range m.apis {
+		for i := range m.apis[from] {
+			m.apis[from][i].flush()
+		}
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (m *metrics) Describe(to chan<- *prometheus.Desc) { m.all.Describe(to) }
+
+// Collect implements prometheus.Collector.
+func (m *metrics) Collect(to chan<- prometheus.Metric) {
+	m.flush()
+	m.all.Collect(to)
 }
 
 var phaseNames = [...]string{"queue", "local", "remote", "throttle", "send"}
@@ -151,10 +202,7 @@ func (s *slot) phases(sent time.Time) phases {
 
 func (m *metrics) answered(api *protocol.API, ofNode bool, p phases, errorCode int16) {
 	a := m.api(api, ofNode)
-	a.duration.Observe(p.total.Seconds())
-	for i, d := range [len(phaseNames)]time.Duration{p.queue, p.local, p.remote, p.throttle, p.send} {
-		a.phases[i].Observe(d.Seconds())
-	}
+	a.observe(p)
 	if errorCode == 0 {
 		a.ok.Inc()
 		return
@@ -165,6 +213,7 @@ func (m *metrics) answered(api *protocol.API, ofNode bool, p phases, errorCode i
 // Took returns how long the requests of clients to an API have taken since the server was made.
 func (s *Server) Took(api kmsg.Key) latency.Histogram {
 	var m dto.Metric
+	s.metrics.flush()
 	if err := s.metrics.duration.WithLabelValues(api.Name(), "client").(prometheus.Metric).Write(&m); err != nil {
 		panic(err) // it only copies numbers
 	}

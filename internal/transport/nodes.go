@@ -28,7 +28,10 @@ type Nodes struct {
 }
 
 // A route has a connection of its own.
-type route struct{ address, purpose string }
+type route struct {
+	address, purpose string
+	line             bool // the connection is a Line's
+}
 
 // An attempt is a connection that is being made.
 type attempt struct {
@@ -65,19 +68,22 @@ func (n *Nodes) Call(ctx context.Context, address, purpose string, req kmsg.Requ
 // Connect returns the connection to address for a purpose. The caller may close it if it no longer
 // trusts it; the next call makes a new one.
 func (n *Nodes) Connect(ctx context.Context, address, purpose string) (*Client, error) {
-	r := route{address, purpose}
+	return n.connect(ctx, route{address: address, purpose: purpose})
+}
+
+func (n *Nodes) connect(ctx context.Context, r route) (*Client, error) {
 	n.mu.Lock()
 	client, closed := n.mu.clients[r], n.mu.closed
 	n.mu.Unlock()
 	if closed {
-		return nil, &ConnectionError{address, net.ErrClosed}
+		return nil, &ConnectionError{r.address, net.ErrClosed}
 	}
 	if client != nil && client.failure() == nil && !client.isOld(time.Now()) {
 		return client, nil
 	}
 	options := n.options
-	options.ClientID += "-" + purpose
-	fresh, err := n.dial(ctx, address, options)
+	options.ClientID, options.line = options.ClientID+"-"+r.purpose, r.line
+	fresh, err := n.dial(ctx, r.address, options)
 	if err != nil {
 		return nil, err
 	}

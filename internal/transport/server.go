@@ -111,7 +111,7 @@ type Server struct {
 func NewServer(options Options) *Server {
 	s := &Server{options: options.withDefaults(), metrics: newMetrics()}
 	s.limiter = &limiter{limits: options.Limits, perIP: make(map[string]int), hostRate: options.HostRate, hosts: make(map[string]*pace), room: make(chan struct{})}
-	s.options.Registerer.MustRegister(s.metrics.all)
+	s.options.Registerer.MustRegister(s.metrics)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for _, p := range []*pool{&options.Budget.clients, &options.Budget.nodes} {
 		p.giveWay = func() { s.closeSlowest(p) }
@@ -347,7 +347,7 @@ func (s *Server) Close() error {
 		c.fail(ErrClosed)
 	}
 	s.wait.Wait()
-	s.options.Registerer.Unregister(s.metrics.all)
+	s.options.Registerer.Unregister(s.metrics)
 	return errors.Join(errs...)
 }
 

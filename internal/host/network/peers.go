@@ -101,18 +101,26 @@ func (p *Peers) ControllerSearch(purpose string) func(ctx context.Context, addre
 // CallBroker sends a request to another broker, on the connection for a purpose, and returns its
 // answer. It gives up after replica.socket.timeout.ms.
 func (p *Peers) CallBroker(ctx context.Context, broker int32, purpose string, req kmsg.Request) (kmsg.Response, error) {
-	other := p.view.Image().Broker(broker)
-	if other == nil {
-		return nil, fmt.Errorf("broker %d is not registered", broker)
-	}
-	address, ok := p.interBrokerAddress(other)
-	if !ok {
-		return nil, fmt.Errorf("broker %d has no listener %s (inter.broker.listener.name): name a listener that all brokers have",
-			broker, p.view.Static.InterBrokerListenerName())
+	address, err := p.addressOf(broker, p.view.Image().Broker(broker))
+	if err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.view.Static.Duration("replica.socket.timeout.ms"))
 	defer cancel()
 	return p.brokers.Call(ctx, address, purpose, req)
+}
+
+// addressOf is interBrokerAddress with an error. other is the broker's registration, or nil.
+func (p *Peers) addressOf(broker int32, other *metadata.Broker) (string, error) {
+	if other == nil {
+		return "", fmt.Errorf("broker %d is not registered", broker)
+	}
+	address, ok := p.interBrokerAddress(other)
+	if !ok {
+		return "", fmt.Errorf("broker %d has no listener %s (inter.broker.listener.name): name a listener that all brokers have",
+			broker, p.view.Static.InterBrokerListenerName())
+	}
+	return address, nil
 }
 
 // interBrokerAddress returns host:port where other nodes reach a broker; false if it does not have
