@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"sync"
 	"time"
@@ -56,6 +55,9 @@ func (b *Broker) fetch(ctx context.Context, r *transport.Request) (transport.Res
 	}
 	var err error
 	if f.session, err = b.sessions.resolve(auth.From(ctx).Principal, req, f.now); err != nil {
+		if errors.Is(err, errAcknowledged) {
+			unexpected(b.logger, "fetch", err)
+		}
 		f.errorCode, r.ErrorCode = errcode.Of(err), errcode.Of(err)
 		return f.answer(), nil
 	}
@@ -83,7 +85,9 @@ type fetching struct {
 	replica int32
 	// stranger says that the client fetches as a replica and may not.
 	stranger bool
-	now      time.Time
+	// takesSteady says that the follower takes steady partitions.
+	takesSteady bool
+	now         time.Time
 
 	deadline  time.Time
 	syncs     fetchSyncs
@@ -97,6 +101,8 @@ type fetching struct {
 	urgent bool
 	// overQuota says that the consumer has had too much already, and gets no records.
 	overQuota bool
+	// tellsHighWatermarks says that a follower gets those too that have no records with them.
+	tellsHighWatermarks bool
 	*fetchWork
 }
 
@@ -105,6 +111,7 @@ type fetching struct {
 type fetchWork struct {
 	candidates []candidate
 	results    []fetchResult
+	steady     steadyWork
 	frame      protocol.FetchFrame
 }
 
@@ -133,6 +140,8 @@ func (f *fetching) check() error {
 		f.stranger = true
 	case f.replica >= 0:
 		f.r.Conn.MarkNode()
+		_, offers := protocol.Acknowledged(&f.req)
+		f.takesSteady = offers && f.req.Version >= 15
 		if protocol.IsDiskFull(&f.req) {
 			f.broker.Replicas.FollowerIsFull(f.replica)
 		}
@@ -194,20 +203,38 @@ func (f *fetching) collect(now time.Time) bool {
 	if f.replica < 0 && f.broker.quotas.Rules() != nil {
 		f.heedQuota()
 	}
-	f.candidates = f.session.take(f.candidates[:0], &f.waiter)
-	for i, c := range f.candidates {
-		if f.left <= 0 && f.bytes > 0 && f.incremental() {
-			f.requeue(f.candidates[i:]) // the next fetch begins with them
-			break
-		}
-		f.look(c)
-	}
+	f.lookAtDirty()
 	if f.awaitsSyncs() || f.bytes < int(f.req.MinBytes) && !f.urgent && now.Before(f.deadline) {
 		f.putBack()
 		return false
 	}
 	f.session.idle(&f.waiter)
 	return true
+}
+
+// lookAtDirty reads the dirty partitions, until the response is full.
+func (f *fetching) lookAtDirty() {
+	steady := false
+	if f.replica >= 0 {
+		now := f.now
+		if !now.Before(f.deadline) { // a fetch that is ended early is given its deadline as the time
+			now = time.Now()
+		}
+		f.tellsHighWatermarks = f.session.markHighWatermarks(now, f.deadline, time.Duration(f.req.MaxWaitMillis)*time.Millisecond)
+		steady = f.beginRound(now)
+		defer f.steady.round.End()
+	}
+	f.candidates = f.session.take(f.candidates[:0], &f.waiter)
+	for i := range f.candidates {
+		if f.left <= 0 && f.bytes > 0 && f.incremental() {
+			f.requeue(f.candidates[i:]) // the next fetch begins with them
+			break
+		}
+		if c := &f.candidates[i]; !steady || !f.lookSteady(c) {
+			f.steady.round.End() // look may wait for a disk
+			f.look(*c)
+		}
+	}
 }
 
 // heedQuota bounds the answer by the consumer's quota. A delay alone would not do: it holds for one
@@ -238,6 +265,9 @@ func (f *fetching) putBack() {
 			f.session.requeue(r.part)
 		}
 	}
+	for i := range f.steady.results {
+		f.session.requeue(f.steady.results[i].part)
+	}
 	f.endWork()
 	f.bytes, f.urgent = 0, false
 }
@@ -258,6 +288,7 @@ func (f *fetching) endWork() {
 	clear(w.results)
 	clear(w.candidates)
 	w.results, w.candidates = w.results[:0], w.candidates[:0]
+	w.steady.reset()
 	w.frame.Reset(0, 0)
 	fetchWorks.Put(w)
 	f.fetchWork = nil
@@ -435,147 +466,6 @@ func aborted(read replica.ReadResult) []kmsg.FetchResponseTopicPartitionAbortedT
 	}
 	return out
 }
-
-// answer completes the answer, from which the frame is written.
-func (f *fetching) answer() transport.Response {
-	f.frame.Reset(f.req.Version, f.r.Header.CorrelationID)
-	f.frame.ErrorCode = f.errorCode
-	if f.session == nil {
-		return f
-	}
-	if f.session.kept {
-		f.frame.SessionID = f.session.id
-	}
-	f.markRepairs()
-	named := f.results[:0]
-	for i := range f.results {
-		r := &f.results[i]
-		if !f.hasNews(r) {
-			r.read.Slice.Release()
-			if r.read.More {
-				f.session.requeue(r.part)
-			}
-			continue
-		}
-		f.addPartition(r, len(named) == 0 || named[len(named)-1].want.topicID != r.want.topicID || named[len(named)-1].want.topic != r.want.topic)
-		named = append(named, *r)
-	}
-	clear(f.results[len(named):])
-	f.results = named
-	f.countBytes()
-	if f.replica < 0 {
-		f.broker.charge(f.ctx, f.r, quota.Fetch, f.bytes)
-	}
-	if !f.session.kept {
-		f.session.close()
-	}
-	return f
-}
-
-// addPartition adds a partition to the frame. The partition stays dirty if it has, or may have,
-// more than the answer.
-func (f *fetching) addPartition(r *fetchResult, newTopic bool) {
-	if newTopic {
-		f.frame.Topic(r.want.topic, r.want.topicID)
-	}
-	f.frame.Partition(r.FetchPartition)
-	if r.RecordsSize > 0 {
-		r.from.CountSent(r.RecordsSize, f.replica)
-	}
-	if f.r.ErrorCode == 0 {
-		f.r.ErrorCode = r.ErrorCode
-	}
-	if r.CurrentLeader.LeaderID >= 0 {
-		f.nameNode(r.CurrentLeader.LeaderID)
-	}
-	if !f.session.kept {
-		return
-	}
-	if r.read.Diverging != nil { // the follower only truncates, so the next response tells it all again
-		f.session.noteSent(r.part, -1, -1, 0)
-	} else {
-		f.session.noteSent(r.part, r.HighWatermark, r.LogStartOffset, r.SyncTo)
-	}
-	if r.err != nil || r.RecordsSize > 0 || r.read.More || r.read.Diverging != nil || r.read.ReadFrom != nil {
-		f.session.requeue(r.part)
-	}
-}
-
-// nameNode adds the address of a leader to the answer (KIP-951).
-func (f *fetching) nameNode(id int32) {
-	br := f.img.Broker(id)
-	if br == nil {
-		return
-	}
-	if e, ok := br.Endpoint(auth.From(f.ctx).Listener); ok {
-		f.frame.Node(protocol.FetchNode{NodeID: id, Host: e.Host, Port: int32(e.Port), Rack: br.Rack})
-	}
-}
-
-// Key implements transport.Response.
-func (f *fetching) Key() int16 { return int16(kmsg.Fetch) }
-
-var (
-	_ transport.FrameWriter    = (*fetching)(nil)
-	_ kmsg.ThrottleResponse    = (*fetching)(nil)
-	_ kmsg.SetThrottleResponse = (*fetching)(nil)
-)
-
-// SetThrottle implements kmsg.SetThrottleResponse. The answer must be complete.
-func (f *fetching) SetThrottle(millis int32) { f.frame.ThrottleMillis = millis }
-
-// Throttle implements kmsg.ThrottleResponse. Source: KIP-219 raised Fetch to version 8.
-func (f *fetching) Throttle() (millis int32, clientThrottles bool) {
-	return f.frame.ThrottleMillis, f.req.Version >= 8
-}
-
-// smallRange is the largest number of bytes that are copied into the frame. For so few, sendfile
-// costs more than the copy.
-const smallRange = 32 << 10
-
-// WriteFrame implements transport.FrameWriter.
-func (f *fetching) WriteFrame(w *transport.FrameConn) error {
-	defer f.recycle()
-	for _, part := range f.frame.Encode() {
-		if _, err := w.Write(part.Bytes); err != nil {
-			return err
-		}
-		if part.Partition < 0 {
-			continue
-		}
-		r := &f.results[part.Partition]
-		if err := sendRange(w, &r.read); err != nil {
-			return err
-		}
-		f.noteSent(r)
-		r.read.Slice.Release()
-	}
-	return nil
-}
-
-func sendRange(w *transport.FrameConn, read *replica.ReadResult) error {
-	n := read.Slice.Size()
-	if n > smallRange {
-		return w.SendFrom((*sliceSource)(&read.Slice), 0, int64(n))
-	}
-	dst, err := w.Reserve(n)
-	if err != nil {
-		return err
-	}
-	_, err = read.Slice.ReadInto(dst)
-	return err
-}
-
-// A sliceSource is a Slice that implements transport.Source.
-type sliceSource storage.Slice
-
-// SendTo implements transport.Source.
-func (s *sliceSource) SendTo(w io.Writer, off, n int64) (int64, error) {
-	return (*storage.Slice)(s).SendRange(w, int(off), int(n))
-}
-
-// Abandon implements transport.FrameWriter.
-func (f *fetching) Abandon() { f.recycle() }
 
 // Cancel implements transport.Pending.
 func (f *fetching) Cancel() {

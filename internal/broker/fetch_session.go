@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -70,7 +71,7 @@ func want(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) fetchWa
 }
 
 // A fetchPartition is a partition of a session. session.mu guards its fields, except following,
-// which has its own lock, and the two functions, which never change.
+// which has its own lock, and mark, which never changes.
 type fetchPartition struct {
 	want  fetchWant
 	dirty bool // it is in the queue
@@ -79,23 +80,25 @@ type fetchPartition struct {
 	sentHighWatermark, sentLogStart int64 // as of the last answer; -1 before the first
 	sentSyncTo                      int64 // likewise, in this leader epoch; 0 before the first
 
-	wake func() // marks the partition
-	note func() // likewise, and wakes no request
+	steadyState
+	unacknowledged      bool // it is among the session's steady ones, and no request has named it since
+	awaitsHighWatermark bool // it is among the session's uncommitted ones
+
+	mark func() // queues the partition
 
 	// following wakes the session when the partition has news. It needs a lock, because a request
 	// on another connection may end the session while this one reads the partition.
 	following struct {
 		sync.Mutex
 		replica.Subscription
-		quiet    replica.Subscription // to news that can wait for the next response
-		interest replica.Interest     // of the first
-		over     bool                 // the partition has left the session
+		interest replica.Interest
+		over     bool // the partition has left the session
 	}
 }
 
 // interestIn returns which news of a partition has to wake the fetch. A follower gets the high
-// watermark with the next response, unless consumers read there or a mirror's transactions come
-// with it.
+// watermark later, see markHighWatermarks, unless consumers read there or a mirror's transactions
+// come with it.
 func (f *fetching) interestIn(r *fetchResult) replica.Interest {
 	switch {
 	case f.replica < 0:
@@ -106,9 +109,9 @@ func (f *fetching) interestIn(r *fetchResult) replica.Interest {
 	return replica.LogEnd
 }
 
-// follow makes news of part mark the partition. Only that of the interest wakes a request. A caller
-// that reads part afterwards misses nothing. The subscriptions may call wake and note under this
-// lock; those only take the session's lock.
+// follow makes news of part mark the partition, and wake a request. A caller that reads part
+// afterwards misses nothing. The subscription may call its functions under this lock; those only
+// take the session's lock.
 func (p *fetchPartition) follow(part *replica.Partition, interest replica.Interest) {
 	f := &p.following
 	f.Lock()
@@ -117,25 +120,21 @@ func (p *fetchPartition) follow(part *replica.Partition, interest replica.Intere
 	case f.over:
 	case f.Partition() == part && f.interest == interest:
 		f.Arm()
-		f.quiet.Arm()
 	default:
-		p.unsubscribeLocked() // the topic was deleted and created anew
+		f.Close() // the topic was deleted and created anew
 		f.interest = interest
-		if part.Subscribe(&f.Subscription, interest, p.wake); interest&replica.Committed == 0 {
-			part.Subscribe(&f.quiet, replica.Committed, p.note)
-		}
+		part.Subscribe(&f.Subscription, interest, p.mark)
 	}
 }
 
-func (p *fetchPartition) unsubscribeLocked() {
-	p.following.Close()
-	p.following.quiet.Close()
-}
+// rearm is follow for a partition with a feed. Its subscription is still that of the read which has
+// returned the feed.
+func (p *fetchPartition) rearm() { p.following.Arm() }
 
 // unfollow ends the subscription until the next call of follow.
 func (p *fetchPartition) unfollow() {
 	p.following.Lock()
-	p.unsubscribeLocked()
+	p.following.Close()
 	p.following.Unlock()
 }
 
@@ -143,7 +142,7 @@ func (p *fetchPartition) unfollow() {
 func (p *fetchPartition) leave() {
 	p.following.Lock()
 	p.following.over = true
-	p.unsubscribeLocked()
+	p.following.Close()
 	p.following.Unlock()
 }
 
@@ -154,9 +153,10 @@ type session struct {
 	id           int32          // 0 unless kept; immutable once the session is in the cache
 	owner        auth.Principal // for all others the session does not exist; immutable as id
 	usesTopicIDs bool
-	privileged   bool // of a follower, which may take the slot of a consumer's session
-	kept         bool // it lives on after the request; immutable as id
-	room         int  // size of the partitions in the first request, with repetitions
+	privileged   bool   // of a follower, which may take the slot of a consumer's session
+	kept         bool   // it lives on after the request; immutable as id
+	room         int    // size of the partitions in the first request, with repetitions
+	wake         func() // wakeWaiter; made once, as all partitions keep it
 
 	mu struct {
 		sync.Mutex
@@ -166,6 +166,12 @@ type session struct {
 		peak   int                          // the most entries that parts has had room for
 		queue  []*fetchPartition            // dirty ones, in the order in which they were marked
 		waiter *fetchWaiter                 // nil if no request waits
+		woken  bool                         // waiter is going to take the queue
+
+		// Of a follower, see fetch_steady.go.
+		steady             []sentSteady      // of the last response
+		uncommitted        []*fetchPartition // whose follower may have records beyond sentHighWatermark
+		toldHighWatermarks time.Time         // when a response has last had all of those
 	}
 
 	lastUsed time.Time // guarded by sessionCache.mu, as is counted
@@ -177,7 +183,7 @@ type fetchWaiter struct{ wake func() }
 
 func newSession(req *kmsg.FetchRequest) *session {
 	s := &session{usesTopicIDs: req.Version >= 13, privileged: fetchReplica(req) >= 0}
-	s.mu.epoch = nextEpoch(initialEpoch)
+	s.wake, s.mu.epoch = s.wakeWaiter, nextEpoch(initialEpoch)
 	partitions := 0
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -199,12 +205,15 @@ func (s *session) updateLocked(req *kmsg.FetchRequest) (forgotten []*fetchPartit
 		for _, partition := range t.Partitions {
 			key := fetchKey{t.TopicID, t.Topic, partition}
 			if p, ok := s.mu.parts[key]; ok {
-				p.gone = true
+				p.gone, p.unacknowledged = true, false
 				delete(s.mu.parts, key)
 				s.mu.size -= sizeWith(t.Topic)
 				forgotten = append(forgotten, p)
 			}
 		}
+	}
+	if len(req.Topics) == 0 && len(forgotten) == 0 { // the usual request of a follower
+		return nil
 	}
 	synced, n := protocol.Synced(req), 0
 	for i := range req.Topics {
@@ -216,15 +225,15 @@ func (s *session) updateLocked(req *kmsg.FetchRequest) (forgotten []*fetchPartit
 			p, ok := s.mu.parts[w.fetchKey]
 			if !ok {
 				p = &fetchPartition{sentHighWatermark: -1, sentLogStart: -1}
-				p.wake, p.note = func() { s.mark(p) }, func() { s.requeue(p) }
+				p.mark, p.following.Then = func() { s.requeue(p) }, s.wake
 				s.mu.parts[w.fetchKey] = p
 				s.mu.size += sizeWith(t.Topic)
 			}
 			if p.want.leaderEpoch != w.leaderEpoch { // the follower may have dropped the last answer
-				p.sentHighWatermark, p.sentLogStart, p.sentSyncTo = -1, -1, 0
+				p.sentHighWatermark, p.sentLogStart, p.sentSyncTo, p.feed = -1, -1, 0, nil
 			}
-			p.want = w
-			s.queueLocked(p)
+			p.want, p.unacknowledged = w, false
+			s.advancedLocked(p)
 		}
 	}
 	s.shrinkLocked()
@@ -238,7 +247,9 @@ func (s *session) shrinkLocked() {
 	if s.mu.peak = max(s.mu.peak, n); n >= s.mu.peak/2 {
 		return
 	}
-	dirty := slices.DeleteFunc(s.mu.queue, func(p *fetchPartition) bool { return p.gone })
+	isGone := func(p *fetchPartition) bool { return p.gone }
+	dirty := slices.DeleteFunc(s.mu.queue, isGone)
+	s.mu.uncommitted = slices.Clone(slices.DeleteFunc(s.mu.uncommitted, isGone))
 	s.mu.parts, s.mu.queue, s.mu.peak = maps.Collect(maps.All(s.mu.parts)), append([]*fetchPartition(nil), dirty...), n
 }
 
@@ -249,13 +260,13 @@ func (s *session) queueLocked(p *fetchPartition) {
 	}
 }
 
-// mark queues a partition with news and wakes the waiting request.
-func (s *session) mark(p *fetchPartition) {
+// wakeWaiter wakes the waiting request, unless that has been woken since its last take. All
+// partitions of one Produce are marked before, so that one response has them all.
+func (s *session) wakeWaiter() {
 	s.mu.Lock()
-	s.queueLocked(p)
 	var waiting func()
-	if s.mu.waiter != nil {
-		waiting = s.mu.waiter.wake
+	if s.mu.waiter != nil && !s.mu.woken {
+		waiting, s.mu.woken = s.mu.waiter.wake, true
 	}
 	s.mu.Unlock()
 	if waiting != nil {
@@ -275,27 +286,28 @@ type candidate struct {
 	part                                        *fetchPartition
 	want                                        fetchWant
 	sentHighWatermark, sentLogStart, sentSyncTo int64
+	steadyState
 }
 
-// take moves the queue to dst, and makes the next mark wake w.
+// take moves the queue to dst, and makes the next news wake w.
 func (s *session) take(dst []candidate, w *fetchWaiter) []candidate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.mu.queue {
 		p.dirty = false
 		if !p.gone {
-			dst = append(dst, candidate{p, p.want, p.sentHighWatermark, p.sentLogStart, p.sentSyncTo})
+			dst = append(dst, candidate{p, p.want, p.sentHighWatermark, p.sentLogStart, p.sentSyncTo, p.steadyState})
 		}
 	}
 	clear(s.mu.queue)
-	s.mu.queue, s.mu.waiter = s.mu.queue[:0], w
+	s.mu.queue, s.mu.waiter, s.mu.woken = s.mu.queue[:0], w, false
 	return dst
 }
 
 // noteSent stores the offsets that the client gets in this answer.
-func (s *session) noteSent(p *fetchPartition, highWatermark, logStart, syncTo int64) {
+func (s *session) noteSent(p *fetchPartition, highWatermark, logStart, syncTo int64, steady steadyState) {
 	s.mu.Lock()
-	p.sentHighWatermark, p.sentLogStart, p.sentSyncTo = highWatermark, logStart, syncTo
+	p.sentHighWatermark, p.sentLogStart, p.sentSyncTo, p.steadyState = highWatermark, logStart, syncTo, steady
 	s.mu.Unlock()
 }
 
@@ -369,6 +381,9 @@ func (c *sessionCache) resolve(who auth.Principal, req *kmsg.FetchRequest, now t
 		return s, nil
 	}
 	s, err := c.resume(who, req, now)
+	if errors.Is(err, errAcknowledged) {
+		c.remove(who, req.SessionID)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -409,11 +424,12 @@ func (c *sessionCache) resume(who auth.Principal, req *kmsg.FetchRequest, now ti
 	}
 	s.mu.epoch = nextEpoch(s.mu.epoch)
 	forgotten := s.updateLocked(req)
+	err := s.acknowledgeLocked(req)
 	s.mu.Unlock()
 	for _, p := range forgotten {
 		p.leave()
 	}
-	return s, nil
+	return s, err
 }
 
 // add puts the session into the cache, if there is a slot or another session must give up its own.

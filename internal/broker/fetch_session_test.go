@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
+	"ottla/internal/protocol"
 	"ottla/test/testenv"
 )
 
@@ -208,35 +210,39 @@ func TestSessionMarks(t *testing.T) {
 		}
 		return out
 	}
+	mark := func(p *fetchPartition) { // as its subscription does
+		p.mark()
+		p.following.Then()
+	}
 	part := func(p int32) *fetchPartition { return s.mu.parts[from(uuid.Metadata, p, 0).fetchKey] }
 	var got []string
 	got = append(got, taken()) // all, at first
 	got = append(got, taken()) // nothing happened
 	for _, p := range []int32{2, 0, 2} {
-		s.mark(part(p))
+		mark(part(p))
 	}
 	got = append(got, taken())
 	forgotten := part(1)
-	s.mark(forgotten)
+	mark(forgotten)
 	req := fetchRequest(s.id, 1)
 	req.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{TopicID: uuid.Metadata, Partitions: []int32{1}}}
 	resolved(t, c, req, began)
-	s.mark(forgotten)
+	mark(forgotten)
 	got = append(got, taken())
 	if d := cmp.Diff([]string{"012", "", "20", ""}, got); d != "" {
 		t.Errorf("partitions taken (-want +got):\n%s", d)
 	}
-	if woken != 5 {
-		t.Errorf("woken %d times, want 5", woken)
+	if woken != 2 { // once between two takes
+		t.Errorf("woken %d times, want 2", woken)
 	}
 	other := &fetchWaiter{wake: func() { t.Error("the wrong request was woken") }}
 	s.take(nil, other)
 	s.take(nil, w)
 	s.idle(other) // it is not the one that waits
-	s.mark(part(0))
+	mark(part(0))
 	s.idle(w)
-	s.mark(part(2))
-	if woken != 6 {
+	mark(part(2))
+	if woken != 3 {
 		t.Errorf("woken %d times, want once more", woken)
 	}
 }
@@ -278,6 +284,32 @@ func TestSessionsHoldWhatIsCounted(t *testing.T) {
 	for _, s := range c.mu.sessions {
 		if dirty := s.take(nil, nil); len(dirty) != 1 || len(s.mu.parts) != 1 {
 			t.Errorf("a session has %d partitions, and %d dirty ones", len(s.mu.parts), len(dirty))
+		}
+	}
+}
+
+// A request acknowledges the steady partitions that it neither names nor forgets, and only if it
+// has their number.
+func TestSessionAcknowledgesByNumber(t *testing.T) {
+	for count, want := range map[int]string{1: "0@9/8 1@3/3", 0: "refused", 2: "refused"} {
+		c := newSessionCache(10, roomy)
+		s := resolved(t, c, full(3, true), began)
+		for _, sent := range s.take(nil, nil) {
+			sent.part.unacknowledged = true
+			s.mu.steady = append(s.mu.steady, sentSteady{part: sent.part, offset: 9, synced: 8})
+		}
+		req := fetchRequest(s.id, 1, from(uuid.Metadata, 1, 3))
+		req.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{TopicID: uuid.Metadata, Partitions: []int32{2}}}
+		protocol.SetAcknowledged(req, count)
+		var got []string
+		if _, err := c.resolve(auth.Anonymous, req, began); errors.Is(err, kerr.InvalidFetchSessionEpoch) {
+			got = append(got, "refused")
+		}
+		for _, dirty := range s.take(nil, nil) {
+			got = append(got, fmt.Sprintf("%d@%d/%d", dirty.want.partition, dirty.want.offset, dirty.want.synced))
+		}
+		if slices.Sort(got); strings.Join(got, " ") != want {
+			t.Errorf("with the number %d: %q, want %q", count, got, want)
 		}
 	}
 }

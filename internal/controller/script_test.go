@@ -96,7 +96,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "old-cluster": // as release 0.9.0 made it
 		turn.emit(metadata.OttlaVersionRecord(0))
 	case "ottla-version":
-		return fmt.Sprintf("finalized %d, in force: %t", s.img.OttlaVersion(), s.img.Supports(protocol.OttlaVersionLatest))
+		return fmt.Sprintf("finalized %d, in force: %t", s.img.OttlaVersion(), s.img.Supports(protocol.OttlaVersion2))
 	case "voters":
 		s.voters = nil
 		for _, arg := range d.CmdArgs {

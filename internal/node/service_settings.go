@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"time"
 
 	"ottla/internal/base/uuid"
@@ -43,7 +44,10 @@ func (b *brokerRole) replicaOptions() replica.Options {
 func (b *brokerRole) fetchOptions() replica.FetchOptions {
 	c := b.node.view.Static
 	return replica.FetchOptions{
-		Call:     b.node.peers.CallBroker,
+		Call: b.node.peers.CallBroker,
+		OpenLine: func(ctx context.Context, broker int32, purpose string) replica.Line {
+			return b.node.peers.OpenLine(ctx, broker, purpose)
+		},
 		Fetchers: c.Int("num.replica.fetchers"),
 		// In Kafka 0 is as little as possible. In FetchOptions it would be the default.
 		MaxBytes:         int32(max(c.Int("replica.fetch.max.bytes"), 1)),

@@ -26,6 +26,8 @@ type FetchFrame struct {
 	ThrottleMillis int32
 	ErrorCode      int16 // version 7 and later
 	SessionID      int32 // version 7 and later
+	// Steady has the encoded steady partitions of a follower, see [BeginSteady]. It is not copied.
+	Steady []byte
 
 	version       int16
 	correlationID int32
@@ -107,7 +109,7 @@ type FetchNode struct {
 }
 
 // A FetchPart is a piece of the frame. The records of a partition follow it, which is numbered in
-// the order of the calls to Partition. Partition is -1 for the last piece if no records follow.
+// the order of the calls to Partition. Partition is -1 if no records follow.
 type FetchPart struct {
 	Bytes     []byte
 	Partition int
@@ -185,7 +187,7 @@ func (f *FetchFrame) Encode() []FetchPart {
 		b = f.appendTags(b)
 	}
 	f.buf = b
-	binary.BigEndian.PutUint32(b, uint32(len(b)-4+records))
+	binary.BigEndian.PutUint32(b, uint32(len(b)-4+records+len(f.Steady)))
 	return f.cut()
 }
 
@@ -283,6 +285,10 @@ func (f *FetchFrame) appendTags(b []byte) []byte {
 			b = appendInt64(b, f.partitions[i].SyncTo)
 		}
 	}
+	if len(f.Steady) > 0 { // the last field, so its value ends the frame
+		b[count]++
+		b = binary.AppendUvarint(binary.AppendUvarint(b, steadyTag), uint64(len(f.Steady)))
+	}
 	return b
 }
 
@@ -327,6 +333,9 @@ func (f *FetchFrame) cut() []FetchPart {
 	}
 	if start < len(f.buf) {
 		f.parts = append(f.parts, FetchPart{f.buf[start:], -1})
+	}
+	if len(f.Steady) > 0 {
+		f.parts = append(f.parts, FetchPart{f.Steady, -1})
 	}
 	return f.parts
 }

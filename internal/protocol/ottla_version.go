@@ -18,8 +18,12 @@ const (
 	// So the controller can keep those with min.insync.replicas=1 too. Commits of a journal may
 	// overlap. There may be tables.
 	OttlaVersion2 OttlaVersion = 2
+	// OttlaVersion3: followers' fetch sessions have steady partitions.
+	OttlaVersion3 OttlaVersion = 3
 
-	OttlaVersionLatest = OttlaVersion2
+	OttlaVersionLatest = OttlaVersion3
+	// OttlaVersionProtected is the lowest level with all protections of acknowledged records.
+	OttlaVersionProtected = OttlaVersion2
 )
 
 // NodeFeatures returns what a node of ottla registers with: [Features], and then ottla.version. The

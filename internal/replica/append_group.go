@@ -1,6 +1,10 @@
 package replica
 
-import "ottla/internal/storage"
+import (
+	"time"
+
+	"ottla/internal/storage"
+)
 
 // An AppendGroup holds back what follows from the appends of one request: the syncs of the logs,
 // and the wakes of followers. Otherwise the first append would start a commit of the journal and a
@@ -11,31 +15,36 @@ import "ottla/internal/storage"
 // use it.
 type AppendGroup struct {
 	dir      *directory
-	syncs    []awaitedSync
+	syncs    storage.CommitGroup
 	appended []*Partition
 	wakes    wakes // only to reuse its memory
 }
 
-// An awaitedSync is a log that is to be durable up to an offset at once.
-type awaitedSync struct {
-	log    *storage.Log
-	offset int64
-}
-
-// enter is called before an append to a log directory.
-func (g *AppendGroup) enter(dir *directory) {
+// enter is called before an append to a log directory, and returns the group of its syncs. A nil
+// AppendGroup has none.
+func (g *AppendGroup) enter(dir *directory) *storage.CommitGroup {
+	if g == nil {
+		return nil
+	}
 	if g.dir != dir {
 		g.Release()
 		g.dir = dir
 	}
+	return &g.syncs
+}
+
+// now returns the time of the group's appends, or the present one if g is nil.
+func (g *AppendGroup) now() time.Time {
+	if g == nil {
+		return time.Now()
+	}
+	return g.syncs.Now()
 }
 
 // Release starts what the group's appends have made due. It must be called before the caller waits
 // for anything. It then waits while one of the logs is far ahead of its disk.
 func (g *AppendGroup) Release() {
-	for _, s := range g.syncs {
-		s.log.SyncTo(s.offset)
-	}
+	g.syncs.Start()
 	for _, p := range g.appended {
 		p.mu.Lock()
 		p.mu.subs.fire(&g.wakes, LogEnd)
@@ -45,10 +54,8 @@ func (g *AppendGroup) Release() {
 	for _, p := range g.appended {
 		p.awaitWriteback()
 	}
-	clear(g.syncs)
 	clear(g.appended)
-	clear(g.wakes)
-	*g = AppendGroup{syncs: g.syncs[:0], appended: g.appended[:0], wakes: g.wakes[:0]}
+	g.dir, g.appended = nil, g.appended[:0]
 }
 
 // awaitWriteback is [storage.Log.AwaitWriteback].

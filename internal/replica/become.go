@@ -20,10 +20,10 @@ func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *direct
 	p := &Partition{set: s, topic: topic, topicID: topicID, id: id, metrics: m, placed: &placedAsFound, following: make(chan struct{}, 1)}
 	p.dir.Store(dir)
 	p.config.Store(c)
-	p.bounds.Store(&bounds{})
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
 	p.mu.ready = make(chan struct{})
 	p.eligible = p.mayJoinLocked
+	p.timed = func() { s.evictor.post(func(n *evictorNews) { n.timing = append(n.timing, p) }) }
 	if invariant.Enabled() {
 		p.mu.CheckOnUnlock(newChecker(p).check)
 	}
@@ -251,7 +251,7 @@ func (p *Partition) open() error {
 	p.mu.ages.Begin(log.End().Offset, time.Since(p.set.started))
 	p.mu.state = state.New(p.set.nodeID, hw, log.End().Offset)
 	start := p.positionLocked(p.mu.state.HighWatermark())
-	p.bounds.Store(&bounds{hw: start, lso: start})
+	p.bounds.Store(bounds{hw: start, lso: start})
 	p.opened.Store(true)
 	return nil
 }

@@ -147,7 +147,7 @@ func (s *Set) receivesReplicas(broker int32) bool {
 func (p *Partition) observeSoonLocked(w *wakes) {
 	if !p.mu.observed && p.mu.state.IsTiming() {
 		p.mu.observed = true
-		w.add(func() { p.set.evictor.post(func(n *evictorNews) { n.timing = append(n.timing, p) }) })
+		w.add(p.timed)
 	}
 }
 

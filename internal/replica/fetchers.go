@@ -19,6 +19,8 @@ type FetchOptions struct {
 	// Call sends a request to another broker and returns its answer. Each purpose has a connection
 	// of its own. nil: nothing is followed.
 	Call func(ctx context.Context, broker int32, purpose string, req kmsg.Request) (kmsg.Response, error)
+	// OpenLine returns the connection of a fetcher, which ends with ctx. Call needs it too.
+	OpenLine func(ctx context.Context, broker int32, purpose string) Line
 
 	Fetchers         int           // num.replica.fetchers: for each leader and log directory; default 1
 	MaxBytes         int32         // replica.fetch.max.bytes, of a partition in an answer; default 1 MiB
@@ -29,6 +31,14 @@ type FetchOptions struct {
 	// BehindCopied is follower.fetch.last.tiered.offset.enable: a new follower begins behind all
 	// that remote storage has, and not only behind what the leader has nowhere else. Default: no.
 	BehindCopied func() bool
+}
+
+// A Line is the connection on which one goroutine fetches from another broker.
+type Line interface {
+	// Call returns the response to a request. Its records are valid until the next call.
+	Call(req kmsg.Request) (kmsg.Response, error)
+	// Interrupt has the fetch that waits responded to at once. Another goroutine calls it.
+	Interrupt()
 }
 
 func (o *FetchOptions) defaults() {

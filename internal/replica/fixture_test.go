@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
 	"ottla/internal/metadata"
@@ -50,6 +52,9 @@ func newFixture(t testing.TB, fsys vfs.FS, change func(*Options), paths ...strin
 	o.Dirs = f.dirs
 	if change != nil {
 		change(&o)
+	}
+	o.Fetch.OpenLine = func(ctx context.Context, broker int32, purpose string) Line {
+		return callLine(func(req kmsg.Request) (kmsg.Response, error) { return o.Fetch.Call(ctx, broker, purpose, req) })
 	}
 	f.set = NewSet(o)
 	f.ok(f.set.Load(context.Background()))
@@ -217,3 +222,10 @@ func (f *fixture) gather(r *prometheus.Registry, name string) []float64 {
 	}
 	return values
 }
+
+// A callLine is a Line that sends its requests as a test's FetchOptions.Call does.
+type callLine func(kmsg.Request) (kmsg.Response, error)
+
+func (l callLine) Call(req kmsg.Request) (kmsg.Response, error) { return l(req) }
+
+func (l callLine) Interrupt() { _, _ = l(kmsg.NewPtrApiVersionsRequest()) }

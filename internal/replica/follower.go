@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"time"
 
 	"ottla/internal/record"
 	"ottla/internal/replica/fetcher"
@@ -66,6 +65,11 @@ func stillEnds(log *storage.Log, told fetcher.Position) bool {
 // watermark and log start offset. Errors are those of [storage.Log.AppendAsFollower],
 // *LeaderEpochError if the leadership is another by now, ErrOpening and *OfflineError.
 func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, leaderLogStart int64) error {
+	return p.appendAsFollower(nil, epoch, batches, leaderHW, leaderLogStart)
+}
+
+// appendAsFollower is AppendAsFollower as part of a group, which may be nil.
+func (p *Partition) appendAsFollower(group *storage.CommitGroup, epoch int32, batches []byte, leaderHW, leaderLogStart int64) error {
 	p.following <- struct{}{}
 	defer func() { <-p.following }()
 	log, err := p.follower(epoch)
@@ -73,11 +77,11 @@ func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, lead
 		return err
 	}
 	if batches = record.SentBy(epoch, batches); len(batches) > 0 {
-		_, err := log.AppendAsFollower(batches)
-		if within := new(storage.UnexpectedOffsetError); errors.As(err, &within) && within.Got < within.Want && log.StartOffset() == log.End().Offset {
+		_, err := log.AppendAsFollowerIn(group, batches)
+		if within, ok := errors.AsType[*storage.UnexpectedOffsetError](err); ok && within.Got < within.Want && log.StartOffset() == log.End().Offset {
 			// The leader's log begins within a batch, after DeleteRecords, and this one is empty.
 			if err = p.truncateLog(log, truncation{reason: startMoved, offset: within.Got, restart: true}); err == nil {
-				_, err = log.AppendAsFollower(batches)
+				_, err = log.AppendAsFollowerIn(group, batches)
 			}
 		}
 		if _, full := errors.AsType[*storage.ExhaustedError](err); full { // DeleteRecords may be what frees the disk
@@ -94,7 +98,7 @@ func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, lead
 	p.mu.Lock()
 	end := log.End()
 	p.rememberLocked(end)
-	if now := time.Since(p.set.started); end.Offset >= leaderHW {
+	if now := group.Now().Sub(p.set.started); end.Offset >= leaderHW {
 		p.mu.ages.Append(end.Offset, now) // as the leader has just done
 	} else {
 		p.mu.ages.Begin(end.Offset, now) // who catches up does not know when the leader did
@@ -107,13 +111,12 @@ func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, lead
 	return nil
 }
 
-// want takes in that the leader waits until a follower's log is durable up to offset. The caller
-// starts the sync. The leader hears of it; see synced.
-func (p *Partition) want(offset int64) awaitedSync {
+// want has the fetcher told of each sync of a follower's log, until that is durable up to offset.
+// See synced.
+func (p *Partition) want(offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.state.Want(offset)
-	return awaitedSync{p.mu.log, offset}
 }
 
 // flush waits until all of a follower's log is on the disk.

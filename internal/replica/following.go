@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/protocol"
 	"ottla/internal/replica/fetcher"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
@@ -31,7 +32,26 @@ func (g *following) Position() (fetcher.Position, bool) { return g.p.position(g.
 
 // Handle implements [fetcher.Sink].
 func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) fetcher.Next {
-	next := g.handle(ctx, told, rp, syncTo)
+	return g.report(g.handle(ctx, told, rp, syncTo))
+}
+
+// HandleSteady implements [fetcher.SteadySink]. The leader sends a steady partition only after a
+// response that has settled all but the records, see [Feed]. So it needs no check but that such a
+// response was admitted.
+func (g *following) HandleSteady(ctx context.Context, told fetcher.Position, sp *protocol.SteadyPartition) fetcher.Next {
+	if !g.verified || g.p.LogEndOffset() != told.Offset {
+		return g.report(g.after(errFetchAgain))
+	}
+	g.received(len(sp.Records), sp.SyncTo)
+	err := g.p.appendAsFollower(&g.source.group, g.epoch, sp.Records, sp.HighWatermark, sp.LogStartOffset)
+	if err != nil {
+		return g.report(g.after(g.requestVerification(ctx, told.Offset, len(sp.Records), err)))
+	}
+	return g.report(g.appended(len(sp.Records), sp.HighWatermark, sp.SyncTo))
+}
+
+// report notes for health what follows from a response, and returns that.
+func (g *following) report(next fetcher.Next) fetcher.Next {
 	if next.Stop {
 		g.status.stopped.Store(true)
 	} else if !next.Retry {
@@ -41,11 +61,7 @@ func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 }
 
 func (g *following) handle(ctx context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) fetcher.Next {
-	f := g.source
-	f.bytes += len(rp.RecordBatches)
-	if syncTo == 0 && len(rp.RecordBatches) > 0 && g.p.config.Load().syncsEachBatch() {
-		f.flushing = append(f.flushing, g)
-	}
+	g.received(len(rp.RecordBatches), syncTo)
 	err := kerr.ErrorForCode(rp.ErrorCode)
 	action := g.p.next(g.epoch, err, rp.DivergingEpoch.EndOffset >= 0)
 	if g.p.probing.Load() && action != state.Rest && action != state.Stop {
@@ -56,11 +72,8 @@ func (g *following) handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 		if err = g.p.appendFetched(g, told, rp); err != nil {
 			err = g.requestVerification(ctx, told.Offset, len(rp.RecordBatches), err)
 		}
-		if err == nil && syncTo > 0 {
-			f.syncing = append(f.syncing, g.p.want(syncTo))
-		}
 		if err == nil {
-			return g.appended(len(rp.RecordBatches), rp.HighWatermark)
+			return g.appended(len(rp.RecordBatches), rp.HighWatermark, syncTo)
 		}
 	case state.Truncate:
 		err = g.p.truncate(g.epoch, told, EpochEnd{Epoch: rp.DivergingEpoch.Epoch, Offset: rp.DivergingEpoch.EndOffset}, rp.LogStartOffset)
@@ -79,14 +92,28 @@ func (g *following) handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 	return g.after(err)
 }
 
-// appended follows up on so many bytes from a leader with the high watermark hw, which may be none.
-func (g *following) appended(bytes int, hw int64) (next fetcher.Next) {
+// received counts bytes of a response, before they are appended. syncTo is that of the response.
+func (g *following) received(bytes int, syncTo int64) {
 	f := g.source
+	f.bytes += bytes
+	if syncTo == 0 && bytes > 0 && g.p.config.Load().syncsEachBatch() {
+		f.flushing = append(f.flushing, g)
+	}
+}
+
+// appended follows up on so many bytes from a leader with the high watermark hw, which may be none.
+// The leader waits until the log is durable up to syncTo, unless that is 0.
+func (g *following) appended(bytes int, hw, syncTo int64) (next fetcher.Next) {
+	f := g.source
+	if log := g.p.view.Load().log; syncTo > 0 && log != nil {
+		f.group.SyncTo(log, syncTo)
+		f.syncing = append(f.syncing, awaitedSync{g.p, log, syncTo})
+	}
 	if g.failingSince = (time.Time{}); bytes > 0 {
 		f.appended = append(f.appended, g.p)
 		next = g.throttle(bytes, hw)
 	}
-	to := f.kind.next(g.p.LogEndOffset() < hw, f.rates.add(g.p.topicID, bytes, time.Now()))
+	to := f.kind.next(g.p.LogEndOffset() < hw, f.rates.add(g.p.topicID, bytes, f.group.Now()))
 	if to != f.kind && next.Hold == nil {
 		f.rerouted = append(f.rerouted, reroute{g, to})
 	}
@@ -96,10 +123,11 @@ func (g *following) appended(bytes int, hw int64) (next fetcher.Next) {
 // throttle counts bytes that were fetched from a leader with the high watermark hw, and holds the
 // replica back for as long as a throttle wants.
 func (g *following) throttle(bytes int, hw int64) (next fetcher.Next) {
-	t, now := g.p.throttleAt(hw), time.Now()
+	t := g.p.throttleAt(hw)
 	if t == nil {
 		return next
 	}
+	now := time.Now()
 	if t.Add(bytes, now); holdFor(t, now) > 0 {
 		next.Hold = func(now time.Time) time.Duration {
 			if t := g.p.throttleAt(hw); t != nil {

@@ -7,6 +7,7 @@ import (
 	"ottla/internal/base/invariant"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
@@ -48,6 +49,55 @@ func (t *truncation) mayRemoveCommitted() bool {
 		return t.target.Mirrored.MayEmptySomeReplicas()
 	}
 	return false
+}
+
+// checkInvariants compares a result of the feed with what the general path decides. A basis that
+// has changed meanwhile excuses a difference.
+func (d *Feed) checkInvariants(f *FeedFetch, records []byte, r FeedResult) {
+	broken := cmp.Or(d.checkDecisions(f, r), checkContinuation(records, f.From.Offset, r.End.Offset, d.view.leaderEpoch))
+	if broken != "" && d.holds() {
+		invariant.Violated("replica %s: %s: follower %d fetches %+v, and gets %+v", d.p.topicPartition(), broken, d.follower, *f, r)
+	}
+}
+
+// checkDecisions repeats the decisions of [Partition.ReadAsReplica] that change nothing.
+func (d *Feed) checkDecisions(f *FeedFetch, r FeedResult) string {
+	p, v, log := d.p, d.view, d.view.log
+	o := ReadOptions{Offset: f.From.Offset, LeaderEpoch: f.LeaderEpoch, LastFetchedEpoch: f.LastFetchedEpoch, Isolation: ReadReplica}
+	compared, compareErr := p.compare(v, &o)
+	resolved, unresolvedErr := limitAtUnresolved(log, ReadReplica, o.Offset, r.End)
+	complete, missingErr := p.limitAtMissing(v, &o, r.End)
+	marks, topic := log.Compaction().Marks(), p.set.Image().Topic(p.topicID)
+	isCurrent := topic != nil && topic.Partition(p.id) != nil && topic.Partition(p.id).PartitionEpoch == v.partitionEpoch
+	switch {
+	case v.err != nil || v.role != state.Leader || compareErr != nil || compared.Diverging != nil:
+		return "a feed serves a follower whose log is a prefix of its leader's"
+	case unresolvedErr != nil || missingErr != nil || resolved != r.End || complete != r.End:
+		return "a feed passes no missing record"
+	case r.LogStartOffset != log.VerifiedStart() || o.Offset <= r.LogStartOffset || log.ReadableStart() > log.StartOffset() && !log.Remote().IsTiered():
+		return "a feed has no log start offset to settle"
+	case o.Offset < marks.Compacted || marks != d.marks || len(v.txnsBefore(f.LogStartOffset, o.Offset)) > 0:
+		return "a feed has no compaction marks and no transactions to pass on"
+	case isCurrent && p.throttledTo(d.follower) && p.set.Image().Topic(p.topicID) == topic:
+		return "a feed is not throttled"
+	}
+	return ""
+}
+
+// checkContinuation checks that records are whole batches of one leader epoch, with the offsets
+// [from, to).
+func checkContinuation(records []byte, from, to int64, epoch int32) string {
+	for len(records) > 0 {
+		h, err := record.ParseHeader(records)
+		if err != nil || h.Size() > len(records) || h.BaseOffset != from || h.LeaderEpoch != epoch {
+			return "a feed sends whole batches of the current leader epoch, without a gap"
+		}
+		records, from = records[h.Size():], h.NextOffset()
+	}
+	if from != to {
+		return "a feed's batches end at the offset that it names"
+	}
+	return ""
 }
 
 // A checker holds a partition to its invariants each time that Partition.mu is unlocked.

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/fetcher"
+	"ottla/internal/storage"
 )
 
 // fetchVersion is the version of Fetch between brokers: the first with log directory ids (KIP-853).
@@ -24,7 +25,8 @@ const fetchVersion = 17
 type leaderSource struct {
 	lane
 	set     *Set
-	purpose string // of its connection
+	purpose string // of its connections
+	line    Line
 	fetcher *fetcher.Fetcher
 	rates   *topicRates
 	// responses counts those that were handled, and failure is of the last request.
@@ -33,10 +35,25 @@ type leaderSource struct {
 
 	// What the response that is being handled has brought. Only the fetcher's goroutine uses these.
 	bytes    int
+	group    storage.CommitGroup
 	syncing  []awaitedSync
 	flushing []*following
 	appended []*Partition
 	rerouted []reroute
+
+	syncTimer *time.Timer // of awaitSyncs; nil until it is needed
+}
+
+// An awaitedSync is a replica whose leader waits until its log is durable up to an offset.
+type awaitedSync struct {
+	p      *Partition
+	log    *storage.Log
+	offset int64
+}
+
+// isDone reports whether the log is durable as far as it has the records.
+func (s *awaitedSync) isDone() bool {
+	return s.log.DurableOffset() >= min(s.offset, s.log.End().Offset)
 }
 
 func newLeaderSource(s *Set, l lane, rates *topicRates) *leaderSource {
@@ -44,19 +61,13 @@ func newLeaderSource(s *Set, l lane, rates *topicRates) *leaderSource {
 	if len(s.placement.dirs) > 1 {
 		f.purpose += "-" + l.dir.id.String()
 	}
+	f.line = s.o.Fetch.OpenLine(s.stopped, l.leader, f.purpose)
 	f.fetcher = fetcher.New(fetcher.Options{
-		Source: f, MaxBackoff: s.o.Fetch.Backoff, Interrupt: f.interrupt,
-		Start: func(run func(context.Context)) { s.start(func() { run(s.stopped) }) },
+		Source: f, MaxBackoff: s.o.Fetch.Backoff, Interrupt: f.line.Interrupt,
+		Steady: func() bool { return s.Image().Supports(protocol.OttlaVersion3) },
+		Start:  func(run func(context.Context)) { s.start(func() { run(s.stopped) }) },
 	})
 	return f
-}
-
-func (f *leaderSource) interrupt(ctx context.Context) error {
-	_, err := f.set.o.Fetch.Call(ctx, f.leader, f.purpose, kmsg.NewPtrApiVersionsRequest())
-	if err != nil {
-		f.set.logger.Debug("ending a fetch", "leader", f.leader, "error", err)
-	}
-	return err
 }
 
 // silentAfter is how long a response may be overdue before the leader counts as silent. A fetch
@@ -84,8 +95,8 @@ func (f *leaderSource) NewRequest() (*kmsg.FetchRequest, int32) {
 }
 
 // Fetch implements [fetcher.Source].
-func (f *leaderSource) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	resp, err := f.set.o.Fetch.Call(ctx, f.leader, f.purpose, req)
+func (f *leaderSource) Fetch(_ context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	resp, err := f.line.Call(req)
 	if err != nil {
 		return nil, err
 	}
@@ -105,11 +116,16 @@ func (f *leaderSource) countError() {
 
 // Handled implements [fetcher.Source]. It syncs what the leader has asked for.
 func (f *leaderSource) Handled(ctx context.Context, news <-chan struct{}, revise func(topicpartition.ByID, fetcher.Next)) {
-	for _, s := range f.syncing { // only now, so that one commit of the journal takes them all
-		s.log.SyncTo(s.offset)
-	}
-	if f.bytes < awaitedBytes && len(f.syncing) > 0 {
+	if f.bytes < awaitedBytes {
+		f.group.Commit()
 		f.awaitSyncs(ctx, news)
+	} else {
+		f.group.Start()
+	}
+	for _, s := range f.syncing {
+		if s.log.DurableOffset() < s.offset {
+			s.p.want(s.offset) // the next fetch may leave before that
+		}
 	}
 	// With flush.messages=1, a leader that asks for no sync may be Apache Kafka, which takes the
 	// next fetch as the confirmation. All these logs are being synced already, at the same time.
@@ -143,21 +159,43 @@ const fastSyncWait = 10 * time.Millisecond
 
 // awaitSyncs returns when the logs of f.syncing are durable, or when that wait is over.
 func (f *leaderSource) awaitSyncs(ctx context.Context, news <-chan struct{}) {
-	wait := syncWait
-	if f.kind == liveLane && f.dir.dir.HasFastDisk() {
-		wait = fastSyncWait
+	// A commit ends with its last log, so waiting for that takes one wake.
+	pending := f.syncing
+	for len(pending) > 0 && pending[len(pending)-1].isDone() {
+		pending = pending[:len(pending)-1]
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	for _, s := range f.syncing {
-		for s.log.DurableOffset() < min(s.offset, s.log.End().Offset) {
+	if len(pending) == 0 {
+		return
+	}
+	timeout := f.startSyncTimer()
+	defer f.syncTimer.Stop()
+	for i := len(pending) - 1; i >= 0; i-- {
+		s := &pending[i]
+		if !s.isDone() {
+			s.p.want(s.offset)
+		}
+		for !s.isDone() {
 			select {
 			case <-news: // the fetcher takes the changes before it waits again
-			case <-timer.C:
+			case <-timeout:
 				return
 			case <-ctx.Done():
 				return
 			}
 		}
 	}
+}
+
+// startSyncTimer returns a channel that receives when the wait for the syncs is over.
+func (f *leaderSource) startSyncTimer() <-chan time.Time {
+	wait := syncWait
+	if f.kind != catchUpLane && f.dir.dir.HasFastDisk() {
+		wait = fastSyncWait
+	}
+	if f.syncTimer == nil {
+		f.syncTimer = time.NewTimer(wait)
+	} else {
+		f.syncTimer.Reset(wait)
+	}
+	return f.syncTimer.C
 }

@@ -32,6 +32,7 @@ import (
 	"time"
 
 	"ottla/internal/base/invariant"
+	"ottla/internal/base/seqlock"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
@@ -53,10 +54,11 @@ type Partition struct {
 
 	dir      atomic.Pointer[directory]            // its log directory
 	eligible func(broker int32, epoch int64) bool // mayJoinLocked
+	timed    func()                               // tells the evictor that an append is being timed
 
 	config  atomic.Pointer[Config]
 	view    atomic.Pointer[view]
-	bounds  atomic.Pointer[bounds]
+	bounds  seqlock.Value[bounds]
 	readers readers
 	awaited awaitedRepairs
 	opened  atomic.Bool // bounds has valid offsets
@@ -124,7 +126,7 @@ type view struct {
 }
 
 // bounds has the offsets up to which consumers may read, and up to which producers with acks=all
-// have their answers. It is immutable.
+// have their answers. It changes under Partition.mu.
 type bounds struct {
 	hw, lso storage.Position
 	durable int64
@@ -132,7 +134,7 @@ type bounds struct {
 
 // lastStable returns the last stable offset of a log that begins at offset start. The beginning of
 // an open transaction may be deleted. Source: Kafka's UnifiedLog.maybeIncrementFirstUnstableOffset.
-func (b *bounds) lastStable(start int64) int64 { return max(b.lso.Offset, start) }
+func (b bounds) lastStable(start int64) int64 { return max(b.lso.Offset, start) }
 
 // Topic returns the topic's name.
 func (p *Partition) Topic() string { return p.topic }
@@ -289,11 +291,9 @@ func (p *Partition) append(v *view, batch []byte, h record.Header, o AppendOptio
 	if o.Coordinator {
 		check = v.check
 	}
-	if o.Group != nil {
-		o.Group.enter(p.dir.Load())
-	}
+	syncs := o.Group.enter(p.dir.Load())
 	a, err := v.log.AppendAsLeader(batch, h, storage.LeaderAppend{
-		LeaderEpoch: v.leaderEpoch, Check: check, Now: o.Now, Coordinator: o.Coordinator, Awaited: awaited && o.Group == nil,
+		LeaderEpoch: v.leaderEpoch, Check: check, Now: o.Now, Coordinator: o.Coordinator, Awaited: awaited, Group: syncs,
 		Joined: o.Joined, Unverified: o.Unverified, TxnVersion: o.TxnVersion, HasRepairSource: v.isr > 1,
 	})
 	if errors.Is(err, storage.ErrClosed) && p.view.Load() != v {
@@ -332,7 +332,7 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 		p.mu.Unlock()
 		return p.view.Load().notLeader()
 	}
-	at := time.Now()
+	at := group.now()
 	env := p.envAt(at)
 	if len(p.mu.state.Registration().Replicas) > 1 {
 		p.rememberLocked(end)
@@ -341,7 +341,7 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 		p.mu.state.Want(end.Offset) // before the followers fetch it
 		switch log := p.mu.log; {
 		case group != nil:
-			group.syncs = append(group.syncs, awaitedSync{log, end.Offset})
+			group.syncs.SyncTo(log, end.Offset)
 		case !awaited: // else the append has started the sync
 			w.add(func() { log.SyncTo(end.Offset) })
 		}
@@ -369,16 +369,19 @@ func (p *Partition) synced() {
 	var w wakes
 	tell := false
 	p.mu.Lock()
-	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
+	switch {
+	case p.mu.state == nil || p.mu.ready != nil || p.mu.gone != nil:
+	case p.mu.state.Role() != state.Leader:
+		tell = p.mu.state.Synced(p.mu.log.DurableOffset(), nil)
+	default:
 		env := p.env()
 		synced := p.mu.log.DurableOffset()
 		// Followers report their disks only on request. Without one after a background sync, the
 		// high watermark of a partition without readers would stand still, and so would retention.
-		if env.Disks == state.EveryoneWaits && p.mu.state.Role() == state.Leader && p.mu.state.Want(synced) {
+		if env.Disks == state.EveryoneWaits && p.mu.state.Want(synced) {
 			p.mu.subs.fire(&w, LogEnd)
 		}
-		news := p.mu.state.Synced(synced, &env)
-		if tell = news && p.mu.state.Role() == state.Follower; news && !tell {
+		if p.mu.state.Synced(synced, &env) {
 			p.movedLocked(&w)
 		}
 	}
@@ -397,7 +400,7 @@ func (p *Partition) env() state.Env { return p.envAt(time.Now()) }
 func (p *Partition) envAt(now time.Time) state.Env {
 	c, started := p.config.Load(), p.set.started
 	return state.Env{
-		Now: started.Add(now.Sub(started)).UnixMilli(), LagMax: p.set.lagMax.Load(),
+		Now: (started.UnixNano() + int64(now.Sub(started))) / int64(time.Millisecond), LagMax: p.set.lagMax.Load(),
 		MinISR: c.MinInSyncReplicas, Disks: p.set.disks(c), Eligible: p.eligible, Eviction: p.set.Eviction(),
 		AwaitsLineage: p.awaitsLineageLocked(),
 	}
@@ -410,7 +413,7 @@ func (p *Partition) movedLocked(w *wakes) {
 		p.publishBoundsLocked(w)
 		return
 	}
-	p.bounds.Store(&bounds{was.hw, was.lso, p.mu.state.DurableOffset()})
+	p.bounds.Store(bounds{was.hw, was.lso, p.mu.state.DurableOffset()})
 	p.acknowledgeLocked(was.durable, w)
 }
 
@@ -426,7 +429,8 @@ func (p *Partition) publishBoundsLocked(w *wakes) {
 	if !unstable || lso.Offset > hw.Offset {
 		lso = hw
 	}
-	was := p.bounds.Swap(&bounds{hw, lso, p.mu.state.DurableOffset()})
+	was := p.bounds.Load()
+	p.bounds.Store(bounds{hw, lso, p.mu.state.DurableOffset()})
 	p.acknowledgeLocked(was.durable, w)
 	p.readers.wokenLocked(hw.Offset != was.hw.Offset)
 	p.mu.subs.fire(w, Committed)

@@ -90,6 +90,9 @@ type ReadResult struct {
 	Held time.Duration
 	// ReadFrom is the broker to read from instead; nothing was read then. nil: this one.
 	ReadFrom *int32
+	// Feed, if set, serves a follower's next fetches. End is then the log end, which Slice reaches.
+	Feed *Feed
+	End  storage.Position
 }
 
 // Read pins the batches from an offset on, up to what the isolation level lets the reader see; an
@@ -163,7 +166,7 @@ func (p *Partition) compare(v *view, o *ReadOptions) (ReadResult, error) {
 	switch state.Diverge(o.LastFetchedEpoch, o.Offset, start, e) {
 	case state.Diverged:
 		b := p.bounds.Load()
-		return ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, Diverging: &e}, nil
+		return ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, Diverging: new(e)}, nil
 	case state.EpochNewer, state.BeforeStart:
 		return ReadResult{}, &storage.OffsetOutOfRangeError{Offset: o.Offset, Start: start, End: end}
 	}
@@ -249,6 +252,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 	if err != nil {
 		return ReadResult{}, err
 	}
+	basis := p.feedBasis(v)
 	r, err := p.compare(v, &o)
 	if err != nil || r.Diverging != nil {
 		return r, err
@@ -274,11 +278,15 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 			o.MaxBytes, o.MinOne = 0, false
 		}
 	}
+	end := v.log.End()
 	if r, err = p.readLeased(v, &o, f.Replica); err != nil && len(v.log.Integrity().Ranges) > 0 {
 		p.wakeRepair() // it is evidence that the follower lacks these records
 	}
 	r.SyncTo, r.Held, r.LogStartOffset = syncTo, held, v.log.VerifiedStart()
 	r.OpenTxns = v.txnsBefore(f.LogStartOffset, o.Offset)
+	if err == nil && (o.Offset == end.Offset && r.Slice.Size() == 0 || r.Slice.EndsAt(end)) {
+		r.Feed, r.End = p.newFeed(basis, &f, end.Offset), end
+	}
 	// The logs were compared in v's leadership. After it, this replica may have truncated, and have
 	// another leader's records and high watermark, which do not continue the follower's log.
 	if ended := v.check(); ended != nil {
@@ -291,10 +299,8 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 // fetched takes in a follower's position, as of a fetch in the given leader epoch. It returns up to
 // where that one is to sync its log.
 func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo int64, err error) {
-	img := p.set.Image()
-	mayBeUnnamed := img.MetadataVersion() < protocol.FollowerEpochSince
-	if b := img.Broker(f.Replica); b != nil && f.BrokerEpoch != b.Epoch && !(mayBeUnnamed && f.BrokerEpoch < 0) {
-		return 0, &StaleBrokerError{Broker: f.Replica, Epoch: f.BrokerEpoch, Registers: b.Epoch}
+	if err := p.set.checkBrokerEpoch(f.Replica, f.BrokerEpoch); err != nil {
+		return 0, err
 	}
 	var w wakes
 	p.mu.Lock()
@@ -308,11 +314,7 @@ func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo
 	}
 	env := p.env()
 	before := p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker)
-	moved, change, err := p.mu.state.Fetched(f, p.mu.log.End().Offset, &env)
-	if moved {
-		p.movedLocked(&w)
-	}
-	p.observeSoonLocked(&w)
+	change, err := p.fetchedLocked(f, &env, &w)
 	syncTo = p.mu.state.SyncTo(f.Replica, &env)
 	if p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker) != before { // a DeleteRecords may wait for it
 		p.mu.subs.fire(&w, everything)
@@ -324,6 +326,28 @@ func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo
 	}
 	p.propose(change)
 	return syncTo, nil
+}
+
+// fetchedLocked moves the high watermark by a follower's position. It returns the results of
+// [state.Partition.Fetched].
+func (p *Partition) fetchedLocked(f state.Fetch, env *state.Env, w *wakes) (*state.Proposal, error) {
+	moved, change, err := p.mu.state.Fetched(f, p.mu.log.End().Offset, env)
+	if moved {
+		p.movedLocked(w)
+	}
+	p.observeSoonLocked(w)
+	return change, err
+}
+
+// checkBrokerEpoch returns a *StaleBrokerError if a follower has registered with another epoch than
+// that of its fetch.
+func (s *Set) checkBrokerEpoch(follower int32, epoch int64) error {
+	img := s.Image()
+	mayBeUnnamed := epoch < 0 && img.MetadataVersion() < protocol.FollowerEpochSince
+	if b := img.Broker(follower); b != nil && epoch != b.Epoch && !mayBeUnnamed {
+		return &StaleBrokerError{Broker: follower, Epoch: epoch, Registers: b.Epoch}
+	}
+	return nil
 }
 
 func isAnyBroker(int32) bool { return true }

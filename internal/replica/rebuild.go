@@ -178,7 +178,7 @@ func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.
 	if err := p.inheritTxns(g.epoch, told, protocol.OpenTxnsOf(rp)); err != nil {
 		return err
 	}
-	if err := p.AppendAsFollower(g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset); err != nil {
+	if err := p.appendAsFollower(&g.source.group, g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset); err != nil {
 		return err
 	}
 	if leader.Present || !p.config.Load().Log.CleanupCompact {

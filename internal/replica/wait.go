@@ -184,6 +184,10 @@ const (
 // A Subscription wakes a fetch, a fetch session or a coordinator when there may be something new in
 // a partition. Its owner embeds it.
 type Subscription struct {
+	// Then, if set, is called after the function of Subscribe, once that has been called for all
+	// partitions with news from the same request or round. It is set before Subscribe.
+	Then func()
+
 	p          *Partition
 	wake       func()
 	interest   Interest
@@ -196,13 +200,14 @@ type Subscription struct {
 func (p *Partition) Subscribe(s *Subscription, to Interest, news func()) {
 	s.p, s.wake, s.interest = p, news, to
 	s.armed.Store(true)
+	var w wakes
 	p.mu.Lock()
 	p.mu.subs.add(s)
-	gone := p.mu.gone != nil
-	p.mu.Unlock()
-	if gone && s.armed.Swap(false) {
-		news()
+	if p.mu.gone != nil && s.armed.Swap(false) {
+		s.collect(&w)
 	}
+	p.mu.Unlock()
+	w.run()
 }
 
 // Arm makes the subscription fire once more. A reader must call it before it reads, so
@@ -249,18 +254,55 @@ func (l *subscriptionList) remove(s *Subscription) {
 func (l *subscriptionList) fire(w *wakes, news Interest) {
 	for s := l.first; s != nil; s = s.next {
 		if s.interest&news != 0 && s.armed.Load() && s.armed.Swap(false) {
-			w.add(s.wake)
+			s.collect(w)
 		}
 	}
 }
 
+func (s *Subscription) collect(w *wakes) {
+	w.add(s.wake)
+	if s.Then != nil {
+		w.then.add(s.Then)
+	}
+}
+
 // wakes collects functions while a lock is held. run calls them after it is released.
-type wakes []func()
+type wakes struct{ first, then funcList }
 
-func (w *wakes) add(f func()) { *w = append(*w, f) }
+func (w *wakes) add(f func()) { w.first.add(f) }
 
-func (w wakes) run() {
-	for _, f := range w {
+// run calls the functions, and forgets them.
+func (w *wakes) run() {
+	w.first.run()
+	w.then.run()
+}
+
+// A funcList needs no memory for a few functions, and keeps that of more for its next use.
+type funcList struct {
+	few  [3]func()
+	n    int // of few
+	more []func()
+}
+
+func (l *funcList) add(f func()) {
+	if l.n == len(l.few) {
+		l.more = append(l.more, f)
+		return
+	}
+	l.few[l.n] = f
+	l.n++
+}
+
+func (l *funcList) run() {
+	if l.n == 0 {
+		return
+	}
+	for _, f := range l.few[:l.n] {
 		f()
 	}
+	for _, f := range l.more {
+		f()
+	}
+	clear(l.more)
+	*l = funcList{more: l.more[:0]}
 }

@@ -246,14 +246,14 @@ func (r *Reporter) worseThan(img *metadata.Image) iter.Seq[health.Partition] {
 	}
 }
 
-// protections returns what keeps the cluster from using the latest ottla.version.
+// protections returns what keeps the cluster from using [protocol.OttlaVersionProtected].
 func protections(img *metadata.Image) health.Protections {
 	if img.MetadataVersion() == 0 {
 		return health.Protections{}
 	}
 	return health.Protections{
-		NotFinalized:   img.OttlaVersion() < protocol.OttlaVersionLatest || img.FeatureLevel(protocol.FeatureELR) == 0,
-		Unsupported:    img.NodesBelow(protocol.OttlaVersionLatest),
+		NotFinalized:   img.OttlaVersion() < protocol.OttlaVersionProtected || img.FeatureLevel(protocol.FeatureELR) == 0,
+		Unsupported:    img.NodesBelow(protocol.OttlaVersionProtected),
 		LeaderRecovery: img.Supports(protocol.OttlaVersion1) && img.FeatureLevel(protocol.FeatureELR) > 0,
 	}
 }

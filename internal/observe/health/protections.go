@@ -8,8 +8,8 @@ import (
 // Protections says whether the cluster uses what ottla adds to Kafka's protocol to protect
 // acknowledged records. The zero value means that it does, or that it is not known yet.
 type Protections struct {
-	// NotFinalized: the cluster's ottla.version is below this release's, or it keeps no eligible
-	// leader replicas.
+	// NotFinalized: the cluster's ottla.version lacks a protection, or it keeps no eligible leader
+	// replicas.
 	NotFinalized bool
 	// Unsupported are the registered nodes that run Apache Kafka or an earlier release.
 	Unsupported []int32

@@ -9,6 +9,7 @@ package fetcher
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 )
 
@@ -44,6 +46,13 @@ type Sink interface {
 	// Handle takes the partition's part of a response. told is the position that was sent. syncTo
 	// is the offset up to which a leader asks its follower to sync, or 0.
 	Handle(ctx context.Context, told Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) Next
+}
+
+// A SteadySink is the Sink of a fetcher with [Options.Steady].
+type SteadySink interface {
+	// HandleSteady is Handle for a steady partition. It need not report whether it has appended the
+	// records: the next fetch acknowledges them only if Position says so.
+	HandleSteady(ctx context.Context, told Position, sp *protocol.SteadyPartition) Next
 }
 
 // A Position is what a fetch says of a partition.
@@ -75,7 +84,10 @@ type Options struct {
 	MaxBackoff time.Duration // the longest wait after an error
 	// Interrupt sends a request behind the fetch that is waiting, which an ottla broker then
 	// responds to at once. Without it, news waits for up to the request's MaxWaitMillis.
-	Interrupt func(ctx context.Context) error
+	Interrupt func()
+	// Steady, if set, reports whether the broker may send steady partitions. All sinks must then
+	// implement [SteadySink].
+	Steady func() bool
 	// RestartOnAdd begins a new session when a partition is added. Its sink then gets a response,
 	// also if the broker has told an earlier sink the same.
 	RestartOnAdd bool
@@ -91,11 +103,15 @@ type Fetcher struct {
 	mu   struct {
 		sync.Mutex
 		changes      []change
-		fetching     chan struct{} // closed once the fetch under way is answered; nil if there is none
+		fetching     bool          // a fetch is under way
+		answered     chan struct{} // closed at the end of that fetch; nil unless interrupt waits for it
 		interrupting bool          // a goroutine runs interrupt
 		unanswered   time.Time     // see WaitingSince
 	}
-	session session // of the goroutine that runs
+	// Of the goroutine that runs.
+	session session
+	spare   []change                 // the memory for the next changes
+	steady  protocol.SteadyPartition // the one being handled
 	// partitions is how many partitions it has, and waiting how many of them are left out.
 	partitions, waiting atomic.Int32
 }
@@ -142,7 +158,7 @@ func (f *Fetcher) WaitingSince() time.Time {
 func (f *Fetcher) post(c change) {
 	f.mu.Lock()
 	f.mu.changes = append(f.mu.changes, c)
-	interrupt := f.o.Interrupt != nil && f.mu.fetching != nil && !f.mu.interrupting
+	interrupt := f.o.Interrupt != nil && f.mu.fetching && !f.mu.interrupting
 	f.mu.interrupting = f.mu.interrupting || interrupt
 	f.mu.Unlock()
 	select {
@@ -159,46 +175,51 @@ func (f *Fetcher) post(c change) {
 func (f *Fetcher) interrupt(ctx context.Context) {
 	for {
 		f.mu.Lock()
-		fetching := f.mu.fetching
-		if fetching == nil || len(f.mu.changes) == 0 || ctx.Err() != nil {
+		if !f.mu.fetching || len(f.mu.changes) == 0 || ctx.Err() != nil {
 			f.mu.interrupting = false
 			f.mu.Unlock()
 			return
 		}
-		f.mu.Unlock()
-		var overtook <-chan time.Time
-		if f.o.Interrupt(ctx) == nil {
-			overtook = time.After(time.Millisecond) // this request was sent before the fetch
+		if f.mu.answered == nil {
+			f.mu.answered = make(chan struct{})
 		}
+		answered := f.mu.answered
+		f.mu.Unlock()
+		f.o.Interrupt()
 		select {
-		case <-fetching:
-		case <-overtook:
+		case <-answered:
+		case <-time.After(time.Millisecond): // the interruption came before the fetch was sent
 		case <-ctx.Done():
 		}
 	}
 }
 
-// beginFetch returns a channel for endFetch. ok is false if there are changes that the fetch would
-// not tell.
-func (f *Fetcher) beginFetch() (fetching chan struct{}, ok bool) {
+// beginFetch notes that a fetch is under way. It returns false if there are changes that the fetch
+// would not tell.
+func (f *Fetcher) beginFetch(now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.mu.changes) > 0 {
-		return nil, false
+		return false
 	}
-	f.mu.fetching = make(chan struct{})
+	f.mu.fetching = true
 	if f.mu.unanswered.IsZero() {
-		f.mu.unanswered = time.Now()
+		f.mu.unanswered = now
 	}
-	return f.mu.fetching, true
+	return true
 }
 
-// endFetch says that the fetch under way is over.
-func (f *Fetcher) endFetch(fetching chan struct{}) {
+// endFetch says that the fetch under way is over, with a response or without.
+func (f *Fetcher) endFetch(responded bool) {
 	f.mu.Lock()
-	f.mu.fetching = nil
-	f.mu.Unlock()
-	close(fetching)
+	defer f.mu.Unlock()
+	if f.mu.answered != nil {
+		close(f.mu.answered)
+	}
+	f.mu.fetching, f.mu.answered = false, nil
+	if responded {
+		f.mu.unanswered = time.Time{}
+	}
 }
 
 // endWaiting notes that the broker owes no response.
@@ -212,7 +233,7 @@ func (f *Fetcher) endWaiting() {
 func (f *Fetcher) takeChanges() {
 	f.mu.Lock()
 	changes := f.mu.changes
-	f.mu.changes = nil
+	f.mu.changes = f.spare
 	f.mu.Unlock()
 	if f.o.RestartOnAdd && slices.ContainsFunc(changes, func(c change) bool { return c.add }) {
 		f.session.reset()
@@ -230,6 +251,8 @@ func (f *Fetcher) takeChanges() {
 			f.session.touch(p)
 		}
 	}
+	clear(changes)
+	f.spare = changes[:0]
 }
 
 // Run fetches until ctx ends.
@@ -238,13 +261,14 @@ func (f *Fetcher) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		f.takeChanges()
 		f.count(failing)
-		next := f.session.wake(time.Now())
+		now := time.Now()
+		next := f.session.wake(now)
 		if f.session.idle() {
 			f.endWaiting()
 			f.wait(ctx, next)
 			continue
 		}
-		err := f.fetch(ctx, next)
+		err := f.fetch(ctx, now, next)
 		failing = err != nil && !isSessionError(err)
 		if err == nil {
 			backoff.Reset()
@@ -283,30 +307,34 @@ func (f *Fetcher) wait(ctx context.Context, until time.Time) {
 }
 
 // fetch sends one request, whose response is to come before next, and hands that to the sinks.
-func (f *Fetcher) fetch(ctx context.Context, next time.Time) error {
-	fetching, ok := f.beginFetch()
-	if !ok {
+func (f *Fetcher) fetch(ctx context.Context, now, next time.Time) error {
+	if !f.beginFetch(now) {
 		return nil
 	}
 	req, partitionBytes := f.o.Source.NewRequest()
-	req.MaxWaitMillis = int32(max(0, min(int64(req.MaxWaitMillis), time.Until(next).Milliseconds())))
-	f.session.fill(req, partitionBytes)
+	req.MaxWaitMillis = int32(max(0, min(int64(req.MaxWaitMillis), next.Sub(now).Milliseconds())))
+	if acknowledged := f.session.fill(req, partitionBytes); acknowledged > 0 || f.o.Steady != nil && f.o.Steady() {
+		protocol.SetAcknowledged(req, acknowledged)
+	}
 	resp, err := f.o.Source.Fetch(ctx, req)
-	f.endFetch(fetching)
+	f.endFetch(err == nil)
 	if err != nil {
 		return err
 	}
-	f.endWaiting()
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return err
 	}
 	f.session.answered(resp.SessionID)
 	f.handle(ctx, resp)
+	err = f.handleSteady(ctx, protocol.Steady(resp))
 	f.o.Source.Handled(ctx, f.news, f.revise)
-	return nil
+	return err
 }
 
 func (f *Fetcher) handle(ctx context.Context, resp *kmsg.FetchResponse) {
+	if len(resp.Topics) == 0 {
+		return
+	}
 	syncTo, n := protocol.SyncTo(resp), 0
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -321,6 +349,26 @@ func (f *Fetcher) handle(ctx context.Context, resp *kmsg.FetchResponse) {
 			n++
 		}
 	}
+}
+
+// handleSteady hands the encoded steady partitions of a response to their sinks.
+func (f *Fetcher) handleSteady(ctx context.Context, encoded []byte) (err error) {
+	sp := &f.steady
+	defer func() { sp.Records = nil }()
+	for len(encoded) > 0 {
+		if encoded, err = protocol.NextSteady(encoded, sp); err != nil {
+			return err
+		}
+		p := f.session.partitions[topicpartition.ByID{TopicID: sp.TopicID, Partition: sp.Partition}]
+		if p == nil || !p.member || p.implied || f.o.Steady == nil {
+			return fmt.Errorf("the response has partition %d of topic %s as steady, which the session has not asked for", sp.Partition, uuid.UUID(sp.TopicID))
+		}
+		next := p.sink.(SteadySink).HandleSteady(ctx, p.told, sp)
+		p.imply(sp)
+		p.dropped = next.Retry
+		f.session.schedule(p, next, f.o.MaxBackoff)
+	}
+	return nil
 }
 
 func (f *Fetcher) revise(key topicpartition.ByID, next Next) {

@@ -41,12 +41,20 @@ type partition struct {
 	member  bool // the broker's side of the session has it
 	touched bool
 	told    Position // what the broker was told last
+	// implied: told is what the broker will assume, unless the next fetch names or forgets the
+	// partition.
+	implied bool
 	// dropped: its sink could not use the last response, although that had no error.
 	dropped bool
 	// A partition that rests is not fetched before until, nor while hold says so.
 	until   time.Time
 	hold    func(now time.Time) time.Duration
 	backoff sleep.Backoff
+}
+
+// imply advances the partition as the broker will, if the next fetch acknowledges it.
+func (p *partition) imply(sp *protocol.SteadyPartition) {
+	p.told.Offset, p.told.Synced, p.implied = sp.NextOffset, sp.SyncedOffset(p.told.Synced), true
 }
 
 func newSession() session {
@@ -68,7 +76,7 @@ func (s *session) topicID(t *kmsg.FetchResponseTopic) uuid.UUID {
 func (s *session) reset() {
 	s.epoch, s.members, s.forgotten = 0, 0, nil
 	for _, p := range s.partitions {
-		p.member = false
+		p.member, p.implied = false, false
 		if _, rests := s.resting[p]; !rests {
 			s.touch(p)
 		}
@@ -101,7 +109,7 @@ func (s *session) remove(p *partition) {
 // leave has the broker's side forget a partition.
 func (s *session) leave(p *partition) {
 	if p.member {
-		p.member = false
+		p.member, p.implied = false, false
 		s.members--
 		s.forgotten = append(s.forgotten, p)
 	}
@@ -140,7 +148,9 @@ func (s *session) rest(p *partition, d time.Duration, hold func(time.Time) time.
 
 // wake brings those back whose pause is over, and returns when the next one's is.
 func (s *session) wake(now time.Time) (next time.Time) {
-	next = now.Add(time.Hour)
+	if next = now.Add(time.Hour); len(s.resting) == 0 {
+		return next
+	}
 	for p := range s.resting {
 		if p.hold != nil && !p.until.After(now) {
 			p.until = now.Add(p.hold(now))
@@ -161,8 +171,9 @@ func (s *session) wake(now time.Time) (next time.Time) {
 	return next
 }
 
-// fill writes the session, and what is new of its partitions, into a fetch.
-func (s *session) fill(req *kmsg.FetchRequest, maxBytes int32) {
+// fill writes the session, and what is new of its partitions, into a fetch. It returns how many
+// steady partitions the fetch acknowledges: those whose sinks are where the broker will assume.
+func (s *session) fill(req *kmsg.FetchRequest, maxBytes int32) (acknowledged int) {
 	if req.ReplicaState.Epoch != s.brokerEpoch {
 		s.brokerEpoch = req.ReplicaState.Epoch
 		s.reset() // the leader must hear it for each partition
@@ -171,11 +182,20 @@ func (s *session) fill(req *kmsg.FetchRequest, maxBytes int32) {
 	topics := map[uuid.UUID]int{} // indexes in req.Topics
 	for _, p := range s.touched {
 		p.touched = false
-		if _, rests := s.resting[p]; rests || s.partitions[p.key] != p {
+		if !p.member && !s.mayJoin(p) {
 			continue
 		}
 		at, ok := p.sink.Position()
-		if !ok || p.member && p.told == at {
+		implied := p.implied
+		p.implied = false
+		switch {
+		case !ok && implied:
+			s.leave(p)
+			continue
+		case ok && implied && p.told == at:
+			acknowledged++
+			continue
+		case !ok || p.member && p.told == at:
 			continue
 		}
 		if !p.member {
@@ -202,6 +222,13 @@ func (s *session) fill(req *kmsg.FetchRequest, maxBytes int32) {
 		s.fillSynced(req)
 	}
 	s.fillForgotten(req)
+	return acknowledged
+}
+
+// mayJoin reports whether a partition is still the session's, and does not rest.
+func (s *session) mayJoin(p *partition) bool {
+	_, rests := s.resting[p]
+	return !rests && s.partitions[p.key] == p
 }
 
 // fillSynced tells how far the partitions that a fetch names are on the disk here.

@@ -304,7 +304,7 @@ func (p *Partition) SyncTo(follower int32, env *Env) int64 {
 
 // Synced reports that the local log is on the disk up to offset. It returns whether there is news:
 // for a leader, that the high watermark or the durable offset moved; for a follower, that its
-// leader waits to hear of it.
+// leader waits to hear of it. Only a leader needs env.
 func (p *Partition) Synced(offset int64, env *Env) bool {
 	was := p.synced
 	p.synced = offset
@@ -380,6 +380,13 @@ func (p *Partition) Fetched(f Fetch, leo int64, env *Env) (moved bool, change *P
 		change = p.Evict(env)
 	}
 	return p.advance(env), change, nil
+}
+
+// Knows reports whether a follower's last fetch has said the same as f.
+func (p *Partition) Knows(f *Fetch) bool {
+	r := p.follower(f.Replica)
+	return r != nil && r.hasFetched && r.LogEndOffset == f.Offset && r.SyncedOffset == min(f.SyncedOffset, f.Offset) &&
+		r.LogStartOffset == f.LogStartOffset && r.BrokerEpoch == f.BrokerEpoch && r.unchecked == f.unchecked()
 }
 
 // join returns a proposal to add a follower to the ISR, or nil. The follower must have everything

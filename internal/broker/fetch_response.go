@@ -1,0 +1,158 @@
+package broker
+
+import (
+	"io"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/auth"
+	"ottla/internal/protocol"
+	"ottla/internal/quota"
+	"ottla/internal/replica"
+	"ottla/internal/storage"
+	"ottla/internal/transport"
+)
+
+// answer completes the answer, from which the frame is written.
+func (f *fetching) answer() transport.Response {
+	f.frame.Reset(f.req.Version, f.r.Header.CorrelationID)
+	f.frame.ErrorCode = f.errorCode
+	if f.session == nil {
+		return f
+	}
+	if f.session.kept {
+		f.frame.SessionID = f.session.id
+	}
+	f.markRepairs()
+	named := f.results[:0]
+	for i := range f.results {
+		r := &f.results[i]
+		if !f.hasNews(r) {
+			r.read.Slice.Release()
+			if r.read.More {
+				f.session.requeue(r.part)
+			}
+			continue
+		}
+		f.addPartition(r, len(named) == 0 || named[len(named)-1].want.topicID != r.want.topicID || named[len(named)-1].want.topic != r.want.topic)
+		named = append(named, *r)
+	}
+	clear(f.results[len(named):])
+	f.results = named
+	if f.replica >= 0 {
+		f.addSteady()
+	}
+	f.countBytes()
+	if f.replica < 0 {
+		f.broker.charge(f.ctx, f.r, quota.Fetch, f.bytes)
+	}
+	if !f.session.kept {
+		f.session.close()
+	}
+	return f
+}
+
+// addPartition adds a partition to the frame. The partition stays dirty if it has, or may have,
+// more than the answer.
+func (f *fetching) addPartition(r *fetchResult, newTopic bool) {
+	if newTopic {
+		f.frame.Topic(r.want.topic, r.want.topicID)
+	}
+	f.frame.Partition(r.FetchPartition)
+	if r.RecordsSize > 0 {
+		r.from.CountSent(r.RecordsSize, f.replica)
+	}
+	if f.r.ErrorCode == 0 {
+		f.r.ErrorCode = r.ErrorCode
+	}
+	if r.CurrentLeader.LeaderID >= 0 {
+		f.nameNode(r.CurrentLeader.LeaderID)
+	}
+	if !f.session.kept {
+		return
+	}
+	if r.read.Diverging != nil { // the follower only truncates, so the next response tells it all again
+		f.session.noteSent(r.part, -1, -1, 0, steadyState{})
+	} else {
+		f.session.noteSent(r.part, r.HighWatermark, r.LogStartOffset, r.SyncTo, steadyState{r.read.Feed, r.read.End})
+	}
+	if r.err != nil || r.RecordsSize > 0 || r.read.More || r.read.Diverging != nil || r.read.ReadFrom != nil {
+		f.session.requeue(r.part)
+	}
+}
+
+// nameNode adds the address of a leader to the answer (KIP-951).
+func (f *fetching) nameNode(id int32) {
+	br := f.img.Broker(id)
+	if br == nil {
+		return
+	}
+	if e, ok := br.Endpoint(auth.From(f.ctx).Listener); ok {
+		f.frame.Node(protocol.FetchNode{NodeID: id, Host: e.Host, Port: int32(e.Port), Rack: br.Rack})
+	}
+}
+
+// Key implements transport.Response.
+func (f *fetching) Key() int16 { return int16(kmsg.Fetch) }
+
+var (
+	_ transport.FrameWriter    = (*fetching)(nil)
+	_ kmsg.ThrottleResponse    = (*fetching)(nil)
+	_ kmsg.SetThrottleResponse = (*fetching)(nil)
+)
+
+// SetThrottle implements kmsg.SetThrottleResponse. The answer must be complete.
+func (f *fetching) SetThrottle(millis int32) { f.frame.ThrottleMillis = millis }
+
+// Throttle implements kmsg.ThrottleResponse. Source: KIP-219 raised Fetch to version 8.
+func (f *fetching) Throttle() (millis int32, clientThrottles bool) {
+	return f.frame.ThrottleMillis, f.req.Version >= 8
+}
+
+// smallRange is the largest number of bytes that are copied into the frame. For so few, sendfile
+// costs more than the copy.
+const smallRange = 32 << 10
+
+// WriteFrame implements transport.FrameWriter.
+func (f *fetching) WriteFrame(w *transport.FrameConn) error {
+	defer f.recycle()
+	for _, part := range f.frame.Encode() {
+		if _, err := w.Write(part.Bytes); err != nil {
+			return err
+		}
+		if part.Partition < 0 {
+			continue
+		}
+		r := &f.results[part.Partition]
+		if err := sendRange(w, &r.read); err != nil {
+			return err
+		}
+		f.noteSent(r)
+		r.read.Slice.Release()
+	}
+	return nil
+}
+
+func sendRange(w *transport.FrameConn, read *replica.ReadResult) error {
+	n := read.Slice.Size()
+	if n > smallRange {
+		return w.SendFrom((*sliceSource)(&read.Slice), 0, int64(n))
+	}
+	dst, err := w.Reserve(n)
+	if err != nil {
+		return err
+	}
+	_, err = read.Slice.ReadInto(dst)
+	return err
+}
+
+// A sliceSource is a Slice that implements transport.Source.
+type sliceSource storage.Slice
+
+// SendTo implements transport.Source.
+func (s *sliceSource) SendTo(w io.Writer, off, n int64) (int64, error) {
+	return (*storage.Slice)(s).SendRange(w, int(off), int(n))
+}
+
+// Abandon implements transport.FrameWriter.
+func (f *fetching) Abandon() { f.recycle() }
