@@ -112,7 +112,9 @@ func (l *Log) endAppend(awaited bool, group *CommitGroup) {
 	if awaited {
 		syncTo = l.End().Offset
 	}
-	if group != nil {
+	// With few descriptors left, the group's next append may have to wait until this segment is
+	// synced and can be closed.
+	if group != nil && l.cache.Load() <= crowded {
 		group.SyncTo(l, syncTo)
 	} else {
 		l.await(syncTo)

@@ -51,7 +51,8 @@ func (g *CommitGroup) Start() {
 
 // Commit is Start for a caller that has nothing to do until the logs are durable. If the disk is
 // fast and no commit is in flight, the caller's goroutine makes the commit, which saves two
-// wake-ups. Logs that the commit did not take may not be durable yet when Commit returns.
+// wake-ups. If the disk stalls in that commit, so does the caller. Logs that the commit did not
+// take may not be durable yet when Commit returns.
 func (g *CommitGroup) Commit() {
 	switch c := g.schedule(); {
 	case c == nil:

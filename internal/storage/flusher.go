@@ -31,7 +31,7 @@ const (
 )
 
 // A flusher decides when the logs of a directory become durable. Its rule: each log that has
-// something to sync stands in one of its two queues, or in the committer's.
+// something to sync stands in one of its two queues, in the committer's, or in a [CommitGroup].
 //
 // A log with a waiting acknowledgement is due at once, any other before flush.ms is over. The
 // committer takes a due log if the journal can. Otherwise the log's own files are synced: for an
@@ -168,7 +168,7 @@ func (f *flusher) longest(l *Log) time.Duration {
 	return wait
 }
 
-// appended schedules what an append made due. The append slot is held.
+// appended schedules what an append made due.
 func (l *Log) appended() {
 	if l.flusher.changed == nil {
 		return
