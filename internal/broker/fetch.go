@@ -55,7 +55,7 @@ func (b *Broker) fetch(ctx context.Context, r *transport.Request) (transport.Res
 	}
 	var err error
 	if f.session, err = b.sessions.resolve(auth.From(ctx).Principal, req, f.now); err != nil {
-		if errors.Is(err, errAcknowledged) {
+		if f.takesSteady && errors.Is(err, errAcknowledged) {
 			unexpected(b.logger, "fetch", err)
 		}
 		f.errorCode, r.ErrorCode = errcode.Of(err), errcode.Of(err)

@@ -20,7 +20,7 @@ import (
 //   - The next request does not name those partitions. It acknowledges them by their number, and
 //     the session advances each as if it had been named.
 //   - A high watermark travels with its partition's next records. If there are none, the follower
-//     gets it within the maximum wait time of its fetches.
+//     gets it within twice the maximum wait time of its fetches.
 
 // steadyState is what a session remembers of a follower's partition. session.mu guards it.
 type steadyState struct {

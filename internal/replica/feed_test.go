@@ -149,3 +149,13 @@ func TestSteadyBatchAllocatesNothing(t *testing.T) {
 	appends.Release()
 	commits.Start()
 }
+
+// A fetcher may register a sync for its former leader after the replica was elected.
+func TestLeaderWantsNoSyncOfItsFormerLeader(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil, "/d")
+	p, _ := feedFollower(f)
+	p.want(100)
+	if got := f.fetch(p, 2, 0, -1).SyncTo; got != 1 {
+		t.Errorf("the follower is asked to sync up to %d, and the log ends at 1", got)
+	}
+}

@@ -19,7 +19,8 @@ type FetchOptions struct {
 	// Call sends a request to another broker and returns its answer. Each purpose has a connection
 	// of its own. nil: nothing is followed.
 	Call func(ctx context.Context, broker int32, purpose string, req kmsg.Request) (kmsg.Response, error)
-	// OpenLine returns the connection of a fetcher, which ends with ctx. Call needs it too.
+	// OpenLine returns the connection of a fetcher, which ends with ctx. It must be set if Call
+	// is.
 	OpenLine func(ctx context.Context, broker int32, purpose string) Line
 
 	Fetchers         int           // num.replica.fetchers: for each leader and log directory; default 1
@@ -35,8 +36,9 @@ type FetchOptions struct {
 
 // A Line is the connection on which one goroutine fetches from another broker.
 type Line interface {
-	// Call returns the response to a request. Its records are valid until the next call.
+	// Call returns the response to a request. Its records are valid until Release.
 	Call(req kmsg.Request) (kmsg.Response, error)
+	Release()
 	// Interrupt has the fetch that waits responded to at once. Another goroutine calls it.
 	Interrupt()
 }

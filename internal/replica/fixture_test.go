@@ -228,4 +228,6 @@ type callLine func(kmsg.Request) (kmsg.Response, error)
 
 func (l callLine) Call(req kmsg.Request) (kmsg.Response, error) { return l(req) }
 
+func (callLine) Release() {}
+
 func (l callLine) Interrupt() { _, _ = l(kmsg.NewPtrApiVersionsRequest()) }

@@ -116,7 +116,9 @@ func (p *Partition) appendAsFollower(group *storage.CommitGroup, epoch int32, ba
 func (p *Partition) want(offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.state.Want(offset)
+	if p.mu.state.Role() == state.Follower { // as a leader it would wait for records that it lacks
+		p.mu.state.Want(offset)
+	}
 }
 
 // flush waits until all of a follower's log is on the disk.

@@ -141,6 +141,7 @@ func (f *leaderSource) Handled(ctx context.Context, news <-chan struct{}, revise
 	for _, p := range f.appended {
 		p.awaitWriteback()
 	}
+	f.line.Release()
 	f.responses.Add(1)
 	f.failure.Set(nil)
 	clear(f.syncing)
@@ -150,7 +151,8 @@ func (f *leaderSource) Handled(ctx context.Context, news <-chan struct{}, revise
 
 // A follower puts off its next fetch for up to syncWait while its disk syncs what the leader has
 // asked for. That fetch then reports the disk for all partitions. A later report costs a round trip
-// more, for the interruption. After a response of awaitedBytes, fetching on matters more.
+// more, for the interruption. After a response of awaitedBytes, fetching on matters more. A commit
+// that the fetcher makes itself has no such bound: see [storage.CommitGroup.Commit].
 const syncWait, awaitedBytes = 2 * time.Millisecond, 1 << 20
 
 // fastSyncWait replaces syncWait for small batches on a fast disk. There a commit is late for want

@@ -376,9 +376,7 @@ func (c *Conn) mayHold(s *slot) bool {
 	c.held.bytes += c.frames.usual
 	if s.req.API.Pipelined && s.throttle <= 0 && c.held.bytes <= holdBytes &&
 		s.handled.Sub(c.held.since) <= holdFor && c.pool().hasRoom() && c.frames.arrived() {
-		if first {
-			c.answers.wakeAfter(holdMost)
-		}
+		c.answers.wakeAfter(holdMost) // not only for the first: an earlier timer may have fired since
 		return true
 	}
 	c.held.bytes = 0

@@ -28,7 +28,7 @@ type Line struct {
 	client   *Client     // nil while there is no connection
 	unwatch  func() bool // takes back that the end of ctx closes client
 	deadline time.Time   // of client's reads and writes
-	lastCall time.Time
+	lastCall time.Time   // when it has ended
 	request  []byte
 	response *buffer // of the last call, if that was too large for the client's read buffer
 
@@ -45,21 +45,23 @@ type Line struct {
 // noticed if the other node has closed the connection.
 const lineIdleTime = 10 * time.Second
 
-// NewLine returns a Line with a purpose of its own. A call fails after timeout, or up to a tenth
+// NewLine returns a Line with a connection of its own. A call fails after timeout, or up to a tenth
 // less.
 func (n *Nodes) NewLine(ctx context.Context, purpose string, timeout time.Duration) *Line {
 	return &Line{ctx: ctx, nodes: n, purpose: purpose, timeout: timeout, writing: make(chan struct{}, 1)}
 }
 
 // Call sends req to the node at address, and returns its response. The byte fields of that are
-// valid until the next call. An error is a *ConnectionError.
+// valid until Release or the next call. An error is a *ConnectionError.
 func (l *Line) Call(address string, req kmsg.Request) (kmsg.Response, error) {
 	now := time.Now()
 	if err := l.connect(address, now); err != nil {
 		return nil, err
 	}
 	resp, err := l.exchange(req, now)
+	l.lastCall = time.Now()
 	if err != nil {
+		l.Release()
 		c := l.client
 		l.disconnect(err)
 		return nil, &ConnectionError{address, c.failure()}
@@ -70,7 +72,6 @@ func (l *Line) Call(address string, req kmsg.Request) (kmsg.Response, error) {
 // connect makes sure that the line has a connection to address that is fit for a call.
 func (l *Line) connect(address string, now time.Time) error {
 	idle := now.Sub(l.lastCall) >= lineIdleTime
-	l.lastCall = now
 	if c := l.client; c != nil {
 		if c.address == address && !idle && !c.isOld(now) && c.failure() == nil {
 			return nil
@@ -79,7 +80,7 @@ func (l *Line) connect(address string, now time.Time) error {
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.timeout)
 	defer cancel()
-	c, err := l.nodes.connect(ctx, route{address, l.purpose, true})
+	c, err := l.nodes.connect(ctx, route{address, l.purpose, l})
 	if err != nil {
 		return err
 	}
@@ -146,12 +147,17 @@ func (l *Line) endCall() {
 	l.mu.waiting, l.mu.over = nil, nil
 }
 
-// readFrame reads a frame, which is valid until the next.
-func (l *Line) readFrame() ([]byte, error) {
+// Release gives back the memory of the last response, so that an idle line keeps none.
+func (l *Line) Release() {
 	if l.response != nil {
 		putBuffer(l.response)
 		l.response = nil
 	}
+}
+
+// readFrame reads a frame, which is valid until the next.
+func (l *Line) readFrame() ([]byte, error) {
+	l.Release()
 	c := l.client
 	size, err := c.readSize()
 	switch {

@@ -147,3 +147,15 @@ func TestLineAuthenticatesAgain(t *testing.T) {
 		}
 	})
 }
+
+// Two brokers may be registered at one address.
+func TestLinesShareNoConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, dials := start(t, serveLine, nil).line(t.Context())
+		wantBytes(t, l, 1)
+		wantBytes(t, l.nodes.NewLine(t.Context(), l.purpose, lineTimeout), 2)
+		if *dials != 2 {
+			t.Errorf("%d connections, want 2", *dials)
+		}
+	})
+}

@@ -30,7 +30,7 @@ type Nodes struct {
 // A route has a connection of its own.
 type route struct {
 	address, purpose string
-	line             bool // the connection is a Line's
+	line             *Line // that alone uses the connection; nil if calls share it
 }
 
 // An attempt is a connection that is being made.
@@ -82,7 +82,7 @@ func (n *Nodes) connect(ctx context.Context, r route) (*Client, error) {
 		return client, nil
 	}
 	options := n.options
-	options.ClientID, options.line = options.ClientID+"-"+r.purpose, r.line
+	options.ClientID, options.line = options.ClientID+"-"+r.purpose, r.line != nil
 	fresh, err := n.dial(ctx, r.address, options)
 	if err != nil {
 		return nil, err

@@ -37,5 +37,8 @@ func (l *BrokerLine) Call(req kmsg.Request) (kmsg.Response, error) {
 	return l.line.Call(l.address, req)
 }
 
+// Release is [transport.Line.Release].
+func (l *BrokerLine) Release() { l.line.Release() }
+
 // Interrupt is [transport.Line.Interrupt].
 func (l *BrokerLine) Interrupt() { l.line.Interrupt() }

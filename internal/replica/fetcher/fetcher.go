@@ -173,6 +173,7 @@ func (f *Fetcher) post(c change) {
 // interrupt ends fetches that wait for records while there are changes, so that the next one can
 // tell them. Apache Kafka does not end a fetch for another request.
 func (f *Fetcher) interrupt(ctx context.Context) {
+	again := sleep.Backoff{Min: time.Millisecond, Max: 100 * time.Millisecond} // it may still be connecting
 	for {
 		f.mu.Lock()
 		if !f.mu.fetching || len(f.mu.changes) == 0 || ctx.Err() != nil {
@@ -188,7 +189,8 @@ func (f *Fetcher) interrupt(ctx context.Context) {
 		f.o.Interrupt()
 		select {
 		case <-answered:
-		case <-time.After(time.Millisecond): // the interruption came before the fetch was sent
+			again.Reset()
+		case <-time.After(again.Next()): // the interruption came before the fetch was sent
 		case <-ctx.Done():
 		}
 	}
