@@ -3,13 +3,17 @@ package storage
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ottla/internal/storage/segment"
 )
 
 // The last offset delta of a batch becomes smaller under a running broker. A reader of its records
 // must not get the next batch, whose CRC is right.
-func TestReadAtCorruptOffsetDelta(t *testing.T) {
+func TestReadAtCorruptOffsetDelta(t *testing.T) { synctest.Test(t, readAtCorruptOffsetDelta) }
+
+func readAtCorruptOffsetDelta(t *testing.T) {
 	const delta = 23 // its position in a header
 	for _, c := range []struct {
 		at, offset int64
@@ -20,6 +24,7 @@ func TestReadAtCorruptOffsetDelta(t *testing.T) {
 		pos := int64(mustAppend(t, l, 10, 10, 1).End.Pos)
 		mustAppend(t, l, 10, 10, 1)
 		mustAppend(t, l, 10, 10, 1)
+		time.Sleep(time.Second) // the batches are no longer in memory
 		overwrite(t, fsys, l.segments.files(0).Path(segment.LogSuffix), pos+c.at, c.value)
 		s, err := l.Read(c.offset, 1<<20, l.End(), true)
 		if !errors.As(err, new(*CorruptError)) || !l.Integrity().Lacks(10, 20) {

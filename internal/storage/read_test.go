@@ -6,6 +6,8 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
@@ -66,7 +68,9 @@ func followed(t testing.TB, n int, base, gap int64) (b []byte) {
 
 // The last batch of a log, which is all that a reader at the tail reads, is found without any file
 // operation, and it is what the index says.
-func TestReadLastBatch(t *testing.T) {
+func TestReadLastBatch(t *testing.T) { synctest.Test(t, readLastBatch) }
+
+func readLastBatch(t *testing.T) {
 	fsys := newMem(t)
 	c := testConfig()
 	c.IndexInterval = 500
@@ -151,11 +155,11 @@ func TestReadLastBatch(t *testing.T) {
 			mustAppend(t, r.l, 2, 10, 1)
 		}},
 	} {
-		t.Run(step.name, func(t *testing.T) {
-			r.t = t
-			step.do(t)
-			r.lastBatch(step.looks)
-		})
+		t.Log(step.name)
+		step.do(t)
+		r.checkRecent()
+		time.Sleep(time.Second) // the batches are no longer in memory
+		r.lastBatch(step.looks)
 	}
 }
 
@@ -182,6 +186,18 @@ func (r *reader) active() (batches []placed) {
 		pos += h.Size()
 	}
 	return batches
+}
+
+// checkRecent checks that each batch of the active segment is found, while the last ones are in
+// memory.
+func (r *reader) checkRecent() {
+	r.t.Helper()
+	for _, b := range r.active() {
+		got := r.read(b.LastOffset(), 1, r.l.End(), true)
+		if got.first != b.BaseOffset || got.pos != b.pos || got.bytes != b.bytes {
+			r.t.Errorf("a read at %d gives offset %d at byte %d, want %d at %d", b.LastOffset(), got.first, got.pos, b.BaseOffset, b.pos)
+		}
+	}
 }
 
 // lastBatch checks what is read of the last batch; looks says that it takes a look into files.

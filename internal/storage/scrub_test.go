@@ -269,12 +269,15 @@ func TestScrubPace(t *testing.T) {
 }
 
 // A damaged header in the segment that takes the appends hides nothing but its own batch.
-func TestReadBehindDamagedHeader(t *testing.T) {
+func TestReadBehindDamagedHeader(t *testing.T) { synctest.Test(t, readBehindDamagedHeader) }
+
+func readBehindDamagedHeader(t *testing.T) {
 	fsys := newMem(t)
 	l := open(t, fsys, LogOptions{})
 	for range 5 {
 		mustAppend(t, l, 1, 10, 1)
 	}
+	time.Sleep(time.Second)                                    // the batches are no longer in memory
 	overwrite(t, fsys, l.Segments()[0].Path, l.Size()/5+16, 9) // the magic of batch 1
 	for at := range int64(5) {
 		_, err := l.Batch(at, nil)
