@@ -135,16 +135,18 @@ func TestLostSegmentsAreFoundAndRepaired(t *testing.T) {
 // A crash finds a lost segment above the recovery point. The batches around it show their own
 // leader epochs, whatever the checkpoint lacks, and the checkpoint shows those of the lost ones.
 func TestLeaderEpochsAroundLostSegment(t *testing.T) {
-	const lost = 6 // the base offset of the third segment
+	const lostTo = 9 // the end of the third segment
 	for _, c := range []struct {
 		name    string
 		epochs  []int32 // of the batches, three in each segment
 		savedTo int64   // the disk has no space for the epochs that begin from this offset on
+		lost    int64   // the segments from this offset up to lostTo are lost
 	}{
-		{"one batch of an unsaved epoch is before it", []int32{1, 1, 1, 1, 1, 2, 2, 2, 2, 2}, 5},
-		{"an unsaved epoch ends in an earlier segment", []int32{1, 2, 2, 3, 3, 3, 3, 3, 3, 3}, 1},
-		{"an epoch begins in it", []int32{1, 1, 1, 1, 1, 1, 1, 2, 2, 2}, 10},
-		{"the last epochs begin in it, and no batch follows", []int32{1, 1, 1, 1, 1, 1, 1, 2, 3}, 9},
+		{"one batch of an unsaved epoch is before it", []int32{1, 1, 1, 1, 1, 2, 2, 2, 2, 2}, 5, 6},
+		{"an unsaved epoch ends in an earlier segment", []int32{1, 2, 2, 3, 3, 3, 3, 3, 3, 3}, 1, 6},
+		{"an epoch begins in it", []int32{1, 1, 1, 1, 1, 1, 1, 2, 2, 2}, 10, 6},
+		{"the last epochs begin in it, and no batch follows", []int32{1, 1, 1, 1, 1, 1, 1, 2, 3}, 9, 6},
+		{"an epoch begins in each of two", []int32{1, 1, 1, 1, 2, 2, 2, 3, 3, 3}, 10, 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			fsys := newMem(t)
@@ -167,18 +169,21 @@ func TestLeaderEpochsAroundLostSegment(t *testing.T) {
 			want := l.epochs.get()
 
 			crashed := fsys.Crash(1, nil)
-			files := l.segments.files(lost)
-			files.FS, o.FS = crashed, crashed
-			l.ok(files.Remove())
+			o.FS = crashed
+			for base := c.lost; base < lostTo; base += 3 {
+				files := l.segments.files(base)
+				files.FS = crashed
+				l.ok(files.Remove())
+			}
 			for _, when := range []string{"at the first start", "at the second start"} {
 				refuseFiles(crashed, epochFile)
 				restarted := loaded(t, o)
 				l.Log = restarted.Logs()[0]
-				l.wantMissing(when, offsetRange(lost, lost+3)...)
+				l.wantMissing(when, offsetRange(c.lost, lostTo)...)
 				if got := l.epochs.get(); !slices.Equal(got, want) {
 					t.Errorf("%s the leader epochs are %v, want %v", when, got, want)
 				}
-				for offset := range int64(lost) {
+				for offset := range c.lost {
 					b, err := l.Batch(offset, nil)
 					l.ok(err)
 					if h, err := record.ParseHeader(b); err != nil || h.LeaderEpoch != c.epochs[offset] {

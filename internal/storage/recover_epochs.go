@@ -90,7 +90,7 @@ func (r *recovery) keepEpochsOfRanges() {
 			if r.lastBatch.BaseOffset < gap.From && e.Epoch > epochs.Latest() {
 				epochs.assign(e.Epoch, e.Offset)
 			} else {
-				epochs.update(epochs.get().Insert(e, gap.To))
+				epochs.update(epochs.get().Insert(e, r.l.Integrity().GapEnd(gap.To)))
 			}
 		}
 	}

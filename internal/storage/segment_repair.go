@@ -270,7 +270,7 @@ func (p *segmentRepair) saveEpochs(fetched []record.Header, gapEnd int64) error 
 	for i, h := range fetched {
 		starts[i] = EpochStart{Epoch: h.LeaderEpoch, Offset: max(h.BaseOffset, l.StartOffset())}
 	}
-	return l.dir.classifyRewrite(l.epochs.insert(starts, gapEnd))
+	return l.dir.classifyRewrite(l.epochs.insert(starts, l.Integrity().GapEnd(gapEnd)))
 }
 
 // isUnreadable reports whether the disk has failed to read the old segment. Its records are then

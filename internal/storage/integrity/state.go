@@ -446,3 +446,14 @@ func without[T any](list []T, gone func(T) bool) []T {
 	}
 	return slices.DeleteFunc(slices.Clone(list), gone)
 }
+
+// GapEnd returns the first offset from the given one on that lies in no range. Adjacent ranges,
+// such as those of several lost segments, are one gap: no batch in it shows its leader epoch.
+func (s *State) GapEnd(offset int64) int64 {
+	for _, r := range s.Ranges {
+		if r.From <= offset && offset < r.To {
+			offset = r.To
+		}
+	}
+	return offset
+}
