@@ -16,8 +16,8 @@ var steadyMutants = []mutant{
 		test: "TestSessionAcknowledgesByNumber",
 	},
 	{
-		name: "a feed outlasts a new log start offset", file: "internal/replica/feed.go",
-		old:  "log.StartOffset() == d.start &&",
+		name: "a feed outlasts a change of the log's start or integrity", file: "internal/replica/feed.go",
+		old:  "log.Integrity() == d.integrity &&\n\t\tlog.StartOffset() == d.start &&",
 		new:  "",
 		test: "TestChangeEndsFeed",
 	},

@@ -29,6 +29,7 @@ type steadyWorld struct {
 	*world
 	topic      uuid.UUID
 	partitions int32
+	value      string // of each record
 	producer   *transport.Client
 	// Of followers: their requests, and the partitions that those name.
 	requests, named atomic.Int64
@@ -38,7 +39,7 @@ type steadyWorld struct {
 }
 
 func startSteadyWorld(t *testing.T, partitions int32) *steadyWorld {
-	w := &steadyWorld{world: newWorld(t, 1, 1, 3), partitions: partitions}
+	w := &steadyWorld{world: newWorld(t, 1, 1, 3), partitions: partitions, value: "value"}
 	w.dialer = func(host string) transport.DialFunc {
 		return func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := w.net.Dialer(host)(ctx, network, address)
@@ -108,7 +109,7 @@ func (c *followerConn) Write(frame []byte) (int, error) {
 // produce writes a batch to each partition with acks=all, and waits until the cluster is idle.
 func (w *steadyWorld) produce() {
 	w.t.Helper()
-	resp, err := w.producer.Call(w.t.Context(), produceOf(w.topic, w.partitions, "value", -1))
+	resp, err := w.producer.Call(w.t.Context(), produceOf(w.topic, w.partitions, w.value, -1))
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -199,7 +200,9 @@ func TestLateSyncIsNotAcknowledged(t *testing.T) {
 		w := startSteadyWorld(t, 3)
 		const late = 50 * time.Millisecond
 		w.syncTime[2].Store(int64(late))
-		for range 3 {
+		// The fetcher itself commits small batches, and leaves full ones to the committer.
+		for _, bytes := range []int{10, 13 << 10, 13 << 10, 10} {
+			w.value = strings.Repeat("v", bytes)
 			began := time.Now()
 			w.produce()
 			if took := time.Since(began); took < late || took > 3*late {
