@@ -121,7 +121,7 @@ func (p *fetchPartition) follow(part *replica.Partition, interest replica.Intere
 	case f.Partition() == part && f.interest == interest:
 		f.Arm()
 	default:
-		f.Close() // the topic was deleted and created anew
+		f.Close() // the topic was deleted and recreated
 		f.interest = interest
 		part.Subscribe(&f.Subscription, interest, p.mark)
 	}
