@@ -88,7 +88,8 @@ func ownRequest[T any, P interface {
 	*T
 	kmsg.Request
 }]() ownAPI {
-	return ownAPI{func() kmsg.Request { return P(new(T)) }, &schema{flexible: none, fields: ownFields(reflect.TypeFor[T]())}}
+	t := reflect.TypeFor[T]()
+	return ownAPI{func() kmsg.Request { return P(new(T)) }, &schema{flexible: none, fields: append(ownFields(t), addedFields(t)...)}}
 }
 
 // own is part of every message that Kafka does not have. Such a message has version 0 only. Its
@@ -108,7 +109,7 @@ func isOptional(f reflect.StructField) bool { return f.Tag == `own:"optional"` }
 // ownFields returns the schema of a message or struct.
 func ownFields(t reflect.Type) (fields []field) {
 	for i := range t.NumField() {
-		if f := t.Field(i); !f.Anonymous {
+		if f := t.Field(i); !f.Anonymous && !isAdded(f) {
 			described := ownField(f.Name, f.Type)
 			described.optional = isOptional(f)
 			fields = append(fields, described)
@@ -138,7 +139,10 @@ func ownField(name string, t reflect.Type) field {
 }
 
 // appendOwn appends the body of the message that m points to.
-func appendOwn(dst []byte, m any) []byte { return appendValue(dst, reflect.ValueOf(m).Elem()) }
+func appendOwn(dst []byte, m any) []byte {
+	v := reflect.ValueOf(m).Elem()
+	return appendAdded(appendValue(dst, v), v)
+}
 
 func appendValue(dst []byte, v reflect.Value) []byte {
 	switch v.Kind() {
@@ -169,7 +173,7 @@ func appendValue(dst []byte, v reflect.Value) []byte {
 		return dst
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); !f.Anonymous && (!isOptional(f) || v.Field(i).Len() > 0) {
+			if f := v.Type().Field(i); !f.Anonymous && !isAdded(f) && (!isOptional(f) || v.Field(i).Len() > 0) {
 				dst = appendValue(dst, v.Field(i))
 			}
 		}
@@ -180,8 +184,9 @@ func appendValue(dst []byte, v reflect.Value) []byte {
 
 // readOwn reads the body of the message that m points to. Byte slices alias src.
 func readOwn(src []byte, m any) error {
-	b := kbin.Reader{Src: src}
-	readValue(&b, reflect.ValueOf(m).Elem())
+	b, v := kbin.Reader{Src: src}, reflect.ValueOf(m).Elem()
+	readValue(&b, v)
+	readAdded(&b, v)
 	return b.Complete()
 }
 
@@ -215,7 +220,7 @@ func readValue(b *kbin.Reader, v reflect.Value) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); !f.Anonymous && (!isOptional(f) || len(b.Src) > 0) {
+			if f := v.Type().Field(i); !f.Anonymous && !isAdded(f) && (!isOptional(f) || len(b.Src) > 0) {
 				readValue(b, v.Field(i))
 			}
 		}
