@@ -6,9 +6,10 @@ import (
 
 	"ottla/internal/schema"
 	"ottla/internal/schema/typed"
+	"ottla/internal/schema/typedjson"
 )
 
-// Compile implements [typed.Compiler].
+// Compile implements [typed.Compiler]. The decoder is a [*typedjson.Plan].
 func (s *parsed) Compile([]byte) (typed.Decoder, error) {
 	texts := map[string]string{rootURL: s.source.Text}
 	for _, i := range s.source.Imports {
@@ -28,65 +29,64 @@ func (s *parsed) Compile([]byte) (typed.Decoder, error) {
 	return p, nil
 }
 
-// A columnPlan says how one use of a subschema becomes a typed value. Plans form a tree.
-type columnPlan struct {
-	base    typed.Type // what is read from the text
-	typ     typed.Type // that, after convert
-	convert func(typed.Value, *typed.Arena) (typed.Value, error)
-	asJSON  bool           // it has several types, or is not expanded; see [typed.Expansion]
-	decimal bool           // a number is read as a decimal of typ
-	parts   []*columnPlan  // of the properties, the items, or the values of a map
-	index   map[string]int // of each property in parts
-}
-
-func (p *columnPlan) Type() typed.Type { return p.typ }
-
 type columnPlanner struct {
 	outliner
 	typed.Expansion[any] // of a *propertyList, or the *node of items
 }
 
-func (c *columnPlanner) plan(n *node) *columnPlan {
+// plan says how one use of a subschema becomes a typed value.
+func (c *columnPlanner) plan(n *node) *typedjson.Plan {
 	o := c.outline(orAnything(n))
-	p := &columnPlan{base: scalarType(o)}
-	switch types := o.types &^ nullType; {
-	case o.fields != nil && (types == objectType || o.types == allTypes): // many schemas omit "type"
-		c.expandObject(p, o.fields)
-	case types == objectType && o.values != nil && c.expandItems(p, o.values):
-		p.base = typed.MapOf(typed.Type{Kind: typed.String}, p.parts[0].typ)
-	case types == arrayType && c.expandItems(p, o.items):
-		p.base = typed.ListOf(p.parts[0].typ)
+	p := c.basePlan(o)
+	if p == nil { // It has several types, or is not expanded; see [typed.Expansion].
+		return typedjson.JSON()
 	}
-	if p.base.Kind == 0 {
-		return &columnPlan{typ: typed.Type{Kind: typed.String}, asJSON: true}
-	}
-	p.typ, p.decimal = p.base, p.base.Kind == typed.Decimal
-	if l, ok := o.hints.logical(p.base); ok {
-		p.typ, p.convert, p.decimal = l.Type, l.Convert, o.hints.title == typed.ConnectDecimal && p.base.Kind == typed.Binary
+	if l, ok := o.hints.logical(p.Type()); ok {
+		return p.As(l, o.hints.title == typed.ConnectDecimal && p.Type().Kind == typed.Binary)
 	}
 	return p
 }
 
-func (c *columnPlanner) expandObject(p *columnPlan, fields *propertyList) {
-	if !c.Enter(fields, len(fields.names)) {
-		return
+// basePlan returns nil unless the values have one type.
+func (c *columnPlanner) basePlan(o outline) *typedjson.Plan {
+	switch types := o.types &^ nullType; {
+	case o.fields != nil && (types == objectType || o.types == allTypes): // many schemas omit "type"
+		return c.expandObject(o.fields)
+	case types == objectType && o.values != nil:
+		if value := c.expandItems(o.values); value != nil {
+			return typedjson.Map(typedjson.Scalar(typed.Type{Kind: typed.String}), value)
+		}
+	case types == arrayType:
+		if item := c.expandItems(o.items); item != nil {
+			return typedjson.List(item)
+		}
+	case scalarType(o).Kind != 0:
+		return typedjson.Scalar(scalarType(o))
 	}
-	defer c.Leave()
-	p.base, p.index = typed.Type{Kind: typed.Struct}, map[string]int{}
-	for i, name := range fields.names {
-		n := fields.byName[name].schema
-		p.parts, p.index[name] = append(p.parts, c.plan(n)), i
-		p.base.Fields = append(p.base.Fields, typed.Field{Name: name, Doc: c.outline(n).doc, Type: p.parts[i].typ})
-	}
+	return nil
 }
 
-func (c *columnPlanner) expandItems(p *columnPlan, items *node) bool {
-	if !c.Enter(items, 1) {
-		return false
+func (c *columnPlanner) expandObject(properties *propertyList) *typedjson.Plan {
+	if !c.Enter(properties, len(properties.names)) {
+		return nil
 	}
 	defer c.Leave()
-	p.parts = []*columnPlan{c.plan(items)}
-	return true
+	var fields []typed.Field
+	var parts []*typedjson.Plan
+	for _, name := range properties.names {
+		n := properties.byName[name].schema
+		parts = append(parts, c.plan(n))
+		fields = append(fields, typed.Field{Name: name, Doc: c.outline(n).doc})
+	}
+	return typedjson.Struct(fields, parts)
+}
+
+func (c *columnPlanner) expandItems(items *node) *typedjson.Plan {
+	if !c.Enter(items, 1) {
+		return nil
+	}
+	defer c.Leave()
+	return c.plan(items)
 }
 
 // connectKinds has the values of connect.type.

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/schema"
 	"ottla/internal/schema/typed"
 	"ottla/internal/schema/typed/typedtest"
+	"ottla/internal/schema/typedjson"
 )
 
 func TestTypedShapes(t *testing.T) {
@@ -69,11 +70,11 @@ func TestTypedShapes(t *testing.T) {
 }
 
 // sameJSON reports whether a typed value is the one that encoding/json has decoded.
-func sameJSON(p *columnPlan, v typed.Value, want any) bool {
+func sameJSON(p *typedjson.Plan, v typed.Value, want any) bool {
 	if want == nil || !v.Valid {
 		return want == nil && !v.Valid
 	}
-	if p.asJSON {
+	if p.IsJSON() {
 		got, err := lib.UnmarshalJSON(strings.NewReader(string(v.Bytes)))
 		return err == nil && keyOf(got) == keyOf(want)
 	}
@@ -81,18 +82,18 @@ func sameJSON(p *columnPlan, v typed.Value, want any) bool {
 	case json.Number:
 		r, _ := new(big.Rat).SetString(string(want))
 		f, _ := r.Float64()
-		return p.typ.Kind == typed.Double && v.Float() == f || p.typ.Format(v) == r.RatString()
+		return p.Type().Kind == typed.Double && v.Float() == f || p.Type().Format(v) == r.RatString()
 	case string:
 		return string(v.Bytes) == want
 	case []any:
-		return slices.EqualFunc(v.Items, want, func(v typed.Value, w any) bool { return sameJSON(p.parts[0], v, w) })
+		return slices.EqualFunc(v.Items, want, func(v typed.Value, w any) bool { return sameJSON(p.Part(0), v, w) })
 	case map[string]any:
-		same := p.typ.Kind == typed.Struct || len(v.Items) == 2*len(want)
+		same := p.Type().Kind == typed.Struct || len(v.Items) == 2*len(want)
 		for i, item := range v.Items {
-			if p.typ.Kind == typed.Struct {
-				same = same && sameJSON(p.parts[i], item, want[p.typ.Fields[i].Name])
+			if p.Type().Kind == typed.Struct {
+				same = same && sameJSON(p.Part(i), item, want[p.Type().Fields[i].Name])
 			} else if i%2 == 1 {
-				same = same && sameJSON(p.parts[0], item, want[string(v.Items[i-1].Bytes)])
+				same = same && sameJSON(p.Part(1), item, want[string(v.Items[i-1].Bytes)])
 			}
 		}
 		return same
@@ -108,7 +109,7 @@ func checkTyped(t *rapid.T, s *parsed, value any, excused func(error) bool) {
 	want, _ := lib.UnmarshalJSON(strings.NewReader(string(payload)))
 	p, _ := s.Compile(nil)
 	typ, got, err := typedtest.Decode(s, payload)
-	if err != nil && !excused(err) || err == nil && !sameJSON(p.(*columnPlan), got, want) {
+	if err != nil && !excused(err) || err == nil && !sameJSON(p.(*typedjson.Plan), got, want) {
 		t.Fatalf("%s of %s: got %s of %s, %v", payload, s.text, typ.Format(got), typ, err)
 	}
 }

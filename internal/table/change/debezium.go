@@ -10,38 +10,25 @@ import (
 	"ottla/internal/table/rows"
 )
 
-// Debezium is the format of Debezium's relational connectors. Keys and values have a schema id, or
-// are JSON with a schema. Source: io.debezium.data.Envelope.
+// Debezium is the format of Debezium's relational connectors. See [rows.Decoder.Envelope] for the
+// forms of its records. Source: io.debezium.data.Envelope.
 func Debezium(d *rows.Decoder) Format {
-	return &debezium{
-		decoder:   d,
-		keyJSON:   newConnectJSON(),
-		valueJSON: newConnectJSON("op", "after"),
-		layouts:   map[[2]*typed.Type]*layout{},
-	}
+	return &debezium{decoder: d, layouts: map[[2]*typed.Type]*layout{}}
 }
 
 type debezium struct {
-	decoder            *rows.Decoder
-	keyJSON, valueJSON *connectJSON
-	layouts            map[[2]*typed.Type]*layout // by the types of the key and of the row
+	decoder *rows.Decoder
+	layouts map[[2]*typed.Type]*layout // by the types of the key and of the row
 }
 
-var errNoEnvelope = errors.New(`the value is not a Debezium envelope with "op" and a struct "after"; ` +
-	"for records that ExtractNewRecordState has flattened, use the mode last-value")
+var errNoEnvelope = errors.New(`the value is not a Debezium envelope with "op" and a struct "after"`)
 
 func (f *debezium) decode(ctx context.Context, r *rows.Record, e *event) error {
-	if r.Value == nil {
-		return f.change(ctx, r, opDelete, rows.Datum{}, e)
-	}
-	value, err := f.decoder.Value(ctx, r, &e.arena)
-	if err == nil && value.Type == nil {
-		value, err = f.valueJSON.decode(r.Value, &e.arena)
-	}
+	value, err := f.decoder.Envelope(ctx, r, &e.arena)
 	if err != nil {
 		return fmt.Errorf("value: %w", err)
 	}
-	if !value.Value.Valid { // Old versions of JsonConverter wrap a tombstone.
+	if !value.Value.Valid {
 		return f.change(ctx, r, opDelete, rows.Datum{}, e)
 	}
 	switch op := member(value, "op").Value.Bytes; string(op) {
@@ -80,9 +67,6 @@ func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, env
 		row = member(envelope, "after")
 	}
 	key, err := f.decoder.Key(ctx, r, &e.arena)
-	if err == nil && key.Type == nil && r.Key != nil {
-		key, err = f.keyJSON.decode(r.Key, &e.arena)
-	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("key: %w", err)

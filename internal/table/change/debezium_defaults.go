@@ -30,11 +30,8 @@ func (f *debezium) declarations(envelope *typed.Type) map[string]declaration {
 		return avroDeclarations(s.Text(false))
 	}
 	names := map[string]declaration{}
-	if s := f.valueJSON.last; s != nil && envelope == &s.typ {
-		row := s.parts[s.byName["after"]]
-		for name, i := range row.byName {
-			names[name] = row.parts[i].declared
-		}
+	for name, d := range f.decoder.Declarations() {
+		names[name] = declaration{d.Logical, d.Optional && !d.HasDefault}
 	}
 	return names
 }

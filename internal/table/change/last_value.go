@@ -32,7 +32,7 @@ func (f *lastValue) decode(ctx context.Context, r *rows.Record, e *event) error 
 		remember(f.layouts, value.Type, e.layout)
 	}
 	op := opUpsert
-	if r.Value == nil {
+	if value.Type == nil && !value.Value.Valid { // a tombstone, or a null payload
 		op = opDelete
 	}
 	items := e.add(op)

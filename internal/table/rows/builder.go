@@ -72,12 +72,8 @@ func AppendSchema() (_ typed.Type, lastID int) {
 // rowType returns the type of a row before its projection. value is that of a [Datum].
 func rowType(value *typed.Type) typed.Type {
 	var fields []typed.Field
-	switch {
-	case value == nil:
-	case value.Kind == typed.Struct:
-		fields = value.Fields
-	default:
-		fields = []typed.Field{{Name: ValueColumn, Type: *value}}
+	if value != nil {
+		fields = valueFields(*value)
 	}
 	return typed.Type{Kind: typed.Struct, Fields: slices.Concat(recordFields, fields)}
 }

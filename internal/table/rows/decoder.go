@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/schema"
 	"ottla/internal/schema/typed"
+	"ottla/internal/schema/typedjson"
 	"ottla/internal/table"
 )
 
@@ -27,18 +28,34 @@ type Datum struct {
 	Value typed.Value
 }
 
+// Values says which values [Decoder.Value] decodes.
+type Values int
+
+// Each choice but the last includes those before it.
+const (
+	Registered Values = iota // those with a schema id, and JSON if there is a subject
+	Connect                  // JSON with a schema of Kafka Connect
+	JSON                     // all others, as JSON objects whose types are inferred
+	None
+)
+
 // A Decoder decodes the keys and values of one topic. It remembers which ids
 // are unknown and which version of a subject is the last, so use a new one for
-// each batch of work. It is not safe for concurrent use.
+// each batch of work. It is not safe for concurrent use. Set its fields before its first use.
 type Decoder struct {
-	// Untyped says that no record of the topic is known to have had a schema. If the registry is
-	// off, data that begins like a schema id then is bytes.
+	Values Values
+	// Untyped says that no record of the topic is known to have had a schema id. If the registry is
+	// off, data that begins like one then has none.
 	Untyped bool
+	// Table is the table's schema. JSON without a schema keeps the types of its columns.
+	Table typed.Type
 
-	registry   table.Schemas
-	key, value part
-	schemas    cache[schemaKey, foundSchema]
-	decoders   cache[decoderKey, *compiled]
+	registry             table.Schemas
+	key, value, envelope part
+	schemas              cache[schemaKey, foundSchema]
+	decoders             cache[decoderKey, *compiled]
+	reader               typedjson.Reader
+	envelopes            envelopes
 }
 
 // A part is the keys or the values of a topic.
@@ -46,6 +63,9 @@ type part struct {
 	header       string // that may have the schema id
 	subject      string // by the topic's name
 	plainSubject string // that types data without an id, or ""
+	strict       bool   // JSON must fit its schema, and gets no ExtraColumn from that
+	connect      connectParser
+	inference    *inference // nil until it is needed
 }
 
 type schemaKey struct {
@@ -64,10 +84,22 @@ type decoderKey struct {
 	message string
 }
 
+// compiled is what was compiled for the values of one type.
 type compiled struct {
 	typed.Decoder
 	typ typed.Type
 	err error // why there is no Decoder
+
+	plan     *typedjson.Plan        // for JSON; in another format it is nil until it is needed
+	isJSON   bool                   // plan is the Decoder
+	extended typed.Type             // see extendedType
+	declared map[string]Declaration // of the fields, if the schema is Kafka Connect's
+}
+
+func newCompiled(d typed.Decoder) *compiled {
+	c := &compiled{Decoder: d, typ: d.Type()}
+	c.plan, c.isJSON = d.(*typedjson.Plan)
+	return c
 }
 
 // NewDecoder returns a decoder. registry is nil if it is off. Unless subject is
@@ -75,20 +107,31 @@ type compiled struct {
 func NewDecoder(registry table.Schemas, topic, subject string) *Decoder {
 	return &Decoder{
 		registry: registry,
-		key:      part{header: schema.KeyHeader, subject: topic + "-key"},
+		key:      part{header: schema.KeyHeader, subject: topic + "-key", strict: true},
+		envelope: part{header: schema.ValueHeader, subject: topic + "-value", strict: true},
 		value:    part{header: schema.ValueHeader, subject: topic + "-value", plainSubject: subject},
 	}
 }
 
-// Key is like [Decoder.Value] for the record's key.
-func (d *Decoder) Key(ctx context.Context, r *Record, a *typed.Arena) (Datum, error) {
-	return d.decode(ctx, &d.key, r.Key, r.header(d.key.header), a)
-}
-
-// Value decodes a record's value into a. An error either wraps
-// [ErrUnavailable], or says why the value does not decode.
+// Value decodes a record's value into a. The result is zero for a tombstone, and for JSON whose
+// payload is null. An error either wraps [ErrUnavailable], or says why the value does not decode.
 func (d *Decoder) Value(ctx context.Context, r *Record, a *typed.Arena) (Datum, error) {
-	return d.decode(ctx, &d.value, r.Value, r.header(d.value.header), a)
+	if r.Value == nil || d.Values == None {
+		return Datum{Value: nullable(r.Value)}, nil
+	}
+	p := &d.value
+	id, payload, hasID := split(r.Value, r.header(p.header), a)
+	switch {
+	case hasID && (d.registry != nil || !d.Untyped || p.plainSubject != ""):
+		return d.decodeByID(ctx, p, id, payload, a)
+	case p.plainSubject == "":
+		return d.decodeJSON(r.Value, a)
+	}
+	datum, err := d.decodePayload(ctx, schemaKey{part: p}, payload, a)
+	if err != nil {
+		return Datum{}, fmt.Errorf("subject %q: %w", p.plainSubject, err)
+	}
+	return datum, nil
 }
 
 // Source returns the schema of a [Datum]'s type, or nil if the Decoder does not have it.
@@ -101,22 +144,12 @@ func (d *Decoder) Source(t *typed.Type) schema.Schema {
 	return nil
 }
 
-func (d *Decoder) decode(ctx context.Context, p *part, data, header []byte, a *typed.Arena) (Datum, error) {
-	if data == nil {
-		return Datum{}, nil
-	}
-	id, payload, hasID := split(data, header, a)
-	if (!hasID || d.registry == nil && d.Untyped) && p.plainSubject == "" {
-		return Datum{Value: typed.BytesValue(data)}, nil
-	}
+func (d *Decoder) decodeByID(ctx context.Context, p *part, id schema.ID, payload []byte, a *typed.Arena) (Datum, error) {
 	datum, err := d.decodePayload(ctx, schemaKey{p, id}, payload, a)
-	switch {
-	case err == nil:
-		return datum, nil
-	case hasID:
+	if err != nil {
 		return Datum{}, fmt.Errorf("schema %v: %w", id, err)
 	}
-	return Datum{}, fmt.Errorf("subject %q: %w", p.plainSubject, err)
+	return datum, nil
 }
 
 // split is [schema.Split] without its allocation. If there is no id, the payload is data.
@@ -135,19 +168,38 @@ func split(data, header []byte, a *typed.Arena) (id schema.ID, payload []byte, o
 
 func (d *Decoder) decodePayload(ctx context.Context, key schemaKey, payload []byte, a *typed.Arena) (Datum, error) {
 	found, err := d.find(ctx, key)
-	if err == nil && found.encode {
-		payload, err = found.schema.Encode(payload, "")
-	}
 	if err != nil {
 		return Datum{}, err
+	}
+	var text []byte // JSON that is read as it is
+	if found.encode {
+		if encoded, err := found.schema.Encode(payload, ""); err == nil {
+			payload = encoded
+		} else { // As much of it as fits the type becomes columns.
+			text, payload = payload, firstMessage
+		}
 	}
 	c, err := d.compile(found.schema, payload)
+	switch {
+	case err != nil:
+		return Datum{}, err
+	case c.isJSON:
+		text = payload
+	case text == nil:
+		v, err := c.Decode(payload, a)
+		return Datum{&c.typ, v}, err
+	case c.plan == nil:
+		c.plan = typedjson.Of(c.typ)
+	}
+	tree, err := d.reader.Parse(text)
 	if err != nil {
 		return Datum{}, err
 	}
-	v, err := c.Decode(payload, a)
-	return Datum{&c.typ, v}, err
+	return d.readJSON(key.part, c, tree, a)
 }
+
+// firstMessage is a payload that selects the type which Encode uses, in each format.
+var firstMessage = []byte{0}
 
 func (d *Decoder) find(ctx context.Context, key schemaKey) (foundSchema, error) {
 	found, ok := d.schemas.get(key)
@@ -182,9 +234,10 @@ func (d *Decoder) compile(s schema.Schema, payload []byte) (*compiled, error) {
 	if c, ok := d.decoders.get(key); ok {
 		return c, c.err
 	}
-	c := new(compiled)
-	if c.Decoder, c.err = s.(typed.Compiler).Compile(payload); c.err == nil {
-		c.typ = c.Type()
+	decoder, err := s.(typed.Compiler).Compile(payload)
+	c := &compiled{err: err}
+	if err == nil {
+		c = newCompiled(decoder)
 	}
 	d.decoders.put(key, c, countFields(c.typ))
 	return c, c.err
