@@ -9,10 +9,14 @@ import (
 // a buffer is wasted.
 const (
 	minBufferShift = 10 // 1 KiB
-	maxBufferShift = 23 // buffers above 8 MiB are left to the garbage collector
+	maxBufferShift = 24
 	bufferSteps    = 4
 	bufferClasses  = (maxBufferShift-minBufferShift)*bufferSteps + 1
 )
+
+// maxPooled is the size of the largest class, 16 MiB. Larger buffers are left to the garbage
+// collector. A Produce of franz-go reaches that size if it has full batches for many partitions.
+const maxPooled = 1 << maxBufferShift
 
 // A buffer is pooled memory. It is handed on by pointer so that putting it back
 // allocates nothing.
@@ -26,7 +30,7 @@ func bufferClass(n int) (class, size int) {
 	if n <= 1<<minBufferShift {
 		return 0, 1 << minBufferShift
 	}
-	if n > 1<<maxBufferShift {
+	if n > maxPooled {
 		return -1, n
 	}
 	shift := bits.Len(uint(n-1)) - 1 // 1<<shift < n <= 1<<(shift+1)

@@ -373,7 +373,7 @@ func (c *Conn) mayHold(s *slot) bool {
 	if first {
 		c.held.since = s.handled
 	}
-	c.held.bytes += c.frames.usual
+	c.held.bytes += c.frames.last
 	if s.req.API.Pipelined && s.throttle <= 0 && c.held.bytes <= holdBytes &&
 		s.handled.Sub(c.held.since) <= holdFor && c.pool().hasRoom() && c.frames.arrived() {
 		c.answers.wakeAfter(holdMost) // not only for the first: an earlier timer may have fired since

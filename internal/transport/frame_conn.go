@@ -127,6 +127,9 @@ func (w *FrameConn) buffer(n int) *buffer {
 	return w.buf
 }
 
+// maxUsual bounds the first buffer of a response, in bytes.
+const maxUsual = 2 << 20
+
 // flush writes what is gathered.
 func (w *FrameConn) flush() error {
 	n := w.gathered()

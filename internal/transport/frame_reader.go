@@ -21,9 +21,6 @@ const (
 	firstStep = 4 << 10
 	// provenStep takes its place once the connection has sent a whole frame above firstStep.
 	provenStep = 64 << 10
-	// maxUsual bounds what a connection may claim on the strength of its last frame:
-	// a Produce of batch.size and max.request.size as clients have them.
-	maxUsual = 2 << 20
 	// minProgress is how many bytes count as progress of an unfinished frame.
 	minProgress = 16 << 10
 )
@@ -57,9 +54,13 @@ type frameReader struct {
 	r, w   int // unread bytes of in
 	// deadline is that of conn's reads; zero if it has to be set.
 	deadline time.Time
-	// usual is the size of the last frame: the next may be as large at once.
-	usual int
-	// step is how much of the next frame is believed if usual is less.
+	// last is the size of the last frame.
+	last int
+	// believed is how many bytes of the next frame get memory before they have arrived. It is twice
+	// the size of the last frames, so that a busy producer's frame is rarely copied to a larger
+	// buffer.
+	believed int
+	// step is how much of the next frame is believed at least.
 	step int
 	// idle tells others of a frame that holds memory while it waits for its client or its turn.
 	idle idleMemory
@@ -187,7 +188,7 @@ var errIdle = errors.New("no request")
 // body reads the size bytes of a frame into f, taking its memory from p. A frame
 // that does not get on for progress is refused; waiting for memory does not count.
 func (fr *frameReader) body(ctx context.Context, f *frame, p *pool, size int, progress time.Duration) error {
-	if err := f.grow(ctx, p, min(size, max(firstStep, fr.step, fr.usual))); err != nil {
+	if err := f.grow(ctx, p, min(size, max(firstStep, fr.step, fr.believed))); err != nil {
 		return err
 	}
 	n := copy(f.buf.b[:min(size, cap(f.buf.b))], fr.in[fr.r:fr.w])
@@ -224,7 +225,8 @@ func (fr *frameReader) body(ctx context.Context, f *frame, p *pool, size int, pr
 		fr.r, fr.w = 0, copy(fr.in[:], f.buf.b[size:])
 		f.buf.b = f.buf.b[:size]
 	}
-	if fr.usual = min(size, maxUsual); size > firstStep {
+	fr.last, fr.believed = size, min(max(2*size, fr.believed/2), maxPooled)
+	if size > firstStep {
 		fr.step = provenStep
 	}
 	return nil

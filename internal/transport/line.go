@@ -169,7 +169,7 @@ func (l *Line) readFrame() ([]byte, error) {
 			_, err = c.in.Discard(size)
 		}
 		return frame, err
-	case size > 1<<maxBufferShift:
+	case size > maxPooled:
 		return c.readBody(size)
 	}
 	l.response = getBuffer(size)
