@@ -57,3 +57,32 @@ func TestKustomization(t *testing.T) {
 		}
 	}
 }
+
+// A Secret is known by its namespace and name, and is checked only if a user needs it.
+func TestKubernetesSecrets(t *testing.T) {
+	secret := func(namespace, rest string) string {
+		return "---\nkind: Secret\nmetadata: {name: shop, namespace: '" + namespace + "'}\n" + rest + "\n"
+	}
+	a, b, anywhere := secret("a", "stringData: {password: of-a}"), secret("b", "stringData: {password: of-b}"), secret("", "stringData: {password: of-any}")
+	plain, encrypted := secret("c", "data: {password: hunter2}"), secret("c", "sops: {version: 3}\ndata: {password: 'ENC[…]'}")
+	for _, c := range []struct{ namespace, secrets, password, refusal string }{
+		{"a", a + b + anywhere + plain + encrypted + "---\nkind: Secret\nmetadata: 7\n", "of-a", ""},
+		{"b", a + b, "of-b", ""},
+		{"b", a + anywhere, "of-any", ""},
+		{"b", a, "", ""},
+		{"", a, "of-a", ""},
+		{"", a + b, "", "also in the namespace a"},
+		{"a", a + a, "", "already declared at"},
+		{"c", plain, "", "not base64"},
+		{"c", encrypted, "", "SOPS"},
+	} {
+		f, err := load("kind: KafkaUser\nmetadata: {name: shop, namespace: '" + c.namespace + "'}\nspec: {authentication: {type: scram-sha-512}}\n" + c.secrets)
+		if err != nil {
+			t.Fatal(err)
+		}
+		password, err := (&planner{files: f}).password("shop", f.sections[usersKey].(users)["shop"])
+		if password != c.password || (err == nil) != (c.refusal == "") || err != nil && (!strings.Contains(err.Error(), c.refusal) || strings.Contains(err.Error(), "hunter2")) {
+			t.Errorf("a user in %q with\n%sgets %q, %v; want %q, %q", c.namespace, c.secrets, password, err, c.password, c.refusal)
+		}
+	}
+}

@@ -55,7 +55,6 @@ func TestInvalidFiles(t *testing.T) {
 		{v + "acls: [{principal: a, resourceType: cluster}]\n", "needs operations"},
 		{"apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopik\n", "did you mean KafkaTopic?"},
 		{topic + "metadata: {name: a, labels: {strimzi.io/cluster: x}}\n---\n" + topic + "metadata: {name: b, labels: {strimzi.io/cluster: y}}\n", "files of one cluster"},
-		{"kind: Secret\nmetadata: {name: a}\ndata: {password: hunter2}\n", "not base64"},
 	} {
 		if _, err := load(c.text); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v; want %q, and no secret", c.text, err, c.want)

@@ -1,7 +1,6 @@
 package declare
 
 import (
-	"encoding/base64"
 	"slices"
 	"strings"
 
@@ -16,9 +15,9 @@ import (
 
 // strimzi is what Kubernetes resources say besides topics, users, ACLs and quotas.
 type strimzi struct {
-	cluster value                        // the label strimzi.io/cluster; not set if no resource has it
-	secrets map[string]map[string]string // by name and key
-	paused  []string                     // the users whose credentials, ACLs and quotas are never pruned
+	cluster value // the label strimzi.io/cluster; not set if no resource has it
+	secrets kubernetesSecrets
+	paused  []string // the users whose credentials, ACLs and quotas are never pruned
 }
 
 // The annotations by which Strimzi's operators leave a resource alone.
@@ -67,7 +66,7 @@ func (f *Files) readResource(m mapping) {
 	case kind == "KafkaUser":
 		f.readKafkaUser(f.strimziResource(m))
 	case kind == "Secret":
-		f.readSecret(m)
+		f.strimzi.secrets = append(f.strimzi.secrets, readSecret(m))
 	case strings.HasPrefix(m.get("apiVersion").text(), "kafka.strimzi.io/") && !slices.Contains(otherStrimziKinds, kind):
 		m.get("kind").fail("Strimzi has no kind %q; %s", kind, choose(kind, []string{"KafkaTopic", "KafkaUser"}))
 	default:
@@ -117,7 +116,7 @@ func (f *Files) readKafkaUser(metadata mapping, v value) {
 	if authentication := spec.get("authentication").mapping(); authentication.isSet() {
 		switch authentication.get("type").oneOf("", "scram-sha-512", "tls", "tls-external") {
 		case "scram-sha-512":
-			f.section(usersKey).(users).add(name, scramUser(metadata.value, authentication.value))
+			f.section(usersKey).(users).add(name, scramUser(metadata, authentication.value))
 		case "tls":
 			f.notef("%s: ottla issues no certificates; user %s needs one with the subject CN=%[2]s", metadata.place(), name)
 			fallthrough
@@ -139,13 +138,13 @@ func (f *Files) readKafkaUser(metadata mapping, v value) {
 	}
 }
 
-func scramUser(at, authentication value) user {
-	password := authentication.fields("type", "password").get("password")
-	if !password.isSet() {
-		return user{at: at}
+func scramUser(metadata mapping, authentication value) user {
+	u := user{at: metadata.value, namespace: metadata.get("namespace").text()}
+	if password := authentication.fields("type", "password").get("password"); password.isSet() {
+		ref := password.fields("valueFrom").get("valueFrom").fields("secretKeyRef").get("secretKeyRef").fields("name", "key", "optional")
+		u.secret, u.key = ref.get("name").required(), ref.get("key").required()
 	}
-	ref := password.fields("valueFrom").get("valueFrom").fields("secretKeyRef").get("secretKeyRef").fields("name", "key", "optional")
-	return user{at: at, secret: ref.get("name").required(), key: ref.get("key").required()}
+	return u
 }
 
 // readACLRule follows Strimzi's AclRule.
@@ -168,30 +167,4 @@ func (f *Files) readACLRule(principal string, v value) {
 		operations = append(operations, one)
 	}
 	f.section(aclsKey).(acls).add(v, l, name, operations)
-}
-
-// readSecret keeps the keys of a Secret for the users that name it.
-func (f *Files) readSecret(m mapping) {
-	keys := map[string]string{}
-	for key, v := range m.get("data").mapping().all() {
-		decoded, err := base64.StdEncoding.DecodeString(v.text())
-		if err != nil {
-			v.fail("%s is not base64; plain text belongs below stringData", key)
-		}
-		keys[key] = string(decoded)
-	}
-	for key, v := range m.get("stringData").mapping().all() {
-		keys[key] = v.text()
-	}
-	name := m.get("metadata").mapping().get("name").required()
-	switch {
-	case m.get("sops").isSet():
-		m.fail("the Secret %s is encrypted with SOPS; decrypt it first", name)
-	case f.strimzi.secrets[name] != nil:
-		m.fail("the Secret %s is declared twice", name)
-	case f.strimzi.secrets == nil:
-		f.strimzi.secrets = map[string]map[string]string{name: keys}
-	default:
-		f.strimzi.secrets[name] = keys
-	}
 }

@@ -22,6 +22,7 @@ type user struct {
 	at          value
 	reference   string
 	secret, key string
+	namespace   string // of its KafkaUser, and so of the Secret; may be empty
 }
 
 func (s users) read(v value) {
@@ -50,9 +51,12 @@ func (p *planner) password(name string, u user) (string, error) {
 		return p.resolve(u.at, u.reference)
 	}
 	secret, key := cmp.Or(u.secret, name), cmp.Or(u.key, "password")
-	password, found := p.files.strimzi.secrets[secret][key]
+	keys, err := p.files.strimzi.secrets.keys(u.namespace, secret)
+	if err != nil {
+		return "", err
+	}
+	password, found := keys[key]
 	if file := filepath.Join(secret, key); !found && p.opts.SecretsDir != "" && filepath.IsLocal(file) {
-		var err error
 		password, err = textfile.ReadValue(filepath.Join(p.opts.SecretsDir, file))
 		if found = err == nil; !found && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
