@@ -27,7 +27,7 @@ func (s StoredSchemas) problems() (problems []Problem) {
 			What:  "The schema registry has " + humanize.PluralOf(len(versions), "version", "versions") + " " + what,
 			Means: "Affected: " + names + ". " + means})
 	}
-	add(s.Unparsable, "that it cannot parse", "Clients get the stored text, but ottla cannot convert it, compare new versions with it, or validate and decode records by it. "+
+	add(s.Unparsable, "that it cannot parse", "Clients get the stored text, but ottla cannot compare new versions with it, or validate and decode records by it. "+
 		"Register a corrected version at the level NONE. Then delete the old one softly, which keeps its id readable.")
 	add(s.Encrypted, "with encrypted properties", "The property __enc__ shows that another registry has encrypted them with its metadata.encoder.secret, and clients get them so. "+
 		"Register a version with the plain values. Then delete the old one softly, which keeps its id readable.")

@@ -68,14 +68,8 @@ func (c *Cache) Print(s schema.Source, normalize bool, lease *budget.Lease) (str
 // Convert returns the other form of a [schema.Serializer] or a [schema.Resolver]. It keeps only the
 // text, so that readers evict no schema that validation uses.
 func (c *Cache) Convert(s schema.Source, lease *budget.Lease) (string, error) {
-	return c.converted.get(s, lease, func() (text string, _ int64, _ error) {
-		parsed, err := Parse(s)
-		switch parsed := parsed.(type) {
-		case schema.Serializer:
-			text = parsed.Serialized()
-		case schema.Resolver:
-			text = parsed.Resolved()
-		}
+	return c.converted.get(s, lease, func() (string, int64, error) {
+		text, err := convert(s)
 		return text, int64(len(text)), err
 	})
 }

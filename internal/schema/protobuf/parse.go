@@ -36,12 +36,8 @@ const mainFile = "the schema"
 
 // Parse compiles a schema and what it imports. The result is a *[Schema]. An import is either one
 // of the source's, or built in; none is read from disk.
-func Parse(source schema.Source) (parsed schema.Schema, err error) {
-	defer func() { // the libraries panic on some malformed texts and descriptors
-		if p := recover(); p != nil {
-			parsed, err = nil, fmt.Errorf("%s cannot be parsed: %v", mainFile, p)
-		}
-	}()
+func Parse(source schema.Source) (_ schema.Schema, err error) {
+	defer recoverAsError(&err)
 	files := sourceFiles{}
 	for _, i := range slices.Concat(source.Imports, []schema.Import{{Name: mainFile, Text: source.Text}}) {
 		f, err := parseFile(i.Name, i.Text)
@@ -84,6 +80,14 @@ func Parse(source schema.Source) (parsed schema.Schema, err error) {
 	}
 	s.index, s.tables = newMessageIndex(ofPayloads, files), sync.OnceValue(s.buildTables)
 	return s, nil
+}
+
+// recoverAsError is deferred around the libraries, which panic on some malformed texts and
+// descriptors.
+func recoverAsError(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("%s cannot be parsed: %v", mainFile, p)
+	}
 }
 
 // A sourceFile is one file of a schema, parsed and not yet linked.

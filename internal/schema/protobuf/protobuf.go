@@ -70,8 +70,10 @@ func (s *Schema) Text(normalize bool) string {
 // Serialized returns the file as a FileDescriptorProto in base64. Its name is "default", as in
 // Confluent's registry; clients replace that with the name of the reference. It has a default
 // json_name only if the source has, so that registering it again finds the same schema.
-func (s *Schema) Serialized() string {
-	descriptor := protodesc.ToFileDescriptorProto(s.file)
+func (s *Schema) Serialized() string { return s.serialize(protodesc.ToFileDescriptorProto(s.file)) }
+
+// serialize encodes the schema's descriptor, which it changes.
+func (s *Schema) serialize(descriptor *descriptorpb.FileDescriptorProto) string {
 	descriptor.Name = new("default")
 	if !s.hasJSONNames {
 		spelled := map[string]bool{}
