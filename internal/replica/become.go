@@ -18,6 +18,7 @@ import (
 
 func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *directory, c *Config, m *topicMetrics) *Partition {
 	p := &Partition{set: s, topic: topic, topicID: topicID, id: id, metrics: m, placed: &placedAsFound, following: make(chan struct{}, 1)}
+	p.firstProducerID = s.deleted[topic]
 	p.dir.Store(dir)
 	p.config.Store(c)
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
@@ -261,6 +262,7 @@ func (p *Partition) open() error {
 func (p *Partition) useLocked(log *storage.Log) {
 	p.mu.log = log
 	log.WatchHighWatermark(p.HighWatermark)
+	log.Producers().SetFirstID(p.firstProducerID)
 	log.SetConfig(p.config.Load().Log)
 }
 

@@ -126,6 +126,7 @@ type Set struct {
 	recoveries  *recoveries
 	repairs     *repair.Service
 	evictor     *evictor
+	deleted     deletedTopics
 
 	leaving        atomic.Bool // the broker stops; see HandOver
 	straysExamined atomic.Bool // SetStraysAside was called
@@ -148,7 +149,7 @@ type Set struct {
 func NewSet(o Options) *Set {
 	o.LagTimeMax = cmp.Or(o.LagTimeMax, 30*time.Second)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	s := &Set{o: o, nodeID: o.NodeID, logger: o.Logger, started: time.Now()}
+	s := &Set{o: o, nodeID: o.NodeID, logger: o.Logger, started: time.Now(), deleted: deletedTopics{}}
 	s.recoveries, s.evictor = newRecoveries(), newEvictor(s)
 	s.lagMax.Store(o.LagTimeMax.Milliseconds())
 	s.image.Store(metadata.Empty)
@@ -280,7 +281,9 @@ func (s *Set) Apply(d *metadata.Delta) {
 	if b := img.Broker(s.nodeID); b != nil && b.Incarnation == s.o.Incarnation {
 		s.brokerEpoch.Store(b.Epoch)
 	}
-	first := s.image.Swap(img) == metadata.Empty
+	before := s.image.Swap(img)
+	first := before == metadata.Empty
+	s.trackNewProducers(before, img)
 	// One delta may change both min.insync.replicas and an ISR or a leader. In between, the higher
 	// value holds: a lower one is safe only with the ISR that the controller has judged by it.
 	var lower []func()
@@ -289,6 +292,7 @@ func (s *Set) Apply(d *metadata.Delta) {
 	}
 	for c := range d.Topics() {
 		if c.New == nil {
+			s.deleted.add(c.Name(), img.NextProducerID)
 			s.deleteTopic(c.ID(), c.Name())
 		} else {
 			s.changeTopic(c, img, first)

@@ -19,6 +19,9 @@ type LeaderAppend struct {
 	// Coordinator says that the batch comes from a coordinator that leads this partition, or from
 	// the quorum. It knows its producers, so nothing of them is checked.
 	Coordinator bool
+	// OwnProducer says that this cluster has handed out the batch's producer id. Only then must a
+	// new producer begin with sequence 0.
+	OwnProducer bool
 	// HasRepairSource says that another replica is in sync, so a repair is worth waiting for.
 	HasRepairSource bool
 	// Joined is what [Producers.BeginVerification] returned before the coordinator of the batch's
@@ -188,8 +191,13 @@ func (l *Log) write(s *segment.Active, b []byte, headers []record.Header, marker
 		return Position{}, l.health.judge(fmt.Errorf("append to %s: %w", l.tp, err))
 	}
 	var last lastBatch
+	next := l.End().Offset
 	for i := range headers {
 		h := &headers[i]
+		if h.BaseOffset > next {
+			l.producers.untrackAll()
+		}
+		next = h.NextOffset()
 		l.epochs.assign(h.LeaderEpoch, h.BaseOffset)
 		l.producers.note(s, h, markers[i], pos, now.UnixMilli())
 		last = lastBatch{h.BaseOffset, int32(pos)}

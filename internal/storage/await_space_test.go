@@ -25,7 +25,7 @@ func TestDiskFillsDuringChange(t *testing.T) {
 		"truncation":      func(l *Log) error { return l.TruncateTo(1) },
 		"full truncation": func(l *Log) error { return l.TruncateFullyAndStartAt(10) },
 		"start behind remote storage": func(l *Log) error {
-			return l.StartBehind(Past{Producers: newReplay().Encode(), Epochs: []byte("0\n1\n0 0\n")}, 10)
+			return l.StartBehind(Past{Producers: newReplay(0).Encode(), Epochs: []byte("0\n1\n0 0\n")}, 10)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

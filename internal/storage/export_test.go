@@ -166,7 +166,7 @@ func checkExport(t *testing.T, l *Log, e *Export) {
 
 // producersAt builds the producer state as of offset end from the batches alone.
 func producersAt(l *Log, end int64) (*producerReplay, error) {
-	state := newReplay()
+	state := newReplay(0)
 	return state, state.replayRange(*l.segments.Load(), 0, end)
 }
 

@@ -22,9 +22,18 @@ type producerReplay struct {
 	// resetEpoch is the leader epoch at which the replay forgets the producers; 0 for none. See
 	// [ProducerReset].
 	resetEpoch int32
+	next       int64 // the offset after the last batch that was taken in
 }
 
-func newReplay() *producerReplay { return &producerReplay{State: producerstate.New()} }
+// newReplay begins a replay at an offset without a snapshot. Only at offset 0 does it miss no
+// producer.
+func newReplay(from int64) *producerReplay {
+	s := &producerReplay{State: producerstate.New()}
+	if from == 0 {
+		s.TrackFrom(0)
+	}
+	return s
+}
 
 // replayFrom begins a replay with a snapshot, see [producerstate.Decode].
 func replayFrom(snapshot []byte, now, expiration int64) (*producerReplay, error) {
@@ -200,6 +209,7 @@ func (s *producerReplay) replayAround(segments []*segment.Segment, gaps []integr
 // replayRange takes in the batches of offsets [from, end). With Filled set the transaction indexes
 // of all their segments are corrected by that, else only active ones are completed.
 func (s *producerReplay) replayRange(segments []*segment.Segment, from, end int64) error {
+	s.next = from
 	for i := max(0, segmentAt(segments, from)); i < len(segments) && max(from, segments[i].Base) < end; i++ {
 		in, to := segments[i], end
 		if i+1 < len(segments) { // corrupt bytes after a segment's last offset hide no batch
@@ -219,7 +229,16 @@ func (s *producerReplay) replayRange(segments []*segment.Segment, from, end int6
 			}
 		}
 	}
+	s.skipTo(end)
 	return nil
+}
+
+// skipTo notes that the replay continues at an offset. If it has passed over batches, which may be
+// compacted, deleted or corrupt, it does not know their producers.
+func (s *producerReplay) skipTo(offset int64) {
+	if offset > s.next {
+		s.UntrackAll()
+	}
 }
 
 // scan takes in a segment's batches of offsets [from, end), also those after corruption, and
@@ -256,7 +275,8 @@ func (s *producerReplay) scan(in *segment.Segment, from, end int64) (aborted []A
 				s.Reset()
 				s.resetEpoch = 0
 			}
-			if from = h.NextOffset(); !h.HasProducer() {
+			s.skipTo(h.BaseOffset)
+			if from, s.next = h.NextOffset(), h.NextOffset(); !h.HasProducer() {
 				continue
 			}
 			if t, ok := s.Note(h, b.Marker, Position{Offset: h.BaseOffset, SegmentBase: in.Base, Pos: int32(b.Pos)}, now); ok {

@@ -103,7 +103,8 @@ func (p *Producers) adopt(files segment.Files) error {
 // before the first segment are removed. now and expiration are in ms.
 func (p *Producers) loadSnapshot(snapshots []int64, plan integrity.Replay, now, expiration int64) (state *producerReplay, from int64, err error) {
 	first := p.extent.firstSegment()
-	state, from, found := newReplay(), p.extent.deletedTo(), false
+	from = p.extent.deletedTo()
+	state, found := newReplay(from), false
 	p.snapshotAt = -1
 	for _, offset := range slices.Backward(snapshots) {
 		if found && offset >= first {
@@ -167,7 +168,8 @@ func (l *Log) snapshotBeforeCompaction(end int64) error {
 // last. It was written when the next segment began. If it is gone, it is made again from an older
 // one and the batches since then.
 func (p *Producers) snapshotAfter(segments []*segment.Segment, i int) ([]byte, error) {
-	end, from, state := segments[i+1].Base, p.extent.deletedTo(), newReplay()
+	end, from := segments[i+1].Base, p.extent.deletedTo()
+	state := newReplay(from)
 	for at := i + 1; at >= 0; at-- {
 		b, err := vfs.ReadFile(p.dir.fs, p.snapshotPath(segments[at].Base))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

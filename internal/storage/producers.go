@@ -32,6 +32,7 @@ type Producers struct {
 		sync.Mutex
 		state   *producerstate.State
 		pending []pendingSnapshot // by offset
+		firstID int64             // see SetFirstID
 	}
 }
 
@@ -67,6 +68,7 @@ func (p *Producers) install(r *producerReplay) {
 
 func (p *Producers) replaceLocked(s *producerstate.State) {
 	s.Adopt(p.budget)
+	s.UntrackBelow(p.mu.firstID)
 	if p.mu.state != nil {
 		p.mu.state.Release()
 	}
@@ -111,6 +113,9 @@ func (p *Producers) admit(h *record.Header, marker *record.EndTxnMarker, a *Lead
 	} else if earlier, duplicate, err = s.Check(h); !duplicate && err == nil && !a.Unverified {
 		err = s.CheckVerified(h, a.Joined)
 	}
+	if marker == nil && err == nil && a.OwnProducer {
+		err = s.CheckFirst(h)
+	}
 	if marker == nil && !duplicate && a.HasRepairSource && known.AwaitsProducers() {
 		return earlier, false, ErrProducersLoading // it may repeat or follow a batch that the repair brings back
 	}
@@ -132,6 +137,29 @@ func (p *Producers) note(s *segment.Active, h *record.Header, marker *record.End
 	if ok {
 		s.AddAborted(aborted)
 	}
+}
+
+// TrackFrom is [producerstate.State.TrackFrom]. The next snapshot saves the change.
+func (p *Producers) TrackFrom(id int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.state.TrackFrom(max(id, p.mu.firstID))
+}
+
+// SetFirstID says that producers with lower ids may continue a sequence that they began in another
+// log, such as that of a deleted topic with the same name. The next snapshot saves the change.
+func (p *Producers) SetFirstID(id int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.firstID = id
+	p.mu.state.UntrackBelow(id)
+}
+
+// untrackAll is for a gap in the log's offsets, whose producers are unknown.
+func (p *Producers) untrackAll() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.state.UntrackAll()
 }
 
 // List returns the idempotent producers known, by id.

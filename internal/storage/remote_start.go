@@ -30,7 +30,7 @@ func (l *Log) StartBehind(past Past, offset int64) error {
 // recollect reads what is known of a log's past, and writes the producers of then to files.
 func (l *Log) recollect(files segment.Files, past *Past) (*producerReplay, []EpochStart, error) {
 	if past == nil {
-		return newReplay(), nil, nil
+		return newReplay(files.Base), nil, nil
 	}
 	epochs, err := ReadEpochs(past.Epochs)
 	if err != nil {

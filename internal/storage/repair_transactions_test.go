@@ -201,7 +201,7 @@ func TestRangeLeftToStore(t *testing.T) {
 	if _, unstable := l.Producers().FirstUnstable(3); unstable || !l.Producers().NeedsSnapshot() {
 		t.Errorf("the ranges are %+v", l.Integrity().All())
 	}
-	l.ok(l.RestoreProducers(newReplay().Encode(), 3))
+	l.ok(l.RestoreProducers(newReplay(0).Encode(), 3))
 	if all := l.Integrity().All(); len(all) > 0 {
 		t.Errorf("with a snapshot the ranges are %+v", all)
 	}

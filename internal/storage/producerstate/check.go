@@ -11,7 +11,7 @@ type Offsets struct{ First, Last int64 }
 func (s *State) Check(h *record.Header) (earlier Offsets, duplicate bool, err error) {
 	p := s.byID[h.ProducerID]
 	if p == nil {
-		return earlier, false, nil // never seen, or expired: any sequence will do
+		return earlier, false, nil // new or forgotten, see CheckFirst
 	}
 	// A coordinator gives the id of a transactional producer to nobody else, and such a producer
 	// writes only in transactions. So a plain batch with its id is somebody else's.

@@ -21,17 +21,22 @@ import (
 // batch that the producer may retry, the oldest first. Apache Kafka loads the entries into a map by
 // producer id (ProducerStateManager.loadProducerEntry). It keeps the last one, which is the one
 // that it would have written.
+//
+// Each range of tracked ids has an entry too. Its producer id is firstRangeID less the range's
+// first id, and its last offset is the range's end. Its timestamp is 0, so Apache Kafka and
+// release 0.11.0 drop it as expired. Their snapshots have no such entry, and track no ids.
 const (
 	snapshotVersion    = 1
 	snapshotHeaderSize = 10
 	snapshotEntrySize  = 46
+	firstRangeID       = record.NoProducerID - 1
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode returns the state as a producer snapshot.
 func (s *State) Encode() []byte {
-	entries := 0
+	entries := len(s.tracked)
 	for id, p := range s.byID {
 		entries += len(s.overtakenOf(id, p)) + max(1, int(p.count))
 	}
@@ -39,6 +44,10 @@ func (s *State) Encode() []byte {
 	b = binary.BigEndian.AppendUint16(b, snapshotVersion)
 	b = binary.BigEndian.AppendUint32(b, 0)
 	b = binary.BigEndian.AppendUint32(b, uint32(entries))
+	for _, r := range s.tracked {
+		expired := producer{epoch: record.NoProducerEpoch, coordinatorEpoch: -1}
+		b = expired.appendEntry(b, firstRangeID-r.from, sentBatch{lastOffset: r.to, lastSequence: record.NoSequence}, -1)
+	}
 	for id, p := range s.byID {
 		last := sentBatch{lastOffset: -1, lastSequence: record.NoSequence}
 		for _, overtaken := range s.overtakenOf(id, p) {
@@ -87,6 +96,10 @@ func Decode(b []byte, now, expiration int64) (*State, error) {
 	s := New()
 	for ; len(b) > 0; b = b[snapshotEntrySize:] {
 		id, p := decodeProducer(b)
+		if id <= firstRangeID {
+			s.tracked = append(s.tracked, idRange{firstRangeID - id, p.batches[0].lastOffset})
+			continue
+		}
 		batches := p.batches[:p.count]
 		if earlier := s.byID[id]; earlier != nil && earlier.epoch == p.epoch && p.count > 0 {
 			batches = append(s.retriable(id, earlier), batches...)
@@ -94,6 +107,7 @@ func Decode(b []byte, now, expiration int64) (*State, error) {
 		s.setRetriable(id, p, batches)
 		s.byID[id] = p
 	}
+	slices.SortFunc(s.tracked, func(a, b idRange) int { return cmp.Compare(a.from, b.from) })
 	s.Expire(now, expiration)
 	for id, p := range s.byID {
 		if p.txnFirst >= 0 {

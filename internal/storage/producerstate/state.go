@@ -22,6 +22,8 @@ type State struct {
 	byID map[int64]*producer
 	peak int   // the most producers that Expire has seen in byID
 	txns []txn // by first offset
+	// tracked has ids whose producers are in byID, or have never written. See first_batch.go.
+	tracked idSet
 	// endedFrom is the offset below which txns may lack markers, see MayLackUnreplicatedTxns.
 	endedFrom int64
 	// verifying are the transactions that are about to open here, by producer id.
@@ -43,7 +45,7 @@ type Budget interface {
 	IsSpent() bool
 }
 
-// New returns the state of a partition without producers.
+// New returns a state without producers, which tracks no ids.
 func New() *State { return &State{byID: map[int64]*producer{}} }
 
 // Adopt makes the state count in a budget.
@@ -81,6 +83,7 @@ func (s *State) entry(id int64) *producer {
 
 func (s *State) forget(id int64) {
 	delete(s.byID, id)
+	s.tracked = s.tracked.without(id)
 	s.setOvertaken(id, nil)
 	if s.budget != nil {
 		s.budget.Add(-1)
@@ -174,10 +177,15 @@ func (s *State) marker(h *record.Header, m *record.EndTxnMarker, now int64) (abo
 // Expire forgets the producers without an open transaction that wrote nothing for after ms.
 func (s *State) Expire(now, after int64) {
 	s.peak = max(s.peak, len(s.byID))
+	var expired []int64
 	for id, p := range s.byID {
 		if p.txnFirst < 0 && now-p.lastWritten >= after {
-			s.forget(id)
+			expired = append(expired, id)
 		}
+	}
+	slices.Sort(expired) // so that all replicas go on tracking the same ids
+	for _, id := range expired {
+		s.forget(id)
 	}
 	if len(s.byID) < s.peak/2 { // a map keeps the memory of deleted entries
 		s.byID, s.peak = maps.Collect(maps.All(s.byID)), len(s.byID)

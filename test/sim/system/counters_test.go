@@ -18,7 +18,7 @@ import (
 )
 
 // These operations bring counters close to their limits, which real clusters take years to reach.
-// A sequence number needs none: a producer may begin with any.
+// A sequence number needs none: a producer from another cluster may begin with any.
 
 // presetOffset has the logs of some "topics" begin at the offset "to". They must be empty, and may
 // be those of the coordinators. It changes the disks while all brokers are stopped.
