@@ -77,9 +77,9 @@ type GroupMember struct {
 type GroupPartition struct {
 	Topic        string   `json:"topic"`
 	Partition    int32    `json:"partition"`
-	Committed    int64    `json:"committed" doc:"offset of the first record that is yet to be read; -1 if none was committed"`
+	Committed    int64    `json:"committed" doc:"offset of the first record that is yet to be read; -1 if none was committed; a client may commit other negative values"`
 	End          int64    `json:"end_offset" doc:"-1 if unknown"`
-	Lag          int64    `json:"lag" doc:"records behind: all that the partition holds if none was committed; -1 if unknown"`
+	Lag          int64    `json:"lag" doc:"records behind: all that the partition holds if committed is negative; -1 if unknown"`
 	LagSeconds   *float64 `json:"lag_seconds" doc:"age of the oldest unread record; 0 if all is read, null if unknown"`
 	LagEstimated bool     `json:"lag_estimated" doc:"lag_seconds comes from the record's timestamp, not from when it was appended"`
 	MemberID     string   `json:"member_id,omitempty" doc:"the member that the partition is assigned to"`
@@ -273,7 +273,7 @@ func groupPartitions(members []GroupMember, committed kadm.OffsetResponses) []Gr
 		}
 	}
 	for _, o := range committed.Sorted() {
-		if o.Err == nil && o.At >= 0 && !seen.Lookup(o.Topic, o.Partition) {
+		if o.Err == nil && o.At != -1 && !seen.Lookup(o.Topic, o.Partition) {
 			rows = append(rows, GroupPartition{Topic: o.Topic, Partition: o.Partition, Committed: o.At, Metadata: o.Metadata})
 		}
 	}

@@ -57,6 +57,15 @@ func offset(n int64) string {
 	return humanize.Count(n)
 }
 
+// committedOffset is offset for that of a group. Clients may commit negative ones, and only -1
+// stands for none.
+func committedOffset(n int64) string {
+	if n == -1 {
+		return "-"
+	}
+	return humanize.Count(n)
+}
+
 func moment(t *time.Time) string {
 	if t == nil {
 		return "-"

@@ -25,7 +25,7 @@ func lagColumns(position string) []column[admin.GroupPartition] {
 	return []column[admin.GroupPartition]{
 		{title: "TOPIC", cell: func(p admin.GroupPartition) string { return p.Topic }},
 		{title: "PARTITION", right: true, cell: func(p admin.GroupPartition) string { return number(p.Partition) }},
-		{title: position, right: true, cell: func(p admin.GroupPartition) string { return offset(p.Committed) }},
+		{title: position, right: true, cell: func(p admin.GroupPartition) string { return committedOffset(p.Committed) }},
 		{title: "END", right: true, cell: func(p admin.GroupPartition) string { return offset(p.End) }},
 		{title: "LAG", right: true, cell: func(p admin.GroupPartition) string { return offset(p.Lag) }},
 		{title: "BEHIND", right: true, cell: func(p admin.GroupPartition) string { return behind(p.LagSeconds, p.LagEstimated) }},

@@ -27,7 +27,7 @@ var offsetDeletedListing = listing[OffsetDeleted]{
 	columns: []column[OffsetDeleted]{
 		{title: "TOPIC", cell: func(o OffsetDeleted) string { return o.Topic }},
 		{title: "PARTITION", right: true, cell: func(o OffsetDeleted) string { return number(o.Partition) }},
-		{title: "COMMITTED", right: true, cell: func(o OffsetDeleted) string { return offset(o.Committed) }},
+		{title: "COMMITTED", right: true, cell: func(o OffsetDeleted) string { return committedOffset(o.Committed) }},
 	},
 	name:  func(o OffsetDeleted) string { return fmt.Sprintf("%s-%d", o.Topic, o.Partition) },
 	empty: "no committed offsets in these partitions",
@@ -86,7 +86,7 @@ func doomed(group string, committed kadm.OffsetResponses, set kadm.TopicsSet) []
 	for _, o := range committed.Sorted() {
 		partitions, named := set[o.Topic]
 		_, chosen := partitions[o.Partition]
-		if named && o.At >= 0 && (chosen || len(partitions) == 0) {
+		if named && o.At != -1 && (chosen || len(partitions) == 0) {
 			rows = append(rows, OffsetDeleted{Group: group, Topic: o.Topic, Partition: o.Partition, Committed: o.At})
 		}
 	}

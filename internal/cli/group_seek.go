@@ -23,7 +23,7 @@ var seekListing = listing[admin.Seek]{
 	columns: []column[admin.Seek]{
 		{title: "TOPIC", cell: func(s admin.Seek) string { return s.Topic }},
 		{title: "PARTITION", right: true, cell: func(s admin.Seek) string { return number(s.Partition) }},
-		{title: "COMMITTED", right: true, cell: func(s admin.Seek) string { return offset(s.Before) }},
+		{title: "COMMITTED", right: true, cell: func(s admin.Seek) string { return committedOffset(s.Before) }},
 		{title: "NEW", right: true, cell: func(s admin.Seek) string { return humanize.Count(s.After) }},
 		{title: "CHANGE", right: true, cell: seekChange},
 		{title: "NEW LAG", right: true, cell: func(s admin.Seek) string { return humanize.Count(s.End - s.After) }},
@@ -154,7 +154,7 @@ func (a *app) seek(ctx context.Context, c *admin.Cluster, group string, plan []a
 	for i := range plan {
 		plan[i].DryRun = a.dryRun
 	}
-	if !slices.ContainsFunc(plan, func(s admin.Seek) bool { return s.Before >= 0 }) { // or the name is mistyped
+	if !slices.ContainsFunc(plan, func(s admin.Seek) bool { return s.Before != -1 }) { // or the name is mistyped
 		a.note("group %s has no committed offsets in these partitions yet", group)
 	}
 	if len(plan) == 0 || a.dryRun {

@@ -31,7 +31,8 @@ type offsetsPass struct {
 // in done which those are.
 //
 //   - An offset is kept within the committed records here. Beyond them, a consumer would skip the
-//     records that get those offsets after a power loss and a failover.
+//     records that get those offsets after a power loss and a failover. A negative offset names no
+//     record, and is copied as it is.
 //   - A group with members here is left alone.
 //   - A group that has had members here only moves forward: it may have read on meanwhile. The
 //     final pass moves it back too, since it may as well have been rewound at the source.
@@ -162,7 +163,9 @@ func (f *follower) followGroup(ctx context.Context, source, mine *listedGroup, w
 			errs.add(err)
 			continue
 		}
-		c.Offset = max(c.Offset, row.Start)
+		if c.Offset >= 0 {
+			c.Offset = max(c.Offset, row.Start)
+		}
 		if pass.final && c.Offset > row.End && row.End != row.SourceEnd {
 			errs.add(fmt.Errorf("partition %d of %s is not committed here up to offset %d yet", tp.Partition, tp.Topic, c.Offset))
 			continue

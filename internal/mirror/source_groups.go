@@ -94,7 +94,7 @@ func (s *source) commits(ctx context.Context, groups []listedGroup, wanted func(
 			resp.Fetched.Each(func(o kadm.OffsetResponse) {
 				if o.Err != nil && wanted(o.Topic) {
 					err = o.Err
-				} else if o.Err == nil && o.At >= 0 {
+				} else if o.Err == nil {
 					found[topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}] = commit{Offset: o.At, Metadata: o.Metadata}
 				}
 			})

@@ -93,7 +93,8 @@ type Group struct {
 	Offsets []Offset `json:"offsets"`
 }
 
-// An Offset is the next record that a group reads in a partition.
+// An Offset is the next record that a group reads in a partition. It names no record if a client
+// has committed a negative one.
 type Offset struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

@@ -305,7 +305,7 @@ func (r *Reader) addOffsets(ctx context.Context, groups []Group) (err error) {
 			}
 		}
 		for _, o := range f.Fetched.Sorted() {
-			if o.At >= 0 {
+			if g.isCommitted(o) {
 				groups[i].Offsets = append(groups[i].Offsets, Offset{o.Topic, o.Partition, o.At, []byte(o.Metadata)})
 			}
 		}
@@ -319,6 +319,10 @@ func (r *Reader) Offsets(ctx context.Context, g Group) (kadm.OffsetResponses, er
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil
 	}
-	committed.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 })
+	committed.DeleteFunc(func(o kadm.OffsetResponse) bool { return !g.isCommitted(o) })
 	return committed, err
 }
+
+// isCommitted reports whether the group has an offset that its coordinator has listed. A consumer
+// may commit any value, and a share group lists a partition without a start offset with -1.
+func (g Group) isCommitted(o kadm.OffsetResponse) bool { return o.At >= 0 || !g.Share && o.Err == nil }

@@ -135,6 +135,10 @@ func (c *clusterRestore) restoreGroup(ctx context.Context, g backup.Group, limit
 		if !exists { // the topic was created anew, with fewer partitions
 			continue
 		}
+		if o.Offset < 0 { // it names no record, and its client knows what it means
+			offsets.Add(kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: string(o.Metadata)})
+			continue
+		}
 		restored := kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: min(max(o.Offset, limit.start), limit.end), LeaderEpoch: -1}
 		if restored.At == o.Offset {
 			restored.Metadata = string(o.Metadata)

@@ -35,7 +35,7 @@ func NewMeter(v *view.View, replicas *replica.Set, peers *network.Peers) *Meter 
 // A Partition says how far a group has read a partition.
 type Partition struct {
 	ID        int32
-	Committed int64         // -1 if nothing was committed: then all records count as unread
+	Committed int64         // -1 if nothing was committed; below 0, all records count as unread
 	unread    int64         // offset of the first record that is yet to be read
 	finished  int64         // records behind unread that a share group is done with
 	Records   int64         // that are yet to be read; -1 if unknown

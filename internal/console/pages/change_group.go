@@ -108,7 +108,7 @@ func (p *Pages) authorizeSeek(ctx context.Context, group string, set kadm.Topics
 		}
 		set = kadm.TopicsSet{}
 		for _, partition := range g.Partitions {
-			if partition.Committed >= 0 {
+			if partition.Committed != -1 {
 				set.Add(partition.Topic, partition.Partition)
 			}
 		}
@@ -176,7 +176,7 @@ func (p *Pages) DeleteGroup(ctx context.Context, name string, typed Typed, dryRu
 	}
 	committed := 0
 	for _, partition := range g.Partitions {
-		if partition.Committed >= 0 {
+		if partition.Committed != -1 {
 			committed++
 		}
 	}

@@ -140,7 +140,8 @@ func (m *Machine) checkPartition(req *kmsg.OffsetCommitRequest, t *kmsg.OffsetCo
 	return nil
 }
 
-// commit writes the offset of one partition, with the id of the topic.
+// commit writes the offset of one partition, with the id of the topic. Any value is stored: some
+// clients commit -2 for the log start and -1 for the log end.
 func (m *Machine) commit(req *kmsg.OffsetCommitRequest, t *kmsg.OffsetCommitRequestTopic, p *kmsg.OffsetCommitRequestTopicPartition, expireMs int64, txn *runner.Txn) *kerr.Error {
 	metadata := ""
 	if p.Metadata != nil {
@@ -148,9 +149,6 @@ func (m *Machine) commit(req *kmsg.OffsetCommitRequest, t *kmsg.OffsetCommitRequ
 	}
 	if javaLength(metadata) > m.settings.OffsetMetadataMaxBytes {
 		return kerr.OffsetMetadataTooLarge
-	}
-	if p.Offset < 0 {
-		return kerr.InvalidRequest // Apache stores it, and then knows no offset
 	}
 	m.writeOffset(offsetKey{req.Group, t.Topic, p.Partition}, offset{
 		offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: metadata, topicID: m.image.TopicByName(t.Topic).ID, commitMs: m.nowMs(), expireMs: expireMs,

@@ -149,7 +149,7 @@ func (m partitionMetrics) collectGroups(metrics chan<- prometheus.Metric) {
 			_, known := sum(partitions)
 			for _, p := range partitions {
 				labels := []string{groups[i].Group, topic, strconv.Itoa(int(p.ID))}
-				if p.Committed >= 0 {
+				if p.Committed != -1 {
 					metrics <- prometheus.MustNewConstMetric(groupOffset, prometheus.GaugeValue, float64(p.Committed), labels...)
 				}
 				if known {
