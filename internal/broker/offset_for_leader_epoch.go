@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
@@ -38,12 +39,17 @@ var unknownEpochEnd = replica.EpochEnd{Epoch: -1, Offset: -1}
 
 func (l *lookup) epochEnd(replicaID int32, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition) (replica.EpochEnd, error) {
 	part, err := l.describable(topic, p.Partition)
-	if err != nil {
-		return unknownEpochEnd, err
+	end, anyReplica := unknownEpochEnd, replicaID == debugConsumerID
+	if err == nil {
+		end, err = part.EpochEnd(p.CurrentLeaderEpoch, p.LeaderEpoch, anyReplica)
 	}
-	end, err := part.EpochEnd(p.CurrentLeaderEpoch, p.LeaderEpoch, replicaID == debugConsumerID)
-	if err != nil {
-		return unknownEpochEnd, err
+	if err == nil {
+		return end, nil
 	}
-	return end, nil
+	// A leader that asks for a successor must learn of it even if the replica is gone or offline.
+	if now := l.broker.view.Image().PartitionByName(topic, p.Partition); anyReplica && l.follower && now != nil &&
+		0 <= p.CurrentLeaderEpoch && p.CurrentLeaderEpoch < now.LeaderEpoch {
+		return unknownEpochEnd, kerr.FencedLeaderEpoch
+	}
+	return unknownEpochEnd, err
 }

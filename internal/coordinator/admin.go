@@ -21,7 +21,7 @@ func (r *request) listGroups(req *kmsg.ListGroupsRequest, done func(kmsg.Respons
 		resp.Groups = []kmsg.ListGroupsResponseGroup{}
 		for _, part := range parts {
 			part := part.(*kmsg.ListGroupsResponse)
-			if part.ErrorCode != 0 && part.ErrorCode != kerr.NotCoordinator.Code {
+			if part.ErrorCode != 0 {
 				resp.ErrorCode = part.ErrorCode
 			}
 			for _, lg := range part.Groups {

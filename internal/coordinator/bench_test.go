@@ -26,6 +26,7 @@ func (l *sinkLog) Acknowledged() int64                     { return l.end }
 func (l *sinkLog) Bounds() (start, end int64)              { return 0, 0 }
 func (l *sinkLog) Read(int64, int, []byte) ([]byte, error) { return nil, nil }
 func (l *sinkLog) Subscribe(func()) runner.Subscription    { return l }
+func (l *sinkLog) Confirm(context.Context, int32) error    { return nil }
 func (l *sinkLog) Arm()                                    {}
 func (l *sinkLog) Close()                                  {}
 func (l *sinkLog) Writable() bool                          { return true }

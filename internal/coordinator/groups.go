@@ -65,7 +65,7 @@ func NewGroups(o Options, t *Transactions, s *Shares) *Groups {
 	g.matches, g.creations = newCourier(g.match), newCourier(g.create)
 	g.runner = runner.New(runner.Options[group.Op]{
 		NodeID: o.NodeID, Topic: records.GroupTopic, Find: o.Log, Decode: records.DecodeGroup, Perform: g.perform, Writes: group.Op.Writes, Settings: settingsOf(o.Config), Logger: o.Logger,
-		Ledgers: o.Ledgers, Kinds: group.Kinds[:],
+		Ledgers: o.Ledgers, Kinds: group.Kinds[:], IsHarmless: isHarmless,
 		New: func(img *metadata.Image, c *config.Config, a *capacity.Account) runner.Machine[group.Op] {
 			return group.New(img, c, a)
 		},

@@ -295,7 +295,7 @@ func (r *txnRequest) list(req *kmsg.ListTransactionsRequest, done func(kmsg.Resp
 		}
 		for _, part := range parts {
 			part := part.(*kmsg.ListTransactionsResponse)
-			if part.ErrorCode != 0 && part.ErrorCode != kerr.NotCoordinator.Code {
+			if part.ErrorCode != 0 {
 				done(protocol.ErrorAnswer(req, part.ErrorCode))
 				return
 			}

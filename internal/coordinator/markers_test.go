@@ -176,7 +176,7 @@ func TestDeposedTransactionCoordinator(t *testing.T) {
 					want(t, "a retry", ask[*kmsg.EndTxnResponse](b, req).ErrorCode, 0)
 					want(t, "state", b.state("a"), "CompleteCommit")
 				}
-				b.log.Set(func() { b.log.HoldHW = true })
+				b.log.Set(func() { b.log.HoldHW, b.log.Replicas = true, make(chan error) })
 				responses := make(chan kmsg.Response, 1)
 				b.txns.Handle(t.Context(), req, func(resp kmsg.Response) { responses <- resp })
 				if resp := <-responses; !protocol.HasCode(resp, kerr.CoordinatorNotAvailable.Code) {

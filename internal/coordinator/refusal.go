@@ -12,8 +12,13 @@ import (
 
 // codeOf returns the error code for a request that the runner has not answered.
 func codeOf(req kmsg.Request, err error) int16 {
-	if errors.Is(err, runner.ErrNotReplicated) && req.Key() == kmsg.OffsetFetch.Int16() {
+	switch key := kmsg.Key(req.Key()); {
+	case key == kmsg.OffsetFetch && errors.Is(err, runner.ErrNotReplicated):
 		return kerr.NotCoordinator.Code // consumers before 3.9 try again after no other
+	case (key == kmsg.ListGroups || key == kmsg.ListTransactions) && errors.Is(err, runner.ErrNotLeader):
+		// The broker's metadata may still name it as the leader, so a list without the partition
+		// would pass for complete. Clients ask the same broker again after this code.
+		return kerr.CoordinatorLoadInProgress.Code
 	}
 	return runnerCode(err)
 }

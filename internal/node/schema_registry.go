@@ -41,7 +41,7 @@ func (n *Node) SchemaBudget() budget.Budget { return n.schemaBudget }
 func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 	const key = "ottla.schema.registry.listener"
 	n := b.node
-	b.SchemasLog = &hosting.SchemasLog{View: n.view, Replicas: b.Replicas, Topics: b.Topics, Peers: n.peers, MayBeStale: n.contact.MayBeReplaced}
+	b.SchemasLog = &hosting.SchemasLog{Cluster: b.cluster(), Replicas: b.Replicas, Topics: b.Topics}
 	address := n.view.Static.String(key)
 	if address == "" {
 		b.Validator = validate.New(nil)

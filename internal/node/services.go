@@ -129,12 +129,16 @@ func (b *brokerRole) startReplicas(ctx context.Context) (service, error) {
 	return s, nil
 }
 
+func (b *brokerRole) cluster() hosting.Cluster {
+	return hosting.Cluster{View: b.node.view, Peers: b.node.peers, MayBeStale: b.node.contact.MayBeReplaced}
+}
+
 func (b *brokerRole) coordinatorOptions() coordinator.Options {
 	n := b.node
 	return coordinator.Options{
 		NodeID: n.view.NodeID, Config: n.view.Static, Authorize: n.authorizer.Allows, Ledgers: n.view.Ledgers, Logger: n.loggers.Named("coordinator"),
 		Log: func(topicID uuid.UUID, partition int32) (runner.Log, error) {
-			return hosting.InternalLog(b.Replicas, topicID, partition)
+			return hosting.InternalLog(b.cluster(), b.Replicas, topicID, partition)
 		},
 	}
 }

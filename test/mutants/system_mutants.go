@@ -139,7 +139,7 @@ var systemMutants = []mutant{
 		new: "return end - int64(h.Count), nil",
 	},
 	{
-		name: "the registry trusts a leader that was replaced", file: "internal/broker/hosting/schemas_confirm.go",
+		name: "the registry trusts a leader that was replaced", file: "internal/broker/hosting/confirm.go",
 		old: "return len(left) < minISR ||",
 		new: "return true ||",
 	},

@@ -7,26 +7,33 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/errcode"
+	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 )
 
 // InternalLog returns the replica of an internal topic's partition, for its coordinator.
-func InternalLog(replicas *replica.Set, topicID uuid.UUID, partition int32) (runner.Log, error) {
+func InternalLog(c Cluster, replicas *replica.Set, topicID uuid.UUID, partition int32) (runner.Log, error) {
 	p, err := replicas.Get(topicID, partition)
 	if err != nil {
 		return nil, err
 	}
-	return internalLog{p}, nil
+	return internalLog{p, c}, nil
 }
 
 // An internalLog is a partition of an internal topic that this broker leads, as its
 // coordinator uses it.
-type internalLog struct{ *replica.Partition }
+type internalLog struct {
+	*replica.Partition
+	cluster Cluster
+}
 
 // Append implements runner.Log.
 func (l internalLog) Append(batch []byte, leaderEpoch int32) (end int64, err error) {
@@ -48,6 +55,49 @@ func (l internalLog) Append(batch []byte, leaderEpoch int32) (end int64, err err
 		return 0, err
 	}
 	return a.LastOffset + 1, nil
+}
+
+const (
+	confirmAttempt = time.Second            // how long the replicas have to respond
+	confirmPause   = 100 * time.Millisecond // before they are asked again
+)
+
+// Confirm implements runner.Log. Like a write, it waits for a replica that is needed until that
+// responds or has left the ISR.
+func (l internalLog) Confirm(ctx context.Context, leaderEpoch int32) error {
+	// The coordinators get a change of the metadata before it is published.
+	err := l.cluster.View.Await(ctx, func(img *metadata.Image) bool {
+		p := img.Partition(l.TopicID(), l.ID())
+		return p != nil && p.LeaderEpoch >= leaderEpoch
+	})
+	if err != nil {
+		return err
+	}
+	for {
+		err := l.confirmOnce(ctx)
+		if err == nil || errors.Is(err, runner.ErrNotLeader) || sleep.For(ctx, confirmPause) != nil {
+			return err
+		}
+	}
+}
+
+// confirmOnce asks the replicas. If too few are in sync and the others do not respond, only the
+// controller could tell of a successor. The coordinator then serves as long as it hears from that.
+func (l internalLog) confirmOnce(ctx context.Context) error {
+	img := l.cluster.View.Image()
+	if p := img.Partition(l.TopicID(), l.ID()); p == nil || p.Leader != l.cluster.View.NodeID {
+		return runner.ErrNotLeader
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmAttempt)
+	defer cancel()
+	err := l.cluster.confirmEpoch(ctx, img, l.Topic(), l.ID())
+	switch {
+	case errors.Is(err, kerr.FencedLeaderEpoch):
+		return fmt.Errorf("%w: %w", runner.ErrNotLeader, err)
+	case errors.Is(err, errTooFewInSync) && !l.cluster.MayBeStale():
+		return nil
+	}
+	return err
 }
 
 // Writable implements runner.Log.

@@ -13,8 +13,6 @@ import (
 	"ottla/internal/broker/autocreate"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/errcode"
-	"ottla/internal/host/network"
-	"ottla/internal/host/view"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
@@ -29,12 +27,9 @@ const schemasFetchBytes = 1 << 20
 
 // A SchemasLog implements [registry.Log].
 type SchemasLog struct {
-	View     *view.View
+	Cluster
 	Replicas *replica.Set
 	Topics   *autocreate.Creator
-	Peers    *network.Peers
-	// MayBeStale reports whether the controller's silence leaves the metadata in doubt.
-	MayBeStale func() bool
 }
 
 // local returns this broker's replica of _schemas.
@@ -63,7 +58,7 @@ func (l *SchemasLog) IsUnwritable() bool {
 	}
 	img := l.View.Image()
 	p := schemasPartition(img)
-	return p == nil || img.Broker(p.Leader) == nil || !l.hasRegistry(img.Broker(p.Leader)) || len(p.ISR) < l.minISR(img, p)
+	return p == nil || img.Broker(p.Leader) == nil || !l.hasRegistry(img.Broker(p.Leader)) || len(p.ISR) < l.minISR(img, records.SchemasTopic, p)
 }
 
 // hasRegistry reports whether a broker runs a release with a registry.
@@ -72,9 +67,19 @@ func (l *SchemasLog) hasRegistry(b *metadata.Broker) bool {
 	return level >= protocol.OttlaVersion1 || b.ID == l.View.NodeID
 }
 
-// minISR returns how many replicas of the partition a write needs.
-func (l *SchemasLog) minISR(img *metadata.Image, p *metadata.Partition) int {
-	return min(len(p.Replicas), l.View.Config().Topic(img.Config(metadata.TopicResource(records.SchemasTopic))).Int("min.insync.replicas"))
+// ConfirmLeader implements [registry.Log].
+func (l *SchemasLog) ConfirmLeader(ctx context.Context) error {
+	if _, err := l.leader(ctx); err != nil {
+		return err
+	}
+	img := l.View.Image()
+	if schemasPartition(img) == nil {
+		return registry.ErrNoLeader
+	}
+	if err := l.confirmEpoch(ctx, img, records.SchemasTopic, 0); err != nil {
+		return fmt.Errorf("%w that its replicas confirm: %w", registry.ErrNoLeader, err)
+	}
+	return nil
 }
 
 // IsMirrored implements [registry.Log].
@@ -121,7 +126,7 @@ func (l *SchemasLog) Append(ctx context.Context, batch []byte, epoch int32) (off
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", registry.ErrNoLeader, err)
 	}
-	end, err := internalLog{part}.Append(batch, epoch)
+	end, err := internalLog{part, l.Cluster}.Append(batch, epoch)
 	switch {
 	case errors.Is(err, runner.ErrNotLeader):
 		return 0, registry.ErrNoLeader
@@ -215,11 +220,6 @@ func schemasPartition(img *metadata.Image) *metadata.Partition {
 // call sends a request to the leader. It gives up when another broker leads, since the old one may
 // be frozen.
 func (l *SchemasLog) call(ctx context.Context, leader int32, purpose string, req kmsg.Request) (kmsg.Response, error) {
-	return l.callUntil(ctx, func(p *metadata.Partition) bool { return p.Leader != leader }, leader, purpose, req)
-}
-
-// callUntil sends a request to a broker, and gives up when the partition has changed in some way.
-func (l *SchemasLog) callUntil(ctx context.Context, changed func(*metadata.Partition) bool, broker int32, purpose string, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var outdated bool
 	done := make(chan struct{})
@@ -227,14 +227,14 @@ func (l *SchemasLog) callUntil(ctx context.Context, changed func(*metadata.Parti
 		defer close(done)
 		outdated = l.View.Await(ctx, func(img *metadata.Image) bool {
 			p := schemasPartition(img)
-			return p == nil || changed(p)
+			return p == nil || p.Leader != leader
 		}) == nil
 		cancel()
 	}()
-	response, err := l.Peers.CallBroker(ctx, broker, purpose, req)
+	response, err := l.Peers.CallBroker(ctx, leader, purpose, req)
 	cancel()
 	if <-done; err != nil && outdated {
-		return nil, fmt.Errorf("the leadership changed before broker %d responded", broker)
+		return nil, fmt.Errorf("the leadership changed before broker %d responded", leader)
 	}
 	return response, err
 }

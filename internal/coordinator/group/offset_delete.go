@@ -53,9 +53,7 @@ func (g *classicGroup) checkOffsetDelete() *kerr.Error {
 // checkOffsetDelete implements group.
 func (*consumerGroup) checkOffsetDelete() *kerr.Error { return nil }
 
-// deleteUnread deletes an offset unless a member of its group reads the topic. Unlike Apache Kafka
-// it writes the tombstone also if it knows no such offset. A deposed coordinator would otherwise
-// acknowledge the deletion of an offset that its successor has got.
+// deleteUnread deletes an offset unless a member of its group reads the topic.
 func (m *Machine) deleteUnread(g group, k offsetKey) *kerr.Error {
 	if t := m.image.TopicByName(k.topic); t == nil || t.Partition(k.partition) == nil {
 		return kerr.UnknownTopicOrPartition
@@ -63,6 +61,8 @@ func (m *Machine) deleteUnread(g group, k offsetKey) *kerr.Error {
 	if g.isSubscribed(k.topic) {
 		return kerr.GroupSubscribedToTopic
 	}
-	m.deleteOffset(k)
+	if _, ok := m.offsets.get(k); ok || m.offsets.isPending(k) {
+		m.deleteOffset(k)
+	}
 	return nil
 }

@@ -16,6 +16,7 @@ const (
 
 // appendPending appends the pending records. Then the end of each answer and task is known.
 func (p *partition[Op]) appendPending(now time.Time) error {
+	writes := len(p.pending) > 0
 	for len(p.pending) > 0 {
 		n := p.buildBatch(now)
 		end, err := p.log.Append(p.batch, p.leaderEpoch.Load())
@@ -33,7 +34,8 @@ func (p *partition[Op]) appendPending(now time.Time) error {
 	}
 	deadline := now.Add(p.known.ReplicationTimeout)
 	for i := len(p.answers) - 1; i >= 0 && p.answers[i].end == notAppended; i-- {
-		p.answers[i].end, p.answers[i].deadline = p.end, deadline
+		a := &p.answers[i]
+		a.end, a.deadline, a.confirm = p.end, deadline, !writes && p.runner.needsConfirmation(a.response)
 	}
 	for i := len(p.tasks) - 1; i >= 0 && p.tasks[i].end == notAppended; i-- {
 		p.tasks[i].end = p.end

@@ -6,7 +6,7 @@ import (
 )
 
 // A Log is a partition of an internal topic that this broker leads. One goroutine at a time calls
-// its methods.
+// its methods, and another may call Confirm meanwhile.
 type Log interface {
 	// Ready waits until the partition can be appended to and read, or ctx ends.
 	Ready(ctx context.Context) error
@@ -15,6 +15,10 @@ type Log interface {
 	// batch, and does not keep it. An error that wraps ErrNotLeader says that another broker leads
 	// now.
 	Append(batch []byte, leaderEpoch int32) (end int64, err error)
+	// Confirm returns nil if no later leader than that of an epoch has acknowledged a record before
+	// the call. It needs no controller and writes nothing. It blocks until it knows, or ctx ends.
+	// An error that wraps ErrNotLeader says that another broker leads now.
+	Confirm(ctx context.Context, leaderEpoch int32) error
 	// Writable reports whether the log takes records. It does not while too few replicas are in
 	// sync. A change of the metadata ends that.
 	Writable() bool
@@ -50,6 +54,6 @@ var (
 	// ErrNotWritten: a record could not be appended. Clients see COORDINATOR_NOT_AVAILABLE.
 	ErrNotWritten = errors.New("the partition of the internal topic cannot be written")
 	// ErrNotReplicated: the records were appended but not replicated in time, so the operation may
-	// take effect.
+	// take effect. Or the replicas have not confirmed the leader in time.
 	ErrNotReplicated = errors.New("the partition of the internal topic is not replicated in time")
 )

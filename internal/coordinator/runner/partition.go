@@ -44,6 +44,8 @@ type partition[Op any] struct {
 		failure error          // of the last turn; run has the turn now and drops the machine
 	}
 
+	unconfirmed unconfirmed
+
 	// The fields below belong to the goroutine that has the turn.
 	machine    Machine[Op]
 	account    *capacity.Account // of machine
@@ -89,6 +91,7 @@ type heldAnswer struct {
 	response any
 	end      int64
 	deadline time.Time
+	confirm  bool // the leadership has to be confirmed first
 }
 
 // A heldTask is started when the log is acknowledged up to end.

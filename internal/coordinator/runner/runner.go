@@ -9,6 +9,8 @@
 //
 //   - An answer, also to an operation that only reads, leaves when the log is acknowledged up to
 //     the end at which it was computed. So no client is told what a new leader might not know.
+//   - An answer leaves only if no later leader has acknowledged a record before the operation
+//     came, unless it is harmless. So no client is told what is outdated. See confirm.go.
 //   - If an append fails or the leadership goes, the machine is dropped and every operation
 //     without an answer is refused. Then the log is loaded again, if this broker still leads.
 //     There is no code that undoes an operation.
@@ -53,9 +55,12 @@ type Options[Op any] struct {
 	// Writes reports whether an operation usually writes a record. Such operations are refused
 	// while the log takes none. Others are performed, and if one writes after all, the machine is
 	// dropped.
-	Writes   func(op Op) bool
-	Settings Settings
-	Logger   *slog.Logger
+	Writes func(op Op) bool
+	// IsHarmless reports whether an answer may leave although this broker may have been replaced.
+	// nil: none may.
+	IsHarmless func(response any) bool
+	Settings   Settings
+	Logger     *slog.Logger
 }
 
 // Settings can be changed while a Runner runs.
@@ -182,7 +187,7 @@ func (r *Runner[Op]) resign(partition int32) {
 //
 // done is called once, by any goroutine: before Submit returns or minutes later. It must not
 // block. It gets the answer, or one of the errors ErrNotLeader, ErrLoading, ErrNotWritten and
-// ErrNotReplicated.
+// ErrNotReplicated, which may be wrapped.
 func (r *Runner[Op]) Submit(partition int32, op Op, done func(response any, err error)) {
 	if p := r.partition(partition); p != nil {
 		p.submit(call[Op]{op, done})

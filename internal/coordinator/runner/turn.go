@@ -102,7 +102,9 @@ func (p *partition[Op]) release(now time.Time) {
 	n := 0
 	for ; n < len(p.answers); n++ {
 		a := &p.answers[n]
-		if a.end <= acknowledged {
+		if a.end <= acknowledged && a.confirm {
+			p.confirmLater(*a)
+		} else if a.end <= acknowledged {
 			a.done(a.response, nil)
 		} else if !now.Before(a.deadline) {
 			a.done(nil, ErrNotReplicated)

@@ -66,8 +66,7 @@ func (m *Machine) add(t *transaction, req *AddPartitions) {
 		}
 	}
 	begins := t.state() != ongoing
-	// Below version 2 the request may be of a later transaction, so it always writes; see endOld.
-	if !begins && len(all) == before && req.Version >= 2 {
+	if !begins && len(all) == before {
 		return
 	}
 	v := t.next(ongoing)

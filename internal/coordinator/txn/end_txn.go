@@ -36,9 +36,6 @@ func (m *Machine) endOld(t *transaction, op Op, req *kmsg.EndTxnRequest) {
 	case t.state() == prepared(req.Commit):
 		m.wait(t, op)
 	case t.state() == completed(req.Commit):
-		// The next transaction may be open at a successor of this coordinator. The record makes the
-		// response wait for the replicas, which a deposed coordinator no longer has.
-		m.write(t.id, new(*t.last), t.lastEpoch)
 		m.replyEnded(t, req)
 	default:
 		m.refuse(op, kerr.InvalidTxnState)

@@ -22,6 +22,7 @@ type Log struct {
 	Hang     chan struct{} // Append returns when it is closed; nil: at once
 	Fail     error         // of Append
 	ReadOnly bool          // not Writable
+	Replicas chan error    // Confirm returns what it receives; nil: it succeeds at once
 	HoldHW   bool          // the high watermark does not follow the log end
 	HW       int64
 	Start    int64 // the log start offset
@@ -97,6 +98,22 @@ func (l *Log) end() int64 {
 		return 0
 	}
 	return l.Batches[len(l.Batches)-1].End
+}
+
+// Confirm implements [runner.Log].
+func (l *Log) Confirm(ctx context.Context, _ int32) error {
+	l.mu.Lock()
+	replicas := l.Replicas
+	l.mu.Unlock()
+	if replicas == nil {
+		return nil
+	}
+	select {
+	case err := <-replicas:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Writable implements [runner.Log].
