@@ -27,6 +27,8 @@ type history struct {
 	latest     map[partitionID]partitionState // with the highest leader epoch seen
 	leaders    map[leadership]int32
 
+	fencedIDs []string // the transactional ids that an administrator has tried to fence
+
 	tables       []*tableHistory
 	pausedTables []string // the names that a pause was sent for
 

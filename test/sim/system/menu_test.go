@@ -41,6 +41,7 @@ const (
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
 	{"write", clientOp, 2, "topic for every acks sequence stale bytes inflight", drawWrite, write},
+	{"overtake", clientOp, 2, "topic for every", drawOvertake, overtake},
 	{"transact", clientOp, 2, "topic also for every open id old refresh offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
 	{"process", clientOp, 2, "topic for", drawConsume, processRecords},
@@ -48,6 +49,8 @@ var menu = []operation{
 	{"share", clientOp, 1, "topic for pin rewind remove", drawShare, share},
 	{"failing-jobs", clientOp, 1, "topic for closed", drawConsume, failJobs},
 	{"commit", clientOp, 1, "topic for", drawConsume, commitOffsets},
+	{"stand-by", clientOp, 1, "topic for", drawConsume, standBy},
+	{"expect-groups-start", clientOp, 0, "topic for join", nil, expectGroupsStart},
 	{"group", clientOp, 1, "topic also for protocol static", drawGroup, consumeInGroup},
 	{"trim", clientOp, 2, "topic keep for", drawTrim, trim},
 	{"await-cleanup", clientOp, 1, "topic", drawTopic, awaitCleanup},

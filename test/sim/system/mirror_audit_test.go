@@ -212,7 +212,8 @@ func (m *mirror) groupOffsets(source *client, from *partition) (map[string]int64
 var errWrongOffset = errors.New("an offset differs from the source's")
 
 // checkGroupOffsets returns an error unless groups have some offsets in a mirrored partition. One
-// that lies outside the log is moved to its start, as that was at some time, or to its end.
+// that lies outside the log is moved to its start, as that was at some time, or to its end, unless
+// it is negative.
 func (m *mirror) checkGroupOffsets(c *client, p *partition, want map[string]int64) error {
 	for group, offset := range want {
 		value, err := (&groupOffset{group: group, partition: p}).fetch(c)
@@ -226,7 +227,7 @@ func (m *mirror) checkGroupOffsets(c *client, p *partition, want map[string]int6
 		least := min(offset, get(c.history, func() int64 { return p.mirrored.end }))
 		// The start may be that of a replaced leader, or lower than a former leader's.
 		got := number(value)
-		if got < least || got > max(least, start) && !get(c.history, func() bool { return p.mirrored.from.mayStartAt(got) }) {
+		if got < least || offset < 0 && got != offset || got > max(least, start) && !get(c.history, func() bool { return p.mirrored.from.mayStartAt(got) }) {
 			return fmt.Errorf("%w: %s has %d in %v, which starts at %d; want %d", errWrongOffset, group, got, p, start, least)
 		}
 	}

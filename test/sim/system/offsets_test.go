@@ -42,12 +42,15 @@ func (o *groupOffset) fetch(c *client) (string, error) {
 	if c.history.isDeleted(o.partition) {
 		return "", errTopicDeleted
 	}
+	sent := time.Now()
 	resp, err := callCoordinator[*kmsg.OffsetFetchResponse](c, groupCoordinator, o.group, &kmsg.OffsetFetchRequest{Group: o.group, RequireStable: true,
 		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: o.partition.topicName, Partitions: []int32{o.partition.index}}}})
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprint(resp.Topics[0].Partitions[0].Offset), nil
+	value := fmt.Sprint(resp.Topics[0].Partitions[0].Offset)
+	o.checkCurrent(c, value, sent)
+	return value, nil
 }
 
 // commitRequest returns the commit of a client that is no member of the group.
@@ -80,13 +83,16 @@ func (c *client) changeOffsets(req kmsg.Request, value string, offsets ...*group
 	return res.err
 }
 
-// seek commits a new offset as a client that is no member of the group.
+// seek commits a new offset as a client that is no member of the group. Some are negative.
 func (c *client) seek(o *groupOffset) error {
 	offset := c.history.nextOffset()
+	if offset%5 == 0 {
+		offset = -offset
+	}
 	return c.changeOffsets(o.commitRequest(offset), fmt.Sprint(offset), o)
 }
 
-// commitOffsets commits ever higher offsets of partition 0 of a topic for a group of its own.
+// commitOffsets commits offsets of partition 0 of a topic for a group of its own.
 func commitOffsets(r *run, s step) {
 	c := r.newClient()
 	defer c.close()

@@ -239,7 +239,9 @@ func write(r *run, s step) {
 			if p.init(-1, -1) != nil {
 				return false
 			}
-			if p.number%2 == 0 { // the others leave some for the audit
+			if p.firstSequence > 0 { // only a producer from another cluster may begin there
+				p.id += 1 << 50
+			} else if p.number%2 == 0 { // the others leave some for the audit
 				p.borrowID(topic)
 			}
 		}
@@ -292,11 +294,20 @@ func (o overtaking) follow(p *producer, recent []*batch) {
 // sendNext sends n new batches to a partition, up to the first that is refused. It returns the last
 // acknowledged batches, which were recent before.
 func (p *producer) sendNext(to *partition, n int, recent []*batch) ([]*batch, error) {
+	batches := p.newBatches(to, n)
+	return p.sendRest(batches, p.pipeline(batches), recent)
+}
+
+func (p *producer) newBatches(to *partition, n int) []*batch {
 	batches := make([]*batch, n)
 	for i := range batches {
 		batches[i] = p.newBatch(to, nil)
 	}
-	acknowledged := p.pipeline(batches)
+	return batches
+}
+
+// sendRest is sendNext for batches of which the first are acknowledged already.
+func (p *producer) sendRest(batches []*batch, acknowledged int, recent []*batch) ([]*batch, error) {
 	for i, b := range batches {
 		if i >= acknowledged {
 			if err := p.send(b); err != nil {
@@ -304,7 +315,7 @@ func (p *producer) sendNext(to *partition, n int, recent []*batch) ([]*batch, er
 			}
 		}
 		if last := len(recent) - 1; last >= 0 && b.offset <= recent[last].offset && p.mustRemember(recent[last]) {
-			p.fail("order", "%v puts a batch at offset %d, and the next of its producer at %d", to, recent[last].offset, b.offset)
+			p.fail("order", "%v puts a batch at offset %d, and the next of its producer at %d", b.partition, recent[last].offset, b.offset)
 		}
 		recent = append(recent[max(0, len(recent)+1-retriedBatches):], b)
 	}

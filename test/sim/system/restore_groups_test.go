@@ -20,7 +20,7 @@ const (
 // backUpGroups takes a backup with groups at the start, in the middle and at the end of all that a
 // partition has had. The first is as in a backup from before a trim.
 func (c *client) backUpGroups(p *partition, end int64) (b *backup.Backup) {
-	for group, offset := range map[string]int64{"first": 0, "middle": end / 2, "last": end, returningGroup: end} {
+	for group, offset := range map[string]int64{"first": 0, "middle": end / 2, "last": end, "rewound": earliestOffset, returningGroup: end} {
 		c.commitUnwatched(group, p, offset)
 	}
 	_ = c.retry("take a backup", func() (err error) {
@@ -71,6 +71,8 @@ func (c *client) checkRestoredGroups(p *partition, b *backup.Backup) {
 			want := max(start, min(g.Offsets[0].Offset, end))
 			if g.Name == returningGroup {
 				want = returnedAt
+			} else if g.Offsets[0].Offset < 0 {
+				want = g.Offsets[0].Offset
 			}
 			if got != fmt.Sprint(want) {
 				c.fail("restored-offset", "group %s is at offset %s, not %d, in the restored %v of offsets %d to %d", g.Name, got, want, p, start, end)

@@ -28,11 +28,16 @@ type transactor struct {
 	topics []*topic
 	old    bool         // it uses the versions beforeKIP890
 	offset *groupOffset // that each transaction commits; nil for none
+
+	// mayBeFenced is set if other producers have its id, or an InitProducerId may still arrive.
+	mayBeFenced bool
+	lastBegan   time.Time // the transaction before the open one, or the producer
 }
 
 // An openTransaction is a transaction as its producer sees it.
 type openTransaction struct {
 	*transaction
+	began      time.Time
 	partitions []*partition
 	settle     func(result) // of its offset; nil if it has none
 }
@@ -55,7 +60,7 @@ func drawTransact(d *draw) string {
 //	abandon  the last transaction times out
 //	force    before it does, an administrator aborts it as `ottla txn hanging --abort` would
 func transact(r *run, s step) {
-	p := &transactor{producer: r.newTransactionalProducer(s), old: s.bool("old"),
+	p := &transactor{producer: r.newTransactionalProducer(s), old: s.bool("old"), mayBeFenced: s.text("id") != "", lastBegan: time.Now(),
 		topics: []*topic{r.topic(s.text("topic")), r.topic(cmp.Or(s.text("also"), s.text("topic")))}}
 	defer p.close()
 	if p.old {
@@ -85,6 +90,7 @@ func transact(r *run, s step) {
 			err = p.end(txn, p.rng.IntN(3) > 0)
 		}
 		p.settleOffset(txn)
+		p.lastBegan = txn.began
 		// Before KIP-890, no broker can tell a late request from one of the next transaction.
 		if mayBeLate := p.timeouts > timeouts || r.net.stray != nil; err != nil || p.old && mayBeLate {
 			p.id = -1 // the next InitProducerId ends the transaction, and raises the epoch
@@ -116,15 +122,18 @@ func commitInTransaction(r *run, s step) {
 // begin opens a transaction with one to three batches, and with an offset if it is to have one.
 func (p *transactor) begin() (txn *openTransaction, err error) {
 	txn = &openTransaction{transaction: &transaction{id: *p.transactionalID, old: p.old}}
-	if p.id < 0 {
+	if timeouts := p.timeouts; p.id < 0 {
 		err = p.init(-1, -1)
+		p.mayBeFenced = p.mayBeFenced || p.timeouts > timeouts
 	}
+	txn.began = time.Now()
 	for i := 0; i < 1+p.rng.IntN(3) && err == nil; i++ {
 		to := p.topics[i%2].anyPartition(p.rng)
 		if p.old && !slices.Contains(txn.partitions, to) {
 			err = p.tell(transactionCoordinator, *p.transactionalID, &kmsg.AddPartitionsToTxnRequest{
 				TransactionalID: *p.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch,
 				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.topicName, Partitions: []int32{to.index}}}})
+			p.checkValid(txn, err)
 		}
 		if txn.partitions = append(txn.partitions, to); err == nil {
 			err = p.send(p.newBatch(to, txn.transaction))
@@ -150,6 +159,7 @@ func (p *transactor) addOffset(txn *openTransaction) error {
 	if p.old {
 		req := &kmsg.AddOffsetsToTxnRequest{TransactionalID: *p.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: o.group}
 		if err := p.tell(transactionCoordinator, *p.transactionalID, req); err != nil {
+			p.checkValid(txn, err)
 			return err
 		}
 	}
@@ -195,6 +205,7 @@ func (p *transactor) end(txn *openTransaction, commit bool) error {
 		if err == nil && !p.old {
 			p.id, p.epoch, p.sequences = resp.ProducerID, resp.ProducerEpoch, map[*partition]int32{}
 		}
+		p.checkValid(txn, finalIfRefused(err))
 		return finalIfRefused(err)
 	})
 }
@@ -231,6 +242,7 @@ func abortTransactions(r *run, s step) {
 		return
 	}
 	for _, txn := range open.TransactionStates[:min(s.int("most"), len(open.TransactionStates))] {
+		r.history.update(func() { r.history.fencedIDs = append(r.history.fencedIDs, txn.TransactionalID) })
 		successor := &producer{client: c, transactionalID: &txn.TransactionalID}
 		r.logf("abort the transaction of %s: error %v", txn.TransactionalID, successor.init(-1, -1))
 	}

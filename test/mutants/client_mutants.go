@@ -1,0 +1,61 @@
+package main
+
+// clientMutants break what clients rely on after a leader or a coordinator was replaced: the order
+// of a producer's first batches, and responses that are current. Others refuse an ordinary client.
+var clientMutants = []mutant{
+	{
+		name: "a new producer may begin at any sequence", file: "internal/storage/producerstate/first_batch.go",
+		old:    "if h.BaseSequence == 0 ||",
+		new:    "if h.BaseSequence >= 0 ||",
+		script: "first-batch-at-hung-leader.txt",
+	},
+	{
+		name: "an expired producer is taken for a new one", file: "internal/storage/producerstate/state.go",
+		old: "	s.tracked = s.tracked.without(id)\n",
+		new: "",
+	},
+	{
+		name: "the tracked ids of future producers are dropped first", file: "internal/storage/producerstate/first_batch.go",
+		old: "return r.from/idBlock == r.to/idBlock",
+		new: "return true",
+	},
+	{
+		name: "a replay takes the producers of missing batches for new ones", file: "internal/storage/producer_replay.go",
+		old: "if offset > s.next {",
+		new: "if false {",
+	},
+	{
+		name: "a follower takes the producers of compacted batches for new ones", file: "internal/storage/append.go",
+		old: "if h.BaseOffset > next {",
+		new: "if h.BaseOffset > next && false {",
+	},
+	{
+		name: "the producers of a deleted topic are new to one of its name", file: "internal/replica/become.go",
+		old: "p.firstProducerID = s.deleted[topic]",
+		new: "p.firstProducerID = 0",
+	},
+	{
+		name: "a replaced coordinator returns its offsets", file: "internal/coordinator/runner/append.go",
+		old:    "!writes && p.runner",
+		new:    "false && !writes && p.runner",
+		script: "offsets-at-deposed-coordinator.txt",
+	},
+	{
+		name: "a replaced coordinator refuses the commit of a transaction", file: "internal/coordinator/harmless.go",
+		old:    "case nil, txn.NeedProducerID,",
+		new:    "case nil, *kmsg.EndTxnResponse, txn.NeedProducerID,",
+		script: "commit-at-deposed-coordinator.txt",
+	},
+	{
+		name: "a replaced coordinator calls a member unknown", file: "internal/coordinator/harmless.go",
+		old:    "ConsumerGroupHeartbeatResponse:\n		return r.ErrorCode == 0",
+		new:    "ConsumerGroupHeartbeatResponse:\n		return true",
+		script: "offsets-at-deposed-coordinator.txt",
+	},
+	{
+		name: "a coordinator needs the word of a follower that hangs", file: "internal/broker/hosting/confirm.go",
+		old:    "len(left) < minISR || len(p.ISR)",
+		new:    "len(p.ISR)",
+		script: "groups-start-without-controller.txt",
+	},
+}
