@@ -177,7 +177,7 @@ func (b *Broker) openConsole(n *node.Node, registry, partitions *prometheus.Regi
 			Version: Version, Revision: BuiltFrom().Revision, NodeID: info.NodeID,
 			Rack: b.config.String("broker.rack"), Roles: b.config.List("process.roles"),
 		},
-		BenchDir: b.benchDir(), SchemaBudget: n.SchemaBudget(), TableCatalog: n.ServeTableCatalog,
+		BenchDir: b.benchDir(), Audit: n.Audit(), SchemaBudget: n.SchemaBudget(), TableCatalog: n.ServeTableCatalog,
 	})
 }
 

@@ -32,10 +32,11 @@ import (
 
 // A Cluster is a client of one cluster, with the timeouts of its requests. It is for one goroutine.
 type Cluster struct {
-	client        *kgo.Client
-	admin         *kadm.Client
-	timeout, wait time.Duration
-	unheard       time.Duration
+	client         *kgo.Client
+	admin          *kadm.Client
+	timeout, wait  time.Duration
+	unheard        time.Duration
+	deniedDescribe *bool // see IsDeniedDescribe; nil while it is not known
 }
 
 // Wait is how long anybody waits for brokers that do not answer, if others do.

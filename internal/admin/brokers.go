@@ -55,8 +55,12 @@ func (c *Cluster) Brokers(ctx context.Context) ([]Broker, error) {
 		return nil, Failed("fetch metadata", err, "", "")
 	}
 	said := c.leaders(ctx, m.Brokers.NodeIDs())
-	dirs, _ := c.admin.DescribeAllLogDirs(ctx, nil) // sizes are an extra
-	controller := c.Controller(ctx)
+	var dirs kadm.DescribedAllLogDirs
+	controller := int32(-1)
+	if !c.wasDeniedDescribe() {
+		dirs, _ = c.admin.DescribeAllLogDirs(ctx, nil) // sizes are an extra
+		controller = c.Controller(ctx)
+	}
 	at := map[int32]int{} // indexes in rows
 	var rows []Broker
 	add := func(b kadm.BrokerDetail, state string) {

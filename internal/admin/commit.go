@@ -7,7 +7,8 @@ import (
 )
 
 // CommitOffsets commits offsets, with their metadata, for a group that has no members. With share
-// it sets the start offsets of a share group. It returns the first error of any partition.
+// it sets the start offsets of a share group. It returns the first error of any partition. It is
+// for the progress of a job; see [Cluster.ResetOffsets].
 func (c *Cluster) CommitOffsets(ctx context.Context, group string, share bool, offsets kadm.Offsets) error {
 	commit := c.admin.CommitOffsets
 	if share {

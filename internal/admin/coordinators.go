@@ -29,6 +29,9 @@ func CoordinatorsFailed(what string, err error) error {
 	if offline := new(coordinators.OfflineError); errors.As(err, &offline) {
 		return Failed(what, err, offline.Error(), "see: ottla cluster health")
 	}
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return Failed(what, err, "", "this needs Describe on the coordinators' internal topic")
+	}
 	if errors.Is(err, kerr.NotCoordinator) {
 		return Failed(what, err, "", "a coordinator is moving; try again")
 	}

@@ -52,6 +52,7 @@ func (c *Cluster) leaders(ctx context.Context, brokers []int32, topics ...string
 			l.silent[id] = isSilent(errs[i])
 			continue
 		}
+		c.deniedDescribe = new(answers[i].ErrorCode == kerr.ClusterAuthorizationFailed.Code)
 		if kerr.ErrorForCode(answers[i].ErrorCode) == nil {
 			c.unheard = max(c.unheard, time.Duration(answers[i].UnheardMs)*time.Millisecond)
 			l.add(id, answers[i])
@@ -132,7 +133,7 @@ func (c *Cluster) diskBytes(ctx context.Context, topics []kadm.TopicDetail) map[
 		wanted.Add(t.Topic, t.Partitions.Numbers()...)
 	}
 	sizes := map[string]int64{}
-	if len(wanted) == 0 {
+	if len(wanted) == 0 || c.wasDeniedDescribe() {
 		return sizes // nothing asked for is everything
 	}
 	brokers, _ := c.admin.DescribeAllLogDirs(ctx, wanted) // sizes are an extra

@@ -107,11 +107,7 @@ func (c *Cluster) Seek(ctx context.Context, group string, plan []Seek) (moved []
 	for _, s := range plan {
 		offsets.AddOffset(s.Topic, s.Partition, s.After, -1)
 	}
-	commit := c.admin.CommitOffsets
-	if len(plan) > 0 && plan[0].share {
-		commit = c.alterStartOffsets
-	}
-	resp, err := commit(ctx, group, offsets)
+	resp, err := c.resetOffsets(ctx, group, len(plan) > 0 && plan[0].share, offsets)
 	if err != nil {
 		return nil, Failed("seek group "+group, err, "", GroupHint(err, group))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/idletxns"
 	"ottla/internal/protocol/records"
 )
@@ -170,6 +171,7 @@ func AbortTxns(ctx context.Context, c *Cluster, ids []string) (aborted []string,
 	for _, id := range ids {
 		req := kmsg.NewPtrInitProducerIDRequest() // a new producer epoch aborts the open transaction
 		req.TransactionalID, req.TransactionTimeoutMillis = &id, 1000
+		protocol.MarkAdministrative(&req.UnknownTags)
 		resp, err := req.RequestWith(ctx, c.client)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)

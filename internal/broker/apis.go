@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/auth"
 	"ottla/internal/host/localapi"
 	"ottla/internal/protocol"
 	"ottla/internal/transport"
@@ -115,7 +116,13 @@ func (b *Broker) Handle(ctx context.Context, r *transport.Request) (transport.Re
 	if b.quotas.Rules() != nil {
 		defer b.chargeTime(ctx, r, time.Now())
 	}
+	if isOptional(r) {
+		ctx = auth.Quietly(ctx)
+	}
 	if h, ok := handlers[r.Header.Key]; ok {
+		if observe := auditors[r.Header.Key]; observe != nil {
+			return b.handleAudited(ctx, r, observe, h)
+		}
 		return h(b, ctx, r)
 	}
 	if r.API.Forwarded {

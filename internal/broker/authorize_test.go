@@ -31,6 +31,7 @@ func TestEveryRequestIsAuthorised(t *testing.T) {
 		int16(kmsg.ListTransactions):   true, // it leaves out what the client may not see, and here is none
 		protocol.CallSchemaRegistryKey: true, // package rest authorizes what it carries
 		protocol.DescribeTablesKey:     true, // like ListTransactions
+		protocol.DescribeAuditKey:      true, // likewise
 		// Every client may push its own metrics (KIP-714).
 		int16(kmsg.GetTelemetrySubscriptions): true, int16(kmsg.PushTelemetry): true,
 		// Everybody who has logged in may have tokens.
@@ -86,6 +87,7 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.SyncMirrorKey:         new(protocol.SyncMirrorRequest),
 			protocol.FetchMirrorSourceKey:  new(protocol.FetchMirrorSourceRequest),
 			protocol.AlterTableKey:         new(protocol.AlterTableRequest),
+			protocol.ReportAuditKey:        new(protocol.ReportAuditRequest),
 			protocol.WriteTableKey:         new(protocol.WriteTableRequest),
 		}[api.Key]
 	}

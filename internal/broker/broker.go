@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ottla/internal/audit"
 	"ottla/internal/base/uuid"
 	"ottla/internal/broker/autocreate"
 	"ottla/internal/broker/hosting"
@@ -95,6 +96,7 @@ type Options struct {
 	Lifecycle  *lifecycle.Lifecycle
 	Contact    *client.Contact
 	Status     Status
+	Audit      audit.Recorder
 	Logger     *slog.Logger
 }
 
@@ -112,6 +114,7 @@ type Broker struct {
 	lifecycle  *lifecycle.Lifecycle
 	contact    *client.Contact
 	status     Status
+	audit      audit.Recorder
 	logger     *slog.Logger
 
 	// The state of the handlers themselves.
@@ -129,7 +132,7 @@ func New(o Options) *Broker {
 	c := o.View.Static
 	return &Broker{
 		Services: o.Services, view: o.View, authorizer: o.Authorizer, quotas: o.Quotas, local: o.Local, forwarder: o.Forwarder,
-		peers: o.Peers, dirs: o.Dirs, lifecycle: o.Lifecycle, contact: o.Contact, status: o.Status, logger: o.Logger,
+		peers: o.Peers, dirs: o.Dirs, lifecycle: o.Lifecycle, contact: o.Contact, status: o.Status, audit: o.Audit, logger: o.Logger,
 		sessions:  newSessionCache(c.Int("max.incremental.fetch.session.cache.slots"), o.View.MemoryLimit()),
 		maxRanges: o.Dirs.Segments.Share(), rackAware: IsRackAware(c), rack: c.String("broker.rack"),
 	}

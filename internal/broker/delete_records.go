@@ -111,6 +111,9 @@ func (d *deletingRecords) delete(ctx context.Context, woken func()) {
 	}
 }
 
+// whenDecided implements decision. The offsets are raised, and only the followers are awaited.
+func (d *deletingRecords) whenDecided(f func(kmsg.Response)) { f(d.resp) }
+
 // Deadline implements transport.Pending.
 func (d *deletingRecords) Deadline() time.Time { return d.deadline }
 

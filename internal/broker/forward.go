@@ -28,7 +28,7 @@ type Forwarder struct {
 // Forward returns the active controller's answer to a client's request.
 func (f *Forwarder) Forward(ctx context.Context, req kmsg.Request) kmsg.Response {
 	// Apache Kafka's controller logs an error with a stack trace for an API that it does not know.
-	if req.Key() == protocol.DescribeBalanceKey && f.FollowsApache() {
+	if req.Key() == protocol.DescribeBalanceKey && f.FollowsApache() || req.Key() == protocol.DescribeAuditKey && f.lacksAuditTrail() {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code)
 	}
 	defer f.readYourWrites(ctx)()
@@ -38,6 +38,12 @@ func (f *Forwarder) Forward(ctx context.Context, req kmsg.Request) kmsg.Response
 		return protocol.ErrorAnswer(req, errcode.Of(err))
 	}
 	return resp
+}
+
+// lacksAuditTrail reports whether the active controller is known to keep no audit trail.
+func (f *Forwarder) lacksAuditTrail() bool {
+	id, _ := f.Controllers.Quorum.Leader()
+	return f.FollowsApache() || id >= 0 && id != f.View.NodeID && !f.View.Image().Controller(id).HasAuditTrail()
 }
 
 // applyTimeout bounds the wait of readYourWrites. The change is committed either way.

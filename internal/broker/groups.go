@@ -32,15 +32,32 @@ type awaited struct {
 	wake func()
 	mu   struct {
 		sync.Mutex
-		resp kmsg.Response
+		resp    kmsg.Response
+		decided func(kmsg.Response) // see whenDecided
 	}
 }
 
 func (a *awaited) done(resp kmsg.Response) {
 	a.mu.Lock()
+	if decided := a.mu.decided; decided != nil { // first: once it is polled, the transport changes resp
+		a.mu.Unlock()
+		decided(resp)
+		a.mu.Lock()
+	}
 	a.mu.resp = resp
 	a.mu.Unlock()
 	a.wake()
+}
+
+// whenDecided implements decision.
+func (a *awaited) whenDecided(f func(kmsg.Response)) {
+	a.mu.Lock()
+	resp := a.mu.resp
+	a.mu.decided = f
+	a.mu.Unlock()
+	if resp != nil {
+		f(resp)
+	}
 }
 
 // Poll implements transport.Pending.

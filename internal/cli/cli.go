@@ -147,7 +147,7 @@ func (a *app) root() *cobra.Command {
 	root := group("ottla", "An event-streaming broker that speaks Apache Kafka's protocol.",
 		offline(a.serve()), offline(a.demo()),
 		a.topics(), a.produce(), a.consume(), a.schemaRegistry(), a.groups(), a.txns(),
-		a.users(), a.acls(), a.quotas(), a.policies(), offline(a.secure()), a.configs(),
+		a.users(), a.acls(), a.quotas(), a.policies(), a.auditTrail(), offline(a.secure()), a.configs(),
 		a.export(), a.apply(), a.mirrors(), a.tables(),
 		a.cluster(), a.quorum(), a.brokers(), a.partitions(), a.balance(),
 		offline(a.logs()), a.tier(),

@@ -24,6 +24,9 @@ var ottlaKeys = []Key{
 	{Name: "ottla.acks.durable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
 		Doc: "Whether acks=all and consumers wait until records are on the disks of all in-sync replicas. If false, they wait only until the replicas have the " +
 			"records in memory, as in Apache Kafka: if all replicas lose power at once, acknowledged records are lost."},
+	{Name: "ottla.audit.max.bytes", Type: Long, Default: to("8388608"), Rule: atLeast(65536), State: Honoured,
+		Doc: "Space for changes in this node's copy of the audit trail, in bytes. Beyond it the oldest are dropped. Sign-ins and their refusals each get " +
+			"a sixteenth in addition."},
 	{Name: "ottla.autoscale.idle.ms", Type: Long, Default: to("1800000"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Time for which the load must be low enough for one broker fewer before a broker is drained, in milliseconds; see ottla.autoscale.min.brokers."},
 	{Name: "ottla.autoscale.min.brokers", Type: Int, Default: to("0"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,

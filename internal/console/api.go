@@ -19,6 +19,8 @@ func api(node Node, cluster *pages.Source, clusterName string) map[string]http.H
 		"topics/{name}/download":      onlyLocal(download(a, running)),
 		"topics/{name}/reassignments": answerFor(a, (*pages.Pages).Reassignments),
 		"topics/{name}/schemas":       answerFor(a, (*pages.Pages).TopicSubjects),
+		"topics/{name}/audit":         answerFor(a, (*pages.Pages).TopicAudit),
+		"audit":                       auditPage(a),
 		"schemas":                     subjects(a),
 		"schemas/subject":             subject(a),
 		"transactions":                answer(a, (*pages.Pages).Transactions),

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"ottla/internal/audit"
+	"ottla/internal/auth"
 	"ottla/internal/console/pages"
 )
 
@@ -40,7 +42,9 @@ func handleBench(mux *http.ServeMux, a *asked, o Options) {
 		case err != nil:
 			refuse(w, statusOfQuery(err), err)
 		default:
-			o.Logger.Info("a console user started a bench", "records", order.Records, "size", order.Size, "user", visitOf(r).user, "client", senderOf(r).address)
+			e := audit.New("start", audit.Bench, "")
+			e.Compare(nil, audit.Fields(order), nil)
+			o.Audit.Record(auth.With(r.Context(), personOf(r)), e)
 			sendNew(w, http.StatusAccepted, struct{}{})
 		}
 	}))))
@@ -49,6 +53,7 @@ func handleBench(mux *http.ServeMux, a *asked, o Options) {
 			refuse(w, statusOf(err), err)
 			return
 		}
+		o.Audit.Record(auth.With(r.Context(), personOf(r)), audit.New("stop", audit.Bench, ""))
 		sendNew(w, http.StatusOK, struct{}{})
 	}))))
 }

@@ -1,16 +1,16 @@
 package console
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/audit"
+	"ottla/internal/auth"
 	"ottla/internal/console/pages"
 )
 
@@ -27,32 +27,37 @@ func handleChanges(mux *http.ServeMux, a *asked, o Options) {
 	mux.Handle("GET /api/v1/changes", onlyWhoMayChange(o.ReadOnly, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		sendNew(w, http.StatusOK, map[string]bool{"allowed": true})
 	})))
-	for path, h := range map[string]http.Handler{
-		"topics":                      change(a, o.Logger, (*pages.Pages).CreateTopic),
-		"topics/{name}/partitions":    change(a, o.Logger, (*pages.Pages).AddPartitions),
-		"topics/{name}/configs":       change(a, o.Logger, (*pages.Pages).AlterTopic),
-		"topics/{name}/records":       change(a, o.Logger, (*pages.Pages).Produce),
-		"topics/{name}/delete":        change(a, o.Logger, (*pages.Pages).DeleteTopic),
-		"topics/{name}/reassignments": change(a, o.Logger, (*pages.Pages).Reassign),
-		"transactions/{name}/abort":   change(a, o.Logger, (*pages.Pages).AbortTransaction),
-		"groups/{name}/seek":          change(a, o.Logger, (*pages.Pages).Seek),
-		"groups/{name}/replay":        change(a, o.Logger, (*pages.Pages).ReplayDeadLetters),
-		"groups/{name}/delete":        change(a, o.Logger, (*pages.Pages).DeleteGroup),
-		"configs":                     change(a, o.Logger, (*pages.Pages).AlterBrokers),
-		"balance":                     change(a, o.Logger, (*pages.Pages).PauseBalance),
-		"mirrors/{name}/pause":        change(a, o.Logger, (*pages.Pages).PauseMirror),
-		"users":                       change(a, o.Logger, (*pages.Pages).CreateUser),
-		"users/{name}/delete":         change(a, o.Logger, (*pages.Pages).DeleteUser),
-		"acls":                        change(a, o.Logger, (*pages.Pages).CreateACLs),
-		"acls/delete":                 change(a, o.Logger, (*pages.Pages).DeleteACLs),
-		"quotas":                      change(a, o.Logger, (*pages.Pages).LimitUser),
-	} {
+	for path, h := range changeRoutes(a, o.Audit) {
 		mux.Handle("POST /api/v1/"+path, onlyWhoMayChange(o.ReadOnly, onlyFromHere(h)))
 	}
 }
 
+// changeRoutes returns the handlers of the changes, by their paths under /api/v1.
+func changeRoutes(a *asked, trail audit.Recorder) map[string]http.Handler {
+	return map[string]http.Handler{
+		"topics":                      change(a, (*pages.Pages).CreateTopic),
+		"topics/{name}/partitions":    change(a, (*pages.Pages).AddPartitions),
+		"topics/{name}/configs":       change(a, (*pages.Pages).AlterTopic),
+		"topics/{name}/records":       change(a, writesRecords(trail, "produce", audit.Topic, (*pages.Pages).Produce)),
+		"topics/{name}/delete":        change(a, (*pages.Pages).DeleteTopic),
+		"topics/{name}/reassignments": change(a, (*pages.Pages).Reassign),
+		"transactions/{name}/abort":   change(a, (*pages.Pages).AbortTransaction),
+		"groups/{name}/seek":          change(a, (*pages.Pages).Seek),
+		"groups/{name}/replay":        change(a, writesRecords(trail, "replay", audit.Group, (*pages.Pages).ReplayDeadLetters)),
+		"groups/{name}/delete":        change(a, (*pages.Pages).DeleteGroup),
+		"configs":                     change(a, (*pages.Pages).AlterBrokers),
+		"balance":                     change(a, (*pages.Pages).PauseBalance),
+		"mirrors/{name}/pause":        change(a, (*pages.Pages).PauseMirror),
+		"users":                       change(a, (*pages.Pages).CreateUser),
+		"users/{name}/delete":         change(a, (*pages.Pages).DeleteUser),
+		"acls":                        change(a, (*pages.Pages).CreateACLs),
+		"acls/delete":                 change(a, (*pages.Pages).DeleteACLs),
+		"quotas":                      change(a, (*pages.Pages).LimitUser),
+	}
+}
+
 // change answers a request for a change. The path names what is changed, the body says how.
-func change[T any](a *asked, logger *slog.Logger, do func(p *pages.Pages, ctx context.Context, name string, wanted T, dryRun bool) (pages.Change, error)) http.Handler {
+func change[T any](a *asked, do changeFunc[T]) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := a.unready(); err != nil {
 			refuse(w, http.StatusServiceUnavailable, err)
@@ -66,10 +71,14 @@ func change[T any](a *asked, logger *slog.Logger, do func(p *pages.Pages, ctx co
 		dryRun := r.URL.Query().Has("dry_run")
 		a.source.Forget() // so that the decision is not about what was a second ago
 		defer a.source.Forget()
-		made, err := do(a.pagesFor(r), r.Context(), r.PathValue("name"), wanted, dryRun)
-		if !dryRun && !errors.As(err, new(*pages.DeniedError)) { // one that failed may have been applied
-			logger.Info("a console user makes a change", "request", r.URL.Path, "user", visitOf(r).user, "client", senderOf(r).address)
+		person := personOf(r)
+		p, done, err := a.pagesFor(r).ActingFor(person)
+		if err != nil {
+			refuse(w, http.StatusInternalServerError, err)
+			return
 		}
+		defer done()
+		made, err := do(p, auth.With(r.Context(), person), r.PathValue("name"), wanted, dryRun)
 		if err != nil {
 			refuse(w, statusOf(err), err)
 			return

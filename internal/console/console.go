@@ -44,6 +44,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"ottla/internal/audit"
 	"ottla/internal/base/errno"
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/console/pages"
@@ -83,6 +84,8 @@ type Options struct {
 	// Partitions has the metrics of each partition, which are too many for most.
 	Partitions prometheus.Gatherer
 	Logger     *slog.Logger
+	// Audit gets the sign-ins, and the changes that no broker records. It may be nil.
+	Audit audit.Recorder
 	// Cluster returns host:port of a broker that the console asks about the cluster, or an empty
 	// text while there is none. It is nil for a console without pages.
 	Cluster func() string
@@ -297,7 +300,7 @@ func (s *Server) Close() error {
 func (s *Server) opened(o Options) http.Handler {
 	mux := http.NewServeMux()
 	o.Hosts = slices.Concat(o.Hosts, o.Proxy.Hosts)
-	g := &gate{closed: o.closed, users: o.Users, sso: o.SSO, hosts: o.Hosts, clusterName: o.ClusterName, logger: o.Logger}
+	g := &gate{closed: o.closed, users: o.Users, sso: o.SSO, hosts: o.Hosts, clusterName: o.ClusterName, logger: o.Logger, audit: o.Audit}
 	g.handleSignIn(mux)
 	s.debug(mux, o.Hosts)
 	for path, from := range map[string]prometheus.Gatherer{

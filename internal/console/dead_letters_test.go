@@ -46,6 +46,7 @@ func TestReplayDeadLetters(t *testing.T) {
 			t.Errorf("%q: %+v", query, c)
 		}
 	}
+	s.expectAudited("replay", "group")
 	refused(t, s.vera+path, `{}`, http.StatusBadRequest, "not replayed yet")
 	ends, err := kadm.NewClient(s.client).ListEndOffsets(t.Context(), "orders")
 	if end := ends["orders"][0].Offset; err != nil || end != 2 {

@@ -28,6 +28,8 @@ var (
 	mirrorsJS []byte
 	//go:embed tables.js
 	tablesJS []byte
+	//go:embed audit.js
+	auditJS []byte
 	//go:embed changes.js
 	changesJS []byte
 	//go:embed changes.css
@@ -50,12 +52,13 @@ func files() map[string]http.Handler {
 		"/schemas.js":      file("text/javascript; charset=utf-8", schemasJS),
 		"/mirrors.js":      file("text/javascript; charset=utf-8", mirrorsJS),
 		"/tables.js":       file("text/javascript; charset=utf-8", tablesJS),
+		"/audit.js":        file("text/javascript; charset=utf-8", auditJS),
 		"/changes.js":      file("text/javascript; charset=utf-8", changesJS),
 		"/console.css":     file("text/css; charset=utf-8", consoleCSS),
 		"/changes.css":     file("text/css; charset=utf-8", changesCSS),
 		"/icon.svg":        file("image/svg+xml", iconSVG),
 	}
-	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/settings", "/access", "/bench"} {
+	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/settings", "/access", "/audit", "/bench"} {
 		out[address] = file("text/html; charset=utf-8", indexHTML)
 	}
 	return out

@@ -64,6 +64,7 @@ func TestMirrors(t *testing.T) {
 		t.Errorf("after a preview the mirror is %s", m.State)
 	}
 	made[any](t, s.vera+path+"/pause", `{"paused":true}`)
+	s.expectAudited("pause", "mirror")
 	await(t, s.vera+path, func(m pages.MirrorDetail) bool { return m.State == protocol.Paused })
 	made[any](t, s.vera+path+"/pause", `{"paused":false}`)
 	await(t, s.vera+path, func(m pages.MirrorDetail) bool { return m.State == protocol.Mirroring })

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/audit"
 	"ottla/internal/console/sso"
 )
 
@@ -72,7 +73,7 @@ func (g *gate) finishSignIn(w http.ResponseWriter, r *http.Request) {
 		g.failSignIn(w, r, err)
 		return
 	}
-	g.logger.Info("a console user has signed in", "user", user, "client", senderOf(r).address)
+	g.audit.Record(r.Context(), audit.SignIn(user, senderOf(r).address.String(), "oidc"))
 	attemptCookie.delete(w, r)
 	signedOutCookie.delete(w, r)
 	sessionCookie.set(w, r, session, 0)

@@ -40,6 +40,7 @@ func TestTransactions(t *testing.T) {
 	if _, aborted := made[[]admin.Txn](t, abort, `{"name":"shop/1"}`); len(aborted[0].Partitions) != 1 {
 		t.Errorf("%+v", aborted)
 	}
+	s.expectAudited("abort", "transaction")
 	await(t, s.admin+"/api/v1/transactions", func(p pages.Transactions) bool {
 		return p.Answer.Text == "1 transaction is open." && p.Transactions[0].ID == "payroll"
 	})

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/audit"
 	"ottla/internal/base/sleep"
 	"ottla/internal/console/pages"
 	"ottla/internal/console/sso"
@@ -70,6 +71,9 @@ type gate struct {
 	hosts       []string
 	clusterName string
 	logger      *slog.Logger
+	audit       audit.Recorder
+
+	signIns signInMemory
 }
 
 // onlyVisitors lets in the users of the cluster, and everybody while that is not closed. Each
@@ -135,10 +139,12 @@ func (g *gate) identify(ctx context.Context, r *http.Request, signedOut bool) (u
 		}
 	}
 	if user, err = g.users.HeaderUser(ctx, r); user != "" || err != nil {
+		g.noteCredentials(r, user, err)
 		return user, false, err
 	}
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && !senderOf(r).forwarded {
 		if user, err = g.users.CertificateUser(*r.TLS); user != "" || err != nil {
+			g.noteCredentials(r, user, err)
 			return user, true, err
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/audit"
 	"ottla/internal/auth"
 	"ottla/internal/capacity"
 	"ottla/internal/config"
@@ -72,6 +73,8 @@ type Options struct {
 	// that a limit refuses, and may be zero.
 	Limits  protocol.MemoryLimits
 	Ledgers capacity.Ledgers
+	// Audit gets the changes that requests make. It may be nil.
+	Audit audit.Recorder
 	// OnFailure is called once if the controller cannot go on: the metadata log cannot be read, or
 	// holds what no controller writes. By then all requests are answered with NOT_CONTROLLER.
 	// OnFailure must not call Close, which waits for it. It may be nil.
@@ -115,6 +118,9 @@ type operation struct {
 	asker auth.Principal     // who sent it
 	done  chan kmsg.Response // of one slot
 	ended incarnation        // if req is nil
+	// audited is the context of a request whose changes belong in the audit trail, or nil. It may
+	// have ended: a change is recorded although its client has stopped waiting.
+	audited context.Context
 }
 
 // An incarnation is one run of a broker, from its registration on.
@@ -134,6 +140,9 @@ func (c *Controller) Handle(ctx context.Context, req kmsg.Request) (kmsg.Respons
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code), nil
 	}
 	op := &operation{req: req, asker: auth.From(ctx).Principal, done: make(chan kmsg.Response, 1)}
+	if isAudited(ctx, req) {
+		op.audited = ctx
+	}
 	select {
 	case c.ops <- op:
 	case <-c.stopped:

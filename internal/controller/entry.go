@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/audit"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
@@ -29,9 +30,10 @@ type entry struct {
 
 // A waiter is a request whose answer leaves when its entry is committed.
 type waiter struct {
-	op     *operation
-	answer answer
-	first  int // index in the entry of the request's first record
+	op      *operation
+	answer  answer
+	first   int           // index in the entry of the request's first record
+	changes []audit.Entry // that the request makes
 }
 
 const (

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/audit"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/metadata/replay"
@@ -30,6 +31,7 @@ type loop struct {
 	quorum    Quorum
 	logger    *slog.Logger
 	onFailure func(error)
+	audit     audit.Recorder
 	world     world
 	committed *replay.Replay
 	source    Events
@@ -68,7 +70,7 @@ type event struct {
 
 func newLoop(o Options, c *Controller) *loop {
 	l := &loop{
-		c: c, quorum: o.Quorum, logger: o.Logger, onFailure: o.OnFailure,
+		c: c, quorum: o.Quorum, logger: o.Logger, onFailure: o.OnFailure, audit: o.Audit,
 		committed: replay.New(o.Config, o.Logger), source: o.Events, events: make(chan event),
 		world: world{
 			nodeID: o.NodeID, clusterID: o.ClusterID, config: o.Config, newID: uuid.Random, recoveries: recoveries{},
@@ -267,6 +269,7 @@ func (l *loop) awaitsEpoch(req kmsg.Request) bool {
 
 func (l *loop) answer(waiters []waiter, base int64) {
 	for _, w := range waiters {
+		l.audit.Record(w.op.audited, w.changes...)
 		w.op.done <- w.answer(base + int64(w.first))
 	}
 }
@@ -324,6 +327,7 @@ func (l *loop) deactivate() {
 	l.leading, l.image = false, nil
 	l.c.epoch.Store(-1)
 	for _, e := range l.pending {
+		l.auditUnconfirmed(e)
 		e.refuse()
 	}
 	for _, op := range l.parked {
@@ -332,6 +336,17 @@ func (l *loop) deactivate() {
 	l.pending, l.parked = nil, nil
 	clear(l.world.recoveries)
 	l.world.demotion = protocol.Demotion{}
+}
+
+// auditUnconfirmed records the changes of an entry that was proposed and is not committed. The next
+// active controller may commit it, and would not know who has asked for it.
+func (l *loop) auditUnconfirmed(e *entry) {
+	for _, w := range e.waiters {
+		for i := range w.changes {
+			w.changes[i].Unconfirmed = true
+		}
+		l.audit.Record(w.op.audited, w.changes...)
+	}
 }
 
 // serve evaluates an operation, and those that already wait behind it. It proposes their records as
@@ -374,7 +389,7 @@ func (l *loop) evaluate(op *operation, e *entry) {
 		l.add(t, e)
 		return
 	}
-	answer, ok := l.handle(t, op.req)
+	answer, changes, ok := l.handle(t, op)
 	if !ok {
 		op.done <- protocol.ErrorAnswer(op.req, kerr.UnknownServerError.Code)
 		return
@@ -385,22 +400,26 @@ func (l *loop) evaluate(op *operation, e *entry) {
 		return
 	}
 	l.reportRefusal(t.refused)
-	e.waiters = append(e.waiters, waiter{op: op, answer: answer, first: len(e.values)})
+	e.waiters = append(e.waiters, waiter{op: op, answer: answer, first: len(e.values), changes: changes})
 	l.add(t, e)
 }
 
 // handle evaluates a request. ok is false if that panicked. Such a bug of ours costs the sender its
 // request, but not the cluster its controller: the turn is dropped, and has changed nothing.
-func (l *loop) handle(t *turn, req kmsg.Request) (a answer, ok bool) {
+func (l *loop) handle(t *turn, op *operation) (a answer, changes []audit.Entry, ok bool) {
+	req, before := op.req, t.img
 	defer func() {
 		if p := recover(); p != nil {
 			l.logger.Error("a request cannot be evaluated; this is a bug in ottla", "request", kmsg.NameForKey(req.Key()), "panic", p, "stack", string(debug.Stack()))
-			a, ok = nil, false
+			a, changes, ok = nil, nil, false
 		}
 	}()
 	a = t.handle(req)
 	t.image() // this panics if a record does not fit the metadata
-	return a, true
+	if op.audited != nil {
+		changes = auditEntries(req, before, t.emitted)
+	}
+	return a, changes, true
 }
 
 func (l *loop) add(t *turn, e *entry) {

@@ -10,6 +10,12 @@ import (
 // Permissions returns all ACLs in the form that decides on requests.
 func (img *Image) Permissions() *acl.Set { return img.permissions }
 
+// ACL returns the ACL with that id, or nil.
+func (img *Image) ACL(id uuid.UUID) *records.AccessControlEntryRecord {
+	r, _ := img.acls.Get(id)
+	return r
+}
+
 // ACLOf returns the ACL that a record creates.
 func ACLOf(r *records.AccessControlEntryRecord) acl.ACL {
 	principal, _ := acl.ParsePrincipal(r.Principal) // without a colon it is nobody's: the name is empty

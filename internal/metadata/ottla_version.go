@@ -113,3 +113,12 @@ func OttlaSupport(features []FeatureRange) (level protocol.OttlaVersion, ok bool
 	}
 	return 0, false
 }
+
+// HasAuditTrail reports whether a controller's release keeps an audit trail. c may be nil.
+func (c *Controller) HasAuditTrail() bool {
+	if c == nil {
+		return false
+	}
+	level, _ := OttlaSupport(c.Features)
+	return level >= protocol.OttlaVersion3
+}

@@ -74,7 +74,7 @@ func (b *brokerRole) start(ctx context.Context) error {
 	n := b.node
 	b.handlers = broker.New(broker.Options{
 		View: n.view, Services: &b.Services, Authorizer: n.authorizer, Quotas: n.quotas, Local: n.local, Forwarder: b.forwarder,
-		Peers: n.peers, Dirs: n.dirs, Lifecycle: b.lifecycle, Contact: n.contact, Status: n.status, Logger: n.logger,
+		Peers: n.peers, Dirs: n.dirs, Lifecycle: b.lifecycle, Contact: n.contact, Status: n.status, Audit: n.Audit(), Logger: n.logger,
 	})
 	for _, start := range services {
 		s, err := start(b, ctx)

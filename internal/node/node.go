@@ -19,6 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/audit/trail"
 	"ottla/internal/base/vfs"
 	"ottla/internal/capacity"
 	"ottla/internal/config"
@@ -85,6 +86,7 @@ type Node struct {
 	authenticator *security.Authenticator
 	authorizer    *security.Authorizer
 	consoleUsers  *security.ConsoleUsers
+	trail         *trail.Trail
 	quotas        *quota.Meters
 	local         *localapi.Handlers
 	peers         *network.Peers
@@ -134,7 +136,10 @@ func newNode(o Options) *Node {
 	n.quotas = quota.NewMeters(
 		quota.Windows{Number: c.Int("quota.window.num"), Size: c.Duration("quota.window.size.seconds")},
 		quota.Windows{Number: c.Int("controller.quota.window.num"), Size: c.Duration("controller.quota.window.size.seconds")})
-	n.local = localapi.New(v, n.authorizer, n.certs, loggers)
+	n.trail = trail.New(trail.Options{
+		NodeID: v.NodeID, MaxBytes: c.Long("ottla.audit.max.bytes"), Authorize: n.authorizer.Allows, Lines: loggers.AuditTrail(), Logger: n.logger,
+	})
+	n.local = localapi.New(v, n.authorizer, n.certs, loggers, n.Audit())
 
 	connections := network.Options{View: v, Certificates: n.certs, Authenticator: n.authenticator, Listen: o.Listen, Dial: o.Dial}
 	n.peers = network.NewPeers(connections)
@@ -151,7 +156,7 @@ func newNode(o Options) *Node {
 	})
 	if c.IsController() {
 		n.controller = server.New(server.Options{
-			View: v, Authorizer: n.authorizer, Local: n.local, Quotas: n.quotas, Peers: n.peers, Loggers: loggers,
+			View: v, Authorizer: n.authorizer, Local: n.local, Quotas: n.quotas, Peers: n.peers, Loggers: loggers, Audit: n.trail,
 			DescribeFormation: n.bootstrap.DescribeFormation, OnFailure: n.tasks.fail,
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/net/netutil"
 
+	"ottla/internal/audit"
 	"ottla/internal/auth"
 	"ottla/internal/broker/hosting"
 	"ottla/internal/capacity"
@@ -65,12 +66,12 @@ func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 		register = auth.Alter
 	}
 	b.SchemasAPI = rest.New(rest.Options{
-		Registry: b.Schemas, Authorize: n.authorizer.Allows, RegisterOperation: register, ClusterID: n.view.ClusterID, Release: n.view.Release,
+		Registry: b.Schemas, Authorize: n.authorizer.Allows, Audit: n.Audit(), RegisterOperation: register, ClusterID: n.view.ClusterID, Release: n.view.Release,
 		HasTopic:        func(name string) bool { return n.view.Image().TopicByName(name) != nil },
 		MayStoreLenient: func() bool { return n.view.Image().Supports(protocol.OttlaVersion2) },
 	})
 	server := &http.Server{
-		Handler: authenticated(users, b.SchemasAPI), MaxHeaderBytes: registryHeaderBytes, ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		Handler: authenticated(users, n.Audit(), b.SchemasAPI), MaxHeaderBytes: registryHeaderBytes, ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: registryHeaderTimeout, ReadTimeout: registryRequestTimeout, WriteTimeout: registryRequestTimeout,
 	}
 	return service{
@@ -88,10 +89,14 @@ func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 }
 
 // authenticated gives each request the session of its client, or refuses it.
-func authenticated(users *security.RegistryUsers, next http.Handler) http.Handler {
+func authenticated(users *security.RegistryUsers, trail audit.Recorder, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		session, err := users.Authenticate(r)
 		if err != nil {
+			if header := r.Header.Get("Authorization"); header != "" || r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
+				address, _, _ := net.SplitHostPort(r.RemoteAddr) // it has a port
+				trail.Record(r.Context(), audit.SignInRefused(audit.Registry, "", address, audit.MethodOf(header), err.Error()))
+			}
 			w.Header().Set("WWW-Authenticate", `Basic realm="ottla", charset="UTF-8"`)
 			rest.WriteError(w, state.Errorf(state.Unauthenticated, "Not authenticated: %v.", err))
 			return

@@ -23,6 +23,7 @@ func (n *Node) start(ctx context.Context) error {
 		n.openDirs,
 		n.joinCluster,
 		n.openMetadataLog,
+		n.openAuditTrail,
 		n.startController,
 		n.reportStatus,
 		n.startServices,
@@ -98,7 +99,7 @@ func (n *Node) reportStatus(context.Context) error {
 	n.contact = client.NewContact(n.controllers.Urgent(client.ForHeartbeats), n.view.Static.Duration("broker.heartbeat.interval.ms"), n.logger)
 	o := status.Options{
 		View: n.view, Dirs: n.dirs, Quorum: n.metadata.Quorum, Contact: n.contact, Certificates: n.certs,
-		Authenticator: n.authenticator, Controller: n.controller, Failure: n.Err,
+		Authenticator: n.authenticator, Controller: n.controller, Audit: n.trail, Failure: n.Err,
 	}
 	if n.view.Static.IsBroker() {
 		n.broker = newBrokerRole(n)

@@ -202,6 +202,8 @@ var apis = []API{
 	{Key: AlterTableKey, Name: "AlterTable", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: kmsg.ACLOperationAlterConfigs, Resource: topic, Private: true},
 	{Key: WriteTableKey, Name: "WriteTable", Min: 0, Max: 0, Listeners: OnController, Built: OnController, Operation: clusterAction, Resource: cluster, Private: true},
 	{Key: DescribeTablesKey, Name: "DescribeTables", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic, Private: true},
+	{Key: ReportAuditKey, Name: "ReportAudit", Min: 0, Max: 0, Listeners: OnController, Built: OnController, Operation: clusterAction, Resource: cluster, Private: true},
+	{Key: DescribeAuditKey, Name: "DescribeAudit", Min: 0, Max: 0, Listeners: onBoth, Built: onBoth, Forwarded: true, Private: true},
 }
 
 // byKey has the rows of Kafka's own keys by their number.

@@ -42,6 +42,8 @@ const (
 	AlterTableKey
 	WriteTableKey
 	DescribeTablesKey
+	ReportAuditKey
+	DescribeAuditKey
 	endOfOwnKeys
 )
 
@@ -77,6 +79,9 @@ var ownAPIs = map[int16]ownAPI{
 	AlterTableKey:     ownRequest[AlterTableRequest](),
 	WriteTableKey:     ownRequest[WriteTableRequest](),
 	DescribeTablesKey: ownRequest[DescribeTablesRequest](),
+
+	ReportAuditKey:   ownRequest[ReportAuditRequest](),
+	DescribeAuditKey: ownRequest[DescribeAuditRequest](),
 }
 
 type ownAPI struct {

@@ -145,6 +145,12 @@ func (b *Observer) LeaderEndpoint() (Endpoint, bool) {
 	return v.leader.endpoint, v.leader.endpoint != Endpoint{}
 }
 
+// VoterEndpoint implements [Quorum].
+func (b *Observer) VoterEndpoint(id int32, listener string) (Endpoint, bool) {
+	view := b.log.view()
+	return view.endpoint(id, listener)
+}
+
 // Cursor implements [Quorum].
 func (b *Observer) Cursor() *Cursor { return newCursor(b.log) }
 

@@ -136,6 +136,8 @@ type Quorum interface {
 	Leader() (id, epoch int32)
 	// LeaderEndpoint returns where the leader listens; false while that is unknown.
 	LeaderEndpoint() (Endpoint, bool)
+	// VoterEndpoint returns where a voter has a listener; false if the log names no such voter.
+	VoterEndpoint(id int32, listener string) (Endpoint, bool)
 	// Cursor returns a new reader. It begins at the newest snapshot, or at offset 0.
 	Cursor() *Cursor
 	// Stored calls yield with what this node's files hold now: the newest snapshot and the batches

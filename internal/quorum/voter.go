@@ -347,6 +347,12 @@ func (v *Voter) LeaderEndpoint() (Endpoint, bool) {
 // Voters returns the controllers as the log last named them. The caller must not change them.
 func (v *Voter) Voters() []Replica { return v.log.view().voters }
 
+// VoterEndpoint implements [Quorum].
+func (v *Voter) VoterEndpoint(id int32, listener string) (Endpoint, bool) {
+	view := v.log.view()
+	return view.endpoint(id, listener)
+}
+
 // Cursor implements [Quorum].
 func (v *Voter) Cursor() *Cursor { return newCursor(v.log) }
 

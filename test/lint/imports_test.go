@@ -13,7 +13,7 @@ const module = "ottla"
 // out internal/. Every package may import those of base, and one without a row nothing else. Test
 // files may import more.
 var mayImport = map[string]string{
-	"admin":             "auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
+	"admin":             "audit auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
 	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol record",
 	"admin/debugbundle": "admin admin/mirrors config",
@@ -25,10 +25,12 @@ var mayImport = map[string]string{
 	"admin/schemas":     "admin protocol schema schema/formats schema/registry/state schema/serde",
 	"admin/tables":      "admin protocol",
 	"admin/topiccopy":   "admin admin/rawlog config config/foreign",
+	"audit":             "auth",
+	"audit/trail":       "audit auth",
 	"auth/acl":          "auth",
 	"auth/mskiam":       "auth/awsconfig",
 	"auth/oidc":         "auth/certs auth/sasl config",
-	"broker": "auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
+	"broker": "audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
@@ -48,7 +50,7 @@ var mayImport = map[string]string{
 	"broker/tablehost":   "auth errcode broker/hosting capacity controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
-	"cli": "admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
+	"cli": "audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
@@ -58,13 +60,13 @@ var mayImport = map[string]string{
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
-	"console":             "admin auth console/pages console/sso observe/health observe/latency schema schema/budget",
-	"console/pages":       "admin admin/deadletters admin/loadtest admin/mirrors admin/rawlog admin/schemas auth clientconfig observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
+	"console":             "audit admin auth console/pages console/sso observe/health observe/latency schema schema/budget",
+	"console/pages":       "audit admin admin/deadletters admin/loadtest admin/mirrors admin/rawlog admin/schemas auth clientconfig observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
 	"console/sso":         "auth auth/oidc config",
-	"controller":          "auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
+	"controller":          "audit auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
 	"controller/client":   "auth errcode protocol protocol/records quorum transport",
-	"controller/server": "auth errcode config controller controller/balancer controller/client metadata host/localapi protocol/handshake " +
+	"controller/server": "audit audit/trail auth errcode config controller controller/balancer controller/client metadata host/localapi protocol/handshake " +
 		"host/logging host/network host/security host/view protocol quorum quota transport",
 	"coordinator": "auth capacity config coordinator/group coordinator/pattern coordinator/runner coordinator/share " +
 		"coordinator/txn metadata protocol protocol/idletxns protocol/records record",
@@ -79,7 +81,7 @@ var mayImport = map[string]string{
 	"mirror":                    "auth/acl errcode clientconfig config config/foreign coordinator metadata host/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport protocol/handshake protocol/mirrorscope",
 	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
-	"node": "auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
+	"node": "audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller/client controller/server coordinator " +
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +
@@ -87,13 +89,13 @@ var mayImport = map[string]string{
 		"schema/registry/state schema/validate storage transport broker/tablehost table",
 	"node/bootstrap": "config controller controller/client metadata metadata/replay host/logdirs host/view protocol quorum protocol/handshake " +
 		"storage transport",
-	"host/localapi": "auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
+	"host/localapi": "audit auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
 		"transport",
 	"host/logdirs": "capacity config host/view protocol storage storage/iosched storage/segment",
 	"host/network": "capacity config metadata host/logging host/security host/view protocol quota transport",
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl errcode config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
-	"node/status": "broker broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
+	"node/status": "audit/trail broker broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
 	"host/view":             "capacity config metadata protocol",
@@ -125,7 +127,7 @@ var mayImport = map[string]string{
 	"schema/protobuf":       "schema schema/jsonout schema/typed",
 	"schema/serde":          "schema schema/budget schema/formats schema/registry/state",
 	"schema/registry":       "capacity record schema schema/budget schema/formats schema/registry/state",
-	"schema/registry/rest":  "auth schema schema/budget schema/formats schema/registry schema/registry/state",
+	"schema/registry/rest":  "audit auth schema schema/budget schema/formats schema/registry schema/registry/state",
 	"schema/registry/state": "schema schema/budget schema/formats",
 	"schema/validate":       "auth record schema schema/budget schema/registry/state",
 	"table/rows":            "record schema schema/typed schema/typedjson table",

@@ -535,4 +535,10 @@ var scriptMutants = []mutant{
 		new:    "|| !a.open[h.ProducerID] || true, nil",
 		script: "table-lost-responses.txt",
 	},
+	{
+		name: "a controller that has restarted gets only the new entries of the audit trail", file: "internal/node/audit.go",
+		old:    "Incarnation: c.Incarnation, ",
+		new:    "",
+		script: "audit-trail-outlasts-disks.txt",
+	},
 }

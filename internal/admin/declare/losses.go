@@ -8,9 +8,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/protocol"
 )
 
 // A hazard is a topic setting that can lose data when it changes.
@@ -158,9 +160,17 @@ func (c *Cluster) anyBroker(ctx context.Context) described {
 		return described{}
 	}
 	id := strconv.Itoa(int(brokers[0].NodeID))
-	all, err := c.describe(ctx, kmsg.ConfigResourceTypeBroker, []string{id})
+	all, err := describeBy(ctx, optionally{c.client.Broker(int(brokers[0].NodeID))}, kmsg.ConfigResourceTypeBroker, []string{id})
 	if err != nil {
 		return described{}
 	}
 	return all[id]
+}
+
+// optionally sends DescribeConfigs to a broker such that a denial is not logged.
+type optionally struct{ broker *kgo.Broker }
+
+func (o optionally) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	protocol.MarkOptional(req.(*kmsg.DescribeConfigsRequest))
+	return o.broker.RetriableRequest(ctx, req)
 }

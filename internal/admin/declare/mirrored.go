@@ -24,8 +24,12 @@ type mirrored struct {
 // mirrored lists the mirrors. Call it after listing the resources, so that it knows of all that a
 // mirror has created among them.
 func (c *Cluster) mirrored(ctx context.Context) (mirrored, error) {
-	all, err := c.mirrors.List(ctx)
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // the owner of a few topics
+	list := c.mirrors.List
+	if c.admin.IsDeniedDescribe(ctx) { // the owner of a few topics
+		list = c.mirrors.ListTopics
+	}
+	all, err := list(ctx)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // the check has failed, or an ACL has changed
 		all, err = c.mirrors.ListTopics(ctx)
 	}
 	m := mirrored{map[string]*mirrors.Mirror{}, map[string]*mirrors.Mirror{}}

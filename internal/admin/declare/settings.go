@@ -119,6 +119,10 @@ const describeBatch = 500
 
 // describe returns the configuration of resources, by name.
 func (c *Cluster) describe(ctx context.Context, kind kmsg.ConfigResourceType, names []string) (map[string]described, error) {
+	return describeBy(ctx, c.client, kind, names) // which asks each broker about itself
+}
+
+func describeBy(ctx context.Context, client kmsg.Requestor, kind kmsg.ConfigResourceType, names []string) (map[string]described, error) {
 	all := map[string]described{}
 	for batch := range slices.Chunk(names, describeBatch) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -126,7 +130,7 @@ func (c *Cluster) describe(ctx context.Context, kind kmsg.ConfigResourceType, na
 		for _, name := range batch {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
 		}
-		resp, err := req.RequestWith(ctx, c.client) // which asks each broker about itself
+		resp, err := req.RequestWith(ctx, client)
 		if err != nil {
 			return nil, admin.Failed("describe the settings", err, "", "")
 		}

@@ -66,7 +66,7 @@ func (c *Cluster) topics(ctx context.Context) (map[string]existingTopic, error) 
 		return nil, admin.Failed("list topics", err, "", "")
 	}
 	var moving kadm.ListPartitionReassignmentsResponses
-	if len(details) > 0 && c.apis.Has(kmsg.ListPartitionReassignments) {
+	if len(details) > 0 && c.apis.Has(kmsg.ListPartitionReassignments) && !c.admin.IsDeniedDescribe(ctx) {
 		moving, err = c.kadm.ListPartitionReassignments(ctx, details.TopicsSet())
 	}
 	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) { // the owner of a few topics may not ask

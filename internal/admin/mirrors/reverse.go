@@ -241,7 +241,7 @@ func (c *Client) rewindGroup(ctx context.Context, group string, share bool, cuts
 	if len(back) == 0 {
 		return nil
 	}
-	return cluster.CommitOffsets(ctx, group, share, back)
+	return cluster.ResetOffsets(ctx, group, share, back)
 }
 
 // reversing is the work of PlanReversal.

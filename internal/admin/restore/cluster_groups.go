@@ -153,7 +153,7 @@ func (c *clusterRestore) restoreGroup(ctx context.Context, g backup.Group, limit
 	if len(offsets) == 0 {
 		return nil
 	}
-	if err := c.cluster.CommitOffsets(ctx, g.Name, g.Share, offsets); err != nil {
+	if err := c.cluster.ResetOffsets(ctx, g.Name, g.Share, offsets); err != nil {
 		return err
 	}
 	for _, topic := range slices.Sorted(maps.Keys(recreated)) {

@@ -24,6 +24,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/schemas"
+	"ottla/internal/audit"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol/handshake"
 	"ottla/internal/schema/budget"
@@ -35,10 +36,13 @@ import (
 type Pages struct {
 	*Source
 	rights Rights
+	client *kgo.Client // that of the source, except after [Pages.ActingFor]
 }
 
 // For returns the pages of a visitor.
-func (s *Source) For(rights Rights) *Pages { return &Pages{s, rights} }
+func (s *Source) For(rights Rights) *Pages {
+	return &Pages{Source: s, rights: rights, client: s.client}
+}
 
 // A Source asks one cluster for all visitors. All methods may be called by many goroutines.
 type Source struct {
@@ -87,7 +91,7 @@ type Served struct {
 // empty for the cluster's own. It connects when something is asked for, with dial, or net.Dialer if
 // that is nil, and logs in if login is not. The caller closes it.
 func Open(address func() string, dial dialFunc, login sasl.Mechanism, schemaRegistry string, by Served) (*Source, error) {
-	opts := append(admin.ClientOptions(by.Version), kgo.ClientID("ottla-console"), kgo.SeedBrokers(anyBroker), handshake.Dialer(dialer(address, dial)),
+	opts := append(admin.ClientOptions(by.Version), kgo.ClientID(audit.ConsoleClientID), kgo.SeedBrokers(anyBroker), handshake.Dialer(dialer(address, dial)),
 		kgo.MetadataMinAge(metadataAge), kgo.RetryTimeout(patience), kgo.RequestTimeoutOverhead(patience))
 	if login != nil {
 		opts = append(opts, kgo.SASL(login))

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/controller"
 	"ottla/internal/controller/balancer"
 	"ottla/internal/protocol"
 )
@@ -52,7 +53,10 @@ func (s *Server) describeBalance(req *protocol.DescribeBalanceRequest) kmsg.Resp
 // newBalancer returns what balances the cluster while this node's controller is the active one.
 func (s *Server) newBalancer() *balancer.Balancer {
 	return balancer.New(balancer.Options{
-		Image: s.view.Image, Ask: s.controller.Handle, Logger: s.o.Loggers.Named("balancer"),
+		Image: s.view.Image, Logger: s.o.Loggers.Named("balancer"),
+		Ask: func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+			return s.controller.Handle(controller.Unaudited(ctx), req)
+		},
 		Active: func() bool {
 			_, active := s.controller.Active()
 			return active

@@ -83,6 +83,10 @@ func (s *Server) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 		return s.reportLoad(req), nil
 	case *protocol.DescribeBalanceRequest:
 		return s.describeBalance(req), nil
+	case *protocol.ReportAuditRequest:
+		return s.reportAudit(req), nil
+	case *protocol.DescribeAuditRequest:
+		return s.describeAudit(ctx, req), nil
 	case *kmsg.EnvelopeRequest:
 		return s.envelope(ctx, req), nil
 	}
@@ -154,6 +158,8 @@ func (s *Server) decide(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 		return s.askQuorum(ctx, req), nil
 	case *protocol.DescribeBalanceRequest:
 		return s.describeBalance(req), nil
+	case *protocol.DescribeAuditRequest:
+		return s.describeAudit(ctx, req), nil
 	}
 	if !controller.Handles(req.Key()) {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code), nil

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"ottla/internal/audit/trail"
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/controller/balancer"
@@ -35,6 +36,7 @@ type Options struct {
 	Quotas     *quota.Meters
 	Peers      *network.Peers
 	Loggers    *logging.Loggers
+	Audit      *trail.Trail
 	// DescribeFormation responds to new controllers. voter is nil until Start has been called.
 	DescribeFormation func(req *protocol.DescribeFormationRequest, voter *quorum.Voter) *protocol.DescribeFormationResponse
 	// OnFailure is called when the controller cannot continue.
@@ -89,7 +91,7 @@ func (s *Server) Start(listeners []config.Endpoint) {
 		NodeID: s.view.NodeID, ClusterID: s.view.ClusterID, Config: s.view.Static, Listeners: listeners,
 		Quorum: s.voter, Events: s.voter.Cursor(), Logger: s.o.Loggers.Named("controller"),
 		Connected: s.brokers.isConnected, Voters: s.voterIDs, OnFailure: s.o.OnFailure,
-		Limits: s.view.StaticLimits, Ledgers: s.view.Ledgers,
+		Limits: s.view.StaticLimits, Ledgers: s.view.Ledgers, Audit: s.o.Audit.Record,
 	})
 	s.brokers.ended = s.controller.Ended
 	s.balancer = s.newBalancer()

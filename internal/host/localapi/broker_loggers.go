@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/audit"
 	"ottla/internal/auth"
 	"ottla/internal/config"
 	"ottla/internal/errcode"
@@ -78,7 +79,9 @@ func (h *Handlers) alterLoggers(ctx context.Context, r *kmsg.IncrementalAlterCon
 	if validateOnly {
 		return nil
 	}
+	e := audit.New("set-log-levels", audit.Broker, r.ResourceName)
 	for _, c := range r.Configs {
+		before := h.loggers.Level(c.Name)
 		if c.Op == kmsg.IncrementalAlterConfigOpDelete {
 			h.loggers.Set(c.Name, nil)
 		} else {
@@ -86,6 +89,10 @@ func (h *Handlers) alterLoggers(ctx context.Context, r *kmsg.IncrementalAlterCon
 			h.loggers.Set(c.Name, &level)
 		}
 		h.logger.Info("log level", "name", c.Name, "level", h.loggers.Level(c.Name))
+		e.Add(c.Name, &before, new(h.loggers.Level(c.Name)))
+	}
+	if len(e.Changes) > 0 {
+		h.audit.Record(ctx, e)
 	}
 	return nil
 }

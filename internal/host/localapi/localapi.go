@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/audit"
 	"ottla/internal/auth"
 	"ottla/internal/host/logging"
 	"ottla/internal/host/security"
@@ -25,11 +26,12 @@ type Handlers struct {
 	certs      *security.Certificates
 	loggers    *logging.Loggers
 	logger     *slog.Logger
+	audit      audit.Recorder
 }
 
 // New returns the handlers of a node.
-func New(v *view.View, authorizer *security.Authorizer, certs *security.Certificates, loggers *logging.Loggers) *Handlers {
-	return &Handlers{view: v, authorizer: authorizer, certs: certs, loggers: loggers, logger: loggers.Named("broker")}
+func New(v *view.View, authorizer *security.Authorizer, certs *security.Certificates, loggers *logging.Loggers, record audit.Recorder) *Handlers {
+	return &Handlers{view: v, authorizer: authorizer, certs: certs, loggers: loggers, logger: loggers.Named("broker"), audit: record}
 }
 
 // Throttled delays the sender of a request for as long as the controller's response says, and

@@ -61,6 +61,10 @@ func (l *Loggers) Named(name string) *slog.Logger {
 	return slog.New(leveledHandler{l.to, own, l.levels[Root]}).With("logger", name)
 }
 
+// AuditTrail returns the logger of the audit trail. Clients cannot change its level, not even by
+// that of root, so no change can silence the record of the next one.
+func (l *Loggers) AuditTrail() *slog.Logger { return slog.New(l.to).With("logger", "audit") }
+
 // Has reports whether there is a logger of that name.
 func (l *Loggers) Has(name string) bool { return l.levels[name] != nil }
 

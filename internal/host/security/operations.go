@@ -55,7 +55,7 @@ func (a *Authorizer) Operations(ctx context.Context, resource auth.ResourceType,
 // ClusterOperations does the same for the cluster. It returns 0 if the session may not
 // describe the cluster.
 func (a *Authorizer) ClusterOperations(ctx context.Context) int32 {
-	if !a.AllowsCluster(ctx, auth.Describe) {
+	if !a.AllowsCluster(auth.Quietly(ctx), auth.Describe) {
 		return 0
 	}
 	return a.Operations(ctx, auth.Cluster, auth.ClusterName, clusterOperations...)

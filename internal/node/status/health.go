@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/audit/trail"
 	"ottla/internal/base/duty"
 	"ottla/internal/broker"
 	"ottla/internal/broker/lifecycle"
@@ -43,6 +44,7 @@ type Options struct {
 	Certificates *security.Certificates
 	// Authenticator knows the node's own credentials.
 	Authenticator *security.Authenticator
+	Audit         *trail.Trail
 	// Controller is nil on a node that is no controller.
 	Controller *server.Server
 	// Lifecycle and Services are nil on a node that is no broker. The services need not have
@@ -135,6 +137,7 @@ func (r *Reporter) facts() health.Facts {
 		Protections: protections(img), Uncovered: r.uncoveredTopics(img),
 	}
 	f.Memory, f.Heap = r.memory.look(time.Now(), r.view.Ledgers), heap()
+	f.Audit.Saving, f.Audit.Sending = r.o.Audit.Err()
 	if r.o.Lifecycle != nil {
 		f.State = r.o.Lifecycle.State().String()
 	}

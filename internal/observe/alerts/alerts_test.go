@@ -186,7 +186,7 @@ func TestHealth(t *testing.T) {
 		p := health.Partition{Topic: "a", Led: led, Replicas: 3, ISR: isr, MinISR: minISR}
 		return slices.Values([]health.Partition{p, p})
 	}
-	found := map[health.Kind]bool{health.SetAside: true, health.MirrorReversed: true, health.ProtectionsOff: true, health.OutsideFaultModel: true, health.MirrorNotReady: true, health.UnusableSchemas: true} // nobody has to hurry
+	found := map[health.Kind]bool{health.SetAside: true, health.MirrorReversed: true, health.ProtectionsOff: true, health.OutsideFaultModel: true, health.MirrorNotReady: true, health.UnusableSchemas: true, health.AuditTrail: true} // nobody has to hurry
 	for _, f := range []health.Facts{
 		{Failure: bad}, {State: "starting"}, {Unheard: true}, {Fenced: []health.Broker{{ID: 2, Replicas: 1}}}, {Voters: 3, Missing: []int32{2}},
 		{Dirs: []health.Dir{{Failure: bad}}}, {Dirs: []health.Dir{{Total: 100, Free: 1}}}, {SchemaRegistry: bad},

@@ -74,12 +74,13 @@ const (
 	MirrorNotReady    Kind = "mirror_not_ready"    // it copies, but a promotion would be refused
 
 	NodeAuthentication Kind = "node_authentication"
+	AuditTrail         Kind = "audit_trail"
 )
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
-	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, SetAside, UnusableSchemas, HangingTxn,
+	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, SetAside, UnusableSchemas, HangingTxn,
 	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
@@ -127,6 +128,7 @@ type Facts struct {
 	Dirs    []Dir
 	Memory  []StateMemory
 	Heap    Heap
+	Audit   AuditErrors
 	// Certificates are those of the node's listeners with TLS.
 	Certificates []Certificate
 	// Logins are the node's own. Alone says that the cluster has no other node that needs them.
@@ -295,7 +297,7 @@ func (f *Facts) ofNode() (out []Problem) {
 		p.OfNode, p.Severity = true, Warning
 		out = append(out, p)
 	}
-	return slices.Concat(out, f.ofLogins(), f.ofGroups(), f.ofQueues())
+	return slices.Concat(out, f.ofAudit(), f.ofLogins(), f.ofGroups(), f.ofQueues())
 }
 
 // brokerState says why the node's broker serves nobody; empty if it does, or if the node has no

@@ -106,6 +106,7 @@ var menu = []operation{
 	{"quota", adminOp, 1, "rate undo", drawQuota, setQuota},
 	{"policy", adminOp, 1, "partitions for", drawPolicy, enforcePolicy},
 	{"inspect", adminOp, 1, "broker", drawInspect, inspectBroker},
+	{"audit-trail", adminOp, 2, "broker", drawInspect, changeAudited},
 	{"acl", adminOp, 1, "topic undo", drawACL, allowReading},
 	{"configure-brokers", adminOp, 1, "", drawBrokerSetting, configureBrokers},
 	{"lower-default", adminOp, 0, "topic", nil, lowerDefault},

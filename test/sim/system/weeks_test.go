@@ -51,7 +51,7 @@ const weeksCluster = `brokers=3 controllers=3 combined=true min.insync.replicas=
 	offsets.retention.minutes=180 producer.id.expiration.ms=10800000 transactional.id.expiration.ms=14400000
 	log.roll.ms=7200000 log.cleaner.delete.retention.ms=7200000 ottla.quarantine.retention.ms=43200000
 	metadata.log.segment.ms=14400000 metadata.max.retention.ms=28800000 internal.metadata.log.segment.bytes=65536
-	max.incremental.fetch.session.cache.slots=50
+	max.incremental.fetch.session.cache.slots=50 ottla.audit.max.bytes=65536
 
 	controller.quorum.election.timeout.ms=15000 controller.quorum.fetch.timeout.ms=30000 metadata.max.idle.interval.ms=60000
 	broker.heartbeat.interval.ms=10000 broker.session.timeout.ms=30000 replica.fetch.wait.max.ms=15000 replica.lag.time.max.ms=30000

@@ -104,10 +104,13 @@ func (r *request) version() (int32, error) {
 	return int32(n), nil
 }
 
-// execute has the leader carry out a command for the client.
+// execute has the leader carry out a command for the client, and records it in the audit trail.
 func (r *request) execute(c *state.Command) (state.Result, error) {
 	c.Principal = r.principal()
-	return r.Registry.Execute(r.ctx, c)
+	change := r.newChange(c)
+	result, err := r.Registry.Execute(r.ctx, c)
+	r.Audit.Record(r.ctx, change.entries(result, err)...)
+	return result, err
 }
 
 // setBody waits for the memory to decode a body. With a byte order mark it may be UTF-16.

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/audit"
 	"ottla/internal/auth"
 	"ottla/internal/base/humanize"
 	"ottla/internal/schema/registry"
@@ -30,6 +31,7 @@ const MaxBodyBytes = state.MaxRecordBytes
 type Options struct {
 	Registry  *registry.Registry
 	Authorize auth.Authorizer
+	Audit     audit.Recorder // may be nil
 	// RegisterOperation is the permission on a topic that a new version needs: Write or Alter.
 	RegisterOperation auth.Operation
 	// HasTopic reports whether a topic exists. It must not block.

@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/audit"
+	"ottla/internal/protocol"
+)
+
+// ErrNoAuditTrail says that the cluster keeps no audit trail.
+var ErrNoAuditTrail = errors.New("the cluster keeps no audit trail: its active controller or all its brokers run Apache Kafka or an earlier release of ottla")
+
+// An AuditPage has entries of the audit trail.
+type AuditPage struct {
+	Entries []audit.Entry `json:"entries" doc:"the newest first"`
+	More    bool          `json:"more" doc:"there are older ones"`
+}
+
+// AuditPageSize is the most entries that one request should ask for.
+const AuditPageSize = 2000
+
+// Audit returns the newest entries of the audit trail that a filter selects and the client may see.
+// It returns limit of them, or all if that is 0, and any more that have the time of the last.
+func (c *Cluster) Audit(ctx context.Context, f audit.Filter, limit int) (AuditPage, error) {
+	all := AuditPage{Entries: []audit.Entry{}, More: true}
+	for all.More && (limit == 0 || len(all.Entries) < limit) {
+		size := AuditPageSize
+		if limit > 0 {
+			size = min(size, limit-len(all.Entries))
+		}
+		page, err := c.auditPage(ctx, f, size)
+		if err != nil {
+			return AuditPage{}, err
+		}
+		all.Entries, all.More = append(all.Entries, page.Entries...), page.More && len(page.Entries) > 0
+		if all.More {
+			f.Until = page.Entries[len(page.Entries)-1].Time
+		}
+	}
+	return all, nil
+}
+
+func (c *Cluster) auditPage(ctx context.Context, f audit.Filter, size int) (page AuditPage, _ error) {
+	const what = "read the audit trail"
+	filter, err := json.Marshal(f)
+	if err != nil {
+		return page, fmt.Errorf("%s: %w", what, err)
+	}
+	answer, err := c.askAnyWithAPI(ctx, &protocol.DescribeAuditRequest{Filter: filter, Limit: int32(size), TimeoutMs: int32(c.wait.Milliseconds())})
+	if err == nil {
+		resp := answer.(*protocol.DescribeAuditResponse)
+		if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
+			page.More, err = resp.More, json.Unmarshal(resp.Entries, &page.Entries)
+		}
+	}
+	if errors.Is(err, kerr.UnsupportedVersion) {
+		return page, ErrNoAuditTrail
+	}
+	return page, Failed(what, err, "", "")
+}
+
+// askAnyWithAPI sends a request to any broker that has its API; during an upgrade only some do. It
+// returns kerr.UnsupportedVersion if none does.
+func (c *Cluster) askAnyWithAPI(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.client.Request(ctx, req)
+	if err == nil || ctx.Err() != nil {
+		return resp, err
+	}
+	brokers, err := c.admin.ListBrokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = kerr.UnsupportedVersion
+	for _, id := range brokers.NodeIDs() {
+		if broker := c.client.Broker(int(id)); !LacksAPI(ctx, c.client, broker, req.Key()) {
+			if resp, err = broker.Request(ctx, req); err == nil {
+				break
+			}
+		}
+	}
+	return resp, err
+}

@@ -1,0 +1,89 @@
+package audit
+
+import (
+	"strings"
+	"time"
+
+	"ottla/internal/auth"
+)
+
+// A Filter selects entries. An empty field selects all. Its JSON is sent to controllers.
+type Filter struct {
+	// User, Resource and Topic are names, or prefixes that end with an asterisk. A user's type may
+	// be left out.
+	User     string `json:"user,omitempty"`
+	Resource string `json:"resource,omitempty"`
+	Topic    string `json:"topic,omitempty"`
+	Type     Type   `json:"resource_type,omitempty"`
+	// The entries are from Since on, and before Until.
+	Since time.Time `json:"since,omitzero"`
+	Until time.Time `json:"until,omitzero"`
+	// SignIns selects sign-ins, their refusals and sign-outs instead of changes.
+	SignIns bool `json:"sign_ins,omitempty"`
+}
+
+// Sanitized returns the filter with its names as [Entry.Sanitized] writes them.
+func (f Filter) Sanitized() Filter {
+	f.User, f.Resource, f.Topic = sanitize(f.User), sanitize(f.Resource), sanitize(f.Topic)
+	return f
+}
+
+// Matches reports whether the filter selects an entry.
+func (f *Filter) Matches(e *Entry) bool {
+	return e.IsChange() != f.SignIns && (f.Type == "" || f.Type == e.Type) &&
+		!e.Time.Before(f.Since) && (f.Until.IsZero() || e.Time.Before(f.Until)) &&
+		matches(f.Resource, e.Resource) && matches(f.Topic, e.Topic) &&
+		(matches(f.User, e.Principal) || matches(f.User, strings.TrimPrefix(e.Principal, auth.UserType+":")))
+}
+
+func matches(pattern, name string) bool {
+	if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
+		return strings.HasPrefix(name, prefix)
+	}
+	return pattern == "" || pattern == name
+}
+
+// May reports whether a reader may do an operation to a resource.
+type May func(op auth.Operation, resource auth.ResourceType, name string) bool
+
+// ShownTo returns what a reader may see of the entry, or false if that is nothing. Each part needs
+// the permission that shows its present value.
+func (e Entry) ShownTo(may May) (Entry, bool) {
+	if e.Topic != "" && !may(auth.Describe, auth.Topic, e.Topic) {
+		return Entry{}, false
+	}
+	switch e.Type {
+	case Topic:
+		if (e.Action == Create || e.Action == Alter || e.Action == Delete) && !may(auth.DescribeConfigs, auth.Topic, e.Topic) {
+			e.Changes, e.Omitted = nil, 0
+		}
+		return e, true
+	case Group:
+		return e.groupShownTo(may)
+	case Subject, Table:
+		if e.Topic != "" {
+			return e, true
+		}
+	case Transaction:
+		return e, may(auth.Describe, auth.TransactionalID, e.Resource)
+	case Broker, ClientMetrics, Policy, Quota:
+		return e, may(auth.DescribeConfigs, auth.Cluster, auth.ClusterName)
+	}
+	return e, may(auth.Describe, auth.Cluster, auth.ClusterName)
+}
+
+// groupShownTo leaves out the settings, and the offsets in topics, that the reader may not see.
+func (e Entry) groupShownTo(may May) (Entry, bool) {
+	if !may(auth.Describe, auth.Group, e.Resource) {
+		return Entry{}, false
+	}
+	all := e.Changes
+	e.Changes = nil
+	for _, c := range all {
+		topic, _, _ := strings.Cut(c.Name, ":")
+		if e.Action == Alter && may(auth.DescribeConfigs, auth.Group, e.Resource) || e.Action != Alter && may(auth.Describe, auth.Topic, topic) {
+			e.Changes = append(e.Changes, c)
+		}
+	}
+	return e, true
+}

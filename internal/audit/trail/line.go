@@ -1,0 +1,51 @@
+package trail
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+
+	"ottla/internal/audit"
+)
+
+// Files and requests have a line for each entry: the CRC-32C of its JSON in 8 hexadecimal digits, a
+// space, and the JSON. See docs/reference/format/audit.md.
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func checksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(text, castagnoli)) }
+
+func appendLine(dst []byte, e *audit.Entry) []byte {
+	text, err := json.Marshal(e)
+	if err != nil { // only a year beyond 9999 could cause it
+		panic(fmt.Sprintf("trail: encode an entry: %v", err))
+	}
+	return fmt.Appendf(dst, "%s %s\n", checksum(text), text)
+}
+
+func encode(items []*item) (lines []byte) {
+	for _, it := range items {
+		lines = appendLine(lines, &it.Entry)
+	}
+	return lines
+}
+
+// decode returns the items of all intact lines, and the number of the other lines. A last line
+// without its line feed is left by an interrupted write, and counts as neither.
+func decode(lines []byte) (items []*item, corrupt int) {
+	for line := range bytes.Lines(lines) {
+		content, ended := bytes.CutSuffix(line, []byte("\n"))
+		if !ended {
+			break
+		}
+		it := &item{bytes: int64(len(line))}
+		sum, text, _ := bytes.Cut(content, []byte(" "))
+		if string(sum) != checksum(text) || json.Unmarshal(text, &it.Entry) != nil {
+			corrupt++
+			continue
+		}
+		items = append(items, it)
+	}
+	return items, corrupt
+}

@@ -1,0 +1,149 @@
+package trail
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"ottla/internal/audit"
+)
+
+// An item is an entry in a store. Only evicted ever changes.
+type item struct {
+	audit.Entry
+	bytes   int64 // of its line
+	seq     int64 // counts the items of the store in the order of their arrival, from 1
+	evicted bool
+}
+
+// An id identifies an entry in the cluster.
+type id struct {
+	unixNano int64
+	node     int32
+}
+
+func (it *item) id() id { return id{it.Time.UnixNano(), it.Node} }
+
+// byAge orders items from the oldest to the newest.
+func byAge(a, b *item) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Node, b.Node)) }
+
+// A store is a set of entries of bounded size. Adding is idempotent, so nodes can send each other
+// their entries in any order, and any number of times. It is not safe for concurrent use.
+type store struct {
+	// Each kind of entry has its own space, so that no number of sign-ins evicts a change.
+	changes, signIns, refusals pool
+
+	ids     map[id]bool // of the items that are not evicted
+	arrived []*item     // ordered by seq; at most half of them are evicted
+	lastSeq int64
+}
+
+// signInDivisor says how much less space sign-ins have than changes. Refusals have the same.
+const signInDivisor = 16
+
+func newStore(changeBytes int64) *store {
+	return &store{
+		changes: pool{limit: changeBytes}, signIns: pool{limit: changeBytes / signInDivisor}, refusals: pool{limit: changeBytes / signInDivisor},
+		ids: map[id]bool{},
+	}
+}
+
+// add adds an item unless the store has its entry, and evicts others as needed.
+func (s *store) add(it *item) {
+	if s.ids[it.id()] {
+		return
+	}
+	s.lastSeq++
+	it.seq = s.lastSeq
+	s.ids[it.id()], s.arrived = true, append(s.arrived, it)
+	p := &s.signIns
+	if it.IsChange() {
+		p = &s.changes
+	} else if it.Action == audit.Refused {
+		p = &s.refusals
+	}
+	for p.add(it); p.bytes > p.limit; {
+		gone := p.evict()
+		gone.evicted = true
+		delete(s.ids, gone.id())
+	}
+	if len(s.arrived) > 2*len(s.ids) {
+		s.arrived = slices.DeleteFunc(s.arrived, func(it *item) bool { return it.evicted })
+	}
+}
+
+// after returns the items that have arrived after the one with seq, until they have maxBytes. next
+// is the seq from which to continue.
+func (s *store) after(seq, maxBytes int64) (items []*item, next int64) {
+	first := sort.Search(len(s.arrived), func(i int) bool { return s.arrived[i].seq > seq })
+	for _, it := range s.arrived[first:] {
+		if it.evicted {
+			continue
+		}
+		items = append(items, it)
+		if maxBytes -= it.bytes; maxBytes <= 0 {
+			return items, it.seq
+		}
+	}
+	return items, s.lastSeq
+}
+
+// matching returns the items that a filter selects, in no order.
+func (s *store) matching(f *audit.Filter) (items []*item) {
+	for _, it := range s.arrived {
+		if !it.evicted && f.Matches(&it.Entry) {
+			items = append(items, it)
+		}
+	}
+	return items
+}
+
+// A pool has the items of one kind, by principal.
+type pool struct {
+	limit, bytes int64
+	shares       map[string]*share
+}
+
+// A share has the items of one principal, the oldest first. It is never empty.
+type share struct {
+	items []*item
+	bytes int64
+}
+
+func (p *pool) add(it *item) {
+	if p.shares == nil {
+		p.shares = map[string]*share{}
+	}
+	sh := p.shares[it.Principal]
+	if sh == nil {
+		sh = new(share)
+		p.shares[it.Principal] = sh
+	}
+	at, _ := slices.BinarySearchFunc(sh.items, it, byAge)
+	sh.items = slices.Insert(sh.items, at, it)
+	sh.bytes += it.bytes
+	p.bytes += it.bytes
+}
+
+// evict removes and returns the oldest item. If one principal has more than half of the bytes, that
+// is the oldest of its own. So no principal can push all changes of the others out.
+func (p *pool) evict() *item {
+	var from *share
+	for _, sh := range p.shares {
+		if sh.bytes > p.bytes/2 {
+			from = sh
+			break
+		}
+		if from == nil || byAge(sh.items[0], from.items[0]) < 0 {
+			from = sh
+		}
+	}
+	it := from.items[0]
+	from.items[0], from.items = nil, from.items[1:]
+	from.bytes -= it.bytes
+	p.bytes -= it.bytes
+	if len(from.items) == 0 {
+		delete(p.shares, it.Principal)
+	}
+	return it
+}

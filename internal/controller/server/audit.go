@@ -1,0 +1,54 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/audit"
+	"ottla/internal/auth"
+	"ottla/internal/protocol"
+	"ottla/internal/quorum"
+)
+
+// reportAudit takes entries of the audit trail from another node.
+func (s *Server) reportAudit(req *protocol.ReportAuditRequest) *protocol.ReportAuditResponse {
+	if s.o.Audit.Receive(req.Lines) != nil {
+		return &protocol.ReportAuditResponse{ErrorCode: kerr.CorruptMessage.Code}
+	}
+	return new(protocol.ReportAuditResponse)
+}
+
+// describeAudit returns the entries that the client may see. Every controller has them.
+func (s *Server) describeAudit(ctx context.Context, req *protocol.DescribeAuditRequest) *protocol.DescribeAuditResponse {
+	var filter audit.Filter
+	if len(req.Filter) > 0 && json.Unmarshal(req.Filter, &filter) != nil {
+		return &protocol.DescribeAuditResponse{ErrorCode: kerr.InvalidRequest.Code}
+	}
+	if s.authorizer.Loading() && !s.authorizer.IsSuperUser(ctx) { // the list would be empty
+		return &protocol.DescribeAuditResponse{ErrorCode: kerr.NotController.Code}
+	}
+	ctx = auth.Quietly(ctx)
+	entries, more := s.o.Audit.Select(filter, func(op auth.Operation, resource auth.ResourceType, name string) bool {
+		return s.authorizer.Allows(ctx, op, resource, name)
+	}, int(req.Limit))
+	encoded, err := json.Marshal(entries)
+	if err != nil {
+		return &protocol.DescribeAuditResponse{ErrorCode: kerr.UnknownServerError.Code}
+	}
+	return &protocol.DescribeAuditResponse{Entries: encoded, More: more}
+}
+
+// auditVoters records a change of the voters, which causes no metadata record. before is the result
+// of voterIDs before it, and code the error of the request.
+func (s *Server) auditVoters(ctx context.Context, action string, voter quorum.Replica, before []int32, code int16) {
+	e := audit.New(action, audit.Controller, fmt.Sprint(voter.NodeID))
+	if e.Unconfirmed = code == kerr.RequestTimedOut.Code; code == 0 || e.Unconfirmed {
+		list := func(ids []int32) *string { return new(strings.Trim(fmt.Sprint(ids), "[]")) }
+		e.Add("voters", list(before), list(s.voterIDs()))
+		s.o.Audit.Record(ctx, e)
+	}
+}

@@ -1,0 +1,111 @@
+package protocol
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// The APIs and tagged fields of the audit trail. Release 0.11.0 has none of them. A controller has
+// the APIs if it supports [OttlaVersion3], whether that is finalized or not.
+
+// A ReportAuditRequest gives a controller entries of the audit trail. It may be repeated.
+type ReportAuditRequest struct {
+	own
+	Lines []byte // see docs/reference/format/audit.md
+}
+
+// A ReportAuditResponse says that the controller has the entries in memory.
+type ReportAuditResponse struct {
+	own
+	ErrorCode int16
+}
+
+// A DescribeAuditRequest asks for the newest entries that the client may see.
+type DescribeAuditRequest struct {
+	own
+	Filter    []byte // an audit.Filter as JSON; empty for all changes
+	Limit     int32  // of the entries
+	TimeoutMs int32  // how long a broker waits for an active controller
+}
+
+// A DescribeAuditResponse has entries, the newest first.
+type DescribeAuditResponse struct {
+	own
+	ErrorCode int16
+	Entries   []byte // an array of audit.Entry as JSON
+	More      bool   // there are older ones
+}
+
+// The numbers of the tagged fields. Each has one byte, 1.
+const (
+	administrativeTag = 10_150
+	optionalTag       = 10_151
+)
+
+// MarkAdministrative says in the tags of an OffsetCommit or InitProducerId request that an
+// administrator resets offsets or aborts a transaction. Applications send the same requests, and
+// theirs are not audited.
+func MarkAdministrative(tags *kmsg.Tags) { tags.Set(administrativeTag, []byte{1}) }
+
+// IsAdministrative reports whether MarkAdministrative was called.
+func IsAdministrative(tags *kmsg.Tags) bool { return findTag(tags, administrativeTag) != nil }
+
+// MarkOptional says that the sender of a request continues if it is denied. The broker then logs no
+// denial.
+func MarkOptional(req *kmsg.DescribeConfigsRequest) { req.UnknownTags.Set(optionalTag, []byte{1}) }
+
+// IsOptional reports whether MarkOptional was called.
+func IsOptional(req *kmsg.DescribeConfigsRequest) bool {
+	return findTag(&req.UnknownTags, optionalTag) != nil
+}
+
+// Timeout implements [kmsg.TimeoutRequest].
+func (m *DescribeAuditRequest) Timeout() int32 { return m.TimeoutMs }
+
+// SetTimeout implements [kmsg.TimeoutRequest].
+func (m *DescribeAuditRequest) SetTimeout(ms int32) { m.TimeoutMs = ms }
+
+// Key implements [kmsg.Request].
+func (*ReportAuditRequest) Key() int16 { return ReportAuditKey }
+
+// ResponseKind implements [kmsg.Request].
+func (*ReportAuditRequest) ResponseKind() kmsg.Response { return new(ReportAuditResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *ReportAuditRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *ReportAuditRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*ReportAuditResponse) Key() int16 { return ReportAuditKey }
+
+// RequestKind implements [kmsg.Response].
+func (*ReportAuditResponse) RequestKind() kmsg.Request { return new(ReportAuditRequest) }
+
+// AppendTo implements [kmsg.Response].
+func (m *ReportAuditResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *ReportAuditResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Request].
+func (*DescribeAuditRequest) Key() int16 { return DescribeAuditKey }
+
+// ResponseKind implements [kmsg.Request].
+func (*DescribeAuditRequest) ResponseKind() kmsg.Response { return new(DescribeAuditResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *DescribeAuditRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *DescribeAuditRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*DescribeAuditResponse) Key() int16 { return DescribeAuditKey }
+
+// RequestKind implements [kmsg.Response].
+func (*DescribeAuditResponse) RequestKind() kmsg.Request { return new(DescribeAuditRequest) }
+
+// AppendTo implements [kmsg.Response].
+func (m *DescribeAuditResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *DescribeAuditResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
