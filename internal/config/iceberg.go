@@ -27,6 +27,9 @@ var icebergKeys = []Key{
 		Doc: "URL of an external Iceberg REST catalog for new tables, without /v1; empty for the built-in catalog. Set the same on every broker."},
 	{Name: "ottla.table.catalog.warehouse", Type: String, Default: to(""), State: Honoured,
 		Doc: "Warehouse of new tables in the external catalog, if that needs one."},
+	{Name: "ottla.table.disk.reserve.bytes", Type: Long, Default: to("-1"), Rule: atLeast(-1), Mode: ClusterWide, State: Honoured,
+		Doc: "Free space that tables in a directory leave on its disk, beside ottla.disk.reserve.bytes, in bytes; -1 is 5% of the disk, at most 20 GiB. " +
+			"With less than twice as much, their old snapshots are deleted. A table that would take this space pauses."},
 	{Name: "ottla.table.namespace", Type: String, Default: to("ottla"), State: Honoured,
 		Doc: "Namespace of new tables in their catalog."},
 	{Name: "ottla.table.store.url", Type: String, Default: to(""), State: Honoured,

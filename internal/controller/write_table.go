@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,7 +22,13 @@ const (
 	maxAcceptedPauses  = 8   // a writer may meet several incidents before it can commit
 	maxTableReference  = 512 // bytes of a subject or a source table
 	minTableIntervalMs = 1000
-	maxTableIntervalMs = 24 * 3_600_000
+	maxTableIntervalMs = dayMs
+	minTableHistoryMs  = 60_000
+	// maxHistoryIntervals bounds the snapshots, all of which each commit writes again.
+	maxHistoryIntervals = 1000
+	maxTableRetentionMs = 36_500 * dayMs
+
+	dayMs = 24 * 3_600_000
 )
 
 var tableName = regexp.MustCompile(`^[a-z0-9_]{1,200}$`)
@@ -79,7 +86,7 @@ func (t *turn) changeTable(req *protocol.WriteTableRequest) (*protocol.Table, er
 
 func (t *turn) createTable(asked *protocol.Table) (*protocol.Table, error) {
 	img, siblings := t.image(), 0
-	if err := checkTableSpec(asked.Spec); err != nil {
+	if err := cmp.Or(checkTableSpec(asked.Spec), checkTableOptions(img, asked.Spec)); err != nil {
 		return nil, err
 	}
 	for other := range img.Tables() {
@@ -97,7 +104,11 @@ func (t *turn) createTable(asked *protocol.Table) (*protocol.Table, error) {
 	}
 	// Versions start at the time, so that a remedy for a deleted table fits no successor.
 	now := t.now.UnixMilli()
-	return t.setTable(protocol.Table{ID: asked.ID, TopicID: asked.TopicID, Spec: asked.Spec, Placement: asked.Placement, CreatedMs: now, Version: now})
+	table := protocol.Table{ID: asked.ID, TopicID: asked.TopicID, Spec: asked.Spec, Placement: asked.Placement, CreatedMs: now, Version: now}
+	if img.Supports(protocol.OttlaVersion3) {
+		table.Level = protocol.OttlaVersion3
+	}
+	return t.setTable(table)
 }
 
 func checkTableSpec(s protocol.TableSpec) error {
@@ -121,12 +132,36 @@ func checkTableSpec(s protocol.TableSpec) error {
 	return nil
 }
 
+// checkTableOptions checks the settings of level 3.
+func checkTableOptions(img *metadata.Image, s protocol.TableSpec) error {
+	switch maxHistory := maxHistoryIntervals * s.Interval(); {
+	case s.NeedsLevel3() && !img.Supports(protocol.OttlaVersion3):
+		return refuse(kerr.UnsupportedVersion, "The values, retention and history of a table need level 3 of %s. Run `ottla cluster upgrade`.", protocol.FeatureOttla)
+	case s.Values != "" && s.Values != protocol.JSONValues && s.Values != protocol.BytesValues:
+		return refuse(kerr.InvalidRequest, "The values of a table are json or bytes, not %.50q.", s.Values)
+	case s.Values != "" && s.Subject != "":
+		return refuse(kerr.InvalidRequest, "A subject says what the values of a table are. Set only one of the two.")
+	case s.Values != "" && s.Mode != protocol.TableAppend && s.Mode != protocol.TableLastValue:
+		return refuse(kerr.InvalidRequest, "The mode %s says what the values of a table are.", s.Mode)
+	case s.RetentionMs != 0 && s.Mode != protocol.TableAppend:
+		return refuse(kerr.InvalidRequest, "Only an append table has a retention. One of mode %s keeps a row until its key is deleted.", s.Mode)
+	case s.RetentionMs != 0 && (s.RetentionMs < dayMs || s.RetentionMs > maxTableRetentionMs):
+		return refuse(kerr.InvalidRequest, "A table removes whole days, so its retention is between a day and 100 years, not %d ms.", s.RetentionMs)
+	case s.HistoryMs != 0 && !s.Upkeep:
+		return refuse(kerr.InvalidRequest, "A table without upkeep expires no snapshots, so its history cannot be set.")
+	case s.HistoryMs != 0 && (s.HistoryMs < minTableHistoryMs || s.HistoryMs > maxHistory.Milliseconds()):
+		return refuse(kerr.InvalidRequest, "The history of a table is between a minute and %d intervals, here %v. Raise the interval for a longer one.", maxHistoryIntervals, maxHistory)
+	}
+	return nil
+}
+
 func (t *turn) updateTable(table protocol.Table, spec protocol.TableSpec) (*protocol.Table, error) {
-	if err := checkTableSpec(spec); err != nil {
+	if err := cmp.Or(checkTableSpec(spec), checkTableOptions(t.image(), spec)); err != nil {
 		return nil, err
 	}
+	table.Spec.RetentionMs, table.Spec.HistoryMs = spec.RetentionMs, spec.HistoryMs
 	if table.Spec.IntervalMs, table.Spec.Upkeep = spec.IntervalMs, spec.Upkeep; table.Spec != spec {
-		return nil, refuse(kerr.InvalidRequest, "Only the interval and the upkeep of table %s can change. Delete it, or create one with another name.", spec.Name)
+		return nil, refuse(kerr.InvalidRequest, "Only the interval, upkeep, retention and history of table %s can change. Delete it, or create one with another name.", spec.Name)
 	}
 	table.Version++
 	return t.setTable(table)

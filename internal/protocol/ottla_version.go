@@ -18,7 +18,8 @@ const (
 	// So the controller can keep those with min.insync.replicas=1 too. Commits of a journal may
 	// overlap. There may be tables.
 	OttlaVersion2 OttlaVersion = 2
-	// OttlaVersion3: followers' fetch sessions have steady partitions.
+	// OttlaVersion3: followers' fetch sessions have steady partitions. Tables have the settings
+	// of [TableSpec.NeedsLevel3], and new ones decode Kafka Connect's JSON in each mode.
 	OttlaVersion3 OttlaVersion = 3
 
 	OttlaVersionLatest = OttlaVersion3

@@ -3,6 +3,8 @@ package protocol
 import (
 	"strings"
 	"time"
+
+	"ottla/internal/base/humanize"
 )
 
 // The APIs of Apache Iceberg tables, which need level 2 of ottla.version. The metadata log has a
@@ -19,7 +21,18 @@ const (
 	TableCanal     TableMode = "canal"      // records are Canal's flat JSON
 )
 
-// A TableSpec is what a user chooses about a table. Only IntervalMs and Upkeep can change.
+// TableValues says how a table decodes values. By default a value is decoded if it has a schema id
+// or Kafka Connect's schema, and otherwise stays bytes.
+type TableValues string
+
+// The choices beside the default.
+const (
+	JSONValues  TableValues = "json"  // other values are JSON objects, whose fields become columns
+	BytesValues TableValues = "bytes" // no value is decoded
+)
+
+// A TableSpec is what a user chooses about a table. Only IntervalMs, Upkeep, RetentionMs and
+// HistoryMs can change.
 type TableSpec struct {
 	Name  string    `json:"name"` // in the catalog; unique in the cluster
 	Topic string    `json:"topic"`
@@ -32,6 +45,24 @@ type TableSpec struct {
 	IntervalMs  int64  `json:"intervalMs,omitempty"` // see Interval; 0 is the default
 	// Upkeep has the writer merge small files, expire snapshots and delete its orphans.
 	Upkeep bool `json:"upkeep"`
+
+	Values TableValues `json:"values,omitempty" own:"added"`
+	// RetentionMs is how long an append table keeps a row, by its timestamp; 0 is for ever.
+	RetentionMs int64 `json:"retentionMs,omitempty" own:"added"`
+	HistoryMs   int64 `json:"historyMs,omitempty" own:"added"` // see History; 0 is the default
+}
+
+// NeedsLevel3 reports whether the spec has a setting that release 0.11.0 would ignore.
+func (s TableSpec) NeedsLevel3() bool {
+	return s.Values != "" || s.RetentionMs != 0 || s.HistoryMs != 0
+}
+
+// History returns how long upkeep keeps a snapshot after it was replaced.
+func (s TableSpec) History() time.Duration {
+	if s.HistoryMs == 0 {
+		return time.Hour
+	}
+	return time.Duration(s.HistoryMs) * time.Millisecond
 }
 
 // Interval returns the time within which a record is to become a row.
@@ -75,6 +106,9 @@ type Table struct {
 	Spec      TableSpec      `json:"spec"`
 	Placement TablePlacement `json:"placement"`
 	CreatedMs int64          `json:"createdMs"` // since 1970
+	// Level is that of ottla.version when the table was created, or 0 if that was below 3. A table
+	// keeps the columns that its level gives a record.
+	Level OttlaVersion `json:"level,omitempty" own:"added"`
 	// Version rises with each change, except those of Pointer.
 	Version int64      `json:"version"`
 	Pause   TablePause `json:"pause,omitzero"`
@@ -130,6 +164,7 @@ const (
 	TableRolledBack        TableCause = "rolled_back"        // to an earlier snapshot
 	TableBadRecord         TableCause = "bad_record"         // a change cannot be applied
 	TablePartitionsChanged TableCause = "partitions_changed" // keys may have moved
+	TableNoSpace           TableCause = "no_space"           // the rest of the disk is left to the logs
 	TableTopicDeleted      TableCause = "topic_deleted"      // and perhaps created again
 	TableForeign           TableCause = "foreign"            // the catalog's table is another, or was dropped
 	TableUnsupported       TableCause = "unsupported"        // another engine's change, such as delete files
@@ -189,6 +224,8 @@ func (t *Table) Advice() string {
 		return resume + " continues without that record."
 	case TablePartitionsChanged:
 		return resume + " continues. Changes of a key that has moved may then apply out of order."
+	case TableNoSpace:
+		return "Free space on that disk, or lower ottla.table.disk.reserve.bytes. Then run " + resume + "."
 	case TableTopicDeleted:
 		return "The table keeps its rows. A new topic needs a new table: delete this one, or create one with another --name."
 	case TableForeign:
@@ -220,6 +257,7 @@ type AlterTableRequest struct {
 	Remedy       TableRemedy
 	TableVersion int64
 	ValidateOnly bool
+	Preview      bool `own:"added"` // with CreateTable, sample the topic
 }
 
 // An AlterTableResponse has the table after the change, or before its deletion.
@@ -228,6 +266,21 @@ type AlterTableResponse struct {
 	ErrorCode    int16
 	ErrorMessage string
 	Table        Table
+	Preview      TablePreview `own:"added"`
+}
+
+// A TablePreview is what a new table would make of a sample of its topic.
+type TablePreview struct {
+	Records  int           `json:"records"` // in the sample
+	Columns  []TableColumn `json:"columns,omitempty"`
+	Rows     [][]string    `json:"rows,omitempty"`     // a few, with a shortened text for each column
+	Warnings []string      `json:"warnings,omitempty"` // in sentences
+}
+
+// A TableColumn is a top-level column of a table.
+type TableColumn struct {
+	Name string `json:"name"`
+	Type string `json:"type" doc:"in Iceberg's terms; a long one is shortened"`
 }
 
 // A WriteTableRequest is a broker's change of a table. Clients cannot send it, so they cannot
@@ -288,6 +341,37 @@ type TableStatus struct {
 	// Problem is why the last turn failed, such as an absent store, in a clause; empty if it did
 	// not. Users see it, so it has no credentials.
 	Problem string
+
+	// The fields below are 0 if they are not known.
+
+	// StoredBytes is the size of all files in the table's location: also those of old snapshots,
+	// metadata and orphans.
+	StoredBytes int64 `own:"added"`
+	// Undecoded counts the rows that have a record's bytes and an error instead of its fields.
+	// Extra counts those with values that fit no column.
+	Undecoded, Extra int64 `own:"added"`
+	// RecentRows were added by this writer in the last 30 to 60 minutes, and RecentUndecoded of
+	// them did not decode.
+	RecentRows, RecentUndecoded int64 `own:"added"`
+	// RewriteMs is set if rewriting data files keeps the table from its interval. It is how long
+	// the last rewrite has taken, or the current one so far. RewriteBytes is what the last
+	// replaced.
+	RewriteMs, RewriteBytes int64 `own:"added"`
+	// Columns are sent only for a table that the request names, to a client that may read it.
+	Columns []TableColumn `own:"added"`
+}
+
+// WhyBehind returns sentences with the cause and the remedies if rewriting keeps the table from its
+// interval; otherwise "".
+func (s TableStatus) WhyBehind() string {
+	if s.RewriteMs == 0 || s.Problem != "" {
+		return ""
+	}
+	cause := "Rewriting its files is why it lags: that takes " + humanize.Duration(time.Duration(s.RewriteMs)*time.Millisecond) + " for a commit"
+	if s.RewriteBytes > 0 {
+		cause += ", which replaces " + humanize.Bytes(s.RewriteBytes)
+	}
+	return cause + ". Raise ottla.memory.tables.bytes or the table's interval, so that a rewrite applies more changes."
 }
 
 // UnknownTableStatus returns the status of a table that nothing is known of.
