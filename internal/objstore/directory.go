@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore/transfer"
@@ -244,6 +245,34 @@ func (d *Directory) removeUnfinished(file string) error {
 		}
 	}
 	return err
+}
+
+// RemoveUnfinished implements [Cleaner]. A Put whose file it removes begins again.
+func (d *Directory) RemoveUnfinished(ctx context.Context, prefix string, before time.Time) error {
+	dir := filepath.Join(d.root, filepath.FromSlash(prefix))
+	entries, err := d.fs.ReadDir(dir)
+	for _, e := range entries {
+		if e.IsDir() {
+			err = d.RemoveUnfinished(ctx, prefix+e.Name()+"/", before)
+		} else if strings.HasSuffix(e.Name(), unfinished) {
+			err = d.removeIfOlder(filepath.Join(dir, e.Name()), before)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+func (d *Directory) removeIfOlder(file string, before time.Time) error {
+	info, err := d.fs.Stat(file)
+	if err != nil || !info.ModTime().Before(before) {
+		return err
+	}
+	return d.fs.Remove(file)
 }
 
 // syncNearest syncs a directory of the store, or if that is removed, the nearest one above it.

@@ -45,6 +45,13 @@ type Versioner interface {
 	Versioned(ctx context.Context, name string) (bool, error)
 }
 
+// A Cleaner is a [Store] in which a Put that was interrupted leaves data that no listing shows.
+type Cleaner interface {
+	// RemoveUnfinished deletes that data for the names below a prefix, which ends in a slash, if it
+	// was last written before a time.
+	RemoveUnfinished(ctx context.Context, prefix string, before time.Time) error
+}
+
 // An Object is what a listing tells of one.
 type Object struct {
 	Name     string

@@ -1,6 +1,7 @@
 // Package upkeep keeps an Apache Iceberg table from growing with its history. The table's writer
 // calls [Expired] for each commit, [SmallFiles] every few commits, and [Sweep] about once an hour.
-// Only Sweep deletes files. Manifests are merged by [format.Prepare].
+// [OldDays] applies a retention. Only Sweep and [Reclaim] delete files. Manifests are merged by
+// [format.Prepare].
 //
 // The table property gc.enabled=false switches expiry and deletion off, as in other engines. The
 // package starts no goroutines.

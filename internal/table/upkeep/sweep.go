@@ -38,10 +38,44 @@ type Swept struct {
 //
 // It lists the whole table, and keeps a hash of each referenced name in memory.
 func Sweep(ctx context.Context, dir datafile.Dir, m *format.Metadata, grace time.Duration) (Swept, error) {
+	return sweep(ctx, dir, m, settledBefore(m, time.Now().Add(-grace)))
+}
+
+// Reclaim is [Sweep] for a disk that is short of space. after is the version that the catalog has
+// made of before by expiring snapshots. No commit can add the files of those again, so they go
+// whatever their age. Other orphans get a minute of grace. It has no limit.
+func Reclaim(ctx context.Context, dir datafile.Dir, before, after *format.Metadata) error {
+	committed, settled := newReferences(dir), settledBefore(after, time.Now().Add(-time.Minute))
+	if before != after {
+		if err := format.WalkReferences(ctx, dir, before, committed.add); err != nil {
+			return fmt.Errorf("find the files of expired snapshots: %w", err)
+		}
+	}
+	for {
+		swept, err := sweep(ctx, dir, after, func(o objstore.Object) bool {
+			_, ours := datafile.Created(o.Name)
+			return ours && committed.markListed(o.Name) || settled(o)
+		})
+		if err != nil || !swept.More {
+			return err
+		}
+	}
+}
+
+// settledBefore returns the test of whether no commit can add a file, and it is older than cutoff.
+func settledBefore(m *format.Metadata, cutoff time.Time) func(objstore.Object) bool {
+	return func(o objstore.Object) bool {
+		created, _ := datafile.Created(o.Name)
+		return m.Settled(o.Name) && created.Before(cutoff) && o.Modified.Before(cutoff)
+	}
+}
+
+// sweep deletes the files that m does not need, if mayGo says so.
+func sweep(ctx context.Context, dir datafile.Dir, m *format.Metadata, mayGo func(objstore.Object) bool) (Swept, error) {
 	if !gcEnabled(m) {
 		return Swept{}, nil
 	}
-	orphans, err := findOrphans(ctx, dir, m, time.Now().Add(-grace))
+	orphans, err := findOrphans(ctx, dir, m, mayGo)
 	if err != nil {
 		return Swept{}, fmt.Errorf("find unreferenced files: %w", err)
 	}
@@ -63,14 +97,14 @@ func inOwnDirectory(dir datafile.Dir, name string) bool {
 	return parent == "data" || parent == "metadata"
 }
 
-func findOrphans(ctx context.Context, dir datafile.Dir, m *format.Metadata, cutoff time.Time) ([]objstore.Object, error) {
+func findOrphans(ctx context.Context, dir datafile.Dir, m *format.Metadata, mayGo func(objstore.Object) bool) ([]objstore.Object, error) {
 	if m.File == "" {
 		return nil, errors.New("the table metadata is not committed")
 	}
 	if m.Current() == nil {
 		return nil, nil
 	}
-	refs := references{dir: dir, seed: maphash.MakeSeed(), listed: map[uint64]bool{}}
+	refs := newReferences(dir)
 	if err := format.WalkReferences(ctx, dir, m, refs.add); err != nil {
 		return nil, err
 	}
@@ -82,9 +116,7 @@ func findOrphans(ctx context.Context, dir datafile.Dir, m *format.Metadata, cuto
 		if refs.markListed(o.Name) || len(orphans) == maxDeletions {
 			continue
 		}
-		created, _ := datafile.Created(o.Name)
-		if m.Settled(o.Name) && created.Before(cutoff) && o.Modified.Before(cutoff) &&
-			inOwnDirectory(dir, o.Name) && !neededMetadata(m, o.Name) {
+		if mayGo(o) && inOwnDirectory(dir, o.Name) && !neededMetadata(m, o.Name) {
 			orphans = append(orphans, o)
 		}
 	}
@@ -120,6 +152,10 @@ type references struct {
 	dir    datafile.Dir
 	seed   maphash.Seed
 	listed map[uint64]bool // by the hash of the name: whether the store has listed it
+}
+
+func newReferences(dir datafile.Dir) references {
+	return references{dir: dir, seed: maphash.MakeSeed(), listed: map[uint64]bool{}}
 }
 
 func (r references) add(location string) error {

@@ -180,7 +180,7 @@ func TestSweepWithDamagedReferences(t *testing.T) {
 				damaged := bytes.Clone(data)
 				damaged[pos] ^= 1 << (pos % 8)
 				wantError(t, f.Dir.Put(f.ctx, location, damaged), nil)
-				if found, err := findOrphans(f.ctx, f.Dir, f.m, time.Now().Add(-grace)); err == nil && len(found) != 1 {
+				if found, err := findOrphans(f.ctx, f.Dir, f.m, settledBefore(f.m, time.Now().Add(-grace))); err == nil && len(found) != 1 {
 					t.Fatalf("with byte %d of %s damaged, the orphans are %v", pos, location, found)
 				}
 			}
@@ -281,4 +281,25 @@ func TestSmallFiles(t *testing.T) {
 		}
 		equal(t, len(slices.DeleteFunc(files, func(f datafile.File) bool { return f.Day != firstDay })), 3) // 141 MiB
 	})
+}
+
+func TestReclaim(t *testing.T) {
+	for _, corrupt := range []bool{false, true} {
+		withTable(t, func(t *testing.T, f *fixture) {
+			replaced, current := f.newFiles(), f.newFiles()
+			f.commit(format.Change{Added: replaced})
+			f.commit(format.Change{Added: current, Removed: replaced})
+			inFlight := f.newFiles()
+			time.Sleep(time.Second)
+			before := f.m
+			f.m = must(f.Commit(f.ctx, before, format.Expire(before, Expired(before, Retention{MaxAge: 1, MinAge: 1}, time.Now()))))
+			if corrupt {
+				f.put(f.m.Current().ManifestList)
+			}
+			equal(t, Reclaim(f.ctx, f.Dir, before, f.m) != nil, corrupt)
+			for location, stays := range map[string]bool{replaced[0].Location: corrupt, current[0].Location: true, inFlight[0].Location: true, f.predecessor: true} {
+				equal(t, slices.Contains(f.stored(), location), stays)
+			}
+		})
+	}
 }
