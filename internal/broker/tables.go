@@ -14,12 +14,11 @@ func (b *Broker) alterTable(ctx context.Context, req *protocol.AlterTableRequest
 		return &protocol.AlterTableResponse{ErrorCode: kerr.UnsupportedVersion.Code,
 			ErrorMessage: "The active controller runs Apache Kafka, which has no tables. Move the controllers to ottla first."}
 	}
-	table, err := b.Tables.Alter(ctx, req)
-	resp := &protocol.AlterTableResponse{Table: table}
+	resp, err := b.Tables.Alter(ctx, req)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = codeAndMessage(err)
 	}
-	return resp
+	return &resp
 }
 
 func (b *Broker) describeTables(ctx context.Context, req *protocol.DescribeTablesRequest) *protocol.DescribeTablesResponse {

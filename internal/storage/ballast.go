@@ -79,7 +79,7 @@ func (b *Ballast) Fill(ctx context.Context, c SpaceConfig) error {
 	if err != nil {
 		return err
 	}
-	want, has := min(c.reserve(total)/2, maxBallast), int64(0)
+	want, has := min(c.ReserveOn(total)/2, maxBallast), int64(0)
 	if info, err := b.fs.Stat(b.path()); err == nil {
 		has = info.Size()
 	}

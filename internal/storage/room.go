@@ -30,8 +30,8 @@ const (
 	calm = 10
 )
 
-// reserve returns the Reserve on a file system of so many bytes.
-func (c *SpaceConfig) reserve(total uint64) int64 {
+// ReserveOn returns the Reserve on a file system of so many bytes.
+func (c *SpaceConfig) ReserveOn(total uint64) int64 {
 	if c.Reserve >= 0 {
 		return c.Reserve
 	}
@@ -140,7 +140,7 @@ func (w *spaceWatch) look() {
 	if err != nil {
 		return // a disk that does not even tell this fails the next write
 	}
-	reserve := c.reserve(total)
+	reserve := c.ReserveOn(total)
 	var evicted, cached int64
 	if cache != nil { // it goes before any segment
 		evicted, cached = cache.measured(int64(free)-reserve, refused != nil)

@@ -140,6 +140,17 @@ type Stores interface {
 	// ReaderConfig returns the Iceberg properties by which readers find the store, such as
 	// s3.endpoint. It has no credentials.
 	ReaderConfig(t *Definition) map[string]string
+	// Space returns that of the disk of a table in a directory; false for any other store.
+	Space(t *Definition) (Space, bool)
+}
+
+// Space is the free space of a disk, in bytes.
+type Space struct {
+	Free int64
+	// Spare is the part of it that tables may take. It is negative if the rest is less than what is
+	// reserved for the logs.
+	Spare int64
+	Short bool // old snapshots are to go
 }
 
 // Credentials authenticate a broker to an external catalog. At most one of Token, ClientID and

@@ -10,6 +10,7 @@ package table
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -52,11 +53,20 @@ type Engine interface {
 	Status(id string) (Status, bool)
 	// Due returns the writing of the assigned tables that are not paused. It must not block.
 	Due() []duty.Work
+	// Preview samples the topic of a table that does not exist yet. It writes nothing, and takes a
+	// few seconds at most. What goes wrong is among the warnings.
+	Preview(ctx context.Context, t *Definition) protocol.TablePreview
+	// Admit creates a new table in its external catalog, if it has one. With dryRun it only checks
+	// the access and the name. After an error other than [ErrNotAdmitted], the writer tries again.
+	Admit(ctx context.Context, t *Definition, dryRun bool) error
 	// Catalog returns the read-only REST catalog, whose paths begin with /v1/. It is called once.
 	// visible returns the tables of the built-in catalog that the sender of a request may read,
 	// whichever broker writes them. Each has a pointer. It needs the request's context.
 	Catalog(visible func(*http.Request) []*Definition) http.Handler
 }
+
+// ErrNotAdmitted is wrapped by the error for a table that its external catalog will not work with.
+var ErrNotAdmitted = errors.New("the external catalog cannot take the table")
 
 // A NewEngine makes the engine of a broker, when that first needs one. It must not block.
 type NewEngine func(Host) Engine

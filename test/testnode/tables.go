@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/base/duty"
+	"ottla/internal/protocol"
 	"ottla/internal/table"
 )
 
@@ -42,8 +43,18 @@ func (*TableEngine) Run(ctx context.Context) { <-ctx.Done() }
 
 // Status implements [table.Engine]. Each table has 7 rows, and lags by 3 records and 2 seconds.
 func (*TableEngine) Status(string) (table.Status, bool) {
-	return table.Status{Rows: 7, Files: 1, Bytes: 100, CommitMs: -1, LagRecords: 3, LagMs: 2000}, true
+	return table.Status{Rows: 7, Files: 1, Bytes: 100, CommitMs: -1, LagRecords: 3, LagMs: 2000, StoredBytes: 900, Undecoded: 2, Columns: tableColumns}, true
 }
+
+// Preview implements [table.Engine]. Each topic has the same.
+func (*TableEngine) Preview(context.Context, *table.Definition) protocol.TablePreview {
+	return protocol.TablePreview{Records: 2, Columns: tableColumns, Rows: [][]string{{"0", "\"/a\""}, {"1", "null"}}, Warnings: []string{"A warning."}}
+}
+
+var tableColumns = []protocol.TableColumn{{Name: "_offset", Type: "long"}, {Name: "<b>page</b>", Type: "string"}}
+
+// Admit implements [table.Engine].
+func (*TableEngine) Admit(context.Context, *table.Definition, bool) error { return nil }
 
 // Catalog implements [table.Engine].
 func (*TableEngine) Catalog(visible func(*http.Request) []*table.Definition) http.Handler {

@@ -13,7 +13,7 @@ import (
 
 // Alter makes a change for the session in ctx, and returns the table after it. The controller gets
 // the ids of the table and the topic that were authorized, so it changes no successor of theirs.
-func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (_ protocol.Table, err error) {
+func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (resp protocol.AlterTableResponse, err error) {
 	change := &protocol.WriteTableRequest{Op: req.Op, Remedy: req.Remedy, ValidateOnly: req.ValidateOnly}
 	switch req.Op {
 	case protocol.CreateTable:
@@ -24,15 +24,19 @@ func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (_
 	default:
 		err = errcode.New(kerr.InvalidRequest, "There is no operation %.50q on tables.", req.Op)
 	}
+	if err == nil && req.Op == protocol.CreateTable {
+		resp.Preview, err = s.prepare(ctx, *change, req.Preview)
+	}
 	if err != nil {
-		return protocol.Table{}, err
+		return resp, err
 	}
 	if req.Op == protocol.CreateTable && !req.ValidateOnly && change.Table.TopicID != "" {
 		if err := s.stores.mark(ctx, &change.Table.Placement); err != nil {
-			return protocol.Table{}, errcode.New(kerr.InvalidConfig, "The directory of ottla.table.store.url cannot be written: %v.", err)
+			return resp, errcode.New(kerr.InvalidConfig, "The directory of ottla.table.store.url cannot be written: %v.", err)
 		}
 	}
-	return s.controller.write(ctx, change, s.o.Controllers.Forward)
+	resp.Table, err = s.controller.write(ctx, change, s.o.Controllers.Forward)
+	return resp, err
 }
 
 // changeable returns the id of a table that the session in ctx may change.

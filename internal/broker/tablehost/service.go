@@ -165,7 +165,10 @@ func (s *Service) Describe(ctx context.Context, req *protocol.DescribeTablesRequ
 		}
 		d := s.describe(img, t)
 		if s.authorize(auth.Quietly(ctx), img, t, auth.Read) != nil {
-			d.Table.Pause.Message = "" // it may quote a record
+			d.Table.Pause.Message, d.Status.Columns = "", nil // they may quote a record
+		}
+		if req.Name == "" {
+			d.Status.Columns = nil
 		}
 		if d.Status.Problem != "" && s.authorize(auth.Quietly(ctx), img, t, auth.Read, auth.AlterConfigs) != nil {
 			d.Status.Problem = withheld // a store's error can name the broker's credentials

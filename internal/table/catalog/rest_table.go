@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 	"time"
@@ -24,7 +25,7 @@ func (t restTable) tablesRoute() string {
 
 func (t restTable) route() string { return t.tablesRoute() + "/" + url.PathEscape(t.name) }
 
-// Create implements [Table].
+// Create implements [Table]. If the catalog refuses the location, it may choose one itself.
 func (t restTable) Create(ctx context.Context, d format.Definition) (*format.Metadata, error) {
 	m, err := format.New(d, time.Now())
 	if err != nil {
@@ -35,15 +36,41 @@ func (t restTable) Create(ctx context.Context, d format.Definition) (*format.Met
 	if m.Location != "" {
 		request["location"] = m.Location
 	}
+	created, err := t.create(ctx, request)
+	if !errors.Is(err, ErrRefused) || m.Location == "" {
+		return created, err
+	}
+	delete(request, "location")
+	created, again := t.create(ctx, request)
+	if again != nil && again.Error() != err.Error() {
+		return nil, fmt.Errorf("%s; without a location: %w", err.Error(), again)
+	}
+	return created, again
+}
+
+func (t restTable) create(ctx context.Context, request object) (*format.Metadata, error) {
 	// The table comes first, since the principal may have no right to create namespaces.
 	if created, err := t.post(ctx, t.tablesRoute(), request); !errors.Is(err, ErrNotFound) {
 		return created, err
 	}
-	_, err = t.catalog.call(ctx, "/namespaces", object{"namespace": []string{t.namespace}, "properties": object{}})
+	_, err := t.catalog.call(ctx, "/namespaces", object{"namespace": []string{t.namespace}, "properties": object{}})
 	if err != nil && !errors.Is(err, ErrConflict) {
 		return nil, fmt.Errorf("create the namespace %q: %w", t.namespace, err)
 	}
 	return t.post(ctx, t.tablesRoute(), request)
+}
+
+// Drop removes a table from the catalog, and leaves its files.
+func (r *REST) Drop(ctx context.Context, namespace, name string) error {
+	prefix, err := r.routePrefix(ctx)
+	if err != nil {
+		return err
+	}
+	status, data, err := r.send(ctx, http.MethodDelete, r.url+prefix+restTable{r, namespace, name}.route(), nil)
+	if err != nil {
+		return err
+	}
+	return statusError(status, data)
 }
 
 // Load implements [Table].

@@ -142,8 +142,8 @@ func (d *Decoder) decodeJSON(data []byte, a *typed.Arena) (Datum, error) {
 	return d.inferred(&d.value).read(&d.reader, payload, a)
 }
 
-// inferred returns the inference of a part. A database's columns are not nested, so that of a strict
-// part is flat.
+// inferred returns the inference of a part. A database's columns are not nested, so that of a
+// strict part is flat.
 func (d *Decoder) inferred(p *part) *inference {
 	if p.inference == nil {
 		p.inference = newInference(d.Table, p.strict)

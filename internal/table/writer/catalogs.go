@@ -27,6 +27,15 @@ func (c *catalogs) entry(t *table.Definition) (catalog.Table, error) {
 		dir, err := c.dir(t, t.Placement.Location)
 		return catalog.Builtin{Dir: dir, Pointer: confirmedPointer{c.host.Controller, t}}, err
 	}
+	client, err := c.client(t)
+	if err != nil {
+		return nil, err
+	}
+	return client.Table(t.Placement.Namespace, t.Spec.Name), nil
+}
+
+// client returns that of a table's external catalog.
+func (c *catalogs) client(t *table.Definition) (*catalog.REST, error) {
 	credentials, err := c.host.Stores.Credentials(t)
 	if err != nil {
 		return nil, err
@@ -44,7 +53,7 @@ func (c *catalogs) entry(t *table.Definition) (catalog.Table, error) {
 		}
 		client, _ = c.clients.LoadOrStore(config, fresh)
 	}
-	return client.(*catalog.REST).Table(t.Placement.Namespace, t.Spec.Name), nil
+	return client.(*catalog.REST), nil
 }
 
 func (c *catalogs) handler(visible func(*http.Request) []*table.Definition) http.Handler {

@@ -98,20 +98,31 @@ func (e *engine) Run(ctx context.Context) {
 
 func (e *engine) start(ctx context.Context, a *assigned, runners *sync.WaitGroup) context.CancelFunc {
 	ctx, stop := context.WithCancel(ctx)
-	j := &job{
-		host: e.host, budget: e.budget, catalogs: e.catalogs,
-		table: a.Assignment, status: a.status, logger: e.host.Logger.With("table", a.Spec.Name),
-	}
-	runners.Go(func() { (&runner{job: j}).run(ctx, &a.steps) })
+	j := e.newJob(a.Assignment, a.status)
+	runners.Go(func() { (&runner{job: j, siblings: e.jobs}).run(ctx, &a.steps) })
 	if a.Spec.Upkeep && !a.IsPaused() {
 		runners.Go(func() { sweepRegularly(ctx, j) })
 	}
 	return stop
 }
 
+func (e *engine) newJob(a table.Assignment, s *status) *job {
+	return &job{host: e.host, budget: e.budget, catalogs: e.catalogs, table: a, status: s, logger: e.host.Logger.With("table", a.Spec.Name)}
+}
+
+// jobs returns one for each table of this broker.
+func (e *engine) jobs() (all []*job) {
+	for _, a := range e.tables() {
+		all = append(all, e.newJob(a.Assignment, a.status))
+	}
+	return all
+}
+
 func (e *engine) Status(id string) (table.Status, bool) {
 	if a := e.tables()[id]; a != nil {
-		return a.status.report()
+		s, known := a.status.report()
+		a.status.census.fill(&s, allowance(a.Assignment))
+		return s, known
 	}
 	return table.Status{}, false
 }

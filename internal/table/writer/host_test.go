@@ -44,6 +44,7 @@ type cluster struct {
 	log            fakeLog
 	memory         int64
 	noRegistry     bool
+	diskBytes      atomic.Int64 // that tables may take; 0 if the store is no disk
 	fault          atomic.Pointer[fault]
 
 	mu           sync.Mutex

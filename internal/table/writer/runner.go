@@ -51,6 +51,9 @@ type runner struct {
 	rotation   int32         // the partition that the next turn reads first
 	lastUpkeep time.Time     // zero before the first
 	turns      int           // since lastUpkeep
+
+	siblings    func() []*job // of all tables of the broker, this one included
+	lastReclaim time.Time
 }
 
 func (r *runner) run(ctx context.Context, steps *duty.Task) {
@@ -81,10 +84,12 @@ func (r *runner) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.status.atEnd() && r.backoff == 0 && time.Since(r.lastUpkeep) < upkeepPeriod {
+	if r.status.atEnd() && r.backoff == 0 && time.Since(r.lastUpkeep) < upkeepPeriod && !r.mustReclaim() {
 		return nil
 	}
-	return r.budget.inSlot(ctx, r.keyed(), func() error { return r.takeTurn(ctx, bounds, at) })
+	return r.budget.inSlot(ctx, r.keyed(), func() error {
+		return r.withinSpace(ctx, func() error { return r.takeTurn(ctx, bounds, at) })
+	})
 }
 
 // observe keeps the status of a paused table current.
@@ -99,6 +104,7 @@ func (r *runner) observe(ctx context.Context) error {
 	}
 	return r.budget.inSlot(ctx, false, func() error {
 		t := newTarget(r.job)
+		defer t.survey(ctx)
 		defer t.publishStatus()
 		return t.load(ctx)
 	})
@@ -115,19 +121,18 @@ func (r *runner) bounds(ctx context.Context) ([]table.Bounds, error) {
 
 func (r *runner) takeTurn(ctx context.Context, bounds []table.Bounds, at time.Time) error {
 	t := turn{target: newTarget(r.job), boundsAt: at, rotation: r.rotation}
+	defer t.survey(ctx)
 	err := t.run(ctx, bounds)
 	r.behind, r.rotation, r.advanced = t.behind, t.rotation, t.committed
 	if r.turns++; !t.sound || time.Since(r.lastUpkeep) < upkeepPeriod && (r.turns < upkeepTurns || r.behind) {
 		return err
 	}
 	r.lastUpkeep, r.turns = time.Now(), 0
-	if r.table.Spec.Upkeep {
-		more, err := maintain(ctx, t.target, t.key)
-		if more {
-			r.lastUpkeep = time.Time{}
-		}
-		logUpkeep(ctx, r.job, err)
+	more, upkeepErr := maintain(ctx, t.target, t.key)
+	if more {
+		r.lastUpkeep = time.Time{}
 	}
+	logUpkeep(ctx, r.job, upkeepErr)
 	return err
 }
 

@@ -5,11 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 
 	"ottla/internal/protocol"
 	"ottla/internal/schema/typed"
-	"ottla/internal/table"
 	"ottla/internal/table/change"
 	"ottla/internal/table/datafile"
 	"ottla/internal/table/format"
@@ -38,12 +36,7 @@ func newSink(ctx context.Context, t *target, changes []byte, partitions int) (si
 	if err != nil {
 		return nil, err
 	}
-	var registry table.Schemas
-	if t.host.Schemas != nil {
-		registry = pacedSchemas{t.host.Schemas, t.pacer}
-	}
-	decoder := rows.NewDecoder(registry, t.table.Spec.Topic, t.table.Spec.Subject)
-	decoder.Untyped = t.table.Spec.Mode != protocol.TableDebezium && !hasTypedColumns(schema)
+	decoder := newDecoder(ctx, t, schema)
 	switch t.table.Spec.Mode {
 	case protocol.TableAppend:
 		return newAppendSink(ctx, t, schema, decoder)
@@ -55,12 +48,6 @@ func newSink(ctx context.Context, t *target, changes []byte, partitions int) (si
 		return newChangeSink(t, schema, change.Canal(t.table.Spec.SourceTable), changes, partitions)
 	}
 	return nil, fmt.Errorf("the mode %q needs a later release of ottla", t.table.Spec.Mode)
-}
-
-// hasTypedColumns reports whether a table has more columns than records without a schema need.
-func hasTypedColumns(schema typed.Type) bool {
-	plain, _ := rows.AppendSchema()
-	return slices.ContainsFunc(schema.Fields, func(f typed.Field) bool { return plain.Index(f.Name) < 0 })
 }
 
 // fileOptions divides a slot. An append table has most of it for open files. A current-state table

@@ -13,9 +13,12 @@ import (
 
 // A status is what this broker has last seen of a table and its topic. No commit depends on it.
 type status struct {
+	census census
+
 	mu      sync.Mutex
 	known   table.Status // without the lag
 	loaded  bool         // the table has existed
+	history bool         // it has more snapshots than the current one
 	offsets []int64      // of the table; nil if they are not known
 	latest  sighting
 	// goal is a sighting whose records the table still lacks; zero if there is none. With it the
@@ -68,9 +71,11 @@ func (s *status) sawEmptyTail(p int32, start, end int64) {
 
 func (s *status) sawTable(m *format.Metadata) {
 	offsets := state.Offsets(m.Progress().Current)
+	schema, _ := m.Schema() // Without one the table has no columns to show.
+	columns := columnsOf(schema)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.loaded, s.offsets = true, offsets
+	s.loaded, s.offsets, s.history, s.known.Columns = true, offsets, len(m.Snapshots) > 1, columns
 	s.known.Rows, s.known.Files, s.known.Bytes = m.Totals()
 	if current := m.Current(); current != nil {
 		s.known.CommitMs = current.TimestampMs
@@ -117,6 +122,12 @@ func (s *status) hasExisted() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.loaded
+}
+
+func (s *status) hasHistory() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.history
 }
 
 func (s *status) report() (_ table.Status, known bool) {

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/table/datafile"
 	"ottla/internal/table/format"
 	"ottla/internal/table/rows"
+	"ottla/internal/table/sample"
 	"ottla/internal/table/state"
 	"ottla/internal/table/upkeep"
 )
@@ -21,6 +22,9 @@ const (
 	ownerKey = "ottla.owner"
 	// catalogTimeout bounds one load, creation or commit, with its requests to the store.
 	catalogTimeout = time.Minute
+	// maxSnapshots bounds a history that a user has set. The longest has 1,000 intervals, each with
+	// one and a half turns, and their upkeep.
+	maxSnapshots = 2000
 )
 
 var errRefusedCommit = errors.New("the commit was not accepted")
@@ -31,6 +35,7 @@ type target struct {
 	pacer    *pacer
 	metadata *format.Metadata // nil if the table does not exist
 	dir      datafile.Dir     // paced; set only if the table is the job's own
+	sample   *sample.Sample   // see sampled
 }
 
 func newTarget(j *job) *target { return &target{job: j, pacer: &pacer{budget: j.budget}} }
@@ -64,7 +69,7 @@ func (t *target) call(ctx context.Context, request func(context.Context, catalog
 	if t.dir, err = t.catalogs.dir(t.table.Definition, m.Location); err != nil {
 		return err
 	}
-	t.dir.Store = pacedStore{t.dir.Store, t.pacer}
+	t.dir.Store = pacedStore{guardedStore{t.dir.Store, t.job}, t.pacer}
 	return nil
 }
 
@@ -92,6 +97,11 @@ func (t *target) create(ctx context.Context) error {
 	} else if dropped {
 		return state.Incidentf(protocol.TableForeign, "the table was dropped or renamed in its catalog")
 	}
+	return t.createEntry(ctx)
+}
+
+// definition returns that of the table before its first record.
+func (t *target) definition() format.Definition {
 	d := format.Definition{Location: t.table.Placement.Location, Properties: map[string]string{ownerKey: t.owner()}}
 	if t.keyed() {
 		d.Schema, _ = change.NewSchema()
@@ -99,6 +109,11 @@ func (t *target) create(ctx context.Context) error {
 		d.Schema, _ = rows.AppendSchema()
 		d.DayColumn = rows.TimestampColumn
 	}
+	return d
+}
+
+func (t *target) createEntry(ctx context.Context) error {
+	d := t.definition()
 	if err := t.call(ctx, func(ctx context.Context, entry catalog.Table) (*format.Metadata, error) { return entry.Create(ctx, d) }); err != nil {
 		return fmt.Errorf("create the table: %w", err)
 	}
@@ -128,7 +143,11 @@ func (t *target) expired() []int64 {
 	if !t.table.Spec.Upkeep {
 		return nil
 	}
-	return upkeep.Expired(t.metadata, upkeep.Retention{}, time.Now())
+	var r upkeep.Retention
+	if t.table.Spec.HistoryMs != 0 {
+		r = upkeep.Retention{MaxAge: t.table.Spec.History(), MaxSnapshots: maxSnapshots}
+	}
+	return upkeep.Expired(t.metadata, r, time.Now())
 }
 
 // addSnapshot commits a change. After an error the target must be loaded again.
@@ -143,7 +162,12 @@ func (t *target) addSnapshot(ctx context.Context, c format.Change) error {
 		t.discard(ctx, c.Added)
 		return fmt.Errorf("prepare a commit: %w", err)
 	}
-	return t.commit(ctx, commit)
+	before := t.metadata
+	if err := t.commit(ctx, commit); err != nil {
+		return err
+	}
+	t.status.census.committed(before, t.metadata, c, t.countRows(c.Schema, c.Added...))
+	return nil
 }
 
 // commit makes one attempt. Whatever the error, the commit may have happened, so its files stay.

@@ -103,10 +103,12 @@ func (t *turn) begin(ctx context.Context, bounds []table.Bounds) (*state.Turn, e
 func (t *turn) finish(ctx context.Context, machine *state.Turn, sink sink) error {
 	var c format.Change
 	var changes []byte
+	rewritten := t.timeRewrite()
 	err := t.pacer.compute(ctx, func() (err error) {
 		c, changes, err = sink.finish(ctx)
 		return err
 	})
+	rewritten(c.Removed)
 	if err != nil {
 		return err
 	}

@@ -3,11 +3,14 @@ package writer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/objstore"
 	"ottla/internal/table/catalog"
+	"ottla/internal/table/datafile"
 	"ottla/internal/table/format"
 	"ottla/internal/table/merge"
 	"ottla/internal/table/upkeep"
@@ -22,9 +25,12 @@ const (
 	orphanGrace = time.Hour
 )
 
-// maintain merges small files and expires snapshots. It runs at the end of a turn, since its
-// commits would conflict with one. more says that it has run out of time.
+// maintain applies the retention, merges small files and expires snapshots. It runs at the end of a
+// turn, since its commits would conflict with one. more says that it has run out of time.
 func maintain(ctx context.Context, t *target, key []int) (more bool, _ error) {
+	if err := removeOldDays(ctx, t); err != nil || !t.table.Spec.Upkeep {
+		return false, err
+	}
 	for began := time.Now(); time.Since(began) < maxMerging; {
 		var merged merge.Result
 		err := t.pacer.compute(ctx, func() (err error) {
@@ -40,6 +46,26 @@ func maintain(ctx context.Context, t *target, key []int) (more bool, _ error) {
 		}
 	}
 	return true, nil
+}
+
+// removeOldDays removes the rows that are beyond the table's retention.
+func removeOldDays(ctx context.Context, t *target) error {
+	if t.table.Spec.RetentionMs == 0 {
+		return nil
+	}
+	var old []datafile.File
+	err := t.pacer.compute(ctx, func() (err error) {
+		cutoff := time.UnixMilli(time.Now().UnixMilli() - t.table.Spec.RetentionMs)
+		old, err = upkeep.OldDays(format.Files(ctx, t.dir, t.metadata), cutoff)
+		return err
+	})
+	if err != nil { // The rest of the upkeep may still succeed.
+		logUpkeep(ctx, t.job, fmt.Errorf("apply the retention: %w", err))
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	return t.addSnapshot(ctx, format.Change{Removed: old})
 }
 
 func mergeSmallFiles(ctx context.Context, t *target, key []int) (merge.Result, error) {
@@ -91,13 +117,25 @@ func sweep(ctx context.Context, t *target) (more bool, _ error) {
 	}
 	var swept upkeep.Swept
 	err := t.pacer.compute(ctx, func() (err error) {
-		swept, err = upkeep.Sweep(ctx, t.dir, t.metadata, orphanGrace)
+		if swept, err = upkeep.Sweep(ctx, t.dir, t.metadata, orphanGrace); swept.Files > 0 {
+			err = errors.Join(err, t.measure(ctx))
+		}
 		return err
 	})
+	err = errors.Join(err, removeUnfinished(ctx, t))
 	if swept.Files > 0 {
 		t.logger.Debug("deleted unreferenced files of table", "files", swept.Files, "bytes", swept.Bytes)
 	}
 	return swept.More, err
+}
+
+// removeUnfinished deletes what a killed broker was writing to a directory. No listing has that.
+func removeUnfinished(ctx context.Context, t *target) error {
+	dir, err := t.catalogs.dir(t.table.Definition, t.metadata.Location) // without the wrappers of t.dir
+	if store, ok := dir.Store.(objstore.Cleaner); ok && err == nil {
+		return store.RemoveUnfinished(ctx, dir.ListPrefix(), time.Now().Add(-orphanGrace))
+	}
+	return err
 }
 
 // logUpkeep handles an error of upkeep, which never stops a table.

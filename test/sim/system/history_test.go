@@ -32,6 +32,8 @@ type history struct {
 	tables       []*tableHistory
 	pausedTables []string // the names that a pause was sent for
 
+	fullTableDisk bool // the tables have had no space at some time
+
 	// lastVolatileLoss is the last power loss of a cluster with ottla.acks.durable=false, which may
 	// take back what consumers have read. Only scripts have such a cluster.
 	lastVolatileLoss time.Time

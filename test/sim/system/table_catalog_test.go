@@ -18,10 +18,11 @@ const (
 	catalogSilent          // the response is lost
 	catalogLate            // the request arrives after the writer has given up
 	catalogRepeated        // a commit that succeeds reports a conflict, as if a proxy had repeated it
+	catalogFull            // the rest of the tables' disk is reserved
 	catalogFaults
 )
 
-var catalogFaultNames = []string{catalogDown: "down", catalogSilent: "silent", catalogLate: "late", catalogRepeated: "repeated"}
+var catalogFaultNames = []string{catalogDown: "down", catalogSilent: "silent", catalogLate: "late", catalogRepeated: "repeated", catalogFull: "full"}
 
 var errCatalog = errors.New("injected failure of the catalog")
 
@@ -33,6 +34,7 @@ func drawCatalogFault(d *draw) string {
 func breakCatalog(r *run, s step) {
 	defer r.beginFault()()
 	fault := slices.Index(catalogFaultNames, s.text("is"))
+	r.history.update(func() { r.history.fullTableDisk = r.history.fullTableDisk || fault == catalogFull })
 	for _, m := range r.targets(s, "node") {
 		defer m.count(&m.faults.catalog[fault])()
 	}
@@ -43,8 +45,21 @@ func breakCatalog(r *run, s step) {
 func (m *machine) tableEngine(p *process) table.NewEngine {
 	return func(host table.Host) table.Engine {
 		host.Controller = faultyCatalog{host.Controller, m, p}
+		host.Stores = fillingStores{host.Stores, m, p}
 		return writer.New(host)
 	}
+}
+
+// fillingStores have no space to spare during the fault catalogFull.
+type fillingStores struct {
+	table.Stores
+	machine *machine
+	process *process
+}
+
+func (s fillingStores) Space(*table.Definition) (table.Space, bool) {
+	faults, err := s.machine.proceed(s.process)
+	return table.Space{Short: true}, err == nil && faults.catalog[catalogFull] > 0
 }
 
 type faultyCatalog struct {

@@ -61,6 +61,8 @@ func (t *tableHistory) explainsPause(r *tableReading, p *partition) bool {
 	switch r.Pause.Cause {
 	case protocol.TableByUser:
 		return slices.Contains(t.history.pausedTables, t.spec.Name)
+	case protocol.TableNoSpace:
+		return t.history.fullTableDisk
 	case protocol.TableTopicDeleted:
 		return p.deleted
 	case protocol.TableDiverged:

@@ -69,7 +69,7 @@ func runTable(r *run, s step) {
 	}
 	r.history.update(func() { r.history.tables = append(r.history.tables, o.table) })
 	r.during(s, time.Second, func() bool {
-		if t, err := o.describeTable(o.table.spec.Name); err == nil && t.Pause.Cause.Remedy() != "" {
+		if t, err := o.describeTable(o.table.spec.Name); err == nil && isAnswerable(t) {
 			_ = o.resume(t) // the next round tries again
 		}
 		return true
@@ -80,6 +80,11 @@ func runTable(r *run, s step) {
 			r.fail("table-pause", "table %s has never paused with the cause %s", o.table.spec.Name, want)
 		}
 	})
+}
+
+// isAnswerable reports whether a table has paused by itself, and can be resumed.
+func isAnswerable(t *protocol.Table) bool {
+	return t.Pause.Cause.Remedy() != "" || t.Pause.Cause == protocol.TableNoSpace
 }
 
 func (c *client) describeTable(name string) (*protocol.Table, error) {
@@ -131,7 +136,7 @@ func (o *tableOperator) finish() {
 			return err
 		}
 		hasTopic := o.topic(t.Spec.Topic).partition(0).feeds(t) // else a pause keeps its first cause
-		if hasTopic && (t.Pause.Cause == protocol.TableByUser || t.Pause.Cause.Remedy() != "") {
+		if hasTopic && (t.Pause.Cause == protocol.TableByUser || isAnswerable(t)) {
 			return cmp.Or(o.resume(t), fmt.Errorf("it was paused: %+v", t.Pause))
 		}
 		r, err := o.record(t)
