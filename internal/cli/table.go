@@ -1,11 +1,7 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +13,7 @@ import (
 
 func (a *app) tables() *cobra.Command {
 	return plural(group("table", "Keep a topic as an Apache Iceberg table: each record once, or the current state of each key.",
-		a.tableCreate(), a.tableList(), a.tableDescribe(), a.tablePause(), a.tableResume(), a.tableDelete()))
+		a.tableCreate(), a.tableList(), a.tableDescribe(), a.tableUpdate(), a.tablePause(), a.tableResume(), a.tableDelete()))
 }
 
 // withTables returns the run function of a command that administers tables.
@@ -60,50 +56,7 @@ func (a *app) completeTables(ctx context.Context, prefix string) (names []string
 	return completable(names, prefix)
 }
 
-func (a *app) tableCreate() *cobra.Command {
-	var spec protocol.TableSpec
-	var interval time.Duration
-	var noUpkeep bool
-	create := a.withTables(func(ctx context.Context, c *tables.Client, _ []string) error {
-		t, err := c.Create(ctx, spec, a.dryRun)
-		if err != nil {
-			return err
-		}
-		done := "created"
-		if a.dryRun {
-			done = "would create"
-		}
-		return a.showLine(t, t.Name, fmt.Sprintf("%s table %s.%s of topic %s", done, t.Namespace, t.Name, t.Topic))
-	})
-	return a.leaf(leaf{
-		use: "create TOPIC", short: "Create a table of a topic, from its log start on.",
-		example: "ottla table create events\nottla table create logs --subject logs-value  # plain JSON, typed by a registered schema\n" +
-			"ottla table create shop.orders --mode debezium\nottla table create binlog --mode canal --source-table shop.orders --name binlog_orders",
-		args: cobra.ExactArgs(1), complete: a.completeTopics, result: tables.Table{},
-		flags: func(f *pflag.FlagSet) {
-			f.StringVar(&spec.Name, "name", "", "`name` of the table (default: the topic's in lower case, with _ for dots and hyphens)")
-			f.StringVar((*string)(&spec.Mode), "mode", tables.Modes[0], "the `mode` append has a row for each record; last-value, debezium and canal have one for each key")
-			f.StringVar(&spec.Subject, "subject", "", "type plain JSON values by the latest schema of this `subject`")
-			f.StringVar(&spec.SourceTable, "source-table", "", "with --mode canal, take only the changes of this `database.table`")
-			f.DurationVar(&interval, "interval", 0, "`duration` within which a record becomes a row (default: 1m to append, else 5m)")
-			f.BoolVar(&noUpkeep, "no-upkeep", false, "leave compaction, snapshot expiry and orphan files to the catalog or another engine")
-			f.BoolVar(&a.dryRun, "dry-run", false, "check the table, and create nothing")
-		},
-		run: func(ctx context.Context, args []string) error {
-			switch {
-			case !slices.Contains(tables.Modes, string(spec.Mode)):
-				return usagef("--mode %s: choose one of %s", spec.Mode, strings.Join(tables.Modes, ", "))
-			case interval != 0 && interval < time.Second:
-				return usagef("--interval %v: it must be at least 1s", interval)
-			}
-			spec.Topic, spec.Name = args[0], cmp.Or(spec.Name, protocol.TableName(args[0]))
-			spec.IntervalMs, spec.Upkeep = interval.Milliseconds(), !noUpkeep
-			return create(ctx, args)
-		},
-	})
-}
-
-// A TableChanged is a table that was paused, resumed or deleted.
+// A TableChanged is a table that was updated, paused, resumed or deleted.
 type TableChanged struct {
 	Name             string `json:"name"`
 	Location         string `json:"location,omitempty" doc:"of a deleted table's files"`
@@ -198,7 +151,7 @@ func (a *app) tableDelete() *cobra.Command {
 			}
 			stays := "its files stay in " + last.Location
 			if last.Catalog != "" {
-				stays = "it stays in the catalog " + last.Catalog
+				stays = "it stays in the catalog " + last.Catalog + "; drop it there before you use the name again"
 			}
 			return a.showLine(TableChanged{t.Name, last.Location, last.MetadataLocation}, t.Name, "deleted table "+t.Name+"; "+stays)
 		}),

@@ -23,11 +23,19 @@ var tableListing = listing[tables.Table]{
 		{title: "ROWS", right: true, cell: func(t tables.Table) string { return offset(t.Rows) }},
 		{title: "LAG", right: true, cell: func(t tables.Table) string { return offset(t.Lag) }},
 		{title: "BEHIND", right: true, cell: func(t tables.Table) string { return secondsOrDash(t.LagSeconds) }},
+		{title: "STORED", wide: true, right: true, cell: storedCell},
 		{title: "WRITER", wide: true, right: true, cell: func(t tables.Table) string { return offset(int64(t.Writer)) }},
 		{title: "LOCATION", wide: true, cell: func(t tables.Table) string { return t.Location }},
 	},
 	name:  func(t tables.Table) string { return t.Name },
 	empty: "no tables (create one: ottla table create TOPIC)",
+}
+
+func storedCell(t tables.Table) string {
+	if t.StoredBytes < 0 {
+		return offset(-1)
+	}
+	return humanize.Bytes(t.StoredBytes)
 }
 
 func (a *app) tableList() *cobra.Command {
@@ -45,12 +53,20 @@ func (a *app) tableList() *cobra.Command {
 
 func (a *app) tableDescribe() *cobra.Command {
 	return a.leaf(leaf{
-		use: "describe NAME", short: "Describe a table: its location, its lag, and the cause and remedy of a pause.", example: "ottla table describe events",
+		use: "describe NAME", short: "Describe a table: its columns, location, size and lag, and the cause and remedy of a pause.", example: "ottla table describe events",
 		args: cobra.ExactArgs(1), complete: a.completeTables, result: tables.Table{},
 		run: a.withTable(func(_ context.Context, _ *tables.Client, t *tables.Table) error {
 			return a.showOne(*t, t.Name, func(w io.Writer) {
 				fmt.Fprintf(w, "table %s.%s: %s\n", t.Namespace, t.Name, tableState(t))
 				writeTable(w, tableFacts(t), []bool{false, false})
+				if len(t.Columns) > 0 {
+					fmt.Fprintln(w)
+					writeColumns(w, t.Columns, nil)
+				}
+				if t.LagCause != "" {
+					fmt.Fprintln(w)
+					fmt.Fprintln(w, t.LagCause)
+				}
 				if t.Advice != "" {
 					fmt.Fprintln(w)
 					fmt.Fprintln(w, t.Advice)
@@ -84,8 +100,14 @@ func tableFacts(t *tables.Table) [][]string {
 		{"  topic", t.Topic + when(t.TopicDeleted, " (deleted)")},
 		{"  mode", fmt.Sprintf("%s, within %s%s", t.Mode, humanize.ExactMillis(t.IntervalMillis), when(!t.Upkeep, ", without upkeep"))},
 		{"  subject", t.Subject},
+		{"  values", string(t.Values)},
 		{"  source table", t.SourceTable},
 		{"  size", when(t.Rows >= 0, fmt.Sprintf("%s in %s, %s", humanize.Plural(t.Rows, "row"), humanize.Plural(t.Files, "file"), humanize.Bytes(t.Bytes)))},
+		{"  stored", when(t.StoredBytes >= 0, humanize.Bytes(t.StoredBytes)+", with old snapshots and metadata")},
+		{"  undecoded", when(t.UndecodedRows > 0, humanize.Plural(t.UndecodedRows, "row")+"; see the columns _raw and _error")},
+		{"  extra values", when(t.ExtraRows > 0, humanize.Plural(t.ExtraRows, "row")+"; see the column _extra")},
+		{"  retention", when(t.RetentionMillis > 0, humanize.ExactMillis(t.RetentionMillis))},
+		{"  history", when(t.HistoryMillis > 0, humanize.ExactMillis(t.HistoryMillis))},
 		{"  lag", when(t.Lag >= 0, humanize.Plural(t.Lag, "record")+", "+secondsOrDash(t.LagSeconds))},
 		{"  last commit", when(t.LastCommit != nil, moment(t.LastCommit))},
 		{"  writer", when(t.Writer >= 0, fmt.Sprintf("broker %d", t.Writer))},

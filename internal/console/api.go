@@ -27,6 +27,7 @@ func api(node Node, cluster *pages.Source, clusterName string) map[string]http.H
 		"mirrors":                     answer(a, (*pages.Pages).Mirrors),
 		"mirrors/{name}":              mirror(a),
 		"tables":                      answer(a, (*pages.Pages).Tables),
+		"tables/{name}":               answerFor(a, (*pages.Pages).Table),
 		"cluster":                     answer(a, (*pages.Pages).Overview),
 		"history":                     answer(a, (*pages.Pages).History),
 		"topics":                      answer(a, (*pages.Pages).Topics),

@@ -58,7 +58,7 @@ func files() map[string]http.Handler {
 		"/changes.css":     file("text/css; charset=utf-8", changesCSS),
 		"/icon.svg":        file("image/svg+xml", iconSVG),
 	}
-	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/settings", "/access", "/audit", "/bench"} {
+	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/tables/{table}", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/settings", "/access", "/audit", "/bench"} {
 		out[address] = file("text/html; charset=utf-8", indexHTML)
 	}
 	return out

@@ -44,15 +44,23 @@ func TestTables(t *testing.T) {
 	if resp, _ := get(t, s.broker.ConsoleURL()+catalog); resp.StatusCode != http.StatusUnauthorized {
 		t.Errorf("the catalog without a password: status %d", resp.StatusCode)
 	}
+	shows(s.admin+"/metrics", `ottla_table_stored_bytes{table="wages"} 900`, true)
+	shows(s.admin+"/metrics", `ottla_table_undecoded_rows{table="wages"} 2`, true)
 	shows(s.vera+page, "wages", false)
+	if resp, _ := get(t, s.vera+page+"/wages"); resp.StatusCode != http.StatusNotFound {
+		t.Errorf("the page of a hidden table: status %d", resp.StatusCode)
+	}
 	s.grant("ALLOW DESCRIBE CLUSTER")
 	shows(s.vera+"/metrics", "wages", false)
 	s.grant("ALLOW DESCRIBE TOPIC wages")
 	shows(s.vera+page, "wages", true)
 	shows(s.vera+page, "salary", false)
+	shows(s.vera+page+"/wages", `"stored_bytes":900`, true)
+	shows(s.vera+page+"/wages", "_offset", false)
 	shows(s.vera+catalog, "wages", false)
 	s.grant("ALLOW READ TOPIC wages")
 	shows(s.vera+page, "salary", true)
+	shows(s.vera+page+"/wages", "_offset", true)
 	shows(s.vera+catalog, "wages", true)
 	s.grant("ALLOW DESCRIBE TOPIC *")
 	shows(s.vera+"/metrics", `table="wages"`, true)

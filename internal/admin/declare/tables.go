@@ -30,11 +30,13 @@ func (s declaredTables) read(v value) {
 		if first, ok := s[name]; ok {
 			entry.failTwice("table "+name, first.at)
 		}
-		f := entry.fields("topic", "mode", "subject", "sourceTable", "interval", "upkeep")
+		f := entry.fields("topic", "mode", "subject", "sourceTable", "values", "interval", "upkeep", "retention", "history")
 		s[name] = declaredTable{entry, protocol.TableSpec{
 			Name: name, Topic: f.get("topic").required(), Mode: protocol.TableMode(f.get("mode").oneOf(tables.Modes[0], tables.Modes...)),
 			Subject: f.get("subject").textOr(""), SourceTable: f.get("sourceTable").textOr(""),
 			IntervalMs: readQuantity(f.get("interval"), "a time, such as 30s", parseMillis), Upkeep: f.get("upkeep").oneOf("true", "true", "false") == "true",
+			Values:      protocol.TableValues(f.get("values").textOr("")),
+			RetentionMs: readQuantity(f.get("retention"), "a time, such as 30d", parseMillis), HistoryMs: readQuantity(f.get("history"), "a time, such as 6h", parseMillis),
 		}}
 	}
 }
@@ -46,9 +48,16 @@ type tableField struct {
 }
 
 func tableFields(s protocol.TableSpec) []tableField {
+	optional := func(ms int64) string {
+		if ms == 0 {
+			return ""
+		}
+		return humanize.ExactMillis(ms)
+	}
 	return []tableField{
 		{"topic", s.Topic, stringNode}, {"mode", string(s.Mode), stringNode}, {"subject", s.Subject, stringNode}, {"sourceTable", s.SourceTable, stringNode},
 		{"interval", humanize.ExactMillis(s.Interval().Milliseconds()), plainNode}, {"upkeep", strconv.FormatBool(s.Upkeep), plainNode},
+		{"values", string(s.Values), stringNode}, {"retention", optional(s.RetentionMs), plainNode}, {"history", optional(s.HistoryMs), plainNode},
 	}
 }
 
@@ -105,9 +114,7 @@ func (t declaredTable) planUpdate(p *planner, actual protocol.TableSpec) {
 			s.Details = append(s.Details, changed(f.key, cmp.Or(before[i].text, notSet), cmp.Or(f.text, notSet)))
 		}
 	}
-	if t.spec.Upkeep && !actual.Upkeep {
-		s.Losses = append(s.Losses, "old snapshots of the table begin to expire")
-	}
+	s.Losses = tables.Losses(actual, t.spec)
 	if len(s.Details) > 0 {
 		p.add(s)
 	}

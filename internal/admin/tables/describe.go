@@ -28,6 +28,10 @@ type Table struct {
 	IntervalMillis int64              `json:"interval_ms"`
 	Upkeep         bool               `json:"upkeep"`
 
+	Values          protocol.TableValues `json:"values,omitempty" doc:"json or bytes; missing if only values with a schema are decoded"`
+	RetentionMillis int64                `json:"retention_ms,omitempty" doc:"of the rows; missing if they stay"`
+	HistoryMillis   int64                `json:"history_ms,omitempty" doc:"how long a replaced snapshot stays; missing without upkeep"`
+
 	Catalog          string `json:"catalog,omitempty" doc:"URL of an external catalog; missing for the built-in one"`
 	Namespace        string `json:"namespace"`
 	Location         string `json:"location"`
@@ -45,6 +49,12 @@ type Table struct {
 	Lag        int64      `json:"lag" doc:"offsets; -1 if unknown"`
 	LagSeconds float64    `json:"lag_seconds" doc:"since it last had all records; -1 if unknown"`
 	LastCommit *time.Time `json:"last_commit,omitempty"`
+
+	StoredBytes   int64                  `json:"stored_bytes" doc:"of all files, with those of old snapshots and the metadata; -1 if unknown"`
+	UndecodedRows int64                  `json:"undecoded_rows" doc:"that have the record's bytes and an error; -1 if unknown"`
+	ExtraRows     int64                  `json:"extra_rows" doc:"that have values in the column _extra; -1 if unknown"`
+	LagCause      string                 `json:"lag_cause,omitempty" doc:"if rewriting keeps it from its interval"`
+	Columns       []protocol.TableColumn `json:"columns,omitempty" doc:"only of one table, and with the permission to read it"`
 
 	Spec    protocol.TableSpec `json:"-"`
 	version int64
@@ -64,6 +74,16 @@ func tableOf(d *protocol.DescribedTable) Table {
 		IntervalMillis: spec.Interval().Milliseconds(), Upkeep: spec.Upkeep, Spec: spec, version: d.Table.Version,
 		Catalog: place.Catalog, Namespace: place.Namespace, Location: place.Location, MetadataLocation: d.Table.Pointer,
 		State: Running, Writer: d.Writer, Rows: status.Rows, Files: status.Files, Bytes: status.Bytes, Lag: status.LagRecords, LagSeconds: -1,
+	}
+	t.Values, t.RetentionMillis, t.Columns = spec.Values, spec.RetentionMs, status.Columns
+	if spec.Upkeep {
+		t.HistoryMillis = spec.History().Milliseconds()
+	}
+	if t.StoredBytes, t.UndecodedRows, t.ExtraRows = status.StoredBytes, status.Undecoded, status.Extra; status.StoredBytes == 0 {
+		t.StoredBytes, t.UndecodedRows, t.ExtraRows = -1, -1, -1
+	}
+	if status.LagRecords > 0 && !d.Table.IsPaused() {
+		t.LagCause = status.WhyBehind()
 	}
 	if status.LagMs >= 0 {
 		t.LagSeconds = float64(status.LagMs) / 1000

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 )
@@ -36,17 +37,37 @@ var Modes = []string{string(protocol.TableAppend), string(protocol.TableLastValu
 // Create creates a table, which a broker then fills from the log start on. With dryRun it only
 // checks; UNKNOWN_TOPIC_OR_PARTITION then means that nothing else is wrong.
 func (c *Client) Create(ctx context.Context, spec protocol.TableSpec, dryRun bool) (Table, error) {
+	created, err := c.create(ctx, &protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: spec, ValidateOnly: dryRun})
+	return created.Table, err
+}
+
+// A Created table comes with what a sample of its topic gives, whose columns are those of Table.
+// A broker of release 0.11.0 takes no sample.
+type Created struct {
+	Table
+	SampledRecords int        `json:"sampled_records"`
+	SampleRows     [][]string `json:"sample_rows,omitempty" doc:"a few rows, with a shortened text for each column"`
+	Warnings       []string   `json:"warnings,omitempty" doc:"how the table does not suit its topic"`
+}
+
+// SampleAndCreate is [Client.Create] after the broker has sampled the topic.
+func (c *Client) SampleAndCreate(ctx context.Context, spec protocol.TableSpec, dryRun bool) (Created, error) {
+	return c.create(ctx, &protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: spec, ValidateOnly: dryRun, Preview: true})
+}
+
+func (c *Client) create(ctx context.Context, req *protocol.AlterTableRequest) (Created, error) {
 	const attempts = 5 // no broker may know yet of a topic that was just created
 	pause := sleep.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
 	for attempt := 1; ; attempt++ {
-		t, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: spec, ValidateOnly: dryRun})
-		if !errors.Is(err, kerr.UnknownTopicOrPartition) || dryRun || attempt == attempts || pause.Wait(ctx) != nil {
-			return t, err
+		t, preview, err := c.send(ctx, req)
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) || req.ValidateOnly || attempt == attempts || pause.Wait(ctx) != nil {
+			t.Columns = preview.Columns
+			return Created{t, preview.Records, preview.Rows, preview.Warnings}, err
 		}
 	}
 }
 
-// Update sets a table's interval and upkeep. The rest of spec must be as it is.
+// Update sets a table's interval, upkeep, retention and history. The rest of spec must be as it is.
 func (c *Client) Update(ctx context.Context, spec protocol.TableSpec, dryRun bool) error {
 	_, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.UpdateTable, Spec: spec, ValidateOnly: dryRun})
 	return err
@@ -71,22 +92,60 @@ func (c *Client) Delete(ctx context.Context, name string, dryRun bool) (Table, e
 	return c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.DeleteTable, Spec: protocol.TableSpec{Name: name}, ValidateOnly: dryRun})
 }
 
-// alter sends a change to the broker with the newest metadata, which knows of earlier changes.
 func (c *Client) alter(ctx context.Context, req *protocol.AlterTableRequest) (Table, error) {
+	t, _, err := c.send(ctx, req)
+	return t, err
+}
+
+// send sends a change to the broker with the newest metadata, which knows of earlier changes.
+func (c *Client) send(ctx context.Context, req *protocol.AlterTableRequest) (t Table, p protocol.TablePreview, _ error) {
 	what := fmt.Sprintf("%s table %s", req.Op, req.Spec.Name)
 	views, err := c.askBrokers(ctx, what, req.Spec.Name)
 	if err != nil {
-		return Table{}, err
+		return t, p, err
 	}
+	broker := c.client.Broker(int(views[0].broker))
+	if (req.Op == protocol.CreateTable || req.Op == protocol.UpdateTable) && req.Spec.NeedsLevel3() {
+		// A node of release 0.11.0 would drop the settings without an error.
+		resp, err := c.request(ctx, what, broker, &protocol.AlterTableRequest{Op: req.Op, Spec: req.Spec, ValidateOnly: true})
+		if err != nil {
+			return t, p, err
+		}
+		if resp.Table.Spec != req.Spec {
+			return t, p, admin.Failed(what, kerr.UnsupportedVersion, "a node's release has no settings for values, retention and history", "upgrade all nodes, and run: ottla cluster upgrade")
+		}
+	}
+	resp, err := c.request(ctx, what, broker, req)
+	if err != nil {
+		return t, p, err
+	}
+	return tableOf(&protocol.DescribedTable{Table: resp.Table, HasTopic: true, Writer: -1, Status: protocol.UnknownTableStatus()}), resp.Preview, nil
+}
+
+func (c *Client) request(ctx context.Context, what string, broker *kgo.Broker, req *protocol.AlterTableRequest) (*protocol.AlterTableResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	answer, err := c.client.Broker(int(views[0].broker)).Request(ctx, req)
+	answer, err := broker.Request(ctx, req)
 	if err != nil {
-		return Table{}, admin.Failed(what, err, "", "")
+		return nil, admin.Failed(what, err, "", "")
 	}
 	resp := answer.(*protocol.AlterTableResponse)
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return Table{}, admin.Failed(what, err, resp.ErrorMessage, "")
+		return nil, admin.Failed(what, err, resp.ErrorMessage, "")
 	}
-	return tableOf(&protocol.DescribedTable{Table: resp.Table, HasTopic: true, Writer: -1, Status: protocol.UnknownTableStatus()}), nil
+	return resp, nil
+}
+
+// Losses returns what a table loses if its spec changes, each as a clause.
+func Losses(old, next protocol.TableSpec) (losses []string) {
+	switch {
+	case next.Upkeep && !old.Upkeep:
+		losses = append(losses, "old snapshots of the table begin to expire")
+	case next.Upkeep && next.History() < old.History():
+		losses = append(losses, "snapshots that were replaced more than "+humanize.ExactMillisInWords(next.History().Milliseconds())+" ago expire")
+	}
+	if next.RetentionMs != 0 && (old.RetentionMs == 0 || next.RetentionMs < old.RetentionMs) {
+		losses = append(losses, "rows that are older than "+humanize.ExactMillisInWords(next.RetentionMs)+" are deleted")
+	}
+	return losses
 }

@@ -1,9 +1,11 @@
 package pages
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ottla/internal/admin/tables"
 	"ottla/internal/auth"
@@ -28,13 +30,53 @@ func (p *Pages) Tables(ctx context.Context) (Tables, error) {
 	return Tables{aboutTables(visible), visible}, nil
 }
 
+// TableDetail is the page of one table.
+type TableDetail struct {
+	tables.Table
+	Answer Answer `json:"answer"`
+}
+
+// Table describes a table. Its columns need the permission to read its topic.
+func (p *Pages) Table(ctx context.Context, name string) (TableDetail, error) {
+	all, err := p.Tables(ctx)
+	if err != nil || !slices.ContainsFunc(all.Tables, func(t tables.Table) bool { return t.Name == name }) {
+		return TableDetail{}, cmp.Or[error](err, &NotFoundError{"table", name})
+	}
+	t, err := remember(ctx, &p.memory, "table "+name, func(ctx context.Context) (tables.Table, error) {
+		return tables.New(p.client, patience).Describe(ctx, name)
+	})
+	visible := p.visibleTables([]tables.Table{t})
+	if err != nil || len(visible) == 0 {
+		return TableDetail{}, cmp.Or[error](err, &NotFoundError{"table", name})
+	}
+	return TableDetail{visible[0], aboutTable(&visible[0])}, nil
+}
+
+func aboutTable(t *tables.Table) Answer {
+	switch {
+	case t.TopicDeleted:
+		return Answer{Text: "The table keeps the rows of a deleted topic."}
+	case t.Cause == protocol.TableByUser:
+		return Answer{Text: "A user has paused the table."}
+	case t.State != tables.Running:
+		return Answer{health.Warning, "The table cannot be written."}
+	case t.Lag != 0:
+		return Answer{Text: "The table is being written."}
+	}
+	return Answer{Text: "The table has all records of its topic."}
+}
+
 // visibleTables applies the rules of broker/tablehost/access.go to the visitor.
 func (p *Pages) visibleTables(all []tables.Table) []tables.Table {
 	visible := only(all, func(t tables.Table) bool {
 		return p.seesTopic(t.Topic) && (!t.TopicDeleted || p.mayCluster(auth.Alter))
 	})
 	for i := range visible {
-		if t := &visible[i]; t.State == tables.Paused && !p.rights.May(auth.Read, auth.Topic, t.Topic) {
+		t := &visible[i]
+		if p.rights.May(auth.Read, auth.Topic, t.Topic) {
+			continue
+		}
+		if t.Columns = nil; t.State == tables.Paused {
 			t.Message = "" // it may quote a record
 		}
 	}

@@ -43,6 +43,9 @@ var (
 	tableRows       = tableDesc("ottla_table_rows", "Rows of a table that this broker writes.")
 	tableFiles      = tableDesc("ottla_table_data_files", "Data files in the current snapshot of a table that this broker writes.")
 	tableBytes      = tableDesc("ottla_table_size_bytes", "Size of the data files in the current snapshot of a table that this broker writes.")
+	tableStored     = tableDesc("ottla_table_stored_bytes", "Size of all files of a table that this broker writes, with those of old snapshots and the metadata.")
+	tableUndecoded  = tableDesc("ottla_table_undecoded_rows", "Rows of a table that this broker writes whose records did not decode.")
+	tableExtra      = tableDesc("ottla_table_extra_rows", "Rows of a table that this broker writes with values in the column _extra, which fit no other.")
 	tablePaused     = tableDesc("ottla_table_paused", "1 for the cause of a table's pause. Absent unless it is paused.", "cause")
 )
 
@@ -55,7 +58,7 @@ type tableMetrics struct{ source }
 
 // Describe implements prometheus.Collector.
 func (tableMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{tableLagRecords, tableLagSeconds, tableRows, tableFiles, tableBytes, tablePaused} {
+	for _, d := range []*prometheus.Desc{tableLagRecords, tableLagSeconds, tableRows, tableFiles, tableBytes, tableStored, tableUndecoded, tableExtra, tablePaused} {
 		descs <- d
 	}
 }
@@ -70,6 +73,11 @@ func (m tableMetrics) Collect(metrics chan<- prometheus.Metric) {
 		} {
 			if value >= 0 {
 				metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, name)
+			}
+		}
+		if s.StoredBytes > 0 { // The writer has surveyed the table.
+			for d, value := range map[*prometheus.Desc]int64{tableStored: s.StoredBytes, tableUndecoded: s.Undecoded, tableExtra: s.Extra} {
+				metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), name)
 			}
 		}
 		if t.Table.IsPaused() {

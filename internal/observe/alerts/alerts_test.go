@@ -205,7 +205,7 @@ func TestHealth(t *testing.T) {
 		{Late: []health.LateGroup{{Name: "a"}, {Name: "b", Stuck: &health.Stuck{}}}},
 		{Tables: []health.Table{
 			{DescribedTable: protocol.DescribedTable{HasTopic: true, Table: protocol.Table{Pause: protocol.TablePause{Cause: protocol.TableGap}}}},
-			{DescribedTable: protocol.DescribedTable{HasTopic: true, Status: protocol.TableStatus{LagMs: 3_600_000}}},
+			{DescribedTable: protocol.DescribedTable{HasTopic: true, Status: protocol.TableStatus{LagMs: 3_600_000, RecentRows: 10, RecentUndecoded: 10}}},
 		}},
 		{Mirrors: []protocol.MirrorStatus{{Problems: []string{"Bad."}, Partitions: []protocol.MirrorPartition{
 			{Problem: protocol.SourceTruncated}, {Problem: protocol.SourceRecreated}, {Problem: protocol.SourceDeleted},

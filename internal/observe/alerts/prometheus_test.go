@@ -209,6 +209,7 @@ func TestAlertsFire(t *testing.T) {
 		{"a mirror's source restarts", series{problem("mirror_blocked", "warning"): "0+0x4 1 1 0+0x200"}, firing{6: "", 10: ""}},
 		{"a mirror stays paused", series{problem("mirror_lag", "warning"): from5}, firing{5: "", 6: "OttlaMirrorLag"}},
 		{"a table meets a gap", series{problem("table_paused", "warning"): from5}, firing{5: "", 6: "OttlaTablePaused"}},
+		{"a table's records do not decode", series{problem("table_undecoded", "warning"): from5}, firing{9: "", 10: "OttlaTableUndecoded"}},
 		{"a table's store is away", series{problem("table_lag", "warning"): from5}, firing{9: "", 10: "OttlaTableLag"}},
 		{"a queue is held up", series{`ottla_late_groups{job="ottla",instance="a",problem="queue_held_up",group="g"}`: "_x5 1x200"}, firing{9: "", 10: "OttlaQueueHeldUp"}},
 		{"a group is stuck", series{`ottla_late_groups{job="ottla",instance="a",problem="group_stuck",group="g"}`: "_x5 1x200"}, firing{5: "", 6: "OttlaGroupStuck"}},

@@ -68,6 +68,7 @@ const (
 	MirrorReversed   Kind = "mirror_reversed" // a notice of records that were truncated on purpose
 	TablePaused      Kind = "table_paused"    // by its writer
 	TableLag         Kind = "table_lag"
+	TableUndecoded   Kind = "table_undecoded"
 	WorkStalled      Kind = "work_stalled" // a duty that has no kind of its own
 
 	OutsideFaultModel Kind = "outside_fault_model" // advice about the settings of topics
@@ -81,7 +82,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, MirrorReversed, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {

@@ -28,12 +28,28 @@ const (
 func (f *Facts) ofTables() (out []Problem) {
 	for i := range f.Tables {
 		t := &f.Tables[i]
-		if p := t.problem(); p.Kind != "" {
-			p.Severity, p.OfNode, p.Path, p.subject = Warning, true, tablesPage, t.Table.Spec.Name
-			out = append(out, p)
+		for _, p := range []Problem{t.problem(), t.undecoded()} {
+			if p.Kind != "" {
+				p.Severity, p.OfNode, p.Path, p.subject = Warning, true, tablesPage, t.Table.Spec.Name
+				out = append(out, p)
+			}
 		}
 	}
 	return out
+}
+
+// undecoded reports recent rows that did not decode, if their share has doubled or is the majority.
+// The problem has no kind otherwise.
+func (t *Table) undecoded() Problem {
+	const minRows, minShare = 10, 0.01
+	s := t.Status
+	share := func(part, all int64) float64 { return float64(max(part, 0)) / float64(max(all, 1)) }
+	recent, earlier := share(s.RecentUndecoded, s.RecentRows), share(s.Undecoded-s.RecentUndecoded, s.Rows-s.RecentRows)
+	if s.RecentUndecoded < minRows || recent < minShare || recent < 2*earlier && recent <= 0.5 {
+		return Problem{}
+	}
+	return Problem{Kind: TableUndecoded, What: fmt.Sprintf("%.0f%% of a table's recent records did not decode", 100*recent),
+		Means: fmt.Sprintf("The share in the earlier rows of table %s is %.0f%%. Such a row has the record's bytes in the column _raw, and the reason in _error.", t.Table.Spec.Name, 100*earlier)}
 }
 
 // problem returns the table's problem, which has no kind if there is none.
@@ -41,6 +57,9 @@ func (t *Table) problem() Problem {
 	name, cause := t.Table.Spec.Name, t.Table.Pause.Cause
 	details := "`ottla table describe " + name + "` has the details."
 	lag, interval := time.Duration(t.Status.LagMs)*time.Millisecond, t.Table.Spec.Interval()
+	if why := t.Status.WhyBehind(); why != "" && cause == "" {
+		details = why + " " + details
+	}
 	behind := fmt.Sprintf("A table is %s behind its topic", humanize.Duration(lag))
 	switch {
 	case !t.HasTopic && !t.Recreated: // an archive

@@ -34,3 +34,33 @@ func TestTableProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestRewritingIsNamedAsTheCauseOfLag(t *testing.T) {
+	table := Table{DescribedTable: protocol.DescribedTable{HasTopic: true, Table: protocol.Table{Spec: protocol.TableSpec{Mode: protocol.TableDebezium}}}}
+	for _, rewriteMs := range []int64{0, 240_000} {
+		table.Status = protocol.TableStatus{LagMs: time.Hour.Milliseconds(), RewriteMs: rewriteMs, RewriteBytes: 3 << 30}
+		if p := table.problem(); p.Kind != TableLag || strings.Contains(p.Means, "Rewriting its files") != (rewriteMs > 0) {
+			t.Errorf("after a rewrite of %d ms: %+v", rewriteMs, p)
+		}
+	}
+}
+
+func TestRisingShareOfUndecodedRows(t *testing.T) {
+	for name, c := range map[string]struct {
+		earlier, recent int64 // of 10,000 rows each
+		want            Kind
+	}{
+		"a few":           {0, 50, ""},
+		"a new producer":  {0, 200, TableUndecoded},
+		"as ever":         {1000, 1500, ""},
+		"doubled":         {1000, 2000, TableUndecoded},
+		"always the most": {9000, 9000, TableUndecoded},
+		"repaired":        {9000, 0, ""},
+	} {
+		var table Table
+		table.Status = protocol.TableStatus{Rows: 20_000, RecentRows: 10_000, Undecoded: c.earlier + c.recent, RecentUndecoded: c.recent}
+		if p := table.undecoded(); p.Kind != c.want {
+			t.Errorf("%s: %+v, want the kind %q", name, p, c.want)
+		}
+	}
+}

@@ -1,6 +1,6 @@
-// Package typedjson reads JSON as typed values. A [Plan] says how. It comes from a JSON Schema, from
-// a schema of Kafka Connect, or from the values themselves, by a [Shape]. A [Reader] follows it, and
-// can keep all that does not fit.
+// Package typedjson reads JSON as typed values. A [Plan] says how. It comes from a JSON Schema,
+// from a schema of Kafka Connect, or from the values themselves, by a [Shape]. A [Reader] follows
+// it, and can keep all that does not fit.
 package typedjson
 
 import (

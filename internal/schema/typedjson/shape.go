@@ -28,8 +28,8 @@ type ShapeOptions struct {
 }
 
 // A Shape infers the plan of JSON objects from their values. A member gets a field with the first
-// value that shows a type: true or false, an integer of 64 bits, another number that a Double holds,
-// a string, or an object or array that has such a value. The type then stays. It is for one
+// value that shows a type: true or false, an integer of 64 bits, another number that a Double
+// holds, a string, or an object or array that has such a value. The type then stays. It is for one
 // goroutine.
 type Shape struct {
 	o          ShapeOptions
@@ -64,7 +64,8 @@ func (s *Shape) Plan() *Plan {
 }
 
 // Add adds the fields of a value, if that is an object. A Long that [Shape.Plan] has not yet
-// returned becomes a Double if the value has a fraction there. So it pays to add many objects first.
+// returned becomes a Double if the value has a fraction there. So it pays to add many objects
+// first.
 func (s *Shape) Add(j *fastjson.Value) { s.plan = s.grow(s.plan, j, 0) }
 
 // grow returns a plan that also fits the new parts of j. That is p if there are none. Both are nil

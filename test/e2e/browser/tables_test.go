@@ -36,4 +36,6 @@ func TestBrowserTables(t *testing.T) {
 	check(t, engine.Host().Controller.Pause(t.Context(), engine.Assigned()[0].Definition, table.Pause{Cause: protocol.TableBadRecord, Message: "<b>x</b> is no key"}))
 	do(t, ctx, waitFor("<b>x</b> is no key"), waitFor("--skip-record"))
 	inspect(t, ctx, "tables")
+	do(t, ctx, chromedp.Click(chromedp.CSS(`main a[href="/tables/orders"]`)), waitForIn("main table", "<b>page</b>"), waitFor("with old snapshots"))
+	inspect(t, ctx, "table")
 }
