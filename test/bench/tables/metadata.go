@@ -25,6 +25,33 @@ type metadata struct {
 type summary struct {
 	Rows  int64 `json:"total-records,string"`
 	Bytes int64 `json:"total-files-size,string"`
+
+	Operation    string
+	AddedRows    int64 `json:"added-records,string"`
+	RemovedBytes int64 `json:"removed-files-size,string"`
+}
+
+// mostAppendedRows returns the most rows that a commit of only new keys has added.
+func (m metadata) mostAppendedRows() (rows int64) {
+	for _, s := range m.Snapshots {
+		if s.Summary.Operation == "append" {
+			rows = max(rows, s.Summary.AddedRows)
+		}
+	}
+	return rows
+}
+
+// replacedBytesSince returns the size of the files that were rewritten for changes after an earlier
+// version.
+func (m metadata) replacedBytesSince(earlier metadata) (bytes int64) {
+	for _, s := range m.Snapshots {
+		if s.ID == earlier.Current {
+			bytes = 0
+		} else if s.Summary.Operation == "overwrite" {
+			bytes += s.Summary.RemovedBytes
+		}
+	}
+	return bytes
 }
 
 // summary is that of the current snapshot, or zero.

@@ -58,6 +58,35 @@ func (b *bench) stateOf(ctx context.Context, rows int64, add func(string, float6
 	}
 	add(name+"CPU of a round of updates, ms", 1000*(to.CPUSeconds-from.CPUSeconds)/float64(b.rounds))
 	add(name+"peak memory in the updates, MB", to.PeakMB)
+	return b.updateScattered(ctx, t, rows, func(what string, value float64) { add(name+what, value) })
+}
+
+// updateScattered updates a thousand keys all over the table, so that its commit rewrites each
+// file.
+func (b *bench) updateScattered(ctx context.Context, t table, rows int64, add func(string, float64)) error {
+	const updates = 1000
+	from, err := t.source.awaitIdle(ctx)
+	if err != nil {
+		return err
+	}
+	before, err := t.load(ctx)
+	if err != nil {
+		return err
+	}
+	if err := t.source.produce(ctx, t.name, updates, func(n int64) int64 { return n % updates * (rows / updates) }); err != nil {
+		return err
+	}
+	after, err := t.await(ctx, rows)
+	if err != nil {
+		return err
+	}
+	to, err := t.source.awaitIdle(ctx)
+	if err != nil {
+		return err
+	}
+	add("CPU of a round of scattered updates, s", to.CPUSeconds-from.CPUSeconds)
+	add("files that it replaces, MB", float64(after.replacedBytesSince(before))/1e6)
+	add("most changes in a commit of the backfill", float64(before.mostAppendedRows()))
 	return nil
 }
 
