@@ -36,6 +36,29 @@ func (a *Account) Charge(kind Kind, principal string, bytes int64) {
 	}
 }
 
+// IsScarce reports whether over half of a kind's limit is used. Health warns from there on, and no
+// small claim is refused before.
+func (a *Account) IsScarce(kind Kind) bool {
+	if a == nil || a.ledgers[kind] == nil {
+		return false
+	}
+	l := a.ledgers[kind]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.used > l.limitLocked()/2
+}
+
+// Limit returns the node's whole limit of a kind in bytes, or 0 if the account has no ledger.
+func (a *Account) Limit(kind Kind) int64 {
+	if a == nil || a.ledgers[kind] == nil {
+		return 0
+	}
+	l := a.ledgers[kind]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.limit
+}
+
 // Close releases all that was charged.
 func (a *Account) Close() {
 	if a == nil {

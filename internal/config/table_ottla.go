@@ -86,7 +86,8 @@ var ottlaKeys = []Key{
 		Doc: "Free space reserved on the disk of each log directory, in bytes. Produced records cannot use it, so that metadata and offsets can still " +
 			"be written and topics deleted; -1 is 1% of the disk, at most 1 GiB."},
 	{Name: "ottla.frame.timeout.ms", Type: Int, Default: to("10000"), Rule: atLeast(1), State: Honoured,
-		Doc: "Time without any data after which a connection is closed during a partly received request or during authentication, in milliseconds."},
+		Doc: "Time without any data after which a connection is closed during the TLS handshake or authentication, in milliseconds. " +
+			"If it is set, it also applies to a partly received request, which otherwise has connections.max.idle.ms."},
 	{Name: "ottla.follower.eviction.enable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
 		Doc: "Whether a leader takes one follower out of its ISRs before replica.lag.time.max.ms, if only that one is late or slow, or has a full " +
 			"disk. Two replicas and min.insync.replicas always remain."},
@@ -146,6 +147,9 @@ var ottlaKeys = []Key{
 		Doc: "Bytes of truncated records that each log directory keeps in quarantine; -1 is a tenth of the disk. Beyond that, the oldest files are deleted, those with committed records last."},
 	{Name: "ottla.quarantine.retention.ms", Type: Long, Default: to("604800000"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Time for which records that a truncation removed from a log stay in quarantine, in milliseconds."},
+	{Name: "ottla.regex.max.steps", Type: Int, Default: to("10000"), Rule: atLeast(1), State: Honoured,
+		Doc: "Maximum size of the regular expression of a subscription or of ListTransactions, in steps. A character is one step, and " +
+			"a{1,50} is 50. Matching takes CPU time in proportion."},
 	{Name: "ottla.remote.delete.delay.ms", Type: Long, Default: to("3600000"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Grace time for which deleted records of topics with tiered storage are hidden from clients and kept, on the disks and in the object store. " +
 			"Until it ends, `ottla tier undelete` brings them back. 0 deletes at once."},

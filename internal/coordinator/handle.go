@@ -115,7 +115,7 @@ func (r *request) submitTo(partition int32, req kmsg.Request, done func(kmsg.Res
 func (r *request) perform(partition int32, operation any, req kmsg.Request, done func(kmsg.Response)) {
 	op := group.Op{Request: operation, ClientID: r.session.ClientID, ClientHost: "/" + r.session.Host, Principal: ownerFor(r.session), Caller: r.session}
 	op.MayDescribe = func(topic string) bool { return r.mayTopic(auth.Describe, topic) }
-	op.Match(r.ctx.Done(), r.image)
+	op.Match(r.ctx.Done(), r.image, r.groups.config.Load())
 	r.groups.runner.Submit(partition, op, answering(req, done))
 }
 

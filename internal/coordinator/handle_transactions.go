@@ -274,7 +274,7 @@ func (r *txnRequest) describe(req *kmsg.DescribeTransactionsRequest, done func(k
 func (r *txnRequest) list(req *kmsg.ListTransactionsRequest, done func(kmsg.Response)) {
 	matches := func(string) bool { return true }
 	if p := req.TransactionalIDPattern; p != nil && *p != "" {
-		re, err := pattern.Compile(*p)
+		re, err := pattern.Compile(*p, r.config.Load().Int("ottla.regex.max.steps"))
 		if err != nil {
 			done(protocol.ErrorAnswer(req, kerr.InvalidRegularExpression.Code))
 			return

@@ -34,13 +34,15 @@ type sender struct{ principal, id, host string }
 // admit returns why a group, which may be new, cannot grow by so many bytes, or nil. If it can, and
 // has no owner, the client of the running step becomes that.
 func (m *Machine) admit(id string, more footprint) *refusalError {
-	of, exists := m.charges.touch(id), m.groups[id] != nil
-	switch {
-	case !exists && more.members > 0:
-		more.group += idBytes + joinedGroupBytes
-	case !exists:
+	of, g := m.touch(id), m.group(id)
+	exists := g != nil
+	if !exists {
 		more.group += idBytes + simpleGroupBytes
-	case more.members > 0:
+	}
+	if more.members > 0 && (!exists || !g.hasMembers()) {
+		more.members += firstMemberBytes
+	}
+	if more.members > 0 {
 		more.members -= max(of.members-m.footprint(id).members, 0) // the places of those who have left
 	}
 	owner := m.sender.principal
@@ -93,32 +95,53 @@ func (m *Machine) offsetGrowth(group string, stored topicOffsets, p *kmsg.Offset
 	return growth(offsetBytes(stored.partitions[i].metadata), after, ordinaryOffsetBytes)
 }
 
-// memberGrowth returns the bytes to claim for a member that will have a size. It may be new, or
-// take the place of a static member.
-func (m *Machine) memberGrowth(group, member string, instance *string, after int64) int64 {
-	known := func(static map[string]string) string {
-		if instance == nil {
-			return member
-		}
-		return cmp.Or(static[*instance], member)
+// knownAs returns the id under which a group knows the sender of a request, who may take the place
+// of a static member.
+func knownAs(member string, instance *string, static map[string]string) string {
+	if instance == nil {
+		return member
 	}
+	return cmp.Or(static[*instance], member)
+}
+
+// memberGrowth returns the bytes to claim for a member that will have a size. It may be new.
+func (m *Machine) memberGrowth(group, member string, instance *string, after int64) int64 {
 	var before int64
-	switch g := m.groups[group].(type) {
+	switch g := m.group(group).(type) {
 	case *classicGroup:
-		before = g.members[known(g.static)].bytes()
+		before = g.members[knownAs(member, instance, g.static)].bytes()
 	case *consumerGroup:
-		before = g.members[known(g.static)].bytes()
+		before = g.members[knownAs(member, instance, g.static)].bytes()
 	case *streamsGroup:
-		before = g.members[known(g.static)].bytes()
+		before = g.members[knownAs(member, instance, g.static)].bytes()
 	case *shareGroup:
 		before = g.members[member].bytes()
 	}
 	return growth(before, after, ordinaryMemberBytes)
 }
 
+// admitJoin admits a member with the classic protocol. If it has no more topics than before, they
+// do not count towards its ordinary size. A group's record has only the chosen assignor, so a
+// consumer grows by the others when it rejoins after a failover.
 func (m *Machine) admitJoin(req *kmsg.JoinGroupRequest) *refusalError {
+	var old *classicMember
+	switch g := m.group(req.Group).(type) {
+	case *classicGroup:
+		old = g.members[knownAs(req.MemberID, req.InstanceID, g.static)]
+	case *consumerGroup:
+		if mem := g.members[knownAs(req.MemberID, req.InstanceID, g.static)]; mem != nil {
+			old = &classicMember{id: mem.id, instanceID: mem.instanceID, clientID: mem.clientID}
+			if mem.classic != nil {
+				old.protocols = mem.classic.protocols
+			}
+		}
+	}
 	mem := classicMember{id: req.MemberID, instanceID: req.InstanceID, clientID: m.sender.id, protocols: protocolsOf(req)}
-	return m.admit(req.Group, footprint{members: m.memberGrowth(req.Group, req.MemberID, req.InstanceID, mem.bytes())})
+	ordinary := int64(ordinaryMemberBytes)
+	if topics := firstTopicsBytes(mem.protocols); old != nil && topics <= firstTopicsBytes(old.protocols) {
+		ordinary += topics
+	}
+	return m.admit(req.Group, footprint{members: growth(old.bytes(), mem.bytes(), ordinary)})
 }
 
 func (g *classicGroup) admitAssignments(of map[string][]byte) *refusalError {
@@ -142,7 +165,7 @@ func (m *Machine) admitConsumer(req *kmsg.ConsumerGroupHeartbeatRequest) *refusa
 func (m *Machine) admitStreams(b *streamsBeat, topology int64) *refusalError {
 	mem := streamsMember{id: b.MemberID}
 	mem.StreamsGroupMemberMetadataValue = mem.updated(b)
-	if g, ok := m.groups[b.Group].(*streamsGroup); ok {
+	if g, ok := m.group(b.Group).(*streamsGroup); ok {
 		topology -= g.topologyBytes
 	}
 	return m.admit(b.Group, footprint{group: topology, members: m.memberGrowth(b.Group, b.MemberID, b.InstanceID, mem.bytes())})
@@ -150,7 +173,7 @@ func (m *Machine) admitStreams(b *streamsBeat, topology int64) *refusalError {
 
 // admitShare admits a member, and the state of the topics that are new to its group.
 func (m *Machine) admitShare(req *kmsg.ShareGroupHeartbeatRequest) *refusalError {
-	g, _ := m.groups[req.GroupID].(*shareGroup)
+	g, _ := m.group(req.GroupID).(*shareGroup)
 	changes := req.MemberEpoch > 0 && g != nil && g.members[req.MemberID] != nil && (req.SubscribedTopicNames != nil || req.RackID != nil)
 	if req.MemberEpoch != 0 && !changes {
 		return nil
@@ -168,7 +191,7 @@ func (m *Machine) admitShare(req *kmsg.ShareGroupHeartbeatRequest) *refusalError
 
 func (m *Machine) admitShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest) *refusalError {
 	var more footprint
-	g, _ := m.groups[req.GroupID].(*shareGroup)
+	g, _ := m.group(req.GroupID).(*shareGroup)
 	for _, t := range req.Topics {
 		topic := m.image.TopicByName(t.Topic)
 		for _, p := range t.Partitions {

@@ -9,7 +9,7 @@ import (
 // calls touch, and the end of the step charges the difference.
 type charges struct {
 	account *capacity.Account
-	byGroup map[string]*charge // outlasts a change of the group's type
+	byGroup map[string]*charge // but for packed groups; outlasts a change of the group's type
 	touched []string           // in the running step
 
 	// headers name headersOf. Most records have the owner of the record before.
@@ -21,13 +21,13 @@ type charges struct {
 type charge struct {
 	// owner is the first authenticated principal that has joined the group or committed for it.
 	owner string
-	// footprint.members falls only when offsets are checked for expiry. So a member that restarts
-	// finds its place again, however full the ledger is.
+	// While the memory for members is scarce, footprint.members falls only when offsets are checked
+	// for expiry. So a member that restarts finds its place again, however full the ledger is.
 	footprint
 	touched bool
 }
 
-// touch notes that a group may change in the running step, and returns its charge.
+// touch is [Machine.touch] for a group that is not packed.
 func (c *charges) touch(id string) *charge {
 	of := c.byGroup[id]
 	if of == nil {
@@ -65,19 +65,23 @@ func (c *charges) ownerHeaders(of *charge) []runner.Header {
 	return c.headers
 }
 
-// chargeTouched charges what the touched groups take now. keepPlaces is false to release the
-// memory of members that have left.
+// chargeTouched packs the touched groups that are idle, and charges what all of them take now.
+// keepPlaces is false to release the memory of members that have left.
 func (m *Machine) chargeTouched(keepPlaces bool) {
 	c := &m.charges
 	for _, id := range c.touched {
 		of, f := c.byGroup[id], m.footprint(id)
-		if keepPlaces && m.groups[id] != nil {
-			f.members = max(f.members, of.members)
+		if keepPlaces && f.members < of.members && m.active[id] != nil && c.account.IsScarce(capacity.Members) {
+			f.members = of.members
+		}
+		if f.members == 0 && m.isPackable(id) {
+			f.group = m.pack(id, of.owner)
 		}
 		c.set(of, f)
-		if of.touched = false; f == (footprint{}) {
+		if _, packed := m.packed[id]; packed || f == (footprint{}) {
 			delete(c.byGroup, id)
 		}
+		of.touched = false
 	}
 	clear(c.touched)
 	c.touched = c.touched[:0]
@@ -86,7 +90,7 @@ func (m *Machine) chargeTouched(keepPlaces bool) {
 // chargeAll charges what each group takes now, and keeps no places for members.
 func (m *Machine) chargeAll() {
 	for id := range m.charges.byGroup {
-		m.charges.touch(id)
+		m.touch(id)
 	}
 	m.chargeTouched(false)
 	m.charges.touched = nil

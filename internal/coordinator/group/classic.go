@@ -1,9 +1,7 @@
 package group
 
 import (
-	"bytes"
 	"container/list"
-	"encoding/binary"
 	"slices"
 	"time"
 
@@ -52,7 +50,9 @@ type classicGroup struct {
 	static  map[string]string // member id by instance id
 	// supported counts the members that support each protocol.
 	supported map[string]int
-	awaiting  int // members whose JoinGroup waits for an answer
+	// lists counts the protocols of members by their topics.
+	lists    map[topicList]int
+	awaiting int // members whose JoinGroup waits for an answer
 	// assignedBytes is the size of the assignments in the last record.
 	assignedBytes int64
 
@@ -93,11 +93,6 @@ type classicMember struct {
 	fresh bool
 }
 
-type classicProtocol struct {
-	name     string
-	metadata []byte
-}
-
 // A parked request waits for its answer.
 type parked struct {
 	ticket  runner.Ticket
@@ -112,13 +107,13 @@ const newMemberJoinTimeout = 5 * time.Minute
 func (m *Machine) newClassicGroup(id string, sinceMs int64) *classicGroup {
 	return &classicGroup{
 		base: base{m: m, id: id}, stateSince: sinceMs, members: map[string]*classicMember{}, static: map[string]string{}, supported: map[string]int{},
-		pendingJoin: map[string]*list.Element{}, pendingSync: map[string]struct{}{},
+		lists: map[topicList]int{}, pendingJoin: map[string]*list.Element{}, pendingSync: map[string]struct{}{},
 	}
 }
 
 // classic returns a classic group, or nil.
 func (m *Machine) classic(id string) *classicGroup {
-	g, _ := m.groups[id].(*classicGroup)
+	g, _ := m.group(id).(*classicGroup)
 	return g
 }
 
@@ -209,10 +204,14 @@ func (g *classicGroup) add(mem *classicMember) {
 
 // count adds n to the count of each protocol that a member supports, and its bytes n times.
 func (g *classicGroup) count(mem *classicMember, n int) {
-	g.m.charges.touch(g.id)
+	g.m.touch(g.id)
 	g.bytes += int64(n) * mem.bytes()
 	for _, p := range mem.protocols {
 		count(g.supported, p.name, n)
+		had := g.lists[p.topics] > 0
+		if count(g.lists, p.topics, n); had != (g.lists[p.topics] > 0) {
+			g.bytes += int64(n) * p.topics.indexBytes()
+		}
 	}
 }
 
@@ -319,33 +318,27 @@ func (g *classicGroup) selectProtocol() string {
 	return best
 }
 
-func (mem *classicMember) metadata(protocol string) []byte {
+// protocol returns one of the member's protocols, and whether the member has it.
+func (mem *classicMember) protocol(name string) (classicProtocol, bool) {
 	for _, p := range mem.protocols {
-		if p.name == protocol {
-			return p.metadata
+		if p.name == name {
+			return p, true
 		}
 	}
-	return nil
+	return classicProtocol{}, false
 }
 
-// matches reports whether a JoinGroup lists the protocols that the member has already.
-func (mem *classicMember) matches(protocols []kmsg.JoinGroupRequestProtocol) bool {
-	return slices.EqualFunc(mem.protocols, protocols, func(p classicProtocol, q kmsg.JoinGroupRequestProtocol) bool {
-		return p.name == q.Name && bytes.Equal(p.metadata, q.Metadata)
-	})
+// metadata returns a copy of the member's metadata for a protocol, or nil.
+func (mem *classicMember) metadata(protocol string) []byte {
+	if p, ok := mem.protocol(protocol); ok {
+		return p.metadata()
+	}
+	return nil
 }
 
 // waits reports whether the member is silent because the group has not answered it. A fresh member
 // must answer in time all the same.
 func (mem *classicMember) waits() bool { return !mem.fresh && (mem.join != nil || mem.sync != nil) }
-
-func protocolsOf(req *kmsg.JoinGroupRequest) []classicProtocol {
-	out := make([]classicProtocol, len(req.Protocols))
-	for i, p := range req.Protocols {
-		out[i] = classicProtocol{p.Name, p.Metadata}
-	}
-	return out
-}
 
 // rebalanceTimeoutMs returns a member's rebalance timeout. Version 0 has only the session timeout.
 func rebalanceTimeoutMs(req *kmsg.JoinGroupRequest) int32 {
@@ -364,10 +357,20 @@ func (g *classicGroup) findSubscribed() {
 	if !g.usesConsumerProtocol() {
 		return
 	}
-	topics := map[string]struct{}{}
+	topics, seen := map[string]struct{}{}, map[topicList]bool{}
 	for _, mem := range g.order {
-		if g.protocol == nil || !readSubscription(mem.metadata(*g.protocol), topics) {
+		if g.protocol == nil {
 			return
+		}
+		p, ok := mem.protocol(*g.protocol)
+		if !ok || p.topics.encoded() == "" {
+			return
+		}
+		if !seen[p.topics] {
+			seen[p.topics] = true
+			for name := range p.topics.names() {
+				topics[name] = struct{}{}
+			}
 		}
 	}
 	g.subscribed = topics
@@ -380,27 +383,4 @@ func (g *classicGroup) isSubscribed(topic string) bool {
 	}
 	_, ok := g.subscribed[topic]
 	return ok
-}
-
-// readSubscription adds the topics of a ConsumerProtocolSubscription to topics, and reports
-// whether it can be read. All versions begin like version 0: the version, then an array of
-// strings.
-func readSubscription(b []byte, topics map[string]struct{}) bool {
-	if len(b) < 6 {
-		return false
-	}
-	count := int32(binary.BigEndian.Uint32(b[2:]))
-	b = b[6:]
-	for ; count > 0; count-- {
-		if len(b) < 2 {
-			return false
-		}
-		n := int(int16(binary.BigEndian.Uint16(b)))
-		if n < 0 || len(b) < 2+n {
-			return false
-		}
-		topics[string(b[2:2+n])] = struct{}{}
-		b = b[2+n:]
-	}
-	return count == 0
 }

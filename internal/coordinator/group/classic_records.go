@@ -61,7 +61,7 @@ func (m *Machine) replayClassic(id string, v *records.GroupMetadataValue) {
 	if g == nil {
 		m.forget(id)
 		g = m.newClassicGroup(id, v.CurrentStateTimestamp)
-		m.groups[id] = g
+		m.active[id] = g
 	}
 	g.assignedBytes = 0
 	present := make(map[string]bool, len(v.Members))
@@ -84,7 +84,7 @@ func (m *Machine) replayClassic(id string, v *records.GroupMetadataValue) {
 	g.generation, g.protocol, g.leader, g.stateSince = v.Generation, v.Protocol, v.Leader, v.CurrentStateTimestamp
 	g.protocolType = nil
 	if v.ProtocolType != "" {
-		g.protocolType = &v.ProtocolType
+		g.protocolType = new(v.ProtocolType) // a pointer into v would keep all its subscriptions
 	}
 	g.state = stateStable
 	switch {
@@ -109,6 +109,6 @@ func loadedMember(v *records.GroupMetadataValue, r *records.MemberMetadata) *cla
 	if v.Protocol != nil {
 		name = *v.Protocol
 	}
-	mem.protocols = []classicProtocol{{name, r.Subscription}}
+	mem.protocols = []classicProtocol{newClassicProtocol(name, r.Subscription)}
 	return mem
 }

@@ -24,6 +24,7 @@ type Committed struct {
 }
 
 func (m *Machine) conditionalCommit(req *ConditionalCommit) *kmsg.OffsetCommitResponse {
+	m.group(req.Group) // unpacks its offsets
 	rest := *req.OffsetCommitRequest
 	rest.Topics = slices.Clone(rest.Topics)
 	for i, t := range rest.Topics {

@@ -57,7 +57,7 @@ type consumerMember struct {
 // A classicSide is what more is known of a member that speaks the classic protocol.
 type classicSide struct {
 	sessionTimeoutMs int32
-	protocols        []records.ClassicProtocol
+	protocols        []classicProtocol
 }
 
 // A memberState says how far a member is on its way to its target. Records hold the number.
@@ -81,17 +81,21 @@ var consumerTiming = timingKeys{"consumer.", "group.consumer.min.", "group.consu
 // makeConsumer makes a consumer group in place of the group with that id, if there is one.
 func (m *Machine) makeConsumer(id string) *consumerGroup {
 	m.forget(id)
-	g := &consumerGroup{
+	g := m.newConsumerGroup(id)
+	m.active[id] = g
+	return g
+}
+
+func (m *Machine) newConsumerGroup(id string) *consumerGroup {
+	return &consumerGroup{
 		modern: m.newModern(id, consumerTiming), members: map[string]*consumerMember{}, tally: newTally(),
 		static: map[string]string{}, target: map[string]assignment{}, regexes: map[string]*regexMatch{}, owner: map[topicpartition.ByID]string{},
 	}
-	m.groups[id] = g
-	return g
 }
 
 // consumer returns a consumer group, or nil.
 func (m *Machine) consumer(id string) *consumerGroup {
-	g, _ := m.groups[id].(*consumerGroup)
+	g, _ := m.group(id).(*consumerGroup)
 	return g
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/protocol/records"
 )
 
 // Members with the classic protocol take part in a consumer group. JoinGroup gives them their
@@ -60,10 +59,7 @@ func (g *consumerGroup) join(op Op, req *kmsg.JoinGroupRequest) {
 func (mem *consumerMember) takeOverClassic(req *kmsg.JoinGroupRequest, s *kmsg.ConsumerMemberMetadata) {
 	mem.topics, mem.regex = distinct(s.Topics), ""
 	mem.rebalanceTimeoutMs = rebalanceTimeoutMs(req)
-	mem.classic = &classicSide{sessionTimeoutMs: req.SessionTimeoutMillis}
-	for _, p := range req.Protocols {
-		mem.classic.protocols = append(mem.classic.protocols, records.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
-	}
+	mem.classic = &classicSide{req.SessionTimeoutMillis, protocolsOf(req)}
 	if req.InstanceID != nil {
 		mem.instanceID = req.InstanceID
 	}
@@ -136,7 +132,7 @@ func (g *consumerGroup) sync(req *kmsg.SyncGroupRequest) {
 	case err != nil:
 	case mem.epoch != req.Generation:
 		err = kerr.IllegalGeneration
-	case req.ProtocolType != nil && *req.ProtocolType != consumerProtocol, req.Protocol != nil && *req.Protocol != mem.classic.protocols[0].Name:
+	case req.ProtocolType != nil && *req.ProtocolType != consumerProtocol, req.Protocol != nil && *req.Protocol != mem.classic.protocols[0].name:
 		err = kerr.InconsistentGroupProtocol
 	case g.assignmentEpoch > mem.epoch && mem.state != memberUnrevoked:
 		g.expectJoin(mem)
@@ -156,8 +152,8 @@ func (g *consumerGroup) sync(req *kmsg.SyncGroupRequest) {
 // metadata.
 func (m *Machine) classicAssignment(a assignment, c *classicSide) []byte {
 	out := kmsg.NewConsumerMemberAssignment()
-	if len(c.protocols) > 0 && len(c.protocols[0].Metadata) >= 2 {
-		out.Version = int16(binary.BigEndian.Uint16(c.protocols[0].Metadata))
+	if metadata := c.protocols[0].metadata(); len(metadata) >= 2 {
+		out.Version = int16(binary.BigEndian.Uint16(metadata))
 	}
 	for _, id := range a.topics() {
 		if t := m.image.Topic(id); t != nil {

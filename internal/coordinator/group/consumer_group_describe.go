@@ -17,7 +17,7 @@ func (m *Machine) consumerGroupDescribe(req *kmsg.ConsumerGroupDescribeRequest) 
 		d := kmsg.NewConsumerGroupDescribeResponseGroup()
 		d.Group = id
 		message := ""
-		switch g := m.groups[id].(type) {
+		switch g := m.group(id).(type) {
 		case nil:
 			message = "Group " + id + " not found."
 		case *consumerGroup:

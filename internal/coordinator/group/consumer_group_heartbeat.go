@@ -1,7 +1,6 @@
 package group
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/pattern"
-	"ottla/internal/protocol/records"
 )
 
 // A refusalError is an error code with a message for the client.
@@ -97,7 +95,7 @@ func (m *Machine) checkRegex(req *kmsg.ConsumerGroupHeartbeatRequest) *refusalEr
 	if g := m.consumer(req.Group); g != nil && g.tally.regexes[*re] > 0 {
 		return nil
 	}
-	if _, err := pattern.Compile(*re); err != nil {
+	if _, err := pattern.Compile(*re, m.settings.RegexMaxSteps); err != nil {
 		return refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.", *re, err)
 	}
 	return nil
@@ -204,7 +202,7 @@ func distinct[T cmp.Ordered](values []T) []T {
 // checkConsumerMember refuses a member that the group does not take as it is. It changes nothing.
 func (m *Machine) checkConsumerMember(req *kmsg.ConsumerGroupHeartbeatRequest) *refusalError {
 	joins := req.MemberEpoch == 0
-	switch g := m.groups[req.Group].(type) {
+	switch g := m.group(req.Group).(type) {
 	case *consumerGroup:
 		return g.checkMember(req, joins)
 	case *classicGroup:
@@ -370,10 +368,7 @@ func (g *consumerGroup) updateMember(before, next *consumerMember, op Op) (chang
 // id.
 func (mem *consumerMember) sameSubscription(o *consumerMember) bool {
 	classic := func(a, b *classicSide) bool {
-		return a == b || a != nil && b != nil && a.sessionTimeoutMs == b.sessionTimeoutMs &&
-			slices.EqualFunc(a.protocols, b.protocols, func(p, q records.ClassicProtocol) bool {
-				return p.Name == q.Name && bytes.Equal(p.Metadata, q.Metadata)
-			})
+		return a == b || a != nil && b != nil && a.sessionTimeoutMs == b.sessionTimeoutMs && slices.Equal(a.protocols, b.protocols)
 	}
 	return same(mem.instanceID, o.instanceID) && same(mem.rackID, o.rackID) && mem.clientID == o.clientID && mem.clientHost == o.clientHost &&
 		slices.Equal(mem.topics, o.topics) && mem.regex == o.regex && mem.rebalanceTimeoutMs == o.rebalanceTimeoutMs &&

@@ -57,8 +57,8 @@ func TestRecordsOfOtherReleases(t *testing.T) {
 	}
 	old()
 	w.do(&kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{"g"}}, "c")
-	if tombstones() != 2 || w.machine.groups["g"] != nil {
-		t.Errorf("after the group was deleted: %d tombstones, group %v", tombstones(), w.machine.groups["g"])
+	if tombstones() != 2 || w.machine.group("g") != nil {
+		t.Errorf("after the group was deleted: %d tombstones, group %v", tombstones(), w.machine.group("g"))
 	}
 }
 
@@ -142,7 +142,7 @@ func TestExpressionsAreMatchedSeldom(t *testing.T) {
 		w.tickets++
 		w.started[w.tickets] = r
 		op := Op{Request: r, MayDescribe: func(string) bool { looks++; return true }}
-		op.Match(nil, w.image)
+		op.Match(nil, w.image, w.config)
 		w.take(w.machine.Step(w.now, w.tickets, op))
 	}
 	want := func(what string, want int) {

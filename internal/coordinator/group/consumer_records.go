@@ -82,7 +82,10 @@ func (g *consumerGroup) replayMember(id string, v *records.ConsumerGroupMemberMe
 		mem.regex = *v.SubscribedTopicRegex
 	}
 	if c := v.ClassicMemberMetadata; c != nil && len(c.SupportedProtocols) > 0 {
-		mem.classic = &classicSide{c.SessionTimeoutMs, c.SupportedProtocols}
+		mem.classic = &classicSide{sessionTimeoutMs: c.SessionTimeoutMs}
+		for _, p := range c.SupportedProtocols {
+			mem.classic.protocols = append(mem.classic.protocols, newClassicProtocol(p.Name, p.Metadata))
+		}
 	}
 	slices.Sort(mem.topics)
 	g.members[id] = mem
@@ -141,7 +144,10 @@ func (g *consumerGroup) writeMember(mem *consumerMember) {
 	v.SubscribedTopicRegex = &mem.regex // Apache's records have "" rather than null
 	v.ClassicMemberMetadata = nil
 	if c := mem.classic; c != nil {
-		v.ClassicMemberMetadata = &records.ClassicMemberMetadata{SessionTimeoutMs: c.sessionTimeoutMs, SupportedProtocols: c.protocols}
+		v.ClassicMemberMetadata = &records.ClassicMemberMetadata{SessionTimeoutMs: c.sessionTimeoutMs}
+		for _, p := range c.protocols {
+			v.ClassicMemberMetadata.SupportedProtocols = append(v.ClassicMemberMetadata.SupportedProtocols, records.ClassicProtocol{Name: p.name, Metadata: p.metadata()})
+		}
 	}
 	g.m.write(&records.ConsumerGroupMemberMetadataKey{GroupID: g.id, MemberID: mem.id}, v, 0)
 }

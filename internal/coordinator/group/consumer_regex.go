@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/coordinator/pattern"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
@@ -24,6 +25,7 @@ type MatchTopics struct {
 	expressions []string
 	image       *metadata.Image
 	may         func(topic string) bool // see Op.MayDescribe
+	maxSteps    int                     // ottla.regex.max.steps
 }
 
 // Matched is what a [MatchTopics] has found. It is answered with nil.
@@ -37,7 +39,7 @@ func (t *MatchTopics) Run(stop <-chan struct{}) Matched {
 	found := Matched{t, map[string][]string{}}
 	for _, expression := range t.expressions {
 		topics := []string{}
-		re, err := pattern.Compile(expression) // an error: another coordinator accepted it
+		re, err := pattern.Compile(expression, t.maxSteps) // an error: another coordinator accepted it
 		for topic := range t.image.Topics() {
 			select {
 			case <-stop:
@@ -55,9 +57,9 @@ func (t *MatchTopics) Run(stop <-chan struct{}) Matched {
 
 // Match finds what the regular expression in a heartbeat matches, unless stop is closed before. It
 // is to be called before the operation is submitted.
-func (op *Op) Match(stop <-chan struct{}, img *metadata.Image) {
+func (op *Op) Match(stop <-chan struct{}, img *metadata.Image, c *config.Config) {
 	if req, ok := op.Request.(*kmsg.ConsumerGroupHeartbeatRequest); ok && req.SubscribedTopicRegex != nil && *req.SubscribedTopicRegex != "" {
-		op.matched = (&MatchTopics{"", []string{*req.SubscribedTopicRegex}, img, op.MayDescribe}).Run(stop)
+		op.matched = (&MatchTopics{"", []string{*req.SubscribedTopicRegex}, img, op.MayDescribe, c.Int("ottla.regex.max.steps")}).Run(stop)
 	}
 }
 
@@ -93,7 +95,7 @@ func (g *consumerGroup) resolveRegexes(op Op, later string) (changed bool) {
 		}
 	}
 	if len(due) > 0 && g.matching == nil {
-		g.matching = &MatchTopics{g.id, due, g.m.image, op.MayDescribe}
+		g.matching = &MatchTopics{g.id, due, g.m.image, op.MayDescribe, g.m.settings.RegexMaxSteps}
 		g.m.out.Tasks = append(g.m.out.Tasks, g.matching)
 	}
 	return changed

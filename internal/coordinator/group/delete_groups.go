@@ -29,7 +29,7 @@ func (m *Machine) deleteGroups(req *kmsg.DeleteGroupsRequest) {
 
 // deleteGroup calls done once, in this step or a later one.
 func (m *Machine) deleteGroup(id string, done func(code int16, message *string)) {
-	switch g := m.groups[id]; {
+	switch g := m.group(id); {
 	case g == nil:
 		done(refuse(kerr.GroupIDNotFound, "Group %s not found.", id).wire())
 	case g.hasMembers():

@@ -12,7 +12,7 @@ func (m *Machine) describeGroups(req *kmsg.DescribeGroupsRequest) *kmsg.Describe
 	for _, id := range req.Groups {
 		d := kmsg.NewDescribeGroupsResponseGroup()
 		d.Group, d.Members = id, []kmsg.DescribeGroupsResponseGroupMember{}
-		switch g := m.groups[id].(type) {
+		switch g := m.group(id).(type) {
 		case nil:
 			notClassic(&d, req.Version, "Group "+id+" not found.")
 		case *classicGroup:

@@ -72,7 +72,7 @@ func (m *Machine) abortIfMarkerLost(producerID int64, epoch int16, isMarker bool
 // replayEnd applies a marker.
 func (m *Machine) replayEnd(txn *runner.Txn) {
 	for id := range m.offsets.pending[txn.ProducerID] {
-		m.charges.touch(id)
+		m.touch(id)
 	}
 	m.offsets.end(txn.ProducerID, txn.End.Commit)
 	f := m.fence(txn)

@@ -5,16 +5,32 @@ import "maps"
 // expire deletes offsets that have been of no use for offsets.retention.minutes, and groups that
 // are left with nothing. Source: KIP-211; OffsetMetadataManager.cleanupExpiredOffsets.
 func (m *Machine) expire() {
-	for id, g := range m.sorted() {
-		if m.expireOffsets(id, g) {
+	for id, whole := range m.all() {
+		if _, packed := m.packed[id]; packed && !m.mayExpire(whole) {
+			continue
+		}
+		if g := m.group(id); m.expireOffsets(id, g) {
 			g.delete()
 		}
 	}
 	m.forgetFences()
 	m.deletedShares.expire(m.isOld)
-	maps.DeleteFunc(m.offsets.read, func(k groupTopic, atMs int64) bool { return m.groups[k.group] == nil || m.isOld(atMs) })
+	maps.DeleteFunc(m.offsets.read, func(k groupTopic, atMs int64) bool { return m.active[k.group] == nil || m.isOld(atMs) })
 	m.chargeAll()
 	m.timers.Set(timer{kind: expiryTimer}, m.now.Add(m.settings.OffsetsRetentionCheckInterval))
+}
+
+// mayExpire reports whether expireOffsets could delete anything of a group without members.
+func (m *Machine) mayExpire(g wholeGroup) bool {
+	since, _ := g.retentionStart()
+	for _, t := range g.offsets.topics {
+		for _, s := range t.partitions {
+			if m.expired(s.unpack(), since) {
+				return true
+			}
+		}
+	}
+	return len(g.offsets.topics) == 0
 }
 
 // expireOffsets deletes a group's expired offsets, and reports whether the group may go too. The

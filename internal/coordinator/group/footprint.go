@@ -1,8 +1,6 @@
 package group
 
 import (
-	"encoding/binary"
-
 	"ottla/internal/capacity"
 	"ottla/internal/protocol/records"
 )
@@ -23,7 +21,7 @@ func (f footprint) byKind() [len(Kinds)]int64 { return [...]int64{f.group, f.mem
 const (
 	idBytes            = 250  // the entries of a group id in the machine's maps
 	simpleGroupBytes   = 550  // a group that only has offsets
-	joinedGroupBytes   = 2000 // a group whose maps have had members
+	firstMemberBytes   = 1450 // what a group takes more once its maps have had members
 	classicMemberBytes = 600  // with its timer
 	modernMemberBytes  = 1500 // with its timer, and the maps of its assignments
 	nameBytes          = 64   // a name in a member's list, and in the group's count of such names
@@ -45,10 +43,11 @@ func offsetBytes(metadata string) int64 {
 
 func sharePartitionBytes(group string) int64 { return 256 + int64(len(group)) }
 
-// footprint returns what a group id takes now. Its time does not grow with members or offsets.
+// footprint returns what a group id takes while it is not packed. Its time does not grow with
+// members or offsets.
 func (m *Machine) footprint(id string) footprint {
 	f := footprint{group: m.offsets.committed[id].bytes + m.offsets.pendingBytes[id]}
-	g := m.groups[id]
+	g := m.active[id]
 	if _, deleted := m.deletedShares[id]; deleted || g != nil {
 		f.group += idBytes + 3*int64(len(id))
 	}
@@ -56,12 +55,10 @@ func (m *Machine) footprint(id string) footprint {
 		return f
 	}
 	f.members = *g.membersBytes()
-	fixed := int64(joinedGroupBytes)
+	joined := true
 	switch g := g.(type) {
 	case *classicGroup:
-		if g.protocolType == nil && len(g.pendingJoin) == 0 {
-			fixed = simpleGroupBytes
-		}
+		joined = g.protocolType != nil || len(g.pendingJoin) > 0
 		f.group += textBytes(g.protocolType)
 		f.members += g.assignedBytes
 	case *streamsGroup:
@@ -72,8 +69,25 @@ func (m *Machine) footprint(id string) footprint {
 			f.shareState += int64(len(t.initializing)+len(t.initialized)) * sharePartitionBytes(id)
 		}
 	}
-	f.group += fixed
+	f.group += simpleGroupBytes
+	if g.hasMembers() { // so a packed group can get members, however full the ledger of groups is
+		f.members += firstMemberBytes
+	} else if joined {
+		f.group += firstMemberBytes
+	}
 	return f
+}
+
+// packedBytes returns the charge of a packed group. A survey or a listing has all groups unpacked,
+// and nothing else bounds its memory. So the charge is at least a part of what that takes.
+func packedBytes(id string, p packedGroup, offsets groupOffsets) int64 {
+	const entry, listedGroup, listedTopic, listedOffset = 96, 256, 32, 24
+	listed := listedGroup
+	for _, t := range offsets.topics {
+		listed += listedTopic + listedOffset*len(t.partitions)
+	}
+	size := len(id) + len(p.data)
+	return int64(max(listed, entry+size+size/8)) // the eighth is for the allocator's size classes
 }
 
 func textBytes(texts ...*string) (n int64) {
@@ -92,38 +106,34 @@ func namesBytes(names []string) (n int64) {
 	return n
 }
 
-// A protocolsSize adds up the protocols of a member of the classic protocol.
-type protocolsSize struct{ held, topics int64 }
-
-// add counts the metadata twice, because the group also keeps the topics in it.
-func (s *protocolsSize) add(name string, metadata []byte) {
-	s.held += nameBytes + int64(len(name)+2*len(metadata))
-	s.topics = max(s.topics, subscribedBytes(metadata))
+// protocolsBytes returns the charge for the protocols of a member. Its topics count once, however
+// many assignors it has. They do count for each member, although members share them, because the
+// leader's JoinGroup response, the group's record and DescribeGroups have a copy for each.
+func protocolsBytes(protocols []classicProtocol) int64 {
+	n := firstTopicsBytes(protocols)
+	for _, p := range protocols {
+		n += nameBytes + int64(len(p.name)+len(p.rest))
+		if p.topics != protocols[0].topics {
+			n += int64(len(p.topics.encoded()))
+		}
+	}
+	return n
 }
 
-// bytes includes room for three assignors and a little user data. A group's record has only the
-// chosen assignor, so a consumer would otherwise grow when it rejoins after a failover. The room
-// follows from the topics alone, so using it does not earn a member more.
-func (s *protocolsSize) bytes() int64 {
-	const assignors = 3
-	return max(s.held, (2*assignors+1)*s.topics)
+func firstTopicsBytes(protocols []classicProtocol) int64 {
+	if len(protocols) == 0 {
+		return 0
+	}
+	return int64(len(protocols[0].topics.encoded()))
 }
 
-// subscribedBytes returns the encoded size of the topics in a consumer's subscription, or 0 if the
-// metadata is not one. Source: Kafka's ConsumerProtocolSubscription.
-func subscribedBytes(metadata []byte) int64 {
-	const countAt, topicsAt = 2, 6
-	if len(metadata) < topicsAt {
-		return 0
+// indexBytes returns what the topics take in classicGroup.subscribed.
+func (l topicList) indexBytes() (n int64) {
+	const entry = 40
+	for range l.names() {
+		n += entry
 	}
-	left, end := binary.BigEndian.Uint32(metadata[countAt:]), topicsAt
-	for ; left > 0 && end+2 <= len(metadata); left-- {
-		end += 2 + int(binary.BigEndian.Uint16(metadata[end:]))
-	}
-	if left > 0 || end > len(metadata) {
-		return 0
-	}
-	return int64(end - topicsAt)
+	return n
 }
 
 func topologyBytes(v *records.StreamsGroupTopologyValue) int64 {
@@ -145,12 +155,7 @@ func (mem *classicMember) bytes() int64 {
 	if mem == nil {
 		return 0
 	}
-	n := classicMemberBytes + textBytes(&mem.id, mem.instanceID, &mem.clientID)
-	var protocols protocolsSize
-	for _, p := range mem.protocols {
-		protocols.add(p.name, p.metadata)
-	}
-	return n + protocols.bytes()
+	return classicMemberBytes + textBytes(&mem.id, mem.instanceID, &mem.clientID) + protocolsBytes(mem.protocols)
 }
 
 func (mem *consumerMember) bytes() int64 {
@@ -159,11 +164,7 @@ func (mem *consumerMember) bytes() int64 {
 	}
 	n := modernMemberBytes + textBytes(&mem.id, mem.instanceID, mem.rackID, &mem.clientID, &mem.regex) + namesBytes(mem.topics)
 	if mem.classic != nil {
-		var protocols protocolsSize
-		for _, p := range mem.classic.protocols {
-			protocols.add(p.Name, p.Metadata)
-		}
-		n += protocols.bytes()
+		n += protocolsBytes(mem.classic.protocols)
 	}
 	return n
 }

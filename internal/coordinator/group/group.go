@@ -11,7 +11,7 @@ import (
 )
 
 // A group is a group of one of Kafka's types: a [*classicGroup], a [*consumerGroup], a
-// [*shareGroup] or a [*streamsGroup]. Its id is its key in Machine.groups.
+// [*shareGroup] or a [*streamsGroup]. [Machine.group] finds it by its id.
 type group interface {
 	// status returns the group's Status without its id and its offsets.
 	status() Status
@@ -66,11 +66,11 @@ func (b *base) stopTimer(kind timerKind, member string) {
 	b.m.timers.Cancel(timer{kind, b.id, member})
 }
 
-// sorted returns the groups by id.
+// sorted returns the groups that are not packed, by id.
 func (m *Machine) sorted() iter.Seq2[string, group] {
 	return func(yield func(string, group) bool) {
-		for _, id := range slices.Sorted(maps.Keys(m.groups)) {
-			if g := m.groups[id]; g != nil && !yield(id, g) {
+		for _, id := range slices.Sorted(maps.Keys(m.active)) {
+			if g := m.active[id]; g != nil && !yield(id, g) {
 				return
 			}
 		}
@@ -79,8 +79,8 @@ func (m *Machine) sorted() iter.Seq2[string, group] {
 
 // forget removes a group and its timers. Its offsets stay.
 func (m *Machine) forget(id string) {
-	if g := m.groups[id]; g != nil {
-		delete(m.groups, id)
+	if g := m.group(id); g != nil {
+		delete(m.active, id)
 		g.stopTimers()
 	}
 }

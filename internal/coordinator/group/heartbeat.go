@@ -8,7 +8,7 @@ import (
 // heartbeat keeps a member with the classic protocol alive, and tells it of a rebalance.
 func (m *Machine) heartbeat(req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
-	switch g := m.groups[req.Group]; {
+	switch g := m.group(req.Group); {
 	case req.Group == "":
 		resp.ErrorCode = kerr.InvalidGroupID.Code
 	case g == nil:

@@ -28,7 +28,7 @@ func (m *Machine) joinGroup(op Op, req *kmsg.JoinGroupRequest) {
 		m.refuseJoin(req, err.code, req.MemberID)
 		return
 	}
-	g := m.groups[req.Group]
+	g := m.group(req.Group)
 	if _, classic := g.(*classicGroup); !classic && !isShare(g) && (g == nil || !g.hasMembers()) {
 		if req.MemberID != "" {
 			m.refuseJoin(req, kerr.UnknownMemberID, req.MemberID)
@@ -77,11 +77,11 @@ func (m *Machine) checkJoinSize(op Op, req *kmsg.JoinGroupRequest) *kerr.Error {
 
 // makeClassic makes a classic group. An empty group of another type gives way to it.
 func (m *Machine) makeClassic(id string) *classicGroup {
-	if g := m.groups[id]; g != nil {
+	if g := m.group(id); g != nil {
 		g.delete()
 	}
 	g := m.newClassicGroup(id, m.nowMs())
-	m.groups[id] = g
+	m.active[id] = g
 	g.write()
 	return g
 }
@@ -148,7 +148,7 @@ func (g *classicGroup) joinKnown(op Op, req *kmsg.JoinGroupRequest) {
 	// assignment again. The leader of a stable group wants a rebalance, for example because a
 	// topic has more partitions.
 	inGeneration := g.state == stateCompletingRebalance || g.state == stateStable && !g.isLeader(mem.id)
-	if inGeneration && mem.matches(req.Protocols) {
+	if inGeneration && slices.Equal(mem.protocols, protocolsOf(req)) {
 		g.m.reply(g.joined(mem).response(req.Version))
 		return
 	}
@@ -174,7 +174,7 @@ func (g *classicGroup) joinNew(op Op, req *kmsg.JoinGroupRequest, id string) {
 		g.initial.joined = true
 	}
 	if len(g.members) == 0 {
-		g.protocolType = &req.ProtocolType
+		g.protocolType = new(req.ProtocolType)
 	}
 	g.add(mem)
 	g.setTimer(sessionTimer, id, newMemberJoinTimeout)

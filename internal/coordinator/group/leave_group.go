@@ -20,7 +20,7 @@ func (m *Machine) leaveGroup(req *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupRespon
 		members = []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}}
 	}
 	var codes []int16
-	if g := m.groups[req.Group]; g != nil {
+	if g := m.group(req.Group); g != nil {
 		codes = g.leave(members)
 	} else {
 		codes = slices.Repeat([]int16{kerr.UnknownMemberID.Code}, len(members))

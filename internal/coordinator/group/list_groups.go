@@ -13,7 +13,7 @@ import (
 func (m *Machine) listGroups(req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	states, types := filterOf(req.StatesFilter), filterOf(req.TypesFilter)
-	for id, g := range m.sorted() {
+	for id, g := range m.all() {
 		s := g.status()
 		if states.passes(s.State) && types.passes(s.Type) {
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: id, ProtocolType: s.ProtocolType, GroupState: s.State, GroupType: s.Type})

@@ -12,6 +12,7 @@
 //   - streams.go, streams_target.go, streams_reconcile.go: applications of Kafka Streams, whose
 //     tasks the coordinator assigns (KIP-1071)
 //   - offsets.go: committed offsets, of groups of any type
+//   - packed.go: groups without members, in little memory
 //   - admission.go, charges.go, footprint.go: the limits on the memory of groups
 //
 // What always holds:
@@ -98,8 +99,9 @@ type Machine struct {
 	out    runner.Output
 
 	timers        runner.Timers[timer]
-	writable      bool // see SetWritable
-	groups        map[string]group
+	writable      bool             // see SetWritable
+	active        map[string]group // see Machine.group
+	packed        map[string]packedGroup
 	deletedShares deletedShareGroups
 	pending       list.List // of pendingMember, oldest first
 	pendingBytes  int       // that they take
@@ -112,7 +114,8 @@ type Machine struct {
 func New(img *metadata.Image, c *config.Config, account *capacity.Account) *Machine {
 	m := &Machine{
 		settings: newSettings(c), image: img, imageSeq: 1, topicsSince: img.Offset, digests: map[uuid.UUID]topicDigest{},
-		newID: uuid.Random, groups: map[string]group{}, offsets: newOffsets(), joining: map[*TxnOffsetCommit]*joining{}, writable: true,
+		newID: uuid.Random, active: map[string]group{}, packed: map[string]packedGroup{},
+		offsets: newOffsets(), joining: map[*TxnOffsetCommit]*joining{}, writable: true,
 		deletedShares: deletedShareGroups{}, charges: charges{account: account, byGroup: map[string]*charge{}},
 	}
 	m.imageChanged(false)
@@ -216,7 +219,7 @@ func (m *Machine) Tick(now time.Time) runner.Output {
 			m.timers.Set(t, now.Add(runner.PutOff))
 		} else if t.kind == expiryTimer {
 			m.expire()
-		} else if g := m.groups[t.group]; g != nil {
+		} else if g := m.group(t.group); g != nil {
 			g.fire(t)
 		}
 	}
@@ -225,6 +228,7 @@ func (m *Machine) Tick(now time.Time) runner.Output {
 // Loaded implements [runner.Machine].
 func (m *Machine) Loaded(now time.Time) runner.Output {
 	m.now = now
+	m.chargeTouched(false)
 	for id, g := range m.sorted() {
 		g.startTimers()
 		if !g.hasMembers() {
@@ -270,7 +274,7 @@ func (m *Machine) write(key, value records.Message, version int16) {
 // writeRecord is write for any record of a group. It adds the header that names the group's owner.
 func (m *Machine) writeRecord(r runner.Record) {
 	id, _ := subjectOf(r.Key)
-	if owner := m.charges.ownerHeaders(m.charges.touch(id)); r.Headers == nil {
+	if owner := m.charges.ownerHeaders(m.touch(id)); r.Headers == nil {
 		r.Headers = owner
 	} else {
 		r.Headers = append(r.Headers, owner...)

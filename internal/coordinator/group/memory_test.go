@@ -3,7 +3,6 @@ package group
 import (
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -22,13 +21,17 @@ import (
 // checkCharges fails the test if a running count differs from a count of all that a machine holds.
 func checkCharges(t tester, m *Machine) {
 	t.Helper()
-	for id, g := range m.groups {
+	m.chargeTouched(true)
+	for id, g := range m.active {
 		var members, pending int64
 		var parts []string
 		switch g := g.(type) {
 		case *classicGroup:
 			for _, mem := range g.order {
 				members += mem.bytes()
+			}
+			for topics := range g.lists {
+				members += topics.indexBytes()
 			}
 		case *consumerGroup:
 			parts = slices.AppendSeq(slices.AppendSeq(g.sorted(), maps.Keys(g.target)), maps.Keys(g.regexes))
@@ -48,6 +51,11 @@ func checkCharges(t tester, m *Machine) {
 		if members != *g.membersBytes() || pending != m.offsets.pendingBytes[id] || m.charges.byGroup[id] == nil {
 			t.Fatalf("group %s counts %d and %d bytes, has %d and %d, and is charged %v",
 				id, *g.membersBytes(), m.offsets.pendingBytes[id], members, pending, m.charges.byGroup[id])
+		}
+	}
+	for id := range m.packed {
+		if m.active[id] != nil || m.charges.byGroup[id] != nil || m.offsets.committed[id].topics != nil || m.offsets.open[id] != nil {
+			t.Fatalf("group %s is packed, and also exists unpacked", id)
 		}
 	}
 	for id, of := range m.charges.byGroup {
@@ -195,8 +203,8 @@ func TestRunawayIsRefusedAlone(t *testing.T) {
 				for accepted < 1000 && u.use(w, "User:a", fmt.Sprint("a", accepted)) == 0 {
 					accepted++
 				}
-				if used := w.ledgers[kind].Usage().Held["User:a"]; used < limit*0.65 || used > limit*0.8 || len(w.machine.groups) != accepted {
-					t.Fatalf("%d groups were accepted, %d exist, and take %d bytes", accepted, len(w.machine.groups), used)
+				if used := w.ledgers[kind].Usage().Held["User:a"]; used < limit*0.65 || used > limit*0.8 || w.machine.groupCount() != accepted {
+					t.Fatalf("%d groups were accepted, %d exist, and take %d bytes", accepted, w.machine.groupCount(), used)
 				}
 				for _, id := range []string{"before", "after a failover"} {
 					expect("User:a", id, kerr.PolicyViolation.Code)
@@ -208,8 +216,8 @@ func TestRunawayIsRefusedAlone(t *testing.T) {
 
 				w.config = parse(t)
 				w.load(1) // far beyond all limits
-				if len(w.machine.groups) != accepted+2 {
-					t.Errorf("%d of %d groups were loaded", len(w.machine.groups), accepted+2)
+				if w.machine.groupCount() != accepted+2 {
+					t.Errorf("%d of %d groups were loaded", w.machine.groupCount(), accepted+2)
 				}
 				expect("User:a", "a1", 0)
 			})
@@ -254,15 +262,15 @@ func TestLargeMemberRejoinsBeyondTheLimit(t *testing.T) {
 			w.as("User:a", &kmsg.SyncGroupRequest{Group: "g", Generation: joined.Generation, MemberID: member})
 			return joined.ErrorCode
 		}
-		join(100, 3)
+		join(400, 3)
 		if w.load(1 << 40); upgraded {
 			w.consumerBeat("User:a", "g", "modern", 0)
 		}
 		for range 2 {
 			w.load(1)
 			refused := kerr.PolicyViolation.Code
-			if got := [...]int16{join(200, 1), join(100, 9), join(100, 3)}; got != [...]int16{refused, refused, 0} {
-				t.Errorf("upgraded %v: more topics, more assignors and the same request get the errors %v", upgraded, got)
+			if got := [...]int16{join(800, 1), join(400, 60), join(400, 3)}; got != [...]int16{refused, refused, 0} {
+				t.Errorf("upgraded %v: more topics, many more assignors and the same request get the errors %v", upgraded, got)
 			}
 		}
 	}
@@ -295,19 +303,12 @@ func TestOnlyNewOffsetsAreRefused(t *testing.T) {
 // measure creates groups, and returns the bytes of live heap and of charges for each.
 func (w *limitedWorld) measure(create func(group string)) (heap, charged int64) {
 	const groups = 250
-	live := func() int64 {
-		var s runtime.MemStats
-		runtime.GC()
-		runtime.GC() // the first one only ages the pools
-		runtime.ReadMemStats(&s)
-		return int64(s.HeapAlloc)
-	}
 	w.discard = true
-	before := live()
+	before := heapBytes()
 	for i := range groups {
 		create(fmt.Sprintf("application-%012d", i))
 	}
-	return (live() - before) / groups, w.used() / groups
+	return (heapBytes() - before) / groups, w.used() / groups
 }
 
 func TestOffsetTakesAtMost80Bytes(t *testing.T) {
@@ -325,9 +326,12 @@ func TestOffsetTakesAtMost80Bytes(t *testing.T) {
 
 func TestFootprint(t *testing.T) {
 	for _, u := range groupUses {
-		for _, partitions := range []int32{1, 60} {
+		for _, partitions := range []int32{1, 60, 200} {
 			w := newLimitedWorld(t, partitions)
 			heap, charged := w.measure(func(group string) { u.use(w, "User:a", group) })
+			if len(w.machine.packed) > 0 {
+				continue // see TestThrowawayGroupsFit
+			}
 			if t.Logf("%s, %d partitions: %d bytes of heap, %d charged", u.name, partitions, heap, charged); charged < heap || charged > 3*heap {
 				t.Error("the charge has to be one to three times the heap")
 			}

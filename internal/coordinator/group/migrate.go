@@ -5,7 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/protocol/records"
 )
 
 // A group can change its type while members are in it (KIP-848). The first member with the new
@@ -61,7 +60,7 @@ func (g *classicGroup) hindersUpgrade() string {
 // subscription reads what a consumer says with the chosen protocol, or with its first if none is
 // chosen.
 func (mem *classicMember) subscription(protocol *string) (*kmsg.ConsumerMemberMetadata, error) {
-	metadata := mem.protocols[0].metadata
+	metadata := mem.protocols[0].metadata()
 	if protocol != nil {
 		metadata = mem.metadata(*protocol)
 	}
@@ -72,7 +71,7 @@ func (mem *classicMember) subscription(protocol *string) (*kmsg.ConsumerMemberMe
 // consumerToJoin returns the group that a member with the new protocol joins. It makes the group
 // if there is none, and converts a classic one.
 func (m *Machine) consumerToJoin(id string) *consumerGroup {
-	switch g := m.groups[id].(type) {
+	switch g := m.group(id).(type) {
 	case *consumerGroup:
 		return g
 	case *classicGroup:
@@ -118,11 +117,8 @@ func (c *classicGroup) upgraded(old *classicMember, taken owned) *consumerMember
 	}
 	mem := &consumerMember{
 		id: old.id, instanceID: old.instanceID, rackID: s.Rack, clientID: old.clientID, clientHost: old.clientHost, topics: distinct(s.Topics),
-		rebalanceTimeoutMs: old.rebalanceTimeoutMs, classic: &classicSide{sessionTimeoutMs: old.sessionTimeoutMs},
+		rebalanceTimeoutMs: old.rebalanceTimeoutMs, classic: &classicSide{old.sessionTimeoutMs, old.protocols},
 		epoch: c.generation, previousEpoch: c.generation, assigned: owned{},
-	}
-	for _, p := range old.protocols {
-		mem.classic.protocols = append(mem.classic.protocols, records.ClassicProtocol{Name: p.name, Metadata: p.metadata})
 	}
 	a := kmsg.NewConsumerMemberAssignment()
 	if a.ReadFrom(old.assignment) != nil {
@@ -161,10 +157,7 @@ func (g *consumerGroup) downgrade() {
 	for _, id := range g.sorted() {
 		mem := g.members[id]
 		old := &classicMember{id: id, instanceID: mem.instanceID, clientID: mem.clientID, clientHost: mem.clientHost,
-			rebalanceTimeoutMs: mem.rebalanceTimeoutMs, sessionTimeoutMs: mem.classic.sessionTimeoutMs}
-		for _, p := range mem.classic.protocols {
-			old.protocols = append(old.protocols, classicProtocol{p.Name, p.Metadata})
-		}
+			rebalanceTimeoutMs: mem.rebalanceTimeoutMs, sessionTimeoutMs: mem.classic.sessionTimeoutMs, protocols: mem.classic.protocols}
 		old.assignment = g.m.classicAssignment(g.target[id], mem.classic)
 		next.add(old)
 	}
@@ -173,7 +166,7 @@ func (g *consumerGroup) downgrade() {
 	// come.
 	next.protocol, next.leader = &protocol, nil
 	g.delete()
-	g.m.groups[g.id] = next // it knows all protocols of its members, which a record does not
+	g.m.active[g.id] = next // it knows all protocols of its members, which a record does not
 	next.write()
 	for _, mem := range next.order {
 		next.hear(mem)

@@ -53,7 +53,7 @@ func (m *Machine) commitAll(req *kmsg.OffsetCommitRequest, refusal int16, txn *r
 
 // checkCommit returns why the group does not take the commit, or nil.
 func (m *Machine) checkCommit(req *kmsg.OffsetCommitRequest) *kerr.Error {
-	switch g := m.groups[req.Group]; {
+	switch g := m.group(req.Group); {
 	case g != nil:
 		return g.checkOffsetCommit(req)
 	case req.Generation < 0:

@@ -11,7 +11,7 @@ import (
 func (m *Machine) offsetDelete(req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	resp.Topics = []kmsg.OffsetDeleteResponseTopic{}
-	g := m.groups[req.Group]
+	g := m.group(req.Group)
 	err := kerr.GroupIDNotFound
 	if req.Group == "" {
 		err = kerr.InvalidGroupID

@@ -20,7 +20,7 @@ func (m *Machine) offsetFetch(req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchRes
 func (m *Machine) offsetFetchGroup(g *kmsg.OffsetFetchRequestGroup, stable bool) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.NewOffsetFetchResponseGroup()
 	resp.Group, resp.Topics = g.Group, []kmsg.OffsetFetchResponseGroupTopic{}
-	if known := m.groups[g.Group]; known != nil {
+	if known := m.group(g.Group); known != nil {
 		if err := known.checkOffsetFetch(g); err != nil {
 			resp.ErrorCode = err.Code
 			return resp

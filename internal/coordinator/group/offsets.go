@@ -185,8 +185,8 @@ func (m *Machine) replayOffset(k offsetKey, v *records.OffsetCommitValue, txn *r
 		m.offsets.forget(k)
 		return
 	}
-	if m.groups[k.group] == nil {
-		m.groups[k.group] = m.newClassicGroup(k.group, v.CommitTimestamp)
+	if m.group(k.group) == nil {
+		m.active[k.group] = m.newClassicGroup(k.group, v.CommitTimestamp)
 	}
 	o := offset{
 		offset: v.Offset, leaderEpoch: v.LeaderEpoch, metadata: v.Metadata, topicID: v.TopicID,
@@ -226,6 +226,7 @@ func (m *Machine) deleteOffsetsOfTopics(deleted []runner.DeletedTopic) {
 	if len(deleted) == 0 {
 		return
 	}
+	m.unpackReadersOf(deleted)
 	keys := m.offsets.ofTopics(deleted)
 	for _, t := range deleted {
 		for _, k := range slices.SortedFunc(maps.Keys(keys[t.Name]), compareKeys) {

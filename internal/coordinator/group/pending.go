@@ -1,6 +1,12 @@
 package group
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+
+	"ottla/internal/capacity"
+	"ottla/internal/coordinator/runner"
+)
 
 // A client that joins a classic group without a member id is given one and told to come back with
 // it (KIP-394). Until it does, the id is pending: a rebalance waits for it, and it is forgotten
@@ -8,9 +14,10 @@ import "strings"
 // used that. Many clients may never come back, so what they cost is bounded.
 
 const (
-	// maxPendingBytes is what all pending ids of a machine may take. With more the oldest is
-	// forgotten. If its client does come back, it is told UNKNOWN_MEMBER_ID and joins again.
-	maxPendingBytes = 4 << 20
+	// The pending ids of a machine may take one part in pendingShare of the memory for members, and
+	// at least minPendingBytes. With more the oldest is forgotten. If its client does come back, it
+	// is told UNKNOWN_MEMBER_ID and joins again.
+	pendingShare, minPendingBytes = 16, 2 << 20
 	// pendingBytes is what an id takes with a group of its own, apart from their strings.
 	pendingBytes = 1 << 10
 	// maxIDPrefix is how many bytes of its client id a member id begins with.
@@ -24,6 +31,12 @@ type pendingMember struct {
 }
 
 func (p pendingMember) bytes() int { return pendingBytes + len(p.id) + len(p.group.id) }
+
+// clientID returns the client id with which the member id begins.
+func (p pendingMember) clientID() string { return p.id[:len(p.id)-len("-")-uuidLength] }
+
+var errTooManyPending = fmt.Errorf("too many clients have got a member id and not joined with it, so the oldest has to start again; "+
+	"stop the clients that do not come back, or raise %s", capacity.Members.Key())
 
 // newMemberID makes the id of a dynamic member as Apache does: client id, dash, uuid.
 func (m *Machine) newMemberID(clientID string) string {
@@ -39,8 +52,10 @@ func (g *classicGroup) addPending(id string, sessionTimeoutMs int32) {
 	g.pendingJoin[id] = g.m.pending.PushBack(p)
 	g.m.pendingBytes += p.bytes()
 	g.setTimer(sessionTimer, id, ms(sessionTimeoutMs))
-	for g.m.pendingBytes > maxPendingBytes {
+	limit := max(g.m.charges.account.Limit(capacity.Members)/pendingShare, minPendingBytes)
+	for int64(g.m.pendingBytes) > limit {
 		oldest := g.m.pending.Front().Value.(pendingMember)
+		g.m.out.Tasks = append(g.m.out.Tasks, runner.Refusal{Err: errTooManyPending, ID: oldest.group.id, ClientID: oldest.clientID()})
 		oldest.group.pendingExpired(oldest.id)
 	}
 }
@@ -52,7 +67,7 @@ func (g *classicGroup) removePending(id string) {
 		return
 	}
 	delete(g.pendingJoin, id)
-	g.m.charges.touch(g.id)
+	g.m.touch(g.id)
 	g.m.pendingBytes -= g.m.pending.Remove(e).(pendingMember).bytes()
 	g.stopTimer(sessionTimer, id)
 }

@@ -74,7 +74,7 @@ func TestUnusedGroupsAreBounded(t *testing.T) {
 		t.Errorf("3,000 groups that nobody uses take %d bytes", grown)
 	}
 	c.machine.Tick(c.now.Add(45 * time.Second))
-	if n := len(c.machine.groups); n != 1 || c.machine.groups["g"] == nil {
+	if n := c.machine.groupCount(); n != 1 || c.machine.group("g") == nil {
 		t.Errorf("after the session timeout there are %d groups", n)
 	}
 }

@@ -360,7 +360,7 @@ func (m *model) check() {
 			m.t.Fatalf("%s: committed %d, and the group has %d", topic, m.committed[m.key(topic)], o.offset)
 		}
 	}
-	if m.machine.groups[groupID] == nil {
+	if m.machine.group(groupID) == nil {
 		clear(m.owners) // the next group of that name begins with generation 1 again
 	}
 	g := m.machine.consumer(groupID)
@@ -382,7 +382,7 @@ func (m *model) check() {
 }
 
 func (m *model) isMember(id string) bool {
-	switch g := m.machine.groups[groupID].(type) {
+	switch g := m.machine.group(groupID).(type) {
 	case *classicGroup:
 		return g.members[id] != nil
 	case *consumerGroup:
@@ -463,7 +463,7 @@ func (m *model) checkSettled() {
 				for _, c := range m.clients {
 					fmt.Fprintf(&b, "\n%+v", *c)
 				}
-				m.t.Fatalf("%s-%d has owners %v, want %d\n%s%s", topic, p, owners[tp], want, strings.Join(describe(m.machine.groups[groupID], true), "\n"), b.String())
+				m.t.Fatalf("%s-%d has owners %v, want %d\n%s%s", topic, p, owners[tp], want, strings.Join(describe(m.machine.group(groupID), true), "\n"), b.String())
 			}
 			delete(owners, tp)
 		}

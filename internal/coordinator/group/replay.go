@@ -8,10 +8,16 @@ import (
 	"ottla/internal/protocol/records"
 )
 
+// replayBatch is how many groups a machine that loads its log charges and packs together. To do so
+// after each record would copy a group for each of its offsets.
+const replayBatch = 256
+
 // Replay implements [runner.Machine].
 func (m *Machine) Replay(r runner.Record) {
 	m.now = r.Time
-	defer m.chargeTouched(false)
+	if len(m.charges.touched) >= replayBatch {
+		m.chargeTouched(false)
+	}
 	if r.Txn != nil && r.Txn.End != nil {
 		m.replayEnd(r.Txn)
 		return
@@ -20,7 +26,7 @@ func (m *Machine) Replay(r runner.Record) {
 		m.forget(k.Group) // members may have joined with something new since the record before
 	}
 	id, _ := subjectOf(r.Key)
-	of := m.charges.touch(id)
+	of := m.touch(id)
 	m.charges.transfer(of, r.Owner(of.owner))
 	m.deletedShares.replay(&r)
 	m.replay(r.Key, r.Value, r.Txn)
@@ -45,13 +51,13 @@ func (m *Machine) replay(key, value records.Message, txn *runner.Txn) {
 // of its members' bytes.
 func (m *Machine) replayModern(key, value records.Message) {
 	id, part := subjectOf(key)
-	if g := m.groups[id]; g != nil {
+	if g := m.group(id); g != nil {
 		*g.membersBytes() -= partBytes(g, part)
 	}
 	m.replayConsumer(key, value)
 	m.replayShare(key, value)
 	m.replayStreams(key, value)
-	if g := m.groups[id]; g != nil {
+	if g := m.group(id); g != nil {
 		*g.membersBytes() += partBytes(g, part)
 	}
 }

@@ -152,11 +152,11 @@ func (c *crowd) beat() (partitions int) {
 // the number of rounds.
 func (c *crowd) settle(want int) int {
 	for n := 1; n <= 10; n++ {
-		if got := c.beat(); got == want && c.machine.groups["g"].status().State == "Stable" {
+		if got := c.beat(); got == want && c.machine.group("g").status().State == "Stable" {
 			return n
 		}
 	}
-	c.t.Fatalf("after 10 heartbeats of each member the group is %s", c.machine.groups["g"].status().State)
+	c.t.Fatalf("after 10 heartbeats of each member the group is %s", c.machine.group("g").status().State)
 	return 0
 }
 

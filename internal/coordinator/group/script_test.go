@@ -75,7 +75,7 @@ func (s *script) command(d *datadriven.TestData) string {
 	case "restart":
 		return s.show(s.restart())
 	case "group":
-		g := s.machine.groups[d.CmdArgs[0].Key]
+		g := s.machine.group(d.CmdArgs[0].Key)
 		if g == nil {
 			return "none\n"
 		}

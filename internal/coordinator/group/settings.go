@@ -25,6 +25,7 @@ type settings struct {
 	ConsumerAssignors    []string        // group.consumer.assignors, the default first
 	MigrationPolicy      MigrationPolicy // group.consumer.migration.policy
 	RegexRefreshInterval time.Duration   // group.consumer.regex.refresh.interval.ms
+	RegexMaxSteps        int             // ottla.regex.max.steps
 	// MaxRecordBytes bounds what a request of a member puts into one record. It is
 	// message.max.bytes less the header of a batch. A classic group that is larger gets
 	// UNKNOWN_SERVER_ERROR, as with Apache. The log takes larger records, so what grows elsewhere
@@ -70,6 +71,7 @@ func newSettings(c *config.Config) *settings {
 		ConsumerAssignors:    c.List("group.consumer.assignors"),
 		MigrationPolicy:      migrationPolicy(c.String("group.consumer.migration.policy")),
 		RegexRefreshInterval: c.Duration("group.consumer.regex.refresh.interval.ms"),
+		RegexMaxSteps:        c.Int("ottla.regex.max.steps"),
 		MaxRecordBytes:       c.Int("message.max.bytes") - 1024,
 
 		StreamsMaxSize: c.Int("group.streams.max.size"),

@@ -35,7 +35,7 @@ var shareTiming = timingKeys{"share.", "group.share.min.", "group.share.max."}
 // makeShare returns the share group with an id. If there is none it makes one, in place of a group
 // of another type.
 func (m *Machine) makeShare(id string) *shareGroup {
-	if g, ok := m.groups[id].(*shareGroup); ok {
+	if g, ok := m.group(id).(*shareGroup); ok {
 		return g
 	}
 	m.forget(id)
@@ -43,14 +43,14 @@ func (m *Machine) makeShare(id string) *shareGroup {
 		modern: m.newModern(id, shareTiming), members: map[string]*shareMember{}, subscribers: map[string]int{},
 		target: map[string]assignment{}, topics: sharedTopics{},
 	}
-	m.groups[id] = g
+	m.active[id] = g
 	return g
 }
 
 // findShare returns a share group, or why there is none. With create it makes one if the id is
 // free; the caller then has to write its epoch.
 func (m *Machine) findShare(id string, create bool) (*shareGroup, *refusalError) {
-	switch g := m.groups[id].(type) {
+	switch g := m.group(id).(type) {
 	case *shareGroup:
 		return g, nil
 	case nil:

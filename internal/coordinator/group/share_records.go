@@ -11,7 +11,7 @@ func (m *Machine) replayShare(key, value records.Message) {
 		if v := as[records.ShareGroupMetadataValue](value); v != nil {
 			g := m.makeShare(k.GroupID)
 			g.epoch, g.metadataHash = v.Epoch, v.MetadataHash
-		} else if isShare(m.groups[k.GroupID]) {
+		} else if isShare(m.group(k.GroupID)) {
 			m.forget(k.GroupID)
 		}
 	case *records.ShareGroupMemberMetadataKey:
@@ -46,7 +46,7 @@ func (m *Machine) replayShare(key, value records.Message) {
 
 // shareOf returns the group that a record belongs to, as consumerOf does.
 func (m *Machine) shareOf(id string, value records.Message) *shareGroup {
-	if value == nil && !isShare(m.groups[id]) {
+	if value == nil && !isShare(m.group(id)) {
 		return nil
 	}
 	return m.makeShare(id)

@@ -221,7 +221,7 @@ func (m *Machine) dropSharedTopics(deleted []runner.DeletedTopic) {
 type SharePartitions struct{ Group string }
 
 func (m *Machine) sharePartitions(id string) (keys []share.Key) {
-	g, ok := m.groups[id].(*shareGroup)
+	g, ok := m.group(id).(*shareGroup)
 	if !ok {
 		return nil
 	}

@@ -68,13 +68,13 @@ func (m *Machine) makeStreams(id string) *streamsGroup {
 		members: map[string]*streamsMember{}, static: map[string]string{}, target: map[string]streams.Tasks{},
 		holders: map[streams.Task][]string{}, progress: map[string]streams.Progress{}, toldWithEpoch: map[string]bool{},
 	}
-	m.groups[id] = g
+	m.active[id] = g
 	return g
 }
 
 // findStreams returns a streams group, or says why there is none.
 func (m *Machine) findStreams(id string) (*streamsGroup, *refusalError) {
-	switch g := m.groups[id].(type) {
+	switch g := m.group(id).(type) {
 	case *streamsGroup:
 		return g, nil
 	case nil:

@@ -118,7 +118,7 @@ func (m *Machine) joinStreams(b *streamsBeat) *refusalError {
 // streamsToJoin returns the streams group with an id, and makes it if need be. A classic group
 // without members gives way, and leaves its offsets to it.
 func (m *Machine) streamsToJoin(id string) (*streamsGroup, *refusalError) {
-	switch g := m.groups[id].(type) {
+	switch g := m.group(id).(type) {
 	case nil:
 		return m.makeStreams(id), nil
 	case *classicGroup:

@@ -49,7 +49,7 @@ func (m *Machine) replayStreams(key, value records.Message) {
 
 // streamsOf returns the group that a record belongs to, like consumerOf.
 func (m *Machine) streamsOf(id string, value records.Message) *streamsGroup {
-	if g, ok := m.groups[id].(*streamsGroup); ok || value == nil {
+	if g, ok := m.group(id).(*streamsGroup); ok || value == nil {
 		return g
 	}
 	return m.makeStreams(id)

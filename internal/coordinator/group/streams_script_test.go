@@ -54,7 +54,7 @@ func (s *streamsScript) command(d *datadriven.TestData) (out string) {
 		s.machine.SetWritable(d.HasArg("yes"))
 		return ""
 	case "creation": // ends the task to create topics, with the input as its failure
-		task := s.machine.groups["g"].(*streamsGroup).creation.task
+		task := s.machine.group("g").(*streamsGroup).creation.task
 		if task == nil {
 			return "none\n"
 		}

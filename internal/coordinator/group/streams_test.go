@@ -39,8 +39,8 @@ func TestBadStreamsHeartbeats(t *testing.T) {
 		for i, spoil := range cases {
 			r := (&thread{id: "a"}).request()
 			spoil(r)
-			if got := w.streamsBeat(r).ErrorCode; got != want.Code || len(w.log) > 0 || len(w.machine.groups) > 0 {
-				t.Fatalf("case %d of %s: %s, %d records, %d groups", i, want.Message, code(got), len(w.log), len(w.machine.groups))
+			if got := w.streamsBeat(r).ErrorCode; got != want.Code || len(w.log) > 0 || w.machine.groupCount() > 0 {
+				t.Fatalf("case %d of %s: %s, %d records, %d groups", i, want.Message, code(got), len(w.log), w.machine.groupCount())
 			}
 		}
 	}

@@ -45,7 +45,7 @@ func (g *streamsGroup) createTopics(op Op) {
 // created ends a task. The next waits for a heartbeat interval, so that a group with many members
 // does not keep the controller busy.
 func (m *Machine) created(r Created) {
-	if g, ok := m.groups[r.Group].(*streamsGroup); ok && g.creation.task == r.CreateTopics {
+	if g, ok := m.group(r.Group).(*streamsGroup); ok && g.creation.task == r.CreateTopics {
 		g.creation.task, g.creation.failure, g.creation.next = nil, r.Failure, m.now.Add(g.timing().heartbeatInterval)
 	}
 }

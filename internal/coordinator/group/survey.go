@@ -61,11 +61,11 @@ func (s *Status) SetShareOffsets(img *metadata.Image, summaries map[share.Key]sh
 const readLately = 12 * time.Minute
 
 func (m *Machine) survey() []Status {
-	out := make([]Status, 0, len(m.groups))
-	for id, g := range m.sorted() {
+	out := make([]Status, 0, len(m.active)+len(m.packed))
+	for id, g := range m.all() {
 		s := g.status()
 		s.Group, s.Offsets, s.Reads = id, map[string]map[int32]int64{}, map[string]bool{}
-		for _, t := range m.offsets.committed[id].topics {
+		for _, t := range g.offsets.topics {
 			topic, partitions := t.name, t.partitions
 			s.Offsets[topic] = make(map[int32]int64, len(partitions))
 			last := int64(0)
@@ -77,8 +77,8 @@ func (m *Machine) survey() []Status {
 				s.Reads[topic] = true
 			}
 		}
-		s.SharePartitions = m.sharePartitions(id)
-		if g, ok := g.(*shareGroup); ok {
+		if g, ok := g.group.(*shareGroup); ok {
+			s.SharePartitions = m.sharePartitions(id)
 			for _, t := range g.topics {
 				if g.isSubscribed(t.name) {
 					s.Reads[t.name] = true

@@ -8,7 +8,7 @@ import (
 // syncGroup gives a member with the classic protocol its assignment. The leader of a classic group
 // brings the assignments of all.
 func (m *Machine) syncGroup(req *kmsg.SyncGroupRequest) {
-	switch g := m.groups[req.Group]; {
+	switch g := m.group(req.Group); {
 	case req.Group == "":
 		m.refuseSync(req, kerr.InvalidGroupID)
 	case g == nil:

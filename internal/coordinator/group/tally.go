@@ -35,12 +35,12 @@ func (t *tally) add(mem *consumerMember, n int) {
 	}
 	t.classic += n
 	for i := range mem.classic.protocols {
-		count(t.protocols, mem.classic.protocols[i].Name, n)
+		count(t.protocols, mem.classic.protocols[i].name, n)
 	}
 }
 
 // count adds n to one of some counts, and drops it when it is 0.
-func count(counts map[string]int, key string, n int) {
+func count[K comparable](counts map[K]int, key K, n int) {
 	if counts[key] += n; counts[key] == 0 {
 		delete(counts, key)
 	}

@@ -87,7 +87,7 @@ func (m *Machine) commitInTxn(req *TxnOffsetCommit, refusal int16) {
 // rebalance does not end the transaction, so it may still commit. Source: validateOffsetCommit of
 // Apache's ClassicGroup and ConsumerGroup, and OffsetMetadataManager.
 func (m *Machine) checkCommitInTxn(req *kmsg.OffsetCommitRequest) *kerr.Error {
-	g, anybody := m.groups[req.Group], req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
+	g, anybody := m.group(req.Group), req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
 	switch {
 	case anybody && !isShare(g): // the producers of clients before Kafka 2.5 name no member
 		return nil

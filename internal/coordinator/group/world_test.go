@@ -105,7 +105,7 @@ func (w *world) do(req kmsg.Request, client string) (runner.Ticket, []runner.Ans
 	w.tickets++
 	w.started[w.tickets] = req
 	op := Op{Request: req, ClientID: client, ClientHost: "/10.0.0.1"}
-	op.Match(nil, w.image)
+	op.Match(nil, w.image, w.config)
 	out := w.machine.Step(w.now, w.tickets, op)
 	if !w.lose {
 		return w.tickets, w.take(out)
@@ -208,23 +208,24 @@ func (w *world) restart() []runner.Answer {
 // durable prints the durable state of a machine, without classic groups that rebalance in live.
 func durable(m, live *Machine) []string {
 	var out []string
-	for id, g := range m.sorted() {
-		if c := live.classic(id); c != nil && c.state != stateStable && c.state != stateEmpty {
-			continue
+	for id, g := range m.all() {
+		if c, ok := live.active[id].(*classicGroup); !ok || c.state == stateStable || c.state == stateEmpty {
+			lines := describe(g.group, false)
+			slices.Sort(lines[1:]) // of the order in which members came the log knows nothing
+			out = append(out, lines...)
 		}
-		lines := describe(g, false)
-		slices.Sort(lines[1:]) // of the order in which members came the log knows nothing
-		out = append(out, lines...)
-	}
-	for _, g := range slices.Sorted(maps.Keys(m.offsets.committed)) {
-		for _, k := range m.offsets.keys(g) {
-			o, _ := m.offsets.get(k)
+		for k, o := range (offsetTable{id: g.offsets}).of(id) {
 			o.seq = 0
-			out = append(out, fmt.Sprintf("%s %s-%d %+v", g, k.topic, k.partition, o))
+			out = append(out, fmt.Sprintf("%s %s-%d %+v", id, k.topic, k.partition, o))
 		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(m.offsets.open)) {
+		out = append(out, fmt.Sprint("pending ", slices.SortedFunc(maps.Keys(m.offsets.open[id]), compareKeys)))
 	}
 	return out
 }
+
+func (m *Machine) groupCount() int { return len(m.active) + len(m.packed) }
 
 func str(s *string) string {
 	if s == nil {

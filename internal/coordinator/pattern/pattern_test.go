@@ -20,7 +20,7 @@ func TestCompile(t *testing.T) {
 		{"many Unicode classes", strings.Repeat(`\pL`, 9000), false},
 		{"long text", strings.Repeat("a?", 6000), false},
 	} {
-		re, err := Compile(test.expression)
+		re, err := Compile(test.expression, 10_000)
 		if (err == nil) != test.valid {
 			t.Errorf("%s: %v", test.name, err)
 		}
@@ -28,7 +28,10 @@ func TestCompile(t *testing.T) {
 			t.Errorf("%s: matches a part", test.name)
 		}
 	}
-	if re, err := Compile("a|b"); err != nil || !re.MatchString("b") || re.MatchString("ab") {
+	if _, err := Compile(strings.Repeat("a?", 6000)+strings.Repeat(`\pL`, 100), 20_000); err != nil {
+		t.Errorf("with a higher limit: %v", err)
+	}
+	if re, err := Compile("a|b", 10_000); err != nil || !re.MatchString("b") || re.MatchString("ab") {
 		t.Errorf("a|b matches something else than a and b (%v)", err)
 	}
 }

@@ -37,6 +37,22 @@ func TestMemoryWarningNamesWhoGrows(t *testing.T) {
 	after(health.MemoryWindow)
 }
 
+// TestWarningPrecedesRefusal: whatever others hold, health warns before a principal is refused.
+func TestWarningPrecedesRefusal(t *testing.T) {
+	for others := int64(0); others < 1000; others += 50 {
+		ledger, claim := capacity.NewLedger(capacity.Groups, 1000), capacity.Claim{Principal: "User:a", Bytes: 10}
+		ledger.Charge("User:other", others)
+		var problems []health.Problem
+		for refused := false; !refused; ledger.Charge(claim.Principal, claim.Bytes) {
+			problems = health.Problems(health.Facts{Memory: new(memoryHistory).look(time.Unix(0, 0), capacity.Ledgers{capacity.Groups: ledger})})
+			refused = ledger.Admit(claim) != nil
+		}
+		if len(problems) != 1 || !strings.Contains(problems[0].What, "over half") {
+			t.Errorf("others hold %d bytes; before the first refusal: %+v", others, problems)
+		}
+	}
+}
+
 func TestHeapWarning(t *testing.T) {
 	for live, want := range map[int64]int{800: 0, 950: 1} {
 		if problems := health.Problems(health.Facts{Heap: health.Heap{Live: live, Limit: 1000}}); len(problems) != want {
