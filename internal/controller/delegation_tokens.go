@@ -2,6 +2,7 @@ package controller
 
 import (
 	"crypto/hmac"
+	"math"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/capacity"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 )
 
@@ -18,12 +20,6 @@ import (
 // its signature, for which each node has the secret. Source: Kafka's DelegationTokenControlManager.
 
 const tokenSecret = "delegation.token.secret.key"
-
-// Everybody who has logged in may make tokens, and every node keeps them. Apache has no bounds.
-const (
-	maxTokens     = 1000    // that one user has asked for
-	maxTokenNames = 4 << 10 // bytes of a token's owner, requester and renewers together
-)
 
 func (t *turn) createDelegationToken(req *kmsg.CreateDelegationTokenRequest) answer {
 	resp := req.ResponseKind().(*kmsg.CreateDelegationTokenResponse)
@@ -46,14 +42,14 @@ func (t *turn) createDelegationToken(req *kmsg.CreateDelegationTokenRequest) ans
 		}
 		r.Renewers = append(r.Renewers, auth.Principal{Type: renewer.PrincipalType, Name: renewer.PrincipalName}.String())
 	}
-	if err := t.roomForToken(r); err != nil {
-		resp.ErrorCode = err.Code
+	if slices.ContainsFunc(append([]string{r.Owner, r.Requester}, r.Renewers...), func(name string) bool { return len(name) > math.MaxInt16 }) {
+		resp.ErrorCode = kerr.InvalidRequest.Code // Apache's nodes could not read the record
 		return reply(resp)
 	}
 	r.IssueTimestamp = t.now.UnixMilli()
 	r.MaxTimestamp = t.now.Add(lifetime(req.MaxLifetimeMillis, t.config.Duration("delegation.token.max.lifetime.ms"))).UnixMilli()
 	r.ExpirationTimestamp = min(r.MaxTimestamp, t.now.Add(t.config.Duration("delegation.token.expiry.time.ms")).UnixMilli())
-	if err := t.withinShare(capacity.Claim{Principal: r.Requester}, func() { t.emit(r) }); err != nil {
+	if err := t.addToken(r); err != nil {
 		resp.ErrorCode, _ = codeOf(err)
 		return reply(resp)
 	}
@@ -62,32 +58,14 @@ func (t *turn) createDelegationToken(req *kmsg.CreateDelegationTokenRequest) ans
 	return reply(resp)
 }
 
-// roomForToken returns an error if a new token is too large, or one too many. Expired ones go.
-func (t *turn) roomForToken(r *records.DelegationTokenRecord) *kerr.Error {
-	size := len(r.Owner) + len(r.Requester)
-	for _, renewer := range r.Renewers {
-		size += len(renewer)
+// addToken emits a token if it fits into its requester's share of the memory for users. Expired
+// tokens make room for it.
+func (t *turn) addToken(r *records.DelegationTokenRecord) error {
+	pool := metadata.Pool{Kind: capacity.Users}
+	if _, limit := t.limitOf(pool); t.image().Used(pool) > limit/2 {
+		t.dropExpiredTokens()
 	}
-	if size > maxTokenNames {
-		return kerr.InvalidRequest
-	}
-	if t.tokensOf(r.Requester) < maxTokens {
-		return nil
-	}
-	t.dropExpiredTokens()
-	if t.tokensOf(r.Requester) >= maxTokens {
-		return kerr.PolicyViolation
-	}
-	return nil
-}
-
-func (t *turn) tokensOf(requester string) (n int) {
-	for token := range t.image().DelegationTokens() {
-		if token.Requester == requester {
-			n++
-		}
-	}
-	return n
+	return t.withinShare(capacity.Claim{Principal: r.Requester}, func() { t.emit(r) })
 }
 
 // lifetime returns a time that was asked for, in milliseconds, or the longest if that is less or

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/base/uuid"
+	"ottla/internal/capacity"
 )
 
 // turnWithTokens returns the first turn of a cluster that has delegation tokens.
@@ -24,9 +26,11 @@ func turnWithTokens(t *testing.T) *turn {
 	return turn
 }
 
-// TestTokensAreBounded: it takes no right to make a token, and every node keeps it.
+// TestTokensAreBounded: it takes no right to make a token, and every node keeps it. One user
+// can have 10,000 on a node of 2 GiB.
 func TestTokensAreBounded(t *testing.T) {
 	turn := turnWithTokens(t)
+	turn.memory.own.Users = capacity.Users.Share(2 << 30)
 	create := func(what, user string, want error, renewers ...string) {
 		t.Helper()
 		req := &kmsg.CreateDelegationTokenRequest{Version: 3, MaxLifetimeMillis: 1000}
@@ -39,14 +43,16 @@ func TestTokensAreBounded(t *testing.T) {
 		}
 	}
 	create("a name too long for a record of Kafka's", "mallory", kerr.InvalidRequest, strings.Repeat("x", math.MaxInt16))
-	create("many renewers", "mallory", kerr.InvalidRequest, make([]string, 10_000)...)
-	for range maxTokens {
-		create("within the bounds", "eve", nil, "bob")
+	create("too many renewers for the memory", "mallory", kerr.PolicyViolation, slices.Repeat([]string{strings.Repeat("x", 1000)}, 10_000)...)
+	for range 10_000 {
+		create("within the bounds", "CN=etl,OU=data,O=example", nil, "yarn")
 	}
-	create("one too many", "eve", kerr.PolicyViolation)
+	large := slices.Repeat([]string{strings.Repeat("x", 1000)}, 2000)
+	create("a large one", "CN=etl,OU=data,O=example", nil, large...)
+	create("one too many", "CN=etl,OU=data,O=example", kerr.PolicyViolation, large...)
 	create("of another user", "alice", nil)
 	turn.now = turn.now.Add(time.Minute)
-	create("when the others have expired", "eve", nil)
+	create("when the others have expired", "CN=etl,OU=data,O=example", nil, large...)
 }
 
 // TestTokensAreSignedOnce: it takes no right to ask for a token to be renewed, and heartbeats wait

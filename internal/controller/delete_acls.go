@@ -9,14 +9,15 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
 	"ottla/internal/base/uuid"
+	"ottla/internal/capacity"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
-// maxRepeatedMatchBytes bounds the memory of the ACLs that a response lists again, for another
-// filter. Otherwise it would be the product of filters and ACLs.
-const maxRepeatedMatchBytes = 4 << 20
+// repeatedMatchShare is the part of the memory for ACLs, one in so many, that a response may take
+// to list ACLs again, for another filter. Otherwise it would take the product of filters and ACLs.
+const repeatedMatchShare = 4
 
 // deleteACLs deletes the ACLs that each filter selects. An ACL that two filters select is in both
 // answers. Source: Kafka's AclControlManager.deleteAcls.
@@ -27,6 +28,7 @@ func (t *turn) deleteACLs(req *kmsg.DeleteACLsRequest) answer {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	resp.Results = []kmsg.DeleteACLsResponseResult{}
 	gone, index := map[uuid.UUID]bool{}, indexACLs(t.image())
+	_, limit := t.limitOf(metadata.Pool{Kind: capacity.ACLs})
 	repeated := 0 // bytes
 	for i := range req.Filters {
 		r := kmsg.NewDeleteACLsResponseResult()
@@ -43,8 +45,8 @@ func (t *turn) deleteACLs(req *kmsg.DeleteACLsRequest) answer {
 				}
 			}
 		}
-		if repeated > maxRepeatedMatchBytes {
-			return refuseFilters(req, refuse(kerr.InvalidRequest, "Too many filters match the same ACLs. Send them in separate requests."))
+		if int64(repeated) > limit/repeatedMatchShare {
+			return refuseFilters(req, refuse(kerr.InvalidRequest, "Too many filters match the same ACLs. Send them in separate requests, or raise %s.", capacity.ACLs.Key()))
 		}
 		r.ErrorCode, r.ErrorMessage = codeOf(err)
 		resp.Results = append(resp.Results, r)

@@ -14,6 +14,7 @@ import (
 func TestResponsesDoNotMultiplyNames(t *testing.T) {
 	a, long := newAdmission(t), strings.Repeat("x", 30_000)
 	a.world.config = testConfig(t, "authorizer.class.name="+config.StandardAuthorizer)
+	a.world.memory.own.ACLs = 16 << 20
 	a.send(&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
 		ResourceType: kmsg.ACLResourceTypeGroup, ResourceName: long, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:u", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,

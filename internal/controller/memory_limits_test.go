@@ -58,7 +58,7 @@ func TestRunawayFillsOnlyItsShare(t *testing.T) {
 			a.reportLimits(1, protocol.MemoryLimits{Topics: 1 << 30, Partitions: 1 << 30, ACLs: 1 << 30, Users: 1 << 30})
 			a.reportLimits(3, protocol.MemoryLimits{Topics: limit, Partitions: limit, ACLs: limit, Users: limit})
 			n, refusal := 0, ""
-			for ; refusal == "" && n < maxTokens; n++ {
+			for ; refusal == "" && n < 1000; n++ {
 				refusal = a.send(c.request(a, n))
 			}
 			explained := strings.Contains(refusal, "On node 3") && strings.Contains(refusal, "User:runaway") && strings.Contains(refusal, c.pool.Kind.Key())

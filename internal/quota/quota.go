@@ -15,6 +15,7 @@ import (
 // Meters measure what clients use. Many goroutines may call them.
 type Meters struct {
 	rates, mutations Windows
+	maxMeters        int // of rates, and of buckets
 	rules            atomic.Pointer[Rules]
 	mu               struct {
 		sync.Mutex
@@ -36,14 +37,15 @@ type metered struct {
 	id   uint64 // a hash, since a client id may have 32 kB; 0 for the meter that ids share
 }
 
-// maxMeters bounds the meters of client ids, which clients can invent.
-const maxMeters = 100_000
+// Clients can invent client ids. A node keeps one meter for so many bytes of its memory limit, and
+// at least minMeters.
+const memoryPerMeter, minMeters = 20 << 10, 10_000
 
 var seed = maphash.MakeSeed()
 
 // keyIn returns the key of the meter that a user's client shares. If there are too many meters, all
 // further clients of the user have one together.
-func keyIn[M any](meters map[metered]*M, kind Kind, user string, shared Client) metered {
+func keyIn[M any](meters map[metered]*M, maxMeters int, kind Kind, user string, shared Client) metered {
 	key := metered{kind, shared.User, maphash.String(seed, shared.ID)}
 	if len(meters) >= maxMeters && meters[key] == nil {
 		return metered{kind: kind, user: user}
@@ -52,9 +54,9 @@ func keyIn[M any](meters map[metered]*M, kind Kind, user string, shared Client) 
 }
 
 // NewMeters returns Meters without limits. mutations are the windows of Mutations, and rates those
-// of all else.
-func NewMeters(rates, mutations Windows) *Meters {
-	m := &Meters{rates: rates, mutations: mutations}
+// of all else. memory is the node's memory limit in bytes.
+func NewMeters(rates, mutations Windows, memory int64) *Meters {
+	m := &Meters{rates: rates, mutations: mutations, maxMeters: int(max(memory/memoryPerMeter, minMeters))}
 	m.mu.rates, m.mu.buckets = map[metered]*rate{}, map[metered]*bucket{}
 	return m
 }
@@ -82,7 +84,7 @@ func (m *Meters) Charge(kind Kind, c Client, amount float64, now time.Time) time
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sweepLocked(now)
-	key := keyIn(m.mu.rates, kind, c.User, shared)
+	key := keyIn(m.mu.rates, m.maxMeters, kind, c.User, shared)
 	r := m.mu.rates[key]
 	if r == nil {
 		r = &rate{}
@@ -121,7 +123,7 @@ func (m *Meters) Mutate(c Client, partitions int, strict bool, now time.Time) (d
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sweepLocked(now)
-	key := keyIn(m.mu.buckets, Mutations, c.User, shared)
+	key := keyIn(m.mu.buckets, m.maxMeters, Mutations, c.User, shared)
 	b := m.mu.buckets[key]
 	most := limit * float64(m.mutations.Number) * m.mutations.Size.Seconds()
 	if b == nil {

@@ -61,7 +61,7 @@ func TestRate(t *testing.T) {
 	for _, test := range []struct{ request, every, want float64 }{
 		{100, 0, 1000}, {5000, 0, 1000}, {9000, 0, 1000}, {100, 0.2, 500},
 	} {
-		m := NewMeters(kafka, kafka)
+		m := NewMeters(kafka, kafka, 2<<30)
 		m.SetRules(NewRules(slices.Values([]*metadata.ClientQuota{of("producer_byte_rate", 1000, "user", "*")})))
 		now := time.Unix(1e9, 0)
 		began, used := now, 0.0
@@ -81,7 +81,7 @@ func TestRate(t *testing.T) {
 // TestMutations: what was saved up may be used at once; then a strict request is refused until
 // there is some again.
 func TestMutations(t *testing.T) {
-	m := NewMeters(kafka, kafka)
+	m := NewMeters(kafka, kafka, 2<<30)
 	m.SetRules(NewRules(slices.Values([]*metadata.ClientQuota{of("controller_mutation_rate", 2, "user", "u")})))
 	now := time.Unix(1e9, 0)
 	for _, step := range []struct {
@@ -112,13 +112,13 @@ func TestInventedClientIDs(t *testing.T) {
 		runtime.ReadMemStats(&s)
 		return int64(s.HeapAlloc)
 	}
-	m := NewMeters(kafka, kafka)
+	m := NewMeters(kafka, kafka, 2<<30)
 	m.SetRules(NewRules(slices.Values([]*metadata.ClientQuota{
 		of("request_percentage", 10, "client-id", "*"), of("controller_mutation_rate", 10, "client-id", "*"),
 	})))
 	now, long, before := time.Unix(1e9, 0), strings.Repeat("x", 1000), heap()
 	var ofTime, ofChanges time.Duration
-	for i := range maxMeters + 1000 {
+	for i := range m.maxMeters + 1000 {
 		c := Client{"eve", long + strconv.Itoa(i)}
 		ofTime = m.Charge(Request, c, 1, now)
 		ofChanges, _ = m.Mutate(c, 1, true, now)
@@ -133,7 +133,7 @@ func TestInventedClientIDs(t *testing.T) {
 
 // TestOneWindow: with quota.window.num=1 no time has passed at a window's first request.
 func TestOneWindow(t *testing.T) {
-	m := NewMeters(Windows{1, time.Second}, kafka)
+	m := NewMeters(Windows{1, time.Second}, kafka, 2<<30)
 	m.SetRules(NewRules(slices.Values([]*metadata.ClientQuota{of("producer_byte_rate", 1000, "user", "*")})))
 	if d := m.Charge(Produce, Client{"u", "c"}, 5000, time.Unix(1e9, 0)); d != 5*time.Second {
 		t.Errorf("five seconds' worth are delayed by %s", d)

@@ -30,10 +30,6 @@ var (
 
 const oauthAgreed = "\x01"
 
-// maxOAuthBytes bounds a client's first message, because parsing it takes a processor before
-// anybody has logged in. Tokens have a few kB, or some tens with many groups in them.
-const maxOAuthBytes = 64 << 10
-
 // invalidToken is what a client is told of a token that is not taken. Source: RFC 7628, 3.2.2.
 const invalidToken = `{"status":"invalid_token"}`
 
@@ -44,10 +40,6 @@ func (e *oauthExchange) Step(ctx context.Context, message []byte) ([]byte, *Iden
 			return nil, nil, &DeniedError{Told: "Received unexpected response after error", Why: e.denied.Error()}
 		}
 		return nil, nil, &DeniedError{Told: invalidToken, Why: e.denied.Error()}
-	}
-	if len(message) > maxOAuthBytes {
-		text := fmt.Sprintf("the OAUTHBEARER message with the token has %d bytes, the limit is %d", len(message), maxOAuthBytes)
-		return nil, nil, &DeniedError{Told: "Authentication failed: " + text, Why: text}
 	}
 	parts := oauthFirst.FindStringSubmatch(string(message))
 	if parts == nil {

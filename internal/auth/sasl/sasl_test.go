@@ -303,17 +303,17 @@ func TestIssuerComesBack(t *testing.T) {
 	}
 }
 
-// TestHugeToken: a stranger cannot have a node parse half a megabyte. The tokens of users with many
-// groups have some tens of kB, and are taken.
+// TestHugeToken: the tokens of users with many groups are large. Only
+// sasl.server.max.receive.size bounds them, as in Apache Kafka.
 func TestHugeToken(t *testing.T) {
-	for size, want := range map[int]bool{60 << 10: true, 64 << 10: false, 500 << 10: false} {
+	for _, size := range []int{60 << 10, 500 << 10} {
 		checked := false
 		server := OAuthBearer(func(context.Context, string) (*Identity, error) {
 			checked = true
 			return &Identity{User: "alice"}, nil
 		})
 		_, err := logIn(t, server, oauth.Auth{Token: strings.Repeat("a", size)}.AsMechanism())
-		if checked != want || (err == nil) != want {
+		if !checked || err != nil {
 			t.Errorf("a token of %d bytes: checked %t, error %v", size, checked, err)
 		}
 	}
