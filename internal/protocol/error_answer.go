@@ -28,31 +28,37 @@ func ErrorAnswer(req kmsg.Request, code int16) kmsg.Response {
 // HasCode reports whether an answer has the error code in one of the places that ErrorAnswer fills.
 // Source: AbstractResponse.errorCounts.
 func HasCode(resp kmsg.Response, code int16) bool {
-	return hasCode(reflect.ValueOf(resp).Elem(), code)
+	_, _, ok := findError(reflect.ValueOf(resp).Elem(), func(c int16) bool { return c == code })
+	return ok
 }
 
-func hasCode(v reflect.Value, code int16) bool {
+// FindError returns the first error code of a response that is wanted, or 0, and the message that
+// goes with it, if there is one. It uses reflection, so it is not for the path of records.
+func FindError(resp kmsg.Response, wanted func(code int16) bool) (code int16, message string) {
+	code, message, _ = findError(reflect.ValueOf(resp).Elem(), wanted)
+	return code, message
+}
+
+func findError(v reflect.Value, wanted func(int16) bool) (code int16, message string, ok bool) {
 	switch v.Kind() {
 	case reflect.Struct:
-		if f := v.FieldByName("ErrorCode"); f.IsValid() && f.Int() == int64(code) {
-			return true
+		if f := v.FieldByName("ErrorCode"); f.IsValid() && wanted(int16(f.Int())) {
+			if text := reflect.Indirect(v.FieldByName("ErrorMessage")); text.Kind() == reflect.String {
+				message = text.String()
+			}
+			return int16(f.Int()), message, true
 		}
-		for i := range v.NumField() {
-			if v.Type().Field(i).IsExported() && hasCode(v.Field(i), code) {
-				return true
+		for i := 0; i < v.NumField() && !ok; i++ {
+			if v.Type().Field(i).IsExported() {
+				code, message, ok = findError(v.Field(i), wanted)
 			}
 		}
 	case reflect.Slice:
-		if v.Type().Elem().Kind() != reflect.Struct {
-			return false
-		}
-		for i := range v.Len() {
-			if hasCode(v.Index(i), code) {
-				return true
-			}
+		for i := 0; i < v.Len() && !ok && v.Type().Elem().Kind() == reflect.Struct; i++ {
+			code, message, ok = findError(v.Index(i), wanted)
 		}
 	}
-	return false
+	return code, message, ok
 }
 
 // entityErrors returns the response, or nil if it is kmsg's default with a top-level error code.

@@ -43,7 +43,7 @@ func (e *UnsupportedError) Error() string {
 // frame. If the client id equals *lastClientID, that pointer is used again. So a connection that
 // passes in its last client id parses headers without allocating. lastClientID may be nil.
 //
-// With an *UnsupportedError, h has everything but the client id, for the log. ApiVersions passes at
+// With an *UnsupportedError, h has all that could be read, for the log. ApiVersions passes at
 // every version, even a negative one. The caller must check [API.Supports], and else answer
 // [UnsupportedApiVersions].
 func ParseRequestHeader(frame []byte, lastClientID *string) (h RequestHeader, body []byte, err error) {
@@ -54,16 +54,17 @@ func ParseRequestHeader(frame []byte, lastClientID *string) (h RequestHeader, bo
 	h.Key = int16(binary.BigEndian.Uint16(frame))
 	h.Version = int16(binary.BigEndian.Uint16(frame[2:]))
 	h.CorrelationID = int32(binary.BigEndian.Uint32(frame[4:]))
+	w := walker{rest: frame[fixed:]}
+	id, err := w.span(int(int16(w.uint16())), true)
+	if err == nil {
+		h.ClientID = clientID(id, lastClientID)
+	}
 	if a, ok := Lookup(h.Key); !ok || h.Key != apiVersionsKey && !a.Supports(h.Version) {
 		return h, nil, &UnsupportedError{h.Key, h.Version}
 	}
-
-	w := walker{rest: frame[fixed:]}
-	id, err := w.span(int(int16(w.uint16())), true)
 	if err != nil {
 		return h, nil, fmt.Errorf("client id: %w", err)
 	}
-	h.ClientID = clientID(id, lastClientID)
 	if h.Flexible() {
 		if err := w.tags(nil, h.Version); err != nil {
 			return h, nil, fmt.Errorf("request header: %w", err)

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"slices"
@@ -42,7 +43,8 @@ type answers struct {
 
 func (a *answers) init(c *Conn) {
 	a.conn, a.wake, a.shorter = c, a.news, make(chan struct{}, 1)
-	a.out.conn, a.out.stall = c.nc, c.server.options.Stall
+	a.out.conn, a.out.stall = c.nc, c.server.options.MaxIdle
+	_, a.out.secure = c.nc.(*tls.Conn)
 }
 
 func (a *answers) empty() bool {
@@ -127,11 +129,14 @@ func (a *answers) fetchKeeps() int64 {
 // cost is how much memory the answers have kept from others that are known and have not left; see
 // idleMemory.cost.
 func (a *answers) cost(now time.Time) float64 {
-	cost := a.out.idle.cost(now)
+	cost, blocked := a.out.idle.cost(now), a.out.idle.seconds(now)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, s := range a.mu.queue {
+	for i, s := range a.mu.queue {
 		cost += s.idle.cost(now)
+		if i > 0 { // it cannot be answered while the write of an earlier one is blocked
+			cost += float64(s.parked) * blocked
+		}
 	}
 	return cost
 }
@@ -296,7 +301,7 @@ func (a *answers) flush() error {
 		s.recycle()
 		a.sent[i] = nil
 	}
-	a.sent = a.sent[:0]
+	a.sent, a.out.held = a.sent[:0], 0
 	return nil
 }
 

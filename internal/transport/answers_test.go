@@ -422,7 +422,7 @@ func TestFrameWriter(t *testing.T) {
 			send(t, f.dial(), produceRequest(1, -1), produceRequest(2, -1))
 			synctest.Wait()
 			h.parked[0].complete(first)
-			time.Sleep(31 * time.Second)
+			time.Sleep(23 * time.Minute)
 			if n := f.metric("ottla_connections_closed_total", "stalled_reader"); n != 1 {
 				t.Errorf("%v stalled readers", n)
 			}

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -184,19 +185,22 @@ func (c *Conn) readRequests() error {
 			return err
 		}
 		login := &c.peer.login
-		wait, most := o.MaxIdle, o.MaxRequestBytes
+		wait, progress, most := o.MaxIdle, o.FrameProgress, o.MaxRequestBytes
 		if !login.complete() {
-			wait, most = o.Progress, min(most, login.rules.MaxBytes)
+			wait, progress, most = o.Progress, o.Progress, min(most, login.rules.MaxBytes)
 		}
-		size, err := c.frames.next(wait, o.Progress, most)
+		size, err := c.frames.next(wait, progress, most)
 		if err == errIdle && !c.answers.empty() {
 			continue // a long poll is not idle
+		}
+		if err == errIdle && !login.complete() && c.peer.counted { // unlike a probe of the port
+			return refuse(reasonSlowHandshake, "the client has not continued to authenticate for %s", wait)
 		}
 		if err != nil {
 			return err
 		}
 		s := slots.Get().(*slot)
-		if err := c.serve(s, size); err != nil {
+		if err := c.serve(s, size, progress); err != nil {
 			s.recycle()
 			return err
 		}
@@ -221,8 +225,8 @@ func (c *Conn) readRequests() error {
 }
 
 // serve reads the frame of the given size into s and calls the handler.
-func (c *Conn) serve(s *slot, size int) error {
-	if err := c.frames.body(c.ctx, &s.frame, c.pool(), size, c.server.options.Progress); err != nil {
+func (c *Conn) serve(s *slot, size int, progress time.Duration) error {
+	if err := c.frames.body(c.ctx, &s.frame, c.pool(), size, progress); err != nil {
 		return err
 	}
 	s.req.Received = time.Now()
@@ -260,18 +264,19 @@ func (c *Conn) serve(s *slot, size int) error {
 // parseHeader fills in the header and refuses what this listener does not serve.
 func (c *Conn) parseHeader(s *slot) (body []byte, err error) {
 	h, body, err := protocol.ParseRequestHeader(s.frame.buf.b, c.peer.clientID)
+	c.peer.lastHeader = h
+	if _, unsupported := errors.AsType[*protocol.UnsupportedError](err); unsupported {
+		return nil, &refusal{reasonUnserved, err}
+	}
 	if err != nil {
 		return nil, &refusal{reasonMalformed, err}
 	}
 	if err := c.peer.login.admit(h.Key, s.req.Received); err != nil {
 		return nil, err
 	}
-	api, ok := protocol.Lookup(h.Key)
-	if !ok {
-		return nil, refuse("unserved_api", "%w", &protocol.UnsupportedError{Key: h.Key, Version: h.Version})
-	}
+	api, _ := protocol.Lookup(h.Key) // parsing has found it
 	if h.Key != keyApiVersions && !api.Serves(c.listener.Kind, h.Version) {
-		return nil, refuse("unserved_api", "%s version %d is not served on this listener", api.Name, h.Version)
+		return nil, refuse(reasonUnserved, "%s version %d is not served on this listener", api.Name, h.Version)
 	}
 	s.req.Header, s.req.API, s.req.Conn, s.req.Wake, s.req.slot = h, api, c, c.answers.wake, s
 	return body, nil
@@ -321,11 +326,11 @@ func (c *Conn) decode(s *slot, body []byte) error {
 		}
 	}
 	if cost > smallClaim && !c.peer.login.complete() { // only many tagged fields, or long names
-		return refuse("decoded_too_large", "a %s of %d bytes could take %d in memory, too much before authentication", s.req.API.Name, len(body), cost)
+		return refuse(reasonDecodedTooLarge, "a %s of %d bytes could take %d in memory, too much before authentication", s.req.API.Name, len(body), cost)
 	}
 	p := c.pool()
 	if limit := max(p.capacity, int64(c.server.options.MaxRequestBytes)); cost > limit {
-		return refuse("decoded_too_large", "a %s of %d bytes could take %d in memory, with its response, more than queued.max.request.bytes allows (%d)",
+		return refuse(reasonDecodedTooLarge, "a %s of %d bytes could take %d in memory, with its response, more than queued.max.request.bytes allows (%d)",
 			s.req.API.Name, len(body), cost, limit)
 	}
 	err := s.frame.claim.take(c.ctx, p, cost+copies)

@@ -5,19 +5,22 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/base/humanize"
 	"ottla/internal/protocol"
 )
 
 const (
 	// flushAt is how many bytes of answers are gathered before they are written.
 	flushAt = 64 << 10
-	// sendStep is the most that one call sends. A client has to take as much within the stall time.
+	// sendStep is the most that one call sends.
 	sendStep = 256 << 10
+	// secureStep is the same with TLS, where a write that has timed out cannot continue. It is the
+	// size of one record.
+	secureStep = 16 << 10
 )
 
 // A FrameConn is what a [FrameWriter] writes its frame to. Small pieces are gathered;
@@ -25,12 +28,16 @@ const (
 // WriteFrame only.
 type FrameConn struct {
 	conn     net.Conn
-	stall    time.Duration // see Options.Stall
+	secure   bool          // conn has TLS
+	stall    time.Duration // for how long the client may read nothing; see Options.MaxIdle
 	deadline time.Time     // of the writes to conn
 	buf      *buffer       // nil while there is nothing to send
 	usual    int           // bytes that are likely to be gathered in buf next
 
-	idle idleMemory // what a large answer takes while it is written
+	held int64      // bytes of the budget that are released when the gathered answers have left
+	idle idleMemory // the same, during a write
+	// frameSince is when a FrameWriter began to write, in UnixNano; 0 if none is writing.
+	frameSince atomic.Int64
 }
 
 // Write takes p as the frame's next bytes. It keeps no reference to p.
@@ -72,12 +79,15 @@ func (w *FrameConn) SendFrom(src Source, off, n int64) error {
 		return err
 	}
 	for n > 0 {
-		if err := w.renew(); err != nil {
-			return err
+		var sent int64
+		var err error
+		if w.secure {
+			sent, err = src.SendTo((*steppedWriter)(w), off, min(n, sendStep))
+		} else {
+			sent, err = w.step(func() (int64, error) { return src.SendTo(w.conn, off, min(n, sendStep)) })
 		}
-		sent, err := src.SendTo(w.conn, off, min(n, sendStep))
 		if err != nil {
-			return w.sendError(err)
+			return err
 		}
 		if sent == 0 {
 			return io.ErrUnexpectedEOF // the file is shorter than the frame says
@@ -95,16 +105,21 @@ func (w *FrameConn) answer(s *slot) error {
 	case FrameWriter:
 		s.response = nil // it releases itself now
 		s.release()
+		s.req.Conn.server.noteResponse(&s.req, nil)
+		w.frameSince.Store(time.Now().UnixNano())
+		defer w.frameSince.Store(0)
 		return r.WriteFrame(w)
 	case kmsg.Response:
 		if s.req.ErrorCode == 0 {
 			s.req.ErrorCode = errorCodeOf(r)
 		}
+		s.req.Conn.server.noteResponse(&s.req, r)
 		r.SetVersion(s.req.Header.Version)
 		b := w.buffer(0)
 		before := len(b.b)
 		b.b = protocol.AppendResponse(b.b, r, s.req.Header.CorrelationID)
 		s.encoded(len(b.b) - before)
+		w.held += max(s.frame.claim.held, s.reserved.share.held)
 	default:
 		panic("transport: the handler responded to " + s.req.API.Name + " with neither kmsg.Response nor FrameWriter")
 	}
@@ -152,44 +167,54 @@ func (w *FrameConn) free() {
 	}
 }
 
-// writeConn writes p, which may take as long as the client keeps taking some of it. If others wait
-// for memory, a client that takes nothing of a large answer has to give way.
+// writeConn writes p, which may take as long as the client keeps taking some of it.
 func (w *FrameConn) writeConn(p []byte) error {
-	large := len(p) > flushAt
-	if large {
-		defer w.idle.end()
+	most := sendStep
+	if w.secure {
+		most = secureStep
 	}
 	for len(p) > 0 {
-		if large {
-			w.idle.begin(time.Now(), len(p))
-		}
-		if err := w.renew(); err != nil {
-			return err
-		}
-		n, err := w.conn.Write(p[:min(len(p), sendStep)])
+		n, err := w.step(func() (int64, error) {
+			n, err := w.conn.Write(p[:min(len(p), most)])
+			return int64(n), err
+		})
 		if err != nil {
-			return w.sendError(err)
+			return err
 		}
 		p = p[n:]
 	}
 	return nil
 }
 
-// renew gives the next write the stall time, or up to a tenth less: to set a deadline for each
-// small answer would cost too much. A write that timed out is never tried again, as part of it may
-// have left, and a TLS connection is broken then.
-func (w *FrameConn) renew() error {
-	now := time.Now()
-	if w.deadline.Sub(now) >= w.stall*9/10 {
-		return nil
+// A steppedWriter writes to the connection by writeConn.
+type steppedWriter FrameConn
+
+func (w *steppedWriter) Write(p []byte) (int, error) {
+	if err := (*FrameConn)(w).writeConn(p); err != nil {
+		return 0, err
 	}
-	w.deadline = now.Add(w.stall)
-	return w.conn.SetWriteDeadline(w.deadline)
+	return len(p), nil
 }
 
-func (w *FrameConn) sendError(err error) error {
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return refuse("stalled_reader", "the client read less than %s of its responses in %s", humanize.ExactBytes(sendStep), w.stall)
+// step calls write, which returns how many bytes it has written to the connection. A timeout is an
+// error only if the client has read nothing. If others wait for the memory that the answers hold,
+// the client has to give way earlier: see Server.closeSlowest.
+func (w *FrameConn) step(write func() (int64, error)) (int64, error) {
+	now := time.Now()
+	if w.deadline.Sub(now) < w.stall { // to set a deadline for each small answer would cost too much
+		w.deadline = now.Add(w.stall + w.stall/10)
+		if err := w.conn.SetWriteDeadline(w.deadline); err != nil {
+			return 0, err
+		}
 	}
-	return err
+	w.idle.begin(now, int(w.held))
+	n, err := write()
+	w.idle.end()
+	switch {
+	case !errors.Is(err, os.ErrDeadlineExceeded):
+		return n, err
+	case n > 0 && !w.secure:
+		return n, nil
+	}
+	return n, refuse(reasonStalledReader, "the client has read nothing of its response for %s (connections.max.idle.ms)", w.stall)
 }

@@ -82,13 +82,16 @@ func (m *idleMemory) end() { m.since.Store(0) }
 
 // cost is how much memory has been kept from others, in byte-seconds. It is 0 for what has waited
 // for less time than others wait for memory.
-func (m *idleMemory) cost(now time.Time) float64 {
+func (m *idleMemory) cost(now time.Time) float64 { return float64(m.bytes.Load()) * m.seconds(now) }
+
+// seconds is the time for which cost counts.
+func (m *idleMemory) seconds(now time.Time) float64 {
 	since := m.since.Load()
 	age := now.Sub(time.Unix(0, since))
 	if since == 0 || age < patience {
 		return 0
 	}
-	return float64(m.bytes.Load()) * age.Seconds()
+	return age.Seconds()
 }
 
 // A refusal is why a connection was closed by the server. Its reason is a label of
@@ -286,6 +289,11 @@ func refuseOther(start []byte) error {
 
 // The reasons that are used in more than one place.
 const (
-	reasonSlowFrame = "slow_frame"
-	reasonMalformed = "malformed_request"
+	reasonSlowFrame       = "slow_frame"
+	reasonMalformed       = "malformed_request"
+	reasonUnserved        = "unserved_api"
+	reasonStalledReader   = "stalled_reader"
+	reasonSlowHandshake   = "slow_handshake"
+	reasonDecodedTooLarge = "decoded_too_large"
+	reasonDemoted         = "demoted"
 )

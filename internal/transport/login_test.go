@@ -141,7 +141,7 @@ func TestLogin(t *testing.T) {
 	in("a client that falls silent", 0, func(t *testing.T, f *fixture, c net.Conn, _ <-chan auth.Principal) {
 		ask(t, c, handshake(1, "PLAIN"))
 		began := time.Now()
-		wantEnd(t, f, c, "idle")
+		wantEnd(t, f, c, "slow_handshake")
 		if took := time.Since(began); took != 10*time.Second {
 			t.Errorf("it may stay for %s", took)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -246,27 +245,6 @@ func errorCodeOf(resp Response) int16 {
 	return 0
 }
 
-// note counts and, where it helps somebody, logs why a connection ended.
-func (s *Server) note(listener, host string, why error) {
-	reason := reasonOf(why)
-	s.metrics.closed.WithLabelValues(listener, reason).Inc()
-	var r *refusal
-	if !errors.As(why, &r) {
-		s.options.Logger.Debug("connection ended", "listener", listener, "host", host, "reason", reason, "error", why)
-		return
-	}
-	if n := s.hints.due(reason); n > 0 {
-		text := r.err.Error()
-		if len(text) > hintBytes { // it may repeat what the client has sent
-			text = strings.ToValidUTF8(text[:hintBytes], "") + "…"
-		}
-		s.options.Logger.Warn("connection refused", "listener", listener, "host", host, "reason", reason, "error", text, "times", n)
-	}
-}
-
-// hintBytes is how much is logged of why a connection was refused.
-const hintBytes = 500
-
 func reasonOf(why error) string {
 	var r *refusal
 	switch {
@@ -281,41 +259,4 @@ func reasonOf(why error) string {
 	default:
 		return "error"
 	}
-}
-
-// hints keep a flood of bad connections from flooding the log.
-type hints struct {
-	mu   sync.Mutex
-	last map[string]*hint
-}
-
-type hint struct {
-	logged time.Time
-	held   int // since then
-}
-
-// hintEvery is the least time between two log lines of one kind.
-const hintEvery = 10 * time.Second
-
-// due returns how often the kind has come since it was last logged, if it is time to log
-// it again, else 0. Kinds are constants of this package.
-func (h *hints) due(kind string) int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.last == nil {
-		h.last = make(map[string]*hint)
-	}
-	e := h.last[kind]
-	if e == nil {
-		e = &hint{}
-		h.last[kind] = e
-	}
-	e.held++
-	now := time.Now()
-	if now.Sub(e.logged) < hintEvery {
-		return 0
-	}
-	n := e.held
-	e.logged, e.held = now, 0
-	return n
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/protocol"
 )
 
 // Keys of APIs that a connection knows by itself.
@@ -27,11 +28,12 @@ const (
 // A peer is who is at the other end of a connection, as far as it has said. Only the reader uses
 // it.
 type peer struct {
-	clientID  *string // of the last request
-	counted   bool    // in ottla_connections_total
-	login     login
-	principal auth.Principal  // set by identify and login alone
-	ctx       context.Context // carries the auth.Session; nil if that is to be made anew
+	clientID   *string                // of the last request
+	lastHeader protocol.RequestHeader // for the log; also of a request that was not handled
+	counted    bool                   // in ottla_connections_total
+	login      login
+	principal  auth.Principal  // set by identify and login alone
+	ctx        context.Context // carries the auth.Session; nil if that is to be made anew
 
 	softwareName, softwareVersion string // of the client library (KIP-511); see maxSoftwareBytes
 }

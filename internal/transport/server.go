@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"math"
 	"net"
 	"slices"
 	"sync"
@@ -34,8 +33,10 @@ type Options struct {
 	// the quota connection_creation_rate. It may be nil, and is called under a lock.
 	HostRate func(host string) float64
 
-	MaxRequestBytes int           // socket.request.max.bytes; 0 is Kafka's 100 MiB
-	MaxIdle         time.Duration // connections.max.idle.ms; 0 is Kafka's 10 min, negative is never
+	MaxRequestBytes int // socket.request.max.bytes; 0 is Kafka's 100 MiB
+	// MaxIdle is connections.max.idle.ms: for how long a client may send no request, or read
+	// nothing of a response. 0 is Kafka's 10 min, negative is never.
+	MaxIdle time.Duration
 	// SendBufferBytes and ReceiveBufferBytes are socket.send.buffer.bytes and
 	// socket.receive.buffer.bytes; 0 or less leaves the choice to the system.
 	SendBufferBytes, ReceiveBufferBytes int
@@ -43,25 +44,28 @@ type Options struct {
 	// those two say: a connection carries at most one buffer in a round trip. 0 is never.
 	FarRoundTrip time.Duration
 
-	// Progress is the time within which a begun frame or a login must get on, and a handshake of
-	// TLS must end. 0 is 10 s.
+	// Progress is the time within which a login must get on, and a handshake of TLS must end. 0 is
+	// 10 s.
 	Progress time.Duration
-	// Stall bounds how long a client may take for the next 256 KiB of its answers, and so keep what
-	// they pin, before it is closed. 0 is 30 s.
-	Stall time.Duration
+	// FrameProgress is the time within which a begun frame must get on after the login. 0 is
+	// MaxIdle.
+	FrameProgress time.Duration
 
 	observe func(phases) // for tests: called for each answered request
 }
+
+// never is a timeout that does not end, and to which time can be added.
+const never = 100 * 365 * 24 * time.Hour
 
 // withDefaults fills what is zero.
 func (o Options) withDefaults() Options {
 	o.MaxRequestBytes = cmp.Or(o.MaxRequestBytes, 100<<20)
 	o.MaxIdle = cmp.Or(o.MaxIdle, 10*time.Minute)
-	if o.MaxIdle < 0 {
-		o.MaxIdle = math.MaxInt64
+	if o.MaxIdle < 0 || o.MaxIdle > never {
+		o.MaxIdle = never
 	}
 	o.Progress = cmp.Or(o.Progress, 10*time.Second)
-	o.Stall = cmp.Or(o.Stall, 30*time.Second)
+	o.FrameProgress = cmp.Or(o.FrameProgress, o.MaxIdle)
 	if o.Registerer == nil {
 		o.Registerer = prometheus.NewRegistry()
 	}
@@ -146,7 +150,7 @@ func (s *Server) Serve(l net.Listener, as Listener) error {
 			return ErrClosed
 		}
 		s.metrics.acceptErrors.Inc()
-		if n := s.hints.due("accept"); n > 0 {
+		if n := s.hints.due("accept", hintClient{}); n > 0 {
 			s.options.Logger.Warn("accepting connections fails; raise the limit of open files if it says so",
 				"listener", as.Name, "error", err, "times", n)
 		}
@@ -184,7 +188,7 @@ func (s *Server) admit(nc net.Conn, listener *listener) {
 		s.limiter.leave(listener, host)
 		err = ErrClosed
 	}
-	s.note(listener.Name, host, err)
+	s.noteEnd(listener.Name, host, protocol.RequestHeader{}, err)
 	nc.Close() // nothing was sent: there is nothing to lose by an error
 }
 
@@ -196,7 +200,8 @@ func (s *Server) awaitDescriptors(listener *listener) error {
 		s.closeStranger()
 	}
 	for !listener.Internal && descriptorsShort() {
-		if n := s.hints.due("descriptors"); n > 0 {
+		if n := s.hints.due("descriptors", hintClient{}); n > 0 {
+			s.DisconnectSlowReaders("the process has too many open files")
 			s.options.Logger.Warn("accepting connections pauses: the process has too many open files; raise its limit (ulimit -n)", "listener", listener.Name)
 		}
 		if sleep.For(s.ctx, 100*time.Millisecond) != nil {
@@ -236,7 +241,7 @@ func (s *Server) ended(c *Conn, why error) {
 	s.mu.Unlock()
 	c.listener.connections.Dec()
 	s.limiter.leave(c.listener, c.host)
-	s.note(c.listener.Name, c.host, why)
+	s.noteEnd(c.listener.Name, c.host, c.peer.lastHeader, why)
 	s.wait.Done()
 }
 

@@ -239,12 +239,12 @@ func TestBadInput(t *testing.T) {
 		{name: "HTTP GET", send: []byte("GET / HTTP/1.1\r\nHost: b\r\n\r\n"), reason: "http", log: "HTTP on a Kafka port"},
 		{name: "TLS hello", send: []byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc}, reason: "tls", log: "TLS on a plaintext port"},
 		{name: "SSH banner", send: []byte("SSH-2.0-OpenSSH_9.2\r\n"), reason: "ssh", log: "SSH on a Kafka port"},
-		{name: "api key 9999", send: frameOf(header(9999, 0)), reason: "malformed_request"},
-		{name: "api key -1", send: frameOf(header(-1, 0)), reason: "malformed_request"},
-		{name: "Metadata v99", send: frameOf(header(3, 99)), reason: "malformed_request"},
-		{name: "Metadata v-1", send: frameOf(header(3, -1)), reason: "malformed_request"},
-		{name: "Produce v2", send: frameOf(header(0, 2)), reason: "malformed_request"},
-		{name: "LeaderAndIsr, of ZooKeeper's time", send: frameOf(header(4, 0)), reason: "malformed_request"},
+		{name: "api key 9999", send: frameOf(header(9999, 0)), reason: "unserved_api"},
+		{name: "api key -1", send: frameOf(header(-1, 0)), reason: "unserved_api"},
+		{name: "Metadata v99", send: frameOf(header(3, 99)), reason: "unserved_api"},
+		{name: "Metadata v-1", send: frameOf(header(3, -1)), reason: "unserved_api"},
+		{name: "Produce v2", send: frameOf(header(0, 2)), reason: "unserved_api"},
+		{name: "LeaderAndIsr, of ZooKeeper's time", send: frameOf(header(4, 0)), reason: "unserved_api"},
 		{name: "BrokerHeartbeat on a broker listener", send: frameOf(append(header(63, 1), 0)), reason: "unserved_api"},
 		{name: "AlterPartition on a broker listener", send: frameOf(append(header(56, 3), 0)), reason: "unserved_api"},
 		{name: "Vote on a broker listener", send: frameOf(append(header(52, 0), 0)), reason: "unserved_api"},
@@ -322,7 +322,7 @@ func TestBadInput(t *testing.T) {
 
 	t.Run("6 of 260 bytes then idle", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, answerAll, nil)
+			f := start(t, answerAll, func(o *Options) { o.FrameProgress = 10 * time.Second })
 			c := f.dial()
 			send(t, c, []byte{0, 0, 1, 0, 0, 3})
 			if took := wantClosed(t, c); took != 10*time.Second {
@@ -337,7 +337,7 @@ func TestBadInput(t *testing.T) {
 
 	t.Run("a byte a second", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, answerAll, nil)
+			f := start(t, answerAll, func(o *Options) { o.FrameProgress = 10 * time.Second })
 			c := f.dial()
 			begin := time.Now()
 			send(t, c, []byte{0, 0, 1, 0})
@@ -384,7 +384,7 @@ func TestBadInput(t *testing.T) {
 			c := f.dial()
 			send(t, c, metadataRequest(1))
 			wantID(t, c, 1) // after the stuck frames are thrown out, at the latest
-			time.Sleep(5 * time.Minute)
+			time.Sleep(2 * time.Hour)
 			if used := f.options.Budget.Used(); used != 0 {
 				t.Errorf("%d bytes are lost", used)
 			}
@@ -402,8 +402,8 @@ func TestBadInput(t *testing.T) {
 					break
 				}
 			}
-			if took := time.Since(begin); took < 15*time.Second || took > 30*time.Second {
-				t.Errorf("given up after %s, want 15 to 30 s", took)
+			if took := time.Since(begin); took < 10*time.Minute || took > 22*time.Minute {
+				t.Errorf("given up after %s, want one or two times connections.max.idle.ms", took)
 			}
 			synctest.Wait()
 			if n := f.metric("ottla_connections_closed_total", "stalled_reader"); n != 1 {

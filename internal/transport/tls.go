@@ -41,7 +41,7 @@ func refuseHandshake(err error, limit time.Duration) error {
 		}
 		return refuse("plaintext", "this is plain text on a listener with TLS; set security.protocol=SSL in the client or use a PLAINTEXT listener")
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return refuse("slow_handshake", "no TLS handshake within %s", limit)
+		return refuse(reasonSlowHandshake, "no TLS handshake within %s", limit)
 	case errors.Is(err, io.EOF), errno.Is(err, syscall.ECONNRESET), errors.Is(err, net.ErrClosed), errors.Is(err, io.ErrClosedPipe):
 		return err // a probe of the port, or the end of the server
 	case errors.As(err, &op) && op.Op == "remote error":

@@ -10,8 +10,8 @@
 //     when all before it are answered.
 //   - A connection writes its own answers and nobody else's, so no client slows another.
 //   - Memory for requests is bounded by a budget, whatever the peers announce.
-//   - Each request is answered or its connection closed; a connection that makes no
-//     progress is closed.
+//   - Each request is answered or its connection closed. A slow client stays connected until it has
+//     been idle for Options.MaxIdle, unless others wait for what it holds.
 //   - After Close no goroutine of this package is left.
 package transport
 

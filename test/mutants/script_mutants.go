@@ -11,6 +11,12 @@ var scriptMutants = []mutant{
 		script: "corrupt-offset-under-leader.txt",
 	},
 	{
+		name: "a slow reader is disconnected although nothing is short", file: "internal/transport/answers.go",
+		old:    "c.nc, c.server.options.MaxIdle",
+		new:    "c.nc, 10*time.Second",
+		script: "slow-reader.txt",
+	},
+	{
 		name: "a consumer does not wait for a repair", file: "internal/broker/fetch.go",
 		old:    "AwaitsRepair: f.replica == consumerID,",
 		new:    "AwaitsRepair: false,",

@@ -153,6 +153,9 @@ func (m *Monitor) checkDisks(disks []*disk, replicas *replica.Set) {
 		if d.isStalled() {
 			stalled = append(stalled, d.dir.Path())
 		}
+		if d.dir.Full() {
+			m.o.Server.DisconnectSlowReaders("a log directory is full")
+		}
 	}
 	m.stalled.Store(&stalled)
 }

@@ -71,9 +71,18 @@ func NewListeners(o ListenerOptions) *Listeners {
 		HostRate:        func(host string) float64 { return o.Quotas.Rules().Connections(host) },
 		MaxRequestBytes: c.Int("socket.request.max.bytes"), MaxIdle: c.Duration("connections.max.idle.ms"),
 		SendBufferBytes: c.Int("socket.send.buffer.bytes"), ReceiveBufferBytes: c.Int("socket.receive.buffer.bytes"),
-		FarRoundTrip: farRoundTrip(c), Progress: c.Duration("ottla.frame.timeout.ms"),
+		FarRoundTrip: farRoundTrip(c), Progress: c.Duration("ottla.frame.timeout.ms"), FrameProgress: frameProgress(c),
 	})
 	return s
+}
+
+// frameProgress returns the timeout of a partly received request, or 0 if the user has chosen none.
+// Clients pause in the middle of a request, and give way anyhow if others wait for its memory.
+func frameProgress(c *config.Config) time.Duration {
+	if !c.IsSet("ottla.frame.timeout.ms") {
+		return 0
+	}
+	return c.Duration("ottla.frame.timeout.ms")
 }
 
 // farRoundTrip returns the round trip from which the system sizes a socket's buffers, or 0 if the

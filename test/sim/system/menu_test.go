@@ -65,6 +65,7 @@ var menu = []operation{
 	{"expect-purged", clientOp, 0, "", nil, expectPurged},
 	{"pad-ledger", clientOp, 0, "for every", nil, padLedger},
 	{"consume-session", clientOp, 0, "topic", nil, consumeInSession},
+	{"read-slowly", clientOp, 0, "topic node for", nil, readSlowly},
 	{"failover", clientOp, 1, "topic node", drawFailover, failover},
 	{"stall", clientOp, 1, "node", drawStall, stall},
 	{"stall-in-read", clientOp, 0, "", nil, stallInRead},
