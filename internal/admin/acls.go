@@ -59,17 +59,19 @@ func Principal(name string) string {
 	return auth.UserType + ":" + name
 }
 
-// CheckPrincipal returns an error if a principal, as [Principal] returns it, is a misspelt user.
+// CheckPrincipal returns an error if a principal, as [Principal] returns it, is misspelt.
 // Brokers store such an ACL, but compare principals letter by letter: it would apply to nobody.
-// Other types than User pass, since other brokers have them.
+// Other types than User and Group pass, since other brokers have them.
 func CheckPrincipal(principal string) error {
 	kind, name, _ := strings.Cut(principal, ":")
-	meant := auth.UserType + ":" + strings.TrimSpace(name)
+	meant, group := auth.UserType+":"+strings.TrimSpace(name), auth.GroupType+":"+name
 	switch {
 	case strings.TrimSpace(name) == "":
 		return fmt.Errorf("principal %q has no name; * stands for all users", principal)
 	case strings.EqualFold(strings.TrimSpace(kind), auth.UserType) && principal != meant:
 		return fmt.Errorf("principal %q matches no user, because case and spaces are significant; write %q", principal, meant)
+	case strings.EqualFold(strings.TrimSpace(kind), auth.GroupType) && principal != group:
+		return fmt.Errorf("principal %q matches no group, because case and spaces are significant; write %q", principal, group)
 	}
 	return nil
 }

@@ -56,6 +56,9 @@ func (c *Cluster) Health(ctx context.Context) (ClusterHealth, error) {
 	if quorum, err := c.Quorum(ctx); err == nil {
 		h.add(quorum.problems(time.Now().UTC()))
 	}
+	if slices.ContainsFunc(answers, func(a brokerAnswer) bool { return a.foreign }) {
+		h.add(c.ignoredGroupACLs(ctx))
+	}
 	return h, nil
 }
 

@@ -80,6 +80,8 @@ type Session struct {
 	Host      string // address of the client without port
 	ClientID  string // of the request's header; empty if null
 	ByToken   bool   // the client logged in with a delegation token
+	// Groups are those of the user at an identity provider. They are nil if none were looked for.
+	Groups []string
 }
 
 type sessionKey struct{}

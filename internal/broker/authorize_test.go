@@ -89,6 +89,7 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.AlterTableKey:         new(protocol.AlterTableRequest),
 			protocol.ReportAuditKey:        new(protocol.ReportAuditRequest),
 			protocol.WriteTableKey:         new(protocol.WriteTableRequest),
+			protocol.EndSessionKey:         new(protocol.EndSessionRequest),
 		}[api.Key]
 	}
 	fill(reflect.ValueOf(req).Elem())

@@ -74,8 +74,8 @@ func (a *app) checkPrincipal(who string) error {
 	if err := admin.CheckPrincipal(principal); err != nil {
 		return usagef("%s", err)
 	}
-	if p, _ := acl.ParsePrincipal(principal); p.Type != auth.UserType {
-		a.note("principal %q matches no client: in ottla, all principals have the type User; a user of that name is %q", principal, auth.UserType+":"+principal)
+	if p, _ := acl.ParsePrincipal(principal); p.Type != auth.UserType && p.Type != auth.GroupType {
+		a.note("principal %q matches no client: in ottla, all principals have the type User or Group; a user of that name is %q", principal, auth.UserType+":"+principal)
 	}
 	return nil
 }

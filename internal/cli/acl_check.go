@@ -39,7 +39,7 @@ var operationsOf = map[kmsg.ACLResourceType][]auth.Operation{
 func (a *app) aclCheck() *cobra.Command {
 	var t aclTarget
 	var host string
-	var operations []string
+	var operations, groups []string
 	return a.leaf(leaf{
 		use: "check PRINCIPAL", short: "Check a user's permissions on a topic, a group or the cluster; exit 10 if an --operation is denied.",
 		example: "ottla acl check alice --topic orders\nottla acl check alice --topic orders --group billing --operation read   # check that alice can consume\nottla acl check User:bob --cluster --host 10.0.0.7",
@@ -47,6 +47,7 @@ func (a *app) aclCheck() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			t.flags(f, "")
 			f.StringSliceVar(&operations, "operation", nil, "only these `operations`, such as read")
+			f.StringArrayVar(&groups, "member-of", nil, "a `group` of the identity provider that the user is in; may be repeated")
 			f.StringVar(&host, "host", "", "the client's IP `address`")
 		},
 		run: func(ctx context.Context, args []string) error {
@@ -77,7 +78,7 @@ func (a *app) aclCheck() *cobra.Command {
 			set, denied := setOf(all), 0
 			var verdicts []Verdict
 			for _, r := range resources {
-				v := judge(set, admin.Principal(args[0]), host, r, asked)
+				v := judge(set, admin.Principal(args[0]), groups, host, r, asked)
 				verdicts = append(verdicts, v)
 				denied += len(v.Denied)
 			}
@@ -108,7 +109,7 @@ func setOf(all []admin.ACL) *acl.Set {
 
 // judge returns what a principal may do with r: any of the operations that were asked for, or of
 // all that there are.
-func judge(set *acl.Set, who, host string, r aclResource, asked []auth.Operation) Verdict {
+func judge(set *acl.Set, who string, groups []string, host string, r aclResource, asked []auth.Operation) Verdict {
 	v := Verdict{Principal: who, Host: host, Type: r.kind.String(), Resource: r.name, Allowed: []string{}, Denied: []string{}}
 	p, _ := acl.ParsePrincipal(who)
 	if len(asked) == 0 {
@@ -116,7 +117,7 @@ func judge(set *acl.Set, who, host string, r aclResource, asked []auth.Operation
 	}
 	for _, op := range asked {
 		name := admin.OperationName(kmsg.ACLOperation(op))
-		q := acl.Request{Principal: p, Host: host, Operation: op, Resource: auth.ResourceType(r.kind), Name: r.name}
+		q := acl.Request{Principal: p, Groups: groups, Host: host, Operation: op, Resource: auth.ResourceType(r.kind), Name: r.name}
 		if set.Decide(&q) == acl.Allow {
 			v.Allowed = append(v.Allowed, name)
 		} else {

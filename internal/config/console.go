@@ -43,6 +43,12 @@ func (c *Config) checkConsole(need demand) {
 		need(client == "", "ottla.console.oidc.client.id", "signing in to the console also needs ottla.console.oidc.issuer")
 		return
 	}
+	for _, domain := range c.List("ottla.console.oidc.allowed.domains") {
+		need(consoleHostName.MatchString(domain), "ottla.console.oidc.allowed.domains", fmt.Sprintf("%q is not a domain", domain),
+			"list names such as example.com, without an @ or a wildcard")
+	}
+	need(len(c.List("ottla.console.oidc.allowed.groups")) == 0 || c.String("ottla.console.oidc.groups.claim") != "", "ottla.console.oidc.allowed.groups",
+		"a limit to groups also needs ottla.console.oidc.groups.claim")
 	need(isIssuerURL(issuer), "ottla.console.oidc.issuer", "the issuer must be an https URL without a query; http is accepted only on this machine")
 	need(client != "", "ottla.console.oidc.issuer", "signing in to the console also needs ottla.console.oidc.client.id")
 	need(len(c.String("ottla.console.session.secret")) >= minSessionSecret, "ottla.console.oidc.issuer",

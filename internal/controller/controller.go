@@ -121,6 +121,8 @@ type operation struct {
 	// audited is the context of a request whose changes belong in the audit trail, or nil. It may
 	// have ended: a change is recorded although its client has stopped waiting.
 	audited context.Context
+
+	askerGroups []string // see auth.Session.Groups
 }
 
 // An incarnation is one run of a broker, from its registration on.
@@ -139,7 +141,7 @@ func (c *Controller) Handle(ctx context.Context, req kmsg.Request) (kmsg.Respons
 	if !Handles(req.Key()) {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code), nil
 	}
-	op := &operation{req: req, asker: auth.From(ctx).Principal, done: make(chan kmsg.Response, 1)}
+	op := &operation{req: req, asker: auth.From(ctx).Principal, askerGroups: auth.From(ctx).Groups, done: make(chan kmsg.Response, 1)}
 	if isAudited(ctx, req) {
 		op.audited = ctx
 	}

@@ -65,7 +65,7 @@ func (t *turn) addToken(r *records.DelegationTokenRecord) error {
 	if _, limit := t.limitOf(pool); t.image().Used(pool) > limit/2 {
 		t.dropExpiredTokens()
 	}
-	return t.withinShare(capacity.Claim{Principal: r.Requester}, func() { t.emit(r) })
+	return t.withinShare(capacity.Claim{Principal: r.Requester}, func() { t.emitToken(r) })
 }
 
 // lifetime returns a time that was asked for, in milliseconds, or the longest if that is less or

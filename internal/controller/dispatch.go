@@ -40,6 +40,7 @@ var handlers = map[kmsg.Key]handler{
 	protocol.AlterMirrorKey:         by((*turn).alterMirror),
 	protocol.ReportMirrorKey:        by((*turn).reportMirror),
 	protocol.WriteTableKey:          by((*turn).writeTable),
+	protocol.EndSessionKey:          by((*turn).endSession),
 }
 
 // by makes a handler from the method for an API's requests.

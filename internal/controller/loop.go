@@ -381,7 +381,7 @@ func (l *loop) evaluate(op *operation, e *entry) {
 	l.noteCommitWait()
 	defer l.reportDemotion(l.world.demotion)
 	t := newTurn(&l.world, l.image, time.Now())
-	t.asker = op.asker
+	t.asker, t.askerGroups = op.asker, op.askerGroups
 	if op.req == nil {
 		if t.fenceEnded(op.ended) {
 			l.logger.Info("the process of a broker has ended: fenced", "broker", op.ended.broker)

@@ -53,6 +53,8 @@ type turn struct {
 	now   time.Time
 	asker auth.Principal // who sent the request
 
+	askerGroups []string // see auth.Session.Groups
+
 	version protocol.MetadataVersion // of the cluster, this turn's changes included
 	img     *metadata.Image          // includes this turn's records, except those in delta
 	delta   *metadata.Delta          // what was emitted since; nil if nothing

@@ -145,7 +145,7 @@ func (d *Delta) replaySecurity(m records.Message) error {
 		mark(&d.objects, Object{tokenClass, r.TokenID})
 		d.others = true
 	case *records.RemoveDelegationTokenRecord:
-		d.next.tokens = d.next.tokens.Delete(r.TokenID)
+		d.next.tokens, d.next.tokenGroups = d.next.tokens.Delete(r.TokenID), d.next.tokenGroups.Delete(r.TokenID)
 		d.disown(Object{tokenClass, r.TokenID})
 		d.others = true
 	case *records.NoOpRecord, *records.ZkMigrationStateRecord,

@@ -59,6 +59,9 @@ type Image struct {
 	tables      persistent.SortedMap[string, *protocol.Table]
 	owners      persistent.SortedMap[Object, unique.Handle[string]] // only of objects that exist
 	usage       persistent.SortedMap[account, int64]                // bytes; none is 0
+
+	tokenGroups   persistent.SortedMap[string, []string] // by token id; only of tokens that exist
+	endedSessions persistent.SortedMap[string, int64]    // when each began, by its id
 }
 
 // Empty is the image of an empty log.
@@ -81,6 +84,8 @@ var Empty = &Image{
 	tables:         persistent.NewSortedMap[string, *protocol.Table](nil),
 	owners:         persistent.NewSortedMapFunc[Object, unique.Handle[string]](compareObjects, nil),
 	usage:          persistent.NewSortedMapFunc[account, int64](compareAccounts, nil),
+	tokenGroups:    persistent.NewSortedMap[string, []string](nil),
+	endedSessions:  persistent.NewSortedMap[string, int64](nil),
 }
 
 // MetadataVersion returns the finalized level of metadata.version, or 0.

@@ -25,7 +25,7 @@ func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
 }
 
 // replayConfig applies a setting, the level of ottla.version, the state of a mirror, a table, a
-// lineage, or an owner.
+// lineage, the groups of a token, an ended session, or an owner.
 func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
 	if name, ok := strings.CutPrefix(r.Name, mirrorPrefix); ok && resource == levelResource {
@@ -39,6 +39,12 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	}
 	if key, ok := strings.CutPrefix(r.Name, lineagePrefix); ok && resource == levelResource {
 		return d.setLineage(key, r.Value)
+	}
+	if id, ok := strings.CutPrefix(r.Name, tokenGroupsPrefix); ok && resource == levelResource {
+		return d.setTokenGroups(id, r.Value)
+	}
+	if id, ok := strings.CutPrefix(r.Name, endedSessionPrefix); ok && resource == levelResource {
+		return d.setEndedSession(id, r.Value)
 	}
 	if key, ok := strings.CutPrefix(r.Name, ownerPrefix); ok && resource == levelResource {
 		d.replayOwner(key, r.Value)

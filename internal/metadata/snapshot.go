@@ -59,6 +59,12 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 	for t := range img.DelegationTokens() {
 		emit(t)
 	}
+	for id, groups := range img.tokenGroups.All {
+		emit(TokenGroupsRecord(id, groups))
+	}
+	for id, beganMs := range img.endedSessions.All {
+		emit(EndedSessionRecord(id, &beganMs))
+	}
 	for o, owner := range img.owners.All {
 		if r := OwnerRecord(o, owner.Value()); r != nil {
 			emit(r)

@@ -123,7 +123,7 @@ func (img *Image) footprint(o Object) (capacity.Kind, int) {
 		}
 	case tokenClass:
 		if t := img.DelegationToken(o.name); t != nil {
-			return capacity.Users, tokenBytes + len(t.Owner) + len(t.Requester) + renewerBytes*len(t.Renewers) + len(strings.Join(t.Renewers, ""))
+			return capacity.Users, tokenBytes + len(t.Owner) + len(t.Requester) + renewerBytes*len(t.Renewers) + len(strings.Join(t.Renewers, "")) + img.tokenGroupsBytes(o.name)
 		}
 	}
 	return capacity.Topics, 0

@@ -44,6 +44,7 @@ const (
 	DescribeTablesKey
 	ReportAuditKey
 	DescribeAuditKey
+	EndSessionKey
 	endOfOwnKeys
 )
 
@@ -82,6 +83,7 @@ var ownAPIs = map[int16]ownAPI{
 
 	ReportAuditKey:   ownRequest[ReportAuditRequest](),
 	DescribeAuditKey: ownRequest[DescribeAuditRequest](),
+	EndSessionKey:    ownRequest[EndSessionRequest](),
 }
 
 type ownAPI struct {

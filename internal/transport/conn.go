@@ -118,7 +118,7 @@ func (c *Conn) MarkNode() { c.node.Store(true) }
 // notePrincipal decides whether the peer is a node, after it has shown who it is. If a node has
 // come in beyond max.connections, a client makes room for it now.
 func (c *Conn) notePrincipal() {
-	l, who := c.listener, &auth.Session{Principal: c.peer.principal, Listener: c.listener.Name, Host: c.host}
+	l, who := c.listener, &auth.Session{Principal: c.peer.principal, Groups: c.peer.groups, Listener: c.listener.Name, Host: c.host}
 	isNode := l.Internal && (l.IsNode == nil || l.IsNode(who))
 	wasNode := c.insider.Swap(isNode)
 	c.known.Store(isNode || who.Principal != auth.Anonymous)

@@ -174,7 +174,7 @@ func (l *login) step(c *Conn, message []byte) ([]byte, error) {
 		if d := l.rules.Lifetime(l.mechanism); d > 0 && (l.expires.IsZero() || l.began.Add(d).Before(l.expires)) {
 			l.expires = l.began.Add(d)
 		}
-		c.peer.principal = auth.Principal{Type: auth.UserType, Name: who.User}
+		c.peer.principal, c.peer.groups = auth.Principal{Type: auth.UserType, Name: who.User}, who.Groups
 		c.peer.ctx = nil
 		c.notePrincipal()
 	}

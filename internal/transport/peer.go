@@ -33,6 +33,7 @@ type peer struct {
 	counted    bool                   // in ottla_connections_total
 	login      login
 	principal  auth.Principal  // set by identify and login alone
+	groups     []string        // of the principal; set by login alone
 	ctx        context.Context // carries the auth.Session; nil if that is to be made anew
 
 	softwareName, softwareVersion string // of the client library (KIP-511); see maxSoftwareBytes
@@ -71,7 +72,7 @@ func (p *peer) introduce(c *Conn, s *slot) context.Context {
 		c.server.metrics.started.WithLabelValues(c.listener.Name, c.server.metrics.softwareLabel(p.softwareName)).Inc()
 	}
 	if p.ctx == nil {
-		session := &auth.Session{Principal: p.principal, Listener: c.listener.Name, Host: c.host, ByToken: p.login.who != nil && p.login.who.ByToken}
+		session := &auth.Session{Principal: p.principal, Groups: p.groups, Listener: c.listener.Name, Host: c.host, ByToken: p.login.who != nil && p.login.who.ByToken}
 		if p.clientID != nil {
 			session.ClientID = *p.clientID
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -469,7 +470,7 @@ func TestSession(t *testing.T) {
 		send(t, c, metadataRequest(2))
 		wantID(t, c, 2)
 		want := auth.Session{Principal: auth.Anonymous, Listener: "PLAINTEXT", Host: "a", ClientID: "tester"}
-		if got != want {
+		if !reflect.DeepEqual(got, want) {
 			t.Errorf("session %+v, want %+v", got, want)
 		}
 		synctest.Wait()

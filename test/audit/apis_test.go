@@ -30,7 +30,7 @@ var notAudited = map[string]string{
 	"between nodes": "Vote RaftMessage FetchSnapshot BrokerRegistration BrokerHeartbeat ControllerRegistration AlterPartition AllocateProducerIds " +
 		"AssignReplicasToDirs ReportLoad ReportLogEnds ReportAudit FetchSchemas InitializeShareGroupState ReadShareGroupState WriteShareGroupState " +
 		"DeleteShareGroupState ReadShareGroupStateSummary",
-	"carries or causes a change that is recorded elsewhere": "Envelope WriteTable AlterSchemas SyncMirror ReportMirror",
+	"carries or causes a change that is recorded elsewhere": "Envelope EndSession WriteTable AlterSchemas SyncMirror ReportMirror",
 }
 
 // A scenario makes one change, by one API. Each builds on those before it.

@@ -28,6 +28,7 @@ var mayImport = map[string]string{
 	"audit":             "auth",
 	"audit/trail":       "audit auth",
 	"auth/acl":          "auth",
+	"auth/sasl":         "auth",
 	"auth/mskiam":       "auth/awsconfig",
 	"auth/oidc":         "auth/certs auth/sasl config",
 	"broker": "audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +

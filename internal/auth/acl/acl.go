@@ -4,6 +4,8 @@
 // ACLs of a cluster; each metadata image has one. [Rules] are what the configuration adds, such as
 // super users. They ask a Set and have the last word. A [Filter] finds ACLs for administrators.
 //
+// Beyond Kafka's rules, an ACL may name a group of an identity provider; see groups.go.
+//
 // The package does no I/O, and everything in it is immutable.
 package acl
 

@@ -3,6 +3,7 @@ package acl
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,7 +84,11 @@ func names(a ACL, name string) bool {
 }
 
 func isFor(a ACL, q *Request) bool {
-	if a.Principal != q.Principal && a.Principal.String() != "User:*" {
+	byGroup := a.Principal.Type == auth.GroupType && len(q.Groups) > 0 && (a.Principal.Name == Any || slices.Contains(q.Groups, a.Principal.Name))
+	if slices.Contains(q.Groups, auth.UnknownGroup) {
+		byGroup = a.Principal.Type == auth.GroupType && a.Permission == Deny
+	}
+	if a.Principal != q.Principal && a.Principal.String() != "User:*" && !byGroup {
 		return false
 	}
 	if a.Host == Any || a.Host == q.Host {
@@ -142,6 +147,7 @@ func TestDecisions(t *testing.T) {
 		for range 20 {
 			q := &Request{
 				Principal: rapid.SampledFrom(principals[:4]).Draw(t, "who"), Host: rapid.SampledFrom([]string{"10.0.0.1", "10.0.0.2", "fe80::1"}).Draw(t, "from"),
+				Groups:    rapid.SampledFrom([][]string{nil, {"a"}, {"b"}, {"b", "a"}, {auth.UnknownGroup}}).Draw(t, "groups"),
 				Operation: operation.Draw(t, "op"), Resource: rapid.SampledFrom(resources).Draw(t, "kind"), Name: word.Draw(t, "which"),
 			}
 			if got, want := rules.Allows(s, q), m.allows(q); got != want {
@@ -154,7 +160,7 @@ func TestDecisions(t *testing.T) {
 		for a := range m.acls {
 			s = s.Without(a)
 		}
-		if s.principals.Len() > 0 || s.patterns.len() > 0 || len(s.patterns.prefixes) > 0 {
+		if s.principals.Len() > 0 || s.groups.Len() > 0 || s.patterns.len() > 0 || len(s.patterns.prefixes) > 0 {
 			t.Fatalf("without its ACLs the set still has %+v", s)
 		}
 	})
@@ -166,12 +172,12 @@ func user(name string) auth.Principal { return auth.Principal{Type: auth.UserTyp
 // TestDecisions rarely have both for one request.
 func TestDenyWins(t *testing.T) {
 	var matching []ACL
-	for _, who := range []string{"a", Any} {
+	for _, who := range []auth.Principal{user("a"), user(Any), {Type: auth.GroupType, Name: "g"}, {Type: auth.GroupType, Name: "h"}} {
 		for name, pattern := range map[string]PatternType{"orders": Literal, Any: Literal, "o": Prefixed, "ord": Prefixed} {
-			matching = append(matching, ACL{Resource: auth.Topic, Pattern: pattern, Name: name, Principal: user(who), Host: Any, Operation: auth.Read, Permission: Allow})
+			matching = append(matching, ACL{Resource: auth.Topic, Pattern: pattern, Name: name, Principal: who, Host: Any, Operation: auth.Read, Permission: Allow})
 		}
 	}
-	q := &Request{Principal: user("a"), Host: "10.0.0.1", Operation: auth.Read, Resource: auth.Topic, Name: "orders"}
+	q := &Request{Principal: user("a"), Groups: []string{"g", "h"}, Host: "10.0.0.1", Operation: auth.Read, Resource: auth.Topic, Name: "orders"}
 	for _, allow := range matching {
 		for _, deny := range matching {
 			deny.Permission = Deny
@@ -267,10 +273,10 @@ func large(n int) *Set {
 }
 
 var manyRequests = []*Request{
-	{user("team-77"), "10.1.1.1", auth.Write, auth.Topic, "team-77.orders"},
-	{user("team-78"), "10.1.1.1", auth.Read, auth.Topic, "announcements"},
-	{user("team-79"), "10.1.1.1", auth.Write, auth.Topic, "team-77.orders"},
-	{user("stranger"), "10.1.1.1", auth.Write, auth.Topic, "team-77.orders"},
+	{user("team-77"), nil, "10.1.1.1", auth.Write, auth.Topic, "team-77.orders"},
+	{user("team-78"), nil, "10.1.1.1", auth.Read, auth.Topic, "announcements"},
+	{user("team-79"), nil, "10.1.1.1", auth.Write, auth.Topic, "team-77.orders"},
+	{user("stranger"), nil, "10.1.1.1", auth.Write, auth.Topic, "team-77.orders"},
 }
 
 func TestDecisionsDoNotAllocate(t *testing.T) {

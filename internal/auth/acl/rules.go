@@ -60,13 +60,12 @@ func (r *Rules) AllowsAny(s *Set, q *Request) bool {
 	case s.says(any, Allow, q):
 		return true
 	}
-	return s.allowsAnyOf(q.Principal, q) || s.allowsAnyOf(everybody, q)
+	return s.allowsAnyOf(s.aclsOf(q.Principal), q) || s.allowsAnyOf(s.aclsOf(everybody), q) || len(q.Groups) > 0 && s.groupsAllowAny(*q)
 }
 
 // allowsAnyOf looks for a pattern that a principal's ACLs allow, and that is not denied as a whole.
-func (s *Set) allowsAnyOf(principal auth.Principal, q *Request) bool {
-	own, ok := s.principals.Get(principal)
-	if !ok {
+func (s *Set) allowsAnyOf(own index[[]rule], q *Request) bool {
+	if own.values == nil {
 		return false
 	}
 	for p, rules := range own.values.All {
@@ -101,9 +100,8 @@ func (s *Set) AllowsByName(q *Request) bool {
 
 // says reports whether an ACL with exactly this pattern gives q that permission.
 func (s *Set) says(p pattern, permission Permission, q *Request) bool {
-	own, _ := s.principals.Get(q.Principal)
-	all, _ := s.principals.Get(everybody)
-	return says(own.at(p), permission, q) || says(all.at(p), permission, q)
+	return says(s.aclsOf(q.Principal).at(p), permission, q) || says(s.aclsOf(everybody).at(p), permission, q) ||
+		len(q.Groups) > 0 && s.groupsSay(p, permission, *q)
 }
 
 func says(rules []rule, permission Permission, q *Request) bool {

@@ -11,12 +11,31 @@ import (
 // and Without return another Set, which shares memory with this one. The zero value is not usable;
 // begin with [Empty].
 type Set struct {
-	principals persistent.Map[auth.Principal, index[[]rule]]
+	principals byPrincipal // all but the groups
+	groups     byPrincipal
 	patterns   index[int] // how many ACLs have a pattern, whoever they are for
 }
 
+type byPrincipal = persistent.Map[auth.Principal, index[[]rule]]
+
+var noPrincipals = persistent.NewMap[auth.Principal, index[[]rule]](hashPrincipal, nil)
+
 // Empty is the Set without ACLs.
-var Empty = &Set{principals: persistent.NewMap[auth.Principal, index[[]rule]](hashPrincipal, nil), patterns: newIndex[int]()}
+var Empty = &Set{principals: noPrincipals, groups: noPrincipals, patterns: newIndex[int]()}
+
+// home returns the field that has the ACLs of a principal.
+func (s *Set) home(p auth.Principal) *byPrincipal {
+	if p.Type == auth.GroupType {
+		return &s.groups
+	}
+	return &s.principals
+}
+
+// aclsOf returns the ACLs of a principal. The index of one without any can only be read.
+func (s *Set) aclsOf(p auth.Principal) index[[]rule] {
+	own, _ := (*s.home(p)).Get(p)
+	return own
+}
 
 // With returns the Set with another ACL. It returns s if that has it already, or if Kafka does not
 // have the operation.
@@ -37,8 +56,7 @@ func (s *Set) Without(a ACL) *Set {
 
 // Has reports whether exactly this ACL is in the set.
 func (s *Set) Has(a ACL) bool {
-	own, _ := s.principals.Get(a.Principal)
-	rules := own.at(patternOf(a))
+	rules := s.aclsOf(a.Principal).at(patternOf(a))
 	i := ruleFor(rules, a.Host)
 	return i >= 0 && *rules[i].operations(a.Permission)&of(a.Operation) != 0
 }
@@ -46,13 +64,14 @@ func (s *Set) Has(a ACL) bool {
 // change adds an ACL if by is 1, and removes it if by is -1.
 func (s *Set) change(a ACL, by int) *Set {
 	p := patternOf(a)
-	next := &Set{patterns: s.patterns}
+	next := new(*s)
 	if n := s.patterns.at(p) + by; n > 0 {
 		next.patterns = s.patterns.with(p, n)
 	} else {
 		next.patterns = s.patterns.without(p)
 	}
-	own, ok := s.principals.Get(a.Principal)
+	home := next.home(a.Principal)
+	own, ok := (*home).Get(a.Principal)
 	if !ok {
 		own = newIndex[[]rule]()
 	}
@@ -72,9 +91,9 @@ func (s *Set) change(a ACL, by int) *Set {
 		own = own.without(p)
 	}
 	if own.len() > 0 {
-		next.principals = s.principals.Set(a.Principal, own)
+		*home = (*home).Set(a.Principal, own)
 	} else {
-		next.principals = s.principals.Delete(a.Principal)
+		*home = (*home).Delete(a.Principal)
 	}
 	return next
 }
@@ -94,7 +113,8 @@ func (r *rule) operations(p Permission) *mask {
 // A Request is something that a client wants to do.
 type Request struct {
 	Principal auth.Principal
-	Host      string // the client's address
+	Groups    []string // of the principal; see [auth.Session]
+	Host      string   // the client's address
 	Operation auth.Operation
 	Resource  auth.ResourceType
 	Name      string // of the resource
@@ -103,17 +123,19 @@ type Request struct {
 // Decide returns the permission that the ACLs give to a request. Deny wins over Allow. It returns
 // UnknownPermission if no ACL applies.
 func (s *Set) Decide(r *Request) Permission {
-	found := s.decideFor(r.Principal, r)
+	found := decideBy(s.aclsOf(r.Principal), r)
+	if found != Deny && len(r.Groups) > 0 {
+		found = strongest(found, s.decideForGroups(*r))
+	}
 	if found == Deny || r.Principal == everybody {
 		return found
 	}
-	return strongest(found, s.decideFor(everybody, r))
+	return strongest(found, decideBy(s.aclsOf(everybody), r))
 }
 
-// decideFor does what Decide does, with the ACLs of one principal.
-func (s *Set) decideFor(p auth.Principal, r *Request) (found Permission) {
-	own, ok := s.principals.Get(p)
-	if !ok {
+// decideBy does what Decide does, with the ACLs of one principal.
+func decideBy(own index[[]rule], r *Request) (found Permission) {
+	if own.values == nil {
 		return UnknownPermission
 	}
 	found = judge(own.at(pattern{r.Resource, Literal, r.Name}), r)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"ottla/internal/auth"
 )
 
 // Claims say what a token must have. Source: Kafka's keys sasl.oauthbearer.*.
@@ -18,6 +20,7 @@ type Claims struct {
 	Audience []string // one of them; empty for any
 	Issuer   string   // empty for any
 	User     string   // the claim that names the user; sub as a rule
+	Groups   string   // the claim that lists the user's groups; empty for none
 	Skew     time.Duration
 }
 
@@ -77,7 +80,13 @@ func (want Claims) identity(payload []byte) (who *Identity, issued bool, err err
 	if user == "" {
 		return nil, false, fmt.Errorf("it names no user (%s)", want.User)
 	}
-	return &Identity{User: user, Expires: claims.Expiry.Time()}, claims.IssuedAt != nil, nil
+	who = &Identity{User: user, Expires: claims.Expiry.Time()}
+	if want.Groups != "" {
+		if who.Groups, err = auth.GroupsOf(all, want.Groups); err != nil {
+			return nil, false, err
+		}
+	}
+	return who, claims.IssuedAt != nil, nil
 }
 
 // UnsignedTokens returns a check of tokens that anybody can make. It is what Kafka does with

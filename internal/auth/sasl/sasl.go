@@ -39,6 +39,7 @@ type Identity struct {
 	User    string
 	Expires time.Time // when the credentials do; zero if they do not
 	ByToken bool      // with a delegation token
+	Groups  []string  // at the identity provider; nil if none were looked for
 }
 
 // A DeniedError says why a login has failed.

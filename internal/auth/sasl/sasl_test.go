@@ -67,7 +67,7 @@ func TestLogins(t *testing.T) {
 		servers[name] = (&Scram{
 			Mechanism: name, Secret: []byte("s"),
 			User:  func(user string) (ScramCredential, bool) { return alice, user == "alice" },
-			Token: func(id string) (Token, bool) { return Token{token, "bob", time.Unix(9, 0)}, id == "id" },
+			Token: func(id string) (Token, bool) { return Token{token, "bob", nil, time.Unix(9, 0)}, id == "id" },
 		}).Begin
 	}
 	clients := map[string]func(user, password string) client.Mechanism{

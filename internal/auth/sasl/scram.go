@@ -29,7 +29,8 @@ type ScramCredential struct {
 // A Token is a delegation token (KIP-48).
 type Token struct {
 	ScramCredential
-	Owner   string // the user for whom its bearer acts
+	Owner   string   // the user for whom its bearer acts
+	Groups  []string // of the owner
 	Expires time.Time
 }
 
@@ -109,7 +110,7 @@ func (e *scramExchange) lookup(name string, byToken bool) (scram.StoredCredentia
 		if e.Token != nil {
 			t, found = e.Token(name)
 		}
-		c, e.who = t.ScramCredential, Identity{User: t.Owner, Expires: t.Expires, ByToken: true}
+		c, e.who = t.ScramCredential, Identity{User: t.Owner, Expires: t.Expires, ByToken: true, Groups: t.Groups}
 	} else {
 		c, found = e.User(name)
 		e.who = Identity{User: name}

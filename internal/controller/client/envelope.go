@@ -23,6 +23,7 @@ func seal(ctx context.Context, req kmsg.Request) *kmsg.EnvelopeRequest {
 	if ip, err := netip.ParseAddr(session.Host); err == nil { // it may have a zone
 		e.ClientHostAddress = ip.Unmap().AsSlice()
 	}
+	protocol.SetEnvelopeGroups(e, session.Groups)
 	return e
 }
 
@@ -58,8 +59,13 @@ func OpenEnvelope(e *kmsg.EnvelopeRequest) (h protocol.RequestHeader, req kmsg.R
 	if err != nil {
 		return h, nil, nil, err
 	}
+	groups, err := protocol.EnvelopeGroups(e)
+	if err != nil {
+		return h, nil, nil, err
+	}
 	session = &auth.Session{
 		Principal: principal,
+		Groups:    groups,
 		Host:      net.IP(e.ClientHostAddress).String(),
 	}
 	if h.ClientID != nil {

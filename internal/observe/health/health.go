@@ -141,6 +141,8 @@ type Facts struct {
 	Partitions iter.Seq[Partition]
 	// Protections says which of those of acknowledged records are not on.
 	Protections Protections
+	// IgnoredGroups are the groups that ACLs name, while not all nodes are known to read groups.
+	IgnoredGroups []string
 	// Uncovered are the topics that the fault model does not cover, although the cluster has enough
 	// brokers for that.
 	Uncovered []TopicDurability
@@ -382,7 +384,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 		}
 		out = append(out, p)
 	}
-	return slices.Concat(out, f.ofPartitions(), f.Protections.problems(), f.ofTiering(), f.ofCoverage())
+	return slices.Concat(out, f.ofPartitions(), f.Protections.problems(), IgnoredGroupACLs(f.IgnoredGroups), f.ofTiering(), f.ofCoverage())
 }
 
 // The console's pages.

@@ -1,0 +1,17 @@
+package health
+
+import "slices"
+
+// IgnoredGroupACLs returns the problem of a cluster whose ACLs name these groups of an identity
+// provider, while some of its nodes may not read groups. Without groups there is none.
+func IgnoredGroupACLs(groups []string) []Problem {
+	if len(groups) == 0 {
+		return nil
+	}
+	groups = slices.Compact(slices.Sorted(slices.Values(groups)))
+	return []Problem{{Kind: ProtectionsOff, Severity: Warning, Path: "/access", subject: "groups", What: "ACLs for groups do not hold on all nodes",
+		Means: "Apache Kafka and releases of ottla before 0.12.0 apply the ACLs of a Group: principal to no client. " +
+			"There, members lose what those allow, and are no longer refused what they deny. ACLs name " + list(groups, len(groups)) + ". " +
+			"To go back to Apache Kafka, give each member these ACLs as a user, and delete those of the groups. " +
+			"Otherwise upgrade all nodes, and run `ottla cluster upgrade`."}}
+}
