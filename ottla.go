@@ -165,7 +165,7 @@ func (b *Broker) openConsole(n *node.Node, registry, partitions *prometheus.Regi
 	if err != nil {
 		return err
 	}
-	provider, err := sso.New(b.config)
+	provider, err := sso.New(b.config, n.SignOuts())
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,9 @@ type consoleUsers struct {
 	*security.Certificates
 }
 
-func (u consoleUsers) Visitor(user, host string) console.Visitor { return u.Named(user, host) }
+func (u consoleUsers) Visitor(user string, member func(group string) bool, host string) console.Visitor {
+	return u.Named(user, member, host)
+}
 
 // benchDir returns the directory of the runs that the console shows. It is absolute, because the
 // console tells people where it is.

@@ -13,7 +13,7 @@ func (b *Broker) changeDelegationToken(ctx context.Context, r *transport.Request
 	if refused := b.authorizer.RefuseTokenRequest(ctx, r.Body); refused != nil {
 		return refused, nil
 	}
-	return b.forwarder.Forward(ctx, r.Body), nil
+	return b.forwarder.Forward(b.authorizer.ForToken(ctx), r.Body), nil
 }
 
 // describeDelegationToken lists the tokens that the client may see.

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/controller/client"
 	"ottla/internal/errcode"
+	"ottla/internal/host/security"
 	"ottla/internal/host/view"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -20,6 +21,7 @@ import (
 type Forwarder struct {
 	View          *view.View
 	Controllers   *client.Client
+	Authorizer    *security.Authorizer
 	FollowsApache func() bool   // reports whether the active controller is Apache Kafka's
 	Voter         *quorum.Voter // of this node's own controller; nil if it has none
 	Logger        *slog.Logger
@@ -30,6 +32,9 @@ func (f *Forwarder) Forward(ctx context.Context, req kmsg.Request) kmsg.Response
 	// Apache Kafka's controller logs an error with a stack trace for an API that it does not know.
 	if req.Key() == protocol.DescribeBalanceKey && f.FollowsApache() || req.Key() == protocol.DescribeAuditKey && f.lacksAuditTrail() {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code)
+	}
+	if !f.Authorizer.MayForward(ctx, f.FollowsApache()) {
+		return protocol.ErrorAnswer(req, kerr.ClusterAuthorizationFailed.Code)
 	}
 	defer f.readYourWrites(ctx)()
 	resp, err := f.Controllers.Forward(ctx, req)

@@ -12,8 +12,8 @@ import (
 )
 
 // api returns what answers under /api/v1, by path. cluster is nil if there is none to ask.
-func api(node Node, cluster *pages.Source, clusterName string) map[string]http.Handler {
-	a, running := &asked{node, cluster}, newStreams()
+func api(node Node, cluster *pages.Source, running *streams, clusterName string) map[string]http.Handler {
+	a := &asked{node, cluster}
 	return map[string]http.Handler{
 		"topics/{name}/records":       onlyLocal(records(a, running)),
 		"topics/{name}/download":      onlyLocal(download(a, running)),
@@ -43,6 +43,9 @@ func api(node Node, cluster *pages.Source, clusterName string) map[string]http.H
 		"visitor": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			visitor := a.pagesFor(r).Visitor(visitOf(r).user)
 			visitor.CanSignOut, visitor.ClusterName = visitOf(r).canSignOut, clusterName
+			if session := visitOf(r).session; session != nil {
+				visitor.Groups = session.Groups
+			}
 			sendNew(w, http.StatusOK, visitor)
 		}),
 	}

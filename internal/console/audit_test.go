@@ -73,7 +73,8 @@ func TestEveryChangeNamesThePerson(t *testing.T) {
 
 // TestNoOtherRouteChanges keeps new changes in changeRoutes, whose requests name the person.
 func TestNoOtherRouteChanges(t *testing.T) {
-	want := map[string]int{"changes.go": 1, "bench.go": 2, "sign_in.go": 1} // the last two record their own entries
+	// The POST in console.go only reads records. The last two files record their own entries.
+	want := map[string]int{"changes.go": 1, "console.go": 1, "bench.go": 2, "sign_in.go": 1}
 	files, err := filepath.Glob("*.go")
 	check(t, err)
 	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {

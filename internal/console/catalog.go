@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"net/http"
 	"strings"
 
@@ -16,7 +15,9 @@ const catalogPath = "/iceberg"
 func catalog(next http.Handler) http.Handler {
 	return http.StripPrefix(catalogPath, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		session := &auth.Session{Principal: auth.Anonymous, Host: senderOf(r).address.String(), Listener: "table catalog"}
-		session.Principal.Name = cmp.Or(visitOf(r).user, session.Principal.Name)
+		if visitor := visitOf(r).session; visitor != nil {
+			session.Principal, session.Groups = visitor.Principal, visitor.Groups
+		}
 		next.ServeHTTP(w, r.WithContext(auth.With(r.Context(), session)))
 	}))
 }

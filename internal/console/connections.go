@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -14,16 +15,15 @@ const (
 	// maxConnections leaves the node its descriptors for clients and logs. A browser has six.
 	maxConnections = 128
 	// maxLarge is how many connections at a time may have a request of more than largeRequest
-	// bytes. A header can take sixteen times its bytes in memory. Each tail of a wide topic has
-	// one.
+	// bytes. A header can take sixteen times its bytes in memory.
 	maxLarge, largeRequest = 8, 16 << 10
 )
 
 // A crowd has a bounded number of connections. A newcomer is never refused, because it may be the
-// probe that decides about a restart. Instead the host with the most connections loses its oldest.
+// probe that decides about a restart. Instead another connection is closed.
 type crowd struct {
 	mu  sync.Mutex
-	all []*connection // the oldest first
+	all []*connection // by when they were accepted or last became idle
 }
 
 // add adds a connection, and closes one if there are more than limit then.
@@ -33,16 +33,39 @@ func (cr *crowd) add(c *connection, limit int) {
 		cr.mu.Unlock()
 		return
 	}
+	i := cr.victimLocked()
+	victim := cr.all[i]
+	cr.all = slices.Delete(cr.all, i, i+1)
+	cr.mu.Unlock()
+	victim.Close() // its goroutine notices, and ends
+}
+
+// victimLocked returns the index of the connection to close: the one that has been idle the
+// longest. Behind a proxy all users are one host, which keeps hundreds of those. If none is idle,
+// the host with the most connections loses its oldest, and one without a request first.
+func (cr *crowd) victimLocked() int {
+	if i := slices.IndexFunc(cr.all, (*connection).isIdle); i >= 0 {
+		return i
+	}
 	ofHost, most := map[string]int{}, 0
 	for _, c := range cr.all {
 		ofHost[c.host]++
 		most = max(most, ofHost[c.host])
 	}
-	i := slices.IndexFunc(cr.all, func(c *connection) bool { return ofHost[c.host] == most })
-	victim := cr.all[i]
-	cr.all = slices.Delete(cr.all, i, i+1)
-	cr.mu.Unlock()
-	victim.Close() // its goroutine notices, and ends
+	others := cr.all[:len(cr.all)-1]
+	if i := slices.IndexFunc(others, func(c *connection) bool { return ofHost[c.host] == most && !c.is(http.StateActive) }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(cr.all, func(c *connection) bool { return ofHost[c.host] == most })
+}
+
+// touch makes a connection the newest, unless it has been removed.
+func (cr *crowd) touch(c *connection) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	if i := slices.Index(cr.all, c); i >= 0 {
+		cr.all = append(slices.Delete(cr.all, i, i+1), c)
+	}
 }
 
 func (cr *crowd) remove(c *connection) {
@@ -74,7 +97,13 @@ type connection struct {
 	server *Server
 	host   string
 	read   atomic.Int64 // since the last answer
+	state  atomic.Int32 // an http.ConnState
 }
+
+func (c *connection) is(state http.ConnState) bool { return c.state.Load() == int32(state) }
+
+// isIdle reports whether the connection has served a request, and has no byte of the next.
+func (c *connection) isIdle() bool { return c.is(http.StateIdle) && c.read.Load() == 0 }
 
 // Read implements net.Conn.
 func (c *connection) Read(p []byte) (int, error) {
@@ -93,17 +122,40 @@ func (c *connection) CloseWrite() error {
 	return nil
 }
 
-// trackConnection implements http.Server.ConnState.
-func (s *Server) trackConnection(conn net.Conn, state http.ConnState) {
+func connectionOf(conn net.Conn) *connection {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
-	c := conn.(*connection)
-	if state == http.StateClosed {
-		s.connected.remove(c)
-	}
+	return conn.(*connection)
+}
+
+// trackConnection implements http.Server.ConnState.
+func (s *Server) trackConnection(conn net.Conn, state http.ConnState) {
+	c := connectionOf(conn)
 	if state == http.StateClosed || state == http.StateIdle {
 		s.large.remove(c)
 		c.read.Store(0)
+	}
+	switch state {
+	case http.StateClosed:
+		s.connected.remove(c)
+	case http.StateIdle:
+		s.connected.touch(c)
+	}
+	c.state.Store(int32(state))
+}
+
+type connectionKey struct{}
+
+// withConnection implements http.Server.ConnContext.
+func withConnection(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, connectionKey{}, connectionOf(conn))
+}
+
+// discount says that bytes of a request's body have been read and released. A live view of a wide
+// topic then does not count as a large request for as long as it runs.
+func discount(r *http.Request, bytes int) {
+	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok && c.read.Add(-int64(bytes)) <= largeRequest {
+		c.server.large.remove(c)
 	}
 }

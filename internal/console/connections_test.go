@@ -60,3 +60,38 @@ func TestLargeHeaders(t *testing.T) {
 		t.Errorf("the console reads %d large headers until their time is over", maxLarge+1)
 	}
 }
+
+// A closedConn notes that it was closed.
+type closedConn struct {
+	net.Conn
+	closed bool
+}
+
+func (c *closedConn) Close() error { c.closed = true; return nil }
+
+// TestIdleConnectionsGoFirst: behind a proxy all connections are of one host, and the oldest is
+// often a live view.
+func TestIdleConnectionsGoFirst(t *testing.T) {
+	s, conns := new(Server), map[string]*connection{}
+	accept := func(name string, states ...http.ConnState) {
+		conns[name] = &connection{Conn: new(closedConn), server: s, host: "proxy"}
+		s.connected.add(conns[name], 4)
+		for _, state := range states {
+			s.trackConnection(conns[name], state)
+		}
+	}
+	accept("live view", http.StateActive)
+	accept("silent")
+	accept("used again", http.StateActive, http.StateIdle)
+	accept("idle", http.StateActive, http.StateIdle)
+	s.trackConnection(conns["used again"], http.StateIdle)
+	order := []string{"idle", "used again", "silent", "live view"}
+	for i, victim := range order {
+		accept("after "+victim, http.StateActive)
+		for j, name := range order {
+			if closed := conns[name].Conn.(*closedConn).closed; closed != (j <= i) {
+				t.Fatalf("it is the turn of %q, and %q is closed: %t", victim, name, closed)
+			}
+		}
+	}
+}

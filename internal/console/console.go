@@ -17,7 +17,7 @@
 //     -o json; see api.go.
 //   - /debug/log has the last warnings and errors of the node's log, and /debug/pprof/… profiles of
 //     its process; see debug.go.
-//   - POST /api/v1/… changes the cluster; see changes.go.
+//   - POST /api/v1/… changes the cluster; see changes.go. Only …/read does not; see records.go.
 //   - /iceberg/v1/… is the read-only REST catalog of the tables; see catalog.go.
 //   - /sign-in and /sign-out begin and end the session of a browser; see sign_in.go.
 //   - / and the addresses in files.go are pages for people.
@@ -128,8 +128,8 @@ const (
 	headerTimeout  = 5 * time.Second
 	requestTimeout = 30 * time.Second
 	idleTimeout    = 2 * time.Minute
-	// A browser that goes on with a tail says how far it was in each partition. So much is enough
-	// for 60,000 of them.
+	// A client that continues a tail by GET says how far it was in each partition. So much is
+	// enough for 60,000 of them.
 	maxHeaderBytes = 1 << 20
 	// closeTimeout is how long Close waits for answers under way.
 	closeTimeout = time.Second
@@ -186,6 +186,7 @@ func Start(l net.Listener, closed bool, logger *slog.Logger) *Server {
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*s.handler.Load()).ServeHTTP(w, r) }),
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
+		ConnContext:    withConnection,
 		ConnState:      s.trackConnection,
 		ErrorLog:       slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 	}
@@ -254,6 +255,9 @@ func (s *Server) Open(o Options) error {
 		cluster.SetSchemaBudget(o.SchemaBudget)
 		s.cluster = cluster
 		s.wait.Go(func() { cluster.Watch(s.ctx) })
+	}
+	if o.SSO != nil {
+		s.wait.Go(func() { o.SSO.Sessions.Share(s.ctx, o.Logger) })
 	}
 	s.options.Store(&o)
 	s.answer(s.opened(o))
@@ -327,7 +331,9 @@ func (s *Server) opened(o Options) http.Handler {
 	}))
 	mux.Handle("GET /api/v1/spare", spare(&s.machine))
 	handleAutoscalers(mux, o.Node)
-	for path, h := range api(o.Node, s.cluster, o.ClusterName) {
+	running := newStreams()
+	mux.Handle("POST /api/v1/topics/{name}/read", onlyAt(o.Hosts, onlyLocal(onlyFromHere(records(&asked{o.Node, s.cluster}, running)))))
+	for path, h := range api(o.Node, s.cluster, running, o.ClusterName) {
 		mux.Handle("GET /api/v1/"+path, onlyAt(o.Hosts, h))
 	}
 	if o.TableCatalog != nil {

@@ -28,10 +28,16 @@ const writeTimeout = 10 * time.Second
 //   - min_offset, order (newest or oldest) and limit belong to a search; see [pages.Range].
 //   - after is the id of an event behind which to go on, if the header Last-Event-ID has none.
 //   - offset asks for that record of the partition and its neighbours.
+//
+// A position has an offset for each partition, and can be too long for the URL or the headers that
+// a proxy accepts. So the request may also be a POST, whose body is the position.
 func records(a *asked, running *streams) http.Handler {
 	return whenReady(a, func(w http.ResponseWriter, r *http.Request) {
 		q, in, err := parseSearch(r)
 		offset, err2 := number(r.URL.Query(), "offset", 64)
+		if r.Method == http.MethodPost && err == nil {
+			in.After, err = readPosition(w, r)
+		}
 		if err := errors.Join(err, err2); err != nil {
 			refuse(w, http.StatusBadRequest, err)
 			return
@@ -50,6 +56,16 @@ func records(a *asked, running *streams) http.Handler {
 			refuse(w, statusOfQuery(err), err)
 		}
 	})
+}
+
+// readPosition returns the position in a request's body.
+func readPosition(w http.ResponseWriter, r *http.Request) (pages.Position, error) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxHeaderBytes))
+	if err != nil {
+		return nil, fmt.Errorf("read the position: %w", err)
+	}
+	discount(r, len(body))
+	return pages.ParsePosition(string(body))
 }
 
 func writeEvent(w io.Writer, b *pages.Batch) error {

@@ -5,6 +5,7 @@
 const pageSize = 100, most = 1000; // records that a search asks for at a time and that a tail shows; records that are kept
 const spans = { 900: 'last 15 minutes', 3600: 'last hour', 86400: 'last 24 hours', 604800: 'last 7 days' };
 const beginnings = [['newest', 'newest, then live'], ['all', 'newest first'], ...Object.entries(spans), ['start', 'from the start'], ['offset', 'from an offset'], ['date', 'from a date'], ['live', 'live, from now on']];
+const reconnectAfter = 3000; // ms, as an EventSource does
 let job = null; // the search or tail that the page shows
 
 // wanted returns what the address asks for. A filter searches the whole topic unless the address says otherwise.
@@ -33,21 +34,40 @@ function parameters(j, tail) {
   const range = j.when === 'around' ? { offset: j.offset } : { since: Math.max(0, j.since), order: j.oldestFirst ? 'oldest' : 'newest', min_offset: j.when === 'offset' ? j.from : '' };
   return new URLSearchParams(Object.entries({ key: j.key, text: j.text, field: j.field, partition: j.partition, ...!tail && range }).filter(([, v]) => v !== ''));
 }
-// listen goes on behind the last event. If the connection breaks, the browser does that by itself.
-function listen(j) {
+// listen goes on behind the last event, also when the connection breaks. The position is the body of a POST,
+// which an EventSource cannot send: that of a wide topic is too long for the URL or the headers that a proxy takes.
+async function listen(j) {
+  j.source?.abort();
   if (j.live && document.hidden && j.last) return; // until the tab is shown
-  const url = `/api/v1${topicPath(j.name)}/records?${parameters(j, j.live)}${j.live ? '' : `&limit=${Math.max(1, j.limit - j.found)}`}&after=${j.last}`, source = j.source = new EventSource(url);
-  source.onmessage = e => { j.last = e.lastEventId; take(j, JSON.parse(e.data)); renderWhenRested(); };
-  source.onerror = async () => {
-    if (source.readyState !== EventSource.CLOSED) return; // it connects again by itself
-    const answer = await fetch(url).catch(() => null); // an EventSource does not say why
-    const refusal = answer && !answer.ok && await answer.json().catch(() => null); // that of a proxy is no JSON
-    j.error = refusal?.error || 'The node does not respond.';
-    answer?.ok && answer.body.cancel();
-    render();
-  };
+  const { signal } = j.source = new AbortController();
+  while (!signal.aborted) {
+    const url = `/api/v1${topicPath(j.name)}/read?${parameters(j, j.live)}${j.live ? '' : `&limit=${Math.max(1, j.limit - j.found)}`}`;
+    const answer = await fetch(url, { method: 'POST', body: j.last, signal }).catch(() => null);
+    if (answer && !answer.ok) {
+      const refusal = await answer.json().catch(() => null); // that of a proxy is no JSON
+      if (signal.aborted) return;
+      j.error = refusal?.error || 'The node does not respond.';
+      return render();
+    }
+    for await (const e of answer ? serverEvents(answer.body) : []) {
+      if (signal.aborted) return;
+      j.last = e.id; take(j, JSON.parse(e.data)); renderWhenRested();
+    }
+    await new Promise(resume => setTimeout(resume, reconnectAfter));
+  }
 }
-function end() { job?.source?.close(); job = null; }
+// serverEvents yields the whole events of a response, until that ends or breaks.
+async function* serverEvents(body) {
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = ''; ;) {
+    const { value, done } = await reader.read().catch(() => ({ done: true }));
+    if (done) return;
+    const events = (rest + value).split('\n\n');
+    rest = events.pop();
+    for (const [id, data] of events.map(e => e.split('\n'))) yield { id: id.slice('id: '.length), data: data.slice('data: '.length) };
+  }
+}
+function end() { job?.source?.abort(); job = null; }
 
 // take does little, since a tail sends more records than are ever drawn.
 function take(j, batch) {
@@ -67,7 +87,7 @@ function take(j, batch) {
   if (batch.newest && !(unix(j.newest) > unix(batch.newest))) j.newest = batch.newest;
   if (j.when === 'around') j.open = new Set([`${j.partition || 0}@${j.offset}`]);
   if (!batch.done) return;
-  j.source.close();
+  j.source.abort();
   if (j.when !== 'newest') { j.done = true; return; }
   Object.assign(j, { live: true, last: j.ends || '', read: 0, found: 0 }); // the tail begins where the search did
   listen(j);
@@ -227,7 +247,7 @@ function schema(label, s, prefer) {
 // ---- what people do ----
 function stop() { // and go on where it stopped
   job.stopped = !job.stopped;
-  job.stopped ? job.source.close() : listen(job);
+  job.stopped ? job.source.abort() : listen(job);
 }
 function release() { // show what came while a record was open
   job.open.clear();
@@ -252,7 +272,6 @@ document.addEventListener('input', e => {
 // A hidden tab gives up its live view: a node has few, and a browser has six connections to it.
 document.addEventListener('visibilitychange', () => {
   if (!job?.live || job.stopped) return;
-  job.source.close();
   job.error = null;
   listen(job);
 });

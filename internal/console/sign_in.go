@@ -39,7 +39,7 @@ func (g *gate) signIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if g.closed() {
-		if _, _, err := g.identify(r.Context(), r, false); err != nil {
+		if _, err := g.identify(r.Context(), r, false); err != nil {
 			w.Header().Set("WWW-Authenticate", basicChallenge)
 			g.showSignIn(w, http.StatusUnauthorized, next, err.Error())
 			return
@@ -54,47 +54,67 @@ func (g *gate) beginSignIn(w http.ResponseWriter, r *http.Request, next string) 
 	if senderOf(r).https {
 		callback.Scheme = "https"
 	}
-	to, attempt, err := g.sso.Begin(r.Context(), callback.String(), next, hasSignedOut(r))
+	begun, err := g.sso.Begin(r.Context(), callback.String(), next, hasSignedOut(r))
 	if err != nil {
-		g.failSignIn(w, r, err)
+		g.refuseSignIn(w, r, next, err)
 		return
 	}
-	attemptCookie.set(w, r, attempt, sso.AttemptLifetime)
-	redirect(w, to)
+	makeRoomForAttempt(w, r, len(begun.Sealed))
+	attemptCookie(begun.State).set(w, r, begun.Sealed, sso.AttemptLifetime)
+	redirect(w, begun.URL)
 }
 
 func (g *gate) finishSignIn(w http.ResponseWriter, r *http.Request) {
-	user, next, err := g.sso.Finish(r.Context(), attemptCookie.get(r), r.URL.Query())
+	attempt := attemptCookie(r.URL.Query().Get("state"))
+	sealed := attempt.get(r)
+	if sealed != "" {
+		attempt.delete(w, r)
+	}
+	user, next, err := g.sso.Finish(r.Context(), sealed, r.URL.Query())
 	var session string
 	if err == nil {
 		session, err = g.sso.Sessions.Start(user)
 	}
 	if err != nil {
-		g.failSignIn(w, r, err)
+		g.refuseSignIn(w, r, localPath(next), err)
 		return
 	}
-	g.audit.Record(r.Context(), audit.SignIn(user, senderOf(r).address.String(), "oidc"))
-	attemptCookie.delete(w, r)
+	g.audit.Record(r.Context(), audit.SignIn(user.Name, senderOf(r).address.String(), "oidc"))
 	signedOutCookie.delete(w, r)
 	sessionCookie.set(w, r, session, 0)
 	redirect(w, next)
 }
 
-func (g *gate) failSignIn(w http.ResponseWriter, r *http.Request, err error) {
-	if errors.As(err, new(*sso.RefusedError)) {
-		g.showSignIn(w, http.StatusForbidden, "/", err.Error())
-		return
+func (g *gate) refuseSignIn(w http.ResponseWriter, r *http.Request, next string, err error) {
+	refusal := &sso.RefusedError{Reason: "the sign-in has failed", Remedy: "the node's log says why", Cause: err}
+	errors.As(err, &refusal)
+	status := http.StatusForbidden
+	if refusal.Cause != nil {
+		status = http.StatusBadGateway
+		g.logger.Warn("a sign-in to the console has failed", "client", senderOf(r).address, "reason", refusal.Reason, "error", refusal.Cause)
+	} else if refusal.User != "" { // or the provider would send the same account again, without asking
+		signedOutCookie.set(w, r, "1", 0)
 	}
-	g.logger.Warn("a sign-in to the console has failed", "client", senderOf(r).address, "error", err)
-	g.showSignIn(w, http.StatusBadGateway, "/", "the request to the identity provider has failed; the node's log says why")
+	g.audit.Record(r.Context(), audit.SignInRefused(audit.Console, refusal.User, senderOf(r).address.String(), "oidc", refusal.Error()))
+	g.showSignIn(w, status, next, refusal.Error())
 }
+
+// signedOutLifetime outlasts the session that a user still has at the provider, also if the browser
+// is closed meanwhile.
+const signedOutLifetime = 90 * 24 * time.Hour
 
 func (g *gate) signOut(w http.ResponseWriter, r *http.Request) {
 	if g.sso != nil {
-		g.sso.Sessions.End(sessionCookie.get(r))
+		user, err := g.sso.Sessions.End(r.Context(), sessionCookie.get(r))
+		if user != "" {
+			g.audit.Record(r.Context(), audit.SignOut(user, senderOf(r).address.String()))
+		}
+		if err != nil {
+			g.logger.Warn("other nodes accept a session that was signed out, until this one can tell them", "user", user, "error", err)
+		}
 	}
 	sessionCookie.delete(w, r)
-	signedOutCookie.set(w, r, "1", 0)
+	signedOutCookie.set(w, r, "1", signedOutLifetime)
 	w.WriteHeader(http.StatusNoContent)
 }
 
@@ -135,37 +155,3 @@ func (g *gate) showSignIn(w http.ResponseWriter, status int, next, why string) {
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, page) // the client has gone
 }
-
-// A cookie is one of the console's, by its name. No script can read it.
-type cookie string
-
-const (
-	sessionCookie cookie = "ottla-session"
-	attemptCookie cookie = "ottla-sign-in"
-	// signedOutCookie has the console ignore the certificate that a browser keeps presenting, and
-	// the provider ask for credentials again.
-	signedOutCookie cookie = "ottla-signed-out"
-)
-
-// name has a prefix under HTTPS, by which browsers let no sibling domain set the cookie.
-func (c cookie) name(r *http.Request) string {
-	if senderOf(r).https {
-		return "__Host-" + string(c)
-	}
-	return string(c)
-}
-
-func (c cookie) get(r *http.Request) string {
-	if found, err := r.Cookie(c.name(r)); err == nil {
-		return found.Value
-	}
-	return ""
-}
-
-// set sets the cookie for a time, or with 0 until the browser is closed.
-func (c cookie) set(w http.ResponseWriter, r *http.Request, value string, lifetime time.Duration) {
-	http.SetCookie(w, &http.Cookie{Name: c.name(r), Value: value, Path: "/", MaxAge: int(lifetime.Seconds()),
-		Secure: senderOf(r).https, HttpOnly: true, SameSite: http.SameSiteLaxMode})
-}
-
-func (c cookie) delete(w http.ResponseWriter, r *http.Request) { c.set(w, r, "", -time.Second) }

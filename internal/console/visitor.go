@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ottla/internal/audit"
+	"ottla/internal/auth"
 	"ottla/internal/base/sleep"
 	"ottla/internal/console/pages"
 	"ottla/internal/console/sso"
@@ -24,18 +25,22 @@ type Visitor interface {
 	pages.Rights
 	// Pending reports whether the rights are not known yet, because the node is starting.
 	Pending() bool
+	// Session returns the user's principal, address and groups.
+	Session() *auth.Session
 }
 
 // Users are the users of a cluster. Their errors are sentences for the client.
 type Users interface {
-	// HeaderUser returns the user of a request's password or bearer token, or "" if it has neither.
-	HeaderUser(ctx context.Context, r *http.Request) (string, error)
+	// HeaderUser returns the user and the groups of a request's password or bearer token. The user
+	// is "" if it has neither.
+	HeaderUser(ctx context.Context, r *http.Request) (user string, groups []string, err error)
 	// ClientCAs reports whether to ask clients for a certificate, and of which authorities.
 	ClientCAs() (pool *x509.CertPool, asks bool)
 	// CertificateUser verifies a client's certificate, and returns its user.
 	CertificateUser(tls.ConnectionState) (string, error)
-	// Visitor returns the rights of a user who has authenticated from an address.
-	Visitor(user, host string) Visitor
+	// Visitor returns the rights of a user who has authenticated from an address. member is nil
+	// for a user without groups.
+	Visitor(user string, member func(group string) bool, host string) Visitor
 }
 
 // open are the paths that tell nothing of the cluster's data, and that machines ask for which
@@ -46,7 +51,8 @@ var open = []string{"/livez", "/readyz", "/api/v1/spare", "/api/v1/autoscale", "
 type visit struct {
 	user       string // empty in a cluster without authentication
 	rights     pages.Rights
-	canSignOut bool // not with a password, which the browser keeps
+	session    *auth.Session // nil in a cluster without authentication
+	canSignOut bool          // not with a password, which the browser keeps
 }
 
 type visitKey struct{}
@@ -107,19 +113,23 @@ func onlyConfidential(next http.HandlerFunc) http.Handler {
 // admit calls next for the user of a request, for as long as the user's credentials are valid.
 func (g *gate) admit(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	signedOut := hasSignedOut(r)
-	user, canSignOut, err := g.identify(r.Context(), r, signedOut)
+	who, err := g.identify(r.Context(), r, signedOut)
+	if errors.Is(err, sso.ErrStarting) {
+		refuseVisitor(w, r, http.StatusServiceUnavailable, err)
+		return
+	}
 	if err != nil {
 		g.challenge(w, r, err)
 		return
 	}
-	visitor := g.users.Visitor(user, senderOf(r).address.String())
+	visitor := g.users.Visitor(who.user, who.member, senderOf(r).address.String())
 	if visitor.Pending() {
 		refuseVisitor(w, r, http.StatusServiceUnavailable, errors.New("the node is starting, and admits only super users until it has loaded the ACLs"))
 		return
 	}
-	ctx, stop := whileKnown(context.WithValue(r.Context(), visitKey{}, visit{user, visitor, canSignOut}), func(ctx context.Context) bool {
-		still, _, err := g.identify(ctx, r, signedOut)
-		return err == nil && still == user
+	ctx, stop := whileKnown(context.WithValue(r.Context(), visitKey{}, visit{who.user, visitor, visitor.Session(), who.canSignOut}), func(ctx context.Context) bool {
+		still, err := g.identify(ctx, r, signedOut)
+		return err == nil && still.user == who.user
 	})
 	defer stop()
 	next.ServeHTTP(w, r.WithContext(ctx))
@@ -127,28 +137,39 @@ func (g *gate) admit(w http.ResponseWriter, r *http.Request, next http.Handler) 
 
 var errNoCredentials = errors.New("authenticate with the name and password of a user of the cluster, a bearer token or a client certificate")
 
+// An identity is who has sent a request.
+type identity struct {
+	user       string
+	member     func(group string) bool // nil for a user without groups
+	canSignOut bool
+}
+
 // identify returns the user of a request's session, else of its Authorization header, else of its
 // client certificate. The session comes first, since a browser keeps sending the other two.
-func (g *gate) identify(ctx context.Context, r *http.Request, signedOut bool) (user string, canSignOut bool, err error) {
+func (g *gate) identify(ctx context.Context, r *http.Request, signedOut bool) (identity, error) {
 	if signedOut {
-		return "", false, errors.New("you have signed out")
+		return identity{}, errors.New("you have signed out")
 	}
 	if g.sso != nil {
-		if user, ok := g.sso.Sessions.User(sessionCookie.get(r)); ok {
-			return user, true, nil
+		if user, member, err := g.sso.Sessions.User(sessionCookie.get(r)); !errors.Is(err, sso.ErrNoSession) {
+			return identity{user, member, true}, err
 		}
 	}
-	if user, err = g.users.HeaderUser(ctx, r); user != "" || err != nil {
+	if user, groups, err := g.users.HeaderUser(ctx, r); user != "" || err != nil {
 		g.noteCredentials(r, user, err)
-		return user, false, err
+		who := identity{user: user}
+		if len(groups) > 0 {
+			who.member = func(group string) bool { return slices.Contains(groups, group) }
+		}
+		return who, err
 	}
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && !senderOf(r).forwarded {
-		if user, err = g.users.CertificateUser(*r.TLS); user != "" || err != nil {
+		if user, err := g.users.CertificateUser(*r.TLS); user != "" || err != nil {
 			g.noteCredentials(r, user, err)
-			return user, true, err
+			return identity{user: user, canSignOut: true}, err
 		}
 	}
-	return "", false, errNoCredentials
+	return identity{}, errNoCredentials
 }
 
 const basicChallenge = `Basic realm="ottla", charset="UTF-8"`

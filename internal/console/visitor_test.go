@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/auth"
 	"ottla/internal/base/sleep"
 	"ottla/internal/console/pages"
 	"ottla/internal/observe/health"
@@ -32,6 +33,8 @@ type user struct {
 
 func (u user) Pending() bool { return u.pending }
 
+func (user) Session() *auth.Session { return new(auth.Session) }
+
 // fakeUsers has one user, whom each request is from while valid says so.
 type fakeUsers struct {
 	Users
@@ -39,13 +42,13 @@ type fakeUsers struct {
 	valid func() bool
 }
 
-func (u fakeUsers) Visitor(string, string) Visitor { return u.user }
+func (u fakeUsers) Visitor(string, func(string) bool, string) Visitor { return u.user }
 
-func (u fakeUsers) HeaderUser(context.Context, *http.Request) (string, error) {
+func (u fakeUsers) HeaderUser(context.Context, *http.Request) (string, []string, error) {
 	if !u.valid() {
-		return "", errNoUser
+		return "", nil, errNoUser
 	}
-	return "eve", nil
+	return "eve", nil, nil
 }
 
 func always() bool { return true }

@@ -68,6 +68,12 @@ var scriptMutants = []mutant{
 		script: "policy-after-failover.txt",
 	},
 	{
+		name: "a sign-out is acknowledged and not stored", file: "internal/controller/end_session.go",
+		old:    "EndedSessionRecord(req.SessionID, &req.BeganMs)",
+		new:    "EndedSessionRecord(req.SessionID, nil)",
+		script: "sign-out-after-failover.txt",
+	},
+	{
 		name: "journal entries are voided after a failed fsync", file: "internal/storage/binding.go",
 		old:    "if err := l.health.err(); err != nil {\n\t\treturn err\n\t}\n\tif err := l.segments.syncJournaled(l.DurableEnd(), l.RecoveryPoint()); err != nil {\n\t\treturn l.health.judge(err)",
 		new:    "if err := l.health.err(); err != nil && false {\n\t\treturn err\n\t}\n\tif err := l.segments.syncJournaled(l.DurableEnd(), l.RecoveryPoint()); err != nil && false {\n\t\treturn l.health.judge(err)",

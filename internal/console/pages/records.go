@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -131,36 +128,6 @@ func escapedSize(s string) int {
 		}
 	}
 	return n
-}
-
-// A Position has an offset for each partition.
-type Position map[int32]int64
-
-// String returns a position as 0:12,1:7.
-func (p Position) String() string {
-	var parts []string
-	for _, partition := range slices.Sorted(maps.Keys(p)) {
-		parts = append(parts, fmt.Sprintf("%d:%d", partition, p[partition]))
-	}
-	return strings.Join(parts, ",")
-}
-
-// ParsePosition reads what String returns. For an empty text it returns nil.
-func ParsePosition(s string) (Position, error) {
-	if s == "" {
-		return nil, nil
-	}
-	p := Position{}
-	for part := range strings.SplitSeq(s, ",") {
-		partition, offset, _ := strings.Cut(part, ":")
-		id, err := strconv.ParseInt(partition, 10, 32)
-		at, err2 := strconv.ParseInt(offset, 10, 64)
-		if err := errors.Join(err, err2); err != nil {
-			return nil, fmt.Errorf("position %q is not like 0:12,1:7: %w", s, err)
-		}
-		p[int32(id)] = at
-	}
-	return p, nil
 }
 
 // A reader reads one topic. It is used by one goroutine.

@@ -133,6 +133,7 @@ func only[T any](items []T, passes func(T) bool) []T {
 // A Visitor is the user for whom the pages act.
 type Visitor struct {
 	Name          string   `json:"name" doc:"empty in a cluster without authentication"`
+	Groups        []string `json:"groups,omitempty" doc:"the user's groups at the identity provider that ACLs name"`
 	Operations    []string `json:"operations" doc:"that the user may do to the cluster"`
 	CreatesTopics bool     `json:"creates_topics" doc:"the user may create a topic of some name"`
 	CanSignOut    bool     `json:"can_sign_out" doc:"the user has signed in by OpenID Connect or a client certificate"`

@@ -4,7 +4,7 @@
 // A sign-in in progress and a session are both encrypted values that the browser keeps. So any node
 // with the same secret can continue what another has begun. No token of the provider is kept.
 //
-// Read [Provider.Begin] and [Provider.Finish], then [Sessions].
+// Read [Provider.Begin] and [Provider.Finish], then admission.go and [Sessions].
 package sso
 
 import (
@@ -22,7 +22,6 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/sync/singleflight"
 
-	"ottla/internal/auth"
 	issuer "ottla/internal/auth/oidc"
 	"ottla/internal/config"
 )
@@ -35,11 +34,11 @@ type Provider struct {
 	// Sessions are those of the users who have signed in.
 	Sessions *Sessions
 
-	issuer                string
-	client                oauth2.Config // without the endpoints and the redirect URL
-	userClaim, userPrefix string
-	http                  *http.Client
-	attempts              sealer
+	issuer    string
+	client    oauth2.Config // without the endpoints and the redirect URL
+	admission admission
+	http      *http.Client
+	attempts  sealer
 
 	discovering singleflight.Group
 	discovered  atomic.Pointer[oidc.Provider]
@@ -47,9 +46,9 @@ type Provider struct {
 
 // New returns the provider of ottla.console.oidc.issuer, or nil if there is none. It sends no
 // request, so that a node starts while the provider is down.
-func New(c *config.Config) (*Provider, error) {
+func New(c *config.Config, signOuts SignOuts) (*Provider, error) {
 	p := &Provider{
-		issuer: c.String("ottla.console.oidc.issuer"), userClaim: c.String("ottla.console.oidc.user.claim"), userPrefix: c.String("ottla.console.oidc.user.prefix"),
+		issuer: c.String("ottla.console.oidc.issuer"), admission: newAdmission(c),
 		client: oauth2.Config{ClientID: c.String("ottla.console.oidc.client.id"), ClientSecret: c.String("ottla.console.oidc.client.secret"), Scopes: c.List("ottla.console.oidc.scopes")},
 	}
 	if p.issuer == "" {
@@ -66,8 +65,8 @@ func New(c *config.Config) (*Provider, error) {
 	if p.http, err = issuer.HTTPClient(trust); err != nil {
 		return nil, fmt.Errorf("ottla.console.oidc.truststore.location: %w", err)
 	}
-	// A change of what a user's name means ends all sessions.
-	secret, scope := c.String("ottla.console.session.secret"), fmt.Sprintf("%q %q %q %q", p.issuer, p.client.ClientID, p.userClaim, p.userPrefix)
+	// A change of who may sign in, or of what a user's name means, ends all sessions.
+	secret, scope := c.String("ottla.console.session.secret"), fmt.Sprintf("%q %q %s", p.issuer, p.client.ClientID, p.admission)
 	if p.attempts, err = newSealer(secret, "attempt "+scope); err != nil {
 		return nil, err
 	}
@@ -75,7 +74,11 @@ func New(c *config.Config) (*Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Sessions = &Sessions{sealer: sessions, lifetime: c.Duration("ottla.console.session.lifetime.ms")}
+	groupKey, err := deriveKey(secret, "groups "+scope)
+	if err != nil {
+		return nil, err
+	}
+	p.Sessions = &Sessions{sealer: sessions, groupKey: groupKey, lifetime: c.Duration("ottla.console.session.lifetime.ms"), signOuts: signOuts, unshared: map[string]time.Time{}}
 	return p, nil
 }
 
@@ -87,7 +90,8 @@ func (p *Provider) discover(ctx context.Context) (*oidc.Provider, error) {
 	_, err, _ := p.discovering.Do("", func() (any, error) {
 		found, err := oidc.NewProvider(oidc.ClientContext(context.WithoutCancel(ctx), p.http), p.issuer)
 		if err != nil {
-			return nil, fmt.Errorf("discover the provider of ottla.console.oidc.issuer: %w", err)
+			return nil, failed("the node cannot read the identity provider's metadata", err,
+				"check that ottla.console.oidc.issuer matches the provider's exactly, including a final slash, and that the node can reach it; a private CA needs ottla.console.oidc.truststore.location")
 		}
 		p.discovered.Store(found)
 		return nil, nil
@@ -111,44 +115,62 @@ func (p *Provider) clientOf(found *oidc.Provider, a attempt) *oauth2.Config {
 	return &client
 }
 
-// Begin begins a sign-in. It returns the URL to send the browser to, and a value that the browser
-// must bring to the URL callback. Finish returns next. With reauthenticate, the provider asks for
-// credentials even if the user has a session there.
-func (p *Provider) Begin(ctx context.Context, callback, next string, reauthenticate bool) (authURL, sealed string, err error) {
+// A Begun is a sign-in that waits for the provider's response.
+type Begun struct {
+	URL    string // to send the browser to
+	State  string // the parameter state of the response
+	Sealed string // what the browser must bring with the response
+}
+
+// Begin begins a sign-in whose response goes to the URL callback. Finish returns next. With
+// reauthenticate, the provider asks who the user is even if there is a session there. The error is
+// a [*RefusedError] if the provider cannot be reached.
+func (p *Provider) Begin(ctx context.Context, callback, next string, reauthenticate bool) (Begun, error) {
 	found, err := p.discover(ctx)
 	if err != nil {
-		return "", "", err
+		return Begun{}, err
 	}
 	a := attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Callback: callback, Next: next, Expires: time.Now().Add(AttemptLifetime)}
 	options := []oauth2.AuthCodeOption{oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier)}
 	if reauthenticate {
-		options = append(options, oauth2.SetAuthURLParam("prompt", "login"))
+		prompt := "login"
+		if p.admission.google { // it documents only none, consent and this
+			prompt = "select_account"
+		}
+		options = append(options, oauth2.SetAuthURLParam("prompt", prompt))
 	}
-	sealed, err = p.attempts.seal(a)
-	return p.clientOf(found, a).AuthCodeURL(a.State, options...), sealed, err
+	sealed, err := p.attempts.seal(a, nil)
+	return Begun{p.clientOf(found, a).AuthCodeURL(a.State, options...), a.State, sealed}, err
 }
 
-// A RefusedError says why a user is not signed in. Unlike other errors, the user may see it.
-type RefusedError struct{ Reason string }
-
-func (e *RefusedError) Error() string { return e.Reason }
+// failed returns the refusal for a request to the provider that has failed.
+func failed(reason string, cause error, remedy string) error {
+	return &RefusedError{Reason: reason, Remedy: remedy + ". The node's log has the details", Cause: cause}
+}
 
 // Finish completes the sign-in for which Begin has returned sealed. response is the query that the
-// provider has sent the browser back with. It returns the name of the user's principal.
-func (p *Provider) Finish(ctx context.Context, sealed string, response url.Values) (user, next string, err error) {
+// provider has sent the browser back with. The error is a [*RefusedError]; next is known with most.
+func (p *Provider) Finish(ctx context.Context, sealed string, response url.Values) (u User, next string, err error) {
 	var a attempt
-	if !p.attempts.open(sealed, &a) || time.Now().After(a.Expires) || a.State != response.Get("state") {
-		return "", "", &RefusedError{"this sign-in has expired, or began in another browser; if that happens again, check that all nodes have the same ottla.console.session.secret"}
-	}
-	if code := response.Get("error"); code != "" {
-		return "", "", &RefusedError{fmt.Sprintf("the identity provider refused the sign-in: %.50s %.300s", code, response.Get("error_description"))}
+	switch _, ok := p.attempts.open(sealed, &a); {
+	case sealed == "" || ok && (time.Now().After(a.Expires) || a.State != response.Get("state")):
+		return u, a.Next, &RefusedError{Reason: "this sign-in has expired, or began in another browser", Remedy: "sign in again, and allow cookies for this site"}
+	case !ok:
+		return u, "", &RefusedError{Reason: "this sign-in began at a node with other settings",
+			Remedy: "sign in again; if that fails too, give all nodes the same ottla.console.session.secret and ottla.console.oidc.* settings"}
+	case response.Get("error") != "":
+		return u, a.Next, &RefusedError{Reason: fmt.Sprintf("the identity provider refused the sign-in: %.50s %.300s", response.Get("error"), response.Get("error_description")),
+			Remedy: "have its administrator assign you to this application, and check ottla.console.oidc.scopes"}
 	}
 	claims, err := p.redeem(oidc.ClientContext(ctx, p.http), a, response.Get("code"))
 	if err != nil {
-		return "", "", err
+		return u, a.Next, err
 	}
-	user, err = p.userOf(claims)
-	return user, a.Next, err
+	u, refusal := p.admission.admit(claims)
+	if refusal != nil {
+		return u, a.Next, refusal
+	}
+	return u, a.Next, nil
 }
 
 // redeem exchanges an authorization code for the verified claims about its user.
@@ -159,41 +181,43 @@ func (p *Provider) redeem(ctx context.Context, a attempt, code string) (claims m
 	}
 	tokens, err := p.clientOf(found, a).Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
 	if err != nil {
-		return nil, fmt.Errorf("redeem the authorization code: %w", err)
+		return nil, failed("the identity provider has not redeemed the authorization code", err,
+			"sign in again; if that fails too, check ottla.console.oidc.client.id and ottla.console.oidc.client.secret, which may have expired")
 	}
 	raw, _ := tokens.Extra("id_token").(string) // Verify refuses an empty one
 	id, err := found.Verifier(&oidc.Config{ClientID: p.client.ClientID}).Verify(ctx, raw)
+	if err == nil && id.Nonce != a.Nonce {
+		err = errors.New("it has the nonce of another sign-in")
+	}
+	if err == nil {
+		err = id.Claims(&claims)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("verify the ID token: %w", err)
+		return nil, failed("the identity provider's ID token is not valid", err,
+			"check the node's clock and ottla.console.oidc.issuer; the provider must sign the token with a published key, and must not encrypt it")
 	}
-	if id.Nonce != a.Nonce {
-		return nil, errors.New("the ID token has the nonce of another sign-in")
+	if !p.admission.lacks(claims) || found.UserInfoEndpoint() == "" {
+		return claims, nil
 	}
-	if err := id.Claims(&claims); err != nil || claims[p.userClaim] != nil || found.UserInfoEndpoint() == "" {
-		return claims, err
+	info, err := userInfo(ctx, found, tokens, id.Subject)
+	if err != nil {
+		return nil, failed("the identity provider's UserInfo endpoint has not supplied the claims that the ID token lacks", err,
+			"sign in again; if that fails too, check ottla.console.oidc.scopes, or have the provider put the claims into the ID token")
 	}
-	// A provider may leave the claims of scopes to this endpoint (OpenID Connect Core, 5.4).
+	complete(claims, info)
+	return claims, nil
+}
+
+// userInfo requests the claims that a provider may leave out of an ID token (OpenID Connect Core,
+// 5.4).
+func userInfo(ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, subject string) (claims map[string]any, err error) {
 	info, err := found.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
 	if err != nil {
-		return nil, fmt.Errorf("request the claim %s from the UserInfo endpoint: %w", p.userClaim, err)
+		return nil, err
 	}
-	if info.Subject != id.Subject {
-		return nil, errors.New("the UserInfo response is about another user than the ID token")
+	if info.Subject != subject {
+		return nil, errors.New("the response is about another user than the ID token")
 	}
 	err = info.Claims(&claims)
 	return claims, err
-}
-
-func (p *Provider) userOf(claims map[string]any) (string, error) {
-	name, _ := claims[p.userClaim].(string)
-	verified, stated := claims["email_verified"]
-	switch {
-	case name == "":
-		return "", &RefusedError{"the identity provider sent no claim " + p.userClaim + "; check ottla.console.oidc.user.claim and ottla.console.oidc.scopes"}
-	case p.userClaim == "email" && stated && fmt.Sprint(verified) != "true": // some providers send a string
-		return "", &RefusedError{"the identity provider has not verified the address " + name}
-	case p.userPrefix+name == auth.Anonymous.Name: // often a super user, for the nodes' own listener
-		return "", &RefusedError{"the name " + auth.Anonymous.Name + " is reserved for clients that have not authenticated"}
-	}
-	return p.userPrefix + name, nil
 }

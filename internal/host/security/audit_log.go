@@ -29,6 +29,15 @@ type auditLog struct {
 }
 
 func (l *auditLog) denied(q *acl.Request) {
+	name := q.Name
+	if len(name) > auditName {
+		name = name[:auditName] + "…"
+	}
+	l.write("denied", "principal", q.Principal.String(), "host", q.Host, "operation", kmsg.ACLOperation(q.Operation).String(),
+		"resourceType", kmsg.ACLResourceType(q.Resource).String(), "resource", name)
+}
+
+func (l *auditLog) write(message string, attributes ...any) {
 	now := time.Now().Unix()
 	l.mu.Lock()
 	if l.mu.second != now {
@@ -46,10 +55,5 @@ func (l *auditLog) denied(q *acl.Request) {
 	if dropped > 0 {
 		l.to.Info("the audit log is rate limited, and has dropped denials", "count", dropped)
 	}
-	name := q.Name
-	if len(name) > auditName {
-		name = name[:auditName] + "…"
-	}
-	l.to.Info("denied", "principal", q.Principal.String(), "host", q.Host, "operation", kmsg.ACLOperation(q.Operation).String(),
-		"resourceType", kmsg.ACLResourceType(q.Resource).String(), "resource", name)
+	l.to.Info(message, attributes...)
 }

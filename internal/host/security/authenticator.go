@@ -154,7 +154,7 @@ func (a *Authenticator) scramCredential(mechanism string) func(user string) (sas
 func expectedClaims(s config.Scope) sasl.Claims {
 	return sasl.Claims{
 		Audience: s.List("sasl.oauthbearer.expected.audience"), Issuer: s.String("sasl.oauthbearer.expected.issuer"),
-		User: s.String("sasl.oauthbearer.sub.claim.name"), Skew: s.Duration("sasl.oauthbearer.clock.skew.seconds"),
+		User: s.String("sasl.oauthbearer.sub.claim.name"), Groups: s.String(groupsClaim), Skew: s.Duration("sasl.oauthbearer.clock.skew.seconds"),
 	}
 }
 

@@ -46,13 +46,16 @@ func (a *Authorizer) Enabled() bool { return a.rules != nil }
 // Loading reports whether ACLs are in force, and the image may still lack some.
 func (a *Authorizer) Loading() bool { return a.Enabled() && !a.loaded.Load() }
 
+// Loaded reports whether SetLoaded was called.
+func (a *Authorizer) Loaded() bool { return a.loaded.Load() }
+
 // SetLoaded notes that the image has all ACLs that were committed before the node started.
 func (a *Authorizer) SetLoaded() { a.loaded.Store(true) }
 
 // decideByACLs implements [auth.Authorizer].
 func (a *Authorizer) decideByACLs(ctx context.Context, op auth.Operation, resource auth.ResourceType, name string) bool {
 	s := auth.From(ctx)
-	q := acl.Request{Principal: s.Principal, Host: s.Host, Operation: op, Resource: resource, Name: name}
+	q := acl.Request{Principal: s.Principal, Groups: s.Groups, Host: s.Host, Operation: op, Resource: resource, Name: name}
 	if auth.IsNode(ctx) || a.rules.IsSuper(q.Principal) || a.loaded.Load() && a.rules.Allows(a.view.Image().Permissions(), &q) {
 		return true
 	}
@@ -66,7 +69,7 @@ func (a *Authorizer) AllowsAny(ctx context.Context, op auth.Operation, resource 
 		return true
 	}
 	s := auth.From(ctx)
-	q := acl.Request{Principal: s.Principal, Host: s.Host, Operation: op, Resource: resource, Name: acl.Any}
+	q := acl.Request{Principal: s.Principal, Groups: s.Groups, Host: s.Host, Operation: op, Resource: resource, Name: acl.Any}
 	if a.rules.IsSuper(q.Principal) || a.loaded.Load() && a.rules.AllowsAny(a.view.Image().Permissions(), &q) {
 		return true
 	}

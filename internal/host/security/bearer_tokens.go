@@ -37,24 +37,24 @@ func bearerToken(r *http.Request) (token string, ok bool) {
 // errNoTokens says that no listener takes signed tokens.
 var errNoTokens = errors.New("this node accepts no bearer token: send a user name and a password, or configure a listener with OAUTHBEARER and sasl.oauthbearer.jwks.endpoint.url")
 
-// user returns the name of a token's user. The error is a sentence for the client.
-func (b *bearerTokens) user(ctx context.Context, token string) (string, error) {
+// user returns whose token it is. The error is a sentence for the client.
+func (b *bearerTokens) user(ctx context.Context, token string) (sasl.Identity, error) {
 	checks := b.checks()
 	if len(checks) == 0 {
-		return "", errNoTokens
+		return sasl.Identity{}, errNoTokens
 	}
 	if len(token) > maxTokenBytes {
-		return "", errors.New("the bearer token is longer than 64 KiB")
+		return sasl.Identity{}, errors.New("the bearer token is longer than 64 KiB")
 	}
 	ctx = context.WithoutCancel(ctx) // a client that leaves must not fail the fetch of keys for all
 	for _, check := range checks {
 		who, err := check(ctx, token)
 		if err == nil {
-			return who.User, nil
+			return *who, nil
 		}
 		b.authenticator.logger.Debug("a bearer token is not valid", "error", err)
 	}
-	return "", errors.New("the bearer token is not valid; check its expiry, issuer and audience")
+	return sasl.Identity{}, errors.New("the bearer token is not valid; check its expiry, issuer, audience and claims")
 }
 
 func (b *bearerTokens) checks() []sasl.TokenCheck {

@@ -78,20 +78,22 @@ func (u *ConsoleUsers) Required() bool {
 // ErrNotKnown says that there is no user with this name and password.
 var ErrNotKnown = errors.New("there is no user with this name and password")
 
-// HeaderUser returns the name of the user whose password or bearer token is in a request's
-// Authorization header, or "" if that has neither. The error is a sentence for the client.
-func (u *ConsoleUsers) HeaderUser(ctx context.Context, r *http.Request) (string, error) {
+// HeaderUser returns the name and the groups of the user whose password or bearer token is in a
+// request's Authorization header. The name is "" if that has neither. The error is a sentence for
+// the client.
+func (u *ConsoleUsers) HeaderUser(ctx context.Context, r *http.Request) (user string, groups []string, err error) {
 	if token, ok := bearerToken(r); ok {
-		return u.tokens.user(ctx, token)
+		who, err := u.tokens.user(ctx, token)
+		return who.User, who.Groups, err
 	}
 	user, password, ok := r.BasicAuth()
 	if !ok {
-		return "", nil
+		return "", nil, nil
 	}
 	if err := u.Check(ctx, user, password); err != nil {
-		return "", err
+		return "", nil, err
 	}
-	return user, nil
+	return user, nil, nil
 }
 
 // Check checks a user's password. It returns ErrNotKnown for a wrong one, late.
@@ -123,10 +125,11 @@ func (u *ConsoleUsers) Check(ctx context.Context, user, password string) error {
 	return nil
 }
 
-// Named returns the rights of a user who has authenticated from host.
-func (u *ConsoleUsers) Named(user, host string) ConsoleUser {
+// Named returns the rights of a user who has authenticated from host. member is nil for a user
+// without groups.
+func (u *ConsoleUsers) Named(user string, member func(group string) bool, host string) *ConsoleUser {
 	session := &auth.Session{Principal: auth.Principal{Type: auth.UserType, Name: user}, Host: host, Listener: "console"}
-	return ConsoleUser{u.authorizer, session}
+	return &ConsoleUser{authorizer: u.authorizer, session: session, member: member}
 }
 
 // isPassword reports whether a user of the cluster, or of this node's file, has the password.

@@ -108,6 +108,6 @@ func (a *Authenticator) tokenCredential(mechanism string) func(id string) (sasl.
 			a.logger.Error("authentication by a delegation token failed: there is no random salt", "error", err)
 			return sasl.Token{}, false
 		}
-		return sasl.Token{ScramCredential: c, Owner: owner, Expires: expires}, true
+		return sasl.Token{ScramCredential: c, Owner: owner, Groups: a.tokenGroups(id), Expires: expires}, true
 	}
 }

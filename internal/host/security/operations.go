@@ -34,7 +34,7 @@ func (a *Authorizer) IsSuperUser(ctx context.Context) bool {
 // and deleted. So it has to be a node, or an ACL has to name the topic. Apache takes a wildcard.
 func (a *Authorizer) MayWriteRemoteMetadata(ctx context.Context) bool {
 	s := auth.From(ctx)
-	q := acl.Request{Principal: s.Principal, Host: s.Host, Operation: auth.Write, Resource: auth.Topic, Name: records.RemoteTopic}
+	q := acl.Request{Principal: s.Principal, Groups: s.Groups, Host: s.Host, Operation: auth.Write, Resource: auth.Topic, Name: records.RemoteTopic}
 	return a.view.Image().Permissions().AllowsByName(&q) || a.AllowsCluster(ctx, auth.ClusterAction)
 }
 

@@ -61,7 +61,7 @@ func (u *RegistryUsers) Authenticate(r *http.Request) (*auth.Session, error) {
 	var user string
 	var err error
 	if required {
-		user, err = u.passwords.HeaderUser(r.Context(), r)
+		user, session.Groups, err = u.passwords.HeaderUser(r.Context(), r)
 	}
 	switch {
 	case user != "":

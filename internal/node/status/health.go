@@ -134,7 +134,7 @@ func (r *Reporter) facts() health.Facts {
 	f := health.Facts{
 		Node: r.view.NodeID, Failure: r.o.Failure(), Controller: r.view.Static.IsController(), Unheard: r.o.Contact.Unheard() > 0,
 		Fenced: fencedBrokers(img), Certificates: r.o.Certificates.Health(time.Now()), Partitions: slices.Values(r.illPartitions(img)),
-		Protections: protections(img), Uncovered: r.uncoveredTopics(img),
+		Protections: protections(img), IgnoredGroups: r.ignoredGroups(img), Uncovered: r.uncoveredTopics(img),
 	}
 	f.Memory, f.Heap = r.memory.look(time.Now(), r.view.Ledgers), heap()
 	f.Audit.Saving, f.Audit.Sending = r.o.Audit.Err()

@@ -118,7 +118,7 @@ func TestBrowserSignIn(t *testing.T) {
 	expect(ctx, t, `[job.records[0].value_schema.name, document.querySelector('.record .k').textContent].join()`, `Order,a\u202ebc`)
 
 	// A hidden tab holds no live view, and misses no record.
-	const hide = `Object.defineProperty(document, 'hidden', { value: %t, configurable: true }), document.dispatchEvent(new Event('visibilitychange')), String(job.source.readyState === EventSource.CLOSED)`
+	const hide = `Object.defineProperty(document, 'hidden', { value: %t, configurable: true }), document.dispatchEvent(new Event('visibilitychange')), String(job.source.signal.aborted)`
 	expect(ctx, t, fmt.Sprintf(hide, true), "true")
 	produce(t, brokers[0].Addr(), "meanwhile")
 	expect(ctx, t, fmt.Sprintf(hide, false), "false")
