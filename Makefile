@@ -192,6 +192,10 @@ bench-registry: build ## the schema registry beside Apicurio's, its start with 1
 bench-mirror: build ## a mirror beside MirrorMaker 2: a backlog, the same at a round trip of 100 ms, the lag, and a failover; some minutes, as root. PARTS="backlog distant lag failover" picks parts. QUICK=1 only checks that it works
 	go run ./test/bench/mirror $(if $(PARTS),-parts '$(PARTS)') $(if $(QUICK),-quick)
 
+.PHONY: sign-in
+sign-in: ## by hand: sign-in at Keycloak, the guide's block on nginx, and groups' ACLs after a return to Apache Kafka
+	go test -count=1 -tags signin -timeout 30m -v ./test/signin
+
 .PHONY: bench-tables
 bench-tables: build ## Iceberg tables: CPU time beside Apache's Connect sink, memory, freshness, and a producer's latency. PARTS="freshness cpu memory state latency" picks parts. QUICK=1 only checks that it works
 	go run ./test/bench/tables $(if $(PARTS),-parts '$(PARTS)') $(if $(QUICK),-quick)
