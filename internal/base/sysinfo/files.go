@@ -56,6 +56,10 @@ func (f files) memory() (used, limit int64) {
 	for _, group := range f.groups("memory") {
 		// Without a limit there is a word, or a number larger than any memory.
 		most := cmp.Or(number(group, "memory.max"), number(group, "memory.limit_in_bytes"))
+		// Above memory.high, systemd's MemoryHigh, the kernel throttles the process.
+		if high := number(group, "memory.high"); high > 0 && (most == 0 || high < most) {
+			most = high
+		}
 		if most == 0 || limit > 0 && most >= float64(limit) || most >= math.MaxInt64/2 {
 			continue
 		}
