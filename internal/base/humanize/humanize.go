@@ -85,3 +85,19 @@ func ExactBytes(bytes int64) string {
 	}
 	return fmt.Sprintf("%d %s", bytes, byteUnits[i])
 }
+
+// ExactRate formats a configured number of bytes a second in the binary or decimal unit that makes
+// it shortest: 10 MiB/s, 50 MB/s, 1234 B/s.
+func ExactRate(bytesPerSecond int64) string {
+	shortest, n := ExactBytes(bytesPerSecond), bytesPerSecond
+	for _, unit := range []string{"kB", "MB", "GB", "TB"} {
+		if n == 0 || n%1000 != 0 {
+			break
+		}
+		n /= 1000
+		if text := fmt.Sprintf("%d %s", n, unit); len(text) < len(shortest) {
+			shortest = text
+		}
+	}
+	return shortest + "/s"
+}

@@ -57,3 +57,20 @@ func TestDurations(t *testing.T) {
 		{ExactMillisInWords(250), "250 milliseconds"},
 	}.check(t)
 }
+
+func TestExactRate(t *testing.T) {
+	cases{
+		{ExactRate(10 << 20), "10 MiB/s"}, {ExactRate(50e6), "50 MB/s"}, {ExactRate(2e9), "2 GB/s"}, {ExactRate(1234), "1234 B/s"}, {ExactRate(0), "0 B/s"},
+	}.check(t)
+}
+
+func TestStandardTime(t *testing.T) {
+	cases{
+		{StandardTime("2026-03-04 10:15:30+00:00"), "2026-03-04T10:15:30+00:00"},
+		{StandardTime("2026-03-04T10:15:30.25-0530"), "2026-03-04T10:15:30.25-05:30"},
+		{StandardTime("2026-03-04 10:15:30 +0100"), "2026-03-04T10:15:30+01:00"},
+		{StandardTime("2026-03-04 10:15:30+02"), "2026-03-04T10:15:30+02:00"},
+		{StandardTime("2026-03-04 10:15:30"), "2026-03-04T10:15:30"},
+		{StandardTime("2026-03-04 10:15:30 CET"), "2026-03-04 10:15:30 CET"},
+	}.check(t)
+}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/humanize"
 )
 
 // A Reader returns one record after another, and then io.EOF.
@@ -55,10 +57,8 @@ func parseTimestamp(text string) (time.Time, error) {
 	if text == "" || text == "-1" {
 		return time.Time{}, nil
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05Z07:00"} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
+	if t, err := time.Parse(time.RFC3339, humanize.StandardTime(text)); err == nil {
+		return t, nil
 	}
 	ms, err := strconv.ParseInt(text, 10, 64)
 	switch {

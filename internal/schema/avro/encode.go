@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/schema"
 )
 
@@ -198,7 +199,7 @@ func (e *encoder) string(t *node, s string) bool {
 		if !ok {
 			return false
 		}
-		n, ok := l.parse(s)
+		n, ok := l.parse(humanize.StandardTime(s))
 		e.long(n)
 		return ok && (t.kind == kindLong || n == int64(int32(n)))
 	}

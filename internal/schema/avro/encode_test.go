@@ -31,6 +31,8 @@ func TestEncode(t *testing.T) {
 		{with(fixed2, `"logicalType":"decimal","precision":4`), `-1`, "\xff\xff", ""},
 		{timestamp, `"1969-12-31T23:59:59.999Z"`, "\x01", ""},
 		{timestamp, `"1970-01-01T01:00:00+01:00"`, "\x00", `"1970-01-01T00:00:00Z"`},
+		{timestamp, `"1970-01-01 01:00:00+01:00"`, "\x00", `"1970-01-01T00:00:00Z"`},
+		{timestamp, `"1970-01-01T01:00:00+0100"`, "\x00", `"1970-01-01T00:00:00Z"`},
 		{timestamp, `1`, "\x02", `"1970-01-01T00:00:00.001Z"`},
 		{`{"type":"int","logicalType":"date"}`, `"1969-12-31"`, "\x01", ""},
 		{`{"type":"int","logicalType":"time-millis"}`, `"00:00:00.002"`, "\x04", ""},
@@ -78,6 +80,7 @@ func TestEncodeRefuses(t *testing.T) {
 		{decimal, `1e999999999`, "is not a decimal"},
 		{decimal, `"12.30"`, "is not a decimal"},
 		{decimal, `"12"`, "is not a decimal"},
+		{timestamp, `"1970-01-01 00:00:00"`, "is not a timestamp-millis"}, // its zone is unknown
 		{timestamp, `"1970-01-01T00:00:00.0001Z"`, `is not a timestamp-millis such as "1970-01-01T00:00:00Z"`},
 		{`{"type":"long","logicalType":"timestamp-nanos"}`, `"9999-01-01T00:00:00Z"`, "is not a timestamp-nanos"},
 		{items, `{}`, "field items: it is missing, and has no default"},

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/schema"
 )
 
@@ -98,7 +99,7 @@ func (e encoder) message(m protoreflect.Message, text []byte, depth int) *schema
 	case name == "google.protobuf.FieldMask" && text[0] == '{':
 		return fieldMask(m, text)
 	case name.Parent() == "google.protobuf" && wellKnown[name.Name()]:
-		return e.canonical(m, text)
+		return e.canonical(m, expand(name, text))
 	case text[0] != '{':
 		if text = expand(name, text); text[0] != '{' && shortForms[name] != "" {
 			return mismatch("the value is neither %s nor a JSON object", shortForms[name])
@@ -300,8 +301,8 @@ func isDate(year, month, day int64) bool {
 	return day == 0 || month > 0 && time.Date(int(year), time.Month(month), int(day), 0, 0, 0, 0, time.UTC).Day() == int(day)
 }
 
-// expand returns the object that a decimal, date or time of day stands for. It returns any other
-// text as it is.
+// expand returns the object that a decimal, date or time of day stands for, and a timestamp in RFC
+// 3339. It returns any other text as it is.
 func expand(name protoreflect.FullName, text []byte) []byte {
 	switch name {
 	case "confluent.type.Decimal":
@@ -313,6 +314,10 @@ func expand(name protoreflect.FullName, text []byte) []byte {
 		var year, month, day int64
 		if _, err := fmt.Sscanf(string(text), `"%d-%d-%d"`, &year, &month, &day); err == nil && dateForm.Match(text) && isDate(year, month, day) {
 			return fmt.Appendf(nil, `{"year":%d,"month":%d,"day":%d}`, year, month, day)
+		}
+	case "google.protobuf.Timestamp":
+		if at, err := strconv.Unquote(string(text)); err == nil && humanize.StandardTime(at) != at {
+			return strconv.AppendQuote(nil, humanize.StandardTime(at))
 		}
 	case "google.type.TimeOfDay":
 		clock, _ := strconv.Unquote(string(text))
