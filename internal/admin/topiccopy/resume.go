@@ -15,19 +15,57 @@ import (
 	"ottla/internal/base/topicpartition"
 )
 
-// Group returns the group, in the destination's cluster, whose offsets hold the checkpoints. They
-// are deleted with the destination, and expire after offsets.retention.minutes.
-func (c *Copier) Group() string { return "ottla-copy-" + c.To }
+// checkpointGroups returns the groups, in the destination's cluster, whose offsets can hold the
+// checkpoints. They are deleted with the destination, and expire after offsets.retention.minutes.
+//
+// An ACL on a prefix of the destination's name covers the first group. The second is that of
+// release 0.11.0, whose copies are continued, and whose ACLs still suffice.
+func checkpointGroups(to string) []string { return []string{to + ".ottla-copy", "ottla-copy-" + to} }
+
+// fetchCheckpoints returns the offsets of the group that has some for the destination, and has the
+// plan keep to that group. It fails if the user may describe no group.
+func (p *Plan) fetchCheckpoints(ctx context.Context) (map[int32]kadm.OffsetResponse, error) {
+	var denials []error
+	for _, group := range p.groups {
+		committed, err := admin.CommittedOffsets(ctx, kadm.NewClient(p.Destination), group, false, p.Patience)
+		switch {
+		case errors.Is(err, kerr.GroupAuthorizationFailed):
+			denials = append(denials, err)
+		case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
+			return nil, err
+		case len(committed[p.To]) > 0:
+			p.groups = []string{group}
+			return committed[p.To], nil
+		}
+	}
+	if len(denials) == len(p.groups) {
+		return nil, denials[0]
+	}
+	return nil, nil
+}
+
+// commitCheckpoints commits for the first group that the user may use, and has the plan keep to it.
+func (p *Plan) commitCheckpoints(ctx context.Context, offsets kadm.Offsets) (denial error) {
+	for _, group := range p.groups {
+		err := p.retry(ctx, func() error { return admin.New(p.Destination, p.Timeout).CommitOffsets(ctx, group, false, offsets) })
+		if !errors.Is(err, kerr.GroupAuthorizationFailed) {
+			p.groups = []string{group}
+			return err
+		}
+		denial = cmp.Or(denial, err)
+	}
+	return denial
+}
 
 // resume sets the partitions to where an earlier copy into the existing destination has come.
 func (p *Plan) resume(ctx context.Context) error {
 	adm := kadm.NewClient(p.Destination)
-	committed, err := admin.CommittedOffsets(ctx, adm, p.Group(), false, p.Patience)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+	committed, err := p.fetchCheckpoints(ctx)
+	if err != nil {
 		return err
 	}
 	checkpoints := map[int32]checkpoint{}
-	for number, o := range committed[p.To] {
+	for number, o := range committed {
 		c, err := decodeCheckpoint(o.At, o.Metadata)
 		if err != nil {
 			return p.refuse(number, err.Error())

@@ -147,7 +147,7 @@ func (w *writer) commit(ctx context.Context, checkpoints map[int32]checkpoint) e
 	if len(offsets) == 0 {
 		return nil
 	}
-	return w.retry(ctx, func() error { return admin.New(w.Destination, w.Timeout).CommitOffsets(ctx, w.Group(), false, offsets) })
+	return w.commitCheckpoints(ctx, offsets)
 }
 
 // round commits the checkpoints of some pending records, and then writes those.
